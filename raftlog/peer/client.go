@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"maps"
 	"net"
 	"net/rpc"
@@ -40,19 +41,35 @@ type node struct {
 	conn *conn
 }
 
-// conn is a client, and says whether its connection has ended. A call on an ended connection would fail as if it had
-// been sent.
+// conn is the connection of an rpc client. Its errors tell the calls that were not sent from those without an answer.
 type conn struct {
 	net.Conn
 	client *rpc.Client
-	ended  atomic.Bool
+	ended  atomic.Bool // the next call needs a new connection
 }
 
-// Read implements net.Conn.
+// Read implements net.Conn. It never returns io.EOF, because rpc could then end the calls that it has sent with
+// [rpc.ErrShutdown]. So this error is left for calls that come too late.
 func (c *conn) Read(p []byte) (int, error) {
 	n, err := c.Conn.Read(p)
 	if err != nil {
 		c.ended.Store(true)
+	}
+	if errors.Is(err, io.EOF) {
+		err = io.ErrUnexpectedEOF
+	}
+	return n, err
+}
+
+// Write implements net.Conn. rpc writes one call at a time, and nothing more after an error. So the other node cannot
+// read a call whose write was cut short.
+func (c *conn) Write(p []byte) (int, error) {
+	n, err := c.Conn.Write(p)
+	if err != nil {
+		c.ended.Store(true)
+		if n < len(p) {
+			err = fmt.Errorf("%w: %w", ErrNotSent, err)
+		}
 	}
 	return n, err
 }
@@ -73,6 +90,10 @@ func (c *Client) Call(ctx context.Context, addr raft.ServerAddress, method strin
 	call := conn.client.Go(service+"."+method, args, own.Interface(), make(chan *rpc.Call, 1))
 	select {
 	case <-call.Done:
+		if errors.Is(call.Error, rpc.ErrShutdown) {
+			conn.ended.Store(true)
+			return fmt.Errorf("%w: %w", ErrNotSent, call.Error)
+		}
 		if call.Error == nil {
 			reflect.ValueOf(reply).Elem().Set(own.Elem())
 		}
