@@ -3,6 +3,7 @@ package logstore
 import (
 	"errors"
 	"fmt"
+	"math/bits"
 	"os"
 	"path/filepath"
 
@@ -14,6 +15,12 @@ import (
 
 // zeroAhead is how far a file is filled with zeros after the end of the log.
 const zeroAhead = 1 << 20
+
+// minZeroStep is the smallest number of zeros in one write.
+const minZeroStep = 16 << 10
+
+// largeWrite is the size from which it costs more to write zeros first than to use new blocks.
+const largeWrite = 256 << 10
 
 // segmentFS is raft-wal's file system with another way to write segments. The WAL preallocates a segment. But the
 // first sync after a write to a new block must also record in the file system's journal that the block is in use.
@@ -60,32 +67,50 @@ type osFile interface {
 // segmentFile is a segment that is being written. The WAL writes from one goroutine.
 type segmentFile struct {
 	osFile
-	size   int64 // the preallocated size. It never grows here
-	zeroed int64 // everything before this offset was written once
+	size    int64 // the preallocated size. It never grows here
+	zeroed  int64 // everything before this offset was written once
+	created bool  // by this process, so there is nothing after the last write
 	// first is the sync that a new file needs once, for its metadata and its directory. nil: it was done.
 	first func() error
 }
 
 func newSegmentFile(f osFile, size int64, first func() error) *segmentFile {
-	return &segmentFile{osFile: f, size: size, first: first}
+	return &segmentFile{osFile: f, size: size, created: first != nil, first: first}
 }
 
 var zeros [zeroAhead]byte
 
 // WriteAt implements io.WriterAt.
 func (f *segmentFile) WriteAt(b []byte, off int64) (int, error) {
+	if f.created && len(b) >= largeWrite {
+		return f.osFile.WriteAt(b, off)
+	}
 	end := off + int64(len(b))
 	// This is also needed if the write ends where the zeros end. The rest of an earlier unfinished write must not
 	// follow this one.
 	if end >= f.zeroed && off >= f.zeroed-zeroAhead {
 		if n := min(zeroAhead, f.size-end); n > 0 {
-			if _, err := f.osFile.WriteAt(zeros[:n], end); err != nil {
+			if err := f.zero(end, end+n, max(minZeroStep, int64(1)<<bits.Len(uint(len(b))))); err != nil {
 				return 0, err
 			}
 			f.zeroed = end + n
 		}
 	}
 	return f.osFile.WriteAt(b, off)
+}
+
+// zero fills a part of the file with zeros, step bytes at a time. Linux keeps a large write in large pieces of memory
+// (folios), and each later write and sync goes through all blocks of its piece. So the steps should not be much larger
+// than the later writes.
+func (f *segmentFile) zero(from, to, step int64) error {
+	for from < to {
+		n, err := f.osFile.WriteAt(zeros[:min(step-from%step, to-from)], from)
+		if err != nil {
+			return err
+		}
+		from += int64(n)
+	}
+	return nil
 }
 
 // Sync makes all writes durable.

@@ -31,7 +31,7 @@ func TestSegmentFilesReadAlike(t *testing.T) {
 		var want []byte
 		f := must(segmentFS{walfs.New()}.Create(dir, "s", uint64(size)))
 		for int64(len(want)) < size && rapid.IntRange(0, 9).Draw(t, "more") > 0 {
-			part := bytes.Repeat([]byte{byte(1 + len(want)%255)}, rapid.IntRange(1, 1<<18).Draw(t, "len"))
+			part := bytes.Repeat([]byte{byte(1 + len(want)%255)}, rapid.IntRange(1, 2*largeWrite).Draw(t, "len"))
 			part = part[:min(int64(len(part)), size-int64(len(want)))]
 			if _, err := f.WriteAt(part, int64(len(want))); err != nil {
 				t.Fatal(err)
