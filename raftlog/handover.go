@@ -63,6 +63,9 @@ const abandonTimeout = time.Second
 // yield tells the voter with the longest log to stand for election at once. This is also the last step of a normal
 // leadership transfer (Ongaro's thesis, 3.10). Raft's own transfer needs the leader's main loop, which hangs if its
 // log does. This is safe: the voter wins only if its log is as complete as a majority's.
+//
+// Entries can still be on their way, also those that this node has failed to write. So yield watches the election, and
+// tells another voter if that one has a longer log by then.
 func (h *handover) yield() {
 	conf, err := configuration(h.raft)
 	if err != nil {
@@ -70,17 +73,43 @@ func (h *handover) yield() {
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), abandonTimeout/2)
 	defer cancel()
-	var next *raft.Server
-	longest := uint64(0)
 	others := slices.DeleteFunc(slices.Clone(conf.Servers), func(s raft.Server) bool { return s.ID == h.self || s.Suffrage != raft.Voter })
-	for i, r := range h.survey.ask(ctx, others) {
-		if r.status != nil && r.status.LastIndex >= longest {
-			next, longest = &others[i], r.status.LastIndex
+	leads := func(r memberReply) bool { return r.status != nil && r.status.Role == RoleLeader }
+	for told := -1; ; {
+		replies := h.survey.ask(ctx, others)
+		next := longestLog(replies, told)
+		if next < 0 || slices.ContainsFunc(replies, leads) {
+			return
+		}
+		if next != told {
+			told = next
+			h.nominate(ctx, others[next])
+		}
+		select {
+		case <-time.After(askEvery):
+		case <-ctx.Done():
+			return
 		}
 	}
-	if next == nil {
-		return
+}
+
+// askEvery is how often a node that leaves asks the others whether they have a new leader.
+const askEvery = 25 * time.Millisecond
+
+// longestLog returns the position of the member with the longest log, or -1 if none has answered. Among equal logs it
+// takes the preferred one.
+func longestLog(replies []memberReply, preferred int) int {
+	best, longest := -1, uint64(0)
+	for i, r := range replies {
+		if s := r.status; s != nil && (best < 0 || s.LastIndex > longest || s.LastIndex == longest && i == preferred) {
+			best, longest = i, s.LastIndex
+		}
 	}
+	return best
+}
+
+// nominate tells a voter to stand for election.
+func (h *handover) nominate(ctx context.Context, next raft.Server) {
 	header := raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(h.self), Addr: h.transport.EncodePeer(h.self, h.transport.LocalAddr())}
 	told := make(chan struct{})
 	go func() {
@@ -112,7 +141,7 @@ func (h *handover) awaitSuccession() {
 			return
 		}
 		select {
-		case <-time.After(successionTimeout / 20):
+		case <-time.After(askEvery):
 		case <-ctx.Done():
 		}
 	}

@@ -189,7 +189,9 @@ func (n *Node) startRaft(onLease func(uint64, []leaseView)) error {
 	n.guard.Growth.CountReads(true)
 	t := n.network.Raft()
 	if full, ok := t.(transport.Full); ok {
-		n.matching = transport.NewMatching(full, n.guard, n.snapshots.Latest)
+		early := transport.NewEarly(full, n.commitIndex)
+		n.guard.Writing = early.Writing
+		n.matching = transport.NewMatching(early, n.guard, n.snapshots.Latest)
 		t = n.matching
 	}
 	stable := guard.NewVotes(n.stores.Votes, n.failStop)
@@ -200,6 +202,14 @@ func (n *Node) startRaft(onLease func(uint64, []leaseView)) error {
 	}
 	n.snapshots.ExportWith((&exporter{state: n.state, disk: n.cfg.disk, closing: n.closing}).export)
 	return nil
+}
+
+// commitIndex returns Raft's commit index, or 0 until the node is open.
+func (n *Node) commitIndex() uint64 {
+	if n.started() != nil {
+		return 0
+	}
+	return n.raft.CommitIndex()
 }
 
 // examine decides how to continue. If the log ends before the snapshot, it empties the log, because Raft continues

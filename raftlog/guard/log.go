@@ -29,6 +29,9 @@ const slowestDisk = 4 << 20
 type Log struct {
 	// Growth counts what was stored since the last snapshot.
 	Growth Growth
+	// Writing is told of entries that were checked and are about to be stored. The function that it returns is called
+	// when they are durable. Set it before Raft starts.
+	Writing func([]*raft.Log) (durable func())
 
 	inner    raft.LogStore
 	fail     func(error)
@@ -41,6 +44,7 @@ type Log struct {
 // must stop.
 func NewLog(inner raft.LogStore, limit int64, took prometheus.Observer, fail func(error)) *Log {
 	g := &Log{inner: inner, fail: fail, took: took, Growth: Growth{limit: limit, full: make(chan struct{}, 1)}}
+	g.Writing = func([]*raft.Log) func() { return func() {} }
 	g.deadline = watchdog.New(timeout, func() {
 		fail(fmt.Errorf("a write of the log takes longer than %s, and a second more for each %d MiB", timeout, slowestDisk>>20))
 	})
@@ -57,6 +61,7 @@ func (g *Log) StoreLogs(logs []*raft.Log) error {
 		}
 		size += int64(len(l.Data))
 	}
+	durable := g.Writing(logs)
 	began := time.Now()
 	g.deadline.StartWith(time.Duration(size) * time.Second / slowestDisk)
 	err := g.inner.StoreLogs(logs)
@@ -67,6 +72,7 @@ func (g *Log) StoreLogs(logs []*raft.Log) error {
 		return err
 	}
 	g.recent.add(logs)
+	durable()
 	g.Growth.add(size, int64(len(logs)))
 	return nil
 }

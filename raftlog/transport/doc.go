@@ -6,4 +6,6 @@
 //
 //   - A pipeline whose answers nobody reads any more ends.
 //   - Entries that follow a snapshot are accepted ([Matching]).
+//
+// It also sends new entries while the leader still writes them ([Early]).
 package transport

@@ -1,0 +1,92 @@
+package transport
+
+import (
+	"slices"
+	"sync"
+	"sync/atomic"
+
+	"github.com/hashicorp/raft"
+)
+
+// Early is a transport that sends new entries while the leader writes them to its own disk. hashicorp/raft sends them
+// only afterwards, so that each entry would wait for two syncs in a row.
+//
+// Raft does not notice this. Its write still returns when the entries are durable, and it gets no answer to them before.
+// When it then sends them itself, this message is left out. docs/adr/0059-sending-while-writing.md says why this is safe.
+type Early struct {
+	Full
+	committed  func() uint64         // returns Raft's commit index
+	unfinished atomic.Pointer[write] // its entries may have been sent, and are not durable yet. nil: there is none
+
+	mu        sync.Mutex
+	pipelines []*earlyPipeline // one for each follower that has caught up. None if this node is not the leader
+}
+
+// write is one write to the leader's log.
+type write struct {
+	entries   []*raft.Log
+	committed uint64        // the commit index when it began
+	durable   chan struct{} // closed when the entries are on disk. If the write fails, it stays open
+}
+
+// NewEarly wraps t. committed returns Raft's commit index.
+func NewEarly(t Full, committed func() uint64) *Early {
+	return &Early{Full: t, committed: committed}
+}
+
+// Writing sends entries that are about to be written to the log. It does not wait for the network. The caller calls
+// durable when they are on disk, before the next write. If it does not, nothing is sent early any more.
+func (e *Early) Writing(entries []*raft.Log) (durable func()) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	if len(e.pipelines) == 0 || !onlyCommands(entries) || e.unfinished.Load() != nil {
+		return func() {}
+	}
+	w := &write{entries: entries, committed: e.committed(), durable: make(chan struct{})}
+	e.unfinished.Store(w)
+	for _, p := range e.pipelines {
+		select {
+		case p.writes <- w:
+		default: // the follower is slow, and gets the entries from Raft
+		}
+	}
+	return func() {
+		close(w.durable)
+		e.unfinished.Store(nil)
+	}
+}
+
+// onlyCommands reports whether there are entries, and none of them is Raft's own. A change of the members takes effect
+// on each node that stores it, so it keeps the usual order.
+func onlyCommands(entries []*raft.Log) bool {
+	return len(entries) > 0 && !slices.ContainsFunc(entries, func(l *raft.Log) bool { return l.Type != raft.LogCommand })
+}
+
+// AppendEntriesPipeline implements raft.Transport.
+func (e *Early) AppendEntriesPipeline(id raft.ServerID, target raft.ServerAddress) (raft.AppendPipeline, error) {
+	inner, err := e.Full.AppendEntriesPipeline(id, target)
+	if err != nil {
+		return nil, err
+	}
+	p := &earlyPipeline{
+		inner: inner, early: e, writes: make(chan *write, 1), answers: make(chan raft.AppendFuture),
+		closed: make(chan struct{}), sending: make(chan struct{}, 1),
+	}
+	p.running.Go(p.sendWrites)
+	p.running.Go(p.passAnswers)
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	e.pipelines = append(e.pipelines, p)
+	return p, nil
+}
+
+// remove forgets a pipeline. It returns false if it has done this before.
+func (e *Early) remove(p *earlyPipeline) bool {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	i := slices.Index(e.pipelines, p)
+	if i >= 0 {
+		e.pipelines = slices.Delete(e.pipelines, i, i+1)
+	}
+	return i >= 0
+}
