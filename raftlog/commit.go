@@ -50,6 +50,7 @@ type committer struct {
 
 	admission admission
 	queue     *queue
+	gathering gathering
 	loop      sync.WaitGroup // run
 	inFlight  sync.WaitGroup // groups that were sent. Only run adds to it
 }
@@ -92,6 +93,7 @@ func (c *committer) nextGroup() *group {
 		case <-c.closing:
 			return nil
 		}
+		c.gathering.wait(c.queue)
 		if g := c.queue.take(); g != nil {
 			return g
 		}
@@ -124,7 +126,9 @@ func (c *committer) commit(ten *tenure, g *group, done func()) {
 			g.fail(applyError(err, future.Index() != 0))
 			return
 		}
-		c.metrics.commit.Observe(time.Since(began).Seconds())
+		took := time.Since(began)
+		c.metrics.commit.Observe(took.Seconds())
+		c.gathering.expect(c.queue, count, took)
 		c.answer(g, count, refused, future)
 	})
 }

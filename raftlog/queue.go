@@ -52,6 +52,10 @@ type queue struct {
 	closed bool
 	// ready has a token while there may be groups.
 	ready chan struct{}
+
+	added   uint64        // commands since the beginning
+	awaited uint64        // see reaches
+	reached chan struct{} // nil: nobody has asked
 }
 
 func newQueue() *queue { return &queue{ready: make(chan struct{}, 1)} }
@@ -70,12 +74,37 @@ func (q *queue) add(tickets []ticket, foreign bool, commands ...[]byte) ([]ticke
 	for _, c := range commands {
 		tickets = append(tickets, q.addOne(c, foreign))
 	}
+	q.added += uint64(len(commands))
+	if q.reached != nil && q.enough() {
+		close(q.reached)
+		q.reached = nil
+	}
 	select {
 	case q.ready <- struct{}{}:
 	default:
 	}
 	return tickets, nil
 }
+
+// count returns how many commands were ever added.
+func (q *queue) count() uint64 {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	return q.added
+}
+
+// reaches returns a channel that is closed when the count is n, or when a group is full. It returns nil if this is
+// so already. The channel of an earlier call is never closed.
+func (q *queue) reaches(n uint64) <-chan struct{} {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	if q.awaited, q.reached = n, nil; !q.enough() {
+		q.reached = make(chan struct{})
+	}
+	return q.reached
+}
+
+func (q *queue) enough() bool { return q.added >= q.awaited || len(q.groups) > 1 }
 
 // makeRoom begins a new group if the last one has no room for all the commands.
 func (q *queue) makeRoom(commands [][]byte) {

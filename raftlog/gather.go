@@ -1,0 +1,72 @@
+package raftlog
+
+import (
+	"sync/atomic"
+	"time"
+)
+
+// gathering lets the leader's next group wait for the writers of the last one.
+//
+// A busy writer sends its next command as soon as it has an answer. But the next group leaves at the moment of this answer.
+// So the writers form two halves that take turns, and each command waits for two commits. If the writers come back
+// in less time than a commit takes, it is faster to wait for them. If they do not, the leader stops waiting, and tries
+// again much later (docs/adr/0063-waiting-for-busy-writers.md).
+type gathering struct {
+	expected atomic.Pointer[comeback] // nil: the next group does not wait
+
+	// Only wait uses these.
+	credit int // grows with each wait that succeeds
+	pause  int // this many groups do not wait
+}
+
+// comeback says when the writers of a group are back.
+type comeback struct {
+	count uint64    // of the queue
+	until time.Time // later is too late
+}
+
+const (
+	// maxGather limits a wait, also after a very slow commit.
+	maxGather = 5 * time.Millisecond
+	// A wait in vain costs as much credit as missCost successful ones bring. Without credit, the next gatherPause groups
+	// do not wait.
+	missCost    = 4
+	maxCredit   = 8 * missCost
+	gatherPause = 128
+)
+
+// expect is called before a group gets its answers. The group has this many commands, and its commit took this long.
+func (g *gathering) expect(q *queue, commands int, took time.Duration) {
+	g.expected.Store(&comeback{q.count() + uint64(commands), time.Now().Add(min(took, maxGather))})
+}
+
+// wait returns when the next group should leave.
+func (g *gathering) wait(q *queue) {
+	e := g.expected.Swap(nil)
+	if e == nil {
+		return
+	}
+	if g.pause > 0 {
+		g.pause--
+		return
+	}
+	left := time.Until(e.until)
+	if left <= 0 {
+		return
+	}
+	back := q.reaches(e.count)
+	if back == nil {
+		return
+	}
+	late := time.NewTimer(left)
+	defer late.Stop()
+	select {
+	case <-back:
+	case <-late.C:
+	}
+	if time.Now().Before(e.until) { // a timer can be a millisecond late, so the clock decides
+		g.credit = min(g.credit+1, maxCredit)
+	} else if g.credit -= missCost; g.credit < 0 {
+		g.credit, g.pause = 0, gatherPause
+	}
+}
