@@ -12,8 +12,8 @@ import (
 )
 
 // benchFloorCmd measures the parts that every append needs on this machine and disk: a request with its
-// answer, the leader's fdatasync, the round trip to a follower and the follower's fdatasync. hashicorp/raft
-// stores on the leader before it sends, so the two syncs run one after the other.
+// answer, the leader's fdatasync, the round trip to a follower and the follower's fdatasync. The floor
+// is their sum. If each node has its own disk, the two syncs overlap.
 type benchFloorCmd struct {
 	Data   string `help:"A directory on the disk to measure." default:"." placeholder:"DIR"`
 	Rounds int    `help:"How often each part is measured." default:"2000"`
@@ -102,8 +102,11 @@ func (c *benchFloorCmd) sync() (time.Duration, error) {
 	}
 	defer os.Remove(f.Name())
 	defer f.Close()
-	if _, err := f.Write(make([]byte, 4<<20)); err != nil {
-		return 0, err
+	zeros := make([]byte, 16<<10) // in small steps like the log, which makes later syncs faster
+	for range 4 << 20 / len(zeros) {
+		if _, err := f.Write(zeros); err != nil {
+			return 0, err
+		}
 	}
 	if err := f.Sync(); err != nil {
 		return 0, err

@@ -1,11 +1,9 @@
 package main
 
 import (
-	"bufio"
 	"context"
 	"errors"
 	"fmt"
-	"net/http"
 	"strconv"
 	"strings"
 	"time"
@@ -169,21 +167,15 @@ func (c *benchReadersCmd) write(ctx context.Context, addr, run string) (stop fun
 
 // nodeCPU returns the processor time that a node has used since its start.
 func nodeCPU(ctx context.Context, addr string) (time.Duration, error) {
-	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+addr+"/metrics", nil)
+	metrics, err := load.Get(ctx, addr, "/metrics")
 	if err != nil {
 		return 0, err
 	}
-	resp, err := http.DefaultClient.Do(req)
-	if err != nil {
-		return 0, err
-	}
-	defer resp.Body.Close()
-	lines := bufio.NewScanner(resp.Body)
-	for lines.Scan() {
-		if value, ok := strings.CutPrefix(lines.Text(), "process_cpu_seconds_total "); ok {
-			seconds, err := strconv.ParseFloat(value, 64)
+	for line := range strings.Lines(string(metrics)) {
+		if value, ok := strings.CutPrefix(line, "process_cpu_seconds_total "); ok {
+			seconds, err := strconv.ParseFloat(strings.TrimSpace(value), 64)
 			return time.Duration(seconds * float64(time.Second)), err
 		}
 	}
-	return 0, errors.Join(lines.Err(), errors.New("the node does not report its processor time"))
+	return 0, errors.New("the node does not report its processor time")
 }

@@ -3,6 +3,7 @@ package load
 import (
 	"bufio"
 	"bytes"
+	"context"
 	"errors"
 	"fmt"
 	"net"
@@ -25,11 +26,11 @@ type Stream struct {
 
 // OpenStream opens a stream at host:port.
 func OpenStream(addr string) (*Stream, error) {
-	conn, err := net.Dial("tcp", addr)
+	conn, err := dial(context.Background(), addr)
 	if err != nil {
 		return nil, err
 	}
-	if _, err := fmt.Fprintf(conn, "POST /v1/append HTTP/1.1\r\nHost: %s\r\nContent-Type: application/x-ndjson\r\nTransfer-Encoding: chunked\r\n\r\n", addr); err != nil {
+	if _, err := fmt.Fprintf(conn, "POST /v1/append HTTP/1.1\r\nHost: %s\r\n%sContent-Type: application/x-ndjson\r\nTransfer-Encoding: chunked\r\n\r\n", addr, secure.header); err != nil {
 		conn.Close()
 		return nil, err
 	}
