@@ -3,6 +3,7 @@ package raftlog
 import (
 	"errors"
 	"sync/atomic"
+	"testing"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -38,6 +39,22 @@ func (f *faultyLog) GetLog(i uint64, l *raft.Log) error {
 func (f *faultyLog) IsMonotonic() bool {
 	m, ok := f.LogStore.(raft.MonotonicLogStore)
 	return ok && m.IsMonotonic()
+}
+
+// withFaultyLogs runs a test with a cluster that has written the entries of its start. logs has those of the leader and of
+// the nodes after it.
+func withFaultyLogs(t *testing.T, test func(t *testing.T, c *cluster, logs [3]*faultyLog)) {
+	byID := map[string]*faultyLog{}
+	inBubble(t, func(id string, c *Config) {
+		c.WrapLogStore = func(inner raft.LogStore) raft.LogStore {
+			byID[id] = &faultyLog{LogStore: inner, hang: make(chan struct{})}
+			return byID[id]
+		}
+	}, func(t *testing.T, c *cluster) {
+		l := c.leader()
+		time.Sleep(5 * time.Second)
+		test(t, c, [3]*faultyLog{byID[c.nodes[l].id], byID[c.nodes[(l+1)%3].id], byID[c.nodes[(l+2)%3].id]})
+	})
 }
 
 // slowLog is a LogStore with a slow first write.

@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/runlog/runlog/raftlog/transport"
 )
 
 // TransferLeadership makes the leader give leadership to another voter. It works on any node. Proposals wait
@@ -34,6 +36,7 @@ type handover struct {
 	raft      *raft.Raft
 	transport raft.Transport
 	survey    *survey
+	early     *transport.Early // nil: entries are sent after their write
 }
 
 // leads reports whether Raft says that this node is the leader, even if its tenure has not begun.
@@ -63,9 +66,6 @@ const abandonTimeout = time.Second
 // yield tells the voter with the longest log to stand for election at once. This is also the last step of a normal
 // leadership transfer (Ongaro's thesis, 3.10). Raft's own transfer needs the leader's main loop, which hangs if its
 // log does. This is safe: the voter wins only if its log is as complete as a majority's.
-//
-// Entries can still be on their way, also those that this node has failed to write. So yield watches the election, and
-// tells another voter if that one has a longer log by then.
 func (h *handover) yield() {
 	conf, err := configuration(h.raft)
 	if err != nil {
@@ -74,42 +74,10 @@ func (h *handover) yield() {
 	ctx, cancel := context.WithTimeout(context.Background(), abandonTimeout/2)
 	defer cancel()
 	others := slices.DeleteFunc(slices.Clone(conf.Servers), func(s raft.Server) bool { return s.ID == h.self || s.Suffrage != raft.Voter })
-	leads := func(r memberReply) bool { return r.status != nil && r.status.Role == RoleLeader }
-	for told := -1; ; {
-		replies := h.survey.ask(ctx, others)
-		next := longestLog(replies, told)
-		if next < 0 || slices.ContainsFunc(replies, leads) {
-			return
-		}
-		if next != told {
-			told = next
-			h.nominate(ctx, others[next])
-		}
-		select {
-		case <-time.After(askEvery):
-		case <-ctx.Done():
-			return
-		}
+	next := h.successor(ctx, others)
+	if next == nil {
+		return
 	}
-}
-
-// askEvery is how often a node that leaves asks the others whether they have a new leader.
-const askEvery = 25 * time.Millisecond
-
-// longestLog returns the position of the member with the longest log, or -1 if none has answered. Among equal logs it
-// takes the preferred one.
-func longestLog(replies []memberReply, preferred int) int {
-	best, longest := -1, uint64(0)
-	for i, r := range replies {
-		if s := r.status; s != nil && (best < 0 || s.LastIndex > longest || s.LastIndex == longest && i == preferred) {
-			best, longest = i, s.LastIndex
-		}
-	}
-	return best
-}
-
-// nominate tells a voter to stand for election.
-func (h *handover) nominate(ctx context.Context, next raft.Server) {
 	header := raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(h.self), Addr: h.transport.EncodePeer(h.self, h.transport.LocalAddr())}
 	told := make(chan struct{})
 	go func() {
@@ -119,6 +87,28 @@ func (h *handover) nominate(ctx context.Context, next raft.Server) {
 	select {
 	case <-told:
 	case <-ctx.Done():
+	}
+}
+
+// arrivalTimeout limits how long a failing leader waits until its last entry has reached another voter.
+const arrivalTimeout = 100 * time.Millisecond
+
+// successor returns the voter with the longest log, or nil if none answers. The entry that this node could not write
+// may be on its way to them. successor waits for it, because a voter that gets it would not elect one that lacks it.
+func (h *handover) successor(ctx context.Context, voters []raft.Server) (next *raft.Server) {
+	var sent, longest uint64
+	if h.early != nil {
+		sent = h.early.Unwritten()
+	}
+	for began := time.Now(); ; time.Sleep(arrivalTimeout / 20) {
+		for i, r := range h.survey.ask(ctx, voters) {
+			if r.status != nil && r.status.LastIndex >= longest {
+				next, longest = &voters[i], r.status.LastIndex
+			}
+		}
+		if longest >= sent || time.Since(began) >= arrivalTimeout {
+			return next
+		}
 	}
 }
 
@@ -141,7 +131,7 @@ func (h *handover) awaitSuccession() {
 			return
 		}
 		select {
-		case <-time.After(askEvery):
+		case <-time.After(successionTimeout / 20):
 		case <-ctx.Done():
 		}
 	}

@@ -37,7 +37,8 @@ type Node struct {
 	snapshots *snapshot.Store
 	guard     *guard.Log
 	network   Network
-	matching  *transport.Matching // nil: the transport is used without it
+	early     *transport.Early
+	matching  *transport.Matching // nil: the transport is used without it and without early
 	raft      *raft.Raft
 
 	configured configured
@@ -189,9 +190,9 @@ func (n *Node) startRaft(onLease func(uint64, []leaseView)) error {
 	n.guard.Growth.CountReads(true)
 	t := n.network.Raft()
 	if full, ok := t.(transport.Full); ok {
-		early := transport.NewEarly(full, n.commitIndex)
-		n.guard.Writing = early.Writing
-		n.matching = transport.NewMatching(early, n.guard, n.snapshots.Latest)
+		n.early = transport.NewEarly(full, n.commitIndex)
+		n.guard.Writing = n.early.Writing
+		n.matching = transport.NewMatching(n.early, n.guard, n.snapshots.Latest)
 		t = n.matching
 	}
 	stable := guard.NewVotes(n.stores.Votes, n.failStop)

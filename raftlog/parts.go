@@ -14,7 +14,7 @@ import (
 func (n *Node) makeParts(changes *changes, ends *endReport) (loops []func(context.Context)) {
 	cfg, queue := &n.cfg, newQueue()
 
-	n.handover = &handover{self: n.id, raft: n.raft, transport: n.network.Raft(), survey: n.survey}
+	n.handover = &handover{self: n.id, raft: n.raft, transport: n.network.Raft(), survey: n.survey, early: n.early}
 	n.leadership = &leadership{
 		self: n.id, raft: n.raft, state: n.state, level: cfg.Level, wallClock: cfg.WallClock,
 		ends: ends, ending: n.ending, metrics: n.metrics, logger: n.logger,

@@ -15,7 +15,8 @@ import (
 type LogEndReply struct{ Index uint64 }
 
 // LogEnd returns the last index of the log, but only on a leader. Before it answers, a majority must confirm, after
-// the question, that it is in no later term.
+// the question, that it is in no later term. This also waits for a write in progress, whose entries a follower may
+// have acknowledged already.
 func (s *service) LogEnd(_ *Empty, reply *LogEndReply) error {
 	n := s.n
 	if err := n.started(); err != nil {

@@ -95,7 +95,7 @@ func (v *verifier) verify() (uint64, error) {
 // confirmTerm returns when a majority of the voters has said, after the question, that it is in no later term. So
 // none of them has voted for another leader yet. Raft's VerifyLeader alone is not enough. It counts answers that were
 // sent earlier, and a leader that was paused finds such answers when it continues. It is still called, because it
-// returns late if Raft waits for its disk, and the lessor must notice this.
+// returns late if Raft waits for its disk. The lessor must notice this, and [service.LogEnd] depends on it.
 func (v *verifier) confirmTerm(term uint64) error {
 	conf, err := configuration(v.raft)
 	if err != nil {

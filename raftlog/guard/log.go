@@ -38,6 +38,9 @@ type Log struct {
 	took     prometheus.Observer // of each write, in seconds
 	recent   recentEntries
 	deadline *watchdog.Timer // runs while StoreLogs does; StoreLogs is never called concurrently
+	// broken is the error of a failed write. The node needs a moment to stop. A write in this time could succeed,
+	// although the file has lost data.
+	broken error
 }
 
 // NewLog returns a guard of inner. Its growth is full at limit bytes. fail is called from any goroutine when the node
@@ -53,6 +56,9 @@ func NewLog(inner raft.LogStore, limit int64, took prometheus.Observer, fail fun
 
 // StoreLogs stores entries durably, or stops the node.
 func (g *Log) StoreLogs(logs []*raft.Log) error {
+	if g.broken != nil {
+		return g.broken
+	}
 	size := int64(0)
 	for _, l := range logs {
 		if err := logstore.CheckCommand(l); err != nil {
@@ -68,6 +74,7 @@ func (g *Log) StoreLogs(logs []*raft.Log) error {
 	g.deadline.Stop()
 	g.took.Observe(time.Since(began).Seconds())
 	if err != nil {
+		g.broken = err
 		g.fail(fmt.Errorf("write the log: %w", err))
 		return err
 	}

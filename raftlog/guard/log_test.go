@@ -90,6 +90,10 @@ func TestGuardStopsTheNode(t *testing.T) {
 	if err := g.StoreLog(entryLog(1, `{}`)); !errors.Is(err, broken) || failures.Load() != 1 {
 		t.Errorf("store: %v, failures %d", err, failures.Load())
 	}
+	f.storeErr = nil
+	if err := g.StoreLog(entryLog(1, `{}`)); !errors.Is(err, broken) {
+		t.Errorf("store after a failed write: %v", err)
+	}
 	f.deleteErr = broken
 	if err := g.DeleteRange(1, 1); !errors.Is(err, broken) || failures.Load() != 2 {
 		t.Errorf("delete: %v, failures %d", err, failures.Load())

@@ -56,6 +56,14 @@ func (e *Early) Writing(entries []*raft.Log) (durable func()) {
 	}
 }
 
+// Unwritten returns the index of the last entry that followers may get although it is not on this node's disk, or 0.
+func (e *Early) Unwritten() uint64 {
+	if w := e.unfinished.Load(); w != nil {
+		return w.entries[len(w.entries)-1].Index
+	}
+	return 0
+}
+
 // onlyCommands reports whether there are entries, and none of them is Raft's own. A change of the members takes effect
 // on each node that stores it, so it keeps the usual order.
 func onlyCommands(entries []*raft.Log) bool {

@@ -37,7 +37,7 @@ func (t transport) AppendEntriesPipeline(id raft.ServerID, target raft.ServerAdd
 // connection only when it sends.
 const repeatEvery = 100 * time.Millisecond
 
-// pipeline is used by one goroutine of Raft, except for Close.
+// pipeline is used by one goroutine at a time, except for Close.
 type pipeline struct {
 	raft.AppendPipeline
 	last   raft.AppendEntriesRequest // what the follower knows after the last message, without entries
