@@ -25,7 +25,7 @@ type benchCmd struct {
 	Growth    benchGrowthCmd    `cmd:"" help:"How the speed of appends changes while runs, events, readers or leases grow."`
 	Capacity  benchCapacityCmd  `cmd:"" help:"What open runs, appends and readers cost a node in memory, disk and CPU."`
 	Sustained benchSustainedCmd `cmd:"" help:"Speed and memory of a new cluster under a long, steady load."`
-	Floor     benchFloorCmd     `cmd:"" help:"The shortest possible time for one append on this machine."`
+	Floor     benchFloorCmd     `cmd:"" help:"How long the round trips and syncs of one append take on this machine."`
 }
 
 // roles has the addresses of a cluster's leader and followers, as host:port.
