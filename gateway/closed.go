@@ -61,7 +61,7 @@ func (n *closedNode) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	case r.URL.Path == "/metrics":
 		if err := n.access.Check(r, event.MayObserve); err != nil {
 			p := response.ProblemOf(err)
-			p.Send(w)
+			p.Send(w, r)
 			return
 		}
 		n.metrics.ServeHTTP(w, r)
@@ -73,7 +73,7 @@ func (n *closedNode) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		if err := n.access.Check(r, ""); err != nil {
 			p = response.ProblemOf(err)
 		}
-		p.Send(w)
+		p.Send(w, r)
 	}
 }
 

@@ -59,7 +59,7 @@ func (g *pageGuard) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if refused := g.check(r); refused != nil {
 		g.log(r, refused)
 		p := response.ProblemOf(refused)
-		p.Send(w)
+		p.Send(w, r)
 		return
 	}
 	if origin := r.Header["Origin"]; len(origin) > 0 {

@@ -41,7 +41,7 @@ func (p *pages) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	for _, o := range origins {
 		if len(p.origins) > 0 && !slices.ContainsFunc(p.origins, func(known Origin) bool { return known.text == o }) {
 			refused := response.ProblemOf(&originRefused{"Origin"})
-			refused.Send(w)
+			refused.Send(w, r)
 			return
 		}
 	}

@@ -89,7 +89,7 @@ func (g *Gateway) writeProblem(c *gin.Context, err error) {
 		g.logger.Error("request failed", "method", c.Request.Method, "route", c.FullPath(), "error", err)
 	}
 	g.metrics.problems.WithLabelValues(p.Code).Inc()
-	p.Send(c.Writer)
+	p.Send(c.Writer, c.Request)
 }
 
 var errPanic = errors.New("a handler panicked")

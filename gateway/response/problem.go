@@ -252,9 +252,14 @@ var conditions = []struct {
 // Status returns the status of the answer.
 func (p *Problem) Status() int { return p.status }
 
-// Send answers with the problem.
-func (p *Problem) Send(w http.ResponseWriter) {
+// Send answers r with the problem.
+func (p *Problem) Send(w http.ResponseWriter, r *http.Request) {
 	h := w.Header()
+	if r.ContentLength < 0 && r.ProtoMajor == 1 {
+		// To keep the connection, net/http would first read the rest of the body. But the client of a stream waits for
+		// the answer before it ends its body.
+		h.Set("Connection", "close")
+	}
 	h["Content-Type"] = contentTypeProblem
 	if p.retry {
 		h.Set("Retry-After", "1")
