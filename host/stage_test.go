@@ -211,14 +211,18 @@ func (a *actor) listen(ctx context.Context, url string) {
 		if err != nil {
 			continue
 		}
-		id, lines := "", bufio.NewScanner(resp.Body)
+		id, data, lines := "", "", bufio.NewScanner(resp.Body)
 		lines.Buffer(nil, 4<<20)
 		for lines.Scan() {
 			if v, ok := strings.CutPrefix(lines.Text(), "id: "); ok {
 				id = v
 			}
 			if v, ok := strings.CutPrefix(lines.Text(), "data: "); ok {
-				a.hear(ctx, id, []byte(v))
+				data = v
+			}
+			if lines.Text() == "" && data != "" { // without this line, the connection was cut inside the event
+				a.hear(ctx, id, []byte(data))
+				data = ""
 			}
 		}
 		resp.Body.Close()
