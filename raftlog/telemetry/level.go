@@ -22,6 +22,12 @@ var milder = map[string]hclog.Level{
 	"peer has newer term, stopping replication": hclog.Info, // there is another leader
 }
 
+// harmless lists messages with the level ERROR that are normal if they have this cause.
+var harmless = map[string]error{
+	"failed to get log":       raft.ErrLogNotFound,          // the entry was compacted, and the other node gets a snapshot
+	"failed to take snapshot": raft.ErrNothingNewToSnapshot, // the node has started, and has not applied an entry yet
+}
+
 // sensible returns the right level for a message.
 func sensible(l hclog.Level, msg string, args []any) hclog.Level {
 	if l != hclog.Error {
@@ -30,10 +36,9 @@ func sensible(l hclog.Level, msg string, args []any) hclog.Level {
 	if m, ok := milder[msg]; ok {
 		return m
 	}
-	if msg == "failed to get log" {
+	if cause := harmless[msg]; cause != nil {
 		for _, a := range args {
-			// The entry was compacted. The other node gets a snapshot.
-			if err, ok := a.(error); ok && errors.Is(err, raft.ErrLogNotFound) {
+			if err, ok := a.(error); ok && errors.Is(err, cause) {
 				return hclog.Info
 			}
 		}

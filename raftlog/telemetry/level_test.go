@@ -24,6 +24,7 @@ func TestLevels(t *testing.T) {
 		"failed to decode incoming command":         {nil, "level=DEBUG"},
 		"peer has newer term, stopping replication": {nil, "level=INFO"},
 		"failed to get log":                         {[]any{"index", 7, "error", raft.ErrLogNotFound}, "level=INFO"},
+		"failed to take snapshot":                   {[]any{"index", 7, "error", raft.ErrNothingNewToSnapshot}, "level=INFO"},
 		"failed to commit logs":                     {[]any{"error", errors.New("no space")}, "level=ERROR"},
 	} {
 		var out bytes.Buffer
