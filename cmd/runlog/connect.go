@@ -88,7 +88,7 @@ func distrust(err error) string {
 	var problem *client.Problem
 	switch {
 	case errors.As(err, new(x509.UnknownAuthorityError)):
-		return "name the access file of this cluster with --access or RUNLOG_ACCESS. It has the CA"
+		return "name the access file of this cluster with --access or RUNLOG_ACCESS. It has the CA. If the CA was replaced, copy \"ca\" from the new operator.json into your access file"
 	case errors.As(err, new(x509.HostnameError)):
 		return "use an address that the certificate has, or add this one: runlog secure pki --node ID=HOST,HOST"
 	case errors.As(err, &problem) && problem.Code == "unauthenticated":
