@@ -67,6 +67,9 @@ func (c *benchAppendCmd) Run(ctx context.Context, t *terminal) error {
 		if ctx.Err() != nil {
 			return context.Cause(ctx)
 		}
+		if result.Requests == 0 && result.Errors > 0 {
+			return errors.New("all appends have failed")
+		}
 	}
 	return nil
 }

@@ -31,8 +31,20 @@ func (c *benchReadersCmd) Validate() error {
 			return positive("readers")
 		}
 	}
-	return positives("rate", c.Rate, "writers", c.Writers, "duration", int(c.Duration), "size", c.Size)
+	if err := positives("rate", c.Rate, "writers", c.Writers, "duration", int(c.Duration), "size", c.Size); err != nil {
+		return err
+	}
+	if c.Rate > maxReadersRate {
+		return fmt.Errorf("--rate must be at most %d", maxReadersRate)
+	}
+	if c.Duration < time.Second/time.Duration(c.Rate) {
+		return errors.New("--duration is too short for one event at this --rate")
+	}
+	return nil
 }
+
+// maxReadersRate is more events per second than one writer can append.
+const maxReadersRate = 1_000_000
 
 // readersPoint is the JSON of one measurement. Durations are in nanoseconds.
 type readersPoint struct {

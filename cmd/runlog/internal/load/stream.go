@@ -6,10 +6,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"net"
 	"net/http"
 	"strconv"
 	"sync"
+	"time"
 )
 
 // Stream is one POST /v1/append that many writers share.
@@ -34,9 +36,12 @@ func OpenStream(addr string) (*Stream, error) {
 		conn.Close()
 		return nil, err
 	}
+	silent := time.AfterFunc(ioTimeout, func() { conn.Close() })
+	defer silent.Stop()
 	resp, err := http.ReadResponse(bufio.NewReaderSize(conn, 64<<10), nil)
 	if err == nil && resp.StatusCode != http.StatusOK {
-		err = &StatusError{Status: resp.StatusCode}
+		reason, _ := io.ReadAll(io.LimitReader(resp.Body, 512)) // the status is enough if this fails
+		err = &StatusError{resp.StatusCode, string(reason)}
 	}
 	if err != nil {
 		conn.Close()
