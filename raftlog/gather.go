@@ -22,13 +22,13 @@ type gathering struct {
 // comeback says when the writers of a group are back.
 type comeback struct {
 	count uint64    // of the queue
-	until time.Time // later is too late
+	until time.Time // the limit of the wait
 }
 
 const (
 	// maxGather limits a wait, also after a very slow commit.
 	maxGather = 5 * time.Millisecond
-	// A wait in vain costs as much credit as missCost successful ones bring. Without credit, the next gatherPause groups
+	// A wait that reaches its limit costs as much credit as missCost successful ones bring. Without credit, the next gatherPause groups
 	// do not wait.
 	missCost    = 4
 	maxCredit   = 8 * missCost

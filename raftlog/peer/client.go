@@ -41,7 +41,7 @@ type node struct {
 	conn *conn
 }
 
-// conn is the connection of an rpc client. Its errors tell the calls that were not sent from those without an answer.
+// conn is the connection of an rpc client. Its errors say whether a call was certainly not sent.
 type conn struct {
 	net.Conn
 	client *rpc.Client

@@ -72,7 +72,7 @@ func (m *Matching) forward() {
 // match returns a, without the entries in the removed part of the log, and with a commit index that a proves.
 func (m *Matching) match(a *raft.AppendEntriesRequest) *raft.AppendEntriesRequest {
 	gone := m.removed(a)
-	last := a.PrevLogEntry + uint64(len(a.Entries))
+	last := lastIndex(a)
 	if gone == 0 && a.LeaderCommitIndex <= last {
 		return a
 	}

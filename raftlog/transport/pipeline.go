@@ -59,7 +59,7 @@ func (p *pipeline) AppendEntries(args *raft.AppendEntriesRequest, resp *raft.App
 		return nil, nil
 	}
 	sent := parcel(args) // this can shorten args
-	p.last = raft.AppendEntriesRequest{Term: args.Term, PrevLogEntry: args.PrevLogEntry + uint64(len(args.Entries)), LeaderCommitIndex: args.LeaderCommitIndex}
+	p.last = raft.AppendEntriesRequest{Term: args.Term, PrevLogEntry: lastIndex(args), LeaderCommitIndex: args.LeaderCommitIndex}
 	p.sentAt = now
 	stuck := time.AfterFunc(pipelineStall, func() { _ = p.Close() }) // this wakes the waiting send
 	defer stuck.Stop()
