@@ -30,6 +30,9 @@ type runChunks struct {
 	dropped int // elements before the slice, which keep their memory until the slice is copied
 }
 
+// memoryOf returns the bytes that a recent chunk needs. For a single small event, its places in the lists are about half.
+func memoryOf(c *stored.Chunk) int { return 128 + cap(c.Buf) + 4*cap(c.Starts) }
+
 func (r *recentChunks) add(s stored.StreamID, c *stored.Chunk) {
 	if r.byRun == nil {
 		r.byRun = make(map[stored.StreamID]runChunks)
@@ -38,7 +41,7 @@ func (r *recentChunks) add(s stored.StreamID, c *stored.Chunk) {
 	run.chunks = append(run.chunks, c)
 	r.byRun[s] = run
 	r.queue = append(r.queue, recentChunk{s, c})
-	r.bytes += cap(c.Buf) + 4*cap(c.Starts)
+	r.bytes += memoryOf(c)
 	for r.bytes > r.limit && r.head < len(r.queue) {
 		r.dropOldest()
 	}
@@ -50,7 +53,7 @@ func (r *recentChunks) dropOldest() {
 	if r.head++; r.head > len(r.queue)/2 {
 		r.queue, r.head = append([]recentChunk(nil), r.queue[r.head:]...), 0
 	}
-	r.bytes -= cap(old.chunk.Buf) + 4*cap(old.chunk.Starts)
+	r.bytes -= memoryOf(old.chunk)
 	run := r.byRun[old.sid]
 	if len(run.chunks) == 0 || run.chunks[0] != old.chunk {
 		return // its run was already removed
@@ -60,7 +63,7 @@ func (r *recentChunks) dropOldest() {
 		delete(r.byRun, old.sid)
 		return
 	}
-	if run.dropped++; run.dropped > 8+len(run.chunks)/4 {
+	if run.dropped++; run.dropped > len(run.chunks)/8 {
 		run = runChunks{chunks: slices.Clone(run.chunks)}
 	}
 	r.byRun[old.sid] = run
