@@ -18,7 +18,9 @@ type packer struct {
 }
 
 func newPacker() (*packer, error) {
-	enc, err := zstd.NewWriter(nil, zstd.WithEncoderConcurrency(1))
+	// Every node compresses every event. On recorded runs, the default level saves 3 % of the space, and takes up to 1.5
+	// times as long.
+	enc, err := zstd.NewWriter(nil, zstd.WithEncoderConcurrency(1), zstd.WithEncoderLevel(zstd.SpeedFastest))
 	if err != nil {
 		return nil, fmt.Errorf("fsm: zstd: %w", err)
 	}
