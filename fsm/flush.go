@@ -88,6 +88,12 @@ func (f *flusher) run(st *stored.Store) {
 	upkeep := time.NewTicker(chores.Every)
 	defer upkeep.Stop()
 	defer chores.Stop()
+	age := 0 // of the active overlay, in intervals
+	flush := func() {
+		age = 0
+		tick.Reset(f.cfg.FlushInterval)
+		chores.NoteFlushed(f.flush())
+	}
 	for {
 		select {
 		case <-f.quit:
@@ -95,9 +101,11 @@ func (f *flusher) run(st *stored.Store) {
 			}
 			return
 		case <-f.kick:
-			chores.NoteFlushed(f.flush())
+			flush()
 		case <-tick.C:
-			chores.NoteFlushed(f.flush())
+			if age++; f.due(age) {
+				flush()
+			}
 		case <-upkeep.C:
 			chores.Work()
 			if err := f.state.noteDamage(st.NoteManifest()); err != nil {
@@ -113,6 +121,13 @@ func (f *flusher) run(st *stored.Store) {
 			}
 		}
 	}
+}
+
+// due reports whether the active overlay must be written at this age.
+func (f *flusher) due(age int) bool {
+	f.state.mu.RLock()
+	defer f.state.mu.RUnlock()
+	return age >= f.state.active.Intervals()
 }
 
 // flush writes one overlay and returns it, or returns nil if there is none. If the write fails or takes longer than
@@ -137,9 +152,6 @@ func (f *flusher) flush() *stored.Overlay {
 		f.cfg.beforeWrite()
 	}
 	err := s.store.Write(o, hung.Start)
-	if err == nil {
-		err = s.store.Synced()
-	}
 	hung.Stop()
 	if err != nil {
 		s.fatal(fmt.Errorf("fsm: flush up to index %d: %w", o.Meta.Index, err))

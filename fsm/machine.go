@@ -22,7 +22,7 @@ type Config struct {
 	// Logger gets the machine's log messages. If it is nil, they are dropped.
 	Logger *slog.Logger
 	// FlushInterval is how long a change can be only in memory before it is written to Badger. 0 means 500 ms. The Raft
-	// log has the change during this time.
+	// log has the change during this time. Changes of many runs wait up to six times as long.
 	FlushInterval time.Duration
 	// FlushTimeout is how long one flush can take. After that, the disk counts as hanging. 0 means 10 s. The limit is
 	// long, because a flush has many writes, can wait for Badger's own writes, and nobody waits for it. A busy disk is

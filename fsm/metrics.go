@@ -31,7 +31,7 @@ func newMetrics(reg prometheus.Registerer) *metrics {
 		flushSeconds: prometheus.NewHistogram(prometheus.HistogramOpts{
 			Name: "runlog_flush_seconds", Help: "Time to write one overlay to Badger.", Buckets: prometheus.ExponentialBuckets(1e-3, 2, 12)}),
 		flushBytes: prometheus.NewHistogram(prometheus.HistogramOpts{
-			Name: "runlog_flush_bytes", Help: "Estimated size of one overlay.", Buckets: prometheus.ExponentialBuckets(1<<10, 4, 7)}),
+			Name: "runlog_flush_bytes", Help: "Estimated size of one overlay.", Buckets: prometheus.ExponentialBuckets(1<<10, 4, 8)}),
 		merged: prometheus.NewCounter(prometheus.CounterOpts{
 			Name: "runlog_merged_runs_total", Help: "Ended runs whose segments were merged."}),
 		checkpoints: prometheus.NewCounter(prometheus.CounterOpts{

@@ -40,6 +40,13 @@ type Pair struct {
 	Deleted    bool
 }
 
+func (p Pair) writeTo(t target) error {
+	if p.Deleted {
+		return t.Delete(p.Key)
+	}
+	return t.Set(p.Key, p.Value)
+}
+
 // Set implements target.
 func (l *LargeFlush) Set(key, value []byte) error {
 	l.Pairs = append(l.Pairs, Pair{Key: key, Value: value})
@@ -53,12 +60,7 @@ func (l *LargeFlush) Delete(key []byte) error {
 }
 
 // writeLarge writes an overlay that no transaction takes; alive is called whenever the note or a part is on disk.
-func (s *Store) writeLarge(o *Overlay, alive func()) error {
-	l := &LargeFlush{Index: o.Meta.Index}
-	w := Writer{To: l, Packer: s.Packer}
-	if w.Overlay(o); w.Err != nil {
-		return w.Err
-	}
+func (s *Store) writeLarge(l *LargeFlush, alive func()) error {
 	if s.Dir() == "" {
 		return s.writeParts(l, alive)
 	}
@@ -73,36 +75,27 @@ func (s *Store) writeLarge(o *Overlay, alive func()) error {
 	return os.Remove(path)
 }
 
-// writeParts commits the pairs in their order, in transactions no larger than other flushes: whoever begins to read
+// writeParts commits the pairs in their order, in small transactions: whoever begins to read
 // waits for the one that is being committed.
 func (s *Store) writeParts(l *LargeFlush, alive func()) error {
 	return s.InParts(func() error {
 		for rest := l.Pairs; len(rest) > 0; alive() {
-			n := 0
-			err := s.Update(func(txn *badger.Txn) (err error) { n, err = s.part(txn, rest); return err })
-			if err != nil {
+			n := partLength(rest)
+			if err := s.commit(rest[:n]); err != nil {
 				return err
 			}
-			s.Flushes++
 			rest = rest[n:]
 		}
 		return nil
 	})
 }
 
-// part puts the first pairs into a transaction, and returns how many.
-func (s *Store) part(txn *badger.Txn, pairs []Pair) (n int, err error) {
-	err = s.number(&Writer{To: txn})
-	for bytes := 0; err == nil && n < min(len(pairs), cutKeys) && bytes < cutBytes; n++ {
-		p := &pairs[n]
-		if p.Deleted {
-			err = txn.Delete(p.Key)
-		} else {
-			err = txn.Set(p.Key, p.Value)
-		}
-		bytes += len(p.Key) + len(p.Value) + keyOverhead
+// partLength returns how many of the pairs belong to the next transaction.
+func partLength(pairs []Pair) (n int) {
+	for bytes := 0; n < min(len(pairs), cutKeys) && bytes < cutBytes; n++ {
+		bytes += len(pairs[n].Key) + len(pairs[n].Value) + keyOverhead
 	}
-	return n, err
+	return n
 }
 
 // finishLargeFlush writes what an interrupted large flush has noted, unless all of it is there.

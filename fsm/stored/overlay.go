@@ -4,16 +4,6 @@ import (
 	"github.com/runlog/runlog/event"
 )
 
-// Limits of an overlay. At the first pair, Apply requests a flush. At the second pair, it waits for the flusher. Then one
-// more entry can still be added (event.MaxEntryCost). large_flush.go writes overlays that are too large for a transaction.
-const (
-	cutBytes = 1 << 20
-	cutKeys  = 8000
-
-	fullBytes = 2 << 20
-	fullKeys  = 16000
-)
-
 // keyOverhead is what Badger accounts per entry beside key and value, rounded up.
 const keyOverhead = 48
 
@@ -46,6 +36,8 @@ type Overlay struct {
 
 	Bytes int // estimated size of the transaction that writes it
 	Keys  int
+	// continued is the number of logs that have records in this overlay and before it.
+	continued int
 
 	Written *View // of the store right after this was written to it
 }
@@ -104,12 +96,6 @@ func (o *Overlay) Grow(size int) {
 	o.Keys++
 	o.Bytes += size + keyOverhead
 }
-
-// WantsCut reports whether the overlay should be written soon.
-func (o *Overlay) WantsCut() bool { return o.Bytes >= cutBytes || o.Keys >= cutKeys }
-
-// Full reports whether the overlay must take no more entries.
-func (o *Overlay) Full() bool { return o.Bytes >= fullBytes || o.Keys >= fullKeys }
 
 // Dirty reports whether there is anything to write; the applied index alone counts too.
 func (o *Overlay) Dirty(flushed uint64) bool { return o.Meta.Index > flushed }
@@ -248,6 +234,9 @@ func (o *Overlay) chunkOf(r *LogHead) *Chunk {
 		c = &Chunk{First: r.Tail, chainBefore: r.Chain}
 		o.Chunks[r.SID] = c
 		o.Grow(64)
+		if r.Tail > 0 {
+			o.continued++
+		}
 	}
 	return c
 }

@@ -14,23 +14,33 @@ import (
 // Write commits an overlay in one transaction: never a WriteBatch, which may commit half of it. One that is too
 // large for that takes longer; alive is called whenever it has come on.
 func (s *Store) Write(o *Overlay, alive func()) error {
-	txn := s.NewTransaction(true)
-	defer txn.Discard()
-	w := Writer{To: txn, Packer: s.Packer}
-	w.Overlay(o)
-	err := s.number(&w)
-	if err == nil {
-		err = txn.Commit()
+	l := &LargeFlush{Index: o.Meta.Index, Pairs: make([]Pair, 0, o.Keys+1)}
+	w := Writer{To: l, Packer: s.Packer}
+	if w.Overlay(o); w.Err != nil {
+		return w.Err
 	}
-	switch {
-	case errors.Is(err, badger.ErrTxnTooBig):
-		txn.Discard() // as long as it is open Badger keeps all that is replaced
-		err = s.writeLarge(o, alive)
-	case err == nil:
-		s.Flushes++
+	err := s.commit(l.Pairs)
+	if errors.Is(err, badger.ErrTxnTooBig) {
+		err = s.writeLarge(l, alive)
 	}
 	if err == nil {
 		o.Written = NewStoreView(s) // here, where nobody waits for it
+	}
+	return err
+}
+
+// commit writes pairs and the number of the flush in one transaction.
+func (s *Store) commit(pairs []Pair) error {
+	err := s.Update(func(txn *badger.Txn) error {
+		for _, p := range pairs {
+			if err := p.writeTo(txn); err != nil {
+				return err
+			}
+		}
+		return s.number(&Writer{To: txn})
+	})
+	if err == nil {
+		s.Flushes++
 	}
 	return err
 }

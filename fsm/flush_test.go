@@ -1,0 +1,83 @@
+package fsm
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/runlog/runlog/event"
+)
+
+func numberedRun(i int) event.RunID { return event.RunID(fmt.Sprint("r", i)) }
+
+// appendToRuns appends an event to each of the first n numbered runs.
+func (m *machine) appendToRuns(t *testing.T, n int, raw string) {
+	t.Helper()
+	commands := make([]event.Command, n)
+	for i := range commands {
+		commands[i] = batch(t, numberedRun(i), raw)
+	}
+	for entry := range slices.Chunk(commands, 100) {
+		for _, r := range m.do(t, entry...) {
+			if r.Refusal != nil {
+				t.Fatal(r.Refusal)
+			}
+		}
+	}
+}
+
+// TestFlushesOfManyRuns: changes of many runs wait longer for their flush, so that it has several events of each run.
+// But they do not wait without a limit.
+func TestFlushesOfManyRuns(t *testing.T) {
+	t.Parallel()
+	for runs, wait := range map[int]time.Duration{100: 500 * time.Millisecond, 2000: 2 * time.Second, 3200: 3 * time.Second} {
+		synctest.Test(t, func(t *testing.T) {
+			var flushes atomic.Int32
+			cfg := Config{InMemory: true, Fatal: func(err error) { t.Error(err) }, beforeWrite: func() { flushes.Add(1) }}
+			m := &machine{must(Open(cfg)), cfg}
+			defer m.close(t)
+			m.appendToRuns(t, runs, started)
+			m.flushNow(t)
+			synctest.Wait()
+			flushes.Store(0)
+
+			for i := range 3 {
+				m.appendToRuns(t, runs, custom(i))
+			}
+			time.Sleep(wait - time.Millisecond)
+			if n := flushes.Load(); n != 0 {
+				t.Errorf("%d runs: %d flushes before %s", runs, n, wait)
+			}
+			time.Sleep(2 * time.Millisecond)
+			if n := flushes.Load(); n != 1 || m.flushedIndex() != m.Applied() {
+				t.Errorf("%d runs: %d flushes after %s, up to index %d of %d", runs, n, wait, m.flushedIndex(), m.Applied())
+			}
+		})
+	}
+}
+
+// TestManyRunsAfterACrash: a flush of many runs is complete, also if it needs more than one transaction.
+func TestManyRunsAfterACrash(t *testing.T) {
+	t.Parallel()
+	const runs = 5000
+	dir := t.TempDir()
+	m := open(t, dir)
+	want := []string{started, fmt.Sprintf(`{"type":"CUSTOM","name":%q,"value":1}`, strings.Repeat("n", 400))}
+	m.appendToRuns(t, runs, want[0])
+	m.flushNow(t)
+	m.appendToRuns(t, runs, want[1])
+	m.flushNow(t)
+	m.crash(t)
+
+	m = open(t, dir)
+	defer m.close(t)
+	for i := range runs {
+		if got := m.raws(t, numberedRun(i), 0); !slices.Equal(got, want) {
+			t.Fatalf("run %d has %q", i, got)
+		}
+	}
+}

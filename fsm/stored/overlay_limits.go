@@ -1,0 +1,29 @@
+package stored
+
+// A flush writes a head, a segment and usually a producer for each log that got records, also for a single record. If
+// thousands of runs shared a small overlay, each append would cost these three keys, and segments would be too small to
+// compress. So the limits of an overlay grow with the number of logs that it continues.
+const (
+	cutBytes = 1 << 20
+	cutKeys  = 8000
+
+	bytesPerLog     = 4 << 10
+	keysPerLog      = 8
+	logsPerInterval = 512
+	mostLogs        = 2560 // more logs do not raise the limits
+)
+
+// WantsCut reports whether the overlay should be written soon.
+func (o *Overlay) WantsCut() bool { return o.reaches(cutBytes, cutKeys) }
+
+// Full reports whether the overlay must take no more entries. The last entry can exceed the limit by event.MaxEntryCost.
+func (o *Overlay) Full() bool { return o.reaches(2*cutBytes, 2*cutKeys) }
+
+// reaches reports whether the overlay has this size in addition to the space for its continued logs.
+func (o *Overlay) reaches(bytes, keys int) bool {
+	logs := min(o.continued, mostLogs)
+	return o.Bytes >= bytes+logs*bytesPerLog || o.Keys >= keys+logs*keysPerLog
+}
+
+// Intervals returns after how many flush intervals the overlay should be written, also if it is still small.
+func (o *Overlay) Intervals() int { return 1 + min(o.continued, mostLogs)/logsPerInterval }
