@@ -13,7 +13,7 @@ import (
 // samples for each entry, and the library's sink builds a name and copies its summary for each of them. The summaries
 // here have the same names, labels and quantiles.
 type sink struct {
-	gometrics.MetricSink
+	collectingSink
 
 	mu        sync.RWMutex
 	summaries map[string]prometheus.Summary // by the parts of name and labels, each followed by a zero byte
@@ -68,6 +68,7 @@ func (s *sink) Describe(chan<- *prometheus.Desc) {}
 
 // Collect implements prometheus.Collector.
 func (s *sink) Collect(to chan<- prometheus.Metric) {
+	s.collectingSink.Collect(to)
 	s.mu.RLock()
 	defer s.mu.RUnlock()
 	for _, summary := range s.summaries {
