@@ -1,6 +1,7 @@
 package transport
 
 import (
+	"runtime"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -37,10 +38,25 @@ func NewEarly(t Full, committed func() uint64) *Early {
 // Writing sends entries that are about to be written to the log. It does not wait for the network. The caller calls
 // durable when they are on disk, before the next write. If it does not, nothing is sent early any more.
 func (e *Early) Writing(entries []*raft.Log) (durable func()) {
+	w := e.offer(entries)
+	if w == nil {
+		return func() {}
+	}
+	// The pipelines run first, because the followers have the longer way. Otherwise the caller's sync blocks this thread,
+	// and they wait until the runtime has woken another one.
+	runtime.Gosched()
+	return func() {
+		close(w.durable)
+		e.unfinished.Store(nil)
+	}
+}
+
+// offer gives entries to the pipelines. It returns nil if they must not be sent early.
+func (e *Early) offer(entries []*raft.Log) *write {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	if len(e.pipelines) == 0 || !onlyCommands(entries) || e.unfinished.Load() != nil {
-		return func() {}
+		return nil
 	}
 	w := &write{entries: entries, committed: e.committed(), durable: make(chan struct{})}
 	e.unfinished.Store(w)
@@ -50,10 +66,7 @@ func (e *Early) Writing(entries []*raft.Log) (durable func()) {
 		default: // the follower is slow, and gets the entries from Raft
 		}
 	}
-	return func() {
-		close(w.durable)
-		e.unfinished.Store(nil)
-	}
+	return w
 }
 
 // Unwritten returns the index of the last entry that followers may get although it is not on this node's disk, or 0.
