@@ -106,9 +106,9 @@ func (d *deliverer) run(ctx context.Context, watch Watch, reader Reader, live *f
 	}
 }
 
-// yieldEvery is the number of readers after which other goroutines can run. To write to so many takes a fraction of a
+// yieldEvery is the number of readers after which other goroutines can run. To write to so many takes less than a
 // millisecond.
-const yieldEvery = 16
+const yieldEvery = 64
 
 // each calls f for each waiting receiver, and wakes the others, because they may have read before the last change.
 func (d *deliverer) each(f func(*receiver)) {

@@ -68,7 +68,7 @@ func (d *Direct) Write(chunk []byte) (rest []byte, err error) {
 
 func (d *Direct) try(fd uintptr) (done bool) {
 	for {
-		n, err := syscall.Write(int(fd), d.left)
+		n, err := send(fd, d.left)
 		switch err {
 		case nil:
 			d.left = d.left[n:]
