@@ -1,8 +1,7 @@
 package event
 
-// MaxEntryCost is the limit for the sum of [Cost] over the commands of one entry. Then the changes of an entry fit into
-// one transaction of the state machine. A single command can exceed it, such as the deletion of a large thread. Its
-// changes are written more slowly.
+// MaxEntryCost is the limit for the sum of [Cost] over the commands of one entry. It limits the memory and the time that
+// the state machine needs for an entry. A single command can exceed it, such as the deletion of a large thread.
 const MaxEntryCost = 5 << 20
 
 // costFixed is what each command can write in addition to its own content: a head, a producer's record, the thread's

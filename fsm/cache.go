@@ -10,9 +10,9 @@ import (
 
 const (
 	cachedRuns      = 16 << 10
-	cachedProducers = 4 << 10  // runs whose producers are in memory
-	cachedUsedIDs   = 2 << 20  // ids of all runs, about 21 bytes each
-	cachedUsedRuns  = 64 << 10 // open runs whose used ids are in memory
+	cachedProducers = cachedRuns // runs whose producers are in memory
+	cachedUsedIDs   = 2 << 20    // ids of all runs, about 21 bytes each
+	cachedUsedRuns  = 64 << 10   // open runs whose used ids are in memory
 
 	cachedThreads    = 16 << 10
 	cachedPlaces     = 4 << 10

@@ -105,6 +105,8 @@ func (f *flusher) run(st *stored.Store) {
 		case <-tick.C:
 			if age++; f.due(age) {
 				flush()
+			} else {
+				chores.NoteLoad()
 			}
 		case <-upkeep.C:
 			chores.Work()

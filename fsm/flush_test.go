@@ -34,7 +34,7 @@ func (m *machine) appendToRuns(t *testing.T, n int, raw string) {
 // But they do not wait without a limit.
 func TestFlushesOfManyRuns(t *testing.T) {
 	t.Parallel()
-	for runs, wait := range map[int]time.Duration{100: 500 * time.Millisecond, 2000: 2 * time.Second, 3200: 3 * time.Second} {
+	for runs, wait := range map[int]time.Duration{100: 500 * time.Millisecond, 2000: 2 * time.Second, 2900: 3 * time.Second} {
 		synctest.Test(t, func(t *testing.T) {
 			var flushes atomic.Int32
 			cfg := Config{InMemory: true, Fatal: func(err error) { t.Error(err) }, beforeWrite: func() { flushes.Add(1) }}
@@ -60,17 +60,22 @@ func TestFlushesOfManyRuns(t *testing.T) {
 	}
 }
 
-// TestManyRunsAfterACrash: a flush of many runs is complete, also if it needs more than one transaction.
-func TestManyRunsAfterACrash(t *testing.T) {
+// TestManyRunsInParts: a flush of many runs is complete, also if it needs more than one transaction.
+func TestManyRunsInParts(t *testing.T) {
 	t.Parallel()
-	const runs = 5000
+	const runs = 2900
 	dir := t.TempDir()
 	m := open(t, dir)
-	want := []string{started, fmt.Sprintf(`{"type":"CUSTOM","name":%q,"value":1}`, strings.Repeat("n", 400))}
+	// The event and its open span are a little too small for the value log, so both count for the transaction.
+	want := []string{started, fmt.Sprintf(`{"type":"STEP_STARTED","stepName":%q}`, strings.Repeat("n", 400))}
 	m.appendToRuns(t, runs, want[0])
-	m.flushNow(t)
+	m.flusher.stop()
+	before := m.store.Flushes
 	m.appendToRuns(t, runs, want[1])
-	m.flushNow(t)
+	m.flusher.flush()
+	if parts := m.store.Flushes - before; parts < 2 {
+		t.Errorf("the flush had %d transactions", parts)
+	}
 	m.crash(t)
 
 	m = open(t, dir)

@@ -30,8 +30,11 @@ type runChunks struct {
 	dropped int // elements before the slice, which keep their memory until the slice is copied
 }
 
-// memoryOf returns the bytes that a recent chunk needs. For a single small event, its places in the lists are about half.
-func memoryOf(c *stored.Chunk) int { return 128 + cap(c.Buf) + 4*cap(c.Starts) }
+// chunkOverhead is the approximate size of a chunk's struct and of the references to it.
+const chunkOverhead = 128
+
+// memoryOf returns the bytes that a recent chunk needs.
+func memoryOf(c *stored.Chunk) int { return chunkOverhead + cap(c.Buf) + 4*cap(c.Starts) }
 
 func (r *recentChunks) add(s stored.StreamID, c *stored.Chunk) {
 	if r.byRun == nil {

@@ -15,9 +15,9 @@ import (
 	"github.com/runlog/runlog/internal/durable"
 )
 
-// A transaction of Badger can have at least 1.8 MB and 19,000 keys. Large values do not count. Most overlays are smaller,
-// but one entry can change more, and one command can delete a thread of any size. If the node could not write such a
-// change, it would stop, and stop again after each restart.
+// A transaction of Badger can have at least 1.8 MB and 19,000 keys. Large values do not count. Most overlays are smaller.
+// But thousands of runs can change more, and one command can delete a thread of any size. If the node could not write
+// such a change, it would stop, and stop again after each restart.
 //
 // So a flush that does not fit is first written to a file, and then to the database in parts. If the node is interrupted,
 // it continues at the next start. Meanwhile, the frozen overlay hides the parts from readers that look there first.
@@ -28,7 +28,7 @@ const LargeFlushFile = "large-flush"
 
 const largeFlushVersion = 1
 
-// LargeFlush collects what a writer writes.
+// LargeFlush collects what a writer writes. It goes to the file only if it is too large for one transaction.
 type LargeFlush struct {
 	Index uint64 // the last log entry that it includes; its meta, written last, has it too
 	Pairs []Pair

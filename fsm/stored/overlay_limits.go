@@ -10,20 +10,23 @@ const (
 	bytesPerLog     = 4 << 10
 	keysPerLog      = 8
 	logsPerInterval = 512
-	mostLogs        = 2560 // more logs do not raise the limits
+
+	// cutLogs limits the logs with new records. With more, most flushes would need several transactions, and lists
+	// would hold the state's lock too long.
+	cutLogs = 3000
 )
 
 // WantsCut reports whether the overlay should be written soon.
-func (o *Overlay) WantsCut() bool { return o.reaches(cutBytes, cutKeys) }
+func (o *Overlay) WantsCut() bool { return o.reaches(cutBytes, cutKeys, cutLogs) }
 
 // Full reports whether the overlay must take no more entries. The last entry can exceed the limit by event.MaxEntryCost.
-func (o *Overlay) Full() bool { return o.reaches(2*cutBytes, 2*cutKeys) }
+func (o *Overlay) Full() bool { return o.reaches(2*cutBytes, 2*cutKeys, 2*cutLogs) }
 
-// reaches reports whether the overlay has this size in addition to the space for its continued logs.
-func (o *Overlay) reaches(bytes, keys int) bool {
-	logs := min(o.continued, mostLogs)
-	return o.Bytes >= bytes+logs*bytesPerLog || o.Keys >= keys+logs*keysPerLog
+// reaches reports whether the overlay has reached one of these limits. Continued logs raise the first two.
+func (o *Overlay) reaches(bytes, keys, logs int) bool {
+	continued := min(o.continued, cutLogs)
+	return o.Bytes >= bytes+continued*bytesPerLog || o.Keys >= keys+continued*keysPerLog || len(o.Chunks) >= logs
 }
 
 // Intervals returns after how many flush intervals the overlay should be written, also if it is still small.
-func (o *Overlay) Intervals() int { return 1 + min(o.continued, mostLogs)/logsPerInterval }
+func (o *Overlay) Intervals() int { return 1 + min(o.continued, cutLogs)/logsPerInterval }

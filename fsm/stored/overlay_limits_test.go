@@ -13,7 +13,8 @@ func TestOverlayLimits(t *testing.T) {
 		"one log":             {1, LogHead{Tail: 5}, 1, 2},
 		"new logs":            {2048, LogHead{}, 1, 2},
 		"continued logs":      {2048, LogHead{Tail: 5}, 9, 10},
-		"more than the limit": {60_000, LogHead{Tail: 5}, 11, 12},
+		"the largest overlay": {2999, LogHead{Tail: 5}, 12, 13},
+		"one record of each":  {60_000, LogHead{Tail: 5}, 1, 3},
 	} {
 		o, i, raw := NewOverlay(), 0, make([]byte, 500)
 		fill := func(until func() bool) int {

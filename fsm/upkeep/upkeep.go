@@ -61,6 +61,9 @@ func (c *Chores) Owed() (int64, error) {
 	return c.reclaimer.removed, err
 }
 
+// NoteLoad records that changes wait for a later flush.
+func (c *Chores) NoteLoad() { c.loaded = true }
+
 // NoteFlushed records the marks that a flush wrote. o is nil if there was nothing to flush.
 func (c *Chores) NoteFlushed(o *stored.Overlay) {
 	if c.loaded = o != nil; !c.loaded {
