@@ -2,6 +2,7 @@ package memory
 
 import (
 	"context"
+	"runtime"
 	"runtime/debug"
 	"runtime/metrics"
 	"time"
@@ -16,8 +17,8 @@ const (
 	// growthLoss is how much smaller the growth becomes in a second without a collection.
 	growthLoss = 2 << 20
 	// enough is the size above which the heap grows only by leastGrowth, or by as much as the collector has to read. So the time
-	// for collections stays in proportion to the data.
-	enough = 224 << 20
+	// for collections stays in proportion to the data. The whole process needs about 60 MiB more.
+	enough = 176 << 20
 	// mostPercent limits the growth of a heap that becomes much larger before the pace is adapted again.
 	mostPercent = 400
 )
@@ -33,14 +34,27 @@ func Pace(ctx context.Context) {
 	tick := time.NewTicker(paceEvery)
 	defer tick.Stop()
 	p := pace{growth: leastGrowth}
+	debug.SetGCPercent(p.next(readHeap()))
+	collected := nextCollection()
 	for {
-		debug.SetGCPercent(p.next(readHeap()))
 		select {
 		case <-tick.C:
+			debug.SetGCPercent(p.next(readHeap()))
+		case <-collected:
+			// The percentage now applies to another size. While Badger merges tables, this can be twice the last one.
+			collected = nextCollection()
+			debug.SetGCPercent(p.percent(readHeap()))
 		case <-ctx.Done():
 			return
 		}
 	}
+}
+
+// nextCollection returns a channel that is closed soon after the next garbage collection.
+func nextCollection() <-chan struct{} {
+	done := make(chan struct{})
+	runtime.AddCleanup(new(*byte), func(done chan struct{}) { close(done) }, done) // a pointer never shares its memory
+	return done
 }
 
 // heap is what the runtime knows after a garbage collection.
@@ -56,7 +70,7 @@ type pace struct {
 	collections uint64
 }
 
-// next returns the growth as the percentage that [debug.SetGCPercent] needs.
+// next adapts the growth to the collections since its last call, and returns the new percentage.
 func (p *pace) next(h heap) int {
 	switch n := h.collections - p.collections; {
 	case n > 1:
@@ -65,6 +79,11 @@ func (p *pace) next(h heap) int {
 		p.growth = max(p.growth-growthLoss, leastGrowth)
 	}
 	p.collections = h.collections
+	return p.percent(h)
+}
+
+// percent returns the growth as the percentage that [debug.SetGCPercent] needs.
+func (p *pace) percent(h heap) int {
 	growth := max(min(p.growth, enough-h.live), leastGrowth, h.read)
 	return int(min(growth*100/max(h.live, 1<<20)+1, mostPercent))
 }

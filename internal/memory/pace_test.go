@@ -22,7 +22,7 @@ func TestPace(t *testing.T) {
 		{"some appends", 10 * mib, 20 * mib, 5 * mib, leastGrowth},
 		{"many appends", 60 * mib, 20 * mib, 5 * mib, 60 * mib},
 		{"more than that", 1000 * mib, 40 * mib, 5 * mib, mostGrowth},
-		{"much data", 1000 * mib, 150 * mib, 20 * mib, 74 * mib},
+		{"much data", 1000 * mib, 150 * mib, 20 * mib, 26 * mib},
 		{"much data with pointers", 60 * mib, 500 * mib, 200 * mib, 200 * mib},
 	} {
 		p, h, since := pace{growth: leastGrowth}, heap{live: c.live, read: c.read}, int64(0)
@@ -56,4 +56,17 @@ func TestReadHeap(t *testing.T) {
 	if now := debug.SetGCPercent(123); now != 123 {
 		t.Errorf("the percentage is %d after the end", now)
 	}
+}
+
+// TestNextCollection: the channel is closed by a collection, and not before.
+func TestNextCollection(t *testing.T) {
+	defer debug.SetGCPercent(debug.SetGCPercent(-1))
+	collected := nextCollection()
+	select {
+	case <-collected:
+		t.Fatal("closed without a collection")
+	default:
+	}
+	runtime.GC()
+	<-collected
 }
