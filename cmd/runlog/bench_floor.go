@@ -1,6 +1,7 @@
 package main
 
 import (
+	"context"
 	"fmt"
 	"io"
 	"net"
@@ -15,10 +16,11 @@ import (
 // answer, the leader's fdatasync, the round trip to a follower and the follower's fdatasync. The floor
 // is their sum. If each node has its own disk, the two syncs overlap.
 type benchFloorCmd struct {
-	Data   string `help:"A directory on the disk to measure." default:"." placeholder:"DIR"`
-	Rounds int    `help:"How often each part is measured." default:"2000"`
-	Size   int    `help:"Bytes that are written and sent." default:"512"`
-	Output string `short:"o" enum:"text,json" default:"text" help:"text or json."`
+	Data    string `help:"A directory on the disk to measure." default:"." placeholder:"DIR"`
+	Rounds  int    `help:"How often each part is measured. With --readers, at most 40 times." default:"2000"`
+	Size    int    `help:"Bytes that are written and sent." default:"512"`
+	Readers int    `help:"Measure the write of an event to this many readers, and not the parts of an append." placeholder:"N"`
+	Output  string `short:"o" enum:"text,json" default:"text" help:"text or json."`
 }
 
 // floorPoint is the JSON of the measurement. The values are medians in nanoseconds.
@@ -31,11 +33,17 @@ type floorPoint struct {
 
 // Validate rejects values with which nothing would be measured.
 func (c *benchFloorCmd) Validate() error {
+	if c.Readers < 0 {
+		return positive("readers")
+	}
 	return positives("rounds", c.Rounds, "size", c.Size)
 }
 
 // Run measures the parts one after the other and prints their sum.
-func (c *benchFloorCmd) Run(t *terminal) error {
+func (c *benchFloorCmd) Run(ctx context.Context, t *terminal) error {
+	if c.Readers > 0 {
+		return c.deliveries(ctx, t)
+	}
 	var p floorPoint
 	for _, part := range []struct {
 		into    *time.Duration

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/runlog/runlog/gateway/response"
+	"github.com/runlog/runlog/internal/socket"
 )
 
 // Direct writes to a reader's connection without waiting. So one goroutine can write to thousands of readers, and their
@@ -68,7 +69,7 @@ func (d *Direct) Write(chunk []byte) (rest []byte, err error) {
 
 func (d *Direct) try(fd uintptr) (done bool) {
 	for {
-		n, err := send(fd, d.left)
+		n, err := socket.Send(fd, d.left)
 		switch err {
 		case nil:
 			d.left = d.left[n:]

@@ -29,7 +29,7 @@ var ours = map[string][]string{
 	"docs":       {},
 	"js":         {},
 	"ui":         {},
-	"cmd/runlog": {"event", "fsm", "raftlog", "gateway", "client", "host", "secure", "internal/backend", "internal/diskspace", "internal/durable", "internal/freeport", "internal/memory", "internal/openfiles", "internal/tracing"},
+	"cmd/runlog": {"event", "fsm", "raftlog", "gateway", "client", "host", "secure", "internal/backend", "internal/diskspace", "internal/durable", "internal/freeport", "internal/memory", "internal/openfiles", "internal/socket", "internal/tracing"},
 
 	"internal/backend":   {"event", "fsm", "raftlog", "gateway", "internal/openfiles"},
 	"internal/diskspace": {},
@@ -38,6 +38,7 @@ var ours = map[string][]string{
 	"internal/freeport":  {},
 	"internal/memory":    {},
 	"internal/openfiles": {},
+	"internal/socket":    {},
 	"internal/tracing":   {"event", "gateway", "raftlog"},
 	"internal/watchdog":  {},
 }
@@ -72,7 +73,7 @@ var parts = map[string][]string{
 	"secure/pki": {"event", "secure", "internal/durable"},
 
 	"gateway/response": {"event", "raftlog"},
-	"gateway/flow":     {"gateway/response"},
+	"gateway/flow":     {"gateway/response", "internal/socket"},
 	"gateway/request":  {"event", "event/scan", "gateway/response", "gateway/flow"},
 	"gateway/access":   {"event", "raftlog", "gateway/response", "gateway/flow", "gateway/request"},
 	"gateway/replica":  {"event", "gateway/access", "gateway/response", "gateway/flow", "gateway/request"},
