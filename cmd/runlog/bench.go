@@ -132,34 +132,6 @@ func beginRun(ctx context.Context, cl *client.Client, run string) error {
 	return err
 }
 
-// benchDelta returns an event of size bytes. If size is too small, it returns the smallest possible event.
-func benchDelta(size int) []byte {
-	const head, tail = `{"type":"TEXT_MESSAGE_CONTENT","messageId":"m","delta":"`, `"}`
-	return []byte(head + filler(size-len(head)-len(tail)) + tail)
-}
-
-// benchBatch returns the body of an append: one event, or an array of events.
-func benchBatch(event []byte, n int) []byte {
-	if n == 1 {
-		return event
-	}
-	return []byte("[" + strings.Repeat(string(event)+",", n-1) + string(event) + "]")
-}
-
-// filler returns n bytes of text that does not compress too well.
-func filler(n int) string {
-	const alphabet = "abcdefghijklmnopqrstuvwxyz ABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789"
-	b := make([]byte, max(n, 1))
-	x := uint32(2463534242) // Marsaglia, "Xorshift RNGs" (2003): always the same text
-	for i := range b {
-		x ^= x << 13
-		x ^= x >> 17
-		x ^= x << 5
-		b[i] = alphabet[x%uint32(len(alphabet))]
-	}
-	return string(b)
-}
-
 // benchPatience is the time for a benchmark's preparation, because the machine may be busy.
 const benchPatience = 30 * time.Second
 

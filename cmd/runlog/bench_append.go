@@ -92,10 +92,15 @@ func (c *benchAppendCmd) measure(ctx context.Context, cl *client.Client, writers
 	if c.Streams > 0 {
 		return c.measureStreams(ctx, cl, prefix, writers, targets, body)
 	}
-	ops := make([]load.Op, writers)
-	for i := range ops {
-		w, err := c.newWriter(ctx, cl, fmt.Sprintf("%s-%d", prefix, i), targets[i%len(targets)], body)
-		if err != nil {
+	all, ops := make([]*writer, writers), make([]load.Op, writers)
+	var err error
+	for i := range all {
+		if all[i], err = c.newWriter(ctx, cl, fmt.Sprintf("%s-%d", prefix, i), targets[i%len(targets)], body); err != nil {
+			return load.Result{}, err
+		}
+	}
+	for i, w := range all { // only now, because a node closes a connection that sends nothing
+		if w.conn, err = load.Dial(targets[i%len(targets)]); err != nil {
 			return load.Result{}, err
 		}
 		defer w.conn.Close()
@@ -124,12 +129,13 @@ func (c *benchAppendCmd) measureStreams(ctx context.Context, cl *client.Client, 
 		if err := beginRun(ctx, cl, run); err != nil {
 			return load.Result{}, err
 		}
-		ops[i] = streams[i%len(streams)].Writer(fmt.Sprintf(`"runId":%q,"events":%s`, run, body))
+		send, members := streams[i%len(streams)].Writer(), fmt.Appendf(nil, `"runId":%q,"events":%s`, run, body)
+		ops[i] = func() error { return send(varied(members)) }
 	}
 	return load.Run(ctx, ops, c.Duration), nil
 }
 
-// writer appends the same body to each of its runs in turn.
+// writer appends to each of its runs in turn.
 type writer struct {
 	conn *load.Conn
 	runs []*benchRun
@@ -138,30 +144,27 @@ type writer struct {
 
 // benchRun has the requests for one run.
 type benchRun struct {
-	plain  []byte // without producer headers, ready to send
-	format func(seq uint64) []byte
-	seq    uint64
+	request []byte                  // the next one
+	format  func(seq uint64) []byte // makes a request with producer headers; nil: they are not used
+	seq     uint64
 }
 
+// newWriter creates the runs of a writer. It does not connect the writer.
 func (c *benchAppendCmd) newWriter(ctx context.Context, cl *client.Client, prefix, addr string, body []byte) (*writer, error) {
-	conn, err := load.Dial(addr)
-	if err != nil {
-		return nil, err
-	}
-	w := &writer{conn: conn}
+	w := &writer{}
 	for i := range max(c.Runs, 1) {
 		run := fmt.Sprintf("%s-%d", prefix, i)
 		path := eventsPath(run)
 		if err := beginRun(ctx, cl, run); err != nil {
-			conn.Close()
 			return nil, err
 		}
-		r := &benchRun{plain: load.Request("POST", addr, path, jsonHeader, body)}
+		r := &benchRun{request: load.Request("POST", addr, path, jsonHeader, body)}
 		if c.Idempotent {
 			r.format = func(seq uint64) []byte {
 				header := fmt.Sprintf("%sProducer-Id: %s\r\nProducer-Epoch: 0\r\nProducer-Seq: %d\r\n", jsonHeader, prefix, seq)
 				return load.Request("POST", addr, path, header, body)
 			}
+			r.request = r.format(0)
 		}
 		w.runs = append(w.runs, r)
 	}
@@ -171,13 +174,12 @@ func (c *benchAppendCmd) newWriter(ctx context.Context, cl *client.Client, prefi
 func (w *writer) append() error {
 	r := w.runs[w.next%len(w.runs)]
 	w.next++
-	request := r.plain
-	if r.format != nil {
-		request = r.format(r.seq)
+	if err := w.conn.Do(r.request); err != nil {
+		return err // the run's next turn sends the same request again
 	}
-	if err := w.conn.Do(request); err != nil {
-		return err // a retry with producer headers sends the same number again
+	if r.seq++; r.format != nil {
+		r.request = r.format(r.seq)
 	}
-	r.seq++
+	varied(r.request)
 	return nil
 }

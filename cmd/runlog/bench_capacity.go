@@ -144,7 +144,7 @@ func (c *benchCapacityCmd) steady(ctx context.Context, cl *client.Client, addr s
 		ops[i] = func() error {
 			pause(ctx, time.Until(next))
 			next = next.Add(every)
-			return conn.Do(request)
+			return conn.Do(varied(request))
 		}
 	}
 	result := load.Run(ctx, ops, c.For)

@@ -200,7 +200,7 @@ func (g *growth) measure(ctx context.Context, n int, d time.Duration) (growthPoi
 		ops[i] = func() error {
 			request := load.Request("POST", g.leader, eventsPath(run(i, turn)), jsonHeader, body)
 			turn++
-			return conn.Do(request)
+			return conn.Do(varied(request))
 		}
 	}
 	return growthPoint{g.of, n, load.Run(ctx, ops, d)}, nil

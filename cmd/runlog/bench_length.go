@@ -100,7 +100,7 @@ func (c *benchLengthCmd) fill(ctx context.Context, cl *client.Client, run string
 
 func (c *benchLengthCmd) rate(ctx context.Context, conn *load.Conn, addr, run string) (float64, error) {
 	request := load.Request("POST", addr, eventsPath(run), jsonHeader, benchDelta(c.Size))
-	r := load.Run(ctx, []load.Op{func() error { return conn.Do(request) }}, c.Duration)
+	r := load.Run(ctx, []load.Op{func() error { return conn.Do(varied(request)) }}, c.Duration)
 	if r.FirstErr != "" {
 		return 0, fmt.Errorf("append to run %s: %s", run, r.FirstErr)
 	}

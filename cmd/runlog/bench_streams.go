@@ -71,7 +71,11 @@ func (c *benchStreamsCmd) measure(ctx context.Context, streams int) (load.Result
 		}
 		defer conn.Close()
 		request := load.Request("POST", addr, path, jsonHeader, body)
-		ops[i] = func() error { return conn.Do(request) }
+		text := request[len(request)-len(body)+1 : len(request)-1] // between the quotes
+		ops[i] = func() error {
+			randomText(text)
+			return conn.Do(request)
+		}
 	}
 	return load.Run(ctx, ops, c.Duration), nil
 }

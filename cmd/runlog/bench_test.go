@@ -41,6 +41,36 @@ func TestBenchEvents(t *testing.T) {
 	}
 }
 
+// TestVariedEvents: no event is repeated, in a batch or in later ones, and all keep their size.
+func TestVariedEvents(t *testing.T) {
+	t.Parallel()
+	body, seen := benchBatch(benchDelta(101), 3), map[string]bool{}
+	for range 4 {
+		events, err := event.ParseBody(varied(body))
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, e := range events {
+			if seen[string(e.Raw)] = true; len(e.Raw) != 101 {
+				t.Errorf("%d bytes: %s", len(e.Raw), e.Raw)
+			}
+		}
+	}
+	if len(seen) != 12 {
+		t.Errorf("%d different events, want 12", len(seen))
+	}
+}
+
+// TestDeliveryFloor: the measurement needs no cluster, and has a result for the requested readers.
+func TestDeliveryFloor(t *testing.T) {
+	t.Parallel()
+	code, out, problem := runlog("bench", "floor", "--readers=3", "--rounds=1", "-o", "json")
+	var p deliveryFloor
+	if err := json.Unmarshal([]byte(out), &p); code != 0 || err != nil || p.Readers != 3 {
+		t.Errorf("code %d, output %q, errors %q", code, out, problem)
+	}
+}
+
 // TestMedian: the median is the middle value, and for an odd count exactly that value.
 func TestMedian(t *testing.T) {
 	t.Parallel()

@@ -60,21 +60,21 @@ func (s *Stream) Close() {
 	s.running.Wait()
 }
 
-// Writer returns a function that sends the same line each time and waits for its answer. members are those of the line,
+// Writer returns a function that sends a line and waits for its answer. members are those of the line,
 // except its id, which is the number of the writer.
-func (s *Stream) Writer(members string) Op {
+func (s *Stream) Writer() func(members []byte) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	line := fmt.Appendf(nil, "{\"id\":%d,%s}\n", len(s.writers), members)
+	id := fmt.Sprintf(`{"id":%d,`, len(s.writers))
 	done := make(chan error, 1)
 	s.writers = append(s.writers, done)
-	return func() error {
+	return func(members []byte) error {
 		s.mu.Lock()
 		if s.ended != nil {
 			defer s.mu.Unlock()
 			return s.ended
 		}
-		s.out = append(s.out, line...)
+		s.out = append(append(append(s.out, id...), members...), "}\n"...)
 		s.mu.Unlock()
 		s.signal()
 		return <-done
