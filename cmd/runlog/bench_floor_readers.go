@@ -28,7 +28,7 @@ type deliveryFloor struct {
 func (c *benchFloorCmd) deliveries(ctx context.Context, t *terminal) error {
 	sockets, closeAll, err := connectReaders(ctx, c.Readers)
 	if err != nil {
-		return fmt.Errorf("connect %d readers: %w", c.Readers, err)
+		return fmt.Errorf("connect %d readers, with two open files each: %w", c.Readers, err)
 	}
 	defer closeAll()
 	events, text := min(c.Rounds, floorEvents), benchDelta(c.Size)
