@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -31,10 +32,13 @@ func (c *benchAppendCmd) Validate() error {
 			return positive("writers")
 		}
 	}
-	if c.Streams < 0 || c.Streams > 0 && (c.Idempotent || c.Runs > 1) {
-		return errors.New("--streams needs a positive number, and cannot be used with --idempotent or --runs")
+	if c.Streams < 0 {
+		return errors.New("--streams must not be negative")
 	}
-	return positives("batch", c.Batch, "size", c.Size, "duration", int(c.Duration), "runs", c.Runs)
+	if c.Streams > 0 && (c.Idempotent || c.Runs > 1) {
+		return errors.New("--streams cannot be used with --idempotent or --runs")
+	}
+	return cmp.Or(positives("batch", c.Batch, "duration", int(c.Duration), "runs", c.Runs), checkSize("size", c.Size))
 }
 
 // appendPoint is the JSON of one measurement.
@@ -52,6 +56,7 @@ func (c *benchAppendCmd) Run(ctx context.Context, t *terminal) error {
 	if err != nil {
 		return err
 	}
+	c.Size = max(c.Size, len(benchDelta(1))) // the output has the real size
 	targets := []string{r.leader}
 	if c.Via == "any" {
 		targets = append(targets, r.followers...)

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"os"
@@ -32,7 +33,7 @@ func (c *benchCapacityCmd) Validate() error {
 	if c.Events < minRunEvents {
 		return fmt.Errorf("--events must be at least %d", minRunEvents)
 	}
-	return positives("runs", c.Runs, "size", c.Size, "rate", c.Rate, "readers", c.Readers, "for", int(c.For))
+	return cmp.Or(positives("runs", c.Runs, "rate", c.Rate, "readers", c.Readers, "for", int(c.For)), checkSize("size", c.Size))
 }
 
 // capacityPoint is what one load costs a node. The CPU is in cores.

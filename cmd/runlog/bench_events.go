@@ -3,9 +3,21 @@ package main
 import (
 	"bytes"
 	"encoding/binary"
+	"fmt"
 	"math/rand/v2"
 	"strings"
 )
+
+// maxBenchSize limits the size of a benchmark's event. It is above the limit of a node, because other servers can accept more.
+const maxBenchSize = 1 << 30
+
+// checkSize rejects a size for which no event can be made.
+func checkSize(flag string, size int) error {
+	if size > maxBenchSize {
+		return fmt.Errorf("--%s must be at most %d bytes", flag, maxBenchSize)
+	}
+	return positives(flag, size)
+}
 
 // benchDelta returns an event of size bytes. If size is too small, it returns the smallest possible event.
 func benchDelta(size int) []byte {

@@ -1,7 +1,9 @@
 package main
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"net"
@@ -34,9 +36,9 @@ type floorPoint struct {
 // Validate rejects values with which nothing would be measured.
 func (c *benchFloorCmd) Validate() error {
 	if c.Readers < 0 {
-		return positive("readers")
+		return errors.New("--readers must not be negative")
 	}
-	return positives("rounds", c.Rounds, "size", c.Size)
+	return cmp.Or(positives("rounds", c.Rounds), checkSize("size", c.Size))
 }
 
 // Run measures the parts one after the other and prints their sum.

@@ -40,6 +40,9 @@ func (c *benchGrowthCmd) Validate() error {
 		if n < 0 || i > 0 && n <= c.Steps[i-1] {
 			return errors.New("--steps must grow")
 		}
+		if err := checkSize("steps", n); err != nil && c.Of == "size" {
+			return err
+		}
 	}
 	return positives("writers", c.Writers, "duration", int(c.Duration))
 }

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -24,7 +25,7 @@ type benchLengthCmd struct {
 
 // Validate rejects values with which nothing would be measured.
 func (c *benchLengthCmd) Validate() error {
-	return positives("short", c.Short, "long", c.Long, "rounds", c.Rounds, "duration", int(c.Duration), "size", c.Size)
+	return cmp.Or(positives("short", c.Short, "long", c.Long, "rounds", c.Rounds, "duration", int(c.Duration)), checkSize("size", c.Size))
 }
 
 // lengthPoint is the JSON of the measurement.

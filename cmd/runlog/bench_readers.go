@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -31,7 +32,7 @@ func (c *benchReadersCmd) Validate() error {
 			return positive("readers")
 		}
 	}
-	if err := positives("rate", c.Rate, "writers", c.Writers, "duration", int(c.Duration), "size", c.Size); err != nil {
+	if err := cmp.Or(positives("rate", c.Rate, "writers", c.Writers, "duration", int(c.Duration)), checkSize("size", c.Size)); err != nil {
 		return err
 	}
 	if c.Rate > maxReadersRate {

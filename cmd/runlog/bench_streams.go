@@ -2,6 +2,7 @@ package main
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -28,7 +29,7 @@ func (c *benchStreamsCmd) Validate() error {
 			return positive("streams")
 		}
 	}
-	return positives("size", c.Size, "duration", int(c.Duration))
+	return cmp.Or(positives("duration", int(c.Duration)), checkSize("size", c.Size))
 }
 
 // Run measures once for each number of streams.
@@ -95,6 +96,9 @@ func (c *benchStreamsCmd) begin(ctx context.Context, url string, body []byte) er
 		}
 		if status/100 == 2 {
 			return nil
+		}
+		if status == http.StatusRequestEntityTooLarge {
+			return fmt.Errorf("append to %s: status %d: --size is too large for this server", url, status)
 		}
 		if pause(ctx, 20*time.Millisecond); ctx.Err() != nil {
 			return fmt.Errorf("append to %s: status %d", url, status)

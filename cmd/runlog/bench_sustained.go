@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -39,7 +40,7 @@ func (c *benchSustainedCmd) Validate() error {
 	if c.Events < minRunEvents {
 		return fmt.Errorf("--events must be at least %d", minRunEvents)
 	}
-	return positives("writers", c.Writers, "size", c.Size)
+	return cmp.Or(positives("writers", c.Writers), checkSize("size", c.Size))
 }
 
 // sustainedPoint is the JSON of the measurement.

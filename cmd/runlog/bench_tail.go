@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -32,7 +33,7 @@ type tailPoint struct {
 
 // Validate rejects values with which nothing would be measured.
 func (c *benchTailCmd) Validate() error {
-	return positives("events", c.Events, "every", int(c.Every), "size", c.Size)
+	return cmp.Or(positives("events", c.Events, "every", int(c.Every)), checkSize("size", c.Size))
 }
 
 // Run measures and prints one line.

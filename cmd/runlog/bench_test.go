@@ -71,6 +71,18 @@ func TestDeliveryFloor(t *testing.T) {
 	}
 }
 
+// TestStreamsTooLarge: a message that the server will never accept ends the benchmark with the reason.
+func TestStreamsTooLarge(t *testing.T) {
+	t.Parallel()
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		w.WriteHeader(map[string]int{http.MethodPut: http.StatusCreated, http.MethodPost: http.StatusRequestEntityTooLarge}[r.Method])
+	}))
+	defer server.Close()
+	if code, _, problem := runlog("bench", "streams", "--url", server.URL); code != 1 || !strings.Contains(problem, "--size is too large") {
+		t.Errorf("code %d, errors %q", code, problem)
+	}
+}
+
 // TestMedian: the median is the middle value, and for an odd count exactly that value.
 func TestMedian(t *testing.T) {
 	t.Parallel()
