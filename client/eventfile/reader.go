@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"strings"
 
 	"github.com/runlog/runlog/event"
 )
@@ -48,20 +49,19 @@ func (r *Reader) Next() (Entry, error) {
 	}
 	for {
 		r.lines.fresh()
-		if !r.json.More() {
-			if err := r.endArray(); err != nil {
-				return Entry{}, err
+		switch c, ok := r.peek(); {
+		case !ok, r.array && c == '}':
+			return Entry{}, r.end()
+		case !r.array && c == '[', r.array && c == ']':
+			if _, err := r.json.Token(); err != nil {
+				return Entry{}, r.fail(err)
 			}
-			continue
+			r.array = !r.array
+		case r.array, c == '{':
+			return r.event()
+		default:
+			return Entry{}, r.fail(unexpected(r.unread()))
 		}
-		if c := r.peek(); !r.array && c == '[' {
-			_, _ = r.json.Token()
-			r.array = true
-			continue
-		} else if !r.array && c != '{' {
-			return Entry{}, r.fail(unexpected(r.json.Buffered()))
-		}
-		return r.event()
 	}
 }
 
@@ -89,40 +89,42 @@ func (r *Reader) open() {
 	}
 }
 
-// endArray ends the open array. If none is open, it ends the input.
-func (r *Reader) endArray() error {
-	if r.lines.err != nil && !errors.Is(r.lines.err, io.EOF) {
-		return r.lines.err
-	}
-	c := r.peek()
+// end returns the reason why no event follows.
+func (r *Reader) end() error {
 	switch {
-	case r.array && c == ']':
-		_, _ = r.json.Token()
-		r.array = false
-		return nil
+	case r.lines.err != nil && !errors.Is(r.lines.err, io.EOF):
+		return r.lines.err
+	case r.lines.overLimit():
+		return r.fail(fmt.Errorf("found more than %d bytes without an event", event.MaxEventBytes))
 	case r.array:
 		return r.fail(errors.New("the array ends without ]"))
-	case c != 0:
-		return r.fail(unexpected(r.json.Buffered()))
 	}
 	return io.EOF
 }
 
-// peek returns the next byte that is not white space, from what the decoder has buffered. It returns 0 if there
-// is none.
-func (r *Reader) peek() byte {
+// peek waits for the next byte that is not white space. It returns false if the input ends or fails before.
+func (r *Reader) peek() (byte, bool) {
+	r.json.More() // fills the buffer. After an error, the result depends on the version of Go
 	rest := r.json.Buffered()
 	for c := make([]byte, 1); ; {
 		if n, _ := rest.Read(c); n == 0 {
-			return 0
+			return 0, false
 		}
 		if !space(c[0]) {
-			return c[0]
+			return c[0], true
 		}
 	}
 }
 
-func space(c byte) bool { return c == ' ' || c == '\t' || c == '\r' || c == '\n' }
+// unread returns a copy of the decoder's buffer, without the white space at its start.
+func (r *Reader) unread() []byte {
+	rest, _ := io.ReadAll(r.json.Buffered()) // reads from memory
+	return bytes.TrimLeft(rest, whiteSpace)
+}
+
+const whiteSpace = " \t\r\n"
+
+func space(c byte) bool { return strings.IndexByte(whiteSpace, c) >= 0 }
 
 // event reads the next event.
 func (r *Reader) event() (Entry, error) {
@@ -151,27 +153,18 @@ func (r *Reader) event() (Entry, error) {
 
 // fail adds the line number to an error about input that the decoder could not read.
 func (r *Reader) fail(err error) error {
-	line := r.lines.at(r.json.InputOffset())
-	rest := bufio.NewReader(r.json.Buffered())
-	for { // skip the comma and the line breaks before the value
-		switch c, end := rest.ReadByte(); {
-		case end != nil:
-			return &LineError{line, err}
-		case c == '\n':
-			line++
-		case !space(c) && (c != ',' || !r.array):
-			return &LineError{line, err}
-		}
+	rest := r.unread()
+	if r.array {
+		rest = bytes.TrimLeft(rest, ","+whiteSpace)
 	}
+	return &LineError{r.lines.at(r.lines.read - int64(len(rest))), err}
 }
 
 // unexpected describes input that is not an event.
-func unexpected(rest io.Reader) error {
-	head := make([]byte, 24)
-	n, _ := io.ReadFull(rest, head)
-	head = head[:n]
+func unexpected(rest []byte) error {
+	head := rest[:min(len(rest), 24)]
 	switch {
-	case head[0] == ',':
+	case bytes.HasPrefix(head, []byte(",")):
 		return errors.New("found a comma between events outside an array: remove the comma")
 	case bytes.HasPrefix(head, []byte("\xef\xbb\xbf")):
 		return errors.New("found a byte-order mark in the middle of the file: remove it")
@@ -194,7 +187,7 @@ type lineCounter struct {
 
 // Read implements io.Reader.
 func (c *lineCounter) Read(p []byte) (int, error) {
-	if c.read-c.passed > event.MaxEventBytes+(1<<20) {
+	if c.overLimit() {
 		return 0, fmt.Errorf("the event is larger than the limit of %d bytes", event.MaxEventBytes)
 	}
 	n, err := c.r.Read(p)
@@ -212,6 +205,9 @@ func (c *lineCounter) Read(p []byte) (int, error) {
 	}
 	return n, err
 }
+
+// overLimit reports whether more bytes were read for the current event than an event can have.
+func (c *lineCounter) overLimit() bool { return c.read-c.passed > event.MaxEventBytes+(1<<20) }
 
 // fresh marks the start of the next event.
 func (c *lineCounter) fresh() { c.passed = c.read }

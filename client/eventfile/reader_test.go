@@ -101,12 +101,14 @@ func TestBroken(t *testing.T) {
 		"\xef\xbb\xbf":                      {0, ""},
 		first + "\n" + first + ",\n":        {2, "line 2: found a comma between events outside an array"},
 		first + "\n\n{\"type\":\n" + first:  {1, "line 3: "},
-		first + "\n{\"type\":\"A\n" + first: {1, "line 2: invalid character '\\n' in string literal"},
+		first + "\n{\"type\":\"A\n" + first: {1, "line 2: invalid character '\\n' in string"},
 		first + "\n{\"type\":\"A\"":         {1, "line 2: the event is cut short"},
 		"[\n" + first + ",\n\n{]":           {1, "line 4: "},
 		"[" + first + "\n":                  {1, "line 2: the array ends without ]"},
-		"[" + first + "\n" + first + "]":    {1, "line 2: expected comma after array element"},
+		"[" + first + "\n" + first + "]":    {1, "line 2: "},
 		"[" + first + ",\n]":                {1, "line 2: "},
+		lines + "\n\x00":                    {2, `line 4: "\x00" is not an event`},
+		lines + "\n]":                       {2, `line 4: "]" is not an event`},
 		lines + "null\n":                    {2, `line 3: "null" is not an event`},
 		lines + "\xef\xbb\xbf" + lines:      {2, "line 3: found a byte-order mark in the middle"},
 		"{\"type\":\"\xe9\"}":               {0, "line 1: the event is not valid UTF-8"},
@@ -123,11 +125,28 @@ func TestBroken(t *testing.T) {
 	}
 }
 
+// TestMissingComma: the error names the array. The rest of its text depends on the version of Go.
+func TestMissingComma(t *testing.T) {
+	t.Parallel()
+	if _, err := readAll(strings.NewReader("[" + first + first + "]")); err == nil || !strings.HasSuffix(err.Error(), "after array element") {
+		t.Error(err)
+	}
+}
+
+// TestLongGap: the reader does not report the end of the file when it stops at its limit between two events.
+func TestLongGap(t *testing.T) {
+	t.Parallel()
+	got, err := readAll(strings.NewReader(lines + strings.Repeat(" ", 3*event.MaxEventBytes) + first))
+	if len(got) != 2 || err == nil || !strings.HasPrefix(err.Error(), "line 3: found more than") {
+		t.Errorf("%d events, %v", len(got), err)
+	}
+}
+
 // TestReadError: an error of the input is not reported as an incomplete event.
 func TestReadError(t *testing.T) {
 	t.Parallel()
 	gone := errors.New("gone")
-	for _, text := range []string{"", first, first + "\n{", "[" + first, "data: {"} {
+	for _, text := range []string{"", first, lines, first + "\n{", "[" + first, "[" + first + ",", "data: {"} {
 		if _, err := readAll(io.MultiReader(strings.NewReader(text), iotest.ErrReader(gone))); !errors.Is(err, gone) {
 			t.Errorf("%q: %v", text, err)
 		}
