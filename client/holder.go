@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/internal/rawjson"
 )
 
 // Held names one of a host's runs and the epoch at which the host holds it.
@@ -68,7 +69,7 @@ func (c *leases) ReleaseAll(ctx context.Context, holder event.HolderID, takeover
 
 // ofHolder sends a request about many leases of one holder.
 func (c *leases) ofHolder(ctx context.Context, method string, patience time.Duration, asked, got any) error {
-	body, err := marshal(asked)
+	body, err := rawjson.Marshal(asked)
 	if err != nil {
 		return err
 	}

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/internal/rawjson"
 )
 
 // Append writes events to the end of the run at the handle's epoch: all events or none. It retries on other
@@ -64,7 +65,7 @@ func (h *Handle) Fail(ctx context.Context, e event.RunError) (Appended, error) {
 }
 
 func (h *Handle) finish(ctx context.Context, terminal any) (Appended, error) {
-	raw, err := marshal(terminal)
+	raw, err := rawjson.Marshal(terminal)
 	if err != nil {
 		return Appended{}, fmt.Errorf("end run %s: %w", h.run.RunID, err)
 	}

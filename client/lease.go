@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/internal/rawjson"
 )
 
 // Acquisition says how to acquire a lease or a lock.
@@ -60,7 +61,7 @@ func (c *leases) acquire(ctx context.Context, path string, a Acquisition) (Lease
 	deadline := time.Now().Add(a.Wait)
 	for {
 		wait := max(0, min(time.Until(deadline), c.attempt/2))
-		body, err := marshal(struct {
+		body, err := rawjson.Marshal(struct {
 			Holder  event.HolderID `json:"holder"`
 			LeaseMs int64          `json:"leaseMs,omitempty"`
 			WaitMs  int64          `json:"waitMs,omitempty"`
@@ -94,7 +95,7 @@ func (c *leases) Renew(ctx context.Context, run event.RunID, epoch event.Epoch, 
 
 // renew renews a lease or a lock. patience limits one attempt. 0 means Config.AttemptTimeout.
 func (c *leases) renew(ctx context.Context, path string, epoch event.Epoch, leaseMs int64, patience time.Duration) (Lease, error) {
-	body, err := marshal(struct {
+	body, err := rawjson.Marshal(struct {
 		LeaseMs int64 `json:"leaseMs,omitempty"`
 	}{leaseMs})
 	if err != nil {
@@ -131,7 +132,7 @@ func (c *leases) Release(ctx context.Context, run event.RunID, epoch event.Epoch
 // ends the run itself if the holder has not ended it within the given time (0: at once), or if no lease is
 // live. Refusals: [event.ErrRunEnded], [event.ErrRunNotFound], [event.ErrRunDeleted].
 func (c *leases) Cancel(ctx context.Context, id event.RunID, reason string, within time.Duration) (event.Run, error) {
-	body, err := marshal(struct {
+	body, err := rawjson.Marshal(struct {
 		Reason   string `json:"reason,omitempty"`
 		WithinMs int64  `json:"withinMs"`
 	}{reason, within.Milliseconds()})

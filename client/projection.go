@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/internal/rawjson"
 )
 
 // Transcript is a run's events as a list of AG-UI messages.
@@ -52,7 +53,7 @@ func (m Message) MarshalJSON() ([]byte, error) {
 		return m.Raw, nil
 	}
 	type plain Message
-	return json.Marshal(plain(m))
+	return rawjson.Marshal(plain(m))
 }
 
 // Text returns the text of the content: a string as it is, or the joined text parts of an array. For other

@@ -1,7 +1,6 @@
 package client
 
 import (
-	"bytes"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -62,18 +61,6 @@ func (v View) query() url.Values {
 // runPath returns the URL path of a run, or of a resource below it.
 func runPath(id event.RunID, below string) string {
 	return "/v1/runs/" + url.PathEscape(string(id)) + below
-}
-
-// marshal encodes a request. It keeps raw JSON unchanged, while json.Marshal would escape HTML characters in
-// it.
-func marshal(v any) ([]byte, error) {
-	var b bytes.Buffer
-	e := json.NewEncoder(&b)
-	e.SetEscapeHTML(false)
-	if err := e.Encode(v); err != nil {
-		return nil, err
-	}
-	return bytes.TrimSuffix(b.Bytes(), []byte("\n")), nil
 }
 
 func decode(a *answer, v any) error {

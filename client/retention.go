@@ -6,6 +6,7 @@ import (
 	"net/http"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/internal/rawjson"
 )
 
 const retentionPath = "/v1/cluster/retention"
@@ -22,7 +23,7 @@ func (c *operator) Retention(ctx context.Context) (event.Retention, error) {
 // SetRetention sets how long the cluster keeps ended runs. The zero value keeps all of them. Runs that exceed
 // the new retention are soon deleted for ever. It is safe to send the same retention again.
 func (c *operator) SetRetention(ctx context.Context, r event.Retention) error {
-	body, err := marshal(r)
+	body, err := rawjson.Marshal(r)
 	if err == nil {
 		_, err = c.do(ctx, &call{method: http.MethodPut, path: retentionPath, body: body, repeatable: true})
 	}

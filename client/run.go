@@ -9,6 +9,7 @@ import (
 	"net/http"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/internal/rawjson"
 )
 
 // NewRun describes a run to create. With the zero value the cluster chooses the id, the run gets its own
@@ -55,7 +56,7 @@ func (c *Client) CreateRun(ctx context.Context, n NewRun) (CreatedRun, error) {
 	if key == "" {
 		key = rand.Text()
 	}
-	body, err := marshal(n)
+	body, err := rawjson.Marshal(n)
 	if err != nil {
 		return CreatedRun{}, fmt.Errorf("create run: %w", err)
 	}
@@ -87,7 +88,7 @@ func (c *Client) PatchRun(ctx context.Context, id event.RunID, metadata json.Raw
 
 // patchRun sends a PATCH with these members.
 func (c *Client) patchRun(ctx context.Context, id event.RunID, members any) (event.Run, error) {
-	body, err := marshal(members)
+	body, err := rawjson.Marshal(members)
 	if err != nil {
 		return event.Run{}, fmt.Errorf("patch run %s: %w", id, err)
 	}

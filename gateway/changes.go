@@ -14,6 +14,7 @@ import (
 	"github.com/runlog/runlog/gateway/replica"
 	"github.com/runlog/runlog/gateway/request"
 	"github.com/runlog/runlog/gateway/response"
+	"github.com/runlog/runlog/internal/rawjson"
 )
 
 // changeAPI serves the stream of changes.
@@ -139,7 +140,7 @@ func (f *changeFeed) send(ctx context.Context) (flow.Next, error) {
 	buf := flow.NewChunk()
 	defer flow.FreeChunk(buf)
 	for i := range page.Changes {
-		b, err := response.Marshal(&page.Changes[i])
+		b, err := rawjson.Marshal(&page.Changes[i])
 		if err != nil {
 			return flow.End, err
 		}

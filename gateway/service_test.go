@@ -2,14 +2,11 @@ package gateway
 
 import (
 	"compress/gzip"
-	"encoding/json"
 	"io"
 	"strings"
 	"testing"
 
 	"github.com/klauspost/compress/zstd"
-
-	"github.com/runlog/runlog/gateway/response"
 )
 
 func TestService(t *testing.T) {
@@ -172,13 +169,5 @@ func TestConfig(t *testing.T) {
 		if _, err := New(c); err == nil {
 			t.Errorf("%+v was taken", c)
 		}
-	}
-}
-
-func TestMarshalKeepsRawJSON(t *testing.T) {
-	t.Parallel()
-	b, err := response.Marshal(map[string]json.RawMessage{"x": json.RawMessage(`{"a":"<b>\ud83d","n":12345678901234567890}`)})
-	if want := `{"x":{"a":"<b>\ud83d","n":12345678901234567890}}`; err != nil || string(b) != want {
-		t.Errorf("%s, %v", b, err)
 	}
 }

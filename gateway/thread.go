@@ -15,6 +15,7 @@ import (
 	"github.com/runlog/runlog/gateway/replica"
 	"github.com/runlog/runlog/gateway/request"
 	"github.com/runlog/runlog/gateway/response"
+	"github.com/runlog/runlog/internal/rawjson"
 	"github.com/runlog/runlog/projection"
 )
 
@@ -197,7 +198,7 @@ func appendThreadRest(dst []byte, t *threadRead) ([]byte, error) {
 	if rest.Interrupts == nil {
 		rest.Interrupts = []event.Interrupt{}
 	}
-	b, err := response.Marshal(rest)
+	b, err := rawjson.Marshal(rest)
 	if err != nil {
 		return nil, err
 	}

@@ -5,7 +5,7 @@ import (
 	"encoding/json"
 	"strings"
 
-	"github.com/runlog/runlog/host/jsonrpc"
+	"github.com/runlog/runlog/internal/rawjson"
 )
 
 // forward sends all other messages to the agent.
@@ -42,7 +42,7 @@ func (h *Host) remember(ctx context.Context, m message) error {
 		return err
 	}
 	delete(params, "sessionId")
-	raw, err := jsonrpc.Marshal(params)
+	raw, err := rawjson.Marshal(params)
 	if err != nil {
 		return err
 	}

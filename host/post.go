@@ -8,6 +8,7 @@ import (
 	"github.com/runlog/runlog/client"
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/host/jsonrpc"
+	"github.com/runlog/runlog/internal/rawjson"
 )
 
 // message is a message from a client, with the parameters that the host reads.
@@ -80,7 +81,7 @@ func (h *Host) newSession(ctx context.Context, m message) (json.RawMessage, erro
 		return nil, err
 	}
 	h.connections.join(m.connection, s.id, event.ThreadCursor{})
-	return jsonrpc.Marshal(withSession(answer, string(s.id)))
+	return rawjson.Marshal(withSession(answer, string(s.id)))
 }
 
 // joinSession adds a client to a session. After a load, the stream sends the client everything. After a

@@ -9,6 +9,7 @@ import (
 	"github.com/runlog/runlog/client"
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/host/jsonrpc"
+	"github.com/runlog/runlog/internal/rawjson"
 )
 
 // record has what is needed to create a session again. It is in the metadata of the session's first run,
@@ -47,7 +48,7 @@ func (r record) create(ctx context.Context, c *client.Client, thread event.Threa
 	if err != nil {
 		return err
 	}
-	end, err := jsonrpc.Marshal(map[string]any{"type": "RUN_FINISHED", "threadId": thread, "runId": id})
+	end, err := rawjson.Marshal(map[string]any{"type": "RUN_FINISHED", "threadId": thread, "runId": id})
 	if err != nil {
 		return err
 	}
@@ -57,7 +58,7 @@ func (r record) create(ctx context.Context, c *client.Client, thread event.Threa
 }
 
 func (r record) metadata() json.RawMessage {
-	raw, err := jsonrpc.Marshal(map[string]record{"acp": r})
+	raw, err := rawjson.Marshal(map[string]record{"acp": r})
 	if err != nil {
 		panic(err) // it contains only strings and JSON that was read before
 	}
@@ -88,7 +89,7 @@ func loadRecord(ctx context.Context, c *client.Client, thread event.ThreadID, fr
 // patchRecord changes members of a session's record. It is safe to repeat, because only the session's host
 // writes the record.
 func patchRecord(ctx context.Context, c *client.Client, thread event.ThreadID, members map[string]any) error {
-	raw, err := jsonrpc.Marshal(map[string]any{"acp": members})
+	raw, err := rawjson.Marshal(map[string]any{"acp": members})
 	if err != nil {
 		return err
 	}

@@ -14,6 +14,7 @@ import (
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/host/jsonrpc"
 	"github.com/runlog/runlog/host/translation"
+	"github.com/runlog/runlog/internal/rawjson"
 )
 
 const (
@@ -225,7 +226,7 @@ func (r *reviver) openNative(ctx context.Context, p *process, s *session, params
 func withSession(params json.RawMessage, native string) map[string]json.RawMessage {
 	members := map[string]json.RawMessage{}
 	_ = json.Unmarshal(params, &members) // parameters that are not an object have no other members
-	id, err := jsonrpc.Marshal(native)
+	id, err := rawjson.Marshal(native)
 	if err != nil {
 		panic(err) // a string always has an encoding
 	}

@@ -7,8 +7,8 @@ import (
 
 	"github.com/runlog/runlog/client"
 	"github.com/runlog/runlog/event"
-	"github.com/runlog/runlog/host/jsonrpc"
 	"github.com/runlog/runlog/host/translation"
+	"github.com/runlog/runlog/internal/rawjson"
 )
 
 const (
@@ -145,7 +145,7 @@ func (s *session) offers() json.RawMessage {
 	members := map[string]json.RawMessage{}
 	_ = json.Unmarshal(s.answer, &members) // null has no members
 	delete(members, "sessionId")
-	raw, err := jsonrpc.Marshal(members)
+	raw, err := rawjson.Marshal(members)
 	if err != nil {
 		panic(err) // it was read from JSON
 	}

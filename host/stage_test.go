@@ -21,6 +21,7 @@ import (
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/host"
 	"github.com/runlog/runlog/host/jsonrpc"
+	"github.com/runlog/runlog/internal/rawjson"
 	"github.com/runlog/runlog/internal/test/scriptedagent"
 	"github.com/runlog/runlog/internal/test/testcluster"
 )
@@ -307,7 +308,7 @@ func (a *actor) prompt(text string) string {
 
 func (a *actor) promptAs(id, text string) {
 	a.t.Helper()
-	params, err := jsonrpc.Marshal(map[string]any{"sessionId": a.session, "prompt": []any{map[string]string{"type": "text", "text": text}}})
+	params, err := rawjson.Marshal(map[string]any{"sessionId": a.session, "prompt": []any{map[string]string{"type": "text", "text": text}}})
 	if err != nil {
 		a.t.Fatal(err)
 	}

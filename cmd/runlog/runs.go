@@ -2,7 +2,6 @@ package main
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
 	"io"
 	"text/tabwriter"
@@ -86,9 +85,7 @@ func (c *runsCmd) query() event.RunQuery {
 
 func (c *runsCmd) printer(w io.Writer) (print func(event.Run) error, flush func() error) {
 	if c.Output == "json" {
-		e := json.NewEncoder(w)
-		e.SetEscapeHTML(false)
-		return func(r event.Run) error { return e.Encode(r) }, func() error { return nil }
+		return func(r event.Run) error { return printJSONLine(w, r) }, func() error { return nil }
 	}
 	tw := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
 	fmt.Fprintln(tw, "RUN\tSTATUS\tEVENTS\tEPOCH\tLEASE\tUPDATED\tTHREAD")

@@ -2,7 +2,6 @@ package main
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -47,9 +46,7 @@ func (c *runsCmd) wants(change *event.Change) bool {
 
 func (c *runsCmd) changePrinter(w io.Writer) func(client.PlacedChange) error {
 	if c.Output == "json" {
-		e := json.NewEncoder(w)
-		e.SetEscapeHTML(false)
-		return func(p client.PlacedChange) error { return e.Encode(p.Change) }
+		return func(p client.PlacedChange) error { return printJSONLine(w, p.Change) }
 	}
 	return func(p client.PlacedChange) error {
 		holder := ""

@@ -2,7 +2,6 @@ package main
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
 	"text/tabwriter"
 )
@@ -25,8 +24,6 @@ func (c *threadsCmd) Run(ctx context.Context, t *terminal) error {
 		return err
 	}
 	tw := tabwriter.NewWriter(t.out, 0, 0, 2, ' ', 0)
-	enc := json.NewEncoder(t.out)
-	enc.SetEscapeHTML(false)
 	if c.Output == "text" {
 		fmt.Fprintln(tw, "THREAD\tRUNS\tOPEN\tLAST ACTIVITY")
 	}
@@ -36,7 +33,7 @@ func (c *threadsCmd) Run(ctx context.Context, t *terminal) error {
 			return err
 		}
 		if c.Output == "json" {
-			err = enc.Encode(thread)
+			err = printJSONLine(t.out, thread)
 		} else {
 			_, err = fmt.Fprintf(tw, "%s\t%d\t%d\t%s\n", oneLine(string(thread.ThreadID)), thread.Runs, len(thread.ActiveRuns), clock(thread.LastActivity))
 		}

@@ -9,6 +9,7 @@ import (
 	"github.com/gin-gonic/gin"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/internal/rawjson"
 )
 
 // Values of Content-Type. They are shared, so setting them allocates nothing.
@@ -55,30 +56,11 @@ const writeWithin = 15 * time.Second
 
 // Value answers with v as JSON.
 func Value(c *gin.Context, status int, v any) error {
-	b, err := Marshal(v)
+	b, err := rawjson.Marshal(v)
 	if err != nil {
 		return err
 	}
 	return JSON(c, status, b)
-}
-
-// Marshal encodes v and does not change the raw JSON in it (outcome, metadata and others): unlike json.Marshal
-// it does not escape <, > and &.
-func Marshal(v any) ([]byte, error) {
-	var w sliceWriter
-	enc := json.NewEncoder(&w)
-	enc.SetEscapeHTML(false)
-	if err := enc.Encode(v); err != nil {
-		return nil, err
-	}
-	return w[:len(w)-1], nil
-}
-
-type sliceWriter []byte
-
-func (w *sliceWriter) Write(p []byte) (int, error) {
-	*w = append(*w, p...)
-	return len(p), nil
 }
 
 // Private is the Cache-Control of an answer to a caller with a credential: only the caller's own cache may store it.

@@ -9,6 +9,7 @@ import (
 	"github.com/runlog/runlog/gateway/flow"
 	"github.com/runlog/runlog/gateway/replica"
 	"github.com/runlog/runlog/gateway/response"
+	"github.com/runlog/runlog/internal/rawjson"
 )
 
 // changesStream serves the changes of runs as a Durable Stream that only the cluster writes. Its messages are
@@ -59,7 +60,7 @@ func (s changesStream) read(ctx context.Context, from event.Offset, maxMessages,
 		page.Next = changes.Next
 	}
 	for i := range changes.Changes {
-		raw, err := response.Marshal(&changes.Changes[i])
+		raw, err := rawjson.Marshal(&changes.Changes[i])
 		if err != nil {
 			return page, err
 		}

@@ -15,7 +15,7 @@ import (
 	"github.com/gin-gonic/gin"
 
 	"github.com/runlog/runlog/event"
-	"github.com/runlog/runlog/gateway/response"
+	"github.com/runlog/runlog/internal/rawjson"
 )
 
 // signer signs webhooks with the cluster's Ed25519 key (RFC 8032).
@@ -62,7 +62,7 @@ func (api *subscriptionAPI) getSigningKeys(c *gin.Context) error {
 		s := newSigner(keys)
 		set.Keys = append(set.Keys, jwk{"OKP", "Ed25519", s.x, s.keyID, "sig", "EdDSA"})
 	}
-	b, err := response.Marshal(set)
+	b, err := rawjson.Marshal(set)
 	if err != nil {
 		return err
 	}

@@ -10,6 +10,8 @@ import (
 	"io"
 	"strconv"
 	"sync"
+
+	"github.com/runlog/runlog/internal/rawjson"
 )
 
 // MaxMessageBytes is the longest line. A message can contain a file or a picture.
@@ -113,7 +115,7 @@ func (c *Conn) take(m Message) {
 			result, failed := respond(c.ctx)
 			answer := Message{ID: m.ID, Error: failed}
 			if failed == nil {
-				raw, err := Marshal(result)
+				raw, err := rawjson.Marshal(result)
 				if err != nil {
 					answer.Error = &Error{Code: CodeInternal, Message: err.Error()}
 				}
@@ -139,7 +141,7 @@ func (c *Conn) write(m Message) error {
 
 // Notify sends a notification.
 func (c *Conn) Notify(method string, params any) error {
-	raw, err := Marshal(params)
+	raw, err := rawjson.Marshal(params)
 	if err != nil {
 		return err
 	}
@@ -149,7 +151,7 @@ func (c *Conn) Notify(method string, params any) error {
 // Call sends a request and waits for its response. An error from the other side is an *[Error]. If received is
 // not nil, it is called with the result before any later message is handled. After an error the result is nil.
 func (c *Conn) Call(ctx context.Context, method string, params any, received func(json.RawMessage)) (json.RawMessage, error) {
-	raw, err := Marshal(params)
+	raw, err := rawjson.Marshal(params)
 	if err != nil {
 		return nil, err
 	}

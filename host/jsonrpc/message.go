@@ -1,9 +1,10 @@
 package jsonrpc
 
 import (
-	"bytes"
 	"encoding/json"
 	"fmt"
+
+	"github.com/runlog/runlog/internal/rawjson"
 )
 
 // Message is a request, a notification or a response.
@@ -51,19 +52,8 @@ func (m Message) MarshalJSON() ([]byte, error) {
 	if m.Method == "" && len(m.ID) == 0 {
 		m.ID = json.RawMessage("null") // the response to a message that could not be read
 	}
-	return Marshal(struct {
+	return rawjson.Marshal(struct {
 		Version string `json:"jsonrpc"`
 		plain
 	}{"2.0", plain(m)})
-}
-
-// Marshal is json.Marshal, but leaves <, > and & as they are.
-func Marshal(v any) ([]byte, error) {
-	var b bytes.Buffer
-	e := json.NewEncoder(&b)
-	e.SetEscapeHTML(false)
-	if err := e.Encode(v); err != nil {
-		return nil, err
-	}
-	return bytes.TrimSuffix(b.Bytes(), []byte("\n")), nil
 }

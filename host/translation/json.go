@@ -3,7 +3,7 @@ package translation
 import (
 	"encoding/json"
 
-	"github.com/runlog/runlog/host/jsonrpc"
+	"github.com/runlog/runlog/internal/rawjson"
 )
 
 // object writes a JSON object from pairs of a name and a value. Raw JSON values keep their numbers and
@@ -25,7 +25,7 @@ func object(pairs ...any) json.RawMessage {
 // encode encodes values that always have an encoding: strings, numbers, raw JSON that was read before, and
 // maps of them.
 func encode(v any) json.RawMessage {
-	raw, err := jsonrpc.Marshal(v)
+	raw, err := rawjson.Marshal(v)
 	if err != nil {
 		panic(err)
 	}

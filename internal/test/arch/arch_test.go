@@ -22,14 +22,14 @@ var ours = map[string][]string{
 	"fsm":        {"event", "projection", "internal/durable", "internal/watchdog"},
 	"raftlog":    {"event", "fsm", "lease", "internal/diskspace", "internal/durable", "internal/firstbyte", "internal/watchdog"},
 	"lease":      {"event"},
-	"gateway":    {"event", "projection", "raftlog", "docs", "js", "ui"},
-	"client":     {"event"},
-	"host":       {"event", "client"},
+	"gateway":    {"event", "projection", "raftlog", "docs", "js", "ui", "internal/rawjson"},
+	"client":     {"event", "internal/rawjson"},
+	"host":       {"event", "client", "internal/rawjson"},
 	"secure":     {"event", "internal/durable", "internal/firstbyte"},
 	"docs":       {},
 	"js":         {},
 	"ui":         {},
-	"cmd/runlog": {"event", "fsm", "raftlog", "gateway", "client", "host", "secure", "internal/backend", "internal/diskspace", "internal/durable", "internal/freeport", "internal/memory", "internal/openfiles", "internal/socket", "internal/tracing"},
+	"cmd/runlog": {"event", "fsm", "raftlog", "gateway", "client", "host", "secure", "internal/backend", "internal/diskspace", "internal/durable", "internal/freeport", "internal/memory", "internal/openfiles", "internal/socket", "internal/tracing", "internal/rawjson"},
 
 	"internal/backend":   {"event", "fsm", "raftlog", "gateway", "internal/openfiles"},
 	"internal/diskspace": {},
@@ -38,6 +38,7 @@ var ours = map[string][]string{
 	"internal/freeport":  {},
 	"internal/memory":    {},
 	"internal/openfiles": {},
+	"internal/rawjson":   {},
 	"internal/socket":    {},
 	"internal/tracing":   {"event", "gateway", "raftlog"},
 	"internal/watchdog":  {},
@@ -66,13 +67,13 @@ var parts = map[string][]string{
 	"raftlog/offline":   {"event", "raftlog/damage", "raftlog/datadir", "raftlog/logstore", "raftlog/snapshot", "raftlog/startup"},
 	"raftlog/repair":    {"internal/durable", "raftlog/damage", "raftlog/datadir", "raftlog/logstore", "raftlog/snapshot", "raftlog/startup"},
 
-	"host/jsonrpc":     {},
+	"host/jsonrpc":     {"internal/rawjson"},
 	"host/front":       {},
-	"host/translation": {"event", "host/jsonrpc"},
+	"host/translation": {"event", "host/jsonrpc", "internal/rawjson"},
 
 	"secure/pki": {"event", "secure", "internal/durable"},
 
-	"gateway/response": {"event", "raftlog"},
+	"gateway/response": {"event", "raftlog", "internal/rawjson"},
 	"gateway/flow":     {"gateway/response", "internal/socket"},
 	"gateway/request":  {"event", "event/scan", "gateway/response", "gateway/flow"},
 	"gateway/access":   {"event", "raftlog", "gateway/response", "gateway/flow", "gateway/request"},
@@ -80,7 +81,7 @@ var parts = map[string][]string{
 	"gateway/appends":  {"event", "raftlog", "gateway/access", "gateway/response", "gateway/flow", "gateway/request", "gateway/replica", "gateway/leases"},
 	"gateway/leases":   {"event", "raftlog", "gateway/access", "gateway/response", "gateway/flow", "gateway/request", "gateway/replica"},
 	"gateway/replay":   {"event", "event/alignment", "raftlog", "gateway/access", "gateway/response", "gateway/flow", "gateway/request", "gateway/replica"},
-	"gateway/streams":  {"event", "raftlog", "gateway/access", "gateway/response", "gateway/flow", "gateway/request", "gateway/replica"},
+	"gateway/streams":  {"event", "raftlog", "gateway/access", "gateway/response", "gateway/flow", "gateway/request", "gateway/replica", "internal/rawjson"},
 }
 
 // homes says where an engine may be imported; tests may use rapid everywhere.

@@ -11,6 +11,7 @@ import (
 	"sync"
 
 	"github.com/runlog/runlog/host/jsonrpc"
+	"github.com/runlog/runlog/internal/rawjson"
 )
 
 // The environment of the agent.
@@ -71,7 +72,7 @@ func Journal(dir string) ([]string, error) {
 
 // note writes a line to the journal.
 func (a *agent) note(what, text string) {
-	line, err := jsonrpc.Marshal(what + " " + text)
+	line, err := rawjson.Marshal(what + " " + text)
 	if err != nil {
 		panic(err)
 	}
@@ -136,7 +137,7 @@ func (a *agent) keep(s *session) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	a.sessions[s.ID] = s
-	raw, err := jsonrpc.Marshal(s)
+	raw, err := rawjson.Marshal(s)
 	if err != nil {
 		panic(err)
 	}

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/runlog/runlog/host/jsonrpc"
+	"github.com/runlog/runlog/internal/rawjson"
 )
 
 // prompt does what the last text of a prompt says.
@@ -85,7 +86,7 @@ func (t *turn) step(what, arg string) *jsonrpc.Error {
 	case "plan":
 		t.update(map[string]any{"sessionUpdate": "plan", "entries": []any{map[string]string{"content": "look", "priority": "high", "status": "pending"}}})
 	case "recall":
-		texts, err := jsonrpc.Marshal(t.session.Texts)
+		texts, err := rawjson.Marshal(t.session.Texts)
 		if err != nil {
 			panic(err)
 		}
