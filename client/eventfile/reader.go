@@ -35,7 +35,8 @@ type Reader struct {
 	src   io.Reader
 	lines *lineCounter
 	json  *json.Decoder
-	array bool // an array is open
+	array bool  // an array is open
+	next  int64 // offset of the byte that peek returned
 }
 
 // NewReader returns a Reader of r. It reads nothing yet.
@@ -105,6 +106,7 @@ func (r *Reader) end() error {
 // peek waits for the next byte that is not white space. It returns false if the input ends or fails before.
 func (r *Reader) peek() (byte, bool) {
 	r.json.More() // fills the buffer. After an error, the result depends on the version of Go
+	r.next = r.json.InputOffset()
 	rest := r.json.Buffered()
 	for c := make([]byte, 1); ; {
 		if n, _ := rest.Read(c); n == 0 {
@@ -154,8 +156,8 @@ func (r *Reader) event() (Entry, error) {
 // fail adds the line number to an error about input that the decoder could not read.
 func (r *Reader) fail(err error) error {
 	rest := r.unread()
-	if r.array {
-		rest = bytes.TrimLeft(rest, ","+whiteSpace)
+	if r.array && r.lines.read-int64(len(rest)) == r.next { // the comma before the value is still unread
+		rest = bytes.TrimLeft(bytes.TrimPrefix(rest, []byte(",")), whiteSpace)
 	}
 	return &LineError{r.lines.at(r.lines.read - int64(len(rest))), err}
 }
