@@ -44,7 +44,8 @@ func readConfig(path string) (map[string]any, error) {
 		err = json.Unmarshal(b, new(any)) // returns the reason
 		var syntax *json.SyntaxError
 		if errors.As(err, &syntax) {
-			return nil, fmt.Errorf("%s, line %d: %w", path, 1+bytes.Count(b[:syntax.Offset], []byte("\n")), err)
+			before := b[:max(syntax.Offset-1, 0)] // the wrong byte can be a line break
+			return nil, fmt.Errorf("%s, line %d: %w", path, 1+bytes.Count(before, []byte("\n")), err)
 		}
 		return nil, fmt.Errorf("%s: %w", path, err)
 	}

@@ -193,6 +193,8 @@ func TestConfigForms(t *testing.T) {
 		`{"id":"n1","data":"/d","disk-low":"1 GiB"}`: `--disk-low: `,
 		`[{"id":"n1"}]`:                        `must contain a JSON object of flags`,
 		"{\"id\":\"n1\",\n\"data\":\"/d\",\n}": `line 3: `,
+		"{\n\"id\":\"n1\n}":                    `line 2: `,
+		"{\n\"voter\":tru\n}":                  `line 2: `,
 	} {
 		if _, err := parseServe(t, text); !strings.Contains(err, want) {
 			t.Errorf("%s: %q does not say %q", text, err, want)
