@@ -171,13 +171,17 @@ func TestThreadIsNotFoldedAgain(t *testing.T) {
 			batch(t, event.RunID(fmt.Sprintf("r%d", i)), turnOf(i, 100, true)...))
 	}
 	m.flushNow(t)
+	offered := make(tasks, 10*runs) // the flusher's own queue would drop some checkpoints by chance
+	m.checkpoints.tasks = offered
 	for _, kind := range projections {
-		for range 20 { // a busy flusher leaves checkpoints out; later readers come that far again
-			if _, err := m.FoldThread(t.Context(), "t", "", kind); err != nil {
-				t.Fatal(err)
-			}
-			m.settle()
+		before := m.bytesUnder(t, stored.KeyThreadFold)
+		if _, err := m.FoldThread(t.Context(), "t", "", kind); err != nil {
+			t.Fatal(err)
 		}
+		for len(offered) > 0 {
+			m.flusher.tasks <- <-offered
+		}
+		m.settle()
 		all, err := m.readThread(t.Context(), "t")
 		if err != nil {
 			t.Fatal(err)
@@ -190,10 +194,9 @@ func TestThreadIsNotFoldedAgain(t *testing.T) {
 		if left := (runs - i) * perRun; left > f.fold.Size()/2+2*perRun+m.cfg.CheckpointBytes {
 			t.Errorf("%s: %d of %d runs are folded again, from offset %d, a fold of %d bytes", kind, runs-i, runs, from, f.fold.Size())
 		}
-	}
-	size, records := m.bytesUnder(t, stored.KeyThreadFold), m.bytesUnder(t, stored.KeySegment)
-	if size == 0 || size > 3*len(projections)*records {
-		t.Errorf("checkpoints take %d bytes, the records %d", size, records)
+		if size := m.bytesUnder(t, stored.KeyThreadFold) - before; size == 0 || size > 2*runs*perRun {
+			t.Errorf("%s: checkpoints take %d bytes, the runs count as %d", kind, size, runs*perRun)
+		}
 	}
 }
 
