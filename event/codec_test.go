@@ -257,7 +257,7 @@ func TestResultRoundTrip(t *testing.T) {
 				Duplicate: rapid.Bool().Draw(t, "dup"), Forgotten: rapid.Bool().Draw(t, "forgotten"), CancelRequested: rapid.Bool().Draw(t, "cancel")}
 		}
 		if rapid.Bool().Draw(t, "run") {
-			r.Run = &Run{RunID: "r", Tail: 5, TakeoverMs: ptr(int64(0)), Metadata: json.RawMessage(`{"n":12345678901234567890}`), Open: &Open{Messages: []string{"m"}, ToolCalls: []string{}}}
+			r.Run = &Run{RunID: "r", Tail: 5, TakeoverMs: ptr(int64(0)), Metadata: json.RawMessage(`{"n":12345678901234567890,"s":"<b>&"}`), Open: &Open{Messages: []string{"m"}, ToolCalls: []string{}}}
 		}
 		if rapid.Bool().Draw(t, "stream") {
 			r.Stream = genStreamResult(t)

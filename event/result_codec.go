@@ -6,6 +6,7 @@ import (
 	"fmt"
 
 	"github.com/runlog/runlog/event/encoding"
+	"github.com/runlog/runlog/internal/rawjson"
 )
 
 // The bits of a result's first byte. The parts follow in the order of their bits. Results are only sent inside a
@@ -122,7 +123,7 @@ func DecodeResult(b []byte) (Result, error) {
 
 // mustJSON encodes a value of this package, which cannot fail.
 func mustJSON(v any) []byte {
-	b, err := json.Marshal(v)
+	b, err := rawjson.Marshal(v)
 	if err != nil {
 		panic(fmt.Sprintf("event: encode %T: %v", v, err))
 	}

@@ -171,3 +171,15 @@ func TestConfig(t *testing.T) {
 		}
 	}
 }
+
+func TestAnswersKeepRawJSON(t *testing.T) {
+	t.Parallel()
+	h := start(t)
+	const metadata = `"metadata":{"a":"<b>\ud83d` + "\u2028" + `","n":12345678901234567890}`
+	created := h.must(201, "POST", "/v1/runs", `{"runId":"r",`+metadata+`}`)
+	for _, r := range []reply{created, h.get("/v1/runs/r"), h.get("/v1/runs")} {
+		if !strings.Contains(string(r.body), metadata) {
+			t.Error(r)
+		}
+	}
+}

@@ -17,7 +17,7 @@ const module = "github.com/runlog/runlog/"
 // ours says which packages of this module a folder's shipped code may import. A folder that is
 // not listed may import none.
 var ours = map[string][]string{
-	"event":      {},
+	"event":      {"internal/rawjson"},
 	"projection": {"event"},
 	"fsm":        {"event", "projection", "internal/durable", "internal/watchdog"},
 	"raftlog":    {"event", "fsm", "lease", "internal/diskspace", "internal/durable", "internal/firstbyte", "internal/watchdog"},
