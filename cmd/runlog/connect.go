@@ -1,19 +1,15 @@
 package main
 
 import (
-	"bytes"
 	"crypto/tls"
 	"crypto/x509"
-	"encoding/json"
 	"errors"
-	"io"
 	"strings"
 	"time"
 
 	"github.com/runlog/runlog/client"
 	"github.com/runlog/runlog/cmd/runlog/internal/load"
 	"github.com/runlog/runlog/event"
-	"github.com/runlog/runlog/internal/rawjson"
 )
 
 // connection has the flags of every command that talks to a cluster.
@@ -112,28 +108,4 @@ func (v *view) view() client.View {
 		r.At = &at
 	}
 	return r
-}
-
-// printJSON writes v as indented JSON. Raw JSON in v keeps its numbers and escapes.
-func printJSON(w io.Writer, v any) error {
-	b, err := rawjson.Marshal(v)
-	if err != nil {
-		return err
-	}
-	var indented bytes.Buffer
-	if err := json.Indent(&indented, append(b, '\n'), "", "  "); err != nil {
-		return err
-	}
-	_, err = indented.WriteTo(w)
-	return err
-}
-
-// printJSONLine writes v as JSON on one line.
-func printJSONLine(w io.Writer, v any) error {
-	b, err := rawjson.Marshal(v)
-	if err != nil {
-		return err
-	}
-	_, err = w.Write(append(b, '\n'))
-	return err
 }
