@@ -172,11 +172,13 @@ func TestThreadIsNotFoldedAgain(t *testing.T) {
 	}
 	m.flushNow(t)
 	offered := make(tasks, 10*runs) // the flusher's own queue would drop some checkpoints by chance
-	m.checkpoints.tasks = offered
 	for _, kind := range projections {
 		before := m.bytesUnder(t, stored.KeyThreadFold)
-		if _, err := m.FoldThread(t.Context(), "t", "", kind); err != nil {
-			t.Fatal(err)
+		for _, queue := range []tasks{nil, offered} { // the first reader's checkpoints are all dropped
+			m.checkpoints.tasks = queue
+			if _, err := m.FoldThread(t.Context(), "t", "", kind); err != nil {
+				t.Fatal(err)
+			}
 		}
 		for len(offered) > 0 {
 			m.flusher.tasks <- <-offered
@@ -197,6 +199,10 @@ func TestThreadIsNotFoldedAgain(t *testing.T) {
 		if size := m.bytesUnder(t, stored.KeyThreadFold) - before; size == 0 || size > 2*runs*perRun {
 			t.Errorf("%s: checkpoints take %d bytes, the runs count as %d", kind, size, runs*perRun)
 		}
+	}
+	size, records := m.bytesUnder(t, stored.KeyThreadFold), m.bytesUnder(t, stored.KeySegment)
+	if size > 3*len(projections)*records {
+		t.Errorf("checkpoints take %d bytes, the records %d", size, records)
 	}
 }
 
