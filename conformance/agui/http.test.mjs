@@ -3,10 +3,10 @@
 import assert from "node:assert/strict";
 import { connect as dial, createServer } from "node:net";
 import { after, before, test } from "node:test";
+import { setTimeout as sleep } from "node:timers/promises";
 import { HttpAgent } from "@ag-ui/client";
 import { EventSource } from "eventsource";
-import { sleep, until } from "../browser/cluster.mjs";
-import { startCluster } from "../tanstack/cluster.mjs"; // on free ports
+import { startCluster, until } from "../../js/tests/stage.js";
 
 let cluster;
 before(async () => {

@@ -1,8 +1,10 @@
 // The page of examples/chat-page in a real browser, with three real nodes and an agent that counts.
 import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
+import { setTimeout as sleep } from "node:timers/promises";
 import { chromium } from "playwright-core";
-import { sleep, startAgent, startCluster, startFront, until } from "./cluster.mjs";
+import { startCluster, until } from "../../js/tests/stage.js";
+import { startAgent, startFront } from "./chat-page.mjs";
 
 const words = 40;
 const whole = [...Array(words).keys()].map((n) => n + " ").join("");
@@ -94,14 +96,14 @@ test("an election does not end a stream, and a node's death moves it", async (t)
   await send(first, "go on");
   await answered(first, 1);
   const opened = front.opened.get("/v1/threads/chat-page%3Akill/events");
-  cluster.kill(leader);
+  await cluster.kill(leader);
   await same([first, second], ["go on", whole]);
   assert.equal(front.opened.get("/v1/threads/chat-page%3Akill/events"), opened, "streams that an election ended");
   const back = front.node + 1;
   await until("the killed node", async () => (await fetch(cluster.urls[leader - 1] + "/readyz").catch(() => ({}))).ok);
   await send(second, "and on");
   await answered(second, 3);
-  cluster.kill(back); // the node that serves both tabs
+  await cluster.kill(back); // the node that serves both tabs
   await same([first, second, await open("kill")], ["go on", whole, "and on", whole]);
   assert.ok(front.opened.get("/v1/threads/chat-page%3Akill/events") > opened);
   t.diagnostic(`missed ${counts.missed}, doubled ${counts.doubled}`);

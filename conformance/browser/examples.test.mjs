@@ -1,20 +1,17 @@
 // The examples in a real browser, started as a user starts them, with three real nodes.
 import assert from "node:assert/strict";
 import { spawn } from "node:child_process";
-import { once } from "node:events";
-import { createServer } from "node:net";
 import { resolve } from "node:path";
 import { after, before, describe, test } from "node:test";
 import { chromium } from "playwright-core";
-import { startSecureCluster } from "../../js/tests/secure-cluster.js";
-import { startCluster, until } from "./cluster.mjs";
+import { freePorts, startCluster, until } from "../../js/tests/stage.js";
 
 let cluster, secure, browser;
 const servers = new Set();
 
 before(async () => {
   cluster = await startCluster();
-  secure = await startSecureCluster(cluster.binary);
+  secure = await startCluster({ secure: true, binary: cluster.binary });
   browser = await chromium.launch({ executablePath: process.env.CHROMIUM ?? "/usr/bin/chromium", args: ["--headless", "--no-sandbox",
     "--disable-gpu", "--disable-quic", "--disable-background-networking", "--disable-component-update", "--disable-sync", "--no-first-run"] });
 });
@@ -23,14 +20,6 @@ after(async () => {
   await Promise.all([...servers].map((server) => server.kill()));
   await Promise.all([cluster?.stop(), secure?.stop()]);
 });
-
-async function freePort() {
-  const server = createServer().listen(0, "127.0.0.1");
-  await once(server, "listening");
-  const { port } = server.address();
-  await new Promise((done) => server.close(done));
-  return port;
-}
 
 // exists reports whether there is a process, or a group of processes if the id is negative.
 function exists(pid) {
@@ -88,7 +77,7 @@ async function open(server, thread, prepare = () => {}) {
 for (const example of ["chat-page", "react-chat", "ag-ui-chat"]) {
   describe(example, () => {
     let server;
-    before(async () => { server = await start(example, await freePort()); });
+    before(async () => { server = await start(example, await freePorts()); });
     after(() => server?.kill());
 
     test("a reload, a second tab, and a message that is sent during an answer", async () => {
@@ -149,7 +138,7 @@ for (const example of ["chat-page", "react-chat", "ag-ui-chat"]) {
   describe(`${example} with access control`, () => {
     test("a conversation, with tickets that expire during an answer, and a server that is killed", async (t) => {
       const key = secure.key("--tenant", example, "--may", "read,write,create");
-      let server = await start(example, await freePort(), key);
+      let server = await start(example, await freePorts(), key);
       t.after(() => server.kill());
       let tickets = 0;
       const shortTickets = (tab) => tab.route("**/ticket?*", (route) => {
@@ -183,7 +172,7 @@ for (const example of ["chat-page", "react-chat", "ag-ui-chat"]) {
     });
 
     test("a key of another tenant", async (t) => {
-      const server = await start(example, await freePort(), secure.key("--tenant", "another", "--may", "read,write,create"));
+      const server = await start(example, await freePorts(), secure.key("--tenant", "another", "--may", "read,write,create"));
       t.after(() => server.kill());
       const tab = await open(server, "talk");
       await tab.getByRole("alert").filter({ hasText: "does not allow" }).waitFor();

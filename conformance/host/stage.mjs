@@ -1,41 +1,13 @@
 // @ts-check
 // A cluster of three real nodes, and hosts that can be killed.
 import { execFileSync, spawn } from "node:child_process";
-import { mkdtempSync, readFileSync, readdirSync, rmSync } from "node:fs";
-import { createServer } from "node:net";
-import { tmpdir } from "node:os";
+import { readFileSync, readdirSync } from "node:fs";
 import { join, resolve } from "node:path";
-import { setTimeout as sleep } from "node:timers/promises";
+import { freePorts as freePort, startCluster, until } from "../../js/tests/stage.js";
+
+export { freePort, until };
 
 const repository = resolve(import.meta.dirname, "../..");
-
-/**
- * until polls for up to a minute.
- * @template T
- * @param {string} what
- * @param {() => T | Promise<T>} is
- * @returns {Promise<NonNullable<T>>}
- */
-export async function until(what, is) {
-  for (const end = Date.now() + 60_000; Date.now() < end; await sleep(10)) {
-    const value = await is();
-    if (value) return value;
-  }
-  throw new Error("still waiting: " + what);
-}
-
-/**
- * freePort returns a port that nobody listens on.
- * @returns {Promise<number>}
- */
-export function freePort() {
-  return new Promise((done, failed) => {
-    const s = createServer().on("error", failed).listen(0, "127.0.0.1", () => {
-      const address = s.address();
-      s.close(() => (typeof address === "object" && address ? done(address.port) : failed(new Error("no port"))));
-    });
-  });
-}
 
 /**
  * alive reports whether a process is running. A process that has ended but still has an entry in the process table is not.
@@ -74,32 +46,22 @@ const kill = (pid) => {
  * Stage is a scratch folder with the binaries, and a cluster.
  */
 export class Stage {
-  /** @type {import("node:child_process").ChildProcess | undefined} */
-  #dev;
+  /** @type {import("../../js/tests/stage.js").Cluster | undefined} */
+  #cluster;
   /** @type {Host[]} */
   #hosts = [];
-
-  constructor() {
-    this.dir = mkdtempSync(join(tmpdir(), "runlog-host-"));
-    this.runlog = process.env.RUNLOG_BINARY ?? join(this.dir, "runlog");
-    this.agent = process.env.AGENT_BINARY ?? join(this.dir, "agent");
-    /** @type {string[]} */
-    this.urls = [];
-  }
+  dir = "";
+  runlog = "";
+  agent = "";
+  /** @type {string[]} */
+  urls = [];
 
   /** start builds the binaries, unless the environment names them, and starts the nodes. */
   async start() {
-    if (!process.env.RUNLOG_BINARY) execFileSync("go", ["build", "-o", this.runlog, "./cmd/runlog"], { cwd: repository, stdio: "inherit" });
+    this.#cluster = await startCluster();
+    ({ dir: this.dir, binary: this.runlog, urls: this.urls } = this.#cluster);
+    this.agent = process.env.AGENT_BINARY ?? join(this.dir, "agent");
     if (!process.env.AGENT_BINARY) execFileSync("go", ["build", "-o", this.agent, "./conformance/host/agent"], { cwd: repository, stdio: "inherit" });
-    const base = 30000 + 6 * Math.floor(Math.random() * 300); // below the ports that the kernel chooses
-    const dev = spawn(this.runlog, ["dev", "--data", join(this.dir, "data"), "--http-port", String(base), "--raft-port", String(base + 3)],
-      { stdio: ["ignore", "pipe", "ignore"] });
-    this.#dev = dev;
-    await new Promise((ready, failed) => {
-      dev.stdout.once("data", ready);
-      dev.once("exit", (code) => failed(new Error("runlog dev ended with " + code)));
-    });
-    this.urls = [0, 1, 2].map((i) => `http://127.0.0.1:${base + i}`);
     return this;
   }
 
@@ -108,11 +70,7 @@ export class Stage {
    * @param {...number} nodes from 1 to 3
    */
   killNodes(...nodes) {
-    for (const n of nodes) {
-      try {
-        kill(Number(readFileSync(join(this.dir, "data", "n" + n, "node.pid"), "utf8")));
-      } catch {} // the node is down
-    }
+    for (const node of nodes) this.#cluster?.kill(node);
   }
 
   /**
@@ -143,13 +101,7 @@ export class Stage {
 
   async stop() {
     for (const h of this.#hosts) await h.stop();
-    const dev = this.#dev;
-    if (dev && dev.exitCode === null) {
-      const gone = new Promise((done) => dev.once("exit", done));
-      dev.kill("SIGINT");
-      await gone;
-    }
-    rmSync(this.dir, { recursive: true, force: true });
+    await this.#cluster?.stop();
   }
 }
 

@@ -5,7 +5,6 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { ChatClient, fetchServerSentEvents } from "@tanstack/ai-client";
 import { runlog } from "@runlog/client";
 import { runlogPersistence } from "@runlog/client/tanstack";
-import { startSecureCluster } from "../../js/tests/secure-cluster.js";
 import { startCluster, until } from "../../js/tests/stage.js";
 import { routes } from "./chat-routes.js";
 
@@ -78,7 +77,7 @@ it("stop cancels the run", async () => {
 });
 
 it("with access control, a server needs only a key and its tenant", async () => {
-  const secure = await startSecureCluster();
+  const secure = await startCluster({ secure: true });
   try {
     const access = secure.key("--tenant", "acme", "--may", "read,write,create");
     const persistence = () => runlogPersistence(secure.urls, { access, tenant: "acme", fetch: secure.fetch });

@@ -5,7 +5,8 @@ import { execFileSync } from "node:child_process";
 import { readFileSync } from "node:fs";
 import { after, afterEach, test } from "node:test";
 import axe from "axe-core";
-import { api, browser, call, closePages, cluster, message, open, post, result, same, startSecureNode, stop, until, Writer } from "./stage.js";
+import { startCluster } from "../../js/tests/stage.js";
+import { api, browser, call, closePages, cluster, message, open, post, result, same, stop, until, Writer } from "./stage.js";
 import { libraries } from "./vendor.js";
 
 after(stop);
@@ -178,8 +179,9 @@ test("the copied command prints what the page shows", async () => {
   assert.deepEqual(printed, await api("/v1/runs/it's%20copied/transcript?at=3"));
 });
 
-test("a secure node gets the key or ticket that somebody enters", async () => {
-  const { url, key, stopNode } = await startSecureNode();
+test("a secure node gets the key or ticket that somebody enters", async (t) => {
+  const secure = await startCluster({ secure: true, binary: cluster.binary }), url = secure.urls[0], key = secure.root;
+  t.after(secure.stop);
   const session = await browser.newContext({ ignoreHTTPSErrors: true }), page = await session.newPage();
   const ask = async (/** @type {string} */ path, /** @type {object} */ data) => (await session.request.post(url + path, { data, headers: { authorization: `Bearer ${key}` } })).json();
   const signIn = async (/** @type {string} */ credential) => {
@@ -205,7 +207,6 @@ test("a secure node gets the key or ticket that somebody enters", async () => {
   await page.getByText("live", { exact: true }).waitFor();
   await page.getByRole("link", { name: "Runs", exact: true }).click();
   await page.getByRole("alert").getByText("Not allowed").waitFor();
-  await stopNode();
 });
 
 test("a run of 50,000 events opens with few requests, and any offset is near", async () => {

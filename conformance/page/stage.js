@@ -1,11 +1,8 @@
 // @ts-check
 // What the tests of the page need: a cluster, a browser, and runs to look at.
 import assert from "node:assert/strict";
-import { execFileSync, spawn } from "node:child_process";
-import { readFileSync } from "node:fs";
-import { join } from "node:path";
 import { chromium } from "playwright-core";
-import { startCluster, until } from "../browser/cluster.mjs";
+import { startCluster, until } from "../../js/tests/stage.js";
 
 export { until };
 export const cluster = await startCluster();
@@ -18,21 +15,6 @@ export const closePages = () => Promise.all(browser.contexts().map((session) => 
 export async function stop() {
   await browser.close();
   await cluster.stop();
-}
-
-/** Starts a node with access control. key is its root key, which may do everything. */
-export async function startSecureNode() {
-  const port = 33_000 + Math.floor(Math.random() * 1000), http = `127.0.0.1:${port}`, raft = `127.0.0.1:${port + 1000}`, files = join(cluster.dir, "pki");
-  execFileSync(cluster.binary, ["secure", "pki", "--out", files, "--node", `n1=${http}`]);
-  const node = spawn(cluster.binary, ["serve", "--secure", join(files, "n1"), "--id", "n1", "--data", join(cluster.dir, "secure"), "--http", http, "--raft", raft,
-    "--bootstrap", `n1=${raft}@${http}`], { stdio: "ignore" });
-  const session = await browser.newContext({ ignoreHTTPSErrors: true }), url = `https://${http}`;
-  await until("the secure node", async () => (await session.request.get(`${url}/readyz`).catch(() => null))?.ok());
-  return {
-    url,
-    key: /** @type {string} */ (JSON.parse(readFileSync(join(files, "operator.json"), "utf8")).key),
-    stopNode: () => new Promise((done) => { node.once("exit", done); node.kill("SIGINT"); }),
-  };
 }
 
 /**

@@ -6,7 +6,7 @@ import { spawn } from "node:child_process";
 import { setTimeout as sleep } from "node:timers/promises";
 import { DurableStream } from "@durable-streams/client";
 import { durableStreamConnection, materializeSnapshotFromDurableStream } from "@durable-streams/tanstack-ai-transport";
-import { kill, startCluster } from "./cluster.mjs";
+import { kill, startCluster } from "../../js/tests/stage.js";
 import { answer, opening } from "./model.mjs";
 import { readRecords } from "./strict.mjs";
 

@@ -1,20 +1,25 @@
-// A cluster of three real nodes for the tests, and requests that fail.
+// What all JavaScript tests need: a cluster of three real nodes, processes that are killed, and requests that fail.
 import { execFileSync, spawn } from "node:child_process";
-import { mkdtempSync, readFileSync, rmSync } from "node:fs";
+import { once } from "node:events";
+import { closeSync, mkdtempSync, openSync, readFileSync, rmSync } from "node:fs";
+import { request } from "node:https";
 import { createServer } from "node:net";
 import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 
+/** @typedef {import("node:child_process").ChildProcess} Process */
+/** @typedef {Awaited<ReturnType<typeof startCluster>>} Cluster */
+
 /**
- * until polls, for a minute at most.
+ * until polls, for three minutes at most. A busy machine needs this time to install and start an example.
  * @template T
  * @param {string} what
  * @param {() => T | Promise<T>} is
  * @returns {Promise<NonNullable<T>>}
  */
 export async function until(what, is) {
-  for (const end = Date.now() + 60_000; Date.now() < end; await sleep(10)) {
+  for (const end = Date.now() + 180_000; Date.now() < end; await sleep(20)) {
     const value = await is();
     if (value) return value;
   }
@@ -26,54 +31,151 @@ const isFree = (port) => new Promise((done) => {
   const server = createServer().on("error", () => done(false)).listen(port, "127.0.0.1", () => server.close(() => done(true)));
 });
 
-/** freePorts returns the first of six free ports. */
+/** freePorts returns the first of six free ports. They are below the ports that the kernel gives to outgoing connections. */
 export async function freePorts() {
   for (;;) {
-    const first = 20_000 + 6 * Math.floor(Math.random() * 1500); // below the ports that the kernel gives out
+    const first = 20_000 + 6 * Math.floor(Math.random() * 1500);
     const free = await Promise.all([0, 1, 2, 3, 4, 5].map((i) => isFree(first + i)));
     if (free.every(Boolean)) return first;
   }
 }
 
+/** @param {Process} child */
+const runs = (child) => child.exitCode === null && child.signalCode === null;
+
 /**
- * buildProgram returns the path of the runlog binary. RUNLOG_BINARY names it; without it, the program is built.
- * @param {string} dir
+ * kill ends a process, by default like a power failure. It returns when the process is gone.
+ * @param {Process} child
+ * @param {NodeJS.Signals} [signal]
  */
-export function buildProgram(dir) {
-  if (process.env.RUNLOG_BINARY) return process.env.RUNLOG_BINARY;
-  const binary = join(dir, "runlog");
-  execFileSync("go", ["build", "-o", binary, "./cmd/runlog"], { cwd: resolve(import.meta.dirname, "../.."), stdio: "inherit" });
-  return binary;
+export async function kill(child, signal = "SIGKILL") {
+  if (!runs(child)) return;
+  const gone = once(child, "exit");
+  child.kill(signal);
+  await gone;
 }
 
-/** startCluster starts three nodes. A node that is killed starts again by itself. */
-export async function startCluster() {
+/**
+ * startCluster starts three nodes on free ports, and waits until they are ready. A node that is killed starts again.
+ * @param {object} [options]
+ * @param {boolean} [options.secure] with HTTPS and access control
+ * @param {string} [options.binary] the runlog program. The default is RUNLOG_BINARY. Without both, the program is built
+ */
+export async function startCluster({ secure = false, binary: given = process.env.RUNLOG_BINARY } = {}) {
   const dir = mkdtempSync(join(tmpdir(), "runlog-js-"));
-  const binary = buildProgram(dir);
+  const binary = given ?? join(dir, "runlog");
+  if (!given) execFileSync("go", ["build", "-o", binary, "./cmd/runlog"], { cwd: resolve(import.meta.dirname, "../.."), stdio: "inherit" });
   const port = await freePorts();
-  const dev = spawn(binary, ["dev", "--data", join(dir, "data"), "--http-port", String(port), "--raft-port", String(port + 3)], { stdio: ["ignore", "pipe", "inherit"] });
-  const gone = new Promise((done) => dev.once("exit", done));
-  await Promise.race([new Promise((ready) => dev.stdout.once("data", ready)), gone.then((code) => Promise.reject(new Error("runlog dev ended with " + code)))]);
-  const urls = [0, 1, 2].map((i) => `http://127.0.0.1:${port + i}`);
-  return {
+  const members = [0, 1, 2].map((i) => ({ id: `n${i + 1}`, http: `127.0.0.1:${port + i}`, raft: `127.0.0.1:${port + 3 + i}` }));
+  const urls = members.map(({ http }) => `${secure ? "https" : "http"}://${http}`);
+  const pki = join(dir, "pki"), ca = join(pki, "n1", "ca.crt"), operator = join(pki, "operator.json");
+  const run = (/** @type {string[]} */ command, env = process.env) => execFileSync(binary, command, { env, encoding: "utf8", stdio: "pipe" }).trim();
+  const asOperator = (/** @type {string[]} */ ...command) => run(command, { ...process.env, RUNLOG_ACCESS: operator });
+  if (secure) run(["secure", "pki", "--out", pki, ...members.flatMap(({ id, http }) => ["--node", `${id}=${http}`])]);
+  const bootstrap = members.map(({ id, raft, http }) => `${id}=${raft}@${http}`).join(",");
+  const nodes = members.map(({ id, http, raft }) => new Node(binary, join(dir, `${id}.log`),
+    ["serve", "--id", id, "--data", join(dir, id), "--http", http, "--raft", raft, "--bootstrap", bootstrap, ...(secure ? ["--secure", join(pki, id)] : [])]));
+  const cluster = {
     urls,
-    /**
-     * pidOf returns nothing while the node is down.
-     * @param {number} node from 1 to 3
-     */
-    pidOf(node) {
-      try {
-        return Number(readFileSync(join(dir, "data", "n" + node, "node.pid"), "utf8"));
-      } catch {
-        return undefined;
+    binary,
+    /** A folder that `stop` deletes. */
+    dir,
+    /** The name of the file that NODE_EXTRA_CA_CERTS needs for a secure cluster. */
+    ca,
+    /** The key of a secure cluster that may do everything. */
+    root: /** @type {string} */ (secure ? JSON.parse(readFileSync(operator, "utf8")).key : ""),
+    /** @param {string[]} flags of `runlog key create` */
+    key: (...flags) => asOperator("key", "create", "test", ...flags),
+    /** @param {string[]} flags of `runlog key ticket` */
+    ticket: (...flags) => asOperator("key", "ticket", ...flags),
+    /** A `fetch` that trusts the certificates of this cluster. */
+    fetch: secure ? fetchTrusting(ca) : fetch,
+    /** @param {number} node from 1 to 3. A node that is down has no process id */
+    pidOf: (node) => nodes[node - 1].pid,
+    /** @param {number} node from 1 to 3 */
+    kill: (node) => kill(nodes[node - 1].process),
+    /** @returns {Promise<number>} the node that leads, from 1 to 3 */
+    leader: () => until("a leader", async () => {
+      for (const url of urls) {
+        const headers = secure ? { Authorization: `Bearer ${cluster.root}` } : undefined;
+        const { leader } = await cluster.fetch(`${url}/v1/cluster`, { headers }).then((answer) => answer.json(), () => ({}));
+        if (leader) return Number(leader.slice(1));
       }
-    },
+    }),
     async stop() {
-      dev.kill("SIGTERM");
-      await gone;
+      await Promise.all(nodes.map((node) => node.stop()));
       rmSync(dir, { recursive: true, force: true });
     },
   };
+  try {
+    await until("three ready nodes", async () => {
+      const ended = nodes.find((node) => node.pid === undefined);
+      if (ended) throw new Error(`a node has ended. The end of its log:\n${readFileSync(ended.log, "utf8").slice(-4000)}`);
+      return (await Promise.all(urls.map((url) => cluster.fetch(`${url}/readyz`).then(({ ok }) => ok, () => false)))).every(Boolean);
+    });
+  } catch (error) {
+    await cluster.stop();
+    throw error;
+  }
+  return cluster;
+}
+
+/** Node is a process that starts again half a second after its end, until it is stopped or the tests end. */
+class Node {
+  #stopped = false;
+  #leave = () => void this.process.kill("SIGKILL");
+
+  /**
+   * @param {string} binary
+   * @param {string} log the file for its output
+   * @param {string[]} command
+   */
+  constructor(binary, log, command) {
+    this.log = log;
+    const start = () => {
+      const output = openSync(log, "a");
+      const child = spawn(binary, command, { stdio: ["ignore", output, output] });
+      closeSync(output);
+      return child.once("exit", () => setTimeout(() => this.#stopped || (this.process = start()), 500).unref());
+    };
+    /** @type {Process} */
+    this.process = start();
+    process.once("exit", this.#leave);
+  }
+
+  get pid() {
+    return runs(this.process) ? this.process.pid : undefined;
+  }
+
+  stop() {
+    this.#stopped = true;
+    process.off("exit", this.#leave);
+    return kill(this.process);
+  }
+}
+
+/**
+ * fetchTrusting returns a `fetch` that trusts a certificate authority. Node's own `fetch` cannot learn this after the start
+ * of the process.
+ * @param {string} ca the name of the file
+ * @returns {typeof fetch}
+ */
+function fetchTrusting(ca) {
+  return (url, { method, headers, body, signal } = {}) => new Promise((done, failed) => {
+    const sent = request(String(url), { method, headers: /** @type {any} */ (headers), signal: signal ?? undefined, ca: readFileSync(ca) }, (answer) => {
+      const { statusCode: status = 0 } = answer;
+      const stream = new ReadableStream({
+        start(controller) {
+          answer.on("data", (data) => controller.enqueue(new Uint8Array(data)));
+          answer.on("end", () => controller.close());
+          answer.on("error", (error) => controller.error(error));
+        },
+        cancel: () => void answer.destroy(),
+      });
+      done(new Response(status === 204 || status === 304 ? null : stream, { status, headers: /** @type {any} */ (answer.headers) }));
+    });
+    sent.on("error", failed).end(body);
+  });
 }
 
 /**

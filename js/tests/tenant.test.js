@@ -3,18 +3,17 @@ import assert from "node:assert/strict";
 import { after, before, describe, it } from "node:test";
 import { RunlogError, runlog } from "../index.js";
 import { runlogPersistence } from "../tanstack.js";
-import { startSecureCluster } from "./secure-cluster.js";
 import { startCluster, until } from "./stage.js";
 
 /** @type {Awaited<ReturnType<typeof startCluster>>} */
 let open;
-/** @type {Awaited<ReturnType<typeof startSecureCluster>>} */
+/** @type {Awaited<ReturnType<typeof startCluster>>} */
 let secure;
 /** @type {string} */
 let key;
 const alive = setInterval(() => {}, 1000);
 before(async () => {
-  [open, secure] = await Promise.all([startCluster(), startSecureCluster()]);
+  [open, secure] = await Promise.all([startCluster(), startCluster({ secure: true })]);
   key = secure.key("--tenant", "acme", "--may", "read,write,create");
 });
 after(async () => {

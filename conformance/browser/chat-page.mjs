@@ -1,53 +1,11 @@
-// What a chat page needs: a cluster of three real processes, a proxy for browsers, and an agent.
-import { spawn, execFileSync } from "node:child_process";
-import { mkdtempSync, readFileSync, rmSync } from "node:fs";
+// What a chat page needs beside a cluster: a proxy for browsers, and an agent.
+import { readFileSync } from "node:fs";
 import { request, createServer } from "node:http";
-import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
+import { until } from "../../js/tests/stage.js";
 
-export const sleep = (ms) => new Promise((done) => setTimeout(done, ms));
 const repository = resolve(import.meta.dirname, "../..");
-
-// until polls for up to three minutes: a busy machine needs time to install and start an example.
-export async function until(what, is, signal) {
-  for (const end = Date.now() + 180_000; Date.now() < end; ) {
-    const value = await is();
-    if (value) return value;
-    if (signal?.aborted) break;
-    await sleep(50);
-  }
-  throw new Error("still waiting: " + what);
-}
-
-export async function startCluster() {
-  const dir = mkdtempSync(join(tmpdir(), "runlog-browser-"));
-  const binary = join(dir, "runlog");
-  execFileSync("go", ["build", "-o", binary, "./cmd/runlog"], { cwd: repository, stdio: "inherit" });
-  const base = 32000 + 2 * Math.floor(Math.random() * 300); // below the ports that the kernel chooses
-  const dev = spawn(binary, ["dev", "--data", join(dir, "data"), "--http-port", base, "--raft-port", base + 3], { stdio: ["ignore", "pipe", "inherit"] });
-  await new Promise((ready, failed) => {
-    dev.stdout.once("data", ready);
-    dev.once("exit", (code) => failed(new Error("runlog dev ended with " + code)));
-  });
-  const urls = [0, 1, 2].map((i) => `http://127.0.0.1:${base + i}`);
-  return {
-    urls, dir, binary,
-    // leader returns the number of the leading node.
-    leader: () => until("a leader", async () => {
-      for (const url of urls) {
-        const cluster = await fetch(url + "/v1/cluster").then((r) => r.json(), () => ({}));
-        if (cluster.leader) return Number(cluster.leader.slice(1));
-      }
-    }),
-    kill: (node) => process.kill(Number(readFileSync(join(dir, "data", "n" + node, "node.pid"), "utf8")), "SIGKILL"),
-    async stop() {
-      const gone = new Promise((done) => dev.once("exit", done));
-      dev.kill("SIGINT");
-      await gone;
-      rmSync(dir, { recursive: true, force: true });
-    },
-  };
-}
 
 // startFront serves the page and passes requests for /v1 to one node. If that node does not answer, it uses
 // another one. opened has the number of streams that browsers have opened, by path.
@@ -95,8 +53,8 @@ export function startAgent(urls, words) {
       const r = await fetch(url + path, { ...init, signal: stopped.signal }).catch(() => null);
       if (r && r.status < 500 && r.status !== 429) return r;
     }
-    return null;
-  }, stopped.signal);
+    stopped.signal.throwIfAborted();
+  });
   const answer = async (run, words) => {
     const id = "answer-" + run, path = "/v1/runs/" + encodeURIComponent(run);
     const lease = await (await say(path + "/lease", { method: "POST", body: '{"holder":"agent","leaseMs":30000}', headers: { "Idempotency-Key": run } })).json();
