@@ -9,6 +9,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/runlog/runlog/internal/address"
 	"github.com/runlog/runlog/raftlog"
 	"github.com/runlog/runlog/raftlog/datadir"
 )
@@ -17,14 +18,14 @@ import (
 func (c *serveCmd) checkAddresses() error {
 	for _, a := range [][2]string{{"--http", c.HTTP}, {"--raft", c.Raft}} {
 		flag, addr := a[0], a[1]
-		if err := checkAddress(addr); err != nil {
+		if err := address.Check(addr); err != nil {
 			return usageError(flag + " " + err.Error())
 		}
-		if !loopback(addr) && c.Secure == nil && !c.Insecure {
+		if !address.Loopback(addr) && c.Secure == nil && !c.Insecure {
 			return usageError(fmt.Sprintf("%s %s can be reached from other machines: set --secure, so that they need a credential; --insecure allows it without one", flag, addr))
 		}
 	}
-	if c.DebugAddr != "" && !loopback(c.DebugAddr) {
+	if c.DebugAddr != "" && !address.Loopback(c.DebugAddr) {
 		return usageError("--debug-addr must be a loopback address")
 	}
 	for _, a := range [][2]string{{"--advertise-http", c.AdvertiseHTTP}, {"--advertise-raft", c.AdvertiseRaft}} {
@@ -32,10 +33,10 @@ func (c *serveCmd) checkAddresses() error {
 		if addr == "" {
 			continue
 		}
-		if err := checkAddress(addr); err != nil {
+		if err := address.Check(addr); err != nil {
 			return usageError(flag + " " + err.Error())
 		}
-		if anyAddress(addr) {
+		if address.Any(addr) {
 			return usageError(fmt.Sprintf("%s %s is no address to connect to: use a name or an address of this machine", flag, addr))
 		}
 	}
@@ -63,14 +64,14 @@ func (c *serveCmd) advertise(ctx context.Context, members []raftlog.Member) erro
 	}
 	if c.AdvertiseHTTP == "" {
 		c.AdvertiseHTTP = c.HTTP
-		if anyAddress(c.HTTP) && own.HTTP != "" && !loopback(own.HTTP) {
+		if address.Any(c.HTTP) && own.HTTP != "" && !address.Loopback(own.HTTP) {
 			c.AdvertiseHTTP = own.HTTP
 		}
 	}
 	if c.AdvertiseRaft == "" {
 		c.AdvertiseRaft = c.Raft
 		for _, known := range append([]datadir.Member{{ID: c.ID, Raft: own.Raft}}, datadir.ReadCluster(c.Data).Members...) {
-			if anyAddress(c.AdvertiseRaft) && known.ID == c.ID && known.Raft != "" {
+			if address.Any(c.AdvertiseRaft) && known.ID == c.ID && known.Raft != "" {
 				c.AdvertiseRaft = known.Raft
 			}
 		}
@@ -82,7 +83,7 @@ func (c *serveCmd) advertise(ctx context.Context, members []raftlog.Member) erro
 // machine to itself. It works only if all nodes are on one machine. own is this node's address for the others, raft
 // has the addresses of --bootstrap, and others has an address of each other node that is known.
 func checkReach(ctx context.Context, own string, raft, others []string) error {
-	leadsHome := func(addr string) bool { return anyAddress(addr) || loopback(addr) }
+	leadsHome := func(addr string) bool { return address.Any(addr) || address.Loopback(addr) }
 	home := slices.IndexFunc(raft, leadsHome)
 	if !leadsHome(own) && home < 0 {
 		return nil
@@ -99,35 +100,12 @@ func checkReach(ctx context.Context, own string, raft, others []string) error {
 	return nil
 }
 
-// anyAddress reports whether addr stands for all addresses of a machine, as 0.0.0.0:5437, [::]:5437 and :5437 do.
-func anyAddress(addr string) bool {
-	host, _, err := net.SplitHostPort(addr)
-	if err != nil {
-		return false
-	}
-	ip, err := netip.ParseAddr(host)
-	return host == "" || err == nil && ip.IsUnspecified()
-}
-
 // reachable returns an address at which this machine reaches a listener on addr.
 func reachable(addr string) string {
-	if _, port, err := net.SplitHostPort(addr); err == nil && anyAddress(addr) {
+	if _, port, err := net.SplitHostPort(addr); err == nil && address.Any(addr) {
 		return net.JoinHostPort("localhost", port)
 	}
 	return addr
-}
-
-// loopback reports whether only this machine can reach addr.
-func loopback(addr string) bool {
-	host, _, err := net.SplitHostPort(addr)
-	if err != nil {
-		return false
-	}
-	if host == "localhost" {
-		return true
-	}
-	ip := net.ParseIP(host)
-	return ip != nil && ip.IsLoopback()
 }
 
 // lookUpFor limits the time to look up the name of another node.
@@ -136,7 +114,7 @@ const lookUpFor = 2 * time.Second
 // onThisMachine reports whether addr, host:port or a host, is an address of this machine. A name without an address
 // counts as another machine, because that one may not be running yet.
 func onThisMachine(ctx context.Context, addr string) bool {
-	if loopback(addr) || anyAddress(addr) {
+	if address.Loopback(addr) || address.Any(addr) {
 		return true
 	}
 	host, _, err := net.SplitHostPort(addr)

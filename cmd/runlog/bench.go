@@ -13,6 +13,7 @@ import (
 	"github.com/runlog/runlog/client"
 	"github.com/runlog/runlog/cmd/runlog/internal/supervise"
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/internal/sleep"
 )
 
 // benchCmd groups the measurements. They create their own runs in the cluster, named bench-….
@@ -46,7 +47,7 @@ func findRoles(ctx context.Context, cl *client.Client) (roles, error) {
 		if r := rolesOf(cluster); r.leader != "" {
 			return r, nil
 		}
-		if pause(ctx, 100*time.Millisecond); ctx.Err() != nil {
+		if sleep.For(ctx, 100*time.Millisecond) != nil {
 			return roles{}, context.Cause(ctx)
 		}
 	}

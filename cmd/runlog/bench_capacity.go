@@ -14,6 +14,7 @@ import (
 	"github.com/runlog/runlog/client"
 	"github.com/runlog/runlog/cmd/runlog/internal/load"
 	"github.com/runlog/runlog/cmd/runlog/internal/supervise"
+	"github.com/runlog/runlog/internal/sleep"
 )
 
 // benchCapacityCmd starts three nodes and measures what open runs, appends and readers cost. An operator can plan the size
@@ -64,7 +65,7 @@ func (c *benchCapacityCmd) Run(ctx context.Context, t *terminal) error {
 	if err != nil {
 		return err
 	}
-	points := []capacityPoint{m.during("an empty cluster", func() { pause(ctx, c.For/2) })}
+	points := []capacityPoint{m.during("an empty cluster", func() { sleep.For(ctx, c.For/2) })}
 	for _, step := range []struct {
 		load string
 		run  func(context.Context, *client.Client, roles) error
@@ -119,7 +120,7 @@ func (c *benchCapacityCmd) openRuns(ctx context.Context, cl *client.Client, r ro
 			return err
 		}
 	}
-	pause(ctx, settle)
+	sleep.For(ctx, settle)
 	return context.Cause(ctx)
 }
 
@@ -143,7 +144,7 @@ func (c *benchCapacityCmd) steady(ctx context.Context, cl *client.Client, addr s
 		defer conn.Close()
 		request, next := load.Request("POST", addr, eventsPath(run), jsonHeader, benchDelta(c.Size)), time.Now()
 		ops[i] = func() error {
-			pause(ctx, time.Until(next))
+			sleep.For(ctx, time.Until(next))
 			next = next.Add(every)
 			return conn.Do(varied(request))
 		}

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/runlog/runlog/cmd/runlog/internal/load"
+	"github.com/runlog/runlog/internal/durable"
 )
 
 // benchFloorCmd measures the parts that every append needs on this machine and disk: a request with its
@@ -127,7 +128,7 @@ func (c *benchFloorCmd) sync() (time.Duration, error) {
 			return err
 		}
 		at = (at + int64(len(record))) % (4<<20 - int64(len(record)))
-		return dataSync(f)
+		return durable.SyncData(f)
 	})
 }
 

@@ -11,6 +11,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/runlog/runlog/cmd/runlog/internal/load"
+	"github.com/runlog/runlog/internal/sleep"
 	"github.com/runlog/runlog/internal/socket"
 )
 
@@ -34,7 +35,7 @@ func (c *benchFloorCmd) deliveries(ctx context.Context, t *terminal) error {
 	events, text := min(c.Rounds, floorEvents), benchDelta(c.Size)
 	var total time.Duration
 	for range events {
-		if pause(ctx, readEvery); ctx.Err() != nil {
+		if sleep.For(ctx, readEvery) != nil {
 			return context.Cause(ctx)
 		}
 		cpu, err := writeToAll(sockets, text)

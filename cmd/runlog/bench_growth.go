@@ -12,6 +12,7 @@ import (
 
 	"github.com/runlog/runlog/client"
 	"github.com/runlog/runlog/cmd/runlog/internal/load"
+	"github.com/runlog/runlog/internal/sleep"
 )
 
 // benchGrowthCmd starts three nodes and measures how the speed of appends changes while something grows: one curve for
@@ -323,9 +324,9 @@ func (g *growth) repeat(ctx context.Context, every time.Duration, request []byte
 		defer conn.Close()
 		for ctx.Err() == nil {
 			if conn.Do(request) != nil { // the load must not end with one failure, and the curve shows what is slow
-				pause(ctx, time.Millisecond)
+				sleep.For(ctx, time.Millisecond)
 			}
-			pause(ctx, every)
+			sleep.For(ctx, every)
 		}
 	})
 	g.stops = append(g.stops, func() { cancel(); done.Wait() })

@@ -11,6 +11,7 @@ import (
 
 	"github.com/runlog/runlog/client"
 	"github.com/runlog/runlog/cmd/runlog/internal/load"
+	"github.com/runlog/runlog/internal/sleep"
 )
 
 // benchReadersCmd measures live readers of one run: the node's processor time for each event that it delivers, and how
@@ -120,7 +121,7 @@ func (c *benchReadersCmd) followed(ctx context.Context, cl *client.Client, addr 
 		return 0, 0, err
 	}
 	if beside == nil {
-		beside = func() error { pause(ctx, c.Duration); return context.Cause(ctx) }
+		beside = func() error { sleep.For(ctx, c.Duration); return context.Cause(ctx) }
 	}
 	before, err := nodeCPU(ctx, addr)
 	if err != nil {

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/runlog/runlog/cmd/runlog/internal/load"
+	"github.com/runlog/runlog/internal/sleep"
 )
 
 // benchStreamsCmd measures appends to Durable Streams. It uses only what every server of the protocol
@@ -100,7 +101,7 @@ func (c *benchStreamsCmd) begin(ctx context.Context, url string, body []byte) er
 		if status == http.StatusRequestEntityTooLarge {
 			return fmt.Errorf("append to %s: status %d: --size is too large for this server", url, status)
 		}
-		if pause(ctx, 20*time.Millisecond); ctx.Err() != nil {
+		if sleep.For(ctx, 20*time.Millisecond) != nil {
 			return fmt.Errorf("append to %s: status %d", url, status)
 		}
 	}

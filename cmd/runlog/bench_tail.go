@@ -10,6 +10,7 @@ import (
 	"github.com/runlog/runlog/client"
 	"github.com/runlog/runlog/cmd/runlog/internal/load"
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/internal/sleep"
 )
 
 // benchTailCmd measures the time from the sending of an append to the leader until a reader on a follower has
@@ -76,7 +77,7 @@ func (c *benchTailCmd) measure(ctx context.Context, cl *client.Client, r roles) 
 	request := load.Request("POST", r.leader, eventsPath(run), jsonHeader, benchDelta(c.Size))
 	var visible, acked []time.Duration
 	for i := 0; i < c.Events+c.warmup(); i++ {
-		pause(ctx, c.Every)
+		sleep.For(ctx, c.Every)
 		sent := time.Now()
 		if err := conn.Do(request); err != nil {
 			return tailPoint{}, err

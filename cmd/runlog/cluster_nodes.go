@@ -8,6 +8,7 @@ import (
 
 	"github.com/runlog/runlog/client"
 	"github.com/runlog/runlog/fsm/stored"
+	"github.com/runlog/runlog/internal/address"
 	"github.com/runlog/runlog/raftlog/datadir"
 	"github.com/runlog/runlog/raftlog/offline"
 )
@@ -23,9 +24,9 @@ type clusterAddCmd struct {
 
 // Run sends the request and waits for the answer.
 func (c *clusterAddCmd) Run(ctx context.Context, t *terminal) error {
-	err := errors.Join(checkNodeID(c.ID), checkAddress(c.Raft))
+	err := errors.Join(checkNodeID(c.ID), address.Check(c.Raft))
 	if c.HTTP != "" {
-		err = errors.Join(err, checkAddress(c.HTTP))
+		err = errors.Join(err, address.Check(c.HTTP))
 	}
 	if err != nil {
 		return usageError(err.Error())
@@ -70,7 +71,7 @@ type clusterRecoverCmd struct {
 
 // Run checks the node's state, changes its log, and prints the next steps.
 func (c *clusterRecoverCmd) Run(ctx context.Context, t *terminal) error {
-	if err := checkAddress(c.Raft); err != nil {
+	if err := address.Check(c.Raft); err != nil {
 		return usageError("--raft " + err.Error())
 	}
 	lock, err := lockStopped(c.Data)

@@ -11,6 +11,7 @@ import (
 
 	"github.com/runlog/runlog/client"
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/internal/sleep"
 )
 
 // demoHostCmd is a host process of runlog demo. It runs the scripted agent and reports what it does to its
@@ -74,7 +75,7 @@ func (c *demoHostCmd) host(ctx context.Context, tell func(hostNews)) error {
 		}
 		// A real host should run its tools under h.Context and stop when it is fenced. This one does not, to
 		// show that its late writes are rejected.
-		pause(ctx, a.wait)
+		sleep.For(ctx, a.wait)
 		if _, err := journal.Write(append(a.raw, '\n')); err != nil {
 			return err
 		}

@@ -17,6 +17,7 @@ import (
 
 	"github.com/runlog/runlog/client"
 	"github.com/runlog/runlog/cmd/runlog/internal/doctor"
+	"github.com/runlog/runlog/internal/address"
 	"github.com/runlog/runlog/internal/diskspace"
 	"github.com/runlog/runlog/internal/openfiles"
 	"github.com/runlog/runlog/raftlog"
@@ -234,7 +235,7 @@ func (e *examination) cluster(ctx context.Context, silence doctor.Level) {
 		urls = urls[:0]
 	}
 	for _, n := range cluster.Nodes {
-		if n.Role != "unreachable" && n.HTTP != "" && !anyAddress(n.HTTP) {
+		if n.Role != "unreachable" && n.HTTP != "" && !address.Any(n.HTTP) {
 			urls = append(urls, scheme+"://"+n.HTTP)
 		}
 	}

@@ -2,7 +2,6 @@ package main
 
 import (
 	"fmt"
-	"net"
 	"net/url"
 	"reflect"
 	"strings"
@@ -83,18 +82,6 @@ func withoutPage(server string) string {
 func checkNodeID(id string) error {
 	if id == "" || strings.ContainsFunc(id, func(r rune) bool { return r <= ' ' || r == 0x7f || strings.ContainsRune("=@,", r) }) {
 		return fmt.Errorf("node id %q must not be empty or contain white space, = @ or ,", id)
-	}
-	return nil
-}
-
-// checkAddress returns an error unless addr is host:port with a port by number or name.
-func checkAddress(addr string) error {
-	host, port, err := net.SplitHostPort(addr)
-	if err != nil || strings.ContainsAny(host, " \t/") {
-		return fmt.Errorf("%q is not host:port", addr)
-	}
-	if _, err := net.LookupPort("tcp", port); err != nil || port == "" {
-		return fmt.Errorf("%q has no valid port", addr)
 	}
 	return nil
 }

@@ -19,10 +19,11 @@ import (
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/gateway/request"
 	"github.com/runlog/runlog/host"
+	"github.com/runlog/runlog/host/process"
+	"github.com/runlog/runlog/internal/address"
 )
 
-// hostCmd runs an agent on a cluster. It consists of two processes. This one, the parent, holds the port and
-// does little else. Its child, the worker, runs the agent and can be replaced.
+// hostCmd runs an agent on a cluster. It starts itself again with --worker: see package process.
 type hostCmd struct {
 	Listen string `help:"Where clients of the agent connect. Default: ${default}." type:"word" default:"127.0.0.1:2468" placeholder:"HOST:PORT"`
 	connection
@@ -51,10 +52,30 @@ func (c *hostCmd) Run(ctx context.Context, t *terminal) error {
 		return err
 	}
 	log := slog.New(slog.NewTextHandler(t.err, nil))
-	if c.Worker {
-		return c.work(ctx, cl, t, log)
+	prefix, err := c.prefix(ctx, cl)
+	if err != nil {
+		return err
 	}
-	return c.supervise(ctx, cl, t, log)
+	if c.Worker {
+		return process.Work(ctx, host.Config{
+			Client: cl, Name: event.HolderID(c.Name), Agent: c.Agent, Prefix: prefix, Command: c.Command,
+			Interrupted: host.Interrupted(c.Interrupted), LeaseMs: c.LeaseMs, TakeoverMs: c.TakeoverMs, AcceptRuns: c.AcceptRuns,
+			AgentLog: t.err, Logger: log,
+		})
+	}
+	brief, err := c.client()
+	if err != nil {
+		return err
+	}
+	parent := process.Parent{
+		Name: c.Name, Prefix: prefix, Listen: c.Listen, Servers: c.Server, Client: cl, LockClient: brief,
+		WorkerArgs: c.workerArgs, WorkerLog: t.err, Logger: log,
+		Ready: func(addr net.Addr, servers []string) {
+			fmt.Fprintf(t.out, "ready http://%s\n", addr)
+			log.Info("a web page shows the runs of this host", "address", webPage(servers[0]))
+		},
+	}
+	return parent.Run(ctx)
 }
 
 // complete checks the flags and sets missing ones.
@@ -65,7 +86,7 @@ func (c *hostCmd) complete() error {
 	if _, _, err := net.SplitHostPort(c.Listen); err != nil {
 		return usageError(fmt.Sprintf("--listen %q is not host:port", c.Listen))
 	}
-	if !loopback(c.Listen) && !c.Insecure {
+	if !address.Loopback(c.Listen) && !c.Insecure {
 		return usageError(fmt.Sprintf("--listen %s can be reached from other machines, nothing asks who is calling, and an agent runs commands; --insecure allows it", c.Listen))
 	}
 	if _, err := exec.LookPath(c.Command[0]); err != nil {
@@ -95,8 +116,8 @@ func (c *hostCmd) complete() error {
 }
 
 // workerArgs returns the same flags for the worker, including the connection flags.
-func (c *hostCmd) workerArgs(acceptRuns bool) []string {
-	args := []string{"host", "--worker", "--listen", c.Listen, "--server", strings.Join(c.Server, ","), "--agent", c.Agent, "--name", c.Name,
+func (c *hostCmd) workerArgs(servers []string, private bool) []string {
+	args := []string{"host", "--worker", "--listen", c.Listen, "--server", strings.Join(servers, ","), "--agent", c.Agent, "--name", c.Name,
 		"--interrupted", c.Interrupted, "--lease-ms", strconv.FormatInt(c.LeaseMs, 10), "--takeover-ms", strconv.FormatInt(c.TakeoverMs, 10)}
 	if c.Access != "" {
 		args = append(args, "--access", c.Access)
@@ -104,7 +125,7 @@ func (c *hostCmd) workerArgs(acceptRuns bool) []string {
 	if c.Insecure {
 		args = append(args, "--insecure")
 	}
-	if acceptRuns {
+	if c.AcceptRuns || private {
 		args = append(args, "--accept-runs")
 	}
 	return append(append(args, "--"), c.Command...)

@@ -11,6 +11,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/runlog/runlog/internal/address"
 )
 
 // runlog runs a command line in this process.
@@ -251,8 +253,8 @@ func TestLoopback(t *testing.T) {
 		"127.0.0.1:1": true, "127.9.9.9:1": true, "[::1]:1": true, "localhost:1": true,
 		"0.0.0.0:1": false, ":1": false, "[::]:1": false, "10.0.0.1:1": false, "example.com:1": false, "nonsense": false,
 	} {
-		if loopback(addr) != want {
-			t.Errorf("loopback(%q) is %t", addr, !want)
+		if address.Loopback(addr) != want {
+			t.Errorf("address.Loopback(%q) is %t", addr, !want)
 		}
 	}
 }

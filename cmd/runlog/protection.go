@@ -13,6 +13,7 @@ import (
 	"github.com/runlog/runlog/client"
 	"github.com/runlog/runlog/gateway"
 	"github.com/runlog/runlog/gateway/access"
+	"github.com/runlog/runlog/internal/address"
 	"github.com/runlog/runlog/internal/openfiles"
 	"github.com/runlog/runlog/raftlog"
 	"github.com/runlog/runlog/secure"
@@ -43,7 +44,7 @@ func (p *protection) checkFlags() error {
 		return usageError("--transition and --plain-http need --secure")
 	}
 	if p.MetricsAddr != "" {
-		if err := checkAddress(p.MetricsAddr); err != nil {
+		if err := address.Check(p.MetricsAddr); err != nil {
 			return usageError("--metrics-addr " + err.Error())
 		}
 	}

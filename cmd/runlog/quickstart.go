@@ -14,6 +14,7 @@ import (
 	"github.com/runlog/runlog/cmd/runlog/sample"
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/gateway"
+	"github.com/runlog/runlog/internal/sleep"
 )
 
 // quickstartCmd shows what runlog does in a few seconds. It starts three nodes, writes the sample run through
@@ -183,7 +184,7 @@ func (s *story) stream(ctx context.Context) error {
 		if err := s.drain(tail); err != nil {
 			return err
 		}
-		pause(ctx, s.pace)
+		sleep.For(ctx, s.pace)
 	}
 	return s.show(ctx, tail, len(s.sent))
 }
@@ -277,13 +278,4 @@ func middleOfText(events []event.Event) int {
 		}
 	}
 	return deltas[len(deltas)/2]
-}
-
-func pause(ctx context.Context, d time.Duration) {
-	t := time.NewTimer(d)
-	defer t.Stop()
-	select {
-	case <-t.C:
-	case <-ctx.Done():
-	}
 }

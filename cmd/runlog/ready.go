@@ -7,6 +7,8 @@ import (
 	"net/http"
 	"strings"
 	"time"
+
+	"github.com/runlog/runlog/internal/sleep"
 )
 
 // readyCmd asks nodes whether they can serve requests. It is for health checks of containers and for scripts.
@@ -34,7 +36,7 @@ func (c *readyCmd) Run(ctx context.Context) error {
 		if err == nil || !time.Now().Before(end) {
 			return err
 		}
-		if pause(ctx, 100*time.Millisecond); ctx.Err() != nil {
+		if sleep.For(ctx, 100*time.Millisecond) != nil {
 			return ctx.Err()
 		}
 	}

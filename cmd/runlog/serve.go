@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/runlog/runlog/gateway"
+	"github.com/runlog/runlog/internal/address"
 	"github.com/runlog/runlog/internal/diskspace"
 	"github.com/runlog/runlog/raftlog"
 	"github.com/runlog/runlog/raftlog/datadir"
@@ -201,7 +202,7 @@ func parseMembers(list []string) ([]raftlog.Member, error) {
 		if !ok || !ok2 || id == "" || raft == "" || http == "" {
 			return nil, fmt.Errorf("member %q is not ID=RAFT@HTTP", s)
 		}
-		if err := errors.Join(checkNodeID(id), checkAddress(raft), checkAddress(http)); err != nil {
+		if err := errors.Join(checkNodeID(id), address.Check(raft), address.Check(http)); err != nil {
 			return nil, fmt.Errorf("member %q: %w", s, err)
 		}
 		for _, own := range []string{id, raft, http} {

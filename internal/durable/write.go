@@ -54,3 +54,9 @@ func SyncDir(dir string) error {
 	}
 	return nil
 }
+
+// File is the part of an os.File that [SyncData] needs.
+type File interface {
+	Fd() uintptr
+	Sync() error
+}

@@ -116,7 +116,7 @@ func (f *segmentFile) zero(from, to, step int64) error {
 // Sync makes all writes durable.
 func (f *segmentFile) Sync() error {
 	if f.first == nil {
-		return datasync(f.osFile)
+		return durable.SyncData(f.osFile)
 	}
 	if err := f.first(); err != nil {
 		return err

@@ -24,12 +24,12 @@ var ours = map[string][]string{
 	"lease":      {"event"},
 	"gateway":    {"event", "projection", "raftlog", "docs", "js", "ui", "internal/rawjson"},
 	"client":     {"event", "internal/rawjson"},
-	"host":       {"event", "client", "internal/rawjson"},
+	"host":       {"event", "client", "internal/address", "internal/rawjson"},
 	"secure":     {"event", "internal/durable", "internal/firstbyte"},
 	"docs":       {},
 	"js":         {},
 	"ui":         {},
-	"cmd/runlog": {"event", "fsm", "raftlog", "gateway", "client", "host", "secure", "internal/backend", "internal/diskspace", "internal/durable", "internal/freeport", "internal/memory", "internal/openfiles", "internal/socket", "internal/tracing", "internal/rawjson"},
+	"cmd/runlog": {"event", "fsm", "raftlog", "gateway", "client", "host", "secure", "internal/address", "internal/backend", "internal/diskspace", "internal/durable", "internal/freeport", "internal/memory", "internal/openfiles", "internal/socket", "internal/tracing", "internal/rawjson"},
 
 	"internal/backend":   {"event", "fsm", "raftlog", "gateway", "internal/openfiles"},
 	"internal/diskspace": {},
@@ -68,6 +68,7 @@ var parts = map[string][]string{
 	"raftlog/repair":    {"internal/durable", "raftlog/damage", "raftlog/datadir", "raftlog/logstore", "raftlog/snapshot", "raftlog/startup"},
 
 	"host/jsonrpc":     {"internal/rawjson"},
+	"host/process":     {"event", "client", "host", "host/front", "internal/address"},
 	"host/front":       {},
 	"host/translation": {"event", "host/jsonrpc", "internal/rawjson"},
 
@@ -191,7 +192,7 @@ func checkFile(t *testing.T, folder, path string, used map[string]bool) error {
 			if part, ok := parts[folder]; ok {
 				allowed = slices.Contains(part, rest)
 			}
-			if !allowed {
+			if !allowed && rest != "internal/sleep" { // like the standard library, it is for everybody
 				t.Errorf("%s imports %s", path, rest)
 			}
 		}

@@ -9,6 +9,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/runlog/runlog/internal/sleep"
 )
 
 // Followers are connections that read the same live stream of server-sent events. They count the events and ignore
@@ -84,7 +86,7 @@ func (f *Followers) Await(ctx context.Context, events int64) error {
 		if f.Lost() > 0 {
 			return fmt.Errorf("the server has ended %d of %d connections", f.Lost(), len(f.conns))
 		}
-		if pause(ctx, 5*time.Millisecond); ctx.Err() != nil {
+		if sleep.For(ctx, 5*time.Millisecond) != nil {
 			return fmt.Errorf("%d of %d events have arrived: %w", f.Events(), events, context.Cause(ctx))
 		}
 	}

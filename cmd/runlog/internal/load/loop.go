@@ -6,6 +6,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/runlog/runlog/internal/sleep"
 )
 
 // Result is one measured point.
@@ -36,10 +38,10 @@ func Run(ctx context.Context, ops []Op, d time.Duration) Result {
 	for i, op := range ops {
 		wait.Go(func() { loops[i].run(ctx, op, &measuring) })
 	}
-	pause(ctx, min(d/5, time.Second))
+	sleep.For(ctx, min(d/5, time.Second))
 	busy, began := busySeconds(), time.Now()
 	measuring.Store(true)
-	pause(ctx, d)
+	sleep.For(ctx, d)
 	measuring.Store(false)
 	elapsed := time.Since(began).Seconds()
 	r := Result{Writers: len(ops), BusyCores: (busySeconds() - busy) / elapsed}
@@ -87,7 +89,7 @@ func (l *loop) failed(ctx context.Context, err error) {
 	if l.errors++; l.firstErr == nil {
 		l.firstErr = err
 	}
-	pause(ctx, time.Millisecond)
+	sleep.For(ctx, time.Millisecond)
 }
 
 // Quantiles returns the median and the 99th percentile. It sorts d.
@@ -97,13 +99,4 @@ func Quantiles(d []time.Duration) (p50, p99 time.Duration) {
 	}
 	slices.Sort(d)
 	return d[len(d)/2], d[len(d)*99/100]
-}
-
-func pause(ctx context.Context, d time.Duration) {
-	t := time.NewTimer(d)
-	defer t.Stop()
-	select {
-	case <-t.C:
-	case <-ctx.Done():
-	}
 }

@@ -7,6 +7,8 @@ import (
 	"strings"
 	"sync/atomic"
 	"time"
+
+	"github.com/runlog/runlog/internal/sleep"
 )
 
 // AnonymousBytes returns the anonymous memory of a process (proc(5), RssAnon), or 0 if there is no /proc. It
@@ -37,6 +39,6 @@ func (p *Peak) Bytes() int64 { return p.bytes.Load() }
 func (p *Peak) Watch(ctx context.Context, pid int) {
 	for ctx.Err() == nil {
 		p.bytes.Store(max(p.bytes.Load(), AnonymousBytes(pid)))
-		pause(ctx, 100*time.Millisecond)
+		sleep.For(ctx, 100*time.Millisecond)
 	}
 }

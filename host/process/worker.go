@@ -1,4 +1,4 @@
-package main
+package process
 
 import (
 	"context"
@@ -9,8 +9,6 @@ import (
 	"os"
 	"time"
 
-	"github.com/runlog/runlog/client"
-	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/host"
 	"github.com/runlog/runlog/host/front"
 )
@@ -24,26 +22,19 @@ const drainWithin = 10 * time.Second
 // lastWords is how long the streams have to tell clients how their prompts ended.
 const lastWords = 200 * time.Millisecond
 
-// work is the worker process. It runs the agent as long as the parent lives.
-func (c *hostCmd) work(ctx context.Context, cl *client.Client, t *terminal, log *slog.Logger) error {
+// Work is the worker process. It runs the agent until ctx is done or the parent has ended. It sets cfg.Sweep.
+func Work(ctx context.Context, cfg host.Config) error {
 	listener, err := front.Listen(os.NewFile(inheritedFile, "handoff"))
 	if err != nil {
 		return fmt.Errorf("a worker is started by runlog host: %w", err)
 	}
 	adoptOrphans()
-	prefix, err := c.prefix(ctx, cl)
+	cfg.Sweep = endChildren
+	h, err := host.New(cfg)
 	if err != nil {
 		return err
 	}
-	h, err := host.New(host.Config{
-		Client: cl, Name: event.HolderID(c.Name), Agent: c.Agent, Prefix: prefix, Command: c.Command,
-		Interrupted: host.Interrupted(c.Interrupted), LeaseMs: c.LeaseMs, TakeoverMs: c.TakeoverMs, AcceptRuns: c.AcceptRuns,
-		Sweep: endChildren, AgentLog: t.err, Logger: log,
-	})
-	if err != nil {
-		return usageError(err.Error())
-	}
-	server := &http.Server{Handler: h.Handler(), ErrorLog: slog.NewLogLogger(log.Handler(), slog.LevelWarn)}
+	server := &http.Server{Handler: h.Handler(), ErrorLog: slog.NewLogLogger(cfg.Logger.Handler(), slog.LevelWarn)}
 	lost := make(chan error, 1)
 	go func() { lost <- server.Serve(listener) }()
 	select {

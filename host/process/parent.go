@@ -1,9 +1,10 @@
-package main
+package process
 
 import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"log/slog"
 	"net"
 	"net/http"
@@ -17,6 +18,8 @@ import (
 
 	"github.com/runlog/runlog/client"
 	"github.com/runlog/runlog/host/front"
+	"github.com/runlog/runlog/internal/address"
+	"github.com/runlog/runlog/internal/sleep"
 )
 
 const (
@@ -28,37 +31,51 @@ const (
 	sayGoodbye = 100 * time.Millisecond
 )
 
-// supervise is the parent process. It holds the port and keeps a worker running.
-func (c *hostCmd) supervise(ctx context.Context, cl *client.Client, t *terminal, log *slog.Logger) error {
+// Parent is the process that holds the port and keeps a worker running. All fields are required, except Prefix.
+type Parent struct {
+	Name    string   // of the host
+	Prefix  string   // of the ids that the host may create
+	Listen  string   // where clients of the agent connect
+	Servers []string // URLs of the nodes
+
+	Client *client.Client
+	// LockClient locks the host's name. It should give up soon: the parent logs why it waits, and tries again for ever.
+	LockClient *client.Client
+
+	// WorkerArgs returns the arguments with which this program calls [Work]. The leader is the first of the servers.
+	// private says that only this machine can reach the nodes.
+	WorkerArgs func(servers []string, private bool) []string
+	// Ready is called when the port is open.
+	Ready func(addr net.Addr, servers []string)
+
+	WorkerLog io.Writer // gets the output of the workers
+	Logger    *slog.Logger
+}
+
+// Run serves until ctx is done or another host has the name.
+func (p *Parent) Run(ctx context.Context) error {
 	adoptOrphans()
-	prefix, err := c.prefix(ctx, cl)
-	if err != nil {
-		return err
-	}
-	brief, err := c.client() // lockName tries again for ever, and says early why it waits
-	if err != nil {
-		return err
-	}
-	lock, err := lockName(ctx, brief, prefix, c.Name, log)
+	log := p.Logger
+	lock, err := lockName(ctx, p.LockClient, p.Prefix, p.Name, log)
 	if err != nil {
 		return err
 	}
 	defer lock.release()
-	endLeftovers(c.Name)
-	cluster, err := cl.Cluster(ctx)
+	endLeftovers(p.Name)
+	cluster, err := p.Client.Cluster(ctx)
 	var refusal *client.Problem
 	seen := !errors.As(err, &refusal) || refusal.Code != "forbidden" // a host's key may not allow it to see the cluster
 	if err != nil && seen {
 		return err
 	}
-	c.Server = leaderFirst(c.Server, cluster)
-	listener, err := net.Listen("tcp", c.Listen)
+	servers := leaderFirst(p.Servers, cluster)
+	listener, err := net.Listen("tcp", p.Listen)
 	if err != nil {
 		return fmt.Errorf("%w. Choose another address with --listen", err)
 	}
-	workers := &workers{args: c.workerArgs(c.AcceptRuns || seen && private(cluster)), name: c.Name, out: t, log: log}
+	workers := &workers{args: p.WorkerArgs(servers, seen && private(cluster)), name: p.Name, out: p.WorkerLog, log: log}
 	server := &http.Server{
-		Handler:  front.Guard(loopback(c.Listen), front.NewRelay(workers.handoff.Dial)),
+		Handler:  front.Guard(address.Loopback(p.Listen), front.NewRelay(workers.handoff.Dial)),
 		ErrorLog: slog.NewLogLogger(log.Handler(), slog.LevelWarn),
 	}
 	var serving sync.WaitGroup
@@ -67,8 +84,7 @@ func (c *hostCmd) supervise(ctx context.Context, cl *client.Client, t *terminal,
 			log.Error("the port is lost", "error", err)
 		}
 	})
-	fmt.Fprintf(t.out, "ready http://%s\n", listener.Addr())
-	log.Info("a web page shows the runs of this host", "address", webPage(c.Server[0]))
+	p.Ready(listener.Addr(), servers)
 	err = workers.run(ctx, lock.lost())
 	time.Sleep(sayGoodbye)
 	if closed := server.Close(); err == nil {
@@ -81,7 +97,7 @@ func (c *hostCmd) supervise(ctx context.Context, cl *client.Client, t *terminal,
 // private reports whether only this machine can reach the nodes. Then the agent may also answer runs of other
 // clients.
 func private(cluster client.Cluster) bool {
-	return !slices.ContainsFunc(cluster.Nodes, func(n client.ClusterNode) bool { return !loopback(n.HTTP) })
+	return !slices.ContainsFunc(cluster.Nodes, func(n client.ClusterNode) bool { return !address.Loopback(n.HTTP) })
 }
 
 // leaderFirst puts the current leader before the other servers, because it can answer without another node.
@@ -102,7 +118,7 @@ func leaderFirst(servers []string, cluster client.Cluster) []string {
 type workers struct {
 	args    []string
 	name    string // of the host
-	out     *terminal
+	out     io.Writer
 	log     *slog.Logger
 	handoff front.Handoff
 }
@@ -141,9 +157,7 @@ func (w *workers) run(ctx context.Context, lost <-chan error) error {
 		if time.Since(began) > steadyWorker {
 			pause = 0
 		}
-		select {
-		case <-time.After(pause):
-		case <-ctx.Done():
+		if sleep.For(ctx, pause) != nil {
 			return nil
 		}
 	}
@@ -156,7 +170,7 @@ func (w *workers) start(self string) (*exec.Cmd, error) {
 	}
 	defer far.Close()
 	cmd := exec.Command(self, w.args...)
-	cmd.Stdout, cmd.Stderr = w.out.err, w.out.err
+	cmd.Stdout, cmd.Stderr = w.out, w.out
 	cmd.ExtraFiles = []*os.File{far}
 	cmd.Env = append(os.Environ(), markOf(w.name))
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true} // Ctrl-C is for this process, which then stops the worker

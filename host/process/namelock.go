@@ -1,7 +1,8 @@
-package main
+package process
 
 import (
 	"context"
+	"crypto/x509"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -29,7 +30,7 @@ type nameLock struct {
 // lockName waits until no other host has the name.
 func lockName(ctx context.Context, cl *client.Client, prefix, name string, log *slog.Logger) (*nameLock, error) {
 	l := &nameLock{cl: cl, lock: event.LockName(prefix + "host:" + name), log: log, failed: make(chan error, 1), ended: make(chan struct{})}
-	for told := ""; ; {
+	for logged := ""; ; {
 		err := l.take(ctx)
 		if err == nil {
 			break
@@ -37,7 +38,7 @@ func lockName(ctx context.Context, cl *client.Client, prefix, name string, log *
 		if ctx.Err() != nil {
 			return nil, context.Cause(ctx)
 		}
-		if distrust(err) != "" { // waiting does not help
+		if errors.As(err, new(x509.UnknownAuthorityError)) || errors.As(err, new(x509.HostnameError)) { // waiting does not help
 			return nil, err
 		}
 		if !errors.Is(err, event.ErrLeaseHeld) && !errors.Is(err, client.ErrUnavailable) && !errors.Is(err, client.ErrOutcomeUnknown) {
@@ -47,9 +48,9 @@ func lockName(ctx context.Context, cl *client.Client, prefix, name string, log *
 		if errors.Is(err, event.ErrLeaseHeld) {
 			why = "another host has this name; this one waits until that one ends. To run both, give them different names with --name"
 		}
-		if why != told {
+		if why != logged {
 			log.Warn(why, "name", name, "error", err)
-			told = why
+			logged = why
 		}
 	}
 	keeping, end := context.WithCancel(context.Background())
