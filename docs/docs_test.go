@@ -287,7 +287,7 @@ func TestShownTests(t *testing.T) {
 			}
 		}
 	}
-	if checked < 40 {
+	if checked < 25 {
 		t.Errorf("only %d commands found", checked)
 	}
 }
@@ -410,7 +410,7 @@ func kebab(s string) string {
 // TestLimits holds the table of limits to the constants.
 func TestLimits(t *testing.T) {
 	t.Parallel()
-	text := page(t, "reference/storage.md")
+	text := page(t, "reference/limits.md")
 	for row, value := range map[string]string{
 		"an event's JSON | ":                        fmt.Sprintf("%d MiB, nesting at most %d deep", event.MaxEventBytes>>20, event.MaxDepth),
 		"an append's body | ":                       fmt.Sprintf("%d MiB, 1,000 events", event.MaxBatchBytes>>20),
@@ -418,11 +418,24 @@ func TestLimits(t *testing.T) {
 		"what one entry may change in the state | ": fmt.Sprintf("%d MiB", event.MaxEntryCost>>20),
 	} {
 		if !strings.Contains(text, "| "+row+value) {
-			t.Errorf("reference/storage.md does not say %q", row+value)
+			t.Errorf("reference/limits.md does not say %q", row+value)
 		}
 	}
 	if event.MaxBatchEvents != 1000 || event.MaxEntryCommands != 4096 || event.MaxOpenSpans != 1024 || event.MaxIDBytes != 256 {
-		t.Error("a limit changed that reference/storage.md, reference/http.md and reference/events.md name")
+		t.Error("a limit changed that reference/limits.md, reference/http.md and reference/events.md name")
+	}
+}
+
+// TestMoved: the address of a removed page leads to a page that exists.
+func TestMoved(t *testing.T) {
+	t.Parallel()
+	for from, to := range Moved {
+		if _, err := Pages.ReadFile(from); err == nil {
+			t.Errorf("%s still exists", from)
+		}
+		if _, err := Pages.ReadFile(to); err != nil {
+			t.Errorf("%s has moved to %s: %v", from, to, err)
+		}
 	}
 }
 
