@@ -116,17 +116,6 @@ func benchmarkAppend(b *testing.B, cfg Config, batch int, producer bool, credent
 	}
 }
 
-// BenchmarkFrame measures how a tail encodes a record.
-func BenchmarkFrame(b *testing.B) {
-	rec := event.Record{Offset: 123456, Raw: []byte(`{"type":"TEXT_MESSAGE_CONTENT","messageId":"m","delta":"` + strings.Repeat("x", 240) + `"}`)}
-	buf := make([]byte, 0, 1024)
-	b.SetBytes(int64(len(rec.Raw)))
-	b.ReportAllocs()
-	for b.Loop() {
-		buf = appendSSE(buf[:0], &rec)
-	}
-}
-
 // BenchmarkThreadMessages reads a thread with 5,000 runs, as a chat page does while its newest run continues.
 func BenchmarkThreadMessages(b *testing.B) {
 	h, n := startMachine(b)

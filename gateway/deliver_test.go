@@ -14,36 +14,13 @@ import (
 
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/gateway/flow"
+	"github.com/runlog/runlog/gateway/tail"
 )
-
-// countTails counts a run's tails that are at its end, and those of them to which a deliverer writes.
-func (h *harness) countTails(run event.RunID) (atEnd, receiving int) {
-	all := resourceOf[*eventAPI](h.gw).newestEvents
-	all.mu.Lock()
-	defer all.mu.Unlock()
-	for key, newest := range all.all {
-		if key.run != run {
-			continue
-		}
-		atEnd += int(newest.tails.Load())
-		d := &newest.deliverer
-		d.mu.Lock()
-		for _, r := range d.receivers {
-			r.mu.Lock()
-			if r.waits {
-				receiving++
-			}
-			r.mu.Unlock()
-		}
-		d.mu.Unlock()
-	}
-	return atEnd, receiving
-}
 
 func (h *harness) awaitReceivers(run event.RunID, n int) {
 	h.t.Helper()
 	h.await(fmt.Sprint(n, " readers wait for events"), func() bool {
-		_, receiving := h.countTails(run)
+		_, receiving := resourceOf[*tail.API](h.gw).Waiting(run)
 		return receiving == n
 	})
 }
@@ -56,7 +33,7 @@ func (h *harness) receivers(run event.RunID, open ...func(path string) *stream) 
 		all = append(all, f("/v1/runs/"+string(run)+"/events"))
 	}
 	h.await("the readers are at the end", func() bool {
-		atEnd, _ := h.countTails(run)
+		atEnd, _ := resourceOf[*tail.API](h.gw).Waiting(run)
 		return atEnd == len(all)
 	})
 	h.append(string(run), custom(1))
@@ -76,7 +53,7 @@ func TestDeliver(t *testing.T) {
 	sse := func(path string) *stream { return h.sse(path) }
 	closing := func(path string) *stream { return h.sse(path, "Connection", "close") }
 	open := []func(string) *stream{lines(""), lines(""), lines("?envelope=true"), lines("?envelope=true"), closing}
-	for range 2 * yieldEvery {
+	for range 128 { // the deliverer yields between these readers
 		open = append(open, sse)
 	}
 	all := append(h.receivers("r", open...), h.http10("/v1/runs/r/events"))

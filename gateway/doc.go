@@ -1,20 +1,24 @@
-// Package gateway serves runlog's HTTP API. It turns requests into commands and reads, and turns their results
-// into answers.
+// Package gateway serves runlog's HTTP API. This package has the router ([Gateway]), its configuration, and the HTTP
+// server ([NewServer]). resources.go connects the parts of the API to the node. Each part is a package with its routes,
+// its handlers and the small interfaces that it needs:
 //
-// The API consists of resources. Each resource has its routes, its handlers and the small interfaces that it
-// needs from the node. resources.go creates them, and [Gateway] sends requests to them. These parts of the API
-// are packages of their own:
-//
-//   - streams: the Durable Streams protocol
+//   - appends: appends to runs
+//   - runs: runs and their projections
+//   - tail: the events of a run, stored and live; the stream of changes
+//   - threads: the runs of one conversation
 //   - leases: the leases of runs, and locks
 //   - replay: a host's whole stream, sent again
+//   - streams: the Durable Streams protocol
+//   - admin: health, members, backups, retention and keys
+//   - web: the web page, the manual and the client packages
 //
 // These packages are shared by all parts:
 //
 //   - request reads requests; response writes answers, and has one table for all errors
+//   - access checks who sends a request
 //   - replica sends writes to the log, and makes reads wait until the state is fresh enough
 //   - flow limits what clients can use: memory, open tails, and the time of slow readers
 //
-// A write begins in append.go. The body becomes one [event.Batch], and the [Log] sends it to the leader. So
-// any node accepts any write. Reads and tails are answered from this node's own state (read.go, tail.go).
+// The [Log] sends each write to the leader, so any node accepts any write. Reads and tails are answered from this
+// node's own state.
 package gateway

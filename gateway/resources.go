@@ -4,13 +4,18 @@ import (
 	"slices"
 
 	"github.com/runlog/runlog/gateway/access"
+	"github.com/runlog/runlog/gateway/admin"
 	"github.com/runlog/runlog/gateway/appends"
 	"github.com/runlog/runlog/gateway/flow"
 	"github.com/runlog/runlog/gateway/leases"
 	"github.com/runlog/runlog/gateway/replay"
 	"github.com/runlog/runlog/gateway/replica"
 	"github.com/runlog/runlog/gateway/request"
+	"github.com/runlog/runlog/gateway/runs"
 	"github.com/runlog/runlog/gateway/streams"
+	"github.com/runlog/runlog/gateway/tail"
+	"github.com/runlog/runlog/gateway/threads"
+	"github.com/runlog/runlog/gateway/web"
 )
 
 // resource is a part of the API with its own routes and handlers.
@@ -31,21 +36,19 @@ func resources(cfg *Config, m *metrics, live *flow.Live) ([]resource, error) {
 		}
 	}
 	log, clock := replica.Log{Proposer: cfg.Log, State: state}, leases.Clock{Leases: cfg.Leases}
-	runs := runSource{cfg.Reader, state, newFolds(cfg.ReadWait), newNewestEvents()}
+	folds := flow.NewFolds(cfg.ReadWait)
+	tails := &tail.API{Reader: cfg.Reader, State: state, Folds: folds, Live: live, Logger: cfg.Logger}
 	all := []resource{
-		&serviceAPI{cfg.Registry, cfg.Cluster, live.Drain},
-		scriptAPI{},
-		pageAPI{},
-		&accessAPI{cfg.Access, cfg.Keys, state, log},
-		manualAPI{},
-		&clusterAPI{cfg.Cluster, state, cfg.Logger},
-		&retentionAPI{cfg.Cluster, state, log},
-		&runAPI{cfg.Reader, state, log, clock, cfg.MinLease},
+		web.API{},
+		&admin.API{
+			Cluster: cfg.Cluster, State: state, Log: log, Checker: cfg.Access, Keys: cfg.Keys,
+			Metrics: cfg.Registry, Drain: live.Drain, Logger: cfg.Logger,
+		},
+		&runs.API{Reader: cfg.Reader, State: state, Log: log, Leases: clock, Folds: folds, MinLease: cfg.MinLease},
+		tails,
 		appends.New(&appends.Config{
 			Log: log, Appender: cfg.Appender, Leases: clock, Live: live, Logger: cfg.Logger, Sizes: m.appendEvents, Problems: m.problems,
 		}),
-		&eventAPI{runs, live, cfg.Logger},
-		&projectionAPI{runs},
 		replay.New(&replay.Config{
 			Runs: cfg.Reader, State: state, Log: log, Live: live, Logger: cfg.Logger, Sizes: m.appendEvents, Problems: m.problems,
 		}),
@@ -57,8 +60,10 @@ func resources(cfg *Config, m *metrics, live *flow.Live) ([]resource, error) {
 	}
 	if cfg.Threads != nil {
 		all = append(all,
-			&threadAPI{runs, cfg.Threads, threadReader{cfg.Threads, cfg.Reader}, log, clock, live},
-			&changeAPI{replica.Changes{State: cfg.Threads}, state, live},
+			&threads.API{
+				Threads: cfg.Threads, Runs: cfg.Reader, Tails: tails, State: state, Log: log, Leases: clock, Folds: folds, Live: live,
+			},
+			&tail.ChangeAPI{Changes: replica.Changes{State: cfg.Threads}, State: state, Live: live},
 		)
 	}
 	if cfg.Streams != nil {

@@ -29,7 +29,7 @@ func NewServer(h http.Handler, logger *slog.Logger, origins ...Origin) *http.Ser
 		logger = slog.New(slog.DiscardHandler)
 	}
 	return &http.Server{
-		Handler:           newPageGuard(h, logger, origins),
+		Handler:           newOriginGuard(h, logger, origins),
 		BaseContext:       markLoopback,
 		ReadTimeout:       readTimeout,
 		WriteTimeout:      writeTimeout,

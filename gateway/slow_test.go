@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/runlog/runlog/gateway/flow"
+	"github.com/runlog/runlog/gateway/tail"
 )
 
 // large fills a run with mib MiB of events.
@@ -100,7 +101,7 @@ func TestAnswersHaveABudget(t *testing.T) {
 	t.Parallel()
 	h := start(t, func(c *Config) { c.FlushTimeout = patience })
 	const size = 12 << 20 // more than the buffers of the sockets
-	resourceOf[*projectionAPI](h.gw).folds.answers = flow.NewBudget(2*size + size/2)
+	resourceOf[*tail.API](h.gw).Folds.Answers = flow.NewBudget(2*size + size/2)
 	h.run("r")
 	pad := strings.Repeat("x", 1<<19)
 	h.append("r", `{"type":"TEXT_MESSAGE_START","messageId":"m"}`)
@@ -108,7 +109,7 @@ func TestAnswersHaveABudget(t *testing.T) {
 		h.append("r", fmt.Sprintf(`{"type":"TEXT_MESSAGE_CONTENT","messageId":"m","delta":%q}`, pad))
 	}
 	stuck := []net.Conn{h.stuck("/v1/runs/r/transcript"), h.stuck("/v1/runs/r/events?join=snapshot")}
-	h.await("two answers are held", func() bool { return resourceOf[*projectionAPI](h.gw).folds.answers.Bytes() >= 2*size })
+	h.await("two answers are held", func() bool { return resourceOf[*tail.API](h.gw).Folds.Answers.Bytes() >= 2*size })
 	for _, path := range []string{"/v1/runs/r/transcript", "/v1/runs/r/events?join=snapshot"} {
 		r := h.problem(429, "overloaded", "GET", path, "", "Accept", "text/event-stream")
 		if r.header.Get("Retry-After") == "" || r.header.Get("ETag") != "" {
@@ -119,9 +120,9 @@ func TestAnswersHaveABudget(t *testing.T) {
 	for _, c := range stuck {
 		c.Close()
 	}
-	h.await("no answer is held", func() bool { return resourceOf[*projectionAPI](h.gw).folds.answers.Bytes() == 0 })
+	h.await("no answer is held", func() bool { return resourceOf[*tail.API](h.gw).Folds.Answers.Bytes() == 0 })
 	h.must(200, "GET", "/v1/runs/r/transcript", "")
-	resourceOf[*projectionAPI](h.gw).folds.answers = flow.NewBudget(size / 2)
+	resourceOf[*tail.API](h.gw).Folds.Answers = flow.NewBudget(size / 2)
 	h.must(200, "GET", "/v1/runs/r/transcript", "") // larger than the whole budget, but no other answer uses it
 }
 
@@ -130,10 +131,10 @@ func TestAnswersHaveABudget(t *testing.T) {
 func TestTailsShareABudget(t *testing.T) {
 	t.Parallel()
 	h := start(t, func(c *Config) { c.FlushTimeout = patience })
-	resourceOf[*eventAPI](h.gw).live.Pieces = flow.NewBudget(flow.ChunkBytes)
+	resourceOf[*tail.API](h.gw).Live.Pieces = flow.NewBudget(flow.ChunkBytes)
 	h.large("r", 12)
 	h.append("r", finished())
-	free, ok := resourceOf[*eventAPI](h.gw).live.Pieces.Take(flow.ChunkBytes) // like a tail with a slow reader
+	free, ok := resourceOf[*tail.API](h.gw).Live.Pieces.Take(flow.ChunkBytes) // like a tail with a slow reader
 	if !ok {
 		t.Fatal("the budget is smaller than a piece")
 	}

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/gateway/tail"
 )
 
 // startIn returns the event that starts a run in a thread.
@@ -197,12 +198,12 @@ func TestThreadEventsThroughAnElection(t *testing.T) {
 	h.node.mu.Unlock()
 	h.append("a", custom(1))
 	elect := h.node.loseLeader()
-	resourceOf[*threadAPI](h.gw).replica.Wait = 1 // 1 ns, so nothing can be proved
+	resourceOf[*tail.API](h.gw).State.Wait = 1 // 1 ns, so nothing can be proved
 	s := h.sse("/v1/threads/t/events?after=0.2")
 	if f, err := s.next(); err != nil || f.retry == "" {
 		t.Fatal(f, err)
 	}
-	resourceOf[*threadAPI](h.gw).replica.Wait = patience
+	resourceOf[*tail.API](h.gw).State.Wait = patience
 	elect()
 	h.append("a", custom(2))
 	h.must(200, "GET", "/v1/threads/t?consistency=linearizable", "")

@@ -43,3 +43,19 @@ func TestPageRules(t *testing.T) {
 		t.Error(rules)
 	}
 }
+
+// The node serves its manual as web pages, and no other files.
+func TestManual(t *testing.T) {
+	t.Parallel()
+	h := start(t)
+	page := string(h.must(200, "GET", "/docs/howto/alarms/no-leader.md", "").body)
+	for _, part := range []string{"<title>RunlogNoLeader – runlog</title>", "<h1", "<nav>"} {
+		if !strings.Contains(page, part) {
+			t.Errorf("the page has no %s:\n%s", part, page)
+		}
+	}
+	h.must(200, "GET", "/docs", "")
+	h.must(200, "GET", "/docs/howto/alarms/rules.yml", "")
+	h.must(404, "GET", "/docs/nowhere.md", "")
+	h.must(404, "GET", "/docs/../go.mod", "")
+}

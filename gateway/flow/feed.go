@@ -8,6 +8,7 @@ import (
 	"github.com/gin-gonic/gin"
 
 	"github.com/runlog/runlog/gateway/response"
+	"github.com/runlog/runlog/internal/sse"
 )
 
 // Feed is an answer of server-sent events or lines that continues until its reader disconnects. It holds what
@@ -21,22 +22,22 @@ type Feed struct {
 }
 
 // Serve runs a feed to its end. It returns an error only if the answer has not begun. what is the feed's name
-// in the log.
-func (l *Live) Serve(c *gin.Context, sse bool, watch Watch, what string, run func(context.Context, *Feed) error) error {
+// in the log. The feed consists of server-sent events if events is true, else of lines.
+func (l *Live) Serve(c *gin.Context, events bool, watch Watch, what string, run func(context.Context, *Feed) error) error {
 	defer watch.Close()
 	end, err := l.Admit(c)
 	if err != nil {
 		return err
 	}
 	defer end()
-	f := &Feed{Writer: l.Writer(c), SSE: sse, Watch: watch}
+	f := &Feed{Writer: l.Writer(c), SSE: events, Watch: watch}
 	ctx := c.Request.Context()
 	err = run(ctx, f)
 	if !f.Opened || err == nil {
 		return err
 	}
 	l.Ended(ctx, err, what)
-	if !sse {
+	if !events {
 		panic(http.ErrAbortHandler) // after a normal end the client would think that this was everything
 	}
 	return nil
@@ -112,7 +113,7 @@ func (f *Feed) Open() error {
 	}
 	h["Content-Type"] = response.ContentTypeSSE
 	f.C.Writer.WriteHeader(http.StatusOK)
-	return f.Send([]byte("retry: 1000\n\n"))
+	return f.Send([]byte(sse.Retry))
 }
 
 // Unbuffered tells nginx and similar proxies not to hold the answer back until it ends.
@@ -125,8 +126,8 @@ func (f *Feed) comment() error {
 	if !f.SSE {
 		return nil
 	}
-	return f.Send([]byte(Comment))
+	return f.Send([]byte(sse.Comment))
 }
 
 // Comment is a comment in a stream of server-sent events.
-const Comment = ":\n\n"
+const Comment = sse.Comment

@@ -56,3 +56,6 @@ func (l *Live) Share(name string, raw []byte) (shared []byte, free func()) {
 		}
 	}
 }
+
+// IsLarge reports whether a page holds a single event that is too large to copy for each reader.
+func IsLarge(records int, first []byte) bool { return records == 1 && len(first) > ChunkBytes }

@@ -13,6 +13,7 @@ import (
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/gateway/flow"
 	"github.com/runlog/runlog/gateway/response"
+	"github.com/runlog/runlog/internal/sse"
 )
 
 // tail sends a stream to one reader as server-sent events in the protocol's form. After each "data" event
@@ -31,7 +32,7 @@ type tail struct {
 	cursor cursor
 
 	watch flow.Watch
-	told  bool // a control event was sent
+	begun bool // a control event was sent
 }
 
 // tail answers a read with live=sse.
@@ -64,7 +65,7 @@ func (t *tail) run(ctx context.Context) error {
 	}
 	window := time.NewTimer(t.reads.window)
 	defer window.Stop()
-	f := flow.Follower{Live: t.Live, Watch: t.watch, Until: window.C, Idle: func() error { return t.Send([]byte(":\n\n")) }}
+	f := flow.Follower{Live: t.Live, Watch: t.watch, Until: window.C, Idle: func() error { return t.Send([]byte(sse.Comment)) }}
 	return f.Follow(ctx, func() (flow.Next, error) {
 		page, err := t.pump(ctx)
 		switch {
@@ -93,7 +94,7 @@ func (t *tail) pump(ctx context.Context) (event.StreamPage, error) {
 	n := len(page.Messages)
 	closed := page.Closed && t.from+event.Offset(n) == page.Tail
 	t.from = page.After(t.from)
-	if n == 0 && t.told && !closed {
+	if n == 0 && t.begun && !closed {
 		return page, nil
 	}
 	messages := page.Messages
@@ -101,7 +102,7 @@ func (t *tail) pump(ctx context.Context) (event.StreamPage, error) {
 	if err := t.send(messages, &page); err != nil {
 		return page, err
 	}
-	t.told = true
+	t.begun = true
 	t.Live.EventsTailed.Add(float64(n))
 	return page, nil
 }
@@ -114,22 +115,14 @@ func (t *tail) send(messages []event.Record, page *event.StreamPage) error {
 		m := messages[0]
 		raw, free := t.Live.Share(m.Offset.String()+" stream "+string(page.Generation), m.Raw)
 		defer free()
-		return t.SendLarge([]byte("event: data\ndata:["), raw, t.appendControl(append(*buf, "]\n\n"...), page), oneLine)
+		head := append(sse.BeginText(sse.AppendName(nil, "data")), '[')
+		return t.SendLarge(head, raw, t.appendControl(append(*buf, "]"+sse.End...), page), sse.Flatten)
 	}
 	if len(messages) > 0 {
 		*buf = t.appendData(*buf, messages)
 	}
 	*buf = t.appendControl(*buf, page)
 	return t.Send(*buf)
-}
-
-// oneLine replaces line breaks with spaces. JSON has them only between tokens.
-func oneLine(b []byte) {
-	for i, c := range b {
-		if c == '\n' || c == '\r' {
-			b[i] = ' '
-		}
-	}
 }
 
 // encodes reports whether the stream's bytes must be encoded as text for server-sent events.
@@ -139,51 +132,28 @@ func (t *tail) encodes() bool {
 
 // appendData appends the "data" event for some messages: a JSON array, their text, or their bytes in base64.
 func (t *tail) appendData(dst []byte, messages []event.Record) []byte {
-	dst = append(dst, "event: data\n"...)
+	dst = sse.AppendName(dst, "data")
 	body := flow.NewChunk()
 	defer flow.FreeChunk(body)
 	*body = appendMessages(*body, t.state.ContentType, messages)
 	if t.encodes() {
-		dst = append(dst, "data:"...)
-		dst = base64.StdEncoding.AppendEncode(dst, *body)
-		return append(dst, "\n\n"...)
+		return append(base64.StdEncoding.AppendEncode(sse.BeginText(dst), *body), sse.End...)
 	}
-	return append(appendDataLines(dst, *body), '\n')
-}
-
-// appendDataLines appends text as the data lines of a server-sent event. Every line end in the text begins a
-// new data line, so that text can never look like an event. Readers remove one space after the colon. So a
-// line that begins with a space gets one more.
-func appendDataLines(dst, text []byte) []byte {
-	dst = append(dst, "data:"...)
-	begins := true // a line
-	for i, c := range text {
-		switch {
-		case c == '\n' && i > 0 && text[i-1] == '\r': // the second half of a CRLF
-		case c == '\n' || c == '\r':
-			dst, begins = append(dst, "\ndata:"...), true
-		default:
-			if begins && c == ' ' {
-				dst = append(dst, ' ')
-			}
-			dst, begins = append(dst, c), false
-		}
-	}
-	return append(dst, '\n')
+	return sse.AppendText(dst, *body)
 }
 
 // appendControl appends the "control" event with the reader's position.
 func (t *tail) appendControl(dst []byte, page *event.StreamPage) []byte {
-	dst = append(dst, `event: control`+"\n"+`data:{"streamNextOffset":"`...)
+	dst = append(sse.BeginText(sse.AppendName(dst, "control")), `{"streamNextOffset":"`...)
 	dst = append(appendOffset(dst, t.from), '"')
 	atTail := t.from == page.Tail
 	if atTail && page.Closed {
-		return append(dst, `,"upToDate":true,"streamClosed":true}`+"\n\n"...)
+		return append(dst, `,"upToDate":true,"streamClosed":true}`+sse.End...)
 	}
 	dst = append(dst, `,"streamCursor":"`...)
 	dst = append(append(dst, t.cursor.next(time.Now())...), '"')
 	if atTail {
 		dst = append(dst, `,"upToDate":true`...)
 	}
-	return append(dst, "}\n\n"...)
+	return append(dst, "}"+sse.End...)
 }

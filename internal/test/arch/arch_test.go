@@ -22,7 +22,7 @@ var ours = map[string][]string{
 	"fsm":        {"event", "projection", "internal/durable", "internal/watchdog"},
 	"raftlog":    {"event", "fsm", "lease", "internal/diskspace", "internal/durable", "internal/firstbyte", "internal/watchdog"},
 	"lease":      {"event"},
-	"gateway":    {"event", "projection", "raftlog", "docs", "js", "ui", "internal/rawjson"},
+	"gateway":    {"event", "projection", "raftlog", "docs", "js", "ui", "internal/rawjson", "internal/sse"},
 	"client":     {"event", "internal/rawjson"},
 	"host":       {"event", "client", "internal/address", "internal/rawjson"},
 	"secure":     {"event", "internal/durable", "internal/firstbyte"},
@@ -40,6 +40,7 @@ var ours = map[string][]string{
 	"internal/openfiles": {},
 	"internal/rawjson":   {},
 	"internal/socket":    {},
+	"internal/sse":       {},
 	"internal/tracing":   {"event", "gateway", "raftlog"},
 	"internal/watchdog":  {},
 }
@@ -75,14 +76,19 @@ var parts = map[string][]string{
 	"secure/pki": {"event", "secure", "internal/durable"},
 
 	"gateway/response": {"event", "raftlog", "internal/rawjson"},
-	"gateway/flow":     {"gateway/response", "internal/socket"},
+	"gateway/flow":     {"gateway/response", "internal/socket", "internal/sse"},
 	"gateway/request":  {"event", "event/scan", "gateway/response", "gateway/flow"},
 	"gateway/access":   {"event", "raftlog", "gateway/response", "gateway/flow", "gateway/request"},
 	"gateway/replica":  {"event", "gateway/access", "gateway/response", "gateway/flow", "gateway/request"},
 	"gateway/appends":  {"event", "raftlog", "gateway/access", "gateway/response", "gateway/flow", "gateway/request", "gateway/replica", "gateway/leases"},
 	"gateway/leases":   {"event", "raftlog", "gateway/access", "gateway/response", "gateway/flow", "gateway/request", "gateway/replica"},
 	"gateway/replay":   {"event", "event/alignment", "raftlog", "gateway/access", "gateway/response", "gateway/flow", "gateway/request", "gateway/replica"},
-	"gateway/streams":  {"event", "raftlog", "gateway/access", "gateway/response", "gateway/flow", "gateway/request", "gateway/replica", "internal/rawjson"},
+	"gateway/streams":  {"event", "raftlog", "gateway/access", "gateway/response", "gateway/flow", "gateway/request", "gateway/replica", "internal/rawjson", "internal/sse"},
+	"gateway/runs":     {"event", "projection", "gateway/access", "gateway/response", "gateway/flow", "gateway/request", "gateway/replica", "gateway/leases"},
+	"gateway/tail":     {"event", "projection", "gateway/access", "gateway/response", "gateway/flow", "gateway/request", "gateway/replica", "internal/rawjson", "internal/sse"},
+	"gateway/threads":  {"event", "projection", "gateway/access", "gateway/response", "gateway/flow", "gateway/request", "gateway/replica", "gateway/leases", "gateway/runs", "gateway/tail", "internal/rawjson", "internal/sse"},
+	"gateway/admin":    {"event", "gateway/access", "gateway/response", "gateway/flow", "gateway/request", "gateway/replica"},
+	"gateway/web":      {"docs", "js", "ui", "gateway/access", "gateway/response", "gateway/request"},
 }
 
 // homes says where an engine may be imported; tests may use rapid everywhere.
@@ -93,7 +99,7 @@ var homes = map[string][]string{
 	"github.com/hashicorp/raft-wal":        {"raftlog/logstore"},
 	"go.etcd.io/bbolt":                     {"raftlog/logstore"},
 	"github.com/gin-gonic/gin":             {"gateway"},
-	"github.com/yuin/goldmark":             {"gateway"},
+	"github.com/yuin/goldmark":             {"gateway/web"},
 	"go.opentelemetry.io/":                 {"internal/tracing"},
 	"github.com/alecthomas/kong":           {"cmd/runlog"},
 	"pgregory.net/rapid":                   {},

@@ -1,0 +1,47 @@
+package admin
+
+import (
+	"net/http"
+
+	"github.com/gin-gonic/gin"
+
+	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/gateway/access"
+	"github.com/runlog/runlog/gateway/request"
+	"github.com/runlog/runlog/gateway/response"
+)
+
+// minMaxAgeMs is the shortest retention time. A smaller number is probably in another unit.
+const minMaxAgeMs = 60_000
+
+// getRetention is GET /v1/cluster/retention. It returns the newest setting that was acknowledged before the
+// request.
+func (api *API) getRetention(c *gin.Context) error {
+	if err := api.State.Freshen(c.Request.Context()); err != nil {
+		return err
+	}
+	return response.Value(c, http.StatusOK, api.Cluster.Retention())
+}
+
+// setRetention is PUT /v1/cluster/retention. Both members are required, because a missing or misspelled one
+// would remove a limit.
+func (api *API) setRetention(c *gin.Context) error {
+	o, err := request.ReadObject(c)
+	if err != nil {
+		return err
+	}
+	for _, name := range []string{"maxAgeMs", "maxRuns"} {
+		if !o.Sent(name) {
+			o.Fail(name, "is missing; null sets no limit")
+		}
+	}
+	r := event.Retention{MaxAgeMs: o.Number("maxAgeMs", minMaxAgeMs, event.MaxRetainMs), MaxRuns: o.Number("maxRuns", 1, int64(request.MaxNumber))}
+	if o.Err != nil {
+		return o.Err
+	}
+	access.Audited(c, "")
+	if _, err := api.Log.Write(c, event.SetRetention{Retention: r}); err != nil {
+		return err
+	}
+	return response.Value(c, http.StatusOK, r)
+}

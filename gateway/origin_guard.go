@@ -1,0 +1,159 @@
+package gateway
+
+import (
+	"context"
+	"log/slog"
+	"net"
+	"net/http"
+	"net/netip"
+	"os"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"github.com/runlog/runlog/gateway/response"
+)
+
+// originGuard protects a node that listens on loopback from web pages of other sites. The browser runs on this
+// machine, so any visited site could otherwise read from the node and write to it.
+//
+// Other programs are not affected. They send neither Origin nor Sec-Fetch-Site, and they use an address or a
+// name of this machine.
+type originGuard struct {
+	next    http.Handler
+	origins []Origin // allowed in addition to those of this machine
+	self    string   // this machine's name
+	logger  *slog.Logger
+	logged  atomic.Int64 // when a rejection was last logged, in ns since 1970
+}
+
+func newOriginGuard(next http.Handler, logger *slog.Logger, origins []Origin) *originGuard {
+	self, _ := os.Hostname() // on an error, the node has no other name
+	return &originGuard{next: next, origins: origins, self: self, logger: logger}
+}
+
+// onLoopback is the context key that marks requests to a server on loopback.
+type onLoopback struct{}
+
+// markLoopback returns the context for the requests of a listener.
+func markLoopback(l net.Listener) context.Context {
+	ctx := context.Background()
+	if a, ok := l.Addr().(*net.TCPAddr); ok && a.IP.IsLoopback() {
+		ctx = context.WithValue(ctx, onLoopback{}, true)
+	}
+	return ctx
+}
+
+// varyOrigin tells caches that the answer depends on the page's origin.
+var varyOrigin = []string{"Origin"}
+
+// ServeHTTP implements http.Handler.
+func (g *originGuard) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	if r.Context().Value(onLoopback{}) == nil {
+		g.next.ServeHTTP(w, r)
+		return
+	}
+	h := w.Header()
+	h["Vary"] = varyOrigin
+	if refused := g.check(r); refused != nil {
+		g.log(r, refused)
+		p := response.ProblemOf(refused)
+		p.Send(w, r)
+		return
+	}
+	if origin := r.Header["Origin"]; len(origin) > 0 {
+		response.AllowPages(h, origin[0])
+		if r.Method == http.MethodOptions {
+			allowPreflight(h, r)
+			w.WriteHeader(http.StatusNoContent)
+			return
+		}
+	}
+	g.next.ServeHTTP(w, r)
+}
+
+// allowPreflight answers a preflight request, with which a browser asks whether a page may send a request.
+func allowPreflight(h http.Header, r *http.Request) {
+	response.AllowRequests(h)
+	if asked := r.Header["Access-Control-Request-Headers"]; len(asked) > 0 {
+		h["Access-Control-Allow-Headers"] = asked // pages may add headers that no handler reads, such as traceparent
+	}
+	if r.Header.Get("Access-Control-Request-Private-Network") == "true" {
+		h.Set("Access-Control-Allow-Private-Network", "true")
+	}
+	h.Set("Access-Control-Max-Age", "600")
+}
+
+// check returns the reason why a request is rejected, or nil.
+func (g *originGuard) check(r *http.Request) *originRefused {
+	if !g.knowsHost(hostname(r.Host)) {
+		return &originRefused{"Host"}
+	}
+	origins := r.Header["Origin"]
+	for _, o := range origins {
+		if !isLoopbackOrigin(o) && !slices.ContainsFunc(g.origins, func(known Origin) bool { return known.text == o }) {
+			return &originRefused{"Origin"}
+		}
+	}
+	if len(origins) == 0 && r.Header.Get("Sec-Fetch-Site") == "cross-site" && !navigates(r) {
+		return &originRefused{"Sec-Fetch-Site"}
+	}
+	return nil
+}
+
+// navigates reports whether the request comes from a link that somebody follows. The page with the link cannot
+// read the answer.
+func navigates(r *http.Request) bool {
+	return r.Header.Get("Sec-Fetch-Mode") == "navigate" && (r.Method == http.MethodGet || r.Method == http.MethodHead)
+}
+
+// containerHosts are the names with which containers reach the machine that they run on. No site can have
+// these names, because .internal is reserved for private use.
+var containerHosts = []string{"host.docker.internal", "host.containers.internal"}
+
+// knowsHost reports whether the request's host name is one that no other site can have. A site could let its
+// own name resolve to 127.0.0.1 (DNS rebinding). Then the browser would treat its pages and the node as one
+// origin. Addresses are safe: a page from an address was served by the machine with that address. Names
+// without a dot, such as those in /etc/hosts, are safe too, because sites have names below a top-level domain.
+func (g *originGuard) knowsHost(host string) bool {
+	if !strings.Contains(strings.TrimSuffix(host, "."), ".") || isLoopbackHost(host) {
+		return true
+	}
+	if _, err := netip.ParseAddr(host); err == nil {
+		return true
+	}
+	return strings.EqualFold(host, g.self) || slices.Contains(containerHosts, host) ||
+		slices.ContainsFunc(g.origins, func(o Origin) bool { return strings.EqualFold(o.host, host) })
+}
+
+// logEvery is the shortest time between two logged rejections. Browsers hide the reason from the page and its
+// developer, so the log must have it.
+const logEvery = 10 * time.Second
+
+func (g *originGuard) log(r *http.Request, refused *originRefused) {
+	now, last := time.Now().UnixNano(), g.logged.Load()
+	if now-last < int64(logEvery) || !g.logged.CompareAndSwap(last, now) {
+		return
+	}
+	g.logger.Warn("a web page's request was refused", "reason", refused.Error(), "origin", r.Header.Get("Origin"), "host", r.Host)
+}
+
+// originRefused names the header that shows that another site's page sent the request.
+type originRefused struct {
+	Header string `json:"header"`
+}
+
+// Error returns what to do.
+func (e *originRefused) Error() string {
+	switch e.Header {
+	case "Host":
+		return "the Host header has a name that is not this machine's; use localhost or an address, or name the page's origin with --origins"
+	case "Origin":
+		return "a web page of another site sent the request; serve the page from localhost, or name its origin with --origins"
+	}
+	return "a web page of another site sent the request; only pages from localhost, and those named with --origins, may use this node"
+}
+
+// Problem returns the problem's code and fields.
+func (e *originRefused) Problem() (code string, fields any) { return response.CodeOriginRefused, e }

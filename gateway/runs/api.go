@@ -1,0 +1,210 @@
+package runs
+
+import (
+	"context"
+	"net/http"
+	"time"
+
+	"github.com/gin-gonic/gin"
+	"github.com/tidwall/gjson"
+
+	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/gateway/access"
+	"github.com/runlog/runlog/gateway/flow"
+	"github.com/runlog/runlog/gateway/leases"
+	"github.com/runlog/runlog/gateway/replica"
+	"github.com/runlog/runlog/gateway/request"
+	"github.com/runlog/runlog/gateway/response"
+	"github.com/runlog/runlog/projection"
+)
+
+// API serves runs and their projections. All fields are required.
+type API struct {
+	Reader   Reader
+	State    *replica.State
+	Log      replica.Log
+	Leases   leases.Clock
+	Folds    *flow.Folds
+	MinLease time.Duration // the shortest lease that clients can request
+}
+
+// Reader is the part of a node's own state that has runs and their projections.
+type Reader interface {
+	// Run returns the run as it is now.
+	Run(ctx context.Context, id event.RunID) (event.Run, error)
+	// RunAt returns the run as it was when it had only the events before at.
+	RunAt(ctx context.Context, id event.RunID, at event.Offset) (event.Run, error)
+	// Runs returns a page of the runs that match q, and the cursor of the next page, or "" after the last
+	// page. If q.Cursor did not come from Runs, the error is event.ErrBadCursor.
+	Runs(ctx context.Context, q event.RunQuery) (runs []event.Run, next string, err error)
+	// Fold computes a projection from the events before at, or from all events if at is nil. offset is the
+	// number of the run's events that it used. With event.ScopeThread the thread's earlier runs come first.
+	// The caller owns the fold.
+	Fold(ctx context.Context, id event.RunID, kind projection.Kind, at *event.Offset, scope event.Scope) (f projection.Fold, offset event.Offset, err error)
+}
+
+// Routes registers the handlers of this package.
+func (api *API) Routes(route request.Router) {
+	route(http.MethodPost, "/v1/runs", access.Some(event.MayCreate), api.createRun)
+	route(http.MethodGet, "/v1/runs", access.Some(event.MayRead), api.listRuns)
+	route(http.MethodGet, "/v1/runs/:runId", access.Run(event.MayRead), api.getRun)
+	route(http.MethodPatch, "/v1/runs/:runId", access.Run(event.MayWrite), api.patchRun)
+	route(http.MethodDelete, "/v1/runs/:runId", access.Run(event.MayDelete), api.deleteRun)
+	api.projectionRoutes(route)
+}
+
+// getRun is GET /v1/runs/{runId}.
+func (api *API) getRun(c *gin.Context) error {
+	id, at, err := readOf(c, api.State)
+	if err != nil {
+		return err
+	}
+	ctx := c.Request.Context()
+	var run event.Run
+	err = api.State.Prove(ctx, func() (err error) {
+		if at != nil {
+			run, err = api.Reader.RunAt(ctx, id, *at)
+		} else {
+			run, err = api.Reader.Run(ctx, id)
+		}
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	if at == nil {
+		api.Leases.Show(&run)
+	}
+	return response.Value(c, http.StatusOK, &run)
+}
+
+// readOf returns the run and the offset that a read names. It waits until this node's state is as fresh as the
+// request requires.
+func readOf(c *gin.Context, state *replica.State) (id event.RunID, at *event.Offset, err error) {
+	if id, err = request.RunID(c); err != nil {
+		return id, nil, err
+	}
+	q := request.NewQuery(c.Request)
+	at, fresh := q.Offset("at"), replica.FreshnessOf(q)
+	if q.Err != nil {
+		return id, nil, q.Err
+	}
+	return id, at, state.Settle(c.Request.Context(), id, fresh)
+}
+
+// listRuns is GET /v1/runs.
+func (api *API) listRuns(c *gin.Context) error {
+	q := request.NewQuery(c.Request)
+	sel := event.RunQuery{
+		Status: event.Status(q.OneOf("status", "", "running", "completed", "waiting", "cancelled", "failed", "lost")),
+		Lease:  event.LeaseState(q.OneOf("lease", "", "held", "lapsed", "released", "none")),
+		Holder: event.HolderID(q.ID("holder")), ThreadID: event.ThreadID(q.ID("threadId")),
+		ParentRunID: event.RunID(q.ID("parentRunId")), Prefix: q.Text("prefix"),
+		Ascending: q.OneOf("order", "desc", "asc", "desc") == "asc",
+		Limit:     q.Count("limit", event.DefaultRunLimit, 1, event.MaxRunLimit),
+		Cursor:    q.Text("cursor"),
+	}
+	if ms := q.Number("expiresWithinMs"); ms != nil {
+		within := int64(*ms)
+		sel.ExpiresWithinMs = &within
+	}
+	fresh := replica.FreshnessOf(q)
+	if fresh.Offset != nil {
+		q.Fail("minOffset", "needs a run")
+	}
+	if len(sel.Prefix) > event.MaxIDBytes {
+		q.Fail("prefix", "is longer than any id")
+	}
+	if q.Err != nil {
+		return q.Err
+	}
+	ctx := c.Request.Context()
+	filter, err := runFilter(access.Of(ctx), &sel)
+	if err != nil {
+		return err
+	}
+	if err := api.State.Settle(ctx, "", fresh); err != nil {
+		return err
+	}
+	var page event.RunPage
+	page.Runs, page.NextCursor, err = access.Filtered(sel.Limit, sel.Cursor, filter, func(limit int, cursor string) ([]event.Run, string, error) {
+		sel.Limit, sel.Cursor = limit, cursor
+		return api.Reader.Runs(ctx, sel)
+	})
+	if err != nil {
+		return err
+	}
+	if page.Runs == nil {
+		page.Runs = []event.Run{}
+	}
+	for i := range page.Runs {
+		page.Runs[i].Open = nil
+	}
+	return response.Value(c, http.StatusOK, &page)
+}
+
+// runFilter returns which runs of a list the caller may see. Somebody who may read a thread may list its runs.
+func runFilter(who *access.Caller, q *event.RunQuery) (shown func(*event.Run) bool, err error) {
+	if q.ThreadID != "" && who.Thread(event.MayRead, q.ThreadID) == nil {
+		return func(*event.Run) bool { return true }, nil
+	}
+	prefix, covered, err := who.List(q.Prefix)
+	if q.Prefix = prefix; covered == nil {
+		return nil, err
+	}
+	return func(r *event.Run) bool { return covered(string(r.RunID)) }, err
+}
+
+// patchRun is PATCH /v1/runs/{runId}.
+func (api *API) patchRun(c *gin.Context) error {
+	id, err := request.RunID(c)
+	if err != nil {
+		return err
+	}
+	epoch, err := request.NumberHeader(c.Request.Header, "Run-Epoch")
+	if err != nil {
+		return err
+	}
+	obj, err := request.ReadObject(c)
+	if err != nil {
+		return err
+	}
+	patch := obj.Raw("metadata", gjson.Result.IsObject, "an object")
+	if patch == nil && obj.Sent("metadata") {
+		obj.Fail("metadata", "must be an object") // null has its own meaning here (RFC 7396)
+	}
+	retain := retainPatch(obj)
+	if patch == nil && retain == nil {
+		obj.Fail("metadata", "is missing")
+	}
+	if obj.Err != nil {
+		return obj.Err
+	}
+	res, err := api.Log.Write(c, event.PatchRun{Run: id, Epoch: (*event.Epoch)(epoch), Patch: patch, Retain: retain})
+	if err != nil {
+		return err
+	}
+	return response.Value(c, http.StatusOK, api.State.Written(c.Request.Context(), res))
+}
+
+// deleteRun is DELETE /v1/runs/{runId}.
+func (api *API) deleteRun(c *gin.Context) error {
+	id, err := request.RunID(c)
+	if err != nil {
+		return err
+	}
+	access.Audited(c, string(id))
+	if _, err := api.Log.Write(c, event.DeleteRun{Run: id}); err != nil {
+		return err
+	}
+	c.Writer.WriteHeader(http.StatusNoContent)
+	return nil
+}
+
+// retainPatch returns the change of a run's own retention time, or nil if the request has none.
+func retainPatch(o *request.Object) *event.RetainPatch {
+	if !o.Sent("retainMs") {
+		return nil
+	}
+	return &event.RetainPatch{Ms: retainMs(o)}
+}

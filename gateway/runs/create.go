@@ -1,0 +1,159 @@
+package runs
+
+import (
+	"errors"
+	"net/http"
+	"net/url"
+	"strconv"
+	"time"
+
+	"github.com/gin-gonic/gin"
+	"github.com/oklog/ulid/v2"
+	"github.com/tidwall/gjson"
+
+	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/gateway/access"
+	"github.com/runlog/runlog/gateway/request"
+	"github.com/runlog/runlog/gateway/response"
+)
+
+// createdRun is the answer of POST /v1/runs.
+type createdRun struct {
+	*event.Run
+	Created bool `json:"created"`
+}
+
+// createRun is POST /v1/runs. It creates a run, or finds the existing run with that id, or acquires it.
+func (api *API) createRun(c *gin.Context) error {
+	key, hasKey, err := request.Header(c.Request.Header, "Idempotency-Key")
+	if err != nil {
+		return err
+	}
+	if hasKey {
+		if err := request.CheckID("header", "Idempotency-Key", key); err != nil {
+			return err
+		}
+	}
+	b, err := request.ReadEvents(c)
+	if err != nil {
+		return err
+	}
+	who := access.Of(c.Request.Context())
+	cmd, err := api.parseCreate(b.In, key, who)
+	b.Free() // parseCreate copies
+	if err != nil {
+		return err
+	}
+	res, err := api.Log.Write(c, *cmd)
+	var exists *event.RunExists
+	if errors.As(err, &exists) && exists.Run != nil && who.Run(c.Request.Context(), event.MayRead, exists.Run.RunID) != nil {
+		return event.ErrRunExists // without the run, which the caller may not read
+	}
+	if err != nil {
+		return err
+	}
+	status := http.StatusOK
+	if res.Created {
+		status = http.StatusCreated
+	}
+	c.Writer.Header().Set("Location", "/v1/runs/"+url.PathEscape(string(cmd.Run)))
+	run := api.State.Written(c.Request.Context(), res)
+	api.Leases.Show(run)
+	return response.Value(c, status, createdRun{run, res.Created})
+}
+
+// parseCreate reads the request object. Values that would differ between two nodes, such as a new id, are
+// chosen here, before the command goes into the log.
+func (api *API) parseCreate(b []byte, key string, who *access.Caller) (*event.CreateRun, error) {
+	o, err := request.ParseObject(b)
+	if err != nil {
+		return nil, err
+	}
+	cmd := &event.CreateRun{
+		Run: event.RunID(o.ID("runId")), Thread: event.ThreadID(o.ID("threadId")),
+		Parent: event.RunID(o.ID("parentRunId")), Holder: event.HolderID(o.ID("holder")),
+		TakeoverMs: o.Number("takeoverMs", 0, request.MaxTakeoverMs),
+		RejectBusy: o.OneOf("onBusy", "allow", "allow", "reject") == "reject",
+		Metadata:   o.Raw("metadata", gjson.Result.IsObject, "an object"),
+		RetainMs:   retainMs(o),
+		Grammar:    event.Grammar(o.OneOf("grammar", "strict", "strict", "lenient")),
+	}
+	lease := o.Number("leaseMs", api.MinLease.Milliseconds(), request.MaxLeaseMs)
+	started := o.Flag("started", true)
+	input := o.Raw("input", gjson.Result.IsObject, "an object")
+	switch {
+	case lease != nil && cmd.Holder == "":
+		o.Fail("leaseMs", "needs a holder")
+	case !started && input != nil:
+		o.Fail("input", "cannot be used with started: false, because RUN_STARTED contains it")
+	case cmd.Holder != "":
+		if cmd.LeaseMs = request.DefaultLeaseMs; lease != nil {
+			cmd.LeaseMs = *lease
+		}
+	}
+	if o.Err != nil {
+		return nil, o.Err
+	}
+	if cmd.Run == "" {
+		cmd.Run = who.NewRun(cmd.Thread, func(prefix string) event.RunID { return NewID(prefix, key) })
+	}
+	if cmd.Thread == "" {
+		cmd.Thread = event.ThreadID(cmd.Run)
+	}
+	if key != "" {
+		// The key includes the holder: the same key with another holder is another request.
+		cmd.Key = event.HashKey("create "+string(cmd.Run)+" "+string(cmd.Holder), key)
+	}
+	if started {
+		cmd.Started, err = runStarted(cmd, input)
+	}
+	return cmd, err
+}
+
+// NewID returns a new ULID after the prefix. With an Idempotency-Key the ULID is derived from the key and the
+// prefix, so that a retry on any node names the same run.
+func NewID(prefix, key string) event.RunID {
+	if key == "" {
+		return event.RunID(prefix + ulid.MustNew(ulid.Timestamp(time.Now()), ulid.DefaultEntropy()).String())
+	}
+	id := ulid.ULID(event.HashKey("run id"+prefix, key))
+	id[0] &= 0x7f // the first character of a ULID holds only three bits of time
+	return event.RunID(prefix + id.String())
+}
+
+// runStarted builds the RUN_STARTED event of a new run. The input keeps its original bytes.
+func runStarted(cmd *event.CreateRun, input []byte) (*event.Event, error) {
+	raw := append([]byte(nil), `{"type":"RUN_STARTED","threadId":`...)
+	raw = response.AppendString(raw, string(cmd.Thread))
+	raw = response.AppendString(append(raw, `,"runId":`...), string(cmd.Run))
+	if cmd.Parent != "" {
+		raw = response.AppendString(append(raw, `,"parentRunId":`...), string(cmd.Parent))
+	}
+	if input != nil {
+		raw = append(append(raw, `,"input":`...), input...)
+	}
+	raw = append(raw, '}')
+	e, err := event.ParseEvent(raw)
+	if errors.Is(err, event.ErrTooLarge) {
+		return nil, &event.TooLarge{What: "bytes in the RUN_STARTED event", Limit: event.MaxEventBytes}
+	}
+	if err != nil {
+		return nil, response.Invalid("body", "input", "cannot be part of an event: "+err.Error())
+	}
+	return &e, nil
+}
+
+// retainMs returns a run's own retention time, or nil if it is absent or null.
+func retainMs(o *request.Object) *int64 {
+	v, ok := o.Get("retainMs")
+	if !ok {
+		return nil
+	}
+	ms := event.RetainForever
+	if n, natural := request.ParseNumber(v.Raw); natural && n <= event.MaxRetainMs {
+		ms = int64(n)
+	} else if v.Raw != "-1" {
+		o.Fail("retainMs", "must be a whole number up to "+strconv.Itoa(event.MaxRetainMs)+", or -1: for ever")
+	}
+	return &ms
+}

@@ -1,0 +1,173 @@
+package runs
+
+import (
+	"net/http"
+	"strconv"
+
+	"github.com/gin-gonic/gin"
+
+	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/gateway/access"
+	"github.com/runlog/runlog/gateway/request"
+	"github.com/runlog/runlog/gateway/response"
+	"github.com/runlog/runlog/projection"
+)
+
+// projectionRoutes registers the handlers of the projections.
+func (api *API) projectionRoutes(route request.Router) {
+	route(http.MethodGet, "/v1/runs/:runId/transcript", access.Run(event.MayRead), api.project(projection.KindTranscript, transcriptHead, "messages"))
+	route(http.MethodGet, "/v1/runs/:runId/tools", access.Run(event.MayRead), api.project(projection.KindTools, toolsHead, "toolCalls"))
+	route(http.MethodGet, "/v1/runs/:runId/state", access.Run(event.MayRead), api.project(projection.KindState, stateHead, "state"))
+	route(http.MethodGet, "/v1/runs/:runId/outline", access.Run(event.MayRead), api.project(projection.KindOutline, toolsHead, "outline"))
+}
+
+// The head functions write the part of each projection's answer that comes before the offset.
+func transcriptHead(dst []byte, r *event.Run) []byte {
+	dst = toolsHead(dst, r)
+	dst = response.AppendString(append(dst, `"threadId":`...), string(r.ThreadID))
+	return append(dst, ',')
+}
+
+func toolsHead(dst []byte, r *event.Run) []byte {
+	dst = response.AppendString(append(dst, `"runId":`...), string(r.RunID))
+	return append(dst, ',')
+}
+
+func stateHead(dst []byte, _ *event.Run) []byte { return dst }
+
+// extract says how much of a projection an answer has.
+type extract struct {
+	scope    event.Scope
+	history  bool // messages in the order that models accept
+	messages int  // the number of newest messages; -1: all
+	brief    bool // tool calls without results
+}
+
+// maxMessages is the highest number of messages that a request can name.
+const maxMessages = 1_000_000
+
+// extractOf reads how much of a projection a request wants.
+func extractOf(c *gin.Context, kind projection.Kind) (extract, error) {
+	part, q := extract{messages: -1}, request.NewQuery(c.Request)
+	if q.OneOf("scope", "run", "run", "thread") == "thread" {
+		part.scope = event.ScopeThread
+	}
+	switch kind {
+	case projection.KindTranscript:
+		part.messages = q.Count("messages", -1, 0, maxMessages)
+		part.history = part.scope == event.ScopeThread
+	case projection.KindTools:
+		part.brief = q.Flag("brief", false)
+	}
+	return part, q.Err
+}
+
+// suffix distinguishes the ETag of an extract.
+func (part extract) suffix() string {
+	switch {
+	case part.brief:
+		return "-brief"
+	case part.messages >= 0:
+		return "-" + strconv.Itoa(part.messages)
+	}
+	return ""
+}
+
+// append appends the projection's value. If older messages are left out, it also appends their number.
+func (part extract) append(dst []byte, fold projection.Fold) []byte {
+	switch {
+	case part.brief:
+		return projection.AppendBrief(dst, fold)
+	case part.messages >= 0:
+		dst, omitted := projection.AppendNewest(dst, fold, part.messages)
+		return strconv.AppendInt(append(dst, `,"messagesOmitted":`...), int64(omitted), 10)
+	case part.history:
+		return projection.AppendHistory(dst, fold)
+	}
+	return fold.AppendJSON(dst)
+}
+
+// project returns the handler of one projection. The result at an offset never changes, so the offset is the
+// ETag. With scope=thread there is no ETag, because earlier runs can be deleted.
+func (api *API) project(kind projection.Kind, head func([]byte, *event.Run) []byte, member string) request.Handler {
+	return func(c *gin.Context) error {
+		id, at, err := readOf(c, api.State)
+		if err != nil {
+			return err
+		}
+		part, err := extractOf(c, kind)
+		if err != nil {
+			return err
+		}
+		ctx := c.Request.Context()
+		if part.scope == event.ScopeThread {
+			if err := access.Of(ctx).ThreadOf(ctx, event.MayRead, id); err != nil {
+				return err
+			}
+		}
+		run, offset, err := api.foldAt(c, id, at)
+		if err != nil {
+			return err
+		}
+		etag := projectionETag(kind, offset, part)
+		if held, ok := request.HeldETag(c.Request.Header, etag); ok && part.scope == event.ScopeRun {
+			setETag(c, held)
+			c.Writer.WriteHeader(http.StatusNotModified)
+			return nil
+		}
+		var b []byte
+		free, err := api.Folds.Answer(ctx, func() ([]byte, error) {
+			fold, _, err := api.Reader.Fold(ctx, id, kind, &offset, part.scope)
+			if err != nil {
+				return nil, err
+			}
+			size := fold.Size()
+			if part.suffix() != "" {
+				size = 0 // the answer has only a part, and grows as it is written
+			}
+			b = head(append(make([]byte, 0, size+256), '{'), &run)
+			b = response.AppendOffset(append(b, `"offset":`...), offset)
+			b = response.AppendString(append(b, ','), member)
+			b = append(part.append(append(b, ':'), fold), '}')
+			return b, nil
+		})
+		if err != nil {
+			return err
+		}
+		defer free()
+		if part.scope == event.ScopeRun {
+			setETag(c, etag)
+		}
+		return response.JSON(c, http.StatusOK, b)
+	}
+}
+
+func setETag(c *gin.Context, etag string) {
+	c.Writer.Header().Set("ETag", etag)
+	response.NoCache(c.Writer.Header())
+}
+
+// foldAt returns the run and the number of its events to use: those before at, or all current ones.
+func (api *API) foldAt(c *gin.Context, id event.RunID, at *event.Offset) (event.Run, event.Offset, error) {
+	ctx := c.Request.Context()
+	var run event.Run
+	err := api.State.Prove(ctx, func() (err error) {
+		run, err = api.Reader.Run(ctx, id)
+		if err == nil && at != nil && *at > run.Tail {
+			err = &event.OffsetOutOfRange{Offset: *at, Tail: run.Tail}
+		}
+		return err
+	})
+	if err != nil || at == nil {
+		return run, run.Tail, err
+	}
+	return run, *at, nil
+}
+
+// foldVersion is part of every projection's ETag. Change it when the same events give another result, so that
+// clients do not keep the old one.
+const foldVersion = "1"
+
+func projectionETag(kind projection.Kind, offset event.Offset, part extract) string {
+	return `"` + foldVersion + "-" + kind.String() + "-" + offset.String() + part.suffix() + `"`
+}

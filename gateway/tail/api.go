@@ -1,0 +1,135 @@
+package tail
+
+import (
+	"context"
+	"log/slog"
+	"net/http"
+	"time"
+
+	"github.com/gin-gonic/gin"
+
+	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/gateway/access"
+	"github.com/runlog/runlog/gateway/flow"
+	"github.com/runlog/runlog/gateway/replica"
+	"github.com/runlog/runlog/gateway/request"
+	"github.com/runlog/runlog/projection"
+)
+
+// Reader is the part of a node's own state that has the events of runs.
+type Reader interface {
+	// Run returns the run as it is now.
+	Run(ctx context.Context, id event.RunID) (event.Run, error)
+	// Records reads events from the offset from. It returns at most maxRecords, and at most maxBytes of raw
+	// JSON unless the first record alone is larger. At the tail the page is empty.
+	Records(ctx context.Context, id event.RunID, from event.Offset, maxRecords, maxBytes int) (event.Page, error)
+	// Watch subscribes to changes of a run. The run need not exist yet.
+	Watch(id event.RunID) flow.Watch
+	// Fold computes a projection from the events before at, for the snapshot of a client that joins.
+	Fold(ctx context.Context, id event.RunID, kind projection.Kind, at *event.Offset, scope event.Scope) (f projection.Fold, offset event.Offset, err error)
+}
+
+// API serves the events of runs: stored events, and new ones as they arrive. All exported fields are required.
+type API struct {
+	Reader Reader
+	State  *replica.State
+	Folds  *flow.Folds
+	Live   *flow.Live
+	Logger *slog.Logger
+
+	newest newestEvents
+}
+
+// Routes registers the route of a run's events.
+func (api *API) Routes(route request.Router) {
+	route(http.MethodGet, "/v1/runs/:runId/events", access.Run(event.MayRead), api.getEvents)
+}
+
+// Limits for reads of events.
+const (
+	defaultPageEvents = 1000
+	maxPageEvents     = 10_000
+	maxWait           = time.Minute
+)
+
+// selection describes the events that a request asks for.
+type selection struct {
+	run   event.RunID
+	from  event.Offset // the first offset wanted
+	limit int          // 0: no limit
+	fresh replica.Freshness
+}
+
+// getEvents is GET /v1/runs/{runId}/events, in all its forms.
+func (api *API) getEvents(c *gin.Context) error {
+	id, err := request.RunID(c)
+	if err != nil {
+		return err
+	}
+	as := request.AcceptedForm(c.Request.Header)
+	q := request.NewQuery(c.Request)
+	sel := selection{run: id, from: cursorOf(q), limit: q.Count("limit", 0, 1, maxPageEvents), fresh: replica.FreshnessOf(q)}
+	wait := time.Duration(q.Count("waitMs", 0, 0, int(maxWait.Milliseconds()))) * time.Millisecond
+	follow, envelope := q.Flag("live", true), q.Flag("envelope", false)
+	join := q.OneOf("join", "", "snapshot") != ""
+	scope := event.ScopeThread
+	if q.OneOf("scope", "thread", "run", "thread") == "run" {
+		scope = event.ScopeRun
+	}
+	if join && as != request.FormSSE {
+		q.Fail("join", "needs Accept: text/event-stream")
+	}
+	if join && (q.Has("from") || q.Has("after")) {
+		q.Fail("join", "begins at the tail, so it cannot be used together with from or after")
+	}
+	resumed := false
+	if as == request.FormSSE && q.Err == nil {
+		// A browser reconnects with its first URL. So the Last-Event-ID header replaces from, after and join:
+		// the client already has the snapshot.
+		resumed = q.Resume(c.Request.Header, &sel.from)
+	}
+	if q.Err != nil {
+		return q.Err
+	}
+	if join && scope == event.ScopeThread {
+		if err := access.Of(c.Request.Context()).ThreadOf(c.Request.Context(), event.MayRead, id); err != nil {
+			return err
+		}
+	}
+	if as == request.FormJSON {
+		if sel.limit == 0 {
+			sel.limit = defaultPageEvents
+		}
+		return api.page(c, sel, wait)
+	}
+	t := &tail{Feed: flow.Feed{Writer: api.Live.Writer(c), SSE: as == request.FormSSE}, api: api, sel: sel, follow: follow, frame: frameSSE}
+	switch {
+	case as == request.FormNDJSON && envelope:
+		t.frame = frameEnvelope
+	case as == request.FormNDJSON:
+		t.frame = frameNDJSON
+	case envelope && !join:
+		t.frame = frameSSEEnvelope
+	}
+	switch {
+	case join && resumed:
+		t.joined = &scope
+	case join:
+		t.join = &scope
+	}
+	return t.serve()
+}
+
+// cursorOf reads the parameter from or after.
+func cursorOf(q *request.Query) event.Offset {
+	from, after := q.Offset("from"), q.Offset("after")
+	switch {
+	case from != nil && after != nil:
+		q.Fail("after", "cannot be given together with from")
+	case from != nil:
+		return *from
+	case after != nil:
+		return *after + 1
+	}
+	return 0
+}

@@ -1,0 +1,208 @@
+package tail
+
+import (
+	"context"
+	"errors"
+	"net/http"
+	"time"
+
+	"github.com/gin-gonic/gin"
+
+	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/gateway/access"
+	"github.com/runlog/runlog/gateway/flow"
+	"github.com/runlog/runlog/gateway/replica"
+	"github.com/runlog/runlog/gateway/request"
+	"github.com/runlog/runlog/gateway/response"
+	"github.com/runlog/runlog/internal/rawjson"
+	"github.com/runlog/runlog/internal/sse"
+)
+
+// ChangeAPI serves the stream of changes. All fields are required.
+type ChangeAPI struct {
+	Changes replica.Changes
+	State   *replica.State
+	Live    *flow.Live
+}
+
+// Routes registers the route of the changes.
+func (api *ChangeAPI) Routes(route request.Router) {
+	route(http.MethodGet, "/v1/changes", access.Some(event.MayRead), api.getChanges)
+}
+
+// maxPageChanges is the highest number of changes in a page.
+const maxPageChanges = 1000
+
+// changeFeed streams changes to one reader.
+type changeFeed struct {
+	*flow.Feed
+	changes replica.Changes
+	replica *replica.State
+	from    *event.Offset // nil: begin at the oldest change that is kept, or at the tail
+	tail    bool          // begin at the tail
+	limit   int           // 0: no limit
+	fresh   replica.Freshness
+	follow  bool
+	next    event.Offset
+	sent    int
+}
+
+// getChanges is GET /v1/changes. It serves the changes of all runs, which are also the stream _runs.
+func (api *ChangeAPI) getChanges(c *gin.Context) error {
+	q := request.NewQuery(c.Request)
+	f := &changeFeed{changes: api.Changes, replica: api.State, limit: q.Count("limit", 0, 1, maxPageChanges), follow: q.Flag("live", true), fresh: replica.FreshnessOf(q)}
+	wait := time.Duration(q.Count("waitMs", 0, 0, int(maxWait.Milliseconds()))) * time.Millisecond
+	if f.tail = q.Text("from") == "tail"; f.tail && q.Has("after") {
+		q.Fail("after", "cannot be given together with from")
+	}
+	if !f.tail && (q.Has("from") || q.Has("after")) {
+		from := cursorOf(q)
+		f.from = &from
+	}
+	if f.fresh.Offset != nil {
+		q.Fail("minOffset", "needs a run")
+	}
+	as := request.AcceptedForm(c.Request.Header)
+	if as == request.FormSSE && q.Err == nil {
+		var from event.Offset
+		if q.Resume(c.Request.Header, &from) {
+			f.from, f.tail = &from, false
+		}
+	}
+	if q.Err != nil {
+		return q.Err
+	}
+	if _, err := access.Of(c.Request.Context()).Prefixes(event.MayRead); err != nil {
+		return err
+	}
+	watch := api.Changes.Watch()
+	if as == request.FormJSON {
+		defer watch.Close()
+		f.Feed = &flow.Feed{Writer: api.Live.Writer(c), Watch: watch}
+		return f.page(wait)
+	}
+	return api.Live.Serve(c, as == request.FormSSE, watch, "changes", func(ctx context.Context, feed *flow.Feed) error {
+		f.Feed = feed
+		return f.run(ctx)
+	})
+}
+
+// locate finds the first position, or proves that it does not exist.
+func (f *changeFeed) locate(ctx context.Context) (page replica.VisibleChanges, err error) {
+	if err := f.replica.Settle(ctx, "", f.fresh); err != nil {
+		return page, err
+	}
+	if f.from == nil {
+		first, tail, err := f.changes.Bounds(ctx)
+		if err != nil {
+			return page, err
+		}
+		if f.next = first; f.tail {
+			f.next = tail
+		}
+	} else {
+		f.next = *f.from
+	}
+	err = f.replica.Prove(ctx, func() error {
+		page, err = f.changes.Visible(ctx, f.next, f.most())
+		return err
+	})
+	return page, err
+}
+
+func (f *changeFeed) most() int {
+	if f.limit == 0 {
+		return maxPageChanges
+	}
+	return min(maxPageChanges, f.limit-f.sent)
+}
+
+func (f *changeFeed) run(ctx context.Context) error {
+	found, err := f.Begin(ctx, func() error { _, err := f.locate(ctx); return err })
+	if !found || err != nil {
+		return err
+	}
+	if err := f.Open(); err != nil {
+		return err
+	}
+	return f.Pump(ctx, f.follow, func() (flow.Next, error) { return f.send(ctx) })
+}
+
+// send writes the next changes.
+func (f *changeFeed) send(ctx context.Context) (flow.Next, error) {
+	page, err := f.changes.Visible(ctx, f.next, f.most())
+	if errors.Is(err, event.ErrOffsetOutOfRange) {
+		return flow.Wait, nil // the state was replaced, and the new one is still behind
+	}
+	if err != nil || len(page.Changes) == 0 {
+		f.next = max(f.next, page.Next)
+		return flow.Wait, err
+	}
+	buf := flow.NewChunk()
+	defer flow.FreeChunk(buf)
+	for i := range page.Changes {
+		b, err := rawjson.Marshal(&page.Changes[i])
+		if err != nil {
+			return flow.End, err
+		}
+		if f.SSE {
+			*buf = sse.AppendJSON(sse.AppendNumberID(*buf, uint64(page.Offsets[i])), b)
+		} else {
+			*buf = append(append(*buf, b...), '\n')
+		}
+	}
+	if err := f.Send(*buf); err != nil {
+		return flow.End, err
+	}
+	f.next = page.Next
+	f.sent += len(page.Changes)
+	switch {
+	case f.limit > 0 && f.sent >= f.limit:
+		return flow.End, nil
+	case f.next < page.Tail:
+		return flow.Again, nil
+	}
+	return flow.Wait, nil
+}
+
+// page answers with one JSON page. If there is no change yet, it waits for one, at most for the given time.
+func (f *changeFeed) page(wait time.Duration) error {
+	ctx := f.C.Request.Context()
+	page, err := f.locate(ctx)
+	if err != nil {
+		return err
+	}
+	if wait > 0 && len(page.Changes) == 0 {
+		if err := f.poll(ctx, wait, &page); err != nil {
+			return err
+		}
+	}
+	type placed struct {
+		Offset event.Offset `json:"offset"`
+		event.Change
+	}
+	answer := struct {
+		Changes []placed     `json:"changes"`
+		First   event.Offset `json:"first"`
+		Tail    event.Offset `json:"tail"`
+	}{make([]placed, len(page.Changes)), page.First, page.Tail}
+	for i, change := range page.Changes {
+		answer.Changes[i] = placed{page.Offsets[i], change}
+	}
+	response.NoCache(f.C.Writer.Header())
+	return response.Value(f.C, http.StatusOK, &answer)
+}
+
+// poll waits for a first change.
+func (f *changeFeed) poll(ctx context.Context, wait time.Duration, page *replica.VisibleChanges) error {
+	return f.Live.Poll(f.C, f.Watch, wait, func() (bool, error) {
+		next, err := f.changes.Visible(ctx, f.next, f.most())
+		if errors.Is(err, event.ErrOffsetOutOfRange) {
+			return false, nil // the state was replaced, and the new one is still behind
+		}
+		if err == nil {
+			*page, f.next = next, next.Next
+		}
+		return len(page.Changes) > 0, err
+	})
+}

@@ -1,0 +1,9 @@
+// Package tail serves the events of a run, and the stream of changes of all runs (changes.go). All answers come
+// from this node's own state.
+//
+// api.go chooses the form of the answer: one JSON page (page.go), or a tail that sends server-sent events or lines
+// (tail.go, framer.go). A tail can begin with a snapshot in place of the earlier events (join.go).
+//
+// Tails that wait at the end of the same run share their work. One of them reads and encodes the new events for all
+// (newest.go), and one goroutine writes to all their connections (deliverer.go).
+package tail

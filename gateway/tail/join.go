@@ -1,0 +1,147 @@
+package tail
+
+import (
+	"context"
+	"errors"
+
+	"github.com/gin-gonic/gin"
+
+	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/gateway/flow"
+	"github.com/runlog/runlog/internal/sse"
+	"github.com/runlog/runlog/projection"
+)
+
+// Connect answers with server-sent events for an AG-UI client that connects to an open run: a snapshot of the run's
+// thread, and then the run's next events. known has the ids of the client's messages, in the client's order.
+func (api *API) Connect(c *gin.Context, run event.RunID, known []string) error {
+	scope := event.ScopeThread
+	t := &tail{
+		Feed: flow.Feed{Writer: api.Live.Writer(c), SSE: true}, api: api, sel: selection{run: run},
+		follow: true, frame: frameSSE, join: &scope, known: known, late: true,
+	}
+	return t.serve()
+}
+
+var errDrained = errors.New("draining")
+
+// awaitFirst waits for the first event of a run that a client connects to. Before that event, nothing can tell
+// the client that the run has begun. After it, the earlier messages of the thread would come too late.
+func (t *tail) awaitFirst(ctx context.Context) error {
+	if !t.late {
+		return nil
+	}
+	begun := false
+	err := t.Follow(ctx, func() (flow.Next, error) {
+		run, err := t.api.Reader.Run(ctx, t.sel.run)
+		if begun = err == nil && run.Tail > 0; begun || err != nil {
+			return flow.End, err
+		}
+		return flow.Wait, t.Open()
+	})
+	if err == nil && !begun {
+		return errDrained
+	}
+	return err
+}
+
+// prelude returns the events that tell a joining client the run's current state, and moves the cursor to that
+// position. These events have no ids: a client that reconnects before the first event with an id gets a new
+// snapshot. If the run has ended, the cursor is set before its terminal event, because the client needs that
+// event. If the run has no events, the cursor is at its start.
+//
+// The result counts against the budget of answers until free is called.
+func (t *tail) prelude(ctx context.Context) (frames []byte, free func(), err error) {
+	free, err = t.api.Folds.Answer(ctx, func() ([]byte, error) {
+		frames, err = t.buildPrelude(ctx)
+		return frames, err
+	})
+	return frames, free, err
+}
+
+func (t *tail) buildPrelude(ctx context.Context) ([]byte, error) {
+	run, err := t.api.Reader.Run(ctx, t.sel.run)
+	if err != nil {
+		return nil, err
+	}
+	at := run.Tail
+	if run.TerminalOffset != nil {
+		at = *run.TerminalOffset
+	}
+	t.sel.from = at
+	events, err := t.stateEvents(ctx, at, *t.join)
+	var frames []byte
+	for _, raw := range events {
+		frames = sse.AppendJSON(frames, raw)
+	}
+	return frames, err
+}
+
+// rejoin continues for a client that got a snapshot earlier and reconnects after an event.
+func (t *tail) rejoin(ctx context.Context) error {
+	free, err := t.api.Folds.Answer(ctx, func() ([]byte, error) {
+		_, err := t.stateEvents(ctx, t.sel.from, *t.joined)
+		return nil, err
+	})
+	if err == nil {
+		free()
+	}
+	return err
+}
+
+// stateEvents returns the events that tell a client the run's state at an offset. It also prepares the later
+// events for what the client can read.
+func (t *tail) stateEvents(ctx context.Context, at event.Offset, scope event.Scope) (events [][]byte, err error) {
+	run, err := t.api.Reader.Run(ctx, t.sel.run)
+	if err != nil {
+		return nil, err
+	}
+	transcript, _, err := t.api.Reader.Fold(ctx, run.RunID, projection.KindTranscript, &at, scope)
+	if err != nil {
+		return nil, err
+	}
+	state, _, err := t.api.Reader.Fold(ctx, run.RunID, projection.KindState, &at, scope)
+	if err != nil {
+		return nil, err
+	}
+	var connect [][]byte
+	if at > 0 { // before a run's first event there is no state to send
+		connect = projection.Connect(run.RunID, run.ThreadID, transcript, state, t.known)
+	}
+	t.client = projection.Join(run.RunID, run.ThreadID, transcript)
+	for _, e := range connect {
+		events = append(events, t.client.Tell(e)...)
+	}
+	return events, nil
+}
+
+// sendJoined writes records for a client that joined. Events that are not in the log have no id.
+func (t *tail) sendJoined(records []event.Record) error {
+	buf := flow.NewChunk()
+	defer flow.FreeChunk(buf)
+	for i := range records {
+		events := t.client.Event(records[i].Raw)
+		for j, raw := range events {
+			r := records[i]
+			if r.Raw = raw; j < len(events)-1 {
+				*buf = sse.AppendJSON(*buf, raw)
+				continue
+			}
+			if !flow.IsLarge(1, raw) {
+				*buf = t.frame.append(*buf, &r)
+				continue
+			}
+			if err := t.Send(*buf); err != nil {
+				return err
+			}
+			*buf = (*buf)[:0]
+			if err := t.sendLarge(r); err != nil {
+				return err
+			}
+		}
+	}
+	if len(*buf) == 0 {
+		return nil
+	}
+	return t.Send(*buf)
+}

@@ -1,0 +1,138 @@
+package tail
+
+import (
+	"context"
+	"errors"
+	"sync"
+	"sync/atomic"
+
+	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/gateway/flow"
+)
+
+// newestEvents contains the newest events of the runs that several tails follow. One of the tails reads and encodes
+// them for all. So a delivery costs little more than the write to the reader.
+type newestEvents struct {
+	mu   sync.Mutex
+	all  map[newestKey]*newest
+	runs atomic.Int64 // the length of all
+}
+
+type newestKey struct {
+	run  event.RunID
+	form string
+}
+
+// join adds a tail of a run. Its [flow.Watch] must be open until it leaves.
+func (e *newestEvents) join(run event.RunID, frame *framer) *newest {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	key := newestKey{run, frame.form}
+	n := e.all[key]
+	if n == nil {
+		n = &newest{of: e, key: key, frame: *frame}
+		n.deliverer.newest = n
+		if e.all == nil {
+			e.all = make(map[newestKey]*newest)
+		}
+		e.all[key] = n
+		e.runs.Add(1)
+	}
+	n.tails.Add(1)
+	return n
+}
+
+func (e *newestEvents) leave(n *newest) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	if n.tails.Add(-1) == 0 {
+		delete(e.all, n.key)
+		e.runs.Add(-1)
+	}
+}
+
+// newest contains the newest events of one run in one form.
+type newest struct {
+	of    *newestEvents
+	key   newestKey
+	frame framer
+	tails atomic.Int64 // changed under newestEvents.mu
+
+	reading sync.Mutex // held by the tail that reads for all
+	last    atomic.Pointer[span]
+
+	deliverer deliverer
+}
+
+// shared reports whether more than one tail uses it.
+func (n *newest) shared() bool { return n.tails.Load() > 1 }
+
+// span is a part of a run as text. It never changes. The next span can use the same memory and add text after
+// the end of this one.
+type span struct {
+	version uint64       // of the run's watches, before the events were read
+	tail    event.Offset // of the run at that time
+	ended   bool
+
+	first event.Offset
+	ends  []int // of each event in text
+	text  []byte
+}
+
+// spanBytes limits the text to which more events are added. While slow readers take older text, it stays in memory.
+// So all of them together hold at most what the run has received within flow.Config.FlushTimeout.
+const spanBytes = 64 << 10
+
+// newestBytes is the memory for the text of all runs together. If there are many runs, each has less than spanBytes.
+const newestBytes = 16 << 20
+
+// share returns the limit for the text of one run.
+func (e *newestEvents) share() int { return min(spanBytes, newestBytes/int(max(1, e.runs.Load()))) }
+
+func (s *span) end() event.Offset { return s.first + event.Offset(len(s.ends)) }
+
+// after returns the text of the events from that offset on.
+func (s *span) after(from event.Offset) []byte {
+	if from == s.first {
+		return s.text
+	}
+	return s.text[s.ends[from-s.first-1]:]
+}
+
+// serves reports whether a tail at that offset can use the span after it has seen a version.
+func (s *span) serves(version uint64, from event.Offset) bool {
+	return s != nil && s.version >= version && from >= s.first && (from < s.end() || from == s.end() && s.end() == s.tail)
+}
+
+// upTo returns a span that a tail at that offset can send. It is as new as the version that the tail has seen. It
+// returns nil if the tail must read by itself.
+func (n *newest) upTo(ctx context.Context, reader Reader, version uint64, from event.Offset) (*span, error) {
+	if s := n.last.Load(); s.serves(version, from) {
+		return s, nil
+	}
+	n.reading.Lock()
+	defer n.reading.Unlock()
+	s, most := n.last.Load(), n.of.share()
+	switch {
+	case s.serves(version, from):
+		return s, nil
+	case s != nil && from < s.first:
+		return nil, nil // this tail is behind the others
+	case s == nil || from > s.end() || len(s.text) >= most:
+		s = &span{first: from}
+	}
+	page, err := reader.Records(ctx, n.key.run, s.end(), flow.ChunkRecords, most)
+	if errors.Is(err, event.ErrOffsetOutOfRange) {
+		return nil, nil // the state was replaced, and the new one is still behind
+	}
+	if err != nil || len(page.Records) > 0 && flow.IsLarge(len(page.Records), page.Records[0].Raw) {
+		return nil, err
+	}
+	next := &span{version: version, tail: page.Tail, ended: page.Ended, first: s.first, ends: s.ends, text: s.text}
+	for i := range page.Records {
+		next.text = n.frame.append(next.text, &page.Records[i])
+		next.ends = append(next.ends, len(next.text))
+	}
+	n.last.Store(next)
+	return next, nil
+}

@@ -1,0 +1,98 @@
+package tail
+
+import (
+	"errors"
+	"net/http"
+	"strconv"
+	"time"
+
+	"github.com/gin-gonic/gin"
+
+	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/gateway/flow"
+	"github.com/runlog/runlog/gateway/response"
+)
+
+// maxPageBytes limits the size of a JSON page. Without it a client could get 10,000 events of the largest size
+// at once.
+const maxPageBytes = 4 << 20
+
+// page answers with one JSON page. If there is no event yet, it waits for one, at most for the given time.
+func (api *API) page(c *gin.Context, sel selection, wait time.Duration) error {
+	ctx := c.Request.Context()
+	if err := api.State.Settle(ctx, sel.run, sel.fresh); err != nil {
+		return err
+	}
+	var first event.Page
+	read := func() (err error) {
+		first, err = api.Reader.Records(ctx, sel.run, sel.from, min(sel.limit, flow.ChunkRecords), flow.ChunkBytes)
+		return err
+	}
+	if err := api.State.Prove(ctx, read); err != nil {
+		return err
+	}
+	if wait > 0 && len(first.Records) == 0 && !first.Ended {
+		if err := api.poll(c, sel.run, wait, &first, read); err != nil {
+			return err
+		}
+	}
+	api.writePage(c, sel, first)
+	return nil
+}
+
+// poll repeats a read until the page has events, the run has ended, or the time is over.
+func (api *API) poll(c *gin.Context, id event.RunID, wait time.Duration, page *event.Page, read func() error) error {
+	watch := api.Reader.Watch(id)
+	defer watch.Close()
+	return api.Live.Poll(c, watch, wait, func() (bool, error) {
+		if err := read(); err != nil && !errors.Is(err, event.ErrOffsetOutOfRange) {
+			return false, err
+		}
+		return len(page.Records) > 0 || page.Ended, nil
+	})
+}
+
+// writePage writes a page in parts while it reads them, so that the whole page is never in memory.
+func (api *API) writePage(c *gin.Context, sel selection, p event.Page) {
+	ctx, w := c.Request.Context(), c.Writer
+	defer flow.RestoreDeadline(c)
+	w.Header()["Content-Type"] = response.ContentTypeJSON
+	response.NoCache(w.Header())
+	w.WriteHeader(http.StatusOK)
+	buf := flow.NewChunk()
+	defer flow.FreeChunk(buf)
+	*buf = append(*buf, `{"events":[`...)
+	next, left, size := sel.from, sel.limit, 0
+	for {
+		for i := range p.Records {
+			if next > sel.from {
+				*buf = append(*buf, ',')
+			}
+			*buf = appendEnvelope(*buf, &p.Records[i])
+			next++
+		}
+		api.Live.EventsRead.Add(float64(len(p.Records)))
+		left -= len(p.Records)
+		size += len(*buf)
+		if len(p.Records) == 0 || next >= p.Tail || left == 0 || size >= maxPageBytes {
+			break
+		}
+		if err := api.Live.Write(c, *buf); err != nil {
+			return
+		}
+		*buf = (*buf)[:0]
+		var err error
+		if p, err = api.Reader.Records(ctx, sel.run, next, min(left, flow.ChunkRecords), flow.ChunkBytes); err != nil {
+			if ctx.Err() == nil {
+				api.Logger.Error("page cut off", "run", sel.run, "offset", next, "error", err)
+			}
+			panic(http.ErrAbortHandler) // an incomplete answer must not look complete
+		}
+	}
+	*buf = append(*buf, `],"tail":`...)
+	*buf = response.AppendOffset(*buf, p.Tail)
+	*buf = append(*buf, `,"ended":`...)
+	*buf = strconv.AppendBool(*buf, p.Ended)
+	*buf = append(*buf, '}')
+	_ = api.Live.Write(c, *buf) // the client may be gone
+}

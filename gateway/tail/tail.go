@@ -1,0 +1,285 @@
+package tail
+
+import (
+	"context"
+	"errors"
+	"net/http"
+
+	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/gateway/flow"
+	"github.com/runlog/runlog/internal/sse"
+	"github.com/runlog/runlog/projection"
+)
+
+// tail streams a run to one reader. The reader gets every event after its cursor, once and in order: first the
+// stored events, then new ones as they arrive. A tail is only woken when there is something new, and then
+// reads from its own offset. So nothing is queued for it, and it holds at most one part of the run in memory. While it
+// waits at the end of the run, a [deliverer] can write to its reader.
+//
+// A tail ends after the terminal event, at the tail if it does not follow the run, between two events when the
+// gateway drains, when the reader needs longer than FlushTimeout for a write, or when the reader disconnects.
+// It never skips an event: a disconnected reader continues from its cursor.
+type tail struct {
+	flow.Feed
+	api    *API
+	sel    selection
+	follow bool // continue at the tail
+	frame  framer
+	join   *event.Scope       // begin with a snapshot of this scope; nil: begin with the events
+	joined *event.Scope       // it began with a snapshot of this scope, and continues after a broken connection
+	known  []string           // ids of the messages that a joining client already has
+	client *projection.Joined // the events that a joined client can read; nil for other clients
+	newest *newest            // what this tail shares with the run's other tails; nil: nothing
+	late   bool               // a joining client must get the thread's state before the run's first event
+
+	sent  int  // events
+	whole bool // everything that was requested has been sent
+}
+
+// serve answers the request. It returns an error only if the answer has not begun.
+func (t *tail) serve() error {
+	end, err := t.Live.Admit(t.C)
+	if err != nil {
+		return err
+	}
+	defer end()
+	t.Watch = t.api.Reader.Watch(t.sel.run)
+	defer t.Watch.Close()
+	ctx := t.C.Request.Context()
+	err = t.run(ctx)
+	if !t.Opened {
+		return err
+	}
+	t.Live.Ended(ctx, err, "tail", "run", t.sel.run, "offset", t.sel.from)
+	if !t.SSE && !t.whole && (err != nil || !t.follow) {
+		// Lines have no offset, so after a normal end the client would think that this was everything. A live
+		// tail normally ends only with the run, so draining may end it between two events.
+		panic(http.ErrAbortHandler)
+	}
+	return nil
+}
+
+// run streams from the first read to the end.
+func (t *tail) run(ctx context.Context) error {
+	var page event.Page
+	found, err := t.Begin(ctx, func() (err error) {
+		page, err = t.locate(ctx)
+		return err
+	})
+	if !found || err != nil {
+		return err
+	}
+	if t.SSE && page.Ended && t.sel.from >= page.Tail {
+		if !t.Opened {
+			t.Opened = true
+			t.C.Writer.WriteHeader(http.StatusNoContent) // tells an EventSource to stop
+		}
+		return nil
+	}
+	if err := t.start(ctx); err != nil {
+		return err
+	}
+	if t.C.Request.Method == http.MethodHead {
+		t.whole = true // a HEAD request has no body to wait for
+		return nil
+	}
+	defer t.leaveNewest()
+	var direct *flow.Direct
+	err = t.Pump(ctx, t.follow, func() (flow.Next, error) {
+		next, err := t.step(ctx)
+		if next == flow.Wait && t.follow && t.newest != nil && t.newest.shared() {
+			if direct = t.Direct(); direct != nil {
+				return flow.End, err
+			}
+		}
+		return next, err
+	})
+	if err != nil || direct == nil {
+		return err
+	}
+	return t.receive(ctx, direct)
+}
+
+// step sends the next part of the run.
+func (t *tail) step(ctx context.Context) (flow.Next, error) {
+	page, err := t.pump(ctx)
+	t.whole = err == nil && t.over(&page)
+	switch {
+	case err != nil || t.whole:
+		return flow.End, err
+	case t.sel.from < page.Tail:
+		return flow.Again, nil
+	}
+	t.joinNewest()
+	return flow.Wait, nil
+}
+
+// receive lets the run's deliverer write to the reader. The tail only does what the deliverer cannot do.
+func (t *tail) receive(ctx context.Context, direct *flow.Direct) error {
+	r := t.newest.deliverer.add(t, direct)
+	defer r.Close()
+	t.Watch.Close()
+	t.Watch = r
+	f := flow.Follower{Live: t.Live, Watch: r}
+	return f.Follow(ctx, func() (flow.Next, error) {
+		var err error
+		if t.sel.from, err = r.resume(); err != nil {
+			return flow.End, err
+		}
+		next, err := t.step(ctx)
+		r.pause(t.sel.from, next == flow.Wait)
+		return next, err
+	})
+}
+
+// joinNewest lets a tail that has reached the end of the run share the next events with the other tails there.
+func (t *tail) joinNewest() {
+	if t.newest == nil && t.client == nil && t.sel.limit == 0 {
+		t.newest = t.api.newest.join(t.sel.run, &t.frame)
+	}
+}
+
+func (t *tail) leaveNewest() {
+	if t.newest != nil {
+		t.api.newest.leave(t.newest)
+	}
+}
+
+// start begins the answer, with a snapshot if the request asks for one.
+func (t *tail) start(ctx context.Context) error {
+	if t.joined != nil {
+		if err := t.rejoin(ctx); err != nil {
+			return err
+		}
+	}
+	if t.join == nil {
+		return t.Open()
+	}
+	if err := t.awaitFirst(ctx); err != nil {
+		return err
+	}
+	prelude, free, err := t.prelude(ctx)
+	if err != nil {
+		return err
+	}
+	defer free()
+	if err := t.Open(); err != nil || len(prelude) == 0 {
+		return err
+	}
+	return t.Send(prelude)
+}
+
+// over reports whether everything that was requested has been sent.
+func (t *tail) over(p *event.Page) bool {
+	if t.sel.limit > 0 && t.sent >= t.sel.limit {
+		return true
+	}
+	return t.sel.from >= p.Tail && (p.Ended || !t.follow)
+}
+
+// pump reads the next part of the run and writes it. The part is small if other tails with slow readers hold
+// much memory.
+func (t *tail) pump(ctx context.Context) (event.Page, error) {
+	if t.newest != nil && t.newest.shared() {
+		if page, done, err := t.sendNewest(ctx); done {
+			return page, err
+		}
+	}
+	most := flow.ChunkRecords
+	if t.sel.limit > 0 {
+		most = min(most, t.sel.limit-t.sent)
+	}
+	bytes, free := t.Live.Piece(flow.ChunkBytes)
+	defer free()
+	page, err := t.api.Reader.Records(ctx, t.sel.run, t.sel.from, most, bytes)
+	if errors.Is(err, event.ErrOffsetOutOfRange) {
+		return event.Page{}, nil // the state was replaced, and the new one is still behind
+	}
+	if err != nil || len(page.Records) == 0 {
+		return page, err
+	}
+	n := len(page.Records)
+	if err := t.sendRecords(&page); err != nil {
+		return page, err
+	}
+	t.sel.from += event.Offset(n)
+	t.sent += n
+	t.Live.EventsTailed.Add(float64(n))
+	return page, nil
+}
+
+// sendNewest writes the run's newest events, which were read and encoded once for all its tails. It returns false
+// if this tail must read by itself, because it is the only one or has other events to send.
+func (t *tail) sendNewest(ctx context.Context) (page event.Page, done bool, err error) {
+	s, err := t.newest.upTo(ctx, t.api.Reader, t.Watch.Version(), t.sel.from)
+	if s == nil {
+		return page, err != nil, err
+	}
+	page = event.Page{Tail: s.tail, Ended: s.ended}
+	n := s.end() - t.sel.from
+	if n == 0 {
+		return page, true, nil
+	}
+	if err := t.Send(s.after(t.sel.from)); err != nil {
+		return page, true, err
+	}
+	t.sel.from += n
+	t.sent += int(n)
+	t.Live.EventsTailed.Add(float64(n))
+	return page, true, nil
+}
+
+// sendRecords writes the records of a page. It also removes them from the page: a write can take long, and
+// needs only the encoded bytes.
+func (t *tail) sendRecords(page *event.Page) error {
+	records := page.Records
+	page.Records = nil
+	if t.client != nil {
+		return t.sendJoined(records)
+	}
+	if flow.IsLarge(len(records), records[0].Raw) {
+		return t.sendLarge(records[0])
+	}
+	buf := flow.NewChunk()
+	defer flow.FreeChunk(buf)
+	for i := range records {
+		*buf = t.frame.append(*buf, &records[i])
+	}
+	return t.Send(*buf)
+}
+
+// sendLarge writes a record that is too large to copy for each reader.
+func (t *tail) sendLarge(r event.Record) error {
+	raw, free := t.Live.Share(LargeName(t.sel.run, r.Offset), r.Raw)
+	defer free()
+	head, end := t.frame.around(r)
+	return t.SendLarge(head, raw, end, sse.Flatten)
+}
+
+// locate checks the cursor, or proves that it does not exist.
+func (t *tail) locate(ctx context.Context) (page event.Page, err error) {
+	if err := t.api.State.Settle(ctx, t.sel.run, t.sel.fresh); err != nil {
+		return page, err
+	}
+	err = t.api.State.Prove(ctx, func() error {
+		// Read one event at the cursor. This checks the cursor, and the page also has the run's tail and whether the
+		// run has ended.
+		page, err = t.api.Reader.Records(ctx, t.sel.run, t.sel.from, 1, 1)
+		return t.pastEnd(ctx, &page, err)
+	})
+	return page, err
+}
+
+// pastEnd turns a cursor after the end of an ended run into an empty page. There is nothing to wait for; a
+// server-sent event stream then answers 204.
+func (t *tail) pastEnd(ctx context.Context, page *event.Page, err error) error {
+	if !t.SSE || !errors.Is(err, event.ErrOffsetOutOfRange) {
+		return err
+	}
+	run, runErr := t.api.Reader.Run(ctx, t.sel.run)
+	if runErr != nil || !run.Ended {
+		return err
+	}
+	*page = event.Page{Tail: run.Tail, Ended: true}
+	return nil
+}

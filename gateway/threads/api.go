@@ -1,0 +1,299 @@
+package threads
+
+import (
+	"context"
+	"errors"
+	"math"
+	"net/http"
+	"strconv"
+
+	"github.com/gin-gonic/gin"
+
+	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/gateway/access"
+	"github.com/runlog/runlog/gateway/flow"
+	"github.com/runlog/runlog/gateway/leases"
+	"github.com/runlog/runlog/gateway/replica"
+	"github.com/runlog/runlog/gateway/request"
+	"github.com/runlog/runlog/gateway/response"
+	"github.com/runlog/runlog/gateway/tail"
+	"github.com/runlog/runlog/internal/rawjson"
+	"github.com/runlog/runlog/projection"
+)
+
+// API serves threads. All fields are required.
+type API struct {
+	Threads Reader
+	Runs    Records
+	Tails   *tail.API // for clients that connect to an open run
+	State   *replica.State
+	Log     replica.Log
+	Leases  leases.Clock
+	Folds   *flow.Folds
+	Live    *flow.Live
+}
+
+// Reader is the part of a node's own state that has threads. An unknown thread is the same as an empty one.
+type Reader interface {
+	// Thread returns a thread as it is at one moment. If the head is not a run of the thread, the error is
+	// event.ErrRunNotFound or event.ErrRunDeleted. If the cursor never came from an answer, the error is
+	// event.ErrBadCursor.
+	Thread(ctx context.Context, id event.ThreadID, q event.ThreadQuery) (event.ThreadView, error)
+	// Threads lists threads by their last activity, newest first.
+	Threads(ctx context.Context, prefix string, limit int, cursor string) ([]event.ThreadSummary, string, error)
+	// ThreadRecords reads the events of a thread after a cursor, in the order of its runs. A run's events come
+	// only when all earlier runs have ended.
+	ThreadRecords(ctx context.Context, id event.ThreadID, after event.ThreadCursor, maxRecords, maxBytes int) (event.ThreadRecordPage, error)
+	// WatchThread subscribes to new runs, appends and deletions in a thread. The thread need not exist yet.
+	WatchThread(id event.ThreadID) flow.Watch
+	// FoldThread computes projections from a thread's runs in order, or from the chain of parents that ends at
+	// head. All projections are from the same moment. The caller owns the folds.
+	FoldThread(ctx context.Context, id event.ThreadID, head event.RunID, kinds ...projection.Kind) (projection.ThreadFold, error)
+	// ThreadTranscript returns the transcript of a thread's events before the cursor of a view. The caller must
+	// not change it, and calls release when it has read it.
+	ThreadTranscript(ctx context.Context, id event.ThreadID, before event.ThreadCursor) (transcript projection.Fold, release func(), err error)
+	// Roster returns the level that all members support.
+	Roster() *event.Roster
+}
+
+// Records reads the events of a run; see [tail.Reader].
+type Records interface {
+	Records(ctx context.Context, id event.RunID, from event.Offset, maxRecords, maxBytes int) (event.Page, error)
+}
+
+// Routes registers the handlers of this package.
+func (api *API) Routes(route request.Router) {
+	route(http.MethodGet, "/v1/threads", access.Some(event.MayRead), api.listThreads)
+	route(http.MethodGet, "/v1/threads/:threadId", access.Thread(event.MayRead), api.getThread)
+	route(http.MethodDelete, "/v1/threads/:threadId", access.Thread(event.MayDelete), api.deleteThread)
+	route(http.MethodGet, "/v1/threads/:threadId/transcript", access.Thread(event.MayRead), api.getThreadTranscript)
+	route(http.MethodGet, "/v1/threads/:threadId/envelope", access.Thread(event.MayRead), api.getEnvelope)
+	route(http.MethodGet, "/v1/threads/:threadId/events", access.Thread(event.MayRead), api.getThreadEvents)
+	route(http.MethodPost, "/v1/threads/:threadId/connect", access.Thread(event.MayRead), api.connectThread)
+}
+
+func threadID(c *gin.Context) (event.ThreadID, error) {
+	s, err := request.PathID(c, "threadId")
+	return event.ThreadID(s), err
+}
+
+// threadRequest holds what all reads of a thread need.
+type threadRequest struct {
+	id event.ThreadID
+	q  *request.Query
+}
+
+// threadOf reads the thread's id and query. finish checks the query and waits until this node's state is as
+// fresh as the request requires.
+func threadOf(c *gin.Context) (threadRequest, error) {
+	id, err := threadID(c)
+	return threadRequest{id, request.NewQuery(c.Request)}, err
+}
+
+func (r *threadRequest) finish(state *replica.State, c *gin.Context) error {
+	fresh := replica.FreshnessOf(r.q)
+	if fresh.Offset != nil {
+		r.q.Fail("minOffset", "needs a run; minToken works for threads")
+	}
+	if r.q.Err != nil {
+		return r.q.Err
+	}
+	return state.Settle(c.Request.Context(), "", fresh)
+}
+
+// head reads ?head=, the last run of the chain of parents that is requested.
+func (r *threadRequest) head() event.RunID { return event.RunID(r.q.ID("head")) }
+
+// allMessages requests the whole transcript.
+const allMessages = math.MaxInt
+
+// messages reads ?messages=. The values are true (all, the default), false (none), or a number (the newest
+// ones).
+func (r *threadRequest) messages() int {
+	switch s := r.q.Text("messages"); {
+	case !r.q.Has("messages"), s == "true":
+		return allMessages
+	case s == "false":
+		return 0
+	default:
+		n, ok := request.ParseNumber(s)
+		if !ok || n > 1<<31 {
+			r.q.Fail("messages", "must be true, false or how many of the newest")
+		}
+		return int(n)
+	}
+}
+
+// getThread is GET /v1/threads/{threadId}. The answer has the messages, the open runs, the open interrupts and
+// the cursor to follow from. All of it is from the same moment.
+func (api *API) getThread(c *gin.Context) error {
+	r, err := threadOf(c)
+	if err != nil {
+		return err
+	}
+	sel := event.ThreadQuery{Head: r.head(), Limit: r.q.Count("limit", event.DefaultRunLimit, 1, event.MaxRunLimit), Before: r.q.Text("before")}
+	messages := r.messages()
+	if err := r.finish(api.State, c); err != nil {
+		return err
+	}
+	cursors := api.cursorsFor(c)
+	return api.answerThread(c, r.id, sel, func(t *threadRead) ([]byte, error) {
+		for i := range t.Runs {
+			t.Runs[i].Open = nil
+			api.Leases.Show(&t.Runs[i])
+		}
+		if t.ActiveRun != nil {
+			api.Leases.Show(t.ActiveRun)
+		}
+		projection.NameInterrupts(t.transcript, t.Interrupts)
+		b, omitted := projection.AppendNewestHistory(appendThreadHead(nil, t, cursors), t.transcript, messages)
+		if omitted > 0 {
+			b = append(append(b, `,"messagesOmitted":`...), strconv.Itoa(omitted)...)
+		}
+		return appendThreadRest(b, t)
+	})
+}
+
+// getThreadTranscript is GET /v1/threads/{threadId}/transcript. It returns only messages and cursor.
+func (api *API) getThreadTranscript(c *gin.Context) error {
+	r, err := threadOf(c)
+	if err != nil {
+		return err
+	}
+	sel := event.ThreadQuery{Head: r.head(), Limit: 1}
+	if err := r.finish(api.State, c); err != nil {
+		return err
+	}
+	cursors := api.cursorsFor(c)
+	return api.answerThread(c, r.id, sel, func(t *threadRead) ([]byte, error) {
+		b := projection.AppendHistory(appendThreadHead(nil, t, cursors), t.transcript)
+		return append(appendMissing(b, t), '}'), nil
+	})
+}
+
+// answerThread reads a thread and answers with the result of build. Before it answers that a head does not
+// exist, it proves that.
+func (api *API) answerThread(c *gin.Context, id event.ThreadID, sel event.ThreadQuery, build func(*threadRead) ([]byte, error)) error {
+	ctx := c.Request.Context()
+	var b []byte
+	free, err := api.Folds.Answer(ctx, func() ([]byte, error) {
+		var t threadRead
+		err := api.State.Prove(ctx, func() (err error) {
+			t, err = api.history().read(ctx, id, sel)
+			if sel.Head != "" && errors.Is(err, event.ErrRunDeleted) && access.Of(ctx).Run(ctx, event.MayRead, sel.Head) != nil {
+				err = event.ErrRunNotFound // the head may have belonged to another thread, which the caller may not read
+			}
+			return err
+		})
+		if err != nil {
+			return nil, err
+		}
+		defer t.release()
+		b, err = build(&t)
+		return b, err
+	})
+	if errors.Is(err, event.ErrBadCursor) {
+		return response.Invalid("query", "before", "did not come from an answer about this thread")
+	}
+	if err != nil {
+		return err
+	}
+	defer free()
+	response.NoCache(c.Writer.Header())
+	return response.JSON(c, http.StatusOK, b)
+}
+
+// appendThreadHead appends the part of the answer before the messages.
+func appendThreadHead(dst []byte, t *threadRead, cursors cursorForm) []byte {
+	dst = response.AppendString(append(dst, `{"threadId":`...), string(t.ThreadID))
+	return append(cursors.append(append(dst, `,"cursor":"`...), t.Cursor), `","messages":`...)
+}
+
+func appendMissing(dst []byte, t *threadRead) []byte {
+	if t.missing == "" {
+		return dst
+	}
+	return response.AppendString(append(dst, `,"missingRunId":`...), string(t.missing))
+}
+
+// appendThreadRest appends the part of the answer after the messages.
+func appendThreadRest(dst []byte, t *threadRead) ([]byte, error) {
+	rest := struct {
+		ActiveRun  *event.Run        `json:"activeRun"`
+		Runs       []event.Run       `json:"runs"`
+		Interrupts []event.Interrupt `json:"interrupts"`
+		NextCursor string            `json:"nextCursor,omitempty"`
+	}{t.ActiveRun, t.Runs, t.Interrupts, t.NextCursor}
+	if rest.Runs == nil {
+		rest.Runs = []event.Run{}
+	}
+	if rest.Interrupts == nil {
+		rest.Interrupts = []event.Interrupt{}
+	}
+	b, err := rawjson.Marshal(rest)
+	if err != nil {
+		return nil, err
+	}
+	dst = append(appendMissing(dst, t), ',')
+	return append(dst, b[1:]...), nil
+}
+
+// listThreads is GET /v1/threads. Threads with the newest activity come first.
+func (api *API) listThreads(c *gin.Context) error {
+	r := threadRequest{q: request.NewQuery(c.Request)}
+	prefix, cursor := r.q.Text("prefix"), r.q.Text("cursor")
+	limit := r.q.Count("limit", event.DefaultRunLimit, 1, event.MaxRunLimit)
+	if len(prefix) > event.MaxIDBytes {
+		r.q.Fail("prefix", "is longer than any id")
+	}
+	if err := r.finish(api.State, c); err != nil {
+		return err
+	}
+	var page struct {
+		Threads    []event.ThreadSummary `json:"threads"`
+		NextCursor string                `json:"nextCursor,omitempty"`
+	}
+	ctx := c.Request.Context()
+	prefix, shown, err := threadFilter(access.Of(ctx), prefix)
+	if err != nil {
+		return err
+	}
+	page.Threads, page.NextCursor, err = access.Filtered(limit, cursor, shown, func(limit int, cursor string) ([]event.ThreadSummary, string, error) {
+		return api.Threads.Threads(ctx, prefix, limit, cursor)
+	})
+	if err != nil {
+		return err
+	}
+	if page.Threads == nil {
+		page.Threads = []event.ThreadSummary{}
+	}
+	for i := range page.Threads {
+		if page.Threads[i].ActiveRuns == nil {
+			page.Threads[i].ActiveRuns = []event.RunID{}
+		}
+	}
+	return response.Value(c, http.StatusOK, &page)
+}
+
+// threadFilter returns the prefix of the threads that the caller may see, and which of them it may see.
+func threadFilter(who *access.Caller, prefix string) (longest string, shown func(*event.ThreadSummary) bool, err error) {
+	longest, covered, err := who.List(prefix)
+	if covered == nil {
+		return longest, nil, err
+	}
+	return longest, func(t *event.ThreadSummary) bool { return covered(string(t.ThreadID)) }, err
+}
+
+// deleteThread is DELETE /v1/threads/{threadId}. It deletes all runs of the thread if none of them is open.
+func (api *API) deleteThread(c *gin.Context) error {
+	id, err := threadID(c)
+	if err != nil {
+		return err
+	}
+	access.Audited(c, string(id))
+	if _, err := api.Log.Write(c, event.DeleteThread{Thread: id}); err != nil {
+		return err
+	}
+	c.Writer.WriteHeader(http.StatusNoContent)
+	return nil
+}

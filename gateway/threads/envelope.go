@@ -1,0 +1,64 @@
+package threads
+
+import (
+	"errors"
+	"strconv"
+
+	"github.com/gin-gonic/gin"
+
+	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/gateway/response"
+	"github.com/runlog/runlog/projection"
+)
+
+// maxEnvelopeChars is the largest size that a request can ask for. No model accepts more.
+const maxEnvelopeChars = 10_000_000
+
+// getEnvelope is GET /v1/threads/{threadId}/envelope. It returns the shortened conversation for the start of a
+// new run.
+func (api *API) getEnvelope(c *gin.Context) error {
+	r, err := threadOf(c)
+	if err != nil {
+		return err
+	}
+	sel := event.ThreadQuery{Head: r.head(), Limit: 1}
+	chars := r.q.Count("maxChars", projection.DefaultEnvelopeChars, projection.MinEnvelopeChars, maxEnvelopeChars)
+	format := projection.EnvelopeFormat(r.q.OneOf("format", string(projection.EnvelopeAGUI), string(projection.EnvelopeAGUI), string(projection.EnvelopeText)))
+	if err := r.finish(api.State, c); err != nil {
+		return err
+	}
+	cursors := api.cursorsFor(c)
+	return api.answerThread(c, r.id, sel, func(t *threadRead) ([]byte, error) {
+		env, err := projection.Envelope(t.transcript, chars, format)
+		switch {
+		case errors.Is(err, projection.ErrEnvelopeChars):
+			return nil, response.Invalid("query", "maxChars", "is too small: "+err.Error())
+		case errors.Is(err, projection.ErrEnvelopeFormat):
+			return nil, response.Invalid("query", "format", "is not valid: "+err.Error())
+		case err != nil:
+			return nil, err
+		}
+		return appendRehydration(nil, t, &env, format, cursors), nil
+	})
+}
+
+func appendRehydration(dst []byte, t *threadRead, env *projection.Rehydration, format projection.EnvelopeFormat, cursors cursorForm) []byte {
+	dst = response.AppendString(append(dst, `{"threadId":`...), string(t.ThreadID))
+	dst = append(cursors.append(append(dst, `,"cursor":"`...), t.Cursor), `","format":"`...)
+	dst = append(append(dst, format...), `",`...)
+	if format == projection.EnvelopeText {
+		dst = response.AppendString(append(dst, `"text":`...), env.Text)
+	} else {
+		dst = append(dst, `"messages":[`...)
+		for i, m := range env.Messages {
+			if i > 0 {
+				dst = append(dst, ',')
+			}
+			dst = append(dst, m...)
+		}
+		dst = append(dst, ']')
+	}
+	dst = strconv.AppendInt(append(dst, `,"kept":`...), int64(env.Kept), 10)
+	dst = strconv.AppendInt(append(dst, `,"omitted":`...), int64(env.Omitted), 10)
+	return append(appendMissing(dst, t), '}')
+}

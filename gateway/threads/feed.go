@@ -1,0 +1,171 @@
+package threads
+
+import (
+	"cmp"
+	"context"
+	"errors"
+
+	"github.com/gin-gonic/gin"
+
+	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/gateway/flow"
+	"github.com/runlog/runlog/gateway/replica"
+	"github.com/runlog/runlog/gateway/response"
+	"github.com/runlog/runlog/gateway/tail"
+	"github.com/runlog/runlog/internal/sse"
+)
+
+// beyondThread is the error for a cursor after the end of a thread.
+type beyondThread struct {
+	After  event.ThreadCursor
+	Cursor event.ThreadCursor // the thread's end
+	form   cursorForm
+}
+
+// Error names the end of the thread.
+func (e *beyondThread) Error() string {
+	return "cursor " + string(e.form.append(nil, e.After)) + " is beyond the end of the thread, " + string(e.form.append(nil, e.Cursor))
+}
+
+// Is makes it an out-of-range error: a node that is behind may not have reached the cursor yet.
+func (e *beyondThread) Is(target error) bool { return target == event.ErrOffsetOutOfRange }
+
+// Problem returns the problem's code and fields.
+func (e *beyondThread) Problem() (code string, fields any) {
+	return event.CodeOffsetOutOfRange, struct {
+		After  string `json:"after"`
+		Cursor string `json:"cursor"`
+	}{string(e.form.append(nil, e.After)), string(e.form.append(nil, e.Cursor))}
+}
+
+func compareCursors(a, b event.ThreadCursor) int {
+	return cmp.Or(cmp.Compare(a.Ordinal, b.Ordinal), cmp.Compare(a.Offset, b.Offset))
+}
+
+// feed streams a thread to one reader: the events of all runs in order, each event once, then new events
+// of any run. It does not end by itself.
+type feed struct {
+	*flow.Feed
+	threads Reader
+	replica *replica.State
+	cursors cursorForm
+	thread  event.ThreadID
+	after   event.ThreadCursor
+	fresh   replica.Freshness
+	follow  bool
+	// whole: the reader began at the start of the thread, which is the oldest run that is kept. Runs that
+	// retention purges before the reader gets to them are skipped.
+	whole bool
+}
+
+// getThreadEvents is GET /v1/threads/{threadId}/events.
+func (api *API) getThreadEvents(c *gin.Context) error {
+	r, err := threadOf(c)
+	if err != nil {
+		return err
+	}
+	t := &feed{
+		threads: api.Threads, replica: api.State, cursors: api.cursorsFor(c),
+		thread: r.id, follow: r.q.Flag("live", true), fresh: replica.FreshnessOf(r.q),
+	}
+	if r.q.Has("after") {
+		if t.after, err = parseThreadCursor(r.q.Text("after")); err != nil {
+			r.q.Fail("after", "is "+err.Error())
+		}
+	}
+	// A browser reconnects with its first URL, so its last event id replaces the cursor in the URL.
+	if id, in, name := r.q.LastEventID(c.Request.Header); id != "" {
+		if t.after, err = parseThreadCursor(id); err != nil && r.q.Err == nil {
+			r.q.Err = response.Invalid(in, name, "is "+err.Error())
+		}
+	}
+	if t.fresh.Offset != nil {
+		r.q.Fail("minOffset", "needs a run; minToken works for threads")
+	}
+	if r.q.Err != nil {
+		return r.q.Err
+	}
+	t.whole = t.after == event.ThreadCursor{}
+	return api.Live.Serve(c, true, api.Threads.WatchThread(r.id), "thread", func(ctx context.Context, f *flow.Feed) error {
+		t.Feed = f
+		return t.run(ctx)
+	})
+}
+
+func (t *feed) run(ctx context.Context) error {
+	found, err := t.Begin(ctx, func() error { return t.locate(ctx) })
+	if !found || err != nil {
+		return err
+	}
+	if err := t.Open(); err != nil {
+		return err
+	}
+	return t.Pump(ctx, t.follow, func() (flow.Next, error) { return t.send(ctx) })
+}
+
+// locate finds the cursor in the thread, or proves that it does not exist.
+func (t *feed) locate(ctx context.Context) error {
+	if err := t.replica.Settle(ctx, "", t.fresh); err != nil {
+		return err
+	}
+	return t.replica.Prove(ctx, func() error {
+		view, err := t.threads.Thread(ctx, t.thread, event.ThreadQuery{Limit: 1})
+		if err == nil && compareCursors(t.after, view.Cursor) > 0 {
+			err = &beyondThread{t.after, view.Cursor, t.cursors}
+		}
+		if err == nil {
+			// If the next events were purged, the error must come before the answer begins.
+			_, err = t.threads.ThreadRecords(ctx, t.thread, t.after, 1, 1)
+		}
+		return err
+	})
+}
+
+// send writes the next events.
+func (t *feed) send(ctx context.Context) (flow.Next, error) {
+	page, err := t.threads.ThreadRecords(ctx, t.thread, t.after, flow.ChunkRecords, flow.ChunkBytes)
+	if purged := (*event.ThreadPurged)(nil); errors.As(err, &purged) {
+		if !t.whole {
+			return flow.End, err // the reader gets the error when it reconnects with its cursor
+		}
+		t.after = purged.Next
+		return flow.Again, nil
+	}
+	if movedOn(err) {
+		return flow.Wait, nil // the state was replaced, and the new one is still behind
+	}
+	if err != nil {
+		return flow.End, err
+	}
+	if n := len(page.Records); n > 0 {
+		if err := t.sendRecords(&page); err != nil {
+			return flow.End, err
+		}
+		t.Live.EventsTailed.Add(float64(n))
+	}
+	if page.Next == t.after {
+		return flow.Wait, nil
+	}
+	t.after = page.Next
+	return flow.Again, nil
+}
+
+// sendRecords writes the records of a page and removes them from it, because a write can take long.
+func (t *feed) sendRecords(page *event.ThreadRecordPage) error {
+	records := page.Records
+	page.Records = nil
+	buf := flow.NewChunk()
+	defer flow.FreeChunk(buf)
+	var id [48]byte
+	for i := range records {
+		r := &records[i]
+		*buf = sse.AppendID(*buf, t.cursors.append(id[:0], r.Cursor))
+		if flow.IsLarge(len(records), r.Raw) {
+			raw, free := t.Live.Share(tail.LargeName(r.Run, r.Offset), r.Raw)
+			defer free()
+			return t.SendLarge(sse.BeginJSON(*buf), raw, []byte(sse.End), sse.Flatten)
+		}
+		*buf = sse.AppendJSON(*buf, r.Raw)
+	}
+	return t.Send(*buf)
+}

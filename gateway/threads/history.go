@@ -1,0 +1,113 @@
+package threads
+
+import (
+	"context"
+	"errors"
+
+	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/gateway/response"
+	"github.com/runlog/runlog/projection"
+)
+
+// threadRead is a thread at one moment: its view, and the messages from the events before the view's cursor.
+type threadRead struct {
+	event.ThreadView
+	transcript projection.Fold // shared: it must not be changed
+	release    func()          // must be called when the transcript was read
+	missing    event.RunID     // the run at which the requested chain of parents stopped early
+}
+
+// maxThreadReads is how often a read of a thread is repeated because the thread changed meanwhile.
+const maxThreadReads = 20
+
+// history reads threads from this node's state. Each result is from one moment.
+type history struct {
+	threads Reader
+	runs    Records
+}
+
+func (api *API) history() history { return history{api.Threads, api.Runs} }
+
+// read reads a thread. View and messages come from two reads of the state. Either the second read uses the
+// position of the first, or both are repeated until they include the same events. After a successful read, the
+// caller must call t.release.
+func (r history) read(ctx context.Context, id event.ThreadID, q event.ThreadQuery) (t threadRead, err error) {
+	for range maxThreadReads {
+		if t.ThreadView, err = r.threads.Thread(ctx, id, q); err != nil {
+			return t, err
+		}
+		same := true
+		if q.Head != "" {
+			same, err = r.foldChain(ctx, &t, q.Head)
+		} else {
+			t.transcript, t.release, err = r.threads.ThreadTranscript(ctx, id, t.Cursor)
+		}
+		if same && err == nil || err != nil && !movedOn(err) {
+			return t, err
+		}
+	}
+	return t, response.ErrUnavailable
+}
+
+// movedOn reports whether the cause of an error may be that a run was deleted between two reads.
+func movedOn(err error) bool {
+	return errors.Is(err, event.ErrRunNotFound) || errors.Is(err, event.ErrRunDeleted) || errors.Is(err, event.ErrThreadPurged) ||
+		errors.Is(err, event.ErrOffsetOutOfRange)
+}
+
+// foldChain folds the chain that ends at head. It reports whether head was still at the position that the view
+// has; the ancestors have ended and cannot change. An older page of the chain does not include the head.
+func (r history) foldChain(ctx context.Context, t *threadRead, head event.RunID) (same bool, err error) {
+	fold, err := r.threads.FoldThread(ctx, t.ThreadID, head, projection.KindTranscript)
+	if err != nil {
+		return false, err
+	}
+	t.transcript, t.release, t.missing = fold.Folds[0], func() {}, fold.Missing
+	for i := range t.Runs {
+		if t.Runs[i].RunID == head {
+			return fold.Runs[len(fold.Runs)-1].Tail == t.Runs[i].Tail, nil
+		}
+	}
+	return true, nil
+}
+
+// ended returns the events that tell a client the state of a thread without an open run. The end comes from
+// the last run in the folds, so that everything is from the same moment. If a new run has begun since, the
+// client gets it with its next connect.
+func (r history) ended(ctx context.Context, id event.ThreadID, in *connectInput) ([][]byte, error) {
+	for range maxThreadReads {
+		view, err := r.threads.Thread(ctx, id, event.ThreadQuery{Limit: 1})
+		if err != nil {
+			return nil, err
+		}
+		fold, err := r.threads.FoldThread(ctx, id, "", projection.KindTranscript, projection.KindState)
+		if err != nil {
+			return nil, err
+		}
+		if len(fold.Runs) == 0 {
+			return projection.ConnectEmpty(in.run, id), nil
+		}
+		last := fold.Runs[len(fold.Runs)-1]
+		if len(view.Runs) == 0 || view.Runs[0].RunID != last.RunID || !last.Ended {
+			continue
+		}
+		page, err := r.runs.Records(ctx, last.RunID, last.Tail-1, 1, 1)
+		if movedOn(err) {
+			continue
+		}
+		if err != nil {
+			return nil, err
+		}
+		projection.BeginRun(fold.Folds[0], last.RunID) // nobody can continue what the run left open
+		connect := projection.Connect(last.RunID, id, fold.Folds[0], fold.Folds[1], in.known)
+		projection.NameInterrupts(fold.Folds[0], view.Interrupts)
+		client := projection.Join(last.RunID, id, fold.Folds[0])
+		terminal := client.Named(page.Records[0].Raw)
+		var events [][]byte
+		for _, e := range append(connect, projection.ConnectEnd(last.RunID, id, terminal, pendingOf(view.Interrupts))) {
+			events = append(events, client.Tell(e)...)
+		}
+		return events, nil
+	}
+	return nil, response.ErrUnavailable
+}

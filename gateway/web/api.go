@@ -1,0 +1,41 @@
+package web
+
+import (
+	"net/http"
+
+	"github.com/gin-gonic/gin"
+
+	"github.com/runlog/runlog/docs"
+	"github.com/runlog/runlog/gateway/access"
+	"github.com/runlog/runlog/gateway/request"
+	"github.com/runlog/runlog/gateway/response"
+)
+
+// API serves the files that are part of the binary. Everybody may read them.
+type API struct{}
+
+// Routes registers the handlers of this package.
+func (API) Routes(route request.Router) {
+	route(http.MethodGet, "/", access.Nothing, getLinks)
+	route(http.MethodGet, "/openapi.json", access.Nothing, func(c *gin.Context) error {
+		return response.JSON(c, http.StatusOK, docs.OpenAPI)
+	})
+	route(http.MethodGet, "/js/client.tgz", access.Nothing, getScriptPackage)
+	route(http.MethodGet, "/ui", access.Nothing, getSite)
+	route(http.MethodGet, "/ui/*path", access.Nothing, getSite)
+	route(http.MethodGet, "/docs", access.Nothing, func(c *gin.Context) error {
+		http.Redirect(c.Writer, c.Request, "/docs/README.md", http.StatusFound)
+		return nil
+	})
+	route(http.MethodGet, "/docs/*page", access.Nothing, getManual)
+}
+
+// getLinks is GET /. It lists the first useful links for a person with curl.
+func getLinks(c *gin.Context) error {
+	return response.JSON(c, http.StatusOK, []byte(`{"name":"runlog","links":{`+
+		`"runs":"/v1/runs","run":"/v1/runs/{runId}","events":"/v1/runs/{runId}/events",`+
+		`"transcript":"/v1/runs/{runId}/transcript","tools":"/v1/runs/{runId}/tools","state":"/v1/runs/{runId}/state",`+
+		`"lease":"/v1/runs/{runId}/lease","lock":"/v1/locks/{name}","stream":"/v1/stream/{name}",`+
+		`"threads":"/v1/threads","thread":"/v1/threads/{threadId}","changes":"/v1/changes","cluster":"/v1/cluster","backup":"/v1/backup",`+
+		`"page":"/ui","docs":"/docs","openapi":"/openapi.json","javascript":"/js/client.tgz","healthz":"/healthz","readyz":"/readyz","metrics":"/metrics"}}`))
+}

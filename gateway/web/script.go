@@ -1,0 +1,66 @@
+package web
+
+import (
+	"archive/tar"
+	"bytes"
+	"compress/gzip"
+	"crypto/sha256"
+	"encoding/hex"
+	"io/fs"
+	"net/http"
+	"sync"
+	"time"
+
+	"github.com/gin-gonic/gin"
+
+	"github.com/runlog/runlog/js"
+)
+
+// getScriptPackage is GET /js/client.tgz: the JavaScript package of this node's version, in the format that npm
+// installs.
+func getScriptPackage(c *gin.Context) error {
+	b, err := scriptPackage()
+	if err != nil {
+		return err
+	}
+	sum := sha256.Sum256(b)
+	h := c.Writer.Header()
+	h.Set("Content-Type", "application/gzip")
+	h.Set("Cache-Control", "no-cache") // an upgraded node has another package
+	h.Set("ETag", `"`+hex.EncodeToString(sum[:16])+`"`)
+	http.ServeContent(c.Writer, c.Request, "", time.Time{}, bytes.NewReader(b))
+	return nil
+}
+
+// scriptPackage returns the package as a tar archive. All nodes of one version return the same bytes, because npm
+// remembers their hash. So all files have the same date.
+var scriptPackage = sync.OnceValues(func() ([]byte, error) {
+	var b bytes.Buffer
+	zipped := gzip.NewWriter(&b)
+	archive := tar.NewWriter(zipped)
+	err := fs.WalkDir(js.Package, ".", func(path string, entry fs.DirEntry, err error) error {
+		if err != nil || entry.IsDir() {
+			return err
+		}
+		content, err := js.Package.ReadFile(path)
+		if err != nil {
+			return err
+		}
+		if err := archive.WriteHeader(&tar.Header{Name: "package/" + path, Mode: 0o644, Size: int64(len(content)), ModTime: scriptDate}); err != nil {
+			return err
+		}
+		_, err = archive.Write(content)
+		return err
+	})
+	if err != nil {
+		return nil, err
+	}
+	if err := archive.Close(); err != nil {
+		return nil, err
+	}
+	err = zipped.Close()
+	return b.Bytes(), err
+})
+
+// scriptDate is the date of all files in packages that npm makes.
+var scriptDate = time.Date(1985, time.October, 26, 8, 15, 0, 0, time.UTC)
