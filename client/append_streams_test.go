@@ -114,6 +114,9 @@ func writeAll(t *testing.T, l *numberedLog, enough func() bool, urls ...string) 
 
 // Many appends at the same time use a stream, as soon as it works.
 func TestAppendsShareAStream(t *testing.T) {
+	if testing.Short() {
+		t.Skip("waits in real time")
+	}
 	t.Parallel()
 	l := &numberedLog{}
 	url := l.server(t, answering(func(id json.Number, run string, seq int) string {
@@ -160,6 +163,9 @@ func TestAppendsLeaveASilentStream(t *testing.T) {
 
 // If a server takes lines but has no leader for them, the appends go to another server. The stream is not used again.
 func TestAppendsLeaveAStreamAfterAFailure(t *testing.T) {
+	if testing.Short() {
+		t.Skip("waits in real time")
+	}
 	t.Parallel()
 	l, held := &numberedLog{}, atomic.Int64{}
 	first := l.server(t, answering(func(id json.Number, run string, seq int) string {
@@ -179,6 +185,9 @@ func TestAppendsLeaveAStreamAfterAFailure(t *testing.T) {
 // A server that cannot read a line's id answers with the line's number. This rejects only that append. The others of the
 // stream, which have no producer, are not repeated.
 func TestStreamedLineWithoutID(t *testing.T) {
+	if testing.Short() {
+		t.Skip("waits in real time")
+	}
 	t.Parallel()
 	l := &numberedLog{}
 	var opened, rejected atomic.Int64
@@ -221,6 +230,9 @@ func TestStreamedLineWithoutID(t *testing.T) {
 
 // An append in a stream returns the errors of a single request.
 func TestStreamedErrors(t *testing.T) {
+	if testing.Short() {
+		t.Skip("waits in real time")
+	}
 	t.Parallel()
 	l := &numberedLog{}
 	problem := func(status int, code, more string) string {

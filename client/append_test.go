@@ -157,6 +157,9 @@ func TestAppendFencedAfterUnknown(t *testing.T) {
 
 // TestAppendGivesUp: if no server answers, the error says that nothing was written.
 func TestAppendGivesUp(t *testing.T) {
+	if testing.Short() {
+		t.Skip("waits in real time")
+	}
 	t.Parallel()
 	c := newClient(t, deadServer(t), deadServer(t))
 	_, err := c.Append(context.Background(), batch(1))
@@ -172,6 +175,9 @@ func TestAppendGivesUp(t *testing.T) {
 
 // TestAppendHungServer: a server that hangs costs only one attempt if the append can be retried.
 func TestAppendHungServer(t *testing.T) {
+	if testing.Short() {
+		t.Skip("waits in real time")
+	}
 	t.Parallel()
 	hang := func(_ http.ResponseWriter, r *http.Request) {
 		io.Copy(io.Discard, r.Body) // the server notices a closed connection only once it reads nothing

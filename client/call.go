@@ -80,15 +80,3 @@ func retryAfter(h http.Header) time.Duration {
 	}
 	return time.Duration(s * float64(time.Second))
 }
-
-// sleep waits for d. It returns false if ctx ended first.
-func sleep(ctx context.Context, d time.Duration) bool {
-	t := time.NewTimer(d)
-	defer t.Stop()
-	select {
-	case <-t.C:
-		return ctx.Err() == nil
-	case <-ctx.Done():
-		return false
-	}
-}

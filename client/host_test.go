@@ -61,6 +61,9 @@ func TestHandleAppend(t *testing.T) {
 // were definitely not written are not sent again. This includes events whose write had to wait for the
 // unsettled ones.
 func TestHandleSettles(t *testing.T) {
+	if testing.Short() {
+		t.Skip("waits in real time")
+	}
 	t.Parallel()
 	f := newFakeRun()
 	h := start(t, serve(t, f.ServeHTTP))

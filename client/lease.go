@@ -12,6 +12,7 @@ import (
 
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/internal/rawjson"
+	"github.com/runlog/runlog/internal/sleep"
 )
 
 // Acquisition says how to acquire a lease or a lock.
@@ -72,7 +73,7 @@ func (c *leases) acquire(ctx context.Context, path string, a Acquisition) (Lease
 			return Lease{}, err
 		}
 		answer, err := c.do(ctx, &call{method: http.MethodPost, path: path, header: header, body: body, repeatable: true})
-		if errors.Is(err, event.ErrLeaseHeld) && time.Now().Before(deadline) && sleep(ctx, 50*time.Millisecond) {
+		if errors.Is(err, event.ErrLeaseHeld) && time.Now().Before(deadline) && sleep.For(ctx, 50*time.Millisecond) == nil {
 			continue
 		}
 		if err != nil {

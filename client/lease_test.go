@@ -121,6 +121,9 @@ func TestAcquireWaits(t *testing.T) {
 var lockGranted = reply(http.StatusOK, map[string]any{"epoch": 4, "expiresInMs": 600})
 
 func TestLockIsRenewedAndGivenUp(t *testing.T) {
+	if testing.Short() {
+		t.Skip("waits in real time")
+	}
 	t.Parallel()
 	renewals := make(chan struct{}, 100)
 	s := serve(t, func(w http.ResponseWriter, r *http.Request) {

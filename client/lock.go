@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/internal/sleep"
 )
 
 // Lock is a held lock that is renewed in the background. A paused holder learns late that its lock has expired.
@@ -67,7 +68,7 @@ func (l *Lock) Unlock(ctx context.Context) error {
 // known.
 func (l *Lock) renew(asked time.Time) {
 	last, next := time.Now(), asked.Add(l.term/3)
-	for sleep(l.ctx, time.Until(next)) {
+	for sleep.For(l.ctx, time.Until(next)) == nil {
 		began := time.Now()
 		ctx, stop := context.WithDeadline(l.ctx, last.Add(l.term))
 		_, err := l.leases.renew(ctx, lockPath(l.name), l.epoch, 0, min(l.term/3, l.leases.attempt))

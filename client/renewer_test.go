@@ -86,6 +86,9 @@ func (f *fleet) until(t *testing.T, is func() bool) {
 // TestHandlesAreRenewedTogether: the handles of one holder share requests of limited size. A handle that lost
 // its run gets the full error, and the others are still renewed. After the last handle no goroutine is left.
 func TestHandlesAreRenewedTogether(t *testing.T) {
+	if testing.Short() {
+		t.Skip("waits in real time")
+	}
 	t.Parallel()
 	const n = 600
 	f := newFleet()

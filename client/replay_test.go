@@ -183,7 +183,7 @@ func TestReplayDiverged(t *testing.T) {
 	}
 }
 
-// TestReplayLetsGo, R1_5: a rejected replay closes its source, even while the agent sends nothing.
+// TestReplayLetsGo: a rejected replay closes its source, even while the agent sends nothing.
 func TestReplayLetsGo(t *testing.T) {
 	t.Parallel()
 	f := newFakeRun()

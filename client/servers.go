@@ -16,6 +16,8 @@ import (
 	"strings"
 	"sync/atomic"
 	"time"
+
+	"github.com/runlog/runlog/internal/sleep"
 )
 
 // servers sends requests to the cluster's nodes. Everything in this package that sends a request uses it. It is
@@ -246,7 +248,7 @@ func (s *servers) pause(ctx context.Context, n int, asked time.Duration) bool {
 	}
 	wait := min(25*time.Millisecond<<min(round-1, 5), 500*time.Millisecond)
 	wait += rand.N(wait / 2)
-	return sleep(ctx, max(wait, min(asked, time.Second)))
+	return sleep.For(ctx, max(wait, min(asked, time.Second))) == nil
 }
 
 // get reads a JSON resource into v.

@@ -196,6 +196,9 @@ func TestTailRefused(t *testing.T) {
 // TestTailGivesUp: without a working server the tail ends with ErrUnavailable. When its context ends, it
 // returns that error.
 func TestTailGivesUp(t *testing.T) {
+	if testing.Short() {
+		t.Skip("waits in real time")
+	}
 	t.Parallel()
 	if _, err := offsets(t, newClient(t, deadServer(t)), 0); !errors.Is(err, client.ErrUnavailable) {
 		t.Fatal(err)

@@ -88,6 +88,9 @@ func (c *counting) RoundTrip(r *http.Request) (*http.Response, error) {
 // TestAppendStreams: many writers share a client, and so its stream of appends. Its connections break at random places, and
 // leaders change. At the end, each run has exactly the acknowledged events, once, in order and at the acknowledged offsets.
 func TestAppendStreams(t *testing.T) {
+	if testing.Short() {
+		t.Skip("runs whole clusters")
+	}
 	streams := int64(0) // in all schedules: in a single one, early failures can keep the client at single requests
 	for seed := range uint64(*schedules) {
 		t.Run(fmt.Sprintf("seed=%d", seed), func(t *testing.T) {

@@ -21,6 +21,9 @@ var schedules = flag.Int("schedules", 8, "how many fault schedules each cluster 
 // die and return. Promise 5: an acknowledged event exists once, and any other event at most once. Promise 2: a
 // reader of any node gets every event once and in order. At the end, all nodes must have the same state.
 func TestClusterKeepsItsPromises(t *testing.T) {
+	if testing.Short() {
+		t.Skip("runs whole clusters")
+	}
 	for seed := range uint64(*schedules) {
 		t.Run(fmt.Sprintf("seed=%d", seed), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {

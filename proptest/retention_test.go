@@ -15,6 +15,9 @@ import (
 // TestPurgeThroughLeaderChanges: one leader dies and the next one is disconnected while runs are purged. At
 // the end, exactly the requested runs remain, on every node. No open run was deleted.
 func TestPurgeThroughLeaderChanges(t *testing.T) {
+	if testing.Short() {
+		t.Skip("runs whole clusters")
+	}
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := testcluster.Start(t, nil)

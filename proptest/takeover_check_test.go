@@ -58,7 +58,7 @@ func (s *story) check(seen []string) {
 }
 
 // checkLost: the host's events are unchanged. After them the cluster has closed each open thing exactly once,
-// ended the run once, and added nothing else (R2_3, R2_4, R2_6, R2_7, R2_9).
+// ended the run once, and added nothing else.
 func (s *story) checkLost(got []event.Event) {
 	takeovers.lost.Add(1)
 	all := linesOf(got)

@@ -250,7 +250,7 @@ func lost(err error) bool {
 	return errors.Is(err, event.ErrFenced) || errors.Is(err, event.ErrRunEnded)
 }
 
-// zombie lets a host try all operations after its run was taken over or has ended (R3_7).
+// zombie lets a host try all operations after its run was taken over or has ended. All must fail.
 func (s *story) zombie(p *host, h *client.Handle) {
 	ctx := context.Background()
 	custom := event.Event{Raw: []byte(`{"type":"CUSTOM","name":"zombie","value":1}`)}
@@ -293,7 +293,7 @@ func (s *story) zombie(p *host, h *client.Handle) {
 		}
 		err := tries[name]()
 		if !lost(err) {
-			s.t.Errorf("%s: the host of epoch %d, woken, tried to %s and was told %v", s.id, epoch, name, err)
+			s.t.Errorf("%s: the host of epoch %d, woken, tried to %s and got %v", s.id, epoch, name, err)
 		}
 	}
 	select {

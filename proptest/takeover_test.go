@@ -30,9 +30,11 @@ var takeovers struct{ runs, continued, replayed, open, writing, stolen, fenced, 
 // and change the leader. Promise 1: a run's projections are the same as with a single host. Promise 2: a
 // reader who is there all the time sees the log once. Promise 3: a fenced host writes nothing. Promise 4: a
 // run without its host can be taken over, or ends exactly once when its lease has expired. Neither happens to
-// a run whose host lives (R1_3, R1_5, R2_2, R2_4, R2_6, R2_7, R2_9, R2_11, R3_1, R3_3, R3_4, R3_5, R3_6,
-// R3_7).
+// a run whose host lives.
 func TestTakeoverUnseen(t *testing.T) {
+	if testing.Short() {
+		t.Skip("runs whole clusters")
+	}
 	for seed := range uint64(*schedules) {
 		t.Run(fmt.Sprintf("seed=%d", seed), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) { takeoverSchedule(t, seed) })
@@ -212,7 +214,7 @@ func (s *story) inTime(what string, gone departure) {
 	}
 }
 
-// lives checks that a living host keeps its lease, until stop is called (R2_2).
+// lives checks that a living host keeps its lease, until stop is called.
 func (s *story) lives(epoch event.Epoch) (stop func()) {
 	ctx, cancel := context.WithCancel(context.Background())
 	var done sync.WaitGroup
@@ -264,7 +266,7 @@ func (s *story) work(p *host, h *client.Handle, successor bool, cut int) (pos in
 		}
 	}
 	if cut < len(s.run) && s.rnd.IntN(6) == 0 {
-		time.Sleep(40 * time.Second) // sometimes the host is interrupted during this time (R3_6)
+		time.Sleep(40 * time.Second) // sometimes the host is interrupted during this time
 	}
 	return at, nil
 }

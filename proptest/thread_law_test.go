@@ -215,12 +215,12 @@ func (l *threadLaw) checkChanges(t *rapid.T, m *fsm.Machine) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	var told []string
+	var changes []string
 	for _, c := range page.Changes {
-		told = append(told, fmt.Sprint(c.Change, " ", c.RunID, " ", c.Tail))
+		changes = append(changes, fmt.Sprint(c.Change, " ", c.RunID, " ", c.Tail))
 	}
-	if !slices.Equal(told, l.model.changes) {
-		t.Fatalf("told %v, want %v", told, l.model.changes)
+	if !slices.Equal(changes, l.model.changes) {
+		t.Fatalf("changes %v, want %v", changes, l.model.changes)
 	}
 }
 

@@ -49,20 +49,7 @@ type Aligner struct {
 	ended      bool // the replay has ended
 
 	taken, matched, skipped, lacking, appended int
-
-	broken mutation // used only by tests
 }
-
-// mutation switches off a part of the alignment. Tests use it to show that they would notice the fault.
-type mutation uint8
-
-const (
-	sound         mutation = iota
-	appendsAll             // no event is found in the log
-	appendsWhole           // a delta is appended whole, although the log has a part of it
-	ignoresFields          // fields are not compared
-	ignoresBounds          // deltas can pass their own END
-)
 
 // NewAligner returns an alignment with the log of a run. thread is the run's thread.
 func NewAligner(log Stored, run event.RunID, thread event.ThreadID) *Aligner {
@@ -189,7 +176,7 @@ func (a *Aligner) Take(ctx context.Context, e event.Event) (Verdict, error) {
 func (a *Aligner) takeSame(ctx context.Context, e event.Event) (bool, error) {
 	s := &a.ahead
 	if len(a.ready) > 0 || !s.clear() || len(s.texts) > 0 || len(s.live) > 0 ||
-		len(s.lanes.open) > 0 || len(a.lanes.open) > 0 || a.broken != sound {
+		len(s.lanes.open) > 0 || len(a.lanes.open) > 0 {
 		return false, nil
 	}
 	switch e.Header.Type {

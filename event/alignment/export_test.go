@@ -15,14 +15,6 @@ var (
 	SameJSON   = sameJSON
 )
 
-// Mutations contains the ways to break an alignment, by name.
-var Mutations = map[string]mutation{
-	"appends all": appendsAll, "appends whole": appendsWhole, "ignores fields": ignoresFields, "ignores bounds": ignoresBounds,
-}
-
-// Break breaks an alignment.
-func (a *Aligner) Break(m mutation) { a.broken = m }
-
 // HeldBytes returns how many bytes of the log the alignment keeps.
 func (a *Aligner) HeldBytes() int { return a.ahead.bytes }
 

@@ -148,12 +148,9 @@ var ways = []way{
 
 // law checks what must hold if run was cut at cut and then replayed in the given way. The log must end up as whole, as
 // if there had been no failure. Sending the replay again must change nothing. And the counts must be correct.
-func law(run []event.Event, whole [3]string, cut int, wy way, r *rand.Rand, faults bool, broken string) error {
+func law(run []event.Event, whole [3]string, cut int, wy way, r *rand.Rand, faults bool) error {
 	stored, replay := wy.stored(r, run[:cut]), wy.replay(r, run)
 	w := newWorld(stored, r, faults)
-	if broken != "" {
-		w.a.Break(alignment.Mutations[broken])
-	}
 	if err := w.replay(replay); err != nil {
 		return fmt.Errorf("%s: %w", wy.name, err)
 	}
@@ -182,8 +179,12 @@ func law(run []event.Event, whole [3]string, cut int, wy way, r *rand.Rand, faul
 
 func source(seed uint64) *rand.Rand { return rand.New(rand.NewPCG(seed, 1)) }
 
-// TestAlignmentLaw, R3_1, R3_2, R3_3, R3_5: for every cut of a generated run and every way to replay it.
+// TestAlignmentLaw: after a replay, the log is that of one host, for every cut of a generated run and every way to
+// replay it. proptest.TestLawsCatchWhatIsBroken shows that the laws of this file can fail.
 func TestAlignmentLaw(t *testing.T) {
+	if testing.Short() {
+		t.Skip("replays each run at every cut")
+	}
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
 		seed := rapid.Uint64().Draw(t, "seed")
@@ -192,7 +193,7 @@ func TestAlignmentLaw(t *testing.T) {
 		whole := agentrun.Folds(run)
 		for cut := range len(run) + 1 {
 			for _, wy := range ways {
-				if err := law(run, whole, cut, wy, source(seed+uint64(cut)), faults, ""); err != nil {
+				if err := law(run, whole, cut, wy, source(seed+uint64(cut)), faults); err != nil {
 					t.Fatalf("seed %d, cut %d: %v\n%s", seed, cut, err, lines(run, cut))
 				}
 			}
@@ -213,6 +214,9 @@ func lines(run []event.Event, cut int) string {
 
 // TestAlignmentOfCorpus: the same for recorded runs.
 func TestAlignmentOfCorpus(t *testing.T) {
+	if testing.Short() {
+		t.Skip("replays every recorded run")
+	}
 	t.Parallel()
 	for name, run := range agentrun.Corpus(t) {
 		t.Run(name, func(t *testing.T) {
@@ -226,35 +230,11 @@ func TestAlignmentOfCorpus(t *testing.T) {
 					if wy.partial && !strict {
 						continue // here a CUSTOM event can change the meaning of the next events
 					}
-					if err := law(run, whole, cut, wy, source(uint64(cut)), cut%2 == 1, ""); err != nil {
+					if err := law(run, whole, cut, wy, source(uint64(cut)), cut%2 == 1); err != nil {
 						t.Fatalf("cut %d: %v", cut, err)
 					}
 				}
 			}
-		})
-	}
-}
-
-// TestAlignmentLawNotices: if any part of the alignment is switched off, the law fails somewhere.
-func TestAlignmentLawNotices(t *testing.T) {
-	t.Parallel()
-	for name := range alignment.Mutations {
-		t.Run(name, func(t *testing.T) {
-			for seed := range uint64(50) {
-				run := agentrun.Generate(source(seed))
-				whole := agentrun.Folds(run)
-				for cut := range len(run) + 1 {
-					for _, wy := range ways {
-						if law(run, whole, cut, wy, source(seed+uint64(cut)), false, name) != nil {
-							return
-						}
-					}
-					if differenceLaw(run, cut, source(seed), name) != nil {
-						return
-					}
-				}
-			}
-			t.Fatal("the law holds without it")
 		})
 	}
 }
@@ -267,7 +247,7 @@ func TestDifferenceIsFound(t *testing.T) {
 		seed := rapid.Uint64().Draw(t, "seed")
 		run := agentrun.Generate(source(seed))
 		for cut := range len(run) + 1 {
-			if err := differenceLaw(run, cut, source(seed+uint64(cut)), ""); err != nil {
+			if err := differenceLaw(run, cut, source(seed+uint64(cut))); err != nil {
 				t.Fatalf("seed %d, cut %d: %v\n%s", seed, cut, err, lines(run, cut))
 			}
 		}
@@ -275,11 +255,11 @@ func TestDifferenceIsFound(t *testing.T) {
 }
 
 // differenceLaw changes one member of one stored event in the replay.
-func differenceLaw(run []event.Event, cut int, r *rand.Rand, broken string) error {
+func differenceLaw(run []event.Event, cut int, r *rand.Rand) error {
 	if cut == 0 {
 		return nil
 	}
-	if err := shorterLaw(run, cut, r, broken); err != nil {
+	if err := shorterLaw(run, cut, r); err != nil {
 		return err
 	}
 	at := r.IntN(cut)
@@ -290,9 +270,6 @@ func differenceLaw(run []event.Event, cut int, r *rand.Rand, broken string) erro
 	replay := slices.Clone(run)
 	replay[at] = changed
 	w := newWorld(run[:cut], r, false)
-	if broken != "" {
-		w.a.Break(alignment.Mutations[broken])
-	}
 	err := w.replay(replay)
 	var d *event.Diverged
 	if !errors.As(err, &d) {
@@ -308,7 +285,7 @@ func differenceLaw(run []event.Event, cut int, r *rand.Rand, broken string) erro
 }
 
 // shorterLaw omits the end of a stored text. The difference must be found at the text's END at the latest.
-func shorterLaw(run []event.Event, cut int, r *rand.Rand, broken string) error {
+func shorterLaw(run []event.Event, cut int, r *rand.Rand) error {
 	at := r.IntN(cut)
 	h := run[at].Header
 	var m map[string]json.RawMessage
@@ -327,9 +304,6 @@ func shorterLaw(run []event.Event, cut int, r *rand.Rand, broken string) error {
 	replay := slices.Clone(run)
 	replay[at] = agentrun.Rebuild(r, m)
 	w := newWorld(run[:cut], r, false)
-	if broken != "" {
-		w.a.Break(alignment.Mutations[broken])
-	}
 	var d *event.Diverged
 	if err := w.replay(replay); !errors.As(err, &d) || d.Field != "delta" || len(w.log) != cut {
 		return fmt.Errorf("event %d cut short: got %v, %d events written", at, err, len(w.log)-cut)

@@ -10,8 +10,6 @@ import (
 // place finds an item in the log, or adds it to the ready items.
 func (a *Aligner) place(ctx context.Context, it *item) (Verdict, error) {
 	switch {
-	case a.broken == appendsAll:
-		return a.append(it)
 	case it.class == classLive:
 		return a.placeLive(ctx, it)
 	case it.class == classStrict && !it.met:
@@ -74,7 +72,7 @@ func (a *Aligner) placeStrict(ctx context.Context, it *item) (Verdict, error) {
 		return a.append(it)
 	}
 	stored := s.strict[0]
-	if d, differs := differ(stored, it, a.own); differs && a.broken != ignoresFields {
+	if d, differs := differ(stored, it, a.own); differs {
 		return 0, diverged(stored, it, d.field, d.hint(stored.typ))
 	}
 	if err := a.within(stored, it); err != nil {
@@ -101,9 +99,6 @@ func (a *Aligner) placeStrict(ctx context.Context, it *item) (Verdict, error) {
 // event. bound is the stored event, or the replayed one if the log does not have it.
 func (a *Aligner) within(bound, it *item) error {
 	s := &a.ahead
-	if a.broken == ignoresBounds {
-		return nil
-	}
 	if bound.wall && s.pieces > 0 {
 		return diverged(s.firstText(), it, "delta", "")
 	}
@@ -124,9 +119,6 @@ func (a *Aligner) within(bound, it *item) error {
 // another event may have ended such a stream. If that event was a delta, its bound is removed here.
 func (a *Aligner) closed(it *item) error {
 	s := &a.ahead
-	if a.broken == ignoresBounds {
-		return nil
-	}
 	for _, key := range it.closes {
 		list := s.texts[key]
 		if len(list) > 0 && list[0].text != nil {
@@ -159,9 +151,6 @@ func (a *Aligner) placeDelta(ctx context.Context, it *item) (Verdict, error) {
 			}
 		}
 		if read == nil {
-			if a.broken == appendsWhole {
-				it.done = 0
-			}
 			return a.append(it)
 		}
 	}
@@ -171,10 +160,6 @@ func (a *Aligner) placeDelta(ctx context.Context, it *item) (Verdict, error) {
 // meet compares the rest of a replayed delta with the next stored text of its id.
 func (a *Aligner) meet(it *item, seg *segment) error {
 	if seg.text == nil {
-		if a.broken == ignoresBounds {
-			a.ahead.shift(it.key)
-			return nil
-		}
 		return diverged(seg.it, it, "delta", "")
 	}
 	if seg.it.typ != it.typ {
@@ -182,7 +167,7 @@ func (a *Aligner) meet(it *item, seg *segment) error {
 	}
 	left := it.text[it.done:]
 	n := min(len(left), len(seg.text))
-	if !bytes.Equal(left[:n], seg.text[:n]) && a.broken != ignoresFields {
+	if !bytes.Equal(left[:n], seg.text[:n]) {
 		return diverged(seg.it, it, "delta", "")
 	}
 	it.done += n
