@@ -5,7 +5,7 @@ help: ## list the targets
 	@grep -E '^[a-z-]+:.*## ' $(MAKEFILE_LIST) | sed 's/:.*## /\t/' | expand -t 14
 
 build: ## build bin/runlog
-	go build -o bin/runlog ./cmd/runlog
+	go build -tags nomsgpack -o bin/runlog ./cmd/runlog
 
 test: ## run every test
 	go test ./...
@@ -45,8 +45,8 @@ cluster: build ## three nodes on this machine, until Ctrl-C
 conformance: ## test runlog with published clients, suites and agents (needs Node)
 	./conformance/run
 
-release: ## binaries, packages and checksums for a release, in dist (VERSION=v1.2.0)
-	cd packaging && go run ./release -version "$(VERSION)"
+release: ## binaries, packages and checksums for a release, in dist (VERSION=v1.2.0 PLATFORM=linux/amd64)
+	cd packaging && go run ./release -version "$(VERSION)" -platform "$(PLATFORM)"
 
 notices: ## write the licences of all libraries to NOTICES.txt
 	cd packaging && go run ./release -notices >../NOTICES.new && mv ../NOTICES.new ../NOTICES.txt

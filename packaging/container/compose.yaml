@@ -8,7 +8,7 @@
 name: runlog
 
 x-node: &node
-  image: runlog
+  # No image name: each service gets its own. Builds that write the same name at the same time fail.
   build:
     context: ../..
     dockerfile: packaging/container/Containerfile

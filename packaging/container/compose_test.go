@@ -2,6 +2,8 @@ package container
 
 import (
 	"fmt"
+	"os"
+	"regexp"
 	"testing"
 
 	"github.com/compose-spec/compose-go/v2/cli"
@@ -28,9 +30,27 @@ func TestCompose(t *testing.T) {
 			t.Errorf("%s: %v %v %v", name, s.Command, s.Ports, s.Volumes)
 		}
 	}
+	builders := map[string]string{} // by image name
 	for _, s := range project.Services {
+		if s.Build != nil && s.Image != "" {
+			if other, ok := builders[s.Image]; ok {
+				t.Errorf("%s and %s both build the image %s", other, s.Name, s.Image)
+			}
+			builders[s.Image] = s.Name
+		}
 		if got := s.Environment["RUNLOG_BOOTSTRAP"]; got == nil || *got != members[1:] {
 			t.Errorf("%s has other members than %s", s.Name, members[1:])
 		}
+	}
+}
+
+// TestBuildTags: the image has the same code as the binaries of a release.
+func TestBuildTags(t *testing.T) {
+	file, err := os.ReadFile("Containerfile")
+	if err != nil {
+		t.Fatal(err)
+	}
+	if !regexp.MustCompile(`(?m)^RUN .*go build .*-tags=nomsgpack `).Match(file) {
+		t.Error("the image is built with Gin's MessagePack code")
 	}
 }

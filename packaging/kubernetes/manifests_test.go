@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
@@ -119,6 +120,33 @@ func TestManifests(t *testing.T) {
 		}
 	}
 	checkNodes(t, set, container.Args, get[*core.ConfigMap](t, all, "ConfigMap runlog").Data)
+}
+
+// TestOtherNamespaces: pods of other namespaces reach the port that Prometheus scrapes, and no other. That port must not
+// be the API's, which has no access control.
+func TestOtherNamespaces(t *testing.T) {
+	all := read(t, "runlog.yaml")
+	pod := get[*apps.StatefulSet](t, all, "StatefulSet runlog").Spec.Template
+	container := pod.Spec.Containers[0]
+	var open []string
+	for _, rule := range get[*networking.NetworkPolicy](t, all, "NetworkPolicy runlog").Spec.Ingress {
+		ownNamespace := len(rule.From) > 0 && !slices.ContainsFunc(rule.From, func(p networking.NetworkPolicyPeer) bool {
+			return p.NamespaceSelector != nil || p.IPBlock != nil
+		})
+		for _, port := range container.Ports {
+			named := func(p networking.NetworkPolicyPort) bool { return p.Port.String() == port.Name }
+			if !ownNamespace && (len(rule.Ports) == 0 || slices.ContainsFunc(rule.Ports, named)) {
+				open = append(open, fmt.Sprint(port.ContainerPort))
+			}
+		}
+	}
+	scraped := pod.Annotations["prometheus.io/port"]
+	if !slices.Equal(open, []string{scraped}) {
+		t.Errorf("other namespaces reach the ports %v, and Prometheus scrapes %s", open, scraped)
+	}
+	if !slices.Contains(container.Args, "--metrics-addr=0.0.0.0:"+scraped) {
+		t.Errorf("port %s is not the port for metrics only", scraped)
+	}
 }
 
 // checkNodes checks the settings of each pod: its file names all pods, and every flag exists.

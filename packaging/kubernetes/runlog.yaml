@@ -61,6 +61,7 @@ spec:
   ports:
     - {name: http, port: 4437, targetPort: http}
     - {name: raft, port: 5437, targetPort: raft}
+    - {name: metrics, port: 9437, targetPort: metrics}
 ---
 # Two of three nodes must run, so at most one may be stopped for maintenance.
 apiVersion: policy/v1
@@ -73,7 +74,8 @@ spec:
   selector:
     matchLabels: {app.kubernetes.io/name: runlog}
 ---
-# There is no access control. Only pods of this namespace reach the nodes, and only nodes reach the port between the nodes.
+# There is no access control. Only pods of this namespace reach the API, and only nodes reach the port between the nodes.
+# Prometheus can be in any namespace: its port serves only metrics and health checks.
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:
@@ -93,6 +95,10 @@ spec:
             matchLabels: {app.kubernetes.io/name: runlog}
       ports:
         - {port: raft}
+    - from:
+        - namespaceSelector: {}
+      ports:
+        - {port: metrics}
 ---
 apiVersion: apps/v1
 kind: StatefulSet
@@ -111,7 +117,7 @@ spec:
       labels: {app.kubernetes.io/name: runlog}
       annotations:
         prometheus.io/scrape: "true"
-        prometheus.io/port: "4437"
+        prometheus.io/port: "9437"
     spec:
       # Longer than the preStop hook and the orderly end of a node together.
       terminationGracePeriodSeconds: 60
@@ -142,6 +148,7 @@ spec:
             - --raft=0.0.0.0:5437
             - --advertise-http=$(POD_NAME).runlog-nodes:4437
             - --advertise-raft=$(POD_NAME).runlog-nodes:5437
+            - --metrics-addr=0.0.0.0:9437
             - --log-format=json
             - --insecure
           env:
@@ -151,6 +158,7 @@ spec:
           ports:
             - {name: http, containerPort: 4437}
             - {name: raft, containerPort: 5437}
+            - {name: metrics, containerPort: 9437}
           # A node with a long log needs time before it answers.
           startupProbe:
             httpGet: {path: /healthz, port: http}

@@ -19,6 +19,21 @@ type platform struct{ OS, Arch string }
 // platforms are those of a complete release.
 var platforms = []platform{{"linux", "amd64"}, {"linux", "arm64"}, {"darwin", "amd64"}, {"darwin", "arm64"}}
 
+func (p platform) String() string { return p.OS + "/" + p.Arch }
+
+// choosePlatforms returns the platform with this name, or all for an empty name.
+func choosePlatforms(name string) ([]platform, error) {
+	if name == "" {
+		return platforms, nil
+	}
+	for _, p := range platforms {
+		if p.String() == name {
+			return []platform{p}, nil
+		}
+	}
+	return nil, fmt.Errorf("there is no platform %q: choose one of %v", name, platforms)
+}
+
 // release describes one release. All its files get the same time.
 type release struct {
 	Source  string // the root of the repository
@@ -32,6 +47,7 @@ func main() {
 	flag.StringVar(&r.Source, "source", "..", "root of the repository")
 	flag.StringVar(&r.Out, "out", "../dist", "folder for the files. Its earlier content is deleted")
 	flag.StringVar(&r.Version, "version", "", "version, for example v1.2.0. Default: the tag of the commit, or a version made of its time and hash")
+	only := flag.String("platform", "", "build only this platform, for example linux/amd64. Default: all")
 	notices := flag.Bool("notices", false, "only write the notices of the libraries to standard output")
 	flag.Parse()
 	ctx := context.Background()
@@ -43,10 +59,14 @@ func main() {
 			}
 			return err
 		}
+		chosen, err := choosePlatforms(*only)
+		if err != nil {
+			return err
+		}
 		if err := r.identify(ctx); err != nil {
 			return err
 		}
-		return r.build(ctx, platforms)
+		return r.build(ctx, chosen)
 	}
 	if err := run(); err != nil {
 		fmt.Fprintln(os.Stderr, "release:", err)
@@ -88,8 +108,9 @@ func (r *release) identify(ctx context.Context) error {
 	return err
 }
 
-// build makes all files of the release.
-func (r *release) build(ctx context.Context, platforms []platform) error {
+// build makes the files of the chosen platforms. They are the same as in a complete release, so their notices cover
+// all platforms.
+func (r *release) build(ctx context.Context, chosen []platform) error {
 	if err := os.RemoveAll(r.Out); err != nil {
 		return err
 	}
@@ -104,7 +125,7 @@ func (r *release) build(ctx context.Context, platforms []platform) error {
 	if err != nil {
 		return err
 	}
-	for _, p := range platforms {
+	for _, p := range chosen {
 		binary, err := r.compile(ctx, p)
 		if err != nil {
 			return err
@@ -139,11 +160,11 @@ func (r *release) compile(ctx context.Context, p platform) ([]byte, error) {
 	return os.ReadFile(path)
 }
 
-// goTool prepares a command of the Go tool in the repository.
+// goTool prepares a command of the Go tool in the repository. The tag leaves out Gin's unused MessagePack code.
 func (r *release) goTool(ctx context.Context, p platform, args ...string) *exec.Cmd {
 	cmd := exec.CommandContext(ctx, "go", args...)
 	cmd.Dir = r.Source
 	cmd.Env = append(os.Environ(), "CGO_ENABLED=0", "GOOS="+p.OS, "GOARCH="+p.Arch,
-		"GOFLAGS=", "GOWORK=off", "GOEXPERIMENT=", "GOAMD64=v1", "GOARM64=v8.0")
+		"GOFLAGS=-tags=nomsgpack", "GOWORK=off", "GOEXPERIMENT=", "GOAMD64=v1", "GOARM64=v8.0")
 	return cmd
 }

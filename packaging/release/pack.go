@@ -11,6 +11,9 @@ import (
 	_ "github.com/goreleaser/nfpm/v2/rpm" // registers the format
 )
 
+// useradd names the package that has this command, for each format. postinstall.sh needs it.
+var useradd = map[string]string{"deb": "passwd", "rpm": "shadow-utils"}
+
 // pack writes a package with the binary, its unit and its configuration. Its scripts create the user.
 func (r *release) pack(format string, p platform, binary, license, notices []byte) error {
 	dir, err := os.MkdirTemp("", "runlog-package-")
@@ -47,6 +50,7 @@ func (r *release) pack(format string, p platform, binary, license, notices []byt
 		Description: "Replicated log for runs of AI agents\nText, tool calls and state of a run are kept even if its process crashes.",
 		Overridables: nfpm.Overridables{
 			Contents: contents,
+			Depends:  []string{useradd[format]},
 			Scripts:  nfpm.Scripts{PostInstall: filepath.Join(system, "postinstall.sh"), PreRemove: filepath.Join(system, "preremove.sh")},
 			RPM:      nfpm.RPM{BuildHost: "runlog"},
 		},

@@ -2,7 +2,10 @@ package main
 
 import (
 	"bytes"
+	"compress/gzip"
+	"debug/buildinfo"
 	"debug/elf"
+	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -14,6 +17,9 @@ import (
 
 // TestSameBytes: two builds of the same source in different folders give the same files.
 func TestSameBytes(t *testing.T) {
+	if testing.Short() {
+		t.Skip("runs the Go tool")
+	}
 	elsewhere := filepath.Join(t.TempDir(), "a", "copy")
 	copySource(t, filepath.Join("..", ".."), elsewhere)
 	var lists []string
@@ -38,8 +44,11 @@ func TestSameBytes(t *testing.T) {
 	}
 }
 
-// TestStatic: the binary needs no library of its machine, and says its version.
+// TestStatic: the binary needs no library of its machine, says its version, and has no unused MessagePack code.
 func TestStatic(t *testing.T) {
+	if testing.Short() {
+		t.Skip("runs the Go tool")
+	}
 	r := release{Source: filepath.Join("..", ".."), Version: "v1.2.3"}
 	b, err := r.compile(t.Context(), platforms[0])
 	if err != nil {
@@ -57,10 +66,57 @@ func TestStatic(t *testing.T) {
 	if !bytes.Contains(b, []byte(r.Version)) {
 		t.Error("the binary does not have its version")
 	}
+	info, err := buildinfo.Read(bytes.NewReader(b))
+	if err != nil {
+		t.Fatal(err)
+	}
+	if strings.Contains(info.String(), "github.com/ugorji/go/codec") {
+		t.Error("the binary has Gin's MessagePack code")
+	}
+}
+
+func TestChoosePlatforms(t *testing.T) {
+	for name, want := range map[string][]platform{"": platforms, "darwin/arm64": {{"darwin", "arm64"}}, "linux": nil, "windows/amd64": nil} {
+		if got, err := choosePlatforms(name); !slices.Equal(got, want) || (err != nil) != (want == nil) {
+			t.Errorf("%q: %v, %v", name, got, err)
+		}
+	}
+}
+
+// TestDependencies: each package requires the package with useradd, which minimal systems do not have.
+func TestDependencies(t *testing.T) {
+	r := release{Source: filepath.Join("..", ".."), Out: t.TempDir(), Version: "v1.2.3", Time: time.Unix(1e9, 0).UTC()}
+	pack := func(format, name string) []byte {
+		if err := r.pack(format, platforms[0], []byte("binary"), []byte("licence"), []byte("notices")); err != nil {
+			t.Fatal(err)
+		}
+		b, err := os.ReadFile(filepath.Join(r.Out, name))
+		if err != nil {
+			t.Fatal(err)
+		}
+		return b
+	}
+	if !bytes.Contains(pack("rpm", "runlog-1.2.3-1.x86_64.rpm"), []byte("shadow-utils\x00")) { // the header is not compressed
+		t.Error("the rpm does not require shadow-utils")
+	}
+	const arHeaderBytes = 60
+	deb := pack("deb", "runlog_1.2.3_amd64.deb")
+	z, err := gzip.NewReader(bytes.NewReader(deb[bytes.Index(deb, []byte("control.tar.gz"))+arHeaderBytes:]))
+	if err != nil {
+		t.Fatal(err)
+	}
+	z.Multistream(false)
+	control, err := io.ReadAll(z)
+	if err != nil || !bytes.Contains(control, []byte("\nDepends: passwd\n")) {
+		t.Errorf("the deb does not depend on passwd: %v", err)
+	}
 }
 
 // TestNotices: NOTICES.txt in the repository names every library. To correct it, run: make notices
 func TestNotices(t *testing.T) {
+	if testing.Short() {
+		t.Skip("runs the Go tool")
+	}
 	r := release{Source: filepath.Join("..", "..")}
 	now, err := r.notices(t.Context(), platforms)
 	if err != nil {

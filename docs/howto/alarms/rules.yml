@@ -1,6 +1,7 @@
 # Alarms on runlog for Prometheus. The job that scrapes the nodes is called "runlog" here.
 #
 # The link of each alarm, runbook_url, opens the page that says what it means and what to do. A node that is up serves it.
+# Port 9437 serves only metrics in the Kubernetes manifests, so the links use port 4437 instead.
 # If the nodes serve HTTPS, replace http:// by https:// in this file.
 groups:
   - name: runlog
@@ -11,102 +12,102 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} does not answer, or is under repair"
-          runbook_url: http://{{ with query "up{job='runlog'} == 1" }}{{ . | first | label "instance" }}{{ end }}/docs/howto/alarms/node-down.md
+          runbook_url: http://{{ with query "up{job='runlog'} == 1" }}{{ . | first | label "instance" | reReplaceAll ":9437$" ":4437" }}{{ end }}/docs/howto/alarms/node-down.md
       - alert: RunlogNoLeader
         expr: (max(runlog_raftlog_leader) or vector(0)) < 1 # nodes that are down or suspended say nothing
         for: 15s
         labels: {severity: critical}
         annotations:
           summary: "No node leads; nothing can be written"
-          runbook_url: http://{{ with query "up{job='runlog'} == 1" }}{{ . | first | label "instance" }}{{ end }}/docs/howto/alarms/no-leader.md
+          runbook_url: http://{{ with query "up{job='runlog'} == 1" }}{{ . | first | label "instance" | reReplaceAll ":9437$" ":4437" }}{{ end }}/docs/howto/alarms/no-leader.md
       - alert: RunlogLeaderMoves
         expr: sum(increase(runlog_raftlog_leaderships_total[10m])) > 3
         labels: {severity: warning}
         annotations:
           summary: "Leadership moves again and again"
-          runbook_url: http://{{ with query "up{job='runlog'} == 1" }}{{ . | first | label "instance" }}{{ end }}/docs/howto/alarms/leader-moves.md
+          runbook_url: http://{{ with query "up{job='runlog'} == 1" }}{{ . | first | label "instance" | reReplaceAll ":9437$" ":4437" }}{{ end }}/docs/howto/alarms/leader-moves.md
       - alert: RunlogNodeBehind
         expr: scalar(max(runlog_raftlog_commit_index)) - runlog_raftlog_applied_index > 1000
         for: 2m
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} is {{ $value }} entries behind"
-          runbook_url: http://{{ with query "up{job='runlog'} == 1" }}{{ . | first | label "instance" }}{{ end }}/docs/howto/alarms/node-behind.md
+          runbook_url: http://{{ with query "up{job='runlog'} == 1" }}{{ . | first | label "instance" | reReplaceAll ":9437$" ":4437" }}{{ end }}/docs/howto/alarms/node-behind.md
       - alert: RunlogStatesDiffer
         expr: max(runlog_raftlog_differing_members) > 0
         for: 10s
         labels: {severity: critical}
         annotations:
           summary: "Nodes hold different states"
-          runbook_url: http://{{ with query "up{job='runlog'} == 1" }}{{ . | first | label "instance" }}{{ end }}/docs/howto/alarms/states-differ.md
+          runbook_url: http://{{ with query "up{job='runlog'} == 1" }}{{ . | first | label "instance" | reReplaceAll ":9437$" ":4437" }}{{ end }}/docs/howto/alarms/states-differ.md
       - alert: RunlogNodeDamaged
         expr: increase(runlog_repairs_total[1h]) > 0
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} had to replace its {{ $labels.part }}"
-          runbook_url: http://{{ with query "up{job='runlog'} == 1" }}{{ . | first | label "instance" }}{{ end }}/docs/howto/alarms/node-damaged.md
+          runbook_url: http://{{ with query "up{job='runlog'} == 1" }}{{ . | first | label "instance" | reReplaceAll ":9437$" ":4437" }}{{ end }}/docs/howto/alarms/node-damaged.md
       - alert: RunlogScrubOverdue
         expr: time() - ((runlog_scrubbed_timestamp_seconds > 0) or process_start_time_seconds{job="runlog"}) > 3 * 86400
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} has not checked its disk for three days"
-          runbook_url: http://{{ with query "up{job='runlog'} == 1" }}{{ . | first | label "instance" }}{{ end }}/docs/howto/alarms/scrub-overdue.md
+          runbook_url: http://{{ with query "up{job='runlog'} == 1" }}{{ . | first | label "instance" | reReplaceAll ":9437$" ":4437" }}{{ end }}/docs/howto/alarms/scrub-overdue.md
       - alert: RunlogDiskLow
         expr: runlog_disk_free_bytes < 2 * runlog_disk_low_bytes
         for: 1m
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} has {{ $value | humanize1024 }}B left on its disk"
-          runbook_url: http://{{ with query "up{job='runlog'} == 1" }}{{ . | first | label "instance" }}{{ end }}/docs/howto/alarms/disk-low.md
+          runbook_url: http://{{ with query "up{job='runlog'} == 1" }}{{ . | first | label "instance" | reReplaceAll ":9437$" ":4437" }}{{ end }}/docs/howto/alarms/disk-low.md
       - alert: RunlogDiskSlow
         expr: histogram_quantile(0.99, sum by (instance, le) (rate(runlog_raftlog_store_logs_seconds_bucket[5m]))) > 0.1
         for: 5m
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} takes {{ $value | humanizeDuration }} to write its log"
-          runbook_url: http://{{ with query "up{job='runlog'} == 1" }}{{ . | first | label "instance" }}{{ end }}/docs/howto/alarms/disk-slow.md
+          runbook_url: http://{{ with query "up{job='runlog'} == 1" }}{{ . | first | label "instance" | reReplaceAll ":9437$" ":4437" }}{{ end }}/docs/howto/alarms/disk-slow.md
       - alert: RunlogFlushBehind
         expr: rate(runlog_apply_stalls_total[5m]) > 0
         for: 5m
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} cannot write as fast as it applies"
-          runbook_url: http://{{ with query "up{job='runlog'} == 1" }}{{ . | first | label "instance" }}{{ end }}/docs/howto/alarms/flush-behind.md
+          runbook_url: http://{{ with query "up{job='runlog'} == 1" }}{{ . | first | label "instance" | reReplaceAll ":9437$" ":4437" }}{{ end }}/docs/howto/alarms/flush-behind.md
       - alert: RunlogWritesRefused
         expr: sum by (outcome) (rate(runlog_raftlog_proposals_total{outcome=~"overloaded|no_space|unavailable|unknown"}[5m])) > 0
         for: 5m
         labels: {severity: warning}
         annotations:
           summary: "Writes end as {{ $labels.outcome }}"
-          runbook_url: http://{{ with query "up{job='runlog'} == 1" }}{{ . | first | label "instance" }}{{ end }}/docs/howto/alarms/writes-refused.md
+          runbook_url: http://{{ with query "up{job='runlog'} == 1" }}{{ . | first | label "instance" | reReplaceAll ":9437$" ":4437" }}{{ end }}/docs/howto/alarms/writes-refused.md
       - alert: RunlogReadersCutOff
         expr: rate(runlog_gateway_slow_tails_total[5m]) > 0
         for: 10m
         labels: {severity: info}
         annotations:
           summary: "Readers of {{ $labels.instance }} are too slow"
-          runbook_url: http://{{ with query "up{job='runlog'} == 1" }}{{ . | first | label "instance" }}{{ end }}/docs/howto/alarms/readers-cut-off.md
+          runbook_url: http://{{ with query "up{job='runlog'} == 1" }}{{ . | first | label "instance" | reReplaceAll ":9437$" ":4437" }}{{ end }}/docs/howto/alarms/readers-cut-off.md
       - alert: RunlogRunsUnreadable
         expr: increase(runlog_runs_unreadable_total[10m]) > 0
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.instance }} cannot read a run that it should judge"
-          runbook_url: http://{{ with query "up{job='runlog'} == 1" }}{{ . | first | label "instance" }}{{ end }}/docs/howto/alarms/runs-unreadable.md
+          runbook_url: http://{{ with query "up{job='runlog'} == 1" }}{{ . | first | label "instance" | reReplaceAll ":9437$" ":4437" }}{{ end }}/docs/howto/alarms/runs-unreadable.md
       - alert: RunlogHostsLost
         expr: sum(increase(runlog_runs_ended_total{reason="host_lost"}[10m])) > 10
         labels: {severity: warning}
         annotations:
           summary: "{{ $value }} runs lost their hosts in ten minutes"
-          runbook_url: http://{{ with query "up{job='runlog'} == 1" }}{{ . | first | label "instance" }}{{ end }}/docs/howto/alarms/hosts-lost.md
+          runbook_url: http://{{ with query "up{job='runlog'} == 1" }}{{ . | first | label "instance" | reReplaceAll ":9437$" ":4437" }}{{ end }}/docs/howto/alarms/hosts-lost.md
       - alert: RunlogCertificateExpires
         expr: runlog_certificate_expires_timestamp_seconds - time() < 30 * 86400
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.file }} of {{ $labels.instance }} expires in {{ $value | humanizeDuration }}"
-          runbook_url: http://{{ with query "up{job='runlog'} == 1" }}{{ . | first | label "instance" }}{{ end }}/docs/howto/alarms/certificate-expires.md
+          runbook_url: http://{{ with query "up{job='runlog'} == 1" }}{{ . | first | label "instance" | reReplaceAll ":9437$" ":4437" }}{{ end }}/docs/howto/alarms/certificate-expires.md
       - alert: RunlogDefect
         expr: increase(runlog_gateway_problems_total{code="internal"}[10m]) > 0
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} answered 500"
-          runbook_url: http://{{ with query "up{job='runlog'} == 1" }}{{ . | first | label "instance" }}{{ end }}/docs/howto/alarms/defect.md
+          runbook_url: http://{{ with query "up{job='runlog'} == 1" }}{{ . | first | label "instance" | reReplaceAll ":9437$" ":4437" }}{{ end }}/docs/howto/alarms/defect.md
