@@ -1,0 +1,33 @@
+#!/usr/bin/env bash
+# Fails if a program that uses the public Go packages of an earlier commit would no longer compile.
+#
+#   scripts/apidiff.sh [COMMIT]
+set -euo pipefail
+cd "$(dirname "$0")/.."
+
+base=${1:-9ba5a33}
+packages=(client client/eventfile event projection)
+
+git cat-file -e "$base^{commit}" 2>/dev/null || {
+  echo "this clone does not have commit $base: run git fetch --unshallow" >&2
+  exit 2
+}
+work=$(mktemp -d)
+trap 'rm -rf "$work"' EXIT
+mkdir "$work/base"
+git archive "$base" | tar -x -C "$work/base"
+GOBIN=$work go install golang.org/x/exp/cmd/apidiff@v0.0.0-20261211212107-2c960c75c82f
+
+status=0
+for package in "${packages[@]}"; do
+  (cd "$work/base" && "$work/apidiff" -w "$work/base.api" "./$package")
+  # apidiff prints the changes, but its exit code is 0.
+  changes=$("$work/apidiff" -incompatible "$work/base.api" "./$package")
+  if [ -n "$changes" ]; then
+    printf '%s is not compatible with %s:\n%s\n' "$package" "$base" "$changes"
+    status=1
+  else
+    echo "$package is compatible with $base"
+  fi
+done
+exit $status
