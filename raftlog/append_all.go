@@ -114,13 +114,13 @@ func (c *committer) sendAll(ctx context.Context, encoded [][]byte) []outcome {
 	if !c.leadership.routed() {
 		return fail(errNotAppended)
 	}
-	tickets, err := c.queue.add(make([]ticket, 0, len(encoded)), false, encoded...)
+	places, err := c.queue.add(make([]place, 0, len(encoded)), false, encoded...)
 	if err != nil {
 		return fail(errNotAppended)
 	}
 	deadline := time.NewTimer(c.holdFor)
 	defer deadline.Stop()
-	for i, t := range tickets {
+	for i, t := range places {
 		select {
 		case <-t.group.done:
 			outcomes[i] = t.outcome()
@@ -148,14 +148,14 @@ func byRun(appends []*event.Append, positions []int) map[event.RunID][]int {
 
 // resume continues a proposal after its first attempt, which had the outcome o.
 func (c *committer) resume(ctx context.Context, cmd event.Command, encoded []byte, o outcome, until time.Time) (event.Result, error) {
-	h := hold{committer: c, cmd: cmd, encoded: encoded, deadline: time.NewTimer(time.Until(until))}
-	defer h.deadline.Stop()
+	p := proposal{committer: c, cmd: cmd, encoded: encoded, deadline: time.NewTimer(time.Until(until))}
+	defer p.deadline.Stop()
 	changed := c.leadership.changed.C()
-	if r, over, err := h.judge(ctx, o); over {
+	if r, over, err := p.judge(ctx, o); over {
 		return r, err
 	}
-	if err := h.wait(ctx, changed); err != nil {
+	if err := p.wait(ctx, changed); err != nil {
 		return event.Result{}, err
 	}
-	return h.run(ctx)
+	return p.run(ctx)
 }

@@ -150,12 +150,12 @@ func TestQueueKeepsCommandsTogether(t *testing.T) {
 		for i := range commands {
 			commands[i] = command
 		}
-		tickets, err := q.add(nil, false, commands...)
+		places, err := q.add(nil, false, commands...)
 		if err != nil {
 			t.Fatal(err)
 		}
-		for _, ticket := range tickets {
-			if ticket.group != tickets[0].group && n <= event.MaxEntryCost/event.Cost(command) {
+		for _, place := range places {
+			if place.group != places[0].group && n <= event.MaxEntryCost/event.Cost(command) {
 				t.Fatalf("%d commands were divided", n)
 			}
 		}

@@ -2,12 +2,14 @@ package raftlog
 
 import (
 	"context"
+	"encoding/json"
 	"log/slog"
 	"time"
 
 	"github.com/hashicorp/raft"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/raftlog/datadir"
 )
 
 // tendEvery is how often a leader checks the membership.
@@ -151,4 +153,37 @@ func (a *autopilot) applyNow(ctx context.Context, c event.Command) error {
 	}
 	entry := event.AppendEntry(nil, event.Entry{Time: ten.now(), Commands: []event.Command{c}})
 	return a.await(ctx, a.raft.Apply(entry, enqueueTimeout))
+}
+
+// peerNote keeps the list of the members on disk up to date. Every node has one.
+type peerNote struct {
+	dir     string // the node's data directory
+	raft    *raft.Raft
+	greeter *greeter
+	logger  *slog.Logger
+
+	last string // the last list that was written
+}
+
+// update writes the list if the members have changed.
+func (p *peerNote) update() {
+	conf, err := configuration(p.raft)
+	now := datadir.Cluster{ClusterID: p.greeter.clusterID()}
+	if err != nil || now.ClusterID == "" || len(conf.Servers) == 0 {
+		return
+	}
+	for _, s := range conf.Servers {
+		now.Members = append(now.Members, datadir.Member{ID: string(s.ID), Raft: string(s.Address)})
+	}
+	b, err := json.Marshal(now)
+	if err == nil && string(b) == p.last {
+		return
+	}
+	if err == nil {
+		err = now.Write(p.dir)
+	}
+	if err != nil {
+		p.logger.Warn("cannot store the list of members", "error", err)
+	}
+	p.last = string(b)
 }

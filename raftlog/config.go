@@ -1,9 +1,11 @@
 package raftlog
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"log/slog"
+	"net"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -13,6 +15,7 @@ import (
 	"github.com/runlog/runlog/internal/diskspace"
 	"github.com/runlog/runlog/raftlog/logstore"
 	"github.com/runlog/runlog/raftlog/telemetry"
+	"github.com/runlog/runlog/raftlog/transport"
 )
 
 // Member is one node of a cluster with its addresses.
@@ -175,7 +178,7 @@ func (c Config) raftConfig() *raft.Config {
 	// This package forms groups, so one AppendEntries rarely has many entries. While a follower catches up, this
 	// limits a message, and the write to the log that follows, to 16 MiB.
 	rc.MaxAppendEntries = 16
-	// Snapshots depend on bytes (compact.go). Raft's own trigger only limits the number of entries between them.
+	// Snapshots depend on bytes (compactor.go). Raft's own trigger only limits the number of entries between them.
 	rc.SnapshotThreshold = entriesPerSnapshot
 	rc.SnapshotInterval = 30 * time.Second
 	rc.TrailingLogs = 10240
@@ -185,4 +188,19 @@ func (c Config) raftConfig() *raft.Config {
 	rc.ShutdownOnRemove = false
 	rc.Logger = telemetry.Logger(c.Logger.With("component", "raft"))
 	return rc
+}
+
+// Security protects the connections between the nodes.
+type Security = transport.Security
+
+// Network connects the nodes of a cluster. [transport.TCP] is the real one.
+type Network interface {
+	// Raft is Raft's transport. The cluster's configuration contains its LocalAddr.
+	Raft() raft.Transport
+	// Peers accepts the connections of other nodes for the internal RPC.
+	Peers() net.Listener
+	// DialPeer opens such a connection to the node with the Raft address addr.
+	DialPeer(ctx context.Context, addr raft.ServerAddress) (net.Conn, error)
+	// Close closes everything. It returns when no goroutine of Network is running any more.
+	Close() error
 }

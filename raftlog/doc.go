@@ -13,7 +13,7 @@
 // A command goes this way:
 //
 //  1. [Node.Propose] encodes it and puts it into the queue (propose.go, queue.go).
-//  2. The committer takes everything in the queue as one group (commit.go). On the leader, it gives the group to
+//  2. The committer takes everything in the queue as one group (committer.go). On the leader, it gives the group to
 //     raft.Apply. On other nodes, it sends the group to the leader over the internal RPC (forward.go).
 //  3. The results of the group wake its callers.
 //

@@ -140,11 +140,11 @@ func (c *committer) accept(commands [][]byte) ([][]byte, error) {
 		return answers, nil
 	}
 	defer c.admission.leave(len(commands), bytes)
-	tickets, err := c.queue.add(make([]ticket, 0, len(commands)), true, commands...)
+	places, err := c.queue.add(make([]place, 0, len(commands)), true, commands...)
 	if err != nil {
 		return answers, err
 	}
-	for i, t := range tickets {
+	for i, t := range places {
 		select {
 		case <-t.group.done:
 			answers[i] = encodeAnswer(t.outcome())

@@ -199,7 +199,7 @@ func (l *leasing) endedBy(reason string) (n float64) {
 	return n
 }
 
-// R2_1, R2_6, R2_12: the run of a lost host ends within lease + window + 1 s. It ends once, with one log line and one
+// The run of a lost host ends within lease + window + 1 s. It ends once, with one log line and one
 // count.
 func TestLostHostsRunEnds(t *testing.T) {
 	for _, c := range []struct{ lease, window int64 }{{1500, 0}, {1000, 0}, {1500, 3000}, {10_000, 0}} {
@@ -237,7 +237,7 @@ func TestLostHostsRunEnds(t *testing.T) {
 	}
 }
 
-// R2_13: a renewed run does not end because of a new leader, planned or after a crash.
+// A renewed run does not end because of a new leader, planned or after a crash.
 func TestLeaderChangesEndNoRenewedRun(t *testing.T) {
 	withLeases(t, func(t *testing.T, l *leasing) {
 		l.create("r", 1500, 0)
@@ -271,7 +271,7 @@ func TestLeaderChangesEndNoRenewedRun(t *testing.T) {
 	})
 }
 
-// R2_13: after a restart of all nodes, every lease gets its full time, and at least 2 s.
+// After a restart of all nodes, every lease gets its full time, and at least 2 s.
 func TestRestartOfAllNodesGivesAFullTerm(t *testing.T) {
 	withLeases(t, func(t *testing.T, l *leasing) {
 		l.create("r", 1000, 0)
@@ -292,7 +292,7 @@ func TestRestartOfAllNodesGivesAFullTerm(t *testing.T) {
 	})
 }
 
-// R2_2: a slow disk, a late loop or rejected proposals do not prove that a host is dead.
+// A slow disk, a late loop or rejected proposals do not prove that a host is dead.
 func TestStallsEndNoRun(t *testing.T) {
 	for name, stall := range map[string]func(l *leasing){
 		"the leader's disk hangs": func(l *leasing) {
@@ -527,7 +527,7 @@ func TestCancelWithoutALiveLeaseEndsAtOnce(t *testing.T) {
 	})
 }
 
-// R2_5: a run that cannot be read does not stop others from ending.
+// A run that cannot be read does not stop others from ending.
 func TestUnreadableRunBlocksNoOther(t *testing.T) {
 	withLeases(t, func(t *testing.T, l *leasing) {
 		bad := event.RunID("bad")

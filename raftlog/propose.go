@@ -38,9 +38,9 @@ func (c *committer) propose(ctx context.Context, cmd event.Command) (event.Resul
 	c.metrics.pending.Inc()
 	defer c.metrics.pending.Dec()
 
-	h := hold{committer: c, cmd: cmd, encoded: encoded, deadline: c.startDeadline()}
-	defer c.stopDeadline(h.deadline)
-	r, err := h.run(ctx)
+	p := proposal{committer: c, cmd: cmd, encoded: encoded, deadline: c.startDeadline()}
+	defer c.stopDeadline(p.deadline)
+	r, err := p.run(ctx)
 	c.metrics.outcome(outcomeName(r, err))
 	if errors.Is(err, ErrOutcomeUnknown) && !errors.Is(err, context.Canceled) { // a client that left gets no answer
 		c.doubts.note(err)
@@ -101,8 +101,8 @@ func outcomeName(r event.Result, err error) string {
 // wait for a leader, the function is called before it is sent. After an error it is not sent.
 type Resent struct{}
 
-// hold is one proposal that may wait for several changes of leader.
-type hold struct {
+// proposal is one command that may wait for several changes of leader.
+type proposal struct {
 	committer *committer
 	cmd       event.Command
 	encoded   []byte
@@ -112,41 +112,41 @@ type hold struct {
 	held  bool // it was counted as held
 }
 
-func (h *hold) run(ctx context.Context) (event.Result, error) {
+func (p *proposal) run(ctx context.Context) (event.Result, error) {
 	for {
-		changed := h.committer.leadership.changed.C()
-		if !h.committer.leadership.routed() {
-			if err := h.wait(ctx, changed); err != nil {
+		changed := p.committer.leadership.changed.C()
+		if !p.committer.leadership.routed() {
+			if err := p.wait(ctx, changed); err != nil {
 				return event.Result{}, err
 			}
 			continue
 		}
-		if err := h.mayResend(ctx); err != nil {
+		if err := p.mayResend(ctx); err != nil {
 			return event.Result{}, err
 		}
-		tickets, err := h.committer.queue.add(make([]ticket, 0, 1), false, h.encoded)
+		places, err := p.committer.queue.add(make([]place, 0, 1), false, p.encoded)
 		if err != nil {
-			return event.Result{}, h.giveUp(err)
+			return event.Result{}, p.giveUp(err)
 		}
 		select {
-		case <-tickets[0].group.done:
+		case <-places[0].group.done:
 		case <-ctx.Done():
-			return event.Result{}, h.leave(tickets[0], context.Cause(ctx))
-		case <-h.deadline.C:
-			return event.Result{}, h.leave(tickets[0], nil)
+			return event.Result{}, p.leave(places[0], context.Cause(ctx))
+		case <-p.deadline.C:
+			return event.Result{}, p.leave(places[0], nil)
 		}
-		if r, over, err := h.judge(ctx, tickets[0].outcome()); over {
+		if r, over, err := p.judge(ctx, places[0].outcome()); over {
 			return r, err
 		}
-		if err := h.wait(ctx, changed); err != nil {
+		if err := p.wait(ctx, changed); err != nil {
 			return event.Result{}, err
 		}
 	}
 }
 
 // mayResend asks whether a proposal that has waited is still wanted.
-func (h *hold) mayResend(ctx context.Context) error {
-	if !h.held {
+func (p *proposal) mayResend(ctx context.Context) error {
+	if !p.held {
 		return nil
 	}
 	allowed, ok := ctx.Value(Resent{}).(func(context.Context) error)
@@ -154,25 +154,25 @@ func (h *hold) mayResend(ctx context.Context) error {
 		return nil
 	}
 	err := allowed(ctx)
-	if err != nil && h.doubt != nil {
-		return h.giveUp(err)
+	if err != nil && p.doubt != nil {
+		return p.giveUp(err)
 	}
 	return err
 }
 
 // judge decides what the outcome of one attempt means for the proposal. If over is false, the command must be sent again.
-func (h *hold) judge(ctx context.Context, o outcome) (r event.Result, over bool, err error) {
+func (p *proposal) judge(ctx context.Context, o outcome) (r event.Result, over bool, err error) {
 	switch {
-	case o.err == nil && h.doubt != nil:
-		r, err = h.settle(ctx, o.result)
+	case o.err == nil && p.doubt != nil:
+		r, err = p.settle(ctx, o.result)
 		return r, true, err
 	case o.err == nil:
 		return o.result, true, nil
-	case refusedForNow(o.err) && h.doubt == nil:
+	case refusedForNow(o.err) && p.doubt == nil:
 		return event.Result{}, true, o.err
 	case errors.Is(o.err, ErrOutcomeUnknown):
-		h.doubt = o.err
-		if !event.Repeatable(h.cmd) {
+		p.doubt = o.err
+		if !event.Repeatable(p.cmd) {
 			return event.Result{}, true, o.err
 		}
 	}
@@ -186,10 +186,10 @@ func refusedForNow(err error) bool {
 
 // wait waits for a change of leadership, but only for a short time, because a node learns late that another one is
 // ready.
-func (h *hold) wait(ctx context.Context, changed <-chan struct{}) error {
-	if !h.held {
-		h.held = true
-		h.committer.metrics.held.Inc()
+func (p *proposal) wait(ctx context.Context, changed <-chan struct{}) error {
+	if !p.held {
+		p.held = true
+		p.committer.metrics.held.Inc()
 	}
 	retry := time.NewTimer(retryEvery)
 	defer retry.Stop()
@@ -198,26 +198,26 @@ func (h *hold) wait(ctx context.Context, changed <-chan struct{}) error {
 		return nil
 	case <-retry.C:
 		return nil
-	case <-h.committer.closing:
-		return h.giveUp(ErrClosed)
+	case <-p.committer.closing:
+		return p.giveUp(ErrClosed)
 	case <-ctx.Done():
-		return h.giveUp(context.Cause(ctx))
-	case <-h.deadline.C:
-		return h.giveUp(nil)
+		return p.giveUp(context.Cause(ctx))
+	case <-p.deadline.C:
+		return p.giveUp(nil)
 	}
 }
 
-// leave stops waiting for a ticket.
-func (h *hold) leave(t ticket, cause error) error {
-	if !h.committer.queue.withdraw(t) && h.doubt == nil {
-		h.doubt = errNoAnswer
+// leave stops waiting for a place.
+func (p *proposal) leave(t place, cause error) error {
+	if !p.committer.queue.withdraw(t) && p.doubt == nil {
+		p.doubt = errNoAnswer
 	}
-	return h.giveUp(cause)
+	return p.giveUp(cause)
 }
 
 // giveUp returns what is known if no answer came. cause may be nil.
-func (h *hold) giveUp(cause error) error {
-	err := h.doubt
+func (p *proposal) giveUp(cause error) error {
+	err := p.doubt
 	if err == nil {
 		err = ErrUnavailable
 	}

@@ -130,7 +130,7 @@ func TestRefusalOfARepeatIsOursOnlyIfTheEventsAre(t *testing.T) {
 		}
 		c.settle() // node 0 can be a follower that has not applied them yet
 		settle := func(a *event.Append) (event.Result, error) {
-			h := hold{committer: n.committer, cmd: a, doubt: ErrOutcomeUnknown}
+			h := proposal{committer: n.committer, cmd: a, doubt: ErrOutcomeUnknown}
 			return h.settle(t.Context(), event.Result{Index: n.state.Applied(), Refusal: &event.OffsetConflict{Expected: *a.Expect, Tail: 2}})
 		}
 		if r, err := settle(expecting(appendOf("r", `{"a":1}`, `{"b":2}`), 0)); err != nil || r.Refusal != nil || r.Appended.Tail != 2 {
@@ -168,7 +168,7 @@ func TestSettle(t *testing.T) {
 		"ended, and not a duplicate":  {produced, event.Result{Refusal: &event.RunEnded{}}, false},
 		"a later sequence is missing": {produced, event.Result{Refusal: &event.ProducerGap{}}, false},
 	} {
-		h := hold{cmd: c.cmd, doubt: ErrOutcomeUnknown}
+		h := proposal{cmd: c.cmd, doubt: ErrOutcomeUnknown}
 		_, err := h.settle(context.Background(), c.answer)
 		if errors.Is(err, ErrOutcomeUnknown) != c.unknown || (!c.unknown && err != nil) {
 			t.Errorf("%s: %v", name, err)

@@ -2,6 +2,7 @@ package raftlog
 
 import (
 	"sync"
+	"sync/atomic"
 
 	"github.com/runlog/runlog/event"
 )
@@ -36,16 +37,16 @@ func (g *group) fail(err error) {
 	close(g.done)
 }
 
-// ticket is the place of one command in a group.
-type ticket struct {
+// place is the position of one command in a group.
+type place struct {
 	group *group
 	at    int
 }
 
-func (t ticket) outcome() outcome { return t.group.outcomes[t.at] }
+func (t place) outcome() outcome { return t.group.outcomes[t.at] }
 
 // queue collects commands into groups. It has no limit of its own, because every command in it has a waiting caller,
-// and the node limits these (admission.go).
+// and the node limits these ([admission]).
 type queue struct {
 	mu     sync.Mutex
 	groups []*group // the last one is open, the others are full
@@ -62,7 +63,7 @@ func newQueue() *queue { return &queue{ready: make(chan struct{}, 1)} }
 
 // add queues commands in order. They are in the same group, unless they are too large for one. So either all of them are
 // written, or none. It fails after close.
-func (q *queue) add(tickets []ticket, foreign bool, commands ...[]byte) ([]ticket, error) {
+func (q *queue) add(places []place, foreign bool, commands ...[]byte) ([]place, error) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	if q.closed {
@@ -72,7 +73,7 @@ func (q *queue) add(tickets []ticket, foreign bool, commands ...[]byte) ([]ticke
 		q.makeRoom(commands)
 	}
 	for _, c := range commands {
-		tickets = append(tickets, q.addOne(c, foreign))
+		places = append(places, q.addOne(c, foreign))
 	}
 	q.added += uint64(len(commands))
 	if q.reached != nil && q.enough() {
@@ -83,7 +84,7 @@ func (q *queue) add(tickets []ticket, foreign bool, commands ...[]byte) ([]ticke
 	case q.ready <- struct{}{}:
 	default:
 	}
-	return tickets, nil
+	return places, nil
 }
 
 // count returns how many commands were ever added.
@@ -131,7 +132,7 @@ func (q *queue) begin() *group {
 	return g
 }
 
-func (q *queue) addOne(c []byte, foreign bool) ticket {
+func (q *queue) addOne(c []byte, foreign bool) place {
 	var g *group
 	if n := len(q.groups); n > 0 {
 		g = q.groups[n-1]
@@ -144,7 +145,7 @@ func (q *queue) addOne(c []byte, foreign bool) ticket {
 	g.foreign = append(g.foreign, foreign)
 	g.bytes += len(c)
 	g.cost += cost
-	return ticket{g, len(g.commands) - 1}
+	return place{g, len(g.commands) - 1}
 }
 
 // take removes the oldest group. It returns nil if there is none.
@@ -169,7 +170,7 @@ func (q *queue) take() *group {
 
 // withdraw takes a command back if its group is still in the queue. Otherwise the outcome is unknown until the group
 // is done.
-func (q *queue) withdraw(t ticket) bool {
+func (q *queue) withdraw(t place) bool {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	if t.group.taken {
@@ -190,5 +191,41 @@ func (q *queue) close() {
 	q.mu.Unlock()
 	for _, g := range groups {
 		g.fail(errNotAppended)
+	}
+}
+
+// admission limits the proposals on this node that have no result yet.
+type admission struct {
+	maxCommands, maxBytes int64
+	commands, bytes       atomic.Int64
+	large                 atomic.Int64 // bytes of proposals that are large
+}
+
+// largeBytes is the size from which a proposal is large: it contains an attachment. Large proposals together get five
+// eighths of the bytes. With the defaults, these are two of the largest events at a time. A node copies each of them
+// several times, and others must still be able to write.
+const largeBytes = 2 * event.MaxEntryBytes
+
+// enter admits a number of commands with that many bytes, or returns ErrOverloaded at once. It does not wait, because
+// then an unlimited number of callers could wait here.
+func (a *admission) enter(commands, bytes int) error {
+	c := a.commands.Add(int64(commands))
+	b := a.bytes.Add(int64(bytes))
+	large := int64(0)
+	if bytes >= largeBytes {
+		large = a.large.Add(int64(bytes))
+	}
+	if c > a.maxCommands || b > a.maxBytes || large > a.maxBytes/8*5 {
+		a.leave(commands, bytes)
+		return ErrOverloaded
+	}
+	return nil
+}
+
+func (a *admission) leave(commands, bytes int) {
+	a.commands.Add(-int64(commands))
+	a.bytes.Add(-int64(bytes))
+	if bytes >= largeBytes {
+		a.large.Add(-int64(bytes))
 	}
 }

@@ -5,23 +5,26 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
+	"sync"
+	"time"
 
 	"github.com/runlog/runlog/event"
 )
 
 // settle decides what the answer to a repeated command means for the whole request. If an earlier attempt may have
 // been written, a rejection of the repetition does not mean that nothing was.
-func (h *hold) settle(ctx context.Context, r event.Result) (event.Result, error) {
-	switch c := h.cmd.(type) {
+func (p *proposal) settle(ctx context.Context, r event.Result) (event.Result, error) {
+	switch c := p.cmd.(type) {
 	case *event.Append:
-		return h.settleAppend(ctx, &c.Batch, r)
+		return p.settleAppend(ctx, &c.Batch, r)
 	case event.CreateRun:
 		if r.Refusal == nil && (r.Created || c.Key != (event.IdempotencyKey{})) {
 			return r, nil
 		}
 		// The run exists, and the first attempt may have created it. Or the repetition was rejected because of
 		// something that the first attempt created.
-		return event.Result{}, h.giveUp(r.Refusal)
+		return event.Result{}, p.giveUp(r.Refusal)
 	case event.DeleteRun:
 		if errors.Is(r.Refusal, event.ErrRunDeleted) {
 			return event.Result{Index: r.Index}, nil
@@ -29,7 +32,7 @@ func (h *hold) settle(ctx context.Context, r event.Result) (event.Result, error)
 	case event.AcquireLease, event.AcquireLock:
 		// The first attempt may have acquired the lease, and another host may have acquired it since.
 		if errors.Is(r.Refusal, event.ErrFenced) || errors.Is(r.Refusal, event.ErrLeaseHeld) {
-			return event.Result{}, h.giveUp(r.Refusal)
+			return event.Result{}, p.giveUp(r.Refusal)
 		}
 	case event.ReleaseLease, event.ReleaseLock:
 		// Another host has the lease, or nobody. In both cases it is no longer held at this epoch, as requested.
@@ -43,21 +46,21 @@ func (h *hold) settle(ctx context.Context, r event.Result) (event.Result, error)
 	case *event.CreateStream, *event.AppendStream:
 		// The first attempt may have had an effect, and the stream may have been deleted since.
 		if errors.Is(r.Refusal, event.ErrStreamNotFound) || errors.Is(r.Refusal, event.ErrStreamGone) || errors.Is(r.Refusal, event.ErrStreamExists) {
-			return event.Result{}, h.giveUp(r.Refusal)
+			return event.Result{}, p.giveUp(r.Refusal)
 		}
 	case *event.OpenRunStream, *event.AppendRunStream:
 		if r.Refusal != nil { // perhaps because of the first attempt
-			return event.Result{}, h.giveUp(r.Refusal)
+			return event.Result{}, p.giveUp(r.Refusal)
 		}
 	case event.CancelRun:
 		if errors.Is(r.Refusal, event.ErrRunEnded) {
-			return event.Result{}, h.giveUp(r.Refusal) // perhaps because of this same cancel
+			return event.Result{}, p.giveUp(r.Refusal) // perhaps because of this same cancel
 		}
 	}
 	return r, nil
 }
 
-func (h *hold) settleAppend(ctx context.Context, b *event.Batch, r event.Result) (event.Result, error) {
+func (p *proposal) settleAppend(ctx context.Context, b *event.Batch, r event.Result) (event.Result, error) {
 	switch {
 	case r.Refusal == nil:
 		return r, nil
@@ -66,9 +69,9 @@ func (h *hold) settleAppend(ctx context.Context, b *event.Batch, r event.Result)
 	case b.Producer != nil && !beforeDuplicates(r.Refusal):
 		return r, nil // certainly not a duplicate, so it was never written
 	case b.Expect != nil && len(b.Events) > 0 && !errors.Is(r.Refusal, event.ErrRunDeleted):
-		return h.compare(ctx, b, r)
+		return p.compare(ctx, b, r)
 	}
-	return event.Result{}, h.giveUp(r.Refusal)
+	return event.Result{}, p.giveUp(r.Refusal)
 }
 
 // beforeDuplicates reports whether the state machine checks this reason before it checks for duplicates.
@@ -83,11 +86,11 @@ func beforeDuplicates(r event.Refusal) bool {
 
 // compare checks whether the events of the batch are in the log at their expected offset. If they are, an earlier
 // attempt wrote them, and the answer is that of a successful append. Otherwise the rejection is right.
-func (h *hold) compare(ctx context.Context, b *event.Batch, r event.Result) (event.Result, error) {
-	ours, err := h.stands(ctx, b, r.Index)
+func (p *proposal) compare(ctx context.Context, b *event.Batch, r event.Result) (event.Result, error) {
+	ours, err := p.stands(ctx, b, r.Index)
 	switch {
 	case err != nil:
-		return event.Result{}, h.giveUp(err)
+		return event.Result{}, p.giveUp(err)
 	case !ours:
 		return r, nil
 	}
@@ -96,12 +99,12 @@ func (h *hold) compare(ctx context.Context, b *event.Batch, r event.Result) (eve
 	}}, nil
 }
 
-func (h *hold) stands(ctx context.Context, b *event.Batch, index uint64) (bool, error) {
-	if err := h.committer.state.WaitApplied(ctx, index); err != nil {
+func (p *proposal) stands(ctx context.Context, b *event.Batch, index uint64) (bool, error) {
+	if err := p.committer.state.WaitApplied(ctx, index); err != nil {
 		return false, err
 	}
 	for i := 0; i < len(b.Events); {
-		page, err := h.committer.state.Records(ctx, b.Run, *b.Expect+event.Offset(i), len(b.Events)-i, event.MaxBatchBytes)
+		page, err := p.committer.state.Records(ctx, b.Run, *b.Expect+event.Offset(i), len(b.Events)-i, event.MaxBatchBytes)
 		if errors.Is(err, event.ErrOffsetOutOfRange) || (err == nil && len(page.Records) == 0) {
 			return false, nil
 		}
@@ -116,4 +119,28 @@ func (h *hold) stands(ctx context.Context, b *event.Batch, index uint64) (bool, 
 		}
 	}
 	return true, nil
+}
+
+// doubtEvery limits how often unknown outcomes are logged. When a connection or a leader is lost, there are hundreds
+// of them.
+const doubtEvery = time.Second
+
+// doubts logs why clients were told that the outcome of their commands is unknown.
+type doubts struct {
+	logger *slog.Logger
+
+	mu       sync.Mutex
+	logged   time.Time
+	unlogged int // commands since the last message
+}
+
+func (d *doubts) note(why error) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.unlogged++
+	if !d.logged.IsZero() && time.Since(d.logged) < doubtEvery {
+		return
+	}
+	d.logger.Warn("the outcome of commands is unknown", "commands", d.unlogged, "error", why)
+	d.logged, d.unlogged = time.Now(), 0
 }

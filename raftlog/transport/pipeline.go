@@ -6,7 +6,7 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// transport is Raft's transport with messages of a limited size ([parcel]), and with pipelines that end when they are
+// transport is Raft's transport with messages of a limited size ([limitSize]), and with pipelines that end when they are
 // stuck.
 //
 // Raft stops reading the answers of a pipeline at the first one that is negative or has a newer term, but it may
@@ -20,7 +20,7 @@ const pipelineStall = 2 * time.Second
 
 // AppendEntries implements raft.Transport.
 func (t transport) AppendEntries(id raft.ServerID, target raft.ServerAddress, args *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
-	return t.NetworkTransport.AppendEntries(id, target, parcel(args), resp)
+	return t.NetworkTransport.AppendEntries(id, target, limitSize(args), resp)
 }
 
 // AppendEntriesPipeline implements raft.Transport.
@@ -58,7 +58,7 @@ func (p *pipeline) AppendEntries(args *raft.AppendEntriesRequest, resp *raft.App
 	if p.repeats(args) && now.Sub(p.sentAt) < repeatEvery {
 		return nil, nil
 	}
-	sent := parcel(args) // this can shorten args
+	sent := limitSize(args) // this can shorten args
 	p.last = raft.AppendEntriesRequest{Term: args.Term, PrevLogEntry: lastIndex(args), LeaderCommitIndex: args.LeaderCommitIndex}
 	p.sentAt = now
 	stuck := time.AfterFunc(pipelineStall, func() { _ = p.Close() }) // this wakes the waiting send

@@ -118,7 +118,7 @@ func (t *TCP) dispatch(accepted *trackedConn) {
 	switch kind {
 	case streamRaft:
 		if err = t.hands.Accept(c); err == nil {
-			ok = t.raft.offer(&attentive{Conn: c, limit: silenceLimit})
+			ok = t.raft.offer(&stallConn{Conn: c, limit: silenceLimit})
 		} else if !errors.Is(err, io.EOF) {
 			t.logger.Warn("raft connection refused", "remote", c.RemoteAddr().String(), "error", err)
 		}

@@ -69,8 +69,8 @@ func unnamed(t *testing.T, dir string) tls.Certificate {
 	return tls.Certificate{Certificate: [][]byte{der}, PrivateKey: key}
 }
 
-// TestA14Certificates: only a connection with TLS 1.3 and a node's certificate of the cluster reaches the servers.
-func TestA14Certificates(t *testing.T) {
+// TestOnlyNodeCertificatesConnect: only a connection with TLS 1.3 and a node's certificate of the cluster reaches the servers.
+func TestOnlyNodeCertificatesConnect(t *testing.T) {
 	t.Parallel()
 	dir, foreign := t.TempDir(), t.TempDir()
 	createPKI(t, dir)
@@ -142,8 +142,8 @@ func TestA14Certificates(t *testing.T) {
 	}
 }
 
-// TestA14Waiting: at most 1,000 connections can wait without a certificate, each for 5 s.
-func TestA14Waiting(t *testing.T) {
+// TestConnectionsWithoutCertificateAreLimited: at most 1,000 connections can wait without a certificate, each for 5 s.
+func TestConnectionsWithoutCertificateAreLimited(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	synctest.Test(t, func(t *testing.T) {
@@ -183,9 +183,9 @@ func TestA14Waiting(t *testing.T) {
 	})
 }
 
-// TestA14Uncovered: a connection ends within a minute after ca.crt stops covering its certificate. A1: it stays open when
+// TestUncoveredConnectionsEnd: a connection ends within a minute after ca.crt stops covering its certificate. It stays open when
 // certificates are renewed.
-func TestA14Uncovered(t *testing.T) {
+func TestUncoveredConnectionsEnd(t *testing.T) {
 	t.Parallel()
 	dir, next := t.TempDir(), t.TempDir()
 	synctest.Test(t, func(t *testing.T) {
@@ -235,8 +235,8 @@ func TestA14Uncovered(t *testing.T) {
 	})
 }
 
-// TestA15Transition: while not all nodes know TLS, every node reaches every other one, with TLS where both know it.
-func TestA15Transition(t *testing.T) {
+// TestTransitionToTLS: while not all nodes know TLS, every node reaches every other one, with TLS where both know it.
+func TestTransitionToTLS(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	createPKI(t, dir)

@@ -40,14 +40,14 @@ func (l *lessor) propose(ten *tenure, find func(limit int) []event.Command) {
 		sent = append(sent, verdict)
 		commands = append(commands, event.AppendCommand(nil, ready))
 	}
-	tickets, err := l.queue.add(make([]ticket, 0, len(commands)), true, commands...)
+	places, err := l.queue.add(make([]place, 0, len(commands)), true, commands...)
 	if err != nil { // the node is closing
 		l.settle(ten, verdictAgain, sent...)
 		return
 	}
 	l.pending.Add(int64(len(sent)))
 	l.waiting.Go(func() {
-		for i, t := range tickets {
+		for i, t := range places {
 			l.await(ten, sent[i], t)
 			l.pending.Add(-1)
 		}
@@ -74,7 +74,7 @@ func (l *lessor) complete(verdict event.Command) (event.Command, error) {
 
 // await handles the answer to a verdict. A stale verdict is dropped, because the judge already knows the change that
 // made it stale.
-func (l *lessor) await(ten *tenure, verdict event.Command, t ticket) {
+func (l *lessor) await(ten *tenure, verdict event.Command, t place) {
 	select {
 	case <-t.group.done:
 	case <-l.abort:

@@ -130,13 +130,13 @@ func agree(index, mine uint64, hashes map[string]uint64, members []raft.Server) 
 	a := agreement{index: index, mine: mine, hashes: hashes}
 	voters, votes := 0, map[uint64]int{}
 	for _, s := range members {
-		h, told := hashes[string(s.ID)]
-		if told && h != mine {
+		h, reported := hashes[string(s.ID)]
+		if reported && h != mine {
 			a.differ = append(a.differ, string(s.ID))
 		}
 		if s.Suffrage == raft.Voter {
 			voters++
-			if told {
+			if reported {
 				votes[h]++
 			}
 		}
@@ -170,7 +170,7 @@ func (a *agreement) others() string {
 
 // hashOf is a member's hash in hex, or empty.
 func (a *agreement) hashOf(id string) string {
-	if h, told := a.hashes[id]; told {
+	if h, reported := a.hashes[id]; reported {
 		return fmt.Sprintf("%016x", h)
 	}
 	return ""

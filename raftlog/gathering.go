@@ -12,15 +12,15 @@ import (
 // in less time than a commit takes, it is faster to wait for them. If they do not, the leader stops waiting, and tries
 // again much later (docs/adr/0063-waiting-for-busy-writers.md).
 type gathering struct {
-	expected atomic.Pointer[comeback] // nil: the next group does not wait
+	expected atomic.Pointer[expectation] // nil: the next group does not wait
 
 	// Only wait uses these.
 	credit int // grows with each wait that succeeds
 	pause  int // this many groups do not wait
 }
 
-// comeback says when the writers of a group are back.
-type comeback struct {
+// expectation says when the writers of a group are back.
+type expectation struct {
 	count uint64    // of the queue
 	until time.Time // the limit of the wait
 }
@@ -37,7 +37,7 @@ const (
 
 // expect is called before a group gets its answers. The group has this many commands, and its commit took this long.
 func (g *gathering) expect(q *queue, commands int, took time.Duration) {
-	g.expected.Store(&comeback{q.count() + uint64(commands), time.Now().Add(min(took, maxGather))})
+	g.expected.Store(&expectation{q.count() + uint64(commands), time.Now().Add(min(took, maxGather))})
 }
 
 // wait returns when the next group should leave.

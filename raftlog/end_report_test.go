@@ -52,7 +52,7 @@ func TestCancelWithoutALiveLeaseIsPrompt(t *testing.T) {
 	}
 }
 
-// R2_12 with a change of leader: the next leader commits an end, and the node that proposed it gets no answer. The
+// The leader changes while a run ends: the next leader commits an end, and the node that proposed it gets no answer. The
 // end is still counted once.
 func TestEndThroughALeaderChangeIsCountedOnce(t *testing.T) {
 	withLeases(t, func(t *testing.T, l *leasing) {

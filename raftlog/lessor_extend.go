@@ -157,11 +157,11 @@ func (l *lessor) write(ctx context.Context, renewals []Renewal, results []RenewR
 		r := &renewals[i]
 		commands[k] = event.AppendCommand(nil, event.ReviveLease{Run: r.Run, Epoch: r.Epoch, LeaseMs: r.LeaseMs})
 	}
-	tickets, err := l.queue.add(make([]ticket, 0, len(which)), true, commands...)
+	places, err := l.queue.add(make([]place, 0, len(which)), true, commands...)
 	if err != nil {
 		return err
 	}
-	for k, t := range tickets {
+	for k, t := range places {
 		select {
 		case <-t.group.done:
 		case <-ctx.Done():

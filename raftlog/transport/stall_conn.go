@@ -12,21 +12,21 @@ import (
 // file, so a healthy node does not pause for seconds.
 const silenceLimit = 3 * time.Second
 
-// attentive is an accepted Raft connection. It ends if the other node stops sending in the middle of a message.
+// stallConn is an accepted Raft connection. It ends if the other node stops sending in the middle of a message.
 //
 // Raft reads a snapshot in its main loop. Meanwhile, the node does not vote or stand for election, and without its
 // vote there may be no majority. So a transfer can take any time, but it must not stop: the sender may be paused or
 // gone. Between messages, a connection can be silent for any time.
 //
 // Reads and writes come from one goroutine, because Raft answers each message before it reads the next one.
-type attentive struct {
+type stallConn struct {
 	net.Conn
 	limit time.Duration
 	began bool // a part of a message was read, and there is no answer yet
 }
 
 // Read implements net.Conn.
-func (c *attentive) Read(p []byte) (int, error) {
+func (c *stallConn) Read(p []byte) (int, error) {
 	if !c.began {
 		n, err := c.Conn.Read(p)
 		c.began = n > 0
@@ -45,7 +45,7 @@ func (c *attentive) Read(p []byte) (int, error) {
 }
 
 // Write implements net.Conn. It answers a message.
-func (c *attentive) Write(p []byte) (int, error) {
+func (c *stallConn) Write(p []byte) (int, error) {
 	if c.began {
 		c.began = false
 		if err := c.Conn.SetReadDeadline(time.Time{}); err != nil {

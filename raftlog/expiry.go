@@ -82,12 +82,12 @@ func (e *expiry) expire(due []event.Command) (purged int) {
 	for i, c := range due {
 		commands[i] = event.AppendCommand(nil, c)
 	}
-	tickets, err := e.queue.add(make([]ticket, 0, len(commands)), true, commands...)
+	places, err := e.queue.add(make([]place, 0, len(commands)), true, commands...)
 	if err != nil {
 		return 0 // the node closes
 	}
 	failed, failure := 0, error(nil)
-	for i, t := range tickets {
+	for i, t := range places {
 		select {
 		case <-t.group.done:
 		case <-e.abort:

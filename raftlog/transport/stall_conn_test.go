@@ -14,7 +14,7 @@ import (
 func TestSilenceWithinAMessage(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		ours, theirs := net.Pipe()
-		c := &attentive{Conn: ours, limit: time.Second}
+		c := &stallConn{Conn: ours, limit: time.Second}
 		go func() {
 			for range 2 {
 				for range 1000 {

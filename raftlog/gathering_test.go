@@ -61,11 +61,11 @@ func waitingGroups(t *testing.T, groups int, write func(add func() (*group, erro
 		defer c.queue.close()
 		writing.Go(func() {
 			write(func() (*group, error) {
-				tickets, err := c.queue.add(nil, false, command)
+				places, err := c.queue.add(nil, false, command)
 				if err != nil {
 					return nil, err
 				}
-				return tickets[0].group, nil
+				return places[0].group, nil
 			})
 		})
 		for groups > 0 {
