@@ -257,7 +257,7 @@ func TestAppendConditions(t *testing.T) {
 		{fmt.Errorf("badger: secret path"), 500, "internal", ""},
 	} {
 		h := start(t)
-		h.node.proposeErr = c.err
+		h.node.err = c.err
 		r := h.problem(c.status, c.code, "POST", "/v1/runs/r/events", started())
 		if r.header.Get("Retry-After") != c.retry {
 			t.Errorf("%v: Retry-After %q", c.err, r.header.Get("Retry-After"))
@@ -272,13 +272,14 @@ func TestAppendConditions(t *testing.T) {
 // why the retry was refused.
 func TestRefusedRepeatIsUnknown(t *testing.T) {
 	t.Parallel()
-	h, n := startMachine(t)
+	h := start(t)
+	n := h.node
 	h.append("r", started())
 	for _, refusal := range []event.Refusal{&event.Fenced{}, &event.LeaseHeld{}, &event.OffsetConflict{}, &event.RunExists{}, &event.EpochRequired{}} {
 		n.err = fmt.Errorf("%w: %w", raftlog.ErrOutcomeUnknown, refusal)
 		h.problem(504, "outcome_unknown", "POST", "/v1/runs/r/events", custom(1))
 		h.problem(504, "outcome_unknown", "POST", "/v1/runs", `{"runId":"s"}`)
-		h.problem(504, "outcome_unknown", "POST", lease, `{"holder":"h","waitMs":50}`)
+		h.problem(504, "outcome_unknown", "POST", leasePath, `{"holder":"h","waitMs":50}`)
 		h.problem(504, "outcome_unknown", "POST", runPath, list(custom(1)), "Content-Type", "application/json")
 	}
 }
@@ -341,7 +342,7 @@ func TestIDsInPaths(t *testing.T) {
 func FuzzHeaders(f *testing.F) {
 	f.Add("1", "2", "p", "3", "4", "/v1/runs/r/events", "from=1&limit=2")
 	f.Add("-1", "", "\x00", "9007199254740992", "1", "/v1/runs/%2E%2E/events", "after=%zz")
-	n := newFake()
+	n := newNode(f, event.LevelCurrent)
 	gw, err := New(Config{Log: n, Reader: n, Cluster: n})
 	if err != nil {
 		f.Fatal(err)

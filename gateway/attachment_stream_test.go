@@ -4,7 +4,7 @@ import "testing"
 
 // Replays and streams accept attachments too.
 func TestAttachmentsInStreams(t *testing.T) {
-	h, _ := startMachine(t)
+	h := start(t)
 	withPhoto, _ := photoEvent()
 	h.must(200, "POST", "/v1/runs/again/replay", startIn("again")+"\n"+withPhoto)
 	h.must(201, "PUT", "/v1/stream/runs%2Fs", "["+started()+","+withPhoto+"]", asJSON...)

@@ -14,7 +14,7 @@ import (
 )
 
 // instantLog accepts everything at once, so that the benchmark measures only the gateway.
-type instantLog struct{ *fakeNode }
+type instantLog struct{ *testNode }
 
 func (instantLog) Propose(_ context.Context, cmd event.Command) (event.Result, error) {
 	n := len(cmd.(*event.Append).Events)
@@ -40,20 +40,12 @@ func BenchmarkAppendHandler(b *testing.B) {
 	for _, batch := range []int{1, 10} {
 		for _, producer := range []bool{false, true} {
 			b.Run(fmt.Sprintf("batch=%d/producer=%v", batch, producer), func(b *testing.B) {
-				n := newFake()
+				n := newNode(b, event.LevelCurrent)
 				benchmarkAppend(b, Config{Log: instantLog{n}, Reader: n, Cluster: n}, batch, producer, "")
 			})
 		}
 	}
 }
-
-// oneKey is a cluster with one key beside the root key.
-type oneKey struct {
-	noKeys
-	key event.Key
-}
-
-func (k *oneKey) AccessKey(event.KeyID) *event.Key { return &k.key }
 
 // BenchmarkSecureAppendHandler measures the same with access control.
 func BenchmarkSecureAppendHandler(b *testing.B) {
@@ -62,12 +54,12 @@ func BenchmarkSecureAppendHandler(b *testing.B) {
 	if err != nil {
 		b.Fatal(err)
 	}
-	keys := &oneKey{key: event.Key{ID: key.ID, Halves: []event.KeyHalf{{Public: key.Public()}}, Grants: grants}}
+	n := newNode(b, event.LevelCurrent)
+	n.commit(&event.CreateKey{ID: key.ID, Public: key.Public(), Grants: grants})
 	for name, credential := range map[string]string{"root": root.Text(), "key": key.Text(), "ticket": ticketOf(b, key, `[{"may":["write"],"run":"01J000000000000000000000"}]`)} {
 		b.Run(name, func(b *testing.B) {
-			n := newFake()
 			benchmarkAppend(b, Config{
-				Log: instantLog{n}, Reader: n, Cluster: n, Keys: keys, Access: access.New(access.Config{Roots: oneRoot{root}}),
+				Log: instantLog{n}, Reader: n, Cluster: n, Keys: n, Access: access.New(access.Config{Roots: oneRoot{root}}),
 			}, 1, false, credential)
 		})
 	}
@@ -118,7 +110,8 @@ func benchmarkAppend(b *testing.B, cfg Config, batch int, producer bool, credent
 
 // BenchmarkThreadMessages reads a thread with 5,000 runs, as a chat page does while its newest run continues.
 func BenchmarkThreadMessages(b *testing.B) {
-	h, n := startMachine(b)
+	h := start(b)
+	n := h.node
 	appendTo := func(run string, raws ...string) {
 		batch := event.Batch{Run: event.RunID(run)}
 		for _, raw := range raws {

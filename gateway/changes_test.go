@@ -6,6 +6,7 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/runlog/runlog/event"
 )
@@ -46,12 +47,11 @@ func TestChanges(t *testing.T) {
 		t.Errorf("%v %q", err, b)
 	}
 	h.problem(416, "offset_out_of_range", "GET", "/v1/changes?from=3", "")
-	h.node.mu.Lock()
-	h.node.firstChange = 1
-	h.node.mu.Unlock()
+	h.node.skip(26 * time.Hour) // changes are kept for a day
+	h.append("b", startIn("t"))
 	for _, accept := range []string{"text/event-stream", "application/json", "application/x-ndjson"} {
 		r := h.problem(410, "changes_gone", "GET", "/v1/changes?from=0", "", "Accept", accept)
-		if r.json(t, "first") != 1.0 || r.json(t, "tail") != 2.0 {
+		if r.json(t, "first") != 2.0 || r.json(t, "tail") != 3.0 {
 			t.Error(r)
 		}
 	}

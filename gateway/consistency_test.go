@@ -54,15 +54,7 @@ func TestReadsOnALaggingNode(t *testing.T) {
 	h := start(t)
 	other := start(t, func(c *Config) { c.Log = h.node }) // this node does not know of the writes through it
 	h.run("r")
-	lag := func(f func()) {
-		h.node.mu.Lock()
-		h.node.lagging = true
-		h.node.mu.Unlock()
-		f()
-		h.node.mu.Lock()
-		h.node.lagging = false
-		h.node.mu.Unlock()
-	}
+	lag := h.node.lag
 	next := 0
 	write := func() (token string) {
 		lag(func() {
@@ -73,7 +65,7 @@ func TestReadsOnALaggingNode(t *testing.T) {
 	}
 	token := write()
 	if got := h.get("/v1/runs/r").json(t, "tail"); got != 1.0 {
-		t.Fatalf("the fake does not lag: tail %v", got)
+		t.Fatalf("the node does not lag: tail %v", got)
 	}
 	for i, query := range []string{"minToken=" + token, "minOffset=3", "consistency=linearizable"} {
 		if i > 0 {

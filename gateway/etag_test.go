@@ -8,7 +8,7 @@ import (
 // An answer that the client has already is not sent again, no matter which encoding the client got.
 func TestHeldAnswersAreNotSentAgain(t *testing.T) {
 	t.Parallel()
-	h := startStreams(t)
+	h := start(t)
 	h.run("r", `{"type":"TEXT_MESSAGE_START","messageId":"m"}`, `{"type":"TEXT_MESSAGE_CONTENT","messageId":"m","delta":"`+strings.Repeat("a", 4096)+`"}`)
 	h.must(201, "PUT", chat, `["`+strings.Repeat("b", 4096)+`"]`, asJSON...)
 	for _, path := range []string{"/v1/runs/r/transcript", chat + "?offset=-1"} {

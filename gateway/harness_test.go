@@ -11,12 +11,14 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/runlog/runlog/event"
 )
 
-// harness is a gateway with a fake node. It listens on a real socket and has the settings of the real server.
+// harness is a gateway with a [testNode]. It listens on a real socket and has the settings of the real server.
 type harness struct {
 	t    testing.TB
-	node *fakeNode
+	node *testNode
 	gw   *Gateway
 	srv  *httptest.Server
 	http *http.Client
@@ -24,8 +26,12 @@ type harness struct {
 
 func start(t testing.TB, change ...func(*Config)) *harness {
 	t.Helper()
-	n := newFake()
-	cfg := Config{Log: n, Appender: oneByOne{n}, Reader: n, Cluster: n, Threads: n, ReadWait: 5 * time.Second}
+	return serve(t, newNode(t, event.LevelCurrent), change...)
+}
+
+func serve(t testing.TB, n *testNode, change ...func(*Config)) *harness {
+	t.Helper()
+	cfg := n.config()
 	for _, f := range change {
 		f(&cfg)
 	}

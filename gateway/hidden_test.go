@@ -1,29 +1,18 @@
 package gateway
 
 import (
-	"context"
 	"maps"
 	"testing"
 
 	"github.com/runlog/runlog/event"
-	"github.com/runlog/runlog/gateway/access"
 )
-
-// noKeys is a cluster in which only the root key exists.
-type noKeys struct{}
-
-func (noKeys) AccessKey(event.KeyID) *event.Key          { return nil }
-func (noKeys) AccessKeys() []*event.Key                  { return nil }
-func (noKeys) KeyIndex(context.Context) (uint64, error)  { return 0, nil }
-func (noKeys) Applied() uint64                           { return 0 }
-func (noKeys) WaitApplied(context.Context, uint64) error { return nil }
 
 // A8: for a caller that may use one thread, all other runs are the same: those of other threads and tenants, deleted ones, and
 // those that never existed. The answers have the same status, headers and text, and the node asks the leader equally often.
 func TestA8ForbiddenIsUnknown(t *testing.T) {
 	t.Parallel()
 	root := event.NewAccessKey()
-	h := start(t, func(cfg *Config) { cfg.Access, cfg.Keys = access.New(access.Config{Roots: oneRoot{root}}), noKeys{} })
+	h := start(t, secured(root))
 	operator := []string{"Authorization", "Bearer " + root.Text()}
 	for id, thread := range map[string]string{"acme:mine": "acme:42", "acme:other": "acme:43", "acme:deleted": "acme:43", "globex:x": "globex:t"} {
 		h.must(201, "POST", "/v1/runs", `{"runId":"`+id+`","threadId":"`+thread+`"}`, operator...)
@@ -32,14 +21,10 @@ func TestA8ForbiddenIsUnknown(t *testing.T) {
 	h.must(204, "DELETE", "/v1/runs/acme:deleted", "", operator...)
 
 	as := []string{"Authorization", "Bearer " + ticketOf(t, root, `[{"may":["read","write","create","delete"],"thread":"acme:42"}]`)}
-	ask := func(method, path, body string, headers ...string) (r reply, questions int) {
-		h.node.mu.Lock()
-		before := h.node.readIndexes
-		h.node.mu.Unlock()
+	ask := func(method, path, body string, headers ...string) (r reply, questions int64) {
+		before := h.node.readIndexes.Load()
 		r = h.do(method, path, body, append(headers, as...)...)
-		h.node.mu.Lock()
-		defer h.node.mu.Unlock()
-		return r, h.node.readIndexes - before
+		return r, h.node.readIndexes.Load() - before
 	}
 	sse := []string{"Accept", "text/event-stream"}
 	for _, c := range []struct {

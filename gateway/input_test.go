@@ -12,7 +12,7 @@ import (
 func TestBodiesMayBeginWithAByteOrderMark(t *testing.T) {
 	t.Parallel()
 	const bom = "\ufeff"
-	h := startStreams(t)
+	h := start(t)
 	h.must(200, "POST", "/v1/runs/r/events", bom+startIn("t"))
 	h.must(200, "POST", "/v1/runs/r/events", bom+"["+custom(1)+"]\r\n")
 	h.must(201, "POST", "/v1/runs", bom+`{"runId":"made"}`)
@@ -34,7 +34,7 @@ func TestBodiesMayBeginWithAByteOrderMark(t *testing.T) {
 // Without this error, a misspelled member would be ignored silently.
 func TestMisspelledMembersAreNamed(t *testing.T) {
 	t.Parallel()
-	h, _ := startMachine(t)
+	h := start(t)
 	h.must(201, "POST", "/v1/runs", `{"runId":"r","holder":"h","unknown":1,"lease":2}`)
 	for _, c := range [][4]string{
 		{"POST", "/v1/runs", "leaseMS", "leaseMs"},
@@ -98,8 +98,9 @@ func TestThreadCursorsAreNoNumbers(t *testing.T) {
 	if got := h.problem(416, "offset_out_of_range", "GET", "/v1/threads/t/events?after=c0.11", "", browser...).json(t, "cursor"); got != "c0.10" {
 		t.Errorf("beyond the end: cursor %v", got)
 	}
-	h.node.older = event.LevelCurrent - event.LevelAgentStreams + 1
-	if got := h.get("/v1/threads/t", browser...).json(t, "cursor"); got != "0.10" {
+	older := serve(t, newNode(t, event.LevelAgentStreams-1))
+	older.append("a", startIn("t"))
+	if got := older.get("/v1/threads/t", browser...).json(t, "cursor"); got != "0.1" {
 		t.Errorf("with an older member: cursor %v", got)
 	}
 }

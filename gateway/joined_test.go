@@ -24,7 +24,7 @@ func degrees(n string) string {
 // change.
 func TestJoinWithReusedIDs(t *testing.T) {
 	t.Parallel()
-	h, _ := startMachine(t)
+	h := start(t)
 	h.append("denver", append(weather("t", "Denver"), degrees("12"), finished())...)
 	moab := weather("t", "Moab")
 	h.append("moab", moab...)

@@ -65,7 +65,7 @@ func TestOpenAPIDescribesEveryRoute(t *testing.T) {
 		}
 	}
 	param := regexp.MustCompile(`[:*](\w+)`)
-	h, _ := startMachine(t)
+	h := start(t)
 	for _, r := range h.gw.routes() {
 		served = append(served, r.method+" "+param.ReplaceAllString(r.path, "{$1}"))
 	}
@@ -237,7 +237,7 @@ func (c *conformance) access() {
 	c.check(201, "POST", "/v1/tickets", `{"grants":[{"may":["read"],"thread":"t"}]}`)
 	c.check(404, "GET", "/v1/keys", "")
 	root := event.NewAccessKey()
-	c.h, _ = startMachine(c.h.t, secured(root))
+	c.h = start(c.h.t, secured(root))
 	as := []string{"Authorization", "Bearer " + root.Text()}
 	c.check(200, "GET", "/v1/access", "", as...)
 	r := c.h.must(201, "POST", "/v1/keys", `{"grants":[{"may":["observe"]}]}`, as...)

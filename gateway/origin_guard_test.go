@@ -10,7 +10,7 @@ import (
 // A17: no page of another site reaches a node on loopback.
 func TestA17PagesOfOtherSitesAreRefused(t *testing.T) {
 	t.Parallel()
-	h := startStreams(t)
+	h := start(t)
 	h.run("r")
 	for _, c := range []struct {
 		name, method, path, host string
@@ -57,7 +57,7 @@ func TestA17PagesOfOtherSitesAreRefused(t *testing.T) {
 // Pages of a development server can use every route and read problems.
 func TestPagesOfLoopbackOriginsAreServed(t *testing.T) {
 	t.Parallel()
-	h, _ := startMachine(t)
+	h := start(t)
 	for _, origin := range []string{"http://localhost:5173", "https://127.0.0.1:8443", "http://[::1]:3000", "http://app.localhost", "http://0.0.0.0:8000"} {
 		for _, r := range h.gw.routes() {
 			path := strings.NewReplacer(":runId", "none", ":threadId", "none", ":name", "none", ":id", "none", "*name", "none").Replace(r.path)

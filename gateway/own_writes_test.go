@@ -8,15 +8,7 @@ func TestOwnWritesAreSeen(t *testing.T) {
 	t.Parallel()
 	h := start(t)
 	h.run("r")
-	behind := func(write func()) {
-		h.node.mu.Lock()
-		h.node.lagging = true
-		h.node.mu.Unlock()
-		write()
-		h.node.mu.Lock()
-		h.node.lagging = false
-		h.node.mu.Unlock()
-	}
+	behind := h.node.lag
 	for i, path := range []string{
 		"/v1/runs/r", "/v1/runs/r/events?from=1", "/v1/runs/r/state", "/v1/runs?limit=1",
 	} {

@@ -26,14 +26,15 @@ func TestFirstReleaseAnswers(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	h, n := startMachine(t)
-	if err := n.m.Restore(io.NopCloser(export)); err != nil {
+	h := start(t)
+	n := h.node
+	if err := n.Restore(io.NopCloser(export)); err != nil {
 		t.Fatal(err)
 	}
-	if index, hash := n.m.StateHash(); index != info.Index || fmt.Sprintf("%016x", hash) != info.StateHash {
+	if index, hash := n.StateHash(); index != info.Index || fmt.Sprintf("%016x", hash) != info.StateHash {
 		t.Errorf("state hash %016x at %d, the backup has %s at %d", hash, index, info.StateHash, info.Index)
 	}
-	if r := n.m.Retention(); r.MaxRuns == nil || *r.MaxRuns != 1000 || r.MaxAgeMs == nil || *r.MaxAgeMs != 3153600000000 {
+	if r := n.Retention(); r.MaxRuns == nil || *r.MaxRuns != 1000 || r.MaxAgeMs == nil || *r.MaxAgeMs != 3153600000000 {
 		t.Errorf("retention %+v", r)
 	}
 	answers, err := txtar.ParseFile(filepath.Join("testdata", "first-release.txtar"))

@@ -1,6 +1,7 @@
 package gateway
 
 import (
+	"context"
 	"fmt"
 	"io"
 	"runtime"
@@ -33,15 +34,15 @@ func whole() string { return strings.Join(takenOver, "\n") + "\n" }
 
 func (t *replayTest) wantLog(want string) {
 	t.Helper()
-	if got := t.node.log(); got != want {
+	if got := t.log(); got != want {
 		t.Fatalf("the log is\n%s\nwant\n%s", got, want)
 	}
 }
 
 func (t *replayTest) want(a replayAnswered, matched, appended int) {
 	t.Helper()
-	if a.Status != 0 && a.Status != 200 || a.Matched != matched || a.Appended != appended || int(a.Tail) != len(t.node.records) {
-		t.Fatalf("got %+v (%s), want %d matched, %d appended, tail %d", a, a.Detail, matched, appended, len(t.node.records))
+	if a.Status != 0 && a.Status != 200 || a.Matched != matched || a.Appended != appended || int(a.Tail) != t.tail() {
+		t.Fatalf("got %+v (%s), want %d matched, %d appended, tail %d", a, a.Detail, matched, appended, t.tail())
 	}
 }
 
@@ -70,7 +71,7 @@ func TestReplayAppendsTheRestOfADelta(t *testing.T) {
 	if a.Lacking != 1 { // the CUSTOM event
 		t.Fatalf("got %+v", a)
 	}
-	if line := strings.Split(rt.node.log(), "\n")[3]; line != `{"type":"TEXT_MESSAGE_CONTENT","messageId":"m","delta":"\ude00."}` {
+	if line := strings.Split(rt.log(), "\n")[3]; line != `{"type":"TEXT_MESSAGE_CONTENT","messageId":"m","delta":"\ude00."}` {
 		t.Fatalf("appended %s", line)
 	}
 }
@@ -105,14 +106,14 @@ func TestReplayToken(t *testing.T) {
 	for _, e := range takenOver[:5] {
 		io.WriteString(w, e+"\n")
 	}
-	if a := lines.until(5); a.Token != replica.FormatToken(uint64(len(rt.node.batches))) {
+	if a := lines.until(5); a.Token != replica.FormatToken(rt.node.Applied()) {
 		t.Errorf("progress: %+v", a)
 	}
 	w.Close()
-	if a := lines.last(); a.Token != replica.FormatToken(uint64(len(rt.node.batches))) {
+	if a := lines.last(); a.Token != replica.FormatToken(rt.node.Applied()) {
 		t.Errorf("result: %+v", a)
 	}
-	if got := lines.resp.Trailer.Get("Runlog-Token"); got != replica.FormatToken(uint64(len(rt.node.batches))) {
+	if got := lines.resp.Trailer.Get("Runlog-Token"); got != replica.FormatToken(rt.node.Applied()) {
 		t.Errorf("trailer %q", got)
 	}
 	if a := rt.send(whole()); a.Token == "" {
@@ -128,7 +129,7 @@ func TestReplayDisturbed(t *testing.T) {
 	t.Parallel()
 	n := 0
 	rt := newReplayTest(t, takenOver[:2]...)
-	rt.node.disturb = func(n2 *replayNode, b *event.Batch) (bool, error) {
+	rt.node.disturb = func(c event.Command) (bool, error) {
 		n++
 		switch n % 7 {
 		case 1:
@@ -140,8 +141,7 @@ func TestReplayDisturbed(t *testing.T) {
 		case 4:
 			return false, raftlog.ErrOverloaded
 		case 5: // another writer appends a part of the same events, and one more
-			raw, _ := event.ParseEvent([]byte(`{"type":"RAW","event":"other"}`))
-			n2.append(&event.Batch{Epoch: b.Epoch, Events: append([]event.Event{raw}, b.Events[:1]...)})
+			rt.store(`{"type":"RAW","event":"other"}`, string(c.(*event.Append).Events[0].Raw))
 		}
 		return false, nil
 	}
@@ -168,9 +168,9 @@ func TestReplayDisturbed(t *testing.T) {
 func TestReplayWhileAnotherEndsTheRun(t *testing.T) {
 	t.Parallel()
 	rt := newReplayTest(t, takenOver[:2]...)
-	rt.node.disturb = func(n *replayNode, b *event.Batch) (bool, error) {
-		n.disturb = nil
-		n.append(b) // the same events, sent by the first request
+	rt.node.disturb = func(c event.Command) (bool, error) {
+		rt.node.disturb = nil
+		rt.node.commit(c) // the same events, sent by the first request
 		return false, nil
 	}
 	if a := rt.send(whole()); a.Matched != len(takenOver) || a.Appended != 0 || a.Code != "" {
@@ -179,10 +179,9 @@ func TestReplayWhileAnotherEndsTheRun(t *testing.T) {
 	rt.wantLogWithout("none")
 
 	rt = newReplayTest(t, takenOver[:2]...)
-	rt.node.disturb = func(n *replayNode, b *event.Batch) (bool, error) {
-		n.disturb = nil
-		end, _ := event.ParseEvent([]byte(`{"type":"RUN_ERROR","message":"lost","code":"host_lost"}`))
-		n.append(&event.Batch{Epoch: b.Epoch, Events: []event.Event{end}})
+	rt.node.disturb = func(event.Command) (bool, error) {
+		rt.node.disturb = nil
+		rt.node.expire("r")
 		return false, nil
 	}
 	if a := rt.send(whole()); a.Code != "run_ended" {
@@ -192,16 +191,16 @@ func TestReplayWhileAnotherEndsTheRun(t *testing.T) {
 
 func (t *replayTest) wantLogWithout(line string) {
 	t.Helper()
-	if got := strings.ReplaceAll(t.node.log(), line+"\n", ""); got != whole() {
-		t.Fatalf("the log is\n%s", t.node.log())
+	if got := strings.ReplaceAll(t.log(), line+"\n", ""); got != whole() {
+		t.Fatalf("the log is\n%s", t.log())
 	}
 }
 
 func TestReplayGivesUp(t *testing.T) {
 	t.Parallel()
 	rt := newReplayTest(t, takenOver[:2]...)
-	resourceOf[*replay.API](rt.gw).Patience = 100 * time.Millisecond
-	rt.node.disturb = func(*replayNode, *event.Batch) (bool, error) { return false, raftlog.ErrUnavailable }
+	resourceOf[*replay.API](rt.h.gw).Patience = 100 * time.Millisecond
+	rt.node.disturb = func(event.Command) (bool, error) { return false, raftlog.ErrUnavailable }
 	if a := rt.send(whole()); a.Status != 503 || a.Code != "unavailable" {
 		t.Fatalf("got %+v", a)
 	}
@@ -215,9 +214,7 @@ func TestReplayFencedInTheMiddle(t *testing.T) {
 	lines := rt.lines(r)
 	io.WriteString(w, strings.Join(takenOver[:5], "\n")+"\n")
 	lines.until(5)
-	rt.node.mu.Lock()
-	rt.node.epoch = 4
-	rt.node.mu.Unlock()
+	rt.takeOver()
 	io.WriteString(w, takenOver[5]+"\n") // the body stays open, and the answer must not wait for its end
 	a := lines.last()
 	if !strings.Contains(string(a.Problem), `"code":"fenced","epoch":3,"currentEpoch":4`) {
@@ -236,9 +233,7 @@ func TestReplayFencedWithoutAnAppend(t *testing.T) {
 	lines := rt.lines(r)
 	io.WriteString(w, strings.Join(takenOver[:5], "\n")+"\n")
 	lines.until(5)
-	rt.node.mu.Lock()
-	rt.node.epoch = 4
-	rt.node.mu.Unlock()
+	rt.takeOver()
 	rt.store(takenOver[5:]...)
 	io.WriteString(w, strings.Join(takenOver[5:], "\n")+"\n")
 	w.Close()
@@ -292,10 +287,8 @@ func TestReplayOfAnEndedRun(t *testing.T) {
 		t.Fatalf("got %+v", a)
 	}
 	// The cluster ended the run in the middle of the call, because the new host came too late.
-	lost := newReplayTest(t, append(append([]string{}, takenOver[:7]...),
-		`{"type":"TOOL_CALL_END","toolCallId":"c"}`,
-		`{"type":"TOOL_CALL_RESULT","messageId":"c-result","toolCallId":"c","content":"{}","role":"tool","metadata":{"interrupted":true}}`,
-		`{"type":"RUN_ERROR","message":"lost","code":"host_lost"}`)...)
+	lost := newReplayTest(t, takenOver[:7]...)
+	lost.node.expire("r")
 	lost.want(lost.send(strings.Join(takenOver[:7], "\n")), 7, 0)
 	if a := lost.send(whole()); a.Status != 409 || a.Code != "run_ended" {
 		t.Fatalf("got %+v", a)
@@ -328,8 +321,8 @@ func TestReplayRefused(t *testing.T) {
 		{"what cannot follow", strings.Join(takenOver[:5], "\n") + takenOver[9] + takenOver[9], nil, 422, "invalid_event", 6},
 	} {
 		a := rt.send(c.body, c.headers...)
-		if a.Status != c.status || a.Code != c.code || len(rt.node.records) != c.stored {
-			t.Errorf("%s: got %+v, %d stored", c.name, a, len(rt.node.records))
+		if a.Status != c.status || a.Code != c.code || rt.tail() != c.stored {
+			t.Errorf("%s: got %+v, %d stored", c.name, a, rt.tail())
 		}
 		if c.name == "what cannot follow" && a.Index != 6 {
 			t.Errorf("%s: index %d", c.name, a.Index)
@@ -339,8 +332,8 @@ func TestReplayRefused(t *testing.T) {
 
 func TestReplayOfAnUnknownRun(t *testing.T) {
 	t.Parallel()
-	rt := newReplayTest(t)
-	rt.node.epoch = 0
+	h := start(t)
+	rt := &replayTest{t, h, h.node}
 	if a := rt.send(takenOver[1], "Run-Epoch", ""); a.Status != 404 || a.Code != "run_not_found" {
 		t.Fatalf("got %+v", a)
 	}
@@ -355,7 +348,7 @@ func TestReplayEndsWhenDraining(t *testing.T) {
 	lines := rt.lines(r)
 	io.WriteString(w, strings.Join(takenOver[:4], "\n")+"\n")
 	lines.until(4)
-	rt.gw.Drain()
+	rt.h.gw.Drain()
 	if a := lines.last(); !strings.Contains(string(a.Problem), `"code":"unavailable"`) {
 		t.Fatalf("got %+v, %s", a, a.Problem)
 	}
@@ -383,26 +376,42 @@ func (b *repeated) Read(p []byte) (int, error) {
 	return n, nil
 }
 
+// forgetfulLog acknowledges appends without storing them, so that they use no memory.
+type forgetfulLog struct {
+	Log
+	appended func()
+}
+
+func (l forgetfulLog) Propose(ctx context.Context, c event.Command) (event.Result, error) {
+	a, ok := c.(*event.Append)
+	if !ok {
+		return l.Log.Propose(ctx, c)
+	}
+	l.appended()
+	return event.Result{Appended: event.Appended{FirstOffset: *a.Expect, Tail: *a.Expect + event.Offset(len(a.Events))}}, nil
+}
+
 // TestReplayMemoryIsBounded: a replay uses much less memory than the size of its body.
 func TestReplayMemoryIsBounded(t *testing.T) {
-	rt := newReplayTest(t)
-	rt.node.sink = true
 	var before, now runtime.MemStats
+	most, batches := uint64(0), 0
+	h := start(t, func(c *Config) {
+		c.Log = forgetfulLog{c.Log, func() {
+			if batches++; batches%50 == 0 {
+				runtime.GC()
+				runtime.ReadMemStats(&now)
+				most = max(most, now.HeapAlloc-min(before.HeapAlloc, now.HeapAlloc))
+			}
+		}}
+	})
+	rt := &replayTest{t, h, h.node}
+	h.must(201, "POST", "/v1/runs", `{"runId":"r","threadId":"t","started":false}`)
 	runtime.GC()
 	runtime.ReadMemStats(&before)
-	most, batches := uint64(0), 0
-	rt.node.disturb = func(*replayNode, *event.Batch) (bool, error) {
-		if batches++; batches%50 == 0 {
-			runtime.GC()
-			runtime.ReadMemStats(&now)
-			most = max(most, now.HeapAlloc-min(before.HeapAlloc, now.HeapAlloc))
-		}
-		return false, nil
-	}
 	const n, size = 3000, 32 << 10
 	resp := rt.open(&repeated{
 		first: takenOver[0] + "\n", n: n, line: fmt.Sprintf(`{"type":"CUSTOM","name":"n","value":"%s"}`+"\n", strings.Repeat("x", size)),
-	})
+	}, "Run-Epoch", "")
 	b, err := io.ReadAll(resp.Body)
 	if err != nil || !strings.Contains(string(b), fmt.Sprintf(`"appended":%d,`, n+1)) {
 		t.Fatalf("%s, %v", b, err)

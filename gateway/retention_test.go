@@ -63,14 +63,15 @@ func TestThreadPurged(t *testing.T) {
 	for _, id := range []string{"a", "b", "c"} {
 		h.must(200, "POST", "/v1/runs/"+id+"/events", startIn("t")+"\n"+finished())
 	}
-	h.node.mu.Lock()
-	h.node.purgedTo = event.ThreadCursor{Ordinal: 2}
-	h.node.mu.Unlock()
+	for _, id := range []event.RunID{"a", "b"} {
+		h.must(200, "PATCH", "/v1/runs/"+string(id), `{"retainMs":0}`)
+		h.node.commit(event.PurgeRun{Run: id})
+	}
 	for _, r := range []reply{
 		h.problem(410, "thread_purged", "GET", "/v1/threads/t/events?after=0.2&live=false", ""),
 		h.problem(410, "thread_purged", "GET", "/v1/threads/t/events?live=false", "", "Last-Event-ID", "0.2"),
 	} {
-		if r.json(t, "after") != "0.2" || r.json(t, "next") != "2.0" {
+		if r.json(t, "after") != "1.0" || r.json(t, "next") != "2.0" { // the reader has all events of a
 			t.Errorf("%s", r)
 		}
 	}
@@ -84,12 +85,10 @@ func TestThreadPurged(t *testing.T) {
 // TestCursorsIntoPurgedHistory: all reads and writes of a purged run fail with the same error.
 func TestCursorsIntoPurgedHistory(t *testing.T) {
 	t.Parallel()
-	h, n := startMachine(t)
+	h := start(t)
 	h.must(200, "POST", "/v1/runs/r/events", started()+"\n"+custom(1)+"\n"+finished())
 	h.must(200, "PATCH", "/v1/runs/r", `{"retainMs":0}`)
-	if r, err := n.Propose(t.Context(), event.PurgeRun{Run: "r"}); err != nil || r.Refusal != nil {
-		t.Fatal(r.Refusal, err)
-	}
+	h.node.commit(event.PurgeRun{Run: "r"})
 	const sse, lines = "text/event-stream", "application/x-ndjson"
 	for _, c := range []struct{ method, path, body, accept, cursor string }{
 		{"GET", "/v1/runs/r", "", "", ""},

@@ -130,7 +130,7 @@ func TestCreateRunBadInput(t *testing.T) {
 		if name != c.name {
 			t.Errorf("%.60s: names %q, want %q: %s", c.body, name, c.name, r)
 		}
-		if len(h.node.order) > 0 {
+		if len(h.node.proposed) > 0 {
 			t.Fatalf("%.60s: left a run", c.body)
 		}
 	}

@@ -69,7 +69,7 @@ func TestParkedReadersGetTheLastEvent(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			h, _ := startMachine(t)
+			h := start(t)
 			at := h.put(201, runPath, list(wire(1, started())), holder("a")...).header.Get("Stream-Next-Offset")
 			s := h.open(runPath + "?live=sse&offset=-1")
 			s.dataIs(list(wire(1, started())))
@@ -98,12 +98,13 @@ func TestParkedReadersGetTheLastEvent(t *testing.T) {
 // TestParkedReadersSeeTheClusterEndARun: readers of a lost run get the records that the cluster adds.
 func TestParkedReadersSeeTheClusterEndARun(t *testing.T) {
 	t.Parallel()
-	h, n := startMachine(t)
+	h := start(t)
+	n := h.node
 	h.put(201, tanstackRun, list(wire(1, started())), holder("a")...)
 	s := h.open(tanstackRun + "?offset=-1&live=sse")
 	s.dataIs(list(wire(1, started())))
 	s.control()
-	n.expire(t, "r")
+	n.expire("r")
 	if p := s.part(); !strings.HasPrefix(p.data, `[{"v":1,"seq":2,"chunk":{`) || !strings.Contains(p.data, "host_lost") {
 		t.Fatalf("%+v", p)
 	}

@@ -36,23 +36,10 @@ func wire(seq int, chunk string) string {
 
 func list(items ...string) string { return "[" + strings.Join(items, ",") + "]" }
 
-// expire ends the run as the cluster does when its last holder is gone.
-func (n *machineNode) expire(t *testing.T, id event.RunID) {
-	t.Helper()
-	run, err := n.m.Run(t.Context(), id)
-	if err != nil {
-		t.Fatal(err)
-	}
-	r, err := n.Propose(t.Context(), event.ExpireRun{Run: id, Epoch: run.Epoch, Tail: run.Tail, MaxBytes: 1 << 20})
-	if err != nil || r.Refusal != nil {
-		t.Fatal(err, r.Refusal)
-	}
-}
-
 // TestRunIsOneLogOnBothSides: "The stream runs/<runId> is that run: same log, both APIs."
 func TestRunIsOneLogOnBothSides(t *testing.T) {
 	t.Parallel()
-	h, _ := startMachine(t)
+	h := start(t)
 	r := h.put(201, runPath, "")
 	if r.header.Get("Location") == "" || r.header.Get("Stream-Next-Offset") == "" || r.header.Get("Content-Type") != "application/json" {
 		t.Fatalf("%v", r.header)
@@ -79,7 +66,7 @@ func TestRunIsOneLogOnBothSides(t *testing.T) {
 // projections unwrap records".
 func TestFramingIsFixedByTheFirstEvent(t *testing.T) {
 	t.Parallel()
-	h, _ := startMachine(t)
+	h := start(t)
 	h.put(201, runPath, "")
 	text := `{"type":"TEXT_MESSAGE_START","messageId":"m","role":"assistant"}`
 	content := `{"type":"TEXT_MESSAGE_CONTENT","messageId":"m","delta":"hi"}`
@@ -109,11 +96,12 @@ func TestFramingIsFixedByTheFirstEvent(t *testing.T) {
 // wrapped on this side."
 func TestClusterContinuesRecords(t *testing.T) {
 	t.Parallel()
-	h, n := startMachine(t)
+	h := start(t)
+	n := h.node
 	h.put(201, tanstackRun, "", holder("a")...)
 	call := `{"type":"TOOL_CALL_START","toolCallId":"c","toolCallName":"n"}`
 	h.post(204, tanstackRun, list(wire(1, started()), wire(2, call)), holder("a")...)
-	n.expire(t, "r")
+	n.expire("r")
 	r := h.get(tanstackRun)
 	events := strings.Split(strings.TrimSpace(string(h.get("/v1/runs/r/events?live=false", "Accept", "application/x-ndjson").body)), "\n")
 	if len(events) < 4 || !strings.Contains(events[len(events)-1], `"host_lost"`) {
@@ -134,7 +122,8 @@ func TestClusterContinuesRecords(t *testing.T) {
 // Producer-Epoch: <current> before anything else is looked at."
 func TestOldEpochComesFirst(t *testing.T) {
 	t.Parallel()
-	h, n := startMachine(t)
+	h := start(t)
+	n := h.node
 	h.put(201, runPath, list(started()), holder("a")...)
 	for range 2 { // the same holder again, with another epoch
 		if _, err := n.Propose(t.Context(), event.LapseLease{Run: "r", Epoch: 1, Tail: 1}); err != nil {
@@ -181,7 +170,8 @@ func TestOldEpochComesFirst(t *testing.T) {
 // the holder → 403."
 func TestRunHolder(t *testing.T) {
 	t.Parallel()
-	h, n := startMachine(t)
+	h := start(t)
+	n := h.node
 	if r := h.put(201, runPath, list(started()), holder("a")...); r.header.Get("Run-Epoch") != "1" {
 		t.Fatalf("%v", r.header)
 	}
@@ -218,7 +208,7 @@ func TestRunHolder(t *testing.T) {
 // TestRunStreamTakeoverWindow: Run-Takeover-Ms at a PUT is the run's window.
 func TestRunStreamTakeoverWindow(t *testing.T) {
 	t.Parallel()
-	h, _ := startMachine(t)
+	h := start(t)
 	h.put(201, runPath, "", append(holder("a"), "Run-Takeover-Ms", "60000")...)
 	if got := h.get("/v1/runs/r").json(t, "takeoverMs"); got != 60000.0 {
 		t.Fatal(got)
@@ -229,7 +219,7 @@ func TestRunStreamTakeoverWindow(t *testing.T) {
 // TestTerminalClosesTheStream: "A terminal event closes the stream (a later close-only: 204)."
 func TestTerminalClosesTheStream(t *testing.T) {
 	t.Parallel()
-	h, _ := startMachine(t)
+	h := start(t)
 	h.put(201, runPath, list(started()), holder("a")...)
 	if r := h.post(204, runPath, list(finished()), holder("a")...); r.header.Get("Stream-Closed") != "true" {
 		t.Fatalf("%v", r.header)
@@ -257,7 +247,7 @@ func TestTerminalClosesTheStream(t *testing.T) {
 // TestCloseWithoutTerminalReleases: "A close without a terminal releases the lease and does not end the run."
 func TestCloseWithoutTerminalReleases(t *testing.T) {
 	t.Parallel()
-	h, _ := startMachine(t)
+	h := start(t)
 	h.put(201, runPath, list(started()), holder("a")...)
 	if r := h.must(204, "POST", runPath, "", append(holder("a"), "Stream-Closed", "true")...); r.header.Get("Stream-Closed") != "true" {
 		t.Fatalf("its writer is not told: %v", r.header)
@@ -282,7 +272,7 @@ func TestCloseWithoutTerminalReleases(t *testing.T) {
 // TestRunsHaveNoTTL: "TTL on a run → 400".
 func TestRunsHaveNoTTL(t *testing.T) {
 	t.Parallel()
-	h, _ := startMachine(t)
+	h := start(t)
 	h.problem(400, "bad_request", "PUT", runPath, "", "Stream-TTL", "60")
 	h.problem(400, "bad_request", "PUT", runPath, "", "Stream-Expires-At", "2030-01-01T00:00:00Z")
 	h.problem(404, "run_not_found", "GET", runPath, "")
@@ -291,7 +281,7 @@ func TestRunsHaveNoTTL(t *testing.T) {
 // TestDeleteOfARun: "DELETE of an open run → 409"; an ended one's name stays used.
 func TestDeleteOfARun(t *testing.T) {
 	t.Parallel()
-	h, _ := startMachine(t)
+	h := start(t)
 	h.put(201, runPath, list(started()))
 	h.problem(409, "run_active", "DELETE", runPath, "")
 	h.post(204, runPath, list(finished()))
@@ -309,7 +299,7 @@ func TestDeleteOfARun(t *testing.T) {
 // TestForkOfARun: "a fork of a run is a plain stream". It has the run's messages in their stored form.
 func TestForkOfARun(t *testing.T) {
 	t.Parallel()
-	h, _ := startMachine(t)
+	h := start(t)
 	h.put(201, runPath, list(wire(1, started())), holder("a")...)
 	at := h.post(204, runPath, list(wire(2, custom(1))), holder("a")...).header.Get("Stream-Next-Offset")
 	h.post(204, runPath, list(wire(3, finished())), holder("a")...)
@@ -329,7 +319,7 @@ func TestForkOfARun(t *testing.T) {
 // TestRunsHoldJSONAlone: a request with another content type gets 409.
 func TestRunsHoldJSONAlone(t *testing.T) {
 	t.Parallel()
-	h, _ := startMachine(t)
+	h := start(t)
 	h.put(201, runPath, list(started()))
 	h.must(409, "PUT", runPath, "", "Content-Type", "text/plain")
 	h.must(409, "POST", runPath, "x", "Content-Type", "text/plain")
@@ -348,9 +338,10 @@ func TestClusterEndsAnUnwrittenRun(t *testing.T) {
 		"/streams/runs/r": `[{"v":1,"seq":1,"chunk":{`,
 		runPath:           `[{"type":"RUN_STARTED"`,
 	} {
-		h, n := startMachine(t)
+		h := start(t)
+		n := h.node
 		h.put(201, path, "", holder("a")...)
-		n.expire(t, "r")
+		n.expire("r")
 		for _, reads := range []string{path, runPath} {
 			if r := h.get(reads); !strings.HasPrefix(string(r.body), first) || !strings.Contains(string(r.body), "host_lost") {
 				t.Errorf("opened at %s, read at %s: %s", path, reads, r)
@@ -362,7 +353,7 @@ func TestClusterEndsAnUnwrittenRun(t *testing.T) {
 // TestRunThread: a PUT names the thread of a new run, in its header or in its RUN_STARTED.
 func TestRunThread(t *testing.T) {
 	t.Parallel()
-	h, _ := startMachine(t)
+	h := start(t)
 	h.put(201, runPath, "", append(holder("a"), "Run-Thread", "chat")...)
 	h.put(200, runPath, "", append(holder("a"), "Run-Thread", "chat")...)
 	h.put(200, runPath, "")

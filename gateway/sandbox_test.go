@@ -11,7 +11,8 @@ import (
 func TestA11TicketOfASandbox(t *testing.T) {
 	t.Parallel()
 	root := event.NewAccessKey()
-	h, node := startMachine(t, secured(root))
+	h := start(t, secured(root))
+	node := h.node
 	operator := []string{"Authorization", "Bearer " + root.Text()}
 	for _, run := range []string{
 		`{"runId":"acme:job-1","threadId":"acme:42","holder":"sandbox","leaseMs":600000}`, `{"runId":"acme:other","threadId":"acme:42","holder":"sandbox","leaseMs":600000}`,
@@ -52,19 +53,19 @@ func TestA11TicketOfASandbox(t *testing.T) {
 		{"POST", "/v1/tickets", `{"grants":[{"may":["read"],"prefix":""}]}`, sandbox, nil}, {"POST", "/v1/keys", `{"grants":[{"may":["observe"]}]}`, sandbox, nil},
 	}
 	for _, c := range rejected {
-		before := node.m.Applied()
-		if r := h.do(c.method, c.path, c.body, append(c.as, c.headers...)...); r.status != 403 || node.m.Applied() != before {
-			t.Errorf("%s %s %s: %s, and %d changes", c.method, c.path, c.body, r, node.m.Applied()-before)
+		before := node.Applied()
+		if r := h.do(c.method, c.path, c.body, append(c.as, c.headers...)...); r.status != 403 || node.Applied() != before {
+			t.Errorf("%s %s %s: %s, and %d changes", c.method, c.path, c.body, r, node.Applied()-before)
 		}
 	}
-	before := node.m.Applied()
+	before := node.Applied()
 	if r := h.must(200, "POST", "/v1/append", `{"id":1,"runId":"acme:other","events":[`+custom(1)+`]}`+"\n", sandbox...); !strings.Contains(string(r.body), `"code":"forbidden"`) {
 		t.Errorf("a stream of appends: %s", r)
 	}
 	if r := h.must(200, "PUT", "/v1/leases", `{"holder":"sandbox","runs":[{"runId":"acme:other","epoch":1},{"runId":"acme:job-1","epoch":1}]}`, sandbox...); !strings.Contains(string(r.body), `{"runId":"acme:other","ok":false,"code":"run_not_found"`) || !strings.Contains(string(r.body), `{"runId":"acme:job-1","ok":true`) {
 		t.Errorf("renewed leases: %s", r)
 	}
-	if node.m.Applied() != before {
+	if node.Applied() != before {
 		t.Error("something was written")
 	}
 
@@ -88,7 +89,8 @@ func TestA11TicketOfASandbox(t *testing.T) {
 func TestA5TicketAfterATakeover(t *testing.T) {
 	t.Parallel()
 	root := event.NewAccessKey()
-	h, node := startMachine(t, secured(root))
+	h := start(t, secured(root))
+	node := h.node
 	operator := []string{"Authorization", "Bearer " + root.Text()}
 	h.must(201, "POST", "/v1/runs", `{"runId":"acme:r","holder":"sandbox","leaseMs":600000}`, operator...)
 	sandbox := []string{"Authorization", "Bearer " + ticketOf(t, root, `[{"may":["read","write"],"run":"acme:r","epoch":1}]`)}
@@ -116,6 +118,6 @@ func TestA5TicketAfterATakeover(t *testing.T) {
 		h.do("DELETE", "/v1/leases", `{"holder":"next"}`, sandbox...)
 	}
 	if after := string(h.must(200, "GET", "/v1/runs/acme:r", "", sandbox...).body); after != before {
-		t.Errorf("the run was %s and is %s, after %d entries", before, after, node.m.Applied())
+		t.Errorf("the run was %s and is %s, after %d entries", before, after, node.Applied())
 	}
 }

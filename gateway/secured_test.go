@@ -22,10 +22,10 @@ func (r oneRoot) RootKey(id string) (ed25519.PublicKey, bool) {
 	return public[:], id == string(r.ID)
 }
 
-// secured gives a node with a real state machine access control.
+// secured gives a node access control.
 func secured(root event.AccessKey) func(*Config) {
 	return func(cfg *Config) {
-		cfg.Access, cfg.Keys = access.New(access.Config{Roots: oneRoot{root}}), cfg.Reader.(machineState)
+		cfg.Access = access.New(access.Config{Roots: oneRoot{root}})
 	}
 }
 
@@ -46,7 +46,7 @@ func ticketOf(t testing.TB, key event.AccessKey, grants string) string {
 func TestA7EveryRouteIsClosed(t *testing.T) {
 	t.Parallel()
 	root := event.NewAccessKey()
-	h, _ := startMachine(t, secured(root))
+	h := start(t, secured(root))
 	public := map[string]bool{
 		"GET /": true, "GET /healthz": true, "GET /readyz": true, "GET /openapi.json": true, "GET /js/client.tgz": true,
 		"OPTIONS /v1/stream/*name": true, "OPTIONS /streams/*name": true,
@@ -95,7 +95,7 @@ func TestA7NodeDoesNotStartWithAnUndeclaredRoute(t *testing.T) {
 func TestMistakesWithCredentials(t *testing.T) {
 	t.Parallel()
 	root := event.NewAccessKey()
-	h, _ := startMachine(t, secured(root))
+	h := start(t, secured(root))
 	read := []event.Grant{{May: []event.Verb{event.MayRead}, Thread: "acme:42"}}
 	ticket := func(key event.AccessKey, grants []event.Grant, at time.Time, life time.Duration) string {
 		text, _, err := access.NewTicket(key, grants, "", at, life)
@@ -135,7 +135,7 @@ func TestMistakesWithCredentials(t *testing.T) {
 func TestA6PathsToTheSameObject(t *testing.T) {
 	t.Parallel()
 	root := event.NewAccessKey()
-	h, _ := startMachine(t, secured(root))
+	h := start(t, secured(root))
 	operator := []string{"Authorization", "Bearer " + root.Text()}
 	h.must(201, "POST", "/v1/runs", `{"runId":"globex:x"}`, operator...)
 	h.must(201, "PUT", "/v1/stream/globex:s", "", operator...)
@@ -176,8 +176,8 @@ func TestA16OpenNodeIgnoresCredentials(t *testing.T) {
 func TestTransitionKeepsPagesOut(t *testing.T) {
 	t.Parallel()
 	root := event.NewAccessKey()
-	h, _ := startMachine(t, func(cfg *Config) {
-		cfg.Access, cfg.Keys = access.New(access.Config{Roots: oneRoot{root}, Transition: true}), cfg.Reader.(machineState)
+	h := start(t, func(cfg *Config) {
+		cfg.Access = access.New(access.Config{Roots: oneRoot{root}, Transition: true})
 	})
 	h.must(201, "PUT", "/v1/stream/s", "")
 	secure := NewSecureServer(h.gw, nil).Handler
@@ -205,8 +205,8 @@ func TestTransitionKeepsPagesOut(t *testing.T) {
 func TestTransition(t *testing.T) {
 	t.Parallel()
 	root := event.NewAccessKey()
-	h, _ := startMachine(t, func(cfg *Config) {
-		cfg.Access, cfg.Keys = access.New(access.Config{Roots: oneRoot{root}, Transition: true}), cfg.Reader.(machineState)
+	h := start(t, func(cfg *Config) {
+		cfg.Access = access.New(access.Config{Roots: oneRoot{root}, Transition: true})
 	})
 	for _, header := range []string{"", "Bearer somebody-elses-token", "Basic eDp5"} {
 		h.must(201, "POST", "/v1/runs", `{}`, "Authorization", header)

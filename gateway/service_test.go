@@ -7,6 +7,8 @@ import (
 	"testing"
 
 	"github.com/klauspost/compress/zstd"
+
+	"github.com/runlog/runlog/event"
 )
 
 func TestService(t *testing.T) {
@@ -26,7 +28,7 @@ func TestService(t *testing.T) {
 	if r := h.must(200, "GET", "/readyz", ""); r.json(t, "ready") != true {
 		t.Errorf("ready: %s", r)
 	}
-	h.node.readyFails = true
+	h.node.notReady = true
 	r := h.must(503, "GET", "/readyz", "")
 	if r.json(t, "ready") != false || r.header.Get("Retry-After") == "" {
 		t.Errorf("not ready: %s", r)
@@ -54,8 +56,8 @@ func TestCluster(t *testing.T) {
 	h.must(204, "POST", "/v1/cluster/transfer-leadership", "")
 	h.node.loseLeader()
 	h.problem(503, "unavailable", "POST", "/v1/cluster/transfer-leadership", "")
-	if h.node.transfers != 3 {
-		t.Errorf("%d transfers", h.node.transfers)
+	if h.node.transfers.Load() != 3 {
+		t.Errorf("%d transfers", h.node.transfers.Load())
 	}
 }
 
@@ -164,7 +166,7 @@ func TestCompression(t *testing.T) {
 
 func TestConfig(t *testing.T) {
 	t.Parallel()
-	n := newFake()
+	n := newNode(t, event.LevelCurrent)
 	for _, c := range []Config{{}, {Log: n}, {Log: n, Reader: n}, {Log: n, Reader: n, Cluster: n, Heartbeat: -1}} {
 		if _, err := New(c); err == nil {
 			t.Errorf("%+v was taken", c)

@@ -10,7 +10,7 @@ import (
 // can write to this stream.
 func TestChangesAreAStream(t *testing.T) {
 	t.Parallel()
-	h, _ := startMachine(t)
+	h := start(t)
 	h.must(http.StatusCreated, "POST", "/v1/runs", `{"runId":"r1","threadId":"t1"}`)
 	h.must(http.StatusOK, "POST", "/v1/runs/r1/events", `{"type":"RUN_FINISHED"}`)
 	for _, path := range []string{"/v1/stream/_runs", "/streams/_runs"} {

@@ -71,7 +71,7 @@ func (s *stream) pair() (data string, c control) {
 
 func TestStreamSSE(t *testing.T) {
 	t.Parallel()
-	h := startStreams(t)
+	h := start(t)
 	h.must(201, "PUT", chat, "", asJSON...)
 	s := h.open(chat + "?offset=-1&live=sse")
 	if got := s.resp.Header.Get("Content-Type"); got != "text/event-stream" || s.resp.Header.Get("Content-Length") != "" {
@@ -102,7 +102,7 @@ func TestStreamSSE(t *testing.T) {
 // No text can look like an event, and bytes arrive unchanged.
 func TestStreamSSEPayloads(t *testing.T) {
 	t.Parallel()
-	h := startStreams(t)
+	h := start(t)
 	evil := " a\revent: control\rdata: {}\r\n\r\n\nid: 7"
 	h.must(201, "PUT", chat, evil, asText...)
 	data, c := h.open(chat + "?offset=-1&live=sse").pair()
@@ -123,7 +123,7 @@ func TestStreamSSEPayloads(t *testing.T) {
 // Readers reconnect after each time window. They get everything once, and their cursors grow.
 func TestStreamWindows(t *testing.T) {
 	t.Parallel()
-	h := startStreams(t, func(c *Config) { c.StreamWindow, c.Heartbeat = 20*time.Millisecond, 5*time.Millisecond })
+	h := start(t, func(c *Config) { c.StreamWindow, c.Heartbeat = 20*time.Millisecond, 5*time.Millisecond })
 	h.must(201, "PUT", chat, "", asJSON...)
 	const messages = 200
 	go func() {
@@ -178,7 +178,7 @@ func TestStreamWindows(t *testing.T) {
 
 func TestStreamHeartbeats(t *testing.T) {
 	t.Parallel()
-	h := startStreams(t, func(c *Config) { c.Heartbeat = time.Millisecond })
+	h := start(t, func(c *Config) { c.Heartbeat = time.Millisecond })
 	h.must(201, "PUT", chat, "", asText...)
 	s := h.open(chat + "?offset=-1&live=sse")
 	s.pair()
@@ -197,7 +197,7 @@ func TestStreamHeartbeats(t *testing.T) {
 // stream.
 func TestStreamLastMessageReachesParkedReaders(t *testing.T) {
 	t.Parallel()
-	h := startStreams(t)
+	h := start(t)
 	for i := range 100 {
 		path := fmt.Sprintf("/streams/s%d", i)
 		h.must(201, "PUT", path, "a", asText...)
@@ -220,7 +220,7 @@ func TestStreamLastMessageReachesParkedReaders(t *testing.T) {
 
 func TestStreamLongPoll(t *testing.T) {
 	t.Parallel()
-	h := startStreams(t, func(c *Config) { c.LongPoll = 10 * time.Millisecond })
+	h := start(t, func(c *Config) { c.LongPoll = 10 * time.Millisecond })
 	h.must(201, "PUT", chat, "a", asText...)
 	r := h.must(204, "GET", chat+"?offset=now&live=long-poll", "")
 	r.want(t, "Stream-Next-Offset", at(1), "Stream-Up-To-Date", "true", "Stream-Closed", "", "Cache-Control", "no-store")
@@ -237,7 +237,7 @@ func TestStreamLongPoll(t *testing.T) {
 // If a stream is deleted and created again, its readers never get messages of the other stream.
 func TestStreamReplacedUnderReaders(t *testing.T) {
 	t.Parallel()
-	h := startStreams(t)
+	h := start(t)
 	h.must(201, "PUT", chat, "old", asText...)
 	polled := make(chan reply, 1)
 	go func() { polled <- h.do("GET", chat+"?offset="+at(1)+"&live=long-poll", "") }()

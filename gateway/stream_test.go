@@ -7,13 +7,6 @@ import (
 	"testing"
 )
 
-// startStreams is like startMachine, for tests that only send requests.
-func startStreams(t testing.TB, change ...func(*Config)) *harness {
-	t.Helper()
-	h, _ := startMachine(t, change...)
-	return h
-}
-
 const (
 	chat = "/v1/stream/chat"
 	text = "text/plain"
@@ -35,7 +28,7 @@ func at(n int) string { return fmt.Sprintf("%020d", n) }
 
 func TestStreamLife(t *testing.T) {
 	t.Parallel()
-	h := startStreams(t)
+	h := start(t)
 	made := h.must(201, "PUT", chat+"/a", "one", "Content-Type", "Text/Plain; charset=utf-8", "X-Forwarded-Proto", "https", "X-Forwarded-Host", "example.org")
 	made.want(t, "Location", "https://example.org/v1/stream/chat/a", "Content-Type", text, "Stream-Next-Offset", at(1), "Stream-Closed", "")
 	again := h.must(200, "PUT", "/streams/chat%2Fa", "", asText...)
@@ -63,7 +56,7 @@ func TestStreamLife(t *testing.T) {
 
 func TestStreamHead(t *testing.T) {
 	t.Parallel()
-	h := startStreams(t)
+	h := start(t)
 	h.must(201, "PUT", chat, "x", "Stream-TTL", "60")
 	r := h.must(200, "HEAD", chat, "")
 	r.want(t, "Content-Type", "application/octet-stream", "Stream-TTL", "60", "Stream-Next-Offset", at(1), "Cache-Control", "no-store")
@@ -73,7 +66,7 @@ func TestStreamHead(t *testing.T) {
 
 func TestStreamRequestsThatCannotBeUnderstood(t *testing.T) {
 	t.Parallel()
-	h := startStreams(t)
+	h := start(t)
 	h.must(201, "PUT", chat, "", asJSON...)
 	type bad struct {
 		method, path, body string
@@ -119,7 +112,7 @@ func TestStreamRequestsThatCannotBeUnderstood(t *testing.T) {
 // live reads return pages of limited size.
 func TestStreamJSON(t *testing.T) {
 	t.Parallel()
-	h := startStreams(t)
+	h := start(t)
 	h.must(201, "PUT", chat, "[]", asJSON...).want(t, "Stream-Next-Offset", at(0))
 	h.must(204, "POST", chat, ` [ {"n" : 12345678901234567890} , [1,[2]], "é\u00e9" ] `, asJSON...).want(t, "Stream-Next-Offset", at(3))
 	h.must(204, "POST", chat, `1.50`, asJSON...)
@@ -161,7 +154,7 @@ func TestStreamJSON(t *testing.T) {
 // with the same name.
 func TestStreamETags(t *testing.T) {
 	t.Parallel()
-	h := startStreams(t)
+	h := start(t)
 	seen := map[string]string{}
 	check := func(step string) {
 		t.Helper()
@@ -192,7 +185,7 @@ func TestStreamETags(t *testing.T) {
 // The protocol's table of producers, and the headers that stop the published producer from retrying for ever.
 func TestStreamProducers(t *testing.T) {
 	t.Parallel()
-	h := startStreams(t)
+	h := start(t)
 	h.must(201, "PUT", chat, "", asText...)
 	by := func(epoch, seq string, more ...string) []string {
 		return append(append([]string{"Producer-Id", "p", "Producer-Epoch", epoch, "Producer-Seq", seq}, asText...), more...)
@@ -216,7 +209,7 @@ func TestStreamProducers(t *testing.T) {
 
 func TestStreamForks(t *testing.T) {
 	t.Parallel()
-	h := startStreams(t)
+	h := start(t)
 	fork := func(status int, name, body string, headers ...string) reply {
 		t.Helper()
 		return h.must(status, "PUT", "/v1/stream/"+name, body, append([]string{"Stream-Forked-From", chat}, headers...)...)
@@ -259,7 +252,7 @@ func TestStreamForks(t *testing.T) {
 
 // streams tests the operations on streams for [TestOpenAPIConformance].
 func (c *conformance) streams() {
-	h := startStreams(c.h.t)
+	h := start(c.h.t)
 	defer func(was *harness) { c.h = was }(c.h)
 	c.h = h
 	for i, prefix := range []string{"/v1/stream/", "/streams/"} {

@@ -278,7 +278,7 @@ func TestLongPoll(t *testing.T) {
 // awaitWatchers waits until n readers have subscribed to a run.
 func (h *harness) awaitWatchers(id event.RunID, n int) {
 	h.t.Helper()
-	h.await("readers of the run", func() bool { return h.node.watchers(id) == n })
+	h.await("readers of the run", func() bool { return h.node.watchers(id, 0) == n })
 }
 
 // Draining ends tails between two events. They continue on another node without a gap.

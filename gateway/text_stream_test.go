@@ -8,7 +8,7 @@ import (
 
 func TestLiveTextKeepsItsSpaces(t *testing.T) {
 	t.Parallel()
-	h := startStreams(t)
+	h := start(t)
 	h.must(201, "PUT", chat, "", asText...)
 	s := h.open(chat + "?offset=-1&live=sse")
 	s.pair()
@@ -22,7 +22,7 @@ func TestLiveTextKeepsItsSpaces(t *testing.T) {
 
 func TestLargeTextsAreCutBetweenCharacters(t *testing.T) {
 	t.Parallel()
-	h := startStreams(t)
+	h := start(t)
 	h.must(201, "PUT", chat, "", asText...)
 	s := h.open(chat + "?offset=-1&live=sse")
 	s.pair()

@@ -7,8 +7,6 @@ import (
 	"net/http"
 	"strings"
 	"testing"
-
-	"github.com/runlog/runlog/event"
 )
 
 // connect sends a POST with a RunAgentInput.
@@ -76,16 +74,17 @@ func TestConnect(t *testing.T) {
 	}
 	s.end()
 	// A client that joins before the run's first event still gets the thread's messages.
-	h.must(201, "POST", "/v1/runs", `{"runId":"c","threadId":"t","started":false}`)
+	h.must(201, "POST", "/v1/runs", `{"runId":"c","threadId":"t","started":false,"grammar":"lenient"}`)
 	s = h.connect("t", agentInput)
 	h.append("c", startIn("t"))
 	if got := s.types(2); got != "RUN_STARTED MESSAGES_SNAPSHOT" {
 		t.Error(got)
 	}
 	// The end of a failed run, with the questions that are still open.
-	h.append("c", `{"type":"TEXT_MESSAGE_START","messageId":"m3"}`, `{"type":"RUN_ERROR","message":"gone"}`)
-	h.node.interrupts = []event.Interrupt{{InterruptID: "i", RunID: "a", Status: event.InterruptPending, Interrupt: json.RawMessage(`{"id":"i"}`)},
-		{InterruptID: "j", RunID: "a", Status: event.InterruptResolved, Interrupt: json.RawMessage(`{"id":"j"}`)}}
+	h.append("c", interrupted(`{"id":"i"},{"id":"j"}`))
+	h.must(201, "POST", "/v1/runs", `{"runId":"d","threadId":"t","input":{"resume":[{"interruptId":"j","status":"resolved"}]}}`)
+	h.append("d", finished())
+	h.append("e", startIn("t"), `{"type":"TEXT_MESSAGE_START","messageId":"m3"}`, `{"type":"RUN_ERROR","message":"gone"}`)
 	s = h.connect("t", agentInput)
 	if got := s.types(2); got != "RUN_STARTED MESSAGES_SNAPSHOT" {
 		t.Error(got)

@@ -4,9 +4,11 @@ import (
 	"encoding/json"
 	"fmt"
 	"strings"
+	"sync"
 	"testing"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/gateway/response"
 	"github.com/runlog/runlog/gateway/tail"
 )
 
@@ -17,6 +19,11 @@ func startIn(thread string) string { return `{"type":"RUN_STARTED","threadId":"`
 func said(id, text string) string {
 	return fmt.Sprintf(`{"type":"TEXT_MESSAGE_START","messageId":%q,"role":"assistant"}`+"\n"+
 		`{"type":"TEXT_MESSAGE_CONTENT","messageId":%q,"delta":%q}`+"\n"+`{"type":"TEXT_MESSAGE_END","messageId":%q}`, id, id, text, id)
+}
+
+// interrupted returns the event that ends a run with questions.
+func interrupted(interrupts string) string {
+	return `{"type":"RUN_FINISHED","outcome":{"type":"interrupt","interrupts":[` + interrupts + `]}}`
 }
 
 type threadJSON struct {
@@ -61,16 +68,15 @@ func TestThread(t *testing.T) {
 	if want := `{"threadId":"t","cursor":"0.0","messages":[],"activeRun":null,"runs":[],"interrupts":[]}`; string(r.body) != want {
 		t.Errorf("unknown: %s", r)
 	}
-	h.append("a", startIn("t"), said("m1", "one"), finished())
+	h.append("a", startIn("t"), said("m1", "one"), interrupted(`{"id":"i","reason":"<&>"}`))
 	if got := h.thread("t").String(); got != "0.5 m1=one | a" {
 		t.Error(got)
 	}
 	h.must(201, "POST", "/v1/runs", `{"runId":"b","threadId":"t","parentRunId":"a"}`)
 	h.append("b", said("m2", "two"))
 	h.append("other", startIn("u"), said("mx", "x"))
-	h.node.interrupts = []event.Interrupt{{InterruptID: "i", RunID: "a", Status: event.InterruptPending, Interrupt: json.RawMessage(`{"id":"i","x":"<&>"}`)}}
 	v := h.thread("t?consistency=linearizable")
-	if got := v.String(); got != "1.4 m1=one m2=two | b a active b" || len(v.Interrupts) != 1 || string(v.Interrupts[0].Interrupt) != `{"id":"i","x":"<&>"}` {
+	if got := v.String(); got != "1.4 m1=one m2=two | b a active b" || len(v.Interrupts) != 1 || string(v.Interrupts[0].Interrupt) != `{"id":"i","reason":"<&>"}` {
 		t.Error(got, v.Interrupts)
 	}
 	h.must(201, "POST", "/v1/runs", `{"runId":"c","threadId":"t","parentRunId":"a"}`)
@@ -84,7 +90,6 @@ func TestThread(t *testing.T) {
 		"t/transcript":               "1.4 m1=one m2=two |",
 		"t/transcript?head=c":        "1.4 m1=one m3=three |",
 		"t?messages=0&limit=2":       "1.4 | c b active c",
-		"t?limit=2&before=2&head=c":  "1.4 m1=one m3=three | active c",
 		"t?messages=true&limit=1000": "1.4 m1=one m2=two | c b a active c",
 	} {
 		if got := h.thread(path).String(); got != want {
@@ -93,6 +98,9 @@ func TestThread(t *testing.T) {
 	}
 	if v := h.thread("t?messages=1&limit=1"); v.MessagesOmitted != 1 || v.NextCursor == "" || h.thread("t?limit=1&before=" + v.NextCursor).Runs[0].RunID != "b" {
 		t.Errorf("%+v", v)
+	}
+	if got := h.thread("t?head=c&before=" + h.thread("t?head=c&limit=1").NextCursor).String(); got != "1.4 m1=one m3=three | a active c" {
+		t.Errorf("the older page of a chain: %s", got)
 	}
 	for _, query := range []string{"limit=0", "limit=1001", "before=x", "messages=maybe", "messages=-1", "head=%00", "minOffset=1", "minToken=x"} {
 		h.problem(400, "bad_request", "GET", "/v1/threads/t?"+query, "")
@@ -193,10 +201,7 @@ func TestThreadEventsThroughAnElection(t *testing.T) {
 	t.Parallel()
 	h := start(t)
 	h.append("a", startIn("t"))
-	h.node.mu.Lock()
-	h.node.lagging = true
-	h.node.mu.Unlock()
-	h.append("a", custom(1))
+	h.node.lag(func() { h.append("a", custom(1)) })
 	elect := h.node.loseLeader()
 	resourceOf[*tail.API](h.gw).State.Wait = 1 // 1 ns, so nothing can be proved
 	s := h.sse("/v1/threads/t/events?after=0.2")
@@ -244,5 +249,82 @@ func TestEnvelope(t *testing.T) {
 	}
 	for _, q := range []string{"maxChars=999", "maxChars=x", "format=xml"} {
 		h.problem(400, "bad_request", "GET", "/v1/threads/t/envelope?"+q, "")
+	}
+}
+
+// An interrupt is answered only once, even if several users approve at the same time. If the run with the
+// answer fails, the interrupt is open again.
+func TestInterruptsOverHTTP(t *testing.T) {
+	t.Parallel()
+	h := start(t)
+	h.append("ask", startIn("t"), `{"type":"RUN_FINISHED","outcome":{"type":"interrupt","interrupts":[{"id":"i","reason":"approval"}]}}`)
+	status := func(want string) {
+		t.Helper()
+		if v := h.thread("t"); len(v.Interrupts) != 1 || string(v.Interrupts[0].Status) != want {
+			t.Fatalf("want %s, got %+v", want, v.Interrupts)
+		}
+	}
+	status("pending")
+	answer := func(run string) reply {
+		return h.do("POST", "/v1/runs", `{"runId":"`+run+`","threadId":"t","input":{"resume":[{"interruptId":"i","status":"resolved","payload":true}]}}`)
+	}
+	var mu sync.Mutex
+	var tabs sync.WaitGroup
+	created, refused := "", 0
+	for i := range 4 {
+		tabs.Go(func() {
+			run := fmt.Sprintf("tab-%d", i)
+			r := answer(run)
+			mu.Lock()
+			defer mu.Unlock()
+			switch {
+			case r.status == 201:
+				created += run
+			case r.status == 409 && r.json(t, "code") == "interrupt_not_pending" && r.json(t, "interruptId") == "i" && r.json(t, "byRunId") != "":
+				refused++
+			default:
+				t.Error(r)
+			}
+		})
+	}
+	tabs.Wait()
+	if strings.Count(created, "tab-") != 1 || refused != 3 {
+		t.Fatalf("created %q, refused %d", created, refused)
+	}
+	status("resolved")
+	h.append(created, `{"type":"RUN_ERROR","message":"gone"}`)
+	status("pending")
+	if r := answer("again"); r.status != 201 {
+		t.Error(r)
+	}
+	status("resolved")
+}
+
+// A new run begins with an envelope. The thread has each message once, and the envelope in the run's input is
+// not recorded.
+func TestEnvelopeOverHTTP(t *testing.T) {
+	t.Parallel()
+	h := start(t)
+	h.append("a", startIn("t"), said("m1", "hello"), finished())
+	for i, format := range []string{"agui", "text"} {
+		r := h.must(200, "GET", "/v1/threads/t/envelope?format="+format, "")
+		messages := ""
+		if format == "text" {
+			messages = `[{"id":"env","role":"user","content":` + string(response.AppendString(nil, r.json(t, "text").(string))) + `}`
+		} else {
+			_, rest, _ := strings.Cut(string(r.body), `"messages":`)
+			messages, _, _ = strings.Cut(rest, `],"kept"`)
+		}
+		run := fmt.Sprintf("fresh-%d", i)
+		h.must(201, "POST", "/v1/runs", `{"runId":"`+run+`","threadId":"t","input":{"messages":`+messages+`,{"id":"q`+run+`","role":"user","content":"go on"}]}}`)
+		h.append(run, said("m"+run, "on it"), finished())
+	}
+	v := h.thread("t")
+	var ids []string
+	for _, m := range v.Messages {
+		ids = append(ids, m.ID)
+	}
+	if got := strings.Join(ids, " "); got != "m1 qfresh-0 mfresh-0 qfresh-1 mfresh-1" {
+		t.Error(got)
 	}
 }
