@@ -166,7 +166,7 @@ func TestCommands(t *testing.T) {
 func declared(t *testing.T) map[string]bool {
 	t.Helper()
 	names := map[string]bool{}
-	for _, folder := range []string{"event", "projection", "fsm", "fsm/*", "raftlog", "raftlog/*", "gateway", "gateway/*", "client", "cmd/runlog"} {
+	for _, folder := range []string{"event", "projection", "fsm", "fsm/*", "raftlog", "raftlog/*", "gateway", "gateway/*", "client", "server"} {
 		files, err := filepath.Glob(filepath.Join(root, folder, "*.go"))
 		if err != nil || len(files) == 0 {
 			t.Fatalf("no files in %s: %v", folder, err)
@@ -316,7 +316,7 @@ var foreign = regexp.MustCompile(`^(heartbeat timeout reached|failed to (make|co
 func TestMessages(t *testing.T) {
 	t.Parallel()
 	var source strings.Builder
-	for _, folder := range []string{"cmd", "event", "fsm", "host", "internal", "raftlog", "secure"} {
+	for _, folder := range []string{"cmd", "server", "event", "fsm", "host", "internal", "raftlog", "secure"} {
 		err := filepath.WalkDir(filepath.Join(root, folder), func(path string, d fs.DirEntry, err error) error {
 			if err == nil && strings.HasSuffix(path, ".go") && !strings.HasSuffix(path, "_test.go") {
 				source.WriteString(page(t, path))

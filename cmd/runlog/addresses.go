@@ -2,13 +2,16 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"net"
 	"net/netip"
 	"net/url"
 	"slices"
+	"strings"
 	"time"
 
+	"github.com/runlog/runlog/cmd/runlog/internal/cli"
 	"github.com/runlog/runlog/internal/address"
 	"github.com/runlog/runlog/raftlog"
 	"github.com/runlog/runlog/raftlog/datadir"
@@ -19,14 +22,17 @@ func (c *serveCmd) checkAddresses() error {
 	for _, a := range [][2]string{{"--http", c.HTTP}, {"--raft", c.Raft}} {
 		flag, addr := a[0], a[1]
 		if err := address.Check(addr); err != nil {
-			return usageError(flag + " " + err.Error())
+			return cli.UsageError(flag + " " + err.Error())
 		}
 		if !address.Loopback(addr) && c.Secure == nil && !c.Insecure {
-			return usageError(fmt.Sprintf("%s %s can be reached from other machines: set --secure, so that they need a credential; --insecure allows it without one", flag, addr))
+			return cli.UsageError(fmt.Sprintf("%s %s can be reached from other machines: set --secure, so that they need a credential; --insecure allows it without one", flag, addr))
 		}
 	}
+	if err := address.Check(c.MetricsAddr); err != nil && c.MetricsAddr != "" {
+		return cli.UsageError("--metrics-addr " + err.Error())
+	}
 	if c.DebugAddr != "" && !address.Loopback(c.DebugAddr) {
-		return usageError("--debug-addr must be a loopback address")
+		return cli.UsageError("--debug-addr must be a loopback address")
 	}
 	for _, a := range [][2]string{{"--advertise-http", c.AdvertiseHTTP}, {"--advertise-raft", c.AdvertiseRaft}} {
 		flag, addr := a[0], a[1]
@@ -34,10 +40,10 @@ func (c *serveCmd) checkAddresses() error {
 			continue
 		}
 		if err := address.Check(addr); err != nil {
-			return usageError(flag + " " + err.Error())
+			return cli.UsageError(flag + " " + err.Error())
 		}
 		if address.Any(addr) {
-			return usageError(fmt.Sprintf("%s %s is no address to connect to: use a name or an address of this machine", flag, addr))
+			return cli.UsageError(fmt.Sprintf("%s %s is no address to connect to: use a name or an address of this machine", flag, addr))
 		}
 	}
 	return nil
@@ -93,19 +99,11 @@ func checkReach(ctx context.Context, own string, raft, others []string) error {
 			continue
 		}
 		if leadsHome(own) {
-			return usageError(fmt.Sprintf("%s leads every machine to itself, so the node at %s cannot reach this one: set --advertise-raft to a name or an address that the other machines can reach", own, other))
+			return cli.UsageError(fmt.Sprintf("%s leads every machine to itself, so the node at %s cannot reach this one: set --advertise-raft to a name or an address that the other machines can reach", own, other))
 		}
-		return usageError(fmt.Sprintf("--bootstrap: %s leads every machine to itself, and %s is another machine: use a name or an address that all machines can reach", raft[home], other))
+		return cli.UsageError(fmt.Sprintf("--bootstrap: %s leads every machine to itself, and %s is another machine: use a name or an address that all machines can reach", raft[home], other))
 	}
 	return nil
-}
-
-// reachable returns an address at which this machine reaches a listener on addr.
-func reachable(addr string) string {
-	if _, port, err := net.SplitHostPort(addr); err == nil && address.Any(addr) {
-		return net.JoinHostPort("localhost", port)
-	}
-	return addr
 }
 
 // lookUpFor limits the time to look up the name of another node.
@@ -137,4 +135,39 @@ func onThisMachine(ctx context.Context, addr string) bool {
 			return err == nil && prefix.Addr().Unmap() == ip.Unmap()
 		})
 	})
+}
+
+// checkNodeID returns an error if a node cannot have this id. Ids are used in lists of members, so they must
+// not contain the separators.
+func checkNodeID(id string) error {
+	if id == "" || strings.ContainsFunc(id, func(r rune) bool { return r <= ' ' || r == 0x7f || strings.ContainsRune("=@,", r) }) {
+		return fmt.Errorf("node id %q must not be empty or contain white space, = @ or ,", id)
+	}
+	return nil
+}
+
+// parseMembers parses a list of members in the form n1=RAFT@HTTP. Two members must not share an id or an
+// address.
+func parseMembers(list []string) ([]raftlog.Member, error) {
+	members := make([]raftlog.Member, len(list))
+	taken := map[string]string{}
+	for i, s := range list {
+		id, addrs, ok := strings.Cut(s, "=")
+		raft, http, ok2 := strings.Cut(addrs, "@")
+		id, raft, http = strings.TrimSpace(id), strings.TrimSpace(raft), strings.TrimSpace(http)
+		if !ok || !ok2 || id == "" || raft == "" || http == "" {
+			return nil, fmt.Errorf("member %q is not ID=RAFT@HTTP", s)
+		}
+		if err := errors.Join(checkNodeID(id), address.Check(raft), address.Check(http)); err != nil {
+			return nil, fmt.Errorf("member %q: %w", s, err)
+		}
+		for _, own := range []string{id, raft, http} {
+			if other, twice := taken[own]; twice {
+				return nil, fmt.Errorf("members %q and %q share %s", other, s, own)
+			}
+			taken[own] = s
+		}
+		members[i] = raftlog.Member{ID: id, Raft: raft, HTTP: http}
+	}
+	return members, nil
 }

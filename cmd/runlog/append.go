@@ -10,6 +10,7 @@ import (
 
 	"github.com/runlog/runlog/client"
 	"github.com/runlog/runlog/client/eventfile"
+	"github.com/runlog/runlog/cmd/runlog/internal/cli"
 	"github.com/runlog/runlog/event"
 )
 
@@ -17,7 +18,7 @@ import (
 type appendCmd struct {
 	RunID event.RunID `arg:"" name:"run" help:"The run's id."`
 	File  string      `arg:"" optional:"" default:"-" help:"File of events: one per line, a JSON array or a saved event stream. - means standard input."`
-	connection
+	cli.Connection
 	Create   bool    `help:"Create the run if it does not exist. Without this flag, the run is created only if the first event is RUN_STARTED."`
 	Thread   string  `type:"word" help:"With --create: the run's thread." placeholder:"ID"`
 	Epoch    *uint64 `help:"The current epoch of the run. Required if the run has ever had a lease." placeholder:"N"`
@@ -32,20 +33,20 @@ const appendPatience = 20 * time.Second
 
 // Run appends until the input ends. It checks a file first, and writes nothing if any line is invalid. It sends
 // events from a pipe as they arrive; events that arrive together are sent together.
-func (c *appendCmd) Run(ctx context.Context, t *terminal) error {
-	cl, err := c.patient(appendPatience)
+func (c *appendCmd) Run(ctx context.Context, t *cli.Terminal) error {
+	cl, err := c.PatientClient(appendPatience)
 	if err != nil {
 		return err
 	}
 	if c.Batch < 1 || c.Batch > event.MaxBatchEvents {
-		return usageError(fmt.Sprintf("--batch must be between 1 and %d", event.MaxBatchEvents))
+		return cli.UsageError(fmt.Sprintf("--batch must be between 1 and %d", event.MaxBatchEvents))
 	}
-	in, err := openEvents(c.File, t)
+	in, err := cli.OpenEvents(c.File, t)
 	if err != nil {
 		return err
 	}
 	defer in.Close()
-	if err := in.check(); err != nil {
+	if err := in.Check(); err != nil {
 		return fmt.Errorf("%w; nothing was written", err)
 	}
 	if c.Create {
@@ -55,7 +56,7 @@ func (c *appendCmd) Run(ctx context.Context, t *terminal) error {
 			return err
 		}
 	}
-	a := &appending{cmd: c, cl: cl, producer: event.Producer{ID: event.ProducerID(c.Producer)}, full: in.file || c.Producer != ""}
+	a := &appending{cmd: c, cl: cl, producer: event.Producer{ID: event.ProducerID(c.Producer)}, full: in.File || c.Producer != ""}
 	if a.producer.ID == "" {
 		a.producer.ID = event.ProducerID(rand.Text())
 	}
@@ -63,7 +64,7 @@ func (c *appendCmd) Run(ctx context.Context, t *terminal) error {
 		return err
 	}
 	if c.Output == "text" {
-		fmt.Fprintln(t.out, a.summary())
+		fmt.Fprintln(t.Out, a.summary())
 	}
 	return nil
 }
@@ -90,7 +91,7 @@ type appending struct {
 }
 
 func (a *appending) summary() string {
-	s := plural(a.events, "event") + " appended"
+	s := cli.Plural(a.events, "event") + " appended"
 	if a.events > 0 {
 		s += fmt.Sprintf(", offsets %d to %d", a.first, a.tail-1)
 	}
@@ -98,7 +99,7 @@ func (a *appending) summary() string {
 }
 
 // send appends the input in batches.
-func (a *appending) send(ctx context.Context, in io.Reader, t *terminal) error {
+func (a *appending) send(ctx context.Context, in io.Reader, t *cli.Terminal) error {
 	ahead := eventfile.ReadAhead(in)
 	defer ahead.Stop() // a blocked read ends only with the process
 	for {
@@ -113,7 +114,7 @@ func (a *appending) send(ctx context.Context, in io.Reader, t *terminal) error {
 				return a.stopped(err, batch)
 			}
 			if a.cmd.Output == "json" {
-				if err := printJSONLine(t.out, done); err != nil {
+				if err := cli.PrintJSONLine(t.Out, done); err != nil {
 					return err
 				}
 			}

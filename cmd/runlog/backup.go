@@ -8,18 +8,19 @@ import (
 	"os"
 	"path/filepath"
 
+	"github.com/runlog/runlog/cmd/runlog/internal/cli"
 	"github.com/runlog/runlog/fsm/stored"
 )
 
 // backupCmd copies the cluster's state into a file.
 type backupCmd struct {
-	connection
+	cli.Connection
 	Output string `short:"o" env:"-" help:"The file to write. Default: standard output." default:"-" placeholder:"FILE"`
 }
 
 // Run writes the backup. An output file gets its name only when it is complete and checked.
-func (c *backupCmd) Run(ctx context.Context, t *terminal) (err error) {
-	cl, err := c.client()
+func (c *backupCmd) Run(ctx context.Context, t *cli.Terminal) (err error) {
+	cl, err := c.Client()
 	if err != nil {
 		return err
 	}
@@ -29,7 +30,7 @@ func (c *backupCmd) Run(ctx context.Context, t *terminal) (err error) {
 	}
 	defer body.Close()
 	if c.Output == "-" {
-		_, err = io.Copy(t.out, body)
+		_, err = io.Copy(t.Out, body)
 		return err
 	}
 	f, err := os.CreateTemp(filepath.Dir(c.Output), filepath.Base(c.Output)+".part-*")
@@ -50,10 +51,10 @@ func (c *backupCmd) Run(ctx context.Context, t *terminal) (err error) {
 	if err != nil {
 		return fmt.Errorf("backup: %w", err)
 	}
-	fmt.Fprintf(t.err, "%s: %s\n", oneLine(c.Output), describe(info))
+	fmt.Fprintf(t.Err, "%s: %s\n", cli.OneLine(c.Output), describe(info))
 	return nil
 }
 
 func describe(i stored.BackupInfo) string {
-	return fmt.Sprintf("cluster %s, index %d, state hash %s, %d run ids", oneLine(i.ClusterID), i.Index, oneLine(i.StateHash), i.Runs)
+	return fmt.Sprintf("cluster %s, index %d, state hash %s, %d run ids", cli.OneLine(i.ClusterID), i.Index, cli.OneLine(i.StateHash), i.Runs)
 }

@@ -5,24 +5,25 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/runlog/runlog/cmd/runlog/internal/cli"
 	"github.com/runlog/runlog/event"
 )
 
 // cancelCmd requests the end of a run.
 type cancelCmd struct {
 	RunID event.RunID `arg:"" name:"run" help:"The run's id."`
-	connection
+	cli.Connection
 	Reason string        `help:"The reason. It is stored in the replicated log." placeholder:"TEXT"`
 	Within time.Duration `help:"How long a host with a live lease has to end the run. After that the cluster ends it. Default: ${default}." default:"10s" placeholder:"DURATION"`
 	Output string        `short:"o" enum:"text,json" default:"text" help:"text or json."`
 }
 
 // Run sends the request and says who will end the run.
-func (c *cancelCmd) Run(ctx context.Context, t *terminal) error {
+func (c *cancelCmd) Run(ctx context.Context, t *cli.Terminal) error {
 	if c.Within < 0 {
-		return usageError("--within must not be negative")
+		return cli.UsageError("--within must not be negative")
 	}
-	cl, err := c.client()
+	cl, err := c.Client()
 	if err != nil {
 		return err
 	}
@@ -31,11 +32,11 @@ func (c *cancelCmd) Run(ctx context.Context, t *terminal) error {
 	case err != nil:
 		return err
 	case c.Output == "json":
-		return printJSONLine(t.out, run)
+		return cli.PrintJSONLine(t.Out, run)
 	case run.Lease != nil && run.Lease.State == event.LeaseStateHeld && c.Within > 0:
-		fmt.Fprintf(t.out, "cancel requested; %s has %s to end the run\n", oneLine(string(run.Lease.Holder)), c.Within)
+		fmt.Fprintf(t.Out, "cancel requested; %s has %s to end the run\n", cli.OneLine(string(run.Lease.Holder)), c.Within)
 	default:
-		fmt.Fprintln(t.out, "cancel requested; the cluster ends the run now")
+		fmt.Fprintln(t.Out, "cancel requested; the cluster ends the run now")
 	}
 	return nil
 }

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/runlog/runlog/client"
+	"github.com/runlog/runlog/cmd/runlog/internal/cli"
 )
 
 // clusterCmd groups the commands for the cluster itself.
@@ -22,13 +23,13 @@ type clusterCmd struct {
 
 // clusterStatusCmd prints the nodes.
 type clusterStatusCmd struct {
-	connection
+	cli.Connection
 	Output string `short:"o" enum:"text,json" default:"text" help:"text or json."`
 }
 
 // Run prints one line per node.
-func (c *clusterStatusCmd) Run(ctx context.Context, t *terminal) error {
-	cl, err := c.client()
+func (c *clusterStatusCmd) Run(ctx context.Context, t *cli.Terminal) error {
+	cl, err := c.Client()
 	if err != nil {
 		return err
 	}
@@ -37,14 +38,14 @@ func (c *clusterStatusCmd) Run(ctx context.Context, t *terminal) error {
 		return err
 	}
 	if c.Output == "json" {
-		return printJSON(t.out, cluster)
+		return cli.PrintJSON(t.Out, cluster)
 	}
 	leader := cluster.Leader
 	if leader == "" {
 		leader = "none"
 	}
-	fmt.Fprintf(t.out, "cluster %s, leader %s\n\n", cluster.ClusterID, leader)
-	tw := tabwriter.NewWriter(t.out, 0, 0, 2, ' ', 0)
+	fmt.Fprintf(t.Out, "cluster %s, leader %s\n\n", cluster.ClusterID, leader)
+	tw := tabwriter.NewWriter(t.Out, 0, 0, 2, ' ', 0)
 	fmt.Fprintln(tw, "NODE\tROLE\tVOTER\tAPPLIED\tLAG\tHTTP\tRAFT\tVERSION")
 	for _, n := range cluster.Nodes {
 		fmt.Fprintf(tw, "%s\t%s\t%t\t%d\t%d\t%s\t%s\t%s\n", n.ID, n.Role, n.Voter, n.AppliedIndex, n.Lag, n.HTTP, n.Raft, n.Version)
@@ -57,7 +58,7 @@ func (c *clusterStatusCmd) Run(ctx context.Context, t *terminal) error {
 }
 
 // printStates prints a warning if the nodes' states differ, which must never happen.
-func printStates(t *terminal, c *client.Cluster) {
+func printStates(t *cli.Terminal, c *client.Cluster) {
 	hashes := map[string]bool{}
 	for _, n := range c.Nodes {
 		if n.StateHash != "" {
@@ -67,18 +68,18 @@ func printStates(t *terminal, c *client.Cluster) {
 	if len(hashes) < 2 {
 		return
 	}
-	fmt.Fprintf(t.out, "\nThe nodes' states differ at entry %d:\n", c.ComparedIndex)
+	fmt.Fprintf(t.Out, "\nThe nodes' states differ at entry %d:\n", c.ComparedIndex)
 	for _, n := range c.Nodes {
-		fmt.Fprintf(t.out, "  %s  %s\n", n.ID, n.StateHash)
+		fmt.Fprintf(t.Out, "  %s  %s\n", n.ID, n.StateHash)
 	}
 }
 
 // clusterTransferCmd transfers the leadership.
-type clusterTransferCmd struct{ connection }
+type clusterTransferCmd struct{ cli.Connection }
 
 // Run sends the request and waits until another node leads.
-func (c *clusterTransferCmd) Run(ctx context.Context, t *terminal) error {
-	cl, err := c.client()
+func (c *clusterTransferCmd) Run(ctx context.Context, t *cli.Terminal) error {
+	cl, err := c.Client()
 	if err != nil {
 		return err
 	}
@@ -93,7 +94,7 @@ func (c *clusterTransferCmd) Run(ctx context.Context, t *terminal) error {
 	if err != nil {
 		return fmt.Errorf("%s was asked to hand over: %w", before.Leader, err)
 	}
-	fmt.Fprintf(t.out, "leader %s\n", leader)
+	fmt.Fprintf(t.Out, "leader %s\n", leader)
 	return nil
 }
 
@@ -125,8 +126,8 @@ func nextLeader(ctx context.Context, cl *client.Client, old string) (string, err
 
 // clientWithLeader returns a client when there is a leader. Only the leader can change the members. Without a
 // leader such a request would end with an unknown outcome.
-func (c *connection) clientWithLeader(ctx context.Context) (*client.Client, error) {
-	cl, err := c.client()
+func clientWithLeader(ctx context.Context, c *cli.Connection) (*client.Client, error) {
+	cl, err := c.Client()
 	if err != nil {
 		return nil, err
 	}

@@ -7,8 +7,10 @@ import (
 	"path/filepath"
 
 	"github.com/runlog/runlog/client"
+	"github.com/runlog/runlog/cmd/runlog/internal/cli"
 	"github.com/runlog/runlog/fsm/stored"
 	"github.com/runlog/runlog/internal/address"
+	"github.com/runlog/runlog/internal/dirlock"
 	"github.com/runlog/runlog/raftlog/datadir"
 	"github.com/runlog/runlog/raftlog/offline"
 )
@@ -16,48 +18,48 @@ import (
 // clusterAddCmd adds a node to the cluster.
 type clusterAddCmd struct {
 	ID string `arg:"" type:"word" help:"The node's id."`
-	connection
+	cli.Connection
 	Raft  string `help:"The node's address for the other nodes. The node must already listen there." type:"word" required:"" placeholder:"HOST:PORT"`
 	HTTP  string `name:"http" help:"The node's address for HTTP." type:"word" placeholder:"HOST:PORT"`
 	Voter bool   `help:"Make the node a voter when it has caught up." default:"true" negatable:""`
 }
 
 // Run sends the request and waits for the answer.
-func (c *clusterAddCmd) Run(ctx context.Context, t *terminal) error {
+func (c *clusterAddCmd) Run(ctx context.Context, t *cli.Terminal) error {
 	err := errors.Join(checkNodeID(c.ID), address.Check(c.Raft))
 	if c.HTTP != "" {
 		err = errors.Join(err, address.Check(c.HTTP))
 	}
 	if err != nil {
-		return usageError(err.Error())
+		return cli.UsageError(err.Error())
 	}
-	cl, err := c.clientWithLeader(ctx)
+	cl, err := clientWithLeader(ctx, &c.Connection)
 	if err != nil {
 		return err
 	}
 	if _, err := cl.AddNode(ctx, client.NewNode{ID: c.ID, Raft: c.Raft, HTTP: c.HTTP, Voter: c.Voter}); err != nil {
 		return err
 	}
-	fmt.Fprintf(t.out, "added %s\n", oneLine(c.ID))
+	fmt.Fprintf(t.Out, "added %s\n", cli.OneLine(c.ID))
 	return nil
 }
 
 // clusterRemoveCmd removes a node from the cluster.
 type clusterRemoveCmd struct {
 	ID string `arg:"" type:"word" help:"The node's id."`
-	connection
+	cli.Connection
 }
 
 // Run sends the request and waits for the answer.
-func (c *clusterRemoveCmd) Run(ctx context.Context, t *terminal) error {
-	cl, err := c.clientWithLeader(ctx)
+func (c *clusterRemoveCmd) Run(ctx context.Context, t *cli.Terminal) error {
+	cl, err := clientWithLeader(ctx, &c.Connection)
 	if err != nil {
 		return err
 	}
 	if err := cl.RemoveNode(ctx, c.ID); err != nil {
 		return err
 	}
-	fmt.Fprintf(t.out, "removed %s\n", oneLine(c.ID))
+	fmt.Fprintf(t.Out, "removed %s\n", cli.OneLine(c.ID))
 	return nil
 }
 
@@ -70,15 +72,15 @@ type clusterRecoverCmd struct {
 }
 
 // Run checks the node's state, changes its log, and prints the next steps.
-func (c *clusterRecoverCmd) Run(ctx context.Context, t *terminal) error {
+func (c *clusterRecoverCmd) Run(ctx context.Context, t *cli.Terminal) error {
 	if err := address.Check(c.Raft); err != nil {
-		return usageError("--raft " + err.Error())
+		return cli.UsageError("--raft " + err.Error())
 	}
-	lock, err := lockStopped(c.Data)
+	lock, err := dirlock.TakeStopped(c.Data)
 	if err != nil {
 		return err
 	}
-	defer lock.unlock()
+	defer lock.Release()
 	state, err := stored.VerifyState(ctx, filepath.Join(c.Data, "state"))
 	if err != nil {
 		return err
@@ -88,8 +90,8 @@ func (c *clusterRecoverCmd) Run(ctx context.Context, t *terminal) error {
 	if err != nil {
 		return err
 	}
-	fmt.Fprintf(t.out, "node %s is a cluster of its own: %s, was %s. Its log of %d entries is kept (%d of them are in its state).\n",
-		oneLine(c.ID), id, oneLine(state.ClusterID), last, state.Index)
-	fmt.Fprintln(t.out, "Start it as before, then start new nodes on empty directories with --join.")
+	fmt.Fprintf(t.Out, "node %s is a cluster of its own: %s, was %s. Its log of %d entries is kept (%d of them are in its state).\n",
+		cli.OneLine(c.ID), id, cli.OneLine(state.ClusterID), last, state.Index)
+	fmt.Fprintln(t.Out, "Start it as before, then start new nodes on empty directories with --join.")
 	return nil
 }

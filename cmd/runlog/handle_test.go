@@ -20,24 +20,24 @@ import (
 // nodes. Calls during a restart return their result or a named error. All written events can be read on every
 // node, once and in order.
 func TestHandleSurvivesRestarts(t *testing.T) {
+	if testing.Short() {
+		t.Skip("starts processes")
+	}
 	t.Parallel()
 	program := filepath.Join(t.TempDir(), "runlog")
 	if out, err := exec.Command("go", "build", "-o", program, ".").CombinedOutput(); err != nil {
 		t.Fatalf("build: %v\n%s", err, out)
 	}
-	nodes := localNodes(t.TempDir(), 1, 1)
-	if err := anyPorts(nodes); err != nil {
-		t.Fatal(err)
-	}
-	group, err := supervise.Start(supervise.Config{Program: program, Args: serveArgs(nodes), Nodes: nodes})
+	group, err := supervise.Local{Program: program}.Start()
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer group.Stop()
-	if err := ready(t.Context(), group); err != nil {
+	nodes := group.Nodes
+	if err := group.Ready(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	cl, err := client.New(client.Config{Servers: strings.Split(urls(nodes, ","), ",")})
+	cl, err := client.New(client.Config{Servers: strings.Split(supervise.URLs(nodes, ","), ",")})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -53,7 +53,7 @@ func TestHandleSurvivesRestarts(t *testing.T) {
 		check(t, group.Kill(t.Context(), n.ID))
 		w.write()
 		check(t, group.Restart(n.ID))
-		check(t, ready(t.Context(), group))
+		check(t, group.Ready(t.Context()))
 		w.write()
 	}
 	for _, n := range nodes {
@@ -68,7 +68,7 @@ func TestHandleSurvivesRestarts(t *testing.T) {
 	for _, n := range nodes {
 		check(t, group.Restart(n.ID))
 	}
-	check(t, ready(t.Context(), group))
+	check(t, group.Ready(t.Context()))
 	w.write()
 	if _, err := h.Finish(t.Context(), client.Finished{}); err != nil {
 		t.Fatal(err)

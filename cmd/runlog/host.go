@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/runlog/runlog/client"
+	"github.com/runlog/runlog/cmd/runlog/internal/cli"
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/gateway/request"
 	"github.com/runlog/runlog/host"
@@ -26,7 +27,7 @@ import (
 // hostCmd runs an agent on a cluster. It starts itself again with --worker: see package process.
 type hostCmd struct {
 	Listen string `help:"Where clients of the agent connect. Default: ${default}." type:"word" default:"127.0.0.1:2468" placeholder:"HOST:PORT"`
-	connection
+	cli.Connection
 	Agent       string `help:"The agent's name for clients. Default: the command's name." type:"word" placeholder:"NAME"`
 	Name        string `help:"This host's name. It must stay the same after a restart. Default: the machine's name and the agent's." type:"word" placeholder:"ID"`
 	Interrupted string `help:"What happens to a prompt whose host died: continue or fail." enum:"continue,fail" default:"continue"`
@@ -43,15 +44,15 @@ type hostCmd struct {
 const patience = 45 * time.Second
 
 // Run serves the agent until ctx is done.
-func (c *hostCmd) Run(ctx context.Context, t *terminal) error {
+func (c *hostCmd) Run(ctx context.Context, t *cli.Terminal) error {
 	if err := c.complete(); err != nil {
 		return err
 	}
-	cl, err := c.patient(patience)
+	cl, err := c.PatientClient(patience)
 	if err != nil {
 		return err
 	}
-	log := slog.New(slog.NewTextHandler(t.err, nil))
+	log := slog.New(slog.NewTextHandler(t.Err, nil))
 	prefix, err := c.prefix(ctx, cl)
 	if err != nil {
 		return err
@@ -60,19 +61,19 @@ func (c *hostCmd) Run(ctx context.Context, t *terminal) error {
 		return process.Work(ctx, host.Config{
 			Client: cl, Name: event.HolderID(c.Name), Agent: c.Agent, Prefix: prefix, Command: c.Command,
 			Interrupted: host.Interrupted(c.Interrupted), LeaseMs: c.LeaseMs, TakeoverMs: c.TakeoverMs, AcceptRuns: c.AcceptRuns,
-			AgentLog: t.err, Logger: log,
+			AgentLog: t.Err, Logger: log,
 		})
 	}
-	brief, err := c.client()
+	brief, err := c.Client()
 	if err != nil {
 		return err
 	}
 	parent := process.Parent{
 		Name: c.Name, Prefix: prefix, Listen: c.Listen, Servers: c.Server, Client: cl, LockClient: brief,
-		WorkerArgs: c.workerArgs, WorkerLog: t.err, Logger: log,
+		WorkerArgs: c.workerArgs, WorkerLog: t.Err, Logger: log,
 		Ready: func(addr net.Addr, servers []string) {
-			fmt.Fprintf(t.out, "ready http://%s\n", addr)
-			log.Info("a web page shows the runs of this host", "address", webPage(servers[0]))
+			fmt.Fprintf(t.Out, "ready http://%s\n", addr)
+			log.Info("a web page shows the runs of this host", "address", cli.WebPage(servers[0]))
 		},
 	}
 	return parent.Run(ctx)
@@ -81,36 +82,36 @@ func (c *hostCmd) Run(ctx context.Context, t *terminal) error {
 // complete checks the flags and sets missing ones.
 func (c *hostCmd) complete() error {
 	if len(c.Command) == 0 {
-		return usageError("which agent? Put its command after --, for example: runlog host -- opencode acp")
+		return cli.UsageError("which agent? Put its command after --, for example: runlog host -- opencode acp")
 	}
 	if _, _, err := net.SplitHostPort(c.Listen); err != nil {
-		return usageError(fmt.Sprintf("--listen %q is not host:port", c.Listen))
+		return cli.UsageError(fmt.Sprintf("--listen %q is not host:port", c.Listen))
 	}
 	if !address.Loopback(c.Listen) && !c.Insecure {
-		return usageError(fmt.Sprintf("--listen %s can be reached from other machines, nothing asks who is calling, and an agent runs commands; --insecure allows it", c.Listen))
+		return cli.UsageError(fmt.Sprintf("--listen %s can be reached from other machines, nothing asks who is calling, and an agent runs commands; --insecure allows it", c.Listen))
 	}
 	if _, err := exec.LookPath(c.Command[0]); err != nil {
-		return usageError(fmt.Sprintf("the agent cannot be started: %v", err))
+		return cli.UsageError(fmt.Sprintf("the agent cannot be started: %v", err))
 	}
 	c.Agent = cmp.Or(c.Agent, strings.TrimSuffix(filepath.Base(c.Command[0]), ".exe"))
 	if err := host.CheckAgent(c.Agent); err != nil {
-		return usageError(err.Error() + "; name it with --agent")
+		return cli.UsageError(err.Error() + "; name it with --agent")
 	}
 	if c.Name == "" {
 		machine, err := os.Hostname()
 		if err != nil {
-			return usageError(fmt.Sprintf("--name is needed: %v", err))
+			return cli.UsageError(fmt.Sprintf("--name is needed: %v", err))
 		}
 		c.Name = machine + "/" + c.Agent
 	}
 	if err := event.CheckID("--name", c.Name); err != nil {
-		return usageError(err.Error())
+		return cli.UsageError(err.Error())
 	}
 	if c.LeaseMs < 1000 || c.LeaseMs > request.MaxLeaseMs {
-		return usageError(fmt.Sprintf("--lease-ms %d must be between 1000 and %d", c.LeaseMs, request.MaxLeaseMs))
+		return cli.UsageError(fmt.Sprintf("--lease-ms %d must be between 1000 and %d", c.LeaseMs, request.MaxLeaseMs))
 	}
 	if c.TakeoverMs < 0 || c.TakeoverMs > request.MaxTakeoverMs {
-		return usageError(fmt.Sprintf("--takeover-ms %d must be between 0 and %d", c.TakeoverMs, request.MaxTakeoverMs))
+		return cli.UsageError(fmt.Sprintf("--takeover-ms %d must be between 0 and %d", c.TakeoverMs, request.MaxTakeoverMs))
 	}
 	return nil
 }

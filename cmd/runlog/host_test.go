@@ -3,6 +3,8 @@ package main
 import (
 	"strings"
 	"testing"
+
+	"github.com/runlog/runlog/cmd/runlog/internal/cli"
 )
 
 func TestHostFlags(t *testing.T) {
@@ -22,7 +24,7 @@ func TestHostFlags(t *testing.T) {
 		{"host --server ftp://x -- cat", "http://"},
 	} {
 		var out, err strings.Builder
-		code := run(t.Context(), strings.Fields(c.args), &terminal{strings.NewReader(""), &out, &err})
+		code := run(t.Context(), strings.Fields(c.args), &cli.Terminal{In: strings.NewReader(""), Out: &out, Err: &err})
 		if code != exitUsage || !strings.Contains(err.String(), c.says) {
 			t.Errorf("%s: exit code %d, %s", c.args, code, err.String())
 		}

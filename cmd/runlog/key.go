@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/runlog/runlog/client"
+	"github.com/runlog/runlog/cmd/runlog/internal/cli"
 	"github.com/runlog/runlog/event"
 )
 
@@ -40,7 +41,7 @@ func (f *grantFlags) grants() ([]event.Grant, error) {
 	object := event.Grant{Prefix: f.Prefix, Thread: event.ThreadID(f.Thread), Run: event.RunID(f.Run), Stream: event.StreamName(f.Stream)}
 	if f.Tenant != "" {
 		if f.Prefix != nil {
-			return nil, usageError("--tenant and --prefix cannot be used together")
+			return nil, cli.UsageError("--tenant and --prefix cannot be used together")
 		}
 		prefix := strings.TrimSuffix(f.Tenant, ":") + ":"
 		object.Prefix = &prefix
@@ -62,35 +63,35 @@ func (f *grantFlags) grants() ([]event.Grant, error) {
 	case len(object.May) > 0:
 		grants = append(grants, object)
 	case limited && len(whole.May) > 0:
-		return nil, usageError(strings.Join(f.May, ",") + " always applies to the whole cluster: leave out --tenant and the other limits")
+		return nil, cli.UsageError(strings.Join(f.May, ",") + " always applies to the whole cluster: leave out --tenant and the other limits")
 	}
 	if len(whole.May) > 0 {
 		grants = append(grants, whole)
 	}
 	if err := event.CheckGrants(grants); err != nil {
-		return nil, usageError("the flags " + err.Error())
+		return nil, cli.UsageError("the flags " + err.Error())
 	}
 	return grants, nil
 }
 
 type keyCreateCmd struct {
 	Name string `arg:"" help:"A name for people, such as acme-backend."`
-	connection
+	cli.Connection
 	grantFlags
 	Expires time.Duration `help:"How long the key is valid, such as 720h. Default: until it is revoked." placeholder:"DURATION"`
 	Output  string        `short:"o" env:"-" help:"Write an access file for the program, with the servers and the CA. Default: print the key." placeholder:"FILE"`
 }
 
 // Run creates a key and prints it, or writes it to a new file.
-func (c *keyCreateCmd) Run(ctx context.Context, t *terminal) (err error) {
+func (c *keyCreateCmd) Run(ctx context.Context, t *cli.Terminal) (err error) {
 	grants, err := c.grants()
 	if err != nil {
 		return err
 	}
 	if c.Expires < 0 {
-		return usageError("--expires must not be negative")
+		return cli.UsageError("--expires must not be negative")
 	}
-	cl, err := c.client()
+	cl, err := c.Client()
 	if err != nil {
 		return err
 	}
@@ -109,11 +110,11 @@ func (c *keyCreateCmd) Run(ctx context.Context, t *terminal) (err error) {
 		return err
 	}
 	if file == nil {
-		fmt.Fprintln(t.out, key)
-		fmt.Fprintf(t.err, "This is the only time that the key %s is shown.\n", id)
+		fmt.Fprintln(t.Out, key)
+		fmt.Fprintf(t.Err, "This is the only time that the key %s is shown.\n", id)
 		return nil
 	}
-	own, err := c.read()
+	own, err := c.ReadAccess()
 	if err != nil {
 		return err
 	}
@@ -121,21 +122,21 @@ func (c *keyCreateCmd) Run(ctx context.Context, t *terminal) (err error) {
 	if own != nil {
 		access.CA = own.CA
 	}
-	if err := printJSON(file, access); err != nil {
+	if err := cli.PrintJSON(file, access); err != nil {
 		return err
 	}
-	fmt.Fprintf(t.err, "The key %s is in %s.\n", id, oneLine(c.Output))
+	fmt.Fprintf(t.Err, "The key %s is in %s.\n", id, cli.OneLine(c.Output))
 	return nil
 }
 
 type keyListCmd struct {
-	connection
+	cli.Connection
 	Output string `short:"o" enum:"text,json" default:"text" help:"text or json."`
 }
 
 // Run lists the keys that the caller may see.
-func (c *keyListCmd) Run(ctx context.Context, t *terminal) error {
-	cl, err := c.client()
+func (c *keyListCmd) Run(ctx context.Context, t *cli.Terminal) error {
+	cl, err := c.Client()
 	if err != nil {
 		return err
 	}
@@ -144,9 +145,9 @@ func (c *keyListCmd) Run(ctx context.Context, t *terminal) error {
 		return err
 	}
 	if c.Output == "json" {
-		return printJSON(t.out, keys)
+		return cli.PrintJSON(t.Out, keys)
 	}
-	w := tabwriter.NewWriter(t.out, 0, 0, 2, ' ', 0)
+	w := tabwriter.NewWriter(t.Out, 0, 0, 2, ' ', 0)
 	fmt.Fprintln(w, "ID\tNAME\tEXPIRES\tGRANTS")
 	for _, k := range keys {
 		expires := "never"
@@ -157,23 +158,23 @@ func (c *keyListCmd) Run(ctx context.Context, t *terminal) error {
 		for i := range k.Grants {
 			grants = append(grants, k.Grants[i].String())
 		}
-		fmt.Fprintf(w, "%s\t%s\t%s\t%s\n", k.ID, oneLine(k.Name), expires, oneLine(strings.Join(grants, "; ")))
+		fmt.Fprintf(w, "%s\t%s\t%s\t%s\n", k.ID, cli.OneLine(k.Name), expires, cli.OneLine(strings.Join(grants, "; ")))
 	}
 	return w.Flush()
 }
 
 type keyRotateCmd struct {
 	ID string `arg:"" help:"The id of the key."`
-	connection
+	cli.Connection
 	Grace time.Duration `help:"How long the old key stays valid. 0s: it and all its tickets become invalid at once." default:"24h"`
 }
 
 // Run prints the new key.
-func (c *keyRotateCmd) Run(ctx context.Context, t *terminal) error {
+func (c *keyRotateCmd) Run(ctx context.Context, t *cli.Terminal) error {
 	if c.Grace < 0 {
-		return usageError("--grace must not be negative")
+		return cli.UsageError("--grace must not be negative")
 	}
-	cl, err := c.client()
+	cl, err := c.Client()
 	if err != nil {
 		return err
 	}
@@ -181,25 +182,25 @@ func (c *keyRotateCmd) Run(ctx context.Context, t *terminal) error {
 	if err != nil {
 		return withKeyHint(err)
 	}
-	fmt.Fprintln(t.out, key)
+	fmt.Fprintln(t.Out, key)
 	return nil
 }
 
 type keyRevokeCmd struct {
 	ID string `arg:"" help:"The id of the key."`
-	connection
+	cli.Connection
 }
 
 // Run revokes a key.
-func (c *keyRevokeCmd) Run(ctx context.Context, t *terminal) error {
-	cl, err := c.client()
+func (c *keyRevokeCmd) Run(ctx context.Context, t *cli.Terminal) error {
+	cl, err := c.Client()
 	if err != nil {
 		return err
 	}
 	if err := cl.RevokeKey(ctx, event.KeyID(c.ID)); err != nil {
 		return withKeyHint(err)
 	}
-	fmt.Fprintf(t.err, "The key %s is revoked, with its tickets, the keys that it created, and its subscriptions.\n", oneLine(c.ID))
+	fmt.Fprintf(t.Err, "The key %s is revoked, with its tickets, the keys that it created, and its subscriptions.\n", cli.OneLine(c.ID))
 	return nil
 }
 
@@ -212,22 +213,22 @@ func withKeyHint(err error) error {
 }
 
 type keyTicketCmd struct {
-	connection
+	cli.Connection
 	grantFlags
 	Expires time.Duration `help:"How long the ticket is valid, at most 24h." default:"1h"`
 	Subject string        `help:"A name for the audit log." type:"word" placeholder:"NAME"`
 }
 
 // Run prints a ticket.
-func (c *keyTicketCmd) Run(ctx context.Context, t *terminal) error {
+func (c *keyTicketCmd) Run(ctx context.Context, t *cli.Terminal) error {
 	grants, err := c.grants()
 	if err != nil {
 		return err
 	}
 	if c.Expires <= 0 || c.Expires > 24*time.Hour {
-		return usageError("--expires must be more than 0 and at most 24h")
+		return cli.UsageError("--expires must be more than 0 and at most 24h")
 	}
-	cl, err := c.client()
+	cl, err := c.Client()
 	if err != nil {
 		return err
 	}
@@ -235,28 +236,28 @@ func (c *keyTicketCmd) Run(ctx context.Context, t *terminal) error {
 	if err != nil {
 		return err
 	}
-	fmt.Fprintln(t.out, ticket)
+	fmt.Fprintln(t.Out, ticket)
 	return nil
 }
 
-type keyJWKCmd struct{ credentialFile }
+type keyJWKCmd struct{ cli.CredentialFile }
 
 // Run prints the key in the form of RFC 8037.
-func (c *keyJWKCmd) Run(t *terminal) error {
-	access, err := c.read()
+func (c *keyJWKCmd) Run(t *cli.Terminal) error {
+	access, err := c.ReadAccess()
 	if err != nil {
 		return err
 	}
 	if access == nil {
-		return usageError("--access is needed: the file with the key")
+		return cli.UsageError("--access is needed: the file with the key")
 	}
 	key, err := event.ParseAccessKey(strings.TrimSpace(access.Key + access.Ticket)) // a file with only a key has no member names
 	if err != nil {
-		return fmt.Errorf("the credential in %s %w", oneLine(c.Access), err)
+		return fmt.Errorf("the credential in %s %w", cli.OneLine(c.Access), err)
 	}
 	encode := base64.RawURLEncoding.EncodeToString
 	public := key.Public()
-	return printJSON(t.out, struct {
+	return cli.PrintJSON(t.Out, struct {
 		KeyType string `json:"kty"`
 		Curve   string `json:"crv"`
 		Alg     string `json:"alg"`

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/runlog/runlog/client"
+	"github.com/runlog/runlog/cmd/runlog/internal/cli"
 	"github.com/runlog/runlog/event"
 )
 
@@ -23,7 +24,7 @@ type leaseCmd struct {
 // leaseAcquireCmd acquires a run's lease.
 type leaseAcquireCmd struct {
 	RunID event.RunID `arg:"" name:"run" help:"The run's id."`
-	connection
+	cli.Connection
 	Holder  event.HolderID `help:"Id of the new holder, usually a host." required:"" placeholder:"ID"`
 	Term    time.Duration  `help:"How long the lease lasts without a renewal. 0: the server's default." placeholder:"DURATION"`
 	Wait    time.Duration  `help:"How long to wait until another holder's lease ends." placeholder:"DURATION"`
@@ -33,11 +34,11 @@ type leaseAcquireCmd struct {
 }
 
 // Run acquires the lease and prints the epoch for writes.
-func (c *leaseAcquireCmd) Run(ctx context.Context, t *terminal) error {
+func (c *leaseAcquireCmd) Run(ctx context.Context, t *cli.Terminal) error {
 	if c.Steal && c.IfEpoch == nil {
-		return usageError("--steal requires --if-epoch, the epoch of the lease to take")
+		return cli.UsageError("--steal requires --if-epoch, the epoch of the lease to take")
 	}
-	cl, err := c.client()
+	cl, err := c.Client()
 	if err != nil {
 		return err
 	}
@@ -48,15 +49,15 @@ func (c *leaseAcquireCmd) Run(ctx context.Context, t *terminal) error {
 		return err
 	}
 	if c.Output == "json" {
-		return printJSONLine(t.out, struct {
+		return cli.PrintJSONLine(t.Out, struct {
 			Epoch       event.Epoch  `json:"epoch"`
 			Tail        event.Offset `json:"tail"`
 			ExpiresInMs int64        `json:"expiresInMs"`
 			Open        *event.Open  `json:"open,omitempty"`
 		}{got.Epoch, got.Tail, got.ExpiresInMs, got.Open})
 	}
-	fmt.Fprintf(t.out, "epoch %d, tail %d, lasts %s\n", got.Epoch, got.Tail, lasts(got.ExpiresInMs))
-	printOpen(t.out, got.Open)
+	fmt.Fprintf(t.Out, "epoch %d, tail %d, lasts %s\n", got.Epoch, got.Tail, lasts(got.ExpiresInMs))
+	printOpen(t.Out, got.Open)
 	return nil
 }
 
@@ -70,7 +71,7 @@ func printOpen(w io.Writer, open *event.Open) {
 		ids  []string
 	}{{"messages", open.Messages}, {"tool calls", open.ToolCalls}} {
 		if len(o.ids) > 0 {
-			fmt.Fprintf(w, "open %s: %s\n", o.what, oneLine(strings.Join(o.ids, ", ")))
+			fmt.Fprintf(w, "open %s: %s\n", o.what, cli.OneLine(strings.Join(o.ids, ", ")))
 		}
 	}
 }
@@ -87,15 +88,15 @@ func lasts(ms int64) time.Duration {
 // leaseRenewCmd renews a run's lease once.
 type leaseRenewCmd struct {
 	RunID event.RunID `arg:"" name:"run" help:"The run's id."`
-	connection
+	cli.Connection
 	Epoch  uint64        `help:"The epoch of the lease." required:"" placeholder:"N"`
 	Term   time.Duration `help:"How long the lease lasts from now. 0: the duration with which it was acquired." placeholder:"DURATION"`
 	Output string        `short:"o" enum:"text,json" default:"text" help:"text or json."`
 }
 
 // Run renews the lease and says whether somebody has requested the end of the run.
-func (c *leaseRenewCmd) Run(ctx context.Context, t *terminal) error {
-	cl, err := c.client()
+func (c *leaseRenewCmd) Run(ctx context.Context, t *cli.Terminal) error {
+	cl, err := c.Client()
 	if err != nil {
 		return err
 	}
@@ -104,31 +105,31 @@ func (c *leaseRenewCmd) Run(ctx context.Context, t *terminal) error {
 		return err
 	}
 	if c.Output == "json" {
-		return printJSONLine(t.out, struct {
+		return cli.PrintJSONLine(t.Out, struct {
 			Epoch           event.Epoch `json:"epoch"`
 			ExpiresInMs     int64       `json:"expiresInMs"`
 			CancelRequested bool        `json:"cancelRequested"`
 		}{got.Epoch, got.ExpiresInMs, got.CancelRequested})
 	}
-	fmt.Fprintf(t.out, "epoch %d, lasts %s", got.Epoch, lasts(got.ExpiresInMs))
+	fmt.Fprintf(t.Out, "epoch %d, lasts %s", got.Epoch, lasts(got.ExpiresInMs))
 	if got.CancelRequested {
-		fmt.Fprint(t.out, ", cancel requested")
+		fmt.Fprint(t.Out, ", cancel requested")
 	}
-	fmt.Fprintln(t.out)
+	fmt.Fprintln(t.Out)
 	return nil
 }
 
 // leaseReleaseCmd releases one run.
 type leaseReleaseCmd struct {
 	RunID event.RunID `arg:"" name:"run" help:"The run's id."`
-	connection
+	cli.Connection
 	Epoch    uint64         `help:"The epoch of the lease." required:"" placeholder:"N"`
 	Takeover *time.Duration `help:"How long the run waits for another host before the cluster ends it. Default: 1m or the run's own takeover window, whichever is longer." placeholder:"DURATION"`
 }
 
 // Run releases the lease and prints nothing.
 func (c *leaseReleaseCmd) Run(ctx context.Context) error {
-	cl, err := c.client()
+	cl, err := c.Client()
 	if err != nil {
 		return err
 	}
@@ -146,7 +147,7 @@ func milliseconds(d *time.Duration) *int64 {
 // leaseReleaseAllCmd releases all runs of a host.
 type leaseReleaseAllCmd struct {
 	Holder event.HolderID `arg:"" help:"The host's id, as in lease acquire --holder."`
-	connection
+	cli.Connection
 	Takeover *time.Duration `help:"How long the runs wait for another host before the cluster ends them. Default: 1m or the run's own takeover window, whichever is longer." placeholder:"DURATION"`
 	Output   string         `short:"o" enum:"text,json" default:"text" help:"text, or json: one run per line."`
 }
@@ -156,8 +157,8 @@ type leaseReleaseAllCmd struct {
 const hookPatience = 20 * time.Second
 
 // Run releases the runs and prints them.
-func (c *leaseReleaseAllCmd) Run(ctx context.Context, t *terminal) error {
-	cl, err := c.patient(hookPatience)
+func (c *leaseReleaseAllCmd) Run(ctx context.Context, t *cli.Terminal) error {
+	cl, err := c.PatientClient(hookPatience)
 	if err != nil {
 		return err
 	}
@@ -167,15 +168,15 @@ func (c *leaseReleaseAllCmd) Run(ctx context.Context, t *terminal) error {
 	}
 	if c.Output == "json" {
 		for _, r := range runs {
-			if err := printJSONLine(t.out, r); err != nil {
+			if err := cli.PrintJSONLine(t.Out, r); err != nil {
 				return err
 			}
 		}
 		return nil
 	}
-	fmt.Fprintf(t.out, "%s released\n", plural(uint64(len(runs)), "run"))
+	fmt.Fprintf(t.Out, "%s released\n", cli.Plural(uint64(len(runs)), "run"))
 	for _, r := range runs {
-		fmt.Fprintf(t.out, "%s  epoch %d, tail %d\n", oneLine(string(r.RunID)), r.Epoch, r.Tail)
+		fmt.Fprintf(t.Out, "%s  epoch %d, tail %d\n", cli.OneLine(string(r.RunID)), r.Epoch, r.Tail)
 	}
 	return nil
 }

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"os/signal"
 	"strings"
 	"sync"
 	"syscall"
@@ -13,18 +14,21 @@ import (
 	"github.com/alecthomas/kong"
 
 	"github.com/runlog/runlog/client"
+	"github.com/runlog/runlog/cmd/runlog/internal/bench"
+	"github.com/runlog/runlog/cmd/runlog/internal/cli"
+	"github.com/runlog/runlog/cmd/runlog/internal/demo"
 )
 
 // commandLine has all commands and global flags.
 type commandLine struct {
-	Config      configFile       `help:"Read flags from a JSON file." placeholder:"FILE"`
+	Config      cli.ConfigFile   `help:"Read flags from a JSON file." placeholder:"FILE"`
 	ShowVersion kong.VersionFlag `name:"version" env:"-" help:"Print the version."`
 
-	Quickstart quickstartCmd `cmd:"" help:"Start three nodes, write a sample run, kill one node, and show that nothing is lost."`
-	Demo       demoCmd       `cmd:"" help:"Kill the host of a run in the middle of a tool call and watch another take over."`
-	DemoHost   demoHostCmd   `cmd:"" hidden:""`
-	Dev        devCmd        `cmd:"" help:"Run a cluster of three nodes on this machine until Ctrl-C."`
-	Serve      serveCmd      `cmd:"" help:"Run one node."`
+	Quickstart demo.Quickstart  `cmd:"" help:"Start three nodes, write a sample run, kill one node, and show that nothing is lost."`
+	Demo       demo.Command     `cmd:"" help:"Kill the host of a run in the middle of a tool call and watch another take over."`
+	DemoHost   demo.HostCommand `cmd:"" hidden:""`
+	Dev        devCmd           `cmd:"" help:"Run a cluster of three nodes on this machine until Ctrl-C."`
+	Serve      serveCmd         `cmd:"" help:"Run one node."`
 
 	Secure secureCmd `cmd:"" help:"Create the certificates and keys of a secure cluster."`
 	Key    keyCmd    `cmd:"" help:"Create, rotate and revoke keys, and create tickets for browsers and untrusted hosts."`
@@ -50,8 +54,8 @@ type commandLine struct {
 	Restore restoreCmd `cmd:"" help:"Create a node of a new cluster from a backup."`
 	Verify  verifyCmd  `cmd:"" help:"Check a stopped node's data, or a backup."`
 
-	Bench   benchCmd   `cmd:"" help:"Measure a running cluster."`
-	Version versionCmd `cmd:"" help:"Print the version."`
+	Bench   bench.Command `cmd:"" help:"Measure a running cluster."`
+	Version versionCmd    `cmd:"" help:"Print the version."`
 }
 
 // Exit codes.
@@ -61,18 +65,9 @@ const (
 	exitUsage  = 2
 )
 
-// errReported means that the command has already printed its error.
-var errReported = errors.New("failed")
-
-// terminal is where a command reads and writes.
-type terminal struct {
-	in       io.Reader
-	out, err io.Writer
-}
-
 func main() {
 	ctx, stop := untilSignal()
-	code := run(ctx, os.Args[1:], &terminal{os.Stdin, os.Stdout, os.Stderr})
+	code := run(ctx, os.Args[1:], &cli.Terminal{In: os.Stdin, Out: os.Stdout, Err: os.Stderr})
 	stop()
 	os.Exit(code)
 }
@@ -102,13 +97,13 @@ func (o *output) failed() error {
 }
 
 // run parses the command line, runs the command and returns the exit code.
-func run(ctx context.Context, args []string, t *terminal) int {
-	out := &output{to: t.out}
-	t = &terminal{t.in, out, t.err}
+func run(ctx context.Context, args []string, t *cli.Terminal) int {
+	out := &output{to: t.Out}
+	t = &cli.Terminal{In: t.In, Out: out, Err: t.Err}
 	var cl commandLine
 	exited := -1
 	parser := newParser(&cl,
-		kong.Writers(t.out, t.err),
+		kong.Writers(t.Out, t.Err),
 		kong.Exit(func(code int) { exited = code }),
 		kong.BindTo(ctx, (*context.Context)(nil)),
 		kong.Bind(t, &cl),
@@ -121,7 +116,7 @@ func run(ctx context.Context, args []string, t *terminal) int {
 		return exited // --help
 	}
 	if err != nil {
-		fmt.Fprintf(t.err, "runlog: %s\n", oneLine(explain(err)))
+		fmt.Fprintf(t.Err, "runlog: %s\n", cli.OneLine(explain(err)))
 		return exitUsage
 	}
 	err = cmd.Run()
@@ -131,21 +126,21 @@ func run(ctx context.Context, args []string, t *terminal) int {
 	switch {
 	case err == nil:
 		return exitOK
-	case errors.Is(err, errReported):
+	case errors.Is(err, cli.ErrReported):
 	case ctx.Err() != nil && errors.Is(err, context.Canceled):
-		fmt.Fprintln(t.err, "runlog: interrupted")
-	case errors.As(err, new(usageError)):
-		fmt.Fprintf(t.err, "runlog: %s\n", oneLine(err.Error()))
+		fmt.Fprintln(t.Err, "runlog: interrupted")
+	case errors.As(err, new(cli.UsageError)):
+		fmt.Fprintf(t.Err, "runlog: %s\n", cli.OneLine(err.Error()))
 		return exitUsage
 	case errors.Is(err, client.ErrUnavailable) && errors.Is(err, syscall.ECONNREFUSED):
-		fmt.Fprintf(t.err, "runlog: %s. Is the cluster running? \"runlog dev\" starts one on this machine\n", oneLine(err.Error()))
+		fmt.Fprintf(t.Err, "runlog: %s. Is the cluster running? \"runlog dev\" starts one on this machine\n", cli.OneLine(err.Error()))
 	case errors.Is(err, client.ErrUnavailable) && errors.Is(err, syscall.ECONNRESET):
-		fmt.Fprintf(t.err, "runlog: %s. Is this the HTTP address of a node? Its port is usually 4437\n", oneLine(err.Error()))
-	case distrust(err) != "":
-		fmt.Fprintf(t.err, "runlog: %s. Next: %s\n", oneLine(err.Error()), distrust(err))
+		fmt.Fprintf(t.Err, "runlog: %s. Is this the HTTP address of a node? Its port is usually 4437\n", cli.OneLine(err.Error()))
+	case cli.Distrust(err) != "":
+		fmt.Fprintf(t.Err, "runlog: %s. Next: %s\n", cli.OneLine(err.Error()), cli.Distrust(err))
 	default:
 		// An error that quotes a node's log has several lines.
-		fmt.Fprintf(t.err, "runlog: %s\n", strings.ReplaceAll(printable(err.Error()), "\n", "\n  "))
+		fmt.Fprintf(t.Err, "runlog: %s\n", strings.ReplaceAll(cli.Printable(err.Error()), "\n", "\n  "))
 	}
 	return exitFailed
 }
@@ -165,7 +160,7 @@ func explain(err error) string {
 
 func newParser(cl *commandLine, options ...kong.Option) *kong.Kong {
 	return kong.Must(cl, append(options,
-		trimming(),
+		cli.Trimming(),
 		kong.Name("runlog"),
 		kong.Vars{"version": versionLine()},
 		kong.Description("A replicated log for runs of AI agents. Text, tool calls and state of a run are kept even if its process crashes."),
@@ -174,8 +169,33 @@ func newParser(cl *commandLine, options ...kong.Option) *kong.Kong {
 	)...)
 }
 
-// usageError is an error in the values of a command line that the parser accepted.
-type usageError string
-
-// Error returns the reason.
-func (e usageError) Error() string { return string(e) }
+// untilSignal returns a context that ends at the first SIGINT, SIGTERM or SIGHUP. SIGHUP has no effect if the
+// process was started with nohup. A second signal ends the process at once. stop ends the signal handling and
+// may be called once.
+func untilSignal() (ctx context.Context, stop func()) {
+	ctx, cancel := context.WithCancel(context.Background())
+	signals := make(chan os.Signal, 2)
+	signal.Notify(signals, os.Interrupt, syscall.SIGTERM)
+	if !signal.Ignored(syscall.SIGHUP) {
+		signal.Notify(signals, syscall.SIGHUP) // the terminal was closed
+	}
+	done := make(chan struct{})
+	go func() {
+		for n := 0; ; n++ {
+			select {
+			case <-signals:
+				if n > 0 {
+					os.Exit(exitFailed)
+				}
+				cancel()
+			case <-done:
+				return
+			}
+		}
+	}()
+	return ctx, func() {
+		signal.Stop(signals)
+		close(done)
+		cancel()
+	}
+}

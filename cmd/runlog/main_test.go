@@ -3,7 +3,10 @@ package main
 import (
 	"bytes"
 	"context"
+	"encoding/json"
 	"io"
+	"net/http"
+	"net/http/httptest"
 	"os"
 	"path/filepath"
 	"slices"
@@ -12,13 +15,13 @@ import (
 	"testing"
 	"time"
 
-	"github.com/runlog/runlog/internal/address"
+	"github.com/runlog/runlog/cmd/runlog/internal/cli"
 )
 
 // runlog runs a command line in this process.
 func runlog(args ...string) (code int, out, err string) {
 	var o, e bytes.Buffer
-	code = run(context.Background(), args, &terminal{strings.NewReader(""), &o, &e})
+	code = run(context.Background(), args, &cli.Terminal{In: strings.NewReader(""), Out: &o, Err: &e})
 	return code, o.String(), e.String()
 }
 
@@ -28,7 +31,7 @@ func TestFullOutput(t *testing.T) {
 	full, writer := io.Pipe()
 	full.CloseWithError(syscall.ENOSPC)
 	var errors strings.Builder
-	if code := run(t.Context(), []string{"version"}, &terminal{strings.NewReader(""), writer, &errors}); code != exitFailed {
+	if code := run(t.Context(), []string{"version"}, &cli.Terminal{In: strings.NewReader(""), Out: writer, Err: &errors}); code != exitFailed {
 		t.Errorf("exit code %d", code)
 	}
 	if !strings.Contains(errors.String(), syscall.ENOSPC.Error()) {
@@ -101,7 +104,7 @@ func TestExitCodes(t *testing.T) {
 		"serve --id n1 --data /nowhere --http 4437":                   {2, "is not host:port"},
 		"serve --id a=b --data /nowhere":                              {2, "--id: node id"},
 		"serve --id n1 --data /nowhere --long-poll=-1s":               {2, "--long-poll -1s must be at least"},
-		"serve --id n1 --data /nowhere --disk-low 1":                  {2, "--disk-full 512 must not be more than --disk-low 1"},
+		"serve --id n1 --data /nowhere --disk-low 1":                  {2, "--disk-full 512 must be less than --disk-low 1"},
 		"serve --id n1 --data /nowhere --memory-limit 0":              {2, "--memory-limit 0"},
 		"serve --id n1 --data /nowhere --debug-addr 0.0.0.0:1":        {2, "must be a loopback address"},
 		"serve --id n1 --data /nowhere --bootstrap n1=127.0.0.1:1":    {2, "is not ID=RAFT@HTTP"},
@@ -246,15 +249,24 @@ func TestMembers(t *testing.T) {
 	}
 }
 
-// TestLoopback: addresses that other machines can reach are not loopback.
-func TestLoopback(t *testing.T) {
+// TestDeliveryFloor: the measurement needs no cluster, and has a result for the requested readers.
+func TestDeliveryFloor(t *testing.T) {
 	t.Parallel()
-	for addr, want := range map[string]bool{
-		"127.0.0.1:1": true, "127.9.9.9:1": true, "[::1]:1": true, "localhost:1": true,
-		"0.0.0.0:1": false, ":1": false, "[::]:1": false, "10.0.0.1:1": false, "example.com:1": false, "nonsense": false,
-	} {
-		if address.Loopback(addr) != want {
-			t.Errorf("address.Loopback(%q) is %t", addr, !want)
-		}
+	code, out, problem := runlog("bench", "floor", "--readers=3", "--rounds=1", "-o", "json")
+	var p struct{ Readers int }
+	if err := json.Unmarshal([]byte(out), &p); code != 0 || err != nil || p.Readers != 3 {
+		t.Errorf("code %d, output %q, errors %q", code, out, problem)
+	}
+}
+
+// TestStreamsTooLarge: a message that the server will never accept ends the benchmark with the reason.
+func TestStreamsTooLarge(t *testing.T) {
+	t.Parallel()
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		w.WriteHeader(map[string]int{http.MethodPut: http.StatusCreated, http.MethodPost: http.StatusRequestEntityTooLarge}[r.Method])
+	}))
+	defer server.Close()
+	if code, _, problem := runlog("bench", "streams", "--url", server.URL); code != 1 || !strings.Contains(problem, "--size is too large") {
+		t.Errorf("code %d, errors %q", code, problem)
 	}
 }

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/runlog/runlog/cmd/runlog/internal/cli"
 	"github.com/runlog/runlog/internal/sleep"
 )
 
@@ -48,11 +49,11 @@ func answers(ctx context.Context, url string) error {
 	defer cancel()
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, url, nil)
 	if err != nil {
-		return usageError(err.Error())
+		return cli.UsageError(err.Error())
 	}
 	resp, err := http.DefaultClient.Do(req)
 	const secured = ". A secure node answers health checks at its --metrics-addr"
-	if err != nil && distrust(err) != "" {
+	if err != nil && cli.Distrust(err) != "" {
 		return errors.New(err.Error() + secured)
 	}
 	if err != nil {

@@ -7,6 +7,7 @@ import (
 	"io"
 
 	"github.com/runlog/runlog/client/eventfile"
+	"github.com/runlog/runlog/cmd/runlog/internal/cli"
 	"github.com/runlog/runlog/event"
 )
 
@@ -14,22 +15,22 @@ import (
 type replayCmd struct {
 	RunID event.RunID `arg:"" name:"run" help:"The run's id."`
 	File  string      `arg:"" optional:"" default:"-" help:"File with the stream from its first event: one event per line, a JSON array or a saved event stream. - means standard input."`
-	connection
+	cli.Connection
 	Epoch  uint64 `help:"The epoch of your lease." required:"" placeholder:"N"`
 	Output string `short:"o" enum:"text,json" default:"text" help:"text or json."`
 }
 
 // Run replays until the input ends. It skips events that the run already has and appends the missing ones.
-func (c *replayCmd) Run(ctx context.Context, t *terminal) error {
-	cl, err := c.client()
+func (c *replayCmd) Run(ctx context.Context, t *cli.Terminal) error {
+	cl, err := c.Client()
 	if err != nil {
 		return err
 	}
-	in, err := openEvents(c.File, t)
+	in, err := cli.OpenEvents(c.File, t)
 	if err != nil {
 		return err
 	}
-	if err := in.check(); err != nil {
+	if err := in.Check(); err != nil {
 		in.Close()
 		return fmt.Errorf("%w; nothing was written", err)
 	}
@@ -42,8 +43,8 @@ func (c *replayCmd) Run(ctx context.Context, t *terminal) error {
 		return err
 	}
 	if c.Output == "json" {
-		return printJSONLine(t.out, r)
+		return cli.PrintJSONLine(t.Out, r)
 	}
-	fmt.Fprintf(t.out, "%s matched, %d skipped, %d appended; the tail is %d\n", plural(r.Matched, "event"), r.Skipped, r.Appended, r.Tail)
+	fmt.Fprintf(t.Out, "%s matched, %d skipped, %d appended; the tail is %d\n", cli.Plural(r.Matched, "event"), r.Skipped, r.Appended, r.Tail)
 	return nil
 }

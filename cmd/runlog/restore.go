@@ -11,9 +11,11 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/runlog/runlog/cmd/runlog/internal/cli"
 	"github.com/runlog/runlog/fsm"
 	"github.com/runlog/runlog/raftlog"
 	"github.com/runlog/runlog/raftlog/offline"
+	"github.com/runlog/runlog/server"
 )
 
 // restoreCmd creates a node of a new cluster. The cluster starts with the state of a backup.
@@ -28,13 +30,13 @@ type restoreCmd struct {
 }
 
 // Run checks the backup before it writes anything, and checks the restored state afterwards.
-func (c *restoreCmd) Run(ctx context.Context, t *terminal) error {
+func (c *restoreCmd) Run(ctx context.Context, t *cli.Terminal) error {
 	members, err := parseMembers(c.Bootstrap)
 	if err != nil {
-		return usageError("--bootstrap: " + err.Error())
+		return cli.UsageError("--bootstrap: " + err.Error())
 	}
 	if !slices.ContainsFunc(members, func(m raftlog.Member) bool { return m.ID == c.ID }) {
-		return usageError(fmt.Sprintf("node %s is not in --bootstrap", c.ID))
+		return cli.UsageError(fmt.Sprintf("node %s is not in --bootstrap", c.ID))
 	}
 	f, err := os.Open(c.File)
 	if err != nil {
@@ -42,19 +44,19 @@ func (c *restoreCmd) Run(ctx context.Context, t *terminal) error {
 	}
 	defer f.Close()
 	if name, err := occupied(c.Data); err != nil || name != "" {
-		return errors.Join(err, fmt.Errorf("%s contains %s: a backup can only be restored into an empty directory", oneLine(c.Data), oneLine(name)))
+		return errors.Join(err, fmt.Errorf("%s contains %s: a backup can only be restored into an empty directory", cli.OneLine(c.Data), cli.OneLine(name)))
 	}
 	info, report, err := fsm.RestoreBackup(ctx, f, fsm.Config{Dir: filepath.Join(c.Data, "state"), Fatal: func(error) {}})
 	if err != nil {
 		return fmt.Errorf("restore: %w", err)
 	}
 	id := newClusterID(info.Digest, members, c.ForgetKeys)
-	err = offline.Seed(offline.SeedConfig{Dir: c.Data, NodeID: c.ID, LogStore: c.LogStore, Members: atRaft(members),
+	err = offline.Seed(offline.SeedConfig{Dir: c.Data, NodeID: c.ID, LogStore: c.LogStore, Members: server.RaftMembers(members),
 		ClusterID: id, Index: info.Index, Term: info.Term, ForgetKeys: c.ForgetKeys})
 	if err != nil {
 		return fmt.Errorf("restore: %w", err)
 	}
-	fmt.Fprintf(t.out, "restored %d runs, %d events: index %d, state hash %s, as in the backup. The new cluster is %s.\n",
+	fmt.Fprintf(t.Out, "restored %d runs, %d events: index %d, state hash %s, as in the backup. The new cluster is %s.\n",
 		report.Runs, report.Records, report.Index, report.StateHash, id)
 	return nil
 }

@@ -7,23 +7,24 @@ import (
 	"strings"
 	"time"
 
+	"github.com/runlog/runlog/cmd/runlog/internal/cli"
 	"github.com/runlog/runlog/event"
 )
 
 // clusterRetentionCmd prints or changes how long ended runs are kept.
 type clusterRetentionCmd struct {
-	connection
+	cli.Connection
 	MaxAge  string `help:"Delete runs this long after their end: 720h, 30d. none: no limit." type:"word" placeholder:"DURATION"`
 	MaxRuns string `help:"Keep only this number of ended runs, the latest ones. none: no limit." type:"word" placeholder:"NUMBER"`
 	Output  string `short:"o" enum:"text,json" default:"text" help:"text or json."`
 }
 
 // Run changes the retention if a flag is set, and prints the current one.
-func (c *clusterRetentionCmd) Run(ctx context.Context, t *terminal) error {
+func (c *clusterRetentionCmd) Run(ctx context.Context, t *cli.Terminal) error {
 	if _, err := c.change(event.Retention{}); err != nil {
 		return err // check the flags before the first request
 	}
-	cl, err := c.client()
+	cl, err := c.Client()
 	if err != nil {
 		return err
 	}
@@ -41,7 +42,7 @@ func (c *clusterRetentionCmd) Run(ctx context.Context, t *terminal) error {
 		r.Suspended = false // a retention that is set again counts
 	}
 	if c.Output == "json" {
-		return printJSON(t.out, r)
+		return cli.PrintJSON(t.Out, r)
 	}
 	age, runs := "none", "none"
 	if r.MaxAgeMs != nil {
@@ -50,9 +51,9 @@ func (c *clusterRetentionCmd) Run(ctx context.Context, t *terminal) error {
 	if r.MaxRuns != nil {
 		runs = strconv.FormatInt(*r.MaxRuns, 10)
 	}
-	fmt.Fprintf(t.out, "ended runs: max age %s, max runs %s\n", age, runs)
+	fmt.Fprintf(t.Out, "ended runs: max age %s, max runs %s\n", age, runs)
 	if r.Suspended {
-		fmt.Fprintln(t.out, "suspended because the cluster was restored or recovered; set the retention again to continue")
+		fmt.Fprintln(t.Out, "suspended because the cluster was restored or recovered; set the retention again to continue")
 	}
 	return nil
 }
@@ -61,7 +62,7 @@ func (c *clusterRetentionCmd) Run(ctx context.Context, t *terminal) error {
 func (c *clusterRetentionCmd) change(r event.Retention) (_ event.Retention, err error) {
 	if c.MaxAge != "" {
 		if r.MaxAgeMs, err = parseTerm(c.MaxAge, "none"); err != nil {
-			return r, usageError("--max-age " + err.Error() + ", or none")
+			return r, cli.UsageError("--max-age " + err.Error() + ", or none")
 		}
 	}
 	if c.MaxRuns != "" {
@@ -76,7 +77,7 @@ func parseCount(s string) (*int64, error) {
 	}
 	n, err := strconv.ParseInt(s, 10, 64)
 	if err != nil || n < 1 {
-		return nil, usageError("--max-runs must be a number, at least 1, or none")
+		return nil, cli.UsageError("--max-runs must be a number, at least 1, or none")
 	}
 	return &n, nil
 }
@@ -85,21 +86,21 @@ func parseCount(s string) (*int64, error) {
 type retainCmd struct {
 	RunID event.RunID `arg:"" name:"run" help:"The run's id."`
 	Term  string      `arg:"" type:"word" help:"How long to keep the run after its end: 720h, 30d or forever. default: the cluster's retention applies."`
-	connection
+	cli.Connection
 	Output string `short:"o" enum:"text,json" default:"text" help:"text or json."`
 }
 
 // Run changes the run's retention and prints it.
-func (c *retainCmd) Run(ctx context.Context, t *terminal) error {
+func (c *retainCmd) Run(ctx context.Context, t *cli.Terminal) error {
 	forever := event.RetainForever
 	ms := &forever
 	if c.Term != "forever" {
 		var err error
 		if ms, err = parseTerm(c.Term, "default"); err != nil {
-			return usageError("the term " + err.Error() + ", forever or default")
+			return cli.UsageError("the term " + err.Error() + ", forever or default")
 		}
 	}
-	cl, err := c.client()
+	cl, err := c.Client()
 	if err != nil {
 		return err
 	}
@@ -108,13 +109,13 @@ func (c *retainCmd) Run(ctx context.Context, t *terminal) error {
 	case err != nil:
 		return err
 	case c.Output == "json":
-		return printJSONLine(t.out, run)
+		return cli.PrintJSONLine(t.Out, run)
 	case run.RetainMs == nil:
-		fmt.Fprintf(t.out, "%s is kept according to the cluster's retention\n", oneLine(string(run.RunID)))
+		fmt.Fprintf(t.Out, "%s is kept according to the cluster's retention\n", cli.OneLine(string(run.RunID)))
 	case *run.RetainMs == event.RetainForever:
-		fmt.Fprintf(t.out, "%s is kept for ever\n", oneLine(string(run.RunID)))
+		fmt.Fprintf(t.Out, "%s is kept for ever\n", cli.OneLine(string(run.RunID)))
 	default:
-		fmt.Fprintf(t.out, "%s is kept for %s after its end\n", oneLine(string(run.RunID)), days(*run.RetainMs))
+		fmt.Fprintf(t.Out, "%s is kept for %s after its end\n", cli.OneLine(string(run.RunID)), days(*run.RetainMs))
 	}
 	return nil
 }

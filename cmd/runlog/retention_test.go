@@ -9,6 +9,8 @@ import (
 	"testing"
 
 	"github.com/rogpeppe/go-internal/testscript"
+
+	"github.com/runlog/runlog/cmd/runlog/internal/cli"
 )
 
 // purged waits until every node reports that the runs were purged by the retention.
@@ -50,7 +52,7 @@ func TestRetentionAfterRestore(t *testing.T) {
 	} {
 		var out, errs bytes.Buffer
 		args := append([]string{"cluster", "retention", "--server", server.URL}, c.flags...)
-		if code := run(t.Context(), args, &terminal{nil, &out, &errs}); code != 0 || out.String() != c.want {
+		if code := run(t.Context(), args, &cli.Terminal{In: nil, Out: &out, Err: &errs}); code != 0 || out.String() != c.want {
 			t.Errorf("%q: exit code %d, output %q, errors %q", c.flags, code, out.String(), errs.String())
 		}
 	}

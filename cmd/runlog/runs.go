@@ -6,12 +6,13 @@ import (
 	"io"
 	"text/tabwriter"
 
+	"github.com/runlog/runlog/cmd/runlog/internal/cli"
 	"github.com/runlog/runlog/event"
 )
 
 // runsCmd lists runs.
 type runsCmd struct {
-	connection
+	cli.Connection
 	Status string `help:"Only runs with this status: running, completed, waiting, cancelled, failed or lost." enum:",running,completed,waiting,cancelled,failed,lost" default:"" placeholder:"STATUS"`
 	Lease  string `help:"Only runs with this lease state: held, lapsed (expired), released or none." enum:",held,lapsed,released,none" default:"" placeholder:"STATE"`
 	Holder string `help:"Only runs of this holder." placeholder:"ID"`
@@ -26,18 +27,18 @@ type runsCmd struct {
 }
 
 // Run prints the listing.
-func (c *runsCmd) Run(ctx context.Context, t *terminal) error {
+func (c *runsCmd) Run(ctx context.Context, t *cli.Terminal) error {
 	if err := c.check(); err != nil {
 		return err
 	}
-	cl, err := c.client()
+	cl, err := c.Client()
 	if err != nil {
 		return err
 	}
 	if c.Watch {
-		return c.watch(ctx, cl, t.out)
+		return c.watch(ctx, cl, t.Out)
 	}
-	print, flush := c.printer(t.out)
+	print, flush := c.printer(t.Out)
 	n := 0
 	for run, err := range cl.Runs(ctx, c.query()) {
 		if err != nil {
@@ -57,9 +58,9 @@ func (c *runsCmd) Run(ctx context.Context, t *terminal) error {
 func (c *runsCmd) check() error {
 	switch {
 	case c.Max < 0:
-		return usageError("--max must not be negative")
+		return cli.UsageError("--max must not be negative")
 	case c.Watch && (c.Status != "" || c.Lease != "" || c.Parent != "" || c.Oldest || c.Within != nil):
-		return usageError("--watch can only be filtered with --prefix, --thread and --holder")
+		return cli.UsageError("--watch can only be filtered with --prefix, --thread and --holder")
 	}
 	return nil
 }
@@ -85,17 +86,17 @@ func (c *runsCmd) query() event.RunQuery {
 
 func (c *runsCmd) printer(w io.Writer) (print func(event.Run) error, flush func() error) {
 	if c.Output == "json" {
-		return func(r event.Run) error { return printJSONLine(w, r) }, func() error { return nil }
+		return func(r event.Run) error { return cli.PrintJSONLine(w, r) }, func() error { return nil }
 	}
 	tw := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
 	fmt.Fprintln(tw, "RUN\tSTATUS\tEVENTS\tEPOCH\tLEASE\tUPDATED\tTHREAD")
 	return func(r event.Run) error {
 		lease := "–"
 		if r.Lease != nil {
-			lease = fmt.Sprintf("%s (%s)", r.Lease.State, shorten(string(r.Lease.Holder), 24))
+			lease = fmt.Sprintf("%s (%s)", r.Lease.State, cli.Shorten(string(r.Lease.Holder), 24))
 		}
-		_, err := fmt.Fprintf(tw, "%s\t%s\t%d\t%d\t%s\t%s\t%s\n", oneLine(string(r.RunID)), r.Status, r.Tail, r.Epoch, lease,
-			clock(r.UpdatedAt), oneLine(string(r.ThreadID)))
+		_, err := fmt.Fprintf(tw, "%s\t%s\t%d\t%d\t%s\t%s\t%s\n", cli.OneLine(string(r.RunID)), r.Status, r.Tail, r.Epoch, lease,
+			cli.Clock(r.UpdatedAt), cli.OneLine(string(r.ThreadID)))
 		return err
 	}, tw.Flush
 }

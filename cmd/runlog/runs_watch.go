@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/runlog/runlog/client"
+	"github.com/runlog/runlog/cmd/runlog/internal/cli"
 	"github.com/runlog/runlog/event"
 )
 
@@ -46,15 +47,15 @@ func (c *runsCmd) wants(change *event.Change) bool {
 
 func (c *runsCmd) changePrinter(w io.Writer) func(client.PlacedChange) error {
 	if c.Output == "json" {
-		return func(p client.PlacedChange) error { return printJSONLine(w, p.Change) }
+		return func(p client.PlacedChange) error { return cli.PrintJSONLine(w, p.Change) }
 	}
 	return func(p client.PlacedChange) error {
 		holder := ""
 		if p.Holder != "" {
-			holder = " by " + oneLine(string(p.Holder))
+			holder = " by " + cli.OneLine(string(p.Holder))
 		}
-		_, err := fmt.Fprintf(w, "%s  %-15s %s  %s, epoch %d%s, %d events\n", clock(p.Time), p.Change.Change,
-			oneLine(string(p.RunID)), p.Status, p.Epoch, holder, p.Tail)
+		_, err := fmt.Fprintf(w, "%s  %-15s %s  %s, epoch %d%s, %d events\n", cli.Clock(p.Time), p.Change.Change,
+			cli.OneLine(string(p.RunID)), p.Status, p.Epoch, holder, p.Tail)
 		return err
 	}
 }

@@ -29,6 +29,9 @@ func TestMain(m *testing.M) {
 
 // TestScript runs the scripts in testdata/script with real processes, disks and sockets.
 func TestScript(t *testing.T) {
+	if testing.Short() {
+		t.Skip("starts processes")
+	}
 	// Under nohup the processes of the scripts would also ignore SIGHUP. They do not if this process handles
 	// it.
 	signal.Notify(make(chan os.Signal, 1), syscall.SIGHUP)

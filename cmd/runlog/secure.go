@@ -5,6 +5,7 @@ import (
 	"path/filepath"
 	"time"
 
+	"github.com/runlog/runlog/cmd/runlog/internal/cli"
 	"github.com/runlog/runlog/secure/pki"
 )
 
@@ -23,49 +24,49 @@ type securePKICmd struct {
 }
 
 // Run writes the files and prints what to do with them.
-func (c *securePKICmd) Run(t *terminal) error {
+func (c *securePKICmd) Run(t *cli.Terminal) error {
 	nodes, err := pki.ParseNodes(c.Node)
 	if err != nil {
-		return usageError("--node: " + err.Error())
+		return cli.UsageError("--node: " + err.Error())
 	}
 	for _, n := range nodes {
 		if err := checkNodeID(n.ID); err != nil { // serve would reject it, too
-			return usageError("--node: " + err.Error())
+			return cli.UsageError("--node: " + err.Error())
 		}
 	}
 	if c.Out == "" {
-		return usageError("--out is empty")
+		return cli.UsageError("--out is empty")
 	}
 	r, err := pki.Create(pki.Request{Dir: c.Out, Nodes: nodes, Remove: c.Remove, NewCA: c.NewCA, NewRoot: c.NewRoot, Now: time.Now()})
 	if err != nil {
 		return err
 	}
-	fmt.Fprintf(t.out, "Created the certificates of %s. They are valid until %s.\n\n", plural(uint64(len(r.Nodes)), "node"), r.Until.Format(time.DateOnly))
+	fmt.Fprintf(t.Out, "Created the certificates of %s. They are valid until %s.\n\n", cli.Plural(uint64(len(r.Nodes)), "node"), r.Until.Format(time.DateOnly))
 	for _, n := range r.Nodes {
-		fmt.Fprintf(t.out, "  %s/  copy it to node %s, and start the node with --secure and the name of the copy\n", oneLine(filepath.Join(c.Out, n.ID)), oneLine(n.ID))
+		fmt.Fprintf(t.Out, "  %s/  copy it to node %s, and start the node with --secure and the name of the copy\n", cli.OneLine(filepath.Join(c.Out, n.ID)), cli.OneLine(n.ID))
 	}
-	fmt.Fprintf(t.out, "\n  %s  has the root key, which may do everything. Keep it secret: RUNLOG_ACCESS=%[1]s runlog runs\n", oneLine(filepath.Join(c.Out, pki.FileOperator)))
-	fmt.Fprintf(t.out, "  %s  creates further certificates. Do not copy it to the nodes\n", oneLine(filepath.Join(c.Out, pki.FileAuthority)))
+	fmt.Fprintf(t.Out, "\n  %s  has the root key, which may do everything. Keep it secret: RUNLOG_ACCESS=%[1]s runlog runs\n", cli.OneLine(filepath.Join(c.Out, pki.FileOperator)))
+	fmt.Fprintf(t.Out, "  %s  creates further certificates. Do not copy it to the nodes\n", cli.OneLine(filepath.Join(c.Out, pki.FileAuthority)))
 	step(t, "CA", "--new-ca", c.NewCA, r.CAStep)
 	step(t, "root key", "--new-root", c.NewRoot, r.RootStep)
 	if r.CAStep == 0 && r.CAUntil.Before(time.Now().AddDate(2, 0, 0)) {
-		fmt.Fprintf(t.out, "\nThe CA is valid until %s. Replace it with --new-ca.\n", r.CAUntil.Format(time.DateOnly))
+		fmt.Fprintf(t.Out, "\nThe CA is valid until %s. Replace it with --new-ca.\n", r.CAUntil.Format(time.DateOnly))
 	}
 	return nil
 }
 
 // step explains the step that the replacement of the CA or of the root key has reached. done says that this call did it.
-func step(t *terminal, what, flag string, done bool, n int) {
+func step(t *cli.Terminal, what, flag string, done bool, n int) {
 	still := ""
 	if !done {
 		still = "The " + what + " is still being replaced. "
 	}
 	switch n {
 	case 1:
-		fmt.Fprintf(t.out, "\n%sStep 1 of 3: the nodes will trust the old and the new %s. Copy the folders to all nodes, and %s to everybody who uses it. Then run this again with %s.\n", still, what, pki.FileOperator, flag)
+		fmt.Fprintf(t.Out, "\n%sStep 1 of 3: the nodes will trust the old and the new %s. Copy the folders to all nodes, and %s to everybody who uses it. Then run this again with %s.\n", still, what, pki.FileOperator, flag)
 	case 2:
-		fmt.Fprintf(t.out, "\n%sStep 2 of 3: the new %s is in use. Copy the folders to all nodes, and %s to everybody who uses it. Then run this again with %s.\n", still, what, pki.FileOperator, flag)
+		fmt.Fprintf(t.Out, "\n%sStep 2 of 3: the new %s is in use. Copy the folders to all nodes, and %s to everybody who uses it. Then run this again with %s.\n", still, what, pki.FileOperator, flag)
 	case 3:
-		fmt.Fprintf(t.out, "\nStep 3 of 3: the old %s is removed. Copy the folders to all nodes.\n", what)
+		fmt.Fprintf(t.Out, "\nStep 3 of 3: the old %s is removed. Copy the folders to all nodes.\n", what)
 	}
 }

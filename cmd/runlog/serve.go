@@ -1,22 +1,26 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"log/slog"
 	"net/netip"
 	"net/url"
+	"os"
+	"runtime/debug"
 	"slices"
-	"strings"
 	"sync"
 	"time"
 
+	"github.com/runlog/runlog/cmd/runlog/internal/cli"
+	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/fsm/stored"
 	"github.com/runlog/runlog/gateway"
-	"github.com/runlog/runlog/internal/address"
-	"github.com/runlog/runlog/internal/diskspace"
-	"github.com/runlog/runlog/raftlog"
-	"github.com/runlog/runlog/raftlog/datadir"
+	"github.com/runlog/runlog/internal/memory"
+	"github.com/runlog/runlog/secure"
+	"github.com/runlog/runlog/server"
 )
 
 // serveCmd runs one node.
@@ -34,7 +38,15 @@ type serveCmd struct {
 
 	Check bool `help:"Check the flags, this machine and the other nodes, print what is wrong, and end." env:"-"`
 
-	protection
+	// Secure is nil if the flag is not set. An empty name is an error, because a variable without a value must not turn
+	// access control off.
+	Secure      *string `help:"Use TLS and access control, with the certificates and keys in this folder. \"runlog secure pki\" creates it." placeholder:"DIR"`
+	Transition  bool    `help:"With --secure: also accept connections without TLS and requests without a credential, while the cluster becomes secure."`
+	PlainHTTP   bool    `name:"plain-http" help:"With --secure: serve HTTP without TLS, for a proxy that provides TLS. Credentials are still required."`
+	MetricsAddr string  `name:"metrics-addr" help:"Also serve /metrics, /healthz and /readyz at this address, without TLS and to everybody." type:"word" placeholder:"HOST:PORT"`
+	Insecure    bool    `help:"Allow requests from other machines without access control."`
+
+	cli.CredentialFile // for --join through a proxy
 
 	Origins []gateway.Origin `help:"Origins of web pages that may use a node on a loopback address, in addition to localhost: https://app.example.com. With --secure, only these pages may use the node." placeholder:"ORIGIN"`
 
@@ -65,92 +77,116 @@ type serveCmd struct {
 	DebugAddr   string `help:"Serve pprof on this loopback address." type:"word" placeholder:"HOST:PORT"`
 }
 
+// exitWithin limits how long a failed node takes to end, even if something hangs, for example the file of the log.
+const exitWithin = 3 * time.Second
+
 // Run serves until ctx is done or the node cannot continue.
-func (c *serveCmd) Run(ctx context.Context, t *terminal) error {
+func (c *serveCmd) Run(ctx context.Context, t *cli.Terminal) error {
 	if c.Check {
 		return c.check(ctx, t)
 	}
-	members, err := c.prepare(ctx)
+	cfg, err := c.config(ctx)
 	if err != nil {
 		return err
 	}
 	defer c.tuneRuntime(ctx)()
-	log := c.logger(t)
-	if err := c.open(c.ID, log.With("node", c.ID)); err != nil {
-		log.Error("start failed", "node", c.ID, "error", err)
-		return errReported
+	cfg.Logger = c.logger(t)
+	log := cfg.Logger.With("node", c.ID)
+	cfg.Security.Folder, err = c.folder(log)
+	if err == nil && len(c.Join) > 0 {
+		cfg.JoinAccess, err = c.ReadAccess()
 	}
-	if c.folder != nil {
-		watching, stop := context.WithCancel(ctx)
-		var watch sync.WaitGroup
-		defer watch.Wait()
-		defer stop()
-		watch.Go(func() { c.folder.Watch(watching) })
+	if err != nil {
+		log.Error("start failed", "error", err)
+		return cli.ErrReported
 	}
-	err = c.serveWithSpace(ctx, members, log)
-	if err != nil && !errors.Is(err, errReported) {
-		log.Error("node stopped", "node", c.ID, "error", err)
-		return errReported
+	if err = server.Run(ctx, cfg); err == nil {
+		return nil
+	}
+	what := "node stopped"
+	if errors.As(err, new(*server.StartError)) {
+		what = "start failed"
+	}
+	log.Error(what, "error", withFlags(err))
+	return cli.ErrReported
+}
+
+// withFlags adds the flags that matter to an error of the node.
+func withFlags(err error) error {
+	switch {
+	case errors.Is(err, server.ErrWasSecure):
+		return fmt.Errorf("%w, and --secure is missing. To open it to everybody, start it once with --secure and --transition first", err)
+	case errors.Is(err, server.ErrNoRepair):
+		return fmt.Errorf("%w: --no-repair forbids it", err)
+	case cli.Distrust(err) != "":
+		return fmt.Errorf("%w. Next: %s", err, cli.Distrust(err))
 	}
 	return err
 }
 
-// prepare checks the flags, sets those that follow from others, and returns the members of --bootstrap.
-func (c *serveCmd) prepare(ctx context.Context) ([]raftlog.Member, error) {
+// folder reads the folder of --secure. It returns nil if the flag is not set.
+func (c *serveCmd) folder(log *slog.Logger) (*secure.Folder, error) {
+	if c.Secure == nil {
+		return nil, nil
+	}
+	folder, err := secure.Open(*c.Secure, c.ID, log)
+	if err != nil {
+		return nil, fmt.Errorf("--secure: %w", err)
+	}
+	return folder, nil
+}
+
+// config checks the flags and returns the node's configuration, without the logger and what comes from files.
+func (c *serveCmd) config(ctx context.Context) (cfg server.Config, err error) {
 	members, err := parseMembers(c.Bootstrap)
 	if err != nil {
-		return nil, usageError("--bootstrap: " + err.Error())
+		return cfg, cli.UsageError("--bootstrap: " + err.Error())
 	}
-	if err := c.checkValues(); err != nil {
-		return nil, err
+	if err := cmp.Or(c.checkValues(), c.checkCombination(members), c.checkAddresses()); err != nil {
+		return cfg, err
 	}
-	if len(c.Join) > 0 && len(members) > 0 {
-		return nil, usageError("--join and --bootstrap cannot be used together")
+	if err := c.advertise(ctx, members); err != nil {
+		return cfg, err
 	}
-	if len(members) > 0 && !slices.ContainsFunc(members, func(m raftlog.Member) bool { return m.ID == c.ID }) {
-		return nil, usageError(fmt.Sprintf("--bootstrap: node %s is not in the list", c.ID))
+	cfg = server.Config{
+		ID: c.ID, Dir: c.Data, HTTPAddr: c.HTTP, RaftAddr: c.Raft, AdvertiseHTTP: c.AdvertiseHTTP, AdvertiseRaft: c.AdvertiseRaft,
+		MetricsAddr: c.MetricsAddr, DebugAddr: c.DebugAddr, Bootstrap: members, Join: c.Join, NonVoter: !c.Voter,
+		Security: server.Security{Transition: c.Transition, PlainHTTP: c.PlainHTTP, Insecure: c.Insecure},
+		Origins:  c.Origins, WebhookAllow: c.WebhookAllow, LogStore: c.LogStore, Level: event.Level(c.Level),
+		HeartbeatTimeout: c.HeartbeatTimeout, ElectionTimeout: c.ElectionTimeout, CommitTimeout: c.CommitTimeout,
+		ScrubInterval: c.ScrubInterval, MinLease: c.MinLease, LongPoll: c.LongPoll, StreamWindow: c.StreamWindow,
+		DiskLowBytes: c.DiskLow << 20, DiskFullBytes: c.DiskFull << 20, NoRepair: !c.Repair,
+		Version: buildVersion(), Traces: c.Traces, RaftMetrics: true, Advise: cli.Distrust,
+		WallClock: func() time.Time { return time.Now().Add(c.ClockOffset) },
+		OnAbandon: func() { time.AfterFunc(exitWithin, func() { os.Exit(exitFailed) }) },
+		VerifyState: func(ctx context.Context) (uint64, error) {
+			var state stored.Report
+			err := (&verifyCmd{Path: c.Data}).apart(ctx, &state, "--part", "state")
+			return state.Index, err
+		},
 	}
-	if err := c.checkFlags(); err != nil {
-		return nil, err
-	}
-	if err := c.checkAddresses(); err != nil {
-		return nil, err
-	}
-	return members, c.advertise(ctx, members)
+	return cfg, nil
 }
 
-// serveNode opens the node and serves until ctx is done, the disk is full (errDiskFull), or the node cannot
-// continue.
-func (c *serveCmd) serveNode(ctx context.Context, members []raftlog.Member, disk *diskspace.Watch, log *slog.Logger) error {
-	n, err := openRepaired(ctx, c, members, disk, log)
-	if err != nil {
-		log.Error("start failed", "node", c.ID, "error", err)
-		return errReported
+// checkCombination returns an error for flags that contradict each other.
+func (c *serveCmd) checkCombination(members []server.Member) error {
+	switch {
+	case len(c.Join) > 0 && len(members) > 0:
+		return cli.UsageError("--join and --bootstrap cannot be used together")
+	case len(members) > 0 && !slices.ContainsFunc(members, func(m server.Member) bool { return m.ID == c.ID }):
+		return cli.UsageError(fmt.Sprintf("--bootstrap: node %s is not in the list", c.ID))
+	case c.Secure != nil && c.Insecure:
+		return cli.UsageError("--secure and --insecure cannot be used together")
+	case c.Secure == nil && (c.Transition || c.PlainHTTP):
+		return cli.UsageError("--transition and --plain-http need --secure")
 	}
-	joining, stop := context.WithCancel(ctx)
-	var join sync.WaitGroup
-	known := datadir.ReadCluster(c.Data).Members
-	if len(known) == 0 {
-		known = atRaft(members)
-	}
-	join.Go(func() {
-		reportNoLeader(joining, c.ID, c.AdvertiseRaft, known, func() bool { return n.raft.Status().LeaderID != "" }, log.With("node", c.ID))
-	})
-	if len(c.Join) > 0 {
-		join.Go(func() { n.join(joining, c) })
-	} else if len(members) == 0 && n.raft.Status().LastIndex == 0 {
-		log.Info("this node belongs to no cluster and waits to be added: it has no --bootstrap, no --join and no log", "node", c.ID)
-	}
-	err = n.serve(ctx)
-	stop()
-	join.Wait()
-	return err
+	return nil
 }
 
 // checkValues returns an error for values with which no node can work.
 func (c *serveCmd) checkValues() error {
 	if err := checkNodeID(c.ID); err != nil {
-		return usageError("--id: " + err.Error())
+		return cli.UsageError("--id: " + err.Error())
 	}
 	for _, d := range []struct {
 		flag  string
@@ -162,65 +198,53 @@ func (c *serveCmd) checkValues() error {
 		{"long-poll", c.LongPoll, time.Millisecond}, {"stream-window", c.StreamWindow, time.Millisecond},
 	} {
 		if d.value < d.least {
-			return usageError(fmt.Sprintf("--%s %s must be at least %s", d.flag, d.value, d.least))
+			return cli.UsageError(fmt.Sprintf("--%s %s must be at least %s", d.flag, d.value, d.least))
 		}
 	}
 	if u, err := url.Parse(c.Traces); c.Traces != "" && (err != nil || u.Host == "" || u.Scheme != "http" && u.Scheme != "https") {
-		return usageError(fmt.Sprintf("--traces %q is not an http:// or https:// URL", c.Traces))
+		return cli.UsageError(fmt.Sprintf("--traces %q is not an http:// or https:// URL", c.Traces))
 	}
 	const most = 1 << 40 // in MiB; a larger value is probably a number of bytes
 	if limit := c.MemoryLimit; limit != nil && (*limit < 1 || *limit > most) {
-		return usageError(fmt.Sprintf("--memory-limit %d must be a number of MiB, at least 1", *limit))
+		return cli.UsageError(fmt.Sprintf("--memory-limit %d must be a number of MiB, at least 1", *limit))
 	}
-	if c.DiskFull > c.DiskLow || c.DiskLow > most {
-		return usageError(fmt.Sprintf("--disk-full %d must not be more than --disk-low %d, both in MiB", c.DiskFull, c.DiskLow))
+	if c.DiskFull >= c.DiskLow || c.DiskLow > most {
+		return cli.UsageError(fmt.Sprintf("--disk-full %d must be less than --disk-low %d, both in MiB", c.DiskFull, c.DiskLow))
 	}
 	return nil
 }
 
-func (c *serveCmd) logger(t *terminal) *slog.Logger {
+func (c *serveCmd) logger(t *cli.Terminal) *slog.Logger {
 	var level slog.Level
 	if err := level.UnmarshalText([]byte(c.LogLevel)); err != nil {
 		panic(err) // the flag's enum allows levels only
 	}
 	options := &slog.HandlerOptions{Level: level}
 	if c.LogFormat == "json" {
-		return slog.New(newThrottledLog(slog.NewJSONHandler(t.err, options)))
+		return slog.New(slog.NewJSONHandler(t.Err, options))
 	}
-	return slog.New(newThrottledLog(slog.NewTextHandler(t.err, options)))
+	return slog.New(slog.NewTextHandler(t.Err, options))
 }
 
-// parseMembers parses a list of members in the form n1=RAFT@HTTP. Two members must not share an id or an
-// address.
-func parseMembers(list []string) ([]raftlog.Member, error) {
-	members := make([]raftlog.Member, len(list))
-	taken := map[string]string{}
-	for i, s := range list {
-		id, addrs, ok := strings.Cut(s, "=")
-		raft, http, ok2 := strings.Cut(addrs, "@")
-		id, raft, http = strings.TrimSpace(id), strings.TrimSpace(raft), strings.TrimSpace(http)
-		if !ok || !ok2 || id == "" || raft == "" || http == "" {
-			return nil, fmt.Errorf("member %q is not ID=RAFT@HTTP", s)
-		}
-		if err := errors.Join(checkNodeID(id), address.Check(raft), address.Check(http)); err != nil {
-			return nil, fmt.Errorf("member %q: %w", s, err)
-		}
-		for _, own := range []string{id, raft, http} {
-			if other, twice := taken[own]; twice {
-				return nil, fmt.Errorf("members %q and %q share %s", other, s, own)
-			}
-			taken[own] = s
-		}
-		members[i] = raftlog.Member{ID: id, Raft: raft, HTTP: http}
+// tuneRuntime adapts the Go runtime to the node's work. The environment variables of the runtime have priority. The
+// caller must call stop.
+func (c *serveCmd) tuneRuntime(ctx context.Context) (stop func()) {
+	ctx, cancel := context.WithCancel(ctx)
+	var follow sync.WaitGroup
+	if !isSet("GOGC") {
+		follow.Go(func() { memory.Pace(ctx) })
 	}
-	return members, nil
+	switch {
+	case isSet("GOMEMLIMIT"):
+	case c.MemoryLimit != nil:
+		debug.SetMemoryLimit(*c.MemoryLimit << 20)
+	default:
+		memory.StayInContainer()
+	}
+	return func() { cancel(); follow.Wait() }
 }
 
-// atRaft returns the members with their Raft addresses.
-func atRaft(members []raftlog.Member) []datadir.Member {
-	list := make([]datadir.Member, len(members))
-	for i, m := range members {
-		list[i] = datadir.Member{ID: m.ID, Raft: m.Raft}
-	}
-	return list
+func isSet(name string) bool {
+	_, ok := os.LookupEnv(name)
+	return ok
 }

@@ -3,20 +3,21 @@ package main
 import (
 	"context"
 
+	"github.com/runlog/runlog/cmd/runlog/internal/cli"
 	"github.com/runlog/runlog/event"
 )
 
 // stateCmd prints a run's shared state.
 type stateCmd struct {
 	RunID event.RunID `arg:"" name:"run" help:"The run's id."`
-	connection
+	cli.Connection
 	view
 	Output string `short:"o" enum:"text,json" default:"text" help:"text: only the state. json: with its offset."`
 }
 
 // Run prints the state. Both output forms are JSON.
-func (c *stateCmd) Run(ctx context.Context, t *terminal) error {
-	cl, err := c.client()
+func (c *stateCmd) Run(ctx context.Context, t *cli.Terminal) error {
+	cl, err := c.Client()
 	if err != nil {
 		return err
 	}
@@ -25,7 +26,7 @@ func (c *stateCmd) Run(ctx context.Context, t *terminal) error {
 		return err
 	}
 	if c.Output == "json" {
-		return printJSON(t.out, s)
+		return cli.PrintJSON(t.Out, s)
 	}
-	return printJSON(t.out, s.State)
+	return cli.PrintJSON(t.Out, s.State)
 }

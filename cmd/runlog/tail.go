@@ -7,13 +7,14 @@ import (
 	"fmt"
 
 	"github.com/runlog/runlog/client"
+	"github.com/runlog/runlog/cmd/runlog/internal/cli"
 	"github.com/runlog/runlog/event"
 )
 
 // tailCmd follows a run.
 type tailCmd struct {
 	RunID event.RunID `arg:"" optional:"" name:"run" help:"The run's id."`
-	connection
+	cli.Connection
 	Thread event.ThreadID `help:"Follow all runs of this thread, until Ctrl-C." placeholder:"ID"`
 	After  string         `help:"With --thread: the cursor after which to start." type:"word" placeholder:"CURSOR"`
 	From   uint64         `help:"The offset at which to start." default:"0" placeholder:"OFFSET"`
@@ -22,20 +23,20 @@ type tailCmd struct {
 }
 
 // Run prints events until the run ends. An interrupt also ends the command, without an error.
-func (c *tailCmd) Run(ctx context.Context, t *terminal) error {
+func (c *tailCmd) Run(ctx context.Context, t *cli.Terminal) error {
 	switch {
 	case (c.RunID == "") == (c.Thread == ""):
-		return usageError("give either a run or --thread")
+		return cli.UsageError("give either a run or --thread")
 	case c.Thread == "" && c.After != "":
-		return usageError("--after requires --thread")
+		return cli.UsageError("--after requires --thread")
 	case c.Thread != "" && c.From != 0:
-		return usageError("--from requires a run; for a thread use --after with a cursor")
+		return cli.UsageError("--from requires a run; for a thread use --after with a cursor")
 	}
-	cl, err := c.client()
+	cl, err := c.Client()
 	if err != nil {
 		return err
 	}
-	out := bufio.NewWriter(t.out)
+	out := bufio.NewWriter(t.Out)
 	defer out.Flush()
 	print, finish := c.printer(out)
 	defer finish()
@@ -61,12 +62,12 @@ func (c *tailCmd) Run(ctx context.Context, t *terminal) error {
 }
 
 // thread prints the events of a thread. With --no-follow it prints only the existing ones.
-func (c *tailCmd) thread(ctx context.Context, cl *client.Client, t *terminal, out *bufio.Writer, print func(event.Record)) error {
+func (c *tailCmd) thread(ctx context.Context, cl *client.Client, t *cli.Terminal, out *bufio.Writer, print func(event.Record)) error {
 	var at event.ThreadCursor
 	if c.After != "" {
 		var err error
 		if at, err = event.ParseThreadCursor(c.After); err != nil {
-			return usageError("--after is " + err.Error())
+			return cli.UsageError("--after is " + err.Error())
 		}
 	}
 	thread, err := cl.Thread(ctx, c.Thread, client.ThreadQuery{Limit: 1, Messages: new(int), Read: client.Read{Linearizable: true}})
@@ -79,7 +80,7 @@ func (c *tailCmd) thread(ctx context.Context, cl *client.Client, t *terminal, ou
 		if c.Follow {
 			wait = ". The command waits for the first one"
 		}
-		fmt.Fprintf(t.err, "thread %s has no run%s\n", oneLine(string(c.Thread)), wait)
+		fmt.Fprintf(t.Err, "thread %s has no run%s\n", cli.OneLine(string(c.Thread)), wait)
 	}
 	if !c.Follow && end == (event.ThreadCursor{}) {
 		return nil
@@ -126,6 +127,6 @@ func (c *tailCmd) printer(out *bufio.Writer) (print func(event.Record), finish f
 			out.WriteByte('\n')
 		}, func() {}
 	}
-	s := newScreen(out)
-	return s.show, s.finish
+	s := cli.NewScreen(out)
+	return s.Show, s.Finish
 }

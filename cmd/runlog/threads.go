@@ -4,26 +4,28 @@ import (
 	"context"
 	"fmt"
 	"text/tabwriter"
+
+	"github.com/runlog/runlog/cmd/runlog/internal/cli"
 )
 
 // threadsCmd lists threads.
 type threadsCmd struct {
-	connection
+	cli.Connection
 	Prefix string `help:"Only threads whose id begins with this text." placeholder:"TEXT"`
 	Max    int    `help:"Maximum number of threads. 0: all." default:"100"`
 	Output string `short:"o" enum:"text,json" default:"text" help:"text, or json: one thread per line."`
 }
 
 // Run prints the listing.
-func (c *threadsCmd) Run(ctx context.Context, t *terminal) error {
+func (c *threadsCmd) Run(ctx context.Context, t *cli.Terminal) error {
 	if c.Max < 0 {
-		return usageError("--max must not be negative")
+		return cli.UsageError("--max must not be negative")
 	}
-	cl, err := c.client()
+	cl, err := c.Client()
 	if err != nil {
 		return err
 	}
-	tw := tabwriter.NewWriter(t.out, 0, 0, 2, ' ', 0)
+	tw := tabwriter.NewWriter(t.Out, 0, 0, 2, ' ', 0)
 	if c.Output == "text" {
 		fmt.Fprintln(tw, "THREAD\tRUNS\tOPEN\tLAST ACTIVITY")
 	}
@@ -33,9 +35,9 @@ func (c *threadsCmd) Run(ctx context.Context, t *terminal) error {
 			return err
 		}
 		if c.Output == "json" {
-			err = printJSONLine(t.out, thread)
+			err = cli.PrintJSONLine(t.Out, thread)
 		} else {
-			_, err = fmt.Fprintf(tw, "%s\t%d\t%d\t%s\n", oneLine(string(thread.ThreadID)), thread.Runs, len(thread.ActiveRuns), clock(thread.LastActivity))
+			_, err = fmt.Fprintf(tw, "%s\t%d\t%d\t%s\n", cli.OneLine(string(thread.ThreadID)), thread.Runs, len(thread.ActiveRuns), cli.Clock(thread.LastActivity))
 		}
 		if err != nil {
 			return err

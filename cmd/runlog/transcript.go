@@ -6,13 +6,14 @@ import (
 	"io"
 
 	"github.com/runlog/runlog/client"
+	"github.com/runlog/runlog/cmd/runlog/internal/cli"
 	"github.com/runlog/runlog/event"
 )
 
 // transcriptCmd prints a run's messages.
 type transcriptCmd struct {
 	RunID event.RunID `arg:"" optional:"" name:"run" help:"The run's id."`
-	connection
+	cli.Connection
 	view
 	Thread event.ThreadID `help:"Print the messages of all runs of this thread." placeholder:"ID"`
 	Head   event.RunID    `help:"With --thread: only this run and its chain of parents." placeholder:"RUN"`
@@ -20,18 +21,18 @@ type transcriptCmd struct {
 }
 
 // Run prints the transcript.
-func (c *transcriptCmd) Run(ctx context.Context, t *terminal) error {
-	cl, err := c.client()
+func (c *transcriptCmd) Run(ctx context.Context, t *cli.Terminal) error {
+	cl, err := c.Client()
 	if err != nil {
 		return err
 	}
 	switch {
 	case (c.RunID == "") == (c.Thread == ""):
-		return usageError("give either a run or --thread")
+		return cli.UsageError("give either a run or --thread")
 	case c.Thread == "" && c.Head != "":
-		return usageError("--head requires --thread")
+		return cli.UsageError("--head requires --thread")
 	case c.Thread != "" && c.At != nil:
-		return usageError("--at requires a run")
+		return cli.UsageError("--at requires a run")
 	case c.Thread != "":
 		return c.thread(ctx, cl, t)
 	}
@@ -40,36 +41,36 @@ func (c *transcriptCmd) Run(ctx context.Context, t *terminal) error {
 		return err
 	}
 	if c.Output == "json" {
-		return printJSON(t.out, tr)
+		return cli.PrintJSON(t.Out, tr)
 	}
-	printTranscript(t.out, tr.Messages)
+	printTranscript(t.Out, tr.Messages)
 	return nil
 }
 
 // thread prints the transcript of a thread. The text form also lists the questions that wait for an answer.
-func (c *transcriptCmd) thread(ctx context.Context, cl *client.Client, t *terminal) error {
+func (c *transcriptCmd) thread(ctx context.Context, cl *client.Client, t *cli.Terminal) error {
 	thread, err := cl.Thread(ctx, c.Thread, client.ThreadQuery{Head: c.Head, Read: c.view.view().Read})
 	if err != nil {
 		return err
 	}
 	if c.Output == "json" {
-		return printJSON(t.out, struct {
+		return cli.PrintJSON(t.Out, struct {
 			ThreadID event.ThreadID   `json:"threadId"`
 			Cursor   string           `json:"cursor"`
 			Messages []client.Message `json:"messages"`
 		}{thread.ThreadID, thread.Cursor.String(), thread.Messages})
 	}
 	if len(thread.Runs) == 0 {
-		fmt.Fprintf(t.err, "thread %s has no run\n", oneLine(string(c.Thread)))
+		fmt.Fprintf(t.Err, "thread %s has no run\n", cli.OneLine(string(c.Thread)))
 	}
-	printTranscript(t.out, thread.Messages)
+	printTranscript(t.Out, thread.Messages)
 	for _, i := range thread.Interrupts {
 		if i.Status == event.InterruptPending {
-			fmt.Fprintf(t.out, "\nwaiting for an answer to %s (run %s)\n", oneLine(i.InterruptID), oneLine(string(i.RunID)))
+			fmt.Fprintf(t.Out, "\nwaiting for an answer to %s (run %s)\n", cli.OneLine(i.InterruptID), cli.OneLine(string(i.RunID)))
 		}
 	}
 	if r := thread.ActiveRun; r != nil {
-		fmt.Fprintf(t.out, "\nrun %s is still running\n", oneLine(string(r.RunID)))
+		fmt.Fprintf(t.Out, "\nrun %s is still running\n", cli.OneLine(string(r.RunID)))
 	}
 	return nil
 }
@@ -81,17 +82,32 @@ func printTranscript(w io.Writer, messages []client.Message) {
 			fmt.Fprintln(w)
 		}
 		if m.ToolCallID != "" {
-			fmt.Fprintf(w, "%s (%s)\n", oneLine(m.Role), oneLine(m.ToolCallID))
+			fmt.Fprintf(w, "%s (%s)\n", cli.OneLine(m.Role), cli.OneLine(m.ToolCallID))
 		} else {
-			fmt.Fprintln(w, oneLine(m.Role))
+			fmt.Fprintln(w, cli.OneLine(m.Role))
 		}
 		if text := m.Text(); text != "" {
-			fmt.Fprintln(w, indent(printable(text)))
+			fmt.Fprintln(w, cli.Indent(cli.Printable(text)))
 		} else if len(m.Content) > 0 && m.Content[0] == '{' {
-			fmt.Fprintln(w, indent(printable(string(m.Content))))
+			fmt.Fprintln(w, cli.Indent(cli.Printable(string(m.Content))))
 		}
 		for _, call := range m.ToolCalls {
-			fmt.Fprintf(w, "  → %s(%s)  [%s]\n", oneLine(call.Function.Name), oneLine(call.Function.Arguments), oneLine(call.ID))
+			fmt.Fprintf(w, "  → %s(%s)  [%s]\n", cli.OneLine(call.Function.Name), cli.OneLine(call.Function.Arguments), cli.OneLine(call.ID))
 		}
 	}
+}
+
+// view has the flags of commands that read a run at an offset.
+type view struct {
+	At           *uint64 `help:"Include only the events before this offset." placeholder:"OFFSET"`
+	Linearizable bool    `help:"Include everything that was acknowledged before this read."`
+}
+
+func (v *view) view() client.View {
+	r := client.View{Read: client.Read{Linearizable: v.Linearizable}}
+	if v.At != nil {
+		at := event.Offset(*v.At)
+		r.At = &at
+	}
+	return r
 }

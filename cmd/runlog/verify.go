@@ -11,8 +11,10 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/runlog/runlog/cmd/runlog/internal/cli"
 	"github.com/runlog/runlog/fsm"
 	"github.com/runlog/runlog/fsm/stored"
+	"github.com/runlog/runlog/internal/dirlock"
 	"github.com/runlog/runlog/raftlog/offline"
 )
 
@@ -24,7 +26,7 @@ type verifyCmd struct {
 }
 
 // Run reads and checks all data. If something is damaged, the error names it, and the exit code is 1.
-func (c *verifyCmd) Run(ctx context.Context, t *terminal) error {
+func (c *verifyCmd) Run(ctx context.Context, t *cli.Terminal) error {
 	i, err := os.Stat(c.Path)
 	if err != nil {
 		return err
@@ -40,12 +42,12 @@ func (c *verifyCmd) Run(ctx context.Context, t *terminal) error {
 
 // directory checks each part in a separate process. On some damage the databases end their process in ways that
 // Go code cannot catch.
-func (c *verifyCmd) directory(ctx context.Context, t *terminal) error {
-	lock, err := lockStopped(c.Path)
+func (c *verifyCmd) directory(ctx context.Context, t *cli.Terminal) error {
+	lock, err := dirlock.TakeStopped(c.Path)
 	if err != nil {
 		return err
 	}
-	defer lock.unlock()
+	defer lock.Release()
 	var state stored.Report
 	var log offline.Report
 	stateErr := c.apart(ctx, &state, "--part", "state")
@@ -56,8 +58,8 @@ func (c *verifyCmd) directory(ctx context.Context, t *terminal) error {
 	}
 	logErr := c.apart(ctx, &log, args...)
 	if logErr == nil {
-		fmt.Fprintf(t.out, "log    node %s, entries %d to %d, term %d, snapshot at %d: every checksum fits\n",
-			oneLine(log.NodeID), log.First, log.Last, log.Term, log.Snapshot)
+		fmt.Fprintf(t.Out, "log    node %s, entries %d to %d, term %d, snapshot at %d: every checksum fits\n",
+			cli.OneLine(log.NodeID), log.First, log.Last, log.Term, log.Snapshot)
 	}
 	return errors.Join(stateErr, logErr)
 }
@@ -86,7 +88,7 @@ func (c *verifyCmd) apart(ctx context.Context, report any, args ...string) error
 }
 
 // part checks one part in this process.
-func (c *verifyCmd) part(ctx context.Context, t *terminal) error {
+func (c *verifyCmd) part(ctx context.Context, t *cli.Terminal) error {
 	var report any
 	var err error
 	if c.Part == "state" {
@@ -97,11 +99,11 @@ func (c *verifyCmd) part(ctx context.Context, t *terminal) error {
 	if err != nil {
 		return fmt.Errorf("%s: %w", c.Part, err)
 	}
-	return json.NewEncoder(t.out).Encode(report)
+	return json.NewEncoder(t.Out).Encode(report)
 }
 
 // file checks a backup. It restores the backup into a temporary directory to check the chains of its runs.
-func (c *verifyCmd) file(ctx context.Context, t *terminal) error {
+func (c *verifyCmd) file(ctx context.Context, t *cli.Terminal) error {
 	f, err := os.Open(c.Path)
 	if err != nil {
 		return err
@@ -114,14 +116,14 @@ func (c *verifyCmd) file(ctx context.Context, t *terminal) error {
 	defer os.RemoveAll(dir)
 	info, r, err := fsm.RestoreBackup(ctx, f, fsm.Config{Dir: dir, Fatal: func(error) {}})
 	if err != nil {
-		return fmt.Errorf("%s: %w", oneLine(c.Path), err)
+		return fmt.Errorf("%s: %w", cli.OneLine(c.Path), err)
 	}
-	fmt.Fprintf(t.out, "backup %s: every checksum fits\n", describe(info))
+	fmt.Fprintf(t.Out, "backup %s: every checksum fits\n", describe(info))
 	printReport(t, r)
 	return nil
 }
 
-func printReport(t *terminal, r stored.Report) {
-	fmt.Fprintf(t.out, "state  cluster %s, index %d, state hash %s: %d runs, %d events, every checksum and chain fits\n",
-		oneLine(r.ClusterID), r.Index, r.StateHash, r.Runs, r.Records)
+func printReport(t *cli.Terminal, r stored.Report) {
+	fmt.Fprintf(t.Out, "state  cluster %s, index %d, state hash %s: %d runs, %d events, every checksum and chain fits\n",
+		cli.OneLine(r.ClusterID), r.Index, r.StateHash, r.Runs, r.Records)
 }

@@ -4,14 +4,16 @@ import (
 	"fmt"
 	"runtime"
 	"runtime/debug"
+
+	"github.com/runlog/runlog/cmd/runlog/internal/cli"
 )
 
 // versionCmd prints the version of this binary.
 type versionCmd struct{}
 
 // Run prints one line.
-func (versionCmd) Run(t *terminal) error {
-	fmt.Fprintln(t.out, versionLine())
+func (versionCmd) Run(t *cli.Terminal) error {
+	fmt.Fprintln(t.Out, versionLine())
 	return nil
 }
 

@@ -15,7 +15,7 @@ import (
 const module = "github.com/runlog/runlog/"
 
 // ours says which packages of this module a folder's shipped code may import. A folder that is
-// not listed may import none.
+// not listed may import none. The packages in internal, except test, import only each other.
 var ours = map[string][]string{
 	"event":      {"internal/rawjson"},
 	"projection": {"event"},
@@ -29,20 +29,8 @@ var ours = map[string][]string{
 	"docs":       {},
 	"js":         {},
 	"ui":         {},
-	"cmd/runlog": {"event", "fsm", "raftlog", "gateway", "client", "host", "secure", "internal/address", "internal/backend", "internal/diskspace", "internal/durable", "internal/freeport", "internal/memory", "internal/openfiles", "internal/socket", "internal/tracing", "internal/rawjson"},
-
-	"internal/backend":   {"event", "fsm", "raftlog", "gateway", "internal/openfiles"},
-	"internal/diskspace": {},
-	"internal/durable":   {},
-	"internal/firstbyte": {},
-	"internal/freeport":  {},
-	"internal/memory":    {},
-	"internal/openfiles": {},
-	"internal/rawjson":   {},
-	"internal/socket":    {},
-	"internal/sse":       {},
-	"internal/tracing":   {"event", "gateway", "raftlog"},
-	"internal/watchdog":  {},
+	"server":     {"event", "fsm", "raftlog", "gateway", "client", "secure", "internal/address", "internal/dirlock", "internal/diskspace", "internal/durable", "internal/openfiles"},
+	"cmd/runlog": {"event", "fsm", "raftlog", "gateway", "server", "client", "host", "secure", "internal/address", "internal/dirlock", "internal/diskspace", "internal/durable", "internal/freeport", "internal/memory", "internal/openfiles", "internal/socket", "internal/rawjson"},
 }
 
 // parts says which packages of this module one below another of ours may import, where that is less than its top folder may: so the
@@ -73,6 +61,8 @@ var parts = map[string][]string{
 	"host/front":       {},
 	"host/translation": {"event", "host/jsonrpc", "internal/rawjson"},
 
+	"server/tracing": {"event", "gateway", "raftlog"},
+
 	"secure/pki": {"event", "secure", "internal/durable"},
 
 	"gateway/response": {"event", "raftlog", "internal/rawjson"},
@@ -100,14 +90,14 @@ var homes = map[string][]string{
 	"go.etcd.io/bbolt":                     {"raftlog/logstore"},
 	"github.com/gin-gonic/gin":             {"gateway"},
 	"github.com/yuin/goldmark":             {"gateway/web"},
-	"go.opentelemetry.io/":                 {"internal/tracing"},
+	"go.opentelemetry.io/":                 {"server/tracing"},
 	"github.com/alecthomas/kong":           {"cmd/runlog"},
 	"pgregory.net/rapid":                   {},
 	"github.com/anishathalye/porcupine":    {},
 	"github.com/google/nftables":           {},
 	"github.com/getkin/kin-openapi/":       {},
 	"github.com/rogpeppe/go-internal/":     {},
-	"github.com/prometheus/client_golang/": {"fsm", "raftlog", "gateway", "cmd/runlog"},
+	"github.com/prometheus/client_golang/": {"fsm", "raftlog", "gateway", "server"},
 }
 
 // free folders are about the others, hold nothing that the binary is made of, and may import all of ours.
@@ -198,7 +188,13 @@ func checkFile(t *testing.T, folder, path string, used map[string]bool) error {
 			if part, ok := parts[folder]; ok {
 				allowed = slices.Contains(part, rest)
 			}
-			if !allowed && rest != "internal/sleep" { // like the standard library, it is for everybody
+			if rest == "internal/sleep" { // like the standard library, it is for everybody
+				allowed = true
+			}
+			if strings.HasPrefix(folder, "internal/") { // no table can allow more
+				allowed = strings.HasPrefix(rest, "internal/") && !free(rest)
+			}
+			if !allowed {
 				t.Errorf("%s imports %s", path, rest)
 			}
 		}

@@ -3,7 +3,7 @@ package testcluster
 import (
 	"context"
 	"fmt"
-	"log/slog"
+	"net"
 	"path/filepath"
 	"sync"
 	"testing"
@@ -15,12 +15,16 @@ import (
 	"github.com/runlog/runlog/gateway"
 	"github.com/runlog/runlog/internal/test/fabric"
 	"github.com/runlog/runlog/raftlog"
+	"github.com/runlog/runlog/server"
 )
 
 // Node is one member: its Raft node and its state.
 type Node struct {
 	*raftlog.Node
 	State *fsm.Machine
+
+	server *server.Node
+	pipes  *listener
 }
 
 // Cluster is three nodes n1, n2, n3. Its methods may be called from any goroutine.
@@ -32,9 +36,8 @@ type Cluster struct {
 	adjust func(*raftlog.Config)
 	api    func(*gateway.Config)
 
-	mu     sync.Mutex
-	nodes  [3]*Node  // nil while stopped
-	fronts [3]*front // likewise
+	mu    sync.Mutex
+	nodes [3]*Node // nil while stopped
 }
 
 // Start opens three nodes on fresh directories. adjust, if not nil, changes each node's
@@ -60,33 +63,27 @@ func addr(i int) raft.ServerAddress { return raft.ServerAddress(id(i)) }
 // Open opens node i on its existing data.
 func (c *Cluster) Open(i int) {
 	c.t.Helper()
-	fatal := func(err error) { c.t.Errorf("%s: fatal: %v", id(i), err) }
-	state, err := fsm.Open(fsm.Config{Dir: filepath.Join(c.dir, id(i), "state"), Fatal: fatal})
-	if err != nil {
-		c.t.Fatalf("open %s: %v", id(i), err)
-	}
-	cfg := raftlog.Config{
-		NodeID: id(i), Dir: filepath.Join(c.dir, id(i), "raft"), HTTPAddr: id(i) + ".http", State: state,
-		Network: c.Fabric.Join(addr(i)), Fatal: fatal, Logger: slog.New(slog.DiscardHandler),
+	pipes := &listener{conns: make(chan net.Conn), closed: make(chan struct{})}
+	cfg := server.Config{
+		ID: id(i), Dir: filepath.Join(c.dir, id(i)), HTTPAddr: id(i) + ".http", RaftAddr: id(i),
+		Security: server.Security{Insecure: true}, Network: c.Fabric.Join(addr(i)), Listener: pipes, AdjustAPI: c.api,
+		AdjustLog: func(cfg *raftlog.Config) {
+			cfg.Fatal = func(err error) { c.t.Errorf("%s: fatal: %v", id(i), err) }
+			if c.adjust != nil {
+				c.adjust(cfg)
+			}
+		},
 	}
 	for k := range c.nodes {
-		cfg.Bootstrap = append(cfg.Bootstrap, raftlog.Member{ID: id(k), Raft: id(k), HTTP: id(k) + ".http"})
+		cfg.Bootstrap = append(cfg.Bootstrap, server.Member{ID: id(k), Raft: id(k), HTTP: id(k) + ".http"})
 	}
-	if c.adjust != nil {
-		c.adjust(&cfg)
-	}
-	n, err := raftlog.Open(cfg)
+	n, err := server.Open(context.Background(), cfg)
 	if err != nil {
 		c.t.Fatalf("open %s: %v", id(i), err)
-	}
-	node := &Node{Node: n, State: state}
-	f, err := newFront(node, c.api)
-	if err != nil {
-		c.t.Fatalf("serve %s: %v", id(i), err)
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.nodes[i], c.fronts[i] = node, f
+	c.nodes[i] = &Node{Node: n.Log(), State: n.State(), server: n, pipes: pipes}
 }
 
 // Node returns node i, or nil while it is stopped.
@@ -100,16 +97,21 @@ func (c *Cluster) Node(i int) *Node {
 func (c *Cluster) Stop(i int) {
 	c.t.Helper()
 	c.mu.Lock()
-	n, f := c.nodes[i], c.fronts[i]
-	c.nodes[i], c.fronts[i] = nil, nil
+	n := c.nodes[i]
+	c.nodes[i] = nil
 	c.mu.Unlock()
 	if n == nil {
 		return
 	}
 	c.Fabric.Isolate(addr(i))
-	f.close()
-	if err := n.Close(); err != nil {
+	n.server.Disconnect()
+	if err := n.server.Close(); err != nil {
 		c.t.Errorf("close %s: %v", id(i), err)
+	}
+	select {
+	case err := <-n.server.Failed():
+		c.t.Errorf("%s: fatal: %v", id(i), err)
+	default:
 	}
 	c.Fabric.Heal(addr(i))
 }

@@ -4,12 +4,8 @@ import (
 	"context"
 	"fmt"
 	"net"
-	"net/http"
 	"strings"
 	"sync"
-
-	"github.com/runlog/runlog/gateway"
-	"github.com/runlog/runlog/internal/backend"
 )
 
 // URLs returns the nodes' base URLs. The client's transport must use [Cluster.Dial].
@@ -29,78 +25,49 @@ func (c *Cluster) Dial(ctx context.Context, _, addr string) (net.Conn, error) {
 		if !strings.HasPrefix(addr, id(i)+".") {
 			continue
 		}
-		c.mu.Lock()
-		f := c.fronts[i]
-		c.mu.Unlock()
-		if f == nil {
+		n := c.Node(i)
+		if n == nil {
 			return nil, fmt.Errorf("dial %s: it is not running", addr)
 		}
-		return f.dial(ctx)
+		return n.pipes.dial(ctx)
 	}
 	return nil, fmt.Errorf("dial %s: no such node", addr)
 }
 
-// front is a node's HTTP server on pipes. It is its own net.Listener.
-type front struct {
-	server *http.Server
+// listener accepts pipes instead of sockets.
+type listener struct {
 	conns  chan net.Conn
 	closed chan struct{}
 	once   sync.Once
-	served sync.WaitGroup
 }
 
-func newFront(n *Node, api func(*gateway.Config)) (*front, error) {
-	cfg := backend.Config(n.Node, n.State)
-	if api != nil {
-		api(&cfg)
-	}
-	g, err := gateway.New(cfg)
-	if err != nil {
-		return nil, err
-	}
-	serve := gateway.NewServer
-	if cfg.Access != nil {
-		serve = gateway.NewSecureServer
-	}
-	f := &front{server: serve(g, nil), conns: make(chan net.Conn), closed: make(chan struct{})}
-	f.server.ConnContext = nil // there are no sockets
-	f.served.Go(func() { _ = f.server.Serve(f) })
-	return f, nil
-}
-
-func (f *front) dial(ctx context.Context) (net.Conn, error) {
+func (l *listener) dial(ctx context.Context) (net.Conn, error) {
 	near, far := net.Pipe()
 	select {
-	case f.conns <- far:
+	case l.conns <- far:
 		return near, nil
-	case <-f.closed:
+	case <-l.closed:
 		return nil, net.ErrClosed
 	case <-ctx.Done():
 		return nil, ctx.Err()
 	}
 }
 
-// close closes all connections, as when the process dies.
-func (f *front) close() {
-	_ = f.server.Close()
-	f.served.Wait()
-}
-
 // Accept implements net.Listener.
-func (f *front) Accept() (net.Conn, error) {
+func (l *listener) Accept() (net.Conn, error) {
 	select {
-	case c := <-f.conns:
+	case c := <-l.conns:
 		return c, nil
-	case <-f.closed:
+	case <-l.closed:
 		return nil, net.ErrClosed
 	}
 }
 
 // Close implements net.Listener.
-func (f *front) Close() error {
-	f.once.Do(func() { close(f.closed) })
+func (l *listener) Close() error {
+	l.once.Do(func() { close(l.closed) })
 	return nil
 }
 
 // Addr implements net.Listener.
-func (f *front) Addr() net.Addr { return &net.UnixAddr{Name: "pipe", Net: "pipe"} }
+func (l *listener) Addr() net.Addr { return &net.UnixAddr{Name: "pipe", Net: "pipe"} }

@@ -1,0 +1,161 @@
+package bench
+
+import (
+	"context"
+	"crypto/rand"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"net/url"
+	"strings"
+	"time"
+
+	"github.com/runlog/runlog/client"
+	"github.com/runlog/runlog/cmd/runlog/internal/cli"
+	"github.com/runlog/runlog/cmd/runlog/internal/load"
+	"github.com/runlog/runlog/cmd/runlog/internal/supervise"
+	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/internal/sleep"
+)
+
+// Command groups the measurements. They create their own runs in the cluster, named bench-….
+type Command struct {
+	Append    appendCmd    `cmd:"" help:"Acknowledged appends per second, and how long each takes."`
+	Streams   streamsCmd   `cmd:"" help:"Appends to Durable Streams, at any server of the protocol."`
+	Tail      tailCmd      `cmd:"" help:"How long a single event takes to reach a reader on a follower."`
+	Readers   readersCmd   `cmd:"" help:"What many live readers of one run cost, and whether they delay appends to other runs."`
+	Length    lengthCmd    `cmd:"" help:"Whether appends to a long run are slower than to a short one."`
+	Growth    growthCmd    `cmd:"" help:"How the speed of appends changes while runs, events, readers or leases grow."`
+	Capacity  capacityCmd  `cmd:"" help:"What open runs, appends and readers cost a node in memory, disk and CPU."`
+	Sustained sustainedCmd `cmd:"" help:"Speed and memory of a new cluster under a long, steady load."`
+	Floor     floorCmd     `cmd:"" help:"How long the round trips and syncs of one append take on this machine."`
+}
+
+// roles has the addresses of a cluster's leader and followers, as host:port.
+type roles struct {
+	leader    string
+	followers []string
+}
+
+// findRoles asks the cluster for its leader. During an election it waits.
+func findRoles(ctx context.Context, cl *client.Client) (roles, error) {
+	ctx, cancel := context.WithTimeoutCause(ctx, benchPatience, errors.New("the cluster has no leader"))
+	defer cancel()
+	for {
+		cluster, err := cl.Cluster(ctx)
+		if err != nil {
+			return roles{}, err
+		}
+		if r := rolesOf(cluster); r.leader != "" {
+			return r, nil
+		}
+		if sleep.For(ctx, 100*time.Millisecond) != nil {
+			return roles{}, context.Cause(ctx)
+		}
+	}
+}
+
+// connect returns a client for the measured cluster, and the roles of its nodes.
+func connect(ctx context.Context, c *cli.Connection) (*client.Client, roles, error) {
+	cl, err := c.PatientClient(benchPatience)
+	if err != nil {
+		return nil, roles{}, err
+	}
+	access, err := c.ReadAccess()
+	if err != nil {
+		return nil, roles{}, err
+	}
+	if access != nil { // measurements have connections of their own
+		trust, err := trustIn(access, c.Server[0])
+		if err != nil {
+			return nil, roles{}, err
+		}
+		load.Secure(trust, strings.TrimSpace(access.Key+access.Ticket))
+	}
+	r, err := findRoles(ctx, cl)
+	return cl, r, err
+}
+
+func rolesOf(cluster client.Cluster) roles {
+	var r roles
+	for _, n := range cluster.Nodes {
+		if n.ID == cluster.Leader {
+			r.leader = hostPort(n.HTTP)
+		} else {
+			r.followers = append(r.followers, hostPort(n.HTTP))
+		}
+	}
+	return r
+}
+
+// trustIn returns the TLS configuration for a server, or nil if its URL is plain HTTP. Without a CA in the access file, the
+// system must trust the server's certificate.
+func trustIn(access *client.Access, server string) (*tls.Config, error) {
+	switch {
+	case !strings.HasPrefix(server, "https:"):
+		return nil, nil
+	case access.CA == "":
+		return &tls.Config{MinVersion: tls.VersionTLS12}, nil
+	}
+	return client.TrustCA(access.CA)
+}
+
+// startCluster starts three nodes for one measurement. If data is empty, they use a temporary directory. If data has
+// a cluster of an earlier measurement, that one continues.
+func startCluster(ctx context.Context, t *cli.Terminal, data string) (*supervise.Cluster, error) {
+	c, err := supervise.Local{Data: data, Report: func(line string) { fmt.Fprintln(t.Err, line) }}.Start()
+	if err != nil {
+		return nil, err
+	}
+	if err := c.Ready(ctx); err != nil {
+		return nil, errors.Join(err, c.Stop())
+	}
+	return c, nil
+}
+
+// hostPort returns the host and port in a URL. An address without a scheme is returned unchanged.
+func hostPort(s string) string {
+	if u, err := url.Parse(s); err == nil && u.Host != "" {
+		return u.Host
+	}
+	return strings.TrimSuffix(s, "/")
+}
+
+// benchPrefix returns a prefix for run ids that no earlier benchmark used.
+func benchPrefix() string { return "bench-" + strings.ToLower(rand.Text()[:8]) }
+
+// benchStart returns the first events of a benchmark's run: its start and an open message. The measured events
+// are deltas of that message, so that every check of the grammar takes part.
+func benchStart(run string) []byte {
+	return fmt.Appendf(nil, `[{"type":"RUN_STARTED","threadId":"bench","runId":%q},{"type":"TEXT_MESSAGE_START","messageId":"m","role":"assistant"}]`, run)
+}
+
+// beginRun creates a run for a benchmark. It waits until that succeeds, and this time is not measured.
+func beginRun(ctx context.Context, cl *client.Client, run string) error {
+	start, err := event.ParseBody(benchStart(run))
+	if err != nil {
+		return err
+	}
+	_, err = cl.Append(ctx, event.Batch{Run: event.RunID(run), Producer: &event.Producer{ID: "bench-start"}, Events: start})
+	return err
+}
+
+// benchPatience is the time for a benchmark's preparation, because the machine may be busy.
+const benchPatience = 30 * time.Second
+
+// jsonHeader is the header of a benchmark's requests.
+const jsonHeader = "Content-Type: application/json\r\n"
+
+func eventsPath(run string) string { return "/v1/runs/" + url.PathEscape(run) + "/events" }
+
+// positives returns the error of the first flag whose value is less than 1.
+func positives(flagsAndValues ...any) error {
+	for i := 0; i < len(flagsAndValues); i += 2 {
+		if flagsAndValues[i+1].(int) < 1 {
+			return positive(flagsAndValues[i].(string))
+		}
+	}
+	return nil
+}
+
+func positive(flag string) error { return fmt.Errorf("--%s must be more than 0", flag) }

@@ -1,0 +1,89 @@
+package cli
+
+import (
+	"crypto/x509"
+	"errors"
+	"net/url"
+	"strings"
+	"time"
+
+	"github.com/runlog/runlog/client"
+	"github.com/runlog/runlog/event"
+)
+
+// Connection has the flags of every command that talks to a cluster.
+type Connection struct {
+	Server []string `help:"URLs of one or more nodes. Default: those in the access file, or the three nodes of runlog dev." type:"node" placeholder:"URL"`
+	CredentialFile
+}
+
+// CredentialFile has the flag for commands that need a credential.
+type CredentialFile struct {
+	Access string `help:"File with the addresses, the CA and the key of a secure cluster, such as operator.json. It can also contain only a key or a ticket." placeholder:"FILE"`
+}
+
+// ReadAccess returns the content of the file, or nil if the flag is not set.
+func (f *CredentialFile) ReadAccess() (*client.Access, error) {
+	if f.Access == "" {
+		return nil, nil
+	}
+	a, err := client.ReadAccess(f.Access)
+	if err != nil {
+		return nil, UsageError("--access: " + err.Error())
+	}
+	return a, nil
+}
+
+// NoServers is the error of an access file that does not say where the cluster is.
+const NoServers = "--access: the file names no servers: add --server URL"
+
+// Client returns a client for the cluster. It sets c.Server if the flag is missing.
+func (c *Connection) Client() (*client.Client, error) { return c.PatientClient(0) }
+
+// PatientClient returns a client that retries for d. 0 means the client's default.
+func (c *Connection) PatientClient(d time.Duration) (*client.Client, error) {
+	access, err := c.ReadAccess()
+	if err != nil {
+		return nil, err
+	}
+	if len(c.Server) == 0 && access != nil {
+		c.Server = access.Servers
+	}
+	if len(c.Server) == 0 {
+		if access != nil { // the nodes of runlog dev need no credential, and whoever listens there must not get one
+			return nil, UsageError(NoServers)
+		}
+		c.Server = DevServers
+	}
+	cl, err := client.New(client.Config{Servers: c.Server, Access: access, RetryFor: d})
+	if err != nil {
+		return nil, UsageError(err.Error())
+	}
+	return cl, nil
+}
+
+// Distrust returns what to do if a node and this program do not trust each other, or "" if err has another cause.
+func Distrust(err error) string {
+	var problem *client.Problem
+	switch {
+	case errors.As(err, new(x509.UnknownAuthorityError)):
+		return "name the access file of this cluster with --access or RUNLOG_ACCESS. It has the CA. If the CA was replaced, copy \"ca\" from the new operator.json into your access file"
+	case errors.As(err, new(x509.HostnameError)):
+		return "use an address that the certificate has, or add this one: runlog secure pki --node ID=HOST,HOST"
+	case errors.As(err, &problem) && problem.Code == "unauthenticated":
+		return "name a file with a valid key or ticket with --access or RUNLOG_ACCESS"
+	}
+	return ""
+}
+
+// WebPage returns the address of a node's web page, or of the page about one run.
+func WebPage(server string, run ...event.RunID) string {
+	page := strings.TrimSuffix(server, "/") + "/ui"
+	for _, id := range run {
+		page += "/runs/" + url.PathEscape(string(id))
+	}
+	return page
+}
+
+// DevServers are the nodes of runlog dev with its default ports.
+var DevServers = []string{"http://127.0.0.1:4437", "http://127.0.0.1:4438", "http://127.0.0.1:4439"}

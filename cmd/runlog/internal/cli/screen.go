@@ -1,0 +1,184 @@
+package cli
+
+import (
+	"encoding/json"
+	"fmt"
+	"io"
+	"strings"
+
+	"github.com/runlog/runlog/event"
+)
+
+// Screen prints a run for people while it happens: text as it is streamed, one line for each complete tool
+// call, and one for its result.
+type Screen struct {
+	w      io.Writer
+	open   string            // the message whose text was printed last; empty after any other line
+	column bool              // the current line is not empty
+	halves map[string]string // by message: the first half of a split surrogate pair, as its escape
+	calls  map[string]*screenCall
+}
+
+type screenCall struct{ name, args string }
+
+// NewScreen returns a screen that prints to w.
+func NewScreen(w io.Writer) *Screen {
+	return &Screen{w: w, halves: map[string]string{}, calls: map[string]*screenCall{}}
+}
+
+// shown has the members of events that screen uses.
+type shown struct {
+	MessageID    string          `json:"messageId"`
+	Role         string          `json:"role"`
+	Delta        json.RawMessage `json:"delta"`
+	ToolCallID   string          `json:"toolCallId"`
+	ToolCallName string          `json:"toolCallName"`
+	StepName     string          `json:"stepName"`
+	Content      json.RawMessage `json:"content"`
+	Message      string          `json:"message"`
+	Code         string          `json:"code"`
+	Outcome      struct {
+		Type string `json:"type"`
+	} `json:"outcome"`
+}
+
+// Show prints one event. Some events have nothing to print.
+func (s *Screen) Show(r event.Record) {
+	e, err := event.ParseEvent(r.Raw)
+	var v shown
+	if err != nil || json.Unmarshal(r.Raw, &v) != nil {
+		return
+	}
+	switch e.Header.Type {
+	case event.TypeTextMessageContent, event.TypeTextMessageChunk:
+		s.text(v.MessageID, "assistant", v.Delta)
+	case event.TypeReasoningMessageContent, event.TypeReasoningMessageChunk:
+		s.text(v.MessageID, "thinking", v.Delta)
+	case event.TypeToolCallStart:
+		s.calls[v.ToolCallID] = &screenCall{name: v.ToolCallName}
+	case event.TypeToolCallArgs, event.TypeToolCallChunk:
+		s.args(v)
+	case event.TypeToolCallEnd:
+		if c := s.calls[v.ToolCallID]; c != nil {
+			s.line("→ %s(%s)", c.name, c.args)
+		}
+	case event.TypeToolCallResult:
+		s.result(v)
+	case event.TypeStepStarted:
+		s.line("· %s", v.StepName)
+	case event.TypeRunFinished:
+		s.line("✓ finished%s", outcome(v.Outcome.Type))
+	case event.TypeRunError:
+		s.line("✗ %s%s", v.Message, outcome(v.Code))
+	}
+}
+
+func outcome(s string) string {
+	if s == "" || s == "success" {
+		return ""
+	}
+	return " (" + s + ")"
+}
+
+// text prints a delta after the earlier text of its message. If another message was printed in between, it
+// starts a new line with a heading.
+func (s *Screen) text(id, who string, delta json.RawMessage) {
+	text := s.join(id, delta)
+	if text == "" {
+		return
+	}
+	switch {
+	case s.open != id:
+		s.newline()
+		fmt.Fprintf(s.w, "%s: ", who)
+	case !s.column:
+		fmt.Fprintf(s.w, "%s … ", who) // a note interrupted this message
+		text = strings.TrimPrefix(text, " ")
+	}
+	s.open, s.column = id, true
+	io.WriteString(s.w, strings.ReplaceAll(Printable(text), "\n", "\n  "))
+}
+
+// join decodes a delta. A producer may split a surrogate pair over two deltas ("\ud83d" and "\ude00"). The
+// first half is then kept until the second arrives.
+func (s *Screen) join(id string, delta json.RawMessage) string {
+	if len(delta) < 2 || delta[0] != '"' {
+		return ""
+	}
+	body := s.halves[id] + string(delta[1:len(delta)-1])
+	delete(s.halves, id)
+	if n := len(body) - 6; n >= 0 && highSurrogate(body[n:]) && !escaped(body, n) {
+		s.halves[id] = body[n:]
+		body = body[:n]
+	}
+	var text string
+	if json.Unmarshal([]byte(`"`+body+`"`), &text) != nil {
+		return ""
+	}
+	return text
+}
+
+func highSurrogate(s string) bool {
+	return s[0] == '\\' && s[1] == 'u' && (s[2] == 'd' || s[2] == 'D') && strings.IndexByte("89abAB", s[3]) >= 0
+}
+
+// escaped reports whether the backslash at s[i] is itself escaped.
+func escaped(s string, i int) bool {
+	n := 0
+	for i > n && s[i-1-n] == '\\' {
+		n++
+	}
+	return n%2 == 1
+}
+
+func (s *Screen) args(v shown) {
+	c := s.calls[v.ToolCallID]
+	if c == nil {
+		c = &screenCall{name: v.ToolCallName}
+		s.calls[v.ToolCallID] = c
+	}
+	c.args += s.join("call "+v.ToolCallID, v.Delta)
+}
+
+func (s *Screen) result(v shown) {
+	name := v.ToolCallID
+	if c := s.calls[v.ToolCallID]; c != nil {
+		name = c.name
+		delete(s.calls, v.ToolCallID)
+	}
+	content := string(v.Content)
+	var text string
+	if json.Unmarshal(v.Content, &text) == nil {
+		content = text
+	}
+	s.line("← %s: %s", name, Shorten(content, 100))
+}
+
+// line prints a separate line. Its arguments come from events.
+func (s *Screen) line(format string, args ...any) {
+	s.newline()
+	io.WriteString(s.w, OneLine(fmt.Sprintf(format, args...))+"\n")
+	s.column, s.open = false, ""
+}
+
+// Note prints a line that is not part of the run.
+func (s *Screen) Note(text string) {
+	s.newline()
+	fmt.Fprintf(s.w, "\n%s\n\n", text)
+}
+
+func (s *Screen) newline() {
+	if s.column {
+		io.WriteString(s.w, "\n")
+	}
+	s.column = false
+}
+
+// Finish ends the last line.
+func (s *Screen) Finish() { s.newline() }
+
+// Interrupt ends the current line, so that the caller can print a line of its own.
+func (s *Screen) Interrupt() {
+	s.newline()
+	s.open = ""
+}

@@ -1,0 +1,49 @@
+package cli
+
+import (
+	"bytes"
+	"encoding/json"
+	"errors"
+	"io"
+
+	"github.com/runlog/runlog/internal/rawjson"
+)
+
+// Terminal is where a command reads and writes.
+type Terminal struct {
+	In       io.Reader
+	Out, Err io.Writer
+}
+
+// ErrReported means that the command has already printed its error.
+var ErrReported = errors.New("failed")
+
+// UsageError is an error in the values of a command line that the parser accepted.
+type UsageError string
+
+// Error returns the reason.
+func (e UsageError) Error() string { return string(e) }
+
+// PrintJSON writes v as indented JSON. Raw JSON in v keeps its numbers and escapes.
+func PrintJSON(w io.Writer, v any) error {
+	b, err := rawjson.Marshal(v)
+	if err != nil {
+		return err
+	}
+	var indented bytes.Buffer
+	if err := json.Indent(&indented, append(b, '\n'), "", "  "); err != nil {
+		return err
+	}
+	_, err = indented.WriteTo(w)
+	return err
+}
+
+// PrintJSONLine writes v as JSON on one line.
+func PrintJSONLine(w io.Writer, v any) error {
+	b, err := rawjson.Marshal(v)
+	if err != nil {
+		return err
+	}
+	_, err = w.Write(append(b, '\n'))
+	return err
+}

@@ -1,0 +1,96 @@
+package cli
+
+import (
+	"fmt"
+	"strings"
+	"time"
+	"unicode/utf8"
+
+	"github.com/runlog/runlog/client"
+	"github.com/runlog/runlog/event"
+)
+
+// Printable makes text from events safe to print. A terminal must not execute escape sequences that a model or
+// a tool wrote: they can move the cursor, set the title or fill the clipboard. Control characters other than
+// line feed and tab are printed as Unicode's pictures of them. Characters that reorder text ("Trojan Source",
+// CVE-2021-42574) are printed as their code points.
+func Printable(s string) string {
+	if !strings.ContainsFunc(s, unsafeRune) && utf8.ValidString(s) {
+		return s
+	}
+	var b strings.Builder
+	for _, r := range s {
+		switch {
+		case !unsafeRune(r):
+			b.WriteRune(r)
+		case r < 0x20:
+			b.WriteRune(0x2400 + r)
+		case r == 0x7f:
+			b.WriteRune(0x2421)
+		default:
+			fmt.Fprintf(&b, "<U+%04X>", r)
+		}
+	}
+	return b.String()
+}
+
+func unsafeRune(r rune) bool {
+	switch {
+	case r == '\n' || r == '\t':
+		return false
+	case r < 0x20, r >= 0x7f && r < 0xa0:
+		return true
+	}
+	return r >= 0x202a && r <= 0x202e || r >= 0x2066 && r <= 0x2069 || r == 0x200e || r == 0x200f || r == 0x061c
+}
+
+// OneLine returns printable text on one line.
+func OneLine(s string) string {
+	return strings.NewReplacer("\n", "␊", "\t", "␉").Replace(Printable(s))
+}
+
+// Shorten returns the text on one line, cut to at most n characters.
+func Shorten(s string, n int) string {
+	s = OneLine(s)
+	if utf8.RuneCountInString(s) <= n {
+		return s
+	}
+	return string([]rune(s)[:n-1]) + "…"
+}
+
+// Indent puts two spaces before every line.
+func Indent(s string) string {
+	return "  " + strings.ReplaceAll(strings.TrimRight(s, "\n"), "\n", "\n  ")
+}
+
+// Clock formats a time in the local time zone, to the second.
+func Clock(t event.Time) string {
+	return time.UnixMilli(int64(t)).Format("2006-01-02 15:04:05")
+}
+
+// Plural returns "1 event" or "2 events".
+func Plural(n uint64, noun string) string {
+	if n == 1 {
+		return "1 " + noun
+	}
+	return fmt.Sprintf("%d %ss", n, noun)
+}
+
+// Span returns the offsets at which a call started, ended and got its result.
+func Span(c client.ToolCall) string {
+	s := c.StartedOffset.String()
+	for _, o := range []*event.Offset{c.EndedOffset, c.ResultOffset} {
+		if o != nil {
+			s += "–" + o.String()
+		}
+	}
+	return s
+}
+
+// ResultText returns the result of a call as text, or as JSON if it has no text.
+func ResultText(c client.ToolCall) string {
+	if text := c.ResultText(); text != "" || len(c.Result) == 0 {
+		return text
+	}
+	return string(c.Result)
+}

@@ -1,0 +1,256 @@
+package demo
+
+import (
+	"bufio"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"sync"
+	"syscall"
+	"time"
+
+	"github.com/runlog/runlog/client"
+	"github.com/runlog/runlog/cmd/runlog/internal/cli"
+	"github.com/runlog/runlog/cmd/runlog/internal/supervise"
+	"github.com/runlog/runlog/event"
+)
+
+// stage starts hosts, follows one run at a time, and prints the events of both. Only one goroutine may use it.
+type stage struct {
+	out    io.Writer
+	gutter *gutter
+	screen *cli.Screen
+	dir    string
+	nodes  []supervise.Node
+	reader supervise.Node
+
+	hosts []*demoHost
+	news  chan news
+	tail  <-chan arrival
+	read  []event.Record
+	ended bool
+	died  time.Time     // when the run's first host was killed or paused
+	took  time.Duration // from then until the end of the run
+
+	tails sync.WaitGroup
+}
+
+// news is a report of a host, or, with gone, the end of its process.
+type news struct {
+	host *demoHost
+	hostNews
+	gone bool
+}
+
+// demoRun is a run of the demo.
+type demoRun struct {
+	id       event.RunID
+	thread   event.ThreadID
+	window   time.Duration
+	next     bool
+	takeOver bool
+}
+
+func (r demoRun) takenOver() demoRun {
+	r.takeOver = true
+	return r
+}
+
+func newStage(t *cli.Terminal, dir string, nodes []supervise.Node) *stage {
+	g := &gutter{w: t.Out, colour: onTerminal(t.Out)}
+	return &stage{out: t.Out, gutter: g, screen: cli.NewScreen(g), dir: dir, nodes: nodes, reader: readerOf(nodes), news: make(chan news, 64)}
+}
+
+// close kills the remaining hosts and waits for all.
+func (d *stage) close() {
+	for _, h := range d.hosts {
+		_ = h.cmd.Process.Kill() // an error means that the process has already ended
+	}
+	for _, h := range d.hosts {
+		<-h.over
+	}
+	d.tails.Wait()
+}
+
+// demoHost is a host process.
+type demoHost struct {
+	name   string
+	cmd    *exec.Cmd
+	did    map[string]hostNews
+	silent bool
+	gone   bool
+	over   chan struct{} // closed when the process has ended and its output has been read
+}
+
+func (h *demoHost) has(did string) func() bool {
+	return func() bool { _, ok := h.did[did]; return ok }
+}
+
+func (h *demoHost) signal(s syscall.Signal) error {
+	if err := h.cmd.Process.Signal(s); err != nil {
+		return fmt.Errorf("signal %s: %w", h.name, err)
+	}
+	return nil
+}
+
+// host starts a host process for a run.
+func (d *stage) host(ctx context.Context, name string, r demoRun) (*demoHost, error) {
+	self, err := os.Executable()
+	if err != nil {
+		return nil, err
+	}
+	args := []string{
+		"demo-host", "--server", supervise.URLs(d.nodes, ","), "--run", string(r.id), "--thread", string(r.thread), "--holder", strings.ReplaceAll(name, " ", "-"),
+		"--journal", filepath.Join(d.dir, string(r.id)+".ndjson"),
+		fmt.Sprintf("--lease-ms=%d", demoLease.Milliseconds()), fmt.Sprintf("--takeover-ms=%d", r.window.Milliseconds()),
+	}
+	if r.takeOver {
+		args = append(args, "--take-over")
+	}
+	if r.next {
+		args = append(args, "--next")
+	}
+	h := &demoHost{name: name, cmd: exec.Command(self, args...), did: map[string]hostNews{}, over: make(chan struct{})}
+	stdin, err := h.cmd.StdinPipe()
+	if err != nil {
+		return nil, err
+	}
+	stdout, err := h.cmd.StdoutPipe()
+	if err != nil {
+		return nil, err
+	}
+	var errorText strings.Builder
+	h.cmd.Stderr = &errorText
+	if err := h.cmd.Start(); err != nil {
+		return nil, err
+	}
+	d.hosts = append(d.hosts, h)
+	go func() {
+		defer close(h.over)
+		defer stdin.Close()
+		lines := bufio.NewScanner(stdout)
+		for lines.Scan() {
+			var n hostNews
+			if json.Unmarshal(lines.Bytes(), &n) == nil {
+				d.tell(ctx, news{host: h, hostNews: n})
+			}
+		}
+		_ = h.cmd.Wait() // its error output says more than its exit code
+		d.tell(ctx, news{host: h, hostNews: hostNews{Why: strings.TrimSpace(errorText.String())}, gone: true})
+	}()
+	return h, nil
+}
+
+func (d *stage) tell(ctx context.Context, n news) {
+	select {
+	case d.news <- n:
+	case <-ctx.Done():
+	}
+}
+
+// follow starts to read a run from its beginning.
+func (d *stage) follow(ctx context.Context, run event.RunID) error {
+	cl, err := client.New(client.Config{Servers: []string{d.reader.URL()}, RetryFor: electionTime})
+	if err != nil {
+		return err
+	}
+	tail := make(chan arrival, 16)
+	d.tail, d.read, d.ended, d.died = tail, nil, false, time.Time{}
+	d.screen = cli.NewScreen(d.gutter)
+	d.tails.Go(func() {
+		defer close(tail)
+		for rec, err := range cl.Tail(ctx, run, 0) {
+			select {
+			case tail <- arrival{rec, err}:
+			case <-ctx.Done():
+				return
+			}
+		}
+	})
+	return nil
+}
+
+// untilEnd prints events until the run has ended.
+func (d *stage) untilEnd(ctx context.Context) error {
+	return d.until(ctx, "the run's end", func() bool { return d.ended })
+}
+
+// until prints events until done returns true.
+func (d *stage) until(ctx context.Context, what string, done func() bool) error {
+	ctx, cancel := context.WithTimeout(ctx, electionTime)
+	defer cancel()
+	tick := time.NewTicker(20 * time.Millisecond)
+	defer tick.Stop()
+	for !done() {
+		select {
+		case a, open := <-d.tail:
+			if !open {
+				d.tail, d.ended = nil, true
+				d.took = time.Since(d.died)
+				d.screen.Finish()
+				continue
+			}
+			if a.err != nil {
+				return a.err
+			}
+			if a.record.Offset != event.Offset(len(d.read)) {
+				return fmt.Errorf("the reader got offset %d after %d events", a.record.Offset, len(d.read))
+			}
+			d.read = append(d.read, a.record)
+			d.screen.Show(a.record)
+		case n := <-d.news:
+			if err := d.hear(n); err != nil {
+				return err
+			}
+		case <-tick.C:
+		case <-ctx.Done():
+			return fmt.Errorf("waiting for %s: %w", what, context.Cause(ctx))
+		}
+	}
+	return nil
+}
+
+// hear prints a report of a host.
+func (d *stage) hear(n news) error {
+	h := n.host
+	if n.gone {
+		h.gone = true
+		if n.Why != "" {
+			return errors.New(h.name + ": " + n.Why)
+		}
+		return nil
+	}
+	h.did[n.Did] = n.hostNews
+	if h.silent {
+		return nil
+	}
+	switch n.Did {
+	case "holds":
+		if d.died.IsZero() || d.ended {
+			d.say(h.name, fmt.Sprintf("process %d, holds the run at epoch %d", h.cmd.Process.Pid, n.Epoch))
+			break
+		}
+		d.say(h.name, fmt.Sprintf("process %d, takes over at epoch %d when the lease has expired, after %.1f s", h.cmd.Process.Pid, n.Epoch, time.Since(d.died).Seconds()))
+	case "replayed":
+		d.say(h.name, fmt.Sprintf("replays the whole journal: the log had %s of it, %d were appended. The run continues", cli.Plural(n.Replay.Matched, "event"), n.Replay.Appended))
+	case "refused":
+		d.say(h.name, "is rejected: "+n.Why)
+	}
+	return nil
+}
+
+// fate prints which signal a host has got.
+func (d *stage) fate(h *demoHost, s syscall.Signal) {
+	d.died = time.Now()
+	how := "is killed (SIGKILL)"
+	if s == syscall.SIGSTOP {
+		how = "is paused (SIGSTOP)"
+	}
+	d.say(h.name, how+" while "+h.did["tool"].Why+" runs")
+}

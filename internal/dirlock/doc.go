@@ -1,0 +1,2 @@
+// Package dirlock lets only one process use a data directory.
+package dirlock

@@ -1,0 +1,120 @@
+package server
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/fsm"
+	"github.com/runlog/runlog/gateway"
+	"github.com/runlog/runlog/gateway/access"
+	"github.com/runlog/runlog/internal/openfiles"
+	"github.com/runlog/runlog/raftlog"
+)
+
+// apiConfig returns the configuration of a gateway that serves the node and its state, with every route. The
+// caller sets the other fields. State must be the one with which the node was opened.
+func apiConfig(node *raftlog.Node, state *fsm.Machine) gateway.Config {
+	return gateway.Config{
+		Log:           node,
+		Appender:      node,
+		Reader:        reader{state, node},
+		Cluster:       cluster{node, state},
+		Leases:        leases{node, state},
+		Threads:       threads{state},
+		Streams:       plainStreams{state},
+		RunStreams:    state,
+		Subscriptions: subscriptions{state, node},
+		Keys:          keys{state, node},
+		MaxTails:      min(maxTails, openfiles.Own().Readers),
+	}
+}
+
+// maxTails is how many readers may wait for events at the same time, if the node may open enough files.
+const maxTails = 10_000
+
+// keys are the access keys in the state. The node asks the leader how old they can be.
+type keys struct {
+	*fsm.Machine
+	node *raftlog.Node
+}
+
+// KeyIndex returns the last log entry that changed a key.
+func (k keys) KeyIndex(ctx context.Context) (uint64, error) { return k.node.KeyIndex(ctx) }
+
+// reader reads runs from the state, and asks the node which leases end soon.
+type reader struct {
+	*fsm.Machine
+	node *raftlog.Node
+}
+
+// Runs lists this node's runs. The leader says which leases end within the time in q.
+func (r reader) Runs(ctx context.Context, q event.RunQuery) ([]event.Run, string, error) {
+	if q.ExpiresWithinMs == nil {
+		return r.Machine.Runs(ctx, q)
+	}
+	const longest = int64(365 * 24 * time.Hour / time.Millisecond)
+	soon, err := r.node.Expiring(ctx, time.Duration(min(*q.ExpiresWithinMs, longest))*time.Millisecond)
+	if err != nil {
+		return nil, "", err
+	}
+	return r.RunsAmong(ctx, q, soon)
+}
+
+// Watch subscribes to a run.
+func (r reader) Watch(id event.RunID) gateway.Watch { return r.Machine.Watch(id) }
+
+// threads reads threads and the stream of changes from the state.
+type threads struct{ *fsm.Machine }
+
+// WatchThread subscribes to a thread.
+func (t threads) WatchThread(id event.ThreadID) gateway.Watch { return t.Machine.WatchThread(id) }
+
+// WatchChanges subscribes to the stream of changes.
+func (t threads) WatchChanges() gateway.Watch { return t.Machine.WatchChanges() }
+
+// plainStreams reads plain streams from the state.
+type plainStreams struct{ *fsm.Machine }
+
+// WatchStream subscribes to a stream.
+func (s plainStreams) WatchStream(name event.StreamName) gateway.Watch {
+	return s.Machine.WatchStream(name)
+}
+
+// leases uses the node for the times of leases, which the leader decides, and the state for their holders.
+type leases struct {
+	*raftlog.Node
+	state *fsm.Machine
+}
+
+// HolderRuns returns the open runs that holder has leased.
+func (l leases) HolderRuns(holder event.HolderID) ([]event.LeaseView, error) {
+	return l.state.HolderRuns(holder)
+}
+
+// Lock returns who holds a lock.
+func (l leases) Lock(name event.LockName) (event.LeaseView, bool) { return l.state.Lock(name) }
+
+// WatchLock subscribes to a lock.
+func (l leases) WatchLock(name event.LockName) gateway.Watch { return l.state.WatchLock(name) }
+
+// subscriptions reads subscriptions from the state. The node says whether it must deliver their webhooks.
+type subscriptions struct {
+	*fsm.Machine
+	node *raftlog.Node
+}
+
+// WatchSubscriptions subscribes to changes of any subscription.
+func (s subscriptions) WatchSubscriptions() gateway.Watch { return s.Machine.WatchSubscriptions() }
+
+// WokenWebhooks returns the webhooks to deliver. A subscription gets none after its key has expired.
+func (s subscriptions) WokenWebhooks() []event.Subscription {
+	now := time.Now()
+	return slices.DeleteFunc(s.Machine.WokenWebhooks(), func(w event.Subscription) bool {
+		return access.Expired(s.AccessReader, w.Owner, now)
+	})
+}
+
+// Leads reports whether this node is the leader.
+func (s subscriptions) Leads() bool { return s.node.Status().Role == raftlog.RoleLeader }

@@ -1,0 +1,136 @@
+package server
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"log/slog"
+	"net"
+	"net/netip"
+	"path/filepath"
+	"time"
+
+	"github.com/runlog/runlog/client"
+	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/fsm/stored"
+	"github.com/runlog/runlog/gateway"
+	"github.com/runlog/runlog/gateway/access"
+	"github.com/runlog/runlog/internal/address"
+	"github.com/runlog/runlog/internal/diskspace"
+	"github.com/runlog/runlog/raftlog"
+	"github.com/runlog/runlog/raftlog/datadir"
+)
+
+// Member is a node with its addresses, as the other nodes reach it.
+type Member = raftlog.Member
+
+// Config describes a node. ID, Dir, HTTPAddr and RaftAddr are required. All addresses have the form host:port.
+type Config struct {
+	ID  string // must stay the same as long as the data exists
+	Dir string // for the node's data
+
+	// HTTPAddr and RaftAddr are where the node listens for clients and for the other nodes.
+	HTTPAddr, RaftAddr string
+	// AdvertiseHTTP and AdvertiseRaft are where others reach the node. The defaults are HTTPAddr and RaftAddr.
+	AdvertiseHTTP, AdvertiseRaft string
+	// MetricsAddr also serves /metrics, /healthz and /readyz, without TLS and to everybody. DebugAddr serves pprof, and
+	// must be a loopback address. Both are optional.
+	MetricsAddr, DebugAddr string
+
+	// Bootstrap lists all members of a new cluster, with the same list on each node.
+	Bootstrap []Member
+	// Join has URLs of an existing cluster that the node joins. JoinAccess is an optional credential for that. With
+	// NonVoter, the node does not become a voter when it has caught up.
+	Join       []string
+	JoinAccess *client.Access
+	NonVoter   bool
+
+	Security     Security
+	Origins      []gateway.Origin // of web pages that may use the node
+	WebhookAllow []netip.Prefix   // private or loopback networks to which webhooks may be sent
+
+	// These fields have the meanings and defaults of [raftlog.Config].
+	LogStore                                         string
+	HeartbeatTimeout, ElectionTimeout, CommitTimeout time.Duration
+	ScrubInterval, MinLease                          time.Duration
+	Level                                            event.Level
+	WallClock                                        func() time.Time
+	Network                                          raftlog.Network
+	// These fields have the meanings and defaults of [gateway.Config].
+	LongPoll, StreamWindow time.Duration
+
+	// Below DiskLowBytes of free space on too many nodes, appends are rejected. Below DiskFullBytes, the node closes its
+	// files and waits. If both are 0, they are 1 GiB and 512 MiB.
+	DiskLowBytes, DiskFullBytes uint64
+	// NoRepair makes damaged data an error, [ErrNoRepair]. By default it is replaced with data of the other nodes.
+	NoRepair bool
+	// VerifyState checks the state in Dir during a repair, and returns its last index. Some damage ends the process that
+	// reads it, so a program should do this in a child process. The default does it in this process.
+	VerifyState func(context.Context) (index uint64, err error)
+
+	Version string       // names this build for people
+	Logger  *slog.Logger // nil: there are no logs
+	Traces  string       // URL of an OpenTelemetry collector, for OTLP over HTTP. Empty: there are no traces
+	// RaftMetrics adds the metrics of the Raft library. They are global, so set it for only one node of a process.
+	RaftMetrics bool
+	// Advise returns what the operator can do about an error of joining, or "". It is optional.
+	Advise func(error) string
+	// OnAbandon is called after a serious error, before the node closes its connections. The process should then end
+	// soon, because the node's files stay open, and Run can hang if the disk hangs. It is optional.
+	OnAbandon func()
+
+	// Listener replaces the TCP listener on HTTPAddr in tests.
+	Listener net.Listener
+	// AdjustLog and AdjustAPI let tests change the configuration of a part before it opens.
+	AdjustLog func(*raftlog.Config)
+	AdjustAPI func(*gateway.Config)
+
+	access *access.Checker  // nil: everybody may do everything
+	disk   *diskspace.Watch // nil: there is always enough space
+	log    *slog.Logger     // Logger with the node's id
+}
+
+// complete checks the configuration and sets the defaults.
+func (c *Config) complete() error {
+	open := c.Security.Folder == nil && !c.Security.Insecure
+	switch {
+	case c.ID == "" || c.Dir == "" || c.HTTPAddr == "" || c.RaftAddr == "":
+		return errors.New("server: ID, Dir, HTTPAddr and RaftAddr are required")
+	case len(c.Join) > 0 && len(c.Bootstrap) > 0:
+		return errors.New("server: Join and Bootstrap cannot be used together")
+	case open && !(address.Loopback(c.HTTPAddr) && address.Loopback(c.RaftAddr)):
+		return errors.New("server: other machines can reach the node: set Security.Folder, or allow it with Security.Insecure")
+	case c.DebugAddr != "" && !address.Loopback(c.DebugAddr):
+		return errors.New("server: DebugAddr must be a loopback address")
+	}
+	c.AdvertiseHTTP, c.AdvertiseRaft = cmp.Or(c.AdvertiseHTTP, c.HTTPAddr), cmp.Or(c.AdvertiseRaft, c.RaftAddr)
+	if c.DiskLowBytes == 0 && c.DiskFullBytes == 0 {
+		c.DiskLowBytes, c.DiskFullBytes = 1<<30, 512<<20
+	}
+	if c.VerifyState == nil {
+		c.VerifyState = func(ctx context.Context) (uint64, error) {
+			state, err := stored.VerifyState(ctx, c.stateDir())
+			return state.Index, err
+		}
+	}
+	if c.Advise == nil {
+		c.Advise = func(error) string { return "" }
+	}
+	c.Logger = slog.New(newThrottledLog(cmp.Or(c.Logger, slog.New(slog.DiscardHandler)).Handler()))
+	c.log = c.Logger.With("node", c.ID)
+	if s := c.Security; s.Folder != nil {
+		c.access = access.New(access.Config{Roots: s.Folder, NodeOf: s.nodeOf, Transition: s.Transition, Logger: c.log})
+	}
+	return nil
+}
+
+func (c *Config) stateDir() string { return filepath.Join(c.Dir, "state") }
+
+// RaftMembers returns the members with their Raft addresses, as a data directory has them.
+func RaftMembers(members []Member) []datadir.Member {
+	list := make([]datadir.Member, len(members))
+	for i, m := range members {
+		list[i] = datadir.Member{ID: m.ID, Raft: m.Raft}
+	}
+	return list
+}

@@ -1,0 +1,7 @@
+// Package server runs one node of a runlog cluster: the state machine, the replicated log and the HTTP API. [Run] is all
+// that a program needs. It repairs damaged data, joins a cluster, delivers webhooks, and suspends the node while the
+// disk is full.
+//
+// The gateway declares what it needs as small interfaces. backend.go and cluster.go implement them with the node's log
+// and its state machine.
+package server

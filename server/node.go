@@ -1,0 +1,252 @@
+package server
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"net/http"
+	"sync"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/runlog/runlog/fsm"
+	"github.com/runlog/runlog/gateway"
+	"github.com/runlog/runlog/gateway/streams"
+	"github.com/runlog/runlog/internal/dirlock"
+	"github.com/runlog/runlog/internal/openfiles"
+	"github.com/runlog/runlog/raftlog"
+	"github.com/runlog/runlog/raftlog/telemetry"
+	"github.com/runlog/runlog/server/tracing"
+)
+
+// Node is an open node: the state machine, the replicated log and the HTTP servers.
+type Node struct {
+	cfg      *Config
+	raft     *raftlog.Node // owns state
+	state    *fsm.Machine
+	gateway  *gateway.Gateway
+	webhooks *streams.Webhooks
+	ports    []port
+	lock     *dirlock.Lock
+	tracer   *tracing.Tracer // nil: there are no traces
+	fatal    chan error      // gets an error when the node must stop at once
+	broken   chan error      // gets the error of a port that no longer serves
+
+	serving    sync.WaitGroup // waits for the ports
+	delivering sync.WaitGroup // waits for the delivery of webhooks
+}
+
+// httpDrain limits how long a stopping node waits for requests in progress.
+const httpDrain = 5 * time.Second
+
+// fullDrain is the limit if the node stops because its disk is full.
+const fullDrain = time.Second
+
+// Open opens a node that answers requests until [Node.Close]. It is for tests that need the parts of a node. Unlike
+// [Run], it does not watch the disk and the certificates, join a cluster or deliver webhooks.
+func Open(ctx context.Context, cfg Config) (*Node, error) {
+	if err := cfg.complete(); err != nil {
+		return nil, err
+	}
+	return openRepaired(ctx, &cfg)
+}
+
+// open opens all parts of the node. If one fails, it closes the others.
+func open(ctx context.Context, c *Config) (_ *Node, err error) {
+	n := &Node{cfg: c, fatal: make(chan error, 1)}
+	defer func() {
+		if err != nil {
+			err = errors.Join(err, n.Close())
+		}
+	}()
+	if err := c.Security.CheckDir(c.Dir); err != nil {
+		return nil, err
+	}
+	if n.lock, err = dirlock.Take(c.Dir, "a node"); err != nil {
+		return nil, err
+	}
+	if err := c.repair(ctx); err != nil {
+		return nil, err
+	}
+	if c.Traces != "" {
+		if n.tracer, err = tracing.Start(ctx, c.Traces, c.ID, c.Version, c.log); err != nil {
+			return nil, err
+		}
+	}
+	registry := c.registry(false)
+	if err := n.openLog(registry); err != nil {
+		return nil, err
+	}
+	handler, err := n.openAPI(registry)
+	if err != nil {
+		return nil, err
+	}
+	if err := c.Security.markDir(c.Dir); err != nil {
+		return nil, err
+	}
+	if err := n.listen(handler); err != nil {
+		return nil, err
+	}
+	return n, nil
+}
+
+// openLog opens the state machine and the replicated log.
+func (n *Node) openLog(registry *prometheus.Registry) (err error) {
+	c := n.cfg
+	if c.RaftMetrics {
+		if err := telemetry.RegisterMetrics(registry); err != nil {
+			return err
+		}
+	}
+	n.state, err = openState(c.Dir, fsm.Config{Dir: c.stateDir(), Logger: c.log, Registerer: registry, Fatal: n.failState})
+	if err != nil {
+		return err
+	}
+	cfg := raftlog.Config{
+		NodeID:           c.ID,
+		Dir:              c.Dir,
+		RaftAddr:         c.RaftAddr,
+		RaftAdvertised:   c.AdvertiseRaft,
+		HTTPAddr:         c.AdvertiseHTTP,
+		Network:          c.Network,
+		Version:          c.Version,
+		Security:         c.Security.Between(),
+		Bootstrap:        c.Bootstrap,
+		LogStore:         c.LogStore,
+		Level:            c.Level,
+		State:            n.state,
+		HeartbeatTimeout: c.HeartbeatTimeout,
+		ElectionTimeout:  c.ElectionTimeout,
+		CommitTimeout:    c.CommitTimeout,
+		MinLease:         c.MinLease,
+		WallClock:        c.WallClock,
+		ScrubInterval:    c.ScrubInterval,
+		Logger:           c.Logger,
+		Registerer:       registry,
+		Fatal:            n.fail,
+	}
+	if c.disk != nil {
+		cfg.Disk = c.disk.Read
+	}
+	if n.tracer != nil {
+		cfg.OnTraced = n.tracer.Learn
+	}
+	if c.AdjustLog != nil {
+		c.AdjustLog(&cfg)
+	}
+	if n.raft, err = raftlog.Open(cfg); err != nil {
+		return errors.Join(err, n.state.Close())
+	}
+	return nil
+}
+
+// openAPI returns the handler of the HTTP API.
+func (n *Node) openAPI(registry *prometheus.Registry) (_ http.Handler, err error) {
+	c, api := n.cfg, apiConfig(n.raft, n.state)
+	api.WebhookTargets = gateway.WebhookTargets{Allow: c.WebhookAllow}
+	api.LongPoll, api.StreamWindow, api.MinLease = c.LongPoll, c.StreamWindow, c.MinLease
+	api.Logger, api.Registry, api.Access = c.log, registry, c.access
+	if n.tracer != nil {
+		n.tracer.Wrap(&api)
+	}
+	if c.AdjustAPI != nil {
+		c.AdjustAPI(&api)
+		c.access = api.Access
+	}
+	if n.gateway, err = gateway.New(api); err != nil {
+		return nil, err
+	}
+	n.webhooks = streams.NewWebhooks(api.Subscriptions, n.raft, api.WebhookTargets, c.log)
+	if n.tracer == nil {
+		return n.gateway, nil
+	}
+	n.tracer.ShareWith(n.raft.ShareTraced)
+	return n.tracer.Handler(n.gateway), nil
+}
+
+// listen opens the ports and serves them.
+func (n *Node) listen(h http.Handler) (err error) {
+	c := n.cfg
+	if n.ports, err = c.ports(h); err != nil {
+		return err
+	}
+	if c.DebugAddr != "" {
+		l, err := net.Listen("tcp", c.DebugAddr)
+		if err != nil {
+			return err
+		}
+		n.ports = append(n.ports, port{debugServer(c.log, c.Origins), l})
+	}
+	n.broken = make(chan error, len(n.ports))
+	for _, p := range n.ports {
+		guarded := openfiles.Guard(p.listener, p.Server, openfiles.Own(), c.log)
+		n.serving.Go(func() { n.broken <- p.Serve(guarded) })
+	}
+	c.log.Info("serving", "http", n.ports[0].listener.Addr().String())
+	return nil
+}
+
+// Log returns the node's replicated log.
+func (n *Node) Log() *raftlog.Node { return n.raft }
+
+// State returns the node's state machine.
+func (n *Node) State() *fsm.Machine { return n.state }
+
+// Failed returns a channel that gets a serious error, after which the node must not be used.
+func (n *Node) Failed() <-chan error { return n.fatal }
+
+// fail stops the node because of a serious error. Any goroutine may call it.
+func (n *Node) fail(err error) {
+	select {
+	case n.fatal <- err:
+	default: // one reason is enough
+	}
+}
+
+// Disconnect closes the HTTP ports and all their connections at once, as when the process dies.
+func (n *Node) Disconnect() {
+	for _, p := range n.ports {
+		_ = p.Close() // the error does not matter any more
+	}
+}
+
+// Close stops the node in this order: readers are sent to other nodes, requests in progress are finished, leadership is
+// handed over, and files are closed.
+func (n *Node) Close() error { return n.close(httpDrain) }
+
+// close closes all open parts, in the reverse order of opening. drain limits the wait for requests in progress.
+func (n *Node) close(drain time.Duration) error {
+	var errs []error
+	if n.gateway != nil {
+		n.gateway.Drain()
+	}
+	n.delivering.Wait() // not used after a serious error, because a hanging disk could block this
+	ctx, cancel := context.WithTimeout(context.Background(), drain)
+	defer cancel()
+	for _, p := range n.ports {
+		if err := p.Shutdown(ctx); err != nil {
+			n.cfg.log.Warn("closing although requests are still in progress", "error", err)
+			errs = append(errs, p.Close())
+		}
+		if err := p.listener.Close(); err != nil && !errors.Is(err, net.ErrClosed) {
+			errs = append(errs, err)
+		}
+	}
+	n.serving.Wait()
+	if n.tracer != nil {
+		if err := n.tracer.Close(); err != nil {
+			n.cfg.log.Warn("the last traces are lost", "error", err)
+		}
+	}
+	if n.raft != nil {
+		if err := n.raft.Close(); err != nil {
+			errs = append(errs, fmt.Errorf("close node %s: %w", n.cfg.ID, err))
+		}
+	}
+	if n.lock != nil {
+		errs = append(errs, n.lock.Release())
+	}
+	return errors.Join(errs...)
+}

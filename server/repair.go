@@ -1,0 +1,89 @@
+package server
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/runlog/runlog/fsm"
+	"github.com/runlog/runlog/gateway"
+	"github.com/runlog/runlog/raftlog"
+	"github.com/runlog/runlog/raftlog/damage"
+	"github.com/runlog/runlog/raftlog/repair"
+)
+
+// ErrNoRepair is the error of a node with damaged data and [Config.NoRepair].
+var ErrNoRepair = errors.New("it must not be replaced with data of another node")
+
+// maxOpens limits how often a start repairs damage and tries again. After that the process ends, and its
+// supervisor must restart it.
+const maxOpens = 3
+
+// openRepaired opens the node. It first repairs damage that an earlier process has found. If opening finds more
+// damage, it repairs that too and tries again. The data comes from the other nodes.
+func openRepaired(ctx context.Context, c *Config) (n *Node, err error) {
+	for range maxOpens {
+		n, err = open(ctx, c)
+		if err == nil || ctx.Err() != nil {
+			return n, err
+		}
+		part, noting := damage.Condemn(c.Dir, err)
+		if part == damage.None || noting != nil {
+			return nil, errors.Join(err, noting)
+		}
+		c.log.Error("damage found at start", "part", part, "error", err)
+	}
+	return nil, err
+}
+
+// repair replaces damaged data, if there is any. The caller must have the lock of the directory.
+func (c *Config) repair(ctx context.Context) error {
+	noted, err := damage.Noted(c.Dir)
+	if err != nil || noted == nil {
+		return err
+	}
+	if c.NoRepair {
+		return fmt.Errorf("the %s of this node is damaged (%s), and %w", noted.Part, noted.Reason, ErrNoRepair)
+	}
+	why := fmt.Sprintf("the %s is damaged and is being replaced: %s", noted.Part, noted.Reason)
+	registry := c.registry(false)
+	registry.MustRegister(prometheus.NewGaugeFunc(prometheus.GaugeOpts{
+		Name: "runlog_repairing", Help: "1 while the node replaces damaged data and takes no part in the cluster.",
+	}, func() float64 { return 1 }))
+	ports, err := c.ports(gateway.Repairing(why, registry, c.access))
+	if err != nil {
+		return err
+	}
+	return serveWhile(ctx, ports, func(ctx context.Context) error {
+		lenders := raftlog.NewLenders(c.Dir, c.Level, c.Security.Between())
+		defer lenders.Close()
+		return repair.Run(ctx, repair.Config{
+			Dir: c.Dir, NodeID: c.ID, LogStore: c.LogStore, Bootstrap: RaftMembers(c.Bootstrap), Lenders: lenders, Logger: c.Logger,
+			DropState:   func() error { return os.RemoveAll(c.stateDir()) },
+			VerifyState: c.VerifyState,
+		})
+	})
+}
+
+// failState is fail for errors of the state machine. It also records damage, which the state machine cannot do
+// itself.
+func (n *Node) failState(err error) {
+	if part, noting := damage.Condemn(n.cfg.Dir, err); part != damage.None {
+		n.cfg.log.Error("damage found: the next start repairs it from the other nodes", "part", part, "error", errors.Join(err, noting))
+	}
+	n.fail(err)
+}
+
+// openState opens the state machine. Some damage ends the process at once. Therefore a file records that the
+// state is being opened.
+func openState(dir string, cfg fsm.Config) (*fsm.Machine, error) {
+	opened, err := damage.Opening(dir, damage.State)
+	if err != nil {
+		return nil, err
+	}
+	defer opened()
+	return fsm.Open(cfg)
+}

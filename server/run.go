@@ -1,0 +1,125 @@
+package server
+
+import (
+	"context"
+	"errors"
+	"os"
+	"sync"
+
+	"github.com/runlog/runlog/internal/diskspace"
+	"github.com/runlog/runlog/raftlog/datadir"
+)
+
+// StartError is the error of a node that could not be opened.
+type StartError struct{ Err error }
+
+// Error returns the text of Err.
+func (e *StartError) Error() string { return e.Err.Error() }
+
+// Unwrap returns Err.
+func (e *StartError) Unwrap() error { return e.Err }
+
+// Run runs a node until ctx is done or the node cannot continue. It returns nil after an orderly stop. After a serious
+// error, the node's files stay open and the process must end: see [Config.OnAbandon].
+//
+// While the disk is full, the node is closed and writes nothing. Its database maps files into memory: if the disk had no
+// space for such a page, the process would crash.
+func Run(ctx context.Context, cfg Config) (err error) {
+	c := &cfg
+	if err := c.complete(); err != nil {
+		return err
+	}
+	if err := os.MkdirAll(c.Dir, 0o755); err != nil {
+		return err
+	}
+	if c.disk, err = diskspace.New(c.Dir, diskspace.Marks{Low: c.DiskLowBytes, Full: c.DiskFullBytes}); err != nil {
+		return err
+	}
+	ctx, stop := context.WithCancel(ctx)
+	var watch sync.WaitGroup
+	defer watch.Wait()
+	defer stop()
+	watch.Go(func() { c.disk.Run(ctx) })
+	watch.Go(func() { reportDisk(ctx, c.disk, c.log) })
+	if folder := c.Security.Folder; folder != nil {
+		watch.Go(func() { folder.Watch(ctx) })
+	}
+	for {
+		if c.disk.Read().Level == diskspace.Full {
+			if err := c.suspend(ctx); err != nil || ctx.Err() != nil {
+				return err
+			}
+		}
+		n, err := openRepaired(ctx, c)
+		if err != nil {
+			return &StartError{err}
+		}
+		if err = n.run(ctx); !errors.Is(err, errDiskFull) {
+			return err
+		}
+		c.log.Info("closed", "why", err)
+		if ctx.Err() != nil {
+			return nil // the process was told to stop in the meantime
+		}
+	}
+}
+
+// run does the node's work in the background, and closes the node when ctx is done or the disk is full (errDiskFull).
+// After a serious error it abandons the node, because the disk itself may have failed.
+func (n *Node) run(ctx context.Context) error {
+	c := n.cfg
+	ctx, stop := context.WithCancel(ctx)
+	var work sync.WaitGroup
+	defer work.Wait()
+	defer stop()
+	n.delivering.Go(func() { n.webhooks.Deliver(ctx) })
+	if len(c.Join) > 0 {
+		work.Go(func() { n.join(ctx) })
+	} else if len(c.Bootstrap) == 0 && n.raft.Status().LastIndex == 0 {
+		c.log.Info("this node belongs to no cluster and waits to be added: it has no members to bootstrap, no cluster to join and no log")
+	}
+	known := datadir.ReadCluster(c.Dir).Members
+	if len(known) == 0 {
+		known = RaftMembers(c.Bootstrap)
+	}
+	work.Go(func() {
+		reportNoLeader(ctx, c.ID, c.AdvertiseRaft, known, func() bool { return n.raft.Status().LeaderID != "" }, c.log)
+	})
+	full := make(chan struct{})
+	work.Go(func() {
+		if _, err := c.disk.Await(ctx, func(l diskspace.Level) bool { return l == diskspace.Full }); err == nil {
+			close(full)
+		}
+	})
+	var why error
+	drain := httpDrain
+	select {
+	case <-ctx.Done():
+	case <-full:
+		why, drain = errDiskFull, fullDrain
+	case why = <-n.broken:
+	case err := <-n.fatal:
+		return n.abandon(err)
+	}
+	stop()
+	c.log.Info("stopping", "diskFull", errors.Is(why, errDiskFull))
+	stopped := make(chan error, 1)
+	go func() { stopped <- n.close(drain) }()
+	select {
+	case err := <-stopped:
+		return errors.Join(why, err)
+	case err := <-n.fatal:
+		return n.abandon(err)
+	}
+}
+
+// abandon closes the connections of a failed node, and returns err. During a hanging system call the kernel would keep
+// the process and its open sockets, and other nodes would wait for them.
+func (n *Node) abandon(err error) error {
+	if n.cfg.OnAbandon != nil {
+		n.cfg.OnAbandon()
+	}
+	n.Disconnect()
+	n.raft.Abandon()
+	return err
+}

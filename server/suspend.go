@@ -1,0 +1,92 @@
+package server
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+
+	"github.com/prometheus/client_golang/prometheus"
+	"github.com/prometheus/client_golang/prometheus/collectors"
+
+	"github.com/runlog/runlog/gateway"
+	"github.com/runlog/runlog/internal/dirlock"
+	"github.com/runlog/runlog/internal/diskspace"
+)
+
+// errDiskFull closes a node. It is opened again when its disk has space.
+var errDiskFull = errors.New("the disk is full")
+
+// reportDisk logs when the disk becomes low, before it is full.
+func reportDisk(ctx context.Context, disk *diskspace.Watch, log *slog.Logger) {
+	was := diskspace.Ample
+	for {
+		r, err := disk.Await(ctx, func(l diskspace.Level) bool { return l != was })
+		if err != nil {
+			return
+		}
+		was = r.Level
+		switch r.Level {
+		case diskspace.Low:
+			log.Warn("the disk is low: delete runs or other files, or make the disk larger", "freeMiB", r.Free>>20, "suspendsBelowMiB", r.Full>>20)
+		case diskspace.Ample:
+			log.Info("the disk has space again", "freeMiB", r.Free>>20)
+		}
+	}
+}
+
+// suspend waits until the disk has space. In the meantime the node answers HTTP requests with the reason.
+func (c *Config) suspend(ctx context.Context) error {
+	disk, log := c.disk, c.log
+	why := func() string {
+		r := disk.Read()
+		return fmt.Sprintf("its disk has %d MiB free and counts as full below %d MiB", r.Free>>20, r.Full>>20)
+	}
+	log.Error("suspended until there is space on the disk: delete other files, or make the disk larger", "data", c.Dir, "why", why())
+	lock, err := dirlock.Take(c.Dir, "a node")
+	if err != nil {
+		return err
+	}
+	c.access.Closed()
+	ports, err := c.ports(gateway.Suspended(why, c.registry(true), c.access))
+	if err != nil {
+		return errors.Join(err, lock.Release())
+	}
+	err = serveWhile(ctx, ports, func(waiting context.Context) error {
+		r, err := disk.Await(waiting, func(l diskspace.Level) bool { return l != diskspace.Full })
+		if err == nil {
+			log.Info("there is space again: opening the node", "freeMiB", r.Free>>20)
+		}
+		if ctx.Err() != nil {
+			return nil // told to stop
+		}
+		return err
+	})
+	return errors.Join(err, lock.Release())
+}
+
+// registry returns a registry with the metrics of the process, its disk and its certificates.
+func (c *Config) registry(suspended bool) *prometheus.Registry {
+	registry := prometheus.NewRegistry()
+	registry.MustRegister(collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
+	if folder := c.Security.Folder; folder != nil {
+		registry.MustRegister(expiries{folder})
+	}
+	disk := c.disk
+	if disk == nil {
+		return registry
+	}
+	gauge := func(name, help string, f func() float64) {
+		registry.MustRegister(prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: "runlog_disk_" + name, Help: help}, f))
+	}
+	gauge("free_bytes", "Bytes free on the data directory's file system.", func() float64 { return float64(disk.Read().Free) })
+	gauge("low_bytes", "Free bytes below which the disk is low.", func() float64 { return float64(disk.Read().Low) })
+	gauge("full_bytes", "Free bytes below which the node is suspended.", func() float64 { return float64(disk.Read().Full) })
+	gauge("suspended", "1 while the node is closed and waits for disk space.", func() float64 {
+		if suspended {
+			return 1
+		}
+		return 0
+	})
+	return registry
+}
