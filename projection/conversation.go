@@ -1,5 +1,7 @@
 package projection
 
+import "slices"
+
 // conversation is the messages array with indexes. The client's reducer searches the array for "the first message with
 // this id", "the first message that owns this call" and "after the tool messages that follow it". Here the indexes
 // answer this.
@@ -8,14 +10,15 @@ type conversation struct {
 	len        int
 	byID       map[string]*entry  // first entry with the id
 	calls      map[string]callRef // first call with the id
+	repeats    bool               // two messages or two calls have the same id, so the indexes do not have everything
 }
 
 // entry is a place in the array. Two entries can have the same message: a MESSAGES_SNAPSHOT puts one message at each
 // place where its id was. The client then changes both at once.
 type entry struct {
-	msg  *message
-	next *entry
-	run  *toolRun // for a tool message or activity: the uninterrupted sequence of such messages to which it belongs
+	msg        *message
+	prev, next *entry
+	run        *toolRun // for a tool message or activity: the uninterrupted sequence of such messages to which it belongs
 }
 
 // toolRun is a maximal sequence of adjacent tool messages and activities. A new result is inserted after the last one.
@@ -33,8 +36,8 @@ func (c *conversation) reset() {
 
 // push appends m.
 func (c *conversation) push(m *message) *entry {
-	e := &entry{msg: m}
 	prev := c.tail
+	e := &entry{msg: m, prev: prev}
 	if prev == nil {
 		c.head = e
 	} else {
@@ -52,6 +55,8 @@ func (c *conversation) push(m *message) *entry {
 	}
 	if key := keyOf(m.id); c.byID[key] == nil {
 		c.byID[key] = e
+	} else {
+		c.repeats = true
 	}
 	c.indexCalls(e)
 	return e
@@ -62,6 +67,8 @@ func (c *conversation) indexCalls(e *entry) {
 		key := keyOf(cl.id)
 		if _, ok := c.calls[key]; !ok {
 			c.calls[key] = callRef{e, cl}
+		} else {
+			c.repeats = true
 		}
 	}
 }
@@ -77,15 +84,16 @@ func (c *conversation) insertResult(owner *entry, m *message) {
 		c.push(m)
 		return
 	}
-	e := &entry{msg: m, next: after.next, run: after.run}
+	e := &entry{msg: m, prev: after, next: after.next, run: after.run}
 	if e.run == nil {
 		e.run = new(toolRun)
 	}
 	e.run.last = e
-	after.next = e
+	after.next, e.next.prev = e, e
 	c.len++
 	key := keyOf(m.id)
-	if other := c.byID[key]; other == nil || e.before(other) {
+	other := c.byID[key]
+	if c.repeats = c.repeats || other != nil; other == nil || e.before(other) {
 		c.byID[key] = e
 	}
 }
@@ -105,6 +113,52 @@ func (c *conversation) addCall(e *entry, cl *call) {
 	e.msg.hasCalls = true
 	e.msg.calls = append(e.msg.calls, cl)
 	c.calls[keyOf(cl.id)] = callRef{e, cl}
+}
+
+// remove removes e's message, which must be neither a result nor an activity, and must have no calls. It returns the
+// size of what it has removed.
+func (c *conversation) remove(e *entry) (bytes int) {
+	if c.repeats || e.prev == nil || e.prev.run != nil && e.next != nil && e.next.run != nil {
+		return c.removeAll(func(m *message) bool { return m == e.msg }) // the indexes change, or two tool runs become one
+	}
+	if e.prev.next = e.next; e.next != nil {
+		e.next.prev = e.prev
+	} else {
+		c.tail = e.prev
+	}
+	c.len--
+	delete(c.byID, keyOf(e.msg.id))
+	return e.msg.size()
+}
+
+// removeCall removes a call from its message. If the call has results, it removes them too, and returns their size.
+func (c *conversation) removeCall(ref callRef) (bytes int) {
+	m, key := ref.owner.msg, keyOf(ref.call.id)
+	m.calls = deleteLast(m.calls, ref.call)
+	m.hasCalls = len(m.calls) > 0
+	delete(c.calls, key)
+	answers := func(m *message) bool { return m.role == roleTool && keyOf(m.toolCallID) == key }
+	for e := ref.owner; e != nil; e = e.next {
+		if answers(e.msg) {
+			return c.removeAll(answers)
+		}
+	}
+	if c.repeats {
+		c.rebuild(c.list()) // another call can have the id
+	}
+	return 0
+}
+
+// removeAll removes the messages that match, and returns their size. It builds the array and its indexes again.
+func (c *conversation) removeAll(match func(*message) bool) (bytes int) {
+	c.rebuild(slices.DeleteFunc(c.list(), func(m *message) bool {
+		if !match(m) {
+			return false
+		}
+		bytes += m.size()
+		return true
+	}))
+	return bytes
 }
 
 // rebuild replaces the array.
@@ -133,4 +187,13 @@ func (c *conversation) list() []*message {
 		msgs = append(msgs, e.msg)
 	}
 	return msgs
+}
+
+// entryOf returns the first entry with a message of the array.
+func (c *conversation) entryOf(m *message) *entry {
+	e := c.byID[keyOf(m.id)]
+	for e.msg != m {
+		e = e.next
+	}
+	return e
 }

@@ -16,6 +16,11 @@
 // The deprecated THINKING_* events (up to AG-UI 0.0.59) are reasoning. They have no ids, and each client creates random
 // ones. Here they get numbers.
 //
+// # Withdrawal
+//
+// An END event can withdraw its message or call; see [event.WithdrawnKey]. This is the one place where the folds differ
+// from the published client, which keeps everything. [Joined.Withdrawal] brings a client to the same messages.
+//
 // # Threads
 //
 // A thread's runs are processed one after the other, with [BeginRun] before each. The result is what the client shows.

@@ -95,6 +95,10 @@ func (j *Joined) pair(f *fields) [][]byte {
 		if !v.isOpen(f) {
 			return j.leaveOut(f)
 		}
+	case event.TypeToolCallResult:
+		if j.names.naming.answersWithdrawn(f) {
+			return j.leaveOut(f)
+		}
 	case event.TypeStepStarted, event.TypeStepFinished, event.TypeSubagentStarted, event.TypeSubagentFinished, event.TypeSubagentError:
 		if !v.nests(f) {
 			return j.leaveOut(f)

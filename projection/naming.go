@@ -42,6 +42,7 @@ type naming struct {
 	results    map[uint64]uint64      // by hash of a tool message's id: the hash of its call
 	activities map[string]string      // the unique ids of activities, by the producer's id
 	asked      map[string]string      // by interrupt: its call, if the call's id was replaced
+	withdrawn  map[uint64]bool        // unique ids of withdrawn messages and calls, hashed
 }
 
 // idSpace is the range in which ids are unique. A message and a call can have the same id.

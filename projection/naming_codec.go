@@ -8,7 +8,8 @@ import (
 
 func sortedKeys[K cmp.Ordered, V any](m map[K]V) []K { return slices.Sorted(maps.Keys(m)) }
 
-// names writes a naming: the run, the ids in use, the ids with several uses, and what ids refer to now.
+// names writes a naming: the run, the ids in use, the ids with several uses, what ids refer to now, and the
+// withdrawn ids.
 func (e *encoder) names(n *naming) {
 	e.Uvarint(n.run)
 	e.Flag(n.ended)
@@ -61,6 +62,10 @@ func (e *encoder) names(n *naming) {
 			e.Text(m[id])
 		}
 	}
+	e.Uvarint(uint64(len(n.withdrawn)))
+	for _, h := range sortedKeys(n.withdrawn) {
+		e.Uint64(h)
+	}
 }
 
 func (d *decoder) names(n *naming) {
@@ -99,5 +104,8 @@ func (d *decoder) names(n *naming) {
 			id := d.Text()
 			put(m, id, d.Text())
 		}
+	}
+	for range d.count() {
+		put(&n.withdrawn, d.Uint64(), true)
 	}
 }

@@ -37,6 +37,9 @@ func (n *naming) edits(f *fields) []edit {
 		r.message(f, fMessageID)
 	case event.TypeToolCallArgs, event.TypeToolCallEnd:
 		r.call(f, fToolCallID)
+		if f.withdraws() && f.has(fToolCallID) {
+			n.withdraw(callIDs, n.call(string(f.key(fToolCallID))))
+		}
 	case event.TypeTextMessageStart, event.TypeTextMessageChunk, event.TypeReasoningMessageStart, event.TypeReasoningMessageChunk:
 		r.text(f)
 	case event.TypeToolCallStart, event.TypeToolCallChunk:
@@ -140,6 +143,9 @@ func (r *renaming) callStart(f *fields) {
 	}
 	if c == nil {
 		c = r.addCall(id)
+	}
+	if r.restoreCall(c.name) && (parent != "" || c.owner != c.name) {
+		c.owner = "" // the new start says to which message the call belongs
 	}
 	if c.owner == "" {
 		c.owner = r.owner(parent, id, c.name)

@@ -154,6 +154,9 @@ func (r *renaming) list(raw []byte, snapshot bool) {
 			if !held {
 				call = r.enterCall(id, name, snapshot)
 			}
+			if snapshot {
+				r.restoreCall(call)
+			}
 			told[id] = call
 			r.set(c, call)
 		}

@@ -36,6 +36,7 @@ type writing struct {
 	id          string // JSON string
 	role        role
 	first, last moment
+	withdrawn   bool // by its last event
 }
 
 // maxBursts limits the number of bursts. When a run has more, neighbours are joined until half of them remain.
@@ -113,6 +114,10 @@ func (o *outlineFold) message(f *fields, s step, now moment) {
 		o.write(id, roleReasoning, true, now)
 	case event.TypeTextMessageContent, event.TypeTextMessageEnd, event.TypeReasoningMessageContent, event.TypeReasoningMessageEnd:
 		o.write(id, roleNone, false, now)
+		if w := o.byID[keyOf(id)]; w != nil && f.withdraws() {
+			w.withdrawn = true
+			delete(o.byID, keyOf(id)) // a later start begins another message
+		}
 	}
 }
 
@@ -147,7 +152,11 @@ func (o *outlineFold) AppendJSON(dst []byte) []byte {
 	for i, w := range o.messages {
 		dst = appendMember(append(opened(dst, i), '{'), "messageId", orEmpty(w.id))
 		dst = appendMember(dst, "role", `"`+roleNames[min(w.role, roleActivity)]+`"`)
-		dst = append(appendMoment(appendMoment(dst, "started", &w.first), "last", &w.last), '}')
+		dst = appendMoment(appendMoment(dst, "started", &w.first), "last", &w.last)
+		if w.withdrawn {
+			dst = appendMember(dst, "withdrawn", "true")
+		}
+		dst = append(dst, '}')
 	}
 	return append(dst, "]}"...)
 }

@@ -4,7 +4,7 @@ import "github.com/runlog/runlog/event"
 
 // outlineVersion is the version of the layout that MarshalBinary writes: the epochs, the grain, the bursts, the
 // messages, the names, the open chunk streams.
-const outlineVersion = 1
+const outlineVersion = 2
 
 // MarshalBinary returns the fold.
 func (o *outlineFold) MarshalBinary() ([]byte, error) {
@@ -26,6 +26,7 @@ func (o *outlineFold) MarshalBinary() ([]byte, error) {
 		e.Byte(byte(w.role))
 		e.moment(w.first)
 		e.moment(w.last)
+		e.Flag(w.withdrawn)
 	}
 	e.names(&o.names)
 	e.lanes(&o.lanes)
@@ -47,12 +48,14 @@ func (o *outlineFold) UnmarshalBinary(data []byte) error {
 		n.bursts = append(n.bursts, burst{d.moment(), event.Time(d.Uvarint())})
 	}
 	for range d.count() {
-		w := &writing{id: d.raw(), role: role(d.Byte()), first: d.moment(), last: d.moment()}
+		w := &writing{id: d.raw(), role: role(d.Byte()), first: d.moment(), last: d.moment(), withdrawn: d.Flag()}
 		if w.role > roleOther {
 			d.Fail()
 		}
 		n.messages = append(n.messages, w)
-		n.byID[keyOf(w.id)] = w
+		if !w.withdrawn {
+			n.byID[keyOf(w.id)] = w
+		}
 		n.bytes += 2*overhead + len(w.id)
 	}
 	d.names(&n.names)

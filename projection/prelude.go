@@ -55,6 +55,11 @@ func prelude(run event.RunID, thread event.ThreadID, t *transcriptFold, state Fo
 			out = append(out, append(b, '}'))
 		}
 	}
+	return append(out, t.reopenLanes()...)
+}
+
+// reopenLanes returns a chunk for each open chunk stream, so that later chunks without an id find their stream.
+func (t *transcriptFold) reopenLanes() (out [][]byte) {
 	for _, ln := range t.lanes.open {
 		args := ""
 		if ln.kind == streamTool {

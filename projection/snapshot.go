@@ -136,7 +136,7 @@ func (t *transcriptFold) runStarted(f *fields) {
 		return
 	}
 	for _, m := range msgs {
-		if t.conv.byID[keyOf(m.id)] == nil && !m.envelope() {
+		if t.conv.byID[keyOf(m.id)] == nil && !m.envelope() && !t.wasWithdrawn(m) {
 			t.push(m)
 		}
 	}

@@ -36,6 +36,11 @@ type toolCall struct {
 	again                 bool   // it was started again and has no new arguments yet
 }
 
+func (c *toolCall) size() int {
+	return 2*overhead + len(c.id) + len(c.name) + len(c.parent) + len(c.sub) +
+		len(c.args) + len(c.result) + len(c.resultMessageID) + len(c.run) + len(c.resultRun)
+}
+
 // moment is the position and time of an event.
 type moment struct {
 	offset event.Offset
@@ -76,7 +81,9 @@ func (t *toolsFold) Apply(r event.Record) {
 	case event.TypeToolCallArgs:
 		t.arguments(f.key(fToolCallID), f.body(fDelta))
 	case event.TypeToolCallEnd:
-		t.end(f.key(fToolCallID), now)
+		if t.end(f.key(fToolCallID), now); f.withdraws() {
+			t.withdraw(string(f.key(fToolCallID)))
+		}
 	case event.TypeToolCallResult:
 		t.result(&f, now)
 	case event.TypeRunStarted:
@@ -105,8 +112,9 @@ func (t *toolsFold) start(id, name, parent, sub string, now moment) {
 		c = &toolCall{id: id, name: name, parent: parent, sub: sub, run: t.run, started: now}
 		t.byID[keyOf(id)] = c
 		t.list = append(t.list, c)
-		t.bytes += 2*overhead + len(id) + len(name) + len(parent) + len(sub) + len(t.run)
+		t.bytes += c.size()
 	} else {
+		t.bytes += len(name) - len(c.name)
 		c.name = name
 		c.again = c.again || c.ended != nil || !c.inRun
 		c.ended = nil

@@ -3,9 +3,8 @@ package projection
 import "github.com/runlog/runlog/event"
 
 // toolsVersion is the version of the layout that MarshalBinary writes: the calls in order, the numbers of the calls
-// that the current run started, the current run, the names, the open chunk streams. In version 2, calls with the same
-// id were one call.
-const toolsVersion = 3
+// that the current run started, the current run, the names, the open chunk streams. Version 3 kept withdrawn calls.
+const toolsVersion = 4
 
 // Bits of a call's flags.
 const (
@@ -46,8 +45,7 @@ func (t *toolsFold) UnmarshalBinary(data []byte) error {
 		c := d.toolCall()
 		n.list = append(n.list, c)
 		n.byID[keyOf(c.id)] = c
-		n.bytes += 2*overhead + len(c.id) + len(c.name) + len(c.parent) + len(c.sub) +
-			len(c.args) + len(c.result) + len(c.resultMessageID) + len(c.run) + len(c.resultRun)
+		n.bytes += c.size()
 	}
 	for range d.count() {
 		i := d.Uvarint()

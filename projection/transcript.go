@@ -86,7 +86,9 @@ func (t *transcriptFold) reduce(f *fields) {
 	case event.TypeTextMessageContent, event.TypeReasoningMessageContent:
 		t.textContent(f, f.key(fMessageID))
 	case event.TypeTextMessageEnd, event.TypeReasoningMessageEnd:
-		if e := t.conv.byID[string(f.key(fMessageID))]; e != nil && e.msg.role != roleActivity {
+		if f.withdraws() {
+			t.withdrawText(string(f.key(fMessageID)))
+		} else if e := t.conv.byID[string(f.key(fMessageID))]; e != nil && e.msg.role != roleActivity {
 			t.bytes += e.msg.meta.merge(f.get(fMetadata))
 		}
 	case event.TypeToolCallStart:
@@ -95,7 +97,9 @@ func (t *transcriptFold) reduce(f *fields) {
 	case event.TypeToolCallArgs:
 		t.callArgs(f, f.key(fToolCallID))
 	case event.TypeToolCallEnd:
-		if c := t.callEnd(f.key(fToolCallID)); c != nil {
+		if f.withdraws() {
+			t.withdrawCall(string(f.key(fToolCallID)))
+		} else if c := t.callEnd(f.key(fToolCallID)); c != nil {
 			t.bytes += c.meta.merge(f.get(fMetadata))
 		}
 	case event.TypeToolCallResult:
@@ -202,6 +206,9 @@ func (t *transcriptFold) callEnd(key []byte) *call {
 
 // callResult adds a message, or corrects the message that has the same id and belongs to the same call.
 func (t *transcriptFold) callResult(f *fields) {
+	if t.names.answersWithdrawn(f) {
+		return
+	}
 	if e := t.conv.byID[string(f.key(fMessageID))]; e != nil && f.has(fMessageID) && e.msg.role == roleTool && keyOf(e.msg.toolCallID) == string(f.key(fToolCallID)) {
 		m := *e.msg
 		if m.setContent(f.get(fContent)) {

@@ -1,9 +1,9 @@
 package projection
 
 // transcriptVersion is the version of the layout that MarshalBinary writes: the messages (each once), their places in
-// the array, the calls whose arguments are being sent, the names, the open chunk streams, the open spans. In version 2,
-// repeated ids were handled as the published client does.
-const transcriptVersion = 3
+// the array, the calls whose arguments are being sent, the names, the open chunk streams, the open spans. Version 3 kept
+// withdrawn messages.
+const transcriptVersion = 4
 
 // MarshalBinary returns the fold.
 func (t *transcriptFold) MarshalBinary() ([]byte, error) {

@@ -1,0 +1,97 @@
+package event
+
+import (
+	"bytes"
+	"slices"
+
+	"github.com/runlog/runlog/event/scan"
+)
+
+// StepRecordSource is the source of a RAW event that is a step record. A host stores the start and the result of each
+// step in such events, so that the next host does not repeat the step. Only writers of the run may read their content.
+const StepRecordSource = "runlog.record"
+
+// WithdrawnKey is a member of the metadata of a TEXT_MESSAGE_END, REASONING_MESSAGE_END or TOOL_CALL_END. With the value
+// true, the event withdraws its message or call: from this offset on, transcripts and tool histories do not have it.
+const WithdrawnKey = "runlog.withdrawn"
+
+// hiddenStepRecord is what readers get in the place of a step record.
+const hiddenStepRecord = `{"type":"RAW","source":"` + StepRecordSource + `","event":null}`
+
+// IsStepRecord reports whether an event is a step record. raw must be valid JSON.
+//
+// Names and values can contain escapes. If "type" is repeated, the last one counts, as for all events. If "source" is
+// repeated, one match is enough, because JSON parsers differ in which one they keep.
+func IsStepRecord(raw []byte) bool {
+	if !mayNameStepRecord(raw) {
+		return false
+	}
+	var isRaw, fromSteps bool
+	members := scan.Members(raw)
+	for name, value, ok := members.Next(); ok; name, value, ok = members.Next() {
+		switch string(scan.Text(name)) {
+		case "type":
+			isRaw = isText(value, "RAW")
+		case "source":
+			fromSteps = fromSteps || isText(value, StepRecordSource)
+		}
+	}
+	return isRaw && fromSteps
+}
+
+// HideStepRecord returns a stored message of a run as readers get it: a step record without its content, and everything
+// else unchanged. The message can be a bare event or a wrapped one; see [Wrap]. raw is not changed.
+func HideStepRecord(raw []byte) []byte {
+	if !mayNameStepRecord(raw) {
+		return raw
+	}
+	if IsStepRecord(raw) {
+		return []byte(hiddenStepRecord)
+	}
+	var shown []byte
+	done := 0
+	members := scan.Members(raw)
+	for name, value, ok := members.Next(); ok; name, value, ok = members.Next() {
+		if string(scan.Text(name)) == "chunk" && IsStepRecord(value) {
+			at := scan.Offset(raw, value)
+			shown = append(append(shown, raw[done:at]...), hiddenStepRecord...)
+			done = at + len(value)
+		}
+	}
+	if shown == nil {
+		return raw
+	}
+	return append(shown, raw[done:]...)
+}
+
+// HasStepRecord reports whether one of the events is a step record, bare or wrapped.
+func HasStepRecord(events []Event) bool {
+	return slices.ContainsFunc(events, func(e Event) bool {
+		_, bare, _ := Unwrap(e.Raw)
+		return IsStepRecord(e.Raw) || IsStepRecord(bare)
+	})
+}
+
+// mayNameStepRecord is a quick test that almost all other events fail: the text has the end of [StepRecordSource], or an
+// escape that can stand for one of its characters.
+func mayNameStepRecord(raw []byte) bool {
+	if bytes.Contains(raw, []byte(".record")) {
+		return true
+	}
+	for {
+		i := bytes.Index(raw, []byte(`\u00`))
+		if i < 0 || i+4 >= len(raw) {
+			return false
+		}
+		if c := raw[i+4]; c == '2' || c == '6' || c == '7' {
+			return true
+		}
+		raw = raw[i+4:]
+	}
+}
+
+// isText reports whether a JSON value is the string want.
+func isText(value []byte, want string) bool {
+	const longestEscape = len(`\u0000`)
+	return scan.IsString(value) && len(value) <= 2+longestEscape*len(want) && string(scan.Text(value[1:len(value)-1])) == want
+}

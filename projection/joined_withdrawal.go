@@ -1,0 +1,55 @@
+package projection
+
+import (
+	"bytes"
+
+	"github.com/runlog/runlog/event"
+)
+
+// Withdraws reports whether an event withdraws a message or a call. A joined client then needs [Joined.Withdrawal]
+// instead of [Joined.Event].
+func Withdraws(raw []byte) bool {
+	if !bytes.Contains(raw, []byte("withdrawn")) && !bytes.Contains(raw, []byte(`\u00`)) {
+		return false
+	}
+	var f fields
+	return f.parse(raw) && f.withdraws()
+}
+
+// withdrawnActivity is the type of the activity that takes the place of withdrawn reasoning for a moment.
+const withdrawnActivity = `"` + event.WithdrawnKey + `"`
+
+// Withdrawal returns what to send to the client for an event that withdraws a message or a call: the event, and directly
+// after it a MESSAGES_SNAPSHOT. AG-UI has no other way to remove something. transcript must have the same runs as the one
+// that the client joined with, and must end with this event.
+func (j *Joined) Withdrawal(raw []byte, transcript Fold) (out [][]byte) {
+	t := transcript.(*transcriptFold)
+	raw = j.names.Event(raw)
+	snapshot := t.AppendJSON([]byte(`{"type":"MESSAGES_SNAPSHOT","messages":`))
+	if activity := t.replaceReasoning(raw); activity != nil {
+		out = j.Tell(activity)
+		snapshot = append(snapshot, `,"metadata":{"@ag-ui/client":{"authoritativeActivityTypes":[`+withdrawnActivity+`]}}`...)
+	}
+	out = append(out, j.Tell(raw)...)
+	out = append(out, j.Tell(append(snapshot, '}'))...)
+	for _, chunk := range t.reopenLanes() { // a snapshot ends all chunk streams
+		out = append(out, j.Tell(chunk)...)
+	}
+	return out
+}
+
+// replaceReasoning returns an event that turns the reasoning message which end withdraws into an activity, or nil if that
+// is not needed. The client keeps all its reasoning if a snapshot has none. But it does drop an activity.
+func (t *transcriptFold) replaceReasoning(end []byte) []byte {
+	var f fields
+	if !f.parse(end) || f.typ != event.TypeReasoningMessageEnd || !f.has(fMessageID) || t.conv.byID[string(f.key(fMessageID))] != nil {
+		return nil
+	}
+	for e := t.conv.head; e != nil; e = e.next {
+		if e.msg.role == roleReasoning {
+			return nil
+		}
+	}
+	b := appendMember([]byte(`{"type":"ACTIVITY_SNAPSHOT"`), "messageId", string(f.get(fMessageID)))
+	return append(b, `,"activityType":`+withdrawnActivity+`,"content":{}}`...)
+}

@@ -1,0 +1,105 @@
+package projection
+
+import (
+	"slices"
+
+	"github.com/runlog/runlog/event"
+)
+
+// withdraws reports whether the event withdraws its message or call; see [event.WithdrawnKey].
+func (f *fields) withdraws() bool {
+	switch f.typ {
+	case event.TypeTextMessageEnd, event.TypeReasoningMessageEnd, event.TypeToolCallEnd:
+		return f.has(fMetadata) && string(memberOf(f.get(fMetadata), event.WithdrawnKey)) == "true"
+	}
+	return false
+}
+
+// withdraw records that the message or call with this unique id was withdrawn.
+func (n *naming) withdraw(space idSpace, name string) { put(&n.withdrawn, hashID(space, name), true) }
+
+// isWithdrawn reports whether the message or call with this unique id was withdrawn. A call that has started again, or
+// that a snapshot has brought back, is not withdrawn any more.
+func (n *naming) isWithdrawn(space idSpace, name string) bool {
+	return len(n.withdrawn) > 0 && n.withdrawn[hashID(space, name)]
+}
+
+// answersWithdrawn reports whether an event with unique ids is the result of a withdrawn call. The cluster writes such a
+// result when it ends the run. A result without its call would make the history unusable for models.
+func (n *naming) answersWithdrawn(f *fields) bool {
+	return f.typ == event.TypeToolCallResult && n.isWithdrawn(callIDs, string(f.key(fToolCallID)))
+}
+
+// restoreCall records that the call with this unique id is in the conversation. It reports whether it was withdrawn.
+func (n *naming) restoreCall(name string) bool {
+	was := n.isWithdrawn(callIDs, name)
+	if was {
+		delete(n.withdrawn, hashID(callIDs, name))
+	}
+	return was
+}
+
+// withdrawText removes a text or reasoning message. If the message has calls, only its text is removed, because the calls
+// have their own END events.
+func (t *transcriptFold) withdrawText(key string) {
+	e := t.conv.byID[key]
+	if e == nil || e.msg.inToolRun() {
+		return // a result or an activity is not text
+	}
+	m := e.msg
+	if len(m.calls) == 0 {
+		t.removeMessage(e)
+		return
+	}
+	t.bytes -= m.size()
+	m.kind, m.text, m.encrypted, m.meta = contentNone, nil, "", metadata{}
+	t.bytes += m.size()
+}
+
+// withdrawCall removes a call and its results. It also removes the call's message if nothing else is in it.
+func (t *transcriptFold) withdrawCall(key string) {
+	delete(t.telling, key)
+	ref, ok := t.conv.calls[key]
+	if !ok {
+		return
+	}
+	m := ref.owner.msg
+	t.bytes -= ref.call.size()
+	t.bytes -= t.conv.removeCall(ref)
+	text := spanKey{spanText, "", keyOf(m.id)}
+	if !m.hasCalls && m.kind == contentNone && t.spans.open[text] == nil && t.lanes.holding(text) == nil {
+		t.removeMessage(t.conv.entryOf(m))
+	}
+}
+
+func (t *transcriptFold) removeMessage(e *entry) {
+	t.names.withdraw(messageIDs, keyOf(e.msg.id))
+	t.bytes -= t.conv.remove(e)
+}
+
+// wasWithdrawn reports whether a message of a run's input was withdrawn, or answers a withdrawn call. A client that
+// followed the plain events still has such messages, and sends them back.
+func (t *transcriptFold) wasWithdrawn(m *message) bool {
+	return t.names.isWithdrawn(messageIDs, keyOf(m.id)) || m.role == roleTool && t.names.isWithdrawn(callIDs, keyOf(m.toolCallID))
+}
+
+// withdraw removes a call from the history.
+func (t *toolsFold) withdraw(key string) {
+	c := t.byID[key]
+	if c == nil {
+		return
+	}
+	delete(t.byID, key)
+	t.list, t.started = deleteLast(t.list, c), deleteLast(t.started, c)
+	t.bytes -= c.size()
+}
+
+// deleteLast deletes the last element that equals v. What is withdrawn is usually near the end.
+func deleteLast[T comparable](list []T, v T) []T {
+	for i, have := range slices.Backward(list) {
+		if have == v {
+			return slices.Delete(list, i, i+1)
+		}
+	}
+	return list
+}
