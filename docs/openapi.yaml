@@ -163,7 +163,7 @@ paths:
       description: >-
         The answer is a JSON page, or a stream of NDJSON or server-sent events. A stream
         follows the run to its terminal event. If the cursor is at or after the terminal
-        event, a request for server-sent events gets 204.
+        event, a request for server-sent events gets 204. Step records come without their content.
       parameters:
         - {name: from, in: query, description: The offset of the first event., schema: {$ref: "#/components/schemas/Number"}}
         - {name: after, in: query, description: The answer begins after this offset. Cannot be used together with from., schema: {$ref: "#/components/schemas/Number"}}
@@ -173,7 +173,7 @@ paths:
         - {name: waitMs, in: query, description: How long an empty page waits for an event., schema: {type: integer, minimum: 0, maximum: 60000, default: 0}}
         - {name: envelope, in: query, description: "With true, each line or server-sent event is an envelope with the event, its offset, epoch and time.", schema: {type: boolean, default: false}}
         - {name: join, in: query, description: "Only for server-sent events: begin with a snapshot.", schema: {type: string, enum: [snapshot]}}
-        - {name: scope, in: query, description: "Whose messages the snapshot has: those of the run, or of the whole thread.", schema: {type: string, enum: [run, thread], default: thread}}
+        - {name: scope, in: query, description: "Whose messages the snapshot has: those of the run, of the whole thread, or of the run's branch.", schema: {type: string, enum: [run, thread, branch], default: thread}}
         - $ref: "#/components/parameters/MinToken"
         - $ref: "#/components/parameters/MinOffset"
         - $ref: "#/components/parameters/Consistency"
@@ -196,14 +196,46 @@ paths:
         "204":
           description: The run has ended before the cursor (server-sent events).
         default: {$ref: "#/components/responses/Problem"}
+  /v1/runs/{runId}/records:
+    parameters:
+      - $ref: "#/components/parameters/RunId"
+    get:
+      operationId: getStepRecords
+      tags: [events]
+      summary: "The run's step records, with their content. Needs write."
+      description: >-
+        More pages follow from next while next is below tail. A page can be empty. Until all members of the cluster
+        support step records, the answer is 503 upgrade_pending.
+      parameters:
+        - {name: from, in: query, description: The offset at which the search begins., schema: {$ref: "#/components/schemas/Number"}}
+        - {name: after, in: query, description: The search begins after this offset. Cannot be used together with from., schema: {$ref: "#/components/schemas/Number"}}
+        - {name: limit, in: query, description: The highest number of step records., schema: {type: integer, minimum: 1, maximum: 10000, default: 1000}}
+        - $ref: "#/components/parameters/MinToken"
+        - $ref: "#/components/parameters/MinOffset"
+        - $ref: "#/components/parameters/Consistency"
+      responses:
+        "200":
+          description: A page of step records.
+          content:
+            application/json:
+              schema:
+                type: object
+                required: [records, next, tail]
+                properties:
+                  records: {type: array, items: {$ref: "#/components/schemas/Envelope"}}
+                  next: {$ref: "#/components/schemas/Number"}
+                  tail: {$ref: "#/components/schemas/Number"}
+        default: {$ref: "#/components/responses/Problem"}
   /v1/runs/{runId}/transcript:
     parameters: &projection
       - $ref: "#/components/parameters/RunId"
       - $ref: "#/components/parameters/At"
       - name: scope
         in: query
-        description: With thread, the earlier runs of the thread come first.
-        schema: {type: string, enum: [run, thread], default: run}
+        description: >-
+          With thread, the earlier runs of the thread come first. With branch, only the runs that lead to this one:
+          a run follows its parent, or without a parent the run before it. The answer then has runIds.
+        schema: {type: string, enum: [run, thread, branch], default: run}
       - $ref: "#/components/parameters/MinToken"
       - $ref: "#/components/parameters/MinOffset"
       - $ref: "#/components/parameters/Consistency"
@@ -230,6 +262,8 @@ paths:
                   offset: {$ref: "#/components/schemas/Number"}
                   messages: {type: array, items: {type: object, required: [id, role]}}
                   messagesOmitted: {$ref: "#/components/schemas/Number"}
+                  runIds: {type: array, description: "With scope=branch: the runs of the branch, the oldest first.", items: {$ref: "#/components/schemas/Id"}}
+                  missingRunId: {$ref: "#/components/schemas/MissingRunId"}
         "304": {$ref: "#/components/responses/NotModified"}
         default: {$ref: "#/components/responses/Problem"}
   /v1/runs/{runId}/tools:
@@ -333,6 +367,7 @@ paths:
                             role: {type: string}
                             startedOffset: {$ref: "#/components/schemas/Number"}
                             startedAt: {$ref: "#/components/schemas/Number"}
+                            withdrawn: {type: boolean, description: The last event withdrew the message.}
                             lastOffset: {$ref: "#/components/schemas/Number"}
                             lastAt: {$ref: "#/components/schemas/Number"}
         "304": {$ref: "#/components/responses/NotModified"}
@@ -768,6 +803,38 @@ paths:
           content:
             text/event-stream:
               schema: {type: string, description: "id is the cursor after the event, and data is the raw event."}
+        default: {$ref: "#/components/responses/Problem"}
+  /v1/threads/{threadId}/records:
+    parameters:
+      - $ref: "#/components/parameters/ThreadId"
+    get:
+      operationId: getThreadStepRecords
+      tags: [threads]
+      summary: "The step records of all runs, in the order in which the runs were created. Needs write."
+      description: >-
+        The last page has no cursor. A page can be empty. Until all members of the cluster support step records, the
+        answer is 503 upgrade_pending.
+      parameters:
+        - {name: cursor, in: query, description: The cursor of the previous page., schema: {type: string}}
+        - {name: limit, in: query, description: The highest number of step records., schema: {type: integer, minimum: 1, maximum: 10000, default: 1000}}
+        - $ref: "#/components/parameters/MinToken"
+        - $ref: "#/components/parameters/Consistency"
+      responses:
+        "200":
+          description: A page of step records.
+          content:
+            application/json:
+              schema:
+                type: object
+                required: [records]
+                properties:
+                  records:
+                    type: array
+                    items:
+                      allOf:
+                        - $ref: "#/components/schemas/Envelope"
+                        - {type: object, required: [runId], properties: {runId: {$ref: "#/components/schemas/Id"}}}
+                  cursor: {$ref: "#/components/schemas/ThreadCursor"}
         default: {$ref: "#/components/responses/Problem"}
   /v1/threads/{threadId}/connect:
     parameters:
@@ -1522,6 +1589,7 @@ components:
         runId: {type: string, nullable: true, minLength: 1, maxLength: 256, description: "Default: a new ULID."}
         threadId: {type: string, nullable: true, minLength: 1, maxLength: 256, description: "Default: the run id."}
         parentRunId: {type: string, nullable: true, minLength: 1, maxLength: 256}
+        newBranch: {type: boolean, nullable: true, description: "With true, the run is its own parent, and begins an empty branch."}
         holder: {type: string, nullable: true, minLength: 1, maxLength: 256, description: The host that acquires the run's lease.}
         leaseMs: {type: integer, nullable: true, minimum: 1000, maximum: 600000, description: Needs a holder. Default 15000.}
         takeoverMs: {type: integer, nullable: true, minimum: 0, maximum: 86400000}

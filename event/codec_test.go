@@ -142,6 +142,7 @@ func TestEntryGolden(t *testing.T) {
 		"set_member":    SetMember{ClusterMember{ID: "n1", DirID: "d1", HTTP: "127.0.0.1:4437", Voter: true}},
 		"drop_member":   DropMember{"n1"},
 		"raise_level":   RaiseLevel{2},
+		"require_level": RaiseLevel{6},
 		"refound":       Refound{"c-2"},
 
 		"set_retention":       SetRetention{Retention{MaxAgeMs: ptr(int64(86_400_000)), MaxRuns: ptr(int64(1000))}},

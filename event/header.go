@@ -23,7 +23,7 @@ func parseHeader(raw []byte) (Header, []byte, error) {
 	}
 	s.event(h.Type, list)
 	if len(s.edits) > 0 && len(s.edits) < maxEdits {
-		if size := s.size(); size > MaxEventBytes {
+		if size := s.size(); size > h.Type.maxBytes() {
 			return Header{}, nil, tooLong(size)
 		}
 		return parseHeader(s.mended()) // after an edit, the following values have other positions

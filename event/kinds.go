@@ -48,6 +48,9 @@ const (
 	KindDropMember Kind = 51
 	KindRaiseLevel Kind = 52
 	KindRefound    Kind = 53
+	// RaiseLevel has a second kind for LevelSteps and above. Earlier builds do not know it, so they stop at this entry.
+	// Otherwise they could apply the rest of the log and show its step records.
+	KindRequireLevel Kind = 54
 
 	KindSetRetention Kind = 60
 	KindPurgeRun     Kind = 61
@@ -125,6 +128,8 @@ var kinds = [...]kind{
 	KindDropMember: {name: "DropMember", level: LevelMembers, decode: decodeDropMember},
 	KindRaiseLevel: {name: "RaiseLevel", level: LevelMembers, decode: decodeRaiseLevel},
 	KindRefound:    {name: "Refound", level: LevelMembers, decode: decodeRefound},
+
+	KindRequireLevel: {name: "RequireLevel", level: LevelSteps, decode: decodeRaiseLevel},
 
 	KindSetRetention: {name: "SetRetention", level: LevelRetention, decode: decodeSetRetention, repeatable: always},
 	KindPurgeRun:     {name: "PurgeRun", level: LevelRetention, decode: decodePurgeRun},

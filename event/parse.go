@@ -33,7 +33,7 @@ func (e *SyntaxError) Is(target error) bool { return e.tooLarge && target == Err
 // are *[SyntaxError].
 func ParseEvent(raw []byte) (Event, error) {
 	raw = bytes.TrimSpace(raw)
-	if len(raw) > MaxEventBytes {
+	if len(raw) > MaxResultBytes {
 		return Event{}, tooLong(len(raw))
 	}
 	if !utf8.Valid(raw) {
@@ -51,6 +51,9 @@ func ParseEvent(raw []byte) (Event, error) {
 	h, raw, err := parseHeader(raw)
 	if err != nil {
 		return Event{}, err
+	}
+	if len(raw) > h.Type.maxBytes() {
+		return Event{}, tooLong(len(raw))
 	}
 	return Event{Raw: raw, Header: h}, nil
 }

@@ -14,13 +14,25 @@ type Page struct {
 	Ended   bool // a terminal event is at Tail-1
 }
 
+// StepRecordPage is the result of one search for the step records of a run. More can follow while Next < Tail.
+type StepRecordPage struct {
+	Records []Record
+	Next    Offset // where the next search continues
+	Tail    Offset
+}
+
 // Scope says which runs a transcript includes.
 type Scope uint8
 
-// ScopeRun includes only the run. ScopeThread also includes the thread's earlier runs, in order of creation, before it.
+// The scopes.
 const (
-	ScopeRun    Scope = 0
+	// ScopeRun includes only the run.
+	ScopeRun Scope = 0
+	// ScopeThread also includes the thread's earlier runs, in order of creation, before it.
 	ScopeThread Scope = 1
+	// ScopeBranch includes the runs that lead to the run. A run follows its parent. A run without a parent follows the run
+	// before it in the thread. A run that is its own parent begins the branch.
+	ScopeBranch Scope = 2
 )
 
 // RunQuery selects runs for a list, page by page. The zero value lists all runs, the newest first, in pages of

@@ -19,8 +19,10 @@ const (
 	// LevelAccess adds the kinds from 70 on: access keys, and subscriptions that belong to one. From this level on, runs
 	// remember their earlier holders.
 	LevelAccess Level = 5
+	// LevelSteps hides the content of step records. They are accepted only from this level on.
+	LevelSteps Level = 6
 	// LevelCurrent is the highest level that this build can apply.
-	LevelCurrent = LevelAccess
+	LevelCurrent = LevelSteps
 )
 
 // ClusterMember is what the cluster stores about one node, in addition to its Raft configuration.
@@ -72,7 +74,12 @@ func (SetMember) Kind() Kind { return KindSetMember }
 func (DropMember) Kind() Kind { return KindDropMember }
 
 // Kind returns the command's number.
-func (RaiseLevel) Kind() Kind { return KindRaiseLevel }
+func (c RaiseLevel) Kind() Kind {
+	if c.Level >= LevelSteps {
+		return KindRequireLevel
+	}
+	return KindRaiseLevel
+}
 
 // Kind returns the command's number.
 func (Refound) Kind() Kind { return KindRefound }

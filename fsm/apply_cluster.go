@@ -1,6 +1,7 @@
 package fsm
 
 import (
+	"fmt"
 	"slices"
 	"strings"
 
@@ -34,10 +35,14 @@ func dropMember(tx *transaction, c *event.DropMember) event.Result {
 	return keepRoster(tx, &r)
 }
 
-func raiseLevel(tx *transaction, c *event.RaiseLevel) event.Result {
+// raiseLevel stops a build that does not know the level, because it could misread the entries that follow.
+func raiseLevel(tx *transaction, c *event.RaiseLevel) (event.Result, error) {
+	if c.Level > event.LevelCurrent {
+		return event.Result{}, fmt.Errorf("the cluster has reached level %d and this build knows levels up to %d: run a newer build", c.Level, event.LevelCurrent)
+	}
 	r := *tx.state.roster.Load()
 	r.Level = max(r.Level, c.Level)
-	return keepRoster(tx, &r)
+	return keepRoster(tx, &r), nil
 }
 
 // refound gives a new cluster id to a state that came from a backup.

@@ -147,7 +147,7 @@ func applyCommand(tx *transaction, position int, c event.Command) (event.Result,
 	case event.DropMember:
 		return dropMember(tx, &c), nil
 	case event.RaiseLevel:
-		return raiseLevel(tx, &c), nil
+		return raiseLevel(tx, &c)
 	case event.Refound:
 		return refound(tx, &c), nil
 	}

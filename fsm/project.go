@@ -17,8 +17,8 @@ type ProjectionReader struct {
 }
 
 // Project computes a projection from a run's events before offset at, or from all events if at is nil. It returns the
-// projection's JSON and the number of the run's events in it. With event.ScopeThread, it first processes the thread's
-// earlier runs. The cost depends on the events between the nearest checkpoint and at, not on the events before that.
+// projection's JSON and the number of the run's events in it. It first processes the earlier runs of the
+// scope. The cost depends on the events between the nearest checkpoint and at, not on the events before that.
 func (rd *ProjectionReader) Project(ctx context.Context, id event.RunID, kind projection.Kind, at *event.Offset, scope event.Scope) ([]byte, event.Offset, error) {
 	fold, offset, err := rd.Fold(ctx, id, kind, at, scope)
 	if err != nil {
@@ -29,6 +29,13 @@ func (rd *ProjectionReader) Project(ctx context.Context, id event.RunID, kind pr
 
 // Fold is [ProjectionReader.Project] without the conversion to JSON. The caller owns the fold.
 func (rd *ProjectionReader) Fold(ctx context.Context, id event.RunID, kind projection.Kind, at *event.Offset, scope event.Scope) (projection.Fold, event.Offset, error) {
+	if scope == event.ScopeBranch {
+		branch, err := rd.FoldBranch(ctx, id, kind, at)
+		if err != nil {
+			return nil, 0, err
+		}
+		return branch.Folds[0], branch.Runs[len(branch.Runs)-1].Tail, nil
+	}
 	for tries := 0; ; tries++ {
 		fold, offset, err := rd.foldOnce(ctx, id, kind, at, scope)
 		if err == nil || !errors.Is(err, errThreadChanged) || tries == maxThreadTries {

@@ -40,8 +40,8 @@ func (rd *ProjectionReader) foldThreadOnce(ctx context.Context, thread event.Thr
 	}
 	defer releaseAll(runs)
 	if head != "" {
-		if runs, out.Missing, err = chainTo(runs, head); err != nil {
-			return out, rd.headError(head, err)
+		if runs, out.Missing = chainTo(runs, head, false); len(runs) == 0 {
+			return projection.ThreadFold{}, rd.headError(head)
 		}
 	}
 	for _, kind := range kinds {
@@ -53,44 +53,18 @@ func (rd *ProjectionReader) foldThreadOnce(ctx context.Context, thread event.Thr
 		}
 		out.Folds = append(out.Folds, fold)
 	}
-	for _, s := range runs {
-		out.Runs = append(out.Runs, projection.ThreadRun{RunID: s.run.ID, Tail: s.run.Tail, Ended: s.run.Ended()})
-	}
+	out.Runs = threadRuns(runs)
 	return out, nil
 }
 
 // headError returns the error for a head that is not in the thread: deleted or unknown.
-func (rd *ProjectionReader) headError(head event.RunID, err error) error {
+func (rd *ProjectionReader) headError(head event.RunID) error {
 	if s, found := rd.state.read(head); found == nil {
 		s.release()
 	} else if errors.Is(found, event.ErrRunDeleted) {
 		return found
 	}
-	return err
-}
-
-// chainTo returns the runs from head's first known ancestor in the thread to head. missing is the parent at which the
-// chain stopped, if it did not reach a root.
-func chainTo(runs []*snapshotRead, head event.RunID) (chain []*snapshotRead, missing event.RunID, err error) {
-	byID := make(map[event.RunID]*snapshotRead, len(runs))
-	for _, s := range runs {
-		byID[s.run.ID] = s
-	}
-	for id := head; id != ""; {
-		s := byID[id]
-		if s == nil {
-			missing = id // also if the parents form a circle
-			break
-		}
-		delete(byID, id)
-		chain = append(chain, s)
-		id = s.run.Parent
-	}
-	if len(chain) == 0 {
-		return nil, "", event.ErrRunNotFound
-	}
-	slices.Reverse(chain)
-	return chain, missing, nil
+	return event.ErrRunNotFound
 }
 
 // readThread opens all runs of a thread at one moment, in order of creation. The caller releases them.

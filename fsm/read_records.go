@@ -13,6 +13,7 @@ import (
 type logRead struct {
 	stored.LogHead
 	chunks memoryChunks
+	plain  bool // the log is a plain stream's, so it has no events
 	*stored.View
 }
 
@@ -39,8 +40,20 @@ func (s *snapshotRead) page(ctx context.Context, from event.Offset, maxRecords, 
 	return page, err
 }
 
-// each calls f with the log's records, beginning at offset from, until f returns false or the tail is reached.
+// each calls f with the log's records, beginning at offset from, until f returns false or the tail is reached. Step
+// records come without their content. All reads for readers go through here, so no route has to hide them itself.
 func (s *logRead) each(ctx context.Context, from event.Offset, f func(event.Record) bool) error {
+	if s.plain {
+		return s.eachWhole(ctx, from, f)
+	}
+	return s.eachWhole(ctx, from, func(r event.Record) bool {
+		r.Raw = event.HideStepRecord(r.Raw)
+		return f(r)
+	})
+}
+
+// eachWhole is each with the content of step records.
+func (s *logRead) eachWhole(ctx context.Context, from event.Offset, f func(event.Record) bool) error {
 	next, more := from, true
 	take := func(r event.Record) bool {
 		next = r.Offset + 1
@@ -75,15 +88,25 @@ func (s *logRead) each(ctx context.Context, from event.Offset, f func(event.Reco
 // each calls f with the run's records, beginning at offset from, until f returns false or the tail is reached. Framed
 // events are unwrapped.
 func (s *snapshotRead) each(ctx context.Context, from event.Offset, f func(event.Record) bool) error {
+	return s.logRead.each(ctx, from, s.unwrapping(f))
+}
+
+// eachWhole is each with the content of step records.
+func (s *snapshotRead) eachWhole(ctx context.Context, from event.Offset, f func(event.Record) bool) error {
+	return s.logRead.eachWhole(ctx, from, s.unwrapping(f))
+}
+
+// unwrapping returns a function that gives f bare events.
+func (s *snapshotRead) unwrapping(f func(event.Record) bool) func(event.Record) bool {
 	if !s.run.Framing.Records {
-		return s.logRead.each(ctx, from, f)
+		return f
 	}
-	return s.logRead.each(ctx, from, func(r event.Record) bool {
+	return func(r event.Record) bool {
 		if _, bare, ok := event.Unwrap(r.Raw); ok {
 			r.Raw = bare
 		}
 		return f(r)
-	})
+	}
 }
 
 // record returns the record at offset, which must be below the tail. A framed event is unwrapped.

@@ -30,9 +30,16 @@ func (rd *RunReader) Watch(id event.RunID) *Watch { return rd.watches.watch(id) 
 
 // Records reads consecutive records, beginning at offset from. It returns at most maxRecords, and stops when maxBytes
 // of raw JSON are reached. But if there is a record, it returns at least one. At the tail the page is empty. After the
-// tail the error is an *event.OffsetOutOfRange. The records are from one moment. Their bytes must not be changed.
+// tail the error is an *event.OffsetOutOfRange. The records are from one moment. Their bytes must not be changed. Step
+// records come without their content.
 func (rd *RunReader) Records(ctx context.Context, id event.RunID, from event.Offset, maxRecords, maxBytes int) (event.Page, error) {
 	return rd.records(ctx, id, from, maxRecords, maxBytes, func(s *snapshotRead) eacher { return s.each })
+}
+
+// WholeRecords is [RunReader.Records] with the content of step records. It is for comparing the log with what a writer
+// has sent. The result must not reach a reader.
+func (rd *RunReader) WholeRecords(ctx context.Context, id event.RunID, from event.Offset, maxRecords, maxBytes int) (event.Page, error) {
+	return rd.records(ctx, id, from, maxRecords, maxBytes, func(s *snapshotRead) eacher { return s.eachWhole })
 }
 
 // RunMessages reads a run as the Durable Streams protocol shows it: records as they were sent. Otherwise it is the same

@@ -119,43 +119,46 @@ type streamPart struct {
 }
 
 // partsOf returns access to a stream's records, which are in logs. The caller must hold mu.
-func (s *state) partsOf(logs []stretch, of *stored.Stream) streamRead {
+func (s *state) partsOf(logs []logRange, of *stored.Stream) streamRead {
 	r := streamRead{View: s.view(), parts: make([]streamPart, 0, len(logs))}
 	for i := range logs {
 		log := &logs[i].LogHead
 		if log.SID == of.SID {
 			log = &of.LogHead
 		}
-		r.parts = append(r.parts, streamPart{logs[i].first, s.logRead(log, r.View)})
+		part := streamPart{logs[i].first, s.logRead(log, r.View)}
+		part.plain = !logs[i].ofRun
+		r.parts = append(r.parts, part)
 	}
 	return r
 }
 
-// stretch is the part of a log that belongs to a stream: the records from first to its tail.
-type stretch struct {
+// logRange is the part of a log that belongs to a stream: the records from first to its tail.
+type logRange struct {
 	first event.Offset
+	ofRun bool // the stream is a fork of this run
 	stored.LogHead
 }
 
 // logsOf returns the logs that a stream reads, in order of offset. They do not have to be from one moment: the offset
 // at which a fork leaves its source never changes, and the source exists as long as the fork.
-func (s *state) logsOf(of *stored.Stream) (logs []stretch, err error) {
-	log, b := of.LogHead, of.Fork
+func (s *state) logsOf(of *stored.Stream) (logs []logRange, err error) {
+	log, b, ofRun := of.LogHead, of.Fork, false
 	for b != nil {
-		logs = append(logs, stretch{b.At, log})
-		log = stored.LogHead{SID: b.SID, Tail: b.At}
+		logs = append(logs, logRange{b.At, ofRun, log})
+		log, ofRun = stored.LogHead{SID: b.SID, Tail: b.At}, b.OfRun
 		if b, err = s.forkOf(b); err != nil {
 			return nil, err
 		}
 		// If the source branched off after this offset, none of its own records are read.
 		for b != nil && b.At >= log.Tail {
-			log.SID = b.SID
+			log.SID, ofRun = b.SID, b.OfRun
 			if b, err = s.forkOf(b); err != nil {
 				return nil, err
 			}
 		}
 	}
-	logs = append(logs, stretch{0, log})
+	logs = append(logs, logRange{0, ofRun, log})
 	slices.Reverse(logs)
 	return logs, nil
 }

@@ -110,7 +110,8 @@ func hashedSteps(t *testing.T) []event.Command {
 		&event.OwnedSubscribe{Owner: "k", Subscribe: event.Subscribe{ID: "owned", Config: event.SubscriptionConfig{Type: event.SubscriptionWebhook, Pattern: "a:/*", URL: "http://h", LeaseMs: 1000}}},
 		event.RevokeKey{ID: "k"},
 		&event.CreateKey{ID: "l", Public: event.PublicKey{3}},
-		event.ForgetKeys{})
+		event.ForgetKeys{},
+		event.RaiseLevel{Level: event.LevelSteps})
 	return steps
 }
 

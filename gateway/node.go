@@ -8,6 +8,7 @@ import (
 	"github.com/runlog/runlog/gateway/appends"
 	"github.com/runlog/runlog/gateway/flow"
 	"github.com/runlog/runlog/gateway/leases"
+	"github.com/runlog/runlog/gateway/replay"
 	"github.com/runlog/runlog/gateway/runs"
 	"github.com/runlog/runlog/gateway/streams"
 	"github.com/runlog/runlog/gateway/tail"
@@ -35,6 +36,7 @@ type Log interface {
 type Reader interface {
 	runs.Reader
 	tail.Reader
+	replay.Reader
 }
 
 // Threads is a node's own state of threads and changes. fsm.Machine implements it. It can be behind the

@@ -150,6 +150,7 @@ func TestOpenAPIConformance(t *testing.T) {
 	c.seen["getManual"] = true // a redirect, which the client follows
 	c.failures()
 	c.access()
+	c.stepRecords()
 	for path, item := range doc.Paths.Map() {
 		for method, op := range item.Operations() {
 			if !c.seen[op.OperationID] {

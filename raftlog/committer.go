@@ -37,7 +37,7 @@ type committer struct {
 	state      interface {
 		Roster() *event.Roster
 		WaitApplied(ctx context.Context, index uint64) error
-		Records(ctx context.Context, run event.RunID, from event.Offset, maxRecords, maxBytes int) (event.Page, error)
+		WholeRecords(ctx context.Context, run event.RunID, from event.Offset, maxRecords, maxBytes int) (event.Page, error)
 	}
 	noSpace *atomic.Bool // commands that make the log grow are rejected
 	fatal   func(error)
@@ -146,7 +146,7 @@ func (c *committer) admissible(g *group) (count int, refused map[int]error) {
 		switch {
 		case command == nil:
 			continue
-		case levelOf(command) > level:
+		case exceeds(command, level):
 			err = ErrUpgrading
 		case noSpace && event.Grows(command):
 			c.lessor.turnedAway(command)

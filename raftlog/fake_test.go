@@ -272,7 +272,7 @@ func (s *fakeState) LeaderTerm() uint64 {
 	return s.img.LeaderTerm
 }
 
-func (s *fakeState) Records(_ context.Context, id event.RunID, from event.Offset, maxRecords, _ int) (event.Page, error) {
+func (s *fakeState) WholeRecords(_ context.Context, id event.RunID, from event.Offset, maxRecords, _ int) (event.Page, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	r := s.img.Runs[id]

@@ -69,7 +69,7 @@ func (g *group) own(level event.Level) (commands [][]byte, at []int) {
 		switch {
 		case g.foreign[i] || c == nil:
 			g.outcomes[i].err = errNotAppended
-		case levelOf(c) > level:
+		case exceeds(c, level):
 			g.outcomes[i].err = ErrUpgrading
 		default:
 			commands, at = append(commands, c), append(at, i)

@@ -49,6 +49,9 @@ type greeter struct {
 	// members returns the cluster's configuration after the node is open.
 	members func() (c raft.Configuration, opened bool)
 	failure *failure
+
+	mu     sync.Mutex
+	levels map[string]event.Level // of the nodes that greeted this one before its cluster had an id
 }
 
 // greeting returns the first message of this node.
@@ -62,6 +65,11 @@ func (g *greeter) admits(theirs *Greeting) error {
 	if mine := g.clusterID(); mine != "" && theirs.ClusterID != "" && mine != theirs.ClusterID {
 		return fmt.Errorf("node %s is of cluster %s, node %s of cluster %s", g.nodeID, mine, theirs.NodeID, theirs.ClusterID)
 	}
+	// The snapshot of a newer cluster must not reach an older version, which would show its step records.
+	if reached := g.state.Roster().Level; theirs.Level != 0 && theirs.Level < reached {
+		return fmt.Errorf("node %s supports level %d, but the cluster has reached level %d: upgrade the node first", theirs.NodeID, theirs.Level, reached)
+	}
+	g.noteLevel(theirs)
 	if g.refounds() {
 		return nil // the state still has the members of another cluster
 	}
@@ -71,6 +79,31 @@ func (g *greeter) admits(theirs *Greeting) error {
 		return fmt.Errorf("node %s: %w", theirs.NodeID, ErrStranger)
 	}
 	return nil
+}
+
+// noteLevel remembers the level of a node for [greeter.firstLevel].
+func (g *greeter) noteLevel(theirs *Greeting) {
+	if theirs.Level == 0 || g.state.ClusterID() != "" {
+		return
+	}
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if g.levels == nil {
+		g.levels = make(map[string]event.Level)
+	}
+	g.levels[theirs.NodeID] = theirs.Level
+}
+
+// firstLevel returns the level of a cluster that this node creates: the highest one that it and the nodes that it has
+// met support. A node with an older version that starts later is rejected.
+func (g *greeter) firstLevel() event.Level {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	level := g.level
+	for _, theirs := range g.levels {
+		level = min(level, theirs)
+	}
+	return level
 }
 
 // greetBack returns the answer to a greeting.

@@ -27,9 +27,9 @@ type leadership struct {
 		LeaderTerm() uint64
 		LogTime() event.Time
 	}
-	level     event.Level      // of a cluster that this node creates
-	wallClock func() time.Time // called once per term
-	ends      *endReport       // learns of a term before its tenure begins
+	level     func() event.Level // of a cluster that this node creates
+	wallClock func() time.Time   // called once per term
+	ends      *endReport         // learns of a term before its tenure begins
 	ending
 	metrics *metrics
 	logger  *slog.Logger
@@ -146,11 +146,10 @@ func (l *leadership) startTerm(ctx context.Context, term uint64) error {
 	c := event.LeaderStart{Term: term, ClusterID: l.state.ClusterID()}
 	commands := []event.Command{c}
 	if c.ClusterID == "" {
-		// All nodes that create a cluster have the same version.
 		c.ClusterID = datadir.NewID()
 		commands = append(commands[:0], c)
-		if l.level > event.LevelRuns {
-			commands = append(commands, event.RaiseLevel{Level: l.level})
+		if level := l.level(); level > event.LevelRuns {
+			commands = append(commands, event.RaiseLevel{Level: level})
 		}
 	}
 	entry := event.AppendEntry(nil, event.Entry{Time: event.Time(l.wallClock().UnixMilli()), Commands: commands})

@@ -2,32 +2,38 @@ package raftlog
 
 import "github.com/runlog/runlog/event"
 
-// levelOf returns the level that all members must support before the command is written. Versions before
-// [event.LevelAgentStreams] cannot apply more than [event.MaxBatchBytes] of events at once.
-func levelOf(command []byte) event.Level {
-	level := event.Kind(command[0]).Level()
-	if level < event.LevelAgentStreams && len(command) > event.MaxBatchBytes && eventBytes(command) > event.MaxBatchBytes {
-		return event.LevelAgentStreams
+// exceeds reports whether a command needs a higher level than the one that all members support.
+func exceeds(command []byte, level event.Level) bool {
+	if event.Kind(command[0]).Level() > level {
+		return true
 	}
-	return level
+	if level >= event.LevelSteps {
+		return false // the rules below would only cost time
+	}
+	events := eventsOf(command)
+	// Versions before LevelSteps would show a step record to every reader. Versions before LevelAgentStreams cannot apply
+	// more than MaxBatchBytes of events at once.
+	return event.HasStepRecord(events) || level < event.LevelAgentStreams && sizeOf(events) > event.MaxBatchBytes
 }
 
-// eventBytes returns how many bytes of events a command adds to a run.
-func eventBytes(command []byte) int {
-	var events []event.Event
-	switch c, _ := event.DecodeCommand(command); c := c.(type) { // this node encoded it
+// eventsOf returns the events that a command adds to a run.
+func eventsOf(command []byte) []event.Event {
+	switch c, _ := event.DecodeCommand(command); c := c.(type) { // a node encoded it
 	case *event.Append:
-		events = c.Events
+		return c.Events
 	case *event.AppendRunStream:
-		events = c.Messages.Events
+		return c.Messages.Events
 	case *event.OpenRunStream:
-		events = c.Messages.Events
+		return c.Messages.Events
 	case event.CreateRun:
 		if c.Started != nil {
-			return len(c.Started.Raw)
+			return []event.Event{*c.Started}
 		}
 	}
-	bytes := 0
+	return nil
+}
+
+func sizeOf(events []event.Event) (bytes int) {
 	for i := range events {
 		bytes += len(events[i].Raw)
 	}

@@ -16,7 +16,7 @@ func (n *Node) makeParts(changes *changes, ends *endReport) (loops []func(contex
 
 	n.handover = &handover{self: n.id, raft: n.raft, transport: n.network.Raft(), survey: n.survey, early: n.early}
 	n.leadership = &leadership{
-		self: n.id, raft: n.raft, state: n.state, level: cfg.Level, wallClock: cfg.WallClock,
+		self: n.id, raft: n.raft, state: n.state, level: n.greeter.firstLevel, wallClock: cfg.WallClock,
 		ends: ends, ending: n.ending, metrics: n.metrics, logger: n.logger,
 	}
 	n.leadership.observe()

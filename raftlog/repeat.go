@@ -104,7 +104,7 @@ func (p *proposal) stands(ctx context.Context, b *event.Batch, index uint64) (bo
 		return false, err
 	}
 	for i := 0; i < len(b.Events); {
-		page, err := p.committer.state.Records(ctx, b.Run, *b.Expect+event.Offset(i), len(b.Events)-i, event.MaxBatchBytes)
+		page, err := p.committer.state.WholeRecords(ctx, b.Run, *b.Expect+event.Offset(i), len(b.Events)-i, event.MaxBatchBytes)
 		if errors.Is(err, event.ErrOffsetOutOfRange) || (err == nil && len(page.Records) == 0) {
 			return false, nil
 		}

@@ -38,8 +38,8 @@ type State interface {
 	KeysChanged() uint64
 	// Export writes a consistent copy of the state for Restore, and returns its index.
 	Export(ctx context.Context, w io.Writer) (index uint64, err error)
-	// Records reads a run. [Node.Propose] needs it after an unknown outcome.
-	Records(ctx context.Context, run event.RunID, from event.Offset, maxRecords, maxBytes int) (event.Page, error)
+	// WholeRecords reads a run, with the content of step records. [Node.Propose] needs it after an unknown outcome.
+	WholeRecords(ctx context.Context, run event.RunID, from event.Offset, maxRecords, maxBytes int) (event.Page, error)
 	// Run reads a run. It is needed to say why a lease cannot be renewed.
 	Run(ctx context.Context, id event.RunID) (event.Run, error)
 	// Leases returns everything that the lessor must check: open runs with a lease, a takeover window or a cancel, and

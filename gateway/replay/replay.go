@@ -22,7 +22,7 @@ import (
 
 // Config is what replays need from a node.
 type Config struct {
-	Runs     runLog
+	Runs     Reader
 	State    *replica.State
 	Log      replica.Log
 	Live     *flow.Live
@@ -31,10 +31,13 @@ type Config struct {
 	Problems *prometheus.CounterVec // by code; only of answers that had begun
 }
 
-// runLog is a node's own state of runs and their events.
-type runLog interface {
+// Reader is the part of a node's own state with which replays are compared.
+type Reader interface {
+	// Run returns the run as it is now.
 	Run(ctx context.Context, id event.RunID) (event.Run, error)
-	Records(ctx context.Context, id event.RunID, from event.Offset, maxRecords, maxBytes int) (event.Page, error)
+	// WholeRecords reads events from an offset, with the content of step records. Otherwise a replay would not find its
+	// step records in the log, and would append them again.
+	WholeRecords(ctx context.Context, id event.RunID, from event.Offset, maxRecords, maxBytes int) (event.Page, error)
 }
 
 // API serves replays.

@@ -12,7 +12,7 @@ import (
 // storedLog reads a run in parts, for an alignment. If this node is behind, the log seems to end earlier. That
 // is safe, because an append expects the tail at the position where the reading ended.
 type storedLog struct {
-	runs runLog
+	runs Reader
 	run  event.RunID
 	page []event.Record
 }
@@ -22,7 +22,7 @@ func (l *storedLog) Record(ctx context.Context, at event.Offset) (event.Record, 
 	if len(l.page) > 0 && at >= l.page[0].Offset && at <= l.page[len(l.page)-1].Offset {
 		return l.page[at-l.page[0].Offset], true, nil
 	}
-	page, err := l.runs.Records(ctx, l.run, at, flow.ChunkRecords, flow.ChunkBytes)
+	page, err := l.runs.WholeRecords(ctx, l.run, at, flow.ChunkRecords, flow.ChunkBytes)
 	l.page = page.Records
 	switch {
 	case errors.Is(err, event.ErrRunNotFound), errors.Is(err, event.ErrOffsetOutOfRange):
@@ -33,11 +33,13 @@ func (l *storedLog) Record(ctx context.Context, at event.Offset) (event.Record, 
 	return page.Records[0], true, nil
 }
 
-// ending returns the error that ends the replay; see [alignment.Ending].
+// ending returns the error that ends the replay; see [alignment.Ending]. It has no content of step records.
 func (r *replay) ending(ctx context.Context, err error) error {
-	if !errors.Is(err, event.ErrDiverged) {
+	diverged, ok := errors.AsType[*event.Diverged](err)
+	if !ok {
 		return err
 	}
+	diverged.Stored, diverged.Replayed = event.HideStepRecord(diverged.Stored), event.HideStepRecord(diverged.Replayed)
 	run, runErr := r.api.Runs.Run(ctx, r.run)
 	if runErr != nil {
 		return err

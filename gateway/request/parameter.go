@@ -157,3 +157,16 @@ func (q *Query) ID(name string) string {
 	}
 	return s
 }
+
+// Scope returns the parameter scope. If it is missing, Scope returns absent.
+func (q *Query) Scope(absent event.Scope) event.Scope {
+	switch q.OneOf("scope", "", "run", "thread", "branch") {
+	case "run":
+		return event.ScopeRun
+	case "thread":
+		return event.ScopeThread
+	case "branch":
+		return event.ScopeBranch
+	}
+	return absent
+}

@@ -38,9 +38,11 @@ type Reader interface {
 	// page. If q.Cursor did not come from Runs, the error is event.ErrBadCursor.
 	Runs(ctx context.Context, q event.RunQuery) (runs []event.Run, next string, err error)
 	// Fold computes a projection from the events before at, or from all events if at is nil. offset is the
-	// number of the run's events that it used. With event.ScopeThread the thread's earlier runs come first.
+	// number of the run's events that it used. The earlier runs of the scope come first.
 	// The caller owns the fold.
 	Fold(ctx context.Context, id event.RunID, kind projection.Kind, at *event.Offset, scope event.Scope) (f projection.Fold, offset event.Offset, err error)
+	// FoldBranch is Fold with event.ScopeBranch. It also returns the runs of the branch.
+	FoldBranch(ctx context.Context, id event.RunID, kind projection.Kind, at *event.Offset) (projection.ThreadFold, error)
 }
 
 // Routes registers the handlers of this package.

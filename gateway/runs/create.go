@@ -79,13 +79,15 @@ func (api *API) parseCreate(b []byte, key string, who *access.Caller) (*event.Cr
 		Grammar:    event.Grammar(o.OneOf("grammar", "strict", "strict", "lenient")),
 	}
 	lease := o.Number("leaseMs", api.MinLease.Milliseconds(), request.MaxLeaseMs)
-	started := o.Flag("started", true)
+	started, newBranch := o.Flag("started", true), o.Flag("newBranch", false)
 	input := o.Raw("input", gjson.Result.IsObject, "an object")
 	switch {
 	case lease != nil && cmd.Holder == "":
 		o.Fail("leaseMs", "needs a holder")
 	case !started && input != nil:
 		o.Fail("input", "cannot be used with started: false, because RUN_STARTED contains it")
+	case newBranch && cmd.Parent != "" && cmd.Parent != cmd.Run:
+		o.Fail("newBranch", "cannot be used with parentRunId, because the run becomes its own parent")
 	case cmd.Holder != "":
 		if cmd.LeaseMs = request.DefaultLeaseMs; lease != nil {
 			cmd.LeaseMs = *lease
@@ -99,6 +101,9 @@ func (api *API) parseCreate(b []byte, key string, who *access.Caller) (*event.Cr
 	}
 	if cmd.Thread == "" {
 		cmd.Thread = event.ThreadID(cmd.Run)
+	}
+	if newBranch {
+		cmd.Parent = cmd.Run
 	}
 	if key != "" {
 		// The key includes the holder: the same key with another holder is another request.

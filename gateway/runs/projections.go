@@ -1,6 +1,7 @@
 package runs
 
 import (
+	"context"
 	"net/http"
 	"strconv"
 
@@ -49,13 +50,11 @@ const maxMessages = 1_000_000
 // extractOf reads how much of a projection a request wants.
 func extractOf(c *gin.Context, kind projection.Kind) (extract, error) {
 	part, q := extract{messages: -1}, request.NewQuery(c.Request)
-	if q.OneOf("scope", "run", "run", "thread") == "thread" {
-		part.scope = event.ScopeThread
-	}
+	part.scope = q.Scope(event.ScopeRun)
 	switch kind {
 	case projection.KindTranscript:
 		part.messages = q.Count("messages", -1, 0, maxMessages)
-		part.history = part.scope == event.ScopeThread
+		part.history = part.scope != event.ScopeRun
 	case projection.KindTools:
 		part.brief = q.Flag("brief", false)
 	}
@@ -88,7 +87,7 @@ func (part extract) append(dst []byte, fold projection.Fold) []byte {
 }
 
 // project returns the handler of one projection. The result at an offset never changes, so the offset is the
-// ETag. With scope=thread there is no ETag, because earlier runs can be deleted.
+// ETag. With earlier runs there is no ETag, because earlier runs can be deleted.
 func (api *API) project(kind projection.Kind, head func([]byte, *event.Run) []byte, member string) request.Handler {
 	return func(c *gin.Context) error {
 		id, at, err := readOf(c, api.State)
@@ -100,7 +99,7 @@ func (api *API) project(kind projection.Kind, head func([]byte, *event.Run) []by
 			return err
 		}
 		ctx := c.Request.Context()
-		if part.scope == event.ScopeThread {
+		if part.scope != event.ScopeRun {
 			if err := access.Of(ctx).ThreadOf(ctx, event.MayRead, id); err != nil {
 				return err
 			}
@@ -117,7 +116,7 @@ func (api *API) project(kind projection.Kind, head func([]byte, *event.Run) []by
 		}
 		var b []byte
 		free, err := api.Folds.Answer(ctx, func() ([]byte, error) {
-			fold, _, err := api.Reader.Fold(ctx, id, kind, &offset, part.scope)
+			fold, branch, err := api.fold(ctx, id, kind, offset, part.scope)
 			if err != nil {
 				return nil, err
 			}
@@ -128,7 +127,7 @@ func (api *API) project(kind projection.Kind, head func([]byte, *event.Run) []by
 			b = head(append(make([]byte, 0, size+256), '{'), &run)
 			b = response.AppendOffset(append(b, `"offset":`...), offset)
 			b = response.AppendString(append(b, ','), member)
-			b = append(part.append(append(b, ':'), fold), '}')
+			b = append(appendBranch(part.append(append(b, ':'), fold), &branch), '}')
 			return b, nil
 		})
 		if err != nil {
@@ -140,6 +139,32 @@ func (api *API) project(kind projection.Kind, head func([]byte, *event.Run) []by
 		}
 		return response.JSON(c, http.StatusOK, b)
 	}
+}
+
+// fold computes a projection. For a branch it also returns the runs; otherwise branch is empty.
+func (api *API) fold(ctx context.Context, id event.RunID, kind projection.Kind, at event.Offset, scope event.Scope) (fold projection.Fold, branch projection.ThreadFold, err error) {
+	if scope != event.ScopeBranch {
+		fold, _, err = api.Reader.Fold(ctx, id, kind, &at, scope)
+	} else if branch, err = api.Reader.FoldBranch(ctx, id, kind, &at); err == nil {
+		fold = branch.Folds[0]
+	}
+	return fold, branch, err
+}
+
+// appendBranch appends the members that name the runs of a branch, if there are any.
+func appendBranch(dst []byte, branch *projection.ThreadFold) []byte {
+	if len(branch.Runs) == 0 {
+		return dst
+	}
+	dst = append(dst, `,"runIds":[`...)
+	for _, r := range branch.Runs {
+		dst = append(response.AppendString(dst, string(r.RunID)), ',')
+	}
+	dst[len(dst)-1] = ']'
+	if branch.Missing != "" {
+		dst = response.AppendString(append(dst, `,"missingRunId":`...), string(branch.Missing))
+	}
+	return dst
 }
 
 func setETag(c *gin.Context, etag string) {
@@ -166,7 +191,7 @@ func (api *API) foldAt(c *gin.Context, id event.RunID, at *event.Offset) (event.
 
 // foldVersion is part of every projection's ETag. Change it when the same events give another result, so that
 // clients do not keep the old one.
-const foldVersion = "1"
+const foldVersion = "2"
 
 func projectionETag(kind projection.Kind, offset event.Offset, part extract) string {
 	return `"` + foldVersion + "-" + kind.String() + "-" + offset.String() + part.suffix() + `"`

@@ -23,6 +23,11 @@ type Reader interface {
 	// Records reads events from the offset from. It returns at most maxRecords, and at most maxBytes of raw
 	// JSON unless the first record alone is larger. At the tail the page is empty.
 	Records(ctx context.Context, id event.RunID, from event.Offset, maxRecords, maxBytes int) (event.Page, error)
+	// StepRecords searches a run for step records, with the limits of Records. Only it returns their content. A page can
+	// be empty although more follow.
+	StepRecords(ctx context.Context, id event.RunID, from event.Offset, maxRecords, maxBytes int) (event.StepRecordPage, error)
+	// Roster returns the level that all members support.
+	Roster() *event.Roster
 	// Watch subscribes to changes of a run. The run need not exist yet.
 	Watch(id event.RunID) flow.Watch
 	// Fold computes a projection from the events before at, for the snapshot of a client that joins.
@@ -40,9 +45,10 @@ type API struct {
 	newest newestEvents
 }
 
-// Routes registers the route of a run's events.
+// Routes registers the routes of a run's events.
 func (api *API) Routes(route request.Router) {
 	route(http.MethodGet, "/v1/runs/:runId/events", access.Run(event.MayRead), api.getEvents)
+	route(http.MethodGet, "/v1/runs/:runId/records", access.Run(event.MayWrite), api.getStepRecords)
 }
 
 // Limits for reads of events.
@@ -72,10 +78,7 @@ func (api *API) getEvents(c *gin.Context) error {
 	wait := time.Duration(q.Count("waitMs", 0, 0, int(maxWait.Milliseconds()))) * time.Millisecond
 	follow, envelope := q.Flag("live", true), q.Flag("envelope", false)
 	join := q.OneOf("join", "", "snapshot") != ""
-	scope := event.ScopeThread
-	if q.OneOf("scope", "thread", "run", "thread") == "run" {
-		scope = event.ScopeRun
-	}
+	scope := q.Scope(event.ScopeThread)
 	if join && as != request.FormSSE {
 		q.Fail("join", "needs Accept: text/event-stream")
 	}
@@ -91,7 +94,7 @@ func (api *API) getEvents(c *gin.Context) error {
 	if q.Err != nil {
 		return q.Err
 	}
-	if join && scope == event.ScopeThread {
+	if join && scope != event.ScopeRun {
 		if err := access.Of(c.Request.Context()).ThreadOf(c.Request.Context(), event.MayRead, id); err != nil {
 			return err
 		}
@@ -119,6 +122,9 @@ func (api *API) getEvents(c *gin.Context) error {
 	}
 	return t.serve()
 }
+
+// PageLimit reads how many events a JSON page may have.
+func PageLimit(q *request.Query) int { return q.Count("limit", defaultPageEvents, 1, maxPageEvents) }
 
 // cursorOf reads the parameter from or after.
 func cursorOf(q *request.Query) event.Offset {

@@ -3,6 +3,7 @@
 //
 // api.go chooses the form of the answer: one JSON page (page.go), or a tail that sends server-sent events or lines
 // (tail.go, framer.go). A tail can begin with a snapshot in place of the earlier events (join.go).
+// Only step_records.go answers with the content of step records.
 //
 // Tails that wait at the end of the same run share their work. One of them reads and encodes the new events for all
 // (newest.go), and one goroutine writes to all their connections (deliverer.go).

@@ -45,7 +45,7 @@ func appendSSE(dst []byte, r *event.Record) []byte {
 func appendSSEEnvelope(dst []byte, r *event.Record) []byte {
 	dst = sse.BeginJSON(sse.AppendNumberID(dst, uint64(r.Offset)))
 	at := len(dst)
-	dst = appendEnvelope(dst, r)
+	dst = AppendEnvelope(dst, r)
 	sse.Flatten(dst[at:])
 	return append(dst, sse.End...)
 }
@@ -61,13 +61,13 @@ func appendNDJSON(dst []byte, r *event.Record) []byte {
 // appendEnvelopeLine appends the envelope as a line.
 func appendEnvelopeLine(dst []byte, r *event.Record) []byte {
 	at := len(dst)
-	dst = appendEnvelope(dst, r)
+	dst = AppendEnvelope(dst, r)
 	sse.Flatten(dst[at:])
 	return append(dst, '\n')
 }
 
-// appendEnvelope appends the event with its offset, epoch and time. The event keeps its original bytes.
-func appendEnvelope(dst []byte, r *event.Record) []byte {
+// AppendEnvelope appends the event with its offset, epoch and time. The event keeps its original bytes.
+func AppendEnvelope(dst []byte, r *event.Record) []byte {
 	dst = append(dst, `{"offset":`...)
 	dst = response.AppendOffset(dst, r.Offset)
 	dst = append(dst, `,"epoch":`...)

@@ -108,40 +108,85 @@ func (t *tail) stateEvents(ctx context.Context, at event.Offset, scope event.Sco
 	if at > 0 { // before a run's first event there is no state to send
 		connect = projection.Connect(run.RunID, run.ThreadID, transcript, state, t.known)
 	}
-	t.client = projection.Join(run.RunID, run.ThreadID, transcript)
+	t.client, t.scope = projection.Join(run.RunID, run.ThreadID, transcript), scope
 	for _, e := range connect {
 		events = append(events, t.client.Tell(e)...)
 	}
 	return events, nil
 }
 
-// sendJoined writes records for a client that joined. Events that are not in the log have no id.
-func (t *tail) sendJoined(records []event.Record) error {
+// sendJoined writes records for a client that joined.
+func (t *tail) sendJoined(ctx context.Context, records []event.Record) error {
 	buf := flow.NewChunk()
 	defer flow.FreeChunk(buf)
-	for i := range records {
-		events := t.client.Event(records[i].Raw)
-		for j, raw := range events {
-			r := records[i]
-			if r.Raw = raw; j < len(events)-1 {
-				*buf = sse.AppendJSON(*buf, raw)
-				continue
-			}
-			if !flow.IsLarge(1, raw) {
-				*buf = t.frame.append(*buf, &r)
-				continue
-			}
-			if err := t.Send(*buf); err != nil {
-				return err
-			}
-			*buf = (*buf)[:0]
-			if err := t.sendLarge(r); err != nil {
-				return err
-			}
+	for _, r := range records {
+		var err error
+		if projection.Withdraws(r.Raw) {
+			err = t.sendWithdrawal(ctx, buf, r)
+		} else {
+			err = t.addJoined(buf, r, t.client.Event(r.Raw))
+		}
+		if err != nil {
+			return err
 		}
 	}
+	return t.flush(buf)
+}
+
+// addJoined adds the events that stand for a record to buf, or writes them if they are large. Only the last one has the
+// record's id. So a client that reconnects in between gets all of them again.
+func (t *tail) addJoined(buf *[]byte, r event.Record, events [][]byte) error {
+	for i, raw := range events {
+		switch r.Raw = raw; {
+		case i < len(events)-1:
+			*buf = sse.AppendJSON(*buf, raw)
+		case !flow.IsLarge(1, raw):
+			*buf = t.frame.append(*buf, &r)
+		default:
+			if err := t.flush(buf); err != nil {
+				return err
+			}
+			return t.sendLarge(r)
+		}
+	}
+	return nil
+}
+
+// sendWithdrawal writes buf, and then a record that withdraws a message or call, with the snapshot that removes it. The
+// transcript is computed again, because it would take much memory to keep one for each client.
+func (t *tail) sendWithdrawal(ctx context.Context, buf *[]byte, r event.Record) error {
+	var events [][]byte
+	free, err := t.api.Folds.Answer(ctx, func() ([]byte, error) {
+		after := r.Offset + 1
+		transcript, _, err := t.api.Reader.Fold(ctx, t.sel.run, projection.KindTranscript, &after, t.scope)
+		if err != nil {
+			return nil, err
+		}
+		events = t.client.Withdrawal(r.Raw, transcript)
+		var largest []byte
+		for _, raw := range events {
+			if len(raw) > len(largest) {
+				largest = raw
+			}
+		}
+		return largest, nil
+	})
+	if err != nil {
+		return err
+	}
+	defer free()
+	if err := t.addJoined(buf, r, events); err != nil {
+		return err
+	}
+	return t.flush(buf)
+}
+
+// flush writes buf and empties it.
+func (t *tail) flush(buf *[]byte) error {
 	if len(*buf) == 0 {
 		return nil
 	}
-	return t.Send(*buf)
+	err := t.Send(*buf)
+	*buf = (*buf)[:0]
+	return err
 }

@@ -68,7 +68,7 @@ func (api *API) writePage(c *gin.Context, sel selection, p event.Page) {
 			if next > sel.from {
 				*buf = append(*buf, ',')
 			}
-			*buf = appendEnvelope(*buf, &p.Records[i])
+			*buf = AppendEnvelope(*buf, &p.Records[i])
 			next++
 		}
 		api.Live.EventsRead.Add(float64(len(p.Records)))

@@ -29,6 +29,7 @@ type tail struct {
 	joined *event.Scope       // it began with a snapshot of this scope, and continues after a broken connection
 	known  []string           // ids of the messages that a joining client already has
 	client *projection.Joined // the events that a joined client can read; nil for other clients
+	scope  event.Scope        // of the messages that a joined client has
 	newest *newest            // what this tail shares with the run's other tails; nil: nothing
 	late   bool               // a joining client must get the thread's state before the run's first event
 
@@ -199,7 +200,7 @@ func (t *tail) pump(ctx context.Context) (event.Page, error) {
 		return page, err
 	}
 	n := len(page.Records)
-	if err := t.sendRecords(&page); err != nil {
+	if err := t.sendRecords(ctx, &page); err != nil {
 		return page, err
 	}
 	t.sel.from += event.Offset(n)
@@ -231,11 +232,11 @@ func (t *tail) sendNewest(ctx context.Context) (page event.Page, done bool, err 
 
 // sendRecords writes the records of a page. It also removes them from the page: a write can take long, and
 // needs only the encoded bytes.
-func (t *tail) sendRecords(page *event.Page) error {
+func (t *tail) sendRecords(ctx context.Context, page *event.Page) error {
 	records := page.Records
 	page.Records = nil
 	if t.client != nil {
-		return t.sendJoined(records)
+		return t.sendJoined(ctx, records)
 	}
 	if flow.IsLarge(len(records), records[0].Raw) {
 		return t.sendLarge(records[0])

@@ -25,7 +25,7 @@ import (
 type API struct {
 	Threads Reader
 	Runs    Records
-	Tails   *tail.API // for clients that connect to an open run
+	Tails   *tail.API // for clients that connect to an open run, and for pages of step records
 	State   *replica.State
 	Log     replica.Log
 	Leases  leases.Clock
@@ -44,6 +44,9 @@ type Reader interface {
 	// ThreadRecords reads the events of a thread after a cursor, in the order of its runs. A run's events come
 	// only when all earlier runs have ended.
 	ThreadRecords(ctx context.Context, id event.ThreadID, after event.ThreadCursor, maxRecords, maxBytes int) (event.ThreadRecordPage, error)
+	// ThreadStepRecords is [tail.Reader.StepRecords] for the runs of a thread, in order of creation. more reports
+	// whether the thread has events after the page.
+	ThreadStepRecords(ctx context.Context, id event.ThreadID, after event.ThreadCursor, maxRecords, maxBytes int) (page event.ThreadRecordPage, more bool, err error)
 	// WatchThread subscribes to new runs, appends and deletions in a thread. The thread need not exist yet.
 	WatchThread(id event.ThreadID) flow.Watch
 	// FoldThread computes projections from a thread's runs in order, or from the chain of parents that ends at
@@ -69,6 +72,7 @@ func (api *API) Routes(route request.Router) {
 	route(http.MethodGet, "/v1/threads/:threadId/transcript", access.Thread(event.MayRead), api.getThreadTranscript)
 	route(http.MethodGet, "/v1/threads/:threadId/envelope", access.Thread(event.MayRead), api.getEnvelope)
 	route(http.MethodGet, "/v1/threads/:threadId/events", access.Thread(event.MayRead), api.getThreadEvents)
+	route(http.MethodGet, "/v1/threads/:threadId/records", access.Thread(event.MayWrite), api.getStepRecords)
 	route(http.MethodPost, "/v1/threads/:threadId/connect", access.Thread(event.MayRead), api.connectThread)
 }
 

@@ -1,0 +1,87 @@
+package fsm
+
+import (
+	"context"
+	"errors"
+	"slices"
+
+	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/projection"
+)
+
+// FoldBranch computes a projection of the branch that ends at a run; see [event.ScopeBranch]. Of that run it takes the
+// events before offset at, or all if at is nil. The branch stops at a parent that is deleted, unknown or in another
+// thread, and the answer names this parent. All data is from one moment. The caller owns the fold.
+func (rd *ProjectionReader) FoldBranch(ctx context.Context, id event.RunID, kind projection.Kind, at *event.Offset) (projection.ThreadFold, error) {
+	for tries := 0; ; tries++ {
+		out, err := rd.foldBranchOnce(ctx, id, kind, at)
+		if !errors.Is(err, errThreadChanged) || tries == maxThreadTries {
+			return out, rd.state.noteDamage(err)
+		}
+	}
+}
+
+func (rd *ProjectionReader) foldBranchOnce(ctx context.Context, id event.RunID, kind projection.Kind, at *event.Offset) (out projection.ThreadFold, err error) {
+	s, err := rd.state.read(id)
+	if err != nil {
+		return out, err
+	}
+	thread := s.run.Thread
+	s.release()
+	all, err := rd.readThread(ctx, thread)
+	if err != nil {
+		return out, err
+	}
+	defer releaseAll(all)
+	runs, missing := chainTo(all, id, true)
+	if len(runs) == 0 {
+		return out, errThreadChanged // the run was deleted a moment ago
+	}
+	to := runs[len(runs)-1].run.Tail
+	if at != nil {
+		if *at > to {
+			return out, &event.OffsetOutOfRange{Offset: *at, Tail: to}
+		}
+		to = *at
+	}
+	fold, err := rd.foldRuns(ctx, runs, kind, to)
+	out = projection.ThreadFold{Folds: []projection.Fold{fold}, Runs: threadRuns(runs), Missing: missing}
+	out.Runs[len(runs)-1].Tail = to
+	return out, err
+}
+
+// chainTo returns the runs that lead to head, the oldest first. It returns none if head is not among runs, which must
+// be those of one thread in order of creation. A run follows its parent. With branch, the other rules of
+// [event.ScopeBranch] apply too. missing is the parent at which the chain stopped early.
+func chainTo(runs []*snapshotRead, head event.RunID, branch bool) (chain []*snapshotRead, missing event.RunID) {
+	places := make(map[event.RunID]int, len(runs))
+	for i, s := range runs {
+		places[s.run.ID] = i
+	}
+	for id := head; id != ""; {
+		i, found := places[id]
+		if !found {
+			missing = id // also if the parents form a circle
+			break
+		}
+		delete(places, id)
+		chain = append(chain, runs[i])
+		switch parent := runs[i].run.Parent; {
+		case branch && parent == id:
+			id = ""
+		case branch && parent == "" && i > 0:
+			id = runs[i-1].run.ID
+		default:
+			id = parent
+		}
+	}
+	slices.Reverse(chain)
+	return chain, missing
+}
+
+func threadRuns(runs []*snapshotRead) (out []projection.ThreadRun) {
+	for _, s := range runs {
+		out = append(out, projection.ThreadRun{RunID: s.run.ID, Tail: s.run.Tail, Ended: s.run.Ended()})
+	}
+	return out
+}

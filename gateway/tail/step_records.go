@@ -1,0 +1,81 @@
+package tail
+
+import (
+	"context"
+	"net/http"
+
+	"github.com/gin-gonic/gin"
+
+	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/gateway/replica"
+	"github.com/runlog/runlog/gateway/request"
+	"github.com/runlog/runlog/gateway/response"
+	"github.com/runlog/runlog/raftlog"
+)
+
+// getStepRecords is GET /v1/runs/{runId}/records. It returns a page of the run's step records with their content.
+func (api *API) getStepRecords(c *gin.Context) error {
+	id, err := request.RunID(c)
+	if err != nil {
+		return err
+	}
+	q := request.NewQuery(c.Request)
+	from, limit, fresh := cursorOf(q), PageLimit(q), replica.FreshnessOf(q)
+	if q.Err != nil {
+		return q.Err
+	}
+	ctx := c.Request.Context()
+	if err := api.State.Settle(ctx, id, fresh); err != nil {
+		return err
+	}
+	return api.AnswerStepRecords(c, func(maxBytes int) (b []byte, err error) {
+		var page event.StepRecordPage
+		err = api.State.Prove(ctx, func() (err error) {
+			page, err = api.Reader.StepRecords(ctx, id, from, limit, maxBytes)
+			return err
+		})
+		b = append(b, `{"records":[`...)
+		for i := range page.Records {
+			if i > 0 {
+				b = append(b, ',')
+			}
+			b = AppendEnvelope(b, &page.Records[i])
+		}
+		b = response.AppendOffset(append(b, `],"next":`...), page.Next)
+		return append(response.AppendOffset(append(b, `,"tail":`...), page.Tail), '}'), err
+	})
+}
+
+// AnswerStepRecords answers with the page of step records that build returns. The page should end after maxBytes. Hosts
+// use these routes to ask whether they may write step records. So the answer is an error until the cluster accepts them.
+func (api *API) AnswerStepRecords(c *gin.Context, build func(maxBytes int) ([]byte, error)) error {
+	ctx := c.Request.Context()
+	if err := api.requireSteps(ctx); err != nil {
+		return err
+	}
+	var b []byte
+	free, err := api.Folds.Answer(ctx, func() (_ []byte, err error) {
+		b, err = build(maxPageBytes)
+		return b, err
+	})
+	if err != nil {
+		return err
+	}
+	defer free()
+	c.Writer.Header().Set("Cache-Control", "no-store")
+	return response.JSON(c, http.StatusOK, b)
+}
+
+// requireSteps returns an error if a member of the cluster does not know step records.
+func (api *API) requireSteps(ctx context.Context) error {
+	if api.Reader.Roster().Level >= event.LevelSteps {
+		return nil
+	}
+	if err := api.State.Freshen(ctx); err != nil { // this node may be behind
+		return err
+	}
+	if api.Reader.Roster().Level < event.LevelSteps {
+		return raftlog.ErrUpgrading
+	}
+	return nil
+}

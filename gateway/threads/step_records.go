@@ -1,0 +1,51 @@
+package threads
+
+import (
+	"github.com/gin-gonic/gin"
+
+	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/gateway/response"
+	"github.com/runlog/runlog/gateway/tail"
+)
+
+// getStepRecords is GET /v1/threads/{threadId}/records. It returns a page of the step records of the thread's runs, with
+// their content.
+func (api *API) getStepRecords(c *gin.Context) error {
+	r, err := threadOf(c)
+	if err != nil {
+		return err
+	}
+	var after event.ThreadCursor
+	if text := r.q.Text("cursor"); text != "" {
+		if after, err = parseThreadCursor(text); err != nil {
+			r.q.Fail("cursor", "is "+err.Error())
+		}
+	}
+	limit := tail.PageLimit(r.q)
+	if err := r.finish(api.State, c); err != nil {
+		return err
+	}
+	ctx := c.Request.Context()
+	if after != (event.ThreadCursor{}) {
+		// The cursor can come from a node that is ahead. This node must not answer that nothing follows it.
+		if err := api.State.Freshen(ctx); err != nil {
+			return err
+		}
+	}
+	return api.Tails.AnswerStepRecords(c, func(maxBytes int) ([]byte, error) {
+		page, more, err := api.Threads.ThreadStepRecords(ctx, r.id, after, limit, maxBytes)
+		b := []byte(`{"records":[`)
+		for i := range page.Records {
+			if i > 0 {
+				b = append(b, ',')
+			}
+			b = tail.AppendEnvelope(b, &page.Records[i].Record)
+			b = append(response.AppendString(append(b[:len(b)-1], `,"runId":`...), string(page.Records[i].Run)), '}')
+		}
+		b = append(b, ']')
+		if more {
+			b = append(cursorForm{cursorMark}.append(append(b, `,"cursor":"`...), page.Next), '"')
+		}
+		return append(b, '}'), err
+	})
+}
