@@ -19,6 +19,7 @@ import (
 //     will be.
 //   - [ErrOutcomeUnknown]: the command may have been written, or may still be written. If ctx ends, the proposal is
 //     taken back only if it was not sent yet.
+//   - the error of a [Permit] in ctx: nothing was written, unless the error is also [ErrOutcomeUnknown].
 //
 // The caller must not change what cmd points to before Propose returns. Commands that are proposed one after the other
 // are applied in that order. Concurrent commands have no fixed order.
@@ -97,9 +98,42 @@ func outcomeName(r event.Result, err error) string {
 	return "unavailable"
 }
 
-// Resent is the key of a value in the context of a proposal. The value is a func(context.Context) error. If the proposal had to
-// wait for a leader, the function is called before it is sent. After an error it is not sent.
+
+// Permit decides whether a command may still be written. The right to write can end while a proposal waits for a leader.
+type Permit interface {
+	// MayWrite is called each time before a proposal that has waited is sent. After an error the proposal is not sent, and
+	// its caller gets the error. Several proposals can call it at the same time.
+	MayWrite(ctx context.Context) error
+}
+
+// WithPermit returns a context for proposals that need a permit.
+func WithPermit(ctx context.Context, p Permit) context.Context {
+	if p == nil {
+		return context.WithValue(ctx, Resent{}, errBadPermit)
+	}
+	return context.WithValue(ctx, Resent{}, p)
+}
+
+// Resent is the key of the permit in a context. Use [WithPermit] to set it. A func(context.Context) error also counts as a
+// permit. Any other value forbids the write.
 type Resent struct{}
+
+var errBadPermit = errors.New("the proposal was not sent, because its permit cannot be checked")
+
+// checkPermit returns nil if the context has no permit, or one that allows the write.
+func checkPermit(ctx context.Context) error {
+	switch p := ctx.Value(Resent{}).(type) {
+	case nil:
+		return nil
+	case Permit:
+		return p.MayWrite(ctx)
+	case func(context.Context) error:
+		if p != nil {
+			return p(ctx)
+		}
+	}
+	return errBadPermit
+}
 
 // proposal is one command that may wait for several changes of leader.
 type proposal struct {
@@ -149,11 +183,7 @@ func (p *proposal) mayResend(ctx context.Context) error {
 	if !p.held {
 		return nil
 	}
-	allowed, ok := ctx.Value(Resent{}).(func(context.Context) error)
-	if !ok {
-		return nil
-	}
-	err := allowed(ctx)
+	err := checkPermit(ctx)
 	if err != nil && p.doubt != nil {
 		return p.giveUp(err)
 	}

@@ -44,8 +44,6 @@ func (s *session) Value(key any) any {
 		return s
 	case flow.ClientKey:
 		return flow.Client(s)
-	case raftlog.Resent:
-		return mayWrite
 	}
 	return s.Context.Value(key)
 }
@@ -70,7 +68,7 @@ func (k *Checker) Serve(c *gin.Context, route string, need, h func(*gin.Context)
 		return h(c)
 	}
 	s := &session{checker: k, route: route}
-	s.Context, s.cancel = context.WithCancelCause(c.Request.Context())
+	s.Context, s.cancel = context.WithCancelCause(raftlog.WithPermit(c.Request.Context(), s))
 	c.Request = c.Request.WithContext(s)
 	defer s.end()
 	err := need(c)
@@ -230,13 +228,24 @@ func (s *session) valid() error {
 	return err
 }
 
-// mayWrite returns an error if the request's credential has ended. It first waits until the node's keys are current.
+
+// mayWrite is [session.MayWrite] for the request with this context. Without a session, nobody could tell whether the
+// caller's credential has ended.
 func mayWrite(ctx context.Context) error {
+	s, _ := ctx.Value(sessionKey{}).(*session)
+	if s == nil {
+		return errMissing
+	}
+	return s.MayWrite(ctx)
+}
+
+// MayWrite implements [raftlog.Permit]. It returns an error if the request's credential has ended. It first waits until the
+// node's keys are current.
+func (s *session) MayWrite(ctx context.Context) error {
 	if ended := Ended(ctx); ended != nil {
 		return ended
 	}
-	s, _ := ctx.Value(sessionKey{}).(*session)
-	if s == nil || s.credential == nil || s.caller.root {
+	if s.credential == nil || s.caller.root {
 		return nil
 	}
 	if err := s.checker.settle(ctx, true); err != nil {
