@@ -35,7 +35,7 @@ func TestStatusesComeFromTheTable(t *testing.T) {
 		ast.Inspect(file, func(n ast.Node) bool {
 			if sel, ok := n.(*ast.SelectorExpr); ok && strings.HasPrefix(sel.Sel.Name, "Status") {
 				switch sel.Sel.Name {
-				case "StatusContinue", "StatusOK", "StatusCreated", "StatusAccepted", "StatusNoContent", "StatusFound", "StatusNotModified", "Status", "StatusCode",
+				case "StatusContinue", "StatusOK", "StatusCreated", "StatusAccepted", "StatusNoContent", "StatusFound", "StatusMovedPermanently", "StatusNotModified", "Status", "StatusCode",
 					"StatusLost", "StatusCancelled": // the status of a run
 				default:
 					t.Errorf("%s: %s", fset.Position(n.Pos()), sel.Sel.Name)

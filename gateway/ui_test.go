@@ -4,6 +4,8 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+
+	"github.com/runlog/runlog/docs"
 )
 
 // Every address of the page returns the same HTML. Its files have addresses with the hash of all files.
@@ -55,6 +57,11 @@ func TestManual(t *testing.T) {
 		}
 	}
 	h.must(200, "GET", "/docs", "")
+	for from, to := range docs.Moved {
+		if got := h.must(200, "GET", "/docs/"+from, ""); got.String() != h.get("/docs/"+to).String() {
+			t.Errorf("%s does not lead to %s", from, to)
+		}
+	}
 	h.must(200, "GET", "/docs/howto/alarms/rules.yml", "")
 	h.must(404, "GET", "/docs/nowhere.md", "")
 	h.must(404, "GET", "/docs/../go.mod", "")
