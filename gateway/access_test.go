@@ -55,6 +55,9 @@ func secured(t *testing.T, f func(*secure)) {
 // securedWith is like secured. adjust changes the configuration of each node.
 func securedWith(t *testing.T, adjust func(*raftlog.Config), f func(*secure)) {
 	t.Helper()
+	if testing.Short() {
+		t.Skip("starts a cluster")
+	}
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		s := &secure{T: t, root: event.NewAccessKey(), log: new(bytes.Buffer)}
@@ -332,8 +335,8 @@ func rejected(s *secure, reads, writes []row, k, b string) {
 	}
 }
 
-// A10, A12: an open stream ends within a second after its credential has expired or was revoked, at every node.
-func TestA10A12StreamsEndWithTheirCredential(t *testing.T) {
+// An open stream ends within a second after its credential has expired or was revoked, at every node.
+func TestStreamsEndWithTheirCredential(t *testing.T) {
 	secured(t, func(s *secure) {
 		s.must("POST", "/v1/runs", `{"runId":"acme:r","threadId":"acme:t"}`)
 		id, key := s.key(tenantGrants)
@@ -398,8 +401,8 @@ func TestA10A12StreamsEndWithTheirCredential(t *testing.T) {
 	})
 }
 
-// A12: a stream of appends ends with its credential, also while the client sends nothing.
-func TestA12AppendsEndWithTheirCredential(t *testing.T) {
+// A stream of appends ends with its credential, also while the client sends nothing.
+func TestAppendsEndWithTheirCredential(t *testing.T) {
 	secured(t, func(s *secure) {
 		s.must("POST", "/v1/runs", `{"runId":"acme:r"}`)
 		id, key := s.key(tenantGrants)
@@ -431,8 +434,8 @@ func TestA12AppendsEndWithTheirCredential(t *testing.T) {
 	})
 }
 
-// A8: nobody learns from ?head= whether a run of somebody else was deleted.
-func TestA8HeadOfAnotherThread(t *testing.T) {
+// Nobody learns from ?head= whether a run of somebody else was deleted.
+func TestHeadOfAnotherThread(t *testing.T) {
 	secured(t, func(s *secure) {
 		for _, thread := range []string{"acme:42", "globex:t"} {
 			s.must("POST", "/v1/runs/"+thread+"-run/events", fmt.Sprintf(`[{"type":"RUN_STARTED","threadId":%q},{"type":"RUN_FINISHED"}]`, thread))
@@ -449,8 +452,8 @@ func TestA8HeadOfAnotherThread(t *testing.T) {
 	})
 }
 
-// A9, A13: whatever a caller asks, no answer has anything of what the caller may not read.
-func TestA9A13AnswersShowOnlyWhatTheCallerMayRead(t *testing.T) {
+// Whatever a caller asks, no answer has anything of what the caller may not read.
+func TestAnswersShowOnlyWhatTheCallerMayRead(t *testing.T) {
 	secured(t, func(s *secure) {
 		for _, tenant := range []string{"acme", "globex"} {
 			s.must("POST", "/v1/runs", fmt.Sprintf(`{"runId":"%[1]s:x","threadId":"%[1]s:hidden-thread","holder":"hidden-holder","leaseMs":600000,"metadata":{"a":"hidden-data"}}`, tenant))
@@ -493,9 +496,9 @@ func TestA9A13AnswersShowOnlyWhatTheCallerMayRead(t *testing.T) {
 	})
 }
 
-// A9: a generated id cannot be the same as one of another tenant, also if both send the same Idempotency-Key. Within a tenant, the
+// A generated id cannot be the same as one of another tenant, also if both send the same Idempotency-Key. Within a tenant, the
 // Idempotency-Key decides alone, whatever credential sends it.
-func TestA9GeneratedIDsOfTenants(t *testing.T) {
+func TestGeneratedIDsOfTenants(t *testing.T) {
 	secured(t, func(s *secure) {
 		type created struct{ RunID event.RunID }
 		create := func(credential, body string) (answer, created) {
@@ -534,8 +537,8 @@ func TestA9GeneratedIDsOfTenants(t *testing.T) {
 	})
 }
 
-// A3: a node reads no cookies and takes one credential, and no log has a secret.
-func TestA3SecretsStaySecret(t *testing.T) {
+// A node reads no cookies and takes one credential, and no log has a secret.
+func TestSecretsStaySecret(t *testing.T) {
 	secured(t, func(s *secure) {
 		_, k := s.key(tenantGrants)
 		ticket := s.ticket(k, tenantGrants, time.Hour)
@@ -573,8 +576,8 @@ func TestA3SecretsStaySecret(t *testing.T) {
 	})
 }
 
-// A4: the ticket, its key and the key's creator must all allow a request.
-func TestA4EveryCredentialOfTheChainCounts(t *testing.T) {
+// The ticket, its key and the key's creator must all allow a request.
+func TestEveryCredentialOfTheChainCounts(t *testing.T) {
 	secured(t, func(s *secure) {
 		s.must("POST", "/v1/runs", `{"runId":"acme:r"}`)
 		s.must("POST", "/v1/runs", `{"runId":"globex:r"}`)
@@ -607,8 +610,8 @@ func TestA4EveryCredentialOfTheChainCounts(t *testing.T) {
 	})
 }
 
-// A4: a ticket creates nothing that lasts longer than the ticket.
-func TestA4TicketsCreateNothingThatLasts(t *testing.T) {
+// A ticket creates nothing that lasts longer than the ticket.
+func TestTicketsCreateNothingThatLasts(t *testing.T) {
 	secured(t, func(s *secure) {
 		_, key := s.key(tenantGrants)
 		ticket := s.ticket(key, tenantGrants, time.Hour)
@@ -629,8 +632,8 @@ func TestA4TicketsCreateNothingThatLasts(t *testing.T) {
 	})
 }
 
-// A13: ids that the cluster generates belong to a tenant, and a run belongs to the tenant of its thread.
-func TestA13GeneratedIDsBelongToTheTenant(t *testing.T) {
+// Ids that the cluster generates belong to a tenant, and a run belongs to the tenant of its thread.
+func TestGeneratedIDsBelongToTheTenant(t *testing.T) {
 	secured(t, func(s *secure) {
 		_, k := s.key(tenantGrants)
 		page := s.ticket(k, `[{"may":["create"],"thread":"acme:42"}]`, time.Hour)
@@ -699,8 +702,8 @@ func (g gate) ApplyBatch(logs []*raft.Log) []any {
 	return g.State.ApplyBatch(logs)
 }
 
-// A12: a node that applies slowly does not serve a revoked key. Other entries that it lacks do not matter.
-func TestA12FollowerThatAppliesSlowly(t *testing.T) {
+// A node that applies slowly does not serve a revoked key. Other entries that it lacks do not matter.
+func TestFollowerThatAppliesSlowly(t *testing.T) {
 	gates := map[string]gate{}
 	slow := func(cfg *raftlog.Config) {
 		g := gate{cfg.State, make(chan struct{}, 1)}
@@ -759,8 +762,8 @@ func TestA12FollowerThatAppliesSlowly(t *testing.T) {
 	})
 }
 
-// A12: a write that waits for a leader is not sent after its key was revoked.
-func TestA12WritesOfANodeThatWasCutOff(t *testing.T) {
+// A write that waits for a leader is not sent after its key was revoked.
+func TestWritesOfANodeThatWasCutOff(t *testing.T) {
 	secured(t, func(s *secure) {
 		s.must("POST", "/v1/runs", `{"runId":"acme:r"}`)
 		id, key := s.key(tenantGrants)

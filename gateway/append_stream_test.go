@@ -225,6 +225,7 @@ func TestAppendStreamBadLines(t *testing.T) {
 
 // Lines may arrive in any pieces, with any line breaks, and be as large as single appends.
 func TestAppendStreamPieces(t *testing.T) {
+	slow(t)
 	t.Parallel()
 	h := start(t)
 	h.run("r")
@@ -261,6 +262,7 @@ func TestAppendStreamPieces(t *testing.T) {
 
 // A line beyond the limit is rejected while it arrives, and the next one is read.
 func TestAppendStreamLineTooLarge(t *testing.T) {
+	slow(t)
 	t.Parallel()
 	h := start(t)
 	h.run("r")
@@ -363,6 +365,7 @@ func (l *gatedLog) AppendAll(ctx context.Context, appends []*event.Append, answe
 
 // A node reads only as many lines as its limits allow. When there are answers, the rest follows.
 func TestAppendStreamBackPressure(t *testing.T) {
+	slow(t)
 	t.Parallel()
 	const limit, lines = 1000, 20_000
 	log := &gatedLog{gate: limit, open: make(chan struct{})}

@@ -122,6 +122,7 @@ func TestAppendBadInput(t *testing.T) {
 
 // A body of 100 MB is rejected, with and without a Content-Length.
 func TestAppendTooLarge(t *testing.T) {
+	slow(t)
 	t.Parallel()
 	h := start(t)
 	h.run("r")
@@ -164,6 +165,7 @@ func TestAppendTooLarge(t *testing.T) {
 
 // A client that sends the whole body before it reads the answer gets that answer, and keeps its connection.
 func TestTooLargeAnswered(t *testing.T) {
+	slow(t)
 	t.Parallel()
 	h := start(t)
 	conn, err := net.Dial("tcp", h.srv.Listener.Addr().String())

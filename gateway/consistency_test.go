@@ -8,6 +8,7 @@ import (
 // While a node has no leader, live readers wait and other clients are asked to try again. The node answers
 // "not found" only after a proof.
 func TestReadsWithoutALeader(t *testing.T) {
+	slow(t)
 	t.Parallel()
 	h := start(t, func(c *Config) { c.ReadWait = 10 * time.Millisecond })
 	h.run("r", custom(1))

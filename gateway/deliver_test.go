@@ -44,6 +44,7 @@ func (h *harness) receivers(run event.RunID, open ...func(path string) *stream) 
 // Readers that wait get every event in their form, and the regular end. They get small events together and a large one
 // by themselves.
 func TestDeliver(t *testing.T) {
+	slow(t)
 	t.Parallel()
 	h := start(t)
 	h.run("r")
@@ -131,6 +132,7 @@ func TestDeliverHeartbeats(t *testing.T) {
 // A reader that does not read does not delay the others. It continues when it reads again, and its connection can be
 // used for other requests after the run's end.
 func TestDeliverToASlowReader(t *testing.T) {
+	slow(t)
 	t.Parallel()
 	h := start(t, func(c *Config) { c.FlushTimeout = patience })
 	slow, fast, events := h.slowReceiver()
@@ -158,6 +160,7 @@ func TestDeliverToASlowReader(t *testing.T) {
 
 // A reader that stays slow is disconnected. It must not take the end of its connection for the end of the run.
 func TestDeliverCutsOff(t *testing.T) {
+	slow(t)
 	t.Parallel()
 	h := start(t, func(c *Config) { c.FlushTimeout = 50 * time.Millisecond })
 	slow, _, _ := h.slowReceiver()

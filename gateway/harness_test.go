@@ -63,6 +63,14 @@ func resourceOf[T resource](g *Gateway) T {
 	panic("the gateway does not serve it")
 }
 
+// slow marks a test that waits for real time or moves many megabytes. It does not run with -short.
+func slow(t *testing.T) {
+	t.Helper()
+	if testing.Short() {
+		t.Skip("slow")
+	}
+}
+
 // patience is how long a test waits at most. Then it fails with the name of the missing event, and does not
 // hang.
 const patience = time.Minute

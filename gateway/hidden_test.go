@@ -7,9 +7,9 @@ import (
 	"github.com/runlog/runlog/event"
 )
 
-// A8: for a caller that may use one thread, all other runs are the same: those of other threads and tenants, deleted ones, and
+// For a caller that may use one thread, all other runs are the same: those of other threads and tenants, deleted ones, and
 // those that never existed. The answers have the same status, headers and text, and the node asks the leader equally often.
-func TestA8ForbiddenIsUnknown(t *testing.T) {
+func TestForbiddenIsUnknown(t *testing.T) {
 	t.Parallel()
 	root := event.NewAccessKey()
 	h := start(t, secured(root))

@@ -132,6 +132,7 @@ func (c *conformance) check(status int, method, path, body string, headers ...st
 
 // In every operation, the running gateway does what the document says.
 func TestOpenAPIConformance(t *testing.T) {
+	slow(t)
 	for _, ct := range []string{"application/x-ndjson", "text/event-stream", "application/octet-stream", "application/gzip", "text/html"} {
 		openapi3filter.RegisterBodyDecoder(ct, openapi3filter.PlainBodyDecoder)
 	}

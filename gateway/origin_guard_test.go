@@ -7,8 +7,8 @@ import (
 	"testing"
 )
 
-// A17: no page of another site reaches a node on loopback.
-func TestA17PagesOfOtherSitesAreRefused(t *testing.T) {
+// No page of another site reaches a node on loopback.
+func TestPagesOfOtherSitesAreRefused(t *testing.T) {
 	t.Parallel()
 	h := start(t)
 	h.run("r")

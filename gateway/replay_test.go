@@ -46,9 +46,10 @@ func (t *replayTest) want(a replayAnswered, matched, appended int) {
 	}
 }
 
-// TestReplayEveryCut (R3_2, R3_5): no matter where the log stops, a replay from the first event appends the
+// TestReplayEveryCut: no matter where the log stops, a replay from the first event appends the
 // rest.
 func TestReplayEveryCut(t *testing.T) {
+	slow(t)
 	t.Parallel()
 	for cut := range len(takenOver) + 1 {
 		for form, body := range map[string]string{"ndjson": whole(), "array": " [" + strings.Join(takenOver, " ,\n") + "] "} {
@@ -126,6 +127,7 @@ func TestReplayToken(t *testing.T) {
 
 // TestReplayDisturbed: appends have conflicts, unknown outcomes of both kinds, and times without a leader.
 func TestReplayDisturbed(t *testing.T) {
+	slow(t)
 	t.Parallel()
 	n := 0
 	rt := newReplayTest(t, takenOver[:2]...)
@@ -197,6 +199,7 @@ func (t *replayTest) wantLogWithout(line string) {
 }
 
 func TestReplayGivesUp(t *testing.T) {
+	slow(t)
 	t.Parallel()
 	rt := newReplayTest(t, takenOver[:2]...)
 	resourceOf[*replay.API](rt.h.gw).Patience = 100 * time.Millisecond
@@ -224,7 +227,7 @@ func TestReplayFencedInTheMiddle(t *testing.T) {
 	rt.wantLog(strings.Join(takenOver[:5], "\n") + "\n")
 }
 
-// TestReplayFencedWithoutAnAppend (R1_3): a host loses its run while its replay is open, and the new host
+// TestReplayFencedWithoutAnAppend: a host loses its run while its replay is open, and the new host
 // writes the remaining events. The replay must fail, although all its events are in the log.
 func TestReplayFencedWithoutAnAppend(t *testing.T) {
 	t.Parallel()
@@ -393,6 +396,7 @@ func (l forgetfulLog) Propose(ctx context.Context, c event.Command) (event.Resul
 
 // TestReplayMemoryIsBounded: a replay uses much less memory than the size of its body.
 func TestReplayMemoryIsBounded(t *testing.T) {
+	slow(t)
 	var before, now runtime.MemStats
 	most, batches := uint64(0), 0
 	h := start(t, func(c *Config) {

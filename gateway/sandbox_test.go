@@ -7,8 +7,8 @@ import (
 	"github.com/runlog/runlog/event"
 )
 
-// A11: the ticket of a sandbox can append to its run, renew and release its lease, and end the run. It can change nothing else.
-func TestA11TicketOfASandbox(t *testing.T) {
+// The ticket of a sandbox can append to its run, renew and release its lease, and end the run. It can change nothing else.
+func TestTicketOfASandbox(t *testing.T) {
 	t.Parallel()
 	root := event.NewAccessKey()
 	h := start(t, secured(root))
@@ -85,8 +85,8 @@ func TestA11TicketOfASandbox(t *testing.T) {
 	}
 }
 
-// A5: when another host has taken the run over, the ticket can only read, whatever epoch a request names.
-func TestA5TicketAfterATakeover(t *testing.T) {
+// When another host has taken the run over, the ticket can only read, whatever epoch a request names.
+func TestTicketAfterATakeover(t *testing.T) {
 	t.Parallel()
 	root := event.NewAccessKey()
 	h := start(t, secured(root))

@@ -42,8 +42,8 @@ func ticketOf(t testing.TB, key event.AccessKey, grants string) string {
 	return ticket
 }
 
-// A7: every route declares what it needs. Only these serve somebody without a credential.
-func TestA7EveryRouteIsClosed(t *testing.T) {
+// Every route declares what it needs. Only these serve somebody without a credential.
+func TestEveryRouteIsClosed(t *testing.T) {
 	t.Parallel()
 	root := event.NewAccessKey()
 	h := start(t, secured(root))
@@ -82,7 +82,7 @@ func (undeclared) Routes(route request.Router) {
 	route("GET", "/v1/new", nil, func(*gin.Context) error { return nil })
 }
 
-func TestA7NodeDoesNotStartWithAnUndeclaredRoute(t *testing.T) {
+func TestNodeDoesNotStartWithAnUndeclaredRoute(t *testing.T) {
 	t.Parallel()
 	h := start(t)
 	h.gw.resources = append(h.gw.resources, undeclared{})
@@ -131,8 +131,8 @@ func TestMistakesWithCredentials(t *testing.T) {
 	}
 }
 
-// A6: another way to write a path has the same rules.
-func TestA6PathsToTheSameObject(t *testing.T) {
+// Another way to write a path has the same rules.
+func TestPathsToTheSameObject(t *testing.T) {
 	t.Parallel()
 	root := event.NewAccessKey()
 	h := start(t, secured(root))
@@ -154,8 +154,8 @@ func TestA6PathsToTheSameObject(t *testing.T) {
 	}
 }
 
-// A16: without access control, credentials do not matter, and programs that use tickets work.
-func TestA16OpenNodeIgnoresCredentials(t *testing.T) {
+// Without access control, credentials do not matter, and programs that use tickets work.
+func TestOpenNodeIgnoresCredentials(t *testing.T) {
 	t.Parallel()
 	h := start(t)
 	for _, header := range []string{"Bearer x", "Basic eDp5", "Bearer " + event.NewAccessKey().Text(), ""} {

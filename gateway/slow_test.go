@@ -42,6 +42,7 @@ func (h *harness) stuck(path string) net.Conn {
 
 // A reader that does not read is disconnected, and can continue from its cursor.
 func TestSlowReaderIsCutOff(t *testing.T) {
+	slow(t)
 	t.Parallel()
 	h := start(t, func(c *Config) { c.FlushTimeout = 50 * time.Millisecond })
 	h.large("r", 24)
@@ -56,6 +57,7 @@ func TestSlowReaderIsCutOff(t *testing.T) {
 // The memory for 200 readers is limited, even if half of them do not read. The slow readers do not delay the
 // others.
 func TestManyReaders(t *testing.T) {
+	slow(t)
 	h := start(t, func(c *Config) { c.FlushTimeout = patience }) // the slow readers stay connected
 	h.large("r", 12)
 	h.append("r", finished())
@@ -98,6 +100,7 @@ func TestManyReaders(t *testing.T) {
 // The memory for all answers together is limited. Over the limit, a request for a projection gets 429 and no
 // part of the result. It succeeds again when the slow readers are gone.
 func TestAnswersHaveABudget(t *testing.T) {
+	slow(t)
 	t.Parallel()
 	h := start(t, func(c *Config) { c.FlushTimeout = patience })
 	const size = 12 << 20 // more than the buffers of the sockets
@@ -129,6 +132,7 @@ func TestAnswersHaveABudget(t *testing.T) {
 // Tails with slow readers share a budget too. A tail that gets nothing from the budget continues with small
 // parts.
 func TestTailsShareABudget(t *testing.T) {
+	slow(t)
 	t.Parallel()
 	h := start(t, func(c *Config) { c.FlushTimeout = patience })
 	resourceOf[*tail.API](h.gw).Live.Pieces = flow.NewBudget(flow.ChunkBytes)

@@ -196,6 +196,7 @@ func TestStreamHeartbeats(t *testing.T) {
 // A message that is appended together with the close reaches every waiting reader before the end of the
 // stream.
 func TestStreamLastMessageReachesParkedReaders(t *testing.T) {
+	slow(t)
 	t.Parallel()
 	h := start(t)
 	for i := range 100 {

@@ -20,6 +20,7 @@ import (
 // Every reader gets every event once and in order, in every form and from every start, while writers append.
 // After a reconnect it continues where it stopped.
 func TestTailsDuringAppends(t *testing.T) {
+	slow(t)
 	t.Parallel()
 	h := start(t)
 	h.run("r")
@@ -340,6 +341,7 @@ func TestTailOfADeletedRun(t *testing.T) {
 
 // A large run can be read completely in pages of limited size.
 func TestPagesAreBounded(t *testing.T) {
+	slow(t)
 	t.Parallel()
 	h := start(t)
 	h.large("r", 9)

@@ -9,7 +9,7 @@ import (
 	"github.com/runlog/runlog/gateway/response"
 )
 
-// This file keeps promise A12: one second after a key was revoked, no node that has contact with the leader reads or writes
+// This file keeps a promise: one second after a key was revoked, no node that has contact with the leader reads or writes
 // for it. While a node has callers, it asks the leader again and again which log entry was the last one that changed a key. It
 // trusts its keys only if it has applied that entry.
 //

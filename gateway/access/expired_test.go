@@ -25,7 +25,7 @@ func TestExpired(t *testing.T) {
 }
 
 // A grant with an epoch writes only at this epoch, unless another grant covers the run without a limit.
-func TestA5EpochOfAPermission(t *testing.T) {
+func TestEpochOfAPermission(t *testing.T) {
 	t.Parallel()
 	for grants, want := range map[string]event.Epoch{
 		`[{"may":["write"],"run":"acme:r","epoch":3}]`:                                                                 3,

@@ -228,7 +228,6 @@ func (s *session) valid() error {
 	return err
 }
 
-
 // mayWrite is [session.MayWrite] for the request with this context. Without a session, nobody could tell whether the
 // caller's credential has ended.
 func mayWrite(ctx context.Context) error {

@@ -41,9 +41,9 @@ func (b behind) WaitApplied(context.Context, uint64) error {
 	return nil
 }
 
-// A12: a node that was stopped when a key was revoked does not accept the key after its start. Without a leader it has only its
+// A node that was stopped when a key was revoked does not accept the key after its start. Without a leader it has only its
 // old keys: then it serves reads, and writes wait.
-func TestA12KeysRevokedWhileTheNodeWasStopped(t *testing.T) {
+func TestKeysRevokedWhileTheNodeWasStopped(t *testing.T) {
 	t.Parallel()
 	prefix := "acme:"
 	for name, c := range map[string]struct {

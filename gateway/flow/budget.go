@@ -14,14 +14,14 @@ import (
 type Budget struct {
 	size int64
 	left *semaphore.Weighted
-	held atomic.Int64
+	used atomic.Int64
 }
 
 // NewBudget returns a budget of size bytes.
 func NewBudget(size int64) *Budget { return &Budget{size: size, left: semaphore.NewWeighted(size)} }
 
 // Bytes returns how many bytes are in use.
-func (b *Budget) Bytes() int64 { return b.held.Load() }
+func (b *Budget) Bytes() int64 { return b.used.Load() }
 
 // Take reserves n bytes until free is called. It returns false if too much is in use already. A request for
 // more than the whole budget succeeds if nobody else uses the budget.
@@ -30,7 +30,7 @@ func (b *Budget) Take(n int) (free func(), ok bool) {
 	if !b.left.TryAcquire(weight) {
 		return nil, false
 	}
-	return b.hold(weight), true
+	return b.use(weight), true
 }
 
 // Await is like Take, but waits until there is room. If ctx ends first, it returns the reason.
@@ -39,13 +39,13 @@ func (b *Budget) Await(ctx context.Context, n int) (free func(), err error) {
 	if b.left.Acquire(ctx, weight) != nil {
 		return nil, context.Cause(ctx)
 	}
-	return b.hold(weight), nil
+	return b.use(weight), nil
 }
 
-func (b *Budget) hold(weight int64) (free func()) {
-	b.held.Add(weight)
+func (b *Budget) use(weight int64) (free func()) {
+	b.used.Add(weight)
 	return func() {
-		b.held.Add(-weight)
+		b.used.Add(-weight)
 		b.left.Release(weight)
 	}
 }

@@ -30,7 +30,7 @@ type answer struct {
 	c        *gin.Context
 	lines    bool
 	rc       *http.ResponseController
-	turn     chan struct{} // holds one element while somebody writes; the heartbeat writes too, and a slow reader can delay either
+	writing  chan struct{} // holds one element while somebody writes; the heartbeat writes too, and a slow reader can delay either
 	opened   bool
 	behind   bool // some received events are not written yet
 	said     int  // the number of written events in the last line
@@ -42,7 +42,7 @@ type answer struct {
 func newAnswer(api *API, c *gin.Context) *answer {
 	return &answer{
 		live: api.Live, problems: api.Problems, logger: api.Logger, c: c, lines: request.AcceptedForm(c.Request.Header) == request.FormNDJSON,
-		rc: http.NewResponseController(flow.Unwrap(c.Writer)), turn: make(chan struct{}, 1), stop: make(chan struct{}),
+		rc: http.NewResponseController(flow.Unwrap(c.Writer)), writing: make(chan struct{}, 1), stop: make(chan struct{}),
 	}
 }
 
@@ -52,8 +52,8 @@ func (a *answer) progress(r *replay) error {
 	if !a.lines {
 		return nil
 	}
-	a.turn <- struct{}{}
-	defer func() { <-a.turn }()
+	a.writing <- struct{}{}
+	defer func() { <-a.writing }()
 	through := r.align.Through()
 	a.behind = through < r.align.Taken()
 	if a.opened && through == a.said {
@@ -99,11 +99,11 @@ func (a *answer) beat() {
 		select {
 		case <-tick.C:
 			select {
-			case a.turn <- struct{}{}:
+			case a.writing <- struct{}{}:
 				if a.behind {
 					_ = a.write([]byte{'\n'}) // if the client is gone, the next write reports it
 				}
-				<-a.turn
+				<-a.writing
 			default:
 			}
 		case <-a.stop:

@@ -190,7 +190,7 @@ func (r *replay) take(ctx context.Context, p piece) (over bool, err error) {
 		return false, err
 	}
 	if p.end {
-		return true, r.held(ctx)
+		return true, r.checkHolder(ctx)
 	}
 	if p.err != nil {
 		return false, p.err
@@ -198,10 +198,10 @@ func (r *replay) take(ctx context.Context, p piece) (over bool, err error) {
 	return false, r.answer.progress(r)
 }
 
-// held rejects a replay if another host has acquired the run meanwhile. If the replay found all its events in
+// checkHolder rejects a replay if another host has acquired the run meanwhile. If the replay found all its events in
 // the log, including those of the new host, no append was rejected. This node's own state is enough for the
 // check, because it has everything that the replay found in it.
-func (r *replay) held(ctx context.Context) error {
+func (r *replay) checkHolder(ctx context.Context) error {
 	run, err := r.api.Runs.Run(ctx, r.run)
 	switch {
 	case err != nil && !errors.Is(err, event.ErrRunNotFound):
