@@ -20,6 +20,8 @@ type call struct {
 	body   []byte
 	// repeatable is true if sending the request twice has the same effect as sending it once.
 	repeatable bool
+	// finalCode is the code of a problem that ends the call, although its status allows a retry. It can be empty.
+	finalCode string
 	// first makes the first attempt in another way than with a request of its own. It returns neither an answer nor a
 	// failure if it sent nothing. nil: there is no such way.
 	first func(ctx context.Context, patience time.Duration) (*answer, *failure)

@@ -111,7 +111,7 @@ func (s *servers) do(ctx context.Context, r *call) (*answer, error) {
 			return a, nil
 		}
 		maybe = maybe || f.again
-		if f.final {
+		if p, ok := errors.AsType[*Problem](f.err); f.final || ok && r.finalCode != "" && p.Code == r.finalCode {
 			s.current.Store(at)
 			if maybe {
 				return nil, fmt.Errorf("%w (earlier attempt: %w)", f.err, ErrOutcomeUnknown)

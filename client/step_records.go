@@ -1,0 +1,56 @@
+package client
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net/http"
+
+	"github.com/runlog/runlog/event"
+)
+
+// ErrUpgradePending means that a request needs a newer version on every node of the cluster.
+var ErrUpgradePending = errors.New("some nodes of the cluster have an older version")
+
+// codeUpgradePending is the code of the problem that a new node sends for [ErrUpgradePending].
+const codeUpgradePending = "upgrade_pending"
+
+// StepRecords reads all step records of a run, oldest first. The Raw of each one is the whole RAW event. The
+// credential needs the verb write.
+//
+// Until all nodes support step records, it returns [ErrUpgradePending] at once. A host must not append a step
+// record before a call has succeeded, because an old node shows step records to every reader.
+func (c *Client) StepRecords(ctx context.Context, id event.RunID, r Read) ([]event.Record, error) {
+	var all []event.Record
+	for from := event.Offset(0); ; {
+		query := r.query()
+		query.Set("from", from.String())
+		a, err := c.do(ctx, &call{method: http.MethodGet, path: runPath(id, "/records"), query: query, repeatable: true, finalCode: codeUpgradePending})
+		if p, ok := errors.AsType[*Problem](err); ok && (p.Code == codeUpgradePending || p.Code == "not_found") { // an old node has no such route
+			err = ErrUpgradePending
+		}
+		var page struct {
+			Records []struct {
+				Offset event.Offset    `json:"offset"`
+				Epoch  event.Epoch     `json:"epoch"`
+				Time   event.Time      `json:"time"`
+				Event  json.RawMessage `json:"event"`
+			} `json:"records"`
+			Next event.Offset `json:"next"`
+			Tail event.Offset `json:"tail"`
+		}
+		if err == nil {
+			err = decode(a, &page)
+		}
+		if err != nil {
+			return nil, fmt.Errorf("step records of run %s: %w", id, err)
+		}
+		for _, e := range page.Records {
+			all = append(all, event.Record{Offset: e.Offset, Epoch: e.Epoch, Time: e.Time, Raw: e.Event})
+		}
+		if from = page.Next; from >= page.Tail {
+			return all, nil
+		}
+	}
+}
