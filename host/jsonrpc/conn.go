@@ -26,7 +26,7 @@ type Handler interface {
 	// Notified handles a notification.
 	Notified(method string, params json.RawMessage)
 	// Asked begins to handle a request. The returned function runs in its own goroutine and returns the
-	// response.
+	// response. Its context ends when the other side ends or cancels the request.
 	Asked(method string, params json.RawMessage) func(ctx context.Context) (any, *Error)
 }
 
@@ -43,12 +43,13 @@ type Conn struct {
 	mu      sync.Mutex
 	last    int // the id of the last request
 	pending map[string]func(Message)
+	serving map[string]context.CancelFunc // requests of the other side that have no response yet
 }
 
-// New reads messages from in until it ends, and writes to out. Lines that are no messages are copied to other: some agents
-// also print text for people.
+// New reads messages from in until it ends, and writes to out. Text that is no message is copied to other: some
+// agents also print text for people.
 func New(h Handler, out io.Writer, in io.Reader, other io.Writer) *Conn {
-	c := &Conn{handler: h, out: out, pending: map[string]func(Message){}}
+	c := &Conn{handler: h, out: out, pending: map[string]func(Message){}, serving: map[string]context.CancelFunc{}}
 	c.ctx, c.cancel = context.WithCancelCause(context.Background())
 	go func() { c.cancel(c.read(in, other)) }()
 	return c
@@ -67,34 +68,15 @@ func (c *Conn) read(in io.Reader, other io.Writer) error {
 		if err != nil {
 			return err
 		}
-		var m Message
-		if json.Unmarshal(bytes.ToValidUTF8(line, []byte("\uFFFD")), &m) != nil {
-			_, _ = other.Write(line) // a log that is lost must not end the connection
-			continue
+		messages, rest, err := split(line)
+		if len(bytes.TrimSpace(rest)) > 0 {
+			_, _ = other.Write(rest) // a log that is lost must not end the connection
 		}
-		c.take(m)
-	}
-}
-
-// readLine returns the next line. It fails when the line is longer than MaxMessageBytes.
-func readLine(r *bufio.Reader) ([]byte, error) {
-	var line []byte
-	for {
-		part, err := r.ReadSlice('\n')
-		if len(line)+len(part) > MaxMessageBytes {
-			return nil, fmt.Errorf("a message has more than %d bytes", MaxMessageBytes)
+		for _, m := range messages {
+			c.take(m)
 		}
-		line = append(line, part...)
-		switch {
-		case errors.Is(err, bufio.ErrBufferFull):
-		case errors.Is(err, io.EOF) && len(line) > 0:
-			return append(line, '\n'), nil // the next read reports the end
-		case errors.Is(err, io.EOF):
-			return nil, ErrClosed
-		case err != nil:
-			return nil, fmt.Errorf("%w: %w", ErrClosed, err)
-		default:
-			return line, nil
+		if err != nil {
+			return err
 		}
 	}
 }
@@ -110,22 +92,42 @@ func (c *Conn) take(m Message) {
 			settle(m)
 		}
 	case m.IsRequest():
-		respond := c.handler.Asked(m.Method, m.Params)
-		go func() {
-			result, failed := respond(c.ctx)
-			answer := Message{ID: m.ID, Error: failed}
-			if failed == nil {
-				raw, err := rawjson.Marshal(result)
-				if err != nil {
-					answer.Error = &Error{Code: CodeInternal, Message: err.Error()}
-				}
-				answer.Result = raw
-			}
-			_ = c.write(answer) // if this fails, the other side has ended
-		}()
+		c.serve(m)
+	case m.Method == MethodCancel:
+		c.mu.Lock()
+		cancel := c.serving[string(CancelledID(m.Params))]
+		c.mu.Unlock()
+		if cancel != nil {
+			cancel()
+		}
 	case m.Method != "":
 		c.handler.Notified(m.Method, m.Params)
 	}
+}
+
+// serve begins to answer a request.
+func (c *Conn) serve(m Message) {
+	ctx, cancel := context.WithCancel(c.ctx)
+	c.mu.Lock()
+	c.serving[string(m.ID)] = cancel
+	c.mu.Unlock()
+	respond := c.handler.Asked(m.Method, m.Params)
+	go func() {
+		defer cancel()
+		result, failed := respond(ctx)
+		answer := Message{ID: m.ID, Error: failed}
+		if failed == nil {
+			raw, err := rawjson.Marshal(result)
+			if err != nil {
+				answer.Error = &Error{Code: CodeInternal, Message: err.Error()}
+			}
+			answer.Result = raw
+		}
+		c.mu.Lock()
+		delete(c.serving, string(m.ID))
+		c.mu.Unlock()
+		_ = c.write(answer) // if this fails, the other side has ended
+	}()
 }
 
 func (c *Conn) write(m Message) error {

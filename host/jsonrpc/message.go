@@ -32,6 +32,18 @@ const (
 	CodeInternal       = -32603
 )
 
+// MethodCancel is the notification of ACP with which one side cancels its own request.
+const MethodCancel = "$/cancel_request"
+
+// CancelledID returns the id of the request that the parameters of [MethodCancel] name, or nil.
+func CancelledID(params json.RawMessage) json.RawMessage {
+	var p struct {
+		RequestID json.RawMessage `json:"requestId"`
+	}
+	_ = json.Unmarshal(params, &p) // on an error, no request is named
+	return p.RequestID
+}
+
 // Error returns the message and the code.
 func (e *Error) Error() string { return fmt.Sprintf("%s (%d)", e.Message, e.Code) }
 

@@ -1,0 +1,101 @@
+package jsonrpc
+
+import (
+	"bufio"
+	"bytes"
+	"cmp"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+)
+
+// errDamaged ends a connection whose other side has sent a message that cannot be read. To continue without the
+// message could change the meaning of an answer, or leave a call waiting for ever.
+var errDamaged = fmt.Errorf("%w after a message that is not valid JSON", ErrClosed)
+
+// readLine returns the next line. It fails when the line is longer than MaxMessageBytes.
+func readLine(r *bufio.Reader) ([]byte, error) {
+	var line []byte
+	for {
+		part, err := r.ReadSlice('\n')
+		if len(line)+len(part) > MaxMessageBytes {
+			return nil, fmt.Errorf("a message has more than %d bytes", MaxMessageBytes)
+		}
+		line = append(line, part...)
+		switch {
+		case errors.Is(err, bufio.ErrBufferFull):
+		case errors.Is(err, io.EOF) && len(line) > 0:
+			return append(line, '\n'), nil // the next read reports the end
+		case errors.Is(err, io.EOF):
+			return nil, ErrClosed
+		case err != nil:
+			return nil, fmt.Errorf("%w: %w", ErrClosed, err)
+		default:
+			return line, nil
+		}
+	}
+}
+
+// split returns the messages in a line, and the rest of the line. A line usually is one message. But the plugins
+// and tools of an agent share its output, and what they print without a line break stands next to a message.
+func split(line []byte) (messages []Message, rest []byte, err error) {
+	line = bytes.ToValidUTF8(line, []byte("\uFFFD"))
+	var whole incoming
+	if json.Unmarshal(line, &whole) == nil && whole.isMessage() {
+		return []Message{whole.message()}, nil, nil
+	}
+	todo := line
+	for budget := 16 * len(line); budget > 0; { // each attempt can read to the end of the line
+		at := bytes.IndexByte(todo, '{')
+		if at < 0 {
+			break
+		}
+		var one json.RawMessage
+		var m incoming
+		n := 1
+		if err := json.NewDecoder(bytes.NewReader(todo[at:])).Decode(&one); err == nil {
+			n = len(one)
+		} else if syntax, ok := errors.AsType[*json.SyntaxError](err); ok {
+			budget -= int(syntax.Offset)
+		} else {
+			budget -= len(todo)
+		}
+		if json.Unmarshal(one, &m) == nil && m.Version != "" && m.isMessage() {
+			messages, rest = append(messages, m.message()), append(rest, todo[:at]...)
+		} else {
+			rest = append(rest, todo[:at+n]...)
+		}
+		todo = todo[at+n:]
+	}
+	rest = append(rest, todo...)
+	if text := bytes.TrimSpace(rest); bytes.HasPrefix(text, []byte(`{"jsonrpc"`)) && !json.Valid(text) {
+		err = errDamaged
+	}
+	return messages, rest, err
+}
+
+// incoming is a JSON object that may be a message.
+type incoming struct {
+	Version string          `json:"jsonrpc"`
+	ID      json.RawMessage `json:"id"`
+	Method  string          `json:"method"`
+	Params  json.RawMessage `json:"params"`
+	Result  json.RawMessage `json:"result"`
+	Error   json.RawMessage `json:"error"`
+}
+
+// isMessage tells a message from a line of a log in JSON, which can have an id, too.
+func (in *incoming) isMessage() bool {
+	return in.Method != "" || in.ID != nil && (in.Version != "" || in.Result != nil || in.Error != nil)
+}
+
+// message returns the message. An error of an unknown form is still an error.
+func (in *incoming) message() Message {
+	m := Message{ID: in.ID, Method: in.Method, Params: in.Params, Result: in.Result}
+	if len(in.Error) > 0 && json.Unmarshal(in.Error, &m.Error) != nil {
+		known := *cmp.Or(m.Error, &Error{})
+		m.Error = &Error{Code: CodeInternal, Message: cmp.Or(known.Message, string(in.Error)), Data: known.Data}
+	}
+	return m
+}
