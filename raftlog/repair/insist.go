@@ -7,6 +7,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/runlog/runlog/internal/sleep"
 	"github.com/runlog/runlog/raftlog/damage"
 )
 
@@ -37,21 +38,9 @@ func (r *repair) insist(ctx context.Context, addrs []raft.ServerAddress) error {
 			return fmt.Errorf("%w: %w", errNoHelp, err)
 		}
 		r.log.Warn("no other node can help yet: trying again", "in", pause, "error", err)
-		if err := sleep(ctx, pause); err != nil {
+		if err := sleep.For(ctx, pause); err != nil {
 			return err
 		}
 		pause = min(2*pause, maxRepairPause)
-	}
-}
-
-// sleep waits for d. If ctx ends first, it returns ctx's error.
-func sleep(ctx context.Context, d time.Duration) error {
-	t := time.NewTimer(d)
-	defer t.Stop()
-	select {
-	case <-t.C:
-		return nil
-	case <-ctx.Done():
-		return ctx.Err()
 	}
 }

@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"slices"
 
+	"github.com/runlog/runlog/internal/sleep"
 	"github.com/runlog/runlog/raftlog/damage"
 	"github.com/runlog/runlog/raftlog/datadir"
 	"github.com/runlog/runlog/raftlog/logstore"
@@ -91,7 +92,7 @@ func (r *repair) run(ctx context.Context) (err error) {
 	history := recall(r.cfg.Dir)
 	if pause := history.pause(); pause > 0 {
 		r.log.Error("this node repairs itself again and again: its disk or memory may be failing", "repairs", history.Recent, "pause", pause)
-		if err := sleep(ctx, pause); err != nil {
+		if err := sleep.For(ctx, pause); err != nil {
 			return err
 		}
 	}
