@@ -1,12 +1,15 @@
 package logstore
 
 import (
+	"bytes"
 	"encoding/binary"
 	"encoding/json"
 	"errors"
 	"fmt"
+	"maps"
 	"path/filepath"
 	"sync"
+	"sync/atomic"
 
 	"github.com/runlog/runlog/internal/durable"
 	"github.com/runlog/runlog/raftlog/damage"
@@ -14,6 +17,8 @@ import (
 
 // Votes is Raft's StableStore: term and vote, in a [durable.Twins]. raft-boltdb stores them in bbolt, whose pages
 // have no checksums. One changed bit there could make a node vote twice.
+//
+// The term never goes down, and a vote is one write.
 type Votes struct {
 	twins durable.Twins
 
@@ -21,10 +26,17 @@ type Votes struct {
 	values map[string][]byte
 	// known is false until something was written. Then the node has no history.
 	known bool
+	// voteTerm is the term of a vote whose candidate comes next. nil: there is none.
+	voteTerm []byte
+	term     atomic.Uint64 // the term in values
 }
 
-// termKey is the key of Raft's current term.
-const termKey = "CurrentTerm"
+// The keys of Raft's current term, and of the term and the candidate of its last vote.
+const (
+	termKey      = "CurrentTerm"
+	voteTermKey  = "LastVoteTerm"
+	candidateKey = "LastVoteCand"
+)
 
 // OpenVotes reads term and vote in dir. If both files are missing, the node has no history: see [Votes.Known].
 func OpenVotes(dir string) (*Votes, error) {
@@ -36,6 +48,7 @@ func OpenVotes(dir string) (*Votes, error) {
 			return nil, fmt.Errorf("%w: %w", damage.ErrVote, err)
 		}
 		v.known = len(v.values) > 0
+		v.term.Store(termIn(v.values))
 		return v, nil
 	case errors.Is(err, durable.ErrDamaged):
 		return nil, fmt.Errorf("%w: %w", damage.ErrVote, err)
@@ -56,7 +69,18 @@ func (v *Votes) Known() bool {
 // Term returns the current term, or 0 if there is none.
 func (v *Votes) Term() (uint64, error) { return v.GetUint64([]byte(termKey)) }
 
-// SetTerm sets the current term, durably.
+// StoredTerm returns the current term without waiting for a write.
+func (v *Votes) StoredTerm() uint64 { return v.term.Load() }
+
+// termIn returns the current term among stored values, or 0 if there is none.
+func termIn(values map[string][]byte) uint64 {
+	if b := values[termKey]; len(b) == 8 {
+		return binary.BigEndian.Uint64(b)
+	}
+	return 0
+}
+
+// SetTerm sets the current term, durably. It fails if the term is lower than the stored one.
 func (v *Votes) SetTerm(term uint64) error { return v.SetUint64([]byte(termKey), term) }
 
 // store makes values durable and then current. The caller has v.mu, or is the only user of v.
@@ -69,6 +93,7 @@ func (v *Votes) store(values map[string][]byte) error {
 		return fmt.Errorf("store term and vote: %w", err)
 	}
 	v.values, v.known = values, len(values) > 0
+	v.term.Store(termIn(values))
 	return nil
 }
 
@@ -84,14 +109,26 @@ func (v *Votes) Heal() (damaged bool, err error) {
 }
 
 // Set implements raft.StableStore.
+//
+// Raft stores a vote with two calls: first its term, then its candidate. After a crash between them, the node would
+// believe that it has voted for the previous candidate in the new term. It would grant that vote again without looking at
+// the candidate's log (hashicorp/raft#661). So the first call writes nothing, and the second one writes both.
 func (v *Votes) Set(key, value []byte) error {
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	next := make(map[string][]byte, len(v.values)+1)
-	for k, old := range v.values {
-		next[k] = old
+	if string(key) == voteTermKey {
+		v.voteTerm = bytes.Clone(value)
+		return nil
 	}
-	next[string(key)] = append([]byte(nil), value...)
+	next := map[string][]byte{}
+	maps.Copy(next, v.values)
+	next[string(key)] = bytes.Clone(value)
+	if string(key) == candidateKey && v.voteTerm != nil {
+		next[voteTermKey], v.voteTerm = v.voteTerm, nil
+	}
+	if from, to := v.term.Load(), termIn(next); to < from {
+		return fmt.Errorf("the term must not go down from %d to %d", from, to)
+	}
 	return v.store(next)
 }
 
