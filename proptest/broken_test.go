@@ -17,6 +17,7 @@ func TestLawsCatchWhatIsBroken(t *testing.T) {
 	if testing.Short() {
 		t.Skip("builds and runs the laws once per mechanism; left out with -short")
 	}
+	const ownHeartbeats, raftsHeartbeats = "func(raft.RPC)) { h.Matching.SetHeartbeatHandler(h.answer) }", "f func(raft.RPC)) { h.Matching.SetHeartbeatHandler(f) }"
 	for _, c := range []struct{ mechanism, file, was, is, pkg, law, says string }{
 		{"the fence", "fsm/apply_append.go", "case epoch != nil && *epoch != r.Epoch:", "case epoch != nil && *epoch > r.Epoch:", "./proptest", "TestMachineAgreesWithModel", ""},
 		{"the duplicate check", "fsm/tx_producer.go", "p.ref.Epoch == p.known.Epoch && p.ref.Seq <= p.known.LastSeq", "false", "./proptest", "TestMachineAgreesWithModel", ""},
@@ -28,6 +29,8 @@ func TestLawsCatchWhatIsBroken(t *testing.T) {
 		{"the alignment's comparison of fields", "event/alignment/place.go", "a.own); differs {", "a.own); differs && false {", "./event/alignment", "TestDifferenceIsFound", "with another"},
 		{"the alignment's comparison of texts", "event/alignment/place.go", "if !bytes.Equal(left[:n], seg.text[:n]) {", "if !bytes.Equal(nil, nil) {", "./event/alignment", "TestDifferenceIsFound", "with another delta"},
 		{"the alignment's check of a text's end", "event/alignment/place.go", "within(bound, it *item) error {", "within(bound, it *item) error {\nreturn nil", "./event/alignment", "TestDifferenceIsFound", "cut short"},
+		{"the answering of heartbeats beside Raft", "raftlog/transport/heartbeats.go", ownHeartbeats, raftsHeartbeats, "./raftlog", "TestNothingIsLostInElections", "the term goes down"},
+		{"the answering of heartbeats, before a power cut", "raftlog/transport/heartbeats.go", ownHeartbeats, raftsHeartbeats, "./raftlog", "TestHeartbeatDuringVote", "an acknowledged append is lost"},
 		{"the lessor's gap rule", "lease/lessor.go", "if sound && elapsed > 0 {", "if elapsed > 0 {", "./lease", "TestLessorAgainstModel", ""},
 		{"the skipping of what was applied", "fsm/apply.go", "if l.Index <= m.applied.get() {", "if false {", "./fsm", "TestReplayAfterCrash", ""},
 	} {
@@ -71,7 +74,10 @@ func runBroken(t *testing.T, file, was, is, pkg, law string) (string, error) {
 	if err := os.WriteFile(list, overlay, 0o644); err != nil {
 		t.Fatal(err)
 	}
-	args := []string{"test", "-overlay", list, "-count=1", "-run", "^" + law + "$", pkg, "-rapid.checks=300", "-rapid.nofailfile", "-rapid.shrinktime=1s"}
+	args := []string{"test", "-overlay", list, "-count=1", "-run", "^" + law + "$", pkg}
+	if pkg != "./raftlog" { // its tests have their own seeds
+		args = append(args, "-rapid.checks=300", "-rapid.nofailfile", "-rapid.shrinktime=1s")
+	}
 	if pkg == "./proptest" {
 		args = append(args, "-schedules=3")
 	}

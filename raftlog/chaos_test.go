@@ -33,35 +33,88 @@ func TestNothingIsLostOrDoubled(t *testing.T) {
 			inBubble(t, func(_ string, c *Config) {
 				c.LogStore, c.SnapshotBytes, c.TrailingBytes = store, 20<<10, 1
 				c.HoldFor = 3 * time.Second
-			}, func(t *testing.T, c *cluster) { runChaos(t, c, rand.New(rand.NewPCG(seed, 1))) })
+			}, func(t *testing.T, c *cluster) { runChaos(t, c, rand.New(rand.NewPCG(seed, 1)), 6, failNodes) })
 		})
 	}
 }
 
-func runChaos(t *testing.T, c *cluster, rnd *rand.Rand) {
-	ctx, cancel := context.WithCancel(t.Context())
-	nodes := &running{c: c}
-	var wg sync.WaitGroup
-	histories := make([]history, 6)
-	for w := range histories {
-		seed := rnd.Uint64()
-		wg.Go(func() { histories[w] = write(ctx, t, nodes, w, rand.New(rand.NewPCG(seed, 2))) })
+// The same holds while one election follows the other, single links fail, and the disks need time for each new term.
+func TestNothingIsLostInElections(t *testing.T) {
+	if testing.Short() {
+		t.Skip("holds hundreds of elections")
 	}
+	for seed := range uint64(4) {
+		t.Run(fmt.Sprintf("seed=%d", seed), func(t *testing.T) {
+			var mu sync.Mutex
+			disks := rand.New(rand.NewPCG(seed, 3))
+			write := func(uint64) {
+				mu.Lock()
+				takes := time.Duration(disks.IntN(200)) * time.Millisecond
+				mu.Unlock()
+				time.Sleep(takes)
+			}
+			inBubble(t, func(_ string, c *Config) {
+				c.WrapVotes = func(inner raft.StableStore) raft.StableStore {
+					return &slowVotes{StableStore: inner, t: t, write: write}
+				}
+			}, func(t *testing.T, c *cluster) { runChaos(t, c, rand.New(rand.NewPCG(seed, 1)), 1, causeElections) })
+		})
+	}
+}
+
+// failNodes cuts nodes off, restarts them, and transfers leadership.
+func failNodes(t *testing.T, nodes *running, rnd *rand.Rand) {
+	c := nodes.c
 	for range 12 {
 		time.Sleep(time.Duration(rnd.IntN(1500)) * time.Millisecond)
 		i := rnd.IntN(3)
 		addr := raft.ServerAddress(c.nodes[i].id)
 		switch rnd.IntN(4) {
-		case 0: // the node loses its network
+		case 0: // the node loses its network, sometimes until it needs a snapshot
 			c.fabric.Isolate(addr)
-			time.Sleep(time.Duration(rnd.IntN(4000)) * time.Millisecond)
+			time.Sleep(time.Duration(rnd.Int64N(int64(2 * lostAfter))))
 			c.fabric.Heal(addr)
 		case 1, 2: // nodes die and return
 			nodes.restart(t, i)
 		case 3:
-			_ = c.nodes[i].TransferLeadership(ctx)
+			_ = c.nodes[i].TransferLeadership(t.Context())
 		}
 	}
+}
+
+// causeElections cuts and heals single links, and tells nodes to stand for election.
+func causeElections(t *testing.T, nodes *running, rnd *rand.Rand) {
+	c := nodes.c
+	for range 200 {
+		time.Sleep(time.Duration(rnd.IntN(400)) * time.Millisecond)
+		i := rnd.IntN(3)
+		a, b := c.nodes[i], c.nodes[(i+1+rnd.IntN(2))%3]
+		switch rnd.IntN(3) {
+		case 0:
+			c.fabric.Cut(a.server().Address, b.server().Address)
+		case 1:
+			c.fabric.Heal(a.server().Address)
+		case 2:
+			a.handover.nominate(t.Context(), b.server())
+		}
+	}
+	for _, n := range c.nodes {
+		c.fabric.Heal(n.server().Address)
+	}
+	time.Sleep(15 * time.Second)
+}
+
+// runChaos lets some writers append while faults run, and then checks what the nodes have.
+func runChaos(t *testing.T, c *cluster, rnd *rand.Rand, writers int, faults func(*testing.T, *running, *rand.Rand)) {
+	ctx, cancel := context.WithCancel(t.Context())
+	nodes := &running{c: c}
+	var wg sync.WaitGroup
+	histories := make([]history, writers)
+	for w := range histories {
+		seed := rnd.Uint64()
+		wg.Go(func() { histories[w] = write(ctx, t, nodes, w, rand.New(rand.NewPCG(seed, 2))) })
+	}
+	faults(t, nodes, rnd)
 	cancel()
 	wg.Wait()
 	c.leader()

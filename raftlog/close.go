@@ -77,6 +77,9 @@ func (n *Node) release() error {
 	if n.matching != nil {
 		n.matching.Stop()
 	}
+	if n.log != nil {
+		n.log.Stop()
+	}
 	if n.stores != nil {
 		errs = append(errs, n.stores.Close())
 	}

@@ -51,8 +51,9 @@ type committer struct {
 	admission admission
 	queue     *queue
 	gathering gathering
-	loop      sync.WaitGroup // run
-	inFlight  sync.WaitGroup // groups that were sent. Only run adds to it
+	pauses    <-chan (<-chan struct{}) // no group is sent until the received channel is closed
+	loop      sync.WaitGroup           // run
+	inFlight  sync.WaitGroup           // groups that were sent. Only run adds to it
 }
 
 // run sends one group after the other until the node closes. The groups are committed in the order of the queue.
@@ -90,6 +91,9 @@ func (c *committer) nextGroup() *group {
 	for {
 		select {
 		case <-c.queue.ready:
+		case resume := <-c.pauses:
+			<-resume
+			continue
 		case <-c.closing:
 			return nil
 		}

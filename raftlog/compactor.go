@@ -4,10 +4,14 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"math"
+	"time"
 
 	"github.com/hashicorp/raft"
 
+	"github.com/runlog/runlog/internal/diskspace"
 	"github.com/runlog/runlog/raftlog/guard"
+	"github.com/runlog/runlog/raftlog/trimming"
 )
 
 // The limits of how many entries are kept behind a snapshot, whatever their size.
@@ -16,43 +20,106 @@ const (
 	maxTrailing = 1_000_000
 )
 
-// compactor makes Raft compact its log. It takes a snapshot after each snapshotBytes of log. It also takes one when
-// the disk becomes low, and then keeps almost no log behind it.
+const (
+	// trimEvery is how often a leader asks a member that needs old entries how far it has come.
+	trimEvery = 500 * time.Millisecond
+	// lostAfter is how long such a member can be silent. Then the leader keeps no entries for it.
+	lostAfter = 5 * time.Second
+)
+
+// compactor keeps the log short. It takes a snapshot after each snapshotBytes of log. It also takes one when the disk
+// becomes low, and then keeps almost no log behind it.
+//
+// A leader keeps the entries that a member still needs, until that member has caught up or is lost, or until the disk of
+// one of them is low. Otherwise the entries after a snapshot would be gone when the member has installed it. Under load,
+// the member would get one snapshot after the other.
 type compactor struct {
 	raft                         *raft.Raft
-	growth                       *guard.Growth   // of the log
-	diskLow                      <-chan struct{} // see space.low
+	log                          *trimming.Log
+	growth                       *guard.Growth // of the log
+	survey                       *survey
+	disk                         func() diskspace.Reading // this node's
+	diskLow                      <-chan struct{}          // see space.low
 	snapshotBytes, trailingBytes int64
 	logger                       *slog.Logger
+
+	members map[raft.ServerID]position // only run uses it
+}
+
+// position is what the compactor knows about a member.
+type position struct {
+	index       uint64    // the member needs this entry and those after it. 0: all, or unknown
+	silentSince time.Time // zero: it has answered the last question
 }
 
 // run compacts until ctx ends.
 func (c *compactor) run(ctx context.Context) {
+	var again <-chan time.Time
 	for {
-		least, trailing := c.snapshotBytes, c.trailingBytes
 		select {
 		case <-c.growth.Full():
+			c.snapshot(c.snapshotBytes, c.trailingBytes)
 		case <-c.diskLow:
-			least, trailing = 0, 0
+			c.snapshot(0, 0)
+		case <-c.log.Released(): // Raft also takes snapshots by itself
+		case <-again:
 		case <-ctx.Done():
 			return
 		}
-		bytes, entries := c.growth.Counted()
-		if bytes < least {
-			continue
-		}
-		rc := c.raft.ReloadableConfig()
-		rc.TrailingLogs = trailingEntries(trailing, bytes, entries)
-		err := c.raft.ReloadConfig(rc)
-		if err == nil {
-			err = c.raft.Snapshot().Error()
-		}
-		// The counter goes down even after an error. So the next attempt comes after the same amount of log.
-		c.growth.Taken(bytes, entries)
-		if err != nil && !errors.Is(err, raft.ErrNothingNewToSnapshot) && !errors.Is(err, raft.ErrRaftShutdown) {
-			c.logger.Warn("snapshot failed", "error", err)
+		again = nil
+		if !c.log.Trim(func() uint64 { return c.needed(ctx) }) {
+			again = time.After(trimEvery)
 		}
 	}
+}
+
+// snapshot takes a snapshot if the log has grown by least bytes. Raft then releases all but trailing bytes of the log.
+func (c *compactor) snapshot(least, trailing int64) {
+	bytes, entries := c.growth.Counted()
+	if bytes < least {
+		return
+	}
+	rc := c.raft.ReloadableConfig()
+	rc.TrailingLogs = trailingEntries(trailing, bytes, entries)
+	err := c.raft.ReloadConfig(rc)
+	if err == nil {
+		err = c.raft.Snapshot().Error()
+	}
+	// The counter goes down even after an error. So the next attempt comes after the same amount of log.
+	c.growth.Taken(bytes, entries)
+	if err != nil && !errors.Is(err, raft.ErrNothingNewToSnapshot) && !errors.Is(err, raft.ErrRaftShutdown) {
+		c.logger.Warn("snapshot failed", "error", err)
+	}
+}
+
+// needed asks the members, and returns the first entry that this node must keep for them.
+func (c *compactor) needed(ctx context.Context) uint64 {
+	first := uint64(math.MaxUint64)
+	conf, err := configuration(c.raft)
+	if err != nil || c.raft.State() != raft.Leader || c.disk().Level != diskspace.Ample {
+		c.members = nil
+		return first
+	}
+	members := map[raft.ServerID]position{}
+	for i, r := range c.survey.ask(ctx, conf.Servers) {
+		id := conf.Servers[i].ID
+		p := c.members[id]
+		switch {
+		case r.status != nil && r.status.Disk != diskspace.Ample:
+			continue
+		case r.status != nil:
+			// A snapshot's state can be newer than its index, and the end of a log can differ from the leader's.
+			p = position{index: min(r.status.Applied, r.status.LastIndex)}
+		case p.silentSince.IsZero():
+			p.silentSince = time.Now()
+		}
+		members[id] = p
+		if p.silentSince.IsZero() || time.Since(p.silentSince) < lostAfter {
+			first = min(first, p.index)
+		}
+	}
+	c.members = members
+	return first
 }
 
 // trailingEntries returns how many entries of the average size have want bytes together. Raft counts the log that it

@@ -66,7 +66,8 @@ type Config struct {
 	// limits, Propose returns ErrOverloaded. The defaults are 16,384 and 64 MiB.
 	MaxPending, MaxPendingBytes int
 	// A snapshot is taken after each SnapshotBytes of log. TrailingBytes of log are kept behind it, so that a follower
-	// that was away for a short time does not need the snapshot. The default is 64 MiB for each.
+	// that was away for a short time does not need the snapshot. The default is 64 MiB for each. A leader keeps more
+	// while a follower catches up.
 	SnapshotBytes, TrailingBytes int64
 	// Level is the newest level of commands that this node supports. Tests lower it to behave like an older version.
 	// The default is event.LevelCurrent.
@@ -94,6 +95,8 @@ type Config struct {
 	Network Network
 	// WrapLogStore wraps the log store below its guard, so that tests can inject faults.
 	WrapLogStore func(raft.LogStore) raft.LogStore
+	// WrapVotes does the same for the store of term and vote.
+	WrapVotes func(raft.StableStore) raft.StableStore
 }
 
 // entriesPerSnapshot limits the number of entries between two snapshots, whatever their size.

@@ -34,6 +34,7 @@
 //	transport, peer      one TCP port for Raft and the internal RPC; the calls between nodes
 //	damage, datadir      which data must not be used again; the owner of a data directory
 //	logstore, guard      log, term and vote on one disk; stopping the node when the disk fails
+//	trimming             which entries the log loses, and when
 //	snapshot, startup    Raft's snapshot store; how to continue with the data on disk
 //	offline, repair      work on a stopped node; help from other nodes for a damaged one
 //

@@ -2,8 +2,10 @@ package raftlog
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -30,63 +32,129 @@ func (n *Node) TransferLeadership(ctx context.Context) error {
 	return nil
 }
 
-// handover gives this node's leadership to another voter, so that the cluster need not wait for an election timeout.
+// handover gives this node's leadership to another voter, so that the cluster need not wait for an election timeout
+// (Ongaro's thesis, 3.10). It tells a voter with a complete log to stand for election at once. This is always safe: the
+// voter wins only if its log is as complete as a majority's.
+//
+// Raft's own transfer is not used. After two of them have timed out, the node can refuse all writes until it restarts
+// (hashicorp/raft#696). It can also choose a voter that is down.
 type handover struct {
 	self      raft.ServerID
 	raft      *raft.Raft
 	transport raft.Transport
 	survey    *survey
-	early     *transport.Early // nil: entries are sent after their write
+	early     *transport.Early         // nil: entries are sent after their write
+	pauses    chan<- (<-chan struct{}) // see committer.pauses
+	timeout   time.Duration            // for a voter to catch up, and again for its election
 }
+
+// lookEvery is how often a leader looks how far its handover has come.
+const lookEvery = 2 * time.Millisecond
 
 // leads reports whether Raft says that this node is the leader, even if its tenure has not begun.
 func (h *handover) leads() bool { return h.raft.State() == raft.Leader }
 
-// transfer gives leadership to another node in the normal way. It returns when another node was told to stand for
-// election, or when ctx ends. A node that is not the leader has nothing to do.
-func (h *handover) transfer(ctx context.Context) error {
+// others returns the other voters.
+func (h *handover) others() []raft.Server {
+	conf, _ := configuration(h.raft) // after an error, there are none
+	return slices.DeleteFunc(slices.Clone(conf.Servers), func(s raft.Server) bool { return s.ID == h.self || s.Suffrage != raft.Voter })
+}
+
+// transfer gives leadership to any other voter. It returns nil when this node is not the leader any more.
+func (h *handover) transfer(ctx context.Context) error { return h.transferTo(ctx, h.others()) }
+
+// transferTo gives leadership to the first of the voters that has the whole log. Meanwhile, commands wait in the queue. So
+// the change of the leader makes no outcome unknown.
+func (h *handover) transferTo(ctx context.Context, voters []raft.Server) error {
 	if !h.leads() {
 		return nil
 	}
-	done := make(chan error, 1)
-	future := h.raft.LeadershipTransfer()
-	// This is not awaited, because Raft may not answer when it shuts down or its store hangs.
-	go func() { done <- future.Error() }()
+	if len(voters) == 0 {
+		return errors.New("there is no other voter")
+	}
+	var asking sync.WaitGroup
+	defer asking.Wait()
+	preparing, cancel := context.WithTimeout(ctx, h.timeout)
+	defer cancel()
+	resume := make(chan struct{})
+	defer close(resume)
 	select {
-	case err := <-done:
-		return err
-	case <-ctx.Done():
-		return ctx.Err()
+	case h.pauses <- resume:
+	case <-preparing.Done():
+		return h.failed("the last write has not finished")
+	}
+	complete := make(chan raft.Server, len(voters))
+	for _, v := range voters {
+		asking.Go(func() {
+			if poll(preparing, func() bool { return !h.leads() || h.hasAll(preparing, v) }) {
+				complete <- v
+			}
+		})
+	}
+	select {
+	case next := <-complete:
+		electing, cancel := context.WithTimeout(ctx, h.timeout)
+		defer cancel()
+		if h.leads() {
+			h.nominate(electing, next)
+		}
+		poll(electing, func() bool { return !h.leads() })
+		return h.failed(fmt.Sprintf("node %s was not elected in time", next.ID))
+	case <-preparing.Done():
+		return h.failed("no other voter has caught up in time")
 	}
 }
 
-// abandonTimeout limits how long a failing node tries to leave its cluster in order.
-const abandonTimeout = time.Second
+// failed returns why as an error if this node is still the leader, and otherwise nil.
+func (h *handover) failed(why string) error {
+	if !h.leads() {
+		return nil
+	}
+	return errors.New(why)
+}
 
-// yield tells the voter with the longest log to stand for election at once. This is also the last step of a normal
-// leadership transfer (Ongaro's thesis, 3.10). Raft's own transfer needs the leader's main loop, which hangs if its
-// log does. This is safe: the voter wins only if its log is as complete as a majority's.
-func (h *handover) yield() {
-	conf, err := configuration(h.raft)
-	if err != nil {
-		return
+// hasAll reports whether the leader's whole log is committed, and the voter has it.
+func (h *handover) hasAll(ctx context.Context, voter raft.Server) bool {
+	theirs := h.survey.ask(ctx, []raft.Server{voter})[0].status
+	last := h.raft.LastIndex()
+	return theirs != nil && theirs.Term == h.raft.CurrentTerm() && theirs.LastIndex >= last && h.raft.CommitIndex() >= last
+}
+
+// poll returns true as soon as so does, or false when ctx ends.
+func poll(ctx context.Context, so func() bool) bool {
+	for !so() {
+		select {
+		case <-time.After(lookEvery):
+		case <-ctx.Done():
+			return false
+		}
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), abandonTimeout/2)
-	defer cancel()
-	others := slices.DeleteFunc(slices.Clone(conf.Servers), func(s raft.Server) bool { return s.ID == h.self || s.Suffrage != raft.Voter })
-	next := h.successor(ctx, others)
-	if next == nil {
-		return
-	}
+	return true
+}
+
+// nominate tells a voter to stand for election at once. It returns when the voter has answered, or when ctx ends.
+func (h *handover) nominate(ctx context.Context, next raft.Server) {
 	header := raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(h.self), Addr: h.transport.EncodePeer(h.self, h.transport.LocalAddr())}
 	sent := make(chan struct{})
-	go func() {
+	go func() { // this is not awaited, because only the transport's own timeout ends the call
 		defer close(sent)
 		_ = h.transport.TimeoutNow(next.ID, next.Address, &raft.TimeoutNowRequest{RPCHeader: header}, &raft.TimeoutNowResponse{})
 	}()
 	select {
 	case <-sent:
 	case <-ctx.Done():
+	}
+}
+
+// abandonTimeout limits how long a failing node tries to leave its cluster in order.
+const abandonTimeout = time.Second
+
+// yield nominates the voter with the longest log. Unlike a transfer, it does not wait for this node's log, which may hang.
+func (h *handover) yield() {
+	ctx, cancel := context.WithTimeout(context.Background(), abandonTimeout/2)
+	defer cancel()
+	if next := h.successor(ctx, h.others()); next != nil {
+		h.nominate(ctx, *next)
 	}
 }
 

@@ -19,6 +19,7 @@ import (
 	"github.com/runlog/runlog/raftlog/snapshot"
 	"github.com/runlog/runlog/raftlog/startup"
 	"github.com/runlog/runlog/raftlog/transport"
+	"github.com/runlog/runlog/raftlog/trimming"
 )
 
 // Node is one node of the cluster. All methods can be called from any goroutine.
@@ -36,6 +37,7 @@ type Node struct {
 	stores    *logstore.Stores
 	snapshots *snapshot.Store
 	guard     *guard.Log
+	log       *trimming.Log // the guard, as Raft uses it
 	network   Network
 	early     *transport.Early
 	matching  *transport.Matching // nil: the transport is used without it and without early
@@ -165,6 +167,7 @@ func (n *Node) openFiles() (err error) {
 		log = n.cfg.WrapLogStore(log)
 	}
 	n.guard = guard.NewLog(log, n.cfg.SnapshotBytes, n.metrics.storeLogs, n.failStop)
+	n.log = trimming.NewLog(n.guard)
 	n.snapshots, err = snapshot.Open(filepath.Join(dir, "snapshots"), n.logger)
 	return err
 }
@@ -193,10 +196,13 @@ func (n *Node) startRaft(onLease func(uint64, []leaseView)) error {
 		n.early = transport.NewEarly(full, n.commitIndex)
 		n.guard.Writing = n.early.Writing
 		n.matching = transport.NewMatching(n.early, n.guard, n.snapshots.Latest)
-		t = n.matching
+		t = transport.NewHeartbeats(n.matching, n.stores.Votes.StoredTerm)
 	}
-	stable := guard.NewVotes(n.stores.Votes, n.failStop)
-	n.raft, err = raft.NewRaft(rc, fsm, n.guard, stable, n.snapshots, t)
+	var votes raft.StableStore = n.stores.Votes
+	if n.cfg.WrapVotes != nil {
+		votes = n.cfg.WrapVotes(votes)
+	}
+	n.raft, err = raft.NewRaft(rc, fsm, n.log, guard.NewVotes(votes, n.failStop), n.snapshots, t)
 	n.guard.Growth.CountReads(false)
 	if err != nil {
 		return fmt.Errorf("start raft: %w", errors.Join(err, fsm.failed))

@@ -12,9 +12,11 @@ import (
 // makeParts makes the parts of the node after Raft has started. It returns the loops to start when the node is open.
 // changes and ends already get the changes of leases.
 func (n *Node) makeParts(changes *changes, ends *endReport) (loops []func(context.Context)) {
-	cfg, queue := &n.cfg, newQueue()
+	cfg, queue, pauses := &n.cfg, newQueue(), make(chan (<-chan struct{}))
 
-	n.handover = &handover{self: n.id, raft: n.raft, transport: n.network.Raft(), survey: n.survey, early: n.early}
+	n.handover = &handover{
+		self: n.id, raft: n.raft, transport: n.network.Raft(), survey: n.survey, early: n.early, pauses: pauses, timeout: cfg.ElectionTimeout,
+	}
 	n.leadership = &leadership{
 		self: n.id, raft: n.raft, state: n.state, level: n.greeter.firstLevel, wallClock: cfg.WallClock,
 		ends: ends, ending: n.ending, metrics: n.metrics, logger: n.logger,
@@ -31,11 +33,11 @@ func (n *Node) makeParts(changes *changes, ends *endReport) (loops []func(contex
 	expiry := &expiry{leadership: n.leadership, state: n.state, queue: queue, abort: n.abort, metrics: n.metrics, logger: n.logger}
 
 	n.space = &space{
-		ending: n.ending, raft: n.raft, leadership: n.leadership, survey: n.survey, disk: cfg.disk, logger: n.logger,
+		raft: n.raft, leadership: n.leadership, handover: n.handover, survey: n.survey, disk: cfg.disk, logger: n.logger,
 		low: make(chan struct{}, 1),
 	}
 	compactor := &compactor{
-		raft: n.raft, growth: &n.guard.Growth, diskLow: n.space.low,
+		raft: n.raft, log: n.log, growth: &n.guard.Growth, survey: n.survey, disk: cfg.disk, diskLow: n.space.low,
 		snapshotBytes: cfg.SnapshotBytes, trailingBytes: cfg.TrailingBytes, logger: n.logger,
 	}
 	n.comparison = &comparison{
@@ -46,7 +48,7 @@ func (n *Node) makeParts(changes *changes, ends *endReport) (loops []func(contex
 	n.committer = &committer{
 		ending: n.ending, raft: n.raft, leadership: n.leadership, lessor: n.lessor, proposals: n.proposals, state: n.state,
 		noSpace: &n.space.short, fatal: n.failure.fatal, metrics: n.metrics, doubts: doubts{logger: n.logger}, holdFor: cfg.HoldFor, electionTimeout: cfg.ElectionTimeout,
-		admission: admission{maxCommands: int64(cfg.MaxPending), maxBytes: int64(cfg.MaxPendingBytes)}, queue: queue,
+		admission: admission{maxCommands: int64(cfg.MaxPending), maxBytes: int64(cfg.MaxPendingBytes)}, queue: queue, pauses: pauses,
 	}
 	n.membership = &membership{
 		ending: n.ending, self: n.id, address: n.network.Raft().LocalAddr(), tcp: cfg.Network == nil, raft: n.raft, state: n.state,

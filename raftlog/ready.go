@@ -22,8 +22,9 @@ const readyLag = 1000
 // have caught up with that leader's term, the disk must not be full, and the store must not have failed. Ready asks
 // no other node and does not wait.
 func (n *Node) Ready() []Check {
+	following := n.matching == nil || n.matching.Progress.Following()
 	return []Check{
-		n.leadership.check(), caughtUpCheck(n.Status(), n.state.LeaderTerm()), diskCheck(&n.cfg),
+		n.leadership.check(), caughtUpCheck(n.Status(), n.state.LeaderTerm(), following), diskCheck(&n.cfg),
 		n.failure.check(n.cfg.LogStore), memberCheck(n.raft, n.cfg.NodeID), n.comparison.check(),
 	}
 }
@@ -43,12 +44,13 @@ func memberCheck(r *raft.Raft, self string) Check {
 
 // caughtUpCheck requires that the LeaderStart of the present leader is applied. started is the term of the last
 // applied one. A follower learns the commit index only from its leader. So right after a restart, a lag of zero means
-// nothing.
-func caughtUpCheck(s Status, started uint64) Check {
-	return Check{
-		"caughtUp", started == s.Term && s.Lag <= readyLag,
-		fmt.Sprintf("applied %d of %d, term %d of %d", s.Applied, s.Commit, started, s.Term),
+// nothing. The same holds while the follower waits for a snapshot, and so is not following the leader's log.
+func caughtUpCheck(s Status, started uint64, following bool) Check {
+	detail := fmt.Sprintf("applied %d of %d, term %d of %d", s.Applied, s.Commit, started, s.Term)
+	if s.Role != RoleLeader && !following {
+		return Check{"caughtUp", false, detail + ", and no leader sends its log"}
 	}
+	return Check{"caughtUp", started == s.Term && s.Lag <= readyLag, detail}
 }
 
 // diskCheck succeeds while the disk is low, because the node still does all its work. If the disks of all nodes fill

@@ -23,7 +23,7 @@ import (
 func (c *cluster) mend(ctx context.Context, i int) error {
 	n := c.nodes[i]
 	network := c.fabric.Join(raft.ServerAddress(n.id))
-	network.Peers().Close() // the node does not listen during the repair
+	network.Close() // the node does not listen during the repair
 	dir := filepath.Join(c.dir, n.id)
 	lenders := newLenders(dir, 0, network.DialPeer)
 	defer lenders.Close()

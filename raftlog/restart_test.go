@@ -144,6 +144,7 @@ func TestSnapshotInstall(t *testing.T) {
 			c.settle()
 			c.kill(away)
 			c.proposeBig(t, via, 20, 320)
+			time.Sleep(2 * lostAfter)
 			lead := c.nodes[c.leader()]
 			if first, err := lead.guard.FirstIndex(); err != nil || first < 50 {
 				t.Fatalf("the leader's log begins at %d, %v", first, err)

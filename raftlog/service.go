@@ -68,7 +68,7 @@ func (s *service) Transfer(_ *Empty, _ *Empty) error {
 	if s.tenure() == nil {
 		return errors.New("not the leader")
 	}
-	return s.n.raft.LeadershipTransfer().Error()
+	return s.n.handover.transfer(context.Background())
 }
 
 // Traced says that these events were written by a request that belongs to a trace. It is not stored: only nodes that run

@@ -31,9 +31,9 @@ type memberSpace struct {
 // enough space, the leader rejects commands that make the log grow (ErrNoSpace), before the first disk is full. If
 // only this node lacks space, it gives leadership to a node that has enough.
 type space struct {
-	ending
 	raft       *raft.Raft
 	leadership *leadership
+	handover   *handover
 	survey     *survey
 	disk       func() diskspace.Reading // this node's
 	logger     *slog.Logger
@@ -61,7 +61,7 @@ func (s *space) run(ctx context.Context) {
 		} else if to := s.weigh(ctx, heard); to != nil && time.Since(yielded) >= yieldEvery {
 			yielded = time.Now()
 			s.logger.Warn("this leader's disk is low: transferring leadership", "to", string(to.ID))
-			if err := s.await(ctx, s.raft.LeadershipTransferToServer(to.ID, to.Address)); err != nil {
+			if err := s.handover.transferTo(ctx, []raft.Server{*to}); err != nil {
 				s.logger.Warn("cannot transfer leadership", "to", string(to.ID), "error", err)
 			}
 		}

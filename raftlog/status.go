@@ -97,6 +97,9 @@ func (n *Node) Status() Status {
 	default:
 		s.Role = RoleFollower
 	}
+	if n.matching != nil {
+		s.Commit = max(s.Commit, n.matching.Progress.Committed())
+	}
 	if s.Commit > s.Applied {
 		s.Lag = s.Commit - s.Applied
 	}

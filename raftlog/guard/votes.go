@@ -13,7 +13,7 @@ import (
 // the process or does not vote.
 type Votes struct {
 	raft.StableStore
-	deadline *watchdog.Timer // Raft writes from one goroutine
+	deadline *watchdog.Timer // only Raft's main loop writes: see transport.Heartbeats
 }
 
 // NewVotes returns a guard of inner. fail is the same as for [NewLog].

@@ -31,6 +31,8 @@ func Dial(security Security) func(context.Context, raft.ServerAddress) (net.Conn
 type dialer struct {
 	ip     netip.Addr // invalid: the system chooses
 	shield *shield    // nil: connections are plain
+	// connect opens a connection. nil: it uses TCP.
+	connect func(ctx context.Context, addr string) (net.Conn, error)
 }
 
 // dialerFrom returns the dialer of a node that listens on host:port.
@@ -59,8 +61,12 @@ func (f dialer) source(addr string) net.Addr {
 func (f dialer) dial(ctx context.Context, addr string, kind byte) (net.Conn, error) {
 	ctx, cancel := context.WithTimeout(ctx, dialTimeout)
 	defer cancel()
-	d := net.Dialer{LocalAddr: f.source(addr)}
-	connect := func() (net.Conn, error) { return d.DialContext(ctx, "tcp", addr) }
+	connect := func() (net.Conn, error) {
+		if f.connect != nil {
+			return f.connect(ctx, addr)
+		}
+		return (&net.Dialer{LocalAddr: f.source(addr)}).DialContext(ctx, "tcp", addr)
+	}
 	var c net.Conn
 	var err error
 	if f.shield == nil {

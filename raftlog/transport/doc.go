@@ -2,8 +2,9 @@
 // and the connections of the internal RPC.
 //
 // As with Raft's own transport, a message either arrives or fails. The package does not know who the other nodes are: a
-// [Handshake] checks this. It works around two faults of hashicorp/raft (docs/adr/0058-following-on-a-snapshot.md):
+// [Handshake] checks this. It works around faults of hashicorp/raft (docs/explanation/workarounds.md):
 //
+//   - Heartbeats change Raft's state only in its main loop ([Heartbeats]).
 //   - A pipeline whose answers nobody reads any more ends.
 //   - Entries that follow a snapshot are accepted ([Matching]).
 //

@@ -22,6 +22,9 @@ import (
 // named entry, and this can come from a former leader that no majority followed.
 type Matching struct {
 	Full
+	// Progress has the leader's commit index before it is lowered.
+	Progress Progress
+
 	log      firstIndexer
 	snapshot func() uint64 // returns the index of the newest snapshot
 
@@ -55,17 +58,26 @@ func (m *Matching) forward() {
 	for {
 		select {
 		case rpc := <-m.Full.Consumer():
+			m.Progress.note(rpc.Command)
 			if a, ok := rpc.Command.(*raft.AppendEntriesRequest); ok {
 				rpc.Command = m.match(whole(a))
 			}
-			select {
-			case m.rpcs <- rpc:
-			case <-m.stopped:
+			if !m.pass(rpc) {
 				return
 			}
 		case <-m.stopped:
 			return
 		}
+	}
+}
+
+// pass gives a message to Raft's main loop. It returns false if the transport stops before.
+func (m *Matching) pass(rpc raft.RPC) bool {
+	select {
+	case m.rpcs <- rpc:
+		return true
+	case <-m.stopped:
+		return false
 	}
 }
 

@@ -55,11 +55,8 @@ func Listen(addr, advertised string, hands Handshake, security Security, logger 
 	if err != nil {
 		return nil, fmt.Errorf("listen for raft: %w", err)
 	}
-	t := &TCP{
-		listener: l, hands: hands, from: dialerFrom(addr), shield: newShield(security), logger: logger,
-		stop: make(chan struct{}), conns: make(map[net.Conn]struct{}),
-	}
-	t.from.shield = t.shield
+	from := dialerFrom(addr)
+	from.shield = newShield(security)
 	// Other nodes get the address as it was given, because a name stays right if its address changes.
 	local := tcpAddr(addr)
 	if _, port, err := net.SplitHostPort(addr); err == nil && port == "0" {
@@ -68,7 +65,21 @@ func Listen(addr, advertised string, hands Handshake, security Security, logger 
 	if advertised != "" {
 		local = tcpAddr(advertised)
 	}
-	t.raft, t.peers = newStream(local), newStream(local)
+	return serve(l, local, from, hands, logger), nil
+}
+
+// Over is like [Listen] without TLS, but accepts connections from l and opens them with connect. So a test can run the
+// transport over connections in memory.
+func Over(l net.Listener, connect func(ctx context.Context, addr string) (net.Conn, error), hands Handshake, logger *slog.Logger) *TCP {
+	return serve(l, l.Addr(), dialer{connect: connect}, hands, logger)
+}
+
+// serve starts the transport. local is the address that the other nodes get.
+func serve(l net.Listener, local net.Addr, from dialer, hands Handshake, logger *slog.Logger) *TCP {
+	t := &TCP{
+		listener: l, raft: newStream(local), peers: newStream(local), hands: hands, from: from, shield: from.shield, logger: logger,
+		stop: make(chan struct{}), conns: make(map[net.Conn]struct{}),
+	}
 	t.transport = transport{raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{
 		Stream: raftStream{t.raft, hands, t.from}, MaxPool: 3, Timeout: raftIOTimeout, Logger: telemetry.Logger(logger.With("component", "raft-net")),
 	})}
@@ -76,7 +87,7 @@ func Listen(addr, advertised string, hands Handshake, security Security, logger 
 	if t.shield != nil {
 		t.running.Go(func() { t.shield.run(t.stop) })
 	}
-	return t, nil
+	return t
 }
 
 // Raft returns raft's transport.

@@ -3,137 +3,116 @@ package fabric
 import (
 	"context"
 	"errors"
+	"log/slog"
 	"net"
 	"sync"
-	"time"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/runlog/runlog/raftlog/transport"
 )
 
 // Fabric is a set of nodes and the links between them. The zero value is not usable; see [New].
 type Fabric struct {
 	mu    sync.Mutex
-	nodes map[raft.ServerAddress]*Network
-	cut   map[[2]raft.ServerAddress]bool
+	nodes map[raft.ServerAddress]*listener
+	cut   map[link]bool
+	conns map[link][]net.Conn // one end of each connection since the link was last cut
 }
+
+// link is a pair of nodes, in the order of their addresses.
+type link [2]raft.ServerAddress
+
+func between(a, b raft.ServerAddress) link { return link{min(a, b), max(a, b)} }
 
 // New returns a fabric without nodes. All links work.
 func New() *Fabric {
-	return &Fabric{nodes: map[raft.ServerAddress]*Network{}, cut: map[[2]raft.ServerAddress]bool{}}
+	return &Fabric{nodes: map[raft.ServerAddress]*listener{}, cut: map[link]bool{}, conns: map[link][]net.Conn{}}
 }
 
-// Network is one node's connection to a fabric. It implements raftlog.Network.
-type Network struct {
-	transport *raft.InmemTransport
-	peers     *listener
-	fabric    *Fabric
-	addr      raft.ServerAddress
-
-	mu    sync.Mutex
-	conns map[net.Conn]raft.ServerAddress // connections that this node opened, with the address of the other node
-}
-
-// Join adds a node. It replaces an earlier node with the same address.
-func (f *Fabric) Join(a raft.ServerAddress) *Network {
-	_, tr := raft.NewInmemTransportWithTimeout(a, 500*time.Millisecond)
-	n := &Network{transport: tr, peers: newListener(string(a)), fabric: f, addr: a, conns: map[net.Conn]raft.ServerAddress{}}
+// Join adds a node, and returns its network. It replaces an earlier node with the same address.
+func (f *Fabric) Join(addr raft.ServerAddress) *transport.TCP {
+	l := newListener(string(addr))
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	f.nodes[a] = n
-	for other := range f.nodes {
-		f.link(other, a)
+	f.nodes[addr] = l
+	connect := func(ctx context.Context, to string) (net.Conn, error) {
+		return f.connect(ctx, addr, raft.ServerAddress(to))
 	}
-	return n
+	return transport.Over(l, connect, trusting{}, slog.New(slog.DiscardHandler))
 }
 
-// link connects or disconnects the transports of two nodes according to f.cut. The caller must hold f.mu.
-func (f *Fabric) link(a, b raft.ServerAddress) {
-	x, y := f.nodes[a], f.nodes[b]
-	if a == b || x == nil || y == nil {
-		return
-	}
-	if f.cut[[2]raft.ServerAddress{a, b}] {
-		x.transport.Disconnect(b)
-		y.transport.Disconnect(a)
-		x.hangUp(b)
-		y.hangUp(a)
-		return
-	}
-	x.transport.Connect(b, y.transport)
-	y.transport.Connect(a, x.transport)
-}
+// trusting is a handshake that accepts every node.
+type trusting struct{}
 
-// Isolate cuts all links of a node. [Fabric.Heal] restores them.
-func (f *Fabric) Isolate(addr raft.ServerAddress) { f.setCut(addr, true) }
+func (trusting) Open(net.Conn) error   { return nil }
+func (trusting) Accept(net.Conn) error { return nil }
 
-// Heal restores all links of a node.
-func (f *Fabric) Heal(addr raft.ServerAddress) { f.setCut(addr, false) }
-
-func (f *Fabric) setCut(x raft.ServerAddress, cut bool) {
+// connect opens a connection between two nodes.
+func (f *Fabric) connect(ctx context.Context, from, to raft.ServerAddress) (net.Conn, error) {
 	f.mu.Lock()
-	defer f.mu.Unlock()
-	for a := range f.nodes {
-		f.cut[[2]raft.ServerAddress{a, x}] = cut
-		f.cut[[2]raft.ServerAddress{x, a}] = cut
-		f.link(a, x)
-	}
-}
-
-// Isolated reports whether every link of a node is cut.
-func (f *Fabric) Isolated(a raft.ServerAddress) bool {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	for b := range f.nodes {
-		if b != a && !f.cut[[2]raft.ServerAddress{a, b}] {
-			return false
-		}
-	}
-	return true
-}
-
-// Raft returns the transport for the Raft library.
-func (n *Network) Raft() raft.Transport { return n.transport }
-
-// Peers returns the listener for connections from other nodes.
-func (n *Network) Peers() net.Listener { return n.peers }
-
-// Close disconnects the node.
-func (n *Network) Close() error {
-	n.peers.Close()
-	return n.transport.Close()
-}
-
-func (n *Network) hangUp(peer raft.ServerAddress) {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	for c, a := range n.conns {
-		if a == peer {
-			c.Close()
-			delete(n.conns, c)
-		}
-	}
-}
-
-// DialPeer opens a connection for the internal RPC.
-func (n *Network) DialPeer(ctx context.Context, addr raft.ServerAddress) (net.Conn, error) {
-	n.fabric.mu.Lock()
-	to, cut := n.fabric.nodes[addr], n.fabric.cut[[2]raft.ServerAddress{n.addr, addr}]
-	n.fabric.mu.Unlock()
-	if to == nil || cut {
+	l, over := f.nodes[to], between(from, to)
+	if l == nil || f.cut[over] {
+		f.mu.Unlock()
 		return nil, errors.New("no route")
 	}
 	here, there := net.Pipe()
-	n.mu.Lock()
-	n.conns[here] = addr
-	n.mu.Unlock()
+	f.conns[over] = append(f.conns[over], here)
+	f.mu.Unlock()
 	select {
-	case to.peers.conns <- there:
+	case l.conns <- there:
 		return here, nil
-	case <-to.peers.closed:
+	case <-l.closed:
 		return nil, net.ErrClosed
 	case <-ctx.Done():
 		return nil, ctx.Err()
 	}
+}
+
+// Cut cuts the link between two nodes, and closes its connections. [Fabric.Heal] of one of them restores it.
+func (f *Fabric) Cut(a, b raft.ServerAddress) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.sever(between(a, b))
+}
+
+// sever cuts a link. The caller holds f.mu.
+func (f *Fabric) sever(l link) {
+	f.cut[l] = true
+	for _, c := range f.conns[l] {
+		c.Close()
+	}
+	delete(f.conns, l)
+}
+
+// Isolate cuts all links of a node. [Fabric.Heal] restores them.
+func (f *Fabric) Isolate(addr raft.ServerAddress) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	for other := range f.nodes {
+		f.sever(between(addr, other))
+	}
+}
+
+// Heal restores all links of a node.
+func (f *Fabric) Heal(addr raft.ServerAddress) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	for other := range f.nodes {
+		delete(f.cut, between(addr, other))
+	}
+}
+
+// Isolated reports whether every link of a node is cut.
+func (f *Fabric) Isolated(addr raft.ServerAddress) bool {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	for other := range f.nodes {
+		if other != addr && !f.cut[between(addr, other)] {
+			return false
+		}
+	}
+	return true
 }
 
 // listener accepts the connections that other nodes open.

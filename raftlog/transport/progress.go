@@ -1,0 +1,47 @@
+package transport
+
+import (
+	"sync"
+	"time"
+
+	"github.com/hashicorp/raft"
+)
+
+// Progress is what a follower knows about its leader's log. Raft cannot say how far a follower is behind: its commit
+// index is never beyond its own log, and heartbeats carry none. The methods can be called from any goroutine.
+type Progress struct {
+	mu        sync.Mutex
+	committed uint64
+	at        time.Time // of the last message about the log. Zero: there was none, or a snapshot came after it
+}
+
+// note looks at a message from another node.
+func (p *Progress) note(command any) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	switch c := command.(type) {
+	case *raft.AppendEntriesRequest:
+		p.committed, p.at = max(p.committed, c.LeaderCommitIndex), time.Now()
+	case *raft.InstallSnapshotRequest:
+		p.committed, p.at = max(p.committed, c.LastLogIndex), time.Time{}
+	}
+}
+
+// Committed returns the highest index that a leader has called committed.
+func (p *Progress) Committed() uint64 {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.committed
+}
+
+// followWithin is how old the last message about the log can be. A leader sends one every [repeatEvery], unless the
+// follower is still writing the last one. A write can take three seconds.
+const followWithin = 5 * time.Second
+
+// Following reports whether the leader sends its log. It does not while it prepares or sends a snapshot, although its
+// heartbeats continue.
+func (p *Progress) Following() bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return !p.at.IsZero() && time.Since(p.at) < followWithin
+}

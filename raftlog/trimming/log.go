@@ -1,0 +1,120 @@
+// Package trimming stands between Raft and its log, and decides which entries the log loses, and when.
+package trimming
+
+import (
+	"errors"
+	"sync"
+	"sync/atomic"
+
+	"github.com/hashicorp/raft"
+)
+
+// Log is a log store that removes old entries only when [Log.Trim] is called. Raft would remove them after each
+// snapshot, even if a follower still needs them.
+//
+// Log also lets a received snapshot replace all entries. Raft would keep some of them in a store that allows gaps. They
+// may never have been committed, and as a leader, the node would send them to others.
+type Log struct {
+	raft.LogStore
+	released chan struct{}
+	// replaced is the last index of a log that was removed completely, until the next entry is stored. 0: none.
+	replaced atomic.Uint64
+
+	mu      sync.Mutex // held while entries are removed
+	upTo    uint64     // Raft needs no entry up to this index. 0: Trim has nothing to do
+	stopped bool
+}
+
+// NewLog wraps a log store. The store must report its errors itself: [Log.Trim] does not.
+func NewLog(store raft.LogStore) *Log {
+	return &Log{LogStore: store, released: make(chan struct{}, 1)}
+}
+
+// IsMonotonic implements raft.MonotonicLogStore. It makes Raft empty the log when it has received a snapshot.
+func (l *Log) IsMonotonic() bool { return true }
+
+// DeleteRange implements raft.LogStore. It removes the end of the log, or all of it, at once. The beginning is only
+// released.
+func (l *Log) DeleteRange(lo, hi uint64) error {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	first, err := l.FirstIndex()
+	last, lastErr := l.LastIndex()
+	if err = errors.Join(err, lastErr); err != nil {
+		return err
+	}
+	if hi < last {
+		l.upTo = max(l.upTo, hi)
+		select {
+		case l.released <- struct{}{}:
+		default:
+		}
+		return nil
+	}
+	if lo <= first {
+		l.replaced.Store(last)
+	}
+	return l.LogStore.DeleteRange(lo, hi)
+}
+
+// Released gets a signal when there is something for [Log.Trim].
+func (l *Log) Released() <-chan struct{} { return l.released }
+
+// Trim removes the released entries before the index that needed returns. It calls needed only if there are released
+// entries. It reports whether none are left.
+func (l *Log) Trim(needed func() uint64) (done bool) {
+	l.mu.Lock()
+	idle := l.upTo == 0
+	l.mu.Unlock()
+	if idle {
+		return true
+	}
+	keep := needed()
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.stopped {
+		return true
+	}
+	first, err := l.FirstIndex()
+	if err != nil {
+		return false
+	}
+	if first > 0 && first < keep && first <= l.upTo && l.LogStore.DeleteRange(first, min(l.upTo, keep-1)) != nil {
+		return false
+	}
+	if first == 0 || l.upTo < max(first, keep) {
+		l.upTo = 0
+	}
+	return l.upTo == 0
+}
+
+// Stop returns when [Log.Trim] does not use the store any more. Then the store can be closed.
+func (l *Log) Stop() {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.stopped = true
+}
+
+// StoreLogs implements raft.LogStore.
+func (l *Log) StoreLogs(logs []*raft.Log) error {
+	l.replaced.Store(0)
+	return l.LogStore.StoreLogs(logs)
+}
+
+// StoreLog implements raft.LogStore.
+func (l *Log) StoreLog(entry *raft.Log) error { return l.StoreLogs([]*raft.Log{entry}) }
+
+// GetLog implements raft.LogStore.
+//
+// Raft still remembers the end of a log that a snapshot has replaced. If that log was longer than the snapshot, Raft
+// compares the leader's next entries with entries that are gone. It rejects them, and gets the snapshot again, for ever
+// (hashicorp/raft#697). So such an entry is returned with term 0. No leader has this term: Raft sees a conflict, and
+// takes the leader's entries.
+func (l *Log) GetLog(index uint64, entry *raft.Log) error {
+	err := l.LogStore.GetLog(index, entry)
+	if errors.Is(err, raft.ErrLogNotFound) && index <= l.replaced.Load() {
+		*entry = raft.Log{Index: index, Type: raft.LogNoop}
+		return nil
+	}
+	return err
+}
