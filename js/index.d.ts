@@ -3,7 +3,7 @@ export type AgentEvent = { type: string };
 
 /**
  * A request that was rejected and that need not be repeated. `code` is from the table of problems in
- * docs/reference/http.md, or `unreachable`, `cancelled` or `released`.
+ * docs/reference/http.md, or `unreachable`, `cancelled`, `released` or `too_many_takeovers`.
  */
 export declare class RunlogError extends Error {
   constructor(code: string, message: string, details?: { problem?: Record<string, any>; cause?: unknown });
@@ -14,6 +14,12 @@ export declare class RunlogError extends Error {
   readonly problem?: Record<string, any>;
 }
 
+/** The function of a step has thrown. The message is the same on each host. Only the host where it threw has the `cause`. */
+export declare class StepFailed extends Error {}
+
+/** A host was lost in a step with `repeat: false`. Nobody knows whether the step had its effect. */
+export declare class StepInterrupted extends StepFailed {}
+
 export interface Options {
   /** The name of this process. No other process may use it. The default is a random name. */
   holder?: string;
@@ -21,6 +27,8 @@ export interface Options {
   leaseMs?: number;
   /** How long a run then waits for another host. With 0 the cluster ends it at once. Default: 60000. */
   takeoverMs?: number;
+  /** A run with steps fails after more takeovers than this in a row without a finished step. Releases do not count. Default: 5. */
+  maxTakeovers?: number;
   fetch?: typeof fetch;
   /** Headers of each request. A function is called for each request. */
   headers?: Record<string, string> | (() => Record<string, string> | Promise<Record<string, string>>);
@@ -48,7 +56,7 @@ export interface RecordOptions {
   input?: Record<string, unknown>;
   /**
    * What the source sends if the run has events of an earlier host. `replay` (the default): the run from its beginning.
-   * `continue`: only what comes after `tail`.
+   * `continue`: only what comes after `tail`. An agent that uses steps ignores it.
    */
   onTakeover?: "replay" | "continue";
   /** How long to wait if another host has the run. Default: 0. */
@@ -63,8 +71,53 @@ export interface RecordOptions {
   signal?: AbortSignal;
 }
 
-/** What a source gets if it is a function. */
-export interface RecordContext {
+export interface StepOptions {
+  /** With `false`, a step that was cut off does not run again. Default: `true`. */
+  repeat?: boolean;
+}
+
+/** Starts steps. A new host calls the agent from its start, and each finished step returns its stored result. */
+export interface StepRunner {
+  /**
+   * Calls `fn` unless the run has the result of this step. A step is found by its name, and by how often the name was used
+   * before. Steps that run at the same time need different names. The result passes through JSON, also the first time.
+   * Rejects with `StepFailed` if `fn` throws.
+   */
+  step<T>(name: string, fn: (step: Step) => T | PromiseLike<T>, options?: StepOptions): Promise<T>;
+  /**
+   * A step whose result or error is also the TOOL_CALL_RESULT of a call. If it was cut off and has `repeat: false`, the
+   * result is the text `{"status":"interrupted","reason":"host_lost"}`.
+   */
+  tool<T>(callId: string, fn: (step: Step) => T | PromiseLike<T>, options?: StepOptions): Promise<T | string>;
+}
+
+/** What the function of a step gets. Its `step` and `tool` start steps inside this one, in every runtime. */
+export interface Step extends StepRunner {
+  /** The same in each attempt. Use it as the idempotency key of an effect. */
+  readonly key: string;
+  /** Counts from 1. */
+  readonly attempt: number;
+  readonly signal: AbortSignal;
+  /** Streams the text of an assistant message. The text is withdrawn if the step fails or is cut off. */
+  text(delta: string): void;
+  /** Streams reasoning, as `text` does. */
+  reasoning(delta: string): void;
+  /** Adds a tool call to the step's message. It is stored with the result of the step, or never. */
+  toolCall(id: string, name: string, args: unknown): void;
+  /** Adds events. They are stored with the result of the step, or never. */
+  emit<E extends AgentEvent[]>(...events: E): void;
+}
+
+/** One branch of a conversation. */
+export interface History {
+  /** AG-UI messages. */
+  messages: Array<Record<string, any>>;
+  /** The questions that the runs of the branch have asked, with their answers. */
+  interrupts: ThreadInfo["interrupts"];
+}
+
+/** What an agent gets. It either uses steps, or returns events. */
+export interface RecordContext extends StepRunner {
   /** Aborts when the agent must stop: the run was cancelled, taken over, ended or given up. */
   readonly signal: AbortSignal;
   readonly runId: string;
@@ -75,6 +128,10 @@ export interface RecordContext {
   readonly takenOver: boolean;
   /** The number of events in the log. */
   readonly tail: number;
+  /** Makes the run end as `waiting`. The `input.resume` of the next run has the answer. The default reason is `input_required`. */
+  interrupt(id: string, details?: { reason?: string; message?: string; toolCallId?: string }): void;
+  /** The branch of this run, up to its question. */
+  history(): Promise<History>;
 }
 
 export interface AskOptions {
@@ -86,6 +143,8 @@ export interface AskOptions {
   /** `reject`: fail with `thread_busy` if another run of the thread is open. */
   onBusy?: "allow" | "reject";
   parentRunId?: string;
+  /** The run follows no other run of its thread. */
+  newBranch?: boolean;
   metadata?: Record<string, unknown>;
   /** How long the run waits for a host, before the cluster ends it. */
   takeoverMs?: number;
@@ -96,7 +155,7 @@ export interface AskOptions {
 export interface ServeContext extends RecordContext {
   /** What the run was created with. */
   readonly input: Record<string, any>;
-  /** The conversation up to the question, as AG-UI messages. */
+  /** The branch of the conversation up to the question, as AG-UI messages. */
   readonly messages: Array<Record<string, any>>;
 }
 
@@ -124,6 +183,8 @@ export interface Outcome {
   status: "completed" | "waiting" | "failed" | "cancelled" | "fenced" | "ended" | "released";
   /** The number of events in the log. */
   tail: number;
+  /** What an agent that uses steps has returned. */
+  result?: unknown;
   error?: unknown;
 }
 
@@ -184,6 +245,8 @@ export declare class Runlog {
    * rejects with `lease_held`, `thread_busy`, `run_ended`, `run_exists` or `unreachable`.
    */
   record<E extends AgentEvent>(source: Source<E> | Promise<Source<E>> | ((context: RecordContext) => Source<E> | Promise<Source<E>>), options?: RecordOptions): Promise<Recording>;
+  /** The same for an agent that uses steps. */
+  record(agent: (context: RecordContext) => unknown, options?: RecordOptions): Promise<Recording>;
   /**
    * Creates a run without a host, for example from a web page. A process that calls `serve` answers it. `input` is an
    * AG-UI RunAgentInput: `{ messages }` is what the user said, and `{ resume }` answers questions of the agent.
@@ -195,6 +258,8 @@ export declare class Runlog {
    * credential, or if the credential allows to answer none of these runs.
    */
   serve<E extends AgentEvent>(agent: (context: ServeContext) => Source<E> | Promise<Source<E>>, options?: ServeOptions): Promise<void>;
+  /** The same for an agent that uses steps. */
+  serve(agent: (context: ServeContext) => unknown, options?: ServeOptions): Promise<void>;
   /** Yields each event after the offset `after` once and in order, through any node. Ends with the run. */
   tail<E extends AgentEvent = AgentEvent & Record<string, any>>(runId: string, options?: { after?: number; live?: boolean; signal?: AbortSignal }): AsyncGenerator<{ offset: number; event: E }, void, void>;
   /**
@@ -211,6 +276,8 @@ export declare class Runlog {
   run(runId: string, options?: { signal?: AbortSignal }): Promise<RunInfo | null>;
   /** A conversation: its messages, the open run, and the questions that wait for an answer. */
   thread(threadId: string, options?: { signal?: AbortSignal }): Promise<ThreadInfo>;
+  /** The branch of the newest run of a conversation: without the answers that the user has replaced. */
+  history(threadId: string, options?: { signal?: AbortSignal }): Promise<History>;
   /** Requests the end of a run, wherever its host is. If the host does not end it within `withinMs`, the cluster does. */
   cancel(runId: string, options?: { reason?: string; withinMs?: number; signal?: AbortSignal }): Promise<void>;
   /**

@@ -1,13 +1,16 @@
-// runlog for JavaScript: record the events of an agent, follow a run, take over a run whose host died.
+// runlog for JavaScript: record the steps or the events of an agent, follow a run, take over a run whose host died.
 import { RunlogError, hasCode } from "./src/error.js";
+import { readBranch, readQuestion, readThread } from "./src/history.js";
 import { Leases, drop } from "./src/leases.js";
 import { Nodes, runPath, threadPath } from "./src/nodes.js";
 import { recordRun } from "./src/recording.js";
 import { serve } from "./src/serve.js";
+import { StepFailed, StepInterrupted } from "./src/steps/errors.js";
+import { Steps } from "./src/steps/steps.js";
 import { follow, tail } from "./src/tail.js";
 import { Tenant } from "./src/tenant.js";
 
-export { RunlogError };
+export { RunlogError, StepFailed, StepInterrupted };
 
 /** @typedef {import("./index.js").RecordOptions} RecordOptions */
 
@@ -21,13 +24,16 @@ export const runlog = (urls, options) => new Runlog(urls, options);
 /** Runlog is a client of a cluster. index.d.ts describes its methods. */
 export class Runlog {
   #takeoverMs;
+  #maxTakeovers;
   #closing = new AbortController();
 
   /**
    * @param {string | readonly string[]} urls
    * @param {import("./index.js").Options} [options]
    */
-  constructor(urls, { holder = `js-${crypto.randomUUID()}`, leaseMs = 15_000, takeoverMs = 60_000, tenant, ...connection } = {}) {
+  constructor(urls, { holder = `js-${crypto.randomUUID()}`, leaseMs = 15_000, takeoverMs = 60_000, maxTakeovers = 5, tenant, ...connection } = {}) {
+    if (!(maxTakeovers >= 0)) throw new TypeError("runlog: maxTakeovers must be a number that is 0 or more");
+    this.#maxTakeovers = maxTakeovers;
     this.holder = holder;
     this.#takeoverMs = takeoverMs;
     /** The parts that the other modules of this package use. */
@@ -60,9 +66,11 @@ export class Runlog {
     if (signal?.aborted) release();
     const { epoch, takenOver } = hold;
     const { runId, threadId } = this._tenant.received({ runId: hold.runId, threadId: hold.threadId });
-    const context = { signal: hold.signal, runId, threadId, epoch, takenOver, tail: hold.tail };
-    const start = () => (typeof source === "function" ? source(context) : source);
-    const done = recordRun(this._nodes, hold, start, { ...options, tenant: this._tenant }).finally(() => {
+    const steps = new Steps(this._nodes, hold, { input: options.input, maxTakeovers: this.#maxTakeovers });
+    const history = async () => this._tenant.received(await readQuestion(this._nodes, hold, options.input));
+    const context = { signal: hold.signal, runId, threadId, epoch, takenOver, tail: hold.tail, history, ...steps.context() };
+    const start = () => (typeof source === "function" ? steps.call(() => source(context)) : source);
+    const done = recordRun(this._nodes, hold, steps, start, { ...options, tenant: this._tenant }).finally(() => {
       signal?.removeEventListener("abort", release);
       drop(hold);
     });
@@ -153,6 +161,16 @@ export class Runlog {
    */
   async thread(threadId, { signal } = {}) {
     return this._tenant.received(await this._nodes.json(threadPath(this._tenant.inCluster(threadId), "?consistency=linearizable"), { signal }));
+  }
+
+  /**
+   * @param {string} threadId
+   * @param {{ signal?: AbortSignal }} [options]
+   */
+  async history(threadId, { signal } = {}) {
+    const thread = await readThread(this._nodes, this._tenant.inCluster(threadId), { signal });
+    const { messages, interrupts } = await readBranch(this._nodes, thread, { signal });
+    return this._tenant.received({ messages, interrupts });
   }
 
   /**

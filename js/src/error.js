@@ -34,7 +34,7 @@ export async function problemOf(response) {
   const text = await response.text();
   try {
     const problem = JSON.parse(text);
-    if (typeof problem.code === "string") return new RunlogError(problem.code, problem.detail ?? problem.title, { problem });
+    if (typeof problem.code === "string") return new RunlogError(problem.code, problem.detail ?? problem.title, { problem: { ...problem, status: response.status } });
   } catch {} // not JSON
   const problem = { status: response.status };
   if (response.status === 413) return new RunlogError("too_large", "a proxy rejected the request as too large", { problem });

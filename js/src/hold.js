@@ -18,6 +18,8 @@ export class Hold {
   #sequence = 0;
   /** Set while the run is sent again. @type {Alignment | undefined} */
   #alignment;
+  /** @type {Promise<unknown> | undefined} */
+  #farewell;
 
   /**
    * @param {import("./nodes.js").Nodes} nodes
@@ -49,6 +51,8 @@ export class Hold {
     this.shared = false;
     /** Whether this process has given the run up, or ended it. */
     this.over = false;
+    /** Returns the events to store when the caller gives the run up. @type {(() => string[]) | undefined} */
+    this.onRelease = undefined;
   }
 
   /** The signal aborts when the work on this run must stop. Its reason is a RunlogError. */
@@ -76,6 +80,14 @@ export class Hold {
     return this.#inOrder(() => this.#append(events));
   }
 
+  /**
+   * appendWhole writes all events in one append, or none of them.
+   * @param {string[]} events
+   */
+  appendWhole(events) {
+    return this.#inOrder(() => this.#send(events));
+  }
+
   /** flush says that the run will not be sent any further. It resolves when everything is in the log. */
   flush() {
     return this.#inOrder(async () => {
@@ -90,8 +102,20 @@ export class Hold {
    */
   async release(takeoverMs = this.takeoverMs) {
     this.over = true;
+    await (this.#farewell ??= this.#appendLast().catch(() => {})); // the release matters more
     await this.#nodes.json(runPath(this.runId, `/lease?takeoverMs=${takeoverMs}`), {
       method: "DELETE", headers: { "Run-Epoch": String(this.epoch) }, patienceMs: 5000, attemptMs: 5000,
+    });
+  }
+
+  /** appendLast stores the events of `onRelease`. It has its own producer, because the outcome of the last append may be unknown. */
+  async #appendLast() {
+    const events = hasCode(this.signal.reason, "released") ? this.onRelease?.() : undefined;
+    if (!events?.length) return;
+    const epoch = String(this.epoch);
+    await this.#nodes.json(runPath(this.runId, "/events"), {
+      method: "POST", body: `[${events.join(",")}]`, patienceMs: 5000, attemptMs: 5000,
+      headers: { "Producer-Id": `${producer}-release`, "Producer-Epoch": epoch, "Producer-Seq": "0", "Run-Epoch": epoch },
     });
   }
 
@@ -194,6 +218,7 @@ export class Hold {
 /**
  * isRefusedEvent reports whether the log refuses an event for what it says. The run itself can continue.
  * @param {unknown} error
+ * @returns {error is RunlogError}
  */
 export const isRefusedEvent = (error) => hasCode(error, "invalid_event", "too_large", "interrupt_not_pending");
 

@@ -9,10 +9,14 @@ import { pause } from "./pause.js";
  * @property {AbortSignal} [signal]
  * @property {number} [patienceMs] how long to try, over all nodes
  * @property {number} [attemptMs] how long one node may take to answer
+ * @property {(failure: RunlogError) => boolean} [repeat] which rejections mean: ask again. The default is `isTransient`
  */
 
 /** Answers that mean: ask again, maybe another node. */
 const transient = new Set([408, 429, 500, 502, 503, 504]);
+
+/** @param {RunlogError} failure */
+export const isTransient = ({ status = 0 }) => transient.has(status);
 
 /**
  * Nodes sends requests to the nodes of a cluster, one node after another, until one answers. A request may reach the
@@ -70,7 +74,7 @@ export class Nodes {
    * @param {(response: Response, attempt: Attempt) => T | Promise<T>} use
    * @returns {Promise<T>}
    */
-  async send(path, { body, patienceMs = 60_000, attemptMs = timeFor(body?.length ?? 0), signal, headers, ...init }, use) {
+  async send(path, { body, patienceMs = 60_000, attemptMs = timeFor(body?.length ?? 0), repeat = isTransient, signal, headers, ...init }, use) {
     const deadline = Date.now() + patienceMs;
     let renewed = false;
     for (let failures = 0; ; ) {
@@ -93,7 +97,7 @@ export class Nodes {
           this.#forget(access);
           continue;
         }
-        if (!transient.has(response.status)) throw failure;
+        if (!repeat(failure)) throw failure;
         waitMs = 1000 * Number(response.headers.get("Retry-After"));
       } catch (error) {
         signal?.throwIfAborted();

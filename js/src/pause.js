@@ -16,3 +16,19 @@ export function pause(ms, signal) {
     signal?.addEventListener("abort", end, { once: true });
   });
 }
+
+/**
+ * unlessAborted settles as a promise does, but rejects at once when the signal aborts.
+ * @template T
+ * @param {Promise<T>} promise
+ * @param {AbortSignal} signal
+ * @returns {Promise<T>}
+ */
+export function unlessAborted(promise, signal) {
+  return new Promise((resolve, reject) => {
+    const abort = () => reject(signal.reason);
+    signal.addEventListener("abort", abort, { once: true });
+    if (signal.aborted) abort();
+    promise.then(resolve, reject).finally(() => signal.removeEventListener("abort", abort));
+  });
+}

@@ -1,28 +1,73 @@
 import { RunlogError, hasCode } from "./error.js";
 import { isRefusedEvent } from "./hold.js";
 import { runPath } from "./nodes.js";
-import { pause } from "./pause.js";
+import { pause, unlessAborted } from "./pause.js";
 import { Queue } from "./queue.js";
-import { iterate, oneRun } from "./source.js";
+import { isSource, iterate, oneRun } from "./source.js";
+import { errorEvent } from "./steps/ending.js";
 import { write } from "./written.js";
 
 /**
  * @typedef {import("./hold.js").Hold} Hold
  * @typedef {import("../index.js").Outcome} Outcome
+ * @typedef {{ tenant: import("./tenant.js").Tenant, input?: Record<string, unknown>, onTakeover?: "replay" | "continue" }} Options
  */
 
 /** How many events wait for the append in progress, which has at most as many. */
 const ahead = 1000;
 
 /**
- * recordRun writes what the source sends into a run, until one of them ends. It does not reject.
+ * recordRun calls an agent and writes its run, until one of them ends. It does not reject.
+ * @param {import("./nodes.js").Nodes} nodes
+ * @param {Hold} hold
+ * @param {import("./steps/steps.js").Steps} steps
+ * @param {() => any} agent returns a source of events, or uses steps
+ * @param {Options} options
+ * @returns {Promise<Outcome>}
+ */
+export async function recordRun(nodes, hold, steps, agent, options) {
+  const called = (async () => agent())();
+  try {
+    await unlessAborted(called.catch(() => {}), hold.signal);
+    if (steps.used) return await endSteps(hold, steps, called);
+  } catch (error) {
+    steps.forbid();
+    called.then((source) => iterate(source).return?.()).catch(() => {});
+    return leave(nodes, hold, error);
+  }
+  steps.forbid();
+  return recordSource(nodes, hold, () => called, options);
+}
+
+/**
+ * endSteps ends the run of an agent that uses steps, after the last of them.
+ * @param {Hold} hold
+ * @param {import("./steps/steps.js").Steps} steps
+ * @param {Promise<unknown>} called
+ * @returns {Promise<Outcome>}
+ */
+async function endSteps(hold, steps, called) {
+  try {
+    const finished = await unlessAborted(steps.finish(), hold.signal);
+    const result = await called;
+    if (isSource(result)) throw new TypeError("an agent that uses steps cannot return events. Use `step.emit`");
+    await hold.append([write(finished)]);
+    return { status: statusOf(finished), tail: hold.tail, ...(result !== undefined && { result }) };
+  } catch (error) {
+    hold.signal.throwIfAborted();
+    return fail(hold, error, errorEvent(error));
+  }
+}
+
+/**
+ * recordSource writes what a source sends into a run.
  * @param {import("./nodes.js").Nodes} nodes
  * @param {Hold} hold
  * @param {() => any} source
- * @param {{ tenant: import("./tenant.js").Tenant, input?: Record<string, unknown>, onTakeover?: "replay" | "continue" }} options
+ * @param {Options} options
  * @returns {Promise<Outcome>}
  */
-export async function recordRun(nodes, hold, source, { tenant, input, onTakeover = "replay" }) {
+async function recordSource(nodes, hold, source, { tenant, input, onTakeover = "replay" }) {
   if (onTakeover === "replay") hold.replay();
   /** @type {Queue<string>} */
   const queue = new Queue(ahead);
@@ -81,13 +126,14 @@ function statusOf(end) {
  * fail ends the run with an error of its source.
  * @param {Hold} hold
  * @param {any} error
+ * @param {object} [end] the RUN_ERROR
  * @returns {Promise<Outcome>}
  */
-async function fail(hold, error) {
+async function fail(hold, error, end) {
   const { runId, threadId } = hold;
   const code = error?.code;
-  const events = [{ type: "RUN_ERROR", message: String(error?.message || error || "the agent failed"), ...(typeof code === "string" && { code }) }];
-  if (hold.tail === 0) events.unshift(/** @type {any} */ ({ type: "RUN_STARTED", threadId, runId }));
+  const events = [end ?? { type: "RUN_ERROR", message: String(error?.message || error || "the agent failed"), ...(typeof code === "string" && { code }) }];
+  if (hold.tail === 0) events.unshift({ type: "RUN_STARTED", threadId, runId });
   await hold.append(events.map(write));
   await hold.flush();
   return { status: "failed", tail: hold.tail, error };

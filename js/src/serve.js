@@ -1,6 +1,8 @@
 import { checkServes } from "./access.js";
 import { hasCode } from "./error.js";
+import { readMessages } from "./history.js";
 import { runPath } from "./nodes.js";
+import { stepsMember } from "./steps/scope.js";
 
 /**
  * @typedef {import("./client.js").Client} Client
@@ -86,13 +88,18 @@ async function answer(log, agent, { runId, threadId }, { signal, onTakeover, onE
     const { events: [first] } = await log._nodes.json(runPath(runId, "/events?limit=1"), { signal });
     if (first?.epoch !== 0) return; // a host has created this run for itself
     const { input = {} } = first.event;
+    /** @type {import("./steps/steps.js").Steps | undefined} */
+    let steps;
     const run = await log._record(async (context) => {
-      const { messages } = await log._nodes.json(runPath(runId, "/transcript?at=1&scope=thread"), { signal: context.signal });
+      steps = /** @type {any} */ (context)[stepsMember];
+      const messages = await readMessages(log._nodes, runId, context.signal);
       return agent({ ...context, takenOver: context.tail > 1, input, messages });
     }, { runId, threadId, input, onTakeover, signal });
     const outcome = await run.done;
-    if (hasCode(outcome.error, "diverged")) await end(log, runId);
+    if (!steps?.used && hasCode(outcome.error, "diverged")) await end(log, runId);
     onEnd?.({ ...ids, ...outcome });
+    // The log does not have the text of this error, so nobody would see it.
+    if (!onEnd && steps?.used && outcome.status === "failed") console.error(`runlog: run ${ids.runId} failed:`, outcome.error);
   } catch (error) {
     if (signal?.aborted || hasCode(error, "lease_held", "run_ended", "run_deleted", "run_not_found")) return; // another process answers it
     onEnd?.({ ...ids, status: "released", tail: 0, error });

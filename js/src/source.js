@@ -10,6 +10,18 @@ export function iterate(source) {
   throw new TypeError("the source is not an iterable or a stream of AG-UI events");
 }
 
+/** The types of AG-UI events. */
+const eventType = /^((RUN|STEP|TEXT_MESSAGE|TOOL_CALL|REASONING|STATE|MESSAGES|ACTIVITY|SUBAGENT)_[A-Z_]+|CUSTOM|RAW)$/;
+
+/**
+ * isSource reports whether what an agent has returned is a source of events, and not a result.
+ * @param {any} value
+ */
+export function isSource(value) {
+  if (Array.isArray(value)) return value.length > 0 && value.every((item) => eventType.test(item?.type));
+  return Boolean(value?.[Symbol.asyncIterator] || value?.getReader || (value?.[Symbol.iterator] && value.next));
+}
+
 /**
  * readerOf iterates a web stream. The streams of some browsers are not iterable.
  * @param {ReadableStream<any>} stream

@@ -1,0 +1,72 @@
+// The history of a branch: a run and the runs that it follows. All ids are those of the cluster.
+import { hasCode } from "./error.js";
+import { isTransient, runPath, threadPath } from "./nodes.js";
+
+/**
+ * @typedef {import("./nodes.js").Nodes} Nodes
+ * @typedef {import("../index.js").History} History
+ * @typedef {import("../index.js").ThreadInfo & { runs: import("../index.js").RunInfo[] }} Thread `runs` has the newest run
+ * @typedef {History & { runIds: string[] }} Branch `runIds` begins with the oldest run
+ * @typedef {{ signal?: AbortSignal, patienceMs?: number }} Init
+ */
+
+/** Whether a node is too old to know `scope=branch`. @param {unknown} error */
+const lacksBranches = (error) => hasCode(error, "bad_request") && error.problem?.name === "scope";
+
+/**
+ * readThread returns the newest run and the interrupts of a thread.
+ * @param {Nodes} nodes
+ * @param {string} threadId
+ * @param {Init} [init]
+ * @returns {Promise<Thread>}
+ */
+export const readThread = (nodes, threadId, init) => nodes.json(threadPath(threadId, "?messages=false&limit=1&consistency=linearizable"), init);
+
+/**
+ * readBranch returns the branch of a run, by default of the newest one.
+ * @param {Nodes} nodes
+ * @param {Thread} thread
+ * @param {Init & { runId?: string, at?: number }} [options] `at`: only the events of the run before this offset
+ * @returns {Promise<Branch>}
+ */
+export async function readBranch(nodes, thread, { runId = thread.runs[0]?.runId, at, ...init } = {}) {
+  if (runId === undefined) return { messages: [], interrupts: [], runIds: [] };
+  const path = runPath(runId, `/transcript?scope=branch&consistency=linearizable${at === undefined ? "" : `&at=${at}`}`);
+  const { messages, runIds } = await nodes.json(path, { ...init, repeat: (failure) => isTransient(failure) || lacksBranches(failure) });
+  const asking = new Set(at === undefined ? runIds : runIds.slice(0, -1));
+  return { messages, runIds, interrupts: thread.interrupts.filter((interrupt) => asking.has(interrupt.runId)) };
+}
+
+/**
+ * readQuestion returns the history up to the question of a run, for its host.
+ * @param {Nodes} nodes
+ * @param {import("./hold.js").Hold} hold
+ * @param {Record<string, any>} [input] of a run whose RUN_STARTED is not in the log yet
+ * @returns {Promise<History>}
+ */
+export async function readQuestion(nodes, { runId, threadId, tail, signal }, input = {}) {
+  const init = { signal, patienceMs: Infinity };
+  const { messages, interrupts } = await readBranch(nodes, await readThread(nodes, threadId, init), { ...init, runId, at: Math.min(tail, 1) });
+  if (tail > 0) return { messages, interrupts };
+  const known = new Set(messages.map(({ id }) => id));
+  return {
+    messages: [...messages, ...(input.messages ?? []).filter((/** @type {any} */ { id }) => !known.has(id))],
+    interrupts: interrupts.map((asked) => {
+      const answer = input.resume?.find((/** @type {any} */ { interruptId }) => interruptId === asked.interruptId);
+      return answer ? { ...asked, status: answer.status, response: answer.payload, byRunId: runId } : asked;
+    }),
+  };
+}
+
+/**
+ * readMessages returns the messages up to the question of a run. An old node has no branches, and returns the thread.
+ * @param {Nodes} nodes
+ * @param {string} runId
+ * @param {AbortSignal} signal
+ * @returns {Promise<History["messages"]>}
+ */
+export async function readMessages(nodes, runId, signal) {
+  const read = (/** @type {string} */ scope) => nodes.json(runPath(runId, `/transcript?at=1&scope=${scope}`), { signal });
+  const { messages } = await read("branch").catch((error) => (lacksBranches(error) ? read("thread") : Promise.reject(error)));
+  return messages;
+}

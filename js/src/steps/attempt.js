@@ -1,0 +1,99 @@
+import { write } from "../written.js";
+import { callEvents, recordSource, withdrawal } from "./events.js";
+
+/**
+ * @typedef {import("./events.js").Kind} Kind
+ * @typedef {import("./events.js").Metadata} Metadata
+ */
+
+/** A longer delta becomes several events, so that proxies accept each append. */
+const deltaChars = 100_000;
+
+/** Attempt is one call of the function of a step. It streams the messages, and collects the other events for the record. */
+export class Attempt {
+  #outbox;
+  /** @type {Map<string, { kind: Kind, stored: boolean, metadata?: Metadata }>} */
+  #messages = new Map();
+  /** @type {string[]} */
+  #events = [];
+  #over = false;
+  /** Why the log has refused a live event. @type {unknown} */
+  refused;
+
+  /**
+   * @param {import("./outbox.js").Outbox} outbox
+   * @param {import("./scope.js").Scope} scope of the steps inside this one
+   * @param {{ id: string, key: string, attempt: number, signal: AbortSignal }} facts
+   */
+  constructor(outbox, scope, { id, ...facts }) {
+    this.#outbox = outbox;
+    /** The ids of the attempt's messages begin with it. No other attempt of any host has the same. */
+    this.id = id;
+    /** What the function of a user gets. @type {import("../../index.js").Step} */
+    this.step = {
+      ...facts,
+      ...scope.forUsers(),
+      text: (delta) => void (delta !== "" && this.say("TEXT", id, delta)),
+      reasoning: (delta) => void (delta !== "" && this.say("REASONING", `${id}-reasoning`, delta)),
+      toolCall: (toolCallId, toolCallName, args) => this.emit(...callEvents({ parentMessageId: id, toolCallId, toolCallName, args })),
+      emit: (...events) => this.emit(...events),
+    };
+  }
+
+  /**
+   * say streams a part of a message. The first part starts the message.
+   * @param {Kind} kind
+   * @param {string} messageId
+   * @param {string} delta
+   * @param {Metadata} [metadata] of the START
+   */
+  say(kind, messageId, delta, metadata) {
+    if (typeof delta !== "string") throw new TypeError(`the text of a step must be a string, not ${typeof delta}`);
+    if (this.#over) return;
+    if (!this.#messages.has(messageId)) {
+      const message = { kind, stored: false };
+      this.#messages.set(messageId, message);
+      const start = { type: `${kind}_MESSAGE_START`, messageId, role: kind === "TEXT" ? "assistant" : "reasoning", metadata };
+      this.#outbox.stream({ event: write(start), speaker: this, onStored: () => (message.stored = true) });
+    }
+    for (let at = 0; at < delta.length; at += deltaChars) {
+      this.#outbox.stream({ event: write({ type: `${kind}_MESSAGE_CONTENT`, messageId, delta: delta.slice(at, at + deltaChars) }), speaker: this });
+    }
+  }
+
+  /**
+   * endWith sets the metadata for the END of a message.
+   * @param {string} messageId
+   * @param {Metadata} metadata
+   */
+  endWith(messageId, metadata) {
+    const message = this.#messages.get(messageId);
+    if (message) message.metadata = metadata;
+  }
+
+  /**
+   * emit adds events to the append of the record.
+   * @param {any[]} events
+   */
+  emit(...events) {
+    if (events.some((event) => event?.type === "RAW" && event.source === recordSource)) throw new TypeError("emit: a step cannot emit a step record");
+    if (!this.#over) this.#events.push(...events.map(write));
+  }
+
+  /** close says that the function has ended. What it says later, for example from a timer, is dropped. */
+  close() {
+    this.#over = true;
+  }
+
+  /** kept returns the events that precede the record of a success. */
+  kept() {
+    if (this.refused) throw this.refused;
+    const ends = [...this.#messages].map(([messageId, { kind, metadata }]) => write({ type: `${kind}_MESSAGE_END`, messageId, metadata }));
+    return [...ends, ...this.#events];
+  }
+
+  /** withdrawn returns the events that precede the record of a failure. */
+  withdrawn() {
+    return [...this.#messages].filter(([, { stored }]) => stored).map(([messageId, { kind }]) => write(withdrawal(kind, messageId)));
+  }
+}

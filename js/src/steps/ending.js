@@ -1,0 +1,49 @@
+import { RunlogError } from "../error.js";
+
+/**
+ * @typedef {{ provider?: string, model?: string } & Record<string, string | number | undefined>} Usage
+ * @typedef {{ interrupt?: { id: string } & Record<string, unknown>, usage?: Usage, metadata?: Record<string, unknown> }} Note
+ */
+
+/**
+ * finishedEvent returns the RUN_FINISHED of an agent that uses steps.
+ * @param {{ runId: string, threadId: string }} run
+ * @param {Note[]} notes
+ */
+export function finishedEvent({ runId, threadId }, notes) {
+  const interrupts = [...new Map(notes.flatMap(({ interrupt }) => (interrupt ? [[interrupt.id, interrupt]] : []))).values()];
+  const usage = sums(notes.flatMap((note) => (note.usage ? [note.usage] : [])));
+  const metadata = Object.assign({}, ...notes.map((note) => note.metadata));
+  return {
+    type: "RUN_FINISHED", threadId, runId,
+    ...(interrupts.length > 0 && { outcome: { type: "interrupt", interrupts } }),
+    ...(usage.length > 0 && { usage }),
+    ...(Object.keys(metadata).length > 0 && { metadata }),
+  };
+}
+
+/**
+ * errorEvent returns the RUN_ERROR of an agent that uses steps. Readers do not get the text of an exception, because it
+ * can contain what only the host may know.
+ * @param {unknown} error
+ */
+export function errorEvent(error) {
+  const { message, code } = error instanceof RunlogError ? error : { message: "The agent failed.", code: "agent_failed" };
+  return { type: "RUN_ERROR", message, code };
+}
+
+/**
+ * sums adds the tokens up for each provider and model.
+ * @param {Usage[]} calls
+ */
+export function sums(calls) {
+  /** @type {Map<string, Record<string, any>>} */
+  const models = new Map();
+  for (const { provider, model, ...tokens } of calls) {
+    const key = JSON.stringify([provider, model]);
+    const sum = models.get(key) ?? { provider, model };
+    models.set(key, sum);
+    for (const [kind, count] of Object.entries(tokens)) if (typeof count === "number") sum[kind] = (sum[kind] ?? 0) + count;
+  }
+  return [...models.values()];
+}

@@ -1,0 +1,52 @@
+// The events that steps store. The packages for Go and Python store the same.
+
+/**
+ * @typedef {"TEXT" | "REASONING"} Kind the kind of a message
+ * @typedef {Record<string, unknown>} Metadata
+ */
+
+/** The `source` of the RAW events that are step records. */
+export const recordSource = "runlog.record";
+
+/** The result of a tool that was cut off and must not run again. */
+export const interruptedResult = '{"status":"interrupted","reason":"host_lost"}';
+
+/** @param {Record<string, unknown>} event */
+export const stepRecord = (event) => ({ type: "RAW", source: recordSource, event });
+
+/**
+ * withdrawal returns the END that removes a message or a tool call from the transcript.
+ * @param {Kind | "CALL"} kind
+ * @param {string} id
+ */
+export function withdrawal(kind, id) {
+  const metadata = { "runlog.withdrawn": true };
+  return kind === "CALL" ? { type: "TOOL_CALL_END", toolCallId: id, metadata } : { type: `${kind}_MESSAGE_END`, messageId: id, metadata };
+}
+
+/** @param {{ metadata?: Metadata }} event */
+export const isWithdrawal = ({ metadata }) => metadata?.["runlog.withdrawn"] === true;
+
+/**
+ * callEvents returns the events of a complete tool call.
+ * @param {{ parentMessageId: string, toolCallId: string, toolCallName: string, args: unknown, metadata?: Metadata }} call
+ */
+export const callEvents = ({ parentMessageId, toolCallId, toolCallName, args, metadata }) => [
+  { type: "TOOL_CALL_START", toolCallId, toolCallName, parentMessageId, metadata },
+  { type: "TOOL_CALL_ARGS", toolCallId, delta: (typeof args === "string" ? args : JSON.stringify(args)) || "{}" },
+  { type: "TOOL_CALL_END", toolCallId },
+];
+
+/**
+ * resultEvent returns the result of a call. A string is stored as it is, and every other value as JSON.
+ * @param {string} toolCallId
+ * @param {unknown} value
+ * @param {Metadata} [metadata]
+ */
+export function resultEvent(toolCallId, value, metadata) {
+  const content = typeof value === "string" ? value : jsonOf(value);
+  return { type: "TOOL_CALL_RESULT", messageId: `${toolCallId}-result`, toolCallId, role: "tool", content, metadata };
+}
+
+/** @param {unknown} value */
+export const jsonOf = (value) => JSON.stringify(value) ?? "null";

@@ -1,0 +1,65 @@
+import { isRefusedEvent } from "../hold.js";
+import { batches, checkOneAppend } from "../written.js";
+
+/**
+ * @typedef {Object} Speaker a step that streams live events
+ * @property {unknown} [refused] why the log has refused one of them. The later ones are then dropped
+ * @typedef {{ event: string, speaker: Speaker, onStored?: () => void }} Live
+ */
+
+/** Outbox writes the events of all steps of a run in order. Live events that wait together share an append. */
+export class Outbox {
+  #hold;
+  /** @type {Promise<unknown>} */
+  #last = Promise.resolve();
+  /** The live events of the last append in the line, until that append begins. @type {Live[] | undefined} */
+  #waiting;
+
+  /** @param {import("../hold.js").Hold} hold */
+  constructor(hold) {
+    this.#hold = hold;
+  }
+
+  /**
+   * stream writes an event soon.
+   * @param {Live} live
+   */
+  stream(live) {
+    if (this.#waiting) return void this.#waiting.push(live);
+    const waiting = (this.#waiting = [live]);
+    void this.#inOrder(() => {
+      if (this.#waiting === waiting) this.#waiting = undefined;
+      return this.#send(waiting);
+    });
+  }
+
+  /**
+   * store writes events in one append, after everything that came before.
+   * @param {() => string[]} events is called when the earlier events are in the log
+   */
+  store(events) {
+    this.#waiting = undefined;
+    return this.#inOrder(() => this.#hold.appendWhole(checkOneAppend(events())));
+  }
+
+  /** @param {() => Promise<void>} work */
+  #inOrder(work) {
+    const done = this.#last.then(work);
+    this.#last = done.catch(() => {}); // a refusal reaches its step, and any other error stops the hold
+    return done;
+  }
+
+  /** @param {Live[]} rest */
+  async #send(rest) {
+    while ((rest = rest.filter(({ speaker }) => !speaker.refused)).length > 0) {
+      const [batch] = batches(rest.map(({ event }) => event));
+      try {
+        await this.#hold.appendWhole(batch);
+        for (const { onStored } of rest.splice(0, batch.length)) onStored?.();
+      } catch (error) {
+        if (!isRefusedEvent(error)) throw error;
+        rest[error.problem?.index ?? 0].speaker.refused = error;
+      }
+    }
+  }
+}

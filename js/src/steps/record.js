@@ -1,0 +1,83 @@
+// The append that ends a step: the record, and the events that show it.
+import { isRefusedEvent } from "../hold.js";
+import { write } from "../written.js";
+import { StepFailed, StepInterrupted, textOf } from "./errors.js";
+import { interruptedResult, jsonOf, resultEvent, stepRecord } from "./events.js";
+
+/**
+ * @typedef {import("./attempt.js").Attempt} Attempt
+ * @typedef {import("./journal.js").Finished} Finished
+ * @typedef {import("./outbox.js").Outbox} Outbox
+ * @typedef {{ id: string, metadata?: (value: unknown) => import("./events.js").Metadata | undefined }} Call
+ * @typedef {{ name: string, call?: Call, notes?: import("./ending.js").Note[] }} Subject the step. A tool has a `call`
+ */
+
+/**
+ * storeValue stores the success of a step. It returns the value as a later host reads it.
+ * @param {Outbox} outbox
+ * @param {Subject} subject
+ * @param {Attempt} attempt
+ * @param {unknown} value
+ */
+export async function storeValue(outbox, { name, call, notes }, attempt, value) {
+  if (!call) {
+    const decoded = JSON.parse(jsonOf(value));
+    await outbox.store(() => [...attempt.kept(), write(stepRecord({ step: name, value: decoded, notes }))]);
+    return decoded;
+  }
+  const result = resultEvent(call.id, value, call.metadata?.(value));
+  const isText = typeof value === "string";
+  await outbox.store(() => [...attempt.kept(), write(result), write(stepRecord({ step: name, result: isText ? "text" : "json", notes }))]);
+  return isText ? value : JSON.parse(result.content);
+}
+
+/**
+ * storeError stores the failure of a step.
+ * @param {Outbox} outbox
+ * @param {Subject} subject
+ * @param {Attempt} attempt
+ * @param {unknown} error
+ */
+export function storeError(outbox, { name, call, notes }, attempt, error) {
+  const text = isRefusedEvent(error) ? `${error.code}: ${error.message}` : textOf(error);
+  return storeFailure(outbox, { step: name, error: text, notes }, call && resultEvent(call.id, text, { failed: true }), attempt);
+}
+
+/**
+ * storeInterruption stores that a step was cut off and does not run again.
+ * @param {Outbox} outbox
+ * @param {Subject} subject
+ */
+export function storeInterruption(outbox, { name, call }) {
+  return storeFailure(outbox, { step: name, interrupted: true }, call && resultEvent(call.id, interruptedResult, { interrupted: true }));
+}
+
+/**
+ * @param {Outbox} outbox
+ * @param {Finished} record
+ * @param {object | undefined} result
+ * @param {Attempt} [attempt]
+ * @returns {Promise<Finished>}
+ */
+async function storeFailure(outbox, record, result, attempt) {
+  try {
+    await outbox.store(() => [...(attempt?.withdrawn() ?? []), ...(result ? [write(result)] : []), write(stepRecord(record))]);
+    return record;
+  } catch (error) {
+    if (!result || !isRefusedEvent(error)) throw error;
+    return storeFailure(outbox, record, undefined, attempt); // for example, the call has a result already
+  }
+}
+
+/**
+ * outcomeOf returns the value of a record, or throws its failure.
+ * @param {Finished} record
+ * @param {Subject} subject
+ * @param {ErrorOptions} [thrown] what the function has thrown on this host
+ * @returns {any}
+ */
+export function outcomeOf({ value = null, error, interrupted }, { name, call }, thrown) {
+  if (interrupted) throw new StepInterrupted(call ? interruptedResult : `the step ${name} was cut off, and must not run again`);
+  if (typeof error === "string") throw new StepFailed(error, thrown);
+  return value;
+}

@@ -1,0 +1,33 @@
+// A host with steps. Its model never says the same twice.
+import { gate, host, options } from "./gate.js";
+
+/**
+ * @param {string} name
+ * @param {import("../index.js").Step} step
+ */
+async function model(name, step) {
+  const words = [`${name} `, crypto.randomUUID()];
+  step.reasoning(crypto.randomUUID());
+  step.text(words[0]);
+  await gate(name);
+  step.text(words[1]);
+  return words.join("");
+}
+
+await host(async (run) => {
+  await gate("called");
+  const plan = await run.step("model", async (step) => {
+    const text = await model("plan", step);
+    const ids = ["charge", "email"].map((name) => `${name}-${crypto.randomUUID()}`);
+    for (const id of ids) step.toolCall(id, id.split("-")[0], { id });
+    return { text, ids };
+  });
+  await gate("between");
+  const results = await Promise.all([
+    run.tool(plan.ids[0], async ({ key, attempt }) => (await gate("charge", { key, attempt }), { charged: crypto.randomUUID() }), { repeat: options.repeat }),
+    run.tool(plan.ids[1], async () => (await gate("email"), `"sent ${crypto.randomUUID()}"`)),
+  ]);
+  const answer = await run.step("model", (step) => model("answer", step));
+  await gate("last");
+  return [plan.text, ...results, answer];
+});

@@ -1,0 +1,263 @@
+import assert from "node:assert/strict";
+import { after, before, describe, it } from "node:test";
+import { setImmediate as later } from "node:timers/promises";
+import { StepFailed, StepInterrupted, runlog } from "../index.js";
+import { eventsOf, killHosts, recordsOf, startHost } from "./hosts.js";
+import { failingFetch, random, startCluster, until } from "./stage.js";
+
+/** @typedef {import("../index.js").RecordContext} Run */
+
+/** @type {Awaited<ReturnType<typeof startCluster>>} */
+let cluster;
+/** @type {import("../index.js").Runlog} */
+let log;
+const alive = setInterval(() => {}, 1000);
+before(async () => {
+  cluster = await startCluster();
+  log = runlog(cluster.urls);
+});
+after(async () => {
+  clearInterval(alive);
+  await killHosts();
+  await cluster.stop();
+});
+
+/**
+ * @param {string} runId
+ * @param {(run: Run, leave: () => Promise<never>) => unknown} agent `leave` releases the run on the first host
+ * @param {import("../index.js").Runlog} [client]
+ * @returns {Promise<any>}
+ */
+async function hosted(runId, agent, client = log) {
+  const release = new AbortController();
+  const leave = () => (release.abort(), /** @type {Promise<never>} */ (new Promise(() => {})));
+  return (await client.record((run) => agent(run, leave), { runId, signal: release.signal })).done;
+}
+
+/**
+ * twice runs an agent on a host that leaves, and then on a second one. It returns the outcome of the second.
+ * @param {string} runId
+ * @param {(run: Run, leave: () => unknown) => unknown} agent
+ * @param {import("../index.js").Runlog} [client]
+ */
+async function twice(runId, agent, client) {
+  assert.equal((await hosted(runId, agent, client)).status, "released");
+  return hosted(runId, (run) => agent(run, () => {}), client);
+}
+
+const records = (/** @type {string} */ runId) => recordsOf(cluster.urls[0], runId);
+const contents = async (/** @type {string} */ threadId) => (await log.history(threadId)).messages.map(({ content }) => content);
+const caught = (/** @type {Promise<unknown>} */ step) => step.then(() => assert.fail("the step has not failed"), (error) => error);
+
+describe("a step", () => {
+  it("stores the form that the other languages read, with two appends", async () => {
+    /** @type {any[][]} */
+    const appends = [];
+    const counting = runlog(cluster.urls, { fetch: (url, init) => (String(url).endsWith("/events") && appends.push(JSON.parse(String(init?.body))), fetch(url, init)) });
+    const { result } = await hosted("form", async (run) => [
+      await run.step("a/b#%", (step) => (step.toolCall("c/1", "find", { q: 1 }), { at: new Date(0), gone: undefined })),
+      await run.tool("c/1", () => run.step("inner", () => {})),
+      await run.tool("c2", () => "42"),
+    ], counting);
+    assert.deepEqual(result, [{ at: "1970-01-01T00:00:00.000Z" }, null, "42"]);
+    assert.deepEqual(appends.map((events) => events.map(({ type, event }) => event ?? type)), [
+      ["RUN_STARTED"],
+      [{ begin: "a%2Fb%23%25#1" }], ["TOOL_CALL_START", "TOOL_CALL_ARGS", "TOOL_CALL_END", { step: "a%2Fb%23%25#1", value: result[0] }],
+      [{ begin: "tool:c%2F1#1" }], [{ begin: "tool:c%2F1#1/inner#1" }], [{ step: "tool:c%2F1#1/inner#1", value: null }], ["TOOL_CALL_RESULT", { step: "tool:c%2F1#1", result: "json" }],
+      [{ begin: "tool:c2#1" }], ["TOOL_CALL_RESULT", { step: "tool:c2#1", result: "text" }],
+      ["RUN_FINISHED"],
+    ]);
+    assert.deepEqual(appends[8][0], { type: "TOOL_CALL_RESULT", messageId: "c2-result", toolCallId: "c2", role: "tool", content: "42" });
+  });
+
+  it("fails with the same text on each host, and its text is withdrawn", async () => {
+    /** @type {any[]} */
+    const errors = [];
+    const { result } = await twice("throws", async (run, leave) => {
+      errors.push(await caught(run.step("try", (step) => {
+        step.text("half");
+        step.emit({ type: "CUSTOM", name: "never", value: 1 });
+        throw new RangeError(crypto.randomUUID());
+      })));
+      errors.push(await caught(run.tool("c1", () => Promise.reject({ status: 500 }))));
+      await leave();
+      return run.step("try", (step) => (step.text("whole"), step.attempt));
+    });
+    assert.ok(errors.every((error) => error instanceof StepFailed));
+    assert.deepEqual(errors.map(({ message }) => message), [String(errors[0].cause), '{"status":500}', errors[0].message, '{"status":500}']);
+    assert.deepEqual([result, await contents("throws")], [1, ['{"status":500}', "whole"]]);
+    const events = await eventsOf(log, "throws");
+    assert.deepEqual([events.find(({ type }) => type === "TOOL_CALL_RESULT").metadata, events.some(({ type }) => type === "CUSTOM")], [{ failed: true }, false]);
+  });
+
+  it("with repeat: false throws StepInterrupted after a takeover", async () => {
+    let calls = 0;
+    const { result } = await twice("cut", (run, leave) => caught(run.step("send", () => (calls++, leave()), { repeat: false })));
+    assert.ok(result instanceof StepInterrupted && result instanceof StepFailed);
+    assert.deepEqual([calls, await records("cut")], [1, [{ begin: "send#1" }, { released: true }, { step: "send#1", interrupted: true }]]);
+  });
+
+  it("fails if the log refuses its events, and the run goes on", async () => {
+    const { status, result } = await hosted("refused", async (run) => {
+      await run.tool("c1", () => "first");
+      return (await Promise.all([
+        run.step("invalid", (step) => (step.text("half"), step.emit({ type: "TEXT_MESSAGE_END", messageId: "nothing" }))),
+        run.tool("c1", () => "second"),
+        run.step("many", (step) => step.emit(...Array.from({ length: 1000 }, () => ({ type: "CUSTOM", name: "n", value: 1 })))),
+        run.tool("c2", () => "x".repeat(17 << 20)),
+        run.step("number", () => 1n),
+        run.step("text", (step) => step.text(/** @type {any} */ (5))),
+      ].map(caught))).map(({ message }) => message.split(":")[0]);
+    });
+    assert.deepEqual([status, result], ["completed", ["invalid_event", "invalid_event", "too_large", "too_large", "TypeError", "TypeError"]]);
+    assert.deepEqual((await contents("refused")).map((text) => text.split(":")[0]), ["first", "too_large"]);
+  });
+
+  it("fails alone if the log refuses its live text", async () => {
+    const { status, result } = await hosted("live", async (run) => {
+      await run.step("block", (step) => step.emit({ type: "TEXT_MESSAGE_START", messageId: "live-1-2" })); // the id of the next step
+      const outcomes = await Promise.allSettled(["refused", "stored"].map((text) => run.step(text, (step) => step.text(text))));
+      await run.step("end", (step) => step.emit({ type: "TEXT_MESSAGE_END", messageId: "live-1-2" }));
+      return outcomes.map(({ status }) => status);
+    });
+    assert.deepEqual([status, result, await contents("live")], ["completed", ["rejected", "fulfilled"], ["", "stored"]]);
+  });
+
+  it("stores a tool result of 16 MiB once, in one append with its record", async () => {
+    const text = crypto.randomUUID().padEnd(16 << 20, "x");
+    let [calls, bytes] = [0, 0];
+    const counting = runlog(cluster.urls, { fetch: (url, init) => ((bytes += String(init?.body ?? "").length), fetch(url, init)) });
+    const { result } = await twice("large", async (run, leave) => {
+      const read = await run.tool("c1", () => (calls++, text));
+      await leave();
+      return read === text;
+    }, counting);
+    assert.deepEqual([result, calls, Math.floor(bytes / 2 ** 20)], [true, 1, 16]);
+  });
+
+  it("is stored once if requests and answers get lost", async () => {
+    const next = random(7);
+    const lossy = runlog(cluster.urls, { fetch: failingFetch(() => /** @type {const} */ (["before", "after"])[Math.floor(next() * 8)]) });
+    const words = Array.from({ length: 20 }, (_, i) => `word ${i}`);
+    await hosted("lossy", async (run) => {
+      for (const word of words) await run.step("say", (step) => step.text(word));
+    }, lossy);
+    assert.deepEqual([await contents("lossy"), (await records("lossy")).length], [words, 40]);
+  });
+});
+
+describe("steps inside steps", () => {
+  it("get their own records, also in parallel", async () => {
+    /** @type {string[]} */
+    const ran = [];
+    /** @type {(value?: unknown) => void} */
+    let finished = () => {};
+    const first = new Promise((resolve) => (finished = resolve));
+    const { result } = await twice("nested", async (run, leave) => {
+      const fetched = async (/** @type {string} */ label) => (await later(), run.step("fetch", () => (ran.push(label), label)));
+      const both = await Promise.all([
+        run.step("a", async () => [await fetched("a1"), await fetched("a2")]).finally(finished),
+        run.step("b", async () => [await fetched("b1"), await first.then(leave), await fetched("b2")]),
+        fetched("top1"),
+      ]);
+      return [both.flat(), await fetched("top2")];
+    });
+    assert.deepEqual(result, [["a1", "a2", "b1", null, "b2", "top1"], "top2"]);
+    assert.deepEqual(ran.sort(), ["a1", "a2", "b1", "b2", "top1", "top2"]);
+  });
+
+  it("use `step.step` in a runtime without async context, and get an error instead of a wrong record", async () => {
+    const { result } = await startHost(new URL("bare-host.js", import.meta.url), { urls: cluster.urls, record: { runId: "bare" } }).outcome();
+    assert.match(result, /cannot tell whether the step hidden is inside another step/);
+    assert.deepEqual((await records("bare")).flatMap(({ step }) => step ?? []), ["outer#1/inner#1", "outer#1/inner#2", "hidden#1", "outer#1", "inner#1"]);
+  });
+
+  it("keep an interrupt for the next host", async () => {
+    const { status } = await twice("asks", async (run, leave) => {
+      await run.step("outer", () => run.tool("c1", () => run.interrupt("ok?", { message: "May I?" })));
+      await leave();
+    });
+    assert.deepEqual([status, (await log.history("asks")).interrupts.map(({ interrupt }) => interrupt)], ["waiting", [{ id: "ok?", reason: "input_required", message: "May I?" }]]);
+  });
+});
+
+describe("an agent with steps", () => {
+  it("ends after the steps that it does not await", async () => {
+    const { status, result } = await hosted("early", (run) => {
+      void run.tool("c1", () => Promise.reject(new Error("nobody awaits this")));
+      void run.step("one", (step) => step.text("one")).then(() => run.step("two", (step) => step.text("two")));
+      return [1, 2];
+    });
+    assert.deepEqual([status, result, (await contents("early")).sort()], ["completed", [1, 2], ["Error: nobody awaits this", "one", "two"]]);
+  });
+
+  it("fails without showing its exception to readers", async () => {
+    const { status, error } = await hosted("secret", (run) => run.step("call", () => Promise.reject(new Error("the key sk-123 is wrong"))));
+    const events = await eventsOf(log, "secret");
+    assert.deepEqual([status, error.message, events.at(-1).code], ["failed", "Error: the key sk-123 is wrong", "agent_failed"]);
+    assert.doesNotMatch(JSON.stringify(events), /sk-123/);
+  });
+
+  it("cannot also return events", async () => {
+    const event = { type: "CUSTOM", name: "n", value: 1 };
+    const outcomes = await Promise.all([
+      hosted("mixed-1", async (run) => (await run.step("s", () => 1), [event])),
+      hosted("mixed-2", async (run) => (await run.step("s", () => 1), [event].values())),
+      hosted("mixed-3", async function* (run) {
+        yield await run.step("s", () => event);
+      }),
+    ]);
+    for (const { status, error } of outcomes) assert.deepEqual([status, error.name], ["failed", "TypeError"]);
+  });
+
+  it("can be released any number of times", async () => {
+    const agent = (/** @type {Run} */ run) => run.step("wait", ({ attempt, signal }) => attempt > 3 || new Promise((_, failed) => signal.addEventListener("abort", failed)));
+    for (let attempt = 1; attempt <= 3; attempt++) {
+      const host = runlog(cluster.urls, { maxTakeovers: 0 });
+      const run = await host.record(agent, { runId: "deploys" });
+      await until("the attempt", async () => (await records("deploys")).filter(({ begin }) => begin).length === attempt);
+      await host.close();
+      assert.equal((await run.done).status, "released");
+    }
+    assert.equal((await hosted("deploys", agent, runlog(cluster.urls, { maxTakeovers: 0 }))).result, true);
+  });
+
+  it("takes over 1,000 finished steps with a few requests", async () => {
+    let [calls, requests] = [0, 0];
+    const counting = runlog(cluster.urls, { leaseMs: 600_000, fetch: (url, init) => (requests++, fetch(url, init)) });
+    const { result } = await twice("long", async (run, leave) => {
+      let sum = 0;
+      for (let i = 0; i < 1000; i++) sum += Number(await (i % 2 ? run.step("n", () => (calls++, i)) : run.tool(`c${i}`, () => (calls++, i))));
+      if (run.epoch === 1) run.signal.addEventListener("abort", () => (requests = 0));
+      await leave();
+      return sum;
+    }, counting);
+    assert.deepEqual([result, calls], [499_500, 1000]);
+    assert.ok(requests < 15, `${requests} requests`);
+  });
+
+  it("gets the history of its branch, before and after its first step", async () => {
+    const asked = (/** @type {string} */ id) => ({ messages: [{ id, role: "user", content: id }] });
+    const answer = async (/** @type {string} */ id, /** @type {object} */ options) => /** @type {any} */ (await (await log.record(async (run) => {
+      const before = await run.history();
+      await run.step("say", (step) => step.text(`to ${id}`));
+      run.interrupt(id);
+      assert.deepEqual(await run.history(), before);
+      return [before.messages.map(({ content }) => content), before.interrupts.map(({ status }) => status)];
+    }, { runId: id, threadId: "tree", input: asked(id), ...options })).done).result;
+    await answer("q1", {});
+    await answer("q2", {});
+    const input = { ...asked("q3"), resume: [{ interruptId: "q1", status: "resolved", payload: 1 }] };
+    assert.deepEqual(await answer("q3", { parentRunId: "q1", input }), [["q1", "to q1", "q3"], ["resolved"]]);
+    assert.deepEqual(await contents("tree"), ["q1", "to q1", "q3", "to q3"]);
+    assert.deepEqual(await log.history("unknown"), { messages: [], interrupts: [] });
+
+    const host = runlog(cluster.urls);
+    const serving = host.serve((run) => run.step("say", (step) => step.text(run.messages.map(({ id }) => id).join())), { prefix: "tree" });
+    const { runId } = await log.ask(asked("q4"), { threadId: "tree", newBranch: true });
+    await until("the answer", async () => (await log.run(runId))?.ended);
+    await host.close();
+    await serving;
+    assert.deepEqual(await contents("tree"), ["q4", "q4"]);
+  });
+});
