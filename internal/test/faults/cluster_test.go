@@ -60,6 +60,12 @@ func found(t *testing.T, rnd *rand.Rand, dir string) *cluster {
 			n.disk, n.Dir = d, filepath.Join(disk, n.ID)
 		}
 	}
+	c.bootstrap()
+	return c
+}
+
+// bootstrap starts the nodes as a new cluster, and waits until they are ready.
+func (c *cluster) bootstrap() {
 	for _, n := range c.nodes {
 		n.args = []string{"--bootstrap", localnode.Members(c.nodes)}
 		c.start(n)
@@ -67,8 +73,7 @@ func found(t *testing.T, rnd *rand.Rand, dir string) *cluster {
 	for _, n := range c.nodes {
 		n.WaitReady()
 	}
-	c.admin = newClient(t, client.Config{Servers: localnode.URLs(c.nodes)})
-	return c
+	c.admin = newClient(c.t, client.Config{Servers: localnode.URLs(c.nodes)})
 }
 
 // lay creates the directory of node k. The node gets its own address if that is possible.

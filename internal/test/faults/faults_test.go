@@ -27,6 +27,9 @@ var (
 // TestFaults lets clients use one run after the other while nemeses cause faults. Then it ends all faults, and
 // compares what the clients saw with the content of the nodes.
 func TestFaults(t *testing.T) {
+	if testing.Short() {
+		t.Skip("runs real nodes")
+	}
 	seed := *seedFlag
 	if seed == 0 {
 		seed = rand.Uint64()

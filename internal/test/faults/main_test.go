@@ -17,6 +17,9 @@ var shared string
 
 func TestMain(m *testing.M) {
 	flag.Parse()
+	if testing.Short() { // every test needs real nodes
+		os.Exit(m.Run())
+	}
 	if os.Getenv(insideEnv) != "" {
 		if err := furnish(); err != nil {
 			shared = err.Error()
