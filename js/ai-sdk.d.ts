@@ -1,4 +1,63 @@
-import type { AgentEvent } from "./index.js";
+import type { ChatTransport, ModelMessage, OutputInterface, StreamTextResult, ToolLoopAgent, ToolSet, UIMessage, streamText } from "ai";
+import type { AgentEvent, History, RecordContext, Runlog, Step } from "./index.js";
+
+declare module "ai" {
+  interface ToolExecutionOptions<CONTEXT> {
+    /** The step of this call, if `invoke` runs the tool. Its `key` is the same in each attempt. */
+    step?: Step;
+  }
+}
+
+type Context = Record<string, unknown>;
+
+/** The options of the SDK without those that `invoke` rejects. `prompt` and `messages` are optional. */
+export type InvokeOptions<Options, Tools extends ToolSet> = Omit<Options, "prompt" | "messages" | "experimental_transform" | "experimental_steering"> & {
+  prompt?: string | ModelMessage[];
+  /** The default is the history of the run. */
+  messages?: ModelMessage[];
+  /** The tools that must not run again if a host was lost while they ran. */
+  noRepeat?: Array<NoInfer<keyof Tools & string>>;
+};
+
+/**
+ * Runs the loop of the AI SDK in the agent of `serve` or `record`. Each model call, tool call and `repairToolCall` is a step.
+ * Resolves when the loop has ended, and rejects if it has failed. If a call needs an approval, the run ends as `waiting`.
+ */
+export declare function invoke<Tools extends ToolSet, Runtime extends Context = Context, Output extends OutputInterface = OutputInterface<string, string, never>>(
+  run: RecordContext,
+  agent: typeof streamText,
+  options: InvokeOptions<Parameters<typeof streamText<Tools, Runtime, Output>>[0], Tools>,
+): Promise<StreamTextResult<Tools, Runtime, Output>>;
+export declare function invoke<CallOptions, Tools extends ToolSet, Runtime extends Context, Output extends OutputInterface>(
+  run: RecordContext,
+  agent: ToolLoopAgent<CallOptions, Tools, Runtime, Output>,
+  options?: InvokeOptions<Parameters<ToolLoopAgent<CallOptions, Tools, Runtime, Output>["stream"]>[0], Tools>,
+): Promise<StreamTextResult<Tools, Runtime, Output>>;
+
+/** Returns a conversation for `useChat`. An answer is one message. Its id is the id of its question with `-answer`. */
+export declare function toUIMessages<Message extends UIMessage = UIMessage>(history: History | History["messages"]): Message[];
+
+/** Returns a conversation for a model. Each call has a result. `tools` are needed for their `toModelOutput`. */
+export declare function toModelMessages(history: History | History["messages"], options?: { tools?: ToolSet }): Promise<ModelMessage[]>;
+
+/** A `Chat`, or what `useChat` returns. */
+export interface WatchedChat {
+  readonly id: string;
+  readonly messages: readonly unknown[];
+  resumeStream(): Promise<void>;
+}
+
+export interface RunlogTransport {
+  /**
+   * Loads the history of a chat, joins the answers that other tabs have begun, and sets the messages of the log after each
+   * run. While a chat is watched, `stop()` cancels its run. Returns a function that ends this. `onError` gets the errors
+   * that belong to no request of the chat. The default is `console.error`.
+   */
+  watch(chat: WatchedChat, options?: { onError?: (error: unknown) => void }): () => void;
+}
+
+/** Returns the transport for `useChat`. The id of a chat is the id of its thread. A host answers with `serve`. */
+export declare function chatTransport<Message extends UIMessage = UIMessage>(log: Runlog): ChatTransport<Message> & RunlogTransport;
 
 /**
  * Returns the UI message stream of the Vercel AI SDK as AG-UI events for `record`. The message ids begin with the id of

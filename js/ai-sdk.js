@@ -1,2 +1,6 @@
 // runlog for the Vercel AI SDK. ai-sdk.d.ts describes these names.
 export { agentEvents } from "./src/ai-sdk/agent-events.js";
+export { invoke } from "./src/ai-sdk/invoke.js";
+export { toModelMessages } from "./src/ai-sdk/model-messages.js";
+export { chatTransport } from "./src/ai-sdk/transport.js";
+export { toUIMessages } from "./src/ai-sdk/ui-messages.js";

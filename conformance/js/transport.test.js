@@ -1,0 +1,327 @@
+// chatTransport with the SDK's own Chat. examples/use-chat has the test with React in a browser.
+import assert from "node:assert/strict";
+import { after, afterEach, before, describe, it } from "node:test";
+import { AbstractChat, jsonSchema, lastAssistantMessageIsCompleteWithApprovalResponses, lastAssistantMessageIsCompleteWithToolCalls, stepCountIs, streamText, tool } from "ai";
+import { runlog } from "@runlog/client";
+import { chatTransport, invoke, toUIMessages } from "@runlog/client/ai-sdk";
+import { eventsOf, killHosts, startHost } from "../../js/tests/hosts.js";
+import { startCluster, until } from "../../js/tests/stage.js";
+import { call, inTurn, scripted, text, unique } from "./scripted-model.js";
+
+/** @typedef {import("@runlog/client").Runlog} Runlog */
+
+/** @type {Awaited<ReturnType<typeof startCluster>>} */
+let cluster;
+/** @type {Runlog} */
+let log;
+/** What each test leaves to end. @type {Array<() => unknown>} */
+const cleanups = [];
+/** @type {unknown[]} */
+const watchErrors = [];
+before(async () => {
+  cluster = await startCluster();
+  log = runlog(cluster.urls);
+});
+async function cleanUp() {
+  for (const cleanup of cleanups.splice(0).reverse()) await cleanup();
+  assert.deepEqual(watchErrors.splice(0), []);
+}
+afterEach(cleanUp);
+after(async () => {
+  await killHosts();
+  await cluster.stop();
+});
+
+/** @extends {AbstractChat<any>} */
+class Chat extends AbstractChat {}
+
+/**
+ * tab returns a watched chat. Its `unmount` does what React does.
+ * @param {string} id
+ * @param {Partial<import("ai").ChatInit<any>> & { client?: Runlog, watched?: boolean }} [options]
+ */
+function tab(id, { client = log, watched = true, ...init } = {}) {
+  /** @type {import("ai").ChatState<any>} */
+  const state = {
+    status: "ready", error: undefined, messages: [], snapshot: (thing) => structuredClone(thing),
+    pushMessage: (message) => void (state.messages = [...state.messages, structuredClone(message)]),
+    popMessage: () => void (state.messages = state.messages.slice(0, -1)),
+    replaceMessage: (i, message) => void (state.messages = state.messages.with(i, structuredClone(message))),
+  };
+  const transport = /** @type {ReturnType<typeof chatTransport>} */ (init.transport ?? chatTransport(client));
+  const chat = new Chat({ id, state, ...init, transport });
+  const unwatch = watched ? transport.watch(chat, { onError: (error) => watchErrors.push(error) }) : () => {};
+  const unmount = () => (void chat.stop(), unwatch());
+  cleanups.push(unmount);
+  return Object.assign(chat, { unmount });
+}
+
+/**
+ * serve answers the runs of a thread.
+ * @param {string} prefix
+ * @param {any} settings
+ * @param {Runlog} [host]
+ */
+function serve(prefix, settings, host = runlog(cluster.urls, { leaseMs: 2000 })) {
+  const serving = host.serve((run) => invoke(run, streamText, { stopWhen: stepCountIs(5), ...settings }), { prefix, onEnd() {} });
+  cleanups.push(() => host.close().then(() => serving));
+  return host;
+}
+
+function gate() {
+  let open = () => {};
+  const opened = new Promise((resolve) => (open = () => resolve(undefined)));
+  return Object.assign(() => opened, { open });
+}
+
+const plain = (/** @type {unknown} */ value) => JSON.parse(JSON.stringify(value));
+const inputSchema = jsonSchema({ type: "object" });
+/** What a page shows: the first word of each text, and the state of each call. @param {{ messages: any[] }} chat */
+const shown = ({ messages }) => messages.map(({ parts }) => parts.flatMap((/** @type {any} */ { toolCallId, state, text }) => (toolCallId ? state : text?.split(" ")[0] ?? [])).join()).join("|");
+/** @param {Chat} chat @param {string} wanted @param {string} [status] */
+const shows = (chat, wanted, status = "ready") => until(`${wanted} is shown`, () => shown(chat) === wanted && chat.status === status).catch(() => assert.deepEqual([shown(chat), chat.status, chat.error], [wanted, status]));
+const lastCall = (/** @type {Chat} */ chat) => chat.lastMessage.parts.findLast((/** @type {any} */ { toolCallId }) => toolCallId);
+const runsOf = async (/** @type {string} */ id) => /** @type {any[]} */ ((await log.thread(id)).runs).map(({ status }) => status).reverse();
+/** @param {ReturnType<typeof scripted>} model */
+const heard = (model) => model.doStreamCalls.at(-1)?.prompt.map(({ content }) => /** @type {any} */ (content)[0].text?.split(" ")[0]).join();
+
+describe("a chat", () => {
+  it("streams the same message that the history has", async () => {
+    const signed = { providerMetadata: { test: { signature: "s" } } };
+    const model = inTurn([
+      { type: "reasoning-start", id: "r" }, { type: "reasoning-delta", id: "r", delta: unique("hm") }, { type: "reasoning-end", id: "r", ...signed },
+      ...text("plan"), { type: "source", sourceType: "url", id: "u", url: "https://example.com/" }, call("digits", {}, signed), call("broken"), call("digits", "{cut"),
+    ], text("answer"));
+    /** @type {unknown[]} */
+    const data = [];
+    serve("same", { model, tools: {
+      digits: tool({ inputSchema, execute: (_, { step }) => (step?.emit({ type: "CUSTOM", name: "data-progress", value: 1 }), "42") }),
+      broken: tool({ inputSchema, execute: () => /** @type {Promise<string>} */ (Promise.reject(new Error("no sensor"))) }),
+    } });
+    const chat = tab("same", { watched: false, onData: (part) => void data.push(part.data) });
+    const files = [{ type: /** @type {const} */ ("file"), mediaType: "image/png", filename: "a.png", url: "data:image/png;base64,AQL/" }];
+    await chat.sendMessage({ text: "Hi", files, metadata: { at: 1 } }, { body: { tone: "dry" } });
+    const logged = toUIMessages(await log.history("same"));
+    logged[1].parts.forEach((/** @type {any} */ part) => part.errorText?.includes("JSON") && delete part.input); // a page gets no input that is not JSON
+    assert.deepEqual([plain(chat.messages), chat.messages[1].id, data], [logged, `${chat.messages[0].id}-answer`, [1]]);
+    assert.equal(shown(chat), "Hi|hm,plan,output-available,output-error,output-error,answer");
+    const [{ runId }] = /** @type {any[]} */ ((await log.thread("same")).runs);
+    assert.deepEqual([(await eventsOf(log, runId))[0].input.forwardedProps, plain(model.doStreamCalls[0].prompt)[0].content[0].data.data], [{ tone: "dry" }, "AQL/"]);
+  });
+
+  it("loses the half answer of a host that is killed, without a reload", async () => {
+    const chat = tab("killed", { watched: false });
+    const sent = chat.sendMessage({ text: "Hi" });
+    const { runId } = await until("the run", async () => (await log.thread("killed")).activeRun);
+    const start = (/** @type {string[]} */ stopAt) => startHost(new URL("invoke-host.js", import.meta.url), { urls: cluster.urls, record: { runId }, stopAt });
+    const first = start(["answer"]);
+    await shows(chat, "Hi|plan,output-available,output-available,answer", "streaming");
+    await first.kill();
+    start([]);
+    await sent;
+    assert.deepEqual([chat.status, plain(chat.messages)], ["ready", toUIMessages(await log.history("killed"))]);
+  });
+
+  it("keeps the text of a parallel step when another one is withdrawn", async () => {
+    const host = runlog(cluster.urls);
+    const failed = gate();
+    void host.serve((run) => Promise.all([
+      run.step("stays", async (step) => (step.text("sta"), await failed(), step.text("ys"))),
+      run.step("fails", (step) => (step.text("goes"), assert.fail())).catch(failed.open),
+    ]), { prefix: "parallel" });
+    cleanups.push(() => host.close());
+    const chat = tab("parallel", { watched: false });
+    await chat.sendMessage({ text: "Hi" });
+    assert.deepEqual([chat.status, shown(chat)], ["ready", "Hi|stays"]);
+  });
+
+  it("goes on after an unmount and a reload, and shows in another tab", async () => {
+    const rest = gate();
+    serve("reload", { model: inTurn(text("one", rest), text("two")) });
+    const transport = chatTransport(log);
+    const [first, other] = [tab("reload", { transport }), tab("reload")];
+    void first.sendMessage({ text: "Hi" });
+    await shows(first, "Hi|one", "streaming");
+    first.unmount();
+    const tabs = [other, tab("reload", { transport }), tab("reload")];
+    for (const chat of tabs) await shows(chat, "Hi|one", "streaming");
+    void other.resumeStream(); // aborts the stream before it
+    rest.open();
+    for (const chat of tabs) await shows(chat, "Hi|one");
+    await other.sendMessage({ text: "More" });
+    for (const chat of [...tabs, tab("reload")]) await shows(chat, "Hi|one|More|two");
+    assert.deepEqual(await runsOf("reload"), ["completed", "completed"]);
+  });
+
+  it("cancels with stop(), keeps the text, and can ask again at once", async () => {
+    const model = inTurn(text("half", gate()), text("next"));
+    serve("stop", { model });
+    const chat = tab("stop");
+    void chat.sendMessage({ text: "Hi" });
+    await shows(chat, "Hi|half", "streaming");
+    await chat.stop();
+    await chat.sendMessage({ text: "More" });
+    await shows(chat, "Hi|half|More|next");
+    assert.deepEqual([await runsOf("stop"), heard(model)], [["cancelled", "completed"], "Hi,half,More"]);
+  });
+
+  it("cancels a run that is stopped before it exists", async () => {
+    const chat = tab("early");
+    const sent = chat.sendMessage({ parts: [{ type: "text", text: "Hi" }] });
+    await Promise.all([chat.stop(), sent]);
+    await until("the cancel", async () => (await runsOf("early"))[0] === "cancelled");
+    await shows(chat, "Hi");
+  });
+
+  it("does not send again by itself when another tab stops a tool", async () => {
+    serve("auto", { model: scripted(() => [call("slow")]), tools: { slow: tool({ inputSchema, execute: gate() }) } });
+    const [first, second] = [1, 2].map(() => tab("auto", { sendAutomaticallyWhen: lastAssistantMessageIsCompleteWithToolCalls }));
+    const sent = first.sendMessage({ text: "Hi" });
+    await shows(second, "Hi|input-available", "streaming");
+    await second.stop();
+    await sent; // it waits for automatic requests, too
+    for (const chat of [first, second]) await shows(chat, "Hi|output-error");
+    assert.deepEqual(await runsOf("auto"), ["cancelled"]);
+  });
+
+  it("begins a branch for regenerate and edit, which the model sees alone", async () => {
+    const model = inTurn(...["a", "b", "c", "d", "e"].map((word) => text(word)));
+    serve("branch", { model });
+    const [chat, other] = [tab("branch"), tab("branch")];
+    for (const [act, prompt, page] of /** @type {Array<[() => Promise<void>, string, string]>} */ ([
+      [() => chat.sendMessage({ text: "One" }), "One", "One|a"],
+      [() => chat.sendMessage({ text: "Two" }), "One,a,Two", "One|a|Two|b"],
+      [() => chat.regenerate(), "One,a,Two", "One|a|Two|c"],
+      [() => chat.sendMessage({ text: "Edited", messageId: chat.messages[0].id }), "Edited", "Edited|d"],
+      [() => other.sendMessage({ text: "Three" }), "Edited,d,Three", "Edited|d|Three|e"],
+    ])) {
+      await act();
+      assert.equal(heard(model), prompt);
+      for (const watched of [chat, other]) await shows(watched, page);
+    }
+  });
+
+  it("has the status error in each tab if the run fails, and can try again", async () => {
+    serve("fails", { model: inTurn(text("one"), [...text("half"), { type: "error", error: new Error("secret") }], text("two")) });
+    const [chat, other] = [tab("fails"), tab("fails")];
+    await chat.sendMessage({ text: "Hi" });
+    await shows(other, "Hi|one");
+    await chat.sendMessage({ text: "More" });
+    for (const watched of [chat, other]) await shows(watched, "Hi|one|More", "error");
+    assert.equal(chat.error?.message, "The agent failed.");
+    await chat.regenerate();
+    for (const watched of [chat, other]) await shows(watched, "Hi|one|More|two");
+  });
+
+  it("keeps a question that has not reached the log, so that it can be sent again", async () => {
+    let refuses = false;
+    const client = runlog(cluster.urls, { fetch: async (url, init) => (refuses && init?.method === "POST" ? new Response("", { status: 403 }) : fetch(url, init)) });
+    serve("unsent", { model: inTurn(text("one"), text("two"), text("three")) });
+    const [chat, other] = [tab("unsent", { client }), tab("unsent")];
+    await chat.sendMessage({ text: "Hi" });
+    refuses = true;
+    await chat.sendMessage({ text: "Lost" });
+    assert.equal(chat.status, "error");
+    await other.sendMessage({ text: "Other" });
+    await shows(chat, "Hi|one|Other|two|Lost");
+    refuses = false;
+    await chat.regenerate();
+    await shows(other, "Hi|one|Other|two|Lost|three");
+  });
+});
+
+describe("a call that waits for the page", () => {
+  const sendAutomaticallyWhen = lastAssistantMessageIsCompleteWithApprovalResponses;
+  function paying() {
+    const paid = /** @type {unknown[]} */ ([]);
+    return { paid, tools: { pay: tool({ inputSchema, needsApproval: true, execute: (input) => paid.push(input) }) } };
+  }
+
+  it("runs once if two tabs approve, and the answer stays one message", async () => {
+    const { paid, tools } = paying();
+    const pay = (/** @type {number} */ n) => call("pay", { n }, { toolCallId: "call_0" }); // some providers have only this id
+    const rest = gate();
+    serve("approve", { model: inTurn([...text("first"), pay(1)], [...text("second"), pay(2)], text("paid", rest)), tools });
+    const tabs = [1, 2].map(() => tab("approve", { sendAutomaticallyWhen }));
+    await tabs[0].sendMessage({ text: "Pay" });
+    for (const page of ["Pay|first,approval-requested", "Pay|first,output-available,second,approval-requested"]) {
+      for (const chat of tabs) await shows(chat, page);
+      for (const chat of tabs) void chat.addToolApprovalResponse({ id: lastCall(chat).approval.id, approved: true });
+    }
+    const whole = "Pay|first,output-available,second,output-available,paid";
+    tabs.push(tab("approve"));
+    for (const chat of tabs) await shows(chat, whole, "streaming");
+    rest.open();
+    for (const chat of tabs) await shows(chat, whole);
+    assert.deepEqual([paid, await runsOf("approve")], [[{ n: 1 }, { n: 2 }], ["waiting", "waiting", "completed"]]);
+  });
+
+  it("starts no run if a tab approves after another one", async () => {
+    const { paid, tools } = paying();
+    serve("late", { model: inTurn([call("pay")], text("paid")), tools });
+    const [late, quick] = [tab("late", { watched: false }), tab("late", { sendAutomaticallyWhen })];
+    await late.sendMessage({ text: "Pay" });
+    await shows(quick, "Pay|approval-requested");
+    const { id } = lastCall(quick).approval;
+    await quick.addToolApprovalResponse({ id, approved: true });
+    await shows(quick, "Pay|output-available,paid");
+    await late.addToolApprovalResponse({ id, approved: true });
+    await late.sendMessage();
+    assert.deepEqual([late.status, paid.length, await runsOf("late")], ["ready", 1, ["waiting", "completed"]]);
+  });
+
+  it("is denied by the user, or by a question instead of an approval", async () => {
+    const { paid, tools } = paying();
+    serve("deny", { model: inTurn([call("pay")], [call("pay")], text("fine")), tools });
+    const chat = tab("deny", { sendAutomaticallyWhen });
+    await chat.sendMessage({ text: "Pay" });
+    await chat.addToolApprovalResponse({ id: lastCall(chat).approval.id, approved: false, reason: "too much" });
+    await shows(chat, "Pay|output-denied,approval-requested");
+    await chat.sendMessage({ text: "Other" });
+    await shows(chat, "Pay|output-denied,output-denied|Other|fine");
+    const { messages, interrupts } = await log.history("deny");
+    assert.deepEqual([paid, messages.filter(({ metadata }) => metadata?.denied).length], [[], 2]);
+    assert.deepEqual(interrupts.map(({ status, response }) => [status, response]), [["resolved", { approved: false, reason: "too much" }], ["cancelled", undefined]]);
+  });
+
+  it("gets its result from addToolOutput, once for all tabs", async () => {
+    const model = inTurn([call("locate"), call("vibrate")], text("there"));
+    serve("output", { model, tools: { locate: tool({ inputSchema }), vibrate: tool({ inputSchema }) } });
+    /** @type {Chat[]} */
+    const tabs = [0, 1].map((i) => tab("output", {
+      sendAutomaticallyWhen: lastAssistantMessageIsCompleteWithToolCalls,
+      onToolCall: ({ toolCall: { toolName: tool, toolCallId } }) =>
+        void tabs[i].addToolOutput(tool === "locate" ? { tool, toolCallId, output: "42" } : { tool, toolCallId, state: "output-error", errorText: "no motor" }),
+    }));
+    await tabs[0].sendMessage({ text: "Where" });
+    for (const chat of tabs) await shows(chat, "Where|output-available,output-error,there");
+    assert.deepEqual(plain(model.doStreamCalls[1].prompt.at(-1)).content.map((/** @type {any} */ { output }) => output), [{ type: "text", value: "42" }, { type: "error-text", value: "no motor" }]);
+    assert.deepEqual(await runsOf("output"), ["completed", "completed"]);
+  });
+
+  it("continues an answer that stopWhen has ended after its tools", async () => {
+    serve("limit", { model: inTurn([call("look")], text("seen")), tools: { look: tool({ inputSchema, execute: () => 1 }) }, stopWhen: stepCountIs(1) });
+    const chat = tab("limit", { sendAutomaticallyWhen: lastAssistantMessageIsCompleteWithToolCalls });
+    await chat.sendMessage({ text: "Look" });
+    await shows(chat, "Look|output-available,seen");
+  });
+});
+
+it("a page with a ticket for its thread asks, approves, regenerates and stops on a secure cluster", async () => {
+  const secure = await startCluster({ secure: true, binary: cluster.binary });
+  cleanups.push(() => secure.stop());
+  const options = { fetch: secure.fetch, tenant: "acme" };
+  const host = runlog(secure.urls, { ...options, access: secure.key("--may", "read,write,create", "--prefix", "acme:"), leaseMs: 2000 });
+  serve("", { model: inTurn([call("pay")], text("paid"), text("again", gate())), tools: { pay: tool({ inputSchema, needsApproval: true, execute: () => "ok" }) } }, host);
+  const access = await host.ticket([{ may: ["read", "create"], thread: "chat" }]);
+  const chat = tab("chat", { client: runlog(secure.urls, { ...options, access }), sendAutomaticallyWhen: lastAssistantMessageIsCompleteWithApprovalResponses });
+  await chat.sendMessage({ text: "Pay" });
+  await chat.addToolApprovalResponse({ id: lastCall(chat).approval.id, approved: true });
+  await shows(chat, "Pay|output-available,paid");
+  void chat.regenerate();
+  await shows(chat, "Pay|again", "streaming");
+  await chat.stop();
+  const { runs } = await until("the cancel", async () => host.thread("chat").then((thread) => (thread.activeRun ? undefined : /** @type {any} */ (thread))));
+  const records = await secure.fetch(`${secure.urls[0]}/v1/runs/acme:${runs[0].runId}/records`, { headers: { Authorization: `Bearer ${access}` } });
+  assert.deepEqual([runs[0].status, records.status], ["cancelled", 403]);
+});

@@ -1,0 +1,161 @@
+import { callEvents, resultEvent } from "../steps/events.js";
+import { marked, outputMetadata } from "./marks.js";
+
+/**
+ * @typedef {Object} Recorded the value of the step of a model call
+ * @property {any[]} parts what the model has streamed, with joined deltas
+ * @property {Record<string, { parentMessageId: string, metadata: any }>} calls where each call is in the transcript
+ */
+
+/** Answer turns the parts of one model call into events, and into the value of its step. */
+export class Answer {
+  #attempt;
+  /** @type {any[]} */
+  #parts = [];
+  /** @type {Map<string, Recorded["calls"][string]>} */
+  #calls = new Map();
+  /** The id in the log of the last call with this id of the model. @type {Map<string, string>} */
+  #callIds = new Map();
+  /** Texts and reasoning, by kind and id. @type {Map<string, { messageId: string, mark: import("./marks.js").Mark }>} */
+  #blocks = new Map();
+  #index = 0;
+  /** The message that the next call belongs to. */
+  #parent;
+
+  /** @param {import("../steps/attempt.js").Attempt} attempt */
+  constructor(attempt) {
+    this.#attempt = attempt;
+    this.#parent = attempt.id;
+  }
+
+  /**
+   * add takes the next part. It returns the part that the SDK must get for it.
+   * @param {any} part
+   */
+  add(part) {
+    switch (part.type) {
+      case "text-start":
+      case "text-delta":
+      case "text-end":
+        return this.#block("TEXT", part);
+      case "reasoning-start":
+      case "reasoning-delta":
+      case "reasoning-end":
+        return this.#block("REASONING", part);
+      case "tool-call":
+        return this.#keep(this.#call(part));
+      case "tool-result":
+        return this.#keep(this.#result({ ...part, toolCallId: this.#callIds.get(part.toolCallId) ?? part.toolCallId }));
+      case "source":
+      case "custom":
+      case "file":
+      case "reasoning-file":
+        return this.#keep(this.#activity(withBase64(part)));
+      case "tool-input-start":
+      case "tool-input-delta":
+      case "tool-input-end":
+      case "raw":
+      case "ping":
+        return part;
+      default:
+        return this.#keep(part);
+    }
+  }
+
+  /** @returns {Recorded} */
+  end() {
+    if (!this.#parts.some(({ type }) => type === "finish")) throw new Error("the answer of the model ended before it was complete");
+    return { parts: this.#parts, calls: Object.fromEntries(this.#calls) };
+  }
+
+  /** @param {any} part */
+  #keep(part) {
+    this.#parts.push({ ...part });
+    return part;
+  }
+
+  /** @param {import("./marks.js").Mark} [more] */
+  #nextMark(more) {
+    return { step: this.#attempt.id, index: this.#index++, ...more };
+  }
+
+  /**
+   * @param {import("../steps/events.js").Kind} kind
+   * @param {any} part
+   */
+  #block(kind, part) {
+    const { type, id, delta = "", providerMetadata, citations } = part;
+    let block = this.#blocks.get(`${kind} ${id}`);
+    if (!block || type.endsWith("-start")) {
+      block = { messageId: `${this.#attempt.id}-${this.#index}`, mark: this.#nextMark() };
+      this.#blocks.set(`${kind} ${id}`, block);
+    }
+    const { messageId, mark } = block;
+    if (delta !== "" || providerMetadata) { // reasoning can consist of its signature only
+      this.#attempt.say(kind, messageId, delta, marked({ step: mark.step, index: mark.index }));
+      if (kind === "TEXT") this.#parent = messageId;
+    }
+    if (providerMetadata || citations) {
+      Object.assign(mark, providerMetadata && { providerMetadata }, citations && { citations });
+      this.#attempt.endWith(messageId, marked(mark));
+    }
+    const last = this.#parts.at(-1);
+    if (!type.endsWith("-delta") || last?.type !== type || last.id !== id) return this.#keep(part);
+    Object.assign(last, { delta: last.delta + delta }, providerMetadata && { providerMetadata });
+    return part;
+  }
+
+  /** Some providers give parallel calls the same id, or none. The log and the steps need different ones. @param {any} part */
+  #call(part) {
+    const { toolName, input, providerMetadata, providerExecuted, dynamic } = part;
+    let toolCallId = part.toolCallId || "call";
+    for (let n = 2; this.#calls.has(toolCallId); n++) toolCallId = `${part.toolCallId || "call"}-${n}`;
+    this.#callIds.set(part.toolCallId, toolCallId);
+    const place = { parentMessageId: this.#parent, metadata: marked(this.#nextMark({ providerMetadata, providerExecuted, dynamic })) };
+    this.#calls.set(toolCallId, place);
+    this.#attempt.emit(...callEvents({ ...place, toolCallId, toolCallName: toolName, args: input.trim() && input }));
+    return { ...part, toolCallId };
+  }
+
+  /** A tool of the provider has run. @param {any} part */
+  #result(part) {
+    const { toolCallId, result, isError, preliminary, providerMetadata } = part;
+    const metadata = { ...(isError && { failed: true }), ...outputMetadata(result), ...marked({ providerMetadata }) };
+    if (!preliminary) this.#attempt.emit(resultEvent(toolCallId, result, metadata));
+    return part;
+  }
+
+  /** A part that AG-UI has no event for becomes an activity. Its content is the part of the UI message. @param {any} part */
+  #activity(part) {
+    const { sourceType, id, data, ...content } = part;
+    if (part.type === "source") Object.assign(content, { type: `source-${sourceType}`, sourceId: id });
+    if (data) content.url = data.url ?? `data:${part.mediaType};base64,${data.data ?? data}`;
+    const messageId = `${this.#attempt.id}-${this.#index}`;
+    this.#attempt.emit({ type: "ACTIVITY_SNAPSHOT", messageId, activityType: content.type, content, metadata: marked(this.#nextMark()) });
+    return part;
+  }
+}
+
+/**
+ * withBase64 returns a part whose bytes can pass through JSON. Models before version 4 have the bytes directly in `data`.
+ * @param {any} part
+ * @returns {any}
+ */
+function withBase64(part) {
+  const { data } = part;
+  if (data?.data instanceof Uint8Array) return { ...part, data: withBase64(data) };
+  if (!(data instanceof Uint8Array)) return part;
+  let text = "";
+  for (let at = 0; at < data.length; at += 8192) text += String.fromCharCode(...data.subarray(at, at + 8192));
+  return { ...part, data: btoa(text) };
+}
+
+/**
+ * revived returns a part of a record as the model has sent it.
+ * @param {any} part
+ */
+export function revived(part) {
+  if (part.timestamp) return { ...part, timestamp: new Date(part.timestamp) };
+  if (part.data?.url) return { ...part, data: { ...part.data, url: new URL(part.data.url) } };
+  return part;
+}

@@ -1,0 +1,133 @@
+import { StepFailed, textOf } from "../steps/errors.js";
+import { resultEvent } from "../steps/events.js";
+import { marked } from "./marks.js";
+
+/** Loop is one execution of the SDK's loop. It stores what the SDK decides outside of model calls and tools. */
+export class Loop {
+  /** @type {import("./answer.js").Recorded["calls"]} */
+  #places = {};
+  /** The calls of the current model call that have no result, and wait for no approval. @type {Map<string, string>} */
+  #open = new Map();
+  /** The interrupts for approvals, by id. @type {Map<string, any>} */
+  #approvals = new Map();
+  /** Why the SDK has denied a call by itself. @type {Map<string, string>} */
+  #denials = new Map();
+  /** @type {Promise<unknown>} */
+  #results = Promise.resolve();
+  /** The tools that the SDK has. @type {Record<string, any> | undefined} */
+  tools;
+  /** The failure with which this loop ended on an earlier host. @type {StepFailed | undefined} */
+  earlierFailure;
+
+  /** @param {import("../steps/scope.js").Scope} scope */
+  constructor(scope) {
+    this.scope = scope;
+  }
+
+  /**
+   * answered says that a model call has its record.
+   * @param {import("./answer.js").Recorded["calls"]} places
+   * @param {import("../steps/ending.js").Usage} usage
+   */
+  answered(places, usage) {
+    this.#places = places;
+    this.scope.note({ usage });
+  }
+
+  /** @param {string} toolCallId a call of the last answer */
+  placeOf(toolCallId) {
+    return this.#places[toolCallId];
+  }
+
+  /**
+   * deny stores the result of a call that was not approved.
+   * @param {string} toolCallId
+   */
+  deny(toolCallId) {
+    this.#store(toolCallId, { status: "denied", reason: this.#denials.get(toolCallId) }, { denied: true });
+    this.#denials.delete(toolCallId);
+  }
+
+  /** resultsStored resolves when the results that no tool has returned are in the log. */
+  resultsStored() {
+    return this.#results;
+  }
+
+  /**
+   * follow reads the SDK's stream to its end, and throws its first error.
+   * @param {AsyncIterable<any>} parts
+   */
+  async follow(parts) {
+    const errors = [];
+    for await (const part of parts) {
+      if (part.type === "error") errors.push(part.error);
+      else if (part.type === "abort") errors.push(new Error(`the AI SDK has stopped: ${part.reason}`));
+      else this.#take(part);
+    }
+    await this.#results;
+    if (errors.length > 0) throw errors[0];
+    for (const interrupt of this.#approvals.values()) this.scope.note({ interrupt });
+  }
+
+  /**
+   * giveUp stores that the loop has failed, in the place of the next model call. The agent may catch the error and go on.
+   * A new host must then fail at the same point, and not try the model again.
+   * @param {unknown} error
+   */
+  async giveUp(error) {
+    if (!this.earlierFailure) await this.scope.step("model", () => ({ gaveUp: textOf(error) }));
+  }
+
+  /** @param {string} text */
+  gaveUpBefore(text) {
+    return (this.earlierFailure = new StepFailed(text));
+  }
+
+  /** @param {any} part */
+  #take(part) {
+    const toolCallId = part.toolCallId ?? part.toolCall?.toolCallId;
+    switch (part.type) {
+      case "tool-call":
+        if (!part.providerExecuted) this.#open.set(toolCallId, part.toolName);
+        return;
+      case "tool-approval-request":
+        if (!part.isAutomatic) this.#approvals.set(part.approvalId, interruptFor(part));
+        return part.isAutomatic || this.#open.delete(toolCallId);
+      case "tool-approval-response":
+        return part.approved || this.#denials.set(toolCallId, part.reason);
+      case "tool-output-denied":
+        return this.deny(toolCallId);
+      case "tool-error": // a tool that has thrown has its result already, but an invalid call does not
+        if (!part.providerExecuted && !(part.error instanceof StepFailed)) this.#store(toolCallId, textOf(part.error), { failed: true });
+        return this.#open.delete(toolCallId);
+      case "tool-result":
+        return this.#open.delete(toolCallId);
+      case "finish-step": // the SDK runs no tool of an answer that a limit or a filter has cut off
+        for (const [id, name] of this.#open) {
+          if (this.tools?.[name]?.execute) this.#store(id, `The tool did not run, because the answer ended with "${part.finishReason}".`, { failed: true });
+        }
+        return this.#open.clear();
+      case "finish":
+        return this.scope.note({ metadata: { finishReason: part.finishReason } });
+    }
+  }
+
+  /**
+   * @param {string} toolCallId
+   * @param {unknown} value
+   * @param {Record<string, unknown>} metadata
+   */
+  #store(toolCallId, value, metadata) {
+    this.#open.delete(toolCallId);
+    const stored = this.scope.step(`result:${toolCallId}`, (attempt) => attempt.emit(resultEvent(toolCallId, value, metadata)));
+    this.#results = Promise.allSettled([this.#results, stored]); // the log refuses it only if the call has a result
+  }
+}
+
+/**
+ * interruptFor returns the interrupt for an approval request. Its id differs on each host, so only RUN_FINISHED has it.
+ * @param {any} request
+ */
+const interruptFor = ({ approvalId, toolCall: { toolCallId, input }, reason, signature }) => ({
+  id: approvalId, reason: "tool_approval", toolCallId, message: reason, metadata: marked({ signature, input }),
+});

@@ -1,0 +1,65 @@
+// What the events of the AI SDK carry in their metadata, so that its messages can be built again.
+
+/**
+ * @typedef {Object} Mark `metadata["ai-sdk"]` of an event, and so of its message or call
+ * @property {string} [step] the same for all parts of one model call
+ * @property {number} [index] the place of the part in the model's answer
+ * @property {any} [providerMetadata]
+ * @property {any} [citations] of a text
+ * @property {boolean} [providerExecuted] of a call
+ * @property {boolean} [dynamic] of a call
+ * @property {string} [signature] of an interrupt: the SDK has signed the approval request
+ * @property {unknown} [input] of an interrupt: the input after the tool's schema has changed it
+ * @property {unknown} [metadata] of a user's message
+ */
+
+/** @param {Mark} mark */
+export const marked = (mark) => ({ "ai-sdk": mark });
+
+/**
+ * @param {any} thing an event, a message, a call or an interrupt
+ * @returns {Mark}
+ */
+export const markOf = (thing) => thing?.metadata?.["ai-sdk"] ?? {};
+
+/**
+ * parsed returns the value of a JSON text, or `undefined` for another text.
+ * @param {string} text
+ */
+export function parsed(text) {
+  try {
+    return JSON.parse(text);
+  } catch {
+    return undefined;
+  }
+}
+
+/**
+ * outputMetadata marks a result that is a string, if a reader could take it for JSON.
+ * @param {unknown} output
+ */
+export const outputMetadata = (output) => (typeof output === "string" && parsed(output) !== undefined ? { "runlog.text": true } : undefined);
+
+/**
+ * resultState returns what a tool message or a TOOL_CALL_RESULT means for the part of its call.
+ * @param {any} result
+ * @returns {{ state: "output-denied" | "output-error" | "output-available", errorText?: string, output?: unknown }}
+ */
+export function resultState({ content, metadata, error }) {
+  if (metadata?.denied) return { state: "output-denied" };
+  if (typeof error === "string") return { state: "output-error", errorText: error };
+  if (metadata?.failed || metadata?.interrupted) return { state: "output-error", errorText: typeof content === "string" ? content : JSON.stringify(content) };
+  const output = typeof content === "string" && !metadata?.["runlog.text"] ? parsed(content) : undefined;
+  return { state: "output-available", output: output === undefined ? content : output };
+}
+
+/** A transcript adds `--2` or `--r5` to an id that was used before. @param {string} id */
+const asSent = (id) => id.replace(/(--r?\d+)+$/, "");
+
+/**
+ * findCall returns the one of these ids that names the same call. Events have the ids that the model has sent, but a
+ * transcript makes them unique.
+ * @param {string[]} ids the oldest first
+ * @param {string} id
+ */
+export const findCall = (ids, id) => (ids.includes(id) ? id : ids.findLast((other) => asSent(other) === asSent(id)));

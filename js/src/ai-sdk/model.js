@@ -1,0 +1,146 @@
+import { StepFailed } from "../steps/errors.js";
+import { Answer, revived } from "./answer.js";
+
+/**
+ * @typedef {import("./loop.js").Loop} Loop
+ * @typedef {import("./answer.js").Recorded & { gaveUp?: string }} Recorded
+ */
+
+/**
+ * durableModel returns a model whose calls are steps.
+ * @param {Loop} loop
+ * @param {any} model
+ */
+export function durableModel(loop, model) {
+  const { specificationVersion, provider, modelId } = model;
+  return {
+    specificationVersion, provider, modelId,
+    get supportedUrls() {
+      return model.supportedUrls;
+    },
+    doStream: (/** @type {any} */ options) => new ModelCall(loop, model, options).start(),
+  };
+}
+
+/** ModelCall is one call of the SDK to a model. The answer comes from a record, or from the provider. */
+class ModelCall {
+  #loop;
+  #model;
+  #options;
+  /** @type {(response: object) => void} */
+  #respond = () => {};
+  /** The stream that the SDK reads, once it has one. @type {ReadableStreamDefaultController | undefined} */
+  #out;
+  /** The stream of the provider. @type {ReadableStreamDefaultReader | undefined} */
+  #reader;
+  #cancelled = false;
+  /** Whether this host has asked the provider. */
+  #asked = false;
+  /** The SDK starts tools when it gets these parts. So they wait until the record is stored. @type {any[]} */
+  #withheld = [];
+
+  /**
+   * @param {Loop} loop
+   * @param {any} model
+   * @param {any} options
+   */
+  constructor(loop, model, options) {
+    this.#loop = loop;
+    this.#model = model;
+    this.#options = options;
+  }
+
+  /** start resolves when the provider has accepted the request. So the SDK repeats a rejected request as it always does. */
+  start() {
+    return new Promise((respond, reject) => {
+      this.#respond = respond;
+      this.#answer().then(() => this.#close(), (error) => {
+        if (!this.#out) return reject(error);
+        this.#pass({ type: "error", error });
+        this.#close();
+      });
+    });
+  }
+
+  async #answer() {
+    const { parts, calls } = await this.#recorded();
+    this.#loop.answered(calls, usageOf(this.#model, parts.findLast(({ type }) => type === "finish").usage));
+    if (!this.#asked) this.#open({});
+    for (const part of this.#asked ? this.#withheld : parts.map(revived)) this.#pass(part);
+  }
+
+  async #recorded() {
+    await this.#loop.resultsStored();
+    for (;;) {
+      try {
+        /** @type {Recorded} */
+        const recorded = await this.#loop.scope.step("model", (attempt) => this.#ask(attempt));
+        if (recorded.gaveUp !== undefined) throw this.#loop.gaveUpBefore(recorded.gaveUp);
+        return recorded;
+      } catch (error) {
+        if (!(error instanceof StepFailed) || error === this.#loop.earlierFailure) throw error;
+        if (this.#asked) throw error.cause; // the SDK decides about a retry from the provider's own error
+        // An earlier host has seen this failure. If its SDK has tried again, the next step has the answer.
+      }
+    }
+  }
+
+  /** @param {import("../steps/attempt.js").Attempt} attempt */
+  async #ask(attempt) {
+    this.#asked = true;
+    this.#options.abortSignal?.throwIfAborted();
+    const { stream, ...response } = await this.#model.doStream(this.#options);
+    const reader = (this.#reader = stream.getReader());
+    const answer = new Answer(attempt);
+    this.#open(response);
+    try {
+      for (let next; !(next = await reader.read()).done; ) {
+        if (next.value.type === "error") throw next.value.error;
+        const part = answer.add(next.value);
+        if (this.#withheld.length > 0 || part.type === "tool-call" || part.type === "finish") this.#withheld.push(part);
+        else this.#pass(part);
+      }
+      return answer.end();
+    } finally {
+      reader.cancel().catch(() => {});
+    }
+  }
+
+  /** @param {object} response */
+  #open(response) {
+    const stream = new ReadableStream({
+      start: (controller) => void (this.#out = controller),
+      cancel: (reason) => {
+        this.#cancelled = true;
+        this.#reader?.cancel(reason).catch(() => {});
+      },
+    });
+    this.#respond({ ...response, stream });
+  }
+
+  /** A stream can call its readers at once. Their steps must not count as steps inside the model's. @param {any} part */
+  #pass(part) {
+    if (!this.#cancelled) this.#loop.scope.enter(() => this.#out?.enqueue(part));
+  }
+
+  #close() {
+    if (!this.#cancelled) this.#out?.close();
+  }
+}
+
+/**
+ * usageOf returns the tokens of a call as AG-UI counts them. Models of version 2 report plain numbers.
+ * @param {any} model
+ * @param {any} usage
+ */
+function usageOf({ provider, modelId }, usage) {
+  const { inputTokens: input, outputTokens: output, reasoningTokens, cachedInputTokens } = usage ?? {};
+  const [inputTokens, outputTokens] = [input, output].map((tokens) => (typeof tokens === "number" ? tokens : tokens?.total));
+  return {
+    provider, model: modelId, inputTokens, outputTokens,
+    totalTokens: (inputTokens ?? outputTokens) === undefined ? undefined : (inputTokens ?? 0) + (outputTokens ?? 0),
+    reasoningTokens: output?.reasoning ?? reasoningTokens,
+    cachedInputTokens: input?.cacheRead ?? cachedInputTokens,
+    cacheWriteInputTokens: input?.cacheWrite,
+  };
+}

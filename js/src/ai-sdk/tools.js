@@ -1,0 +1,56 @@
+import { StepFailed } from "../steps/errors.js";
+import { callEvents } from "../steps/events.js";
+import { outputMetadata } from "./marks.js";
+
+/** @typedef {import("./loop.js").Loop} Loop */
+
+/**
+ * durableTool returns a tool whose calls are steps. A tool of the page or of the provider stays as it is.
+ * @param {Loop} loop
+ * @param {any} tool
+ * @param {boolean} repeat
+ */
+export function durableTool({ scope }, tool, repeat) {
+  if (!tool?.execute) return tool;
+  const execute = (/** @type {unknown} */ input, /** @type {any} */ options) =>
+    scope.tool(options.toolCallId, ({ step }) => lastOf(tool.execute(input, { ...options, step })), { repeat, metadata: outputMetadata }).catch(asRecorded);
+  return { ...tool, execute };
+}
+
+/**
+ * durableRepair returns a `repairToolCall` whose calls are steps. The repaired call replaces the model's in the log.
+ * @param {Loop} loop
+ * @param {(failure: any) => any} repair
+ */
+export function durableRepair(loop, repair) {
+  return (/** @type {any} */ failure) => {
+    const { toolCallId } = failure.toolCall;
+    return loop.scope.step(`repair:${toolCallId}`, async (attempt) => {
+      const call = await repair(failure);
+      if (!call) return null;
+      attempt.emit(...callEvents({ ...loop.placeOf(toolCallId), toolCallId, toolCallName: call.toolName, args: call.input }));
+      return { ...call, toolCallId };
+    }).catch(asRecorded);
+  };
+}
+
+/**
+ * lastOf returns the result of a tool. A tool that is a generator yields preliminary results before it.
+ * @param {any} returned
+ */
+async function lastOf(returned) {
+  if (!returned?.[Symbol.asyncIterator]) return returned;
+  let last;
+  for await (const output of returned) last = output;
+  return last;
+}
+
+/**
+ * asRecorded throws an error again, so that the model reads the text that the log has.
+ * @param {unknown} error
+ * @returns {never}
+ */
+function asRecorded(error) {
+  if (error instanceof StepFailed) error.toString = () => error.message;
+  throw error;
+}

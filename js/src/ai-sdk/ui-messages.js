@@ -1,0 +1,197 @@
+// AG-UI messages as UI messages of the AI SDK, and a user's UI message as an AG-UI message.
+import { findCall, markOf, marked, parsed, resultState } from "./marks.js";
+
+/**
+ * @typedef {import("../../index.js").History} History
+ * @typedef {{ id?: string, hasCalls: boolean, parts: Array<{ index: number, part: any }> }} ModelStep the parts of one model call
+ */
+
+/** @param {string | undefined} questionId */
+export const answerId = (questionId = "first") => `${questionId}-answer`;
+
+/**
+ * beginsStep reports whether a part belongs to a new model call. Without marks, that is anything but a call after a call.
+ * @param {{ id?: string, hasCalls: boolean }} step the current one
+ * @param {string | undefined} id the step in the part's mark
+ * @param {boolean} isCall
+ */
+export const beginsStep = (step, id, isCall) => step.id !== id || (id === undefined && step.hasCalls && !isCall);
+
+/**
+ * toUIMessages returns the messages for `useChat`. Everything between two questions is one answer.
+ * @param {History | History["messages"]} history
+ * @returns {any[]}
+ */
+export function toUIMessages(history) {
+  const { messages, interrupts = [] } = Array.isArray(history) ? { messages: history, interrupts: [] } : history;
+  const calls = new Calls(messages, interrupts);
+  /** @type {any[]} */
+  const converted = [];
+  for (const message of messages) {
+    const { id, role, content } = message;
+    if (role === "user" || role === "system" || role === "developer") {
+      converted.push({ id, role: role === "user" ? role : "system", metadata: markOf(message).metadata, parts: questionParts(content) });
+      continue;
+    }
+    for (const { from, part } of answerParts(message, calls)) {
+      if (converted.at(-1)?.role !== "assistant") converted.push({ id: answerId(converted.at(-1)?.id), role: "assistant", steps: [] });
+      add(converted.at(-1).steps, markOf(from), part);
+    }
+  }
+  return converted.map(({ steps, ...message }, i) => defined(steps ? { ...message, parts: joined(steps, i === converted.length - 1) } : message));
+}
+
+/**
+ * passedOver returns the calls that were denied because the conversation went on, and that have no result in the log.
+ * @param {History} history
+ * @returns {string[]}
+ */
+export function passedOver(history) {
+  const answered = new Set(history.messages.map(({ toolCallId }) => toolCallId));
+  return toUIMessages(history).flatMap(({ parts }) => parts).filter(({ state, toolCallId }) => state === "output-denied" && !answered.has(toolCallId)).map(({ toolCallId }) => toolCallId);
+}
+
+/**
+ * fromUIMessage returns a user's message for the input of a run.
+ * @param {any} message
+ */
+export function fromUIMessage({ id, role, parts, metadata }) {
+  const content = parts.flatMap((/** @type {any} */ part) => {
+    if (part.type === "text") return [{ type: "text", text: part.text }];
+    if (part.type !== "file") return [];
+    const [prefix] = /^data:[^,]*;base64,/.exec(part.url) ?? [""];
+    const source = { type: prefix ? "data" : "url", value: part.url.slice(prefix.length), mimeType: part.mediaType };
+    return [{ type: /^(image|audio|video)\//.exec(part.mediaType)?.[1] ?? "document", source, metadata: part.filename && { filename: part.filename } }];
+  });
+  const isText = content.length === 1 && content[0].type === "text";
+  return { id, role, content: isText ? content[0].text : content, metadata: metadata === undefined ? undefined : marked({ metadata }) };
+}
+
+/** @param {any} content */
+function questionParts(content) {
+  if (!Array.isArray(content)) return [{ type: "text", text: content ?? "" }];
+  return content.flatMap(/** @returns {object[]} */ ({ type, text, source, metadata }) => {
+    if (type === "text") return [{ type, text }];
+    if (source?.type !== "url" && source?.type !== "data") return [];
+    const mediaType = source.mimeType ?? (type === "document" ? "application/octet-stream" : `${type}/*`);
+    return [defined({ type: "file", mediaType, filename: metadata?.filename, url: source.type === "url" ? source.value : `data:${mediaType};base64,${source.value}` })];
+  });
+}
+
+/**
+ * answerParts yields the parts of a message, each with the message or call that has its mark.
+ * @param {any} message
+ * @param {Calls} calls
+ */
+function* answerParts(message, calls) {
+  const { id, role, content, toolCalls } = message;
+  const { step, providerMetadata, citations } = markOf(message);
+  if (role === "reasoning") yield { from: message, part: { type: "reasoning", id, text: content, providerMetadata, state: "done" } };
+  if (role === "activity" && step !== undefined) yield { from: message, part: content };
+  if (role !== "assistant") return;
+  if (content || providerMetadata) yield { from: message, part: { type: "text", text: content ?? "", providerMetadata, citations, state: "done" } };
+  for (const call of toolCalls ?? []) yield { from: call, part: calls.partOf(call) };
+}
+
+/**
+ * @param {ModelStep[]} steps
+ * @param {import("./marks.js").Mark} mark
+ * @param {any} part
+ */
+function add(steps, { step: id, index = 0 }, part) {
+  const isCall = part.toolCallId !== undefined;
+  let step = steps.at(-1);
+  if (!step || beginsStep(step, id, isCall)) steps.push((step = { id, hasCalls: false, parts: [] }));
+  step.hasCalls ||= isCall;
+  step.parts.push({ index, part });
+}
+
+/**
+ * joined returns the parts of an answer. Only the last model call of a conversation can wait for something.
+ * @param {ModelStep[]} steps
+ * @param {boolean} isLast
+ */
+function joined(steps, isLast) {
+  return steps.flatMap(({ parts }, i) => [
+    { type: "step-start" },
+    ...parts.sort((a, b) => a.index - b.index).map(({ part }) => defined(isLast && i === steps.length - 1 ? part : closed(part))),
+  ]);
+}
+
+/**
+ * closed returns the part of a call for which no result can come any more.
+ * @param {any} part
+ */
+function closed(part) {
+  const { toolCallId, state, approval, providerExecuted } = part;
+  if (toolCallId === undefined || state.startsWith("output") || (providerExecuted && approval?.approved !== false)) return part;
+  if (approval && !approval.approved) return { ...part, state: "output-denied", approval: { ...approval, approved: false } };
+  return { ...part, state: "output-error", errorText: "This call has no result. It may have had an effect." };
+}
+
+/** Calls knows the result and the approval of each call of a conversation. */
+class Calls {
+  #results;
+  /** @type {Map<string | undefined, History["interrupts"][number]>} */
+  #interrupts = new Map();
+
+  /**
+   * @param {History["messages"]} messages
+   * @param {History["interrupts"]} interrupts
+   */
+  constructor(messages, interrupts) {
+    this.#results = new Map(messages.filter(({ role }) => role === "tool").map((message) => [message.toolCallId, message]));
+    const ids = messages.flatMap(({ toolCalls }) => toolCalls ?? []).map(({ id }) => id);
+    for (const asked of interrupts) {
+      if (asked.interrupt?.toolCallId) this.#interrupts.set(findCall(ids, asked.interrupt.toolCallId), asked);
+    }
+  }
+
+  /** @param {any} call */
+  partOf(call) {
+    const { id: toolCallId, function: { name, arguments: args } } = call;
+    const { providerMetadata, providerExecuted, dynamic } = markOf(call);
+    const result = this.#results.get(toolCallId);
+    const asked = this.#interrupts.get(toolCallId);
+    const sent = parsed(args) ?? {};
+    const { input = sent } = markOf(asked?.interrupt);
+    const approval = asked && approvalOf(asked, JSON.stringify(input) === JSON.stringify(sent) ? undefined : sent);
+    const part = {
+      ...(dynamic ? { type: "dynamic-tool", toolName: name } : { type: `tool-${name}` }), toolCallId, input, providerExecuted,
+      callProviderMetadata: providerMetadata, resultProviderMetadata: markOf(result).providerMetadata,
+    };
+    if (!result) return { ...part, approval, state: !approval ? "input-available" : "approved" in approval ? "approval-responded" : "approval-requested" };
+    const outcome = resultState(result);
+    if (outcome.state !== "output-denied") return { ...part, ...outcome, approval: approval?.approved ? approval : undefined };
+    return { ...part, ...outcome, approval: defined({ id: toolCallId, ...approval, approved: false, reason: approval?.reason ?? parsed(result.content)?.reason }) };
+  }
+}
+
+/**
+ * @param {History["interrupts"][number]} asked
+ * @param {unknown} inputSchemaInput what the model has sent, if the schema of the tool has changed it
+ * @returns {{ id: string, approved?: boolean, reason?: string }}
+ */
+function approvalOf({ interruptId, interrupt, status, response }, inputSchemaInput) {
+  const answer = /** @type {any} */ (response);
+  const decision = status !== "pending" && { approved: status === "resolved" && answer?.approved === true, reason: answer?.reason };
+  return defined({ id: interruptId, requestReason: interrupt.message, signature: markOf(interrupt).signature, inputSchemaInput, ...decision });
+}
+
+/**
+ * defined returns an object without its undefined members.
+ * @template {object} T
+ * @param {T} object
+ * @returns {T}
+ */
+export const defined = (object) => /** @type {T} */ (Object.fromEntries(Object.entries(object).filter(([, value]) => value !== undefined)));
+
+/**
+ * sameCall returns the page's part for a call of the log.
+ * @param {any[]} parts of the page
+ * @param {any} part of the log
+ */
+export function sameCall(parts, { toolCallId }) {
+  const id = findCall(parts.flatMap((shown) => shown.toolCallId ?? []), toolCallId);
+  return id === undefined ? undefined : parts.findLast((shown) => shown.toolCallId === id);
+}
