@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/runlog/runlog/gateway/response"
 )
 
 // metrics are those of requests and appends. They never have run ids as labels.
@@ -31,6 +33,9 @@ func newMetrics(r prometheus.Registerer) (*metrics, error) {
 			Name: name("append_events"), Help: "Events per append.",
 			Buckets: []float64{1, 2, 5, 10, 20, 50, 100, 200, 500, 1000},
 		}),
+	}
+	for _, code := range response.Codes() {
+		m.problems.WithLabelValues(code) // an alarm can only see the first increase of a counter that existed before
 	}
 	var errs []error
 	for _, c := range []prometheus.Collector{m.requests, m.problems, m.appendEvents} {

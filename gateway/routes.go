@@ -37,6 +37,7 @@ func (g *Gateway) guarded(r *route) request.Handler {
 		return r.handler
 	}
 	name, needs := r.method+" "+r.path, r.needs
+	g.access.AddRoute(name)
 	return func(c *gin.Context) error { return g.access.Serve(c, name, needs, r.handler) }
 }
 

@@ -208,6 +208,9 @@ func TestTransition(t *testing.T) {
 	h := start(t, func(cfg *Config) {
 		cfg.Access = access.New(access.Config{Roots: oneRoot{root}, Transition: true})
 	})
+	if r := h.must(200, "GET", "/metrics", "", "Authorization", "Bearer "+root.Text()); !strings.Contains(string(r.body), `runlog_open_requests_total{route="POST /v1/runs"} 0`) {
+		t.Error("the counter does not exist before the first open request")
+	}
 	for _, header := range []string{"", "Bearer somebody-elses-token", "Basic eDp5"} {
 		h.must(201, "POST", "/v1/runs", `{}`, "Authorization", header)
 	}

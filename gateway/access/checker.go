@@ -105,6 +105,10 @@ func (k *Checker) Open(n Node, registry prometheus.Registerer) error {
 	return registry.Register(k.open)
 }
 
+// AddRoute creates the route's counter of open requests. Monitoring can only see the first increase of a counter that
+// existed before.
+func (k *Checker) AddRoute(route string) { k.open.WithLabelValues(route) }
+
 // Closed says that the node has closed its files. Its last keys still count.
 func (k *Checker) Closed() {
 	if k == nil {

@@ -1,0 +1,83 @@
+package server_test
+
+import (
+	"context"
+	"io"
+	"net/http"
+	"regexp"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/runlog/runlog/client"
+	"github.com/runlog/runlog/docs"
+	"github.com/runlog/runlog/internal/freeport"
+	"github.com/runlog/runlog/server"
+)
+
+// Prometheus sees an increase only between two samples. So each counter that an alarm watches must exist on a node on
+// which nothing has gone wrong yet.
+func TestCountersOfAlarmsExistFromTheStart(t *testing.T) {
+	if testing.Short() {
+		t.Skip("waits for an election")
+	}
+	t.Parallel()
+	rules, err := docs.Pages.ReadFile("howto/alarms/rules.yml")
+	if err != nil {
+		t.Fatal(err)
+	}
+	counters := regexp.MustCompile(`(?:increase|rate)\((\w+)(?:\{(\w+)=~?"([\w|]+)"\})?\[`).FindAllStringSubmatch(string(rules), -1)
+	if n := strings.Count(string(rules), "increase(") + strings.Count(string(rules), "rate("); n == 0 || n != len(counters) {
+		t.Fatalf("the rules have %d counters, and this test understands %d", n, len(counters))
+	}
+	metrics := metricsOfNewNode(t)
+	for _, c := range counters {
+		for value := range strings.SplitSeq(c[3], "|") {
+			series := `(?m)^` + c[1] + `[ {]`
+			if value != "" {
+				series += `.*\b` + c[2] + `="` + value + `"`
+			}
+			if !regexp.MustCompile(series).Match(metrics) {
+				t.Errorf("a new node has no %s %s", c[1], value)
+			}
+		}
+	}
+}
+
+func metricsOfNewNode(t *testing.T) []byte {
+	t.Helper()
+	me := server.Member{ID: "n1"}
+	for _, addr := range []*string{&me.HTTP, &me.Raft} {
+		var err error
+		if *addr, err = freeport.Addr(); err != nil {
+			t.Fatal(err)
+		}
+	}
+	cfg := server.Config{ID: me.ID, Dir: t.TempDir(), HTTPAddr: me.HTTP, RaftAddr: me.Raft, Bootstrap: []server.Member{me}}
+	ctx, stop := context.WithCancel(t.Context())
+	ended := make(chan error, 1)
+	go func() { defer stop(); ended <- server.Run(ctx, cfg) }()
+	defer func() {
+		stop()
+		if err := <-ended; err != nil {
+			t.Error(err)
+		}
+	}()
+	cl, err := client.New(client.Config{Servers: []string{"http://" + me.HTTP}, RetryFor: time.Minute})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if _, err := cl.CreateRun(ctx, client.NewRun{RunID: "r"}); err != nil { // waits until the node serves
+		t.Fatal(err)
+	}
+	resp, err := http.Get("http://" + me.HTTP + "/metrics")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer resp.Body.Close()
+	metrics, err := io.ReadAll(resp.Body)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return metrics
+}
