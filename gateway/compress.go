@@ -6,6 +6,7 @@ import (
 
 	"github.com/klauspost/compress/gzhttp"
 
+	"github.com/runlog/runlog/gateway/flow"
 	"github.com/runlog/runlog/gateway/request"
 )
 
@@ -13,28 +14,41 @@ import (
 func compress(next http.Handler) (http.Handler, error) {
 	wrap, err := gzhttp.NewWrapper(
 		gzhttp.EnableZstd(true),
-		gzhttp.ContentTypes([]string{"application/json", "application/problem+json"}),
 		gzhttp.SuffixETag(request.CompressedETag), // a compressed answer needs its own strong ETag
 	)
 	if err != nil {
 		return nil, err
 	}
-	return wrap(next), nil
+	return wrap(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		next.ServeHTTP(&jsonCompressor{ResponseWriter: flow.Unwrap(w), compressor: w}, r)
+	})), nil
 }
 
-// wantsCompression reports whether compression is useful for a request. It costs a wrapper and a buffer.
-// Answers to writes are too small for it, and a compressor would delay a stream.
+// jsonCompressor passes only JSON answers through the compressor. The compressor keeps the first bytes of every answer in
+// a buffer. A live answer would stall there, and events that are written directly to the connection would overtake them.
+type jsonCompressor struct {
+	http.ResponseWriter // where the answer goes
+	compressor          http.ResponseWriter
+}
+
+// WriteHeader chooses where the answer goes. Gin always calls it before the first write.
+func (w *jsonCompressor) WriteHeader(status int) {
+	if kind, _, _ := strings.Cut(w.Header().Get("Content-Type"), ";"); kind == "application/json" || kind == "application/problem+json" {
+		w.ResponseWriter = w.compressor
+	}
+	w.ResponseWriter.WriteHeader(status)
+}
+
+// Flush implements http.Flusher, which Gin needs.
+func (w *jsonCompressor) Flush() {
+	_ = http.NewResponseController(w.ResponseWriter).Flush() // the next write reports a broken connection
+}
+
+// Unwrap returns the next writer, for http.ResponseController.
+func (w *jsonCompressor) Unwrap() http.ResponseWriter { return w.ResponseWriter }
+
+// wantsCompression reports whether the answer to a request may be worth compressing. Others need not pay for the wrappers:
+// answers to writes are too small, and streams are never compressed.
 func wantsCompression(r *http.Request) bool {
-	if r.Method != http.MethodGet || len(r.Header["Accept-Encoding"]) == 0 {
-		return false
-	}
-	for _, a := range r.Header["Accept"] {
-		if strings.Contains(a, "event-stream") || strings.Contains(a, "ndjson") {
-			return false
-		}
-	}
-	if strings.Contains(r.URL.RawQuery, "live=sse") {
-		return false
-	}
-	return r.URL.Path != "/metrics" // promhttp compresses its answers itself
+	return r.Method == http.MethodGet && len(r.Header["Accept-Encoding"]) > 0 && request.AcceptedForm(r.Header) == request.FormJSON
 }

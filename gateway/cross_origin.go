@@ -5,7 +5,6 @@ import (
 	"log/slog"
 	"net"
 	"net/http"
-	"slices"
 	"strings"
 
 	"github.com/runlog/runlog/gateway/access"
@@ -39,7 +38,7 @@ func (p *crossOrigin) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 	origins := r.Header["Origin"]
 	for _, o := range origins {
-		if len(p.origins) > 0 && !slices.ContainsFunc(p.origins, func(known Origin) bool { return known.text == o }) {
+		if len(p.origins) > 0 && !isOneOf(o, p.origins) {
 			refused := response.ProblemOf(&originRefused{"Origin"})
 			refused.Send(w, r)
 			return

@@ -5,6 +5,7 @@ import (
 	"net"
 	"net/netip"
 	"net/url"
+	"slices"
 	"strings"
 )
 
@@ -32,6 +33,11 @@ func (o *Origin) UnmarshalText(text []byte) error {
 
 // String returns the origin as browsers send it.
 func (o Origin) String() string { return o.text }
+
+// isOneOf reports whether the value of an Origin header is one of the known origins. Scheme and host ignore case.
+func isOneOf(origin string, known []Origin) bool {
+	return slices.ContainsFunc(known, func(o Origin) bool { return strings.EqualFold(o.text, origin) })
+}
 
 // isLoopbackOrigin reports whether only this machine can serve pages of an origin. Browsers send "null" for
 // pages without an origin; the result is then false.

@@ -92,7 +92,7 @@ func (g *originGuard) check(r *http.Request) *originRefused {
 	}
 	origins := r.Header["Origin"]
 	for _, o := range origins {
-		if !isLoopbackOrigin(o) && !slices.ContainsFunc(g.origins, func(known Origin) bool { return known.text == o }) {
+		if !isLoopbackOrigin(o) && !isOneOf(o, g.origins) {
 			return &originRefused{"Origin"}
 		}
 	}
@@ -123,7 +123,7 @@ func (g *originGuard) knowsHost(host string) bool {
 	if _, err := netip.ParseAddr(host); err == nil {
 		return true
 	}
-	return strings.EqualFold(host, g.self) || slices.Contains(containerHosts, host) ||
+	return strings.EqualFold(host, g.self) || slices.Contains(containerHosts, strings.ToLower(host)) ||
 		slices.ContainsFunc(g.origins, func(o Origin) bool { return strings.EqualFold(o.host, host) })
 }
 

@@ -41,9 +41,21 @@ func AcceptedForm(h http.Header) Form {
 	return best
 }
 
+// AcceptsGzip reports whether the Accept-Encoding header names gzip, with a quality above 0.
+func AcceptsGzip(h http.Header) bool {
+	for _, line := range h["Accept-Encoding"] {
+		for part := range strings.SplitSeq(line, ",") {
+			if name, params, _ := strings.Cut(part, ";"); strings.EqualFold(strings.TrimSpace(name), "gzip") {
+				return acceptQuality(params) > 0
+			}
+		}
+	}
+	return false
+}
+
 func acceptQuality(params string) float64 {
 	for p := range strings.SplitSeq(params, ";") {
-		if v, ok := strings.CutPrefix(strings.TrimSpace(p), "q="); ok {
+		if v, ok := strings.CutPrefix(strings.ToLower(strings.TrimSpace(p)), "q="); ok {
 			q, err := strconv.ParseFloat(v, 64)
 			if err != nil || q < 0 || q > 1 {
 				return 0

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"io"
 	"net/http"
+	"strings"
 	"sync"
 	"time"
 
@@ -163,8 +164,10 @@ func (b *Body) grow(c *gin.Context, limit int64) error {
 // CheckEncoding rejects compressed bodies. Events keep their original bytes, and size limits count the bytes
 // that are sent.
 func CheckEncoding(h http.Header) error {
-	if e := h["Content-Encoding"]; len(e) > 0 && e[0] != "identity" {
-		return response.ErrEncoding
+	for _, encoding := range h["Content-Encoding"] {
+		if !strings.EqualFold(encoding, "identity") {
+			return response.ErrEncoding
+		}
 	}
 	return nil
 }

@@ -65,7 +65,7 @@ func (h header) lifetime() (ttlSeconds *int64, expiresAt *event.Time, err error)
 		seconds := int64(n)
 		return &seconds, nil, nil
 	case hasAt:
-		t, err := time.Parse(time.RFC3339, at)
+		t, err := time.Parse(time.RFC3339, strings.ToUpper(at)) // the RFC also allows "t" and "z"
 		if err != nil {
 			return nil, nil, response.Invalid("header", "Stream-Expires-At", "is not a time as RFC 3339 writes it")
 		}
@@ -115,11 +115,17 @@ func location(r *http.Request) string {
 	if r.TLS != nil {
 		scheme = "https"
 	}
-	if p := r.Header.Get("X-Forwarded-Proto"); p == "http" || p == "https" {
+	if p := strings.ToLower(forwarded(r, "X-Forwarded-Proto")); p == "http" || p == "https" {
 		scheme = p
 	}
-	if f := r.Header.Get("X-Forwarded-Host"); f != "" && !strings.ContainsAny(f, "/?#@, \\") {
+	if f := forwarded(r, "X-Forwarded-Host"); f != "" && !strings.ContainsAny(f, "/?#@, \\") {
 		host = f
 	}
 	return scheme + "://" + host + r.URL.EscapedPath()
+}
+
+// forwarded returns what the proxy next to the client wrote into a header. Further proxies add their values after a comma.
+func forwarded(r *http.Request, name string) string {
+	first, _, _ := strings.Cut(r.Header.Get(name), ",")
+	return strings.TrimSpace(first)
 }

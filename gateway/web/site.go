@@ -16,6 +16,7 @@ import (
 
 	"github.com/gin-gonic/gin"
 
+	"github.com/runlog/runlog/gateway/request"
 	"github.com/runlog/runlog/gateway/response"
 	"github.com/runlog/runlog/ui"
 )
@@ -52,7 +53,7 @@ func getSite(c *gin.Context) error {
 	h.Set("Cross-Origin-Opener-Policy", "same-origin")
 	h.Add("Vary", "Accept-Encoding")
 	body := file.plain
-	if strings.Contains(c.Request.Header.Get("Accept-Encoding"), "gzip") {
+	if request.AcceptsGzip(c.Request.Header) {
 		h.Set("Content-Encoding", "gzip")
 		body = file.zipped
 	}
