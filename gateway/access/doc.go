@@ -6,6 +6,7 @@
 //   - command.go checks every command before it is proposed, whatever route it comes from
 //   - need.go has the needs that routes declare
 //   - session.go belongs to one request: it ends when the credential ends
+//   - wake.go ends the token of a wake together with the credential for which it was made
 //   - current.go makes sure that this node knows which keys were revoked
 //
 // On a node without access control a request has no session. Then [Of] returns nil, and a nil [Caller] may do everything.

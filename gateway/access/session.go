@@ -127,10 +127,15 @@ func (s *session) identify(c *gin.Context) error {
 		return nil
 	}
 	if s.caller = who; cred != nil {
-		s.credential = cred
-		s.checker.requests.add(s)
+		s.watch(cred)
 	}
 	return nil
+}
+
+// watch makes the request end with a credential. It is called at most once, after the caller is set.
+func (s *session) watch(cred *credential) {
+	s.credential = cred
+	s.checker.requests.add(s)
 }
 
 var varyAuthorization = []string{"Authorization"}[:1:1] // appending copies it
@@ -331,12 +336,4 @@ func looksOurs(text string) bool {
 func Checks(c *gin.Context) bool {
 	s, _ := c.Request.Context().Value(sessionKey{}).(*session)
 	return s != nil
-}
-
-// Woken says that the request has the token of a subscription's wake, which was checked. The token allows only to
-// acknowledge this wake.
-func Woken(c *gin.Context) {
-	if s, _ := c.Request.Context().Value(sessionKey{}).(*session); s != nil {
-		s.caller, s.known = &Caller{woken: true, checker: s.checker}, true
-	}
 }

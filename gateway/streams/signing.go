@@ -15,6 +15,7 @@ import (
 	"github.com/gin-gonic/gin"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/gateway/access"
 	"github.com/runlog/runlog/internal/rawjson"
 )
 
@@ -74,7 +75,7 @@ func (api *subscriptionAPI) getSigningKeys(c *gin.Context) error {
 	return nil
 }
 
-// wakeTokenLife is how long the token of a wake is valid.
+// wakeTokenLife is how long the token of a wake is valid at most. It also ends with its sponsor.
 const wakeTokenLife = time.Hour
 
 // wakeClaims is the content of a wake's token. The state machine decides whether the wake is still the current
@@ -83,12 +84,16 @@ type wakeClaims struct {
 	Subscription event.SubscriptionID `json:"sub"`
 	Generation   uint64               `json:"gen"`
 	Expires      int64                `json:"exp"` // seconds since 1970
+	// Tokens of older versions lack the next fields. WakeID tells apart the wakes of a deleted subscription and of a new one
+	// with the same id, because both count their generations from 1.
+	WakeID string `json:"wake,omitempty"`
+	access.Sponsor
 }
 
 // wakeToken returns the token for the consumer of a wake: the claims and their HMAC-SHA-256. All nodes have
 // the cluster's key, so each node can check it.
-func wakeToken(keys event.SigningKeys, id event.SubscriptionID, generation uint64, now time.Time) string {
-	claims, err := json.Marshal(wakeClaims{id, generation, now.Add(wakeTokenLife).Unix()})
+func wakeToken(keys event.SigningKeys, s *event.Subscription, sponsor access.Sponsor, now time.Time) string {
+	claims, err := json.Marshal(wakeClaims{s.ID, s.Generation, now.Add(wakeTokenLife).Unix(), s.WakeID, sponsor})
 	if err != nil {
 		panic(fmt.Sprintf("gateway: encode a token: %v", err))
 	}
@@ -102,24 +107,24 @@ func tokenSum(keys event.SigningKeys, payload string) []byte {
 	return m.Sum(nil)
 }
 
-// checkWakeToken checks a token and returns its generation.
-func checkWakeToken(keys event.SigningKeys, id event.SubscriptionID, token string, now time.Time) (uint64, error) {
+// checkWakeToken checks a token and returns its claims.
+func checkWakeToken(keys event.SigningKeys, id event.SubscriptionID, token string, now time.Time) (*wakeClaims, error) {
 	invalid := &controlError{code: "TOKEN_INVALID", message: "the token does not belong to this subscription"}
 	payload, sum, ok := strings.Cut(token, ".")
 	got, err := base64.RawURLEncoding.DecodeString(sum)
 	if !ok || err != nil || !hmac.Equal(got, tokenSum(keys, payload)) {
-		return 0, invalid
+		return nil, invalid
 	}
 	raw, err := base64.RawURLEncoding.DecodeString(payload)
 	if err != nil {
-		return 0, invalid
+		return nil, invalid
 	}
 	var claims wakeClaims
 	if json.Unmarshal(raw, &claims) != nil || claims.Subscription != id {
-		return 0, invalid
+		return nil, invalid
 	}
 	if now.Unix() > claims.Expires {
-		return 0, &controlError{code: "TOKEN_EXPIRED", message: "the token has expired"}
+		return nil, &controlError{code: "TOKEN_EXPIRED", message: "the token has expired"}
 	}
-	return claims.Generation, nil
+	return &claims, nil
 }

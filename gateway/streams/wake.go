@@ -1,6 +1,7 @@
 package streams
 
 import (
+	"errors"
 	"net/http"
 	"strings"
 	"time"
@@ -42,7 +43,8 @@ func (api *wakeAPI) claim(c *gin.Context, id event.SubscriptionID) error {
 	}
 	keys, _ := api.subscriptions.SigningKeys()
 	s := res.Subscription
-	a := claimedView{WakeID: s.WakeID, Generation: s.Generation, Token: wakeToken(keys, id, s.Generation, time.Now()), LeaseMs: s.Config.LeaseMs, Streams: readable(c, s.Streams)}
+	token := wakeToken(keys, s, access.SponsorOf(c.Request.Context()), time.Now())
+	a := claimedView{WakeID: s.WakeID, Generation: s.Generation, Token: token, LeaseMs: s.Config.LeaseMs, Streams: readable(c, s.Streams)}
 	return response.Value(c, http.StatusOK, a)
 }
 
@@ -97,19 +99,14 @@ func (api *wakeAPI) release(c *gin.Context, id event.SubscriptionID) error {
 
 // wakeCommand checks the token of a woken consumer and reads which wake the request is about.
 func (api *wakeAPI) wakeCommand(c *gin.Context, id event.SubscriptionID, pull bool) (*event.AckWake, *request.Object, error) {
-	token, ok := strings.CutPrefix(c.GetHeader("Authorization"), "Bearer ")
-	if !ok {
+	scheme, token, _ := strings.Cut(c.GetHeader("Authorization"), " ")
+	if token = strings.TrimSpace(token); !strings.EqualFold(scheme, "Bearer") || token == "" {
 		return nil, nil, &controlError{code: "TOKEN_INVALID", message: "Authorization must hold the wake's token"}
 	}
 	if access.Checks(c) { // without the right token, nobody learns whether the subscription exists
-		if err := api.replica.Freshen(c.Request.Context()); err != nil {
+		if err := api.admit(c, id, token); err != nil {
 			return nil, nil, err
 		}
-		keys, _ := api.subscriptions.SigningKeys()
-		if _, err := checkWakeToken(keys, id, token, time.Now()); err != nil {
-			return nil, nil, err
-		}
-		access.Woken(c)
 	}
 	o, err := request.ReadObject(c)
 	if err != nil {
@@ -134,10 +131,30 @@ func (api *wakeAPI) wakeCommand(c *gin.Context, id event.SubscriptionID, pull bo
 	if o.Err != nil {
 		return nil, nil, badControl(o.Err.Error())
 	}
-	if cmd.Generation != granted {
+	if cmd.Generation != granted.Generation || granted.WakeID != "" && cmd.WakeID != granted.WakeID {
 		return nil, nil, &event.WakeFenced{Generation: s.Generation}
 	}
 	return cmd, o, nil
+}
+
+// admit lets a request with a valid token act as the woken consumer, on a node with access control.
+func (api *wakeAPI) admit(c *gin.Context, id event.SubscriptionID, token string) error {
+	if err := api.replica.Freshen(c.Request.Context()); err != nil {
+		return err
+	}
+	keys, _ := api.subscriptions.SigningKeys()
+	claims, err := checkWakeToken(keys, id, token, time.Now())
+	if err != nil {
+		return err
+	}
+	err = access.WokenFor(c, claims.Sponsor)
+	switch ended, _ := errors.AsType[*access.Unauthenticated](err); {
+	case ended == nil:
+		return err
+	case ended.Reason == "expired":
+		return &controlError{code: "TOKEN_EXPIRED", message: "the key or ticket for which the token was made has expired"}
+	}
+	return &controlError{code: "TOKEN_INVALID", message: "the key for which the token was made was revoked or replaced"}
 }
 
 // readAcks reads the acknowledgements in a body.

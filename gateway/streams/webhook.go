@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/gateway/access"
 	"github.com/runlog/runlog/gateway/replica"
 )
 
@@ -208,7 +209,7 @@ func (w *Webhooks) send(ctx context.Context, s event.Subscription) (done bool, e
 	notice := wakeNotice{
 		Subscription: s.ID, WakeID: s.WakeID, Generation: s.Generation,
 		CallbackURL: s.Base + "/v1/stream/" + controlPrefix + "/subscriptions/" + url.PathEscape(string(s.ID)) + "/callback",
-		Token:       wakeToken(keys, s.ID, s.Generation, time.Now()),
+		Token:       wakeToken(keys, &s, access.Sponsor{Key: s.Owner}, time.Now()),
 	}
 	for i := range s.Streams {
 		notice.Streams = append(notice.Streams, subscribedOf(&s.Streams[i]))

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/gateway/access"
 )
 
 func TestWebhookTargets(t *testing.T) {
@@ -87,14 +88,20 @@ func TestWakeTokens(t *testing.T) {
 	t.Parallel()
 	keys := event.SigningKeys{Token: [32]byte{7}}
 	now := time.Unix(1_700_000_000, 0)
-	good := wakeToken(keys, "u", 3, now)
-	if g, err := checkWakeToken(keys, "u", good, now); err != nil || g != 3 {
-		t.Fatalf("%d, %v", g, err)
+	tokenOf := func(keys event.SigningKeys, id event.SubscriptionID) string {
+		return wakeToken(keys, &event.Subscription{ID: id, Generation: 3}, access.Sponsor{}, now)
+	}
+	good := tokenOf(keys, "u")
+	if payload, _, _ := strings.Cut(good, "."); payload != base64.RawURLEncoding.EncodeToString([]byte(`{"sub":"u","gen":3,"exp":1700003600}`)) {
+		t.Errorf("%s is not the form of older versions", payload)
+	}
+	if g, err := checkWakeToken(keys, "u", good, now); err != nil || g.Generation != 3 {
+		t.Fatalf("%+v, %v", g, err)
 	}
 	payload, sum, _ := strings.Cut(good, ".")
 	for what, token := range map[string]string{
 		"empty": "", "no sum": payload, "cut": good[:len(good)-1], "another payload": "e30." + sum, "not base64": "*." + sum,
-		"another key": wakeToken(event.SigningKeys{}, "u", 3, now), "another subscription": wakeToken(keys, "v", 3, now),
+		"another key": tokenOf(event.SigningKeys{}, "u"), "another subscription": tokenOf(keys, "v"),
 	} {
 		var e *controlError
 		if _, err := checkWakeToken(keys, "u", token, now); !errors.As(err, &e) || e.code != "TOKEN_INVALID" {
