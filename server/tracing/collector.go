@@ -4,15 +4,20 @@ import (
 	"bytes"
 	"context"
 	"fmt"
+	"math/rand/v2"
 	"net/http"
 	"net/url"
 	"os"
+	"strconv"
 	"strings"
 	"time"
 
 	"go.opentelemetry.io/otel/exporters/otlp/otlptrace"
 	otlp "go.opentelemetry.io/proto/otlp/trace/v1"
 	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/reflect/protoreflect"
+
+	"github.com/runlog/runlog/internal/sleep"
 )
 
 // collector sends spans with OTLP over HTTP. It implements otlptrace.Client. OpenTelemetry's own client for HTTP would bring
@@ -21,17 +26,22 @@ type collector struct {
 	url    string
 	header http.Header
 	http   http.Client
+	open   context.Context // ends when the tracer is closed, and with it all attempts
 }
 
 var _ otlptrace.Client = (*collector)(nil)
 
-// sendWithin limits one request to the collector.
-const sendWithin = 10 * time.Second
+const (
+	sendWithin = 10 * time.Second // limits one request to the collector
+	// The pause between two attempts doubles from firstPause to longestPause.
+	firstPause   = 500 * time.Millisecond
+	longestPause = 5 * time.Second
+)
 
 // newCollector returns a client for the collector at base. The variable OTEL_EXPORTER_OTLP_HEADERS can have further headers
 // as key=value,key=value, with percent-encoded values.
-func newCollector(base string) (*collector, error) {
-	c := &collector{url: strings.TrimSuffix(base, "/"), header: http.Header{"Content-Type": {"application/x-protobuf"}}, http: http.Client{Timeout: sendWithin}}
+func newCollector(open context.Context, base string) (*collector, error) {
+	c := &collector{open: open, url: strings.TrimSuffix(base, "/"), header: http.Header{"Content-Type": {"application/x-protobuf"}}, http: http.Client{Timeout: sendWithin}}
 	if !strings.HasSuffix(c.url, "/v1/traces") {
 		c.url += "/v1/traces"
 	}
@@ -58,25 +68,77 @@ func (c *collector) Stop(context.Context) error {
 	return nil
 }
 
-// UploadTraces implements otlptrace.Client. Spans that cannot be sent are lost.
+// UploadTraces implements otlptrace.Client. While the collector cannot be reached or asks for patience, it tries again
+// until ctx is done. Then the spans are lost.
 func (c *collector) UploadTraces(ctx context.Context, spans []*otlp.ResourceSpans) error {
 	// On the wire, TracesData is the same as the protocol's ExportTraceServiceRequest.
-	body, err := proto.Marshal(&otlp.TracesData{ResourceSpans: spans})
+	data := &otlp.TracesData{ResourceSpans: spans}
+	body, err := proto.Marshal(data)
 	if err != nil {
-		return err
+		makeValidUTF8(data.ProtoReflect())
+		if body, err = proto.Marshal(data); err != nil {
+			return err
+		}
 	}
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	defer context.AfterFunc(c.open, cancel)()
+	for pause := firstPause; ; pause = min(2*pause, longestPause) {
+		again, asked, err := c.send(ctx, body)
+		if !again || sleep.For(ctx, max(asked, pause+rand.N(pause/2))) != nil {
+			return err
+		}
+	}
+}
+
+// send makes one request. again says that a later attempt can succeed, and asked how long the collector wants to be left
+// alone. The OTLP specification lists these statuses under "Retryable Response Codes".
+func (c *collector) send(ctx context.Context, body []byte) (again bool, asked time.Duration, err error) {
 	req, err := http.NewRequestWithContext(ctx, http.MethodPost, c.url, bytes.NewReader(body))
 	if err != nil {
-		return err
+		return false, 0, err
 	}
 	req.Header = c.header.Clone()
 	resp, err := c.http.Do(req)
 	if err != nil {
-		return err
+		return true, 0, err
 	}
 	resp.Body.Close()
-	if resp.StatusCode/100 != 2 {
-		return fmt.Errorf("the collector at %s answers %s", c.url, resp.Status)
+	if resp.StatusCode/100 == 2 {
+		return false, 0, nil
 	}
-	return nil
+	switch resp.StatusCode {
+	case http.StatusTooManyRequests, http.StatusBadGateway, http.StatusServiceUnavailable, http.StatusGatewayTimeout:
+		again = true
+	}
+	return again, retryAfter(resp.Header.Get("Retry-After")), fmt.Errorf("the collector at %s answers %s", c.url, resp.Status)
+}
+
+// retryAfter reads the header Retry-After, which has seconds or a date. It returns 0 for anything else.
+func retryAfter(value string) time.Duration {
+	if seconds, err := strconv.ParseUint(value, 10, 32); err == nil {
+		return time.Duration(seconds) * time.Second
+	}
+	if at, err := http.ParseTime(value); err == nil {
+		return time.Until(at)
+	}
+	return 0
+}
+
+// makeValidUTF8 replaces invalid bytes in all strings of a message. Paths, errors and environment variables can have
+// them, and one such string would make the whole batch invalid.
+func makeValidUTF8(m protoreflect.Message) {
+	for field, v := range m.Range {
+		switch {
+		case field.IsList() && field.Message() != nil:
+			for i := range v.List().Len() {
+				makeValidUTF8(v.List().Get(i).Message())
+			}
+		case field.IsList(), field.IsMap(): // spans have no lists of strings, and no maps
+		case field.Message() != nil:
+			makeValidUTF8(v.Message())
+		case field.Kind() == protoreflect.StringKind:
+			m.Set(field, protoreflect.ValueOfString(strings.ToValidUTF8(v.String(), "\uFFFD")))
+		}
+	}
 }

@@ -26,6 +26,7 @@ type Tracer struct {
 	deliveries
 	shares  chan raftlog.Traced
 	sharing sync.WaitGroup
+	giveUp  func() // ends the attempts to reach the collector
 }
 
 // header reads and writes the traceparent and tracestate headers.
@@ -34,28 +35,32 @@ var header = propagation.TraceContext{}
 // Start returns a tracer that sends to an OpenTelemetry collector with OTLP over HTTP, for example at
 // http://127.0.0.1:4318.
 func Start(ctx context.Context, collectorURL, nodeID, version string, logger *slog.Logger) (*Tracer, error) {
-	client, err := newCollector(collectorURL)
-	if err != nil {
-		return nil, err
+	open, giveUp := context.WithCancel(context.Background())
+	var exporter *otlptrace.Exporter
+	client, err := newCollector(open, collectorURL)
+	if err == nil {
+		exporter, err = otlptrace.New(ctx, client)
 	}
-	exporter, err := otlptrace.New(ctx, client)
 	if err != nil {
+		giveUp()
 		return nil, err
 	}
 	otel.SetErrorHandler(otel.ErrorHandlerFunc(func(err error) { logger.Warn("cannot send traces", "error", err) }))
-	return newTracer(trace.NewBatchSpanProcessor(exporter), nodeID, version), nil
+	t := newTracer(trace.NewBatchSpanProcessor(exporter), nodeID, version)
+	t.giveUp = giveUp
+	return t, nil
 }
 
 func newTracer(to trace.SpanProcessor, nodeID, version string) *Tracer {
-	options := []trace.TracerProviderOption{
-		trace.WithSpanProcessor(to),
-		trace.WithResource(resource.NewSchemaless(
-			attribute.String("service.name", "runlog"), attribute.String("service.version", version), attribute.String("service.instance.id", nodeID))),
-	}
+	// Later attributes win, so OTEL_SERVICE_NAME and OTEL_RESOURCE_ATTRIBUTES have priority.
+	service := append([]attribute.KeyValue{
+		attribute.String("service.name", "runlog"), attribute.String("service.version", version), attribute.String("service.instance.id", nodeID),
+	}, resource.Environment().Attributes()...)
+	options := []trace.TracerProviderOption{trace.WithSpanProcessor(to), trace.WithResource(resource.NewSchemaless(service...))}
 	if os.Getenv("OTEL_TRACES_SAMPLER") == "" { // the variable can also begin traces for requests without one
 		options = append(options, trace.WithSampler(trace.ParentBased(trace.NeverSample())))
 	}
-	t := &Tracer{provider: trace.NewTracerProvider(options...), shares: make(chan raftlog.Traced, 256)}
+	t := &Tracer{provider: trace.NewTracerProvider(options...), shares: make(chan raftlog.Traced, 256), giveUp: func() {}}
 	t.spans = t.provider.Tracer("github.com/runlog/runlog")
 	t.deliveries.spans = t.spans
 	return t
@@ -80,6 +85,7 @@ func (t *Tracer) Close() error {
 	t.sharing.Wait()
 	ctx, cancel := context.WithTimeout(context.Background(), closeWithin)
 	defer cancel()
+	defer t.giveUp()
 	return t.provider.Shutdown(ctx)
 }
 

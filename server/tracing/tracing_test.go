@@ -9,8 +9,12 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"testing"
+	"testing/synctest"
+	"time"
 
+	"go.opentelemetry.io/otel/codes"
 	"go.opentelemetry.io/otel/sdk/trace/tracetest"
+	api "go.opentelemetry.io/otel/trace"
 	otlp "go.opentelemetry.io/proto/otlp/trace/v1"
 	"google.golang.org/protobuf/proto"
 
@@ -118,5 +122,115 @@ func TestCollector(t *testing.T) {
 	span := (<-got).ResourceSpans[0].ScopeSpans[0].Spans[0]
 	if span.Name != "GET" || hex.EncodeToString(span.ParentSpanId) != "b7ad6b7169203331" {
 		t.Errorf("%v", span)
+	}
+}
+
+// export sends a span for each path through a tracer, and returns the one batch that the collector gets.
+func export(t *testing.T, paths ...string) *otlp.ResourceSpans {
+	t.Helper()
+	got := make(chan *otlp.TracesData, 1)
+	server := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
+		b, err := io.ReadAll(r.Body)
+		data := new(otlp.TracesData)
+		if err = errors.Join(err, proto.Unmarshal(b, data)); err != nil {
+			t.Error(err)
+		}
+		got <- data
+	}))
+	defer server.Close()
+	tracer, err := Start(t.Context(), server.URL, "n1", "v1", slog.New(slog.DiscardHandler))
+	if err != nil {
+		t.Fatal(err)
+	}
+	handler := tracer.Handler(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
+		api.SpanFromContext(r.Context()).SetStatus(codes.Error, r.URL.Path) // as an error that quotes an id
+	}))
+	for _, path := range paths {
+		req := httptest.NewRequest("GET", path, nil)
+		req.Header.Set("traceparent", "00-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-01")
+		handler.ServeHTTP(httptest.NewRecorder(), req)
+	}
+	if err := errors.Join(tracer.provider.ForceFlush(t.Context()), tracer.Close()); err != nil || len(got) == 0 {
+		t.Fatalf("the collector got nothing: %v", err)
+	}
+	return (<-got).ResourceSpans[0]
+}
+
+// TestInvalidUTF8: invalid bytes in any text are replaced, and no span is lost.
+func TestInvalidUTF8(t *testing.T) {
+	t.Setenv("OTEL_RESOURCE_ATTRIBUTES", "team=%FF")
+	spans := export(t, "/good", "/bad%FF").ScopeSpans[0].Spans
+	if len(spans) != 2 || spans[0].Status.Message != "/good" || spans[1].Status.Message != "/bad\uFFFD" {
+		t.Errorf("%v", spans)
+	}
+}
+
+// TestServiceOfEnvironment: the standard variables have priority over the node's own attributes.
+func TestServiceOfEnvironment(t *testing.T) {
+	for _, c := range []struct{ name, attributes, want string }{
+		{"", "", "runlog n1"},
+		{"mine", "", "mine n1"},
+		{"", "service.name=listed,service.instance.id=pod-0", "listed pod-0"},
+		{"mine", "service.name=listed", "mine n1"},
+	} {
+		t.Setenv("OTEL_SERVICE_NAME", c.name)
+		t.Setenv("OTEL_RESOURCE_ATTRIBUTES", c.attributes)
+		got := map[string]string{}
+		for _, a := range export(t, "/").Resource.Attributes {
+			got[a.Key] = a.Value.GetStringValue()
+		}
+		if got["service.name"]+" "+got["service.instance.id"] != c.want {
+			t.Errorf("%+v: %v", c, got)
+		}
+	}
+}
+
+// answers is a collector that answers with one status after the other, and repeats the last one. 0 is a broken connection.
+type answers struct {
+	statuses   []int
+	retryAfter string
+	requests   int
+}
+
+func (a *answers) RoundTrip(*http.Request) (*http.Response, error) {
+	status := a.statuses[min(a.requests, len(a.statuses)-1)]
+	a.requests++
+	if status == 0 {
+		return nil, io.ErrUnexpectedEOF
+	}
+	return &http.Response{StatusCode: status, Header: http.Header{"Retry-After": {a.retryAfter}}, Body: http.NoBody}, nil
+}
+
+// TestRetry: a batch is sent again after the answers that OTLP calls retryable, not earlier than the collector asks, and
+// only until the tracer is closed.
+func TestRetry(t *testing.T) {
+	t.Parallel()
+	for _, c := range []struct {
+		answers
+		requests int
+		least    time.Duration
+		arrives  bool
+	}{
+		{answers{statuses: []int{503, 429, 502, 504, 0, 200}}, 6, 0, true},
+		{answers{statuses: []int{503, 200}, retryAfter: "7"}, 2, 7 * time.Second, true},
+		{answers{statuses: []int{429, 200}, retryAfter: "Sat, 01 Jan 2000 00:00:09 GMT"}, 2, 9 * time.Second, true},
+		{answers{statuses: []int{400}}, 1, 0, false},
+		{answers{statuses: []int{500}}, 1, 0, false},
+		{answers{statuses: []int{503}, retryAfter: "3600"}, 1, time.Minute, false},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			open, cancel := context.WithTimeout(t.Context(), time.Minute)
+			defer cancel()
+			to, err := newCollector(open, "http://collector.invalid")
+			if err != nil {
+				t.Fatal(err)
+			}
+			to.http.Transport = &c.answers
+			began := time.Now()
+			err = to.UploadTraces(t.Context(), nil)
+			if (err == nil) != c.arrives || c.answers.requests != c.requests || time.Since(began) < c.least {
+				t.Errorf("%v: %d requests in %s: %v", c.statuses, c.answers.requests, time.Since(began), err)
+			}
+		})
 	}
 }
