@@ -20,6 +20,14 @@ type Folder struct {
 	logger      *slog.Logger
 }
 
+// OtherNodeError means that a folder is valid, but belongs to another node.
+type OtherNodeError struct{ Got, Want string }
+
+// Error names both nodes.
+func (e *OtherNodeError) Error() string {
+	return fmt.Sprintf("this is the folder of node %s, not of node %s", e.Got, e.Want)
+}
+
 // Open reads the folder of a node. Without an error, all files are valid and belong to this node.
 func Open(dir, nodeID string, logger *slog.Logger) (*Folder, error) {
 	if dir == "" {
@@ -43,7 +51,7 @@ func (f *Folder) load(read contents, now time.Time) error {
 		return err
 	}
 	if files.nodeID != f.nodeID {
-		return fmt.Errorf("this is the folder of node %s, not of node %s", files.nodeID, f.nodeID)
+		return &OtherNodeError{Got: files.nodeID, Want: f.nodeID}
 	}
 	f.read = read
 	f.files.Store(files)

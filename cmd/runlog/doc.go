@@ -7,4 +7,5 @@
 //
 // Results go to standard output. Errors go to standard error, in one line unless they quote the end of a node's
 // log. The exit code is 0 for success, 1 for a failure or a rejected request, and 2 for a wrong command line.
+// A crash ends the process with SIGABRT.
 package main

@@ -7,6 +7,7 @@ import (
 	"io"
 	"os"
 	"os/signal"
+	"runtime/debug"
 	"strings"
 	"sync"
 	"syscall"
@@ -65,11 +66,28 @@ const (
 	exitUsage  = 2
 )
 
+// errReportedUsage means that the configuration is wrong, and that the command has already said so.
+var errReportedUsage = errors.New("wrong configuration")
+
 func main() {
+	abortOnCrash()
 	ctx, stop := untilSignal()
 	code := run(ctx, os.Args[1:], &cli.Terminal{In: os.Stdin, Out: os.Stdout, Err: os.Stderr})
 	stop()
 	os.Exit(code)
+}
+
+// abortOnCrash makes a panic in any goroutine, and a fatal error of the runtime, end the process with SIGABRT. By
+// default Go exits with code 2, which tells a supervisor that the configuration is wrong and a restart does not help.
+//
+// SIGABRT can write a core file, which would contain private keys and events. GOTRACEBACK=crash asks for that file.
+func abortOnCrash() {
+	debug.SetTraceback("crash")
+	var core syscall.Rlimit
+	if os.Getenv("GOTRACEBACK") != "crash" && syscall.Getrlimit(syscall.RLIMIT_CORE, &core) == nil {
+		core.Cur = 0
+		_ = syscall.Setrlimit(syscall.RLIMIT_CORE, &core) // a process may always lower a limit
+	}
 }
 
 // output remembers the first failed write. So a command that prints its result in many steps need not check each of them.
@@ -126,6 +144,8 @@ func run(ctx context.Context, args []string, t *cli.Terminal) int {
 	switch {
 	case err == nil:
 		return exitOK
+	case errors.Is(err, errReportedUsage):
+		return exitUsage
 	case errors.Is(err, cli.ErrReported):
 	case ctx.Err() != nil && errors.Is(err, context.Canceled):
 		fmt.Fprintln(t.Err, "runlog: interrupted")

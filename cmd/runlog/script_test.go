@@ -24,7 +24,7 @@ import (
 
 // TestMain lets this test binary act as the runlog binary that the scripts run.
 func TestMain(m *testing.M) {
-	testscript.Main(m, map[string]func(){"runlog": main})
+	testscript.Main(m, map[string]func(){"runlog": main, "runlog-that-crashes": mainThatCrashes})
 }
 
 // TestScript runs the scripts in testdata/script with real processes, disks and sockets.

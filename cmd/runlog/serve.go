@@ -98,6 +98,9 @@ func (c *serveCmd) Run(ctx context.Context, t *cli.Terminal) error {
 	}
 	if err != nil {
 		log.Error("start failed", "error", err)
+		if errors.As(err, new(*secure.OtherNodeError)) { // files that are missing or invalid can still be replaced
+			return errReportedUsage
+		}
 		return cli.ErrReported
 	}
 	if err = server.Run(ctx, cfg); err == nil {
@@ -115,7 +118,7 @@ func (c *serveCmd) Run(ctx context.Context, t *cli.Terminal) error {
 func withFlags(err error) error {
 	switch {
 	case errors.Is(err, server.ErrWasSecure):
-		return fmt.Errorf("%w, and --secure is missing. To open it to everybody, start it once with --secure and --transition first", err)
+		return fmt.Errorf("%w, and --secure is missing. A node that was restored from a secure cluster needs it, too. To open it to everybody, start it once with --secure and --transition first", err)
 	case errors.Is(err, server.ErrNoRepair):
 		return fmt.Errorf("%w: --no-repair forbids it", err)
 	case cli.Distrust(err) != "":

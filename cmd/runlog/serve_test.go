@@ -9,8 +9,8 @@ import (
 	"github.com/runlog/runlog/event"
 )
 
-// TestNeverOpenByMistake: a missing or wrong folder ends the node with exit code 1, and --insecure beside --secure with 2.
-// Nothing is written.
+// TestNeverOpenByMistake: a missing or invalid folder ends the node with exit code 1. Another node's folder, and
+// --insecure beside --secure, end it with 2. Nothing is written.
 func TestNeverOpenByMistake(t *testing.T) {
 	dir := t.TempDir()
 	pki := filepath.Join(dir, "pki")
@@ -26,7 +26,7 @@ func TestNeverOpenByMistake(t *testing.T) {
 		{[]string{"--secure", ""}, 1, "is empty"},
 		{[]string{"--secure="}, 1, "is empty"},
 		{[]string{"--secure", filepath.Join(pki, "n3")}, 1, "no such file"},
-		{[]string{"--secure", filepath.Join(pki, "n2")}, 1, "folder of node n2"},
+		{[]string{"--secure", filepath.Join(pki, "n2")}, 2, "folder of node n2"},
 		{[]string{"--secure", pki}, 1, "is this the folder of one node"},
 		{[]string{"--secure", filepath.Join(pki, "n1"), "--insecure"}, 2, "cannot be used together"},
 	} {

@@ -48,7 +48,7 @@ func (l *nodeLog) line(s string) {
 	l.kept = append(l.kept, s)
 	isError := strings.Contains(s, "level=ERROR") || strings.Contains(s, `"level":"ERROR"`)
 	raft := strings.Contains(s, "component=raft") || strings.Contains(s, `"component":"raft`)
-	if isError && !raft || strings.HasPrefix(s, "panic:") {
+	if isError && !raft || strings.HasPrefix(s, "panic:") || strings.HasPrefix(s, "fatal error:") {
 		l.report(s)
 	}
 }
