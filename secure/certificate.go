@@ -65,6 +65,33 @@ func Certificates(file []byte) ([]*x509.Certificate, error) {
 	return list, nil
 }
 
+// CheckKeyFile returns an error that names the cause if a file has no private key that a program can read by itself.
+func CheckKeyFile(file []byte) error {
+	for block, rest := pem.Decode(file); block != nil; block, rest = pem.Decode(rest) {
+		switch {
+		case block.Type == "ENCRYPTED PRIVATE KEY" || strings.Contains(block.Headers["Proc-Type"], "ENCRYPTED"):
+			return errors.New("the private key is encrypted with a passphrase, and runlog cannot ask for one. Remove it: openssl pkey -in OLD -out NEW")
+		case block.Type == "OPENSSH PRIVATE KEY":
+			return errors.New("this is a key for SSH, not for TLS")
+		case strings.HasSuffix(block.Type, "PRIVATE KEY"):
+			return nil
+		}
+	}
+	switch {
+	case bytes.Contains(file, []byte("PRIVATE KEY-----")):
+		return errors.New("the private key is cut off or damaged")
+	case bytes.Contains(file, []byte("CERTIFICATE-----")):
+		return errors.New("there is a certificate, but no private key")
+	}
+	return errors.New("there is no private key in PEM form")
+}
+
+// certifies reports whether a certificate is for the private key in a PEM file.
+func certifies(c *x509.Certificate, key []byte) bool {
+	_, err := tls.X509KeyPair(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: c.Raw}), key)
+	return err == nil
+}
+
 // Text returns a text file as UTF-8 without a byte-order mark. Some editors and shells write other forms.
 func Text(file []byte) []byte {
 	b, _, err := transform.Bytes(unicode.BOMOverride(encoding.Nop.NewDecoder()), file)

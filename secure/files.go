@@ -9,6 +9,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"time"
 )
 
@@ -134,8 +135,15 @@ func (c contents) pair(cert, key string, now time.Time, expires map[string]time.
 	if err != nil {
 		return tls.Certificate{}, fmt.Errorf("%s: %w", cert, err)
 	}
-	pair, err := tls.X509KeyPair(Text([]byte(c[cert])), Text([]byte(c[key])))
+	keyText := Text([]byte(c[key]))
+	if err := CheckKeyFile(keyText); err != nil {
+		return tls.Certificate{}, fmt.Errorf("%s: %w", key, err)
+	}
+	pair, err := tls.X509KeyPair(Text([]byte(c[cert])), keyText)
 	if err != nil {
+		if i := slices.IndexFunc(list, func(c *x509.Certificate) bool { return certifies(c, keyText) }); i > 0 {
+			return tls.Certificate{}, fmt.Errorf("%s has the chain in the wrong order: the certificate for %s is number %d. It must be the first, and each further one must be the issuer of the one before it", cert, key, i+1)
+		}
 		return tls.Certificate{}, fmt.Errorf("%s and %s do not fit together: %w", cert, key, err)
 	}
 	expires[cert] = firstEnd(list)

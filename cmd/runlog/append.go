@@ -1,11 +1,14 @@
 package main
 
 import (
+	"cmp"
 	"context"
-	"crypto/rand"
 	"errors"
 	"fmt"
 	"io"
+	"math/rand/v2"
+	"strconv"
+	"strings"
 	"time"
 
 	"github.com/runlog/runlog/client"
@@ -22,7 +25,7 @@ type appendCmd struct {
 	Create   bool    `help:"Create the run if it does not exist. Without this flag, the run is created only if the first event is RUN_STARTED."`
 	Thread   string  `type:"word" help:"With --create: the run's thread." placeholder:"ID"`
 	Epoch    *uint64 `help:"The current epoch of the run. Required if the run has ever had a lease." placeholder:"N"`
-	Producer string  `help:"Producer id. If you send the same input again with the same id, it is written only once. Events are then sent in full batches. Default: a random id." type:"word" placeholder:"ID"`
+	Producer string  `help:"Producer id. If you send the same input again with the same id, it is written only once. Events are then sent in full batches." type:"word" placeholder:"ID"`
 	Batch    int     `help:"Maximum number of events in one request." default:"500"`
 	Output   string  `short:"o" enum:"text,json" default:"text" help:"text: a summary. json: one line per request."`
 }
@@ -49,16 +52,10 @@ func (c *appendCmd) Run(ctx context.Context, t *cli.Terminal) error {
 	if err := in.Check(); err != nil {
 		return fmt.Errorf("%w; nothing was written", err)
 	}
-	if c.Create {
-		started := false
-		_, err := cl.CreateRun(ctx, client.NewRun{RunID: c.RunID, ThreadID: event.ThreadID(c.Thread), Started: &started})
-		if err != nil {
-			return err
-		}
-	}
-	a := &appending{cmd: c, cl: cl, producer: event.Producer{ID: event.ProducerID(c.Producer)}, full: in.File || c.Producer != ""}
-	if a.producer.ID == "" {
-		a.producer.ID = event.ProducerID(rand.Text())
+	a := &appending{cmd: c, cl: cl, producer: sharedProducer(0), create: c.Create, full: in.File || c.Producer != ""}
+	a.resumable = a.full
+	if c.Producer != "" {
+		a.producer = parseProducer(c.Producer)
 	}
 	if err := a.send(ctx, in, t); err != nil {
 		return err
@@ -85,6 +82,11 @@ type appending struct {
 	// full means that the batches depend only on the input. If the same input is sent again with the same
 	// producer id, the requests are then the same, and their events are written only once.
 	full bool
+	// resumable means that the batches are full, and that one producer has sent all of them.
+	resumable bool
+
+	create  bool // the run must be created before the first batch
+	created bool // this command has created the run
 
 	events      uint64 // number of written events
 	first, tail event.Offset
@@ -108,6 +110,11 @@ func (a *appending) send(ctx context.Context, in io.Reader, t *cli.Terminal) err
 		if inputErr != nil && !ended && a.full {
 			return a.stopped(inputErr, nil) // do not send this batch: it will be different when the line is corrected
 		}
+		if a.create && (len(batch) > 0 || ended) {
+			if err := a.createRun(ctx, batch); err != nil {
+				return a.stopped(err, batch)
+			}
+		}
 		if len(batch) > 0 {
 			done, err := a.append(ctx, batch)
 			if err != nil {
@@ -128,13 +135,41 @@ func (a *appending) send(ctx context.Context, in io.Reader, t *cli.Terminal) err
 	}
 }
 
+// createRun creates the run, unless it would reject the first batch. So invalid input leaves no empty run.
+func (a *appending) createRun(ctx context.Context, batch []eventfile.Entry) error {
+	a.create = false
+	id, thread := a.cmd.RunID, event.ThreadID(a.cmd.Thread)
+	walk := event.NewWalk(event.Progress{}, event.Rules{
+		Strict: true, Reuse: true, Run: id, Thread: cmp.Or(thread, event.ThreadID(id)), Used: func(event.IDHash) bool { return false },
+	})
+	for i := range batch {
+		if reason := walk.Take(&batch[i].Event.Header); reason != "" {
+			if _, err := a.cl.Run(ctx, id, client.View{Read: client.Read{Linearizable: true}}); errors.Is(err, event.ErrRunNotFound) {
+				return &event.InvalidEvent{Index: i, Reason: reason}
+			}
+			break // the batch can continue a run that exists
+		}
+	}
+	run, err := a.cl.CreateRun(ctx, client.NewRun{RunID: id, ThreadID: thread, Started: new(false)})
+	a.created = run.Created
+	if errors.Is(err, client.ErrOutcomeUnknown) { // no event was sent
+		return fmt.Errorf("%v; no event was written, but the run may exist", err)
+	}
+	return err
+}
+
+// append sends one batch. If another command has taken the shared producer, it continues with another one.
 func (a *appending) append(ctx context.Context, batch []eventfile.Entry) (client.Appended, error) {
-	p := a.producer
-	b := event.Batch{Run: a.cmd.RunID, Epoch: a.cmd.epoch(), Producer: &p, Events: make([]event.Event, len(batch))}
+	b := event.Batch{Run: a.cmd.RunID, Epoch: a.cmd.epoch(), Producer: &a.producer, Events: make([]event.Event, len(batch))}
 	for i, e := range batch {
 		b.Events[i] = e.Event
 	}
 	done, err := a.cl.Append(ctx, b)
+	var taken *event.ProducerFenced
+	for a.cmd.Producer == "" && errors.As(err, &taken) && !errors.Is(err, client.ErrOutcomeUnknown) {
+		a.producer, a.resumable = sharedProducer(taken.CurrentProducerEpoch), a.resumable && a.events == 0
+		done, err = a.cl.Append(ctx, b)
+	}
 	if err != nil {
 		return done, err
 	}
@@ -165,6 +200,10 @@ func (a *appending) stopped(err error, batch []eventfile.Entry) error {
 	switch {
 	case a.events == 0 && errors.Is(err, event.ErrRunNotFound) && !a.cmd.Create:
 		return fmt.Errorf("%w. A run begins with RUN_STARTED, or with --create", err)
+	case !unknown && errors.As(err, new(*event.ProducerFenced)) && strings.HasPrefix(a.cmd.Producer, sharedPrefix):
+		return fmt.Errorf("%w: a later command has used this producer. To continue, read the end of the run (runlog tail --no-follow), then send the missing events without --producer", err)
+	case a.events == 0 && !unknown && a.created:
+		return fmt.Errorf("%w; no event was written, but the run was created. Repeat the command with correct input, or end the run with runlog cancel", err)
 	case a.events == 0 && !unknown && correct == "":
 		return err
 	case a.events == 0 && !unknown:
@@ -175,12 +214,45 @@ func (a *appending) stopped(err error, batch []eventfile.Entry) error {
 		err = fmt.Errorf("%w; before that: %s", err, a.summary())
 	}
 	switch {
-	case a.full:
-		return fmt.Errorf("%w. To continue, %srepeat the command with --producer %s: events that are already in the run are not written again", err, correct, a.producer.ID)
+	case a.resumable:
+		return fmt.Errorf("%w. To continue, %srepeat the command with --producer %s: events that are already in the run are not written again", err, correct, formatProducer(a.producer))
 	case unknown:
 		return fmt.Errorf("%w. To continue, read the end of the run (runlog tail --no-follow), then send the missing events", err)
 	case len(batch) > 0:
 		return fmt.Errorf("%w. To continue, %ssend the input again from line %d", err, correct, batch[0].Line)
 	}
 	return fmt.Errorf("%w. To continue, %ssend the input again from there", err, correct)
+}
+
+// A run remembers 1,024 producers for a day, so a call must not use a new one. Calls without --producer share a few ids,
+// and each call has its own producer epoch.
+const (
+	sharedProducers = 128
+	sharedPrefix    = "runlog-append-"
+)
+
+// sharedProducer returns one of the shared ids with an epoch above the given one. The epoch grows with the time, and its
+// random part keeps calls apart that start together.
+func sharedProducer(above uint64) event.Producer {
+	return event.Producer{
+		ID:    event.ProducerID(sharedPrefix + strconv.Itoa(rand.N(sharedProducers))),
+		Epoch: max(above, uint64(time.Now().UnixMicro())) + 1 + rand.Uint64N(1<<24),
+	}
+}
+
+// formatProducer returns the value of --producer with which a later call continues as p.
+func formatProducer(p event.Producer) string {
+	if p.Epoch == 0 {
+		return string(p.ID)
+	}
+	return fmt.Sprintf("%s@%d", p.ID, p.Epoch)
+}
+
+// parseProducer is the reverse of formatProducer. Only shared ids have an epoch.
+func parseProducer(s string) event.Producer {
+	id, number, _ := strings.Cut(s, "@")
+	if epoch, err := strconv.ParseUint(number, 10, 64); err == nil && strings.HasPrefix(id, sharedPrefix) {
+		return event.Producer{ID: event.ProducerID(id), Epoch: epoch}
+	}
+	return event.Producer{ID: event.ProducerID(s)}
 }

@@ -5,25 +5,35 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"os"
+	"slices"
 	"strings"
 	"time"
 
+	"github.com/runlog/runlog/client"
 	"github.com/runlog/runlog/cmd/runlog/internal/cli"
 	"github.com/runlog/runlog/internal/sleep"
 )
 
 // readyCmd asks nodes whether they can serve requests. It is for health checks of containers and for scripts.
 type readyCmd struct {
-	Server []string      `help:"URLs of the nodes. All of them must be ready." type:"node" placeholder:"URL" default:"http://127.0.0.1:4437"`
-	Live   bool          `help:"Only ask whether the process answers. A node that fails this must be restarted."`
-	Wait   time.Duration `help:"How long to wait until the nodes are ready." default:"0s"`
+	Server []string `help:"URLs of the nodes. All of them must be ready. Default: those in the access file, or http://127.0.0.1:4437." type:"node" placeholder:"URL"`
+	cli.CredentialFile
+	Live bool          `help:"Only ask whether the process answers. A node that fails this must be restarted."`
+	Wait time.Duration `help:"How long to wait until the nodes are ready." default:"0s"`
 }
 
 // readyPatience limits how long one node may take to answer.
 const readyPatience = 3 * time.Second
 
 // Run returns an error that says which node is not ready.
-func (c *readyCmd) Run(ctx context.Context) error {
+func (c *readyCmd) Run(ctx context.Context, all *commandLine) error {
+	node, _ := settingsOfNode(string(all.Config)) // wrong settings are for serve and doctor to report
+	hc, err := c.connect(node != nil && node.Data != "" || os.Getenv("RUNLOG_DATA") != "")
+	if err != nil {
+		return err
+	}
+	defer hc.CloseIdleConnections()
 	path := "/readyz"
 	if c.Live {
 		path = "/healthz"
@@ -31,7 +41,7 @@ func (c *readyCmd) Run(ctx context.Context) error {
 	for end := time.Now().Add(c.Wait); ; {
 		var errs []error
 		for _, server := range c.Server {
-			errs = append(errs, answers(ctx, strings.TrimSuffix(server, "/")+path))
+			errs = append(errs, answers(ctx, hc, strings.TrimSuffix(server, "/")+path))
 		}
 		err := errors.Join(errs...)
 		if err == nil || !time.Now().Before(end) {
@@ -43,16 +53,45 @@ func (c *readyCmd) Run(ctx context.Context) error {
 	}
 }
 
+// connect sets the default servers, and returns a client that trusts the CA of the access file. It sends no credential,
+// because health checks need none. besideNode means that this is the health check of a node. An access file is then the
+// one with which the node joins, and its servers are other nodes.
+func (c *readyCmd) connect(besideNode bool) (*http.Client, error) {
+	const local = "http://127.0.0.1:4437"
+	if len(c.Server) == 0 && (besideNode || c.Access == "") {
+		c.Server = []string{local}
+	}
+	transport := http.DefaultTransport.(*http.Transport).Clone()
+	hc := &http.Client{Transport: transport}
+	if c.Access == "" || len(c.Server) > 0 && !slices.ContainsFunc(c.Server, func(s string) bool { return strings.HasPrefix(s, "https:") }) {
+		return hc, nil
+	}
+	access, err := c.ReadAccess()
+	if err != nil {
+		return nil, err
+	}
+	if len(c.Server) == 0 {
+		c.Server = access.Servers
+	}
+	if len(c.Server) == 0 {
+		c.Server = []string{local}
+	}
+	if access.CA != "" {
+		transport.TLSClientConfig, err = client.TrustCA(access.CA)
+	}
+	return hc, err
+}
+
 // answers returns an error unless a GET of url returns 200.
-func answers(ctx context.Context, url string) error {
+func answers(ctx context.Context, hc *http.Client, url string) error {
 	ctx, cancel := context.WithTimeout(ctx, readyPatience)
 	defer cancel()
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, url, nil)
 	if err != nil {
 		return cli.UsageError(err.Error())
 	}
-	resp, err := http.DefaultClient.Do(req)
-	const secured = ". A secure node answers health checks at its --metrics-addr"
+	resp, err := hc.Do(req)
+	const secured = ". For a secure node, use https:// and its access file with --access, or ask its --metrics-addr"
 	if err != nil && cli.Distrust(err) != "" {
 		return errors.New(err.Error() + secured)
 	}

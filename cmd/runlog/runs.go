@@ -93,7 +93,11 @@ func (c *runsCmd) printer(w io.Writer) (print func(event.Run) error, flush func(
 	return func(r event.Run) error {
 		lease := "–"
 		if r.Lease != nil {
-			lease = fmt.Sprintf("%s (%s)", r.Lease.State, cli.Shorten(string(r.Lease.Holder), 24))
+			state := string(r.Lease.State)
+			if r.Ended { // the run only remembers its last lease
+				state = "ended"
+			}
+			lease = fmt.Sprintf("%s (%s)", state, cli.Shorten(string(r.Lease.Holder), 24))
 		}
 		_, err := fmt.Fprintf(tw, "%s\t%s\t%d\t%d\t%s\t%s\t%s\n", cli.OneLine(string(r.RunID)), r.Status, r.Tail, r.Epoch, lease,
 			cli.Clock(r.UpdatedAt), cli.OneLine(string(r.ThreadID)))

@@ -135,6 +135,9 @@ func decodeAuthorities(file []byte) (authorities, error) {
 			return nil, err
 		}
 	}
+	if err := secure.CheckKeyFile(secure.Text(file)); err != nil {
+		return nil, err
+	}
 	if list[0].key == nil || len(list) > 2 {
 		return nil, errors.New("there must be one or two certificates, and a private key for the first one")
 	}

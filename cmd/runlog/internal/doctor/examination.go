@@ -129,6 +129,14 @@ func (e *Examination) Cluster(ctx context.Context, silence Level) {
 	}
 	if err != nil {
 		next := cli.Distrust(err)
+		var answer *client.Problem
+		switch {
+		case next != "" || !errors.As(err, &answer) || answer.Status >= 500:
+		case answer.Code == "forbidden":
+			next = "the nodes run, but this key may not see the cluster. Use a key with observe: runlog key create doctor --may observe -o doctor.json"
+		default:
+			next = "a server answers, but rejects the request. Check that this is the address of a node: curl -v " + e.Servers[0] + "/v1/cluster"
+		}
 		if ownFolder && errors.As(err, new(x509.UnknownAuthorityError)) {
 			silence, next = Problem, "--secure must name a folder that belongs to the same cluster as those of the other nodes. Copy the right one to this node"
 		}
