@@ -10,8 +10,8 @@ import (
 	"github.com/runlog/runlog/fsm/stored"
 )
 
-// Backup writes the state as of the call, or a later one.
-func (m *Machine) Backup(ctx context.Context, w io.Writer) error {
+// Backup writes the state as of the call, or a later one. secure is [stored.BackupInfo.Secure].
+func (m *Machine) Backup(ctx context.Context, w io.Writer, secure *bool) error {
 	if err := m.Flush(ctx); err != nil {
 		return fmt.Errorf("fsm: backup: %w", err)
 	}
@@ -20,7 +20,7 @@ func (m *Machine) Backup(ctx context.Context, w io.Writer) error {
 		return err
 	}
 	defer st.ReleaseLong()
-	if err := st.Backup(ctx, w, m.Roster().Level); err != nil {
+	if err := st.Backup(ctx, w, m.Roster().Level, secure); err != nil {
 		return fmt.Errorf("fsm: backup: %w", m.noteDamage(err))
 	}
 	return nil
@@ -45,6 +45,7 @@ func RestoreBackup(ctx context.Context, f *os.File, cfg Config) (stored.BackupIn
 		return info, stored.Report{}, err
 	}
 	err = m.Restore(io.NopCloser(export))
+	info.Keys = m.AccessKeys()
 	if cerr := m.Close(); err == nil {
 		err = cerr
 	}

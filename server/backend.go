@@ -15,12 +15,12 @@ import (
 
 // apiConfig returns the configuration of a gateway that serves the node and its state, with every route. The
 // caller sets the other fields. State must be the one with which the node was opened.
-func apiConfig(node *raftlog.Node, state *fsm.Machine) gateway.Config {
+func apiConfig(node *raftlog.Node, state *fsm.Machine, security Security) gateway.Config {
 	return gateway.Config{
 		Log:           node,
 		Appender:      node,
 		Reader:        reader{state, node},
-		Cluster:       cluster{node, state},
+		Cluster:       cluster{node, state, security.required()},
 		Leases:        leases{node, state},
 		Threads:       threads{state},
 		Streams:       plainStreams{state},

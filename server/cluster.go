@@ -13,7 +13,8 @@ import (
 // cluster converts the node's view of the cluster to the types of the gateway, and copies the node's state.
 type cluster struct {
 	*raftlog.Node
-	state *fsm.Machine
+	state  *fsm.Machine
+	secure *bool // what backups note
 }
 
 // AddNode adds a node to the cluster.
@@ -22,7 +23,9 @@ func (c cluster) AddNode(ctx context.Context, n gateway.NewNode) error {
 }
 
 // Backup writes a copy of the state.
-func (c cluster) Backup(ctx context.Context, w io.Writer) error { return c.state.Backup(ctx, w) }
+func (c cluster) Backup(ctx context.Context, w io.Writer) error {
+	return c.state.Backup(ctx, w, c.secure)
+}
 
 // Retention returns how long ended runs are kept.
 func (c cluster) Retention() event.Retention { return c.state.Retention() }

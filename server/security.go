@@ -52,6 +52,17 @@ func (s Security) CheckDir(dir string) error {
 	return err
 }
 
+// MarkSecure notes in a data directory that its data is of a secure cluster. A node without a Folder then rejects it.
+func MarkSecure(dir string) error { return durable.WriteFile(filepath.Join(dir, securedMark), nil) }
+
+// required reports whether every request needs a credential. It returns nil in transition, when the nodes can differ.
+func (s Security) required() *bool {
+	if s.Folder != nil && s.Transition {
+		return nil
+	}
+	return new(s.Folder != nil)
+}
+
 // markDir notes whether the node needs a folder from now on. Transition ends this.
 func (s Security) markDir(dir string) error {
 	path := filepath.Join(dir, securedMark)
@@ -60,7 +71,7 @@ func (s Security) markDir(dir string) error {
 	case !marked && !errors.Is(err, fs.ErrNotExist):
 		return err
 	case s.Folder != nil && !s.Transition && !marked:
-		return durable.WriteFile(path, nil)
+		return MarkSecure(dir)
 	case s.Transition && marked:
 		return os.Remove(path)
 	}

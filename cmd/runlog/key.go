@@ -5,6 +5,7 @@ import (
 	"encoding/base64"
 	"errors"
 	"fmt"
+	"io"
 	"os"
 	"strings"
 	"text/tabwriter"
@@ -147,20 +148,32 @@ func (c *keyListCmd) Run(ctx context.Context, t *cli.Terminal) error {
 	if c.Output == "json" {
 		return cli.PrintJSON(t.Out, keys)
 	}
-	w := tabwriter.NewWriter(t.Out, 0, 0, 2, ' ', 0)
-	fmt.Fprintln(w, "ID\tNAME\tEXPIRES\tGRANTS")
+	table := newKeyTable(t.Out)
 	for _, k := range keys {
-		expires := "never"
-		if k.ExpiresAt != nil {
-			expires = time.UnixMilli(int64(*k.ExpiresAt)).UTC().Format(time.DateTime)
-		}
-		var grants []string
-		for i := range k.Grants {
-			grants = append(grants, k.Grants[i].String())
-		}
-		fmt.Fprintf(w, "%s\t%s\t%s\t%s\n", k.ID, cli.OneLine(k.Name), expires, cli.OneLine(strings.Join(grants, "; ")))
+		table.add(k.ID, k.Name, k.ExpiresAt, k.Grants)
 	}
-	return w.Flush()
+	return table.Flush()
+}
+
+// keyTable prints access keys for people.
+type keyTable struct{ *tabwriter.Writer }
+
+func newKeyTable(w io.Writer) keyTable {
+	t := keyTable{tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)}
+	fmt.Fprintln(t, "ID\tNAME\tEXPIRES\tGRANTS")
+	return t
+}
+
+func (t keyTable) add(id event.KeyID, name string, expiresAt *event.Time, grants []event.Grant) {
+	expires := "never"
+	if expiresAt != nil {
+		expires = time.UnixMilli(int64(*expiresAt)).UTC().Format(time.DateTime)
+	}
+	texts := make([]string, len(grants))
+	for i := range grants {
+		texts[i] = grants[i].String()
+	}
+	fmt.Fprintf(t, "%s\t%s\t%s\t%s\n", id, cli.OneLine(name), expires, cli.OneLine(strings.Join(texts, "; ")))
 }
 
 type keyRotateCmd struct {

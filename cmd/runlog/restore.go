@@ -6,6 +6,7 @@ import (
 	"encoding/hex"
 	"errors"
 	"fmt"
+	"io"
 	"os"
 	"path/filepath"
 	"slices"
@@ -13,6 +14,7 @@ import (
 
 	"github.com/runlog/runlog/cmd/runlog/internal/cli"
 	"github.com/runlog/runlog/fsm"
+	"github.com/runlog/runlog/fsm/stored"
 	"github.com/runlog/runlog/raftlog"
 	"github.com/runlog/runlog/raftlog/offline"
 	"github.com/runlog/runlog/server"
@@ -47,8 +49,11 @@ func (c *restoreCmd) Run(ctx context.Context, t *cli.Terminal) error {
 		return errors.Join(err, fmt.Errorf("%s contains %s: a backup can only be restored into an empty directory", cli.OneLine(c.Data), cli.OneLine(name)))
 	}
 	info, report, err := fsm.RestoreBackup(ctx, f, fsm.Config{Dir: filepath.Join(c.Data, "state"), Fatal: func(error) {}})
+	if err == nil && info.WasSecure() { // before the log exists, so that the node can never start without the mark
+		err = server.MarkSecure(c.Data)
+	}
 	if err != nil {
-		return fmt.Errorf("restore: %w", err)
+		return fmt.Errorf("restore %s: %w", cli.OneLine(c.File), err)
 	}
 	id := newClusterID(info.Digest, members, c.ForgetKeys)
 	err = offline.Seed(offline.SeedConfig{Dir: c.Data, NodeID: c.ID, LogStore: c.LogStore, Members: server.RaftMembers(members),
@@ -58,6 +63,31 @@ func (c *restoreCmd) Run(ctx context.Context, t *cli.Terminal) error {
 	}
 	fmt.Fprintf(t.Out, "restored %d runs, %d events: index %d, state hash %s, as in the backup. The new cluster is %s.\n",
 		report.Runs, report.Records, report.Index, report.StateHash, id)
+	return c.printAccess(t.Out, &info)
+}
+
+// printAccess says who can use the restored cluster.
+func (c *restoreCmd) printAccess(w io.Writer, info *stored.BackupInfo) error {
+	if info.WasSecure() {
+		fmt.Fprintln(w, "The backup is of a secure cluster. This node starts only with --secure.")
+	}
+	if len(info.Keys) == 0 {
+		return nil
+	}
+	count := cli.Plural(uint64(len(info.Keys)), "access key")
+	if c.ForgetKeys {
+		fmt.Fprintf(w, "--forget-keys removes %s.\n", count)
+		return nil
+	}
+	fmt.Fprintf(w, "\nThe new cluster accepts %s of the backup, even if you revoked or rotated a key after the backup:\n\n", count)
+	table := newKeyTable(w)
+	for _, k := range info.Keys {
+		table.add(k.ID, k.Name, k.ExpiresAt, k.Grants)
+	}
+	if err := table.Flush(); err != nil {
+		return err
+	}
+	fmt.Fprintln(w, "\nRevoke such keys again with \"runlog key revoke\". To remove all keys, restore each member into an empty directory with --forget-keys.")
 	return nil
 }
 

@@ -1,12 +1,16 @@
 package stored
 
 import (
+	"bytes"
+	"cmp"
 	"context"
 	"encoding/binary"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"os"
+	"strings"
 
 	"github.com/cespare/xxhash/v2"
 
@@ -43,14 +47,28 @@ type BackupInfo struct {
 	StateHash string `json:"stateHash"`
 	Level     uint64 `json:"level"`
 	Runs      uint64 `json:"runs"` // that are or were
+	// Secure says whether every request to the node needed a credential. It is nil if that is not known: the cluster was
+	// in transition, or an older version made the backup.
+	Secure *bool `json:"secure,omitempty"`
+
 	// Digest is the trailer's, which names the backup; it is not part of the header.
 	Digest uint64 `json:"-"`
+	// Keys are the access keys in the state. They are not part of the header, and only a restore sets them.
+	Keys []*event.Key `json:"-"`
 }
 
-// Backup writes what is stored at this moment. level is that of the cluster's commands.
-func (st *Store) Backup(ctx context.Context, w io.Writer, level event.Level) error {
+// WasSecure reports whether a restored backup is of a secure cluster. If the header does not say it, an access key does.
+func (i *BackupInfo) WasSecure() bool {
+	if i.Secure != nil {
+		return *i.Secure
+	}
+	return len(i.Keys) > 0
+}
+
+// Backup writes what is stored at this moment. level is that of the cluster's commands. secure is [BackupInfo.Secure].
+func (st *Store) Backup(ctx context.Context, w io.Writer, level event.Level, secure *bool) error {
 	b := backupWriter{w: w, digest: xxhash.New()}
-	err := st.Export(ctx, &b, func(mt *Meta) error { return b.header(mt, uint64(level)) })
+	err := st.Export(ctx, &b, func(mt *Meta) error { return b.header(mt, uint64(level), secure) })
 	if err != nil {
 		return err
 	}
@@ -70,10 +88,10 @@ func (b *backupWriter) Write(p []byte) (int, error) {
 	return b.w.Write(p)
 }
 
-func (b *backupWriter) header(mt *Meta, level uint64) error {
+func (b *backupWriter) header(mt *Meta, level uint64, secure *bool) error {
 	h, err := json.Marshal(BackupInfo{
 		Format: backupFormat, ClusterID: mt.ClusterID, Index: mt.Index, Term: mt.Term, LogTime: int64(mt.Now),
-		StateHash: fmt.Sprintf("%016x", mt.StateHash), Level: level, Runs: mt.Names,
+		StateHash: fmt.Sprintf("%016x", mt.StateHash), Level: level, Runs: mt.Names, Secure: secure,
 	})
 	if err != nil {
 		return err
@@ -90,9 +108,53 @@ func (b *backupWriter) trailer() error {
 	return err
 }
 
+// errBackupVersion is the error of an intact backup whose format this version does not know.
+var errBackupVersion = errors.New("the backup has a format that only a newer version of runlog can read")
+
+// otherFormats are files that people take for a backup, by their first bytes.
+var otherFormats = []struct{ magic, advice string }{
+	{"\x1f\x8b", "it is compressed with gzip. Unpack it first: gunzip"},
+	{"\x28\xb5\x2f\xfd", "it is compressed with zstd. Unpack it first: unzstd"},
+	{"\xfd7zXZ", "it is compressed with xz. Unpack it first: unxz"},
+	{"BZh", "it is compressed with bzip2. Unpack it first: bunzip2"},
+	{"PK\x03\x04", "it is a zip archive. Unpack it first: unzip"},
+	{"{", "it contains JSON, perhaps the error with which a node answered the request for a backup"},
+}
+
+// backupSize returns the size of a file that begins or ends like a backup. Any other file is not a damaged backup, and
+// the error says what it is.
+func backupSize(f *os.File) (int64, error) {
+	stat, err := f.Stat()
+	if err != nil {
+		return 0, err
+	}
+	if !stat.Mode().IsRegular() {
+		return 0, errors.New("a backup must be a regular file, because it is read several times. It cannot be a directory or a pipe")
+	}
+	size := stat.Size()
+	first, last := make([]byte, min(size, 512)), make([]byte, min(size, trailerBytes))
+	_, err = f.ReadAt(first, 0)
+	if _, errLast := f.ReadAt(last, size-int64(len(last))); err != nil || errLast != nil {
+		return 0, cmp.Or(err, errLast)
+	}
+	head := string(first)
+	if strings.HasPrefix(backupMagic, head[:min(len(head), len(backupMagic))]) || bytes.HasPrefix(last, []byte(backupEnd)) {
+		return size, nil
+	}
+	for _, other := range otherFormats {
+		if strings.HasPrefix(head, other.magic) {
+			return 0, fmt.Errorf("this file is not a backup: %s", other.advice)
+		}
+	}
+	if strings.HasPrefix(head[min(len(head), 257):], "ustar") {
+		return 0, errors.New("this file is not a backup: it is a tar archive. Unpack it first: tar -xf")
+	}
+	return 0, errors.New("this file is not a backup: it does not begin with " + backupMagic)
+}
+
 // OpenBackup checks a backup's envelope and every byte of it, and returns its export.
 func OpenBackup(f *os.File) (info BackupInfo, export io.Reader, err error) {
-	size, err := f.Seek(0, io.SeekEnd)
+	size, err := backupSize(f)
 	if err != nil {
 		return info, nil, err
 	}
@@ -100,14 +162,14 @@ func OpenBackup(f *os.File) (info BackupInfo, export io.Reader, err error) {
 		return info, nil, fmt.Errorf("%w: %s", ErrDamaged, why)
 	}
 	if size < int64(len(backupMagic))+4+trailerBytes {
-		return bad("not a backup, or one that was cut off")
+		return bad("the backup was cut off")
 	}
 	var trailer [trailerBytes]byte
 	if _, err := f.ReadAt(trailer[:], size-trailerBytes); err != nil {
 		return info, nil, err
 	}
 	if string(trailer[:8]) != backupEnd || binary.BigEndian.Uint64(trailer[8:]) != uint64(size-trailerBytes) {
-		return bad("the backup was cut off, or is none")
+		return bad("the backup was cut off, or has more bytes at its end")
 	}
 	digest := xxhash.New()
 	if _, err := io.Copy(digest, io.NewSectionReader(f, 0, size-8)); err != nil {
@@ -122,14 +184,14 @@ func OpenBackup(f *os.File) (info BackupInfo, export io.Reader, err error) {
 	}
 	n := int64(binary.BigEndian.Uint32(head[8:]))
 	if string(head[:8]) != backupMagic || n > maxHeaderSize || int64(len(head))+n > size-trailerBytes {
-		return bad("not a backup of this version")
+		return info, nil, errBackupVersion
 	}
 	h := make([]byte, n)
 	if _, err := f.ReadAt(h, int64(len(head))); err != nil {
 		return info, nil, err
 	}
 	if err := json.Unmarshal(h, &info); err != nil || info.Format != backupFormat {
-		return bad("the backup's header is not of this version")
+		return info, nil, errBackupVersion
 	}
 	info.Digest = digest.Sum64()
 	begin := int64(len(head)) + n
