@@ -27,4 +27,7 @@
 // Apply is pure: the same entries give the same state and the same state hash on every node, whatever was flushed,
 // cached or restored in between. It reads no clock, random source, environment or map order. If stored state cannot be
 // read (a wrong checksum, a known run without its record), the node stops. It never answers "not found" in this case.
+//
+// Readers get step records without their content. The only exceptions are [RunReader.StepRecords],
+// [ThreadReader.ThreadStepRecords] and [RunReader.WholeRecords].
 package fsm
