@@ -36,7 +36,7 @@ func mustEnvelope(t fataler, f Fold, chars int, format EnvelopeFormat) Rehydrati
 	return r
 }
 
-// R1_8: for any runs and any limit, an envelope is not larger than the limit, contains the newest messages, has exactly
+// For any runs and any limit, an envelope is not larger than the limit, contains the newest messages, has exactly
 // one result directly after each call, and is marked.
 func TestEnvelope(t *testing.T) {
 	t.Parallel()

@@ -2,6 +2,7 @@ package projection
 
 import (
 	"bytes"
+	"slices"
 
 	"github.com/runlog/runlog/event"
 )
@@ -26,12 +27,11 @@ func (j *Joined) Withdrawal(raw []byte, transcript Fold) (out [][]byte) {
 	t := transcript.(*transcriptFold)
 	raw = j.names.Event(raw)
 	snapshot := t.AppendJSON([]byte(`{"type":"MESSAGES_SNAPSHOT","messages":`))
+	out = append(j.Tell(raw), j.Tell(append(snapshot, '}'))...)
 	if activity := t.replaceReasoning(raw); activity != nil {
-		out = j.Tell(activity)
-		snapshot = append(snapshot, `,"metadata":{"@ag-ui/client":{"authoritativeActivityTypes":[`+withdrawnActivity+`]}}`...)
+		const dropsActivity = `,"metadata":{"@ag-ui/client":{"authoritativeActivityTypes":[` + withdrawnActivity + `]}}}`
+		out = slices.Concat(out, j.Tell(activity), j.Tell(slices.Concat(snapshot, []byte(dropsActivity))))
 	}
-	out = append(out, j.Tell(raw)...)
-	out = append(out, j.Tell(append(snapshot, '}'))...)
 	for _, chunk := range t.reopenLanes() { // a snapshot ends all chunk streams
 		out = append(out, j.Tell(chunk)...)
 	}
@@ -39,7 +39,7 @@ func (j *Joined) Withdrawal(raw []byte, transcript Fold) (out [][]byte) {
 }
 
 // replaceReasoning returns an event that turns the reasoning message which end withdraws into an activity, or nil if that
-// is not needed. The client keeps all its reasoning if a snapshot has none. But it does drop an activity.
+// is not needed. The client keeps all its reasoning if a snapshot has none. But a second snapshot can drop an activity.
 func (t *transcriptFold) replaceReasoning(end []byte) []byte {
 	var f fields
 	if !f.parse(end) || f.typ != event.TypeReasoningMessageEnd || !f.has(fMessageID) || t.conv.byID[string(f.key(fMessageID))] != nil {

@@ -63,6 +63,7 @@ type messageUse struct {
 	name      string
 	assistant bool // it can have calls
 	count     int  // how many messages of the run have the id
+	ofCall    bool // it was created for the call with the same id, and has nothing else
 }
 
 // callUse is one call.
@@ -196,6 +197,7 @@ func (n *naming) text(id string, assistant bool) *messageUse {
 	if n.messages[id] == nil {
 		n.addMessage(id, assistant)
 	}
+	n.messages[id].ofCall = false
 	return n.messages[id]
 }
 
@@ -274,7 +276,7 @@ func (n *naming) owner(parent, id, call string) string {
 	}
 	name, count := n.unique(messageIDs, call, 1)
 	if n.messages[id] == nil {
-		put(&n.messages, id, &messageUse{name: name, assistant: true, count: count})
+		put(&n.messages, id, &messageUse{name: name, assistant: true, count: count, ofCall: true})
 	}
 	return name
 }

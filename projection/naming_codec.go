@@ -40,6 +40,7 @@ func (e *encoder) names(n *naming) {
 		e.Text(m.name)
 		e.Flag(m.assistant)
 		e.Uvarint(uint64(m.count))
+		e.Flag(m.ofCall)
 	}
 	e.Uvarint(uint64(len(n.calls)))
 	for _, id := range sortedKeys(n.calls) {
@@ -86,7 +87,7 @@ func (d *decoder) names(n *naming) {
 	}
 	for range d.count() {
 		id := d.Text()
-		put(&n.messages, id, &messageUse{name: d.Text(), assistant: d.Flag(), count: int(d.Uvarint())})
+		put(&n.messages, id, &messageUse{name: d.Text(), assistant: d.Flag(), count: int(d.Uvarint()), ofCall: d.Flag()})
 	}
 	for range d.count() {
 		id := d.Text()

@@ -121,6 +121,7 @@ func (r *renaming) text(f *fields) {
 		return
 	}
 	if m := r.messages[string(f.key(fMessageID))]; m != nil { // true for most chunks
+		m.ofCall = false
 		r.set(f.get(fMessageID), m.name)
 		return
 	}
@@ -144,8 +145,11 @@ func (r *renaming) callStart(f *fields) {
 	if c == nil {
 		c = r.addCall(id)
 	}
-	if r.restoreCall(c.name) && (parent != "" || c.owner != c.name) {
-		c.owner = "" // the new start says to which message the call belongs
+	if r.restoreCall(c.name) {
+		// The call gets a new message, unless its own one was removed with it and can be created again.
+		if m := r.messages[id]; parent != "" || m == nil || !m.ofCall || m.name != c.owner {
+			c.owner = ""
+		}
 	}
 	if c.owner == "" {
 		c.owner = r.owner(parent, id, c.name)

@@ -143,7 +143,7 @@ func (r *renaming) list(raw []byte, snapshot bool) {
 		r.set(m.id, name)
 		enters := snapshot || !held // an input does not change existing messages
 		if u := r.messages[id]; snapshot && u != nil && u.name == name {
-			u.assistant = m.role == roleAssistant
+			u.assistant, u.ofCall = m.role == roleAssistant, false
 		}
 		for _, c := range m.calls {
 			id := string(keyBytes(c))

@@ -23,6 +23,7 @@ func anyEvent(t *rapid.T) json.RawMessage {
 	sub := func() string { return maybe("subagentRunId", func() string { return pick(`"s1"`, `"s2"`, `null`) }) }
 	metaValue := func() string { return pick(`{"k":1}`, `{"k":null,"l":[1]}`, `{}`, `{"\u006b":1.0}`, `7`) }
 	meta := func() string { return maybe("metadata", metaValue) }
+	endMeta := func() string { return pick(meta(), `,"metadata":{"runlog.withdrawn":true}`) }
 	content := func() string {
 		return pick(`"r"`, `""`, `[{"type":"text","text":"t","x":1},{"type":"?"}]`, `[{"type":"image","source":{"type":"url","value":"u"}}]`, `{}`)
 	}
@@ -73,7 +74,7 @@ func anyEvent(t *rapid.T) json.RawMessage {
 			return f(`"TEXT_MESSAGE_START","messageId":%s%s%s%s`, mid(), maybe("role", func() string { return pick(`"user"`, `"tool"`) }), sub(), meta())
 		},
 		func() string { return f(`"TEXT_MESSAGE_CONTENT","messageId":%s,"delta":%s%s`, mid(), delta(), meta()) },
-		func() string { return f(`"TEXT_MESSAGE_END","messageId":%s%s`, mid(), meta()) },
+		func() string { return f(`"TEXT_MESSAGE_END","messageId":%s%s`, mid(), endMeta()) },
 		func() string {
 			return f(`"TEXT_MESSAGE_CHUNK"%s%s%s%s`, maybe("messageId", mid), maybe("delta", delta), sub(), meta())
 		},
@@ -81,7 +82,8 @@ func anyEvent(t *rapid.T) json.RawMessage {
 			return f(`"TOOL_CALL_START","toolCallId":%s,"toolCallName":"f"%s%s%s`, cid(), maybe("parentMessageId", mid), sub(), meta())
 		},
 		func() string { return f(`"TOOL_CALL_ARGS","toolCallId":%s,"delta":%s%s`, cid(), delta(), meta()) },
-		func() string { return f(`"TOOL_CALL_END","toolCallId":%s%s`, cid(), meta()) },
+		func() string { return f(`"TOOL_CALL_END","toolCallId":%s%s`, cid(), endMeta()) },
+		func() string { return f(`"REASONING_MESSAGE_END","messageId":%s%s`, mid(), endMeta()) },
 		func() string {
 			return f(`"TOOL_CALL_CHUNK","toolCallName":"f"%s%s%s`, maybe("toolCallId", cid), maybe("delta", delta), sub())
 		},

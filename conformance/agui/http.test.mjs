@@ -120,6 +120,31 @@ test("the AG-UI agent joins a live run behind a failed one, at every offset", as
   t.diagnostic(`${agents.length} agents`);
 });
 
+test("the AG-UI agent drops what a new host withdraws, wherever it joined", async () => {
+  const run = "again-1", withdrawn = { metadata: { "runlog.withdrawn": true } };
+  await create("again", run, ask("again-u", "one"));
+  const events = [
+    { type: "RAW", source: "runlog.record", event: { begin: "model#1" } },
+    { type: "REASONING_MESSAGE_START", messageId: "why", role: "reasoning" },
+    { type: "REASONING_MESSAGE_CONTENT", messageId: "why", delta: "half a thought" },
+    ...say("half", 2).slice(0, -1), ...use("cut", "half").slice(0, 2),
+    { type: "REASONING_MESSAGE_END", messageId: "why", ...withdrawn },
+    { type: "TEXT_MESSAGE_END", messageId: "half", ...withdrawn },
+    { type: "TOOL_CALL_END", toolCallId: "cut", ...withdrawn },
+    ...say("half", 3), ...use("cut", "half"), result("cut"), finish("again", run),
+  ];
+  const agents = [];
+  for (const [i, e] of events.entries()) {
+    agents.push(...await Promise.all([connectTo("again", i), joinRun("again", run, i + 1)]));
+    await append(run, e);
+  }
+  await Promise.all(agents.map((a) => a.done));
+  const { messages } = await threadOf("again");
+  assert.deepEqual(messages.map((m) => [m.id, m.content, m.toolCalls?.[0].function.arguments]),
+    [["again-u", "one", undefined], ["half", "0 1 2 ", '{"q":"logs"}'], ["cut-result", "found", undefined]]);
+  for (const [i, { agent }] of agents.entries()) assert.deepEqual(agent.messages, messages, `joined before event ${Math.floor(i / 2)}`);
+});
+
 test("the AG-UI agent connects to a thread without a live run", async () => {
   const held = await past("idle"); // the last run failed
   const { messages } = await threadOf("idle");

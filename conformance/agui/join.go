@@ -61,8 +61,14 @@ func joinAt(events []json.RawMessage, at int) (sent []json.RawMessage) {
 	for _, e := range told {
 		sent = appendAll(sent, client.Tell(e))
 	}
-	for _, raw := range events[at:] {
-		sent = appendAll(sent, client.Event(raw))
+	for i := at; i < len(events); i++ {
+		if !projection.Withdraws(events[i]) {
+			sent = appendAll(sent, client.Event(events[i]))
+			continue
+		}
+		after := projection.New(projection.KindTranscript)
+		foldTo(after, events[:i+1])
+		sent = appendAll(sent, client.Withdrawal(events[i], after))
 	}
 	return sent
 }

@@ -43,7 +43,8 @@ async function survive(runs, ...flags) {
       }
       if (run.refused !== undefined) continue;
       const [got, want] = (await Promise.all([JSON.parse(row).messages, known(run.messages)].map(arranged))).map(unattributed);
-      if (!isDeepStrictEqual(got, want)) wrong.push(`${what}: has ${JSON.stringify(got).slice(0, 400)}, not ${JSON.stringify(want).slice(0, 400)}`);
+      const first = [...got, undefined].findIndex((m, k) => !isDeepStrictEqual(m, want[k]));
+      if (first >= 0) wrong.push(`${what}: message ${first} is ${JSON.stringify(got[first])}, not ${JSON.stringify(want[first])}`.slice(0, 800));
     }
   }
   assert.equal(wrong.length, 0, `${wrong.length} of ${clients} clients:\n${wrong.slice(0, Number(process.env.AGUI_SHOW ?? 20)).join("\n")}`);
@@ -60,3 +61,17 @@ test("clients join strict runs whose steps, spans and subagents do not pair up",
   t.diagnostic(await survive(numbered(2 * seeds, anySequence), "-strict"));
 });
 test("clients join lenient runs", async (t) => t.diagnostic(await survive(numbered(seeds, (i) => generate(i, 60)).map(firstRun))));
+
+// withdrawing makes about half of a run's END events withdraw their message or call.
+function withdrawing({ name, events }, seed) {
+  const chosen = (e, i) => /^(TEXT_MESSAGE|REASONING_MESSAGE|TOOL_CALL)_END$/.test(e.type) && (i * 7 + seed) % 5 < 3;
+  return { name, events: events.map((e, i) => (chosen(e, i) ? { ...e, metadata: { ...e.metadata, "runlog.withdrawn": true } } : e)) };
+}
+test("clients join runs that withdraw messages and calls", async (t) => {
+  const some = Math.ceil(seeds / 2);
+  t.diagnostic(await survive([...own().map(firstRun), ...numbered(some, generateLegal)].map(withdrawing)));
+  // The client remembers the agent of a withdrawn call. So here, no other agent starts a call with the same id.
+  const oneAgent = (i) => anySequence(i).map((e) => (e.type.startsWith("SUBAGENT") ? e : { ...e, subagentRunId: undefined }));
+  t.diagnostic(await survive(numbered(some, oneAgent).map(withdrawing), "-strict"));
+  t.diagnostic(await survive(numbered(some, (i) => generate(i, 60)).map(firstRun).map(withdrawing)));
+});
