@@ -1,6 +1,7 @@
 package localnode
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"net/http"
@@ -19,6 +20,7 @@ type Node struct {
 	ID, Dir, HTTP, Raft string
 	LogFile             string       // the output of all its processes
 	HTTPS               *http.Client // a client that trusts the node's certificate; nil: the node serves plain HTTP
+	Binary              string       // the binary of its next process; empty: the one that [Binary] builds
 
 	cmd  *exec.Cmd     // nil while the node is down
 	gone chan struct{} // closed when the process has ended
@@ -75,7 +77,7 @@ func (n *Node) Spawn(args ...string) (*exec.Cmd, error) {
 		return nil, err
 	}
 	defer log.Close()
-	cmd := exec.Command(binary, append([]string{"serve", "--id", n.ID, "--data", n.Dir, "--http", n.HTTP, "--raft", n.Raft}, args...)...)
+	cmd := exec.Command(cmp.Or(n.Binary, binary), append([]string{"serve", "--id", n.ID, "--data", n.Dir, "--http", n.HTTP, "--raft", n.Raft}, args...)...)
 	cmd.Stdout, cmd.Stderr = log, log
 	cmd.SysProcAttr = DieWithParent()
 	return cmd, cmd.Start()
