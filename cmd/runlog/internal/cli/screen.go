@@ -19,7 +19,10 @@ type Screen struct {
 	calls  map[string]*screenCall
 }
 
-type screenCall struct{ name, args string }
+type screenCall struct {
+	name, args string
+	withdrawn  bool
+}
 
 // NewScreen returns a screen that prints to w.
 func NewScreen(w io.Writer) *Screen {
@@ -35,11 +38,18 @@ type shown struct {
 	ToolCallName string          `json:"toolCallName"`
 	StepName     string          `json:"stepName"`
 	Content      json.RawMessage `json:"content"`
+	Metadata     json.RawMessage `json:"metadata"`
 	Message      string          `json:"message"`
 	Code         string          `json:"code"`
 	Outcome      struct {
 		Type string `json:"type"`
 	} `json:"outcome"`
+}
+
+// withdraws reports whether an END event withdraws its message or call.
+func (v shown) withdraws() bool {
+	var metadata map[string]json.RawMessage
+	return json.Unmarshal(v.Metadata, &metadata) == nil && string(metadata[event.WithdrawnKey]) == "true"
 }
 
 // Show prints one event. Some events have nothing to print.
@@ -54,14 +64,14 @@ func (s *Screen) Show(r event.Record) {
 		s.text(v.MessageID, "assistant", v.Delta)
 	case event.TypeReasoningMessageContent, event.TypeReasoningMessageChunk:
 		s.text(v.MessageID, "thinking", v.Delta)
+	case event.TypeTextMessageEnd, event.TypeReasoningMessageEnd:
+		s.endText(v)
 	case event.TypeToolCallStart:
 		s.calls[v.ToolCallID] = &screenCall{name: v.ToolCallName}
 	case event.TypeToolCallArgs, event.TypeToolCallChunk:
 		s.args(v)
 	case event.TypeToolCallEnd:
-		if c := s.calls[v.ToolCallID]; c != nil {
-			s.line("→ %s(%s)", c.name, c.args)
-		}
+		s.endCall(v)
 	case event.TypeToolCallResult:
 		s.result(v)
 	case event.TypeStepStarted:
@@ -97,6 +107,27 @@ func (s *Screen) text(id, who string, delta json.RawMessage) {
 	}
 	s.open, s.column = id, true
 	io.WriteString(s.w, strings.ReplaceAll(Printable(text), "\n", "\n  "))
+}
+
+// endText says if a message is withdrawn, because its text cannot be removed from the screen.
+func (s *Screen) endText(v shown) {
+	delete(s.halves, v.MessageID)
+	switch {
+	case !v.withdraws():
+	case s.open == v.MessageID:
+		s.line("↺ the text above was withdrawn")
+	default:
+		s.line("↺ the text of message %s was withdrawn", v.MessageID)
+	}
+}
+
+// endCall prints a complete call. A withdrawn one is never printed.
+func (s *Screen) endCall(v shown) {
+	if c := s.calls[v.ToolCallID]; c != nil {
+		if c.withdrawn = v.withdraws(); !c.withdrawn {
+			s.line("→ %s(%s)", c.name, c.args)
+		}
+	}
 }
 
 // join decodes a delta. A producer may split a surrogate pair over two deltas ("\ud83d" and "\ude00"). The
@@ -145,6 +176,9 @@ func (s *Screen) result(v shown) {
 	if c := s.calls[v.ToolCallID]; c != nil {
 		name = c.name
 		delete(s.calls, v.ToolCallID)
+		if c.withdrawn {
+			return
+		}
 	}
 	content := string(v.Content)
 	var text string

@@ -29,6 +29,17 @@ func TestScreen(t *testing.T) {
 			`{"type":"TEXT_MESSAGE_CONTENT","messageId":"m","delta":"Hel"}`,
 			`{"type":"TEXT_MESSAGE_CONTENT","messageId":"m","delta":"lo\nthere"}`,
 		}, "assistant: Hello\n  there\n"},
+		"withdrawals": {[]string{
+			`{"type":"TEXT_MESSAGE_CONTENT","messageId":"m","delta":"Hel"}`,
+			`{"type":"TEXT_MESSAGE_CONTENT","messageId":"n","delta":"Goo"}`,
+			`{"type":"TOOL_CALL_START","toolCallId":"a","toolCallName":"f"}`,
+			`{"type":"TEXT_MESSAGE_END","messageId":"n","metadata":{"runlog.withdrawn":true}}`,
+			`{"type":"TEXT_MESSAGE_END","messageId":"m","metadata":{"runlog.withdrawn":true}}`,
+			`{"type":"TOOL_CALL_END","toolCallId":"a","metadata":{"runlog.withdrawn":true}}`,
+			`{"type":"RAW","source":"runlog.record","event":null}`,
+			`{"type":"TEXT_MESSAGE_CONTENT","messageId":"m","delta":"Hi"}`,
+			`{"type":"TOOL_CALL_RESULT","toolCallId":"a","messageId":"r","content":"interrupted"}`,
+		}, "assistant: Hel\nassistant: Goo\n↺ the text above was withdrawn\n↺ the text of message m was withdrawn\nassistant: Hi\n"},
 		"split surrogate pair": {[]string{
 			`{"type":"TEXT_MESSAGE_CONTENT","messageId":"m","delta":"x\ud83d"}`,
 			`{"type":"TEXT_MESSAGE_CONTENT","messageId":"n","delta":"y"}`,
