@@ -50,8 +50,11 @@ export interface Call {
 export interface OutlineAnswer {
   epochs: { epoch: number; startedOffset: number; startedAt: number; holder?: string }[];
   activity: { startedOffset: number; startedAt: number; lastAt: number }[];
-  messages: { messageId: string; role: string; startedOffset: number; startedAt: number; lastOffset: number; lastAt: number }[];
+  messages: Writing[];
 }
+
+/** When a message was written. If it is withdrawn, its last event did that. */
+export interface Writing { messageId: string; role: string; startedOffset: number; startedAt: number; lastOffset: number; lastAt: number; withdrawn?: boolean }
 
 export interface Event {
   type: string;
@@ -64,6 +67,8 @@ export interface Event {
   delta?: unknown;
   content?: unknown;
   message?: string;
+  source?: string;
+  metadata?: { "runlog.withdrawn"?: unknown } | null;
 }
 
 /** An event with its place in the run. */

@@ -109,6 +109,43 @@ test("the slider, the keys and the address show the run at any offset", async ()
   assert.deepEqual(errors, []);
 });
 
+test("a withdrawn answer leaves a mark, and is there before that moment", async () => {
+  const record = (/** @type {object} */ event) => ({ type: "RAW", source: "runlog.record", event });
+  const run = await Writer.create("withdrawn", { input: { messages: [{ id: "u", role: "user", content: "Where is my order?" }] } });
+  await run.add(record({ begin: "model#1" }), ...message("m", "Your order was").slice(0, -1));
+  const live = await open("/ui/runs/withdrawn?tab=events");
+  await live.page.getByRole("log").getByText("Your order was").waitFor();
+  await live.page.getByText("live", { exact: true }).waitFor();
+  await run.takeOver("host-b");
+  await run.add({ type: "TEXT_MESSAGE_END", messageId: "m", metadata: { "runlog.withdrawn": true } }, record({ begin: "model#1" }));
+  await run.add(...message("m", "It arrives on Monday."), record({ step: "model#1", value: "SECRET" }), { type: "RUN_FINISHED" });
+  await live.page.locator("section[data-status=completed]").waitFor();
+
+  // One page has followed the events. The other one gets the withdrawal from the node's outline.
+  for (const { page, errors } of [live, await open("/ui/runs/withdrawn?tab=events")]) {
+    const mark = page.locator('[data-withdrawn-id="m"]'), log = page.getByRole("log");
+    await mark.waitFor();
+    assert.equal(await same(page, "withdrawn"), 11);
+    assert.match(await log.innerText(), /order\?[^]*An answer was withdrawn[^]*host-b took over[^]*It arrives on Monday/);
+    assert.equal(await page.locator(".timeline [data-withdrawn]").count(), 1);
+    await page.locator('[data-step-record][data-offset="9"]').click();
+    await page.locator(".picked pre").waitFor();
+    assert.doesNotMatch(await page.content(), /SECRET|model#1/);
+
+    await mark.getByRole("link", { name: "Show it" }).click();
+    await page.locator('section[data-offset="4"]').waitFor();
+    assert.match(await log.innerText(), /withdrawn later[^]*Your order was/);
+    assert.equal(await mark.count(), 0);
+    await page.getByRole("slider", { name: "Offset" }).fill("5");
+    await mark.waitFor();
+    assert.doesNotMatch(await log.innerText(), /Your order was/);
+    await log.focus();
+    await page.keyboard.press("j"); // past the step record
+    await page.locator('section[data-offset="7"]').waitFor();
+    assert.deepEqual(errors, []);
+  }
+});
+
 test("texts stay texts, and cause no request", async () => {
   const evil = `<script>window.hacked = 1</script><img src="http://127.0.0.1:9/p.png" onerror="window.hacked = 1"><iframe src="http://127.0.0.1:9/"></iframe><style>body{display:none}</style>`;
   const id = `evil ${evil.slice(0, 60)}`, run = await Writer.create(id, { threadId: `thread ${evil.slice(0, 90)}`, holder: evil.slice(0, 80),

@@ -5,6 +5,7 @@ import { repeat } from "../vendor/lit-html/directives/repeat.js";
 import { get, getText, runPath } from "../node/request.js";
 import { json } from "../text/markup.js";
 import { count, epochColour, exactClock, number } from "../text/words.js";
+import { withdraws } from "./outline.js";
 
 /** @import { Event, Frame, Record } from "../types.d.ts" */
 
@@ -13,7 +14,11 @@ const row = 26, tallest = 15_000_000;
 /** How many events one request gets, and how many rows exist. */
 const page = 200, rows = 60;
 
-const delta = /_(CONTENT|CHUNK|ARGS)$/;
+/** The node does not show the content of a step record. @param {Event} e */
+const isStepRecord = (e) => e.type === "RAW" && e.source === "runlog.record";
+
+/** Deltas and step records are not worth a stop. @param {Event | undefined} e */
+const isMinor = (e) => e !== undefined && (/_(CONTENT|CHUNK|ARGS)$/.test(e.type) || isStepRecord(e));
 
 export class Events {
   /** @type {Map<number, Promise<void>>} the pages that are being loaded, by their number */
@@ -52,13 +57,13 @@ export class Events {
   }
 
   /**
-   * Returns the next moment after an event that is not a delta, or the one before.
+   * Returns the next moment after an event that is neither a delta nor a step record, or the one before.
    * @param {number} offset the present moment @param {1 | -1} step @param {number} tail
    */
   async beyondDeltas(offset, step, tail) {
     for (let next = offset + step; next > 0 && next <= tail; next += step) {
       if (!this.#known.has(next - 1)) await this.#load(next - 1, tail);
-      if (!delta.test(this.#known.get(next - 1)?.event.type ?? "")) return next;
+      if (!isMinor(this.#known.get(next - 1)?.event)) return next;
     }
     return step > 0 ? tail : 0;
   }
@@ -101,7 +106,7 @@ export class Events {
   /** @param {number} offset @param {number} top @param {boolean} here */
   #row(offset, top, here) {
     const record = this.#known.get(offset);
-    return html`<div class="event" role="row" aria-rowindex=${offset + 1} data-offset=${offset} data-here=${String(here)} .style=${`top:${top}px`} @click=${() => this.#pick(offset)}>
+    return html`<div class="event" role="row" aria-rowindex=${offset + 1} data-offset=${offset} data-here=${String(here)} ?data-step-record=${record && isStepRecord(record.event)} .style=${`top:${top}px`} @click=${() => this.#pick(offset)}>
       <span class="number" role="cell">${offset}</span><span class="epoch" role="cell" data-colour=${record ? epochColour(record.epoch) : nothing}></span>
       <span role="cell">${record?.event.type ?? "…"}</span><span class="about" role="cell">${record ? about(record.event) : ""}</span></div>`;
   }
@@ -124,6 +129,8 @@ export class Events {
 
 /** The most useful member of an event, in one line. @param {Event} e */
 function about(e) {
+  if (isStepRecord(e)) return "step record";
+  if (withdraws(e)) return `withdraws ${e.toolCallId ?? e.messageId}`.slice(0, 160);
   const patch = Array.isArray(e.delta) ? e.delta.map((op) => `${op?.op} ${op?.path}`).join(", ") : undefined;
   const text = e.toolCallName ?? e.stepName ?? e.name ?? patch ?? [e.delta, e.content, e.message].find((v) => typeof v === "string") ?? e.toolCallId ?? e.messageId ?? "";
   return String(text).slice(0, 160);

@@ -44,7 +44,7 @@ export const showKeys = () => /** @type {HTMLDialogElement | null} */ (document.
 export const keyList = () => html`<dialog id="keys" aria-labelledby="keys-title"><form method="dialog">
   <h2 id="keys-title">Keys</h2>
   <dl><dt>← →</dt><dd>one event back or forward. With Shift: a twentieth of the run</dd>
-    <dt>k j</dt><dd>back or forward, past deltas</dd>
+    <dt>k j</dt><dd>back or forward, past deltas and step records</dd>
     <dt>Home End</dt><dd>the beginning, the end</dd>
     ${Object.values(tabs).map(([name, key]) => html`<dt>${key}</dt><dd>${name}</dd>`)}
     <dt>/</dt><dd>find</dd><dt>?</dt><dd>this list</dd></dl>

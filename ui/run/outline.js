@@ -1,17 +1,25 @@
 // When a run was written: which epoch wrote, when much happened, when nothing did. The node computes it, and live
 // events are added here.
 
-/** @import { OutlineAnswer, Record, Run } from "../types.d.ts" */
+/** @import { Event, OutlineAnswer, Record, Run, Writing } from "../types.d.ts" */
 
 /** Events that arrive at most this many ms after another one belong to the same burst. */
 const grain = 20;
 
+/** Whether an event withdraws its message or tool call. @param {Event} e */
+export const withdraws = (e) => /^(TEXT_MESSAGE|REASONING_MESSAGE|TOOL_CALL)_END$/.test(e.type) && e.metadata?.["runlog.withdrawn"] === true;
+
 export class Outline {
+  /** @type {Map<string, Writing[]>} by id. An id can begin another message after its message was withdrawn. */
+  #byId = new Map();
+  /** @type {Writing[]} in the order in which they began */
+  messages = [];
+
   /** @param {OutlineAnswer} answer @param {number} tail the number of events in it */
   constructor(answer, tail) {
     this.epochs = answer.epochs;
     this.activity = answer.activity;
-    this.messages = new Map(answer.messages.map((m) => [m.messageId, m]));
+    for (const m of answer.messages) this.#begin(m);
     this.tail = tail;
   }
 
@@ -26,13 +34,22 @@ export class Outline {
     if (this.epochs.at(-1)?.epoch !== epoch) this.epochs.push({ epoch, startedOffset: offset, startedAt: time });
     const id = event.messageId;
     if (!id) return;
-    const known = this.messages.get(id);
-    if (known) Object.assign(known, { lastOffset: offset, lastAt: time });
+    const known = this.#byId.get(id)?.at(-1);
+    if (known && !known.withdrawn) Object.assign(known, { lastOffset: offset, lastAt: time, withdrawn: withdraws(event) });
     else if (/^(TEXT|REASONING)_MESSAGE_(START|CHUNK)$/.test(event.type)) {
       const role = event.type.startsWith("R") ? "reasoning" : event.role ?? "assistant";
-      this.messages.set(id, { messageId: id, role, startedOffset: offset, startedAt: time, lastOffset: offset, lastAt: time });
+      this.#begin({ messageId: id, role, startedOffset: offset, startedAt: time, lastOffset: offset, lastAt: time });
     }
   }
+
+  /** @param {Writing} m */
+  #begin(m) {
+    this.messages.push(m);
+    this.#byId.set(m.messageId, [...this.#byId.get(m.messageId) ?? [], m]);
+  }
+
+  /** The message that has an id at a moment. @param {string} id @param {number} offset */
+  message(id, offset) { return this.#byId.get(id)?.findLast((m) => m.startedOffset < offset); }
 
   /** Names the holders of the epochs. @param {Run} run */
   name({ epoch, lease, earlierHolders = [] }) {

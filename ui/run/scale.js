@@ -1,7 +1,7 @@
 // The horizontal scale of the timeline. A long silence is drawn short, because otherwise an hour without an event would
 // squeeze a busy minute into a line.
 
-/** @typedef {{from: number, to: number, x: number, width: number, silent: boolean}} Stretch a part of the scale */
+/** @typedef {{from: number, to: number, x: number, width: number, silent: boolean}} Period a part of the scale */
 
 /** A silence is at least this long, in ms, and at least this part of the whole time. */
 const shortest = 1500, smallest = 0.04;
@@ -27,11 +27,11 @@ export class Scale {
     // Longer silences are wider, but not in proportion. Together they get at most this part of the width.
     const part = Math.min(silent / total, busy > 2000 ? 0.35 : 0.6);
     const roots = silences.reduce((sum, s) => sum + Math.sqrt(s.to - s.from), 0);
-    /** @type {Stretch[]} */
-    this.stretches = [];
+    /** @type {Period[]} */
+    this.periods = [];
     let time = this.from, x = 0;
     const add = (/** @type {number} */ to, /** @type {number} */ w, /** @type {boolean} */ isSilent) => {
-      this.stretches.push({ from: time, to, x, width: w, silent: isSilent });
+      this.periods.push({ from: time, to, x, width: w, silent: isSilent });
       time = to;
       x += w;
     };
@@ -42,19 +42,19 @@ export class Scale {
     add(this.to, Math.max(0, width - x), false);
   }
 
-  /** The silent stretches. */
-  get silences() { return this.stretches.filter((s) => s.silent); }
+  /** The silent periods. */
+  get silences() { return this.periods.filter((s) => s.silent); }
 
   /** @param {number} time @returns {number} pixels from the left */
   x(time) {
-    const s = this.stretches.find((s) => time <= s.to) ?? this.stretches[this.stretches.length - 1];
+    const s = this.periods.find((s) => time <= s.to) ?? this.periods[this.periods.length - 1];
     const part = s.to > s.from ? (time - s.from) / (s.to - s.from) : 1;
     return Math.max(0, Math.min(this.width, s.x + part * s.width));
   }
 
   /** @param {number} x pixels from the left @returns {number} the time there */
   time(x) {
-    const s = this.stretches.find((s) => x <= s.x + s.width) ?? this.stretches[this.stretches.length - 1];
+    const s = this.periods.find((s) => x <= s.x + s.width) ?? this.periods[this.periods.length - 1];
     return s.from + (s.width ? (x - s.x) / s.width : 0) * (s.to - s.from);
   }
 }

@@ -57,7 +57,7 @@ function draw(outline, tools, until, width) {
       ${s.width > 76 ? svg`<text x=${s.x + s.width / 2} y="38" text-anchor="middle">${roughly(s.to - s.from)} silent</text>` : nothing}
       <title>No event for ${duration(s.to - s.from)} from ${clock(s.from)} on</title></g>`)}
     <path class="events" d=${columns(outline, scale)}/>
-    ${messages(outline, scale).map((m) => svg`<rect class="message" data-role=${m.role} x=${m.x} y=${talk.y} width=${m.width} height=${talk.height} rx="2"/>`)}
+    ${messages(outline, scale).map((m) => svg`<rect class="message" data-role=${m.role} data-withdrawn=${m.withdrawn ? "" : nothing} x=${m.x} y=${talk.y} width=${m.width} height=${talk.height} rx="2">${m.withdrawn ? svg`<title>withdrawn</title>` : nothing}</rect>`)}
     ${rows.map((row, i) => row.map((b) => svg`<g class="call" data-status=${b.status}>
       <rect x=${b.x} y=${calls.y + i * calls.row} width=${b.width} height=${calls.height} rx="3"/>
       <text x=${b.x + 5} y=${calls.y + i * calls.row + 12}>${shorten(b.calls > 1 ? count(b.calls, "call") : b.name, b.width)}</text>
@@ -91,12 +91,12 @@ function columns(outline, scale) {
 
 /** The messages. Neighbours that touch are one bar. @param {Outline} outline @param {Scale} scale */
 function messages(outline, scale) {
-  /** @type {{x: number, width: number, role: string}[]} */
+  /** @type {{x: number, width: number, role: string, withdrawn: boolean}[]} */
   const bars = [];
-  for (const m of outline.messages.values()) {
+  for (const m of outline.messages) {
     const x = Math.min(scale.width - 2, scale.x(m.startedAt)), end = Math.max(x + 2, scale.x(m.lastAt)), last = bars.at(-1);
-    if (last && last.role === m.role && x - last.x - last.width < 1) last.width = Math.max(last.width, end - last.x);
-    else bars.push({ x, width: end - x, role: m.role });
+    if (last && last.role === m.role && last.withdrawn === Boolean(m.withdrawn) && x - last.x - last.width < 1) last.width = Math.max(last.width, end - last.x);
+    else bars.push({ x, width: end - x, role: m.role, withdrawn: Boolean(m.withdrawn) });
   }
   return bars;
 }
@@ -133,10 +133,10 @@ const steps = [0.1, 0.25, 0.5, 1, 2, 5, 10, 30, 60, 300, 900, 3600, 21_600, 86_4
 /** The first label is a time of day, the others say how much later they are. @param {Scale} scale */
 function ticks(scale) {
   const labels = [{ x: 0, label: clock(scale.from), anchor: "start" }];
-  const busy = scale.stretches.reduce((sum, s) => sum + (s.silent ? 0 : s.to - s.from), 0);
+  const busy = scale.periods.reduce((sum, s) => sum + (s.silent ? 0 : s.to - s.from), 0);
   const step = steps.find((s) => busy / s <= scale.width / 110) ?? steps[steps.length - 1];
   let end = 66;
-  for (const s of scale.stretches) {
+  for (const s of scale.periods) {
     if (s.silent) continue;
     for (let n = Math.max(1, Math.ceil((s.from - scale.from) / step)); scale.from + n * step <= s.to; n++) {
       const x = scale.x(scale.from + n * step), label = "+" + duration(n * step).replace(".0", "").replace(" 0 s", ""), half = label.length * 3.4;

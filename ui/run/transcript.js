@@ -1,11 +1,11 @@
-// A transcript: messages with their tool calls, and a line where another host took over.
+// A transcript: messages with their tool calls, and a line where another host took over or an answer was withdrawn.
 import { html, nothing } from "../vendor/lit-html/lit-html.js";
 import { repeat } from "../vendor/lit-html/directives/repeat.js";
 import { markdown, output, plain } from "../text/markup.js";
 import { clock, count, duration, epochColour, exactClock } from "../text/words.js";
 import { contentText, toolCall } from "./call.js";
 
-/** @import { Call, Drawn, Message, Run } from "../types.d.ts" */
+/** @import { Call, Drawn, Message, Run, Writing } from "../types.d.ts" */
 /** @import { Outline } from "./outline.js" */
 
 /**
@@ -28,23 +28,23 @@ export function transcript({ messages, omitted, tools, run, now, outline, find =
   // A result is shown inside its call. If the call is among the older messages, so is its result.
   const own = messages.filter((m) => m.role !== "tool" || !called.has(m.toolCallId ?? "") && omitted === 0);
   const wanted = find.toLowerCase(), shown = wanted ? own.filter((m) => words(m, results).includes(wanted)) : own;
-  const takeovers = outline && !wanted ? new Takeovers(outline, run.tail, omitted > 0) : undefined;
+  const notes = outline && !wanted ? new Notes(outline, run.tail, omitted > 0) : undefined;
 
   /** @param {Message} m */
   const message = (m) => {
-    const written = outline?.messages.get(m.id), first = known.get(m.toolCalls?.[0]?.id ?? "");
+    const written = outline?.message(m.id, run.tail), first = known.get(m.toolCalls?.[0]?.id ?? "");
     const from = written?.startedOffset ?? first?.startedOffset, to = written?.lastOffset ?? first?.startedOffset, time = written ? Math.min(written.lastAt, now) : first?.startedAt;
-    return html`${takeovers?.before(from)}<article class="message" data-message-id=${m.id} data-role=${m.role}>
-      <header><span class="who">${m.name ?? m.role}</span>${to === undefined || time === undefined ? nothing
+    return html`${notes?.before(from)}<article class="message" data-message-id=${m.id} data-role=${m.role}>
+      <header><span class="who">${m.name ?? m.role}</span>${written?.withdrawn && written.lastOffset >= run.tail ? html`<span class="later">withdrawn later</span>` : nothing}${to === undefined || time === undefined ? nothing
         : html`<a class="time" href="?at=${Math.min(run.tail, to + 1)}" title="Show the run at this moment: ${exactClock(time)}">${clock(time)}</a>`}</header>
       ${body(m)}
       ${m.toolCalls?.map((c) => toolCall(c, known.get(c.id), results.get(c.id), run, now))}</article>`;
   };
-  const drawn = shown.map((m) => ({ id: m.id, drawn: message(m) })); // in this order, for the takeovers between them
+  const drawn = shown.map((m) => ({ id: m.id, drawn: message(m) })); // in this order, for the notes between them
   return html`
     ${omitted > 0 ? html`<button class="earlier" @click=${more}>${count(omitted, "earlier message")}</button>` : nothing}
     ${repeat(drawn, ({ id }) => id, ({ drawn }) => drawn)}
-    ${takeovers?.before(Infinity)}
+    ${notes?.before(Infinity)}
     ${shown.length > 0 ? nothing : html`<p class="empty">${wanted ? "No message or tool call contains this." : "Nothing was said yet."}</p>`}`;
 }
 
@@ -52,23 +52,24 @@ export function transcript({ messages, omitted, tools, run, now, outline, find =
 const words = (m, results) => [m.role, contentText(m.content), ...(m.toolCalls ?? []).flatMap((c) =>
   [c.function.name, c.function.arguments, contentText(results.get(c.id)?.content)])].join("\n").toLowerCase();
 
-/** The places in the transcript where a later epoch began to write. */
-class Takeovers {
+/** The lines between the messages: where a later epoch began to write, and where a withdrawn message was. */
+class Notes {
   /** @param {Outline} outline @param {number} offset the shown moment @param {boolean} begun there are older messages */
   constructor(outline, offset, begun) {
-    this.outline = outline;
-    this.left = outline.epochs.slice(1).filter((e) => e.startedOffset < offset);
+    const takeovers = outline.epochs.slice(1).filter((e) => e.startedOffset < offset).map((e) => ({ at: e.startedOffset, draw: () => takeover(e, outline) }));
+    const withdrawals = outline.messages.filter((m) => m.withdrawn && m.lastOffset < offset).map((m) => ({ at: m.startedOffset, draw: () => withdrawal(m) }));
+    this.left = [...takeovers, ...withdrawals].sort((a, b) => a.at - b.at);
     this.begun = begun;
   }
 
   /** Returns those before the message that begins at an offset. @param {number | undefined} offset */
   before(offset) {
     if (offset === undefined) return nothing;
-    const here = this.left.filter((e) => e.startedOffset <= offset);
+    const here = this.left.filter((note) => note.at <= offset);
     this.left = this.left.slice(here.length);
     const skip = this.begun; // they are among the older messages
     this.begun = false;
-    return skip ? nothing : here.map((e) => takeover(e, this.outline));
+    return skip ? nothing : here.map((note) => note.draw());
   }
 }
 
@@ -78,6 +79,12 @@ function takeover(epoch, outline) {
   return html`<p class="takeover" role="note" data-takeover-epoch=${epoch.epoch} data-colour=${epochColour(epoch.epoch)}>
     <b>${epoch.holder ?? "Another host"}</b> took over at epoch ${epoch.epoch}${silence > 1000 ? ` after ${duration(silence)} of silence` : ""}
     <a href="?at=${epoch.startedOffset}">${clock(epoch.startedAt)}</a></p>`;
+}
+
+/** The link leads to the last moment at which the message was there. @param {Writing} m */
+function withdrawal(m) {
+  return html`<p class="withdrawn" role="note" data-withdrawn-id=${m.messageId}>
+    ${m.role === "reasoning" ? "Reasoning" : "An answer"} was withdrawn at ${clock(m.lastAt)} <a href="?at=${m.lastOffset}">Show it</a></p>`;
 }
 
 /**
