@@ -152,7 +152,7 @@ func (a *autopilot) applyNow(ctx context.Context, c event.Command) error {
 		return errMoved
 	}
 	entry := event.AppendEntry(nil, event.Entry{Time: ten.now(), Commands: []event.Command{c}})
-	return a.await(ctx, a.raft.Apply(entry, enqueueTimeout))
+	return a.leadership.commit(ctx, entry)
 }
 
 // peerNote keeps the list of the members on disk up to date. Every node has one.

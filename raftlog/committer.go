@@ -12,6 +12,7 @@ import (
 
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/raftlog/peer"
+	"github.com/runlog/runlog/raftlog/transport"
 )
 
 // The leader writes one group at a time. Meanwhile, the next group collects commands. With more, the groups would be
@@ -51,6 +52,7 @@ type committer struct {
 	admission admission
 	queue     *queue
 	gathering gathering
+	announcer transport.Announcer
 	pauses    <-chan (<-chan struct{}) // no group is sent until the received channel is closed
 	loop      sync.WaitGroup           // run
 	inFlight  sync.WaitGroup           // groups that were sent. Only run adds to it
@@ -123,6 +125,7 @@ func (c *committer) commit(ten *tenure, g *group, done func()) {
 	}
 	event.SealEntry(entry, ten.now())
 	began := time.Now()
+	c.announcer.Writing(began)
 	future := c.raft.Apply(entry, enqueueTimeout)
 	c.inFlight.Go(func() {
 		defer done()
@@ -132,6 +135,7 @@ func (c *committer) commit(ten *tenure, g *group, done func()) {
 		}
 		took := time.Since(began)
 		c.metrics.commit.Observe(took.Seconds())
+		c.announcer.Committed(future.Index(), took, c.queue.waiting())
 		c.gathering.expect(c.queue, count, took)
 		c.answer(g, count, refused, future)
 	})

@@ -54,8 +54,8 @@ type Config struct {
 	// HeartbeatTimeout is how long a follower waits for its leader, and ElectionTimeout how long a candidate waits for
 	// votes. The default is 500 ms for each.
 	HeartbeatTimeout, ElectionTimeout time.Duration
-	// CommitTimeout is how long an idle leader waits before it tells the followers what is committed. The tail on a
-	// follower shows a single event after this delay. The default is 5 ms.
+	// CommitTimeout is how often an idle leader repeats what is committed. Only a follower that has missed an
+	// announcement waits for this. The default is 100 ms.
 	CommitTimeout time.Duration
 	// HoldFor is how long a proposal or a read index waits for a leader. The default is 10 s.
 	HoldFor time.Duration
@@ -129,7 +129,7 @@ func (c Config) withDefaults() (Config, error) {
 	}
 	orDefault(&c.HeartbeatTimeout, 500*time.Millisecond)
 	orDefault(&c.ElectionTimeout, c.HeartbeatTimeout)
-	orDefault(&c.CommitTimeout, 5*time.Millisecond)
+	orDefault(&c.CommitTimeout, 100*time.Millisecond)
 	orDefault(&c.HoldFor, 10*time.Second)
 	orDefault(&c.MinLease, time.Second)
 	orDefault(&c.MaxPending, 16384)
@@ -204,6 +204,8 @@ type Network interface {
 	Peers() net.Listener
 	// DialPeer opens such a connection to the node with the Raft address addr.
 	DialPeer(ctx context.Context, addr raft.ServerAddress) (net.Conn, error)
+	// Hangups gets a signal when a Raft connection of another node has ended.
+	Hangups() <-chan struct{}
 	// Close closes everything. It returns when no goroutine of Network is running any more.
 	Close() error
 }

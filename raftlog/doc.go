@@ -32,6 +32,7 @@
 //
 //	telemetry            logs and metrics of hashicorp's libraries
 //	transport, peer      one TCP port for Raft and the internal RPC; the calls between nodes
+//	failover             an election as soon as the leader's process has ended
 //	damage, datadir      which data must not be used again; the owner of a data directory
 //	logstore, guard      log, term and vote on one disk; stopping the node when the disk fails
 //	trimming             which entries the log loses, and when

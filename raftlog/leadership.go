@@ -30,6 +30,7 @@ type leadership struct {
 	level     func() event.Level // of a cluster that this node creates
 	wallClock func() time.Time   // called once per term
 	ends      *endReport         // learns of a term before its tenure begins
+	announce  func(index uint64) // see Node.announce
 	ending
 	metrics *metrics
 	logger  *slog.Logger
@@ -153,7 +154,17 @@ func (l *leadership) startTerm(ctx context.Context, term uint64) error {
 		}
 	}
 	entry := event.AppendEntry(nil, event.Entry{Time: event.Time(l.wallClock().UnixMilli()), Commands: commands})
-	return l.await(ctx, l.raft.Apply(entry, enqueueTimeout))
+	return l.commit(ctx, entry)
+}
+
+// commit writes an entry without the queue, and waits until it is applied.
+func (l *leadership) commit(ctx context.Context, entry []byte) error {
+	future := l.raft.Apply(entry, enqueueTimeout)
+	if err := l.await(ctx, future); err != nil {
+		return err
+	}
+	l.announce(future.Index())
+	return nil
 }
 
 // check reports whether a leader is known.

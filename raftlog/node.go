@@ -12,6 +12,7 @@ import (
 
 	"github.com/runlog/runlog/raftlog/damage"
 	"github.com/runlog/runlog/raftlog/datadir"
+	"github.com/runlog/runlog/raftlog/failover"
 	"github.com/runlog/runlog/raftlog/guard"
 	"github.com/runlog/runlog/raftlog/logstore"
 	"github.com/runlog/runlog/raftlog/peer"
@@ -58,6 +59,7 @@ type Node struct {
 	// parts. So they must call started first.
 	leadership *leadership
 	handover   *handover
+	failover   *failover.Watch
 	verified   *verifier
 	reads      *reads
 	committer  *committer
@@ -217,6 +219,13 @@ func (n *Node) commitIndex() uint64 {
 		return 0
 	}
 	return n.raft.CommitIndex()
+}
+
+// announce tells the followers that this node has committed the entry at index.
+func (n *Node) announce(index uint64) {
+	if n.early != nil {
+		n.early.Announce(index, n.raft.CurrentTerm())
+	}
 }
 
 // examine decides how to continue. If the log ends before the snapshot, it empties the log, because Raft continues

@@ -7,6 +7,8 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/runlog/runlog/lease"
+	"github.com/runlog/runlog/raftlog/failover"
+	"github.com/runlog/runlog/raftlog/transport"
 )
 
 // makeParts makes the parts of the node after Raft has started. It returns the loops to start when the node is open.
@@ -17,8 +19,12 @@ func (n *Node) makeParts(changes *changes, ends *endReport) (loops []func(contex
 	n.handover = &handover{
 		self: n.id, raft: n.raft, transport: n.network.Raft(), survey: n.survey, early: n.early, pauses: pauses, timeout: cfg.ElectionTimeout,
 	}
+	n.failover = &failover.Watch{Self: n.id, Raft: n.raft, Dial: n.network.DialPeer, Questions: n.questions, Logger: n.logger}
+	if n.matching != nil {
+		n.failover.Hangups, n.failover.Campaign = n.network.Hangups(), n.matching.Campaign
+	}
 	n.leadership = &leadership{
-		self: n.id, raft: n.raft, state: n.state, level: n.greeter.firstLevel, wallClock: cfg.WallClock,
+		self: n.id, raft: n.raft, announce: n.announce, state: n.state, level: n.greeter.firstLevel, wallClock: cfg.WallClock,
 		ends: ends, ending: n.ending, metrics: n.metrics, logger: n.logger,
 	}
 	n.leadership.observe()
@@ -49,6 +55,7 @@ func (n *Node) makeParts(changes *changes, ends *endReport) (loops []func(contex
 		ending: n.ending, raft: n.raft, leadership: n.leadership, lessor: n.lessor, proposals: n.proposals, state: n.state,
 		noSpace: &n.space.short, fatal: n.failure.fatal, metrics: n.metrics, doubts: doubts{logger: n.logger}, holdFor: cfg.HoldFor, electionTimeout: cfg.ElectionTimeout,
 		admission: admission{maxCommands: int64(cfg.MaxPending), maxBytes: int64(cfg.MaxPendingBytes)}, queue: queue, pauses: pauses,
+		announcer: transport.Announcer{Announce: n.announce},
 	}
 	n.membership = &membership{
 		ending: n.ending, self: n.id, address: n.network.Raft().LocalAddr(), tcp: cfg.Network == nil, raft: n.raft, state: n.state,
@@ -67,7 +74,7 @@ func (n *Node) makeParts(changes *changes, ends *endReport) (loops []func(contex
 		peers: &peerNote{dir: cfg.Dir, raft: n.raft, greeter: n.greeter, logger: n.logger},
 	}
 	return []func(context.Context){
-		n.leadership.run, n.lessor.run, expiry.run, n.space.run, compactor.run, n.comparison.run, scrubber.run, autopilot.run,
+		n.leadership.run, n.failover.Run, n.lessor.run, expiry.run, n.space.run, compactor.run, n.comparison.run, scrubber.run, autopilot.run,
 		func(ctx context.Context) { every(ctx, healEvery, n.healTwins) },
 	}
 }

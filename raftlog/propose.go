@@ -98,7 +98,6 @@ func outcomeName(r event.Result, err error) string {
 	return "unavailable"
 }
 
-
 // Permit decides whether a command may still be written. The right to write can end while a proposal waits for a leader.
 type Permit interface {
 	// MayWrite is called each time before a proposal that has waited is sent. After an error the proposal is not sent, and

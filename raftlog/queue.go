@@ -87,6 +87,13 @@ func (q *queue) add(places []place, foreign bool, commands ...[]byte) ([]place, 
 	return places, nil
 }
 
+// waiting reports whether there is a group.
+func (q *queue) waiting() bool {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	return len(q.groups) > 0
+}
+
 // count returns how many commands were ever added.
 func (q *queue) count() uint64 {
 	q.mu.Lock()

@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"time"
+
+	"github.com/runlog/runlog/raftlog/failover"
 )
 
 // started returns an error until the node is open. Other nodes can call it before.
@@ -60,6 +62,15 @@ func (s *service) Status(_ *Empty, reply *Status) error {
 		return err
 	}
 	*reply = s.n.Status()
+	return nil
+}
+
+// LeaderGone answers a node whose connection to its leader was refused.
+func (s *service) LeaderGone(leader *failover.Leader, reply *failover.Finding) error {
+	if err := s.n.started(); err != nil {
+		return err
+	}
+	*reply = s.n.failover.Look(context.Background(), *leader)
 	return nil
 }
 

@@ -57,7 +57,7 @@ type serveCmd struct {
 	LogStore         string        `help:"Raft log store: wal or bolt. It cannot change after the first start." enum:"wal,bolt" default:"wal"`
 	HeartbeatTimeout time.Duration `help:"How long a follower waits for a sign of the leader before it starts an election." default:"500ms"`
 	ElectionTimeout  time.Duration `help:"How long a candidate waits for votes." default:"500ms"`
-	CommitTimeout    time.Duration `help:"How soon an idle leader tells its followers what is committed." default:"5ms"`
+	CommitTimeout    time.Duration `help:"How often an idle leader repeats to its followers what is committed." default:"100ms"`
 
 	ScrubInterval time.Duration `help:"How often the node reads and checks all its data on disk. 0: never." default:"24h"`
 

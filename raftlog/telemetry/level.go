@@ -24,8 +24,9 @@ var milder = map[string]hclog.Level{
 
 // harmless lists messages with the level ERROR that are normal if they have this cause.
 var harmless = map[string]error{
-	"failed to get log":       raft.ErrLogNotFound,          // the entry was compacted, and the other node gets a snapshot
-	"failed to take snapshot": raft.ErrNothingNewToSnapshot, // the node has started, and has not applied an entry yet
+	"failed to get log":                raft.ErrLogNotFound,                     // the entry was compacted, and the other node gets a snapshot
+	"failed to pipeline appendEntries": raft.ErrPipelineReplicationNotSupported, // the follower catches up with single messages
+	"failed to take snapshot":          raft.ErrNothingNewToSnapshot,            // the node has started, and has not applied an entry yet
 }
 
 // sensible returns the right level for a message.
@@ -33,15 +34,15 @@ func sensible(l hclog.Level, msg string, args []any) hclog.Level {
 	if l != hclog.Error {
 		return l
 	}
-	if m, ok := milder[msg]; ok {
-		return m
-	}
 	if cause := harmless[msg]; cause != nil {
 		for _, a := range args {
 			if err, ok := a.(error); ok && errors.Is(err, cause) {
 				return hclog.Info
 			}
 		}
+	}
+	if m, ok := milder[msg]; ok {
+		return m
 	}
 	return l
 }

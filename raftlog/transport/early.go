@@ -16,8 +16,9 @@ import (
 // When it then sends them itself, this message is left out. docs/adr/0059-sending-while-writing.md says why this is safe.
 type Early struct {
 	Full
-	committed  func() uint64         // returns Raft's commit index
-	unfinished atomic.Pointer[write] // its entries may have been sent, and are not durable yet. nil: there is none
+	committed  func() uint64          // returns Raft's commit index
+	unfinished atomic.Pointer[write]  // its entries may have been sent, and are not durable yet. nil: there is none
+	announced  atomic.Pointer[commit] // see Announce
 
 	mu        sync.Mutex
 	pipelines []*earlyPipeline // one for each follower that has caught up. None if this node is not the leader
@@ -90,7 +91,7 @@ func (e *Early) AppendEntriesPipeline(id raft.ServerID, target raft.ServerAddres
 		return nil, err
 	}
 	p := &earlyPipeline{
-		inner: inner, early: e, writes: make(chan *write, 1), answers: make(chan raft.AppendFuture),
+		inner: inner, early: e, writes: make(chan *write, 1), commits: make(chan struct{}, 1), answers: make(chan raft.AppendFuture),
 		closed: make(chan struct{}), sending: make(chan struct{}, 1),
 	}
 	p.running.Go(p.sendWrites)

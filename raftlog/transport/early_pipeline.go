@@ -11,6 +11,7 @@ type earlyPipeline struct {
 	inner   raft.AppendPipeline
 	early   *Early
 	writes  chan *write
+	commits chan struct{} // has a token after [Early.Announce]
 	answers chan raft.AppendFuture
 	closed  chan struct{}
 	running sync.WaitGroup
@@ -33,15 +34,18 @@ func (p *earlyPipeline) AppendEntries(args *raft.AppendEntriesRequest, resp *raf
 	if p.broken != nil || len(args.Entries) > 0 && lastIndex(args) <= p.next.PrevLogEntry {
 		return nil, p.broken
 	}
+	p.raiseCommit(args) // the announcement may have come while Raft prepared the message
 	return p.send(args, resp)
 }
 
-// sendWrites sends the entries of writes until the pipeline is closed.
+// sendWrites sends the entries of writes, and announced commits, until the pipeline is closed.
 func (p *earlyPipeline) sendWrites() {
 	for {
 		select {
 		case w := <-p.writes:
 			p.sendWrite(w)
+		case <-p.commits:
+			p.sendCommit()
 		case <-p.closed:
 			return
 		}

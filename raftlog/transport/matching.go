@@ -81,6 +81,14 @@ func (m *Matching) pass(rpc raft.RPC) bool {
 	}
 }
 
+// Campaign makes Raft stand for election at once, as if its leader had asked for this.
+func (m *Matching) Campaign() {
+	m.pass(raft.RPC{
+		Command:  &raft.TimeoutNowRequest{RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax}},
+		RespChan: make(chan raft.RPCResponse, 1),
+	})
+}
+
 // match returns a, without the entries in the removed part of the log, and with a commit index that a proves.
 func (m *Matching) match(a *raft.AppendEntriesRequest) *raft.AppendEntriesRequest {
 	gone := m.removed(a)

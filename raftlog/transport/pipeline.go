@@ -51,6 +51,21 @@ func (p *pipeline) repeats(args *raft.AppendEntriesRequest) bool {
 		args.LeaderCommitIndex == p.last.LeaderCommitIndex
 }
 
+// A follower lags if more than mostUnsent committed entries remain after a message. It also lags if any remain, and the
+// message before was idleAfter ago.
+const (
+	mostUnsent = 256
+	idleAfter  = 50 * time.Millisecond
+)
+
+// lags reports whether the pipeline should end, because it would be slow. Raft sends one message into a pipeline for each
+// new entry, or when its timer ends. Without a pipeline, it sends until the follower has caught up.
+func (p *pipeline) lags(args *raft.AppendEntriesRequest, now time.Time) bool {
+	last := lastIndex(args)
+	return len(args.Entries) > 0 && args.LeaderCommitIndex > last &&
+		(args.LeaderCommitIndex-last > mostUnsent || !p.sentAt.IsZero() && now.Sub(p.sentAt) >= idleAfter)
+}
+
 // AppendEntries implements raft.AppendPipeline. It returns a nil future for a message that it does not send. Raft does
 // not use the future.
 func (p *pipeline) AppendEntries(args *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) (raft.AppendFuture, error) {
@@ -59,6 +74,9 @@ func (p *pipeline) AppendEntries(args *raft.AppendEntriesRequest, resp *raft.App
 		return nil, nil
 	}
 	sent := limitSize(args) // this can shorten args
+	if p.lags(args, now) {
+		return nil, raft.ErrPipelineReplicationNotSupported
+	}
 	p.last = raft.AppendEntriesRequest{Term: args.Term, PrevLogEntry: lastIndex(args), LeaderCommitIndex: args.LeaderCommitIndex}
 	p.sentAt = now
 	stuck := time.AfterFunc(pipelineStall, func() { _ = p.Close() }) // this wakes the waiting send

@@ -8,6 +8,7 @@ import (
 	"log/slog"
 	"net"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -41,6 +42,7 @@ type TCP struct {
 	shield      *shield // nil: connections are plain
 	logger      *slog.Logger
 
+	hangups chan struct{} // see Hangups
 	stop    chan struct{} // closed by Close
 	mu      sync.Mutex
 	closed  bool
@@ -78,7 +80,7 @@ func Over(l net.Listener, connect func(ctx context.Context, addr string) (net.Co
 func serve(l net.Listener, local net.Addr, from dialer, hands Handshake, logger *slog.Logger) *TCP {
 	t := &TCP{
 		listener: l, raft: newStream(local), peers: newStream(local), hands: hands, from: from, shield: from.shield, logger: logger,
-		stop: make(chan struct{}), conns: make(map[net.Conn]struct{}),
+		hangups: make(chan struct{}, 1), stop: make(chan struct{}), conns: make(map[net.Conn]struct{}),
 	}
 	t.transport = transport{raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{
 		Stream: raftStream{t.raft, hands, t.from}, MaxPool: 3, Timeout: raftIOTimeout, Logger: telemetry.Logger(logger.With("component", "raft-net")),
@@ -95,6 +97,9 @@ func (t *TCP) Raft() raft.Transport { return t.transport }
 
 // Peers accepts the connections of the internal RPC.
 func (t *TCP) Peers() net.Listener { return t.peers }
+
+// Hangups gets a signal when a Raft connection of another node has ended.
+func (t *TCP) Hangups() <-chan struct{} { return t.hangups }
 
 // DialPeer opens a connection for the internal RPC to the node that listens on addr, from this node's own address.
 func (t *TCP) DialPeer(ctx context.Context, addr raft.ServerAddress) (net.Conn, error) {
@@ -129,6 +134,7 @@ func (t *TCP) dispatch(accepted *trackedConn) {
 	switch kind {
 	case streamRaft:
 		if err = t.hands.Accept(c); err == nil {
+			accepted.ofRaft.Store(true)
 			ok = t.raft.offer(&stallConn{Conn: c, limit: silenceLimit})
 		} else if !errors.Is(err, io.EOF) {
 			t.logger.Warn("raft connection refused", "remote", c.RemoteAddr().String(), "error", err)
@@ -179,8 +185,9 @@ func (t *TCP) track(c net.Conn) *trackedConn {
 
 type trackedConn struct {
 	net.Conn
-	t    *TCP
-	once sync.Once
+	t      *TCP
+	ofRaft atomic.Bool
+	once   sync.Once
 }
 
 // Close closes the connection. Its server calls it last.
@@ -190,6 +197,12 @@ func (c *trackedConn) Close() error {
 		c.t.mu.Lock()
 		delete(c.t.conns, c.Conn)
 		c.t.mu.Unlock()
+		if c.ofRaft.Load() {
+			select {
+			case c.t.hangups <- struct{}{}:
+			default:
+			}
+		}
 		c.t.running.Done()
 	})
 	return err

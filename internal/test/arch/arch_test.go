@@ -46,6 +46,7 @@ var parts = map[string][]string{
 
 	"raftlog/telemetry": {},
 	"raftlog/transport": {"raftlog/telemetry", "internal/firstbyte"},
+	"raftlog/failover":  {"raftlog/peer"},
 	"raftlog/peer":      {},
 	"raftlog/damage":    {"fsm/stored", "internal/durable"},
 	"raftlog/datadir":   {"internal/durable"},

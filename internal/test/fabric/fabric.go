@@ -6,6 +6,7 @@ import (
 	"log/slog"
 	"net"
 	"sync"
+	"syscall"
 
 	"github.com/hashicorp/raft"
 
@@ -63,7 +64,7 @@ func (f *Fabric) connect(ctx context.Context, from, to raft.ServerAddress) (net.
 	case l.conns <- there:
 		return here, nil
 	case <-l.closed:
-		return nil, net.ErrClosed
+		return nil, syscall.ECONNREFUSED
 	case <-ctx.Done():
 		return nil, ctx.Err()
 	}

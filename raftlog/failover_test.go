@@ -1,0 +1,117 @@
+package raftlog
+
+import (
+	"context"
+	"net"
+	"sync/atomic"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/hashicorp/raft"
+)
+
+// die closes a node's connections and its port, as the system does when the process ends. The node says nothing before.
+func (n *testNode) die() { _ = n.network.Close() }
+
+// The followers elect a leader long before a timeout, in one election. The follower with the longer log wins.
+func TestDeadLeaderIsReplacedAtOnce(t *testing.T) {
+	for _, behind := range []raft.ServerID{"", "n2", "n3"} {
+		var messages filter
+		inBubble(t, messages.adjust, func(t *testing.T, c *cluster) {
+			time.Sleep(5 * time.Second)
+			c.handOver(t, 0)
+			time.Sleep(time.Second)
+			messages.set(func(from, to raft.ServerID, m message) bool {
+				return from != "n1" || to != behind || m != entriesMessage
+			})
+			if err := c.nodes[0].write(`"acknowledged"`); err != nil {
+				t.Fatal(err)
+			}
+			time.Sleep(time.Millisecond)
+			term, died := c.nodes[0].raft.CurrentTerm(), time.Now()
+			c.nodes[0].die()
+			time.Sleep(time.Millisecond)
+			next := c.nodes[1]
+			if behind == "n2" {
+				next = c.nodes[2]
+			}
+			err := next.write(`"next"`)
+			if took := time.Since(died); err != nil || took > next.cfg.HeartbeatTimeout/5 {
+				t.Errorf("with %q behind, the next write came after %v: %v", behind, took, err)
+			}
+			if got := next.fake.raws("r"); !next.handover.leads() || next.raft.CurrentTerm() != term+1 || len(got) != 2 {
+				t.Errorf("with %q behind, %s is %s in term %d after %d, and has %s", behind, next.id, next.raft.State(), next.raft.CurrentTerm(), term, got)
+			}
+		})
+	}
+}
+
+// rejecting is a network on which a firewall refuses all connections to n1 while it is on.
+type rejecting struct {
+	Network
+	on *atomic.Bool
+}
+
+func (r rejecting) DialPeer(ctx context.Context, addr raft.ServerAddress) (net.Conn, error) {
+	if addr == "n1" && r.on.Load() {
+		return nil, syscall.ECONNREFUSED
+	}
+	return r.Network.DialPeer(ctx, addr)
+}
+
+// Connections break again and again, and one follower is refused by the leader's port. The leader stays.
+func TestLivingLeaderIsNotReplaced(t *testing.T) {
+	var firewall atomic.Bool
+	inBubble(t, func(id string, c *Config) {
+		if id == "n2" {
+			c.Network = rejecting{c.Network, &firewall}
+		}
+	}, func(t *testing.T, c *cluster) {
+		time.Sleep(5 * time.Second)
+		c.handOver(t, 0)
+		firewall.Store(true)
+		term := c.nodes[0].raft.CurrentTerm()
+		for i := range 20 {
+			time.Sleep(time.Second)
+			if i%2 == 0 {
+				c.fabric.Isolate("n1")
+			} else {
+				c.fabric.Cut("n1", "n2")
+				time.Sleep(2 * time.Second)
+			}
+			c.fabric.Heal("n1")
+		}
+		for _, n := range c.nodes {
+			if now := n.raft.CurrentTerm(); now != term {
+				t.Errorf("%s went from term %d to %d", n.id, term, now)
+			}
+		}
+	})
+}
+
+// A single write is applied on the followers when it is acknowledged, without a timer. So is the last one of many.
+func TestFollowersLearnOfACommitAtOnce(t *testing.T) {
+	inBubble(t, func(_ string, c *Config) { c.CommitTimeout = 3 * time.Second }, func(t *testing.T, c *cluster) {
+		time.Sleep(10 * time.Second)
+		written := 0
+		for _, count := range []int{1, 1, 20, 1} {
+			c.proposeBig(t, c.follower(), written, written+count)
+			written += count
+			time.Sleep(3 * time.Millisecond)
+			c.holdsBig(t, written)
+		}
+	})
+}
+
+// A follower that fell behind under load catches up quickly when the load has ended, although the timer is slow.
+func TestLaggingFollowerCatchesUpWhenIdle(t *testing.T) {
+	withFaultyLogs(t, func(t *testing.T, c *cluster, logs [3]*faultyLog) {
+		time.Sleep(5 * time.Second)
+		logs[1].hanging.Store(true)
+		c.proposeBig(t, c.leader(), 0, 200)
+		close(logs[1].hang)
+		time.Sleep(5 * c.nodes[0].cfg.CommitTimeout)
+		c.holdsBig(t, 200)
+	})
+}
