@@ -112,6 +112,9 @@ func TestAppendAllAnswersWithoutAdmission(t *testing.T) {
 // If the leader is lost after it has committed, numbered appends are repeated and found to be written. For others the
 // outcome is unknown. In both cases nothing is written twice.
 func TestAppendAllWithoutAnswer(t *testing.T) {
+	if testing.Short() {
+		t.Skip("slow")
+	}
 	for _, produced := range []bool{true, false} {
 		t.Run(fmt.Sprint("produced=", produced), func(t *testing.T) {
 			inBubble(t, nil, func(t *testing.T, c *cluster) {

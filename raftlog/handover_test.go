@@ -13,6 +13,9 @@ import (
 // get appends that cannot be repeated safely. Each append is either done or certainly not written. So a client that
 // tries only once gets no 504.
 func TestPlannedStopLeavesNothingUnknown(t *testing.T) {
+	if testing.Short() {
+		t.Skip("slow")
+	}
 	inBubble(t, nil, func(t *testing.T, c *cluster) {
 		for round := range 6 {
 			leader := c.leader()

@@ -202,6 +202,9 @@ func (l *leasing) endedBy(reason string) (n float64) {
 // The run of a lost host ends within lease + window + 1 s. It ends once, with one log line and one
 // count.
 func TestLostHostsRunEnds(t *testing.T) {
+	if testing.Short() {
+		t.Skip("slow")
+	}
 	for _, c := range []struct{ lease, window int64 }{{1500, 0}, {1000, 0}, {1500, 3000}, {10_000, 0}} {
 		t.Run(fmt.Sprintf("lease=%d,window=%d", c.lease, c.window), func(t *testing.T) {
 			withLeases(t, func(t *testing.T, l *leasing) {
@@ -239,6 +242,9 @@ func TestLostHostsRunEnds(t *testing.T) {
 
 // A renewed run does not end because of a new leader, planned or after a crash.
 func TestLeaderChangesEndNoRenewedRun(t *testing.T) {
+	if testing.Short() {
+		t.Skip("slow")
+	}
 	withLeases(t, func(t *testing.T, l *leasing) {
 		l.create("r", 1500, 0)
 		stop := l.host("r", 1500)
@@ -294,6 +300,9 @@ func TestRestartOfAllNodesGivesAFullTerm(t *testing.T) {
 
 // A slow disk, a late loop or rejected proposals do not prove that a host is dead.
 func TestStallsEndNoRun(t *testing.T) {
+	if testing.Short() {
+		t.Skip("slow")
+	}
 	for name, stall := range map[string]func(l *leasing){
 		"the leader's disk hangs": func(l *leasing) {
 			f := l.faults[l.lead().id]
@@ -388,6 +397,9 @@ func TestDeposedLeaderConfirmsNothing(t *testing.T) {
 }
 
 func TestTakeoverAndStealFence(t *testing.T) {
+	if testing.Short() {
+		t.Skip("slow")
+	}
 	withLeases(t, func(t *testing.T, l *leasing) {
 		l.create("r", 1500, 5000)
 		if r := l.propose(event.AcquireLease{Run: "r", Holder: "g", LeaseMs: 1500}); !errors.Is(r.Refusal, event.ErrLeaseHeld) {
@@ -426,6 +438,9 @@ func TestTakeoverAndStealFence(t *testing.T) {
 // A renewal makes an expired lease live again. If a renewal asks for a longer time than the log says, the next leader
 // knows it.
 func TestRenewalsThatAreWritten(t *testing.T) {
+	if testing.Short() {
+		t.Skip("slow")
+	}
 	withLeases(t, func(t *testing.T, l *leasing) {
 		l.create("r", 1000, 5000)
 		l.until("r", 3*time.Second, inState(event.LeaseStateLapsed))
@@ -492,6 +507,9 @@ func TestRefusedRenewals(t *testing.T) {
 
 // The holder learns of a cancel. If it does not react, the cluster ends the run, even if the host continues to write.
 func TestCancelIsSeenAndEnforced(t *testing.T) {
+	if testing.Short() {
+		t.Skip("slow")
+	}
 	withLeases(t, func(t *testing.T, l *leasing) {
 		l.create("r", 1500, 0)
 		stop := l.host("r", 1500)
@@ -529,6 +547,9 @@ func TestCancelWithoutALiveLeaseEndsAtOnce(t *testing.T) {
 
 // A run that cannot be read does not stop others from ending.
 func TestUnreadableRunBlocksNoOther(t *testing.T) {
+	if testing.Short() {
+		t.Skip("slow")
+	}
 	withLeases(t, func(t *testing.T, l *leasing) {
 		bad := event.RunID("bad")
 		l.bad.Store(&bad)
@@ -571,6 +592,9 @@ func TestLocksLapse(t *testing.T) {
 
 // Many hosts die at once. All their leases end, and meanwhile no time of the leader is a gap.
 func TestFleetDies(t *testing.T) {
+	if testing.Short() {
+		t.Skip("slow")
+	}
 	withLeases(t, func(t *testing.T, l *leasing) {
 		const n = 1000
 		var wg sync.WaitGroup

@@ -71,6 +71,9 @@ func stopAnswers(c *cluster, mark string) (release func()) {
 }
 
 func TestLeaderLostBetweenCommitAndAnswer(t *testing.T) {
+	if testing.Short() {
+		t.Skip("slow")
+	}
 	const mark = `{"mark":1}`
 	for _, via := range []string{"follower", "leader"} {
 		for name, c := range map[string]struct {
@@ -361,6 +364,9 @@ func TestCloseAnswersWhatWaits(t *testing.T) {
 }
 
 func TestTransferLosesNothing(t *testing.T) {
+	if testing.Short() {
+		t.Skip("slow")
+	}
 	inBubble(t, nil, func(t *testing.T, c *cluster) {
 		ctx, cancel := context.WithCancel(t.Context())
 		var wg sync.WaitGroup

@@ -49,6 +49,9 @@ func compacting(_ string, c *Config) { c.SnapshotBytes, c.TrailingBytes = 80<<10
 
 // A condemned state is replaced with another node's. Log and vote stay.
 func TestRepairState(t *testing.T) {
+	if testing.Short() {
+		t.Skip("slow")
+	}
 	inBubble(t, compacting, func(t *testing.T, c *cluster) {
 		c.proposeBig(t, 0, 0, 200)
 		c.settle()
@@ -103,6 +106,9 @@ func TestRepairStateFromTheLog(t *testing.T) {
 // Another node is also down, so there is no majority. The state is still replaced, and the node returns with it. The
 // log is not replaced, because entries that this node has acknowledged may exist only on the node that is down.
 func TestRepairWithoutAQuorum(t *testing.T) {
+	if testing.Short() {
+		t.Skip("slow")
+	}
 	inBubble(t, compacting, func(t *testing.T, c *cluster) {
 		c.proposeBig(t, 0, 0, 200)
 		c.settle()
@@ -134,6 +140,9 @@ func TestRepairWithoutAQuorum(t *testing.T) {
 
 // A node that lost its log returns with everything that it had acknowledged.
 func TestRepairLog(t *testing.T) {
+	if testing.Short() {
+		t.Skip("slow")
+	}
 	bothStores(t, func(t *testing.T, store string) {
 		inBubble(t, func(id string, c *Config) { c.LogStore = store }, func(t *testing.T, c *cluster) {
 			c.proposeBig(t, 0, 0, 50)

@@ -18,6 +18,9 @@ import (
 )
 
 func TestOverTCP(t *testing.T) {
+	if testing.Short() {
+		t.Skip("slow")
+	}
 	t.Parallel()
 	fakes := []*fakeState{}
 	nodes := tcpCluster(t, logstore.WAL, func() State {
@@ -64,6 +67,9 @@ func TestOverTCP(t *testing.T) {
 }
 
 func TestSingleNodeAndItsMetrics(t *testing.T) {
+	if testing.Short() {
+		t.Skip("slow")
+	}
 	t.Parallel()
 	reg := prometheus.NewRegistry()
 	addr := freeAddr(t)

@@ -82,6 +82,9 @@ func sealedUnrecorded(t *testing.T, dir string) (last uint64) {
 
 // If the last segment was sealed but not recorded, the log is complete and continues in the next segment.
 func TestSealedSegmentIsRecorded(t *testing.T) {
+	if testing.Short() {
+		t.Skip("slow")
+	}
 	t.Parallel()
 	dir := t.TempDir()
 	last := sealedUnrecorded(t, dir)
@@ -103,6 +106,9 @@ func TestSealedSegmentIsRecorded(t *testing.T) {
 
 // The write that seals a segment can be cut short at any point. The earlier writes stay, and the log continues.
 func TestSealingWriteCutShort(t *testing.T) {
+	if testing.Short() {
+		t.Skip("slow")
+	}
 	t.Parallel()
 	whole := t.TempDir()
 	last := sealedUnrecorded(t, whole)
@@ -166,6 +172,9 @@ const (
 // TestCrashingWriter is not a test. It is the process that TestKilledAfterSealing kills. It opens the log and writes
 // entries that each fill a segment. It kills itself a moment after the last one was stored.
 func TestCrashingWriter(t *testing.T) {
+	if testing.Short() {
+		t.Skip("slow")
+	}
 	dir := os.Getenv(crashDir)
 	if dir == "" {
 		t.Skip("only as a child of TestKilledAfterSealing")
@@ -197,6 +206,9 @@ func TestCrashingWriter(t *testing.T) {
 
 // If a process is killed between the write that fills a segment and the record of it, the log can continue.
 func TestKilledAfterSealing(t *testing.T) {
+	if testing.Short() {
+		t.Skip("slow")
+	}
 	t.Parallel()
 	const kills = 40
 	dir := t.TempDir()

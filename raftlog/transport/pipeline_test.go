@@ -13,6 +13,9 @@ import (
 // Raft stops reading the answers of a pipeline when a follower rejects entries or has a newer term. A message that it
 // sends after that must not wait for ever.
 func TestPipelineNobodyReads(t *testing.T) {
+	if testing.Short() {
+		t.Skip("slow")
+	}
 	t.Parallel()
 	leader, follower := listenFor(t), listenFor(t)
 	ended := make(chan struct{})

@@ -73,6 +73,9 @@ func (s *stalling) Read(p []byte) (int, error) {
 
 // A node votes soon after the sender of a snapshot has stopped in the middle.
 func TestVoteWhileASnapshotStandsStill(t *testing.T) {
+	if testing.Short() {
+		t.Skip("slow")
+	}
 	t.Parallel()
 	follower, leader, candidate := listenFor(t), listenFor(t), listenFor(t)
 	conf := raft.Configuration{}
