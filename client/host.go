@@ -36,7 +36,7 @@ type Handle struct {
 	renewer *renewer    // shared by the client's handles of this holder
 	unwatch func() bool // stops watching the context that the handle was made with
 
-	turn chan struct{} // contains a token while no write is in progress
+	free chan struct{} // contains a token while no write is in progress
 	// Only the goroutine that has taken the token may use the fields below.
 	producer  event.Producer
 	unsettled *event.Batch // a batch that may have been written; it is settled before any other write
@@ -55,7 +55,7 @@ func (c *Client) Start(ctx context.Context, n NewRun) (*Handle, error) {
 	if err != nil {
 		return nil, err
 	}
-	return c.hold(ctx, run.Run, asked), nil
+	return c.newHandle(ctx, run.Run, asked), nil
 }
 
 // Takeover says how to take over a run.
@@ -94,13 +94,13 @@ func (c *Client) Takeover(ctx context.Context, id event.RunID, t Takeover) (*Han
 	if err != nil {
 		return nil, fmt.Errorf("take over run %s: %w", id, err)
 	}
-	return c.hold(ctx, run, asked), nil
+	return c.newHandle(ctx, run, asked), nil
 }
 
-// hold makes the handle of a lease that was requested at the time asked.
-func (c *Client) hold(ctx context.Context, run event.Run, asked time.Time) *Handle {
-	h := &Handle{c: c, run: run, turn: make(chan struct{}, 1)}
-	h.turn <- struct{}{}
+// newHandle makes the handle of a lease that was requested at the time asked.
+func (c *Client) newHandle(ctx context.Context, run event.Run, asked time.Time) *Handle {
+	h := &Handle{c: c, run: run, free: make(chan struct{}, 1)}
+	h.free <- struct{}{}
 	// Each epoch of a holder belongs to one handle, so the sequence numbers start again with each epoch. A host
 	// that comes back many times still counts as one producer of the run.
 	h.producer = event.Producer{ID: event.ProducerID(run.Lease.Holder), Epoch: uint64(run.Epoch)}
@@ -116,6 +116,9 @@ func (h *Handle) term() time.Duration {
 // Run returns the run as it was when the handle acquired it, with its thread, epoch, tail and everything that
 // was open.
 func (h *Handle) Run() event.Run { return h.run }
+
+// Client returns the client that made the handle.
+func (h *Handle) Client() *Client { return h.c }
 
 // Epoch returns the epoch at which the handle writes.
 func (h *Handle) Epoch() event.Epoch { return h.run.Epoch }

@@ -32,6 +32,18 @@ func (h *Handle) Append(ctx context.Context, events ...event.Event) (Appended, e
 	return h.write(ctx, h.batch(events))
 }
 
+// Settle finds the outcome of a write that returned [ErrOutcomeUnknown], and makes the write if it was not made.
+// After nil, its events are in the run. After a refusal, the handle no longer keeps them. After any other error,
+// the outcome is still unknown.
+func (h *Handle) Settle(ctx context.Context) error {
+	ctx, done, err := h.begin(ctx)
+	if err != nil {
+		return fmt.Errorf("settle a write to run %s: %w", h.run.RunID, err)
+	}
+	defer done()
+	return h.settle(ctx)
+}
+
 // Finished has the optional fields of RUN_FINISHED. The zero value means success without a result.
 type Finished struct {
 	// Outcome is AG-UI's outcome: {"type":"success"}, or {"type":"interrupt",…} when the run waits for the
@@ -125,14 +137,14 @@ func (h *Handle) begin(ctx context.Context, events ...event.Event) (context.Cont
 
 func (h *Handle) await(ctx context.Context) error {
 	select {
-	case <-h.turn:
+	case <-h.free:
 		return nil
 	case <-ctx.Done():
 		return fmt.Errorf("%w: an earlier write is still in progress: %w", ErrUnavailable, context.Cause(ctx))
 	}
 }
 
-func (h *Handle) done() { h.turn <- struct{}{} }
+func (h *Handle) done() { h.free <- struct{}{} }
 
 func (h *Handle) batch(events []event.Event) event.Batch {
 	p := h.producer

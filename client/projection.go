@@ -90,6 +90,26 @@ func (c *Client) Transcript(ctx context.Context, id event.RunID, v View) (Transc
 	return t, nil
 }
 
+// Branch is the transcript of a run and of the runs that it follows. A run follows its parent. A run without a
+// parent follows the run before it in its thread.
+type Branch struct {
+	Transcript
+	RunIDs       []event.RunID `json:"runIds"`       // oldest first
+	MissingRunID event.RunID   `json:"missingRunId"` // a parent that no longer exists, or empty
+}
+
+// Branch reads the branch that ends with a run. v.At applies to this run. The credential needs the verb read on the
+// thread.
+func (c *Client) Branch(ctx context.Context, id event.RunID, v View) (Branch, error) {
+	q := v.query()
+	q.Set("scope", "branch")
+	var b Branch
+	if err := c.get(ctx, runPath(id, "/transcript"), q, &b); err != nil {
+		return Branch{}, fmt.Errorf("branch of run %s: %w", id, err)
+	}
+	return b, nil
+}
+
 // ToolHistory is the tool calls of a run, in the order in which they started.
 type ToolHistory struct {
 	RunID     event.RunID  `json:"runId"`

@@ -18,6 +18,8 @@ type NewRun struct {
 	RunID       event.RunID    `json:"runId,omitempty"`
 	ThreadID    event.ThreadID `json:"threadId,omitempty"`
 	ParentRunID event.RunID    `json:"parentRunId,omitempty"`
+	// NewBranch begins an empty branch: the run follows no earlier run of its thread. ParentRunID must be empty.
+	NewBranch bool `json:"newBranch,omitempty"`
 	// Holder acquires the run's lease for LeaseMs. Each acquisition starts a new epoch.
 	Holder  event.HolderID `json:"holder,omitempty"`
 	LeaseMs int64          `json:"leaseMs,omitempty"`

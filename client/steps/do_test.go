@@ -1,0 +1,223 @@
+package steps_test
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/runlog/runlog/client/steps"
+	"github.com/runlog/runlog/event"
+)
+
+func TestStoredForm(t *testing.T) {
+	type sum struct {
+		N      uint64
+		hidden int
+	}
+	onStage(t, func(s *stage) {
+		agent := func(ctx context.Context, n uint64, text string) {
+			call(ctx, "a/1", "b", "c")
+			got := must(steps.Do(ctx, "50%#", func(ctx context.Context, _ *steps.Step) (sum, error) {
+				return sum{must(steps.Do(ctx, "model", returning(n, nil))), 1}, nil
+			}))
+			a := must(steps.Tool(ctx, "a/1", returning(text, nil)))
+			b := must(steps.Tool(ctx, "b", returning(sum{N: n}, nil)))
+			_, err := steps.Tool(ctx, "c", returning(0, errors.New(text+"\xff")))
+			failed, _ := errors.AsType[*steps.Error](err)
+			s.wantLines([]string{fmt.Sprint(got, a, b, *failed)}, "{12345678901234567890 0}[\"<\"]{12345678901234567890 0} {tool:c#1 [\"<\"]\uFFFD false}")
+		}
+		s.host(event.ErrFenced, func(ctx context.Context) error {
+			agent(ctx, 12345678901234567890, `["<"]`)
+			return s.replace(ctx)
+		})
+		s.host(nil, func(ctx context.Context) error { agent(ctx, 2, "something else"); return nil })
+		s.wantLines(s.records(),
+			`{"begin":"model#1"}`, `{"step":"model#1","value":null}`,
+			`{"begin":"50%25%23#1"}`, `{"begin":"50%25%23#1/model#1"}`,
+			`{"step":"50%25%23#1/model#1","value":12345678901234567890}`, `{"step":"50%25%23#1","value":{"N":12345678901234567890}}`,
+			`{"begin":"tool:a%2F1#1"}`, `{"step":"tool:a%2F1#1","result":"text"}`,
+			`{"begin":"tool:b#1"}`, `{"step":"tool:b#1","result":"json"}`,
+			`{"begin":"tool:c#1"}`, `{"step":"tool:c#1","error":"[\"<\"]`+"\uFFFD"+`"}`)
+		s.wantTranscript("assistant:  → f({}) → f({}) → f({})", `tool: ["<"]`, `tool: {"N":12345678901234567890}`, "tool: [\"<\"]\uFFFD")
+	})
+}
+
+func TestTwoAppendsForEachStep(t *testing.T) {
+	onStage(t, func(s *stage) {
+		cost := func(what string, want int64, step func()) {
+			before := s.appends.Load()
+			if step(); s.appends.Load()-before != want {
+				s.Errorf("%s needed %d appends, want %d", what, s.appends.Load()-before, want)
+			}
+		}
+		agent := func(ctx context.Context, each, live int64) {
+			cost("a step with calls", each, func() { call(ctx, "a", "b") })
+			cost("a tool", each, func() { must(steps.Tool(ctx, "a", returning("ok", nil))) })
+			cost("a failed tool", each, func() { _, _ = steps.Tool(ctx, "b", returning("", errors.New("no"))) })
+			cost("a step with one delta", each+live, func() {
+				must(steps.Do(ctx, "model", func(_ context.Context, s *steps.Step) (int, error) {
+					s.Text("Hi")
+					s.Emit(event.Event{Raw: []byte(`{"type":"STATE_SNAPSHOT","snapshot":1}`)})
+					return 1, nil
+				}))
+			})
+		}
+		s.host(event.ErrFenced, func(ctx context.Context) error { agent(ctx, 2, 1); return s.replace(ctx) })
+		s.host(nil, func(ctx context.Context) error { agent(ctx, 0, 0); return nil })
+	})
+}
+
+func TestCutOffSteps(t *testing.T) {
+	onStage(t, func(s *stage) {
+		var seen []string
+		agent := func(ctx context.Context) error {
+			call(ctx, "mail")
+			_, err := steps.Tool(ctx, "mail", func(ctx context.Context, step *steps.Step) (int, error) {
+				step.Text("Sending")
+				return 0, s.replace(ctx)
+			}, steps.NoRepeat)
+			if !errors.Is(err, steps.ErrInterrupted) {
+				return err
+			}
+			_, err = steps.Do(ctx, "model", func(ctx context.Context, step *steps.Step) (int, error) {
+				seen = append(seen, fmt.Sprint(step.Key, " ", step.Attempt))
+				step.Reasoning(fmt.Sprint("thought ", step.Attempt))
+				step.Text(fmt.Sprint("answer ", step.Attempt))
+				if step.Attempt == 1 {
+					step.ToolCall("never", "f", nil)
+					return 0, s.replace(ctx)
+				}
+				return 0, nil
+			})
+			return err
+		}
+		s.host(event.ErrFenced, agent)
+		s.host(event.ErrFenced, agent)
+		s.host(nil, agent)
+		const key = "a4c1eb248c7e0f82318cde7d7c529e21" // printf 'r\0model#2' | sha256sum
+		s.wantLines(seen, key+" 1", key+" 2")
+		s.wantTranscript("assistant:  → f({})", `tool: {"status":"interrupted","reason":"host_lost"}`, "reasoning: thought 2", "assistant: answer 2")
+	})
+}
+
+func TestWhatCannotBeStoredFailsTheStep(t *testing.T) {
+	emit := func(raw string, n int) func(*steps.Step) any {
+		return func(s *steps.Step) any {
+			for range n {
+				s.Emit(event.Event{Raw: []byte(raw)})
+			}
+			return nil
+		}
+	}
+	onStage(t, func(s *stage) {
+		s.host(nil, func(ctx context.Context) error {
+			for _, c := range []struct {
+				says string
+				do   func(*steps.Step) any
+			}{
+				{"the result cannot be stored as JSON", func(*steps.Step) any { return make(chan int) }},
+				{"the arguments of the call c", func(s *steps.Step) any { s.ToolCall("c", "f", func() {}); return nil }},
+				{"too_large", func(*steps.Step) any { return strings.Repeat("x", event.MaxEventBytes) }},
+				{"too_large", emit(`{"type":"CUSTOM","name":"n","value":1}`, event.MaxBatchEvents)},
+				{"too_large", emit(`{"type":"CUSTOM","name":"n","value":"`+strings.Repeat("x", 600_000)+`"}`, 3)},
+				{"invalid_event", emit(`{"type":"TEXT_MESSAGE_END","messageId":"unknown"}`, 1)},
+				{"invalid_event", emit(`{"type":"CUSTOM"},{"type":"CUSTOM"}`, 1)},
+				{"a step cannot emit a step record", emit(`{"type":"RAW","source":"runlog.record","event":{"step":"x#1"}}`, 1)},
+			} {
+				_, err := steps.Do(ctx, "model", func(_ context.Context, s *steps.Step) (any, error) {
+					s.Text("withdrawn")
+					return c.do(s), nil
+				})
+				if failed, ok := errors.AsType[*steps.Error](err); !ok || !strings.HasPrefix(failed.Text, c.says) {
+					s.Errorf("got %v, want a stored failure that begins with %q", err, c.says)
+				}
+			}
+			return nil
+		})
+		s.wantTranscript()
+	})
+}
+
+func TestLargeResultIsStoredOnce(t *testing.T) {
+	large := strings.Repeat("x", event.MaxEventBytes-2)
+	onStage(t, func(s *stage) {
+		s.host(event.ErrFenced, func(ctx context.Context) error {
+			call(ctx, "a")
+			must(steps.Tool(ctx, "a", returning(large, nil)))
+			return s.replace(ctx)
+		})
+		s.host(nil, func(ctx context.Context) error {
+			if got := must(steps.Tool(ctx, "a", returning("", nil))); got != large {
+				s.Errorf("the next host got %d bytes", len(got))
+			}
+			return nil
+		})
+		s.wantLines(s.records()[3:], `{"step":"tool:a#1","result":"text"}`)
+	})
+}
+
+func TestTextKeepsItsCharacters(t *testing.T) {
+	long := strings.Repeat("€😀\x00", 40_000)
+	onStage(t, func(s *stage) {
+		s.host(nil, func(ctx context.Context) error {
+			late := must(steps.Do(ctx, "model", func(_ context.Context, s *steps.Step) (json.RawMessage, error) {
+				for _, b := range []byte("é😀") {
+					s.Text(string([]byte{b}))
+					time.Sleep(100 * time.Millisecond)
+				}
+				s.Text("")
+				s.Text(long)
+				time.AfterFunc(time.Second, func() { s.Text("too late") })
+				return nil, nil
+			}))
+			s.wantLines([]string{string(late)}, "null")
+			time.Sleep(2 * time.Second)
+			return nil
+		})
+		s.wantTranscript("assistant: é😀" + long)
+	})
+}
+
+func TestDeadlineOfOneStepIsItsFailure(t *testing.T) {
+	onStage(t, func(s *stage) {
+		s.host(nil, func(ctx context.Context) error {
+			ctx, cancel := context.WithTimeout(ctx, time.Second)
+			defer cancel()
+			_, _ = steps.Do(ctx, "slow", func(ctx context.Context, _ *steps.Step) (int, error) { <-ctx.Done(); return 0, ctx.Err() })
+			return nil
+		})
+		s.wantLines(s.records(), `{"begin":"slow#1"}`, `{"step":"slow#1","error":"context deadline exceeded"}`)
+	})
+}
+
+func TestMisuseIsNamed(t *testing.T) {
+	wantError := func(t *testing.T, err error, says string) {
+		t.Helper()
+		if err == nil || !strings.Contains(err.Error(), says) {
+			t.Errorf("got %v, want an error with %q", err, says)
+		}
+	}
+	_, err := steps.Do(t.Context(), "a", returning(1, nil))
+	wantError(t, err, "must descend")
+	_, err = steps.Tool(t.Context(), "", returning(1, nil))
+	wantError(t, err, "needs the id")
+	onStage(t, func(s *stage) {
+		s.host(event.ErrFenced, func(ctx context.Context) error {
+			must(steps.Do(ctx, "a", returning("text", nil)))
+			return s.replace(ctx)
+		})
+		var late context.Context
+		s.host(nil, func(ctx context.Context) error {
+			_, err := steps.Do(ctx, "a", returning(1, nil))
+			wantError(s.T, err, "a#1 has another type")
+			late = ctx
+			return nil
+		})
+		_, err := steps.Do(late, "b", returning(1, nil))
+		wantError(s.T, err, "the agent has returned")
+	})
+}

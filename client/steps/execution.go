@@ -1,0 +1,126 @@
+package steps
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+
+	"github.com/runlog/runlog/client"
+	"github.com/runlog/runlog/event"
+)
+
+var errReturned = errors.New("steps: the agent has returned, so no step can begin")
+
+// execution is the work of one host on one run.
+type execution struct {
+	handle  *client.Handle
+	writer  *writer
+	journal *journal // nil until it is read. Then it does not change
+
+	mu       sync.Mutex
+	idle     sync.Cond // signalled when running becomes 0
+	running  int       // steps that were called and have not returned
+	closed   bool      // no step can begin
+	attempts int
+}
+
+func newExecution(ctx context.Context, h *client.Handle, stop context.CancelCauseFunc) *execution {
+	x := &execution{handle: h, writer: newWriter(ctx, h, stop)}
+	x.idle.L = &x.mu
+	return x
+}
+
+// prepare reads what earlier hosts have stored, and withdraws what they have left open.
+func (x *execution) prepare() error {
+	run := x.handle.Run()
+	if run.Tail == 0 {
+		if err := x.writer.append(encode(members{"type": "RUN_STARTED", "threadId": run.ThreadID, "runId": run.RunID})); err != nil {
+			return err
+		}
+	}
+	err := x.writer.retry(func(ctx context.Context) (err error) {
+		x.journal, err = readJournal(ctx, x.handle.Client(), run)
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	for _, e := range x.journal.open {
+		if err := x.writer.append(e.withdrawal()); err != nil && !isRejected(err) { // rejected: it is not open
+			return err
+		}
+	}
+	return nil
+}
+
+// enter counts a step as running. If it returns nil, the caller must call exit.
+func (x *execution) enter() error {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	if x.closed {
+		return errReturned
+	}
+	if err := x.writer.stopped(); err != nil {
+		return err
+	}
+	x.running++
+	return nil
+}
+
+func (x *execution) exit() {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	if x.running--; x.running == 0 {
+		x.idle.Broadcast()
+	}
+}
+
+// wait waits until no step runs, and then allows no more.
+func (x *execution) wait() {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	for x.running > 0 {
+		x.idle.Wait()
+	}
+	x.closed = true
+}
+
+// nextMessageID returns an id that no other attempt of any host has.
+func (x *execution) nextMessageID() string {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	x.attempts++
+	return fmt.Sprintf("%s-%d-%d", x.handle.Run().RunID, x.handle.Epoch(), x.attempts)
+}
+
+// fail ends the run with RUN_ERROR and returns why. If the work was stopped before, it leaves the run.
+func (x *execution) fail(e event.RunError, why error) error {
+	if err := x.writer.append(encode(members{"type": "RUN_ERROR", "message": e.Message, "code": e.Code})); err != nil {
+		return x.leave(err)
+	}
+	return why
+}
+
+// leave gives up a run that this host cannot end. It returns the result of Run.
+func (x *execution) leave(why error) error {
+	h := x.handle
+	if isLost(why) || errors.Is(why, client.ErrReleased) {
+		return why
+	}
+	ctx := context.WithoutCancel(x.writer.ctx) // the client limits the time of each call
+	if errors.Is(why, client.ErrCancelRequested) {
+		// Without a lease, the cluster ends the run at once and gives each open call a result. If the release fails, it
+		// does so when the time of the cancel is over.
+		_ = h.Release(ctx, new(int64(0)))
+		return why
+	}
+	if x.journal != nil { // otherwise the cluster may be too old for step records
+		// If this fails, the next takeover counts as one after a death.
+		_, _ = h.Append(ctx, record{Released: true}.event())
+	}
+	if err := h.Release(ctx, nil); err != nil {
+		return fmt.Errorf("%w, after the work was stopped: %w", err, why)
+	}
+	return fmt.Errorf("%w: %w", client.ErrReleased, why)
+}

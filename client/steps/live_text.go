@@ -1,0 +1,126 @@
+package steps
+
+import (
+	"slices"
+	"sync"
+	"unicode/utf8"
+
+	"github.com/runlog/runlog/event"
+)
+
+// maxDeltaBytes limits the text of one event, and the text that waits for an append. With all its JSON escapes, an
+// append then stays below 1 MiB, which reverse proxies accept.
+const maxDeltaBytes = 64 << 10
+
+// maxDeltas limits the deltas that wait for an append.
+const maxDeltas = event.MaxBatchEvents / 2
+
+// liveText streams the messages of one attempt. Text that arrives during an append shares the next one.
+type liveText struct {
+	writer *writer
+
+	mu      sync.Mutex
+	changed sync.Cond // signalled when waiting is taken, and when sending becomes false
+	waiting []delta
+	bytes   int             // of the text in waiting
+	partial map[span]string // the first bytes of a character whose other bytes have not come yet
+	sending bool            // a goroutine runs send
+	closed  bool
+	started []span // the messages whose START is stored
+	err     error  // of an append. Later text is dropped
+}
+
+type delta struct {
+	message span
+	text    []byte
+}
+
+func newLiveText(w *writer) *liveText {
+	l := &liveText{writer: w}
+	l.changed.L = &l.mu
+	return l
+}
+
+func (l *liveText) say(message span, text string) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	text = l.partial[message] + text
+	delete(l.partial, message)
+	for text != "" && !l.closed && l.err == nil {
+		if l.bytes >= maxDeltaBytes || len(l.waiting) >= maxDeltas {
+			l.changed.Wait()
+			continue
+		}
+		n := wholeCharacters(text[:min(len(text), maxDeltaBytes)])
+		if n == 0 {
+			if l.partial == nil {
+				l.partial = map[span]string{}
+			}
+			l.partial[message] = text
+			return
+		}
+		l.add(message, text[:n])
+		text = text[n:]
+	}
+}
+
+// wholeCharacters returns the length of text without an incomplete character at its end.
+func wholeCharacters(text string) int {
+	for at := len(text) - 1; at >= 0 && at > len(text)-utf8.UTFMax; at-- {
+		if utf8.RuneStart(text[at]) && !utf8.FullRuneInString(text[at:]) {
+			return at
+		}
+	}
+	return len(text)
+}
+
+// add makes text wait for the next append. The caller holds the mutex.
+func (l *liveText) add(message span, text string) {
+	if n := len(l.waiting); n == 0 || l.waiting[n-1].message != message {
+		l.waiting = append(l.waiting, delta{message: message})
+	}
+	last := &l.waiting[len(l.waiting)-1]
+	last.text = append(last.text, text...)
+	l.bytes += len(text)
+	if !l.sending {
+		l.sending = true
+		go l.send() // close waits for it
+	}
+}
+
+// send appends until no text waits.
+func (l *liveText) send() {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for len(l.waiting) > 0 && l.err == nil {
+		deltas, started := l.waiting, slices.Clone(l.started)
+		l.waiting, l.bytes = nil, 0
+		l.changed.Broadcast()
+		l.mu.Unlock()
+		var events []event.Event
+		for _, d := range deltas {
+			if !slices.Contains(started, d.message) {
+				started, events = append(started, d.message), append(events, d.message.start())
+			}
+			events = append(events, d.message.event("CONTENT", members{"delta": string(d.text)}))
+		}
+		err := l.writer.append(events...)
+		l.mu.Lock()
+		if l.err = err; err == nil {
+			l.started = started
+		}
+	}
+	l.sending = false
+	l.changed.Broadcast()
+}
+
+// close waits until all text is stored, and accepts no more. It returns the messages that are open in the log.
+func (l *liveText) close() ([]span, error) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.closed = true
+	for l.sending {
+		l.changed.Wait()
+	}
+	return l.started, l.err
+}

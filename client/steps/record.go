@@ -1,0 +1,83 @@
+package steps
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+
+	"github.com/runlog/runlog/event"
+)
+
+// ErrInterrupted matches the [Error] of a step with [NoRepeat] whose host was lost while the step ran.
+var ErrInterrupted = errors.New("the step was cut off, and must not run again")
+
+// Error is the stored failure of a step. Each host gets the same. It does not wrap the error that the step's function
+// has returned, because the next host would not have that error. To tell kinds of failures apart, put them into the
+// step's result.
+//
+// Any other error of a step means that the agent must stop and return it.
+type Error struct {
+	// Step is the numbered name of the step, such as "model#2".
+	Step string
+	// Text is the text of the function's error. For a tool, it is the result that the call has got.
+	Text string
+
+	interrupted bool
+}
+
+// Error returns e.Text.
+func (e *Error) Error() string { return e.Text }
+
+// Is reports whether target is [ErrInterrupted] and the step was cut off.
+func (e *Error) Is(target error) bool { return e.interrupted && target == ErrInterrupted }
+
+// interruptedResult is the result of a tool that was cut off and must not run again.
+const interruptedResult = `{"status":"interrupted","reason":"host_lost"}`
+
+// record is the content of a step record. docs/reference/events.md describes it. Its JSON must stay stable.
+type record struct {
+	Begin    string `json:"begin,omitempty"`
+	Released bool   `json:"released,omitempty"`
+
+	Step        string          `json:"step,omitempty"`
+	Value       json.RawMessage `json:"value,omitempty"`
+	Result      string          `json:"result,omitempty"` // of a tool: textResult or jsonResult
+	Error       *string         `json:"error,omitempty"`
+	Interrupted bool            `json:"interrupted,omitempty"`
+	Notes       []note          `json:"notes,omitempty"`
+}
+
+// How the value of a tool is encoded in the content of its TOOL_CALL_RESULT.
+const (
+	textResult = "text"
+	jsonResult = "json"
+)
+
+// note is something that a step has added to the end of the run. A new host skips the step, so the record keeps it.
+type note struct {
+	Interrupt json.RawMessage `json:"interrupt,omitempty"`
+}
+
+// recordEvent is a step record as an event.
+type recordEvent struct {
+	Type   string `json:"type"`
+	Source string `json:"source"`
+	Event  record `json:"event"`
+}
+
+func (r record) event() event.Event { return encode(recordEvent{"RAW", event.StepRecordSource, r}) }
+
+// outcome returns the value of a finished step, or its *Error.
+func (r record) outcome(isTool bool) (json.RawMessage, error) {
+	switch {
+	case r.Interrupted && isTool:
+		return nil, &Error{r.Step, interruptedResult, true}
+	case r.Interrupted:
+		return nil, &Error{r.Step, fmt.Sprintf("the step %s was cut off, and must not run again", r.Step), true}
+	case r.Error != nil:
+		return nil, &Error{Step: r.Step, Text: *r.Error}
+	case r.Value == nil:
+		return json.RawMessage("null"), nil
+	}
+	return r.Value, nil
+}

@@ -1,0 +1,76 @@
+package steps
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/runlog/runlog/client"
+	"github.com/runlog/runlog/event"
+)
+
+// ErrTooManyTakeovers means that too many hosts in a row have died without finishing a step; see [Config].
+var ErrTooManyTakeovers = errors.New("too many takeovers without a finished step")
+
+// Config has the options of a run. The zero value has the defaults.
+type Config struct {
+	// MaxTakeovers is how often in a row a run may be taken over without a finished step. At the next takeover the run
+	// fails with the code too_many_takeovers, and the agent is not called. So an agent that crashes its host cannot
+	// crash all hosts. A takeover after a release does not count. 0 means 5, and a negative number allows none.
+	MaxTakeovers int
+}
+
+// Run is [Config.Run] with the defaults.
+func Run(ctx context.Context, h *client.Handle, agent func(context.Context) error) error {
+	return Config{}.Run(ctx, h, agent)
+}
+
+// Run calls the agent, waits for all of its steps, and ends the run. h comes from [client.Client.Start] or
+// [client.Client.Takeover]. Nothing else may write with h, and Run closes it.
+//
+// While the cluster cannot be reached, steps wait. The agent's context ends when its work must stop. Run then waits
+// for the agent to return. Steps that end after this moment store nothing.
+//
+// The result says what became of the run:
+//
+//   - nil: it has finished, or it waits for the answer to an [Interrupt].
+//   - the agent's error: it has failed with the code agent_failed. Readers do not get the text of the error.
+//   - [ErrTooManyTakeovers]: it has failed.
+//   - [client.ErrCancelRequested]: somebody has cancelled it.
+//   - [event.ErrFenced]: another host has it.
+//   - [event.ErrRunEnded] or [event.ErrRunDeleted]: the cluster has ended it.
+//   - [client.ErrReleased]: ctx or the context of h has ended, or the cluster has rejected this host. Another host can
+//     continue at once. The error also wraps the cause.
+//
+// After any other error, the run could not be released. Another host can continue when the lease has expired.
+func (c Config) Run(ctx context.Context, h *client.Handle, agent func(context.Context) error) error {
+	defer h.Close()
+	ctx, stop := context.WithCancelCause(ctx)
+	defer stop(nil)
+	defer context.AfterFunc(h.Context(), func() { stop(context.Cause(h.Context())) })()
+
+	x := newExecution(ctx, h, stop)
+	if err := x.prepare(); err != nil {
+		return x.leave(err)
+	}
+	if n := x.journal.takeovers(h.Epoch()); n > c.maxTakeovers() {
+		text := fmt.Sprintf("The run was taken over %d times in a row, and no step finished.", n)
+		return x.fail(event.RunError{Message: text, Code: "too_many_takeovers"}, ErrTooManyTakeovers)
+	}
+	root := &scope{execution: x}
+	err := agent(root.enter(ctx))
+	x.wait()
+	if err == nil {
+		if err = x.writer.append(finishedEvent(h.Run(), root.noted())); err == nil {
+			return nil
+		}
+	}
+	return x.fail(event.RunError{Message: "The agent failed.", Code: "agent_failed"}, err)
+}
+
+func (c Config) maxTakeovers() int {
+	if c.MaxTakeovers == 0 {
+		return 5
+	}
+	return max(c.MaxTakeovers, 0)
+}

@@ -1,0 +1,203 @@
+package steps_test
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/runlog/runlog/client"
+	"github.com/runlog/runlog/client/steps"
+	"github.com/runlog/runlog/event"
+)
+
+func TestRunEndsAfterItsSteps(t *testing.T) {
+	onStage(t, func(s *stage) {
+		h := must(s.client.Start(s.Context(), client.NewRun{RunID: s.run, Holder: "h", Started: new(false)}))
+		err := steps.Run(s.Context(), h, func(ctx context.Context) error {
+			begun := make(chan struct{})
+			go steps.Do(ctx, "slow", func(_ context.Context, s *steps.Step) (int, error) {
+				close(begun)
+				time.Sleep(time.Second)
+				s.Text("done")
+				return 0, nil
+			})
+			<-begun
+			return nil
+		})
+		if status := s.state().Status; err != nil || status != event.StatusCompleted {
+			s.Errorf("%v, %s", err, status)
+		}
+		s.wantTranscript("assistant: done")
+	})
+}
+
+func TestReadersDoNotGetTheAgentsError(t *testing.T) {
+	onStage(t, func(s *stage) {
+		secret := errors.New("the password is wrong")
+		s.host(secret, func(context.Context) error { return secret })
+		if got := *s.state().Error; got != (event.RunError{Message: "The agent failed.", Code: "agent_failed"}) {
+			s.Error(got)
+		}
+	})
+}
+
+func TestTakeoversAreCountedAndReleasesAreNot(t *testing.T) {
+	onStage(t, func(s *stage) {
+		config := steps.Config{MaxTakeovers: 1}
+		release := func(work func(context.Context)) {
+			ctx, stop := context.WithCancel(s.Context())
+			defer stop()
+			err := config.Run(ctx, s.acquire(), func(ctx context.Context) error { work(ctx); stop(); return ctx.Err() })
+			if lease := s.state().Lease.State; !errors.Is(err, client.ErrReleased) || !errors.Is(err, context.Canceled) || lease != event.LeaseStateReleased {
+				s.Fatalf("%v, and the lease is %s", err, lease)
+			}
+		}
+		die := func() { s.acquire().Close() }
+		die()
+		for range 3 {
+			release(func(context.Context) {})
+		}
+		release(func(ctx context.Context) { must(steps.Do(ctx, "a", returning(1, nil))) }) // the count begins again
+		die()
+		release(func(context.Context) {})
+		die()
+		err := config.Run(s.Context(), s.acquire(), func(context.Context) error { return errors.New("the agent was called") })
+		if got := s.state().Error; !errors.Is(err, steps.ErrTooManyTakeovers) || got == nil || got.Code != "too_many_takeovers" {
+			s.Errorf("%v, %v", err, got)
+		}
+	})
+}
+
+func TestCancelKeepsTheTextAndAnswersTheCalls(t *testing.T) {
+	onStage(t, func(s *stage) {
+		s.host(client.ErrCancelRequested, func(ctx context.Context) error {
+			call(ctx, "a")
+			_, err := steps.Tool(ctx, "a", func(ctx context.Context, step *steps.Step) (int, error) {
+				step.Text("Half")
+				time.Sleep(time.Second)
+				must(s.client.Cancel(ctx, s.run, "", time.Minute))
+				<-ctx.Done()
+				return 0, ctx.Err()
+			})
+			return err
+		})
+		if status := s.state().Status; status != event.StatusCancelled {
+			s.Errorf("the run is %s", status)
+		}
+		got := strings.Join(lines(must(s.client.Transcript(s.Context(), s.run, fresh)).Messages), "\n")
+		if !strings.Contains(got, "assistant: Half") || !strings.Contains(got, "tool: ") {
+			s.Error(got)
+		}
+	})
+}
+
+func TestLostAnswersWriteNothingTwice(t *testing.T) {
+	onStage(t, func(s *stage) {
+		var deafUntil time.Time // longer than the retries of one call
+		s.intercept.Store(new(func(r *http.Request, send sender) (*http.Response, error) {
+			resp, err := send(r)
+			if err != nil || !isAppend(r) {
+				return resp, err
+			}
+			if deafUntil.IsZero() {
+				deafUntil = time.Now().Add(10 * time.Second)
+			}
+			if time.Now().Before(deafUntil) {
+				resp.Body.Close()
+				return nil, io.ErrUnexpectedEOF
+			}
+			deafUntil = time.Time{}
+			return resp, nil
+		}))
+		s.host(nil, func(ctx context.Context) error {
+			must(steps.Do(ctx, "model", func(_ context.Context, s *steps.Step) (int, error) { s.Text("Hi"); return 1, nil }))
+			s.intercept.Store(nil)
+			return nil
+		})
+		s.wantLines(s.records(), `{"begin":"model#1"}`, `{"step":"model#1","value":1}`)
+		s.wantTranscript("assistant: Hi")
+	})
+}
+
+// A renewal can report the end of the run before the answer to RUN_FINISHED arrives.
+func TestOwnEndIsNotAnError(t *testing.T) {
+	onStage(t, func(s *stage) {
+		s.host(nil, func(ctx context.Context) error {
+			s.intercept.Store(new(func(r *http.Request, send sender) (*http.Response, error) {
+				resp, err := send(r)
+				if err == nil && isAppend(r) && ctx.Err() == nil {
+					resp.Body.Close()
+					return nil, io.ErrUnexpectedEOF
+				}
+				return resp, err
+			}))
+			return nil
+		})
+	})
+}
+
+func TestNoRecordBeforeTheUpgrade(t *testing.T) {
+	onStage(t, func(s *stage) {
+		upgrade := time.Now().Add(6 * time.Second)
+		s.intercept.Store(new(func(r *http.Request, send sender) (*http.Response, error) {
+			if time.Now().Before(upgrade) && isAppend(r) {
+				s.Error("an append before the upgrade")
+			}
+			if time.Now().Before(upgrade) && strings.HasSuffix(r.URL.Path, "/records") {
+				r = r.Clone(r.Context())
+				r.URL.Path += "-unknown" // the answer of an old node
+			}
+			return send(r)
+		}))
+		s.host(nil, func(ctx context.Context) error { call(ctx); return nil })
+	})
+}
+
+func TestInterruptsAndHistory(t *testing.T) {
+	onStage(t, func(s *stage) {
+		ask := func(id event.RunID, newBranch bool, resume string) *client.Handle {
+			s.run = id
+			input := fmt.Sprintf(`{"messages":[{"id":"q-%s","role":"user","content":"question %s"}]%s}`, id, id, resume)
+			return must(s.client.Start(s.Context(), client.NewRun{RunID: id, ThreadID: "t", Holder: "h", NewBranch: newBranch, Input: []byte(input), TakeoverMs: new(int64(60_000))}))
+		}
+		history := func(want ...string) func(context.Context) error {
+			return func(ctx context.Context) error {
+				c := must(steps.History(ctx))
+				got := lines(c.Messages)
+				for _, i := range c.Interrupts {
+					got = append(got, fmt.Sprintf("%s %s %s", i.InterruptID, i.Status, i.Response))
+				}
+				s.wantLines(got, want...)
+				if !strings.Contains(string(c.Input), "question "+string(s.run)) {
+					s.Errorf("the input is %s", c.Input)
+				}
+				return nil
+			}
+		}
+		asking := func(ctx context.Context) {
+			must(steps.Do(ctx, "outer", func(ctx context.Context, _ *steps.Step) (int, error) {
+				return steps.Do(ctx, "inner", func(ctx context.Context, s *steps.Step) (int, error) {
+					s.Text("May I?")
+					return 0, steps.Interrupt(ctx, steps.Question{ID: "ok"})
+				})
+			}))
+		}
+		_ = steps.Run(s.Context(), ask("a", false, ""), func(ctx context.Context) error { asking(ctx); return s.replace(ctx) })
+		s.host(nil, func(ctx context.Context) error { asking(ctx); return history("user: question a")(ctx) })
+		if run := s.state(); run.Status != event.StatusWaiting || string(run.Outcome) != `{"interrupts":[{"id":"ok","reason":"input_required"}],"type":"interrupt"}` {
+			s.Fatalf("%s, %s", run.Status, run.Outcome)
+		}
+		err := errors.Join(
+			steps.Run(s.Context(), ask("b", false, `,"resume":[{"interruptId":"ok","status":"resolved","payload":true}]`),
+				history("user: question a", "assistant: May I?", "user: question b", "ok resolved true")),
+			steps.Run(s.Context(), ask("c", true, ""), history("user: question c")))
+		if err != nil {
+			s.Error(err)
+		}
+	})
+}

@@ -1,0 +1,102 @@
+package steps
+
+import (
+	"bytes"
+	"cmp"
+	"crypto/sha256"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"sync"
+
+	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/internal/rawjson"
+)
+
+// Step is one attempt at a step. Any goroutine may call its methods. They have no effect after the step's function has
+// returned. If one of them gets something that cannot be stored, the step fails when its function returns.
+type Step struct {
+	// Key is the same in each attempt, and different for each step of each run. Use it as an idempotency key.
+	Key string
+	// Attempt counts the attempts of all hosts, from 1.
+	Attempt int
+
+	messageID string
+	live      *liveText
+
+	mu     sync.Mutex
+	events []event.Event // to be stored with the record
+	fault  error         // the first thing that cannot be stored
+}
+
+func newStep(x *execution, name string) *Step {
+	sum := sha256.Sum256([]byte(string(x.handle.Run().RunID) + "\x00" + name))
+	return &Step{Key: hex.EncodeToString(sum[:16]), Attempt: x.journal.begins[name] + 1, messageID: x.nextMessageID(), live: newLiveText(x.writer)}
+}
+
+// Text streams a part of the step's assistant message to the readers. It waits only if much text has not been sent
+// yet. If the step fails or is cut off, the message is withdrawn: it leaves the transcript.
+func (s *Step) Text(delta string) { s.live.say(span{textSpan, s.messageID}, delta) }
+
+// Reasoning is like [Step.Text] for the step's reasoning message.
+func (s *Step) Reasoning(delta string) {
+	s.live.say(span{reasoningSpan, s.messageID + "-reasoning"}, delta)
+}
+
+// ToolCall adds a tool call to the step's assistant message. It is stored with the step's result, or never. arguments
+// is JSON text in a string or a []byte, or any other value that is then encoded as JSON.
+func (s *Step) ToolCall(id, name string, arguments any) {
+	var text string
+	switch a := arguments.(type) {
+	case nil:
+	case string:
+		text = a
+	case []byte:
+		text = string(a)
+	default:
+		raw, err := rawjson.Marshal(a)
+		if err != nil {
+			s.add(fmt.Errorf("the arguments of the call %s: %w", id, err))
+			return
+		}
+		text = string(raw)
+	}
+	call := span{callSpan, id}
+	s.add(nil,
+		call.event("START", members{"toolCallName": name, "parentMessageId": s.messageID}),
+		call.event("ARGS", members{"delta": cmp.Or(text, "{}")}),
+		call.end())
+}
+
+// Emit adds AG-UI events, such as a STATE_DELTA. They are stored with the step's result, or never.
+func (s *Step) Emit(events ...event.Event) {
+	for _, e := range events {
+		e, err := event.ParseEvent(bytes.Clone(e.Raw))
+		switch {
+		case errors.Is(err, event.ErrTooLarge):
+			err = fmt.Errorf("%s: %w", event.CodeTooLarge, err)
+		case err != nil:
+			err = fmt.Errorf("%s: %w", event.CodeInvalidEvent, err)
+		case event.IsStepRecord(e.Raw):
+			err = errors.New("a step cannot emit a step record")
+		}
+		s.add(err, e)
+	}
+}
+
+func (s *Step) add(fault error, events ...event.Event) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.fault == nil {
+		s.fault, s.events = fault, append(s.events, events...)
+	}
+}
+
+// close waits until the live text is stored. It returns the messages that are open in the log, the events for the
+// record, and the reason why the step cannot succeed.
+func (s *Step) close() (messages []span, events []event.Event, fault error) {
+	messages, err := s.live.close()
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return messages, s.events, cmp.Or(err, s.fault)
+}

@@ -1,0 +1,136 @@
+package steps
+
+import (
+	"context"
+	"errors"
+	"net/http"
+	"time"
+
+	"github.com/runlog/runlog/client"
+	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/internal/sleep"
+)
+
+// retryPause is the time between two calls that the cluster has not answered. Each call has retries of its own.
+const retryPause = 250 * time.Millisecond
+
+// writer appends the events of a run until the work stops. Its appends have no unknown outcome while the work goes on.
+type writer struct {
+	handle *client.Handle
+	// ctx ends when the work must stop. Appends use it and not the context of their step, because a step that has
+	// exceeded a deadline of its own must still store this failure.
+	ctx  context.Context
+	stop context.CancelCauseFunc
+	free chan struct{} // contains a token while no append is in progress
+}
+
+func newWriter(ctx context.Context, h *client.Handle, stop context.CancelCauseFunc) *writer {
+	w := &writer{handle: h, ctx: ctx, stop: stop, free: make(chan struct{}, 1)}
+	w.free <- struct{}{}
+	return w
+}
+
+// stopped returns why the work must stop, or nil.
+func (w *writer) stopped() error {
+	if why := context.Cause(w.handle.Context()); why != nil {
+		w.stop(why) // Run does this too, but in another goroutine
+	}
+	return context.Cause(w.ctx)
+}
+
+// append stores events in one append. If [isRejected] is true for the error, nothing was stored. After any other error,
+// the work has stopped.
+func (w *writer) append(events ...event.Event) error {
+	<-w.free
+	defer func() { w.free <- struct{}{} }()
+	if err := w.stopped(); err != nil {
+		return err
+	}
+	if err := checkSize(events); err != nil {
+		return err
+	}
+	kept := false // the handle has the events, and their outcome is unknown
+	err := w.retry(func(ctx context.Context) (err error) {
+		if kept {
+			err = w.handle.Settle(ctx)
+		} else {
+			_, err = w.handle.Append(ctx, events...)
+		}
+		kept = (kept || errors.Is(err, client.ErrOutcomeUnknown)) && !isRefusal(err)
+		return err
+	})
+	if err == nil || isRejected(err) {
+		return err
+	}
+	// The work has stopped during the append. If this was the end of the run, the host must learn that it is stored.
+	if kept && w.handle.Settle(context.WithoutCancel(w.ctx)) == nil {
+		return nil
+	}
+	w.stop(err)
+	return w.stopped()
+}
+
+// retry repeats a call until the cluster answers it or the work stops.
+func (w *writer) retry(call func(context.Context) error) error {
+	for {
+		err := call(w.ctx)
+		if err == nil || !isTransient(err) {
+			return err
+		}
+		if sleep.For(w.ctx, retryPause) != nil {
+			return w.stopped()
+		}
+	}
+}
+
+// isTransient reports whether the same call can succeed later.
+func isTransient(err error) bool {
+	if isRefusal(err) {
+		return false
+	}
+	if p, ok := errors.AsType[*client.Problem](err); ok {
+		return p.Status >= http.StatusInternalServerError || p.Status == http.StatusTooManyRequests || p.Status == http.StatusRequestTimeout
+	}
+	return errors.Is(err, client.ErrUnavailable) || errors.Is(err, client.ErrOutcomeUnknown) || errors.Is(err, client.ErrUpgradePending)
+}
+
+func isRefusal(err error) bool {
+	_, ok := errors.AsType[event.Refusal](err)
+	return ok
+}
+
+// isRejected reports whether the events of an append are at fault, and not the host or the cluster.
+func isRejected(err error) bool {
+	if p, ok := errors.AsType[*client.Problem](err); ok { // a reverse proxy can have a lower limit
+		return p.Status == http.StatusRequestEntityTooLarge && !errors.Is(err, client.ErrOutcomeUnknown)
+	}
+	return errors.Is(err, event.ErrInvalidEvent) || errors.Is(err, event.ErrTooLarge)
+}
+
+// isLost reports whether the host can never write to the run again.
+func isLost(err error) bool {
+	return errors.Is(err, event.ErrFenced) || errors.Is(err, event.ErrRunEnded) || errors.Is(err, event.ErrRunDeleted)
+}
+
+// checkSize applies the limits of one append. A node can close the connection of a request that is far too large, and
+// the client would then repeat that request for ever.
+func checkSize(events []event.Event) error {
+	total, largest := 0, 0
+	for _, e := range events {
+		limit := event.MaxEventBytes
+		if e.Header.Type == event.TypeToolCallResult {
+			limit = event.MaxResultBytes
+		}
+		if len(e.Raw) > limit {
+			return &event.TooLarge{What: "bytes in one event", Limit: event.MaxEventBytes}
+		}
+		total, largest = total+len(e.Raw), max(largest, len(e.Raw))
+	}
+	switch {
+	case len(events) > event.MaxBatchEvents:
+		return &event.TooLarge{What: "events of one step", Limit: event.MaxBatchEvents}
+	case total-largest > event.MaxBatchBytes:
+		return &event.TooLarge{What: "bytes in the events of one step, without the largest", Limit: event.MaxBatchBytes}
+	}
+	return nil
+}
