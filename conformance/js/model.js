@@ -40,7 +40,7 @@ function* script(answered, runId, threadId) {
     yield { type: "TOOL_CALL_ARGS", toolCallId: call.toolCallId, delta: '{"thing":"it"}' };
     yield { type: "TOOL_CALL_END", ...call, input: { thing: "it" } };
   }
-  yield { type: "RUN_FINISHED", runId, threadId, finishReason: answered ? "stop" : "tool_calls" };
+  yield { type: "RUN_FINISHED", runId, threadId, finishReason: answered ? "stop" : "tool_calls", usage: { promptTokens: 10, completionTokens: 3, totalTokens: 13 } };
 }
 
 /**

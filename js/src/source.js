@@ -1,3 +1,5 @@
+import { withAllUsage } from "./usage.js";
+
 /**
  * iterate returns the iterator of a source.
  * @param {any} source
@@ -63,10 +65,10 @@ export async function* oneRun(events, { runId, threadId }, { tenant, begun, inpu
     if (!begun) yield start();
     begun = true;
     if (event?.type === "RUN_FINISHED") {
-      finished = event;
+      finished = withAllUsage(finished, event);
       continue;
     }
-    yield tenant.sentEvent(event);
+    yield tenant.sentEvent(event?.type === "RUN_ERROR" ? withAllUsage(finished, event) : event);
     if (event?.type === "RUN_ERROR") return;
   }
   if (!begun) yield start();

@@ -1,6 +1,7 @@
 import { RunlogError, hasCode } from "../error.js";
 import { drop, holdOf } from "../leases.js";
 import { pause } from "../pause.js";
+import { withAllUsage } from "../usage.js";
 import { write } from "../written.js";
 
 /**
@@ -111,6 +112,8 @@ class Writer {
   #ended = false;
   /** The last RUN_FINISHED. If more chunks follow, it has ended only a turn of the model. @type {any} */
   #finished;
+  /** The same, also after more chunks. It has the usage of all turns. @type {any} */
+  #turns;
   #last = -1; // the offset of the last event
   #unstored = 0;
 
@@ -146,11 +149,11 @@ class Writer {
       if (this.#ended || chunk.type === "RUN_STARTED") return -1;
       this.#finished = undefined;
       if (chunk.type === "RUN_FINISHED") {
-        this.#finished = { ...chunk, ...ids };
+        this.#finished = this.#turns = { ...withAllUsage(this.#turns, chunk), ...ids };
         return -1;
       }
       this.#ended = chunk.type === "RUN_ERROR";
-      return events.push(this.#log._tenant.sentEvent(chunk)) - 1;
+      return events.push(this.#log._tenant.sentEvent(this.#ended ? withAllUsage(this.#turns, chunk) : chunk)) - 1;
     });
     const first = await this.#write(events);
     return places.map((place) => {
