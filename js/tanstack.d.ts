@@ -1,7 +1,35 @@
-import type { Options, Runlog } from "./index.js";
+import type { AgentEvent, History, Options, RecordContext, Runlog } from "./index.js";
 
 // This package uses no types of TanStack's packages, so that it fits several versions of them.
 type Any = any;
+
+/** The options of `chat`. `invoke` sets `runId`, `threadId` and `stream`. */
+export interface InvokeOptions {
+  adapter: object;
+  /** The default is the history of the run. */
+  messages?: readonly Any[];
+  /** The names of tools that must not run again if their host was lost in them. The model then reads that they were interrupted. */
+  noRepeat?: readonly string[];
+  /** These two do not work with steps. */
+  outputSchema?: never;
+  subagents?: never;
+  [option: string]: unknown;
+}
+
+/**
+ * Runs TanStack's `chat` with steps: each call of the model and of a tool is one. If the host dies, the next one continues,
+ * and no finished call runs again. The context of a tool has its `step`. Resolves with the text of the model.
+ */
+export declare function invoke(run: RecordContext, chat: (options: Any) => unknown, options: InvokeOptions): Promise<string>;
+
+/**
+ * Yields the events of a run for a connection of TanStack's client. This client does not know withdrawn messages, so it
+ * gets a MESSAGES_SNAPSHOT without them. It also gets failed tools in its own form.
+ */
+export declare function tailChunks<E extends AgentEvent = AgentEvent & Record<string, any>>(log: Runlog, runId: string, options?: { signal?: AbortSignal }): AsyncGenerator<E, void, void>;
+
+/** Returns the messages of a history for `chat` and `modelMessagesToUIMessages`, with failed tools in TanStack's form. */
+export declare function toChatMessages(messages: History["messages"]): Any[];
 
 export interface RunlogPersistence {
   readonly log: Runlog;

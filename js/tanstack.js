@@ -1,4 +1,4 @@
-// The stores, locks and run logs of TanStack AI, kept in runlog.
+// runlog for TanStack AI: a chat with steps, and stores, locks and run logs. tanstack.d.ts describes these names.
 import { Runlog, runlog } from "./index.js";
 import { interruptStore } from "./src/tanstack/interrupts.js";
 import { lockStore } from "./src/tanstack/locks.js";
@@ -6,7 +6,9 @@ import { messageStore } from "./src/tanstack/messages.js";
 import { metadataStore } from "./src/tanstack/metadata.js";
 import { runLog } from "./src/tanstack/run-log.js";
 import { runStore } from "./src/tanstack/runs.js";
-import { unsavedMessages } from "./src/tanstack/unsaved.js";
+
+export { tailChunks, toChatMessages } from "./src/tanstack/chunks.js";
+export { invoke } from "./src/tanstack/invoke.js";
 
 /**
  * runlogPersistence returns what TanStack AI's middleware and transports take. tanstack.d.ts describes it.
@@ -20,7 +22,7 @@ export function runlogPersistence(urls, { prefix: name = "", ...options } = {}) 
   return {
     log,
     stores: {
-      messages: messageStore(log._nodes, prefix, (threadId) => unsavedMessages(log, threadId)),
+      messages: messageStore(log, prefix),
       runs: runStore(log),
       interrupts: interruptStore(log._nodes, prefix),
       metadata: metadataStore(log._nodes, prefix),

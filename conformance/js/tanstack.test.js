@@ -69,6 +69,18 @@ describe("chats", () => {
     assert.deepEqual([record.status, record.threadId, await store.stores.runs.findActiveRun(threadId)], ["completed", threadId, null]);
   });
 
+  it("a run has the usage of all calls of the model", async () => {
+    const written = store.durability("usage-written");
+    for await (const chunk of ask(store, { runId: "usage-written", threadId: "usage" })) await written.append([chunk]);
+    await written.close();
+    await (await store.log.record(({ runId, threadId }) => ask(store, { runId, threadId }), { runId: "usage-recorded" })).done;
+    for (const runId of ["usage-written", "usage-recorded"]) {
+      let usage;
+      for await (const { event } of store.log.tail(runId)) ({ usage } = event);
+      assert.deepEqual(usage, [{ inputTokens: 20, outputTokens: 6, totalTokens: 26 }], runId);
+    }
+  });
+
   it("after a takeover at any place, the saved transcript is the undisturbed one", async () => {
     const comparable = (/** @type {any[]} */ messages, /** @type {string} */ runId) =>
       JSON.parse(JSON.stringify(messages.map((message) => ({ ...message, createdAt: undefined }))).replaceAll(runId, "run"));
@@ -243,6 +255,34 @@ describe("stores", () => {
     await host.close();
     await until("the run is lost", async () => (await store.log.run("cut-run"))?.status === "lost");
     assert.deepEqual(await store.stores.messages.loadThread("cut"), [{ role: "user", content: "Go on." }, { id: "m", role: "assistant", content: "I was say" }]);
+  });
+
+  it("a stopped answer does not come back after the user has removed it", async () => {
+    const { messages } = store.stores;
+    const question = { role: "user", content: "Go on." }, next = { role: "user", content: "Something else." };
+    const half = { id: "m", role: "assistant", content: "I was say" };
+    /** @param {string} threadId */
+    const begin = async (threadId) => {
+      await messages.saveThread(threadId, [question]);
+      const log = store.durability(`${threadId}-run`);
+      await log.append([{ type: "RUN_STARTED", threadId }, { type: "TEXT_MESSAGE_START", messageId: "m" }, { type: "TEXT_MESSAGE_CONTENT", messageId: "m", delta: half.content }]);
+      return async () => {
+        await log.close();
+        await until("the end", async () => (await store.log.run(`${threadId}-run`))?.ended);
+      };
+    };
+    for (const [i, saved] of [[], [question], [question, next], [question, half, next]].entries()) {
+      await (await begin(`stopped-${i}`))();
+      assert.deepEqual(await messages.loadThread(`stopped-${i}`), [question, half]);
+      await messages.saveThread(`stopped-${i}`, saved);
+      assert.deepEqual(await persistence().stores.messages.loadThread(`stopped-${i}`), saved);
+    }
+
+    const stop = await begin("cleared early");
+    await messages.saveThread("cleared early", []);
+    await persistence().stores.messages.saveThread("cleared early", [next]);
+    await stop();
+    assert.deepEqual(await messages.loadThread("cleared early"), [next]);
   });
 
   it("leave nothing in the lists of runs and threads", async () => {

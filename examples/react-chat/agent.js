@@ -1,5 +1,6 @@
 // An agent with a tool. Its model follows a script: replace `model` with an adapter of TanStack AI, such as openaiText().
 import { setTimeout as sleep } from "node:timers/promises";
+import { invoke } from "@runlog/client/tanstack";
 import { chat, toolDefinition } from "@tanstack/ai";
 
 const order = toolDefinition({
@@ -9,25 +10,21 @@ const order = toolDefinition({
   needsApproval: true,
 }).server(async ({ dish }) => ({ ordered: dish }));
 
-/** agent answers a run. `messages` is the conversation up to the question. */
-export function agent({ runId, threadId, messages, input: { parentRunId, resume }, signal }) {
-  const abortController = new AbortController();
-  signal.addEventListener("abort", () => abortController.abort(signal.reason));
-  return chat({ adapter: model, tools: [order], messages, runId, threadId, parentRunId, resume, abortController });
-}
+/** agent answers a run. Each call of the model and of a tool is a step, so the next host repeats no finished one. */
+export const agent = (run) => invoke(run, chat, { adapter: model, tools: [order] });
 
 const model = {
   kind: "text",
   name: "script",
   model: "script",
-  async *chatStream({ messages, runId, threadId, abortController }) {
+  async *chatStream({ messages, runId, threadId, request }) {
     const { role, content } = messages.at(-1);
     yield { type: "RUN_STARTED", runId, threadId };
     if (role === "tool") {
-      yield* say(`${runId}-end`, content.includes("ordered") ? "The pizza is on its way." : "Then no pizza.");
+      yield* say(content.includes("ordered") ? "The pizza is on its way." : "Then no pizza.");
     } else if (/pizza/i.test(content)) {
-      yield* say(`${runId}-start`, "I can order one.");
-      const toolCallId = `${runId}-order`;
+      yield* say("I can order one.");
+      const toolCallId = crypto.randomUUID();
       yield { type: "TOOL_CALL_START", toolCallId, toolCallName: "order" };
       yield { type: "TOOL_CALL_ARGS", toolCallId, delta: '{"dish":"pizza"}' };
       yield { type: "TOOL_CALL_END", toolCallId };
@@ -36,14 +33,14 @@ const model = {
     } else {
       const length = Number(/\d+/.exec(content)?.[0] ?? 40);
       const numbers = Array.from({ length }, (_, i) => i).join(" ");
-      yield* say(`${runId}-answer`, `You said “${content}”. I count: ${numbers}. Ask me for a pizza.`, abortController?.signal);
+      yield* say(`You said “${content}”. I count: ${numbers}. Ask me for a pizza.`, request?.signal);
     }
     yield { type: "RUN_FINISHED", runId, threadId, finishReason: "stop" };
   },
 };
 
-/** The ids and texts depend only on the run, so that another process can finish the answer. */
-async function* say(messageId, text, signal) {
+async function* say(text, signal) {
+  const messageId = crypto.randomUUID();
   yield { type: "TEXT_MESSAGE_START", messageId, role: "assistant" };
   for (const delta of text.match(/\S+\s*/g)) {
     await sleep(50, undefined, { signal });

@@ -1,6 +1,7 @@
 import { type StreamChunk, modelMessagesToUIMessages, uiMessagesToWire } from "@tanstack/ai/client";
 import type { ConnectConnectionAdapter } from "@tanstack/ai-react";
 import type { Runlog } from "@runlog/client";
+import { tailChunks, toChatMessages } from "@runlog/client/tanstack";
 
 /** renamed gives a run another id in an event, also in the questions that the run asks. */
 function renamed(event: StreamChunk, from: string, to: string): StreamChunk {
@@ -13,9 +14,7 @@ export function runlogConnection(log: Runlog): ConnectConnectionAdapter {
   const asked = new Map<string, Promise<{ runId: string }>>();
   const idOf = async (runId: string) => (await asked.get(runId))?.runId ?? runId;
 
-  async function* follow(runId: string, signal?: AbortSignal) {
-    for await (const { event } of log.tail<StreamChunk>(runId, { signal })) yield event;
-  }
+  const follow = (runId: string, signal?: AbortSignal) => tailChunks<StreamChunk>(log, runId, { signal });
 
   return {
     /** Creates a run with what the user has said or approved, and follows the answer. */
@@ -36,7 +35,7 @@ export function runlogConnection(log: Runlog): ConnectConnectionAdapter {
       const { messages, activeRun, interrupts } = await log.thread(threadId);
       const pending = interrupts.filter(({ status }) => status === "pending");
       return {
-        messages: modelMessagesToUIMessages(messages as any),
+        messages: modelMessagesToUIMessages(toChatMessages(messages)),
         activeRun,
         interrupts: pending.length > 0 ? { runId: pending[0].runId, pending: pending.map(({ interrupt }) => interrupt as any) } : null,
       };

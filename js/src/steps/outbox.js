@@ -42,6 +42,11 @@ export class Outbox {
     return this.#inOrder(() => this.#hold.appendWhole(checkOneAppend(events())));
   }
 
+  /** drained resolves when all that was given so far is written or refused. */
+  drained() {
+    return this.#last;
+  }
+
   /** @param {() => Promise<void>} work */
   #inOrder(work) {
     const done = this.#last.then(work);

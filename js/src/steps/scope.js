@@ -101,6 +101,14 @@ export class Scope {
   }
 
   /**
+   * stream writes an event soon, without a step. The caller must know that no earlier host has written it.
+   * @param {unknown} event
+   */
+  stream(event) {
+    this.#steps.stream(event);
+  }
+
+  /**
    * note adds something to the end of the run.
    * @param {Note} note
    */

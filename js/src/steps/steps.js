@@ -99,6 +99,7 @@ export class Steps {
         await Promise.all(this.#running);
         await pause(0); // the code that awaits a step may call the next one
       }
+      await this.#outbox.drained();
     } finally {
       this.#closed = "the run has ended, so no step can begin";
     }
@@ -116,6 +117,14 @@ export class Steps {
     const ended = outcome.catch(() => {}).then(() => this.#running.delete(ended));
     this.#running.add(ended);
     return outcome;
+  }
+
+  /**
+   * stream writes an event that belongs to no step. If the log refuses it, it is dropped.
+   * @param {unknown} event
+   */
+  stream(event) {
+    this.#outbox.stream({ event: write(event), speaker: {} });
   }
 
   async #begin() {

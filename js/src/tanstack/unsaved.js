@@ -1,25 +1,26 @@
 import { runPath } from "../nodes.js";
 
 /**
- * unsavedMessages returns what the log has of the last run of a thread, if the run ended without its host. Nobody has
- * saved these messages.
+ * lastRun returns the newest run of a thread, with the ids of the cluster.
  * @param {import("../client.js").Client} log
  * @param {string} threadId
- * @returns {Promise<any[]>} in TanStack's form
+ * @returns {Promise<import("../../index.js").RunInfo | undefined>}
  */
-export async function unsavedMessages(log, threadId) {
+export async function lastRun(log, threadId) {
   const query = new URLSearchParams({ threadId: log._tenant.inCluster(threadId), limit: "1", consistency: "linearizable" });
-  const { runs: [run] } = await log._nodes.json(`/v1/runs?${query}`);
-  if (!run || (run.status !== "lost" && run.status !== "cancelled")) return [];
-  const { messages } = await log._nodes.json(runPath(run.runId, "/transcript?consistency=linearizable"));
-  return messages.flatMap(messageOf);
+  return (await log._nodes.json(`/v1/runs?${query}`)).runs[0];
 }
 
 /**
- * messageOf returns an AG-UI message as TanStack's message. The user's messages are saved before the run begins.
- * @param {any} message
+ * unsavedMessages returns what the log has of a run that was stopped, or that ended without its host. The chat has not
+ * saved these messages. It saves the messages of the user before the run begins.
+ * @param {import("../client.js").Client} log
+ * @param {import("../../index.js").RunInfo} run
+ * @returns {Promise<any[]>} in TanStack's form
  */
-function messageOf(message) {
-  const { role, content } = message;
-  return role === "assistant" || role === "tool" ? [{ ...message, content: content ?? null }] : [];
+export async function unsavedMessages(log, { runId, status }) {
+  if (status !== "lost" && status !== "cancelled") return [];
+  /** @type {{ messages: any[] }} */
+  const { messages } = await log._nodes.json(runPath(runId, "/transcript?consistency=linearizable"));
+  return messages.filter(({ role }) => role === "assistant" || role === "tool").map((message) => ({ ...message, content: message.content ?? null }));
 }

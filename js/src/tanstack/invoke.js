@@ -1,0 +1,110 @@
+// The loop of TanStack's `chat` with steps. A new host runs the loop from its start, and finished steps return their results.
+import { resultEvent } from "../steps/events.js";
+import { scopeOf } from "../steps/scope.js";
+import { toChatMessages } from "./chunks.js";
+import { ModelCalls } from "./model-calls.js";
+import { ToolCalls } from "./tool-calls.js";
+
+/**
+ * invoke runs a chat. tanstack.d.ts describes it.
+ * @param {import("../../index.js").RecordContext & { input?: Record<string, any> }} run
+ * @param {(options: any) => any} chat
+ * @param {Record<string, any>} options
+ */
+export async function invoke(run, chat, { noRepeat = [], ...options }) {
+  if (typeof chat !== "function" || !options.adapter) throw new TypeError("invoke: give the function chat of TanStack AI, and its options");
+  for (const name of ["outputSchema", "subagents"]) if (options[name]) throw new TypeError(`invoke: ${name} does not work with steps. Call chat inside of a step`);
+  const scope = scopeOf(run);
+  const loop = new Loop(scope, run.takenOver, options, noRepeat);
+  await scope.ready();
+  const history = await run.history();
+  const { resume, parentRunId } = { ...run.input, ...options };
+  const asked = history.interrupts.find(({ interruptId }) => interruptId === resume?.[0]?.interruptId);
+  const abortController = new AbortController();
+  const signal = AbortSignal.any([run.signal, options.abortController?.signal ?? run.signal]);
+  const abort = () => abortController.abort(signal.reason);
+  signal.throwIfAborted();
+  signal.addEventListener("abort", abort);
+  try {
+    const chunks = chat({
+      ...options, ...loop.options, messages: options.messages ?? toChatMessages(history.messages), stream: true, abortController,
+      runId: run.runId, threadId: run.threadId, resume, parentRunId: parentRunId ?? asked?.runId,
+    });
+    for await (const chunk of chunks) await loop.take(chunk);
+  } finally {
+    signal.removeEventListener("abort", abort);
+  }
+  signal.throwIfAborted();
+  return loop.end();
+}
+
+/** Loop stores what `chat` yields. So the log has what the middleware lets through, and nothing else. */
+class Loop {
+  #scope;
+  #takenOver;
+  #model;
+  #tools;
+  #text = "";
+  /** The last RUN_FINISHED. Each call of the model has one. @type {any} */
+  #finished;
+  /** @type {any} */
+  #error;
+
+  /**
+   * @param {import("../steps/scope.js").Scope} scope
+   * @param {boolean} takenOver
+   * @param {Record<string, any>} options
+   * @param {string[]} noRepeat
+   */
+  constructor(scope, takenOver, options, noRepeat) {
+    this.#scope = scope;
+    this.#takenOver = takenOver;
+    this.#model = new ModelCalls(scope);
+    this.#tools = new ToolCalls(scope, options, noRepeat);
+    /** The options of `chat` that use steps. */
+    this.options = { adapter: this.#model.adapter(options.adapter), ...this.#tools.options };
+  }
+
+  /** @param {any} chunk */
+  async take(chunk) {
+    const { type, toolCallId } = chunk;
+    if (type === "RUN_FINISHED") this.#finished = chunk;
+    if (type === "RUN_ERROR") this.#error = chunk;
+    if (type.startsWith("RUN_") || type === "MESSAGES_SNAPSHOT") return; // the log has the messages
+    if (type === "TEXT_MESSAGE_CONTENT") this.#text += chunk.delta;
+    if (this.#model.busy) {
+      if (type === "TOOL_CALL_START") this.#tools.answered.delete(toolCallId); // some models use an id again
+      if (type === "TOOL_CALL_RESULT") this.#tools.answered.add(toolCallId);
+      this.#model.show(type === "TOOL_CALL_RESULT" ? resultOf(chunk) : chunk);
+    } else if (type === "TOOL_CALL_RESULT") {
+      if (!this.#tools.answered.has(toolCallId)) await this.#scope.step(`result:${toolCallId}`, (attempt) => attempt.emit(resultOf(chunk)));
+    } else if (!type.startsWith("TOOL_CALL_") && !this.#repeats) {
+      this.#scope.stream(chunk);
+    }
+  }
+
+  /** Whether the loop repeats what an earlier host has done. The log has the events of this part. */
+  get #repeats() {
+    return this.#takenOver && !this.#model.worked && !this.#tools.worked;
+  }
+
+  /** end notes how the run ends, and returns the text of the model. */
+  end() {
+    if (this.#error) throw Object.assign(new Error(this.#error.message), { code: this.#error.code });
+    const { outcome, metadata } = this.#finished ?? {};
+    for (const interrupt of outcome?.interrupts ?? []) this.#scope.note({ interrupt });
+    const { usage: _, ...tanstack } = metadata?.tanstack ?? {}; // it is only that of the last call
+    this.#scope.note({ metadata: { ...metadata, tanstack, finishReason: tanstack.finishReason?.replace("_", "-") } });
+    return this.#text;
+  }
+}
+
+/**
+ * resultOf returns a result of TanStack in the form of steps.
+ * @param {any} chunk
+ */
+function resultOf({ toolCallId, content, metadata }) {
+  const { state, toolResultOutcome } = metadata?.tanstack ?? {};
+  const outcome = toolResultOutcome === "denied" ? { denied: true } : state === "output-error" ? { failed: true } : undefined;
+  return resultEvent(toolCallId, content, outcome ? { ...metadata, ...outcome } : metadata);
+}

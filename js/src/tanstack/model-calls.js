@@ -1,0 +1,199 @@
+import { StepFailed } from "../steps/errors.js";
+import { callEvents } from "../steps/events.js";
+import { countsOf } from "../usage.js";
+
+/**
+ * @typedef {import("../steps/attempt.js").Attempt} Attempt
+ * @typedef {Object} OpenStep a step whose function waits. Its methods end the function, and resolve when the record is stored
+ * @property {Attempt} attempt
+ * @property {(chunks: any[]) => Promise<unknown>} end
+ * @property {(error: unknown) => Promise<unknown>} fail
+ */
+
+/**
+ * ModelCalls makes each call of a model a step. The result of the step is what the adapter has sent.
+ *
+ * `chat` asks the adapter for the next chunk only after it has yielded what the last one has caused. So everything that it
+ * yields while the adapter is `busy` belongs to this step. It starts tools only after the adapter has ended.
+ */
+export class ModelCalls {
+  #scope;
+  /** Set while this host calls the model. @type {Answer | undefined} */
+  #answer;
+  busy = false;
+  /** Whether this host has called the model. */
+  worked = false;
+
+  /** @param {import("../steps/scope.js").Scope} scope */
+  constructor(scope) {
+    this.#scope = scope;
+  }
+
+  /**
+   * adapter returns an adapter whose calls are steps.
+   * @param {any} adapter
+   */
+  adapter(adapter) {
+    const chatStream = (/** @type {any} */ options) => this.#call(adapter, options);
+    return new Proxy(adapter, {
+      get: (_, name) => (name === "chatStream" ? chatStream : typeof adapter[name] === "function" ? adapter[name].bind(adapter) : adapter[name]),
+    });
+  }
+
+  /**
+   * show stores a chunk that `chat` has yielded, unless an earlier host has done so.
+   * @param {any} chunk
+   */
+  show(chunk) {
+    this.#answer?.add(chunk);
+  }
+
+  /**
+   * @param {any} adapter
+   * @param {any} options
+   */
+  async *#call(adapter, options) {
+    const step = await this.#begin();
+    this.busy = true;
+    try {
+      if (Array.isArray(step)) yield* step;
+      const chunks = Array.isArray(step) ? step : yield* this.#ask(adapter, options, step);
+      for (const counts of countsOf(chunks.findLast(({ type }) => type === "RUN_FINISHED")?.usage)) {
+        this.#scope.note({ usage: { provider: adapter.provider ?? adapter.name, model: adapter.model, ...counts } });
+      }
+    } finally {
+      this.busy = false;
+    }
+  }
+
+  /**
+   * begin returns the chunks of a finished step, or a new attempt.
+   * @returns {Promise<any[] | OpenStep>}
+   */
+  async #begin() {
+    for (;;) {
+      try {
+        return await new Promise((begun, failed) => {
+          /** @type {Promise<any[]>} */
+          const stored = this.#scope.step("model", (attempt) => new Promise((succeed, fail) => {
+            begun({
+              attempt,
+              end(chunks) {
+                succeed(chunks);
+                return stored;
+              },
+              fail(error) {
+                fail(error);
+                return stored.catch(() => {});
+              },
+            });
+          }));
+          stored.then(begun, failed);
+        });
+      } catch (error) {
+        if (!(error instanceof StepFailed)) throw error; // an earlier host has seen this failure, and has tried again
+      }
+    }
+  }
+
+  /**
+   * @param {any} adapter
+   * @param {any} options
+   * @param {OpenStep} step
+   */
+  async *#ask(adapter, options, { attempt, end, fail }) {
+    const answer = (this.#answer = new Answer(attempt));
+    this.worked = true;
+    /** @type {any[]} */
+    const chunks = [];
+    /** @type {{ error: unknown, chunk?: any } | undefined} */
+    let failure;
+    try {
+      for await (const chunk of adapter.chatStream(options)) {
+        if (chunk.type === "RUN_ERROR") {
+          failure = { error: new Error(chunk.message ?? chunk.error?.message), chunk };
+          break;
+        }
+        keep(chunks, chunk);
+        yield chunk;
+      }
+    } catch (error) {
+      failure = { error };
+    } finally { // also if middleware has ended the answer early
+      this.#answer = undefined;
+      if (!failure) answer.end();
+      await (failure ? fail(failure.error) : end(chunks));
+    }
+    if (!failure) return chunks;
+    if (!failure.chunk) throw failure.error;
+    yield failure.chunk; // `chat` can try again now, because the half answer is withdrawn
+    return [];
+  }
+}
+
+/**
+ * keep adds a chunk to the result of a step. Deltas that follow each other become one.
+ * @param {any[]} chunks
+ * @param {any} sent
+ */
+function keep(chunks, sent) {
+  const { rawEvent: _, ...chunk } = sent;
+  const last = chunks.at(-1);
+  const continues = typeof chunk.delta === "string" && last?.type === chunk.type && /_(CONTENT|ARGS)$/.test(chunk.type)
+    && last.messageId === chunk.messageId && last.toolCallId === chunk.toolCallId;
+  if (continues) chunks[chunks.length - 1] = { ...chunk, delta: last.delta + chunk.delta };
+  else chunks.push(chunk);
+}
+
+/** Answer stores the chunks of one call of a model: texts at once, and all others with the result of the step. */
+class Answer {
+  #attempt;
+  /** The message that gets the tool calls. */
+  #parent;
+  /** @type {Map<string, Parameters<typeof callEvents>[0] & { args: string }>} */
+  #calls = new Map();
+  /** @type {any[]} */
+  #others = [];
+
+  /** @param {Attempt} attempt */
+  constructor(attempt) {
+    this.#attempt = attempt;
+    this.#parent = attempt.id;
+  }
+
+  /** @param {any} chunk */
+  add(chunk) {
+    const { type, toolCallId, metadata } = chunk;
+    const [, kind, edge] = /^(TEXT|REASONING)_MESSAGE_(START|CONTENT|END)$/.exec(type) ?? [];
+    const call = this.#calls.get(toolCallId);
+    if (kind) {
+      const messageId = this.#own(chunk.messageId);
+      if (kind === "TEXT") this.#parent = messageId;
+      this.#attempt.say(kind === "TEXT" ? kind : "REASONING", messageId, edge === "CONTENT" ? chunk.delta : "", metadata);
+      if (edge === "END" && metadata) this.#attempt.endWith(messageId, metadata);
+    } else if (type === "TOOL_CALL_START") {
+      const parentMessageId = chunk.parentMessageId ? this.#own(chunk.parentMessageId) : this.#parent;
+      if (!call) this.#calls.set(toolCallId, { parentMessageId, toolCallId, toolCallName: chunk.toolCallName, args: "", metadata });
+    } else if (type === "TOOL_CALL_ARGS") {
+      if (call) call.args += chunk.delta;
+    } else if (type === "TOOL_CALL_END") {
+      if (call) call.args = metadata?.tanstack?.args ?? call.args; // the adapter may have corrected them
+    } else if (type === "REASONING_ENCRYPTED_VALUE" && chunk.subtype === "message") {
+      this.#others.push({ ...chunk, entityId: this.#own(chunk.entityId) });
+    } else if (type !== "REASONING_START" && type !== "REASONING_END") { // they would follow the reasoning that they enclose
+      this.#others.push(chunk);
+    }
+  }
+
+  end() {
+    this.#attempt.emit(...[...this.#calls.values()].flatMap(callEvents), ...this.#others);
+  }
+
+  /**
+   * own returns an id that no other attempt has. TanStack reads the beginning of some ids, so that part stays.
+   * @param {string} id
+   */
+  #own(id) {
+    return `${id}-${this.#attempt.id}`;
+  }
+}

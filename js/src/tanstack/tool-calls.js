@@ -1,0 +1,114 @@
+import { StepFailed, StepInterrupted } from "../steps/errors.js";
+import { interruptedResult } from "../steps/events.js";
+
+/** TanStack's own tool for finding lazy tools. It changes the state of the loop, so each host must run it. */
+const discovery = "__lazy__tool__discovery__";
+
+/**
+ * ToolCalls makes each call of a tool a step. Usually this step also stores the TOOL_CALL_RESULT. If `chat` may still change the
+ * result, the step only keeps the output for the next host, and the log gets the result that `chat` yields.
+ */
+export class ToolCalls {
+  #scope;
+  #noRepeat;
+  /** Whether middleware can change or hide the result of a tool. */
+  #filtered;
+  /** @type {WeakSet<object>} */
+  #wrapped = new WeakSet();
+  /** The calls whose result is in the log. @type {Set<string>} */
+  answered = new Set();
+  /** Whether this host has run a tool. */
+  worked = false;
+
+  /**
+   * @param {import("../steps/scope.js").Scope} scope
+   * @param {Record<string, any>} options of `chat`
+   * @param {string[]} noRepeat
+   */
+  constructor(scope, { tools = [], middleware = [], mcp, repairToolInput }, noRepeat) {
+    const unknown = noRepeat.find((name) => !tools.some((/** @type {any} */ tool) => tool.name === name));
+    if (unknown !== undefined && !mcp && middleware.length === 0) throw new TypeError(`invoke: noRepeat names ${unknown}, which is no tool`);
+    this.#scope = scope;
+    this.#noRepeat = noRepeat;
+    this.#filtered = middleware.some((/** @type {any} */ { onAfterToolCall, onChunk }) => onAfterToolCall || onChunk);
+    const wrap = (/** @type {any[]} */ all) => all.map((tool) => this.#wrap(tool));
+    /** The options of `chat` that use steps. The middleware finds the tools that MCP servers and other middleware add. */
+    this.options = {
+      tools: wrap(tools),
+      middleware: [...middleware, { name: "runlog", onConfig: (/** @type {unknown} */ _, /** @type {any} */ config) => ({ tools: wrap(config.tools) }) }],
+      ...(typeof repairToolInput === "function" && {
+        repairToolInput: async (/** @type {any} */ failed) => (await scope.step(`repair:${failed.toolCall.id}`, async () => ({ input: await repairToolInput(failed) }))).input,
+      }),
+    };
+  }
+
+  /** @param {any} tool */
+  #wrap(tool) {
+    if (!tool.execute || tool.name === discovery || this.#wrapped.has(tool.execute)) return tool;
+    const execute = (/** @type {unknown} */ input, /** @type {any} */ context) => this.#execute(tool, input, context);
+    this.#wrapped.add(execute);
+    const standard = tool.outputSchema?.["~standard"];
+    // The step checks the output. A second check would apply the transforms of the schema twice.
+    return { ...tool, execute, ...(standard && { outputSchema: { "~standard": { ...standard, validate: (/** @type {unknown} */ value) => ({ value }) } } }) };
+  }
+
+  /**
+   * @param {any} tool
+   * @param {unknown} input
+   * @param {any} context
+   */
+  async #execute(tool, input, context) {
+    if (context.step) return checked(tool, await tool.execute(input, context)); // middleware has wrapped the tool, and that is the step
+    const { toolCallId } = context;
+    const repeat = !this.#noRepeat.includes(tool.name);
+    /** @type {Record<string, unknown> | undefined} */
+    let metadata;
+    const run = async (/** @type {import("../steps/attempt.js").Attempt} */ { step }) => {
+      this.worked = true;
+      const setResultMetadata = (/** @type {object} */ more) => void (metadata = { ...metadata, ...more });
+      try {
+        return await checked(tool, await tool.execute(input, { ...context, step, setResultMetadata }));
+      } catch (cause) {
+        throw asksForInput(cause) || !(cause instanceof Error) ? cause : new StepFailed(cause.message, { cause }); // the text that TanStack gives the model
+      }
+    };
+    try {
+      if (this.#filtered || tool.resultMetadataSchema || tool.metadata?.mcp) {
+        const stored = await this.#scope.step(`execute:${toolCallId}`, (attempt) => run(attempt).then((output) => ({ output, metadata }), questionOf), { repeat });
+        if ("question" in stored) throw stored.question;
+        if (stored.metadata) context.setResultMetadata(stored.metadata);
+        return stored.output;
+      }
+      this.answered.add(toolCallId);
+      const describe = (/** @type {unknown} */ output) => (typeof output === "string" ? { ...metadata, tanstack: { toolResultKind: "text" } } : metadata);
+      return await this.#scope.tool(toolCallId, run, { repeat, metadata: describe });
+    } catch (error) {
+      if (error instanceof StepInterrupted) return JSON.parse(interruptedResult);
+      throw error;
+    }
+  }
+}
+
+/**
+ * checked returns the output of a tool after its schema.
+ * @param {any} tool
+ * @param {unknown} output
+ */
+async function checked({ name, outputSchema }, output) {
+  const { value, issues } = (await outputSchema?.["~standard"]?.validate?.(output)) ?? { value: output };
+  if (issues) throw new Error(`The output of ${name} is not valid: ${issues.map((/** @type {any} */ { message }) => message).join(", ")}`);
+  return value;
+}
+
+/** @param {any} error */
+const asksForInput = (error) => error?.name === "MCPInputRequiredError";
+
+/**
+ * questionOf returns the question of an MCP server as the result of a step. It is no failure: the run ends as `waiting`.
+ * @param {any} error
+ */
+function questionOf(error) {
+  if (!asksForInput(error)) throw error;
+  const { name, kind, request, reason } = error;
+  return { question: { name, kind, request, reason } };
+}
