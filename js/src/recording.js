@@ -1,3 +1,4 @@
+import { afterEarlierHosts } from "./continuation.js";
 import { RunlogError, hasCode } from "./error.js";
 import { isRefusedEvent } from "./hold.js";
 import { runPath } from "./nodes.js";
@@ -84,7 +85,9 @@ async function recordSource(nodes, hold, source, { tenant, input, onTakeover = "
   const read = async () => {
     try {
       iterator = iterate(await source());
-      const events = oneRun(iterator, hold, { tenant, input, begun: hold.takenOver && onTakeover === "continue" });
+      const begun = hold.takenOver && onTakeover === "continue";
+      let events = oneRun(iterator, hold, { tenant, input, begun });
+      if (begun && hold.tail > 1) events = afterEarlierHosts(events, nodes, hold, tenant.received({ runId: hold.runId }).runId);
       for await (const event of events) {
         last = event;
         if (!(await queue.put(write(event)))) break;

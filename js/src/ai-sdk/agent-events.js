@@ -1,43 +1,42 @@
 // The UI message stream of the Vercel AI SDK as AG-UI events.
 import { iterate } from "../source.js";
+import { sums } from "../steps/ending.js";
+import { resultEvent } from "../steps/events.js";
+import { outputMetadata } from "./marks.js";
+import { Parts, metadataOf } from "./parts.js";
 
 /**
- * agentEvents translates a UI message stream. ai-sdk.d.ts describes it.
- * @param {any} stream
+ * agentEvents translates a UI message stream, or the result of `streamText`. ai-sdk.d.ts describes it.
+ * @param {any} source
  * @param {string} runId
  * @returns {AsyncGenerator<any, void, void>}
  */
-export async function* agentEvents(stream, runId) {
+export async function* agentEvents(source, runId) {
   if (typeof runId !== "string" || runId === "") throw new TypeError("agentEvents: give the id of the run. The message ids begin with it");
+  const isResult = typeof source?.toUIMessageStream === "function";
+  const stream = isResult ? source.toUIMessageStream({ sendSources: true }) : source;
   const translation = new Translation(runId);
-  const chunks = { [Symbol.asyncIterator]: () => /** @type {AsyncIterator<any>} */ (iterate(stream)) };
-  for await (const chunk of chunks) {
+  for await (const chunk of { [Symbol.asyncIterator]: () => /** @type {AsyncIterator<any>} */ (iterate(stream)) }) {
     yield* translation.of(chunk);
     if (translation.ended) return;
   }
-  yield* translation.end();
+  yield* translation.end(isResult ? await source.steps : undefined);
 }
 
-/** The structure of the stream, which says nothing that the events do not say. */
-const structure = new Set(["start", "start-step", "finish-step", "finish"]);
-
-/** Translation remembers what is open, because a run cannot end before its messages and calls. */
+/** Translation turns the chunks of one stream into the events of one run. */
 class Translation {
-  #runId;
-  #messages = 0;
-  /** @type {Map<string, { kind: "TEXT" | "REASONING", messageId: string }>} */
-  #parts = new Map();
-  /** Calls without all of their input, and whether some of it was sent. @type {Map<string, { sent: boolean, json: boolean }>} */
-  #calls = new Map();
-  /** @type {Set<string>} */
-  #answered = new Set();
-  /** @type {Map<string, string>} */
+  #parts;
+  /** @type {Map<string, object>} */
   #approvals = new Map();
+  /** @type {string | undefined} */
+  #finishReason;
+  /** The metadata of the SDK's message. @type {any} */
+  #metadata;
   ended = false;
 
   /** @param {string} runId */
   constructor(runId) {
-    this.#runId = runId;
+    this.#parts = new Parts(runId);
   }
 
   /**
@@ -45,138 +44,117 @@ class Translation {
    * @returns {Generator<any, void, void>}
    */
   *of(chunk) {
-    const { type, toolCallId } = chunk;
-    switch (type) {
+    const parts = this.#parts;
+    switch (chunk.type) {
       case "text-start":
       case "reasoning-start":
-        return yield this.#open(chunk);
+        return yield* parts.startText(chunk);
       case "text-delta":
       case "reasoning-delta":
-        if (!this.#parts.has(keyOf(chunk))) yield this.#open(chunk);
-        return yield this.#message(keyOf(chunk), "CONTENT", { delta: chunk.delta });
+        return yield* parts.addText(chunk);
       case "text-end":
       case "reasoning-end":
-        return yield* this.#close(keyOf(chunk));
+        return yield* parts.endText(chunk);
       case "tool-input-start":
-        return yield this.#call(chunk, chunk.inputEncoding !== "text");
+        return yield* parts.startCall(chunk);
       case "tool-input-delta":
-        return yield* this.#input(toolCallId, chunk.inputTextDelta);
+        return yield* parts.addInput(chunk);
       case "tool-input-available":
-        return yield* this.#whole(chunk);
+        return yield* parts.endCall(chunk);
       case "tool-input-error":
-        yield* this.#whole(chunk);
-        return yield* this.#result(toolCallId, chunk.errorText);
+        yield* parts.endCall(chunk);
+        return yield* this.#result({ toolCallId: chunk.toolCallId }, chunk.errorText, { failed: true });
       case "tool-output-available":
-        if (!chunk.preliminary) yield* this.#result(toolCallId, chunk.output);
+        if (!chunk.preliminary) yield* this.#result(chunk, chunk.output, outputMetadata(chunk.output));
         return;
       case "tool-output-error":
-        return yield* this.#result(toolCallId, chunk.errorText);
+        return yield* this.#result(chunk, chunk.errorText, { failed: true });
       case "tool-output-denied":
-        return yield* this.#result(toolCallId, { status: "denied" });
+        return yield* this.#result(chunk, { status: "denied" }, { denied: true });
       case "tool-approval-request":
-        if (!chunk.isAutomatic) this.#approvals.set(chunk.approvalId, toolCallId);
+        if (!chunk.isAutomatic) this.#approvals.set(chunk.approvalId, interruptOf(chunk));
         return;
       case "tool-approval-response":
-        this.#approvals.delete(chunk.approvalId);
-        return;
+        return void this.#approvals.delete(chunk.approvalId);
+      case "start-step":
+        return parts.startStep();
+      case "finish-step":
+        return yield* parts.finishStep();
       case "reset-step":
-        return yield* this.#closeAll();
+        return yield* parts.resetStep();
+      case "start":
+        return this.#note(chunk);
+      case "finish":
+        this.#finishReason = chunk.finishReason ?? this.#finishReason;
+        return this.#note(chunk);
       case "abort":
-        yield* this.#closeAll();
-        yield { type: "RUN_FINISHED", outcome: { type: "cancelled" } };
         this.ended = true;
-        return;
+        yield* parts.endAll();
+        return yield { type: "RUN_FINISHED", outcome: { type: "cancelled" } };
       case "error":
-        yield { type: "RUN_ERROR", message: chunk.errorText };
         this.ended = true;
-        return;
+        return yield { type: "RUN_ERROR", message: chunk.errorText };
     }
-    if (structure.has(type) || chunk.transient) return;
-    const { type: name, data, ...rest } = chunk;
-    yield { type: "CUSTOM", name, value: name.startsWith("data-") ? (data ?? null) : rest };
-  }
-
-  /** end ends the run. If the user must approve a call, the run waits for the answer. */
-  *end() {
-    const interrupts = [...this.#approvals].map(([id, toolCallId]) => ({ id, reason: "tool_approval", toolCallId }));
-    yield { type: "RUN_FINISHED", ...(interrupts.length > 0 && { outcome: { type: "interrupt", interrupts } }) };
-  }
-
-  /** @param {any} chunk */
-  #open(chunk) {
-    const kind = chunk.type.startsWith("text") ? "TEXT" : "REASONING";
-    this.#parts.set(keyOf(chunk), { kind, messageId: `${this.#runId}:${++this.#messages}` });
-    return this.#message(keyOf(chunk), "START", { role: kind === "TEXT" ? "assistant" : "reasoning" });
+    this.#note(chunk);
+    if (!chunk.transient) yield parts.custom(chunk);
   }
 
   /**
-   * @param {string} key
-   * @param {"START" | "CONTENT" | "END"} step
-   * @param {Record<string, unknown>} [members]
+   * end ends the run. If the user must approve a call, the run waits for the answer.
+   * @param {any[]} [steps] of the result of `streamText`. A UI message stream has the usage only as metadata of its message
+   * @returns {Generator<any, void, void>}
    */
-  #message(key, step, members) {
-    const { kind, messageId } = /** @type {NonNullable<ReturnType<typeof this.#parts.get>>} */ (this.#parts.get(key));
-    return { type: `${kind}_MESSAGE_${step}`, messageId, ...members };
+  *end(steps) {
+    yield* this.#parts.endAll();
+    const finishReason = this.#finishReason;
+    if (finishReason === "error") return yield { type: "RUN_ERROR", message: "The model ended its answer with an error.", code: "model_error", metadata: { finishReason } };
+    const interrupts = [...this.#approvals.values()].filter((/** @type {any} */ { toolCallId }) => !this.#parts.isWithdrawn(toolCallId));
+    const counted = steps ?? [{ usage: this.#metadata?.totalUsage ?? this.#metadata?.usage }];
+    const usage = sums(counted.filter(({ usage }) => typeof usage?.totalTokens === "number").map(usageOf));
+    yield {
+      type: "RUN_FINISHED",
+      ...(interrupts.length > 0 && { outcome: { type: "interrupt", interrupts } }),
+      ...(usage.length > 0 && { usage }),
+      ...metadataOf({ metadata: this.#metadata }, finishReason ? { finishReason } : undefined),
+    };
   }
 
-  /** @param {string} key */
-  *#close(key) {
-    if (!this.#parts.has(key)) return;
-    yield this.#message(key, "END");
-    this.#parts.delete(key);
-  }
-
-  *#closeAll() {
-    for (const key of [...this.#parts.keys()]) yield* this.#close(key);
-    for (const toolCallId of this.#calls.keys()) yield { type: "TOOL_CALL_END", toolCallId };
-    this.#calls.clear();
+  /** @param {{ messageMetadata?: any }} chunk */
+  #note({ messageMetadata }) {
+    if (messageMetadata !== undefined && messageMetadata !== null) this.#metadata = merged(this.#metadata, messageMetadata);
   }
 
   /**
    * @param {any} chunk
-   * @param {boolean} json whether the pieces of the input add up to JSON
-   */
-  #call({ toolCallId, toolName }, json) {
-    this.#calls.set(toolCallId, { sent: false, json });
-    this.#answered.delete(toolCallId);
-    return { type: "TOOL_CALL_START", toolCallId, toolCallName: toolName };
-  }
-
-  /**
-   * @param {string} toolCallId
-   * @param {string} delta
-   */
-  *#input(toolCallId, delta) {
-    const call = this.#calls.get(toolCallId);
-    if (!call?.json || delta === "") return;
-    call.sent = true;
-    yield { type: "TOOL_CALL_ARGS", toolCallId, delta };
-  }
-
-  /**
-   * whole ends the input of a call. Not every provider sends the input in pieces.
-   * @param {any} chunk
-   */
-  *#whole(chunk) {
-    const { toolCallId, input } = chunk;
-    if (!this.#calls.has(toolCallId)) yield this.#call(chunk, true);
-    if (!this.#calls.get(toolCallId)?.sent) yield { type: "TOOL_CALL_ARGS", toolCallId, delta: JSON.stringify(input ?? {}) };
-    this.#calls.delete(toolCallId);
-    yield { type: "TOOL_CALL_END", toolCallId };
-  }
-
-  /**
-   * A call has one result. The SDK may report an error twice.
-   * @param {string} toolCallId
    * @param {unknown} output
+   * @param {Record<string, unknown>} [outcome]
    */
-  *#result(toolCallId, output) {
-    if (this.#answered.has(toolCallId)) return;
-    this.#answered.add(toolCallId);
-    const content = typeof output === "string" ? output : JSON.stringify(output ?? null);
-    yield { type: "TOOL_CALL_RESULT", messageId: `${toolCallId}:result`, toolCallId, role: "tool", content };
+  *#result({ toolCallId, providerMetadata }, output, outcome) {
+    if (!this.#parts.answer(toolCallId)) return; // the SDK may report an error twice
+    const { metadata: _, ...event } = resultEvent(toolCallId, output);
+    yield { ...event, messageId: `${toolCallId}:result`, ...metadataOf({ providerMetadata }, outcome) };
   }
 }
 
-/** @param {{ type: string, id: string }} chunk */
-const keyOf = ({ type, id }) => `${type.split("-")[0]} ${id}`;
+/** @param {any} request */
+function interruptOf({ approvalId: id, toolCallId, reason: message, signature, inputSchemaInput }) {
+  return { id, reason: "tool_approval", toolCallId, ...(message && { message }), ...metadataOf({ signature, inputSchemaInput }) };
+}
+
+/** @param {any} step */
+const usageOf = ({ model, usage }) => ({
+  provider: model?.provider, model: model?.modelId, inputTokens: usage.inputTokens, outputTokens: usage.outputTokens, totalTokens: usage.totalTokens,
+  reasoningTokens: usage.outputTokenDetails?.reasoningTokens, cachedInputTokens: usage.inputTokenDetails?.cacheReadTokens,
+});
+
+/**
+ * merged merges objects at all depths, as the SDK does with the metadata of a message.
+ * @param {any} before
+ * @param {any} change
+ * @returns {any}
+ */
+function merged(before, change) {
+  if (change === undefined) return before;
+  if (before?.constructor !== Object || change?.constructor !== Object) return change;
+  return { ...before, ...Object.fromEntries(Object.entries(change).map(([name, value]) => [name, merged(before[name], value)])) };
+}
