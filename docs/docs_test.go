@@ -1,6 +1,7 @@
 package docs
 
 import (
+	"errors"
 	"fmt"
 	"go/ast"
 	"go/parser"
@@ -368,7 +369,9 @@ func TestFlags(t *testing.T) {
 	t.Parallel()
 	text := page(t, "reference/cli.md") + page(t, "reference/configuration.md")
 	files, err := filepath.Glob(filepath.Join(root, "cmd", "runlog", "*.go"))
-	if err != nil {
+	parts, partsErr := filepath.Glob(filepath.Join(root, "cmd", "runlog", "internal", "*", "*.go"))
+	files = append(files, parts...)
+	if err := errors.Join(err, partsErr); err != nil {
 		t.Fatal(err)
 	}
 	found := 0

@@ -64,8 +64,8 @@ func (l *lockedLog) take() string {
 	return l.text.String()
 }
 
-// TestA1Reload: a node uses changed files within 10 s. If they are not valid, it keeps the old ones and logs one error.
-func TestA1Reload(t *testing.T) {
+// TestReload: a node uses changed files within 10 s. If they are not valid, it keeps the old ones and logs one error.
+func TestReload(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	synctest.Test(t, func(t *testing.T) { // its clock needs no time
@@ -116,8 +116,8 @@ func TestA1Reload(t *testing.T) {
 	})
 }
 
-// TestA2Files: a folder with a missing or wrong file, or of another node, is an error that names the cause.
-func TestA2Files(t *testing.T) {
+// TestWrongFiles: a folder with a missing or wrong file, or of another node, is an error that names the cause.
+func TestWrongFiles(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	create(t, dir, time.Now())

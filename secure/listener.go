@@ -31,8 +31,8 @@ func greet(l net.Listener, conf *tls.Config, plain bool, handshakes int, timeout
 const (
 	// greetingTimeout is the same as that of gateway.NewServer for a request's header.
 	greetingTimeout = 5 * time.Second
-	// tellEvery limits how often the log says that handshakes were ended.
-	tellEvery = 10 * time.Second
+	// logEvery limits how often the log says that handshakes were ended.
+	logEvery = 10 * time.Second
 )
 
 // greeter accepts connections and makes the TLS handshake with them. The first byte of a connection says whether it uses TLS.
@@ -42,7 +42,7 @@ type greeter struct {
 	plain    bool // accept connections without TLS, too
 	timeout  time.Duration
 	logger   *slog.Logger
-	told     time.Time // when the log last said that handshakes were ended; only run uses it
+	logged   time.Time // when the log last said that handshakes were ended; only run uses it
 	accepted chan accepted
 	waiting  chan struct{} // has an element for each connection that was not accepted here
 
@@ -112,8 +112,8 @@ func (g *greeter) closeOldest() {
 		oldest.Value.(net.Conn).Close()
 	}
 	g.mu.Unlock()
-	if oldest != nil && time.Since(g.told) > tellEvery {
-		g.told = time.Now()
+	if oldest != nil && time.Since(g.logged) > logEvery {
+		g.logged = time.Now()
 		g.logger.Warn("too many clients have not finished their TLS handshake: the oldest are disconnected", "handshakes", cap(g.waiting))
 	}
 }

@@ -14,8 +14,8 @@ import (
 	"github.com/runlog/runlog/secure"
 )
 
-// TestA15OnePort: during a transition, the HTTP port serves TLS and plain requests. Without it, only TLS.
-func TestA15OnePort(t *testing.T) {
+// TestOnePortInTransition: during a transition, the HTTP port serves TLS and plain requests. Without it, only TLS.
+func TestOnePortInTransition(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	create(t, dir, time.Now())

@@ -16,7 +16,7 @@ import (
 	"github.com/runlog/runlog/event"
 )
 
-// TestHandleSurvivesRestarts, R1_1, R1_2, R1_4: a handle keeps working after a restart of any node or of all
+// TestHandleSurvivesRestarts: a handle keeps working after a restart of any node or of all
 // nodes. Calls during a restart return their result or a named error. All written events can be read on every
 // node, once and in order.
 func TestHandleSurvivesRestarts(t *testing.T) {

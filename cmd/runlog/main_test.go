@@ -115,6 +115,9 @@ func TestExitCodes(t *testing.T) {
 		"cluster status --server http://127.0.0.1:1":                  {1, "no server accepted the request"},
 	} {
 		t.Run(args, func(t *testing.T) {
+			if testing.Short() && strings.HasPrefix(args, "cluster status") {
+				t.Skip("retries for some seconds")
+			}
 			t.Parallel()
 			code, out, err := runlog(strings.Fields(args)...)
 			if code != want.code || !strings.Contains(err, want.err) {

@@ -14,8 +14,8 @@ import (
 const (
 	// retryEvery paces the attempts to find a place for a new connection.
 	retryEvery = 20 * time.Millisecond
-	// tellEvery bounds how often the log tells the same.
-	tellEvery = 10 * time.Second
+	// logEvery bounds how often the log tells the same.
+	logEvery = 10 * time.Second
 )
 
 // Guard returns a listener for s that gives it at most share.Clients connections at a time. It sets s.ConnState.
@@ -23,7 +23,7 @@ const (
 // When all of them are taken, a new client gets the place of the connection that has been idle for the longest time. While
 // none is idle, new clients wait, and the log says why. The same happens when the process has no descriptor left.
 func Guard(l net.Listener, s *http.Server, share Share, logger *slog.Logger) net.Listener {
-	g := &guard{Listener: l, share: share, places: make(chan struct{}, share.Clients), told: map[string]time.Time{}, closed: make(chan struct{}), logger: logger}
+	g := &guard{Listener: l, share: share, places: make(chan struct{}, share.Clients), logged: map[string]time.Time{}, closed: make(chan struct{}), logger: logger}
 	s.ConnState = g.note
 	return g
 }
@@ -34,7 +34,7 @@ type guard struct {
 	places chan struct{} // holds an element for each connection
 	conns  sync.Map      // net.Conn to *atomic.Int64: since when it is idle, in Unix nanoseconds; 0: it is not
 	logger *slog.Logger
-	told   map[string]time.Time // when the log last said what; only Accept uses it
+	logged map[string]time.Time // when the log last said what; only Accept uses it
 
 	once   sync.Once
 	closed chan struct{}
@@ -64,7 +64,7 @@ func (g *guard) Accept() (net.Conn, error) {
 		c, err := g.Listener.Accept()
 		switch {
 		case errors.Is(err, syscall.EMFILE), errors.Is(err, syscall.ENFILE):
-			g.tell("no file descriptor is left: new clients wait. Raise the limit of open files", "error", err)
+			g.warn("no file descriptor is left: new clients wait. Raise the limit of open files", "error", err)
 			g.closeIdle()
 			if err := g.pause(); err != nil {
 				return nil, err
@@ -87,7 +87,7 @@ func (g *guard) place(c net.Conn) error {
 		default:
 		}
 		if !g.closeIdle() {
-			g.tell("clients hold all connections that they may have: new clients wait. Raise the limit of open files")
+			g.warn("clients hold all connections that they may have: new clients wait. Raise the limit of open files")
 		}
 		if err := g.pause(); err != nil {
 			return errors.Join(err, c.Close())
@@ -122,11 +122,11 @@ func (g *guard) closeIdle() bool {
 	return true
 }
 
-func (g *guard) tell(what string, attrs ...any) {
-	if at, ok := g.told[what]; ok && time.Since(at) < tellEvery {
+func (g *guard) warn(what string, attrs ...any) {
+	if at, ok := g.logged[what]; ok && time.Since(at) < logEvery {
 		return
 	}
-	g.told[what] = time.Now()
+	g.logged[what] = time.Now()
 	g.logger.Warn(what, append(attrs, "limit", g.share.Limit, "connections", len(g.places), "forClients", g.share.Clients)...)
 }
 

@@ -128,8 +128,8 @@ func (v *visitor) must(credential, request, body, member string, headers ...stri
 	return fmt.Sprint(o[member])
 }
 
-// TestA4Checks sends the requests of the contract's table to the leader and to a follower of a secure cluster.
-func TestA4Checks(t *testing.T) {
+// TestEachRouteChecksGrants sends the requests of the contract's table to the leader and to a follower of a secure cluster.
+func TestEachRouteChecksGrants(t *testing.T) {
 	t.Parallel()
 	g, p := newSecureGroup(t, 3)
 	cluster, err := g.cl.Cluster(t.Context())

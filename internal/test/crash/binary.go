@@ -8,9 +8,12 @@ import (
 	"github.com/runlog/runlog/internal/test/localnode"
 )
 
-// build returns the path of the binary. The test fails if it cannot be built.
+// build returns the path of the binary. The test fails if it cannot be built. With -short, it is skipped.
 func build(t testing.TB) string {
 	t.Helper()
+	if testing.Short() {
+		t.Skip("starts processes")
+	}
 	path, err := localnode.Binary()
 	if err != nil {
 		t.Fatal(err)

@@ -47,7 +47,7 @@ var rotten = []struct{ kind, pattern string }{
 const (
 	harmless = "nothing wrong" // all data was correct
 	repaired = "repaired itself"
-	told     = "said what to do"
+	advised  = "said what to do"
 )
 
 // TestRottenBits damages one file of one node at a time, while the node is down or running. It then reads
@@ -74,7 +74,7 @@ func TestRottenBits(t *testing.T) {
 	}
 	for _, kind := range slices.Sorted(maps.Keys(outcomes)) {
 		o := outcomes[kind]
-		t.Logf("| %s | %d | %d | %d |", kind, o[harmless], o[repaired], o[told])
+		t.Logf("| %s | %d | %d | %d |", kind, o[harmless], o[repaired], o[advised])
 	}
 }
 
@@ -196,7 +196,7 @@ func (f *flipper) draw(k int) (kind, outcome string) {
 	}
 	f.t.Logf("%d: %s, live %v: %s %s: %s after %.1f s%s", k, s.ID, live, strings.TrimPrefix(path, s.Dir), fault, outcome,
 		time.Since(began).Seconds(), reason(s.logSince(f.t, logged)))
-	if outcome == told {
+	if outcome == advised {
 		f.replace(s)
 	}
 	// Otherwise the next repair would have to wait. This happens only in this test, which damages one node
@@ -269,7 +269,7 @@ func (f *flipper) see(s *Supervised, logged int, before string, live bool) strin
 		case f.t.Failed():
 			f.t.Fatalf("%s gave a wrong answer; its log ends:\n%s", s.ID, s.Log())
 		case strings.Contains(string(s.logSince(f.t, logged)), "runlog cluster remove"):
-			return told
+			return advised
 		case err == nil && f.repairs(s) != before:
 			return repaired
 		case err == nil && (!live || whole == 3):

@@ -64,7 +64,7 @@ func host(spec string) {
 	}
 }
 
-// TestHostKilled kills hosts with SIGKILL in the middle of a run (R2_1, R2_3, R2_6). The cluster ends each run
+// TestHostKilled kills hosts with SIGKILL in the middle of a run. The cluster ends each run
 // once, with its tool call interrupted. A reader sees this without reconnecting.
 func TestHostKilled(t *testing.T) {
 	g := newGroup(t, 3)

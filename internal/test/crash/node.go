@@ -22,6 +22,7 @@ type Node struct {
 // NewNode prepares a node below dir with free addresses. The node is killed when the test ends.
 func NewNode(t testing.TB, dir, id string) *Node {
 	t.Helper()
+	build(t)
 	n, err := localnode.New(dir, id)
 	if err != nil {
 		t.Fatal(err)

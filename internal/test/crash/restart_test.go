@@ -18,10 +18,9 @@ import (
 // settles is the longest time for a call to return its result or a named error, whichever nodes are down.
 const settles = 5 * time.Second
 
-// TestR1 has several phases, each reported by its name (go test -v). One handle survives the restart of a node,
-// of the leader and of all nodes. A phase that fails prevents the later ones, and every wait has a limit
-// (R1_9).
-func TestR1(t *testing.T) {
+// TestRestarts has several phases, each reported by its name (go test -v). One handle survives the restart of a node,
+// of the leader and of all nodes. A phase that fails prevents the later ones, and every wait has a limit.
+func TestRestarts(t *testing.T) {
 	g := newGroup(t, 3)
 	http.DefaultClient.CloseIdleConnections()
 	before := runtime.NumGoroutine()
@@ -39,14 +38,14 @@ func TestR1(t *testing.T) {
 		name string
 		run  func(*testing.T)
 	}{
-		{"R1_1 the handle works", s.write},
-		{"R1_2 a node is restarted", func(t *testing.T) { s.restart(t, (s.leader(t)+1)%3) }},
-		{"R1_2 the leader is restarted", func(t *testing.T) { s.restart(t, s.leader(t)) }},
-		{"R1_2 R1_5 R1_6 all nodes are restarted", s.restartAll},
-		{"R1_3 nothing succeeds on a dead binding", s.superseded},
-		{"R1_4 everything is there, in pages", s.readBack},
-		{"R1_7 a fresh run begins with the transcript", s.rehydrate},
-		{"R1_5 nothing is left behind", func(t *testing.T) { s.leftOver(t, before) }},
+		{"the handle works", s.write},
+		{"a node is restarted", func(t *testing.T) { s.restart(t, (s.leader(t)+1)%3) }},
+		{"the leader is restarted", func(t *testing.T) { s.restart(t, s.leader(t)) }},
+		{"all nodes are restarted", s.restartAll},
+		{"nothing succeeds on a dead binding", s.superseded},
+		{"everything is there, in pages", s.readBack},
+		{"a fresh run begins with the transcript", s.rehydrate},
+		{"nothing is left behind", func(t *testing.T) { s.leftOver(t, before) }},
 	} {
 		if !t.Run(phase.name, phase.run) {
 			t.Fatalf("stopped after the phase %q", phase.name)

@@ -47,9 +47,9 @@ func newPKI(t *testing.T, dir string, nodes ...*Node) *pki {
 // flags returns the flags of a secure node.
 func (p *pki) flags(n *Node) []string { return []string{"--secure", filepath.Join(p.dir, n.ID)} }
 
-// TestA15Rolling makes a cluster secure and open again, with a restart of one node after the other in each step. Clients
+// TestRollingTransition makes a cluster secure and open again, with a restart of one node after the other in each step. Clients
 // write all the time, and the client reports no failure.
-func TestA15Rolling(t *testing.T) {
+func TestRollingTransition(t *testing.T) {
 	t.Parallel()
 	g := newGroup(t, 3)
 	p := newPKI(t, g.dir, g.nodes...)
@@ -108,8 +108,8 @@ func TestA15Rolling(t *testing.T) {
 	}
 }
 
-// TestA14Join adds a node to a secure cluster. Its certificate is enough.
-func TestA14Join(t *testing.T) {
+// TestJoinWithCertificate adds a node to a secure cluster. Its certificate is enough.
+func TestJoinWithCertificate(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	first, second := NewNode(t, dir, "n1"), NewNode(t, dir, "n2")

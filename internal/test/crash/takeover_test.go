@@ -35,7 +35,7 @@ type history struct {
 // TestTakeoverUnseen: host processes are killed, paused or lose their lease at any event, while nodes are
 // killed and paused. Another process finishes each run: it continues from the tail or replays the stream. The
 // projections are those of an uninterrupted run. One reader sees every event once. Hosts that continue after a
-// pause are fenced (R3_1, R3_3, R3_4, R3_5, R3_7).
+// pause are fenced.
 func TestTakeoverUnseen(t *testing.T) {
 	g := newGroup(t, 3)
 	self, err := os.Executable()

@@ -181,7 +181,7 @@ func (w *writer) append() error {
 	r := w.runs[w.next%len(w.runs)]
 	w.next++
 	if err := w.conn.Do(r.request); err != nil {
-		return err // the run's next turn sends the same request again
+		return err // the same request is sent again when this run is next
 	}
 	if r.seq++; r.format != nil {
 		r.request = r.format(r.seq)

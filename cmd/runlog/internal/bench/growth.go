@@ -175,7 +175,7 @@ func (g *growth) measure(ctx context.Context, n int, d time.Duration) (growthPoi
 	switch g.of {
 	case "runs":
 		err = g.create(ctx, n, func(i int) []byte { return g.start(g.run(i)) })
-		run = func(writer, turn int) string { return g.run((writer + turn*writers) % n) }
+		run = func(writer, sent int) string { return g.run((writer + sent*writers) % n) }
 	case "length":
 		err = g.lengthen(ctx, n)
 		run = func(int, int) string { return g.prefix + "-long" }
@@ -202,10 +202,10 @@ func (g *growth) measure(ctx context.Context, n int, d time.Duration) (growthPoi
 				return growthPoint{}, err
 			}
 		}
-		turn := 0
+		sent := 0
 		ops[i] = func() error {
-			request := load.Request("POST", g.leader, eventsPath(run(i, turn)), jsonHeader, body)
-			turn++
+			request := load.Request("POST", g.leader, eventsPath(run(i, sent)), jsonHeader, body)
+			sent++
 			return conn.Do(varied(request))
 		}
 	}

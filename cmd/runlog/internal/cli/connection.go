@@ -78,11 +78,11 @@ func Distrust(err error) string {
 
 // WebPage returns the address of a node's web page, or of the page about one run.
 func WebPage(server string, run ...event.RunID) string {
-	page := strings.TrimSuffix(server, "/") + "/ui"
+	link := strings.TrimSuffix(server, "/") + "/ui"
 	for _, id := range run {
-		page += "/runs/" + url.PathEscape(string(id))
+		link += "/runs/" + url.PathEscape(string(id))
 	}
-	return page
+	return link
 }
 
 // DevServers are the nodes of runlog dev with its default ports.

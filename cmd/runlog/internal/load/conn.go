@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"net/http"
 	"strconv"
 	"time"
 )
@@ -163,4 +164,29 @@ func (c *Conn) header() (length int, err error) {
 // Request formats a request. header contains whole lines that end with CRLF.
 func Request(method, host, path, header string, body []byte) []byte {
 	return append(fmt.Appendf(nil, "%s %s HTTP/1.1\r\nHost: %s\r\n%s%sContent-Length: %d\r\n\r\n", method, path, host, secure.header, header, len(body)), body...)
+}
+
+// Get reads a path of the server at host:port, with the same TLS and credential as the measured requests.
+func Get(ctx context.Context, addr, path string) ([]byte, error) {
+	conn, err := dial(ctx, addr)
+	if err != nil {
+		return nil, err
+	}
+	defer conn.Close()
+	if err := conn.SetDeadline(time.Now().Add(ioTimeout)); err != nil {
+		return nil, err
+	}
+	if _, err := conn.Write(Request(http.MethodGet, addr, path, "", nil)); err != nil {
+		return nil, err
+	}
+	resp, err := http.ReadResponse(bufio.NewReader(conn), nil)
+	if err != nil {
+		return nil, err
+	}
+	defer resp.Body.Close()
+	body, err := io.ReadAll(resp.Body)
+	if err == nil && resp.StatusCode != http.StatusOK {
+		return nil, &StatusError{resp.StatusCode, string(body[:min(len(body), 512)])}
+	}
+	return body, err
 }

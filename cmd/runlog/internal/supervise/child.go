@@ -32,7 +32,7 @@ type child struct {
 	mu       sync.Mutex
 	cmd      *exec.Cmd     // nil while no process runs
 	gone     chan struct{} // closed when the current process has ended
-	held     bool          // killed by the caller; not restarted until release
+	paused   bool          // killed by the caller; not restarted until release
 	stopping bool
 	deaths   int // number of unexpected ends since the child was last ready
 	wake     chan struct{}
@@ -64,7 +64,7 @@ func (c *child) run(ctx context.Context) {
 		if cmd != nil {
 			err = cmd.Wait()
 		}
-		held, stopping := c.ended(cmd != nil)
+		paused, stopping := c.ended(cmd != nil)
 		if time.Since(began) > steady {
 			delay = firstDelay
 		}
@@ -74,7 +74,7 @@ func (c *child) run(ctx context.Context) {
 				c.lastErr = err
 			}
 			return
-		case held:
+		case paused:
 			c.idle(ctx, -1)
 			delay = firstDelay
 		default:
@@ -114,7 +114,7 @@ func isForOneNode(variable string) bool {
 func (c *child) start() (*exec.Cmd, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.held || c.stopping {
+	if c.paused || c.stopping {
 		return nil, nil
 	}
 	cmd := exec.Command(c.cfg.Program, c.cfg.Args(c.node)...)
@@ -134,10 +134,10 @@ func (c *child) start() (*exec.Cmd, error) {
 
 // ended records that the process has ended and returns the reason. It closes gone at the end, so that a Restart
 // after a Kill finds the state of a killed child.
-func (c *child) ended(ran bool) (held, stopping bool) {
+func (c *child) ended(ran bool) (paused, stopping bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if !c.held && !c.stopping {
+	if !c.paused && !c.stopping {
 		c.deaths++
 	}
 	c.cmd = nil
@@ -145,7 +145,7 @@ func (c *child) ended(ran bool) (held, stopping bool) {
 	if ran {
 		close(c.gone)
 	}
-	return c.held, c.stopping
+	return c.paused, c.stopping
 }
 
 // idle waits for d, for release, or for ctx. A negative d means no time limit.
@@ -176,7 +176,7 @@ func (c *child) stop(sig os.Signal) {
 // kill kills the process and waits until it has ended.
 func (c *child) kill(ctx context.Context) error {
 	c.mu.Lock()
-	c.held = true
+	c.paused = true
 	select {
 	case <-c.wake: // removes an earlier release that run has not seen yet
 	default:
@@ -201,7 +201,7 @@ func (c *child) kill(ctx context.Context) error {
 func (c *child) release() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.held = false
+	c.paused = false
 	select {
 	case c.wake <- struct{}{}:
 	default:
