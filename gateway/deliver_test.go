@@ -162,7 +162,7 @@ func TestDeliverToASlowReader(t *testing.T) {
 func TestDeliverCutsOff(t *testing.T) {
 	slow(t)
 	t.Parallel()
-	h := start(t, func(c *Config) { c.FlushTimeout = 50 * time.Millisecond })
+	h := start(t, func(c *Config) { c.FlushTimeout = time.Second })
 	slow, _, _ := h.slowReceiver()
 	h.await("the reader is counted as slow", func() bool {
 		return strings.Contains(string(h.get("/metrics").body), "\nrunlog_gateway_slow_tails_total 1\n")

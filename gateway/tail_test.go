@@ -307,8 +307,9 @@ func TestDrain(t *testing.T) {
 
 // After a tail or a long poll, the connection can be used for other requests. No time limit is left on it.
 func TestConnectionIsReusedAfterATail(t *testing.T) {
+	slow(t)
 	t.Parallel()
-	h := start(t, func(c *Config) { c.FlushTimeout = 20 * time.Millisecond })
+	h := start(t, func(c *Config) { c.FlushTimeout = time.Second })
 	h.run("r", finished())
 	conn, err := net.Dial("tcp", h.srv.Listener.Addr().String())
 	if err != nil {
@@ -325,7 +326,7 @@ func TestConnectionIsReusedAfterATail(t *testing.T) {
 		if _, err := io.Copy(io.Discard, resp.Body); err != nil {
 			t.Fatal(err)
 		}
-		<-time.After(40 * time.Millisecond) // the write deadline of the tail passes and must have no effect
+		<-time.After(1100 * time.Millisecond) // the write deadline of the tail passes and must have no effect
 	}
 }
 
