@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { after, before, describe, it } from "node:test";
-import { Output, ToolLoopAgent, generateText, jsonSchema, smoothStream, stepCountIs, streamText, tool } from "ai";
+import { Output, ToolLoopAgent, generateText, jsonSchema, smoothStream, stepCountIs, streamText, tool, toolSearch } from "ai";
 import { runlog } from "@runlog/client";
 import { invoke, toModelMessages, toUIMessages } from "@runlog/client/ai-sdk";
 import { eventsOf, killHosts, recordsOf, startHost } from "../../js/tests/hosts.js";
@@ -107,8 +107,11 @@ describe("failures of the model", () => {
   }
 
   it("a timeout of the SDK fails the run, also if the provider does not listen", async () => {
-    const { status, texts } = await invoked("timeout", { model: inTurn(text("half", () => new Promise(() => {}))), timeout: { chunkMs: 50 } });
-    assert.deepEqual([status, texts], ["failed", []]);
+    const never = () => /** @type {Promise<never>} */ (new Promise(() => {}));
+    for (const settings of [{ model: inTurn(text("half", never)), timeout: { chunkMs: 50 } }, { model: scripted(never), timeout: { totalMs: 500 } }]) {
+      const { status, texts } = await invoked("timeout", settings);
+      assert.deepEqual([status, texts], ["failed", []]);
+    }
   });
 
   it("that the agent has caught stay failures on a new host", async () => {
@@ -161,6 +164,14 @@ describe("tools", () => {
     await invoked("ids", settings);
     const parts = /** @type {any[]} */ (toUIMessages(await log.history("ids")).flatMap(({ parts }) => parts)).filter(({ toolCallId }) => toolCallId);
     assert.deepEqual(parts.map(({ input, output }) => [input.n, output]), [[1, 1], [2, 2], [3, 3], [4, 4]]);
+  });
+
+  it("that toolSearch has found are there on a new host, and the search has one result", async () => {
+    const model = inTurn([call("search", { query: "pay" })], [call("pay")], text("end"));
+    const tools = (/** @type {() => unknown} */ pay) => ({ search: toolSearch(), pay: toolOf(pay, { deferLoading: true }) });
+    await hosted("search", (run, leave) => invoke(run, streamText, { model, stopWhen, tools: tools(leave) }), { runId: "search" });
+    const { results } = await invoked("search", { model, tools: tools(() => "paid") }, { runId: "search" });
+    assert.deepEqual(results.map((/** @type {any} */ { content }) => content), ['{"tools":[{"name":"pay"}]}', "paid"]);
   });
 
   it("can have steps inside, and callbacks can have steps beside them", async () => {
@@ -217,6 +228,15 @@ describe("the next run", () => {
     await hosted("again", (run, leave) => agent(run).then(leave), { runId: "again" });
     await hosted("again", agent, { runId: "again" });
     assert.deepEqual(seen[1], seen[0]);
+  });
+
+  it("and a new host get a generated image of 2 MB, which is stored once", async () => {
+    const data = Buffer.alloc(2_000_000, unique("image"));
+    const model = inTurn([{ type: "file", mediaType: "image/png", data: { type: "data", data } }]);
+    await hosted("image", (run, leave) => invoke(run, streamText, { model }).then(leave), { runId: "image" });
+    const { result } = await invoked("image", { model }, { runId: "image" });
+    assert.ok(data.equals((await result.files)[0].uint8Array));
+    assert.ok(JSON.stringify(await recordsOf(cluster.urls[0], "image")).length < 2000);
   });
 
   it("has a result for each call of a run that was lost or has failed", async () => {
@@ -309,6 +329,7 @@ describe("invoke", () => {
       for (const [message, ...args] of /** @type {any[][]} */ ([
         [/experimental_transform/, run, streamText, { model, experimental_transform: smoothStream() }],
         [/experimental_steering/, run, new ToolLoopAgent({ model }), { experimental_steering: {} }],
+        [/cannot call other tools/, run, streamText, { model, tools: { code: toolOf(() => 1), pay: toolOf(() => 1) }, experimental_toolCallers: { pay: ["code"] } }],
         [/no such tool/, run, streamText, { model, noRepeat: ["pay"] }],
         [/instead of generateText/, run, generateText, { model }],
         [/give streamText or/, run, { model }],

@@ -1,7 +1,7 @@
 // chatTransport with the SDK's own Chat. examples/use-chat has the test with React in a browser.
 import assert from "node:assert/strict";
 import { after, afterEach, before, describe, it } from "node:test";
-import { AbstractChat, jsonSchema, lastAssistantMessageIsCompleteWithApprovalResponses, lastAssistantMessageIsCompleteWithToolCalls, stepCountIs, streamText, tool } from "ai";
+import { AbstractChat, dynamicTool, jsonSchema, lastAssistantMessageIsCompleteWithApprovalResponses, lastAssistantMessageIsCompleteWithToolCalls, readUIMessageStream, stepCountIs, streamText, tool } from "ai";
 import { runlog } from "@runlog/client";
 import { chatTransport, invoke, toUIMessages } from "@runlog/client/ai-sdk";
 import { eventsOf, killHosts, startHost } from "../../js/tests/hosts.js";
@@ -107,6 +107,20 @@ describe("a chat", () => {
     assert.equal(shown(chat), "Hi|hm,plan,output-available,output-error,output-error,answer");
     const [{ runId }] = /** @type {any[]} */ ((await log.thread("same")).runs);
     assert.deepEqual([(await eventsOf(log, runId))[0].input.forwardedProps, plain(model.doStreamCalls[0].prompt)[0].content[0].data.data], [{ tone: "dry" }, "AQL/"]);
+  });
+
+  it("gets the message that the SDK makes without runlog, also for the dynamic tools of MCP", async () => {
+    const answers = [[...text("plan"), call("remote", { n: 1 }), call("local")], text("answer")];
+    const tools = {
+      remote: dynamicTool({ inputSchema, title: "Remote", metadata: { server: "mcp" }, execute: (input) => input }),
+      local: tool({ inputSchema, execute: () => null }),
+    };
+    let own;
+    for await (own of readUIMessageStream({ stream: streamText({ model: inTurn(...answers), tools, prompt: "Hi", stopWhen: stepCountIs(5) }).toUIMessageStream() }));
+    serve("own", { model: inTurn(...answers), tools });
+    const chat = tab("own", { watched: false });
+    await chat.sendMessage({ text: "Hi" });
+    assert.deepEqual([plain(chat.messages[1].parts), toUIMessages(await log.history("own"))[1].parts], [plain(own?.parts), plain(own?.parts)]);
   });
 
   it("loses the half answer of a host that is killed, without a reload", async () => {
@@ -256,6 +270,20 @@ describe("a call that waits for the page", () => {
     assert.deepEqual([paid, await runsOf("approve")], [[{ n: 1 }, { n: 2 }], ["waiting", "waiting", "completed"]]);
   });
 
+  it("does not run again if the model fails after it, and the page tries again", async () => {
+    const { paid, tools } = paying();
+    serve("retry", { model: inTurn([call("pay")], [...text("half"), { type: "error", error: new Error("no credit") }], text("paid")), tools });
+    const chat = tab("retry", { sendAutomaticallyWhen });
+    await chat.sendMessage({ text: "Pay" });
+    await chat.addToolApprovalResponse({ id: lastCall(chat).approval.id, approved: true });
+    await shows(chat, "Pay|output-available", "error");
+    const reloaded = tab("retry");
+    await shows(reloaded, "Pay|output-available");
+    await reloaded.sendMessage();
+    await shows(chat, "Pay|output-available,paid");
+    assert.equal(paid.length, 1);
+  });
+
   it("starts no run if a tab approves after another one", async () => {
     const { paid, tools } = paying();
     serve("late", { model: inTurn([call("pay")], text("paid")), tools });
@@ -304,6 +332,13 @@ describe("a call that waits for the page", () => {
     const chat = tab("limit", { sendAutomaticallyWhen: lastAssistantMessageIsCompleteWithToolCalls });
     await chat.sendMessage({ text: "Look" });
     await shows(chat, "Look|output-available,seen");
+  });
+
+  it("does not continue an answer whose model has said nothing after its tools", async () => {
+    serve("silent", { model: inTurn([call("look")], []), tools: { look: tool({ inputSchema, execute: () => 1 }) } });
+    const chat = tab("silent", { sendAutomaticallyWhen: lastAssistantMessageIsCompleteWithToolCalls });
+    await chat.sendMessage({ text: "Look" });
+    assert.deepEqual([chat.status, await runsOf("silent")], ["ready", ["completed"]]);
   });
 });
 

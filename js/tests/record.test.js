@@ -32,7 +32,7 @@ async function eventsOf(runId, options) {
   return events;
 }
 
-/** An agent that waits until it is told to stop, or for ever if it does not listen. */
+/** An agent that waits until its signal aborts, or for ever if it does not listen. */
 async function* silent(/** @type {AbortSignal | undefined} */ signal) {
   yield { type: "TEXT_MESSAGE_START", messageId: "m" };
   await new Promise((done) => signal?.addEventListener("abort", done));

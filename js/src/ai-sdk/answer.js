@@ -3,13 +3,15 @@ import { marked, outputMetadata } from "./marks.js";
 
 /**
  * @typedef {Object} Recorded the value of the step of a model call
- * @property {any[]} parts what the model has streamed, with joined deltas
+ * @property {any[]} parts what the model has streamed, with joined deltas. A file or a result can be large, so its part has
+ * only the form of the content, and the index of the emitted `event` that has the content
  * @property {Record<string, { parentMessageId: string, metadata: any }>} calls where each call is in the transcript
  */
 
 /** Answer turns the parts of one model call into events, and into the value of its step. */
 export class Answer {
   #attempt;
+  #tools;
   /** @type {any[]} */
   #parts = [];
   /** @type {Map<string, Recorded["calls"][string]>} */
@@ -22,8 +24,12 @@ export class Answer {
   /** The message that the next call belongs to. */
   #parent;
 
-  /** @param {import("../steps/attempt.js").Attempt} attempt */
-  constructor(attempt) {
+  /**
+   * @param {import("../steps/attempt.js").Attempt} attempt
+   * @param {Record<string, any> | undefined} tools
+   */
+  constructor(attempt, tools) {
+    this.#tools = tools;
     this.#attempt = attempt;
     this.#parent = attempt.id;
   }
@@ -45,12 +51,12 @@ export class Answer {
       case "tool-call":
         return this.#keep(this.#call(part));
       case "tool-result":
-        return this.#keep(this.#result({ ...part, toolCallId: this.#callIds.get(part.toolCallId) ?? part.toolCallId }));
+        return this.#result({ ...part, toolCallId: this.#callIds.get(part.toolCallId) ?? part.toolCallId });
       case "source":
       case "custom":
       case "file":
       case "reasoning-file":
-        return this.#keep(this.#activity(withBase64(part)));
+        return this.#activity(part);
       case "tool-input-start":
       case "tool-input-delta":
       case "tool-input-end":
@@ -107,11 +113,13 @@ export class Answer {
 
   /** Some providers give parallel calls the same id, or none. The log and the steps need different ones. @param {any} part */
   #call(part) {
-    const { toolName, input, providerMetadata, providerExecuted, dynamic } = part;
+    const { toolName, input, providerMetadata, providerExecuted } = part;
+    const { type, title, metadata: toolMetadata } = this.#tools?.[toolName] ?? {};
+    const dynamic = part.dynamic || type === "dynamic" || undefined;
     let toolCallId = part.toolCallId || "call";
     for (let n = 2; this.#calls.has(toolCallId); n++) toolCallId = `${part.toolCallId || "call"}-${n}`;
     this.#callIds.set(part.toolCallId, toolCallId);
-    const place = { parentMessageId: this.#parent, metadata: marked(this.#nextMark({ providerMetadata, providerExecuted, dynamic })) };
+    const place = { parentMessageId: this.#parent, metadata: marked(this.#nextMark({ providerMetadata, providerExecuted, dynamic, title, toolMetadata })) };
     this.#calls.set(toolCallId, place);
     this.#attempt.emit(...callEvents({ ...place, toolCallId, toolCallName: toolName, args: input.trim() && input }));
     return { ...part, toolCallId };
@@ -121,7 +129,9 @@ export class Answer {
   #result(part) {
     const { toolCallId, result, isError, preliminary, providerMetadata } = part;
     const metadata = { ...(isError && { failed: true }), ...outputMetadata(result), ...marked({ providerMetadata }) };
-    if (!preliminary) this.#attempt.emit(resultEvent(toolCallId, result, metadata));
+    if (preliminary) return part;
+    this.#keep({ ...part, result: typeof result === "string" ? "text" : "json", event: this.#attempt.emitted });
+    this.#attempt.emit(resultEvent(toolCallId, result, metadata));
     return part;
   }
 
@@ -129,7 +139,8 @@ export class Answer {
   #activity(part) {
     const { sourceType, id, data, ...content } = part;
     if (part.type === "source") Object.assign(content, { type: `source-${sourceType}`, sourceId: id });
-    if (data) content.url = data.url ?? `data:${part.mediaType};base64,${data.data ?? data}`;
+    if (data) content.url = urlOf(part);
+    this.#keep(data ? { ...part, data: data.type, event: this.#attempt.emitted } : part);
     const messageId = `${this.#attempt.id}-${this.#index}`;
     this.#attempt.emit({ type: "ACTIVITY_SNAPSHOT", messageId, activityType: content.type, content, metadata: marked(this.#nextMark()) });
     return part;
@@ -137,25 +148,33 @@ export class Answer {
 }
 
 /**
- * withBase64 returns a part whose bytes can pass through JSON. Models before version 4 have the bytes directly in `data`.
- * @param {any} part
- * @returns {any}
+ * urlOf returns the data of a file as a URL. Models before version 4 have the bytes directly in `data`.
+ * @param {any} file
  */
-function withBase64(part) {
-  const { data } = part;
-  if (data?.data instanceof Uint8Array) return { ...part, data: withBase64(data) };
-  if (!(data instanceof Uint8Array)) return part;
+function urlOf({ mediaType, data }) {
+  if (data.url) return String(data.url);
+  const bytes = data.data ?? data;
+  if (typeof bytes === "string") return `data:${mediaType};base64,${bytes}`;
   let text = "";
-  for (let at = 0; at < data.length; at += 8192) text += String.fromCharCode(...data.subarray(at, at + 8192));
-  return { ...part, data: btoa(text) };
+  for (let at = 0; at < bytes.length; at += 8192) text += String.fromCharCode(...bytes.subarray(at, at + 8192));
+  return `data:${mediaType};base64,${btoa(text)}`;
 }
 
 /**
- * revived returns a part of a record as the model has sent it.
- * @param {any} part
+ * recall returns a record with its parts as the model has sent them.
+ * @param {Recorded} recorded
+ * @param {any[]} events what the step has emitted
+ * @returns {Recorded}
  */
-export function revived(part) {
-  if (part.timestamp) return { ...part, timestamp: new Date(part.timestamp) };
-  if (part.data?.url) return { ...part, data: { ...part.data, url: new URL(part.data.url) } };
-  return part;
+export function recall(recorded, events) {
+  const parts = recorded.parts?.map(({ event: index, ...part }) => {
+    if (part.timestamp) return { ...part, timestamp: new Date(part.timestamp) };
+    if (index === undefined) return part;
+    const { content } = events[index];
+    if (part.type === "tool-result") return { ...part, result: part.result === "text" ? content : JSON.parse(content) };
+    if (part.data === "url") return { ...part, data: { type: "url", url: new URL(content.url) } };
+    const base64 = content.url.slice(content.url.lastIndexOf(",") + 1);
+    return { ...part, data: part.data === "data" ? { type: "data", data: base64 } : base64 };
+  });
+  return { ...recorded, parts };
 }

@@ -18,9 +18,9 @@ export function* earlierChunks(parts) {
 }
 
 /** @param {any} part */
-function* earlierCall({ type, toolName, toolCallId, input, providerExecuted, callProviderMetadata, resultProviderMetadata, approval, state, output, errorText }) {
-  const dynamic = type === "dynamic-tool" || undefined;
-  yield { type: "tool-input-available", toolCallId, toolName: toolName ?? type.slice("tool-".length), input, dynamic, providerExecuted, providerMetadata: callProviderMetadata };
+function* earlierCall({ type, callProviderMetadata, resultProviderMetadata, approval, state, output, errorText, ...call }) {
+  const { toolCallId, toolName = type.slice("tool-".length) } = call;
+  yield { ...call, type: "tool-input-available", toolName, dynamic: type === "dynamic-tool" || undefined, providerMetadata: callProviderMetadata };
   if (approval) yield { type: "tool-approval-request", toolCallId, approvalId: approval.id, signature: approval.signature, reason: approval.requestReason };
   if (approval?.approved !== undefined) yield { type: "tool-approval-response", approvalId: approval.id, approved: approval.approved, reason: approval.reason };
   if (state.startsWith("output")) yield { type: `tool-${state}`, toolCallId, output, errorText, providerMetadata: resultProviderMetadata };
@@ -109,12 +109,12 @@ export class Chunks {
     const call = this.#calls.get(toolCallId);
     this.#calls.delete(toolCallId);
     if (!call || isWithdrawal(end)) return;
-    const { providerMetadata, providerExecuted, dynamic } = { ...markOf(call.start), ...markOf(end) };
+    const { providerMetadata, providerExecuted, dynamic, title, toolMetadata } = { ...markOf(call.start), ...markOf(end) };
     const input = parsed(call.args || "{}");
     // Arguments that are not JSON must not reach `onToolCall`. A repair or an error follows.
     const type = input === undefined ? "tool-input-start" : "tool-input-available";
     this.#callIds.push(toolCallId);
-    yield* this.#newPart(call.start, { type, toolCallId, toolName: call.start.toolCallName, input, providerMetadata, providerExecuted, dynamic });
+    yield* this.#newPart(call.start, { type, toolCallId, toolName: call.start.toolCallName, input, providerMetadata, providerExecuted, dynamic, title, toolMetadata });
   }
 
   /** @param {any} event */

@@ -69,6 +69,10 @@ function refuseUnrecorded(options) {
   for (const name of ["experimental_transform", "experimental_steering"]) {
     if (options[name]) throw new TypeError(`invoke: ${name} is not supported, because the log would not show what it does`);
   }
+  for (const caller of Object.values(options.experimental_toolCallers ?? {}).flat()) {
+    const tool = options.tools?.[caller];
+    if (tool && tool.type !== "provider") throw new TypeError(`invoke: the tool ${caller} cannot call other tools, because a new host would repeat these calls`);
+  }
 }
 
 /**

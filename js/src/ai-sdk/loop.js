@@ -1,6 +1,6 @@
 import { StepFailed, textOf } from "../steps/errors.js";
 import { resultEvent } from "../steps/events.js";
-import { marked } from "./marks.js";
+import { marked, outputMetadata } from "./marks.js";
 
 /** Loop is one execution of the SDK's loop. It stores what the SDK decides outside of model calls and tools. */
 export class Loop {
@@ -14,6 +14,8 @@ export class Loop {
   #denials = new Map();
   /** @type {Promise<unknown>} */
   #results = Promise.resolve();
+  /** The calls that a step of a tool answers, until the SDK has reported their outcome. @type {Set<string>} */
+  executed = new Set();
   /** The tools that the SDK has. @type {Record<string, any> | undefined} */
   tools;
   /** The failure with which this loop ended on an earlier host. @type {StepFailed | undefined} */
@@ -97,11 +99,10 @@ export class Loop {
         return part.approved || this.#denials.set(toolCallId, part.reason);
       case "tool-output-denied":
         return this.deny(toolCallId);
-      case "tool-error": // a tool that has thrown has its result already, but an invalid call does not
-        if (!part.providerExecuted && !(part.error instanceof StepFailed)) this.#store(toolCallId, textOf(part.error), { failed: true });
-        return this.#open.delete(toolCallId);
-      case "tool-result":
-        return this.#open.delete(toolCallId);
+      case "tool-error":
+      case "tool-result": // no step has answered an invalid call, or a call of a tool that the SDK has itself, such as toolSearch
+        if (part.providerExecuted || part.preliminary || this.executed.delete(toolCallId)) return this.#open.delete(toolCallId);
+        return part.type === "tool-error" ? this.#store(toolCallId, textOf(part.error), { failed: true }) : this.#store(toolCallId, part.output, outputMetadata(part.output));
       case "finish-step": // the SDK runs no tool of an answer that a limit or a filter has cut off
         for (const [id, name] of this.#open) {
           if (this.tools?.[name]?.execute) this.#store(id, `The tool did not run, because the answer ended with "${part.finishReason}".`, { failed: true });
@@ -115,7 +116,7 @@ export class Loop {
   /**
    * @param {string} toolCallId
    * @param {unknown} value
-   * @param {Record<string, unknown>} metadata
+   * @param {Record<string, unknown> | undefined} metadata
    */
   #store(toolCallId, value, metadata) {
     this.#open.delete(toolCallId);

@@ -8,6 +8,8 @@
  * @property {any} [citations] of a text
  * @property {boolean} [providerExecuted] of a call
  * @property {boolean} [dynamic] of a call
+ * @property {string} [title] of a call
+ * @property {unknown} [toolMetadata] of a call
  * @property {string} [signature] of an interrupt: the SDK has signed the approval request
  * @property {unknown} [input] of an interrupt: the input after the tool's schema has changed it
  * @property {unknown} [metadata] of a user's message

@@ -1,5 +1,6 @@
+import { unlessAborted } from "../pause.js";
 import { StepFailed } from "../steps/errors.js";
-import { Answer, revived } from "./answer.js";
+import { Answer, recall } from "./answer.js";
 
 /**
  * @typedef {import("./loop.js").Loop} Loop
@@ -66,7 +67,7 @@ class ModelCall {
     const { parts, calls } = await this.#recorded();
     this.#loop.answered(calls, usageOf(this.#model, parts.findLast(({ type }) => type === "finish").usage));
     if (!this.#asked) this.#open({});
-    for (const part of this.#asked ? this.#withheld : parts.map(revived)) this.#pass(part);
+    for (const part of this.#asked ? this.#withheld : parts) this.#pass(part);
   }
 
   async #recorded() {
@@ -74,7 +75,7 @@ class ModelCall {
     for (;;) {
       try {
         /** @type {Recorded} */
-        const recorded = await this.#loop.scope.step("model", (attempt) => this.#ask(attempt));
+        const recorded = await this.#loop.scope.step("model", (attempt) => this.#ask(attempt), { recall });
         if (recorded.gaveUp !== undefined) throw this.#loop.gaveUpBefore(recorded.gaveUp);
         return recorded;
       } catch (error) {
@@ -88,10 +89,11 @@ class ModelCall {
   /** @param {import("../steps/attempt.js").Attempt} attempt */
   async #ask(attempt) {
     this.#asked = true;
-    this.#options.abortSignal?.throwIfAborted();
-    const { stream, ...response } = await this.#model.doStream(this.#options);
+    const { abortSignal } = this.#options;
+    abortSignal.throwIfAborted();
+    const { stream, ...response } = await unlessAborted(Promise.resolve(this.#model.doStream(this.#options)), abortSignal);
     const reader = (this.#reader = stream.getReader());
-    const answer = new Answer(attempt);
+    const answer = new Answer(attempt, this.#loop.tools);
     this.#open(response);
     try {
       for (let next; !(next = await reader.read()).done; ) {

@@ -36,10 +36,11 @@ export async function send(log, { chatId, messages, body }) {
     return { runId, messageId: answerId(last.id), parts: [] };
   }
   const reply = { messageId: last.id, parts: last.parts };
-  const input = thread.runs[0]?.ended && continuation(last, branch);
+  const [run] = thread.runs;
+  const input = run?.ended && (await continuation(log, run, branch, last));
   if (!input) return reply;
   try {
-    const { runId: parentRunId } = thread.runs[0];
+    const { runId: parentRunId } = run;
     return { ...reply, runId: await ask(input, { parentRunId, key: await digest(`after\0${parentRunId}`) }) }; // all tabs have this key
   } catch (error) {
     if (hasCode(error, "interrupt_not_pending", "thread_busy")) return reply;
@@ -68,7 +69,8 @@ function newMessages(messages, branch) {
 async function parentOf(log, { messages, runIds }, questionId) {
   if (messages.some(({ id }) => id === questionId)) {
     for (let i = runIds.length - 1; i >= 0; i--) {
-      if (!(await inputOf(log, runIds[i])).some(({ id }) => id === questionId)) continue;
+      const started = await eventAt(log, runIds[i], 0);
+      if (!started?.input?.messages?.some((/** @type {any} */ { id }) => id === questionId)) continue;
       return i > 0 ? { parentRunId: runIds[i - 1] } : { newBranch: true };
     }
   }
@@ -78,11 +80,11 @@ async function parentOf(log, { messages, runIds }, questionId) {
 /**
  * @param {Client} log
  * @param {string} runId
- * @returns {Promise<any[]>}
+ * @param {number} offset
  */
-async function inputOf(log, runId) {
-  const { events } = await log._nodes.json(runPath(runId, "/events?limit=1&consistency=linearizable"));
-  return events[0]?.event.input?.messages ?? [];
+async function eventAt(log, runId, offset) {
+  const { events } = await log._nodes.json(runPath(runId, `/events?from=${offset}&limit=1&consistency=linearizable`));
+  return events[0]?.event;
 }
 
 /**
@@ -101,10 +103,12 @@ function resumeOf({ interrupts }, parts) {
 /**
  * continuation returns the input with the page's approvals and tool outputs. It returns nothing if the log has them
  * already, unless the answer has stopped after its tools: then the page wants the next model call.
- * @param {any} answer
+ * @param {Client} log
+ * @param {import("../../index.js").RunInfo} run the last one of the branch
  * @param {Branch} branch
+ * @param {any} answer of the page
  */
-function continuation(answer, branch) {
+async function continuation(log, run, branch, answer) {
   const logged = toUIMessages(branch).at(-1);
   if (logged?.id !== answer.id) return undefined;
   const resume = resumeOf(branch, answer.parts);
@@ -113,8 +117,23 @@ function continuation(answer, branch) {
     return output?.state === "output-available" || output?.state === "output-error" ? [toolMessage(part.toolCallId, output)] : [];
   });
   if (messages.length > 0 || resume?.some(({ status }) => status === "resolved")) return { messages, resume };
-  const stoppedAfterTools = logged.parts.at(-1).state?.startsWith("output") && answer.parts.length === logged.parts.length && answer.parts.at(-1).state?.startsWith("output");
-  return stoppedAfterTools && !resume ? { messages } : undefined;
+  if (!endsWithResults(logged) || !endsWithResults(answer) || callsOf(answer).length !== callsOf(logged).length) return undefined;
+  // If the model had nothing more to say, `sendAutomaticallyWhen` would ask it again for ever.
+  const isComplete = run.status === "completed" && (await eventAt(log, run.runId, run.tail - 1)).metadata?.finishReason !== "tool-calls";
+  return isComplete ? undefined : { messages, resume };
+}
+
+/** @param {{ parts: any[] }} answer */
+const callsOf = ({ parts }) => parts.filter(({ toolCallId, providerExecuted }) => toolCallId !== undefined && !providerExecuted);
+
+/**
+ * endsWithResults reports whether the last model call of an answer has called tools, and all of them have their results.
+ * @param {{ parts: any[] }} answer
+ */
+function endsWithResults({ parts }) {
+  const used = parts.slice(0, parts.findLastIndex(({ type }) => type !== "step-start") + 1); // a withdrawal leaves an empty step
+  const calls = callsOf({ parts: used.slice(used.findLastIndex(({ type }) => type === "step-start") + 1) });
+  return calls.length > 0 && calls.every(({ state }) => state.startsWith("output"));
 }
 
 /**

@@ -10,10 +10,12 @@ import { outputMetadata } from "./marks.js";
  * @param {any} tool
  * @param {boolean} repeat
  */
-export function durableTool({ scope }, tool, repeat) {
+export function durableTool(loop, tool, repeat) {
   if (!tool?.execute) return tool;
-  const execute = (/** @type {unknown} */ input, /** @type {any} */ options) =>
-    scope.tool(options.toolCallId, ({ step }) => lastOf(tool.execute(input, { ...options, step })), { repeat, metadata: outputMetadata }).catch(asRecorded);
+  const execute = (/** @type {unknown} */ input, /** @type {any} */ options) => {
+    loop.executed.add(options.toolCallId);
+    return loop.scope.tool(options.toolCallId, ({ step }) => lastOf(tool.execute(input, { ...options, step })), { repeat, metadata: outputMetadata }).catch(asRecorded);
+  };
   return { ...tool, execute };
 }
 

@@ -96,16 +96,14 @@ export class Conversation {
    */
   async #request(signal, replays, begin) {
     signal?.throwIfAborted();
-    const over = this.#track();
-    const watchers = [...this.watchers];
     const begun = this.stopped.then(begin);
+    const over = this.#track(begun);
     signal?.addEventListener("abort", () => {
-      this.stopped = this.#cancel(begun);
+      this.stopped = Promise.all([this.stopped, this.#cancel(begun)]).then(() => {});
       over.abort();
     }, { signal: over.signal });
     try {
       const reply = await begun;
-      if (reply?.runId) for (const watcher of watchers) watcher.streamed.add(reply.runId);
       if (reply) return streamOf(this.#chunks(reply, replays, over.signal), over);
     } catch (error) {
       over.abort();
@@ -115,15 +113,21 @@ export class Conversation {
     return null;
   }
 
-  /** track counts a request as open until the controller that it returns aborts. */
-  #track() {
+  /**
+   * track counts a request as open until the controller that it returns aborts.
+   * @param {Promise<Reply | undefined>} begun
+   */
+  #track(begun) {
     const over = new AbortController();
     this.#open++;
     this.version++;
     over.signal.addEventListener("abort", () => {
       this.#open--;
       this.version++;
-      for (const watcher of this.watchers) watcher.refresh();
+      for (const watcher of this.watchers) {
+        begun.then((reply) => reply?.runId && watcher.streamed.add(reply.runId), () => {});
+        watcher.refresh();
+      }
     });
     return over;
   }

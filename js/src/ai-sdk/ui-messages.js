@@ -150,14 +150,14 @@ class Calls {
   /** @param {any} call */
   partOf(call) {
     const { id: toolCallId, function: { name, arguments: args } } = call;
-    const { providerMetadata, providerExecuted, dynamic } = markOf(call);
+    const { providerMetadata, providerExecuted, dynamic, title, toolMetadata } = markOf(call);
     const result = this.#results.get(toolCallId);
     const asked = this.#interrupts.get(toolCallId);
     const sent = parsed(args) ?? {};
     const { input = sent } = markOf(asked?.interrupt);
     const approval = asked && approvalOf(asked, JSON.stringify(input) === JSON.stringify(sent) ? undefined : sent);
     const part = {
-      ...(dynamic ? { type: "dynamic-tool", toolName: name } : { type: `tool-${name}` }), toolCallId, input, providerExecuted,
+      ...(dynamic ? { type: "dynamic-tool", toolName: name } : { type: `tool-${name}` }), toolCallId, input, providerExecuted, title, toolMetadata,
       callProviderMetadata: providerMetadata, resultProviderMetadata: markOf(result).providerMetadata,
     };
     if (!result) return { ...part, approval, state: !approval ? "input-available" : "approved" in approval ? "approval-responded" : "approval-requested" };

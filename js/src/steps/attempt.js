@@ -80,6 +80,11 @@ export class Attempt {
     if (!this.#over) this.#events.push(...events.map(write));
   }
 
+  /** The number of events that were emitted. */
+  get emitted() {
+    return this.#events.length;
+  }
+
   /** close says that the function has ended. What it says later, for example from a timer, is dropped. */
   close() {
     this.#over = true;

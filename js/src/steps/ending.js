@@ -43,7 +43,7 @@ export function sums(calls) {
     const key = JSON.stringify([provider, model]);
     const sum = models.get(key) ?? { provider, model };
     models.set(key, sum);
-    for (const [kind, count] of Object.entries(tokens)) if (typeof count === "number") sum[kind] = (sum[kind] ?? 0) + count;
+    for (const [kind, count] of Object.entries(tokens)) if (Number.isFinite(count)) sum[kind] = (sum[kind] ?? 0) + count;
   }
   return [...models.values()];
 }

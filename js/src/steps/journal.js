@@ -7,6 +7,8 @@ import { withdrawal } from "./events.js";
  * @property {string} step
  * @property {unknown} [value]
  * @property {"text" | "json"} [result] of a tool: how the result beside the record is encoded
+ * @property {number} [emitted] how many events directly before the record the value refers to
+ * @property {any[]} [events] these events. The journal adds them
  * @property {string} [error]
  * @property {boolean} [interrupted]
  * @property {import("./ending.js").Note[]} [notes] what the step has added to the end of the run
@@ -23,8 +25,8 @@ export class Journal {
   #begins = new Map();
   /** @type {Map<string, Finished>} */
   #finished = new Map();
-  /** The records of tools, by the offset of their result. @type {Map<number, Finished>} */
-  #tools = new Map();
+  /** The records that refer to events before them, by the offsets of these. @type {Map<number, Finished>} */
+  #referring = new Map();
   /** The epoch in which a step last finished, plus the releases since then. */
   #excused = 1;
   /** Whether the cluster has step records, and those of this run were read. */
@@ -96,7 +98,7 @@ export class Journal {
       this.#begins.set(record.begin, this.attemptsOf(record.begin) + 1);
     } else if (typeof record.step === "string") {
       this.#finished.set(record.step, record);
-      if (record.result) this.#tools.set(offset - 1, record);
+      for (let back = record.result ? 1 : (record.emitted ?? 0); back > 0; back--) this.#referring.set(offset - back, record);
       this.#excused = epoch;
     } else if (record.released === true) {
       this.#excused++;
@@ -114,8 +116,9 @@ export class Journal {
       const { events } = await this.#nodes.json(runPath(runId, `/events?from=${from}&limit=10000&minOffset=${tail}`), { signal, patienceMs: Infinity });
       for (const { offset, event } of events) {
         from = offset + 1;
-        const tool = this.#tools.get(offset);
-        if (tool) tool.value = tool.result === "json" ? JSON.parse(event.content) : event.content;
+        const record = this.#referring.get(offset);
+        if (record?.result) record.value = record.result === "json" ? JSON.parse(event.content) : event.content;
+        else if (record) (record.events ??= []).push(event);
         const [, message, edge] = /^(?:(TEXT|REASONING)_MESSAGE|TOOL_CALL)_(START|END)$/.exec(event.type) ?? [];
         if (!edge) continue;
         const kind = /** @type {import("./events.js").Kind | undefined} */ (message) ?? "CALL";

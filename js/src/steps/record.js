@@ -9,7 +9,8 @@ import { interruptedResult, jsonOf, resultEvent, stepRecord } from "./events.js"
  * @typedef {import("./journal.js").Finished} Finished
  * @typedef {import("./outbox.js").Outbox} Outbox
  * @typedef {{ id: string, metadata?: (value: unknown) => import("./events.js").Metadata | undefined }} Call
- * @typedef {{ name: string, call?: Call, notes?: import("./ending.js").Note[] }} Subject the step. A tool has a `call`
+ * @typedef {(value: any, events: any[]) => any} Recall completes a stored value from the events that the step has emitted
+ * @typedef {{ name: string, call?: Call, recall?: Recall, notes?: import("./ending.js").Note[] }} Subject the step. A tool has a `call`
  */
 
 /**
@@ -19,10 +20,11 @@ import { interruptedResult, jsonOf, resultEvent, stepRecord } from "./events.js"
  * @param {Attempt} attempt
  * @param {unknown} value
  */
-export async function storeValue(outbox, { name, call, notes }, attempt, value) {
+export async function storeValue(outbox, { name, call, recall, notes }, attempt, value) {
   if (!call) {
     const decoded = JSON.parse(jsonOf(value));
-    await outbox.store(() => [...attempt.kept(), write(stepRecord({ step: name, value: decoded, notes }))]);
+    const emitted = (recall && attempt.emitted) || undefined;
+    await outbox.store(() => [...attempt.kept(), write(stepRecord({ step: name, value: decoded, emitted, notes }))]);
     return decoded;
   }
   const result = resultEvent(call.id, value, call.metadata?.(value));
@@ -76,8 +78,8 @@ async function storeFailure(outbox, record, result, attempt) {
  * @param {ErrorOptions} [thrown] what the function has thrown on this host
  * @returns {any}
  */
-export function outcomeOf({ value = null, error, interrupted }, { name, call }, thrown) {
+export function outcomeOf({ value = null, events = [], error, interrupted }, { name, call, recall }, thrown) {
   if (interrupted) throw new StepInterrupted(call ? interruptedResult : `the step ${name} was cut off, and must not run again`);
   if (typeof error === "string") throw new StepFailed(error, thrown);
-  return value;
+  return recall ? recall(value, events) : value;
 }

@@ -7,7 +7,7 @@ import { StepInterrupted } from "./errors.js";
  * @typedef {Map<Steps, Scope>} Current the step that runs, for each run
  */
 
-/** The member of an agent's context that has its steps. Several copies of this package share it. */
+/** The member of an agent's context that has its steps. */
 export const stepsMember = Symbol.for("@runlog/client/1/steps");
 
 /**
@@ -81,11 +81,12 @@ export class Scope {
    * @template T
    * @param {string} name
    * @param {(attempt: Attempt) => T | PromiseLike<T>} work
-   * @param {{ repeat?: boolean, doubtful?: boolean }} [options] `doubtful`: the caller may be inside another step
+   * @param {{ repeat?: boolean, doubtful?: boolean, recall?: import("./record.js").Recall }} [options] `doubtful`: the caller
+   * may be inside another step. `recall` is called only on a later host
    * @returns {Promise<T>}
    */
-  step(name, work, { repeat = true, doubtful } = {}) {
-    return this.#steps.perform({ scope: this, name: this.#number(name, doubtful), work, repeat });
+  step(name, work, { repeat = true, doubtful, recall } = {}) {
+    return this.#steps.perform({ scope: this, name: this.#number(name, doubtful), work, repeat, recall });
   }
 
   /**

@@ -148,13 +148,13 @@ export class Steps {
   }
 
   /** @param {Task} task */
-  async #attempt({ name, call, work, scope: outer }) {
+  async #attempt({ name, call, recall, work, scope: outer }) {
     const { runId, epoch, signal } = this.#hold;
     const [key] = await Promise.all([digest(`${runId}\0${name}`), this.#outbox.store(() => [write(stepRecord({ begin: name }))])]);
     signal.throwIfAborted();
     const scope = new Scope(this, outer, name);
     const attempt = new Attempt(this.#outbox, scope, { id: `${runId}-${epoch}-${++this.#attempts}`, key, attempt: this.#journal.attemptsOf(name) + 1, signal });
-    const subject = () => ({ name, call, notes: scope.notes.length > 0 ? scope.notes : undefined });
+    const subject = () => ({ name, call, recall, notes: scope.notes.length > 0 ? scope.notes : undefined });
     try {
       const value = await this.#work(attempt, () => scope.enter(() => work(attempt)));
       return await storeValue(this.#outbox, subject(), attempt, value);
