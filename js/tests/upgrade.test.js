@@ -1,0 +1,76 @@
+// The package on a cluster that is upgraded node by node from the last version without step records.
+import assert from "node:assert/strict";
+import { execFileSync } from "node:child_process";
+import { mkdtempSync, rmSync, symlinkSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join, resolve } from "node:path";
+import { it } from "node:test";
+import { runlog } from "../index.js";
+import { recordsOf } from "./hosts.js";
+import { startCluster, until } from "./stage.js";
+
+const oldCommit = "9ba5a33";
+const repository = resolve(import.meta.dirname, "../..");
+
+/**
+ * build returns the program of a source tree.
+ * @param {string} source
+ * @param {string} binary
+ */
+function build(source, binary) {
+  execFileSync("go", ["build", "-trimpath", "-o", binary, "./cmd/runlog"], { cwd: source, stdio: "inherit" });
+  return binary;
+}
+
+/** @param {string} dir */
+function buildOld(dir) {
+  execFileSync("git", ["archive", "--prefix=source/", "--output", join(dir, "source.tar"), oldCommit], { cwd: repository });
+  execFileSync("tar", ["xf", "source.tar"], { cwd: dir });
+  return build(join(dir, "source"), join(dir, "old"));
+}
+
+it("steps wait for the end of a rolling upgrade, and agents with events do not", async (t) => {
+  const dir = mkdtempSync(join(tmpdir(), "runlog-upgrade-"));
+  const binary = join(dir, "runlog"); // a node that is killed starts again with the program that this link names
+  const upgraded = process.env.RUNLOG_BINARY ?? build(repository, join(dir, "new"));
+  symlinkSync(resolve(process.env.RUNLOG_OLD_BINARY ?? buildOld(dir)), binary);
+  const cluster = await startCluster({ binary });
+  /** @type {Set<string>} */
+  const refusals = new Set();
+  const log = runlog(cluster.urls, { onRetry: ({ code }) => refusals.add(code) });
+  t.after(async () => {
+    await log.close();
+    await cluster.stop();
+    rmSync(dir, { recursive: true });
+  });
+
+  /** An agent with events answers a question, and its run is taken over. @param {string} threadId */
+  async function answerWithEvents(threadId) {
+    const { runId } = await log.ask({ messages: [{ id: "q", role: "user", content: "Hi" }] }, { threadId });
+    for (const host of [runlog(cluster.urls), runlog(cluster.urls)]) {
+      const serving = host.serve(async function* ({ epoch, messages }) {
+        yield { type: "CUSTOM", name: "heard", value: messages.length };
+        if (epoch === 1) await host.close();
+      }, { prefix: threadId, onEnd: () => void host.close() });
+      await serving;
+    }
+    await until("the answer", async () => (await log.run(runId))?.status === "completed");
+  }
+
+  let calls = 0;
+  const run = await log.record(({ step }) => step("count", () => ++calls), { runId: "waits" });
+  await answerWithEvents("old");
+  await until("the answer of an old node", () => refusals.has("not_found"));
+  rmSync(binary);
+  symlinkSync(resolve(upgraded), binary);
+  for (const node of [1, 2, 3]) {
+    assert.deepEqual([calls, (await log.run("waits"))?.tail], [0, 1]);
+    await cluster.kill(node);
+    await until("the node is back", () => fetch(`${cluster.urls[node - 1]}/readyz`).then(({ ok }) => ok, () => false));
+    if (node > 1) continue;
+    await until("the answer of a new node", () => refusals.has("upgrade_pending"));
+    await answerWithEvents("mixed");
+  }
+  const { status, result } = await run.done;
+  assert.deepEqual([status, result, await recordsOf(cluster.urls[0], "waits")], ["completed", 1, [{ begin: "count#1" }, { step: "count#1", value: 1 }]]);
+});
