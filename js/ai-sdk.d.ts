@@ -61,9 +61,10 @@ export declare function chatTransport<Message extends UIMessage = UIMessage>(log
 
 /**
  * Returns the UI message stream of the Vercel AI SDK as AG-UI events for `record`. The message ids begin with the id of
- * the run and are numbered, so that a second execution gives the same ids.
+ * the run and are numbered, so that a second execution gives the same ids. With `onTakeover: "continue"`, `record` adds the
+ * epoch to ids that an earlier host has used. The result of `streamText` in the place of the stream also gives the usage.
  */
 export declare function agentEvents(
-  stream: AsyncIterable<{ type: string }> | ReadableStream<{ type: string }>,
+  stream: AsyncIterable<{ type: string }> | ReadableStream<{ type: string }> | { toUIMessageStream(options: any): unknown },
   runId: string,
 ): AsyncGenerator<AgentEvent & Record<string, any>, void, void>;

@@ -1,9 +1,9 @@
 // chatTransport with the SDK's own Chat. examples/use-chat has the test with React in a browser.
 import assert from "node:assert/strict";
 import { after, afterEach, before, describe, it } from "node:test";
-import { AbstractChat, dynamicTool, jsonSchema, lastAssistantMessageIsCompleteWithApprovalResponses, lastAssistantMessageIsCompleteWithToolCalls, readUIMessageStream, stepCountIs, streamText, tool } from "ai";
+import { AbstractChat, dynamicTool, jsonSchema, lastAssistantMessageIsCompleteWithApprovalResponses, lastAssistantMessageIsCompleteWithToolCalls, readUIMessageStream, simulateReadableStream, stepCountIs, streamText, tool } from "ai";
 import { runlog } from "@runlog/client";
-import { chatTransport, invoke, toUIMessages } from "@runlog/client/ai-sdk";
+import { agentEvents, chatTransport, invoke, toUIMessages } from "@runlog/client/ai-sdk";
 import { eventsOf, killHosts, startHost } from "../../js/tests/hosts.js";
 import { startCluster, until } from "../../js/tests/stage.js";
 import { call, inTurn, scripted, text, unique } from "./scripted-model.js";
@@ -147,6 +147,17 @@ describe("a chat", () => {
     const chat = tab("parallel", { watched: false });
     await chat.sendMessage({ text: "Hi" });
     assert.deepEqual([chat.status, shown(chat)], ["ready", "Hi|stays"]);
+  });
+
+  it("loses the attempt that a recorded stream resets", async () => {
+    const host = runlog(cluster.urls);
+    const said = (/** @type {string} */ word) => text(word).flatMap((part) => (typeof part === "function" ? [] : part));
+    const chunks = [{ type: "start-step" }, ...said("wrong"), { type: "tool-input-available", toolCallId: "c", toolName: "pay", input: {} }, { type: "reset-step" }, ...said("right"), { type: "finish" }];
+    void host.serve(({ runId }) => agentEvents(simulateReadableStream({ chunks }), runId), { prefix: "reset" });
+    cleanups.push(() => host.close());
+    const chat = tab("reset", { watched: false });
+    await chat.sendMessage({ text: "Hi" });
+    assert.deepEqual([chat.status, shown(chat)], ["ready", "Hi|right"]);
   });
 
   it("goes on after an unmount and a reload, and shows in another tab", async () => {

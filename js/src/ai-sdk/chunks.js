@@ -85,15 +85,21 @@ export class Chunks {
       if (this.#open.has(id)) yield this.#inStep({ type: `${kind}-delta`, id, delta: event.delta });
     } else if (this.#open.delete(id)) {
       const { providerMetadata, citations } = markOf(event);
-      if (isWithdrawal(event)) yield* this.#withdraw(id);
+      if (isWithdrawal(event)) yield* this.#withdraw("id", id);
       else yield this.#inStep({ type: `${kind}-end`, id, providerMetadata, citations });
     }
   }
 
-  /** The SDK can only remove a whole step. So the rest of the step follows again. @param {string} id */
-  *#withdraw(id) {
-    if (!this.#step) return;
-    this.#step.chunks = this.#step.chunks.filter((chunk) => chunk.id !== id);
+  /**
+   * withdraw removes a part. The SDK can only remove a whole step, so the rest of the step follows again.
+   * @param {"id" | "toolCallId"} member
+   * @param {string} id
+   */
+  *#withdraw(member, id) {
+    if (!this.#step?.chunks.some((chunk) => chunk[member] === id)) return;
+    this.#step.chunks = this.#step.chunks.filter((chunk) => chunk[member] !== id);
+    this.#step.hasCalls = this.#step.chunks.some((chunk) => chunk.toolCallId !== undefined);
+    if (member === "toolCallId") this.#callIds.splice(this.#callIds.lastIndexOf(id), 1);
     yield* [{ type: "reset-step" }, ...this.#step.chunks];
   }
 
@@ -108,7 +114,8 @@ export class Chunks {
     const { toolCallId } = end;
     const call = this.#calls.get(toolCallId);
     this.#calls.delete(toolCallId);
-    if (!call || isWithdrawal(end)) return;
+    if (!call) return;
+    if (isWithdrawal(end)) return yield* this.#withdraw("toolCallId", toolCallId);
     const { providerMetadata, providerExecuted, dynamic, title, toolMetadata } = { ...markOf(call.start), ...markOf(end) };
     const input = parsed(call.args || "{}");
     // Arguments that are not JSON must not reach `onToolCall`. A repair or an error follows.
@@ -137,14 +144,16 @@ export class Chunks {
   }
 
   /**
-   * newPart yields a chunk that adds a part. No step begins while a message is open, so that it can still be withdrawn.
+   * newPart yields a chunk that adds a part. Only the last step can lose parts. So no step begins while a message is open,
+   * or when a message starts again: a withdrawal may follow.
    * @param {any} event
    * @param {any} chunk
    */
   *#newPart(event, chunk) {
     const { step: id } = markOf(event);
     const isCall = chunk.toolCallId !== undefined;
-    if (!this.#step || (this.#step.chunks.length > 0 && this.#open.size === 0 && beginsStep(this.#step, id, isCall))) {
+    const staysInStep = this.#open.size > 0 || this.#step?.chunks.some((shown) => shown.id !== undefined && shown.id === chunk.id);
+    if (!this.#step || (this.#step.chunks.length > 0 && !staysInStep && beginsStep(this.#step, id, isCall))) {
       this.#step = { hasCalls: false, chunks: [] };
       yield { type: "start-step" };
     }

@@ -12,6 +12,8 @@
  * @property {unknown} [toolMetadata] of a call
  * @property {string} [signature] of an interrupt: the SDK has signed the approval request
  * @property {unknown} [input] of an interrupt: the input after the tool's schema has changed it
+ * @property {unknown} [inputSchemaInput] of an interrupt: what the model has sent, if the call has the changed input
+ * @property {string} [id] of a data part
  * @property {unknown} [metadata] of a user's message
  */
 
