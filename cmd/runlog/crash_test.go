@@ -18,7 +18,7 @@ var crashes = map[string]func(){
 	"panic":          func() { panic("on purpose") },
 	"nil pointer":    func() { *nowhere = 1 },
 	"unlock":         func() { new(sync.Mutex).Unlock() },
-	"stack overflow": func() { debug.SetMaxStack(1 << 20); descend(0) },
+	"stack overflow": func() { debug.SetMaxStack(1 << 20); *nowhere = descend(0) },
 	"SIGBUS":         func() { syscall.Kill(os.Getpid(), syscall.SIGBUS) },
 }
 
