@@ -283,16 +283,16 @@ func (w *Walk) result(h *Header) string {
 
 // chunked takes a *_CHUNK event: it continues its lane's stream or starts a new one.
 func (w *Walk) chunked(kind SpanKind, h *Header) string {
-	lane, held := h.Lane, -1
+	lane, open := h.Lane, -1
 	if h.ID != "" {
 		if i := w.find(kind, h.ID); i >= 0 && w.Spans[i].Chunked && !w.Spans[i].Ended {
-			held = i
+			open = i
 		}
-	} else if held = w.bareChunk(kind, h.Lane); held >= 0 {
-		lane = w.Spans[held].Lane
+	} else if open = w.bareChunk(kind, h.Lane); open >= 0 {
+		lane = w.Spans[open].Lane
 	}
-	if held >= 0 {
-		if w.rules.Strict && h.Lane != "" && h.Lane != w.Spans[held].Lane {
+	if open >= 0 {
+		if w.rules.Strict && h.Lane != "" && h.Lane != w.Spans[open].Lane {
 			return fmt.Sprintf("subagentRunId %q does not match the open stream's", h.Lane)
 		}
 		return ""

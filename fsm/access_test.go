@@ -28,7 +28,7 @@ func keys(m *machine) string {
 }
 
 // What was created with a key is removed with it. A restart, a backup and a snapshot have the same keys.
-func TestA12RevokingRemovesWhatTheKeyCreated(t *testing.T) {
+func TestRevokingRemovesWhatTheKeyCreated(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	m := open(t, dir)

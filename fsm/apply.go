@@ -48,7 +48,7 @@ func (m *Machine) Apply(l *raft.Log) any {
 	m.mu.Unlock()
 
 	m.applied.set(l.Index)
-	m.watches.wake(tx.touched, tx.touchedThreads, tx.told)
+	m.watches.wake(tx.touched, tx.touchedThreads, tx.announced)
 	if len(tx.leaseViews) > 0 && m.onLease != nil {
 		m.onLease(l.Term, tx.leaseViews)
 	}

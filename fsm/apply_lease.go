@@ -72,7 +72,7 @@ func holdRun(tx *transaction, r *stored.Run, holder event.HolderID, leaseMs int6
 	if r.TakeoverMs == nil {
 		r.TakeoverMs = new(int64)
 	}
-	tx.tell(event.ChangeAcquired, r)
+	tx.announce(event.ChangeAcquired, r)
 }
 
 // leaseChanged adds a change of a run's lease to the state hash, and notifies the lessor and the run's watches.
@@ -130,7 +130,7 @@ func releaseRun(tx *transaction, r *stored.Run, takeoverMs *int64) {
 		window = *takeoverMs
 	}
 	r.Lease, r.WindowMs = event.LeaseStateReleased, &window
-	tx.tell(event.ChangeReleased, r)
+	tx.announce(event.ChangeReleased, r)
 }
 
 // lapseLease lets other hosts acquire a run, because its holder did not renew the lease in time.
@@ -141,7 +141,7 @@ func lapseLease(tx *transaction, c *event.LapseLease) (event.Result, error) {
 	}
 	r = writableRun(tx, r)
 	r.Lease = event.LeaseStateLapsed
-	tx.tell(event.ChangeLapsed, r)
+	tx.announce(event.ChangeLapsed, r)
 	leaseChanged(tx, r, false)
 	return event.Result{Run: r.View()}, nil
 }
@@ -177,7 +177,7 @@ func cancelRun(tx *transaction, c *event.CancelRun) (event.Result, error) {
 		r = writableRun(tx, r)
 		r.CancelRequested, r.CancelWithinMs = true, c.WithinMs
 		r.UpdatedAt = tx.now
-		tx.tell(event.ChangeCancelRequested, r)
+		tx.announce(event.ChangeCancelRequested, r)
 		leaseChanged(tx, r, false)
 	}
 	return event.Result{Run: r.View()}, nil

@@ -185,10 +185,10 @@ func wakeSubscription(tx *transaction, s *stored.Subscription, trigger event.Str
 	case to.Closed:
 		return nil
 	}
-	told := wakeEvent{s.ID, trigger, s.Generation, tx.now}
+	notice := wakeEvent{s.ID, trigger, s.Generation, tx.now}
 	to = writableStream(tx, to)
 	before := to.Tail
-	tx.changes.AddRecord(&to.LogHead, 0, tx.now, told.appendJSON(nil))
+	tx.changes.AddRecord(&to.LogHead, 0, tx.now, notice.appendJSON(nil))
 	streamChanged(tx, to)
 	return noticeAppend(tx, to, before)
 }

@@ -20,7 +20,7 @@ type checkpoints struct {
 
 // leave gives the fold's state to the flusher. If the flusher is busy, no checkpoint is written, and the next reader
 // that comes this far tries again.
-func (c *checkpoints) leave(s *snapshotRead, kind projection.Kind, at event.Offset, fold projection.Fold) {
+func (c *checkpoints) leave(s *runRead, kind projection.Kind, at event.Offset, fold projection.Fold) {
 	state, err := fold.MarshalBinary()
 	if err != nil {
 		c.log.Warn("cannot write a checkpoint", "run", s.run.ID, "offset", at, "error", err)
@@ -34,7 +34,7 @@ func (c *checkpoints) leave(s *snapshotRead, kind projection.Kind, at event.Offs
 }
 
 // nearest returns a fold from the last checkpoint at or before offset to, or an empty fold at offset 0.
-func (c *checkpoints) nearest(s *snapshotRead, kind projection.Kind, to event.Offset) (projection.Fold, event.Offset) {
+func (c *checkpoints) nearest(s *runRead, kind projection.Kind, to event.Offset) (projection.Fold, event.Offset) {
 	for limit := to; ; limit-- {
 		state, at, err := s.Store.ReadCheckpoint(stored.CheckpointPrefix(s.run.SID, kind), limit)
 		if err != nil {

@@ -66,8 +66,8 @@ func TestDamageIsNotAnAnswer(t *testing.T) {
 					t.Fatal(err)
 				}
 				m.close(t)
-				told := make(chan error, 1)
-				again, err := Open(Config{Dir: dir, FlushInterval: time.Hour, Fatal: func(err error) { told <- err }})
+				fatal := make(chan error, 1)
+				again, err := Open(Config{Dir: dir, FlushInterval: time.Hour, Fatal: func(err error) { fatal <- err }})
 				if errors.Is(err, stored.ErrDamaged) {
 					return // noticed at open
 				}
@@ -82,7 +82,7 @@ func TestDamageIsNotAnAnswer(t *testing.T) {
 					t.Fatalf("got %v", err)
 				}
 				select {
-				case err := <-told:
+				case err := <-fatal:
 					if !errors.Is(err, stored.ErrDamaged) {
 						t.Fatal(err)
 					}
@@ -130,11 +130,11 @@ func useAll(m *Machine, t *testing.T) (err error) {
 // TestHungFlushStopsTheMachine: if a flush does not end in time, this is reported, and Apply accepts no more entries.
 func TestHungFlushStopsTheMachine(t *testing.T) {
 	t.Parallel()
-	told := make(chan error, 1)
+	fatal := make(chan error, 1)
 	hangs := make(chan struct{})
 	m, err := Open(Config{
 		Dir: t.TempDir(), FlushInterval: time.Hour, FlushTimeout: time.Millisecond,
-		Fatal:       func(err error) { told <- err },
+		Fatal:       func(err error) { fatal <- err },
 		beforeWrite: func() { <-hangs },
 	})
 	if err != nil {
@@ -144,7 +144,7 @@ func TestHungFlushStopsTheMachine(t *testing.T) {
 	defer close(hangs)
 	m.Apply(entryAt(1, batch(t, "r", started)))
 	go m.Flush(context.Background()) // ends with the machine
-	if err := <-told; err == nil {
+	if err := <-fatal; err == nil {
 		t.Fatal("no reason")
 	}
 	defer func() {
@@ -160,8 +160,8 @@ func TestHungFlushStopsTheMachine(t *testing.T) {
 // still be notified.
 func TestFailureIsToldWhoeverWaits(t *testing.T) {
 	t.Parallel()
-	told := make(chan error, 1)
-	m, err := Open(Config{InMemory: true, FlushInterval: time.Hour, Fatal: func(err error) { told <- err }})
+	fatal := make(chan error, 1)
+	m, err := Open(Config{InMemory: true, FlushInterval: time.Hour, Fatal: func(err error) { fatal <- err }})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -170,7 +170,7 @@ func TestFailureIsToldWhoeverWaits(t *testing.T) {
 	defer m.mu.RUnlock()
 	m.fatal(errors.New("the disk hangs"))
 	select {
-	case <-told:
+	case <-fatal:
 	case <-time.After(time.Minute):
 		t.Fatal("the owner was not told")
 	}
@@ -180,8 +180,8 @@ func TestFailureIsToldWhoeverWaits(t *testing.T) {
 // disk. So it must stop.
 func TestFailedSwitchStopsTheMachine(t *testing.T) {
 	t.Parallel()
-	told := make(chan error, 1)
-	cfg := Config{Dir: t.TempDir(), FlushInterval: time.Hour, Fatal: func(err error) { told <- err }}
+	fatal := make(chan error, 1)
+	cfg := Config{Dir: t.TempDir(), FlushInterval: time.Hour, Fatal: func(err error) { fatal <- err }}
 	m, err := Open(cfg)
 	if err != nil {
 		t.Fatal(err)
@@ -199,7 +199,7 @@ func TestFailedSwitchStopsTheMachine(t *testing.T) {
 		t.Fatal("restored")
 	}
 	select {
-	case <-told:
+	case <-fatal:
 	case <-time.After(time.Minute):
 		t.Fatal("the owner was not told")
 	}

@@ -32,7 +32,7 @@ func applyEntry(tx *transaction, l *raft.Log, decoded event.Entry) []event.Resul
 		}
 		results[i] = r
 	}
-	if tx.told {
+	if tx.announced {
 		tx.effect(uint64(mt.Changes.First), uint64(mt.Changes.Tail), mt.Changes.Chain)
 	}
 	mt.StateHash = tx.effects.Sum64()

@@ -114,15 +114,15 @@ func TestManifestNoteThatCannotBeWritten(t *testing.T) {
 	if err := errors.Join(os.RemoveAll(note), os.MkdirAll(filepath.Join(note, "in the way"), 0o700)); err != nil {
 		t.Fatal(err)
 	}
-	told, logged := make(chan error, 1), make(chan error, 1)
-	own, err := Open(Config{Dir: dir, FlushInterval: time.Millisecond, Fatal: func(err error) { told <- err },
+	fatal, logged := make(chan error, 1), make(chan error, 1)
+	own, err := Open(Config{Dir: dir, FlushInterval: time.Millisecond, Fatal: func(err error) { fatal <- err },
 		Logger: slog.New(slog.NewTextHandler(firstWrite(logged), nil))})
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer own.Close()
 	select {
-	case err := <-told:
+	case err := <-fatal:
 		t.Errorf("the machine stops: %v", err)
 	case err := <-logged:
 		if !strings.Contains(err.Error(), "manifest-size") {

@@ -38,7 +38,7 @@ func runState(t *testing.T, m *machine) event.Run {
 	return r
 }
 
-// TestExpireRun, R2_3, R2_6, R2_8: one entry closes what is open and ends the run, and this happens only once.
+// TestExpireRun: one entry closes what is open and ends the run, and this happens only once.
 // Completed calls are not changed.
 func TestExpireRun(t *testing.T) {
 	t.Parallel()
@@ -77,7 +77,7 @@ func TestExpireRun(t *testing.T) {
 	}
 }
 
-// TestExpireRunWithoutEvents, R2_11: a run without events is open and ends like any other run.
+// TestExpireRunWithoutEvents: a run without events is open and ends like any other run.
 func TestExpireRunWithoutEvents(t *testing.T) {
 	t.Parallel()
 	m := open(t, t.TempDir())
@@ -89,7 +89,7 @@ func TestExpireRunWithoutEvents(t *testing.T) {
 	}
 }
 
-// TestFencing, R3_7: after an acquisition, nothing can be written with the old epoch.
+// TestFencing: after an acquisition, nothing can be written with the old epoch.
 func TestFencing(t *testing.T) {
 	t.Parallel()
 	m := open(t, t.TempDir())

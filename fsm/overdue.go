@@ -42,47 +42,47 @@ func (d *Deadlines) OverdueWakes() (due []event.LapseWake) {
 func (d *Deadlines) overdueStreams(limit int) (due []event.Command) {
 	for _, byTime := range []bool{false, true} {
 		for left := limit; left > 0; {
-			turn := d.takeExpiries(byTime, min(left, mostSeen))
-			if len(turn.taken) == 0 {
+			batch := d.takeExpiries(byTime, min(left, mostSeen))
+			if len(batch.taken) == 0 {
 				break
 			}
-			ended := d.judge(turn)
+			ended := d.judge(batch)
 			due, left = append(due, ended...), left-len(ended)
 		}
 	}
 	return due
 }
 
-// expiryTurn contains streams whose time may be over. They were taken out of their heap.
-type expiryTurn struct {
+// expiryBatch contains streams whose time may be over. They were taken out of their heap.
+type expiryBatch struct {
 	heap  *stored.ExpiryHeap
 	now   int64 // on the heap's clock
 	taken []stored.Expiry
 	store *stored.Store // the state's store at that time
 }
 
-func (d *Deadlines) takeExpiries(byTime bool, most int) expiryTurn {
+func (d *Deadlines) takeExpiries(byTime bool, most int) expiryBatch {
 	s := d.state
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.store == nil {
-		return expiryTurn{}
+		return expiryBatch{}
 	}
 	c := s.clocksNow()
-	turn := expiryTurn{heap: &s.expiries.ByUptime, now: c.Uptime, store: s.store}
+	batch := expiryBatch{heap: &s.expiries.ByUptime, now: c.Uptime, store: s.store}
 	if byTime {
-		turn.heap, turn.now = &s.expiries.ByTime, int64(c.Now)
+		batch.heap, batch.now = &s.expiries.ByTime, int64(c.Now)
 	}
-	turn.taken = turn.heap.Take(turn.now, most)
-	return turn
+	batch.taken = batch.heap.Take(batch.now, most)
+	return batch
 }
 
 // judge returns the commands for streams whose time is over. It puts all existing streams back into the heap with their
 // next deadline.
-func (d *Deadlines) judge(turn expiryTurn) (due []event.Command) {
+func (d *Deadlines) judge(batch expiryBatch) (due []event.Command) {
 	s := d.state
 	var back []stored.Expiry
-	for _, x := range turn.taken {
+	for _, x := range batch.taken {
 		err := s.look(func() error {
 			st, err := s.findStream(x.Name)
 			c := s.clocksNow()
@@ -91,9 +91,9 @@ func (d *Deadlines) judge(turn expiryTurn) (due []event.Command) {
 				return err // deleted in the meantime; damage is found when the stream is read
 			case st.Overdue(c):
 				due = append(due, event.ExpireStream{Name: st.Name, Generation: st.Generation()})
-				x.At = turn.now + stored.RetryMs
+				x.At = batch.now + stored.RetryMs
 			default:
-				x.At = turn.now + max(1, st.Due(c))
+				x.At = batch.now + max(1, st.Due(c))
 			}
 			back = append(back, x)
 			return nil
@@ -104,9 +104,9 @@ func (d *Deadlines) judge(turn expiryTurn) (due []event.Command) {
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.store == turn.store { // otherwise a restore has filled the heaps again
+	if s.store == batch.store { // otherwise a restore has filled the heaps again
 		for _, x := range back {
-			heap.Push(turn.heap, x)
+			heap.Push(batch.heap, x)
 		}
 	}
 	return due

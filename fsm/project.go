@@ -72,7 +72,7 @@ func (rd *ProjectionReader) foldOnce(ctx context.Context, id event.RunID, kind p
 
 // foldRun processes one run's records before offset to, from the nearest checkpoint on. If this is far, it writes new
 // checkpoints.
-func (rd *ProjectionReader) foldRun(ctx context.Context, s *snapshotRead, kind projection.Kind, to event.Offset) (projection.Fold, error) {
+func (rd *ProjectionReader) foldRun(ctx context.Context, s *runRead, kind projection.Kind, to event.Offset) (projection.Fold, error) {
 	fold, from := rd.checkpoints.nearest(s, kind, to)
 	if from == to {
 		return fold, nil

@@ -53,7 +53,7 @@ func (rd *ProjectionReader) foldBranchOnce(ctx context.Context, id event.RunID, 
 // chainTo returns the runs that lead to head, the oldest first. It returns none if head is not among runs, which must
 // be those of one thread in order of creation. A run follows its parent. With branch, the other rules of
 // [event.ScopeBranch] apply too. missing is the parent at which the chain stopped early.
-func chainTo(runs []*snapshotRead, head event.RunID, branch bool) (chain []*snapshotRead, missing event.RunID) {
+func chainTo(runs []*runRead, head event.RunID, branch bool) (chain []*runRead, missing event.RunID) {
 	places := make(map[event.RunID]int, len(runs))
 	for i, s := range runs {
 		places[s.run.ID] = i
@@ -79,7 +79,7 @@ func chainTo(runs []*snapshotRead, head event.RunID, branch bool) (chain []*snap
 	return chain, missing
 }
 
-func threadRuns(runs []*snapshotRead) (out []projection.ThreadRun) {
+func threadRuns(runs []*runRead) (out []projection.ThreadRun) {
 	for _, s := range runs {
 		out = append(out, projection.ThreadRun{RunID: s.run.ID, Tail: s.run.Tail, Ended: s.run.Ended()})
 	}

@@ -203,7 +203,7 @@ func (rd *ProjectionReader) advance(ctx context.Context, id event.ThreadID, t *t
 }
 
 // take processes the events of the run at the transcript's place, up to an offset.
-func (t *threadTranscript) take(ctx context.Context, s *snapshotRead, to event.Offset) error {
+func (t *threadTranscript) take(ctx context.Context, s *runRead, to event.Offset) error {
 	if to > s.run.Tail {
 		return &event.OffsetOutOfRange{Offset: to, Tail: s.run.Tail}
 	}

@@ -24,14 +24,14 @@ const (
 // threadFolder processes a list of runs.
 type threadFolder struct {
 	checkpoints *checkpoints
-	runs        []*snapshotRead
+	runs        []*runRead
 	prefixes    [][]byte // of the runs' checkpoints; only for runs before which all others have ended
 	fold        projection.Fold
 	far         int // the size of what was processed since the last checkpoint
 }
 
 // foldRuns processes runs one after the other, the last one up to offset to. It starts from the nearest checkpoint.
-func (rd *ProjectionReader) foldRuns(ctx context.Context, runs []*snapshotRead, kind projection.Kind, to event.Offset) (projection.Fold, error) {
+func (rd *ProjectionReader) foldRuns(ctx context.Context, runs []*runRead, kind projection.Kind, to event.Offset) (projection.Fold, error) {
 	f := threadFolder{checkpoints: rd.checkpoints, runs: runs}
 	f.addPrefixes(kind)
 	i, from := f.nearest(kind, to)

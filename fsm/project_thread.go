@@ -68,7 +68,7 @@ func (rd *ProjectionReader) headError(head event.RunID) error {
 }
 
 // readThread opens all runs of a thread at one moment, in order of creation. The caller releases them.
-func (rd *ProjectionReader) readThread(ctx context.Context, thread event.ThreadID) ([]*snapshotRead, error) {
+func (rd *ProjectionReader) readThread(ctx context.Context, thread event.ThreadID) ([]*runRead, error) {
 	flushed := rd.state.flushedIndex()
 	listed := make(map[stored.StreamID]*stored.Run)
 	err := eachRun(ctx, rd.state, event.RunQuery{ThreadID: thread, Ascending: true}, func(r *stored.Run) bool {
@@ -100,16 +100,16 @@ func (rd *ProjectionReader) readThread(ctx context.Context, thread event.ThreadI
 			}
 		}
 	}
-	runs := make([]*snapshotRead, 0, len(listed))
+	runs := make([]*runRead, 0, len(listed))
 	for _, r := range listed { // in any order: they are sorted below
-		runs = append(runs, rd.state.hold(r))
+		runs = append(runs, rd.state.openRun(r))
 	}
-	slices.SortFunc(runs, func(a, b *snapshotRead) int { return slices.Compare(a.run.SID[:], b.run.SID[:]) })
+	slices.SortFunc(runs, func(a, b *runRead) int { return slices.Compare(a.run.SID[:], b.run.SID[:]) })
 	return runs, nil
 }
 
 // threadBefore opens the runs of s's thread that were created before s. The caller releases them.
-func (rd *ProjectionReader) threadBefore(ctx context.Context, s *snapshotRead) ([]*snapshotRead, error) {
+func (rd *ProjectionReader) threadBefore(ctx context.Context, s *runRead) ([]*runRead, error) {
 	runs, err := rd.readThread(ctx, s.run.Thread)
 	if err != nil {
 		return nil, err
@@ -122,7 +122,7 @@ func (rd *ProjectionReader) threadBefore(ctx context.Context, s *snapshotRead) (
 	return runs[:n:n], nil
 }
 
-func releaseAll(runs []*snapshotRead) {
+func releaseAll(runs []*runRead) {
 	for _, s := range runs {
 		s.release()
 	}

@@ -17,15 +17,15 @@ type logRead struct {
 	*stored.View
 }
 
-// snapshotRead gives access to a run and its records, as of one moment.
-type snapshotRead struct {
+// runRead gives access to a run and its records, as of one moment.
+type runRead struct {
 	logRead
 	run *stored.Run // must not be changed
 }
 
-func (s *snapshotRead) release() { s.Close() }
+func (s *runRead) release() { s.Close() }
 
-func (s *snapshotRead) page(ctx context.Context, from event.Offset, maxRecords, maxBytes int, each eacher) (event.Page, error) {
+func (s *runRead) page(ctx context.Context, from event.Offset, maxRecords, maxBytes int, each eacher) (event.Page, error) {
 	tail := s.run.Tail
 	if from > tail {
 		return event.Page{}, &event.OffsetOutOfRange{Offset: from, Tail: tail}
@@ -87,17 +87,17 @@ func (s *logRead) eachWhole(ctx context.Context, from event.Offset, f func(event
 
 // each calls f with the run's records, beginning at offset from, until f returns false or the tail is reached. Framed
 // events are unwrapped.
-func (s *snapshotRead) each(ctx context.Context, from event.Offset, f func(event.Record) bool) error {
+func (s *runRead) each(ctx context.Context, from event.Offset, f func(event.Record) bool) error {
 	return s.logRead.each(ctx, from, s.unwrapping(f))
 }
 
 // eachWhole is each with the content of step records.
-func (s *snapshotRead) eachWhole(ctx context.Context, from event.Offset, f func(event.Record) bool) error {
+func (s *runRead) eachWhole(ctx context.Context, from event.Offset, f func(event.Record) bool) error {
 	return s.logRead.eachWhole(ctx, from, s.unwrapping(f))
 }
 
 // unwrapping returns a function that gives f bare events.
-func (s *snapshotRead) unwrapping(f func(event.Record) bool) func(event.Record) bool {
+func (s *runRead) unwrapping(f func(event.Record) bool) func(event.Record) bool {
 	if !s.run.Framing.Records {
 		return f
 	}
@@ -110,7 +110,7 @@ func (s *snapshotRead) unwrapping(f func(event.Record) bool) func(event.Record) 
 }
 
 // record returns the record at offset, which must be below the tail. A framed event is unwrapped.
-func (s *snapshotRead) record(ctx context.Context, offset event.Offset) (rec event.Record, err error) {
+func (s *runRead) record(ctx context.Context, offset event.Offset) (rec event.Record, err error) {
 	err = s.each(ctx, offset, func(r event.Record) bool {
 		rec = r
 		return false

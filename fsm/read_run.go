@@ -33,22 +33,22 @@ func (rd *RunReader) Watch(id event.RunID) *Watch { return rd.watches.watch(id) 
 // tail the error is an *event.OffsetOutOfRange. The records are from one moment. Their bytes must not be changed. Step
 // records come without their content.
 func (rd *RunReader) Records(ctx context.Context, id event.RunID, from event.Offset, maxRecords, maxBytes int) (event.Page, error) {
-	return rd.records(ctx, id, from, maxRecords, maxBytes, func(s *snapshotRead) eacher { return s.each })
+	return rd.records(ctx, id, from, maxRecords, maxBytes, func(s *runRead) eacher { return s.each })
 }
 
 // WholeRecords is [RunReader.Records] with the content of step records. It is for comparing the log with what a writer
 // has sent. The result must not reach a reader.
 func (rd *RunReader) WholeRecords(ctx context.Context, id event.RunID, from event.Offset, maxRecords, maxBytes int) (event.Page, error) {
-	return rd.records(ctx, id, from, maxRecords, maxBytes, func(s *snapshotRead) eacher { return s.eachWhole })
+	return rd.records(ctx, id, from, maxRecords, maxBytes, func(s *runRead) eacher { return s.eachWhole })
 }
 
 // RunMessages reads a run as the Durable Streams protocol shows it: records as they were sent. Otherwise it is the same
 // as [RunReader.Records].
 func (rd *RunReader) RunMessages(ctx context.Context, id event.RunID, from event.Offset, maxRecords, maxBytes int) (event.Page, error) {
-	return rd.records(ctx, id, from, maxRecords, maxBytes, func(s *snapshotRead) eacher { return s.logRead.each })
+	return rd.records(ctx, id, from, maxRecords, maxBytes, func(s *runRead) eacher { return s.logRead.each })
 }
 
-func (rd *RunReader) records(ctx context.Context, id event.RunID, from event.Offset, maxRecords, maxBytes int, of func(*snapshotRead) eacher) (event.Page, error) {
+func (rd *RunReader) records(ctx context.Context, id event.RunID, from event.Offset, maxRecords, maxBytes int, of func(*runRead) eacher) (event.Page, error) {
 	s, err := rd.state.read(id)
 	if err != nil {
 		return event.Page{}, err
@@ -59,7 +59,7 @@ func (rd *RunReader) records(ctx context.Context, id event.RunID, from event.Off
 }
 
 // addTerminal adds the values from the terminal event.
-func (s *snapshotRead) addTerminal(ctx context.Context, v *event.Run) error {
+func (s *runRead) addTerminal(ctx context.Context, v *event.Run) error {
 	if !v.Ended {
 		return nil
 	}

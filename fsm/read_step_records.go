@@ -24,7 +24,7 @@ type stepSearch struct {
 func (q *stepSearch) done() bool { return q.records <= 0 || q.bytes <= 0 || q.searchBytes <= 0 }
 
 // run calls found with a run's step records, beginning at offset from. It returns the offset at which it stopped.
-func (q *stepSearch) run(ctx context.Context, s *snapshotRead, from event.Offset, found func(event.Record)) (next event.Offset, err error) {
+func (q *stepSearch) run(ctx context.Context, s *runRead, from event.Offset, found func(event.Record)) (next event.Offset, err error) {
 	next = from
 	err = s.eachWhole(ctx, from, func(r event.Record) bool {
 		next = r.Offset + 1

@@ -99,7 +99,7 @@ func (rd *ThreadReader) nextRun(ctx context.Context, id event.ThreadID, from eve
 
 // readPlace opens the run at a place of a thread. The caller releases it. If the run was deleted, readPlace returns
 // what is left of it. Both results are nil if no run has been created there yet.
-func (s *state) readPlace(id event.ThreadID, n event.Ordinal) (read *snapshotRead, left *stored.Placed, err error) {
+func (s *state) readPlace(id event.ThreadID, n event.Ordinal) (read *runRead, left *stored.Placed, err error) {
 	err = s.look(func() error {
 		t, err := s.findThread(id)
 		if err != nil || n >= t.Next {
@@ -116,7 +116,7 @@ func (s *state) readPlace(id event.ThreadID, n event.Ordinal) (read *snapshotRea
 		r, err := s.findRun(p.SID)
 		if err == nil {
 			own := *r // the active overlay's copy can change later
-			read = s.hold(&own)
+			read = s.openRun(&own)
 		}
 		return err
 	})

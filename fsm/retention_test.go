@@ -239,8 +239,8 @@ func TestDamagedRunBlocksNoPurge(t *testing.T) {
 		t.Fatal(err)
 	}
 	m.close(t)
-	told := make(chan error, 1)
-	again, err := Open(Config{Dir: dir, FlushInterval: time.Hour, Fatal: func(err error) { told <- err }})
+	fatal := make(chan error, 1)
+	again, err := Open(Config{Dir: dir, FlushInterval: time.Hour, Fatal: func(err error) { fatal <- err }})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -250,7 +250,7 @@ func TestDamagedRunBlocksNoPurge(t *testing.T) {
 	if fmt.Sprint(ids) != "[r0 r2]" || len(unreadable) != 1 || !errors.Is(unreadable[0], stored.ErrDamaged) || !strings.Contains(unreadable[0].Error(), "r1") {
 		t.Fatalf("%v are due, %v", ids, unreadable)
 	}
-	if err := <-told; !errors.Is(err, stored.ErrDamaged) {
+	if err := <-fatal; !errors.Is(err, stored.ErrDamaged) {
 		t.Fatal(err)
 	}
 }

@@ -81,19 +81,19 @@ func (s *state) renewView() {
 }
 
 // read opens a run for reading without the lock. The caller releases it.
-func (s *state) read(id event.RunID) (read *snapshotRead, err error) {
+func (s *state) read(id event.RunID) (read *runRead, err error) {
 	err = s.look(func() error {
 		r, err := s.find(id)
 		if err == nil {
 			own := *r // the active overlay's copy can change later
-			read = s.hold(&own)
+			read = s.openRun(&own)
 		}
 		return err
 	})
 	return read, s.noteDamage(err)
 }
 
-// hold does the same as read for a run that was already found. r must not change any more. The caller must hold mu.
-func (s *state) hold(r *stored.Run) *snapshotRead {
-	return &snapshotRead{run: r, logRead: s.logRead(&r.LogHead, s.view())}
+// openRun does the same as read for a run that was already found. r must not change any more. The caller must hold mu.
+func (s *state) openRun(r *stored.Run) *runRead {
+	return &runRead{run: r, logRead: s.logRead(&r.LogHead, s.view())}
 }

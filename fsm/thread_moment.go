@@ -210,7 +210,7 @@ func (t *threadRead) rawAt(ctx context.Context, sid stored.StreamID, offset even
 	if err != nil || r == nil {
 		return nil, err
 	}
-	s := snapshotRead{run: r, logRead: logRead{LogHead: r.LogHead, chunks: t.chunks[sid], View: t.View}}
+	s := runRead{run: r, logRead: logRead{LogHead: r.LogHead, chunks: t.chunks[sid], View: t.View}}
 	rec, err := s.record(ctx, offset)
 	return rec.Raw, err
 }

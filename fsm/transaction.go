@@ -28,7 +28,7 @@ type transaction struct {
 
 	touched        []event.RunID // names whose watches must be woken
 	touchedThreads []event.ThreadID
-	told           bool // the stream of changes has new messages
+	announced      bool // the stream of changes has new messages
 
 	lessor     bool              // there is a lessor to notify
 	leaseViews []event.LeaseView // the changes for the lessor: see [Machine.OnLease]
@@ -60,8 +60,8 @@ func (tx *transaction) touchRun(r *stored.Run) {
 	tx.touchedThreads = append(tx.touchedThreads, r.Thread)
 }
 
-// tell adds a message to the stream of changes. It contains the run directly after the change.
-func (tx *transaction) tell(kind event.ChangeKind, r *stored.Run) {
+// announce adds a message to the stream of changes. It contains the run directly after the change.
+func (tx *transaction) announce(kind event.ChangeKind, r *stored.Run) {
 	raw := appendChange(nil, &event.Change{
 		Change: kind, RunID: r.ID, ThreadID: r.Thread, Status: r.Status,
 		Epoch: r.Epoch, Holder: r.Holder, Tail: r.Tail, Time: tx.now,
@@ -71,7 +71,7 @@ func (tx *transaction) tell(kind event.ChangeKind, r *stored.Run) {
 	log := &stored.LogHead{SID: stored.ChangesID, Tail: c.Tail, Chain: c.Chain}
 	tx.changes.AddRecord(log, 0, tx.now, raw)
 	c.Tail, c.Chain = log.Tail, log.Chain
-	tx.told = true
+	tx.announced = true
 }
 
 // noteLease notifies the lessor of a change, if the lessor may have to act on the run. renewed says that the lease time

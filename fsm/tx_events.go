@@ -139,9 +139,9 @@ func noteEnd(tx *transaction, r *stored.Run) error {
 	}
 	t.Activity = tx.now
 	if r.Status == event.StatusWaiting {
-		tx.tell(event.ChangeWaiting, r)
+		tx.announce(event.ChangeWaiting, r)
 	} else {
-		tx.tell(event.ChangeEnded, r)
+		tx.announce(event.ChangeEnded, r)
 	}
 	return giveBackAnswers(tx, r)
 }

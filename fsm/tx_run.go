@@ -45,7 +45,7 @@ func addRun(tx *transaction, r *stored.Run) error {
 	tx.state.runLookup.names.Add(stored.FingerprintOf(r.ID))
 	tx.state.openRuns.Add(r)
 	o.Meta.Runs++
-	tx.tell(event.ChangeCreated, r)
+	tx.announce(event.ChangeCreated, r)
 	return nil
 }
 

@@ -219,8 +219,8 @@ func TestDeletedWhileRead(t *testing.T) {
 // messages, or the answer that there is no stream.
 func TestReadDuringDeletion(t *testing.T) {
 	t.Parallel()
-	told := make(chan error, 1)
-	m, err := Open(Config{Dir: t.TempDir(), FlushInterval: time.Millisecond, TailCacheBytes: 1, Fatal: func(err error) { told <- err }})
+	fatal := make(chan error, 1)
+	m, err := Open(Config{Dir: t.TempDir(), FlushInterval: time.Millisecond, TailCacheBytes: 1, Fatal: func(err error) { fatal <- err }})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -245,7 +245,7 @@ func TestReadDuringDeletion(t *testing.T) {
 	}()
 	for reading := true; reading; {
 		select {
-		case err := <-told:
+		case err := <-fatal:
 			t.Fatalf("the machine stops: %v", err)
 		case <-over:
 			reading = false

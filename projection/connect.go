@@ -6,14 +6,14 @@ import (
 	"github.com/runlog/runlog/event"
 )
 
-// Connect is [Prelude] for a client that may already have messages. held are their ids, in the client's order. The
+// Connect is [Prelude] for a client that may already have messages. known are their ids, in the client's order. The
 // client merges a MESSAGES_SNAPSHOT into its messages and keeps its own order. So a result that was inserted in the
 // middle since then would come last. To avoid this, a snapshot with only the first message is sent before the real one.
 // It makes the client drop the other messages.
-func Connect(run event.RunID, thread event.ThreadID, transcript, state Fold, held []string) [][]byte {
+func Connect(run event.RunID, thread event.ThreadID, transcript, state Fold, known []string) [][]byte {
 	t := transcript.(*transcriptFold)
 	var first []byte
-	if t.misplaces(held) {
+	if t.misplaces(known) {
 		m := &message{id: t.conv.head.msg.id, role: roleReasoning, kind: contentText}
 		first = m.appendJSON([]byte(`{"type":"MESSAGES_SNAPSHOT","messages":[`))
 		first = append(first, ']')
@@ -28,9 +28,9 @@ func Connect(run event.RunID, thread event.ThreadID, transcript, state Fold, hel
 // misplaces reports whether a client with these ids would show the transcript in another order. This is the case if the
 // ids that the transcript also has are not the transcript's first ones. Clients do not send the ids of their
 // activities.
-func (t *transcriptFold) misplaces(held []string) bool {
+func (t *transcriptFold) misplaces(known []string) bool {
 	e := t.conv.head
-	for _, id := range held {
+	for _, id := range known {
 		for e != nil && e.msg.role == roleActivity {
 			e = e.next
 		}

@@ -127,8 +127,8 @@ func (r *renaming) list(raw []byte, snapshot bool) {
 	if snapshot {
 		clear(r.results) // messages that are not in the snapshot are gone
 	}
-	told := make(map[string]string) // calls in the list so far
-	last := make(map[string][]byte) // messages by id
+	callNames := make(map[string]string) // calls in the list so far
+	last := make(map[string][]byte)      // messages by id
 	for _, m := range list {
 		id := string(keyBytes(m.id))
 		if bytes.Equal(last[id], m.raw) {
@@ -136,33 +136,33 @@ func (r *renaming) list(raw []byte, snapshot bool) {
 			continue
 		}
 		last[id] = m.raw
-		name, held := l.next(r.naming, messageIDs, id)
-		if !held {
+		name, found := l.next(r.naming, messageIDs, id)
+		if !found {
 			name = r.enter(id, m.role, snapshot)
 		}
 		r.set(m.id, name)
-		enters := snapshot || !held // an input does not change existing messages
+		enters := snapshot || !found // an input does not change existing messages
 		if u := r.messages[id]; snapshot && u != nil && u.name == name {
 			u.assistant, u.ofCall = m.role == roleAssistant, false
 		}
 		for _, c := range m.calls {
 			id := string(keyBytes(c))
-			call, held := l.next(r.naming, callIDs, id)
-			if !held && !enters {
+			call, found := l.next(r.naming, callIDs, id)
+			if !found && !enters {
 				continue
 			}
-			if !held {
+			if !found {
 				call = r.enterCall(id, name, snapshot)
 			}
 			if snapshot {
 				r.restoreCall(call)
 			}
-			told[id] = call
+			callNames[id] = call
 			r.set(c, call)
 		}
 		if m.answers != nil && enters {
 			about := string(keyBytes(m.answers))
-			call, ok := told[about]
+			call, ok := callNames[about]
 			if !ok {
 				call = r.naming.call(about)
 			}
@@ -172,14 +172,14 @@ func (r *renaming) list(raw []byte, snapshot bool) {
 		}
 	}
 	if snapshot {
-		r.leaveCalls(told)
+		r.leaveCalls(callNames)
 	}
 }
 
 // leaveCalls records which calls have lost their messages, because a snapshot does not contain them.
-func (r *renaming) leaveCalls(told map[string]string) {
-	kept := make(map[string]bool, len(told))
-	for _, name := range told {
+func (r *renaming) leaveCalls(callNames map[string]string) {
+	kept := make(map[string]bool, len(callNames))
+	for _, name := range callNames {
 		kept[name] = true
 	}
 	for _, c := range r.calls {

@@ -49,7 +49,7 @@ func prelude(run event.RunID, thread event.ThreadID, t *transcriptFold, state Fo
 		if sp.end != "" {
 			out = append(out, []byte(sp.end))
 		}
-		if args := t.told(k.id); k.kind == spanCall && args != "" {
+		if args := t.argumentsSoFar(k.id); k.kind == spanCall && args != "" {
 			b := appendMember([]byte(`{"type":"TOOL_CALL_ARGS"`), "toolCallId", quote(k.id))
 			b = appendMember(appendMember(b, "subagentRunId", string(memberOf([]byte(sp.start), "subagentRunId"))), "delta", args)
 			out = append(out, append(b, '}'))
@@ -63,19 +63,19 @@ func (t *transcriptFold) reopenLanes() (out [][]byte) {
 	for _, ln := range t.lanes.open {
 		args := ""
 		if ln.kind == streamTool {
-			args = t.told(ln.key)
+			args = t.argumentsSoFar(ln.key)
 		}
 		out = append(out, ln.reopen(args))
 	}
 	return out
 }
 
-// told returns the arguments so far of a call that continues, as a JSON string. It returns "" if there are none, or if
+// argumentsSoFar returns the arguments so far of a call that continues, as a JSON string. It returns "" if there are none, or if
 // the next arguments replace them. The arguments must be sent again, because the call's start event replaces those of
 // the snapshot in the client.
-func (t *transcriptFold) told(key string) string {
+func (t *transcriptFold) argumentsSoFar(key string) string {
 	ref, ok := t.conv.calls[key]
-	if replaces, telling := t.telling[key]; !ok || !telling || replaces || len(ref.call.args) == 0 {
+	if replaces, streaming := t.streaming[key]; !ok || !streaming || replaces || len(ref.call.args) == 0 {
 		return ""
 	}
 	return quoted(ref.call.args)

@@ -123,7 +123,7 @@ func memberOf(obj []byte, want string) []byte {
 // runStarted appends the messages of the run's input that are not in the conversation yet. It ignores envelopes,
 // because they repeat what the log contains.
 func (t *transcriptFold) runStarted(f *fields) {
-	clear(t.telling)
+	clear(t.streaming)
 	if !scan.IsObject(f.get(fInput)) {
 		return
 	}

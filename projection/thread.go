@@ -28,7 +28,7 @@ func BeginRun(f Fold, run event.RunID) {
 	case *transcriptFold:
 		f.lanes = lanes{}
 		f.spans.reset()
-		clear(f.telling)
+		clear(f.streaming)
 		f.names.next()
 	case *toolsFold:
 		f.lanes = lanes{}

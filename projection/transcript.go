@@ -8,14 +8,14 @@ type transcriptFold struct {
 	lanes lanes
 	conv  conversation
 	spans spans
-	// telling contains the calls whose arguments are being sent, by key. The value is true if the call was started
+	// streaming contains the calls whose arguments are being sent, by key. The value is true if the call was started
 	// again: then the next arguments replace the old ones.
-	telling map[string]bool
-	bytes   int // estimated serialised size
+	streaming map[string]bool
+	bytes     int // estimated serialised size
 }
 
 func newTranscript() *transcriptFold {
-	t := &transcriptFold{telling: make(map[string]bool)}
+	t := &transcriptFold{streaming: make(map[string]bool)}
 	t.names.reset()
 	t.conv.reset()
 	t.spans.reset()
@@ -145,11 +145,11 @@ func (t *transcriptFold) textContent(f *fields, key []byte) {
 
 func (t *transcriptFold) callStart(f *fields, id, name, parent, sub string) {
 	key := keyOf(id)
-	ref, told := t.conv.calls[key]
-	if _, open := t.telling[key]; !open {
-		t.telling[key] = told
+	ref, exists := t.conv.calls[key]
+	if _, open := t.streaming[key]; !open {
+		t.streaming[key] = exists
 	}
-	if told {
+	if exists {
 		ref.call.name = name // the arguments stay until new ones come
 		t.bytes += ref.call.meta.merge(f.get(fMetadata))
 		return
@@ -184,8 +184,8 @@ func (t *transcriptFold) callArgs(f *fields, key []byte) {
 	if !ok {
 		return
 	}
-	if t.telling[string(key)] {
-		t.telling[string(key)] = false
+	if t.streaming[string(key)] {
+		t.streaming[string(key)] = false
 		t.bytes -= len(ref.call.args)
 		ref.call.args = nil
 	}
@@ -200,7 +200,7 @@ func (t *transcriptFold) callEnd(key []byte) *call {
 	if !ok {
 		return nil
 	}
-	delete(t.telling, string(key))
+	delete(t.streaming, string(key))
 	return ref.call
 }
 

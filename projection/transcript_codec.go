@@ -28,10 +28,10 @@ func (t *transcriptFold) MarshalBinary() ([]byte, error) {
 	for _, i := range places {
 		e.Uvarint(uint64(i))
 	}
-	e.Uvarint(uint64(len(t.telling)))
-	for _, key := range sortedKeys(t.telling) {
+	e.Uvarint(uint64(len(t.streaming)))
+	for _, key := range sortedKeys(t.streaming) {
 		e.Text(key)
-		e.Flag(t.telling[key])
+		e.Flag(t.streaming[key])
 	}
 	e.names(&t.names)
 	e.lanes(&t.lanes)
@@ -59,7 +59,7 @@ func (t *transcriptFold) UnmarshalBinary(data []byte) error {
 	}
 	for range d.count() {
 		key := d.Text()
-		n.telling[key] = d.Flag()
+		n.streaming[key] = d.Flag()
 	}
 	d.names(&n.names)
 	d.lanes(&n.lanes)

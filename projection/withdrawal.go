@@ -58,7 +58,7 @@ func (t *transcriptFold) withdrawText(key string) {
 
 // withdrawCall removes a call and its results. It also removes the call's message if nothing else is in it.
 func (t *transcriptFold) withdrawCall(key string) {
-	delete(t.telling, key)
+	delete(t.streaming, key)
 	ref, ok := t.conv.calls[key]
 	if !ok {
 		return

@@ -53,12 +53,12 @@ func joinAt(events []json.RawMessage, at int) (sent []json.RawMessage) {
 	transcript, state := projection.New(projection.KindTranscript), projection.New(projection.KindState)
 	foldTo(transcript, events[:at])
 	foldTo(state, events[:at])
-	var told [][]byte
+	var prelude [][]byte
 	if at > 0 {
-		told = projection.Connect("r", "t", transcript, state, nil)
+		prelude = projection.Connect("r", "t", transcript, state, nil)
 	}
 	client := projection.Join("r", "t", transcript)
-	for _, e := range told {
+	for _, e := range prelude {
 		sent = appendAll(sent, client.Tell(e))
 	}
 	for i := at; i < len(events); i++ {

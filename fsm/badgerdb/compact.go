@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"github.com/dgraph-io/badger/v4"
+
+	"github.com/runlog/runlog/internal/sleep"
 )
 
 // StartCompact starts a compaction in the background, and calls ended with its result. No other upkeep can run at the
@@ -77,7 +79,7 @@ func (db *DB) Compact(ctx context.Context) error {
 		return fmt.Errorf("fill the memtable: %w", err)
 	}
 	for !db.merged(version) {
-		if err := pause(ctx, 100*time.Millisecond); err != nil {
+		if err := sleep.For(ctx, 100*time.Millisecond); err != nil {
 			return err
 		}
 	}
@@ -103,7 +105,7 @@ func (db *DB) collect(ctx context.Context, share float64) error {
 			err = db.Synced()
 		}
 		if err == nil {
-			err = pause(ctx, time.Since(began))
+			err = sleep.For(ctx, time.Since(began))
 		}
 		if err != nil {
 			return err
@@ -140,7 +142,7 @@ func (db *DB) fillUntilNew(ctx context.Context, pattern string, keys [][]byte, v
 			return nil
 		})
 		if err == nil {
-			err = pause(ctx, fillerPause)
+			err = sleep.For(ctx, fillerPause)
 		}
 		if err == nil {
 			now, err = db.newest(pattern)
@@ -156,17 +158,6 @@ func (db *DB) newest(pattern string) (string, error) {
 		return "", err
 	}
 	return slices.MaxFunc(paths, func(a, b string) int { return cmp.Or(cmp.Compare(len(a), len(b)), cmp.Compare(a, b)) }), nil
-}
-
-func pause(ctx context.Context, d time.Duration) error {
-	t := time.NewTimer(d)
-	defer t.Stop()
-	select {
-	case <-t.C:
-		return nil
-	case <-ctx.Done():
-		return ctx.Err()
-	}
 }
 
 // merged reports whether everything up to a version has left the memtables and level 0. Badger does this by itself, but
