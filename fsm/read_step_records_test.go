@@ -34,9 +34,7 @@ func allStepRecords(t testing.TB, m *machine) (records, pages int) {
 }
 
 func TestSearchForStepRecordsEndsAfterMuchText(t *testing.T) {
-	if testing.Short() {
-		t.Skip("writes 80 MiB")
-	}
+	slow(t)
 	t.Parallel()
 	m := open(t, t.TempDir())
 	defer m.close(t)

@@ -69,6 +69,7 @@ func writeSecrets(h *harness, as []string) []string {
 // A caller that may do everything with runs except write them gets no content of a step record, from any route of the
 // OpenAPI document. So this test also covers routes that are added later.
 func TestNoRouteShowsStepRecords(t *testing.T) {
+	slow(t)
 	t.Parallel()
 	root := event.NewAccessKey()
 	h := start(t, secured(root))
@@ -268,9 +269,7 @@ func TestStepRecordsWaitForTheLevel(t *testing.T) {
 }
 
 func TestLargestToolResultWithItsRecord(t *testing.T) {
-	if testing.Short() {
-		t.Skip("sends 16 MiB several times")
-	}
+	slow(t)
 	t.Parallel()
 	h := start(t)
 	id := strings.Repeat("c", 1000)
