@@ -10,8 +10,11 @@ import (
 	"github.com/runlog/runlog/fsm/stored"
 )
 
-// Backup writes the state as of the call, or a later one. secure is [stored.BackupInfo.Secure].
-func (m *Machine) Backup(ctx context.Context, w io.Writer, secure *bool) error {
+// Backup writes the state as of the call, or a later one. The backup does not say whether the cluster is secure.
+func (m *Machine) Backup(ctx context.Context, w io.Writer) error { return m.BackupNoting(ctx, w, nil) }
+
+// BackupNoting is like [Machine.Backup], and notes secure as [stored.BackupInfo.Secure].
+func (m *Machine) BackupNoting(ctx context.Context, w io.Writer, secure *bool) error {
 	if err := m.Flush(ctx); err != nil {
 		return fmt.Errorf("fsm: backup: %w", err)
 	}
@@ -20,7 +23,7 @@ func (m *Machine) Backup(ctx context.Context, w io.Writer, secure *bool) error {
 		return err
 	}
 	defer st.ReleaseLong()
-	if err := st.Backup(ctx, w, m.Roster().Level, secure); err != nil {
+	if err := st.BackupNoting(ctx, w, m.Roster().Level, secure); err != nil {
 		return fmt.Errorf("fsm: backup: %w", m.noteDamage(err))
 	}
 	return nil

@@ -69,7 +69,7 @@ func TestLargestEvent(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer backup.Close()
-	if err := m.Backup(t.Context(), backup, nil); err != nil {
+	if err := m.Backup(t.Context(), backup); err != nil {
 		t.Fatal(err)
 	}
 	dir := t.TempDir()

@@ -41,7 +41,7 @@ func TestRoster(t *testing.T) {
 	check(m, "applied")
 	path := filepath.Join(dir, "backup")
 	var b bytes.Buffer
-	if err := m.Backup(t.Context(), &b, nil); err != nil {
+	if err := m.Backup(t.Context(), &b); err != nil {
 		t.Fatal(err)
 	}
 	if err := os.WriteFile(path, b.Bytes(), 0o600); err != nil {

@@ -333,8 +333,3 @@ func (n *testNode) RemoveNode(_ context.Context, id string) error {
 func (n *testNode) Ready() []Check {
 	return []Check{{Name: "leader", OK: !n.notReady && n.failure() == nil, Detail: "n1"}}
 }
-
-// Backup writes a backup of the real state.
-func (n *testNode) Backup(ctx context.Context, w io.Writer) error {
-	return n.Machine.Backup(ctx, w, nil)
-}

@@ -24,7 +24,7 @@ func (c cluster) AddNode(ctx context.Context, n gateway.NewNode) error {
 
 // Backup writes a copy of the state.
 func (c cluster) Backup(ctx context.Context, w io.Writer) error {
-	return c.state.Backup(ctx, w, c.secure)
+	return c.state.BackupNoting(ctx, w, c.secure)
 }
 
 // Retention returns how long ended runs are kept.

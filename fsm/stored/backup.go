@@ -65,8 +65,13 @@ func (i *BackupInfo) WasSecure() bool {
 	return len(i.Keys) > 0
 }
 
-// Backup writes what is stored at this moment. level is that of the cluster's commands. secure is [BackupInfo.Secure].
-func (st *Store) Backup(ctx context.Context, w io.Writer, level event.Level, secure *bool) error {
+// Backup writes what is stored at this moment. level is that of the cluster's commands.
+func (st *Store) Backup(ctx context.Context, w io.Writer, level event.Level) error {
+	return st.BackupNoting(ctx, w, level, nil)
+}
+
+// BackupNoting is like [Store.Backup], and notes secure as [BackupInfo.Secure].
+func (st *Store) BackupNoting(ctx context.Context, w io.Writer, level event.Level, secure *bool) error {
 	b := backupWriter{w: w, digest: xxhash.New()}
 	err := st.Export(ctx, &b, func(mt *Meta) error { return b.header(mt, uint64(level), secure) })
 	if err != nil {
