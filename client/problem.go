@@ -60,7 +60,7 @@ func readProblem(resp *http.Response) error {
 
 func decodeProblem(status int, contentType string, body []byte) error {
 	p := &Problem{Status: status}
-	if !strings.Contains(contentType, "json") || json.Unmarshal(body, p) != nil {
+	if !strings.Contains(strings.ToLower(contentType), "json") || json.Unmarshal(body, p) != nil {
 		p = &Problem{Status: status}
 		if status == http.StatusBadRequest && strings.HasPrefix(string(body), "Client sent an HTTP request to an HTTPS server") { // net/http
 			p.Detail = "the server uses TLS: its URL begins with https://"
