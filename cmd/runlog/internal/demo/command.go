@@ -21,8 +21,8 @@ type Command struct {
 const (
 	demoLease  = 1500 * time.Millisecond
 	demoWindow = 10 * time.Second
-	// intoTool is how long the tool has been running when its host is killed.
-	intoTool = 600 * time.Millisecond
+	// intoStep is how long a step has been running when its host is killed or paused.
+	intoStep = 400 * time.Millisecond
 )
 
 // Run shows the demo and returns an error if any result is wrong.
@@ -36,7 +36,7 @@ func (c *Command) Run(ctx context.Context, t *cli.Terminal) error {
 		return err
 	}
 	ctx, cancel := context.WithCancel(ctx)
-	d := newStage(t, cluster.Dir, cluster.Nodes)
+	d := newStage(t, cluster.Nodes)
 	defer d.close()
 	defer cancel() // must run before d.close, which waits for the hosts
 	fmt.Fprintf(t.Out, "Three nodes are up. Lines behind %s are what a reader sees, live, on %s.\nUntil the demo ends, a browser shows the same: %s\n", d.gutter.mark(), d.reader.ID, cli.WebPage(d.reader.URL()))
@@ -50,76 +50,73 @@ func (c *Command) Run(ctx context.Context, t *cli.Terminal) error {
 	return cluster.Stop()
 }
 
-// takenOver shows two cases. A host is killed, and another host finishes its run. A host is paused, and
-// continues when another host has finished its run.
+// takenOver shows two cases. A host is killed in a tool, and another host finishes its run. A host is paused in an
+// answer, and wakes when another host has finished its run.
 func (d *stage) takenOver(ctx context.Context) error {
-	plain, err := d.host(ctx, "host 0", demoRun{id: "undisturbed", thread: "undisturbed", window: demoWindow})
+	killed := demoRun{id: "killed", thread: "t-killed", window: demoWindow}
+	d.heading("A host is killed in the middle of a tool call")
+	a, err := d.untilStep(ctx, killed, "host A", didTool)
 	if err != nil {
 		return err
 	}
-	plain.silent = true
-	killed := demoRun{id: "killed", thread: "t-killed", window: demoWindow}
-	d.heading("A host is killed in the middle of a tool call")
-	if _, err := d.succession(ctx, killed, "host A", "host B", syscall.SIGKILL); err != nil {
+	b, err := d.succeed(ctx, killed, a, syscall.SIGKILL, "host B")
+	if err != nil {
 		return err
 	}
-	if err := d.until(ctx, "the undisturbed run's end", plain.has("finished")); err != nil {
-		return err
-	}
-	if err := d.compare(ctx, killed.id, "undisturbed"); err != nil {
+	if err := d.verdict(ctx, killed.id, a, b); err != nil {
 		return err
 	}
 
 	paused := demoRun{id: "paused", thread: "t-paused", window: demoWindow}
-	d.heading("A host is paused, and wakes when another has finished its run")
-	c, err := d.succession(ctx, paused, "host C", "host D", syscall.SIGSTOP)
-	if err != nil {
+	d.heading("A host is paused in the middle of an answer, and wakes when another has finished its run")
+	if a, err = d.untilStep(ctx, paused, "host C", didAnswer); err != nil {
 		return err
 	}
-	if err := c.signal(syscall.SIGCONT); err != nil {
+	if b, err = d.succeed(ctx, paused, a, syscall.SIGSTOP, "host D"); err != nil {
 		return err
 	}
-	d.say(c.name, "wakes (SIGCONT) and sends its tool's result")
-	if err := d.until(ctx, "the refusal of the paused host", c.has("refused")); err != nil {
+	if err := a.signal(syscall.SIGCONT); err != nil {
 		return err
 	}
-	return d.same(ctx, paused.id, "undisturbed")
+	d.say(a.name, "wakes (SIGCONT) and continues its answer")
+	if err := d.until(ctx, "the refusal of the paused host", a.has(wasFenced)); err != nil {
+		return err
+	}
+	return d.verdict(ctx, paused.id, a, b)
 }
 
-// succession shows a run whose first host gets a signal while its tool is running, and whose second host
-// finishes the run. It returns the first host.
-func (d *stage) succession(ctx context.Context, r demoRun, first, second string, fate syscall.Signal) (*demoHost, error) {
-	a, err := d.untilTool(ctx, r, first)
+// succeed sends a signal to the host of a run, and returns the host that has finished the run.
+func (d *stage) succeed(ctx context.Context, r demoRun, first *demoHost, fate syscall.Signal, name string) (*demoHost, error) {
+	if err := d.strike(ctx, first, fate); err != nil {
+		return nil, err
+	}
+	second, err := d.host(ctx, name, r.takenOver())
 	if err != nil {
 		return nil, err
 	}
-	if err := a.signal(fate); err != nil {
+	if err := d.untilEnd(ctx); err != nil {
 		return nil, err
 	}
-	d.fate(a, fate)
-	if _, err := d.host(ctx, second, r.takenOver()); err != nil {
-		return nil, err
-	}
-	return a, d.untilEnd(ctx)
+	return second, d.until(ctx, name+" to finish", second.has(didFinish))
 }
 
-// untilTool starts a host, follows its run, and waits until its tool has been running for intoTool.
-func (d *stage) untilTool(ctx context.Context, r demoRun, name string) (*demoHost, error) {
+// untilStep starts a host, follows its run, and waits until a step has been running for intoStep.
+func (d *stage) untilStep(ctx context.Context, r demoRun, name, step string) (*demoHost, error) {
 	a, err := d.host(ctx, name, r)
 	if err != nil {
 		return nil, err
 	}
-	if err := d.until(ctx, name+" to hold its run", a.has("holds")); err != nil {
+	if err := d.until(ctx, name+" to acquire its run", a.has(didAcquire)); err != nil {
 		return nil, err
 	}
 	if err := d.follow(ctx, r.id); err != nil {
 		return nil, err
 	}
-	if err := d.until(ctx, name+" to call its tool", a.has("tool")); err != nil {
+	if err := d.until(ctx, name+" to begin its "+step, a.has(step)); err != nil {
 		return nil, err
 	}
 	since := time.Now()
-	return a, d.until(ctx, "the tool", func() bool { return time.Since(since) > intoTool })
+	return a, d.until(ctx, "the "+step, func() bool { return time.Since(since) > intoStep })
 }
 
 // nobodyTakesOver shows a host that is killed. The cluster ends the run, and the thread continues with a new
@@ -127,14 +124,13 @@ func (d *stage) untilTool(ctx context.Context, r demoRun, name string) (*demoHos
 func (d *stage) nobodyTakesOver(ctx context.Context) error {
 	r := demoRun{id: "killed", thread: "talk"}
 	d.heading("A host is killed in the middle of a tool call, and nobody takes over")
-	a, err := d.untilTool(ctx, r, "host A")
+	a, err := d.untilStep(ctx, r, "host A", didTool)
 	if err != nil {
 		return err
 	}
-	if err := a.signal(syscall.SIGKILL); err != nil {
+	if err := d.strike(ctx, a, syscall.SIGKILL); err != nil {
 		return err
 	}
-	d.fate(a, syscall.SIGKILL)
 	if err := d.untilEnd(ctx); err != nil {
 		return err
 	}
@@ -147,7 +143,7 @@ func (d *stage) nobodyTakesOver(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if err := d.until(ctx, "host B to hold its run", b.has("holds")); err != nil {
+	if err := d.until(ctx, "host B to acquire its run", b.has(didAcquire)); err != nil {
 		return err
 	}
 	if err := d.follow(ctx, next.id); err != nil {

@@ -1,18 +1,16 @@
 package demo
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
 	"io"
-	"os"
 	"time"
 
 	"github.com/runlog/runlog/client"
+	"github.com/runlog/runlog/client/steps"
 	"github.com/runlog/runlog/cmd/runlog/internal/cli"
 	"github.com/runlog/runlog/event"
-	"github.com/runlog/runlog/internal/sleep"
 )
 
 // HostCommand is a host process of runlog demo. It runs the scripted agent and reports what it does to its
@@ -22,20 +20,30 @@ type HostCommand struct {
 	RunID      event.RunID    `name:"run" required:""`
 	ThreadID   event.ThreadID `name:"thread" required:""`
 	Holder     event.HolderID `required:""`
-	Journal    string         `help:"File to which this host writes its events before it sends them." required:""`
-	TakeOver   bool           `help:"Take the run over from the host that wrote the journal, and continue it."`
-	Next       bool           `help:"Run the second part of the script."`
+	Journal    string         `help:"Has no effect. The run itself has all that the next host needs."`
+	TakeOver   bool           `help:"Take the run over from another host, and continue it."`
+	Next       bool           `help:"Answer the second question of the script."`
 	LeaseMs    int64          `default:"1500"`
 	TakeoverMs int64
 }
 
 // hostNews is one report of a demo host.
 type hostNews struct {
-	Did    string               `json:"did"` // holds, tool, replayed, finished, refused
-	Epoch  event.Epoch          `json:"epoch,omitempty"`
-	Replay *client.ReplayResult `json:"replay,omitempty"`
-	Why    string               `json:"why,omitempty"`
+	Did     string      `json:"did"`
+	Epoch   event.Epoch `json:"epoch,omitempty"`
+	Attempt int         `json:"attempt,omitempty"` // of a step
+	Text    string      `json:"text,omitempty"`    // what the model is going to say, or an error
 }
+
+// What a host reports. It reports a step when the step begins.
+const (
+	didAcquire = "acquired"
+	didPlan    = "plan"
+	didTool    = "tool"
+	didAnswer  = "answer"
+	didFinish  = "finished"
+	wasFenced  = "fenced"
+)
 
 // Run runs the agent until it has finished or a write is rejected. It also ends when its parent has ended.
 func (c *HostCommand) Run(ctx context.Context, t *cli.Terminal) error {
@@ -45,99 +53,39 @@ func (c *HostCommand) Run(ctx context.Context, t *cli.Terminal) error {
 		io.Copy(io.Discard, t.In) // the parent has the other end of the pipe; this goroutine ends with the process
 		cancel()
 	}()
+	h, err := c.acquire(ctx)
+	if err != nil {
+		return err
+	}
 	tell := func(n hostNews) { _ = cli.PrintJSONLine(t.Out, n) }
-	err := c.host(ctx, tell)
-	var fenced *event.Fenced
-	if errors.As(err, &fenced) {
-		tell(hostNews{Did: "refused", Why: fenced.Error()})
+	tell(hostNews{Did: didAcquire, Epoch: h.Epoch()})
+	err = steps.Run(ctx, h, agent{tell}.run)
+	if fenced, ok := errors.AsType[*event.Fenced](err); ok {
+		tell(hostNews{Did: wasFenced, Text: fenced.Error()})
 		return cli.ErrReported
+	}
+	if err == nil {
+		tell(hostNews{Did: didFinish})
 	}
 	return err
 }
 
-func (c *HostCommand) host(ctx context.Context, tell func(hostNews)) error {
+// acquire starts the run or takes it over.
+func (c *HostCommand) acquire(ctx context.Context) (*client.Handle, error) {
 	cl, err := c.Client()
 	if err != nil {
-		return err
+		return nil, err
 	}
-	h, done, err := c.hold(ctx, cl, tell)
-	if err != nil {
-		return err
+	if c.TakeOver {
+		return cl.Takeover(ctx, c.RunID, client.Takeover{Holder: c.Holder, LeaseMs: c.LeaseMs, Wait: 20 * time.Second})
 	}
-	defer h.Close()
-	journal, err := os.OpenFile(c.Journal, os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o644)
-	if err != nil {
-		return err
-	}
-	defer journal.Close()
-	for _, a := range c.turn().script(c.RunID, c.ThreadID)[done:] {
-		if a.tool != "" {
-			tell(hostNews{Did: "tool", Why: a.tool})
-		}
-		// A real host should run its tools under h.Context and stop when it is fenced. This one does not, to
-		// show that its late writes are rejected.
-		sleep.For(ctx, a.wait)
-		if _, err := journal.Write(append(a.raw, '\n')); err != nil {
-			return err
-		}
-		if _, err := h.Append(ctx, event.Event{Raw: a.raw}); err != nil {
-			return err
-		}
-	}
-	if _, err := h.Finish(ctx, client.Finished{}); err != nil {
-		return err
-	}
-	tell(hostNews{Did: "finished"})
-	return nil
-}
-
-func (c *HostCommand) turn() turn {
+	id, question := "question-1", firstQuestion
 	if c.Next {
-		return nextTurn
+		id, question = "question-2", nextQuestion
 	}
-	return firstTurn
-}
-
-// hold starts the run or takes it over. It returns the number of steps of the script that are already done.
-func (c *HostCommand) hold(ctx context.Context, cl *client.Client, tell func(hostNews)) (*client.Handle, int, error) {
-	if !c.TakeOver {
-		started := false // the host writes RUN_STARTED itself, so that its journal has the whole stream
-		h, err := cl.Start(ctx, client.NewRun{
-			RunID: c.RunID, ThreadID: c.ThreadID, Started: &started, OnBusy: "reject",
-			Holder: c.Holder, LeaseMs: c.LeaseMs, TakeoverMs: &c.TakeoverMs,
-		})
-		if err != nil {
-			return nil, 0, err
-		}
-		tell(hostNews{Did: "holds", Epoch: h.Epoch()})
-		return h, 0, nil
-	}
-	h, err := cl.Takeover(ctx, c.RunID, client.Takeover{Holder: c.Holder, LeaseMs: c.LeaseMs, Wait: 20 * time.Second})
-	if err != nil {
-		return nil, 0, err
-	}
-	tell(hostNews{Did: "holds", Epoch: h.Epoch()})
-	done, err := c.copyJournal()
-	if err == nil {
-		var r client.ReplayResult
-		r, err = h.Replay(ctx, client.FileSource(c.Journal), nil)
-		tell(hostNews{Did: "replayed", Replay: &r})
-	}
-	if err != nil {
-		h.Close()
-		return nil, 0, err
-	}
-	return h, done, nil
-}
-
-// copyJournal copies the journal of the crashed host, except for an incomplete last line, and continues in the
-// copy. It returns the number of events.
-func (c *HostCommand) copyJournal() (events int, err error) {
-	lost, err := os.ReadFile(c.Journal)
-	if err != nil {
-		return 0, err
-	}
-	whole := lost[:bytes.LastIndexByte(lost, '\n')+1]
-	c.Journal = fmt.Sprintf("%s.%s", c.Journal, c.Holder)
-	return bytes.Count(whole, []byte("\n")), os.WriteFile(c.Journal, whole, 0o644)
+	return cl.Start(ctx, client.NewRun{
+		RunID: c.RunID, ThreadID: c.ThreadID, OnBusy: "reject",
+		Input:  fmt.Appendf(nil, `{"messages":[{"id":%q,"role":"user","content":%q}]}`, id, question),
+		Holder: c.Holder, LeaseMs: c.LeaseMs, TakeoverMs: &c.TakeoverMs,
+	})
 }

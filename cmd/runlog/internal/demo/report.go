@@ -1,11 +1,9 @@
 package demo
 
 import (
-	"bytes"
 	"context"
-	"errors"
 	"fmt"
-	"io"
+	"slices"
 	"strings"
 
 	"github.com/runlog/runlog/client"
@@ -13,107 +11,42 @@ import (
 	"github.com/runlog/runlog/event"
 )
 
-// outcomeOf is the result of a run: its messages and tool calls.
-type outcomeOf struct {
-	messages []client.Message
-	raw      []byte // of the messages
-	calls    []client.ToolCall
-	tools    []byte // the tool calls without their times
-}
+// latest reads all that was acknowledged.
+var latest = client.View{Read: client.Read{Linearizable: true}}
 
 func (d *stage) client() (*client.Client, error) {
 	return client.New(client.Config{Servers: []string{d.nodes[2].URL()}, RetryFor: electionTime})
 }
 
-func (d *stage) outcome(ctx context.Context, run event.RunID) (o outcomeOf, err error) {
+// verdict prints the transcript of a run that was taken over. It returns an error unless the transcript has the plan of
+// the first host and the answer of the second, and the second host has skipped the finished steps.
+func (d *stage) verdict(ctx context.Context, run event.RunID, first, second *demoHost) error {
 	cl, err := d.client()
 	if err != nil {
-		return o, err
+		return err
 	}
-	now := client.View{Read: client.Read{Linearizable: true}}
-	tr, err := cl.Transcript(ctx, run, now)
-	if err != nil {
-		return o, err
-	}
-	h, err := cl.Tools(ctx, run, now)
-	if err != nil {
-		return o, err
-	}
-	for _, m := range tr.Messages {
-		o.raw = append(append(o.raw, m.Raw...), '\n')
-	}
-	for _, c := range h.ToolCalls {
-		o.tools = fmt.Appendf(o.tools, "%s %s %s %s %s %s\n", c.ToolCallID, c.Name, c.Arguments, c.Status, cli.Span(c), cli.ResultText(c))
-	}
-	o.messages, o.calls = tr.Messages, h.ToolCalls
-	return o, nil
-}
-
-// compare prints two runs side by side and returns an error if their results differ.
-func (d *stage) compare(ctx context.Context, run, plain event.RunID) error {
-	a, err := d.outcome(ctx, run)
+	transcript, err := cl.Transcript(ctx, run, latest)
 	if err != nil {
 		return err
 	}
-	b, err := d.outcome(ctx, plain)
-	if err != nil {
-		return err
+	fmt.Fprintf(d.out, "\n  The transcript:\n")
+	var got []string
+	for _, m := range transcript.Messages {
+		got = append(got, m.Text())
+		role := cli.OneLine(m.Role)
+		for _, line := range wrap(m, 80) {
+			fmt.Fprintf(d.out, "    %-9s  %s\n", role, line)
+			role = ""
+		}
 	}
-	const width = 36
-	fmt.Fprintf(d.out, "\n  %-9s  %-*s     %s\n", "", width, "killed and taken over", "undisturbed")
-	for i := range max(len(a.messages), len(b.messages)) {
-		beside(d.out, width, at(a.messages, i), at(b.messages, i))
+	if want := []string{firstQuestion, first.did[didPlan].Text, toolResult, second.did[didAnswer].Text}; !slices.Equal(got, want) {
+		return fmt.Errorf("the transcript of run %s is not %q", run, want)
 	}
-	return d.verdict(a, b)
-}
-
-// same is like compare, but prints no messages.
-func (d *stage) same(ctx context.Context, run, plain event.RunID) error {
-	a, err := d.outcome(ctx, run)
-	if err != nil {
-		return err
+	if second.has(didPlan)() || first.has(didAnswer)() && second.has(didTool)() {
+		return fmt.Errorf("%s has repeated a finished step", second.name)
 	}
-	b, err := d.outcome(ctx, plain)
-	if err != nil {
-		return err
-	}
-	return d.verdict(a, b)
-}
-
-func (d *stage) verdict(a, b outcomeOf) error {
-	if !bytes.Equal(a.raw, b.raw) || !bytes.Equal(a.tools, b.tools) {
-		return errors.New("the run that was taken over differs from the undisturbed one")
-	}
-	fmt.Fprintf(d.out, "\n  %s: %s and %s, byte for byte; %s read live, each once and in order\n", d.gutter.good("identical"),
-		cli.Plural(uint64(len(a.messages)), "message"), cli.Plural(uint64(len(a.calls)), "tool call"), cli.Plural(uint64(len(d.read)), "event"))
+	fmt.Fprintf(d.out, "\n  %s: no finished step ran twice; %s read live, each once and in order\n", d.gutter.good("one conversation"), cli.Plural(uint64(len(d.read)), "event"))
 	return nil
-}
-
-func at(list []client.Message, i int) client.Message {
-	if i < len(list) {
-		return list[i]
-	}
-	return client.Message{}
-}
-
-// beside prints two messages side by side.
-func beside(w io.Writer, width int, a, b client.Message) {
-	left, right := wrap(a, width), wrap(b, width)
-	for i := range max(len(left), len(right)) {
-		role, sign, l, r := "", " ", "", ""
-		if i == 0 {
-			if role, sign = cli.OneLine(a.Role), "≠"; bytes.Equal(a.Raw, b.Raw) {
-				sign = "="
-			}
-		}
-		if i < len(left) {
-			l = left[i]
-		}
-		if i < len(right) {
-			r = right[i]
-		}
-		fmt.Fprintln(w, strings.TrimRight(fmt.Sprintf("  %-9s  %-*s  %s  %s", role, width, l, sign, r), " "))
-	}
 }
 
 // wrap returns a message as lines of at most width characters.
@@ -150,11 +83,15 @@ func (d *stage) lost(ctx context.Context, run event.RunID) error {
 	if err := d.status(ctx, run, event.StatusLost); err != nil {
 		return err
 	}
-	o, err := d.outcome(ctx, run)
+	cl, err := d.client()
 	if err != nil {
 		return err
 	}
-	for _, c := range o.calls {
+	tools, err := cl.Tools(ctx, run, latest)
+	if err != nil {
+		return err
+	}
+	for _, c := range tools.ToolCalls {
 		if c.Status != "interrupted" {
 			return fmt.Errorf("tool call %s is %s", c.ToolCallID, c.Status)
 		}
@@ -168,7 +105,7 @@ func (d *stage) status(ctx context.Context, run event.RunID, want event.Status) 
 	if err != nil {
 		return err
 	}
-	r, err := cl.Run(ctx, run, client.View{Read: client.Read{Linearizable: true}})
+	r, err := cl.Run(ctx, run, latest)
 	if err != nil {
 		return err
 	}

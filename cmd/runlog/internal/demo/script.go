@@ -1,92 +1,90 @@
 package demo
 
 import (
-	"encoding/json"
-	"fmt"
+	"context"
+	"math/rand/v2"
 	"strings"
 	"time"
 
-	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/client/steps"
+	"github.com/runlog/runlog/internal/sleep"
 )
-
-// act is one event of the scripted agent, with the time that the agent needs for it.
-type act struct {
-	raw  []byte
-	wait time.Duration
-	tool string // for a tool result: the tool that runs during wait
-}
 
 // The pace of the scripted agent.
 const (
-	wordTime = 35 * time.Millisecond
+	wordTime = 60 * time.Millisecond
 	toolTime = 1500 * time.Millisecond
 )
 
-// turn is one question to the scripted agent, and what the agent does.
-type turn struct {
-	id              string // prefix of all ids, so that each execution creates the same ids
-	ask, plan       string
-	tool, arguments string
-	result, answer  string
-}
+// What the scripted agent is asked, and what its tool does.
+const (
+	firstQuestion = "Why is checkout slow?"
+	nextQuestion  = "You stopped. Please look again."
 
-var firstTurn = turn{
-	id:  "t1",
-	ask: "Why is checkout slow?",
-	plan: "Since 17:04 every call of tax.lookup takes a second longer. " +
-		"I will look at its traces before I say why.",
-	tool: "read_traces", arguments: `{"service":"tax.lookup","since":"17:04"}`,
-	result: "412 traces, 412 × certificate expired, 3 retries each",
-	answer: "The certificate of tax.lookup expired at 17:04; each call fails and is retried three times. " +
-		"Renew it, and checkout is fast again.",
-}
+	toolName      = "read_traces"
+	toolArguments = `{"service":"tax.lookup","since":"17:04"}`
+	toolResult    = "412 traces, 412 × certificate expired, 3 retries each"
+)
 
-var nextTurn = turn{
-	id:  "t2",
-	ask: "You stopped. Please look again.", plan: "I will read the traces again.",
-	tool: "read_traces", arguments: firstTurn.arguments, result: firstTurn.result,
-	answer: "The certificate of tax.lookup expired at 17:04.",
-}
+// wordings has several ways to say each sentence of a message.
+type wordings [][]string
 
-// script returns all events of the agent in a run, except the terminal event.
-func (t turn) script(run event.RunID, thread event.ThreadID) []act {
-	s := &scriptWriter{}
-	s.add(wordTime, map[string]any{"type": "RUN_STARTED", "threadId": thread, "runId": run, "input": map[string]any{
-		"threadId": thread, "runId": run, "messages": []any{map[string]any{"id": t.id + "-user", "role": "user", "content": t.ask}},
-	}})
-	m, call := t.id+"-plan", t.id+"-call"
-	s.say(m, t.plan)
-	s.add(wordTime, map[string]any{"type": "TOOL_CALL_START", "toolCallId": call, "toolCallName": t.tool, "parentMessageId": m})
-	for _, part := range pieces(t.arguments) {
-		s.add(wordTime, map[string]any{"type": "TOOL_CALL_ARGS", "toolCallId": call, "delta": part})
+var (
+	planWordings = wordings{
+		{"Since 17:04 every call of tax.lookup takes a second longer.", "tax.lookup has been slow since 17:04."},
+		{"I will look at its traces.", "Its traces should show why.", "Let me read the traces first."},
 	}
-	s.add(wordTime, map[string]any{"type": "TOOL_CALL_END", "toolCallId": call})
-	s.add(toolTime, map[string]any{"type": "TOOL_CALL_RESULT", "toolCallId": call, "messageId": call + "-result", "content": t.result})
-	s.acts[len(s.acts)-1].tool = t.tool
-	s.say(t.id+"-answer", t.answer)
-	return s.acts
+	answerWordings = wordings{
+		{"The certificate of tax.lookup expired at 17:04.", "An expired certificate is the cause: that of tax.lookup."},
+		{"Each call fails and is retried three times.", "Checkout waits for three retries on each call.", "All 412 calls failed, each with three retries."},
+		{"Renew it, and checkout is fast again.", "A new certificate will fix this.", "Please renew the certificate today."},
+	}
+)
+
+// choose returns a random wording. Its first sentence always differs from that of the attempt before.
+func (w wordings) choose(attempt int) string {
+	sentences := []string{w[0][(attempt-1)%len(w[0])]}
+	for _, ways := range w[1:] {
+		sentences = append(sentences, ways[rand.N(len(ways))])
+	}
+	return strings.Join(sentences, " ")
 }
 
-type scriptWriter struct{ acts []act }
+// agent asks its model, runs the tool that the model calls, and asks the model again.
+type agent struct {
+	tell func(hostNews)
+}
 
-func (s *scriptWriter) add(wait time.Duration, e map[string]any) {
-	raw, err := json.Marshal(e)
+func (a agent) run(ctx context.Context) error {
+	callID, err := steps.Do(ctx, "model", func(ctx context.Context, s *steps.Step) (string, error) {
+		s.ToolCall("call-"+s.Key[:8], toolName, toolArguments)
+		return "call-" + s.Key[:8], a.say(ctx, s, didPlan, planWordings)
+	})
 	if err != nil {
-		panic(fmt.Sprintf("demo: %v", err)) // cannot happen with the script above
+		return err
 	}
-	s.acts = append(s.acts, act{raw: raw, wait: wait})
+	_, err = steps.Tool(ctx, callID, func(ctx context.Context, s *steps.Step) (string, error) {
+		a.tell(hostNews{Did: didTool, Attempt: s.Attempt})
+		return toolResult, sleep.For(ctx, toolTime)
+	})
+	if err != nil {
+		return err
+	}
+	_, err = steps.Do(ctx, "model", func(ctx context.Context, s *steps.Step) (any, error) {
+		return nil, a.say(ctx, s, didAnswer, answerWordings)
+	})
+	return err
 }
 
-// say streams a message word by word.
-func (s *scriptWriter) say(id, text string) {
-	s.add(wordTime, map[string]any{"type": "TEXT_MESSAGE_START", "messageId": id, "role": "assistant"})
-	for _, word := range strings.SplitAfter(text, " ") {
-		s.add(wordTime, map[string]any{"type": "TEXT_MESSAGE_CONTENT", "messageId": id, "delta": word})
+// say is a call of the model. It streams a message word by word.
+func (a agent) say(ctx context.Context, s *steps.Step, did string, w wordings) error {
+	text := w.choose(s.Attempt)
+	a.tell(hostNews{Did: did, Attempt: s.Attempt, Text: text})
+	for word := range strings.SplitAfterSeq(text, " ") {
+		if err := sleep.For(ctx, wordTime); err != nil {
+			return err
+		}
+		s.Text(word)
 	}
-	s.add(wordTime, map[string]any{"type": "TEXT_MESSAGE_END", "messageId": id})
-}
-
-// pieces splits arguments into deltas, like a model that streams them.
-func pieces(s string) []string {
-	return strings.SplitAfter(s, ",")
+	return nil
 }

@@ -9,7 +9,6 @@ import (
 	"io"
 	"os"
 	"os/exec"
-	"path/filepath"
 	"strings"
 	"sync"
 	"syscall"
@@ -26,7 +25,6 @@ type stage struct {
 	out    io.Writer
 	gutter *gutter
 	screen *cli.Screen
-	dir    string
 	nodes  []supervise.Node
 	reader supervise.Node
 
@@ -62,9 +60,9 @@ func (r demoRun) takenOver() demoRun {
 	return r
 }
 
-func newStage(t *cli.Terminal, dir string, nodes []supervise.Node) *stage {
+func newStage(t *cli.Terminal, nodes []supervise.Node) *stage {
 	g := &gutter{w: t.Out, colour: onTerminal(t.Out)}
-	return &stage{out: t.Out, gutter: g, screen: cli.NewScreen(g), dir: dir, nodes: nodes, reader: readerOf(nodes), news: make(chan news, 64)}
+	return &stage{out: t.Out, gutter: g, screen: cli.NewScreen(g), nodes: nodes, reader: readerOf(nodes), news: make(chan news, 64)}
 }
 
 // close kills the remaining hosts and waits for all.
@@ -80,12 +78,11 @@ func (d *stage) close() {
 
 // demoHost is a host process.
 type demoHost struct {
-	name   string
-	cmd    *exec.Cmd
-	did    map[string]hostNews
-	silent bool
-	gone   bool
-	over   chan struct{} // closed when the process has ended and its output has been read
+	name string
+	cmd  *exec.Cmd
+	did  map[string]hostNews
+	gone bool
+	over chan struct{} // closed when the process has ended and its output has been read
 }
 
 func (h *demoHost) has(did string) func() bool {
@@ -107,7 +104,6 @@ func (d *stage) host(ctx context.Context, name string, r demoRun) (*demoHost, er
 	}
 	args := []string{
 		"demo-host", "--server", supervise.URLs(d.nodes, ","), "--run", string(r.id), "--thread", string(r.thread), "--holder", strings.ReplaceAll(name, " ", "-"),
-		"--journal", filepath.Join(d.dir, string(r.id)+".ndjson"),
 		fmt.Sprintf("--lease-ms=%d", demoLease.Milliseconds()), fmt.Sprintf("--takeover-ms=%d", r.window.Milliseconds()),
 	}
 	if r.takeOver {
@@ -142,7 +138,7 @@ func (d *stage) host(ctx context.Context, name string, r demoRun) (*demoHost, er
 			}
 		}
 		_ = h.cmd.Wait() // its error output says more than its exit code
-		d.tell(ctx, news{host: h, hostNews: hostNews{Why: strings.TrimSpace(errorText.String())}, gone: true})
+		d.tell(ctx, news{host: h, hostNews: hostNews{Text: strings.TrimSpace(errorText.String())}, gone: true})
 	}()
 	return h, nil
 }
@@ -221,36 +217,46 @@ func (d *stage) hear(n news) error {
 	h := n.host
 	if n.gone {
 		h.gone = true
-		if n.Why != "" {
-			return errors.New(h.name + ": " + n.Why)
+		if n.Text != "" {
+			return errors.New(h.name + ": " + n.Text)
 		}
 		return nil
 	}
 	h.did[n.Did] = n.hostNews
-	if h.silent {
-		return nil
-	}
 	switch n.Did {
-	case "holds":
+	case didAcquire:
 		if d.died.IsZero() || d.ended {
 			d.say(h.name, fmt.Sprintf("process %d, holds the run at epoch %d", h.cmd.Process.Pid, n.Epoch))
 			break
 		}
 		d.say(h.name, fmt.Sprintf("process %d, takes over at epoch %d when the lease has expired, after %.1f s", h.cmd.Process.Pid, n.Epoch, time.Since(d.died).Seconds()))
-	case "replayed":
-		d.say(h.name, fmt.Sprintf("replays the whole journal: the log had %s of it, %d were appended. The run continues", cli.Plural(n.Replay.Matched, "event"), n.Replay.Appended))
-	case "refused":
-		d.say(h.name, "is rejected: "+n.Why)
+	case didTool:
+		if n.Attempt > 1 {
+			d.say(h.name, "skips the finished model call, and runs "+toolName+" again with the same key")
+		}
+	case wasFenced:
+		d.say(h.name, "is rejected: "+n.Text)
 	}
 	return nil
 }
 
-// fate prints which signal a host has got.
-func (d *stage) fate(h *demoHost, s syscall.Signal) {
+// strike kills or pauses a host. It says so when the host's last events have had time to reach the reader.
+func (d *stage) strike(ctx context.Context, h *demoHost, s syscall.Signal) error {
+	if err := h.signal(s); err != nil {
+		return err
+	}
 	d.died = time.Now()
+	if err := d.until(ctx, "the last events", func() bool { return time.Since(d.died) > 200*time.Millisecond }); err != nil {
+		return err
+	}
 	how := "is killed (SIGKILL)"
 	if s == syscall.SIGSTOP {
 		how = "is paused (SIGSTOP)"
 	}
-	d.say(h.name, how+" while "+h.did["tool"].Why+" runs")
+	when := " while " + toolName + " runs"
+	if h.has(didAnswer)() {
+		when = " while its model answers"
+	}
+	d.say(h.name, how+when)
+	return nil
 }
