@@ -1,5 +1,5 @@
 .DEFAULT_GOAL := help
-.PHONY: help build test race prop fuzz faults bench bench-compare bench-peers lint cover cluster conformance release notices ci
+.PHONY: help build test race prop fuzz faults bench bench-compare bench-peers bench-steps lint cover cluster conformance release notices ci
 
 help: ## list the targets
 	@grep -E '^[a-z-]+:.*## ' $(MAKEFILE_LIST) | sed 's/:.*## /\t/' | expand -t 14
@@ -30,6 +30,9 @@ bench-compare: ## compare the Go benchmarks of two commits (BASE=main NEW=HEAD B
 
 bench-peers: ## compare appends with NATS JetStream and etcd, and rewrite the table in docs (ROUNDS=3 LONG=10m)
 	cd bench/peers && go run . -rounds $(or $(ROUNDS),3) -long $(or $(LONG),0) -write ../../docs/reference/performance.md
+
+bench-steps: ## compare steps with DBOS on PostgreSQL, and rewrite the table in docs (ROUNDS=3)
+	cd bench/steps && go run . -rounds $(or $(ROUNDS),3) -write ../../docs/reference/performance.md
 
 lint: ## vet, staticcheck, gofmt
 	go vet ./...

@@ -26,6 +26,7 @@ var ours = map[string][]string{
 	"client":     {"event", "internal/rawjson"},
 	"host":       {"event", "client", "internal/address", "internal/rawjson"},
 	"secure":     {"event", "internal/durable", "internal/firstbyte"},
+	"bench":      {"event", "client", "internal/freeport"},
 	"docs":       {},
 	"js":         {},
 	"ui":         {},
