@@ -59,6 +59,9 @@ const events = {
   },
   TEXT_MESSAGE_START: ({ messageId }) => show({ id: messageId }),
   TEXT_MESSAGE_CONTENT: ({ messageId, delta }) => show({ id: messageId }).append(delta),
+  TEXT_MESSAGE_END({ messageId, metadata }) {
+    if (metadata?.["runlog.withdrawn"]) show({ id: messageId }).remove(); // the half answer of a host that has died
+  },
   RUN_ERROR: ended,
   RUN_FINISHED({ outcome }) {
     for (const interrupt of outcome?.interrupts ?? []) inquire(interrupt);
