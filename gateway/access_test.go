@@ -787,7 +787,8 @@ func TestWritesOfANodeThatWasCutOff(t *testing.T) {
 		time.Sleep(2 * time.Second)
 		s.cluster.Heal(follower)
 		for range 2 {
-			if a := <-answers; a.status != 401 {
+			// The answer is 503 if the node learns that the keys have changed long before the change arrives.
+			if a := <-answers; a.status != 401 && a.status != 503 {
 				s.Errorf("%d %s", a.status, a.body)
 			}
 		}
