@@ -222,14 +222,20 @@ describe("an agent with steps", () => {
     assert.equal((await hosted("deploys", agent, runlog(cluster.urls, { maxTakeovers: 0 }))).result, true);
   });
 
-  it("takes over 1,000 finished steps with a few requests", async () => {
-    let [calls, requests] = [0, 0];
-    const counting = runlog(cluster.urls, { leaseMs: 600_000, fetch: (url, init) => (requests++, fetch(url, init)) });
+  it("takes over 1,000 finished steps with a few requests", async (t) => {
+    let [calls, requests, acquired] = [0, 0, 0];
+    const counting = runlog(cluster.urls, { leaseMs: 600_000, fetch: async (url, init) => {
+      requests++;
+      const response = await fetch(url, init);
+      if (String(url).endsWith("/v1/runs")) acquired = performance.now();
+      return response;
+    } });
     const { result } = await twice("long", async (run, leave) => {
       let sum = 0;
       for (let i = 0; i < 1000; i++) sum += Number(await (i % 2 ? run.step("n", () => (calls++, i)) : run.tool(`c${i}`, () => (calls++, i))));
       if (run.epoch === 1) run.signal.addEventListener("abort", () => (requests = 0));
       await leave();
+      t.diagnostic(`the agent continues ${Math.round(performance.now() - acquired)} ms after it has the lease`);
       return sum;
     }, counting);
     assert.deepEqual([result, calls], [499_500, 1000]);

@@ -18,7 +18,7 @@ const repository = resolve(import.meta.dirname, "../..");
  * @param {string} binary
  */
 function build(source, binary) {
-  execFileSync("go", ["build", "-trimpath", "-o", binary, "./cmd/runlog"], { cwd: source, stdio: "inherit" });
+  execFileSync("go", ["build", "-o", binary, "./cmd/runlog"], { cwd: source, stdio: "inherit" });
   return binary;
 }
 
