@@ -139,6 +139,12 @@ describe("tools", () => {
     assert.equal(results[0].content, '["model#1"]');
   });
 
+  it("do not start if the log refuses the answer of the model", async () => {
+    let calls = 0;
+    const { status, error } = await invoked("refused", { model: inTurn([call("pay", {}, { toolCallId: "c".repeat(2000) })]), tools: { pay: toolOf(() => calls++) } });
+    assert.deepEqual([status, error.code, calls], ["failed", "invalid_event", 0]);
+  });
+
   it("that throw, and invalid calls, get failed results with the text that the model reads", async () => {
     const model = inTurn([call("broken"), call("unknown"), call("broken", '{"cut')], text("sorry"));
     const { status, calls, results } = await invoked("failed", { model, tools: { broken: toolOf(() => Promise.reject(new Error("no sensor"))) } });
