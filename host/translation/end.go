@@ -1,8 +1,11 @@
 package translation
 
 import (
+	"cmp"
 	"encoding/json"
 	"errors"
+	"slices"
+	"strings"
 
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/host/jsonrpc"
@@ -15,18 +18,26 @@ func (s *Scribe) Finish(thread event.ThreadID, response json.RawMessage) []event
 		Usage      json.RawMessage `json:"usage"`
 	}
 	_ = json.Unmarshal(response, &r) // a response without a reason counts as a success
+	if s.stopped && r.StopReason != "cancelled" {
+		if r.StopReason = "cancelled"; membersOf(response) == nil {
+			response = object()
+		}
+		response = withMember(response, "stopReason", encode(r.StopReason))
+	}
 	members := []any{"type", "RUN_FINISHED", "threadId", string(thread), "runId", string(s.run)}
 	var out []event.Event
-	if r.StopReason == "cancelled" {
+	switch {
+	case r.StopReason == "cancelled":
 		out = s.Interrupt("cancelled")
 		members = append(members, "outcome", object("type", "cancelled"))
-	} else {
+	case s.broken:
+		return s.Fail("agent_failed", errors.New(cmp.Or(strings.TrimSpace(text(s.lastText)), "the agent reported an error")))
+	default:
 		out = s.Close()
 	}
-	for _, c := range s.waiting { // without a result, an AG-UI client would wait for it
-		out = append(out, event.Event{Raw: object("type", "TOOL_CALL_RESULT", "messageId", s.nextID("TOOL"), "toolCallId", c.id, "role", "tool", "content", "")})
+	for _, c := range slices.Clone(s.waiting) { // without a result, an AG-UI client would wait for it
+		out = append(out, s.result(c, nil))
 	}
-	s.waiting = nil
 	if !absent(response) {
 		members = append(members, "result", response)
 	}
@@ -34,6 +45,21 @@ func (s *Scribe) Finish(thread event.ThreadID, response json.RawMessage) []event
 		members = append(members, "usage", []json.RawMessage{u})
 	}
 	return append(out, event.Event{Raw: object(members...)})
+}
+
+// noteStatus reads the status that Codex sends in _meta. When its model fails, Codex says the error as a text and
+// answers the prompt with end_turn. Only this status tells the error from an answer.
+func (s *Scribe) noteStatus(meta json.RawMessage) {
+	var m struct {
+		Codex struct{ ThreadStatus struct{ Type string } }
+	}
+	_ = json.Unmarshal(meta, &m) // _meta can have any form
+	switch m.Codex.ThreadStatus.Type {
+	case "systemError":
+		s.broken = true
+	case "active":
+		s.broken = false
+	}
 }
 
 // usage changes the names of ACP's token counts to those of AG-UI.
@@ -60,19 +86,45 @@ func (s *Scribe) Fail(code string, err error) []event.Event {
 	members := []any{"type", "RUN_ERROR", "message", err.Error(), "code", code}
 	var own *jsonrpc.Error
 	if errors.As(err, &own) {
-		members = []any{"type", "RUN_ERROR", "message", own.Message, "code", code, "rawEvent", own}
+		members = []any{"type", "RUN_ERROR", "message", explain(own), "code", code, "rawEvent", own}
 	}
 	return append(s.Interrupt(code), event.Event{Raw: object(members...)})
 }
 
+// explain returns the message of an agent's error. Many agents say only "Internal error" there, and put the cause
+// into the data.
+func explain(e *jsonrpc.Error) string {
+	data := membersOf(e.Data)
+	cause := cmp.Or(text(e.Data), text(data["details"]), text(data["message"]))
+	if strings.Contains(e.Message, cause) {
+		return e.Message
+	}
+	return e.Message + ": " + cause
+}
+
+// WholeRun returns a run that begins and ends in one append. input can be nil.
+func WholeRun(thread event.ThreadID, run, parent event.RunID, input json.RawMessage, cancelled bool, content ...event.Event) []event.Event {
+	first := []any{"type", "RUN_STARTED", "threadId", string(thread), "runId", string(run), "parentRunId", string(parent)}
+	if input != nil {
+		first = append(first, "input", input)
+	}
+	last := []any{"type", "RUN_FINISHED", "threadId", string(thread), "runId", string(run)}
+	if cancelled {
+		last = append(last, "outcome", object("type", "cancelled"))
+	}
+	return slices.Concat(events(object(first...)), content, events(object(last...)))
+}
+
+const handedName = "acp.handed"
+
 // Handed returns the mark that the agent is about to get the run's input. If the mark is missing, the input
 // can be sent again.
 func Handed(native string) event.Event {
-	return event.Event{Raw: object("type", "CUSTOM", "name", "acp.handed", "value", object("session", native))}
+	return event.Event{Raw: object("type", "CUSTOM", "name", handedName, "value", object("session", native))}
 }
 
 // IsHanded reports whether an event is that mark.
 func IsHanded(raw json.RawMessage) bool {
 	var e recorded
-	return json.Unmarshal(raw, &e) == nil && e.Type == "CUSTOM" && e.Name == "acp.handed"
+	return json.Unmarshal(raw, &e) == nil && e.Type == "CUSTOM" && e.Name == handedName
 }

@@ -29,6 +29,10 @@ type Request struct {
 	Connection string          `json:"connection"`
 	ID         json.RawMessage `json:"id"`
 	Prompt     json.RawMessage `json:"prompt,omitempty"` // its content blocks
+	// Signature shows that a host has created the run.
+	Signature string `json:"signature,omitempty"`
+	// Unprompted means that the agent began the turn by itself. All clients of the session then get its questions.
+	Unprompted bool `json:"unprompted,omitempty"`
 }
 
 // InputOf returns the input in a RUN_STARTED event.
@@ -47,6 +51,12 @@ func PromptInput(thread event.ThreadID, run event.RunID, r Request) json.RawMess
 	return object("threadId", string(thread), "runId", string(run), "messages", []json.RawMessage{message}, "forwardedProps", object("acp", r))
 }
 
+// UnpromptedInput returns the input of a run that records what the agent does without a prompt.
+func UnpromptedInput(thread event.ThreadID, run event.RunID, signature string) json.RawMessage {
+	r := Request{Signature: signature, Unprompted: true}
+	return object("threadId", string(thread), "runId", string(run), "messages", []string{}, "forwardedProps", object("acp", r))
+}
+
 // AnswerInput returns the input of the run that answers an interrupt. asked is the prompt that the turn
 // answers. It is nil if no client of the host sent one.
 func AnswerInput(thread event.ThreadID, run event.RunID, interrupt, status string, payload json.RawMessage, asked *Request) json.RawMessage {
@@ -56,7 +66,7 @@ func AnswerInput(thread event.ThreadID, run event.RunID, interrupt, status strin
 	}
 	members := []any{"threadId", string(thread), "runId", string(run), "messages", []string{}, "resume", []json.RawMessage{object(answer...)}}
 	if asked != nil {
-		members = append(members, "forwardedProps", object("acp", Request{Connection: asked.Connection, ID: asked.ID}))
+		members = append(members, "forwardedProps", object("acp", Request{Connection: asked.Connection, ID: asked.ID, Signature: asked.Signature, Unprompted: asked.Unprompted}))
 	}
 	return object(members...)
 }

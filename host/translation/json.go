@@ -43,3 +43,16 @@ func text(raw json.RawMessage) string {
 }
 
 func isString(raw json.RawMessage) bool { return len(raw) > 0 && raw[0] == '"' }
+
+// body returns a JSON string without its quotes, or nil if raw is not a string.
+func body(raw json.RawMessage) []byte {
+	if !isString(raw) {
+		return nil
+	}
+	return raw[1 : len(raw)-1]
+}
+
+// quoted is the reverse of body.
+func quoted(body []byte) json.RawMessage {
+	return append(append(append(make([]byte, 0, len(body)+2), '"'), body...), '"')
+}

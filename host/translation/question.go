@@ -11,46 +11,88 @@ import (
 
 // permission has the parts of a session/request_permission that the host reads.
 type permission struct {
-	ToolCall struct {
-		ToolCallID string          `json:"toolCallId"`
-		Title      string          `json:"title"`
-		RawInput   json.RawMessage `json:"rawInput"`
-	} `json:"toolCall"`
-	Options []struct {
-		OptionID string `json:"optionId"`
-		Name     string `json:"name"`
-		Kind     string `json:"kind"`
-	} `json:"options"`
+	ToolCall update   `json:"toolCall"`
+	Options  []option `json:"options"`
+}
+
+type option struct {
+	OptionID string `json:"optionId"`
+	Name     string `json:"name"`
+	Kind     string `json:"kind"`
+}
+
+// question is the last question of a turn.
+type question struct {
+	id     string // of the interrupt
+	params json.RawMessage
+	call   *call           // nil if the question names none
+	answer json.RawMessage // while a turn is recalled: the answer in the input of the present run
+}
+
+// Announce records the call that a question is about. An agent need not have sent an update about it.
+func (s *Scribe) Announce(params json.RawMessage) []event.Event {
+	var p permission
+	_ = json.Unmarshal(params, &p) // an invalid question is left to the client
+	u := p.ToolCall
+	if u.ToolCallID == "" {
+		return nil
+	}
+	var out []event.Event
+	u.Status = "pending" // whatever the agent says, the call waits for the answer
+	if c := s.calls[u.ToolCallID]; c == nil || c.result != "" {
+		out = s.begin(u, nil)
+	} else {
+		c.merge(u)
+	}
+	s.calls[u.ToolCallID].ask()
+	return out
 }
 
 // Ask ends the run with a question. It closes everything that is open, and the outcome is an interrupt with
 // that id.
 func (s *Scribe) Ask(thread event.ThreadID, interrupt string, params json.RawMessage) []event.Event {
+	out := s.Announce(params)
 	var p permission
 	_ = json.Unmarshal(params, &p) // an invalid question is left to the client
-	if c := s.calls[p.ToolCall.ToolCallID]; c != nil && !absent(p.ToolCall.RawInput) {
-		c.input = p.ToolCall.RawInput
+	members := []any{"id", interrupt, "reason", "tool_call"}
+	c := s.calls[p.ToolCall.ToolCallID]
+	if c != nil {
+		if c.title != "" {
+			members = append(members, "message", c.title)
+		}
+		members = append(members, "toolCallId", c.id)
+		if c.id != p.ToolCall.ToolCallID {
+			params = withMember(params, "toolCall", withMember(membersOf(params)["toolCall"], "toolCallId", encode(c.id)))
+		}
+	} else if p.ToolCall.Title != "" {
+		members = append(members, "message", p.ToolCall.Title)
 	}
-	if id := s.callID(p.ToolCall.ToolCallID); id != p.ToolCall.ToolCallID {
-		p.ToolCall.ToolCallID = id
-		params = withMember(params, "toolCall", withMember(membersOf(params)["toolCall"], "toolCallId", encode(id)))
-	}
+	s.asked = question{id: interrupt, params: params, call: c}
 	ids := make([]string, len(p.Options))
 	for i, o := range p.Options {
 		ids[i] = o.OptionID
 	}
-	question := []any{"id", interrupt, "reason", "tool_call"}
-	if p.ToolCall.Title != "" {
-		question = append(question, "message", p.ToolCall.Title)
-	}
-	if p.ToolCall.ToolCallID != "" {
-		question = append(question, "toolCallId", p.ToolCall.ToolCallID)
-	}
-	question = append(question,
+	members = append(members,
 		"responseSchema", object("type", "object", "properties", object("optionId", object("enum", ids)), "required", []string{"optionId"}),
 		"metadata", object("acp", params))
-	outcome := object("type", "interrupt", "interrupts", []json.RawMessage{object(question...)})
-	return append(s.Close(), event.Event{Raw: object("type", "RUN_FINISHED", "threadId", string(thread), "runId", string(s.run), "outcome", outcome)})
+	outcome := object("type", "interrupt", "interrupts", []json.RawMessage{object(members...)})
+	return append(append(out, s.Close()...), event.Event{Raw: object("type", "RUN_FINISHED", "threadId", string(thread), "runId", string(s.run), "outcome", outcome)})
+}
+
+// Asked returns the turn's last question: the id of its interrupt, and the agent's request.
+func (s *Scribe) Asked() (interrupt string, params json.RawMessage) {
+	return s.asked.id, s.asked.params
+}
+
+// Answered records that the agent gets this response to its last question.
+func (s *Scribe) Answered(answer json.RawMessage) {
+	o, ok := chosen(answer, s.asked.params)
+	if c := s.asked.call; ok && c != nil && c.result == "" {
+		c.consent = allowed
+		if strings.HasPrefix(o.Kind, "reject") {
+			c.consent = rejected
+		}
+	}
 }
 
 // AskedBy returns the agent's request that led to an interrupt in an outcome. It returns nil if no interrupt
@@ -72,8 +114,17 @@ var CancelledAnswer = json.RawMessage(`{"outcome":{"outcome":"cancelled"}}`)
 // errNoAnswer describes the form of an answer.
 var errNoAnswer = errors.New(`the payload must name one of the options: {"optionId":"…"}, or say {"approved":true} or {"approved":false}`)
 
+// response is the response to a session/request_permission.
+type response struct {
+	Outcome struct {
+		Outcome  string `json:"outcome"`
+		OptionID string `json:"optionId"`
+	} `json:"outcome"`
+}
+
 // Answer returns the response to the session/request_permission of an answered interrupt. The payload can be
-// that response. Clients that do not know ACP send the option's id, or whether the call is approved.
+// that response. Clients that do not know ACP send the option's id, or whether the call is approved. In each form,
+// the option must be one that the agent has offered.
 func Answer(status string, payload, params json.RawMessage) (json.RawMessage, error) {
 	if status == "cancelled" {
 		return CancelledAnswer, nil
@@ -84,54 +135,67 @@ func Answer(status string, payload, params json.RawMessage) (json.RawMessage, er
 		Approved *bool           `json:"approved"`
 	}
 	_ = json.Unmarshal(payload, &given) // another payload has none of these members
-	if !absent(given.Outcome) {
-		return payload, nil
-	}
-	var p permission
-	_ = json.Unmarshal(params, &p) // on an error, there are no options
-	if given.Approved != nil && given.OptionID == "" {
-		wanted := "reject"
-		if *given.Approved {
-			wanted = "allow"
+	if absent(given.Outcome) {
+		if given.Approved != nil && given.OptionID == "" {
+			given.OptionID = optionFor(*given.Approved, params)
 		}
-		// "once" has precedence over "always" if both are offered.
-		for _, kind := range []string{wanted + "_once", wanted + "_always"} {
-			for _, o := range p.Options {
-				if o.Kind == kind && given.OptionID == "" {
-					given.OptionID = o.OptionID
-				}
-			}
-		}
+		payload = object("outcome", object("outcome", "selected", "optionId", given.OptionID))
 	}
-	if !slices.ContainsFunc(p.Options, func(o struct {
-		OptionID string `json:"optionId"`
-		Name     string `json:"name"`
-		Kind     string `json:"kind"`
-	}) bool {
-		return o.OptionID == given.OptionID
-	}) {
+	if _, ok := chosen(payload, params); !ok && !IsCancelled(payload) {
 		return nil, errNoAnswer
 	}
-	return object("outcome", object("outcome", "selected", "optionId", given.OptionID)), nil
+	return payload, nil
 }
 
-// Told returns an answer as a text, for an agent that was restarted after it had asked.
-func Told(answer, params json.RawMessage) string {
+// optionFor returns the id of the option that allows or rejects. "Once" has precedence over "always".
+func optionFor(approved bool, params json.RawMessage) string {
 	var p permission
-	_ = json.Unmarshal(params, &p) // on an error, the text has only the answer
-	var given struct {
-		Outcome struct{ Outcome, OptionID string }
+	_ = json.Unmarshal(params, &p) // on an error, there are no options
+	wanted := "reject"
+	if approved {
+		wanted = "allow"
 	}
-	_ = json.Unmarshal(answer, &given) // on an error, the text has no answer
-	what := "cancelled"
-	for _, o := range p.Options {
-		if given.Outcome.Outcome == "selected" && o.OptionID == given.Outcome.OptionID {
-			what = strings.TrimSpace(o.Name + " (" + o.Kind + ")")
+	for _, kind := range []string{wanted + "_once", wanted + "_always"} {
+		if i := slices.IndexFunc(p.Options, func(o option) bool { return o.Kind == kind }); i >= 0 {
+			return p.Options[i].OptionID
 		}
 	}
-	about := ""
-	if p.ToolCall.Title != "" {
-		about = " about " + p.ToolCall.Title
+	return ""
+}
+
+// chosen returns the option that a response selects.
+func chosen(answer, params json.RawMessage) (option, bool) {
+	var r response
+	var p permission
+	_ = json.Unmarshal(params, &p) // on an error, there are no options
+	if json.Unmarshal(answer, &r) != nil || r.Outcome.Outcome != "selected" {
+		return option{}, false
 	}
-	return "You asked for permission" + about + ", and were restarted before the answer came. The answer is: " + what + ". Continue with the request."
+	i := slices.IndexFunc(p.Options, func(o option) bool { return o.OptionID == r.Outcome.OptionID })
+	if i < 0 {
+		return option{}, false
+	}
+	return p.Options[i], true
+}
+
+// IsCancelled reports whether a response says that the turn was cancelled before the user answered.
+func IsCancelled(answer json.RawMessage) bool {
+	var r response
+	return json.Unmarshal(answer, &r) == nil && r.Outcome.Outcome == "cancelled"
+}
+
+// answerText returns an answer in words.
+func answerText(answer, params json.RawMessage) string {
+	if o, ok := chosen(answer, params); ok {
+		return strings.TrimSpace(o.Name + " (" + o.Kind + ")")
+	}
+	return "cancelled"
+}
+
+// Told returns an answer as a text, for an agent that was restarted after it had asked. It knows only what the
+// question says about the call. [Scribe.Continuation] knows the whole turn.
+func Told(answer, params json.RawMessage) string {
+	s := NewScribe("", 1)
+	s.Ask("", "", params)
+	return s.Continuation(answer, true)
 }

@@ -13,6 +13,7 @@ type Reader struct {
 	session    string
 	connection string
 	asked      *Request // nil: the prompt did not come from a client of the host
+	silent     bool     // the run has no input, so its end answers nothing
 }
 
 // NewReader returns a reader for a connection. If reading begins inside a run, asked is the prompt that the
@@ -23,33 +24,37 @@ func NewReader(session, connection string, asked *Request) *Reader {
 
 // recorded has the fields of an event that the reader needs.
 type recorded struct {
-	Type       string          `json:"type"`
-	Name       string          `json:"name"`
-	Delta      json.RawMessage `json:"delta"`
-	Message    string          `json:"message"`
-	Code       string          `json:"code"`
-	ToolCallID string          `json:"toolCallId"`
-	Content    json.RawMessage `json:"content"`
-	Value      json.RawMessage `json:"value"`
-	Event      json.RawMessage `json:"event"`
-	Source     string          `json:"source"`
-	RawEvent   json.RawMessage `json:"rawEvent"`
-	Input      json.RawMessage `json:"input"`
-	Result     json.RawMessage `json:"result"`
-	Metadata   struct {
+	Type         string          `json:"type"`
+	Name         string          `json:"name"`
+	Delta        json.RawMessage `json:"delta"`
+	Message      string          `json:"message"`
+	Code         string          `json:"code"`
+	MessageID    string          `json:"messageId"`
+	ToolCallID   string          `json:"toolCallId"`
+	ToolCallName string          `json:"toolCallName"`
+	Content      json.RawMessage `json:"content"`
+	Value        json.RawMessage `json:"value"`
+	Event        json.RawMessage `json:"event"`
+	Source       string          `json:"source"`
+	RawEvent     json.RawMessage `json:"rawEvent"`
+	Input        json.RawMessage `json:"input"`
+	Result       json.RawMessage `json:"result"`
+	Metadata     struct {
 		Interrupted bool   `json:"interrupted"`
 		Failed      bool   `json:"failed"`
 		Cut         *int64 `json:"cut"`
 	} `json:"metadata"`
 	Outcome struct {
-		Type       string `json:"type"`
-		Interrupts []struct {
-			ID       string `json:"id"`
-			Metadata struct {
-				ACP json.RawMessage `json:"acp"`
-			} `json:"metadata"`
-		} `json:"interrupts"`
+		Type       string              `json:"type"`
+		Interrupts []recordedInterrupt `json:"interrupts"`
 	} `json:"outcome"`
+}
+
+type recordedInterrupt struct {
+	ID       string `json:"id"`
+	Metadata struct {
+		ACP json.RawMessage `json:"acp"`
+	} `json:"metadata"`
 }
 
 // Message returns the JSON-RPC message for an event, or nil if there is none.
@@ -68,18 +73,63 @@ func (r *Reader) Message(raw []byte) json.RawMessage {
 		return r.failed(e)
 	}
 	if u := updateOf(e); len(u) > 0 {
-		return object("jsonrpc", "2.0", "method", "session/update", "params", object("sessionId", r.session, "update", u))
+		return r.notification(u)
 	}
 	return nil
 }
 
+func (r *Reader) notification(update json.RawMessage) json.RawMessage {
+	return object("jsonrpc", "2.0", "method", "session/update", "params", object("sessionId", r.session, "update", update))
+}
+
+// Replay returns the updates for an event of the earlier conversation, for a client that loads the session. They include
+// the user's messages, but neither questions nor responses.
+func (r *Reader) Replay(raw []byte) []json.RawMessage {
+	var e recorded
+	if json.Unmarshal(raw, &e) != nil {
+		return nil
+	}
+	var out []json.RawMessage
+	switch e.Type {
+	case "RUN_STARTED":
+		var blocks []json.RawMessage
+		if in := r.started(e.Input); !in.Answers() {
+			_ = json.Unmarshal(in.Prompt(), &blocks) // a prompt that is not a list has no blocks
+		}
+		for _, b := range blocks {
+			out = append(out, r.notification(object("sessionUpdate", "user_message_chunk", "content", b)))
+		}
+	case "RUN_FINISHED", "RUN_ERROR":
+	default:
+		if u := updateOf(e); len(u) > 0 {
+			out = append(out, r.notification(u))
+		}
+	}
+	return out
+}
+
+// Question returns the request for the question of an interrupt, or nil if the question is not from the agent.
+func (r *Reader) Question(interrupt json.RawMessage) json.RawMessage {
+	var q recordedInterrupt
+	_ = json.Unmarshal(interrupt, &q) // on an error, there is no question
+	return r.request(q)
+}
+
+func (r *Reader) request(q recordedInterrupt) json.RawMessage {
+	if absent(q.Metadata.ACP) {
+		return nil
+	}
+	return object("jsonrpc", "2.0", "id", q.ID, "method", "session/request_permission", "params", withMember(q.Metadata.ACP, "sessionId", encode(r.session)))
+}
+
 // started records which prompt the new run answers. If the run answers a question, the prompt stays the same.
-func (r *Reader) started(raw json.RawMessage) {
+func (r *Reader) started(raw json.RawMessage) Input {
 	var in Input
 	_ = json.Unmarshal(raw, &in) // a run without input answers no prompt
-	if in.ForwardedProps.ACP != nil || len(in.Resume) == 0 {
+	if r.silent = absent(raw); !r.silent && (in.ForwardedProps.ACP != nil || len(in.Resume) == 0) {
 		r.asked = in.ForwardedProps.ACP
 	}
+	return in
 }
 
 // updateOf returns the update in an event, or nil.
@@ -122,19 +172,22 @@ func statusOf(e recorded) string {
 	return ""
 }
 
-func (r *Reader) mine() bool { return r.asked != nil && r.asked.Connection == r.connection }
+// mine reports whether the run answers a prompt of this reader's client.
+func (r *Reader) mine() bool {
+	return !r.silent && r.asked != nil && r.asked.Connection == r.connection
+}
 
 // finished returns the response to the prompt, or a question for the client that sent the prompt.
 func (r *Reader) finished(e recorded) json.RawMessage {
 	switch {
-	case !r.mine():
-		return nil
-	case e.Outcome.Type == "interrupt":
+	case e.Outcome.Type == "interrupt" && (r.mine() || r.asked != nil && r.asked.Unprompted):
 		for _, q := range e.Outcome.Interrupts {
-			if !absent(q.Metadata.ACP) {
-				return object("jsonrpc", "2.0", "id", q.ID, "method", "session/request_permission", "params", withMember(q.Metadata.ACP, "sessionId", encode(r.session)))
+			if m := r.request(q); m != nil {
+				return m
 			}
 		}
+		return nil
+	case !r.mine():
 		return nil
 	case absent(e.Result) && e.Outcome.Type == "cancelled":
 		e.Result = json.RawMessage(`{"stopReason":"cancelled"}`)
@@ -164,4 +217,13 @@ func Failure(number int, code, message string, data json.RawMessage) *jsonrpc.Er
 		message += " (" + code + ")"
 	}
 	return &jsonrpc.Error{Code: number, Message: message, Data: object(members...)}
+}
+
+// UpdateIn returns the agent's update that an event contains, or nil.
+func UpdateIn(raw json.RawMessage) json.RawMessage {
+	var e recorded
+	if json.Unmarshal(raw, &e) != nil || e.Type == "RUN_ERROR" {
+		return nil
+	}
+	return updateOf(e)
 }

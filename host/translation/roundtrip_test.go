@@ -33,6 +33,7 @@ func anUpdate(t *rapid.T) json.RawMessage {
 		`{"sessionUpdate":"tool_call_update","toolCallId":"`+id+`","status":`+status+`,"content":[{"type":"content","content":{"type":"text","text":`+said+`}}]}`,
 		`{"sessionUpdate":"tool_call_update","toolCallId":"`+id+`","content":[{"type":"diff","path":"/a","oldText":null,"newText":"b"}]}`,
 		`{"sessionUpdate":"plan","entries":[{"content":"look","priority":"high","status":"pending"}]}`,
+		`{"sessionUpdate":"tool_call_update","toolCallId":"`+id+`","title":`+said+`,"_meta":{"terminal_output_delta":{"data":`+said+`}}}`,
 		`{"sessionUpdate":"plan","entries":[],"_meta":{"a":1}}`,
 		`{"sessionUpdate":"usage_update","used":1,"size":2}`,
 		`{"sessionUpdate":"something_new","x":[1,2]}`,
@@ -65,17 +66,17 @@ func TestRoundTrip(t *testing.T) {
 			log.append(t, s.Finish("t", object("stopReason", reason))...)
 		}
 
-		var told []json.RawMessage
+		var messages []json.RawMessage
 		for _, e := range log.events {
 			if m := r.Message(e.Raw); m != nil {
-				told = append(told, m)
+				messages = append(messages, m)
 			}
 		}
 		for i, u := range sent {
-			if i >= len(told) {
+			if i >= len(messages) {
 				t.Fatalf("%s is missing", u)
 			}
-			got := membersOf(membersOf(told[i])["params"])["update"]
+			got := membersOf(membersOf(messages[i])["params"])["update"]
 			if id := text(membersOf(u)["toolCallId"]); epoch > 1 && id != "" {
 				u = withMember(u, "toolCallId", encode(id+"~2"))
 			}
@@ -83,12 +84,12 @@ func TestRoundTrip(t *testing.T) {
 				t.Fatalf("update %d is %s, was %s", i, got, u)
 			}
 		}
-		for _, m := range told[len(sent) : len(told)-1] { // the interrupted calls
+		for _, m := range messages[len(sent) : len(messages)-1] { // the interrupted calls
 			if u := membersOf(membersOf(m)["params"])["update"]; text(membersOf(u)["status"]) != "failed" {
 				t.Fatalf("%s is told, and was never sent", u)
 			}
 		}
-		if last := told[len(told)-1]; string(membersOf(last)["id"]) != "1" || len(membersOf(last)["result"])+len(membersOf(last)["error"]) == 0 {
+		if last := messages[len(messages)-1]; string(membersOf(last)["id"]) != "1" || len(membersOf(last)["result"])+len(membersOf(last)["error"]) == 0 {
 			t.Fatalf("the response is %s", last)
 		}
 	})
@@ -104,7 +105,7 @@ type run struct {
 func newRun(t interface{ Helper() }, id event.RunID) *run {
 	t.Helper()
 	r := &run{used: map[event.IDHash]bool{}}
-	r.walk = event.NewWalk(event.Progress{}, event.Rules{Strict: true, Run: id, Thread: "t", Used: func(h event.IDHash) bool { return r.used[h] }})
+	r.walk = event.NewWalk(event.Progress{}, event.Rules{Strict: true, Reuse: true, Run: id, Thread: "t", Used: func(h event.IDHash) bool { return r.used[h] }})
 	return r
 }
 
@@ -148,7 +149,7 @@ func sameJSON(a, b json.RawMessage) bool {
 func TestContinue(t *testing.T) {
 	first := NewScribe("r", 2)
 	first.Update(json.RawMessage(`{"sessionUpdate":"tool_call","toolCallId":"c","title":"rm","status":"pending"}`))
-	asked := first.Ask("t", "q", json.RawMessage(`{"sessionId":"s","toolCall":{"toolCallId":"c","title":"rm -r","rawInput":{"path":"/a"}},"options":[{"optionId":"yes","name":"Yes","kind":"allow_once"}]}`))
+	asked := first.Ask("t", "q", json.RawMessage(`{"sessionId":"s","toolCall":{"toolCallId":"c","rawInput":{"path":"/a"}},"options":[{"optionId":"yes","name":"Yes","kind":"allow_once"}]}`))
 	if got := string(asked[0].Raw); got != `{"type":"TOOL_CALL_ARGS","toolCallId":"c~2","delta":"{\"path\":\"/a\"}"}` {
 		t.Errorf("the question closes the call with %s", got)
 	}
@@ -165,7 +166,7 @@ func TestContinue(t *testing.T) {
 	if err := json.Unmarshal(asked[len(asked)-1].Raw, &end); err != nil {
 		t.Fatal(err)
 	}
-	if q := end.Outcome.Interrupts[0]; q.Message != "rm -r" || q.ToolCallID != "c~2" || q.Metadata.ACP.ToolCall.ToolCallID != "c~2" {
+	if q := end.Outcome.Interrupts[0]; q.Message != "rm" || q.ToolCallID != "c~2" || q.Metadata.ACP.ToolCall.ToolCallID != "c~2" {
 		t.Errorf("the question is %+v", q)
 	}
 	next := first.Continue("r2", 1)
@@ -184,6 +185,9 @@ func TestAnswer(t *testing.T) {
 		{"resolved", `{"approved":true}`, selected("yes")},
 		{"resolved", `{"approved":false}`, selected("no")},
 		{"cancelled", ``, `{"outcome":{"outcome":"cancelled"}}`},
+		{"resolved", `{"outcome":{"outcome":"cancelled"}}`, `{"outcome":{"outcome":"cancelled"}}`},
+		{"resolved", selected("other"), ``},
+		{"resolved", `{"outcome":"yes"}`, ``},
 		{"resolved", `{"optionId":"other"}`, ``},
 		{"resolved", `"yes"`, ``},
 		{"resolved", ``, ``},
@@ -232,6 +236,9 @@ func TestError(t *testing.T) {
 }
 
 func TestFit(t *testing.T) {
+	if testing.Short() {
+		t.Skip("encodes several MiB")
+	}
 	long := make([]byte, event.MaxBatchBytes)
 	for i := range long {
 		long[i] = "ab\n"[i%3]
@@ -274,6 +281,7 @@ func FuzzTranslation(f *testing.F) {
 			return
 		}
 		s := NewScribe("r", 2)
+		s.Recall(raw)
 		for _, e := range append(append(s.Update(raw), s.Update(raw)...), s.Ask("t", "q", raw)...) {
 			if !json.Valid(Fit(e, SmallEvent).Raw) {
 				t.Fatalf("%s is not JSON", e.Raw)

@@ -8,8 +8,10 @@ import (
 	"github.com/runlog/runlog/event"
 )
 
-// Scribe turns the agent's updates of one run into events. It remembers only what is open, and the ids of the
-// run's calls.
+// maxKnownCalls is how many calls of earlier turns a scribe remembers.
+const maxKnownCalls = 1000
+
+// Scribe turns the agent's updates of one run into events. It remembers what is open, and the calls of the turn.
 type Scribe struct {
 	run     event.RunID
 	epoch   event.Epoch
@@ -17,6 +19,12 @@ type Scribe struct {
 	message speech
 	calls   map[string]*call // by the agent's id
 	waiting []*call          // calls without a result, in the order of their start
+	cut     []*call          // calls that were interrupted
+	asked   question
+	stopped bool // the user has stopped the turn
+
+	broken   bool            // the agent has reported an error outside its response
+	lastText json.RawMessage // the last chunk, which then describes the error
 }
 
 // speech is the open text or thought. Its id is empty if none is open.
@@ -24,15 +32,6 @@ type speech struct {
 	kind string // TEXT_MESSAGE or REASONING_MESSAGE
 	id   string
 	of   string // the agent's own id for the message, if it has one
-}
-
-// call is a tool call. Its input is written once, when it is complete.
-type call struct {
-	id       string // in the log
-	agentID  string
-	input    json.RawMessage
-	written  bool // the input is in the log, or the call began in an earlier run
-	answered bool
 }
 
 // NewScribe returns a scribe for a run with that epoch.
@@ -44,13 +43,27 @@ func NewScribe(run event.RunID, epoch event.Epoch) *Scribe {
 // results there.
 func (s *Scribe) Continue(run event.RunID, epoch event.Epoch) *Scribe {
 	next := NewScribe(run, epoch)
-	for _, c := range s.waiting {
-		c = &call{id: c.id, agentID: c.agentID, written: true}
-		next.calls[c.agentID] = c
-		next.waiting = append(next.waiting, c)
+	next.calls, next.waiting, next.asked, next.stopped = s.calls, s.waiting, s.asked, s.stopped
+	return next
+}
+
+// Next returns the scribe for the first run of the next turn. A call that has outlived its turn can still report its
+// end there.
+func (s *Scribe) Next(run event.RunID, epoch event.Epoch) *Scribe {
+	next := NewScribe(run, epoch)
+	for id, c := range s.calls {
+		if c.result != "" && len(s.calls) <= maxKnownCalls {
+			next.calls[id] = c
+		}
 	}
 	return next
 }
+
+// Stop records that the user has stopped the turn. It then ends as cancelled, whatever the agent answers.
+func (s *Scribe) Stop() { s.stopped = true }
+
+// Busy reports whether a call has no result yet.
+func (s *Scribe) Busy() bool { return len(s.waiting) > 0 }
 
 // update has the fields of an update that the scribe reads. rawEvent keeps all the others.
 type update struct {
@@ -64,6 +77,8 @@ type update struct {
 	Status     string          `json:"status"`
 	RawInput   json.RawMessage `json:"rawInput"`
 	RawOutput  json.RawMessage `json:"rawOutput"`
+	Locations  json.RawMessage `json:"locations"`
+	Meta       json.RawMessage `json:"_meta"`
 }
 
 // Update returns the events of one update. Exactly one of them contains the update for later readers. A user's
@@ -81,37 +96,50 @@ func (s *Scribe) Update(raw json.RawMessage) []event.Event {
 	case "user_message_chunk":
 		return nil
 	case "tool_call", "tool_call_update":
-		if id := s.callID(u.ToolCallID); id != u.ToolCallID {
-			raw = withMember(raw, "toolCallId", encode(id))
-		}
 		return s.toolCall(u, raw)
 	case "plan":
 		return events(s.plan(raw))
+	case "session_info_update":
+		s.noteStatus(u.Meta)
 	}
 	return events(rawEvent(raw))
 }
 
-// callID returns the id of a call in the log. It is different in each epoch of the run, because a new session
-// of the agent counts from the start again.
-func (s *Scribe) callID(id string) string {
-	if c := s.calls[id]; c != nil {
-		return c.id
+// Subject is what an update is about.
+type Subject uint8
+
+// The subjects of updates.
+const (
+	AboutSession Subject = iota // commands, settings, the title, usage, and unknown updates
+	AboutWork                   // messages, thoughts, calls and plans of the agent
+	AboutUser                   // a message of the user, which a loaded session repeats
+)
+
+// SubjectOf returns what an update is about, and the name of its kind.
+func SubjectOf(raw json.RawMessage) (Subject, string) {
+	var u struct {
+		Kind string `json:"sessionUpdate"`
 	}
-	if s.epoch <= 1 || id == "" {
-		return id
+	_ = json.Unmarshal(raw, &u) // on an error, the kind is unknown
+	switch u.Kind {
+	case "agent_message_chunk", "agent_thought_chunk", "tool_call", "tool_call_update", "plan":
+		return AboutWork, u.Kind
+	case "user_message_chunk":
+		return AboutUser, u.Kind
 	}
-	return fmt.Sprintf("%s~%d", id, s.epoch)
+	return AboutSession, u.Kind
 }
 
 // chunk adds to the open message, or begins a new one.
 func (s *Scribe) chunk(kind string, u update, raw json.RawMessage) []event.Event {
 	var content map[string]json.RawMessage
 	if json.Unmarshal(u.Content, &content) != nil || text(content["type"]) != "text" || !isString(content["text"]) {
-		return append(s.hush(), event.Event{Raw: object("type", "CUSTOM", "name", "acp.content", "value", raw)})
+		return append(s.EndSpeech(), event.Event{Raw: object("type", "CUSTOM", "name", "acp.content", "value", raw)})
 	}
 	var out []event.Event
+	s.lastText = content["text"]
 	if s.message.kind != kind || s.message.of != u.MessageID {
-		out = s.hush()
+		out = s.EndSpeech()
 		s.message = speech{kind: kind, id: s.nextID(kind), of: u.MessageID}
 		out = append(out, event.Event{Raw: object("type", kind+"_START", "messageId", s.message.id, "role", role(kind))})
 	}
@@ -148,13 +176,8 @@ func EndMessage(run event.RunID, id string) event.Event {
 	return event.Event{Raw: object("type", kind+"_END", "messageId", id)}
 }
 
-// EndCall closes the input of a call that an earlier host left open.
-func EndCall(id string) event.Event {
-	return event.Event{Raw: object("type", "TOOL_CALL_END", "toolCallId", id)}
-}
-
-// hush closes the open message.
-func (s *Scribe) hush() []event.Event {
+// EndSpeech closes the open message, so that the next chunk begins another one.
+func (s *Scribe) EndSpeech() []event.Event {
 	if s.message.id == "" {
 		return nil
 	}
@@ -178,27 +201,11 @@ func (s *Scribe) plan(raw json.RawMessage) json.RawMessage {
 
 // Close closes everything that is open: the message, and the input of calls.
 func (s *Scribe) Close() []event.Event {
-	out := s.hush()
+	out := s.EndSpeech()
 	for _, c := range s.waiting {
 		out = append(out, c.writeInput()...)
 	}
 	return out
-}
-
-// Interrupt closes everything and adds a result to each call that has none.
-func (s *Scribe) Interrupt(reason string) []event.Event {
-	out := s.Close()
-	for _, c := range s.waiting {
-		out = append(out, event.Event{Raw: Interrupted(c.id, s.nextID("TOOL"), reason)})
-	}
-	s.waiting = nil
-	return out
-}
-
-// Interrupted returns the result of an interrupted call. The call may have had an effect.
-func Interrupted(call, message, reason string) json.RawMessage {
-	return object("type", "TOOL_CALL_RESULT", "messageId", message, "toolCallId", call, "role", "tool",
-		"content", string(object("status", "interrupted", "reason", reason)), "metadata", object("interrupted", true))
 }
 
 func rawEvent(raw json.RawMessage) json.RawMessage {

@@ -1,10 +1,9 @@
 package translation
 
 import (
-	"cmp"
 	"encoding/json"
+	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/runlog/runlog/event"
 )
@@ -12,93 +11,170 @@ import (
 // toolCall returns the events of a tool_call or a tool_call_update.
 func (s *Scribe) toolCall(u update, raw json.RawMessage) []event.Event {
 	c := s.calls[u.ToolCallID]
-	switch {
-	case c == nil && u.Kind == "tool_call" && u.ToolCallID != "":
+	begins := c == nil && (u.Title != "" || u.Name != "" || hasValue(u.RawInput) || finished(u.Status))
+	if u.Kind == "tool_call" {
+		begins = c == nil || c.result != "" // after a result, the id begins another call
+	}
+	if begins && u.ToolCallID != "" {
 		return s.begin(u, raw)
-	case c == nil || c.answered:
+	}
+	id := s.newCallID(u.ToolCallID)
+	if c != nil {
+		id = c.id
+	}
+	if id != u.ToolCallID {
+		raw = withMember(raw, "toolCallId", encode(id))
+	}
+	if c == nil || c.final {
 		return events(rawEvent(raw))
 	}
-	out := c.progress(u)
-	if !finished(u.Status) {
-		return append(out, event.Event{Raw: rawEvent(raw)})
+	c.merge(u)
+	if finished(u.Status) {
+		return s.end(c, raw)
 	}
-	return append(out, s.answer(u, c, raw))
+	return append(c.progress(), event.Event{Raw: rawEvent(raw)})
 }
 
-// begin starts a call. The START event contains the update, even if the update has more than the start.
+// begin starts a call. The START event contains the update, even if the update has more than the start. raw is nil
+// for a call that the agent has only named in a question.
 func (s *Scribe) begin(u update, raw json.RawMessage) []event.Event {
-	c := &call{id: s.callID(u.ToolCallID), agentID: u.ToolCallID}
-	s.calls[c.agentID] = c
-	s.waiting = append(s.waiting, c)
-	out := append(s.hush(), event.Event{Raw: object("type", "TOOL_CALL_START", "toolCallId", c.id,
-		"toolCallName", cmp.Or(u.Name, u.Title, u.ToolKind, "tool"), "rawEvent", raw)})
-	out = append(out, c.progress(u)...)
-	if finished(u.Status) {
-		out = append(out, s.answer(u, c, nil))
+	c := &call{id: s.newCallID(u.ToolCallID)}
+	if c.id != u.ToolCallID {
+		raw = withMember(raw, "toolCallId", encode(c.id))
 	}
-	return out
+	c.merge(u)
+	s.calls[u.ToolCallID], s.waiting = c, append(s.waiting, c)
+	out := append(s.EndSpeech(), c.start(raw))
+	if finished(u.Status) {
+		return append(out, s.end(c, nil)...)
+	}
+	return append(out, c.progress()...)
+}
+
+// newCallID returns the id of a new call in the log. It is different in each epoch of the run, because a new session
+// of the agent counts from the start again.
+func (s *Scribe) newCallID(id string) string {
+	if s.epoch <= 1 || id == "" {
+		return id
+	}
+	return fmt.Sprintf("%s~%d", id, s.epoch)
 }
 
 func finished(status string) bool { return status == "completed" || status == "failed" }
 
-// progress records the input, and writes it when it is complete. With the status pending it is never complete:
-// some agents send the command only with in_progress.
-func (c *call) progress(u update) []event.Event {
-	if !absent(u.RawInput) {
-		c.input = u.RawInput
-	}
-	if finished(u.Status) || u.Status == "in_progress" && hasInput(c.input) {
+func (c *call) start(raw json.RawMessage) event.Event {
+	c.open, c.loggedName = true, c.shownName()
+	return event.Event{Raw: carrying(raw, "type", "TOOL_CALL_START", "toolCallId", c.id, "toolCallName", c.loggedName)}
+}
+
+// progress writes the input when the call begins to run. With the status pending, the input can still grow.
+func (c *call) progress() []event.Event {
+	if c.open && c.status == "in_progress" && c.input != nil {
 		return c.writeInput()
 	}
 	return nil
 }
 
-func hasInput(raw json.RawMessage) bool {
-	return !absent(raw) && string(raw) != "{}" && string(raw) != `""`
-}
-
+// writeInput makes the log have the call's present name and input. If they have changed since they were written, the call
+// starts again, which replaces them.
 func (c *call) writeInput() []event.Event {
-	if c.written {
-		return nil
-	}
-	input := "{}"
-	if !absent(c.input) {
-		input = string(c.input)
-	}
-	c.written, c.input = true, nil
-	return events(object("type", "TOOL_CALL_ARGS", "toolCallId", c.id, "delta", input), object("type", "TOOL_CALL_END", "toolCallId", c.id))
-}
-
-// answer returns the call's result. raw is the update that the event contains. It is nil if another event
-// contains the update.
-func (s *Scribe) answer(u update, c *call, raw json.RawMessage) event.Event {
-	c.answered = true
-	s.waiting = slices.DeleteFunc(s.waiting, func(w *call) bool { return w == c })
-	members := []any{"type", "TOOL_CALL_RESULT", "messageId", s.nextID("TOOL"), "toolCallId", c.id, "role", "tool", "content", output(u)}
-	if u.Status == "failed" {
-		members = append(members, "metadata", object("failed", true))
-	}
-	if raw != nil {
-		members = append(members, "rawEvent", raw)
-	}
-	return event.Event{Raw: object(members...)}
-}
-
-// output returns the text of a result. It is the raw output, or the text in the content.
-func output(u update) json.RawMessage {
+	var out []event.Event
+	name, input := c.shownName(), c.arguments()
 	switch {
-	case isString(u.RawOutput):
-		return u.RawOutput
-	case !absent(u.RawOutput):
-		return encode(string(u.RawOutput))
+	case !c.open && name == c.loggedName && input == c.loggedInput:
+		return nil
+	case !c.open:
+		out = append(out, c.start(nil))
+	case name != c.loggedName:
+		out = append(out, EndCall(c.id), c.start(nil))
 	}
-	var parts []struct{ Content struct{ Text string } }
-	_ = json.Unmarshal(u.Content, &parts) // other content has no text
-	var texts []string
-	for _, p := range parts {
-		if p.Content.Text != "" {
-			texts = append(texts, p.Content.Text)
+	end := EndCall(c.id)
+	if c.title != "" && c.title != name {
+		end.Raw = object("type", "TOOL_CALL_END", "toolCallId", c.id, "metadata", object("title", c.title))
+	}
+	c.open, c.loggedInput = false, input
+	return append(out, event.Event{Raw: object("type", "TOOL_CALL_ARGS", "toolCallId", c.id, "delta", input)}, end)
+}
+
+// EndCall closes the input of a call.
+func EndCall(id string) event.Event {
+	return event.Event{Raw: object("type", "TOOL_CALL_END", "toolCallId", id)}
+}
+
+// end returns the last events of a call whose end the agent has reported. raw is that update, or nil if another event
+// contains it. A call that has outlived its turn has a result already, which is now corrected.
+func (s *Scribe) end(c *call, raw json.RawMessage) []event.Event {
+	var out []event.Event
+	if c.result == "" {
+		out = c.writeInput()
+	}
+	out = append(out, s.result(c, raw))
+	*c = call{id: c.id, result: c.result, final: true} // later updates need only the id
+	return out
+}
+
+// result returns a call's result with all the output that it has.
+func (s *Scribe) result(c *call, raw json.RawMessage) event.Event {
+	failed := c.status == "failed" || c.consent == rejected && c.status != "completed"
+	content := c.output.text(!failed)
+	if failed && c.consent == rejected && (c.status != "failed" || len(content) == 0) {
+		content = []byte("The user rejected this call.")
+	}
+	var marks []any
+	if failed {
+		marks = append(marks, "failed", true)
+	}
+	if s.stopped && c.mayHaveRun() { // agents also report a command that they have killed as completed
+		marks = append(marks, "interrupted", true)
+	}
+	members := []any{"type", "TOOL_CALL_RESULT", "messageId", s.resultID(c), "toolCallId", c.id, "role", "tool", "content", quoted(content)}
+	if marks != nil {
+		members = append(members, "metadata", object(marks...))
+	}
+	return event.Event{Raw: carrying(raw, members...)}
+}
+
+// resultID returns the message id of a call's result. The call then waits no longer.
+func (s *Scribe) resultID(c *call) string {
+	if c.result == "" {
+		c.result = s.nextID("TOOL")
+		s.waiting = slices.DeleteFunc(s.waiting, func(w *call) bool { return w == c })
+	}
+	return c.result
+}
+
+// Interrupt closes everything and adds a result to each call that has none.
+func (s *Scribe) Interrupt(reason string) []event.Event {
+	out := s.Close()
+	for _, c := range slices.Clone(s.waiting) {
+		if c.consent == rejected {
+			out = append(out, s.result(c, nil))
+			continue
 		}
+		content := []any{"status", "interrupted", "reason", reason}
+		if soFar := c.output.text(false); len(soFar) > 0 && (c.status == "in_progress" || len(c.output.terminal) > 0) {
+			content = append(content, "output", quoted(soFar))
+		}
+		s.cut = append(s.cut, c)
+		out = append(out, event.Event{Raw: interrupted(c.id, s.resultID(c), object(content...))})
 	}
-	return encode(strings.Join(texts, "\n"))
+	return out
+}
+
+// Interrupted returns the result of an interrupted call. The call may have had an effect.
+func Interrupted(call, message, reason string) json.RawMessage {
+	return interrupted(call, message, object("status", "interrupted", "reason", reason))
+}
+
+func interrupted(call, message string, content json.RawMessage) json.RawMessage {
+	return object("type", "TOOL_CALL_RESULT", "messageId", message, "toolCallId", call, "role", "tool",
+		"content", string(content), "metadata", object("interrupted", true))
+}
+
+// carrying returns an event that contains an update for ACP clients, if there is one.
+func carrying(update json.RawMessage, members ...any) json.RawMessage {
+	if update != nil {
+		members = append(members, "rawEvent", update)
+	}
+	return object(members...)
 }

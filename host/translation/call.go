@@ -1,0 +1,131 @@
+package translation
+
+import (
+	"bytes"
+	"cmp"
+	"encoding/json"
+	"fmt"
+	"strings"
+)
+
+// describedInput is how many characters of a call's input the agent is told after a restart.
+const describedInput = 2000
+
+// call is a tool call. An update of ACP carries only what has changed, so this is the sum of all its updates.
+type call struct {
+	id string // in the log
+
+	name, kind, status string
+	firstTitle, title  string
+	input, locations   json.RawMessage
+	output             output
+	consent            consent
+
+	open                    bool   // its START is in the run, and its END is not
+	loggedName, loggedInput string // as the log has them; the input is empty until it is written
+	result                  string // the message id of its result; empty while it has none
+	final                   bool   // the agent has reported its end; otherwise that report corrects the result
+}
+
+// consent is what the agent has heard from the user about a call.
+type consent uint8
+
+const (
+	notAsked consent = iota
+	unanswered
+	allowed
+	rejected
+)
+
+// mayHaveRun reports whether the agent was free to run the call.
+func (c *call) mayHaveRun() bool {
+	return c.consent == notAsked || c.consent == allowed || len(c.output.terminal) > 0
+}
+
+// ask records a question about the call. A call that was allowed before may have run already.
+func (c *call) ask() {
+	if c.consent != allowed {
+		c.consent = unanswered
+	}
+}
+
+// merge adds an update.
+func (c *call) merge(u update) {
+	c.name, c.kind, c.status = cmp.Or(u.Name, c.name), cmp.Or(u.ToolKind, c.kind), cmp.Or(u.Status, c.status)
+	c.firstTitle, c.title = cmp.Or(c.firstTitle, u.Title), cmp.Or(u.Title, c.title)
+	if hasValue(u.RawInput) && !partOf(u.RawInput, c.input) {
+		c.input = u.RawInput
+	}
+	if hasValue(u.Locations) {
+		c.locations = u.Locations
+	}
+	c.output.merge(u)
+}
+
+func hasValue(raw json.RawMessage) bool {
+	return !absent(raw) && string(raw) != "{}" && string(raw) != "[]" && string(raw) != `""`
+}
+
+// partOf reports whether all members of an object are also in another one. Questions often repeat only the main
+// part of a call's input.
+func partOf(part, whole json.RawMessage) bool {
+	some, all := membersOf(part), membersOf(whole)
+	for name, value := range some {
+		if !bytes.Equal(value, all[name]) {
+			return false
+		}
+	}
+	return some != nil
+}
+
+// arguments returns the call's input. Some agents never send one. Then the changes or the files stand for it.
+func (c *call) arguments() string {
+	switch {
+	case c.input != nil:
+		return string(c.input)
+	case len(c.output.diffs) > 0:
+		return string(object("diffs", c.output.diffs))
+	case c.locations != nil:
+		return string(object("locations", c.locations))
+	}
+	return "{}"
+}
+
+// shownName returns the name for the transcript. Without a name from the agent it is the title. A later title replaces
+// the first one, unless it only repeats the input: then the first one usually names the tool.
+func (c *call) shownName() string {
+	switch {
+	case c.name != "" && (c.loggedInput == "" || c.loggedName == c.name): // a name alone is no reason to write the input again
+		return c.name
+	case c.title != "" && !contains(c.arguments(), c.title):
+		return c.title
+	}
+	return cmp.Or(c.firstTitle, c.kind, "tool")
+}
+
+// contains reports whether a text is a part of a string in some JSON.
+func contains(raw, text string) bool {
+	return strings.Contains(raw, string(body(encode(text))))
+}
+
+// describe returns the call in words for the agent.
+func (c *call) describe() string {
+	text, input := c.shownName(), c.arguments()
+	if input != "{}" {
+		text = fmt.Sprintf("%s(%s)", text, start(input, describedInput))
+	}
+	if !strings.Contains(text, c.title) && !contains(text, c.title) {
+		text += fmt.Sprintf(" (%s)", start(c.title, describedInput))
+	}
+	return text
+}
+
+// start returns the first characters of a text.
+func start(s string, chars int) string {
+	for i := range s {
+		if chars--; chars < 0 {
+			return s[:i] + "…"
+		}
+	}
+	return s
+}

@@ -1,0 +1,144 @@
+package translation
+
+import (
+	"encoding/json"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/runlog/runlog/event"
+)
+
+// describedCalls is how many interrupted calls the agent is told about.
+const describedCalls = 20
+
+// Recall reads an event that an earlier scribe has written. After all events of a turn, the scribe knows the turn's
+// calls as that scribe did, also those of the runs before a question.
+func (s *Scribe) Recall(raw json.RawMessage) {
+	var e recorded
+	if json.Unmarshal(raw, &e) != nil {
+		return
+	}
+	if e.Type == "TOOL_CALL_START" {
+		s.recallStart(e)
+	}
+	var u update
+	if json.Unmarshal(updateOf(e), &u) == nil && e.Type != "TOOL_CALL_RESULT" {
+		if c := s.recalled(u.ToolCallID); c != nil {
+			c.merge(u)
+		}
+	}
+	switch c := s.recalled(e.ToolCallID); {
+	case e.Type == "RUN_STARTED":
+		var in Input
+		_ = json.Unmarshal(e.Input, &in) // a run without input answers nothing
+		s.asked.answer = nil
+		if status, payload, ok := in.AnswerTo(s.asked.id); ok {
+			s.asked.answer, _ = Answer(status, payload, s.asked.params) // an invalid answer allows nothing
+		}
+	case e.Type == "CUSTOM" && e.Name == handedName:
+		s.Answered(s.asked.answer)
+	case e.Type == "RUN_FINISHED", e.Type == "RUN_ERROR":
+		s.recallEnd(e)
+	case c == nil:
+	case e.Type == "TOOL_CALL_ARGS":
+		c.loggedInput += text(e.Delta)
+	case e.Type == "TOOL_CALL_END":
+		c.open = false
+	case e.Type == "TOOL_CALL_RESULT":
+		c.result, c.final = e.MessageID, true
+		s.waiting = slices.DeleteFunc(s.waiting, func(w *call) bool { return w == c })
+		if e.Metadata.Interrupted {
+			s.cut = append(s.cut, c)
+		}
+	}
+}
+
+// recalled returns the call without a result that has this id in the log, or nil.
+func (s *Scribe) recalled(id string) *call {
+	if i := slices.IndexFunc(s.waiting, func(c *call) bool { return c.id == id }); i >= 0 {
+		return s.waiting[i]
+	}
+	return nil
+}
+
+func (s *Scribe) recallStart(e recorded) {
+	c := s.recalled(e.ToolCallID)
+	if c == nil {
+		c = &call{id: e.ToolCallID}
+		if absent(e.RawEvent) {
+			c.firstTitle = e.ToolCallName
+		}
+		own, _, _ := strings.Cut(c.id, "~")
+		s.calls[own], s.waiting = c, append(s.waiting, c)
+	}
+	c.open, c.loggedName, c.loggedInput = true, e.ToolCallName, ""
+}
+
+func (s *Scribe) recallEnd(e recorded) {
+	for _, c := range s.waiting {
+		c.open = false
+	}
+	for _, q := range e.Outcome.Interrupts {
+		var p permission
+		if json.Unmarshal(q.Metadata.ACP, &p) != nil {
+			continue
+		}
+		s.asked = question{id: q.ID, params: q.Metadata.ACP, call: s.recalled(p.ToolCall.ToolCallID)}
+		if c := s.asked.call; c != nil {
+			c.merge(p.ToolCall)
+			c.ask()
+		}
+	}
+}
+
+// Restart returns the results of the calls that the agent's earlier process has left unfinished. The next process
+// can use their ids again.
+func (s *Scribe) Restart() []event.Event {
+	out := s.Interrupt("host_restarted")
+	clear(s.calls)
+	return out
+}
+
+// CutOff names the interrupted calls that may have had an effect, in a sentence for the agent. It is empty if there
+// are none.
+func (s *Scribe) CutOff() string {
+	var all []string
+	for _, c := range s.cut {
+		if c.mayHaveRun() {
+			all = append(all, c.describe())
+		}
+	}
+	if len(all) == 0 {
+		return ""
+	}
+	older := max(0, len(all)-describedCalls)
+	text := "These calls were cut off, and may have taken effect: " + strings.Join(all[older:], ", ")
+	if older > 0 {
+		text += fmt.Sprintf(" and %d more", older)
+	}
+	return text + ". "
+}
+
+// Continuation returns the prompt for an agent that was restarted during its turn. answer is the answer to the turn's
+// last question, or nil. late means that no process of the agent has got this answer.
+func (s *Scribe) Continuation(answer json.RawMessage, late bool) string {
+	about, c := "", s.asked.call
+	if c != nil {
+		about = " about " + c.describe()
+	} else if title := text(membersOf(membersOf(s.asked.params)["toolCall"])["title"]); title != "" {
+		about = " about " + title
+	}
+	if late {
+		text := "You asked for permission" + about + ", and were restarted before the answer came. "
+		if c != nil && !c.mayHaveRun() {
+			text += "That call has not run. "
+		}
+		return text + "The answer is: " + answerText(answer, s.asked.params) + ". " + s.CutOff() + "Continue with the request."
+	}
+	text := "You were interrupted by a restart while you worked on the last request. "
+	if answer != nil {
+		text += "You had asked for permission" + about + ". The answer was: " + answerText(answer, s.asked.params) + ". "
+	}
+	return text + s.CutOff() + "Look at what is there, then finish the request."
+}
