@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/runlog/runlog/host/jsonrpc"
+	"github.com/runlog/runlog/host/translation"
 )
 
 // agent starts the agent's process when it is needed and not running.
@@ -28,23 +29,18 @@ type agent struct {
 	closed   bool
 	failed   error // of the last start; nil: it succeeded
 	failedAt time.Time
+	login    json.RawMessage // the parameters of the last authenticate, or loggedOut; nil: none is known
 }
 
 // process is one process of the agent.
 type process struct {
 	*jsonrpc.Conn
-	initialized json.RawMessage // its answer to initialize
-	can         capabilities
-	leave       func() // closes its input, which asks it to end
-	kill        func()
-	over        chan struct{}    // closed when the process and everything that it started have ended
-	exit        *os.ProcessState // set before over is closed
-}
-
-// capabilities are the agent's capabilities that the host uses.
-type capabilities struct {
-	Load   bool
-	Resume bool
+	can      translation.Capabilities
+	loggedIn bool   // it has got the login; guarded by agent.mu
+	leave    func() // closes its input, which asks it to end
+	kill     func()
+	over     chan struct{}    // closed when the process and everything that it started have ended
+	exit     *os.ProcessState // set before over is closed
 }
 
 // initializeParams tells the agent to use its own files: the host offers neither fs nor terminal.
@@ -91,12 +87,15 @@ func (a *agent) up(ctx context.Context) (*process, error) {
 		case <-p.Done():
 			<-p.over // its tools must not run at the same time as those of the next process
 		default:
+			a.repeatLogin(p)
 			return p, nil
 		}
 	}
 	p, err := a.start()
 	if err != nil {
 		err = fmt.Errorf("start the agent: %w", err)
+	} else {
+		a.repeatLogin(p)
 	}
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -126,7 +125,7 @@ func (a *agent) start() (*process, error) {
 	ctx, done := context.WithTimeoutCause(a.ctx, startPatience, fmt.Errorf("it did not answer within %s", startPatience))
 	defer done()
 	cmd := exec.Command(a.cfg.Command[0], a.cfg.Command[1:]...)
-	cmd.Stderr = a.cfg.AgentLog
+	cmd.Env, cmd.Stderr = a.cfg.Env, a.cfg.AgentLog
 	cmd.WaitDelay = slowExit // processes that it started may keep its standard error open
 	in, err := cmd.StdinPipe()
 	if err != nil {
@@ -139,7 +138,11 @@ func (a *agent) start() (*process, error) {
 		return nil, err
 	}
 	cmd.Stdout = theirs
-	err = cmd.Start()
+	start := a.cfg.Start
+	if start == nil {
+		start = (*exec.Cmd).Start
+	}
+	err = start(cmd)
 	theirs.Close()
 	if err != nil {
 		out.Close()
@@ -168,8 +171,11 @@ func (a *agent) start() (*process, error) {
 	silent := time.AfterFunc(slowStart, func() {
 		a.log.Warn("the agent does not answer yet. Does its command speak ACP over its standard input and output?", "pid", cmd.Process.Pid)
 	})
-	p.initialized, err = p.Call(ctx, "initialize", initializeParams, nil)
+	initialized, err := p.Call(ctx, "initialize", initializeParams, nil)
 	silent.Stop()
+	if err == nil {
+		p.can, err = translation.CapabilitiesOf(initialized)
+	}
 	if err != nil {
 		p.kill()
 		<-p.over // the end of its tools must not hit the next process
@@ -178,23 +184,8 @@ func (a *agent) start() (*process, error) {
 		}
 		return nil, err
 	}
-	p.can = capabilitiesOf(p.initialized)
 	a.log.Info("the agent runs", "pid", cmd.Process.Pid)
 	return p, nil
-}
-
-func capabilitiesOf(initialized json.RawMessage) capabilities {
-	var answer struct {
-		AgentCapabilities struct {
-			LoadSession         bool `json:"loadSession"`
-			SessionCapabilities struct {
-				Resume json.RawMessage `json:"resume"`
-			} `json:"sessionCapabilities"`
-		} `json:"agentCapabilities"`
-	}
-	_ = json.Unmarshal(initialized, &answer) // on an error, the agent has neither capability
-	resume := string(answer.AgentCapabilities.SessionCapabilities.Resume)
-	return capabilities{Load: answer.AgentCapabilities.LoadSession, Resume: resume != "" && resume != "null" && resume != "false"}
 }
 
 // close stops the agent. It is not started again. An idle agent has time to save its sessions. One that works on a prompt is

@@ -11,7 +11,7 @@ import (
 
 // TestAgentThatIsNone: if a command ends before it answers, the error says how it ended, and the log has what it printed.
 func TestAgentThatIsNone(t *testing.T) {
-	t.Parallel()
+	startsProcess(t)
 	text := make(printed, 10)
 	a := newAgent(t.Context(), &Config{
 		Command: []string{"/bin/sh", "-c", "echo please log in; exit 3"}, AgentLog: text, Sweep: func() {}, Logger: slog.New(slog.DiscardHandler),
@@ -37,7 +37,7 @@ func shellAgent(t *testing.T, sweep func(), answer, then string) *agent {
 
 // TestAgentSaves: an agent that has nothing to do can save its sessions before it ends.
 func TestAgentSaves(t *testing.T) {
-	t.Parallel()
+	startsProcess(t)
 	file := filepath.Join(t.TempDir(), "saved")
 	a := shellAgent(t, func() {}, `"result":{}`, "while read -r request; do :; done; echo all >'"+file+"'")
 	if _, err := a.up(t.Context()); err != nil {
@@ -51,7 +51,7 @@ func TestAgentSaves(t *testing.T) {
 
 // TestFailedStart: when a start has failed, nothing of that process is left that could end the next one.
 func TestFailedStart(t *testing.T) {
-	t.Parallel()
+	startsProcess(t)
 	var swept atomic.Bool
 	a := shellAgent(t, func() { swept.Store(true) }, `"error":{"code":-32000,"message":"the token has expired"}`, "cat >/dev/null")
 	defer a.close(true)
@@ -69,4 +69,11 @@ type printed chan string
 func (p printed) Write(b []byte) (int, error) {
 	p <- string(b)
 	return len(b), nil
+}
+
+func startsProcess(t *testing.T) {
+	if testing.Short() {
+		t.Skip("starts a process")
+	}
+	t.Parallel()
 }

@@ -1,6 +1,7 @@
 package host
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -14,7 +15,7 @@ import (
 )
 
 // answered handles a client's response to a question that the stream has sent.
-func (h *Host) answered(ctx context.Context, m message) error {
+func (h *endpoint) answered(ctx context.Context, m message) error {
 	var interrupt string
 	if json.Unmarshal(m.ID, &interrupt) != nil {
 		return nil // there is no such question
@@ -31,15 +32,26 @@ func (h *Host) answer(ctx context.Context, interrupt, status string, payload jso
 	if !ok {
 		return nil // there is no such question
 	}
-	run, err := h.cfg.Client.Run(ctx, asking, client.View{Read: client.Read{Linearizable: true}})
+	run, err := h.cfg.Client.Run(ctx, asking, viewNow)
 	if err != nil {
 		return err
 	}
-	asked, err := h.askedOf(ctx, asking)
+	if !h.sessions.ours(run.ThreadID) {
+		return errNoSession
+	}
+	s := h.sessions.get(run.ThreadID)
+	if s.origin() == nil {
+		if _, err := h.records.load(ctx, s); err != nil {
+			return err
+		}
+	}
+	asked, err := askedOf(ctx, h.cfg.Client, asking)
 	if err != nil {
 		return err
 	}
 	next := afterAnswer(asking)
+	asked = cmp.Or(asked, &translation.Request{})
+	asked.Signature = s.sign(next)
 	in := translation.AnswerInput(run.ThreadID, next, interrupt, status, payload, asked)
 	_, err = h.start(client.NewRun{RunID: next, ThreadID: run.ThreadID, ParentRunID: asking, Input: in}, task{})
 	if errors.Is(err, event.ErrInterruptNotPending) {
@@ -60,13 +72,9 @@ func afterAnswer(asking event.RunID) event.RunID {
 
 // askedOf returns the prompt that a run answers, or nil if the prompt did not come from a client of this host.
 // A run that answers a question continues with the prompt of the run that asked.
-func (h *Host) askedOf(ctx context.Context, id event.RunID) (*translation.Request, error) {
+func askedOf(ctx context.Context, c *client.Client, id event.RunID) (*translation.Request, error) {
 	for {
-		page, err := h.cfg.Client.Events(ctx, id, client.EventsQuery{Limit: 1})
-		if err != nil || len(page.Records) == 0 {
-			return nil, err
-		}
-		in, err := translation.InputOf(page.Records[0].Raw)
+		in, err := inputOf(ctx, c, id)
 		if err != nil || in.ForwardedProps.ACP != nil || len(in.Resume) == 0 {
 			return in.ForwardedProps.ACP, err
 		}
@@ -76,29 +84,4 @@ func (h *Host) askedOf(ctx context.Context, id event.RunID) (*translation.Reques
 		}
 		id = before
 	}
-}
-
-// cancel ends the session's turn. An open question gets the answer "cancelled".
-func (h *Host) cancel(ctx context.Context, session event.ThreadID) error {
-	none := 0
-	thread, err := h.cfg.Client.Thread(ctx, session, client.ThreadQuery{Limit: 1, Messages: &none, Read: client.Read{Linearizable: true}})
-	if err != nil || len(thread.Runs) == 0 {
-		return err
-	}
-	last := thread.Runs[0]
-	if !last.Ended {
-		_, err := h.cfg.Client.Cancel(ctx, last.RunID, "session/cancel", cancelPatience)
-		if errors.Is(err, event.ErrRunEnded) {
-			return nil
-		}
-		h.claims.cancelled(last.RunID)
-		return err
-	}
-	if last.Status == event.StatusWaiting {
-		if t := h.sessions.get(session).presentTurn(); t != nil {
-			t.cancel()
-		}
-		return h.answer(ctx, interruptID(last.RunID, last.Epoch), "cancelled", nil)
-	}
-	return nil
 }

@@ -3,6 +3,7 @@ package host
 import (
 	"sync"
 
+	"github.com/runlog/runlog/client"
 	"github.com/runlog/runlog/event"
 )
 
@@ -18,8 +19,8 @@ type claim struct {
 	ready chan struct{} // closed when it is known whether the run was acquired
 	err   error         // why the run was not acquired; read it after ready
 
-	run    *hold
-	cancel func()
+	run     *heldRun
+	stopped bool // somebody has asked to cancel the run
 }
 
 // take claims a run. If the run is claimed already, it returns the existing claim and false.
@@ -38,10 +39,12 @@ func (c *claims) take(id event.RunID) (*claim, bool) {
 }
 
 // had records that the run was acquired.
-func (c *claims) had(one *claim, run *hold) {
+func (c *claims) had(one *claim, run *heldRun) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	one.run = run
+	if one.run = run; one.stopped {
+		run.stop(client.ErrCancelRequested)
+	}
 	close(one.ready)
 }
 
@@ -60,32 +63,22 @@ func (c *claims) drop(id event.RunID, err error) {
 	}
 }
 
-// onCancel sets the function to call when somebody asks to cancel the run.
-func (c *claims) onCancel(id event.RunID, do func()) {
+// stop tells the work on a run that somebody has asked to cancel it.
+func (c *claims) stop(id event.RunID) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if one := c.runs[id]; one != nil {
-		one.cancel = do
+		if one.stopped = true; one.run != nil {
+			one.run.stop(client.ErrCancelRequested)
+		}
 	}
-}
-
-// cancelled calls that function.
-func (c *claims) cancelled(id event.RunID) {
-	c.mu.Lock()
-	one := c.runs[id]
-	do := func() {}
-	if one != nil && one.cancel != nil {
-		do = one.cancel
-	}
-	c.mu.Unlock()
-	do()
 }
 
 // held lists the runs that this process holds now.
-func (c *claims) held() []*hold {
+func (c *claims) held() []*heldRun {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	var all []*hold
+	var all []*heldRun
 	for _, one := range c.runs {
 		if one.run != nil {
 			all = append(all, one.run)

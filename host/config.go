@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
+	"os/exec"
 	"strings"
 
 	"github.com/runlog/runlog/client"
@@ -33,6 +34,11 @@ type Config struct {
 	Prefix string
 	// Command starts the agent.
 	Command []string
+	// Env is the agent's environment. It should not lead to the host's own credential. nil means the environment of
+	// this process.
+	Env []string
+	// Start starts the agent's process, for a caller that must know its id. nil means [exec.Cmd.Start].
+	Start func(*exec.Cmd) error
 	// Interrupted is what happens to runs whose host has died. The default is Continue.
 	Interrupted Interrupted
 	// LeaseMs is the lease time of the runs, and TakeoverMs is how long a run waits for another host.

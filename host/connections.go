@@ -21,8 +21,9 @@ type connections struct {
 
 // connection is the connection of one client.
 type connection struct {
-	joined  cursors       // where the client's stream begins in each session
-	changed chan struct{} // closed when the client joins another session
+	joined  cursors                    // where the client's stream begins in each session
+	replays map[event.ThreadID]*replay // that no stream has begun yet
+	changed chan struct{}              // closed when the client joins another session
 	streams int
 	used    time.Time
 }
@@ -36,7 +37,7 @@ func (c *connections) get(id string) *connection {
 				delete(c.all, other)
 			}
 		}
-		one = &connection{joined: cursors{}, changed: make(chan struct{})}
+		one = &connection{joined: cursors{}, replays: map[event.ThreadID]*replay{}, changed: make(chan struct{})}
 		if c.all == nil {
 			c.all = map[string]*connection{}
 		}
@@ -57,6 +58,30 @@ func (c *connections) join(id string, session event.ThreadID, from event.ThreadC
 	one.joined[session] = from
 	close(one.changed)
 	one.changed = make(chan struct{})
+}
+
+// rejoin adds a client that loads or resumes a session, and reports whether the client has a stream.
+func (c *connections) rejoin(id string, session event.ThreadID, r *replay) (streaming bool) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	one := c.get(id)
+	if _, joined := one.joined[session]; !joined {
+		one.joined[session] = r.until
+	}
+	one.replays[session] = r
+	close(one.changed)
+	one.changed = make(chan struct{})
+	return one.streams > 0
+}
+
+// takeReplay returns the replay that a stream must send for a session, or nil.
+func (c *connections) takeReplay(id string, session event.ThreadID) *replay {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	one := c.get(id)
+	r := one.replays[session]
+	delete(one.replays, session)
+	return r
 }
 
 // open begins a stream. read has the positions that the client has reached. In other sessions, the stream

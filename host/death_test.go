@@ -14,30 +14,28 @@ import (
 // The host dies between two prompts, and its client notices nothing.
 func TestHostDiesIdle(t *testing.T) {
 	s := newStage(t)
-	first := s.host(nil)
+	first := s.host()
 	a := s.actor("c1", first)
 	want(t, "the first prompt", a.ask("say one"), "end_turn")
 	a.call("session/set_mode", `{"sessionId":"`+string(a.session)+`","modeId":"code"}`)
 	first.stop()
-	a.visit(s.host(nil))
+	a.visit(s.host())
 	want(t, "the next prompt", a.ask("recall"), "end_turn")
-	want(t, "is told", a.said(), `available_commands_update|one|["say one","recall"]`)
-	if modes := s.journal(s.disk, "mode"); len(modes) != 2 || !strings.Contains(modes[1], "code") {
-		t.Errorf("the agent's modes are %v", modes)
-	}
+	want(t, "the client gets", a.said(), `available_commands_update|one|["say one","recall"]`)
+	want(t, "the agent's settings", strings.Join(s.journal(s.disk, "set"), " "), "mode=code mode=code")
 }
 
 // The host dies while a tool is running. The restarted agent learns what was interrupted, and finishes.
 func TestHostDiesDuringACall(t *testing.T) {
 	s := newStage(t)
-	first := s.host(nil)
+	first := s.host()
 	a := s.actor("c1", first)
 	id := a.prompt("say one; stuck rm; say never")
 	a.until("the call", func() bool { return len(a.updates) == 4 })
 	first.stop()
-	a.visit(s.host(nil))
+	a.visit(s.host())
 	want(t, "the prompt", a.response(id), "end_turn")
-	want(t, "is told", a.said(), "available_commands_update|one|tool_call pending|tool_call_update in_progress|tool_call_update failed|ok")
+	want(t, "the client gets", a.said(), "available_commands_update|one|tool_call pending|tool_call_update in_progress|tool_call_update failed|ok")
 	want(t, "the agent got", strings.Join(s.journal(s.disk, "prompt"), "|"), "say one; stuck rm; say never|"+
 		`You were interrupted by a restart while you worked on the last request. These calls were cut off, and may have taken effect: rm({"command":"rm"}). Look at what is there, then finish the request.`)
 	if calls := s.journal(s.disk, "call"); len(calls) != 1 {
@@ -48,7 +46,7 @@ func TestHostDiesDuringACall(t *testing.T) {
 // If the agent died before it had stored the request, it gets the request again. Otherwise it does not.
 func TestAgentForgetsTheRequest(t *testing.T) {
 	s := newStage(t)
-	h := s.host(nil)
+	h := s.host()
 	a := s.actor("c1", h)
 	want(t, "the first prompt", a.ask("say one"), "end_turn")
 	for _, request := range []string{"forget 60000", "sleep 60000"} {
@@ -58,7 +56,7 @@ func TestAgentForgetsTheRequest(t *testing.T) {
 			return prompts[len(prompts)-1] == request && len(s.journal(s.disk, "forgot")) == 1
 		})
 		h.stop()
-		h = s.host(nil)
+		h = s.host()
 		a.visit(h)
 		want(t, "the prompt", a.response(id), "end_turn")
 	}
@@ -80,9 +78,9 @@ func TestHostDiesAndFails(t *testing.T) {
 	second := s.host(fail)
 	a.visit(second)
 	want(t, "the prompt", a.response(id), "host_lost")
-	want(t, "is told", a.said(), "available_commands_update|tool_call pending|tool_call_update in_progress|tool_call_update failed")
+	want(t, "the client gets", a.said(), "available_commands_update|tool_call pending|tool_call_update in_progress|tool_call_update failed")
 	want(t, "the next prompt", a.ask("recall"), "end_turn")
-	want(t, "is told", a.said(), `["stuck rm","recall"]`)
+	want(t, "the client gets", a.said(), `["stuck rm","Your earlier work was interrupted. These calls were cut off, and may have taken effect: rm({\"command\":\"rm\"}). Look at what is there before you repeat one of them.","recall"]`)
 
 	id = a.prompt("forget 60000")
 	s.eventually("the agent works", func() bool { return len(s.journal(s.disk, "forgot")) == 1 })
@@ -99,30 +97,30 @@ func TestHostDiesAndFails(t *testing.T) {
 // answer.
 func TestHostDiesDuringAQuestion(t *testing.T) {
 	s := newStage(t)
-	first := s.host(nil)
+	first := s.host()
 	a := s.actor("c1", first)
 	id := a.prompt("ask; say never")
 	a.until("the question", func() bool { return len(a.requests) == 1 })
 	first.stop()
-	a.visit(s.host(nil))
+	a.visit(s.host())
 	a.answer("yes")
 	want(t, "the prompt", a.response(id), "end_turn")
 	prompts := s.journal(s.disk, "prompt")
-	want(t, "the agent got", prompts[len(prompts)-1], "You asked for permission about first, and were restarted before the answer came. The answer is: Yes (allow_once). Continue with the request.")
+	want(t, "the agent got", prompts[len(prompts)-1], "You asked for permission about first, and were restarted before the answer came. That call has not run. The answer is: Yes (allow_once). Continue with the request.")
 }
 
 func TestAgentDies(t *testing.T) {
 	s := newStage(t)
-	a := s.actor("c1", s.host(nil))
+	a := s.actor("c1", s.host())
 	want(t, "the prompt", a.ask("say one; die"), "agent_failed")
 	want(t, "the next prompt", a.ask("recall"), "end_turn")
-	want(t, "is told", a.said(), `available_commands_update|one|["say one; die","recall"]`)
+	want(t, "the client gets", a.said(), `available_commands_update|one|["say one; die","recall"]`)
 }
 
 // Another host, whose agent does not know the session, takes over when the lease has expired.
 func TestAnotherHostTakesOver(t *testing.T) {
 	s := newStage(t)
-	first, second := s.host(nil), s.host(s.emptyDisk("b"))
+	first, second := s.host(), s.host(s.emptyDisk("b"))
 	a := s.actor("c1", first)
 	want(t, "the first prompt", a.ask("say one"), "end_turn")
 	id := a.prompt("say two; stuck rm")
@@ -130,7 +128,7 @@ func TestAnotherHostTakesOver(t *testing.T) {
 	first.stop()
 	a.visit(second)
 	want(t, "the prompt", a.response(id), "end_turn")
-	want(t, "is told", a.said(), "available_commands_update|one|two|tool_call pending|tool_call_update in_progress|tool_call_update failed|available_commands_update|ok")
+	want(t, "the client gets", a.said(), "available_commands_update|one|two|tool_call pending|tool_call_update in_progress|tool_call_update failed|available_commands_update|ok")
 	prompts := s.journal(s.disk+"/b", "prompt")
 	if len(prompts) != 2 || !strings.Contains(prompts[0], "runlog-envelope") || !strings.Contains(prompts[0], "say one") || !strings.Contains(prompts[0], "two") {
 		t.Errorf("the second agent got %q", prompts)
@@ -144,7 +142,7 @@ func TestAnotherHostTakesOver(t *testing.T) {
 // A host that must stop lets the turn finish, or releases its run for the next host.
 func TestDrain(t *testing.T) {
 	s := newStage(t)
-	first := s.host(nil)
+	first := s.host()
 	a := s.actor("c1", first)
 	id := a.prompt("sleep 100; say one")
 	first.Drain(s.ctx)
@@ -152,7 +150,7 @@ func TestDrain(t *testing.T) {
 	want(t, "a prompt after that", a.ask("say two"), "host_stopping")
 	first.stop()
 
-	second := s.host(nil)
+	second := s.host()
 	a.visit(second)
 	a.said()
 	id = a.prompt("stuck x")
@@ -168,7 +166,7 @@ func TestDrain(t *testing.T) {
 // A client gets each update in the log exactly once, no matter how often the host dies.
 func TestEachUpdateOnce(t *testing.T) {
 	s := newStage(t)
-	h := s.host(nil)
+	h := s.host()
 	a := s.actor("c1", h)
 	for i := range 3 {
 		before := 0
@@ -176,7 +174,7 @@ func TestEachUpdateOnce(t *testing.T) {
 		id := a.prompt(fmt.Sprintf("many %d; stuck x", 1500*i))
 		a.until("some updates", func() bool { return len(a.updates) > before+500*i })
 		h.stop()
-		h = s.host(nil)
+		h = s.host()
 		a.visit(h)
 		want(t, "the prompt", a.response(id), "end_turn")
 	}
@@ -194,13 +192,13 @@ func TestEachUpdateOnce(t *testing.T) {
 			}
 		}
 	}
-	want(t, "the client is told", a.said(), strings.Join(logged, "|"))
+	want(t, "the client gets", a.said(), strings.Join(logged, "|"))
 }
 
 // updateIn reads an update from an event without the code under test.
 func updateIn(raw json.RawMessage) json.RawMessage {
 	var e struct {
-		Type            string
+		Type, Source    string
 		Delta           string
 		Event, RawEvent json.RawMessage
 		Metadata        struct{ Interrupted bool }
@@ -211,7 +209,7 @@ func updateIn(raw json.RawMessage) json.RawMessage {
 	switch {
 	case e.RawEvent != nil:
 		return e.RawEvent
-	case e.Type == "RAW":
+	case e.Type == "RAW" && e.Source == "acp":
 		return e.Event
 	case e.Type == "TEXT_MESSAGE_CONTENT":
 		text, _ := json.Marshal(e.Delta)

@@ -3,53 +3,52 @@ package host
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"strings"
-
-	"github.com/runlog/runlog/internal/rawjson"
+	"sync"
 )
 
-// forward sends all other messages to the agent.
-func (h *Host) forward(ctx context.Context, m message) (json.RawMessage, error) {
-	if m.session == "" {
-		p, err := h.agent.up(ctx)
-		if err != nil {
-			return nil, err
-		}
-		if !m.IsRequest() {
-			return nil, p.Notify(m.Method, m.Params)
-		}
-		return p.Call(ctx, m.Method, m.Params, nil)
-	}
-	s, p, err := h.reviver.ready(ctx, m.session)
+// forward sends the agent a message that is about no session.
+func (h *endpoint) forward(ctx context.Context, m message) (json.RawMessage, error) {
+	p, err := h.agent.up(ctx)
 	if err != nil {
 		return nil, err
 	}
-	params := withSession(m.Params, s.nativeID())
 	if !m.IsRequest() {
-		return nil, p.Notify(m.Method, params)
+		return nil, p.Notify(m.Method, m.Params)
 	}
-	answer, err := p.Call(ctx, m.Method, params, nil)
-	if err == nil && strings.HasPrefix(m.Method, "session/set_") {
-		err = h.remember(ctx, m)
-	}
-	return answer, err
+	return p.Call(ctx, m.Method, m.Params, nil)
 }
 
-// remember stores a client's setting in the session's record, for the next process of the agent.
-func (h *Host) remember(ctx context.Context, m message) error {
-	params := map[string]json.RawMessage{}
-	if err := json.Unmarshal(m.Params, &params); err != nil {
-		return err
+// forwardInSession sends the agent a message about a session. A setting is stored for the next process of the agent.
+func (h *endpoint) forwardInSession(ctx context.Context, s *session, m message) (json.RawMessage, error) {
+	isSetting := strings.HasPrefix(m.Method, "session/set_")
+	members := membersOf(m.Params)
+	delete(members, "sessionId")
+	chosen := setting{m.Method, encode(members)}
+	p, err := h.ready(ctx, s)
+	if err != nil && (chosen.mode() == "" || !errors.Is(err, errModeLost)) {
+		return nil, err
 	}
-	delete(params, "sessionId")
-	raw, err := rawjson.Marshal(params)
+	params := withSession(m.Params, s.nativeID())
+	switch {
+	case !m.IsRequest():
+		return nil, p.Notify(m.Method, params)
+	case !isSetting:
+		return p.Call(ctx, m.Method, params, nil)
+	}
+	var once sync.Once
+	var stored error
+	store := func(answer json.RawMessage) { once.Do(func() { stored = h.noteSettings(s, answer, chosen) }) }
+	// The setting must be stored even if the client disconnects.
+	answer, err := p.Call(h.ctx, m.Method, params, func(result json.RawMessage) {
+		if result != nil {
+			store(result)
+		}
+	})
 	if err != nil {
-		return err
+		return nil, err
 	}
-	name := m.Method
-	var option string
-	if json.Unmarshal(params["configId"], &option) == nil {
-		name += " " + option
-	}
-	return patchRecord(ctx, h.cfg.Client, m.session, map[string]any{"settings": map[string]setting{name: {m.Method, raw}}})
+	store(answer) // some agents leave out an empty result
+	return answer, stored
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"log/slog"
+	"net/http"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -19,13 +20,14 @@ type Host struct {
 	ctx context.Context // the host's own context: leases are renewed and runs are written until it ends
 	end context.CancelCauseFunc
 
-	agent       *agent
-	sessions    *sessions
-	reviver     reviver
-	connections connections
-	claims      claims
-	working     atomic.Int64 // number of running turns
-	stopping    atomic.Bool  // true: nothing new begins
+	agent    *agent
+	sessions *sessions
+	records  *records
+	reviver  reviver
+	handler  http.Handler
+	claims   claims
+	working  atomic.Int64 // number of running turns
+	stopping atomic.Bool  // true: nothing new begins
 
 	spawning sync.Mutex // held while a task is added
 	tasks    sync.WaitGroup
@@ -39,8 +41,11 @@ func New(cfg Config) (*Host, error) {
 	h := &Host{cfg: cfg, log: cfg.Logger, sessions: newSessions(cfg.Prefix, cfg.Agent)}
 	h.ctx, h.end = context.WithCancelCause(context.Background())
 	h.agent = newAgent(h.ctx, &h.cfg, h)
-	h.reviver = reviver{client: cfg.Client, name: cfg.Name, log: h.log, agent: h.agent, sessions: h.sessions}
+	h.records = &records{client: cfg.Client, log: h.log}
+	h.reviver = reviver{client: cfg.Client, name: cfg.Name, log: h.log, agent: h.agent, sessions: h.sessions, records: h.records}
+	h.handler = (&endpoint{Host: h}).routes()
 	h.tasks.Go(h.recover)
+	h.tasks.Go(h.upgradeSessions)
 	h.tasks.Go(func() { // so that the first client need not wait for the agent
 		if _, err := h.agent.up(h.ctx); err != nil && h.ctx.Err() == nil {
 			h.log.Error("the agent does not start; the next request tries again", "error", err)
@@ -109,7 +114,16 @@ func (h *Host) Notified(method string, params json.RawMessage) {
 	if json.Unmarshal(params, &p) != nil {
 		return
 	}
-	h.sessions.update(p.SessionID, p.Update)
+	s := h.sessions.of(p.SessionID, p.Update)
+	if s == nil || p.Update == nil {
+		return
+	}
+	if err := h.noteSettings(s, p.Update); err != nil && h.ctx.Err() == nil {
+		h.log.Warn("a setting that the agent has changed is not stored", "session", s.id, "error", err)
+	}
+	if late := s.update(p.Update); late {
+		h.wake(s)
+	}
 }
 
 // Asked handles the agent's requests. The agent can only ask for a permission.
@@ -123,21 +137,10 @@ func (h *Host) Asked(method string, params json.RawMessage) func(context.Context
 		SessionID string `json:"sessionId"`
 	}
 	_ = json.Unmarshal(params, &p) // no session has an empty id
-	var q *question
-	if s := h.sessions.native(p.SessionID); s != nil {
-		if t := s.presentTurn(); t != nil {
-			q = t.ask(params)
-		}
+	s := h.sessions.native(p.SessionID)
+	if s == nil {
+		return func(context.Context) (any, *jsonrpc.Error) { return translation.CancelledAnswer, nil }
 	}
-	return func(ctx context.Context) (any, *jsonrpc.Error) {
-		if q == nil {
-			return translation.CancelledAnswer, nil
-		}
-		select {
-		case answer := <-q.answer:
-			return answer, nil
-		case <-ctx.Done():
-			return translation.CancelledAnswer, nil
-		}
-	}
+	answer := h.ask(s, params)
+	return func(ctx context.Context) (any, *jsonrpc.Error) { return answer(ctx), nil }
 }

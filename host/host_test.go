@@ -20,9 +20,9 @@ func want(t *testing.T, what, got, want string) {
 
 func TestPrompt(t *testing.T) {
 	s := newStage(t)
-	a := s.actor("c1", s.host(nil))
+	a := s.actor("c1", s.host())
 	want(t, "a prompt", a.ask("say hi; think hm; tool ls; plan"), "end_turn")
-	want(t, "is told", a.said(), "available_commands_update|hi|hm|tool_call pending|tool_call_update in_progress|tool_call_update completed|plan")
+	want(t, "the client gets", a.said(), "available_commands_update|hi|hm|tool_call pending|tool_call_update in_progress|tool_call_update completed|plan")
 	want(t, "an error of the agent", a.ask("fail"), "agent_failed")
 
 	// The same message again belongs to the same run. Another prompt with the same id is rejected.
@@ -34,7 +34,7 @@ func TestPrompt(t *testing.T) {
 	want(t, "the agent got", strings.Join(s.journal(s.disk, "prompt"), "|"), "say hi; think hm; tool ls; plan|fail")
 
 	thread, err := s.Thread(s.ctx, a.session, client.ThreadQuery{})
-	if err != nil || len(thread.Runs) != 3 || thread.Runs[0].Status != event.StatusFailed || thread.Runs[1].Status != event.StatusCompleted {
+	if err != nil || len(thread.Runs) != 4 || thread.Runs[0].Status != event.StatusFailed || thread.Runs[1].Status != event.StatusCompleted {
 		t.Fatalf("the thread is %+v, %v", thread.Runs, err)
 	}
 	if got := string(thread.Runs[1].Usage); got != `[{"inputTokens":3,"outputTokens":5,"totalTokens":8}]` {
@@ -51,7 +51,7 @@ func TestPrompt(t *testing.T) {
 // Each client of a session gets all updates. Only the client that sent the prompt gets the response.
 func TestTwoClients(t *testing.T) {
 	s := newStage(t)
-	h := s.host(nil)
+	h := s.host()
 	a := s.actor("c1", h)
 	want(t, "the first prompt", a.ask("say one"), "end_turn")
 	b := s.visitor("c2", h)
@@ -62,7 +62,7 @@ func TestTwoClients(t *testing.T) {
 	want(t, "the second prompt", b.ask("say two"), "end_turn")
 	a.until("both texts", func() bool { return len(a.updates) == 3 })
 	want(t, "the first client is told", a.said(), "available_commands_update|one|two")
-	want(t, "the second client is told", b.said(), "available_commands_update|one|two")
+	want(t, "the second client is told", b.said(), "available_commands_update|say one|one|two")
 	if len(a.answers) != 1 || len(b.answers) != 1 {
 		t.Errorf("the responses are %v and %v", a.answers, b.answers)
 	}
@@ -86,7 +86,7 @@ func (a *actor) answer(option string) {
 
 func TestQuestions(t *testing.T) {
 	s := newStage(t)
-	h := s.host(nil)
+	h := s.host()
 	a := s.actor("c1", h)
 	id := a.prompt("say a; ask twice; say b")
 	a.until("the first question", func() bool { return len(a.requests) == 1 })
@@ -95,7 +95,7 @@ func TestQuestions(t *testing.T) {
 	a.until("the second question", func() bool { return len(a.requests) == 1 })
 	a.answer("no")
 	want(t, "the prompt", a.response(id), "end_turn")
-	want(t, "is told", a.said(), `available_commands_update|a|{"outcome":{"outcome":"selected","optionId":"yes"}}|{"outcome":{"outcome":"selected","optionId":"no"}}|b`)
+	want(t, "the client gets", a.said(), `available_commands_update|a|{"outcome":{"outcome":"selected","optionId":"yes"}}|{"outcome":{"outcome":"selected","optionId":"no"}}|b`)
 
 	// The run of another client does not wait until the question is answered.
 	id = a.prompt("ask")
@@ -141,13 +141,13 @@ func TestQuestions(t *testing.T) {
 		t.Fatal(err)
 	}
 	want(t, "the prompt", a.response(id), "end_turn")
-	want(t, "is told", a.said(), `{"outcome":{"outcome":"selected","optionId":"yes"}}|c`)
+	want(t, "the client gets", a.said(), `{"outcome":{"outcome":"selected","optionId":"yes"}}|c`)
 }
 
 // An AG-UI client sends a prompt to the agent through any node.
 func TestRunOfAnotherClient(t *testing.T) {
 	s := newStage(t)
-	a := s.actor("c1", s.host(nil))
+	a := s.actor("c1", s.host())
 	run, err := s.CreateRun(s.ctx, client.NewRun{ThreadID: a.session, OnBusy: "reject", Input: json.RawMessage(`{"messages":[{"id":"m","role":"user","content":"say hello"}]}`)})
 	if err != nil {
 		t.Fatal(err)
@@ -170,7 +170,7 @@ func TestRunOfAnotherClient(t *testing.T) {
 // A picture or a long file arrives complete, in both directions.
 func TestLarge(t *testing.T) {
 	s := newStage(t)
-	a := s.actor("c1", s.host(nil))
+	a := s.actor("c1", s.host())
 	long := strings.Repeat("x", 1_500_000)
 	want(t, "a large prompt", a.ask("say "+long), "end_turn")
 	if got := a.said(); got != "available_commands_update|"+long {
@@ -185,7 +185,7 @@ func TestLarge(t *testing.T) {
 // A client can claim any position, but it only gets events from sessions of this agent.
 func TestStrangeCursor(t *testing.T) {
 	s := newStage(t)
-	h := s.host(nil)
+	h := s.host()
 	if _, err := s.CreateRun(s.ctx, client.NewRun{ThreadID: "private"}); err != nil {
 		t.Fatal(err)
 	}

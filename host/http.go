@@ -1,6 +1,7 @@
 package host
 
 import (
+	"encoding/base64"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -10,12 +11,21 @@ import (
 
 	"github.com/runlog/runlog/client"
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/host/front"
 	"github.com/runlog/runlog/host/jsonrpc"
 	"github.com/runlog/runlog/host/translation"
 )
 
+// endpoint is the side of the host that ACP clients talk to.
+type endpoint struct {
+	*Host
+	connections connections
+}
+
 // Handler serves ACP clients. It does not check where a request comes from: package front does that.
-func (h *Host) Handler() http.Handler {
+func (h *Host) Handler() http.Handler { return h.handler }
+
+func (h *endpoint) routes() http.Handler {
 	m := http.NewServeMux()
 	m.HandleFunc("GET /v1/health", func(w http.ResponseWriter, _ *http.Request) {
 		respond(w, json.RawMessage(`{"status":"ok"}`))
@@ -36,12 +46,17 @@ func (h *Host) Handler() http.Handler {
 		h.connections.forget(r.PathValue("connection"))
 		w.WriteHeader(http.StatusNoContent)
 	})
-	return m
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if login, err := base64.StdEncoding.DecodeString(r.Header.Get(front.LoginHeader)); err == nil {
+			h.agent.offerLogin(login)
+		}
+		m.ServeHTTP(w, r)
+	})
 }
 
 // about describes the agent in the same way as the published server. The SDK reads there the options that a
 // session does not set.
-func (h *Host) about() []byte {
+func (h *endpoint) about() []byte {
 	return fmt.Appendf(nil, `{"id":%q,"installed":true,"credentialsAvailable":true,"configOptions":[],"capabilities":`+
 		`{"textMessages":true,"streamingDeltas":true,"reasoning":true,"toolCalls":true,"toolResults":true,"permissions":true,"sessionLifecycle":true}}`, h.cfg.Agent)
 }
@@ -53,7 +68,7 @@ func respond(w http.ResponseWriter, body []byte) {
 
 // post handles one JSON-RPC message. The HTTP status is always a success, because the published client stops
 // for ever after any other status.
-func (h *Host) post(w http.ResponseWriter, r *http.Request) {
+func (h *endpoint) post(w http.ResponseWriter, r *http.Request) {
 	m := message{connection: r.PathValue("connection"), agent: r.URL.Query().Get("agent")}
 	body, err := io.ReadAll(r.Body)
 	if err != nil {
@@ -69,6 +84,9 @@ func (h *Host) post(w http.ResponseWriter, r *http.Request) {
 	_ = json.Unmarshal(m.Params, &p) // on an error, the message has no session
 	m.session = p.SessionID
 	result, err := h.handle(r.Context(), m)
+	if err == nil && (m.Method == "authenticate" || m.Method == "logout") {
+		w.Header().Set(front.LoginHeader, base64.StdEncoding.EncodeToString(h.agent.currentLogin()))
+	}
 	switch {
 	case err != nil && !m.IsRequest():
 		h.log.Warn("a client's message was not carried out", "connection", m.connection, "method", m.Method, "error", err)

@@ -3,12 +3,13 @@ package host
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
+	"strings"
+	"time"
 
-	"github.com/runlog/runlog/client"
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/host/jsonrpc"
-	"github.com/runlog/runlog/internal/rawjson"
 )
 
 // message is a message from a client, with the parameters that the host reads.
@@ -19,39 +20,56 @@ type message struct {
 	session    event.ThreadID
 }
 
-// methodPrompt is the request whose response comes through the stream.
-const methodPrompt = "session/prompt"
+const (
+	// methodPrompt is the request whose response comes through the stream.
+	methodPrompt = "session/prompt"
+	// replayWait is how long the response to session/load waits for the replay in the stream.
+	replayWait = 10 * time.Second
+)
 
 // handle carries out a client's message, and returns the response if it is a request.
-func (h *Host) handle(ctx context.Context, m message) (json.RawMessage, error) {
-	if m.session != "" {
-		if !h.sessions.ours(m.session) {
-			return nil, errNoSession
+func (h *endpoint) handle(ctx context.Context, m message) (json.RawMessage, error) {
+	switch m.Method {
+	case "":
+		if !m.IsResponse() {
+			return nil, &jsonrpc.Error{Code: jsonrpc.CodeInvalidRequest, Message: "the message has neither a method nor an id"}
 		}
-		if m.Method != "session/resume" {
-			h.connections.join(m.connection, m.session, event.ThreadCursor{})
-		}
-	}
-	switch {
-	case m.IsResponse():
 		return nil, h.answered(ctx, m)
-	case m.Method == "initialize":
+	case "initialize":
 		return h.initialize(ctx, m)
-	case m.Method == "session/new":
+	case "authenticate", "logout":
+		return h.login(ctx, m)
+	case "session/new":
 		return h.newSession(ctx, m)
-	case m.Method == "session/load", m.Method == "session/resume":
-		return h.joinSession(ctx, m)
-	case m.Method == methodPrompt && m.IsRequest():
-		return nil, h.prompted(ctx, m)
-	case m.Method == "session/cancel":
-		return nil, h.cancel(ctx, m.session)
-	case m.Method == "":
-		return nil, &jsonrpc.Error{Code: jsonrpc.CodeInvalidRequest, Message: "the message has neither a method nor an id"}
+	case jsonrpc.MethodCancel:
+		return nil, h.cancelRequest(ctx, m.connection, jsonrpc.CancelledID(m.Params))
+	case "session/list", "session/fork", "session/delete", "session/archive", "session/unarchive":
+		// In the agent, these would work on its own sessions, and not on the threads that clients know.
+		return nil, &jsonrpc.Error{Code: jsonrpc.CodeNoMethod, Message: "the host does not offer " + m.Method}
 	}
-	return h.forward(ctx, m)
+	if m.session == "" && !strings.HasPrefix(m.Method, "session/") {
+		return h.forward(ctx, m)
+	}
+	if !h.sessions.ours(m.session) {
+		return nil, errNoSession
+	}
+	s := h.sessions.get(m.session)
+	if m.Method == "session/load" || m.Method == "session/resume" {
+		return h.joinSession(ctx, s, m)
+	}
+	h.connections.join(m.connection, s.id, event.ThreadCursor{})
+	switch m.Method {
+	case methodPrompt:
+		return nil, h.prompted(ctx, s, m)
+	case "session/cancel":
+		return nil, h.cancel(ctx, s)
+	case "session/close":
+		return json.RawMessage("{}"), h.closeSession(ctx, s)
+	}
+	return h.forwardInSession(ctx, s, m)
 }
 
-func (h *Host) initialize(ctx context.Context, m message) (json.RawMessage, error) {
+func (h *endpoint) initialize(ctx context.Context, m message) (json.RawMessage, error) {
 	if m.agent != "" && m.agent != h.cfg.Agent {
 		return nil, &jsonrpc.Error{Code: jsonrpc.CodeInvalidParams, Message: fmt.Sprintf("this host runs the agent %q, not %q", h.cfg.Agent, m.agent)}
 	}
@@ -59,11 +77,11 @@ func (h *Host) initialize(ctx context.Context, m message) (json.RawMessage, erro
 	if err != nil {
 		return nil, err
 	}
-	return p.initialized, nil
+	return p.can.Offered, nil
 }
 
 // newSession creates a session of the agent, and its thread.
-func (h *Host) newSession(ctx context.Context, m message) (json.RawMessage, error) {
+func (h *endpoint) newSession(ctx context.Context, m message) (json.RawMessage, error) {
 	if h.stopping.Load() {
 		return nil, errStopped
 	}
@@ -72,32 +90,78 @@ func (h *Host) newSession(ctx context.Context, m message) (json.RawMessage, erro
 		return nil, err
 	}
 	s := h.sessions.get(h.sessions.newID())
-	answer, err := h.reviver.openNative(ctx, p, s, m.Params)
+	defer h.use(s)() // the agent's first updates wait for the thread
+	params := encode(membersOf(m.Params))
+	s.stored.mu.Lock() // and so do its first changes of settings
+	defer s.stored.mu.Unlock()
+	answer, err := h.reviver.openNative(ctx, p, s, params)
 	if err != nil {
 		return nil, err
 	}
-	r := record{Agent: h.cfg.Agent, Host: h.cfg.Name, Native: s.nativeID(), Params: m.Params}
-	if err := r.create(ctx, h.cfg.Client, s.id); err != nil {
+	first := record{Agent: h.cfg.Agent, Host: h.cfg.Name, Native: s.nativeID(), Params: params, Login: h.agent.currentLogin()}
+	if err := h.records.create(ctx, s, first); err != nil {
 		return nil, err
 	}
+	s.setOpen(params)
 	h.connections.join(m.connection, s.id, event.ThreadCursor{})
-	return rawjson.Marshal(withSession(answer, string(s.id)))
+	return encode(withSession(answer, string(s.id))), nil
 }
 
-// joinSession adds a client to a session. After a load, the stream sends the client everything. After a
-// resume, it sends only new events.
-func (h *Host) joinSession(ctx context.Context, m message) (json.RawMessage, error) {
-	s, _, err := h.reviver.ready(ctx, m.session)
+// joinSession adds a client to a session. After a load, the stream repeats the conversation. After a resume, it sends
+// only new events. In both cases it repeats an open question.
+func (h *endpoint) joinSession(ctx context.Context, s *session, m message) (json.RawMessage, error) {
+	if _, err := h.records.change(ctx, s, func(r *record) { r.Params = withChanges(r.Params, m.Params) }); err != nil {
+		return nil, err
+	}
+	if _, err := h.ready(ctx, s); err != nil && !errors.Is(err, errModeLost) { // the response shows the mode
+		return nil, err
+	}
+	now, err := look(ctx, h.cfg.Client, s.id)
 	if err != nil {
 		return nil, err
 	}
-	if m.Method == "session/resume" {
-		none := 0
-		t, err := h.cfg.Client.Thread(ctx, m.session, client.ThreadQuery{Limit: 1, Messages: &none, Read: client.Read{Linearizable: true}})
-		if err != nil {
-			return nil, err
+	r := &replay{until: now.Cursor, whole: m.Method == "session/load", sent: make(chan struct{})}
+	if q, open := now.openQuestion(s); open {
+		r.question = q.Interrupt
+	}
+	if streaming := h.connections.rejoin(m.connection, s.id, r); streaming {
+		select {
+		case <-r.sent:
+		case <-time.After(replayWait):
+		case <-ctx.Done():
 		}
-		h.connections.join(m.connection, m.session, t.Cursor)
 	}
 	return s.offers(), nil
+}
+
+// withChanges returns a session's parameters with those of a request that loads or resumes it.
+func withChanges(params, given json.RawMessage) json.RawMessage {
+	members, changes := membersOf(params), membersOf(given)
+	if changes["cwd"] != nil {
+		delete(members, "additionalDirectories") // in ACP, a request without them has none
+	}
+	for name, value := range changes {
+		if name != "sessionId" && string(value) != "null" {
+			members[name] = value
+		}
+	}
+	if changed := encode(members); string(changed) != string(encode(membersOf(params))) {
+		return changed
+	}
+	return params
+}
+
+// closeSession stops the session's turn, and lets the agent free its resources. The next request opens it again.
+func (h *endpoint) closeSession(ctx context.Context, s *session) error {
+	defer h.use(s)()
+	if err := h.cancel(ctx, s); err != nil {
+		return err
+	}
+	select {
+	case <-s.idle:
+		defer func() { s.idle <- struct{}{} }()
+	case <-ctx.Done():
+		return context.Cause(ctx)
+	}
+	return closeNative(ctx, h.agent.running(), s)
 }

@@ -2,76 +2,96 @@ package host
 
 import (
 	"bytes"
+	"cmp"
 	"context"
-	"crypto/sha256"
-	"encoding/hex"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/runlog/runlog/client"
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/host/jsonrpc"
 	"github.com/runlog/runlog/host/translation"
+	"github.com/runlog/runlog/internal/sleep"
 )
 
 // headStart is how long the first append waits, so that the creation of the run reaches the log first.
 const headStart = 1500 * time.Microsecond
 
+// unpromptedPatience is how long a prompt waits for the end of what the agent sends without a prompt.
+const unpromptedPatience = 5 * time.Second
+
 // prompted creates the run that answers a prompt.
-func (h *Host) prompted(ctx context.Context, m message) error {
-	var p struct {
-		Prompt json.RawMessage `json:"prompt"`
-	}
-	if err := json.Unmarshal(m.Params, &p); err != nil || m.session == "" {
-		return errNoSession
-	}
+func (h *endpoint) prompted(ctx context.Context, s *session, m message) error {
+	prompt := membersOf(m.Params)["prompt"]
 	var blocks []json.RawMessage
-	if json.Unmarshal(p.Prompt, &blocks) != nil || len(blocks) == 0 {
-		return &jsonrpc.Error{Code: jsonrpc.CodeInvalidParams, Message: "prompt must be a list with at least one content block"}
+	if json.Unmarshal(prompt, &blocks) != nil || len(blocks) == 0 || !m.IsRequest() {
+		return &jsonrpc.Error{Code: jsonrpc.CodeInvalidParams, Message: "a prompt needs an id, and a list with at least one content block"}
 	}
-	id := runID(m.session, m.connection, m.ID)
-	type result struct {
-		record
-		error
-	}
-	read := make(chan result, 1)
-	fresh := h.sessions.get(m.session).fresh()
-	go func() {
-		r, err := loadRecord(ctx, h.cfg.Client, m.session, fresh)
-		read <- result{r, err}
-	}()
-	none := 0
-	thread, err := h.cfg.Client.Thread(ctx, m.session, client.ThreadQuery{Limit: 1, Messages: &none, Read: fresh})
-	r := <-read
-	if err = errors.Join(r.error, err); err != nil {
-		return err
-	}
-	what := task{prompt: p.Prompt, record: &r.record}
-	var parent event.RunID
-	if len(thread.Runs) > 0 && thread.Runs[0].RunID != id {
-		parent = thread.Runs[0].RunID
-		switch thread.Runs[0].Status {
-		case event.StatusWaiting:
-			return &event.ThreadBusy{ActiveRunID: parent}
-		case event.StatusLost, event.StatusFailed:
-			what.doubtful = parent
+	if p := h.agent.running(); p != nil {
+		if err := p.can.CheckPrompt(prompt); err != nil {
+			return err
 		}
 	}
-	in := translation.PromptInput(m.session, id, translation.Request{Connection: m.connection, ID: m.ID, Prompt: p.Prompt})
-	joined, err := h.start(client.NewRun{RunID: id, ThreadID: m.session, ParentRunID: parent, OnBusy: "reject", Input: in}, what)
+	id := runID(s.id, m.connection, m.ID)
+	defer h.use(s)()
+	s.gate.Lock()
+	defer s.gate.Unlock()
+	var known record
+	read := make(chan error, 1)
+	go func() {
+		var err error
+		known, err = h.records.load(ctx, s)
+		read <- err
+	}()
+	now, err := h.makeRoom(ctx, s, id)
+	if err = cmp.Or(<-read, err); err != nil {
+		return err
+	}
+	n := client.NewRun{RunID: id, ThreadID: s.id, OnBusy: "reject"}
+	if now.newest() != id {
+		n.ParentRunID = now.newest()
+	}
+	n.Input = translation.PromptInput(s.id, id, translation.Request{Connection: m.connection, ID: m.ID, Prompt: prompt, Signature: s.sign(id)})
+	joined, err := h.start(n, task{prompt: prompt, record: &known, orderly: endsTurn(now.last())})
 	if !joined || err != nil {
 		return err
 	}
-	return h.sameRequest(ctx, id, in)
+	return h.sameRequest(ctx, id, n.Input)
+}
+
+// makeRoom prepares the thread for the run of a prompt, and returns its state. It waits for the end of a turn without a
+// prompt, and closes the questions of earlier turns. The caller holds s.gate.
+func (h *endpoint) makeRoom(ctx context.Context, s *session, id event.RunID) (outlook, error) {
+	now, err := look(ctx, h.cfg.Client, s.id)
+	for began, pause := time.Now(), time.Millisecond; err == nil && now.ActiveRun != nil && isUnprompted(*now.ActiveRun) && time.Since(began) < unpromptedPatience; {
+		pause = min(2*pause, retryPause)
+		if err = sleep.For(ctx, pause); err == nil {
+			now, err = look(ctx, h.cfg.Client, s.id)
+		}
+	}
+	if err != nil || len(now.pending()) == 0 {
+		return now, err
+	}
+	if q, open := now.openQuestion(s); open {
+		if q.RunID == id || strings.HasPrefix(string(q.RunID), string(id)+"+") { // the same request was sent again
+			return now, nil
+		}
+		return now, &event.ThreadBusy{ActiveRunID: q.RunID}
+	}
+	if err := h.closeQuestions(ctx, s, now); err != nil {
+		return now, err
+	}
+	return look(ctx, h.cfg.Client, s.id)
 }
 
 // sameRequest checks that a run answers exactly this request. That is not so if a client uses the connection
 // id of another client.
-func (h *Host) sameRequest(ctx context.Context, id event.RunID, wanted json.RawMessage) error {
-	there, err := h.askedOf(ctx, id)
+func (h *endpoint) sameRequest(ctx context.Context, id event.RunID, wanted json.RawMessage) error {
+	there, err := askedOf(ctx, h.cfg.Client, id)
 	if err != nil {
 		return err
 	}
@@ -99,8 +119,7 @@ func runID(thread event.ThreadID, connection string, request json.RawMessage) ev
 	}
 	run := fmt.Sprintf("%s.%s.%s", thread, connection, id)
 	if event.CheckID("", run) != nil || len(run) > event.MaxIDBytes-20 { // the run after a question has a slightly longer id
-		sum := sha256.Sum256([]byte(connection + "\x00" + id))
-		run = fmt.Sprintf("%s.%s", thread, hex.EncodeToString(sum[:16]))
+		return hashedRun(thread, "", connection+"\x00"+id)
 	}
 	return event.RunID(run)
 }
@@ -146,7 +165,7 @@ func (h *Host) start(n client.NewRun, what task) (joined bool, err error) {
 // the log writes both together. If the append arrives before the creation, it is rejected, and the mark is
 // written later.
 func (h *Host) markEarly(n client.NewRun, what task) <-chan error {
-	if what.record == nil || !h.sessions.get(n.ThreadID).ready(h.agent.running(), what.record.Native) {
+	if s := h.sessions.get(n.ThreadID); !what.orderly || what.record.Untold || len(s.idle) == 0 || !s.knows(h.agent.running(), *what.record) {
 		return nil
 	}
 	marked := make(chan error, 1)

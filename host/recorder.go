@@ -43,10 +43,9 @@ type recorder struct {
 	bytes   int
 	added   uint64 // number of events since the start
 	written uint64
-	token   client.Token // of the last append
-	wanted  uint64       // somebody waits until this many events are written
-	ended   bool         // no more events will be added
-	failed  error        // no more events can be written
+	wanted  uint64 // somebody waits until this many events are written
+	ended   bool   // no more events will be added
+	failed  error  // no more events can be written
 }
 
 func newRecorder(ctx context.Context, c *client.Client, run event.Run, log *slog.Logger) *recorder {
@@ -65,7 +64,7 @@ func (r *recorder) add(events ...event.Event) {
 	for r.failed == nil && len(r.queue) > 0 && (len(r.queue) >= maxWaiting || r.bytes >= maxWaitingBytes) {
 		r.changed.Wait()
 	}
-	if r.failed != nil || r.ended {
+	if r.failed != nil || r.ended || len(events) == 0 {
 		return
 	}
 	for _, e := range events {
@@ -175,26 +174,16 @@ func (r *recorder) begun() {
 	r.producer.Seq = 1
 }
 
-// place returns the token for reads that must see everything that was written.
-func (r *recorder) place() client.Token {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	return r.token
-}
-
 // append writes a batch and repeats that until it succeeds or cannot succeed. The producer's sequence number
 // makes this safe.
 func (r *recorder) append(batch []event.Event) error {
 	for small := false; ; {
-		done, err := r.c.Append(r.ctx, event.Batch{Run: r.run.RunID, Epoch: &r.run.Epoch, Producer: &r.producer, Events: batch})
+		_, err := r.c.Append(r.ctx, event.Batch{Run: r.run.RunID, Epoch: &r.run.Epoch, Producer: &r.producer, Events: batch})
 		var invalid *event.InvalidEvent
 		var refusal event.Refusal
 		switch {
 		case err == nil:
 			r.producer.Seq++
-			r.mu.Lock()
-			r.token = done.Token
-			r.mu.Unlock()
 			return nil
 		case errors.As(err, &invalid) && invalid.Index < len(batch):
 			r.log.Warn("the run rejected an event of the agent, which is stored in another form", "run", r.run.RunID, "reason", invalid.Reason)

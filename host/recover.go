@@ -1,23 +1,17 @@
 package host
 
 import (
-	"context"
 	"errors"
 	"time"
 
 	"github.com/runlog/runlog/client"
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/host/translation"
+	"github.com/runlog/runlog/internal/sleep"
 )
 
-const (
-	// maxEpochs is how many hosts can try a run before it ends with an error. The run's request may be what
-	// kills them.
-	maxEpochs = 10
-	// markedWithin is how many events of a run are searched for the mark that the agent got its input. The
-	// mark is the first event that a host writes.
-	markedWithin = 100
-)
+// maxEpochs is how many hosts can try a run before it ends with an error. The run's request may be what kills them.
+const maxEpochs = 10
 
 // recover works on runs that have no host: those that this host left when it died, those whose host was lost,
 // and those that clients created without a host.
@@ -26,10 +20,7 @@ func (h *Host) recover() {
 		if err := h.watch(); h.ctx.Err() == nil {
 			h.log.Warn("the search for open runs begins again", "error", err)
 		}
-		select {
-		case <-time.After(retryPause):
-		case <-h.ctx.Done():
-		}
+		_ = sleep.For(h.ctx, retryPause) // the loop ends with the context
 	}
 }
 
@@ -50,27 +41,53 @@ func (h *Host) watch() error {
 		if err != nil {
 			return err
 		}
-		switch {
-		case !h.ours(change.RunID, change.ThreadID):
-		case change.Change.Change == event.ChangeCancelRequested:
-			h.claims.cancelled(change.RunID)
-		case change.Change.Change == event.ChangeLapsed, change.Change.Change == event.ChangeReleased:
-			h.spawn(func() { h.takeOver(change.RunID) })
-		case change.Change.Change == event.ChangeCreated && change.Holder == "":
-			h.accept(change.RunID, change.ThreadID)
+		if h.sessions.ours(change.ThreadID) {
+			h.changed(change.Change)
 		}
 	}
 	return h.ctx.Err()
 }
 
-func (h *Host) ours(run event.RunID, thread event.ThreadID) bool {
-	return h.sessions.ours(thread) && run != recordRun(thread)
+// changed handles the change of a run in a session of this agent.
+func (h *Host) changed(c event.Change) {
+	var t *turn
+	s := h.sessions.find(c.ThreadID)
+	if s != nil {
+		t = s.presentTurn()
+	}
+	switch c.Change {
+	case event.ChangeCancelRequested:
+		h.claims.stop(c.RunID)
+		if t != nil {
+			h.spawn(func() {
+				if asking, _ := askingRun(t.openQuestion()); asking == c.RunID { // a question has ended the run meanwhile
+					t.stop()
+				}
+			})
+		}
+	case event.ChangeLapsed, event.ChangeReleased:
+		h.spawn(func() { h.takeOver(c.RunID) })
+	case event.ChangeCreated, event.ChangeAcquired:
+		if c.Holder == "" && ownKind(c.ThreadID, c.RunID) == "" {
+			h.accept(c.RunID, c.ThreadID)
+		}
+		if c.Holder != "" && c.Holder != h.cfg.Name && t != nil {
+			h.spawn(t.checkQuestion)
+		}
+	case event.ChangeEnded:
+		if c.Status == event.StatusCancelled && ownKind(c.ThreadID, c.RunID) != "stopped" {
+			h.spawn(func() { h.afterStop(h.ctx, h.sessions.get(c.ThreadID)) })
+		}
+		if s != nil {
+			h.spawn(func() { h.wake(s) })
+		}
+	}
 }
 
 // found handles a run that was open when the host started.
 func (h *Host) found(run event.Run) {
 	switch {
-	case !h.ours(run.RunID, run.ThreadID):
+	case !h.sessions.ours(run.ThreadID), run.RunID == recordRun(run.ThreadID):
 	case run.Lease == nil:
 		h.accept(run.RunID, run.ThreadID)
 	case run.Lease.Holder == h.cfg.Name, run.Lease.State != event.LeaseStateHeld:
@@ -86,7 +103,7 @@ func (h *Host) accept(run event.RunID, thread event.ThreadID) {
 		return
 	}
 	h.spawn(func() {
-		r, err := loadRecord(h.ctx, h.cfg.Client, thread, client.Read{Linearizable: true})
+		r, err := h.records.load(h.ctx, h.sessions.get(thread))
 		if err != nil {
 			h.log.Warn("a run that belongs to no session is not answered", "run", run, "error", err)
 			return
@@ -107,6 +124,16 @@ func (h *Host) takeOver(id event.RunID) {
 	if h.stopping.Load() {
 		return
 	}
+	run, err := h.cfg.Client.Run(h.ctx, id, viewNow)
+	if err == nil && !run.Ended {
+		err = h.mayAnswer(run)
+	}
+	if err != nil && h.ctx.Err() == nil {
+		h.log.Warn("a run is not taken over", "run", id, "error", err)
+	}
+	if err != nil || run.Ended {
+		return
+	}
 	one, free := h.claims.take(id)
 	if !free {
 		return
@@ -122,43 +149,54 @@ func (h *Host) takeOver(id event.RunID) {
 	h.resume(one, handle)
 }
 
+var errForeignRun = errors.New("another client has created the run; --accept-runs allows the agent to answer it")
+
+// mayAnswer returns nil if the agent may work on a run.
+func (h *Host) mayAnswer(run event.Run) error {
+	s := h.sessions.get(run.ThreadID)
+	if _, err := h.records.load(h.ctx, s); err != nil || h.cfg.AcceptRuns {
+		return err
+	}
+	in, err := inputOf(h.ctx, h.cfg.Client, run.RunID)
+	if err == nil && !s.fromHost(run, in) {
+		err = errForeignRun
+	}
+	return err
+}
+
 // resume works on a run that existed before this host acquired it.
 func (h *Host) resume(one *claim, handle *client.Handle) {
 	run := handle.Run()
-	in, handed, silent, err := h.howFar(handle.Context(), run)
-	if err != nil {
-		h.log.Warn("a run that was taken over cannot be read", "run", run.RunID, "error", err)
-	}
-	held := h.hold(handle, in)
+	far, err := progressOf(h.ctx, h.cfg.Client, run)
+	held := h.hold(handle, far.input)
 	h.claims.had(one, held)
-	if err != nil || handed && (h.cfg.Interrupted == Fail || run.Epoch >= maxEpochs) {
-		h.log.Info("a run whose host died is ended", "run", run.RunID, "epoch", run.Epoch)
-		if err := h.reviver.abandon(held); err != nil && h.ctx.Err() == nil {
-			h.log.Warn("a run whose host died could not be ended", "run", run.RunID, "error", err)
-		}
+	if err == nil {
+		err = h.mayAnswer(run) // a client can also take the id that the next prompt will have
+	}
+	unprompted := isUnprompted(run) && !far.input.Answers()
+	if err == nil && !unprompted && !(far.handed && (h.cfg.Interrupted == Fail || run.Epoch >= maxEpochs)) {
+		h.log.Info("a run is continued", "run", run.RunID, "epoch", run.Epoch, "interrupted", far.handed)
+		h.begin(held, task{handed: far.handed})
 		return
 	}
-	h.log.Info("a run is continued", "run", run.RunID, "epoch", run.Epoch, "interrupted", handed)
-	what := task{handed: handed}
-	if silent {
-		what.doubtful = run.RunID
+	h.log.Info("a run whose host died is ended", "run", run.RunID, "epoch", run.Epoch, "error", err)
+	if err := h.abandon(held, unprompted); err != nil && h.ctx.Err() == nil {
+		h.log.Warn("a run whose host died could not be ended", "run", run.RunID, "error", err)
 	}
-	h.begin(held, what)
 }
 
-// howFar reads the run's input, whether the agent has got it, and whether the agent has sent nothing for it.
-func (h *Host) howFar(ctx context.Context, run event.Run) (in translation.Input, handed, silent bool, err error) {
-	page, err := h.cfg.Client.Events(ctx, run.RunID, client.EventsQuery{Limit: markedWithin, Read: client.Read{MinOffset: run.Tail}})
-	if err != nil || len(page.Records) == 0 {
-		return in, false, false, err
+// abandon ends a run whose host died. It does not release the run to let the cluster end it: a released run is free,
+// and the next host would take it over before the cluster can end it.
+func (h *Host) abandon(run *heldRun, unprompted bool) error {
+	err := h.recall(run)
+	switch {
+	case err != nil:
+		h.log.Warn("the calls of a run that ends are not marked as interrupted", "run", run.id(), "error", err)
+	case run.ctx.Err() != nil:
+		run.stopped()
+		return nil
+	case unprompted && run.scribe.CutOff() == "": // nobody waits for more
+		return run.finish(func(s *translation.Scribe) []event.Event { return s.Finish(run.thread(), nil) })
 	}
-	if in, err = translation.InputOf(page.Records[0].Raw); err != nil {
-		return in, false, false, err
-	}
-	silent = true
-	for _, r := range page.Records[1:] {
-		mark := translation.IsHanded(r.Raw)
-		handed, silent = handed || mark, silent && mark
-	}
-	return in, handed, silent && handed, nil
+	return run.fail(event.CodeHostLost, errors.New("the host of this run died"))
 }

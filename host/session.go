@@ -1,85 +1,121 @@
 package host
 
 import (
+	"bytes"
 	"encoding/json"
-	"strings"
 	"sync"
 
-	"github.com/runlog/runlog/client"
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/host/translation"
 	"github.com/runlog/runlog/internal/rawjson"
 )
 
-const (
-	// maxLate limits the updates that wait for the next run, and maxLateBytes their size. The oldest ones are
-	// dropped first.
-	maxLate      = 1000
-	maxLateBytes = 1 << 20
-)
+// maxLateBytes limits the updates that wait for the next run. The oldest ones are dropped first.
+const maxLateBytes = 32 << 20
 
 // session is a conversation with the agent. It is a thread with the agent's own session.
 type session struct {
 	id event.ThreadID
 	// idle holds a token while no turn is running. A turn lasts from a prompt to the agent's response.
 	idle chan struct{}
+	// gate is held from a look at the thread to the run that this look leads to.
+	gate sync.Mutex
+	// stirred signals that the agent has sent something, or that somebody wants to use the session.
+	stirred chan struct{}
+	stored  storedRecord
 
 	mu      sync.Mutex
 	native  string          // the agent's own id for the session
-	live    *process        // the process that knows the session by that id; nil: none
-	history bool            // updates only repeat what is in the log already
-	heard   string          // the user's messages that the agent has repeated so far
-	untold  bool            // the agent does not know the conversation and must get it
-	answer  json.RawMessage // the agent's answer when the session was created or loaded: modes and options
-	wrote   client.Token    // for reads that must see this host's last write to the session
-	turn    *turn           // nil while no turn is running
-	open    *hold           // the run that gets the updates; nil while none is open
+	process *process        // the last process that knew the session by that id; nil: none
+	params  json.RawMessage // with which that process has opened the session; nil: it has not
+	loading *loading        // nil unless the host is restoring the session in the agent
+	answer  json.RawMessage // the agent's answer when it opened the session, with the current modes and options
+
+	turn   *turn               // nil while no turn is running
+	open   *heldRun            // the run that gets the updates; nil while none is open
+	scribe *translation.Scribe // of the last run that got updates
 
 	late      []json.RawMessage // updates that came while no run was open
 	lateBytes int
+	questions []*question // that no client has got yet
+
+	users     int  // prompts and other requests that need the session for themselves
+	recording bool // a task records what the agent sends without a prompt
+	woken     bool // that task must look again
 }
 
-// update handles an update of the agent about the session. Only the goroutine that reads from the agent calls
-// it.
-func (s *session) update(raw json.RawMessage) {
-	s.mu.Lock()
-	run, history := s.open, s.history
-	s.mu.Unlock()
-	if run != nil && run.update(raw) {
-		return
-	}
-	if history {
-		s.hear(translation.UserText(raw))
-		return
-	}
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.keep(raw)
+func newSession(id event.ThreadID) *session {
+	s := &session{id: id, idle: make(chan struct{}, 1), stirred: make(chan struct{}, 1)}
+	s.idle <- struct{}{}
+	return s
 }
 
-// keep stores an update for the next run.
-func (s *session) keep(raw json.RawMessage) {
+func (s *session) stir() {
+	select {
+	case s.stirred <- struct{}{}:
+	default:
+	}
+}
+
+// update handles an update of the agent about the session, and reports whether the update waits for a run. Only the
+// goroutine that reads from the agent calls it.
+func (s *session) update(raw json.RawMessage) (late bool) {
+	for {
+		s.mu.Lock()
+		run := s.open
+		if run == nil {
+			defer s.mu.Unlock()
+			return s.keep(raw)
+		}
+		s.mu.Unlock()
+		s.stir()
+		if run.update(raw) {
+			return false
+		}
+		s.mu.Lock()
+		if s.open == run { // the run has ended without its turn
+			s.open = nil
+		}
+		s.mu.Unlock()
+	}
+}
+
+// keep stores an update for the next run, if it is new. The caller holds s.mu.
+func (s *session) keep(raw json.RawMessage) bool {
+	subject, kind := translation.SubjectOf(raw)
+	if s.loading != nil && kind != "available_commands_update" {
+		if subject != translation.AboutSession {
+			s.loading.hear(translation.UserText(raw))
+			s.stir()
+		}
+		return false
+	}
+	if subject == translation.AboutUser {
+		return false
+	}
 	s.late = append(s.late, raw)
-	s.lateBytes += len(raw)
-	for len(s.late) > maxLate || s.lateBytes > maxLateBytes && len(s.late) > 1 {
+	for s.lateBytes += len(raw); s.lateBytes > maxLateBytes && len(s.late) > 1; s.late = s.late[1:] {
 		s.lateBytes -= len(s.late[0])
-		s.late = s.late[1:]
 	}
+	return true
 }
 
-// attach gives a run the updates that waited, and all new ones.
-func (s *session) attach(run *hold) {
+// flush gives a run the updates that waited. With attach, the run also gets all new ones.
+func (s *session) flush(run *heldRun, attach bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, u := range s.late {
 		run.update(u)
 	}
+	run.write((*translation.Scribe).EndSpeech) // what comes next is another message
 	s.late, s.lateBytes = nil, 0
-	s.open = run
+	if attach {
+		s.open, s.scribe = run, run.scribe
+	}
 }
 
 // detach stops the updates to the open run and returns that run.
-func (s *session) detach() *hold {
+func (s *session) detach() *heldRun {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	run := s.open
@@ -87,49 +123,48 @@ func (s *session) detach() *hold {
 	return run
 }
 
-// knows reports whether a process has the session with its current id.
-func (s *session) knows(p *process, native string) bool {
+// nextScribe returns the scribe for the first run of a turn.
+func (s *session) nextScribe(run event.RunID, epoch event.Epoch) *translation.Scribe {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.live == p && s.native == native
-}
-
-// repeats sets whether the agent's updates are already in the log. That is so while it loads the session.
-func (s *session) repeats(history bool) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.history = history
-	if history {
-		s.heard = ""
+	if s.scribe == nil {
+		return translation.NewScribe(run, epoch)
 	}
+	return s.scribe.Next(run, epoch)
 }
 
-// hear records a message of the user that the agent has repeated.
-func (s *session) hear(text string) {
+// knows reports whether a process has the session open as its record describes it.
+func (s *session) knows(p *process, known record) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.heard += text
-	s.heard = s.heard[max(0, len(s.heard)-maxLateBytes):]
+	return p != nil && s.process == p && s.native == known.Native && s.params != nil && bytes.Equal(s.params, known.Params)
 }
 
-// repeated reports whether the agent repeated a request while it loaded the session. Differences in line
-// breaks do not matter.
-func (s *session) repeated(request string) bool {
+// isOpenIn reports whether a process has the session open, with whatever parameters.
+func (s *session) isOpenIn(p *process) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return strings.Contains(strings.Join(strings.Fields(s.heard), ""), strings.Join(strings.Fields(request), ""))
+	return p != nil && s.process == p && s.params != nil
 }
 
-func (s *session) setUntold(untold bool) {
+// setOpen records the parameters with which the process has opened the session. nil means that it must open the session
+// again.
+func (s *session) setOpen(params json.RawMessage) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.untold = untold
+	s.params = params
 }
 
-func (s *session) isUntold() bool {
+// inAgent returns the last process that knew the session, and its id there.
+func (s *session) inAgent() (*process, string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.untold
+	return s.process, s.native
+}
+
+func (s *session) nativeID() string {
+	_, native := s.inAgent()
+	return native
 }
 
 func (s *session) setOffers(answer json.RawMessage) {
@@ -138,18 +173,13 @@ func (s *session) setOffers(answer json.RawMessage) {
 	s.answer = answer
 }
 
-// offers returns the agent's answer when it created or loaded the session, without the agent's own id.
+// offers returns the agent's modes and options, as the response to a client that loads the session.
 func (s *session) offers() json.RawMessage {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	members := map[string]json.RawMessage{}
-	_ = json.Unmarshal(s.answer, &members) // null has no members
+	members := membersOf(s.answer)
 	delete(members, "sessionId")
-	raw, err := rawjson.Marshal(members)
-	if err != nil {
-		panic(err) // it was read from JSON
-	}
-	return raw
+	return encode(members)
 }
 
 func (s *session) setTurn(t *turn) {
@@ -164,27 +194,20 @@ func (s *session) presentTurn() *turn {
 	return s.turn
 }
 
-// ready reports whether the agent can get a prompt at once.
-func (s *session) ready(p *process, native string) bool {
-	return p != nil && len(s.idle) == 1 && s.knows(p, native) && !s.isUntold()
+// membersOf returns the members of a JSON object. Other values have none.
+func membersOf(raw json.RawMessage) map[string]json.RawMessage {
+	var members map[string]json.RawMessage
+	if json.Unmarshal(raw, &members) != nil || members == nil {
+		return map[string]json.RawMessage{}
+	}
+	return members
 }
 
-func (s *session) setWrote(place client.Token) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.wrote = place
-}
-
-// fresh returns a read that sees everything that this host has written. It is cheaper than a linearizable
-// read, and enough, because nobody else writes while this host has the session.
-func (s *session) fresh() client.Read {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return client.Read{MinToken: s.wrote, Linearizable: s.wrote == ""}
-}
-
-func (s *session) nativeID() string {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return s.native
+// encode encodes values that always have an encoding: those made of strings, numbers and JSON that was read before.
+func encode(v any) json.RawMessage {
+	raw, err := rawjson.Marshal(v)
+	if err != nil {
+		panic(err)
+	}
+	return raw
 }

@@ -3,11 +3,16 @@ package host
 import (
 	"crypto/rand"
 	"encoding/json"
+	"maps"
+	"slices"
 	"strings"
 	"sync"
 
 	"github.com/runlog/runlog/event"
 )
+
+// maxEarly limits the updates about a new session that arrive before its id.
+const maxEarly = 1000
 
 // sessions are the sessions that this process uses.
 type sessions struct {
@@ -40,11 +45,23 @@ func (s *sessions) get(id event.ThreadID) *session {
 	defer s.mu.Unlock()
 	one := s.byID[id]
 	if one == nil {
-		one = &session{id: id, idle: make(chan struct{}, 1)}
-		one.idle <- struct{}{}
+		one = newSession(id)
 		s.byID[id] = one
 	}
 	return one
+}
+
+// find returns a session if this process has used it, and nil otherwise.
+func (s *sessions) find(id event.ThreadID) *session {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.byID[id]
+}
+
+func (s *sessions) all() []*session {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return slices.Collect(maps.Values(s.byID))
 }
 
 // native finds the session of an agent's message. It returns nil if there is none.
@@ -68,20 +85,18 @@ func (s *sessions) open() (done func()) {
 	}
 }
 
-// update handles an update of the agent about a session.
-func (s *sessions) update(native string, raw json.RawMessage) {
+// of finds the session of an update. It keeps the update and returns nil if the agent may just be creating that session.
+func (s *sessions) of(native string, update json.RawMessage) *session {
 	s.mu.Lock()
+	defer s.mu.Unlock()
 	one := s.byNative[native]
-	if one == nil && s.opening > 0 && len(s.early[native]) < maxLate {
+	if one == nil && s.opening > 0 && len(s.early[native]) < maxEarly {
 		if s.early == nil {
 			s.early = map[string][]json.RawMessage{}
 		}
-		s.early[native] = append(s.early[native], raw)
+		s.early[native] = append(s.early[native], update)
 	}
-	s.mu.Unlock()
-	if one != nil {
-		one.update(raw)
-	}
+	return one
 }
 
 // settle records that a process knows the session by that id.
@@ -94,7 +109,7 @@ func (s *sessions) settle(one *session, p *process, native string) {
 		delete(s.byNative, one.native)
 	}
 	s.byNative[native] = one
-	one.native, one.live = native, p
+	one.native, one.process = native, p
 	for _, u := range s.early[native] {
 		one.keep(u)
 	}

@@ -14,6 +14,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -47,9 +48,26 @@ type stage struct {
 	t    *testing.T
 	ctx  context.Context
 	disk string
+	// oldNodes makes the cluster answer requests for step records as during an upgrade.
+	oldNodes  atomic.Bool
+	transport http.RoundTripper
+}
+
+func (s *stage) RoundTrip(r *http.Request) (*http.Response, error) {
+	if !s.oldNodes.Load() || !strings.HasSuffix(r.URL.Path, "/records") {
+		return s.transport.RoundTrip(r)
+	}
+	w := httptest.NewRecorder()
+	w.Header().Set("Content-Type", "application/problem+json")
+	w.WriteHeader(http.StatusServiceUnavailable)
+	fmt.Fprint(w, `{"code":"upgrade_pending"}`)
+	return w.Result(), nil
 }
 
 func newStage(t *testing.T) *stage {
+	if testing.Short() {
+		t.Skip("starts a cluster and processes")
+	}
 	t.Parallel()
 	cluster := testcluster.Start(t, nil)
 	t.Cleanup(func() {
@@ -59,13 +77,15 @@ func newStage(t *testing.T) *stage {
 	})
 	transport := &http.Transport{DialContext: cluster.Dial}
 	t.Cleanup(transport.CloseIdleConnections)
-	c, err := client.New(client.Config{Servers: cluster.URLs(), HTTPClient: &http.Client{Transport: transport}, RetryFor: patience})
+	s := &stage{t: t, disk: t.TempDir(), transport: transport}
+	c, err := client.New(client.Config{Servers: cluster.URLs(), HTTPClient: &http.Client{Transport: s}, RetryFor: patience})
 	if err != nil {
 		t.Fatal(err)
 	}
 	ctx, done := context.WithTimeout(t.Context(), 2*patience)
 	t.Cleanup(done)
-	return &stage{Client: c, t: t, ctx: ctx, disk: t.TempDir()}
+	s.Client, s.ctx = c, ctx
+	return s
 }
 
 // theatre is a host with its HTTP server.
@@ -75,8 +95,8 @@ type theatre struct {
 	stop func() // like a death: nothing is released
 }
 
-// host starts a host. If adjust is not nil, it changes the configuration first.
-func (s *stage) host(adjust func(*host.Config)) *theatre {
+// host starts a host. adjust changes the configuration first.
+func (s *stage) host(adjust ...func(*host.Config)) *theatre {
 	s.t.Helper()
 	self, err := os.Executable()
 	if err != nil {
@@ -87,8 +107,8 @@ func (s *stage) host(adjust func(*host.Config)) *theatre {
 		Command: []string{"/usr/bin/env", scriptedagent.DirVariable + "=" + s.disk, scriptedagent.CanVariable + "=load", self},
 		Logger:  slog.New(slog.NewTextHandler(s.t.Output(), nil)), AgentLog: s.t.Output(),
 	}
-	if adjust != nil {
-		adjust(&cfg)
+	for _, change := range adjust {
+		change(&cfg)
 	}
 	h, err := host.New(cfg)
 	if err != nil {
@@ -168,13 +188,20 @@ type actor struct {
 // actor connects a client to a host and creates a session.
 func (s *stage) actor(id string, at *theatre) *actor {
 	s.t.Helper()
-	a := s.visitor(id, at)
-	answer := a.call("session/new", `{"cwd":"/tmp","mcpServers":[]}`)
+	return s.visitor(id, at).create(`{"cwd":"/tmp","mcpServers":[]}`)
+}
+
+// create creates the client's session, and waits for the agent's list of commands, which comes without a prompt.
+func (a *actor) create(params string) *actor {
+	s := a.stage
+	s.t.Helper()
+	answer := a.call("session/new", params)
 	var made struct{ SessionID event.ThreadID }
 	if err := json.Unmarshal(answer.Result, &made); err != nil || made.SessionID == "" {
 		s.t.Fatalf("session/new: %+v, %v", answer, err)
 	}
 	a.session = made.SessionID
+	a.until("the commands", func() bool { return len(a.updates) > 0 })
 	return a
 }
 
@@ -394,4 +421,102 @@ func inShort(update json.RawMessage) string {
 		return text.Text
 	}
 	return strings.TrimSpace(u.SessionUpdate + " " + u.Status)
+}
+
+// traits sets the traits of the scripted agent.
+func traits(list string) func(*host.Config) {
+	return func(c *host.Config) {
+		c.Command = slices.Clone(c.Command)
+		c.Command[2] = scriptedagent.CanVariable + "=" + list
+	}
+}
+
+func ownRunsOnly(c *host.Config) { c.AcceptRuns = false }
+
+// restart kills a host and starts the next one.
+func (a *actor) restart(dead *theatre, adjust ...func(*host.Config)) *theatre {
+	dead.stop()
+	next := a.host(adjust...)
+	a.visit(next)
+	return next
+}
+
+// signal lets the agent do its step "when NAME".
+func (s *stage) signal(name string) {
+	if err := os.WriteFile(filepath.Join(s.disk, name), nil, 0o600); err != nil {
+		s.t.Fatal(err)
+	}
+}
+
+// request calls a method for the client's session. more has further members of the parameters.
+func (a *actor) request(method, more string) jsonrpc.Message {
+	a.t.Helper()
+	if more != "" {
+		more = "," + more
+	}
+	return a.call(method, `{"sessionId":"`+string(a.session)+`"`+more+`}`)
+}
+
+func (a *actor) stop() {
+	a.post(jsonrpc.Message{Method: "session/cancel", Params: json.RawMessage(`{"sessionId":"` + string(a.session) + `"}`)})
+}
+
+// question waits for the next question and returns the id of its interrupt.
+func (a *actor) question() (interrupt string) {
+	a.t.Helper()
+	a.until("a question", func() bool {
+		return len(a.requests) > 0 && json.Unmarshal(a.requests[0].ID, &interrupt) == nil
+	})
+	return interrupt
+}
+
+func (a *actor) thread() client.Thread {
+	a.t.Helper()
+	thread, err := a.Thread(a.ctx, a.session, client.ThreadQuery{Read: client.Read{Linearizable: true}})
+	if err != nil {
+		a.t.Fatal(err)
+	}
+	return thread
+}
+
+// transcript returns the session's messages in short.
+func (a *actor) transcript() string {
+	var all []string
+	for _, m := range a.thread().Messages {
+		text := m.Text()
+		for _, c := range m.ToolCalls {
+			text += c.Function.Name + c.Function.Arguments
+		}
+		all = append(all, text)
+	}
+	return strings.Join(all, "|")
+}
+
+// lastOf returns the newest line of one kind in the agent's journal.
+func (s *stage) lastOf(kind string) string {
+	if all := s.journal(s.disk, kind); len(all) > 0 {
+		return all[len(all)-1]
+	}
+	return ""
+}
+
+// foreignRun creates a run in the session as another client, and returns its id.
+func (a *actor) foreignRun(n client.NewRun, input string) event.RunID {
+	a.t.Helper()
+	n.ThreadID, n.Input = a.session, json.RawMessage(input)
+	run, err := a.CreateRun(a.ctx, n)
+	if err != nil {
+		a.t.Fatal(err)
+	}
+	return run.RunID
+}
+
+// ended waits for the end of a run.
+func (s *stage) ended(id event.RunID) (run event.Run) {
+	s.t.Helper()
+	s.eventually("the end of "+string(id), func() bool {
+		run, _ = s.Run(s.ctx, id, client.View{})
+		return run.Ended
+	})
+	return run
 }

@@ -14,25 +14,23 @@ import (
 	"github.com/runlog/runlog/host/translation"
 )
 
-// cancelPatience is how long the agent can take to end a cancelled turn. Later, the cluster ends the run.
-const cancelPatience = 10 * time.Second
-
-// turn is one session/prompt of the agent, from the prompt to the response. It writes to one run, and to one
-// more run for each question that is answered during the turn.
+// turn is one piece of the agent's work: from a session/prompt to its response, or what the agent does without a prompt.
+// It writes to one run, and to one more run for each question that is answered during the turn.
 type turn struct {
 	h      *Host
 	s      *session
 	agent  *process
 	native string
 	over   context.Context // ends with the turn
-
-	cancelling sync.Once
+	close  context.CancelFunc
 
 	mu      sync.Mutex
-	done    bool
-	asking  *question   // the question that the client sees; nil: none
-	waiting []*question // questions that the agent has asked meanwhile
-	invalid error       // a client's answer was invalid, so the turn was cancelled; nil: none was
+	run     *heldRun  // the newest run
+	asking  *question // the question that the client sees; nil: none
+	stopped bool      // the agent was asked to end the turn
+	invalid error     // a client's answer was invalid, so the turn was stopped; nil: none was
+	ending  bool      // the agent has finished, so the turn asks nothing more
+	done    bool      // the turn takes no more runs
 	resumed chan struct{}
 }
 
@@ -43,148 +41,211 @@ type task struct {
 	prompt json.RawMessage
 	// record is the record of the session, if it was read already.
 	record *record
+	// orderly means that the run is new, and that the turn before it has left nothing unfinished.
+	orderly bool
 	// handed means that an earlier host has given the run's input to the agent.
 	handed bool
-	// doubtful is a run whose request the agent may have lost when it ended. It is empty if there is none.
-	doubtful event.RunID
 }
 
 // begin gives a run to the turn that waits for this answer, or to a new turn.
-func (h *Host) begin(run *hold, what task) {
-	if t := h.sessions.get(run.thread()).presentTurn(); t != nil {
+func (h *Host) begin(run *heldRun, what task) {
+	if t := run.session.presentTurn(); t != nil {
 		if run.input.Answers() && t.answered(run) {
 			return
 		}
-		if t.isAsking() { // the turn ends only after somebody has answered
+		if t.openQuestion() != "" { // the turn ends only after somebody has answered
 			_ = run.fail(event.CodeThreadBusy, errors.New("the session waits for the answer to a question")) // if this fails, the run no longer belongs to this host
 			return
 		}
 	}
-	h.work(run, what)
-}
-
-// work lets the agent carry out a run's request, until the run ends.
-func (h *Host) work(run *hold, what task) {
-	s := h.sessions.get(run.thread())
-	select {
-	case <-s.idle:
-		defer func() { s.idle <- struct{}{} }()
-	case <-run.handle.Context().Done():
-		run.stopped()
-		return
-	}
-	agent, prompt, err := h.reviver.prepare(s, run, what)
-	switch {
-	case run.handle.Context().Err() != nil:
-		run.stopped()
-		return
-	case err != nil:
-		h.log.Warn("the agent cannot work on a run", "run", run.id(), "error", err)
-		code := "agent_unavailable"
-		if errors.Is(err, errNoPrompt) {
-			code = "no_prompt"
-		}
-		err = run.fail(code, err)
-	default:
-		if err = run.mark(s.nativeID()); err == nil {
-			err = h.prompt(s, agent, run, prompt)
-		} else {
-			run.stopped()
-		}
-	}
-	if err != nil && h.ctx.Err() == nil {
+	if err := h.work(run, what); err != nil && h.ctx.Err() == nil {
 		h.log.Warn("a run no longer belongs to this host", "run", run.id(), "error", err)
 	}
 }
 
-// prompt sends a prompt to the agent, and writes the agent's output to the run.
-func (h *Host) prompt(s *session, agent *process, run *hold, prompt json.RawMessage) error {
-	over, end := context.WithCancel(h.ctx)
-	defer end()
-	t := &turn{h: h, s: s, agent: agent, native: s.nativeID(), over: over, resumed: make(chan struct{}, 1)}
-	s.setTurn(t)
-	defer t.end()
-	h.working.Add(1)
-	defer h.working.Add(-1)
-
-	t.take(run)
-	var last atomic.Pointer[hold] // the run that was open when the response came; later updates wait for the next run
-	response, err := agent.Call(h.ctx, "session/prompt", map[string]any{"sessionId": t.native, "prompt": prompt}, func(json.RawMessage) { last.Store(s.detach()) })
-	if h.ctx.Err() != nil {
-		return nil // the run was released
+// work lets the agent carry out a run's request, until the turn ends.
+func (h *Host) work(run *heldRun, what task) (err error) {
+	s := run.session
+	defer h.use(s)()
+	select {
+	case <-s.idle:
+		defer func() { s.idle <- struct{}{} }()
+		if what.orderly {
+			run.scribe = s.nextScribe(run.id(), run.handle.Epoch())
+		}
+	case <-run.ctx.Done():
 	}
-	run = last.Load()
-	if run == nil {
-		run = t.withdraw(err)
+	if !what.orderly {
+		err = h.recall(run)
 	}
-	if run == nil {
+	var agent *process
+	var prompt json.RawMessage
+	if err == nil && run.ctx.Err() == nil {
+		agent, prompt, err = h.prepare(run, what)
+	}
+	if errors.Is(err, client.ErrCancelRequested) {
+		run.stop(err)
+	}
+	if err != nil && run.ctx.Err() == nil {
+		h.log.Warn("the agent cannot work on a run", "run", run.id(), "error", err)
+		code := "agent_unavailable"
+		if f, ok := errors.AsType[*failure](err); ok {
+			code = f.code
+		}
+		return run.fail(code, err)
+	}
+	if run.ctx.Err() != nil || run.mark(s.nativeID()) != nil || run.ctx.Err() != nil {
+		run.stopped()
 		return nil
 	}
-	if cause := context.Cause(run.handle.Context()); cause != nil && !errors.Is(cause, client.ErrCancelRequested) {
-		run.stopped()
-		return cause
-	}
-	if invalid := t.invalidAnswer(); invalid != nil {
-		return run.fail("invalid_answer", invalid)
-	}
-	if errors.Is(err, jsonrpc.ErrClosed) {
-		err = errors.New("the agent ended before it had answered")
-	}
-	if err != nil {
-		return run.fail("agent_failed", err)
-	}
-	h.reviver.knowsAll(h.ctx, s)
-	return run.finish(func(s *translation.Scribe) []event.Event { return s.Finish(run.thread(), response) })
+	return h.prompt(agent, run, prompt)
 }
 
-// take sends the updates to a run from now on, and watches the run's lease.
-func (t *turn) take(run *hold) {
-	t.h.claims.onCancel(run.id(), t.cancel)
-	context.AfterFunc(run.handle.Context(), func() {
-		switch cause := context.Cause(run.handle.Context()); {
+// prompt sends a prompt to the agent, and writes the agent's output to the run.
+func (h *Host) prompt(agent *process, run *heldRun, prompt json.RawMessage) error {
+	s := run.session
+	t := h.newTurn(agent, run)
+	defer t.end()
+	var last atomic.Pointer[heldRun] // the run that was open when the response came; later updates belong to the next turn
+	response, err := agent.Call(h.ctx, "session/prompt", map[string]any{"sessionId": t.native, "prompt": prompt}, func(json.RawMessage) { last.Store(s.detach()) })
+	if err == nil && run.untold && !t.isStopped() {
+		if _, err := h.records.change(h.ctx, s, func(r *record) { r.Untold = false }); err != nil {
+			h.log.Warn("the agent will get the conversation again", "session", s.id, "error", err)
+		}
+	}
+	return t.conclude(last.Load(), response, err)
+}
+
+// newTurn begins a turn with its first run. The caller has the session's token, and must end the turn.
+func (h *Host) newTurn(agent *process, run *heldRun) *turn {
+	t := &turn{h: h, s: run.session, agent: agent, native: run.session.nativeID(), resumed: make(chan struct{}, 1)}
+	t.over, t.close = context.WithCancel(h.ctx)
+	h.working.Add(1)
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.s.setTurn(t)
+	t.take(run)
+	t.pose()
+	return t
+}
+
+// take sends the updates to a run from now on, and watches the run's lease. The caller holds t.mu.
+func (t *turn) take(run *heldRun) {
+	t.run = run
+	context.AfterFunc(run.ctx, func() {
+		switch cause := context.Cause(run.ctx); {
 		case errors.Is(cause, client.ErrCancelRequested):
-			t.cancel()
+			t.stop()
 		case errors.Is(cause, context.Canceled): // the run ended normally
 		default:
 			run.log.stop(cause) // the run belongs to another host, or has ended
-			t.cancel()
+			t.stop()
 		}
 	})
-	t.s.attach(run)
+	if t.stopped {
+		run.write(markStop)
+	}
+	t.s.flush(run, true)
 }
 
-// cancel asks the agent to end the turn. If the agent does not, its process is stopped as soon as no other
-// turn uses it.
-func (t *turn) cancel() {
-	t.cancelling.Do(func() {
-		go func() {
-			_ = t.agent.Notify("session/cancel", map[string]string{"sessionId": t.native}) // the agent may have ended
-			for wait := cancelPatience; ; wait = time.Second {
-				select {
-				case <-t.over.Done():
-					return
-				case <-time.After(wait):
-				}
-				if t.h.working.Load() == 1 {
-					t.h.log.Warn("the agent did not end a cancelled turn, so its process is stopped", "session", t.s.id)
-					t.agent.kill()
-					return
-				}
-			}
-		}()
-	})
-}
-
-func (t *turn) invalidAnswer() error {
+// conclude ends the turn's last run with the agent's response. run is nil if no run was open when the response came.
+func (t *turn) conclude(run *heldRun, response json.RawMessage, err error) error {
+	if t.h.ctx.Err() != nil {
+		return nil // the run was released
+	}
+	if run == nil {
+		if run = t.withdraw(err); run == nil {
+			return nil
+		}
+	}
 	t.mu.Lock()
-	defer t.mu.Unlock()
-	return t.invalid
+	t.done = true
+	stopped, invalid := t.stopped, t.invalid
+	t.mu.Unlock()
+	cause := context.Cause(run.ctx)
+	switch {
+	case cause != nil && !errors.Is(cause, client.ErrCancelRequested):
+		run.stopped()
+		return cause
+	case invalid != nil:
+		return run.fail(codeInvalidAnswer, invalid)
+	case stopped || cause != nil:
+		run.write(markStop)
+	case errors.Is(err, jsonrpc.ErrClosed):
+		return run.fail("agent_failed", errors.New("the agent ended before it had answered: "+err.Error()))
+	case err != nil:
+		return run.fail("agent_failed", err)
+	}
+	return run.finish(func(s *translation.Scribe) []event.Event { return s.Finish(run.thread(), response) })
 }
 
 // end detaches the turn, so that nobody can reach it any more.
 func (t *turn) end() {
 	t.mu.Lock()
 	t.done = true
+	if t.stopped {
+		t.dismiss()
+	}
 	t.mu.Unlock()
 	t.s.setTurn(nil)
+	t.close()
+	t.h.working.Add(-1)
+}
+
+// cancelPatience is how long the agent can take to end a stopped turn. Later, the cluster ends the run.
+const cancelPatience = 10 * time.Second
+
+func markStop(s *translation.Scribe) []event.Event {
+	s.Stop()
+	return nil
+}
+
+// stop asks the agent to end the turn.
+func (t *turn) stop() {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.stopLocked()
+}
+
+func (t *turn) stopLocked() {
+	if t.stopped || t.done {
+		return
+	}
+	t.stopped = true
+	t.run.write(markStop)
+	t.h.spawn(t.insist)
+}
+
+// insist sends session/cancel until the turn ends. An agent ignores one that overtakes the prompt. If the turn does not
+// end, the agent's process is stopped as soon as no other turn uses it.
+func (t *turn) insist() {
+	for began := time.Now(); ; {
+		_ = t.agent.Notify("session/cancel", map[string]string{"sessionId": t.native}) // the agent may have ended
+		t.mu.Lock()
+		t.dismiss() // after the cancel, so that the agent does not take the answers for rejections
+		t.mu.Unlock()
+		t.s.stir()
+		select {
+		case <-t.over.Done():
+			return
+		case <-time.After(time.Second):
+		}
+		if time.Since(began) > cancelPatience && t.h.working.Load() == 1 && !t.isEnding() {
+			t.h.log.Warn("the agent did not end a cancelled turn, so its process is stopped", "session", t.s.id)
+			t.agent.kill()
+			return
+		}
+	}
+}
+
+func (t *turn) isStopped() bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return t.stopped
+}
+
+func (t *turn) isEnding() bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return t.ending || t.done
 }

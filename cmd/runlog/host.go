@@ -58,8 +58,12 @@ func (c *hostCmd) Run(ctx context.Context, t *cli.Terminal) error {
 		return err
 	}
 	if c.Worker {
+		access, err := c.ReadAccess()
+		if err != nil {
+			return err
+		}
 		return process.Work(ctx, host.Config{
-			Client: cl, Name: event.HolderID(c.Name), Agent: c.Agent, Prefix: prefix, Command: c.Command,
+			Client: cl, Name: event.HolderID(c.Name), Agent: c.Agent, Prefix: prefix, Command: c.Command, Env: agentEnvironment(os.Environ(), access),
 			Interrupted: host.Interrupted(c.Interrupted), LeaseMs: c.LeaseMs, TakeoverMs: c.TakeoverMs, AcceptRuns: c.AcceptRuns,
 			AgentLog: t.Err, Logger: log,
 		})
@@ -77,6 +81,20 @@ func (c *hostCmd) Run(ctx context.Context, t *cli.Terminal) error {
 		},
 	}
 	return parent.Run(ctx)
+}
+
+// agentEnvironment returns an environment without the variables that lead to the host's credential. With it, the agent's
+// commands could read and write all sessions. access can be nil.
+func agentEnvironment(all []string, access *client.Access) []string {
+	return slices.DeleteFunc(slices.Clone(all), func(variable string) bool {
+		name, value, _ := strings.Cut(variable, "=")
+		if name == "RUNLOG_ACCESS" || name == "RUNLOG_CONFIG" {
+			return true
+		}
+		return access != nil && slices.ContainsFunc([]string{access.Key, access.Ticket}, func(secret string) bool {
+			return secret != "" && strings.Contains(value, strings.TrimSpace(secret))
+		})
+	})
 }
 
 // complete checks the flags and sets missing ones.

@@ -4,6 +4,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/runlog/runlog/client"
 	"github.com/runlog/runlog/cmd/runlog/internal/cli"
 )
 
@@ -28,5 +29,14 @@ func TestHostFlags(t *testing.T) {
 		if code != exitUsage || !strings.Contains(err.String(), c.says) {
 			t.Errorf("%s: exit code %d, %s", c.args, code, err.String())
 		}
+	}
+}
+
+func TestAgentDoesNotInheritTheCredential(t *testing.T) {
+	t.Parallel()
+	all := []string{"PATH=/bin", "RUNLOG_ACCESS=key.json", "RUNLOG_CONFIG=runlog.json", "AUTH=Bearer rlk_host", "OTHER=rlk_agent", "RUNLOG_SERVER=node"}
+	got := strings.Join(agentEnvironment(all, &client.Access{Key: "rlk_host"}), " ")
+	if want := "PATH=/bin OTHER=rlk_agent RUNLOG_SERVER=node"; got != want {
+		t.Errorf("the agent gets %s, want %s", got, want)
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"net"
 	"net/http"
 	"net/http/httptest"
 	"os"
@@ -124,7 +125,7 @@ func TestRequestOutlivesWorkers(t *testing.T) {
 func TestStreamOutlivesWorkers(t *testing.T) {
 	t.Parallel()
 	h, server := relay(t)
-	var told atomic.Int64
+	var served atomic.Int64
 	long := strings.Repeat("x", 200_000)
 	serve := func(w http.ResponseWriter, r *http.Request) {
 		var last int
@@ -134,7 +135,7 @@ func TestStreamOutlivesWorkers(t *testing.T) {
 		}
 		fmt.Fprintf(w, "id: %d\nevent: message\ndata: half", last+4)
 		_ = http.NewResponseController(w).Flush()
-		told.Add(1)
+		served.Add(1)
 		<-r.Context().Done()
 	}
 	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
@@ -218,5 +219,27 @@ func TestHandoffLeavesNothing(t *testing.T) {
 	}
 	if after := open(); after > before+3 {
 		t.Errorf("%d descriptors, were %d", after, before)
+	}
+}
+
+// The login that one worker has reported reaches the next worker, and no client.
+func TestLoginOutlivesWorkers(t *testing.T) {
+	t.Parallel()
+	worker := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.URL.Path == "/login" {
+			w.Header().Set(LoginHeader, "secret")
+		}
+		fmt.Fprint(w, r.Header.Get(LoginHeader))
+	}))
+	defer worker.Close()
+	l := NewRelay(func(ctx context.Context, network, _ string) (net.Conn, error) {
+		return new(net.Dialer).DialContext(ctx, network, worker.Listener.Addr().String())
+	})
+	for _, c := range []struct{ path, got string }{{"/before", ""}, {"/login", ""}, {"/after", "secret"}} {
+		w := httptest.NewRecorder()
+		l.ServeHTTP(w, httptest.NewRequest(http.MethodPost, c.path, nil))
+		if w.Body.String() != c.got || w.Header().Get(LoginHeader) != "" {
+			t.Errorf("%s: the worker got %q, and the client the headers %v", c.path, w.Body, w.Header())
+		}
 	}
 }

@@ -10,7 +10,10 @@ import (
 	"net"
 	"net/http"
 	"strings"
+	"sync/atomic"
 	"time"
+
+	"github.com/runlog/runlog/internal/sleep"
 )
 
 const (
@@ -23,11 +26,18 @@ const (
 )
 
 // Relay passes requests to the current worker.
-type Relay struct{ worker *http.Client }
+type Relay struct {
+	worker *http.Client
+	login  atomic.Pointer[string] // the last LoginHeader of a worker
+}
+
+// LoginHeader carries the agent's login from a worker to the relay, and from the relay to all later workers. A client
+// logs in only once, and does not notice a new worker.
+const LoginHeader = "Runlog-Agent-Login"
 
 // NewRelay returns a relay that uses dial to connect to the worker.
 func NewRelay(dial func(ctx context.Context, network, addr string) (net.Conn, error)) *Relay {
-	return &Relay{&http.Client{Transport: &http.Transport{DialContext: dial, DisableCompression: true, MaxIdleConnsPerHost: 32}}}
+	return &Relay{worker: &http.Client{Transport: &http.Transport{DialContext: dial, DisableCompression: true, MaxIdleConnsPerHost: 32}}}
 }
 
 // ServeHTTP passes the request to a worker and returns its answer.
@@ -60,12 +70,7 @@ func (l *Relay) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-func pause(ctx context.Context) {
-	select {
-	case <-time.After(retryPause):
-	case <-ctx.Done():
-	}
-}
+func pause(ctx context.Context) { _ = sleep.For(ctx, retryPause) } // callers check the context
 
 // answer is a complete response. A client gets either a complete response or none.
 type answer struct {
@@ -94,6 +99,10 @@ func (l *Relay) ask(r *http.Request, body []byte) (*answer, error) {
 	if err != nil {
 		return nil, err
 	}
+	if login := resp.Header.Get(LoginHeader); login != "" {
+		l.login.Store(&login)
+		resp.Header.Del(LoginHeader)
+	}
 	return &answer{resp.StatusCode, resp.Header, whole}, nil
 }
 
@@ -104,6 +113,9 @@ func (l *Relay) send(r *http.Request, body []byte, last string) (*http.Response,
 	}
 	if kind := r.Header.Get("Content-Type"); kind != "" {
 		req.Header.Set("Content-Type", kind)
+	}
+	if login := l.login.Load(); login != nil {
+		req.Header.Set(LoginHeader, *login)
 	}
 	if last != "" {
 		req.Header.Set("Last-Event-ID", last)

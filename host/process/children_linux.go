@@ -2,10 +2,14 @@ package process
 
 import (
 	"bytes"
+	"context"
 	"os"
+	"os/exec"
+	"os/signal"
 	"path/filepath"
 	"strconv"
 	"strings"
+	"sync"
 	"syscall"
 	"time"
 
@@ -15,6 +19,45 @@ import (
 // adoptOrphans makes this process the parent of all orphaned processes below it. Agents start commands in
 // their own sessions, and a signal to a process group does not reach those.
 func adoptOrphans() { _ = unix.Prctl(unix.PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0) } // exists since Linux 3.4
+
+// collectOrphans waits for adopted processes when they end, until ctx is done. Otherwise they stay in the process table,
+// and a command that waits for their end never returns. The returned function starts a child that the caller waits for.
+func collectOrphans(ctx context.Context) (start func(*exec.Cmd) error) {
+	var mu sync.Mutex
+	own := 0
+	ended := make(chan os.Signal, 1)
+	signal.Notify(ended, syscall.SIGCHLD)
+	go func() {
+		defer signal.Stop(ended)
+		for {
+			select {
+			case <-ended:
+			case <-ctx.Done():
+				return
+			}
+			mu.Lock()
+			for again := true; again; { // the list can miss a child while another one is removed
+				again = false
+				for _, pid := range children() {
+					if pid != own {
+						got, _ := syscall.Wait4(pid, nil, syscall.WNOHANG, nil) // it may still run
+						again = again || got > 0
+					}
+				}
+			}
+			mu.Unlock()
+		}
+	}()
+	return func(cmd *exec.Cmd) error {
+		mu.Lock()
+		defer mu.Unlock()
+		err := cmd.Start()
+		if err == nil {
+			own = cmd.Process.Pid
+		}
+		return err
+	}
+}
 
 // endChildren kills all processes below this one.
 func endChildren() {

@@ -3,6 +3,7 @@
 package process
 
 import (
+	"context"
 	"os"
 	"os/exec"
 	"strconv"
@@ -14,6 +15,9 @@ import (
 // adoptOrphans does nothing. Only Linux can give orphaned processes to this process. endChildren finds them by
 // their environment.
 func adoptOrphans() {}
+
+// collectOrphans has nothing to collect, because this process adopts none.
+func collectOrphans(context.Context) (start func(*exec.Cmd) error) { return (*exec.Cmd).Start }
 
 // endChildren kills all processes below this one, and all processes that they have started.
 func endChildren() {

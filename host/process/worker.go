@@ -22,14 +22,17 @@ const drainWithin = 10 * time.Second
 // lastWords is how long the streams have to tell clients how their prompts ended.
 const lastWords = 200 * time.Millisecond
 
-// Work is the worker process. It runs the agent until ctx is done or the parent has ended. It sets cfg.Sweep.
+// Work is the worker process. It runs the agent until ctx is done or the parent has ended. It sets cfg.Sweep
+// and cfg.Start.
 func Work(ctx context.Context, cfg host.Config) error {
 	listener, err := front.Listen(os.NewFile(inheritedFile, "handoff"))
 	if err != nil {
 		return fmt.Errorf("a worker is started by runlog host: %w", err)
 	}
 	adoptOrphans()
-	cfg.Sweep = endChildren
+	working, done := context.WithCancel(context.WithoutCancel(ctx))
+	defer done()
+	cfg.Sweep, cfg.Start = endChildren, collectOrphans(working)
 	h, err := host.New(cfg)
 	if err != nil {
 		return err

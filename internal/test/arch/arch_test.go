@@ -24,7 +24,7 @@ var ours = map[string][]string{
 	"lease":      {"event"},
 	"gateway":    {"event", "projection", "raftlog", "docs", "js", "ui", "internal/rawjson", "internal/sse"},
 	"client":     {"event", "internal/rawjson"},
-	"host":       {"event", "client", "internal/address", "internal/rawjson"},
+	"host":       {"event", "client", "internal/address", "internal/rawjson", "internal/sse"},
 	"secure":     {"event", "internal/durable", "internal/firstbyte"},
 	"bench":      {"event", "client", "internal/freeport"},
 	"docs":       {},

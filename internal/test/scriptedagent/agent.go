@@ -2,13 +2,17 @@ package scriptedagent
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
 	"io"
 	"os"
 	"path/filepath"
+	"slices"
+	"strings"
 	"sync"
+	"time"
 
 	"github.com/runlog/runlog/host/jsonrpc"
 	"github.com/runlog/runlog/internal/rawjson"
@@ -17,17 +21,21 @@ import (
 // The environment of the agent.
 const (
 	DirVariable = "SCRIPTED_AGENT_DIR" // directory for its sessions and its journal
-	CanVariable = "SCRIPTED_AGENT_CAN" // "load" or "resume": how it continues a session; empty: it cannot
+	CanVariable = "SCRIPTED_AGENT_CAN" // its traits, separated by commas; see the package comment
 )
 
 type agent struct {
-	dir  string
-	can  string
-	conn *jsonrpc.Conn
+	dir    string
+	traits []string
+	conn   *jsonrpc.Conn
 
 	mu       sync.Mutex
 	sessions map[string]*session
+	made     int // number of new sessions
+	loggedIn bool
 }
+
+func (a *agent) has(trait string) bool { return slices.Contains(a.traits, trait) }
 
 // session is what the agent remembers: the texts of its prompts.
 type session struct {
@@ -38,7 +46,7 @@ type session struct {
 
 // Main runs the agent until its input ends.
 func Main() {
-	a := &agent{dir: os.Getenv(DirVariable), can: os.Getenv(CanVariable), sessions: map[string]*session{}}
+	a := &agent{dir: os.Getenv(DirVariable), traits: strings.Split(os.Getenv(CanVariable), ","), sessions: map[string]*session{}}
 	ready := make(chan struct{})
 	in, out := io.Pipe()
 	go func() { // the connection is known before the first message is handled
@@ -102,29 +110,81 @@ func (a *agent) Notified(method string, params json.RawMessage) {
 // Asked takes requests.
 func (a *agent) Asked(method string, params json.RawMessage) func(context.Context) (any, *jsonrpc.Error) {
 	return func(ctx context.Context) (any, *jsonrpc.Error) {
+		a.mu.Lock()
+		a.loggedIn = method == "authenticate" || a.loggedIn && method != "logout"
+		stranger := a.has("login") && !a.loggedIn
+		a.mu.Unlock()
+		if stranger && strings.HasPrefix(method, "session/") {
+			return nil, &jsonrpc.Error{Code: -32000, Message: "Authentication required"}
+		}
 		switch method {
 		case "initialize":
-			capabilities := map[string]any{"loadSession": a.can == "load", "promptCapabilities": map[string]bool{"image": true}}
-			if a.can == "resume" {
-				capabilities["sessionCapabilities"] = map[string]any{"resume": map[string]any{}}
-			}
-			return map[string]any{"protocolVersion": 1, "agentCapabilities": capabilities, "authMethods": []any{}}, nil
-		case "session/new":
-			s := &session{ID: fmt.Sprintf("native-%d-%d", os.Getpid(), len(a.sessions))}
-			a.keep(s)
-			a.note("new", s.ID)
-			defer a.update(s.ID, map[string]any{"sessionUpdate": "available_commands_update", "availableCommands": []any{}})
-			return map[string]any{"sessionId": s.ID, "modes": map[string]any{"currentModeId": "ask", "availableModes": []any{}}}, nil
-		case "session/load", "session/resume":
-			return a.load(method, sessionID(params))
-		case "session/set_mode":
-			a.note("mode", string(params))
+			return a.initialize(), nil
+		case "authenticate", "logout":
+			a.note(method, string(params))
 			return map[string]any{}, nil
+		case "session/new":
+			return a.create(params), nil
+		case "session/load", "session/resume":
+			return a.load(method, params)
+		case "session/close":
+			a.note("close", sessionID(params))
+			a.mu.Lock()
+			defer a.mu.Unlock()
+			delete(a.sessions, sessionID(params))
+			return map[string]any{}, nil
+		case "session/set_mode", "session/set_config_option":
+			return a.set(params)
 		case "session/prompt":
 			return a.prompt(ctx, params)
 		}
 		return nil, &jsonrpc.Error{Code: jsonrpc.CodeNoMethod, Message: "no such method: " + method}
 	}
+}
+
+func (a *agent) initialize() any {
+	sessions := map[string]any{"close": struct{}{}, "list": struct{}{}, "fork": struct{}{}}
+	if a.has("resume") {
+		sessions["resume"] = struct{}{}
+	}
+	version := 1
+	if a.has("version2") {
+		version = 2
+	}
+	capabilities := map[string]any{"loadSession": a.has("load"), "promptCapabilities": map[string]bool{"image": true}, "sessionCapabilities": sessions}
+	return map[string]any{"protocolVersion": version, "agentCapabilities": capabilities, "authMethods": []any{}}
+}
+
+var modes = map[string]any{"currentModeId": "ask", "availableModes": []any{}}
+
+func (a *agent) create(params json.RawMessage) any {
+	a.mu.Lock()
+	a.made++
+	s := &session{ID: fmt.Sprintf("native-%d-%d", os.Getpid(), a.made)}
+	a.mu.Unlock()
+	a.keep(s)
+	a.note("new", s.ID)
+	a.note("params", string(params))
+	a.update(s.ID, map[string]any{"sessionUpdate": "available_commands_update", "availableCommands": []any{}})
+	return map[string]any{"sessionId": s.ID, "modes": modes}
+}
+
+// set changes a mode or an option.
+func (a *agent) set(params json.RawMessage) (any, *jsonrpc.Error) {
+	var p struct{ SessionID, ModeID, ConfigID, Value string }
+	_ = json.Unmarshal(params, &p) // the setting is then empty
+	if a.has("modeless") {
+		return nil, &jsonrpc.Error{Code: jsonrpc.CodeInvalidParams, Message: "no such mode"}
+	}
+	a.note("set", cmp.Or(p.ConfigID, "mode")+"="+p.ModeID+p.Value)
+	if a.has("talkative") {
+		a.say(p.SessionID, "agent_message_chunk", "(setting changed)")
+	}
+	return map[string]any{}, nil
+}
+
+func (a *agent) say(session, kind, text string) {
+	a.update(session, map[string]any{"sessionUpdate": kind, "content": map[string]string{"type": "text", "text": text}})
 }
 
 func sessionID(params json.RawMessage) string {
@@ -146,24 +206,33 @@ func (a *agent) keep(s *session) {
 	}
 }
 
-func (a *agent) load(method, id string) (any, *jsonrpc.Error) {
-	raw, err := os.ReadFile(filepath.Join(a.dir, filepath.Base(id)+".json"))
-	if err != nil {
-		return nil, &jsonrpc.Error{Code: -32002, Message: "no such session: " + id}
+func (a *agent) load(method string, params json.RawMessage) (any, *jsonrpc.Error) {
+	s := &session{ID: sessionID(params)}
+	raw, err := os.ReadFile(filepath.Join(a.dir, filepath.Base(s.ID)+".json"))
+	if err == nil {
+		err = json.Unmarshal(raw, s)
 	}
-	s := &session{}
-	if err := json.Unmarshal(raw, s); err != nil {
-		return nil, &jsonrpc.Error{Code: jsonrpc.CodeInternal, Message: err.Error()}
+	if err != nil && !a.has("careless") {
+		return nil, &jsonrpc.Error{Code: -32002, Message: "no such session: " + s.ID}
 	}
-	a.note("load", id)
+	a.note("load", s.ID)
+	a.note("params", string(params))
 	a.keep(s)
-	if method == "session/load" {
-		for _, text := range s.Texts {
-			a.update(id, map[string]any{"sessionUpdate": "user_message_chunk", "content": map[string]string{"type": "text", "text": text}})
-			a.update(id, map[string]any{"sessionUpdate": "agent_message_chunk", "content": map[string]string{"type": "text", "text": "(history)"}})
+	texts := slices.Clone(s.Texts)
+	replay := func() {
+		for _, text := range texts {
+			a.say(s.ID, "user_message_chunk", text)
+			a.say(s.ID, "agent_message_chunk", "(history)")
 		}
 	}
-	return nil, nil
+	switch {
+	case method == "session/resume":
+	case a.has("hasty"):
+		time.AfterFunc(20*time.Millisecond, replay)
+	default:
+		replay()
+	}
+	return map[string]any{"modes": modes}, nil
 }
 
 func (a *agent) update(session string, u any) {

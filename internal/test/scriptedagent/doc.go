@@ -10,6 +10,11 @@
 //	stuck NAME      a call that never ends; a second step after it is never reached
 //	ask             a question for permission; the answer is said
 //	ask twice       two questions at once
+//	approve COMMAND a call with a question; if it is allowed, it never ends
+//	withdraw        cancels the first question of the process
+//	send JSON       any update
+//	when FILE STEP  does the step when the file appears in its directory, also after the turn
+//	oncancel WHAT   answers a cancelled prompt with this stop reason, or with an error
 //	plan            a plan with one entry
 //	recall          says all texts of prompts that the session knows, as JSON
 //	sleep MS        does nothing for a while
@@ -19,4 +24,14 @@
 //	die             ends the agent
 //
 // Any other text is answered with "ok". Everything that the agent is asked to do is written to its journal, one line each.
+//
+// Its traits are those of real agents:
+//
+//	load, resume    how it continues a session; without them it cannot
+//	hasty           it repeats the conversation after its response to session/load
+//	careless        it loads a session whose file is lost, without an error
+//	talkative       it says a text when a setting changes
+//	modeless        it rejects all settings
+//	login           each process needs authenticate
+//	version2        it speaks another version of ACP
 package scriptedagent

@@ -1,11 +1,13 @@
 package scriptedagent
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
 	"os"
 	"os/exec"
+	"path/filepath"
 	"strconv"
 	"strings"
 	"syscall"
@@ -45,23 +47,25 @@ func (a *agent) prompt(ctx context.Context, params json.RawMessage) (any, *jsonr
 		if failed := t.step(what, arg); failed != nil {
 			return nil, failed
 		}
+		if ctx.Err() != nil && t.onCancel == "error" {
+			return nil, &jsonrpc.Error{Code: jsonrpc.CodeInternal, Message: "aborted"}
+		}
 		if ctx.Err() != nil {
-			return map[string]string{"stopReason": "cancelled"}, nil
+			return map[string]string{"stopReason": cmp.Or(t.onCancel, "cancelled")}, nil
 		}
 	}
 	return map[string]any{"stopReason": "end_turn", "usage": map[string]int{"inputTokens": 3, "outputTokens": 5, "totalTokens": 8}}, nil
 }
 
 type turn struct {
-	agent   *agent
-	session *session
-	ctx     context.Context
-	calls   int
+	agent    *agent
+	session  *session
+	ctx      context.Context
+	calls    int
+	onCancel string // the stop reason after a cancel, or "error"
 }
 
-func (t *turn) say(kind, text string) {
-	t.update(map[string]any{"sessionUpdate": kind, "content": map[string]string{"type": "text", "text": text}})
-}
+func (t *turn) say(kind, text string) { t.agent.say(t.session.ID, kind, text) }
 
 func (t *turn) update(u any) { t.agent.update(t.session.ID, u) }
 
@@ -83,6 +87,16 @@ func (t *turn) step(what, arg string) *jsonrpc.Error {
 		<-t.ctx.Done()
 	case "ask":
 		t.ask(arg)
+	case "approve":
+		t.approve(arg)
+	case "withdraw":
+		_ = t.agent.conn.Notify(jsonrpc.MethodCancel, map[string]int{"requestId": 1}) // a host that has ended does not read it
+	case "send":
+		t.update(json.RawMessage(arg))
+	case "when":
+		go t.when(arg)
+	case "oncancel":
+		t.onCancel = arg
 	case "plan":
 		t.update(map[string]any{"sessionUpdate": "plan", "entries": []any{map[string]string{"content": "look", "priority": "high", "status": "pending"}}})
 	case "recall":
@@ -131,21 +145,47 @@ func (t *turn) call(name string) string {
 	return id
 }
 
+// when does a step as soon as a file exists in the agent's directory, also after the turn.
+func (t *turn) when(arg string) {
+	file, step, _ := strings.Cut(arg, " ")
+	for os.Remove(filepath.Join(t.agent.dir, file)) != nil {
+		time.Sleep(5 * time.Millisecond)
+	}
+	what, arg, _ := strings.Cut(step, " ")
+	t.step(what, arg)
+}
+
+// approve asks for a command like Claude Code, which sends the input later and never the status in_progress.
+func (t *turn) approve(command string) {
+	t.update(map[string]any{"sessionUpdate": "tool_call", "toolCallId": "approve", "name": "Bash", "title": "Terminal", "status": "pending", "rawInput": map[string]any{}})
+	t.update(map[string]any{"sessionUpdate": "tool_call_update", "toolCallId": "approve", "title": command, "rawInput": map[string]string{"command": command}})
+	if strings.Contains(t.question(map[string]any{"toolCallId": "approve"}), `"yes"`) {
+		t.agent.note("call", command)
+		<-t.ctx.Done()
+	}
+}
+
+// question asks for a permission and returns the answer.
+func (t *turn) question(call map[string]any) string {
+	raw, err := t.agent.conn.Call(context.Background(), "session/request_permission", map[string]any{
+		"sessionId": t.session.ID,
+		"toolCall":  call,
+		"options": []any{
+			map[string]string{"optionId": "yes", "name": "Yes", "kind": "allow_once"},
+			map[string]string{"optionId": "no", "name": "No", "kind": "reject_once"},
+		},
+	}, nil)
+	if err != nil {
+		return err.Error()
+	}
+	t.agent.note("answer", string(raw))
+	return string(raw)
+}
+
 func (t *turn) ask(arg string) {
 	answers := make(chan string, 2)
 	ask := func(title string) {
-		raw, err := t.agent.conn.Call(context.Background(), "session/request_permission", map[string]any{
-			"sessionId": t.session.ID,
-			"toolCall":  map[string]any{"toolCallId": "ask-" + title, "title": title, "status": "pending"},
-			"options": []any{
-				map[string]string{"optionId": "yes", "name": "Yes", "kind": "allow_once"},
-				map[string]string{"optionId": "no", "name": "No", "kind": "reject_once"},
-			},
-		}, nil)
-		if err != nil {
-			raw = json.RawMessage(err.Error())
-		}
-		answers <- string(raw)
+		answers <- t.question(map[string]any{"toolCallId": "ask-" + title, "title": title, "status": "pending"})
 	}
 	go ask("first")
 	if arg == "twice" {
@@ -155,12 +195,13 @@ func (t *turn) ask(arg string) {
 	t.say("agent_message_chunk", <-answers)
 }
 
-// orphan starts a process in its own session and writes its process id to the journal.
+// orphan starts a background job in its own session, and writes its process id to the journal.
 func (t *turn) orphan(ms int) {
-	cmd := exec.Command("sleep", fmt.Sprintf("%d.%03d", ms/1000, ms%1000))
-	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
-	if err := cmd.Start(); err != nil {
+	shell := exec.Command("sh", "-c", fmt.Sprintf("sleep %d.%03d >/dev/null 2>&1 & echo $!", ms/1000, ms%1000))
+	shell.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
+	pid, err := shell.Output()
+	if err != nil {
 		panic(err)
 	}
-	t.agent.note("orphan", strconv.Itoa(cmd.Process.Pid))
+	t.agent.note("orphan", strings.TrimSpace(string(pid)))
 }

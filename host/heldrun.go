@@ -11,23 +11,28 @@ import (
 	"github.com/runlog/runlog/host/translation"
 )
 
-// hold is a run that this host has leased. The host writes the agent's output to it.
-type hold struct {
+// heldRun is a run that this host has leased. The host writes the agent's output to it.
+type heldRun struct {
 	claims  *claims
 	session *session
 	handle  *client.Handle // the lease; the recorder does the writing
 	input   translation.Input
 	log     *recorder
-	marked  <-chan error // result of writing the mark together with the new run; nil: the mark is not written yet
+	marked  <-chan error // result of writing the mark together with the new run; nil: the mark is not written that way
+	untold  bool         // its prompt brings the agent the earlier conversation
+
+	// ctx ends with the handle's context, or earlier if the host learns of a stop before the next renewal does.
+	ctx  context.Context
+	stop context.CancelCauseFunc
 
 	mu     sync.Mutex
 	scribe *translation.Scribe
 	over   bool // the run's last event is written
 }
 
-func (h *Host) hold(handle *client.Handle, in translation.Input) *hold {
+func (h *Host) hold(handle *client.Handle, in translation.Input) *heldRun {
 	run := handle.Run()
-	return &hold{
+	r := &heldRun{
 		claims:  &h.claims,
 		session: h.sessions.get(run.ThreadID),
 		handle:  handle,
@@ -35,34 +40,61 @@ func (h *Host) hold(handle *client.Handle, in translation.Input) *hold {
 		log:     newRecorder(h.ctx, h.cfg.Client, run, h.log),
 		scribe:  translation.NewScribe(run.RunID, run.Epoch),
 	}
+	r.ctx, r.stop = context.WithCancelCause(handle.Context())
+	if run.CancelRequested {
+		r.stop(client.ErrCancelRequested)
+	}
+	return r
 }
 
-func (r *hold) id() event.RunID        { return r.handle.Run().RunID }
-func (r *hold) thread() event.ThreadID { return r.handle.Run().ThreadID }
+func (r *heldRun) id() event.RunID        { return r.handle.Run().RunID }
+func (r *heldRun) thread() event.ThreadID { return r.handle.Run().ThreadID }
 
 // mark records that the agent is about to get the run's request, unless that is recorded already.
-func (r *hold) mark(native string) error {
-	if r.marked != nil && <-r.marked == nil {
-		r.log.begun()
+func (r *heldRun) mark(native string) error {
+	if r.markedEarly() {
 		return nil
 	}
 	r.log.add(translation.Handed(native))
 	return r.log.flush()
 }
 
-// update writes an update of the agent. It returns false if the run is over. It waits while too many events
-// are not written yet.
-func (r *hold) update(raw json.RawMessage) bool {
+// markedEarly waits for the mark that was sent together with the new run, and reports whether it was written. No other event
+// may be added before.
+func (r *heldRun) markedEarly() bool {
+	marked := r.marked
+	if r.marked = nil; marked == nil || <-marked != nil {
+		return false
+	}
+	r.log.begun()
+	return true
+}
+
+// update writes an update of the agent. It returns false if the run is over.
+func (r *heldRun) update(raw json.RawMessage) bool {
+	return r.write(func(s *translation.Scribe) []event.Event { return s.Update(raw) })
+}
+
+// write writes events of the scribe. It returns false if the run is over. It waits while too many events are not
+// written yet.
+func (r *heldRun) write(events func(*translation.Scribe) []event.Event) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if !r.over {
-		r.log.add(r.scribe.Update(raw)...)
+		r.log.add(events(r.scribe)...)
 	}
 	return !r.over
 }
 
+// busy reports whether a call of the turn has no result yet.
+func (r *heldRun) busy() bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.scribe.Busy()
+}
+
 // last writes the run's last events. Later updates belong to the next run.
-func (r *hold) last(events func(*translation.Scribe) []event.Event) {
+func (r *heldRun) last(events func(*translation.Scribe) []event.Event) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.over = true
@@ -70,29 +102,29 @@ func (r *hold) last(events func(*translation.Scribe) []event.Event) {
 }
 
 // finish writes the run's last events and releases the run.
-func (r *hold) finish(last func(*translation.Scribe) []event.Event) error {
+func (r *heldRun) finish(last func(*translation.Scribe) []event.Event) error {
+	r.markedEarly()
 	r.last(last)
 	return r.close()
 }
 
 // close waits until everything is written.
-func (r *hold) close() error {
+func (r *heldRun) close() error {
 	err := r.log.end()
-	r.session.setWrote(r.log.place())
 	r.handle.Close()
 	r.claims.drop(r.id(), nil)
 	return err
 }
 
 // fail ends the run with an error.
-func (r *hold) fail(code string, why error) error {
+func (r *heldRun) fail(code string, why error) error {
 	return r.finish(func(s *translation.Scribe) []event.Event { return s.Fail(code, why) })
 }
 
 // stopped ends the work on a run. If somebody has asked to cancel the run, it ends as cancelled. Otherwise the
 // run belongs to another host, and nothing more is written.
-func (r *hold) stopped() {
-	cause := context.Cause(r.handle.Context())
+func (r *heldRun) stopped() {
+	cause := context.Cause(r.ctx)
 	if errors.Is(cause, client.ErrCancelRequested) {
 		_ = r.finish(func(s *translation.Scribe) []event.Event { // if this fails, the cluster ends the run
 			return s.Finish(r.thread(), json.RawMessage(`{"stopReason":"cancelled"}`))
@@ -104,7 +136,7 @@ func (r *hold) stopped() {
 }
 
 // release releases the run for the next host. window, if not nil, is how long the run waits for one.
-func (r *hold) release(ctx context.Context, window *int64) error {
+func (r *heldRun) release(ctx context.Context, window *int64) error {
 	r.log.stop(client.ErrReleased)
 	_ = r.log.end() // events that are not written yet are lost, as if the agent had never sent them
 	err := r.handle.Release(ctx, window)

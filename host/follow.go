@@ -1,0 +1,150 @@
+package host
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+
+	"github.com/runlog/runlog/client"
+	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/host/translation"
+	"github.com/runlog/runlog/internal/sleep"
+)
+
+// replay is what a client gets again when it loads or resumes a session.
+type replay struct {
+	until    event.ThreadCursor // the end of the thread at that moment
+	whole    bool               // the client gets the conversation, and not only the question
+	question json.RawMessage    // the open interrupt, or nil
+	sent     chan struct{}      // closed when the stream has sent everything
+}
+
+// follower reads one session for one stream.
+type follower struct {
+	h          *Host
+	connection string
+	session    event.ThreadID
+	news       chan<- delivery
+	ctx        context.Context
+	stop       context.CancelFunc
+}
+
+// follow sends the session's messages from a position until f.ctx ends. r can be nil.
+func (f *follower) follow(from event.ThreadCursor, r *replay) {
+	if r != nil {
+		from = f.repeat(from, r)
+	}
+	asked, err := askedAt(f.ctx, f.h.cfg.Client, f.session, from)
+	for ; err != nil; asked, err = askedAt(f.ctx, f.h.cfg.Client, f.session, from) {
+		if errors.As(err, new(*event.ThreadPurged)) {
+			break
+		}
+		if gone(err) || sleep.For(f.ctx, retryPause) != nil {
+			return
+		}
+	}
+	reader := translation.NewReader(string(f.session), f.connection, asked)
+	f.read(from, func(record event.ThreadRecord) bool {
+		message := reader.Message(record.Raw)
+		if message != nil && bytes.Contains(message, []byte(`"stopReason":"cancelled"`)) {
+			f.h.afterStop(f.ctx, f.h.sessions.get(f.session)) // a client that has this response finds no pending question
+		}
+		return message == nil || f.send(delivery{at: record.Cursor, message: message})
+	})
+}
+
+// repeat sends a replay, and returns the position after it. from is the client's position.
+func (f *follower) repeat(from event.ThreadCursor, r *replay) event.ThreadCursor {
+	reader := translation.NewReader(string(f.session), f.connection, nil)
+	question := reader.Question(r.question)
+	if r.whole {
+		f.read(event.ThreadCursor{}, func(record event.ThreadRecord) bool {
+			if compare(record.Cursor, r.until) > 0 {
+				return false
+			}
+			messages := reader.Replay(record.Raw)
+			if compare(record.Cursor, from) > 0 { // the client may still wait for a response
+				if from = record.Cursor; messages == nil {
+					if m := reader.Message(record.Raw); m != nil && membersOf(m)["method"] == nil {
+						messages = append(messages, m)
+					}
+				}
+			}
+			for _, m := range messages {
+				f.send(delivery{at: from, message: m})
+			}
+			return compare(record.Cursor, r.until) < 0
+		})
+	}
+	if compare(from, r.until) < 0 {
+		question = nil // the stream has not reached it yet
+	}
+	f.send(delivery{at: from, message: question, sent: r.sent})
+	return from
+}
+
+func compare(a, b event.ThreadCursor) int {
+	return cmp.Or(cmp.Compare(a.Ordinal, b.Ordinal), cmp.Compare(a.Offset, b.Offset))
+}
+
+func (f *follower) send(d delivery) bool {
+	d.from = f
+	select {
+	case f.news <- d:
+		return true
+	case <-f.ctx.Done():
+		return false
+	}
+}
+
+// read follows the thread from a position, until do returns false or the session is gone.
+func (f *follower) read(from event.ThreadCursor, do func(event.ThreadRecord) bool) {
+	for {
+		for record, err := range f.h.cfg.Client.ThreadTail(f.ctx, f.session, from) {
+			if purged, ok := errors.AsType[*event.ThreadPurged](err); ok {
+				from = purged.Next
+			} else if gone(err) {
+				f.h.log.Warn("a session's stream ends", "session", f.session, "error", err)
+				return
+			}
+			if err != nil {
+				break
+			}
+			if from = record.Cursor; !do(record) {
+				return
+			}
+		}
+		if sleep.For(f.ctx, retryPause) != nil {
+			return
+		}
+	}
+}
+
+// gone reports whether a session has been deleted.
+func gone(err error) bool {
+	return errors.Is(err, event.ErrOffsetOutOfRange) || errors.Is(err, event.ErrRunNotFound) || errors.Is(err, event.ErrRunDeleted)
+}
+
+// askedAt returns the prompt that is being answered at a position inside a run. At the start of a run it
+// returns nil.
+func askedAt(ctx context.Context, c *client.Client, session event.ThreadID, at event.ThreadCursor) (*translation.Request, error) {
+	if at.Offset == 0 {
+		return nil, nil
+	}
+	for record, err := range c.ThreadTail(ctx, session, event.ThreadCursor{Ordinal: at.Ordinal}) {
+		if err != nil {
+			return nil, err
+		}
+		in, err := translation.InputOf(record.Raw)
+		if err != nil || in.ForwardedProps.ACP != nil || len(in.Resume) == 0 {
+			return in.ForwardedProps.ACP, nil
+		}
+		if asking, ok := askingRun(in.Resume[0].InterruptID); ok {
+			return askedOf(ctx, c, asking)
+		}
+		return nil, nil
+	}
+	return nil, context.Cause(ctx)
+}

@@ -1,0 +1,84 @@
+package host
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"fmt"
+	"time"
+)
+
+// loginPatience is how long the agent can take for a repeated authenticate.
+const loginPatience = time.Minute
+
+// loggedOut is the login after a logout. Unlike nil, no stored login replaces it.
+var loggedOut = json.RawMessage("false")
+
+// login forwards authenticate or logout. Clients send these once, but each process of the agent needs them. So the
+// host remembers the last one, also in the records of its sessions, where another host finds it.
+func (h *endpoint) login(ctx context.Context, m message) (json.RawMessage, error) {
+	p, err := h.agent.up(ctx)
+	if err != nil {
+		return nil, err
+	}
+	answer, err := p.Call(ctx, m.Method, m.Params, nil)
+	if err != nil {
+		return nil, err
+	}
+	login := loggedOut
+	if m.Method == "authenticate" {
+		login = encode(membersOf(m.Params))
+	}
+	if !h.agent.setLogin(p, login) {
+		return answer, nil
+	}
+	for _, s := range h.sessions.all() {
+		if p, _ := s.inAgent(); p == nil {
+			continue
+		}
+		if _, err := h.records.change(h.ctx, s, func(r *record) { r.Login = h.agent.currentLogin() }); err != nil {
+			h.log.Warn("a session keeps its earlier login", "session", s.id, "error", err)
+		}
+	}
+	return answer, nil
+}
+
+// setLogin records the login that a process has accepted, and reports whether it is a new one.
+func (a *agent) setLogin(p *process, login json.RawMessage) (changed bool) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	changed = !bytes.Equal(a.login, login)
+	a.login, p.loggedIn = login, true
+	return changed
+}
+
+// offerLogin sets a login from an earlier worker or from a record, unless the host has one.
+func (a *agent) offerLogin(login json.RawMessage) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if a.login == nil && json.Valid(login) {
+		a.login = login
+	}
+}
+
+func (a *agent) currentLogin() json.RawMessage {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	return a.login
+}
+
+// repeatLogin gives a process the login, once. If that fails, the agent's answers tell the client to log in.
+func (a *agent) repeatLogin(p *process) {
+	a.mu.Lock()
+	login, needed := a.login, a.login != nil && !p.loggedIn
+	p.loggedIn = p.loggedIn || needed
+	a.mu.Unlock()
+	if !needed || bytes.Equal(login, loggedOut) {
+		return
+	}
+	ctx, done := context.WithTimeoutCause(a.ctx, loginPatience, fmt.Errorf("no answer within %s", loginPatience))
+	defer done()
+	if _, err := p.Call(ctx, "authenticate", login, nil); err != nil {
+		a.log.Warn("the new process of the agent did not accept the last login", "error", err)
+	}
+}

@@ -1,0 +1,121 @@
+package host
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/runlog/runlog/client"
+	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/host/translation"
+)
+
+// failure is the reason why a run ends without the agent.
+type failure struct {
+	code string
+	error
+}
+
+func (f *failure) Unwrap() error { return f.error }
+
+const codeInvalidAnswer = "invalid_answer"
+
+// errNoPrompt is the error of a run that another client created without a request.
+var errNoPrompt = &failure{"no_prompt", errors.New("the last message in the run's input is not from the user, so there is nothing to answer")}
+
+// prepare makes the agent ready for a run. It returns the prompt for the agent.
+func (h *Host) prepare(run *heldRun, what task) (*process, json.RawMessage, error) {
+	s, ctx := run.session, run.ctx
+	prompt, err := promptFor(run, what)
+	if err != nil {
+		return nil, nil, err
+	}
+	known, ok := s.newestRecord()
+	if !ok || what.record == nil { // otherwise the prompt has just read it
+		if known, err = h.records.load(ctx, s); err != nil {
+			return nil, nil, err
+		}
+	}
+	p, err := h.reviver.revive(ctx, s, &known)
+	if err != nil {
+		return nil, nil, err
+	}
+	if err := p.can.CheckPrompt(prompt); err != nil {
+		return nil, nil, &failure{translation.CodeUnsupportedContent, err}
+	}
+	if run.untold = known.Untold; run.untold {
+		conversation, err := h.reviver.conversation(ctx, run, what.handed)
+		if err != nil {
+			return nil, nil, err
+		}
+		if conversation != "" {
+			prompt = translation.Blocks(prompt, translation.TextBlock(conversation))
+		}
+	}
+	return p, prompt, nil
+}
+
+// promptFor returns the run's own prompt, or a text that lets the agent continue the turn. In both cases the agent
+// learns which calls were cut off.
+func promptFor(run *heldRun, what task) (json.RawMessage, error) {
+	var answer json.RawMessage
+	if run.input.Answers() {
+		interrupt, params := run.scribe.Asked()
+		status, payload, ok := run.input.AnswerTo(interrupt)
+		if !ok { // its turn has ended, and the question was only pending because of that
+			return nil, client.ErrCancelRequested
+		}
+		var err error
+		if answer, err = translation.Answer(status, payload, params); err != nil {
+			return nil, &failure{codeInvalidAnswer, err}
+		}
+		if translation.IsCancelled(answer) {
+			return nil, client.ErrCancelRequested
+		}
+	}
+	if answer != nil || what.handed {
+		return translation.Blocks(nil, translation.TextBlock(run.scribe.Continuation(answer, !what.handed))), nil
+	}
+	prompt := what.prompt
+	if prompt == nil {
+		if prompt = run.input.Prompt(); string(prompt) == "[]" {
+			return nil, errNoPrompt
+		}
+	}
+	if cut := run.scribe.CutOff(); cut != "" {
+		prompt = translation.Blocks(prompt, translation.TextBlock("Your earlier work was interrupted. "+cut+"Look at what is there before you repeat one of them."))
+	}
+	return prompt, nil
+}
+
+// recall reads what is unfinished before a run continues or begins: the run itself, the runs of its turn before each
+// question, and turns that have failed. It closes what they have left open, and gives each of their calls a result.
+func (h *Host) recall(run *heldRun) error {
+	runs, at, err := runsAround(h.ctx, h.cfg.Client, run.thread(), run.id())
+	if err != nil {
+		return fmt.Errorf("read the unfinished runs: %w", err)
+	}
+	for _, earlier := range runs[:at+1] {
+		if !earlier.Ended && earlier.RunID != run.id() {
+			continue // another client works on it
+		}
+		if err := eachEvent(h.ctx, h.cfg.Client, earlier, run.scribe.Recall); err != nil {
+			return fmt.Errorf("read the unfinished runs: %w", err)
+		}
+	}
+	// A stop can arrive just before the question that ends its run.
+	if interrupt, _ := run.scribe.Asked(); run.input.Answers() && slices.ContainsFunc(runs, func(r event.Run) bool {
+		return r.CancelRequested && interrupt == interruptID(r.RunID, r.Epoch)
+	}) {
+		run.stop(client.ErrCancelRequested)
+	}
+	if open := run.handle.Run().Open; open != nil {
+		for _, id := range open.Messages {
+			run.log.add(translation.EndMessage(run.id(), id))
+		}
+	}
+	run.session.flush(run, false) // an agent that has ended during a question may have sent more
+	run.write((*translation.Scribe).Restart)
+	return nil
+}

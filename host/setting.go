@@ -1,0 +1,140 @@
+package host
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/runlog/runlog/host/jsonrpc"
+	"github.com/runlog/runlog/host/translation"
+)
+
+const (
+	methodSetMode   = "session/set_mode"
+	methodSetOption = "session/set_config_option"
+)
+
+// setting is a request that changes a setting of the session. Its parameters have no sessionId.
+type setting struct {
+	Method string          `json:"method"`
+	Params json.RawMessage `json:"params"`
+}
+
+func modeSetting(mode string) setting {
+	return setting{methodSetMode, encode(map[string]string{"modeId": mode})}
+}
+
+func optionSetting(o translation.Option) setting {
+	return setting{methodSetOption, encode(map[string]any{"configId": o.ID, "value": o.Value})}
+}
+
+func (s setting) param(name string) (text string) {
+	_ = json.Unmarshal(membersOf(s.Params)[name], &text) // other values have no text
+	return text
+}
+
+// mode returns the mode that the request sets, or "" if it sets something else. ACP has two requests for the mode.
+func (s setting) mode() string {
+	switch {
+	case s.Method == methodSetMode:
+		return s.param("modeId")
+	case s.Method == methodSetOption && s.param("configId") == "mode":
+		return s.param("value")
+	}
+	return ""
+}
+
+// subject returns the same text for requests that change the same setting.
+func (s setting) subject() string {
+	if s.mode() != "" {
+		return methodSetMode
+	}
+	return s.Method + " " + s.param("configId")
+}
+
+// choose makes a setting the newest one.
+func (r *record) choose(chosen setting) {
+	r.Choices = append(slices.DeleteFunc(r.Choices, func(s setting) bool { return s.subject() == chosen.subject() }), chosen)
+}
+
+// forgetMode leaves the mode to the agent.
+func (r *record) forgetMode() {
+	r.Choices = slices.DeleteFunc(r.Choices, func(s setting) bool { return s.mode() != "" })
+}
+
+// changedBy notes the settings that the agent reports, and returns those that are changes. While the session is
+// being restored, nothing is a change.
+func (s *session) changedBy(reported translation.Settings) []setting {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	before := translation.SettingsIn(s.answer).Options
+	s.answer = reported.Apply(s.answer)
+	if s.loading != nil {
+		return nil
+	}
+	var changes []setting
+	if reported.Mode != "" {
+		changes = append(changes, modeSetting(reported.Mode))
+	}
+	for _, o := range reported.Options {
+		i := slices.IndexFunc(before, func(b translation.Option) bool { return b.ID == o.ID })
+		if i < 0 || !bytes.Equal(before[i].Value, o.Value) {
+			changes = append(changes, optionSetting(o))
+		}
+	}
+	return changes
+}
+
+// noteSettings stores the settings that a message of the agent has changed. If the message is the response to a client's
+// setting, that one comes first. Only the goroutine that reads from the agent calls noteSettings. So the record has the agent's order, and
+// has each change before a client sees it.
+func (h *Host) noteSettings(s *session, raw json.RawMessage, chosen ...setting) error {
+	reported := translation.SettingsIn(raw)
+	if len(chosen) == 0 && reported.Mode == "" && len(reported.Options) == 0 {
+		return nil
+	}
+	for _, c := range chosen {
+		s.changedBy(translation.Settings{Mode: c.mode()})
+	}
+	changes := append(chosen, s.changedBy(reported)...)
+	if len(changes) == 0 {
+		return nil
+	}
+	_, err := h.records.change(h.ctx, s, func(r *record) {
+		for _, c := range changes {
+			// A text that a model could have written must not bring a mode with fewer questions.
+			if reported.Unsure && c.mode() != "plan" && c.mode() != "default" {
+				r.forgetMode()
+			} else {
+				r.choose(c)
+			}
+		}
+	})
+	return err
+}
+
+// restoreSettings repeats the settings in a process that has just opened the session. It fails only if the agent
+// rejects the mode, because the mode decides what the agent may do without a question.
+func (r *reviver) restoreSettings(ctx context.Context, p *process, s *session, all []setting) (failed error) {
+	for _, chosen := range all {
+		answer, err := p.Call(ctx, chosen.Method, withSession(chosen.Params, s.nativeID()), nil)
+		rejection, _ := errors.AsType[*jsonrpc.Error](err)
+		switch {
+		case err == nil:
+			s.changedBy(translation.Settings{Mode: chosen.mode()})
+			s.changedBy(translation.SettingsIn(answer))
+		case rejection == nil:
+			return err
+		case chosen.mode() != "" && rejection.Code != jsonrpc.CodeNoMethod:
+			failed = fmt.Errorf("%w %q: %s. Set a mode, or send the prompt again to use the agent's own mode", errModeLost, chosen.mode(), rejection.Message)
+		default:
+			r.log.Warn("the agent rejected an earlier setting of the session", "session", s.id, "method", chosen.Method, "error", err)
+		}
+	}
+	return failed
+}
+
+var errModeLost = errors.New("the restarted agent rejected the mode")

@@ -1,0 +1,139 @@
+package host
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"slices"
+
+	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/host/translation"
+)
+
+// stopAttempts limits how often a stop looks at the thread. The turn can pass from one run to the next meanwhile.
+const stopAttempts = 10
+
+// cancel ends the session's turn, on whichever host it runs. An open question gets the answer "cancelled".
+func (h *Host) cancel(ctx context.Context, s *session) error {
+	s.gate.Lock() // so the stop hits a prompt that has just arrived, and not the next one
+	defer s.gate.Unlock()
+	if t := s.presentTurn(); t != nil {
+		t.stop()
+	}
+	for range stopAttempts {
+		now, err := look(ctx, h.cfg.Client, s.id)
+		if err != nil {
+			return err
+		}
+		if run := now.ActiveRun; run != nil {
+			h.claims.stop(run.RunID)
+			_, err = h.cfg.Client.Cancel(ctx, run.RunID, "session/cancel", cancelPatience)
+			if err == nil && run.Lease != nil {
+				return nil
+			}
+		} else if q, open := now.openQuestion(s); open {
+			err = h.answer(ctx, q.InterruptID, "cancelled", nil)
+		} else {
+			return h.closeQuestions(ctx, s, now)
+		}
+		if err != nil && !errors.Is(err, event.ErrRunEnded) {
+			return err
+		}
+	}
+	return nil
+}
+
+// cancelRequest ends the prompt that has this id on this connection. The id means nothing to the agent, which gets
+// the requests of all clients with ids of the host.
+func (h *endpoint) cancelRequest(ctx context.Context, connection string, id json.RawMessage) error {
+	joined, _ := h.connections.sessions(connection)
+	for thread := range joined {
+		s := h.sessions.get(thread)
+		s.gate.Lock() // the prompt may just have arrived
+		now, err := look(ctx, h.cfg.Client, thread)
+		s.gate.Unlock()
+		if err != nil {
+			continue // the session may have been deleted
+		}
+		if last := now.last(); last.Status == event.StatusRunning || last.Status == event.StatusWaiting {
+			asked, err := askedOf(ctx, h.cfg.Client, last.RunID)
+			if err != nil {
+				return err
+			}
+			if asked != nil && asked.Connection == connection && runID(thread, connection, asked.ID) == runID(thread, connection, id) {
+				return h.cancel(ctx, s)
+			}
+		}
+	}
+	return nil
+}
+
+// afterStop closes the questions of a turn that has ended as cancelled.
+func (h *Host) afterStop(ctx context.Context, s *session) {
+	s.gate.Lock()
+	defer s.gate.Unlock()
+	now, err := look(ctx, h.cfg.Client, s.id)
+	if err == nil {
+		err = h.closeQuestions(ctx, s, now)
+	}
+	if err != nil && ctx.Err() == nil {
+		h.log.Warn("the question of a stopped turn is still pending; an answer will have no effect", "session", s.id, "error", err)
+	}
+}
+
+// closeQuestions closes the pending questions of turns that have ended. The cluster makes a question pending again when
+// the run with its answer does not succeed. The caller holds s.gate.
+func (h *Host) closeQuestions(ctx context.Context, s *session, now outlook) error {
+	open, _ := now.openQuestion(s)
+	parent := now.newest()
+	for _, q := range now.pending() {
+		if q.InterruptID == open.InterruptID {
+			continue
+		}
+		id := hashedRun(s.id, "closed-", q.InterruptID)
+		input, results, stopped, err := h.closing(ctx, s.id, id, q)
+		if err == nil {
+			err = writeWhole(ctx, h.cfg.Client, id, translation.WholeRun(s.id, id, parent, input, false, results...))
+		}
+		if errors.Is(err, event.ErrInterruptNotPending) {
+			continue // a client has answered meanwhile, and that run will end as cancelled
+		}
+		// Only a run that succeeds can close a question. Readers that look at the newest run must still see the stop.
+		if parent = id; err == nil && stopped != "" && stopped == now.last().RunID {
+			parent = hashedRun(s.id, "stopped-", q.InterruptID)
+			err = writeWhole(ctx, h.cfg.Client, parent, translation.WholeRun(s.id, parent, id, nil, true))
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// closing returns the content of the run that closes a question. It repeats the user's answer, if there was one. If the turn was
+// stopped, stopped is its last run, and results are for the calls that the cluster did not see in that run.
+func (h *Host) closing(ctx context.Context, thread event.ThreadID, id event.RunID, q event.Interrupt) (input json.RawMessage, results []event.Event, stopped event.RunID, err error) {
+	runs, at, err := runsAround(ctx, h.cfg.Client, thread, q.RunID)
+	if err != nil {
+		return nil, nil, "", err
+	}
+	status, payload := "cancelled", json.RawMessage(nil)
+	if next := slices.IndexFunc(runs[at+1:], func(r event.Run) bool { return !isRemark(r) }); next >= 0 {
+		answering := runs[at+1+next]
+		in, _ := inputOf(ctx, h.cfg.Client, answering.RunID) // without the input, the question is closed as cancelled
+		given, value, ok := in.AnswerTo(q.InterruptID)
+		if ok {
+			status, payload = given, value
+		}
+		if ok && answering.Status == event.StatusCancelled {
+			scribe := translation.NewScribe(id, 1)
+			for _, run := range runs[:at+2+next] {
+				if err := eachEvent(ctx, h.cfg.Client, run, scribe.Recall); err != nil {
+					return nil, nil, "", err
+				}
+			}
+			results, stopped = scribe.Interrupt("cancelled"), answering.RunID
+		}
+	}
+	return translation.AnswerInput(thread, id, q.InterruptID, status, payload, &translation.Request{}), results, stopped, nil
+}
