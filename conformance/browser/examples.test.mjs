@@ -1,6 +1,6 @@
 // The examples in a real browser, started as a user starts them, with three real nodes.
 import assert from "node:assert/strict";
-import { spawn } from "node:child_process";
+import { execFileSync, spawn } from "node:child_process";
 import { resolve } from "node:path";
 import { after, before, describe, test } from "node:test";
 import { chromium } from "playwright-core";
@@ -179,3 +179,7 @@ for (const example of ["chat-page", "react-chat", "ag-ui-chat"]) {
     });
   });
 }
+
+test("the pages in TypeScript have correct types", () => {
+  for (const example of ["react-chat", "ag-ui-chat"]) execFileSync("npm", ["run", "--silent", "check"], { cwd: resolve(import.meta.dirname, "../../examples", example), stdio: "inherit" });
+});

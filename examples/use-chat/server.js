@@ -1,0 +1,46 @@
+// The web server: it serves the page, gives it tickets, and passes /v1 to a node. It never sees an answer of the agent.
+import react from "@vitejs/plugin-react";
+import { createServer } from "vite";
+import { log, nodes } from "./log.js";
+
+/**
+ * ticket answers a page with a credential for one conversation, valid for an hour. Check here whether the user may see the
+ * conversation. The nodes check tickets only if they have access control.
+ * @type {import("vite").Connect.SimpleHandleFunction}
+ */
+async function ticket(request, response) {
+  const thread = new URL(request.url ?? "", "http://page").searchParams.get("thread");
+  response.setHeader("Content-Type", "text/plain");
+  if (!thread) return void response.writeHead(400).end("The parameter thread is missing.");
+  try {
+    response.end(await log.ticket([{ may: ["read", "create"], thread }]));
+  } catch (error) {
+    response.writeHead(403).end(error instanceof Error ? error.message : String(error));
+  }
+}
+
+/**
+ * @param {number} port
+ * @param {() => void} killHost for the button of the page. A real application has no such route
+ */
+export async function servePage(port, killHost) {
+  /** @type {import("vite").Plugin} */
+  const routes = {
+    name: "routes",
+    configureServer({ middlewares }) {
+      middlewares.use("/ticket", ticket);
+      middlewares.use("/host", (request, response, next) => {
+        if (request.method !== "DELETE") return next();
+        killHost();
+        response.writeHead(204).end();
+      });
+    },
+  };
+  const server = await createServer({
+    plugins: [react(), routes],
+    clearScreen: false,
+    server: { host: "127.0.0.1", port, strictPort: true, proxy: { "/v1": { target: nodes[0], changeOrigin: true } } },
+  });
+  await server.listen();
+  console.log(`Open http://127.0.0.1:${port}`);
+}

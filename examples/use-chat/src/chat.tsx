@@ -1,0 +1,59 @@
+import { useChat } from "@ai-sdk/react";
+import type { chatTransport } from "@runlog/client/ai-sdk";
+import { lastAssistantMessageIsCompleteWithApprovalResponses } from "ai";
+import { type SubmitEvent, useEffect, useState } from "react";
+import { Message } from "./message";
+
+const suggestions = ["Find a hotel in Lisbon", "Book the Old Mill", "Plan a long trip"];
+
+export function Chat({ threadId, transport }: { threadId: string; transport: ReturnType<typeof chatTransport> }) {
+  const chat = useChat({ id: threadId, transport, sendAutomaticallyWhen: lastAssistantMessageIsCompleteWithApprovalResponses });
+  const [watchError, setWatchError] = useState<Error>();
+  // watch loads the conversation, and joins answers that another tab has begun.
+  useEffect(() => transport.watch(chat, { onError: (error) => setWatchError(error as Error) }), [threadId]);
+
+  const [draft, setDraft] = useState("");
+  const busy = chat.status === "submitted" || chat.status === "streaming";
+  const error = chat.error ?? watchError;
+
+  function submit(event: SubmitEvent) {
+    event.preventDefault();
+    if (busy || !draft.trim()) return;
+    void chat.sendMessage({ text: draft });
+    setDraft("");
+  }
+
+  return (
+    <>
+      <header>
+        <h1>Trip planner <small>useChat and runlog</small></h1>
+        <nav>
+          <a href="/">New chat</a>
+          <a href={location.href} target="_blank">Second tab</a>
+          <button className="danger" onClick={() => fetch("/host", { method: "DELETE" })}>Kill the host</button>
+        </nav>
+      </header>
+
+      <main data-status={chat.status}>
+        <div role="log" aria-busy={busy}>
+          {chat.messages.length === 0 && (
+            <section className="welcome">
+              <h2>Where do you want to go?</h2>
+              <p>Reload the page or kill the host while the agent works. The answer continues, and no finished tool runs again.</p>
+              {suggestions.map((text) => <button key={text} onClick={() => chat.sendMessage({ text })}>{text}</button>)}
+            </section>
+          )}
+          {chat.messages.map((message) => <Message key={message.id} message={message} approve={chat.addToolApprovalResponse} />)}
+          {busy && <p className="working" aria-label="The agent works" />}
+          {error && <p role="alert">{error.message}</p>}
+          {!busy && chat.messages.length > 0 && <button className="quiet" onClick={() => chat.regenerate()}>Regenerate</button>}
+        </div>
+      </main>
+
+      <form onSubmit={submit}>
+        <input aria-label="Message" placeholder="Ask about your trip" autoComplete="off" autoFocus value={draft} onChange={(event) => setDraft(event.target.value)} />
+        {busy ? <button key="stop" type="button" onClick={() => chat.stop()}>Stop</button> : <button key="send" className="primary">Send</button>}
+      </form>
+    </>
+  );
+}
