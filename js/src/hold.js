@@ -15,6 +15,7 @@ export class Hold {
   #stop = new AbortController();
   /** @type {Promise<unknown>} */
   #last = Promise.resolve(); // the requests of a hold follow one another
+  #requests = 0; // that wait or run
   #sequence = 0;
   /** Set while the run is sent again. @type {Alignment | undefined} */
   #alignment;
@@ -58,6 +59,11 @@ export class Hold {
   /** The signal aborts when the work on this run must stop. Its reason is a RunlogError. */
   get signal() {
     return this.#stop.signal;
+  }
+
+  /** Whether an append is in progress. */
+  get writes() {
+    return this.#requests > 0;
   }
 
   /** @param {RunlogError} why */
@@ -125,7 +131,8 @@ export class Hold {
    * @returns {Promise<T>}
    */
   #inOrder(work) {
-    const done = this.#last.then(work);
+    this.#requests++;
+    const done = this.#last.then(work).finally(() => this.#requests--);
     this.#last = done.catch(() => {});
     return done;
   }

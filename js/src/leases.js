@@ -166,6 +166,7 @@ export class Leases {
       });
       for (const [i, run] of runs.entries()) {
         if (run.cancelRequested) holds[i].stop(cancelled(run.runId));
+        if (run.code === "run_ended" && holds[i].writes) continue; // the append may have ended the run. Its answer tells
         if (!run.ok) holds[i].stop(new RunlogError(run.code, `this process no longer has run ${run.runId}: ${run.code}`));
         if (holds[i].signal.aborted && holds[i].use === "idle") drop(holds[i]);
       }

@@ -149,6 +149,19 @@ describe("record", () => {
     }
   });
 
+  it("is completed also if a renewal learns of the end before the last append has its answer", async () => {
+    let renewals = 0;
+    const slow = runlog(cluster.urls, { leaseMs: 1000, fetch: async (url, init) => {
+      const response = await fetch(url, init);
+      if (init?.method === "PUT") renewals++;
+      const before = renewals;
+      if (String(init?.body).includes("RUN_FINISHED")) await until("three renewals", () => renewals >= before + 3 || init?.signal?.aborted);
+      init?.signal?.throwIfAborted();
+      return response;
+    } });
+    assert.equal((await (await slow.record([])).done).status, "completed");
+  });
+
   it("stops when somebody cancels the run, also if the agent does not listen", async () => {
     for (const listens of [true, false]) {
       const run = await log.record(({ signal }) => silent(listens ? signal : undefined), { leaseMs: 1000 });
