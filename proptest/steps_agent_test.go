@@ -45,7 +45,10 @@ func (w *world) ask(name string, attempt int, epoch event.Epoch) reply {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if w.given != nil {
-		return w.given[name]
+		if r, ok := w.given[name]; ok {
+			return r
+		}
+		return reply{Words: []string{"the other run has not finished " + name}}
 	}
 	shape := uniqueWord.ReplaceAllString(name, "")
 	rnd := rand.New(rand.NewChaCha8(sha256.Sum256(fmt.Append(nil, w.seed, shape, attempt))))

@@ -68,9 +68,13 @@ func stepSchedule(t *testing.T, seed uint64) {
 			delay := time.Duration(rnd.IntN(5000)) * time.Millisecond
 			runs.Go(func() {
 				time.Sleep(delay)
-				stepCounts.runs.Add(1)
-				r.play(losses)
-				r.check()
+				if !t.Failed() { // one failure is enough, and the other runs take time
+					stepCounts.runs.Add(1)
+					r.play(losses)
+				}
+				if !t.Failed() {
+					r.check()
+				}
 			})
 		}
 	}
