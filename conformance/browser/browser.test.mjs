@@ -39,8 +39,8 @@ async function same(tabs, want) {
   for (const tab of tabs) {
     await until("the end", async () => (await lines(tab)).length === want.length && (await lines(tab)).at(-1).length >= want.at(-1).length);
     for (const [i, line] of (await lines(tab)).entries()) {
-      const got = line.split(" "), told = want[i].split(" ");
-      counts.missed += told.filter((w) => !got.includes(w)).length;
+      const got = line.split(" "), wanted = want[i].split(" ");
+      counts.missed += wanted.filter((w) => !got.includes(w)).length;
       counts.doubled += got.length - new Set(got).size;
       assert.equal(line, want[i]);
     }

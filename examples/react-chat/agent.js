@@ -17,7 +17,7 @@ const model = {
   kind: "text",
   name: "script",
   model: "script",
-  async *chatStream({ messages, runId, threadId, request }) {
+  async *chatStream({ messages, runId, threadId }) {
     const { role, content } = messages.at(-1);
     yield { type: "RUN_STARTED", runId, threadId };
     if (role === "tool") {
@@ -33,17 +33,17 @@ const model = {
     } else {
       const length = Number(/\d+/.exec(content)?.[0] ?? 40);
       const numbers = Array.from({ length }, (_, i) => i).join(" ");
-      yield* say(`You said “${content}”. I count: ${numbers}. Ask me for a pizza.`, request?.signal);
+      yield* say(`You said “${content}”. I count: ${numbers}. Ask me for a pizza.`);
     }
     yield { type: "RUN_FINISHED", runId, threadId, finishReason: "stop" };
   },
 };
 
-async function* say(text, signal) {
+async function* say(text) {
   const messageId = crypto.randomUUID();
   yield { type: "TEXT_MESSAGE_START", messageId, role: "assistant" };
   for (const delta of text.match(/\S+\s*/g)) {
-    await sleep(50, undefined, { signal });
+    await sleep(50);
     yield { type: "TEXT_MESSAGE_CONTENT", messageId, delta };
   }
   yield { type: "TEXT_MESSAGE_END", messageId };
