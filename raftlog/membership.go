@@ -64,7 +64,7 @@ func (n *Node) RemoveNode(ctx context.Context, id string) error {
 	return n.membership.change(ctx, "RemoveNode", &NodeID{id}, func() error { return n.membership.remove(ctx, id) })
 }
 
-// membership changes the members of the cluster, on the leader. members_remove.go removes nodes.
+// membership changes the members of the cluster, on the leader.
 type membership struct {
 	ending
 	self    raft.ServerID

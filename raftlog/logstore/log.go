@@ -144,7 +144,7 @@ func (c *Log) Check(known uint64) error {
 		var l raft.Log
 		err := c.GetLog(i, &l)
 		if errors.Is(err, raft.ErrLogNotFound) && i <= known {
-			continue // bbolt keeps entries that a received snapshot replaced, with a gap after them
+			continue // earlier versions left entries in bbolt that a received snapshot replaced, with a gap after them
 		}
 		if err != nil {
 			return logError(err)
