@@ -27,6 +27,10 @@ type flusher struct {
 // choresPerFlush is how often the flusher does upkeep in one Config.FlushInterval.
 const choresPerFlush = 10
 
+// restAfter is the number of rounds of upkeep without work after which the flusher makes only one in each
+// Config.FlushInterval. So an idle node wakes less often. These rounds are enough to note the size of the MANIFEST.
+const restAfter = 4 * choresPerFlush
+
 func newChores(f *flusher) *upkeep.Chores {
 	s := f.state
 	return upkeep.New(upkeep.Host{
@@ -88,7 +92,8 @@ func (f *flusher) run(st *stored.Store) {
 	upkeep := time.NewTicker(chores.Every)
 	defer upkeep.Stop()
 	defer chores.Stop()
-	age := 0 // of the active overlay, in intervals
+	age := 0  // of the active overlay, in intervals
+	idle := 0 // rounds of upkeep in a row without work
 	flush := func() {
 		age = 0
 		tick.Reset(f.cfg.FlushInterval)
@@ -109,7 +114,14 @@ func (f *flusher) run(st *stored.Store) {
 				chores.NoteLoad()
 			}
 		case <-upkeep.C:
-			chores.Work()
+			if chores.Work() {
+				if idle >= restAfter {
+					upkeep.Reset(chores.Every)
+				}
+				idle = 0
+			} else if idle++; idle == restAfter {
+				upkeep.Reset(f.cfg.FlushInterval)
+			}
 			if err := f.state.noteDamage(st.NoteManifest()); err != nil {
 				f.cfg.Logger.Warn("cannot note the size of the MANIFEST", "error", err)
 			}

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/fsm/stored"
 )
 
 func numberedRun(i int) event.RunID { return event.RunID(fmt.Sprint("r", i)) }
@@ -87,4 +88,28 @@ func TestManyRunsInParts(t *testing.T) {
 			t.Fatalf("run %d has %q", i, got)
 		}
 	}
+}
+
+// TestUpkeepAfterARest: a flusher that has had nothing to do for a long time still removes a deleted run.
+func TestUpkeepAfterARest(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		cfg := Config{InMemory: true, Fatal: func(err error) { t.Error(err) }}
+		m := &machine{must(Open(cfg)), cfg}
+		defer m.close(t)
+		m.do(t, batch(t, "r", started, `{"type":"RUN_FINISHED"}`))
+		prefix := stored.LogKey(stored.KeySegment, must(m.find("r")).SID)
+		segments := func(after time.Duration) int {
+			time.Sleep(after)
+			synctest.Wait()
+			return len(must(m.store.AppendKeys(nil, prefix, 10)))
+		}
+		if n := segments(10 * time.Second); n != 1 {
+			t.Fatalf("%d segments before the deletion", n)
+		}
+		m.do(t, event.DeleteRun{Run: "r"})
+		if n := segments(2 * time.Second); n != 0 {
+			t.Errorf("%d segments after the deletion", n)
+		}
+	})
 }

@@ -15,7 +15,7 @@ import (
 type Host struct {
 	Store *stored.Store
 	Log   *slog.Logger
-	Every time.Duration // how often [Chores.Work] is called
+	Every time.Duration // how often [Chores.Work] is called while it has work
 
 	Meta      func() stored.Meta // of the last entry applied
 	Flushed   func() uint64      // the applied index of the state in the store
@@ -82,13 +82,15 @@ func (c *Chores) NoteFlushed(o *stored.Overlay) {
 }
 
 // Work does chores for a part of the time until the next tick. Under load this is a tenth, because the data of deleted
-// logs must also be removed then. Otherwise it is half.
-func (c *Chores) Work() {
+// logs must also be removed then. Otherwise it is half. It returns false if all was done before, and nothing was flushed
+// since.
+func (c *Chores) Work() (worked bool) {
 	share := c.Every / 2
 	if c.loaded {
 		share = c.Every / 10
 	}
 	if flushed := c.Flushed(); c.idleAt != flushed {
+		worked = true
 		c.until = time.Now().Add(share)
 		more := true
 		for more && time.Now().Before(c.until) {
@@ -103,6 +105,7 @@ func (c *Chores) Work() {
 	if err := c.reclaimer.work(); err != nil {
 		c.Fatal(fmt.Errorf("fsm: upkeep: %w", err))
 	}
+	return worked
 }
 
 // Step does one step of the first chore that has work. It reports whether there was one.
