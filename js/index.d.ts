@@ -112,8 +112,11 @@ export interface Step extends StepRunner {
 export interface History {
   /** AG-UI messages. */
   messages: Array<Record<string, any>>;
-  /** The questions that the runs of the branch have asked, with their answers. */
-  interrupts: ThreadInfo["interrupts"];
+  /**
+   * The questions that the runs of the branch have asked, with their answers. For an agent, `cutOff` says that an earlier run
+   * got an answer, began its steps and did not finish. So an approved tool may have had its effect.
+   */
+  interrupts: Array<ThreadInfo["interrupts"][number] & { cutOff?: boolean }>;
 }
 
 /** What an agent gets. It either uses steps, or returns events. */

@@ -294,6 +294,42 @@ describe("approvals", () => {
     }
   });
 
+  for (const [ending, reason] of [["cancelled", "cancelled"], ["lost", "host_lost"]]) {
+    for (const next of ["question", "approval"]) {
+      it(`whose tool is ${ending} give the model an interrupted call after the next ${next}`, async () => {
+        const threadId = `${ending}-${next}`, runId = `${threadId}-pays`;
+        const model = inTurn([call("pay")], text("unsure"), text("next"));
+        let payments = 0;
+        const pay = toolOf(async () => {
+          payments++;
+          if (ending === "cancelled") await log.cancel(runId);
+          else await fetch(`${cluster.urls[0]}/v1/runs/${runId}/lease?takeoverMs=0`, { method: "DELETE", headers: { "Run-Epoch": "1" } });
+          await new Promise(() => {});
+        }, { needsApproval: true });
+        const { interrupts: [asked] } = await invoked(threadId, { model, tools: { pay } });
+        const { results } = await invoked(threadId, { model, tools: { pay } }, { runId, ...answer(asked, { approved: true }) });
+        await until("the end", async () => (await log.run(runId))?.status === ending);
+        const interrupted = JSON.stringify({ status: "interrupted", reason });
+        if (ending === "cancelled") assert.deepEqual(results.map((/** @type {any} */ { content }) => content), [interrupted]);
+        const passOver = { input: { ...question(), resume: [{ interruptId: asked.interruptId, status: "cancelled" }] } };
+        for (const options of [next === "question" ? passOver : answer(asked, { approved: true }), {}]) {
+          const { status, results } = await invoked(threadId, { model, tools: { pay } }, options);
+          assert.deepEqual([status, payments, results.length, outputsIn(lastPrompt(model))], ["completed", 1, 1, [{ type: "error-text", value: interrupted }]]);
+        }
+      });
+    }
+  }
+
+  it("still hold if the run with the first answer was cancelled before it had a host", async () => {
+    const model = inTurn([call("pay")], text("paid"));
+    const { interrupts: [asked] } = await invoked("early", settings(model));
+    const approval = answer(asked, { approved: true });
+    const { runId } = await log.ask(approval.input, { threadId: "early" });
+    await log.cancel(runId);
+    await until("the end", async () => (await log.run(runId))?.ended);
+    assert.deepEqual((await invoked("early", settings(model), approval)).results.map((/** @type {any} */ { content }) => content), ['{"unit":"EUR"}']);
+  });
+
   it("that the SDK decides by itself do not stop the run", async () => {
     const model = inTurn([call("pay"), call("read")], text("end"), text("next"));
     const tools = { pay: toolOf(() => "paid"), read: toolOf(() => "read") };

@@ -1,6 +1,7 @@
 // The history of a branch: a run and the runs that it follows. All ids are those of the cluster.
 import { hasCode } from "./error.js";
 import { isTransient, runPath, threadPath } from "./nodes.js";
+import { isStepRecord } from "./steps/events.js";
 
 /**
  * @typedef {import("./nodes.js").Nodes} Nodes
@@ -46,7 +47,9 @@ export async function readBranch(nodes, thread, { runId = thread.runs[0]?.runId,
  */
 export async function readQuestion(nodes, { runId, threadId, tail, signal }, input = {}) {
   const init = { signal, patienceMs: Infinity };
-  const { messages, interrupts } = await readBranch(nodes, await readThread(nodes, threadId, init), { ...init, runId, at: Math.min(tail, 1) });
+  const branch = await readBranch(nodes, await readThread(nodes, threadId, init), { ...init, runId, at: Math.min(tail, 1) });
+  const { messages } = branch;
+  const interrupts = await withCutOff(nodes, branch, init);
   if (tail > 0) return { messages, interrupts };
   const known = new Set(messages.map(({ id }) => id));
   return {
@@ -56,6 +59,29 @@ export async function readQuestion(nodes, { runId, threadId, tail, signal }, inp
       return answer ? { ...asked, status: answer.status, response: answer.payload, byRunId: runId } : asked;
     }),
   };
+}
+
+/**
+ * withCutOff returns the interrupts of a branch. It marks those whose answer an earlier run has begun to act on. That run
+ * has failed, was cancelled or was lost, so the cluster has opened the interrupt again.
+ * @param {Nodes} nodes
+ * @param {Branch} branch
+ * @param {Init} init
+ */
+async function withCutOff(nodes, { interrupts, runIds }, init) {
+  /** The ids of the interrupts that a run has answered, if it has begun a step. @type {Map<string, string[]>} */
+  const actedOn = new Map();
+  const marked = [];
+  for (const asked of interrupts) {
+    const between = runIds.slice(runIds.indexOf(asked.runId) + 1, runIds.findIndex((id) => id === asked.byRunId)); // -1 leaves out this run
+    for (const runId of between.filter((id) => !actedOn.has(id))) {
+      const { events: [started, next] } = await nodes.json(runPath(runId, "/events?limit=2&consistency=linearizable"), init);
+      const answers = isStepRecord(next?.event) ? (started.event.input?.resume ?? []) : [];
+      actedOn.set(runId, answers.flatMap((/** @type {any} */ { interruptId, status }) => (status === "resolved" ? [interruptId] : [])));
+    }
+    marked.push(between.some((runId) => actedOn.get(runId)?.includes(asked.interruptId)) ? { ...asked, cutOff: true } : asked);
+  }
+  return marked;
 }
 
 /**

@@ -52,7 +52,7 @@ export class Hold {
     this.shared = false;
     /** Whether this process has given the run up, or ended it. */
     this.over = false;
-    /** Returns the events to store when the caller gives the run up. @type {(() => string[]) | undefined} */
+    /** Returns the events to store before the run is released. @type {(() => string[]) | undefined} */
     this.onRelease = undefined;
   }
 
@@ -116,7 +116,7 @@ export class Hold {
 
   /** appendLast stores the events of `onRelease`. It has its own producer, because the outcome of the last append may be unknown. */
   async #appendLast() {
-    const events = hasCode(this.signal.reason, "released") ? this.onRelease?.() : undefined;
+    const events = this.onRelease?.();
     if (!events?.length) return;
     const epoch = String(this.epoch);
     await this.#nodes.json(runPath(this.runId, "/events"), {

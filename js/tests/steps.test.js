@@ -267,3 +267,11 @@ describe("an agent with steps", () => {
     assert.deepEqual(await contents("tree"), ["q4", "q4"]);
   });
 });
+
+it("a generator function and a repeat that is no boolean are TypeErrors", async () => {
+  const wrong = /** @type {any[][]} */ ([[async function* () {}], [() => 1, { repeat: "false" }], [() => 1, false]]);
+  const { status } = await hosted("misused", (run) => {
+    for (const [fn, options] of wrong) for (const perform of [run.step, run.tool]) assert.throws(() => perform("name", fn, options), TypeError);
+  });
+  assert.deepEqual([status, await records("misused")], ["completed", []]);
+});

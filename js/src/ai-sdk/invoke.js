@@ -4,7 +4,7 @@ import { Loop } from "./loop.js";
 import { toModelMessages } from "./model-messages.js";
 import { durableModel } from "./model.js";
 import { durableRepair, durableTool } from "./tools.js";
-import { passedOver } from "./ui-messages.js";
+import { cutOffCalls, passedOver } from "./ui-messages.js";
 
 /** The steps of the runs that are in an `invoke`. @type {WeakSet<object>} */
 const invoking = new WeakSet();
@@ -39,13 +39,15 @@ export async function invoke(run, agent, { noRepeat = [], ...options } = {}) {
 }
 
 /**
- * messagesOf returns the history for the model. A call that the user has passed over instead of approving it is denied.
+ * messagesOf returns the history for the model. A call that the user has passed over instead of approving it is denied. A
+ * call whose tool was cut off in an earlier run is interrupted, whatever the user has answered since then.
  * @param {import("../../index.js").RecordContext} run
  * @param {Loop} loop
  * @param {any} tools
  */
 async function messagesOf(run, loop, tools) {
-  const history = await run.history();
+  const stored = await run.history();
+  const history = { ...stored, messages: [...stored.messages, ...cutOffCalls(stored).map((toolCallId) => loop.answerCutOff(toolCallId))] };
   for (const toolCallId of passedOver(history)) loop.deny(toolCallId);
   return toModelMessages(history, { tools });
 }

@@ -1,5 +1,5 @@
 import { StepFailed, textOf } from "../steps/errors.js";
-import { resultEvent } from "../steps/events.js";
+import { interruptedResult, resultEvent } from "../steps/events.js";
 import { marked, outputMetadata } from "./marks.js";
 
 /** Loop is one execution of the SDK's loop. It stores what the SDK decides outside of model calls and tools. */
@@ -48,6 +48,17 @@ export class Loop {
   deny(toolCallId) {
     this.#store(toolCallId, { status: "denied", reason: this.#denials.get(toolCallId) }, { denied: true });
     this.#denials.delete(toolCallId);
+  }
+
+  /**
+   * answerCutOff stores the result of a call whose tool was cut off in an earlier run. It returns that result as a message.
+   * @param {string} toolCallId
+   * @returns {import("../../index.js").History["messages"][number]}
+   */
+  answerCutOff(toolCallId) {
+    const metadata = { interrupted: true };
+    this.#store(toolCallId, interruptedResult, metadata);
+    return { id: `${toolCallId}-result`, role: "tool", toolCallId, content: interruptedResult, metadata };
   }
 
   /** resultsStored resolves when the results that no tool has returned are in the log. */

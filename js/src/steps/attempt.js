@@ -1,5 +1,5 @@
 import { write } from "../written.js";
-import { callEvents, recordSource, withdrawal } from "./events.js";
+import { callEvents, isStepRecord, withdrawal } from "./events.js";
 
 /**
  * @typedef {import("./events.js").Kind} Kind
@@ -76,7 +76,7 @@ export class Attempt {
    * @param {any[]} events
    */
   emit(...events) {
-    if (events.some((event) => event?.type === "RAW" && event.source === recordSource)) throw new TypeError("emit: a step cannot emit a step record");
+    if (events.some(isStepRecord)) throw new TypeError("emit: a step cannot emit a step record");
     if (!this.#over) this.#events.push(...events.map(write));
   }
 

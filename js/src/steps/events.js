@@ -6,10 +6,16 @@
  */
 
 /** The `source` of the RAW events that are step records. */
-export const recordSource = "runlog.record";
+const recordSource = "runlog.record";
 
 /** The result of a tool that was cut off and must not run again. */
 export const interruptedResult = '{"status":"interrupted","reason":"host_lost"}';
+
+/** The result of a tool that ran when somebody cancelled the run. The cluster writes the same. */
+export const cancelledResult = '{"status":"interrupted","reason":"cancelled"}';
+
+/** @param {any} event */
+export const isStepRecord = (event) => event?.type === "RAW" && event.source === recordSource;
 
 /** @param {Record<string, unknown>} event */
 export const stepRecord = (event) => ({ type: "RAW", source: recordSource, event });

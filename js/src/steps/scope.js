@@ -134,9 +134,9 @@ export class Scope {
    */
   forUsers(doubtful) {
     return {
-      step: (name, fn, options) => this.step(name, checked("step", "a name", name, fn), { repeat: options?.repeat, doubtful }),
+      step: (name, fn, options) => this.step(name, checked("step", "a name", name, fn), { repeat: repeatOf(options), doubtful }),
       tool: (callId, fn, options) => {
-        const result = this.tool(callId, checked("tool", "the id of a call", callId, fn), { repeat: options?.repeat, doubtful })
+        const result = this.tool(callId, checked("tool", "the id of a call", callId, fn), { repeat: repeatOf(options), doubtful })
           .catch((error) => (error instanceof StepInterrupted ? error.message : Promise.reject(error)));
         result.catch(() => {}); // the log has the failure of a tool that nobody awaits
         return result;
@@ -168,5 +168,13 @@ export class Scope {
  */
 function checked(method, what, name, fn) {
   if (typeof name !== "string" || name === "" || typeof fn !== "function") throw new TypeError(`${method}: give ${what} and a function`);
+  if (/GeneratorFunction/.test(Object.prototype.toString.call(fn))) throw new TypeError(`${method}: a generator function would never run. Use \`step.text\` and \`step.emit\` instead of \`yield\``);
   return (attempt) => fn(attempt.step);
+}
+
+/** @param {{ repeat?: unknown } | undefined} options */
+function repeatOf(options) {
+  const repeat = options?.repeat ?? true;
+  if (typeof repeat !== "boolean" || typeof (options ?? {}) !== "object") throw new TypeError("the options of a step must be { repeat: true } or { repeat: false }");
+  return repeat;
 }

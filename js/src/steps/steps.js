@@ -1,10 +1,10 @@
 import { digest } from "../digest.js";
-import { RunlogError } from "../error.js";
+import { RunlogError, hasCode } from "../error.js";
 import { pause } from "../pause.js";
 import { write } from "../written.js";
 import { Attempt } from "./attempt.js";
 import { finishedEvent } from "./ending.js";
-import { stepRecord } from "./events.js";
+import { cancelledResult, resultEvent, stepRecord } from "./events.js";
 import { Journal } from "./journal.js";
 import { Outbox } from "./outbox.js";
 import { outcomeOf, storeError, storeInterruption, storeValue } from "./record.js";
@@ -28,6 +28,8 @@ export class Steps {
   /** The number of functions of steps that run. */
   #working = 0;
   #attempts = 0;
+  /** The ids of the calls whose tools run, or ran when the work was stopped. @type {Set<string>} */
+  #calls = new Set();
 
   /**
    * @param {import("../nodes.js").Nodes} nodes
@@ -130,11 +132,21 @@ export class Steps {
   async #begin() {
     const hold = this.#hold;
     const { input, maxTakeovers } = this.#options;
-    hold.onRelease = () => (this.#journal.known ? [write(stepRecord({ released: true }))] : []);
+    hold.onRelease = () => this.#lastEvents().map(write);
     if (hold.tail === 0) await hold.append([write({ type: "RUN_STARTED", threadId: hold.threadId, runId: hold.runId, input })]);
     await hold.append((await this.#journal.read()).map(write));
     const { takeovers } = this.#journal;
     if (takeovers > maxTakeovers) throw new RunlogError("too_many_takeovers", `The run was taken over ${takeovers} times in a row, and no step finished.`);
+  }
+
+  /**
+   * lastEvents returns what the host stores before it releases the run. After a cancel, the cluster answers only the calls
+   * that this run has made. An approved call is from an earlier run, so the host answers the calls of its tools.
+   */
+  #lastEvents() {
+    const { reason } = this.#hold.signal;
+    if (hasCode(reason, "cancelled")) return [...this.#calls].map((id) => resultEvent(id, cancelledResult, { interrupted: true }));
+    return hasCode(reason, "released") && this.#journal.known ? [stepRecord({ released: true })] : [];
   }
 
   /** @param {Task} task */
@@ -156,7 +168,7 @@ export class Steps {
     const attempt = new Attempt(this.#outbox, scope, { id: `${runId}-${epoch}-${++this.#attempts}`, key, attempt: this.#journal.attemptsOf(name) + 1, signal });
     const subject = () => ({ name, call, recall, notes: scope.notes.length > 0 ? scope.notes : undefined });
     try {
-      const value = await this.#work(attempt, () => scope.enter(() => work(attempt)));
+      const value = await this.#work(attempt, call, () => scope.enter(() => work(attempt)));
       return await storeValue(this.#outbox, subject(), attempt, value);
     } catch (cause) {
       signal.throwIfAborted(); // the step was cut off. That is not its failure
@@ -166,14 +178,17 @@ export class Steps {
 
   /**
    * @param {Attempt} attempt
+   * @param {import("./record.js").Call | undefined} call
    * @param {() => unknown} work
    */
-  async #work(attempt, work) {
+  async #work(attempt, call, work) {
     this.#working++;
+    if (call) this.#calls.add(call.id);
     try {
       return await work();
     } finally {
       this.#working--;
+      if (call && !this.#hold.signal.aborted) this.#calls.delete(call.id);
       attempt.close();
     }
   }
