@@ -1,6 +1,7 @@
 package appends
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"io"
@@ -27,6 +28,9 @@ const (
 	maxWaitingBytes = 256 << 10
 	// maxUnreadBytes is how many bytes of answers can wait for the client. Then the stream is not read further.
 	maxUnreadBytes = 64 << 10
+	// maxWholeBytes is the size up to which a request with a Content-Length is read before the answer begins. Its
+	// connection can then carry further requests.
+	maxWholeBytes = 256 << 10
 	// farewell is how long a client has to end its request after the node has ended the answer. If the node closed the
 	// connection at once, the client could lose the last answers (RFC 9112, section 9.6).
 	farewell = 2 * time.Second
@@ -40,6 +44,8 @@ type stream struct {
 	ctx     context.Context
 	cancel  context.CancelFunc // ends the waiting for answers that nobody will read
 	w       flow.Writer
+	body    io.Reader
+	whole   bool // body is in memory
 	sending sync.WaitGroup
 
 	mu           sync.Mutex
@@ -87,12 +93,23 @@ func (api *API) postStream(c *gin.Context) error {
 		return err
 	}
 	defer api.open.Free()
+	body := io.Reader(c.Request.Body)
+	whole := c.Request.ContentLength >= 0 && c.Request.ContentLength <= maxWholeBytes
+	if whole {
+		b, err := request.ReadBodyUpTo(c, maxWholeBytes)
+		if err != nil {
+			return err
+		}
+		defer b.Free()
+		defer flow.RestoreDeadline(c)
+		body = bytes.NewReader(b.In)
+	}
 	if err := flow.LiftDeadlines(c); err != nil {
 		return err
 	}
 	ctx, cancel := context.WithCancel(c.Request.Context())
 	defer cancel()
-	s := &stream{api: api, c: c, ctx: ctx, cancel: cancel, w: api.Live.Writer(c), turns: map[event.RunID]*turn{}}
+	s := &stream{api: api, c: c, ctx: ctx, cancel: cancel, w: api.Live.Writer(c), body: body, whole: whole, turns: map[event.RunID]*turn{}}
 	s.room.L = &s.mu
 	if err := s.begin(); err != nil {
 		return nil //nolint:nilerr // the client is gone
@@ -116,12 +133,12 @@ func (s *stream) begin() error {
 	if err := flow.IgnoreUnsupported(rc.EnableFullDuplex()); err != nil {
 		return err
 	}
-	if s.c.Request.Header["Expect"] != nil {
+	if s.c.Request.Header["Expect"] != nil && !s.whole {
 		flow.Unwrap(s.c.Writer).WriteHeader(http.StatusContinue)
 	}
 	h := s.c.Writer.Header()
 	h["Content-Type"] = response.ContentTypeNDJSON
-	if s.c.Request.ProtoMajor == 1 {
+	if s.c.Request.ProtoMajor == 1 && !s.whole {
 		// If the node ends the answer first, net/http would take the rest of this request for the next one.
 		h["Connection"] = []string{"close"}
 	}
@@ -154,6 +171,9 @@ func (s *stream) watch(done <-chan struct{}) {
 
 // cut ends a Read that waits.
 func (s *stream) cut() {
+	if s.whole {
+		return // no Read waits, and the deadline would break the connection
+	}
 	_ = http.NewResponseController(flow.Unwrap(s.c.Writer)).SetReadDeadline(time.Now()) // writers in tests have no deadlines
 }
 
@@ -167,7 +187,7 @@ func (s *stream) end() error {
 
 // read takes lines until the body ends (io.EOF), the client is gone or the node ends the stream.
 func (s *stream) read() error {
-	r := &lineReader{ctx: s.ctx, body: s.c.Request.Body}
+	r := &lineReader{ctx: s.ctx, body: s.body}
 	defer r.release()
 	var lines []text
 	for number := 1; ; number += len(lines) {
@@ -390,7 +410,7 @@ func (s *stream) dismiss() {
 	}
 	s.say(string(p.AppendJSON([]byte(`{"problem":`))) + "}\n")
 	rc := http.NewResponseController(flow.Unwrap(s.c.Writer))
-	if rc.SetReadDeadline(time.Now().Add(within)) == nil {
+	if !s.whole && rc.SetReadDeadline(time.Now().Add(within)) == nil {
 		_, _ = io.Copy(io.Discard, s.c.Request.Body)
 	}
 }
