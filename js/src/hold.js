@@ -12,6 +12,7 @@ const producer = "runlog-js";
  */
 export class Hold {
   #nodes;
+  #appends;
   #stop = new AbortController();
   /** @type {Promise<unknown>} */
   #last = Promise.resolve(); // the requests of a hold follow one another
@@ -24,10 +25,12 @@ export class Hold {
 
   /**
    * @param {import("./nodes.js").Nodes} nodes
+   * @param {import("./appends.js").Appends} appends
    * @param {{ runId: string, threadId: string, holder: string, epoch: number, tail: number, leaseMs: number, takeoverMs: number }} run
    */
-  constructor(nodes, run) {
+  constructor(nodes, appends, run) {
     this.#nodes = nodes;
+    this.#appends = appends;
     this.runId = run.runId;
     this.threadId = run.threadId;
     this.holder = run.holder;
@@ -193,28 +196,15 @@ export class Hold {
 
   /** @param {string[]} batch */
   async #send(batch) {
-    const answer = await this.#post(runPath(this.runId, "/events"), `[${batch.join(",")}]`, {
-      "Producer-Id": producer, "Producer-Epoch": String(this.epoch), "Producer-Seq": String(this.#sequence),
-    });
-    this.#sequence++;
-    this.tail = answer.tail;
-  }
-
-  /**
-   * @param {string} path
-   * @param {string} body
-   * @param {Record<string, string>} headers
-   * @returns {Promise<any>}
-   */
-  async #post(path, body, headers) {
     if (this.over) throw new RunlogError("released", `this process has given up run ${this.runId}`);
+    const { runId, epoch, signal } = this;
+    const head = { runId, runEpoch: epoch, producerId: producer, producerEpoch: epoch, producerSeq: this.#sequence };
+    const patienceMs = this.leaseMs + this.takeoverMs + 10_000; // then the cluster has ended the run
     try {
-      const answer = await this.#nodes.json(path, {
-        method: "POST", body, signal: this.signal, headers: { ...headers, "Run-Epoch": String(this.epoch) },
-        patienceMs: this.leaseMs + this.takeoverMs + 10_000, // then the cluster has ended the run
-      });
-      if (answer.cancelRequested) this.stop(cancelled(this.runId));
-      return answer;
+      const answer = await this.#appends.send(head, `[${batch.join(",")}]`, { signal, patienceMs });
+      if (answer.cancelRequested) this.stop(cancelled(runId));
+      this.#sequence++;
+      this.tail = answer.tail;
     } catch (error) {
       if (error instanceof RunlogError && !isRefusedEvent(error)) this.stop(error);
       throw error;

@@ -1,3 +1,4 @@
+import { Appends } from "./appends.js";
 import { RunlogError, hasCode } from "./error.js";
 import { Hold, cancelled } from "./hold.js";
 import { runPath } from "./nodes.js";
@@ -21,6 +22,7 @@ const free = (/** @type {Hold} */ hold, /** @type {Use} */ use) => hold.use === 
 /** Leases acquires and renews the leases of one client. */
 export class Leases {
   #nodes;
+  #appends;
   #defaults;
   /** @type {Map<string, Promise<unknown>>} */
   #acquiring = new Map();
@@ -34,6 +36,7 @@ export class Leases {
    */
   constructor(nodes, defaults) {
     this.#nodes = nodes;
+    this.#appends = new Appends(nodes);
     this.#defaults = defaults;
   }
 
@@ -94,7 +97,7 @@ export class Leases {
         method: "POST", signal, headers: { "Idempotency-Key": crypto.randomUUID() },
         json: { runId, threadId, holder, leaseMs, takeoverMs, onBusy, parentRunId, metadata, started: false },
       });
-      return new Hold(this.#nodes, { ...run, holder, leaseMs, takeoverMs });
+      return new Hold(this.#nodes, this.#appends, { ...run, holder, leaseMs, takeoverMs });
     } catch (error) {
       // A run that is taken over keeps its thread.
       if (threadId !== undefined || !hasCode(error, "run_exists")) throw error;

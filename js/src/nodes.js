@@ -8,6 +8,7 @@ import { pause } from "./pause.js";
  * @property {string} [body]
  * @property {AbortSignal} [signal]
  * @property {number} [patienceMs] how long to try, over all nodes
+ * @property {boolean} [once] make only one attempt, because the caller repeats the request in another form
  * @property {number} [attemptMs] how long one node may take to answer
  * @property {(failure: RunlogError) => boolean} [repeat] which rejections mean: ask again. The default is `isTransient`
  */
@@ -74,7 +75,7 @@ export class Nodes {
    * @param {(response: Response, attempt: Attempt) => T | Promise<T>} use
    * @returns {Promise<T>}
    */
-  async send(path, { body, patienceMs = 60_000, attemptMs = timeFor(body?.length ?? 0), repeat = isTransient, signal, headers, ...init }, use) {
+  async send(path, { body, patienceMs = 60_000, attemptMs = timeFor(body?.length ?? 0), repeat = isTransient, once, signal, headers, ...init }, use) {
     const deadline = Date.now() + patienceMs;
     let renewed = false;
     for (let failures = 0; ; ) {
@@ -111,6 +112,7 @@ export class Nodes {
       const wait = this.#backoff(failures, waitMs);
       if (Date.now() + wait > deadline) throw failure;
       this.#onRetry?.(failure);
+      if (once) throw failure;
       await pause(wait, signal);
     }
   }

@@ -1,0 +1,110 @@
+import { RunlogError } from "./error.js";
+import { lines } from "./lines.js";
+import { isTransient, runPath } from "./nodes.js";
+import { unlessAborted } from "./pause.js";
+
+/**
+ * @typedef {{ runId: string, runEpoch: number, producerId: string, producerEpoch: number, producerSeq: number }} Head
+ * @typedef {{ tail: number, cancelRequested?: boolean }} Appended
+ * @typedef {{ members: string, signal: AbortSignal, settle: (answer?: Appended) => void }} Waiting
+ */
+
+/** While this many requests are in progress, further appends wait for a shared request. */
+const maxRequests = 2;
+/** A request that is older than this no longer counts, so that it does not delay other runs. */
+const slowMs = 25;
+/** An append with more characters is always a request of its own. */
+const largeChars = 16_000;
+/** Limits of a shared request. A node reads 256 KiB at once, and a character has up to three bytes. */
+const maxLines = 500;
+const maxChars = 80_000;
+/** For how long each append is a request of its own after a shared request has failed, or was rejected. */
+const afterFailureMs = 1000;
+const afterRejectionMs = 60_000;
+
+/**
+ * Appends sends the appends of many runs together (POST /v1/append). A shared request is only a first attempt. An append
+ * that it does not confirm is repeated as a request of its own, with the usual retries and errors. This is safe because
+ * each append has a producer number.
+ */
+export class Appends {
+  #nodes;
+  #requests = 0;
+  /** @type {Waiting[]} */
+  #waiting = [];
+  #aloneUntil = 0;
+
+  /** @param {import("./nodes.js").Nodes} nodes */
+  constructor(nodes) {
+    this.#nodes = nodes;
+  }
+
+  /**
+   * send resolves when the events are in the log. The caller waits for this before the next append to the same run.
+   * @param {Head} head
+   * @param {string} events a JSON array without line breaks
+   * @param {{ signal: AbortSignal, patienceMs: number }} init
+   * @returns {Promise<Appended>}
+   */
+  async send(head, events, init) {
+    const alone = () => this.#nodes.json(runPath(head.runId, "/events"), { ...init, method: "POST", body: events, headers: headersOf(head) });
+    if (events.length > largeChars || performance.now() < this.#aloneUntil) return alone();
+    if (this.#requests < maxRequests) return this.#count(alone());
+    const { signal } = init;
+    const members = `${JSON.stringify(head).slice(1, -1)},"events":${events}`;
+    /** @type {Promise<Appended | undefined>} */
+    const shared = new Promise((settle) => this.#waiting.push({ members, signal, settle }));
+    return (await unlessAborted(shared, signal)) ?? alone();
+  }
+
+  /**
+   * count makes other appends wait until a request is over or slow.
+   * @template T
+   * @param {Promise<T>} request
+   */
+  #count(request) {
+    this.#requests++;
+    void new Promise((done) => {
+      const timer = setTimeout(done, slowMs);
+      const over = () => done(clearTimeout(timer));
+      request.then(over, over);
+    }).then(() => {
+      if (--this.#requests < maxRequests) this.#sendWaiting();
+    });
+    return request;
+  }
+
+  #sendWaiting() {
+    const waiting = this.#waiting.splice(0).filter(({ signal }) => !signal.aborted);
+    while (waiting.length > 0) {
+      let chars = 0;
+      const end = waiting.findIndex(({ members }, i) => (chars += members.length + 12) > maxChars || i === maxLines);
+      void this.#count(this.#sendTogether(waiting.splice(0, end < 0 ? waiting.length : Math.max(end, 1))));
+    }
+  }
+
+  /**
+   * sendTogether settles each append as soon as its answer arrives. It does not reject.
+   * @param {Waiting[]} appends
+   */
+  async #sendTogether(appends) {
+    const body = appends.map(({ members }, id) => `{"id":${id},${members}}\n`).join("");
+    try {
+      await this.#nodes.send("/v1/append", { method: "POST", body, once: true }, async (response) => {
+        for await (const line of lines(response.body ?? new Blob().stream())) {
+          const answer = JSON.parse(line || "{}"); // an empty line is a heartbeat
+          appends[answer.id]?.settle(answer.problem ? undefined : answer);
+        }
+      });
+    } catch (error) {
+      const rejected = error instanceof RunlogError && error.status !== undefined && !isTransient(error); // for example by an old node
+      this.#aloneUntil = performance.now() + (rejected ? afterRejectionMs : afterFailureMs);
+    }
+    for (const { settle } of appends) settle();
+  }
+}
+
+/** @param {Head} head */
+const headersOf = ({ runEpoch, producerId, producerEpoch, producerSeq }) => ({
+  "Run-Epoch": String(runEpoch), "Producer-Id": producerId, "Producer-Epoch": String(producerEpoch), "Producer-Seq": String(producerSeq),
+});
