@@ -1,0 +1,133 @@
+package host_test
+
+import (
+	"bytes"
+	"encoding/json"
+	"fmt"
+	"io"
+	"net/http"
+	"net/http/httptest"
+	"net/http/httputil"
+	"net/url"
+	"regexp"
+	"strings"
+	"sync"
+	"testing"
+
+	"github.com/runlog/runlog/client"
+	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/host"
+	"github.com/runlog/runlog/internal/test/testcluster"
+)
+
+// traffic is what a proxy has seen.
+type traffic struct {
+	mu       sync.Mutex
+	requests map[string]int // by method and path, without ids
+	streamed int            // appends in POST /v1/append
+}
+
+var pathID = regexp.MustCompile(`(runs|threads)/[^/]+`)
+
+// count adds a request.
+func (tr *traffic) count(r *http.Request) {
+	tr.mu.Lock()
+	defer tr.mu.Unlock()
+	tr.requests[r.Method+" "+pathID.ReplaceAllString(r.URL.Path, "$1/*")]++
+	if r.URL.Path == "/v1/append" {
+		r.Body = io.NopCloser(io.TeeReader(r.Body, tr))
+	}
+}
+
+// Write counts the appends in a part of a stream.
+func (tr *traffic) Write(part []byte) (int, error) {
+	tr.mu.Lock()
+	defer tr.mu.Unlock()
+	tr.streamed += bytes.Count(part, []byte("}\n"))
+	return len(part), nil
+}
+
+// countingStage returns a stage whose client reaches the cluster through a proxy.
+func countingStage(t *testing.T) (*stage, *traffic) {
+	cluster := testcluster.Start(t, nil)
+	node, err := url.Parse(cluster.URLs()[0])
+	if err != nil {
+		t.Fatal(err)
+	}
+	transport := &http.Transport{DialContext: cluster.Dial, MaxIdleConnsPerHost: 1000}
+	forward := httputil.NewSingleHostReverseProxy(node)
+	forward.Transport, forward.FlushInterval = transport, -1
+	seen := &traffic{requests: map[string]int{}}
+	proxy := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if err := http.NewResponseController(w).EnableFullDuplex(); err != nil {
+			t.Error(err)
+		}
+		seen.count(r)
+		forward.ServeHTTP(w, r)
+	}))
+	t.Cleanup(func() {
+		proxy.CloseClientConnections()
+		proxy.Close()
+		transport.CloseIdleConnections()
+		for i := range 3 {
+			cluster.Stop(i)
+		}
+	})
+	c, err := client.New(client.Config{Servers: []string{proxy.URL}, RetryFor: patience, AttemptTimeout: patience})
+	if err != nil {
+		t.Fatal(err)
+	}
+	return &stage{Client: c, t: t, ctx: t.Context(), disk: t.TempDir()}, seen
+}
+
+// The appends of all runs of a host share a request, and so do the renewals of their leases.
+func TestManyRunsShareRequests(t *testing.T) {
+	if testing.Short() {
+		t.Skip("starts an agent and 400 runs")
+	}
+	const runs, words = 400, 20
+	s, seen := countingStage(t)
+	h := s.host(func(c *host.Config) { c.LeaseMs = 6000 })
+	var sessions []event.ThreadID
+	a := s.visitor("c", h)
+	a.stopped() // nobody reads, so all traffic is that of the runs
+	for range runs {
+		var made struct{ SessionID event.ThreadID }
+		if err := json.Unmarshal(a.call("session/new", `{"cwd":"/tmp","mcpServers":[]}`).Result, &made); err != nil {
+			t.Fatal(err)
+		}
+		sessions = append(sessions, made.SessionID)
+	}
+	seen.mu.Lock()
+	clear(seen.requests)
+	seen.mu.Unlock()
+
+	var prompting sync.WaitGroup
+	for _, session := range sessions {
+		b := &actor{stage: s, id: "c", url: h.url, session: session, answers: a.answers}
+		prompting.Go(func() { b.promptAs(`"p"`, strings.Repeat("say x; sleep 150; ", words)+"say x") })
+	}
+	prompting.Wait()
+	for _, session := range sessions {
+		texts := 0
+		for record, err := range s.Tail(s.ctx, event.RunID(fmt.Sprintf("%s.c.p", session)), 0) {
+			if err != nil {
+				t.Fatal(err)
+			}
+			texts += bytes.Count(record.Raw, []byte(`"delta":"x"`))
+		}
+		if texts != words+1 {
+			t.Fatalf("session %s has %d texts, want %d", session, texts, words+1)
+		}
+	}
+
+	seen.mu.Lock()
+	defer seen.mu.Unlock()
+	t.Logf("%d appends in streams; requests: %v", seen.streamed, seen.requests)
+	if single := seen.requests["POST /v1/runs/*/events"]; single > seen.streamed/4 || seen.requests["POST /v1/append"] > 5 {
+		t.Error("the appends need too many requests")
+	}
+	if n := seen.requests["PUT /v1/leases"] + seen.requests["PUT /v1/runs/*/lease"]; n > runs/4 {
+		t.Errorf("the renewals need %d requests", n)
+	}
+}
