@@ -18,5 +18,6 @@ var Pages embed.FS
 var Moved = map[string]string{
 	"explanation/restarts.md": "explanation/when-a-host-dies.md",
 	"howto/measure.md":        "reference/performance.md",
+	"howto/python.md":         "howto/append-from-a-host.md",
 	"howto/wire-a-host.md":    "howto/append-from-a-host.md",
 }

@@ -1208,6 +1208,18 @@ paths:
             application/gzip:
               schema: {type: string, format: binary}
         default: {$ref: "#/components/responses/Problem"}
+  /python/runlog_client-1.0.0-py3-none-any.whl:
+    get:
+      operationId: getWheel
+      tags: [service]
+      summary: The Python package that matches this node, for pip install.
+      responses:
+        "200":
+          description: The wheel of runlog-client.
+          content:
+            application/zip:
+              schema: {type: string, format: binary}
+        default: {$ref: "#/components/responses/Problem"}
   /ui:
     get:
       operationId: getPage

@@ -22,13 +22,14 @@ var ours = map[string][]string{
 	"fsm":        {"event", "projection", "internal/durable", "internal/watchdog"},
 	"raftlog":    {"event", "fsm", "lease", "internal/diskspace", "internal/durable", "internal/firstbyte", "internal/watchdog"},
 	"lease":      {"event"},
-	"gateway":    {"event", "projection", "raftlog", "docs", "js", "ui", "internal/rawjson", "internal/sse"},
+	"gateway":    {"event", "projection", "raftlog", "docs", "js", "python", "ui", "internal/rawjson", "internal/sse"},
 	"client":     {"event", "internal/rawjson"},
 	"host":       {"event", "client", "internal/address", "internal/rawjson", "internal/sse"},
 	"secure":     {"event", "internal/durable", "internal/firstbyte"},
 	"bench":      {"event", "client", "internal/freeport"},
 	"docs":       {},
 	"js":         {},
+	"python":     {},
 	"ui":         {},
 	"server":     {"event", "fsm", "raftlog", "gateway", "client", "secure", "internal/address", "internal/dirlock", "internal/diskspace", "internal/durable", "internal/openfiles"},
 	"cmd/runlog": {"event", "fsm", "raftlog", "gateway", "server", "client", "host", "secure", "internal/address", "internal/dirlock", "internal/diskspace", "internal/durable", "internal/freeport", "internal/memory", "internal/openfiles", "internal/socket", "internal/rawjson"},
@@ -81,7 +82,7 @@ var parts = map[string][]string{
 	"gateway/tail":     {"event", "projection", "raftlog", "gateway/access", "gateway/response", "gateway/flow", "gateway/request", "gateway/replica", "internal/rawjson", "internal/sse"},
 	"gateway/threads":  {"event", "projection", "gateway/access", "gateway/response", "gateway/flow", "gateway/request", "gateway/replica", "gateway/leases", "gateway/runs", "gateway/tail", "internal/rawjson", "internal/sse"},
 	"gateway/admin":    {"event", "gateway/access", "gateway/response", "gateway/flow", "gateway/request", "gateway/replica"},
-	"gateway/web":      {"docs", "js", "ui", "gateway/access", "gateway/response", "gateway/request"},
+	"gateway/web":      {"docs", "js", "python", "ui", "gateway/access", "gateway/response", "gateway/request"},
 }
 
 // homes says where an engine may be imported; tests may use rapid everywhere.

@@ -1,0 +1,23 @@
+"""The client of runlog, the replicated log for runs of AI agents.
+
+If the process that runs an agent dies, another process continues the run. Finished steps do not run again.
+"""
+
+import importlib
+from typing import TYPE_CHECKING
+
+from ._client import Client
+from ._errors import RunlogError, StepFailed, StepInterrupted
+from ._hosting import Outcome
+from ._run import Run
+from ._step import Step, current_step
+
+__all__ = ["Client", "Outcome", "Run", "RunlogError", "Step", "StepFailed", "StepInterrupted", "current_step"]
+
+if not TYPE_CHECKING:  # type checkers would accept every name
+
+    def __getattr__(name: str) -> object:
+        """Imports an integration, and so its framework, at the first use."""
+        if name in ("langgraph", "openai_agents"):
+            return importlib.import_module(f"{__name__}.{name}")
+        raise AttributeError(f"module {__name__!r} has no attribute {name!r}")

@@ -1,0 +1,61 @@
+"""How a client reaches a secure cluster: a key, a ticket, or an access file."""
+
+import json
+import os
+import re
+import ssl
+from dataclasses import dataclass, field
+from pathlib import Path
+
+import httpx
+
+
+@dataclass(frozen=True)
+class Access:
+    """A credential, and what an access file says about its cluster."""
+
+    credential: str | None = field(default=None, repr=False)
+    servers: tuple[str, ...] = ()
+    ca: str | None = None
+
+    def headers(self) -> dict[str, str]:
+        """Returns the headers that each request needs."""
+        return {"Authorization": f"Bearer {self.credential}"} if self.credential else {}
+
+    def trust(self) -> ssl.SSLContext:
+        """Returns the TLS settings. Without a CA of the cluster, they are those of httpx, which reads SSL_CERT_FILE."""
+        return ssl.create_default_context(cadata=self.ca) if self.ca else httpx.create_ssl_context()
+
+
+def read_access(access: str | os.PathLike[str] | None) -> Access:
+    """Reads the `access` argument of a client. Errors never contain the credential."""
+    if not access:
+        return Access()
+    if isinstance(access, str) and not _names_file(access):
+        return Access(_checked(access, "access"))
+    path = Path(access)
+    data = path.read_bytes()
+    text = data.decode(json.detect_encoding(data)).strip()  # some editors and shells write UTF-16
+    if not text.startswith("{"):
+        return Access(_checked(text, str(path)))
+    try:
+        members = json.loads(text)
+    except ValueError as error:
+        raise ValueError(f"{path} is not an access file: {error}") from None
+    if members.get("key") and members.get("ticket"):
+        raise ValueError(f"{path} has both a key and a ticket")
+    credential = _checked(members.get("key") or members.get("ticket") or "", str(path))
+    return Access(credential, tuple(members.get("servers") or ()), members.get("ca"))
+
+
+def _names_file(access: str) -> bool:
+    if access.lstrip().startswith(("rlk_", "eyJ", "{")):  # a key, a ticket, or the content of a file
+        return False
+    return os.path.isfile(access) or access.endswith(".json") or os.sep in access
+
+
+def _checked(credential: str, source: str) -> str:
+    credential = credential.strip()
+    if not re.fullmatch(r"[\w.+/=~-]+", credential, re.ASCII):
+        raise ValueError(f"{source} does not contain a key or a ticket")
+    return credential

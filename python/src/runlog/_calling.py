@@ -1,0 +1,46 @@
+"""Calls of the user's functions, which may block."""
+
+import asyncio
+import contextlib
+import contextvars
+import inspect
+import threading
+from collections.abc import Callable
+from typing import Any
+
+from ._step import Step
+
+
+async def call(fn: Callable[[Step], Any], step: Step) -> Any:
+    """Awaits a coroutine function, and runs any other function in a thread. An awaitable result is awaited."""
+    value = fn(step) if inspect.iscoroutinefunction(fn) else await _in_thread(fn, step)
+    while inspect.isawaitable(value):
+        value = await value
+    return value
+
+
+async def _in_thread(fn: Callable[[Step], Any], step: Step) -> Any:
+    """Runs a function in a thread of its own.
+
+    The event loop's executor has only a few threads, and also resolves the names of the nodes. Blocking tools must not
+    use it up. A tool that hangs must not keep the process alive either.
+    """
+    loop, context = asyncio.get_running_loop(), contextvars.copy_context()
+    returned = asyncio.Event()
+    value: Any = None
+    error: BaseException | None = None
+
+    def work() -> None:
+        nonlocal value, error
+        try:
+            value = context.run(fn, step)
+        except BaseException as raised:
+            error = raised
+        with contextlib.suppress(RuntimeError):  # the event loop is closed
+            loop.call_soon_threadsafe(returned.set)
+
+    threading.Thread(target=work, name="runlog-step", daemon=True).start()
+    await returned.wait()
+    if error is not None:
+        raise error
+    return value

@@ -1,0 +1,156 @@
+"""The client of a cluster."""
+
+import asyncio
+import itertools
+import os
+import uuid
+import weakref
+from collections.abc import AsyncIterator, Iterable, Sequence
+from typing import Any, NoReturn
+
+from ._access import read_access
+from ._errors import RunlogError
+from ._events import to_bytes
+from ._hosting import Hosting, Outcome
+from ._leases import Leases
+from ._nodes import Nodes, milliseconds, run_path, thread_path
+from ._reading import find_run, read_events
+from ._run import Agent
+from ._serving import Serving
+
+
+class Client:
+    """A client of a cluster. Use it with `async with`, in one event loop. At the end it releases its runs.
+
+    Requests move to another node after a failure. Reads see all acknowledged writes. Times are in seconds.
+
+    - `urls` are the addresses of the nodes. They can be empty if `access` is a file that names the nodes.
+    - `access` is a key, a ticket, or the path of an access file.
+    - `lease` is how long a run stays with this process after its last sign of life.
+    - `takeover` is how long the run then waits for another host.
+    - `max_takeovers` is how many hosts in a row may die without finishing a step. Then the run fails.
+    """
+
+    def __init__(
+        self,
+        urls: str | Sequence[str],
+        *,
+        access: str | os.PathLike[str] | None = None,
+        lease: float = 15.0,
+        takeover: float = 60.0,
+        max_takeovers: int = 5,
+    ) -> None:
+        if not 1 <= lease <= 600:
+            raise ValueError(f"lease must be from 1 to 600 seconds, not {lease}")
+        if not 0 <= takeover <= 86_400:
+            raise ValueError(f"takeover must be from 0 to 86,400 seconds, not {takeover}")
+        if max_takeovers < 0:
+            raise ValueError(f"max_takeovers must be 0 or more, not {max_takeovers}")
+        settings = read_access(access)
+        self._nodes = Nodes(([urls] if isinstance(urls, str) else urls) if urls else settings.servers, settings)
+        self._leases = Leases(self._nodes, lease, takeover)
+        self._max_takeovers = max_takeovers
+        self._producer = f"python-{uuid.uuid4()}"
+        self._producer_epochs = itertools.count(1)
+        self._appending: weakref.WeakValueDictionary[str, asyncio.Lock] = weakref.WeakValueDictionary()
+
+    async def __aenter__(self) -> "Client":
+        return self
+
+    async def __aexit__(self, *_: object) -> None:
+        try:
+            await self._leases.close()
+        finally:
+            await self._nodes.close()
+
+    async def record(
+        self,
+        agent: Agent,
+        *,
+        run_id: str | None = None,
+        thread_id: str | None = None,
+        input: dict[str, Any] | None = None,
+        wait: float = 0.0,
+    ) -> Outcome:
+        """Creates a run or takes it over, calls the agent, and returns when this host is done.
+
+        If it cannot have the run within `wait`, it raises RunlogError with the code `lease_held`, `run_ended`,
+        `run_exists`, `thread_busy` or `unreachable`. If its task is cancelled, it releases the run.
+        """
+        _check_agent(agent)
+        hold = await self._leases.acquire(run_id, thread_id, input, wait)
+        return await Hosting(self._nodes, self._leases, hold, self._max_takeovers).run(agent)
+
+    async def serve(self, agent: Agent, *, prefix: str = "") -> NoReturn:
+        """Answers the runs that were created without a host, in threads whose id begins with `prefix`.
+
+        It also continues such runs if their host dies. When its task is cancelled, it releases its runs. Exceptions of
+        the agent go to the logger `runlog`.
+        """
+        _check_agent(agent)
+        await Serving(self._nodes, lambda run_id: self.record(agent, run_id=run_id), prefix).run()
+
+    async def ask(self, input: dict[str, Any], *, thread_id: str | None = None, key: str | None = None) -> str:
+        """Creates a run for `serve` to answer, and returns its id. The same `key` gives the same run."""
+        body = {"input": input, "takeoverMs": milliseconds(self._leases.takeover), "onBusy": "reject"}
+        if thread_id is not None:
+            body["threadId"] = thread_id
+        run = await self._nodes.send("POST", "/v1/runs", body, headers={"Idempotency-Key": key or uuid.uuid4()})
+        return str(run["runId"])
+
+    def tail(self, run_id: str, *, after: int = -1, live: bool = True) -> AsyncIterator[tuple[int, dict[str, Any]]]:
+        """Yields offset and event, each once, until the run ends. With `live=False`, it does not wait for more."""
+        return read_events(self._nodes, run_id, after + 1, live=live)
+
+    async def append(
+        self,
+        run_id: str,
+        events: Iterable[dict[str, Any]],
+        *,
+        epoch: int | None = None,
+        producer: str | None = None,
+        seq: int | None = None,
+    ) -> dict[str, Any]:
+        """Stores all events once, or none. It returns `firstOffset`, `tail` and `duplicate`.
+
+        `epoch` is that of the run's lease, if it has one. With `producer` and `seq` (0, 1, 2 and so on), the events are
+        also stored only once if the program repeats the call, for example after a restart.
+        """
+        if (producer is None) != (seq is None):
+            raise ValueError("give both producer and seq, or neither")
+        body = to_bytes(events if isinstance(events, dict) else list(events))
+        async with self._appending.setdefault(run_id, asyncio.Lock()):
+            # Without the caller's numbers, each call begins a producer epoch. So a failed call leaves no gap.
+            headers = {
+                "Producer-Id": self._producer if producer is None else producer,
+                "Producer-Epoch": next(self._producer_epochs) if producer is None else epoch or 0,
+                "Producer-Seq": seq or 0,
+            }
+            if epoch is not None:
+                headers["Run-Epoch"] = epoch
+            return await self._nodes.send("POST", run_path(run_id, "/events"), body, headers=headers)
+
+    async def transcript(self, run_id: str, *, scope: str = "run") -> dict[str, Any]:
+        """Returns the `messages` of a run. With the scope `branch` or `thread`, those of earlier runs come first."""
+        return await self._nodes.read(run_path(run_id, "/transcript"), scope=scope)
+
+    async def run(self, run_id: str) -> dict[str, Any] | None:
+        """Returns a run, or None if it does not exist."""
+        return await find_run(self._nodes, run_id)
+
+    async def thread(self, thread_id: str) -> dict[str, Any]:
+        """Returns a thread with its messages, runs and interrupts. An unknown thread is empty."""
+        return await self._nodes.read(thread_path(thread_id))
+
+    async def cancel(self, run_id: str, *, reason: str | None = None) -> None:
+        """Asks the host of a run to end it. It does nothing if the run has ended."""
+        try:
+            await self._nodes.send("POST", run_path(run_id, "/cancel"), {"reason": reason} if reason else {})
+        except RunlogError as error:
+            if error.code != "run_ended":
+                raise
+
+
+def _check_agent(agent: Agent) -> None:
+    if not callable(agent):
+        raise TypeError(f"the agent must be an async function that takes the run, not {type(agent).__name__}")

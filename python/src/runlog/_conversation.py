@@ -1,0 +1,21 @@
+"""What the integrations need to give a conversation of the log to a model."""
+
+from ._events import Json
+
+NOT_ANSWERED = '{"status":"interrupted","reason":"not_answered"}'
+"""What a model sees for a call that has no result in the log."""
+
+_KINDS = ("image", "audio", "video", "document")
+
+
+def source_of(part: Json) -> tuple[str, Json]:
+    """Returns the kind and the `source` of an AG-UI content part that is not text."""
+    kind, source = part.get("type"), part.get("source")
+    if kind == "binary":  # the form before AG-UI 1.0
+        mime_type = part.get("mimeType") or ""
+        kind = mime_type.partition("/")[0] if mime_type.startswith(_KINDS) else "document"
+        places = [("data", part.get("data")), ("url", part.get("url")), ("file", part.get("id"))]
+        source = next(({"type": type, "value": value, "mimeType": mime_type} for type, value in places if value), None)
+    if kind not in _KINDS or not isinstance(source, dict) or source.get("type") not in ("data", "url", "file"):
+        raise ValueError(f"a message has a content part of the type {part.get('type')!r} that a model cannot read")
+    return kind, source

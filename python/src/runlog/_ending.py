@@ -1,0 +1,30 @@
+"""The last event of a run."""
+
+from ._errors import RunlogError
+from ._events import Json, with_metadata
+
+
+def finished_event(run_id: str, thread_id: str, notes: list[Json]) -> Json:
+    """Returns RUN_FINISHED. Each note adds an `interrupt`, the `usage` of a model call, or `metadata`."""
+    event: Json = {"type": "RUN_FINISHED", "threadId": thread_id, "runId": run_id}
+    if interrupts := {note["interrupt"]["id"]: note["interrupt"] for note in notes if "interrupt" in note}:
+        event["outcome"] = {"type": "interrupt", "interrupts": list(interrupts.values())}
+    if usage := _sum_by_model([note["usage"] for note in notes if "usage" in note]):
+        event["usage"] = usage
+    return with_metadata(event, {name: value for note in notes for name, value in note.get("metadata", {}).items()})
+
+
+def error_event(error: Exception) -> Json:
+    """Returns RUN_ERROR. Readers see it, so it does not contain the text of the agent's exception."""
+    if isinstance(error, RunlogError) and error.code == "too_many_takeovers":
+        return {"type": "RUN_ERROR", "message": "Too many hosts of this run were lost.", "code": error.code}
+    return {"type": "RUN_ERROR", "message": "The agent failed.", "code": "agent_failed"}
+
+
+def _sum_by_model(calls: list[Json]) -> list[Json]:
+    sums: dict[tuple[object, object], Json] = {}
+    for call in calls:
+        total = sums.setdefault((call.get("provider"), call.get("model")), {})
+        for name, value in call.items():
+            total[name] = total.get(name, 0) + value if isinstance(value, int) else value
+    return list(sums.values())

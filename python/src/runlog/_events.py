@@ -1,0 +1,49 @@
+"""The AG-UI events and step records that this package writes, and their JSON."""
+
+import json
+from typing import Any
+
+Json = dict[str, Any]
+
+WITHDRAWN = {"runlog.withdrawn": True}
+"""The metadata of an END event that removes its message or call from the transcript."""
+
+INTERRUPTED = '{"status":"interrupted","reason":"host_lost"}'
+"""The result of a tool call that was cut off and must not run again."""
+
+
+def to_text(value: Any) -> str:
+    """Returns compact JSON. It raises TypeError or ValueError if the value is not JSON."""
+    return json.dumps(value, ensure_ascii=False, allow_nan=False, separators=(",", ":"))
+
+
+def to_bytes(value: Any) -> bytes:
+    """Returns compact JSON in UTF-8. Half of a surrogate pair, which UTF-8 cannot express, becomes a JSON escape."""
+    return to_text(value).encode(errors="backslashreplace")
+
+
+def step_record(members: Json) -> Json:
+    """Returns the event that carries a step record."""
+    return {"type": "RAW", "source": "runlog.record", "event": members}
+
+
+def call_events(message_id: str, call_id: str, name: str, arguments: Json | str, metadata: Json | None) -> list[Json]:
+    """Returns the events of a complete tool call."""
+    start = {"type": "TOOL_CALL_START", "toolCallId": call_id, "toolCallName": name, "parentMessageId": message_id}
+    delta = arguments if isinstance(arguments, str) else to_text(arguments)
+    return [
+        with_metadata(start, metadata),
+        {"type": "TOOL_CALL_ARGS", "toolCallId": call_id, "delta": delta},
+        {"type": "TOOL_CALL_END", "toolCallId": call_id},
+    ]
+
+
+def result_event(call_id: str, content: str, metadata: Json | None = None) -> Json:
+    """Returns the event with the result of a tool call."""
+    event = {"type": "TOOL_CALL_RESULT", "messageId": f"{call_id}-result", "toolCallId": call_id, "role": "tool"}
+    return with_metadata({**event, "content": content}, metadata)
+
+
+def with_metadata(event: Json, metadata: Json | None) -> Json:
+    """Returns the event with metadata, unless there is none."""
+    return {**event, "metadata": metadata} if metadata else event

@@ -1,0 +1,161 @@
+"""The work of one host on one run, from the acquisition to the end."""
+
+import asyncio
+import contextlib
+from collections.abc import Coroutine
+from dataclasses import dataclass
+from typing import Any
+
+from ._ending import error_event, finished_event
+from ._errors import RunlogError
+from ._execution import Execution
+from ._journal import read_branch, read_journal
+from ._leases import Hold, Leases
+from ._nodes import Nodes, run_path
+from ._run import Agent, Run
+from ._writer import Writer
+
+_AGENT_STOP_TIME = 2.0  # for the cleanup of a cancelled agent
+_LEAVE_TIME = 10.0  # for the last requests. If they fail, the lease expires
+_NOT_THE_AGENTS_FAULT = ("unreachable", "unavailable", "overloaded", "closed")
+
+
+@dataclass(frozen=True)
+class Outcome:
+    """How the work of this host on a run ended."""
+
+    run_id: str
+    status: str
+    """
+    - `completed`: the agent returned.
+    - `waiting`: the agent returned after an interrupt.
+    - `failed`: the agent raised `error`.
+    - `cancelled`: somebody cancelled the run.
+    - `fenced`: another host took the run over.
+    - `ended`: the run ended without this host, for example as lost.
+    - `released`: this host gave the run up. Another host can continue it.
+    """
+    result: Any = None
+    """What the agent returned."""
+    error: BaseException | None = None
+
+
+class Hosting:
+    """Runs an agent for as long as this process has the run."""
+
+    def __init__(self, nodes: Nodes, leases: Leases, hold: Hold, max_takeovers: int) -> None:
+        self._nodes, self._leases, self._hold, self._max_takeovers = nodes, leases, hold, max_takeovers
+        # After this time without an answer, the cluster has ended the run.
+        self._writer = Writer(nodes, hold, patience=leases.lease + leases.takeover + 10)
+        self._execution: Execution | None = None
+        self._ending: Outcome | None = None  # set while the last event is on its way
+
+    async def run(self, agent: Agent) -> Outcome:
+        """Returns when this host is done. If its task is cancelled, it releases the run."""
+        work = asyncio.create_task(self._work(agent))
+        try:
+            either: list[asyncio.Future[Any]] = [work, self._hold.stopped]
+            await asyncio.wait(either, return_when=asyncio.FIRST_COMPLETED)
+            if self._ending:  # the answer to that append tells best how the run has ended
+                await asyncio.wait([work], timeout=_LEAVE_TIME)
+            if work.done() and not work.cancelled():
+                return work.result()
+        except asyncio.CancelledError:
+            await _uninterrupted(self._leave(work))
+            raise
+        else:
+            return await _uninterrupted(self._leave(work))
+        finally:
+            self._hold.stop(RunlogError("run_ended"))
+            self._leases.drop(self._hold)
+            await self._writer.close()
+
+    async def _work(self, agent: Agent) -> Outcome:
+        result, failure = None, None
+        try:
+            result = await agent(Run(await self._prepare()))
+        except Exception as error:
+            failure = error
+        except asyncio.CancelledError as error:
+            await asyncio.sleep(0)  # if all tasks were cancelled at once, `run` now stops the hold
+            failure = RuntimeError("the agent raised CancelledError")
+            failure.__cause__ = error
+        if self._execution:
+            if not self._hold.stopped.done():
+                await self._execution.finish()
+        elif isinstance(failure, RunlogError) and failure.code in _NOT_THE_AGENTS_FAULT:
+            self._hold.stop(failure)
+        if self._hold.stopped.done():
+            raise asyncio.CancelledError
+        if failure is None:
+            try:
+                return await self._complete(result)
+            except (RunlogError, TypeError, ValueError) as error:  # for example, the agent has left a message open
+                failure = error
+        self._ending = Outcome(self._hold.run_id, "failed", error=failure)
+        await self._writer.end(error_event(failure))
+        return self._ending
+
+    async def _prepare(self) -> Execution:
+        hold = self._hold
+        journal = await read_journal(self._nodes, hold.run_id, hold.epoch)
+        if journal.started is None:  # the earlier host died before its first event
+            await self._writer.commit([{"type": "RUN_STARTED", "threadId": hold.thread_id, "runId": hold.run_id}])
+        for withdrawal in journal.withdrawals.values():
+            self._writer.stream(withdrawal)
+        if journal.takeovers > self._max_takeovers:
+            raise RunlogError("too_many_takeovers", f"{journal.takeovers} hosts in a row died without finishing a step")
+        branch = await read_branch(self._nodes, hold.run_id)
+        self._execution = Execution(self._nodes, hold, self._writer, journal, branch)
+        return self._execution
+
+    async def _complete(self, result: Any) -> Outcome:
+        assert self._execution is not None
+        event = finished_event(self._hold.run_id, self._hold.thread_id, self._execution.notes)
+        self._ending = Outcome(self._hold.run_id, "waiting" if "outcome" in event else "completed", result)
+        await self._writer.end(event)
+        return self._ending
+
+    async def _leave(self, work: asyncio.Task[Outcome]) -> Outcome:
+        """Cancels the agent, and tells the cluster what it needs to know after the hold has stopped."""
+        self._hold.stop(RunlogError("released", "the caller gave the run up"))
+        tasks = {work, *(self._execution.tasks if self._execution else ())}
+        for task in tasks:
+            task.cancel()
+        await asyncio.wait(tasks, timeout=_AGENT_STOP_TIME)
+
+        run_id, reason = self._hold.run_id, self._hold.stopped.result()
+        if reason.code in ("fenced", "producer_fenced"):
+            return Outcome(run_id, "fenced", error=reason)
+        ended = reason.code in ("run_ended", "run_deleted")
+        status = None
+        with contextlib.suppress(RunlogError, asyncio.TimeoutError):
+            status = await asyncio.wait_for(self._final_status() if ended else self._give_up(reason), _LEAVE_TIME)
+        if "cancelled" in (status, reason.code):
+            return Outcome(run_id, "cancelled")
+        return Outcome(run_id, "ended" if ended else "released", error=None if reason.code == "released" else reason)
+
+    async def _give_up(self, reason: RunlogError) -> str | None:
+        if reason.code == "released" and self._execution:
+            self._writer.note_release()
+        await self._writer.drain()
+        await self._leases.release(self._hold, end=reason.code == "cancelled")  # the cluster closes what is open
+        return await self._final_status() if reason.code == "cancelled" else None
+
+    async def _final_status(self) -> str:
+        while not (run := await self._nodes.read(run_path(self._hold.run_id)))["ended"]:
+            await asyncio.sleep(0.02)
+        return str(run["status"])
+
+
+async def _uninterrupted(work: Coroutine[Any, Any, Outcome]) -> Outcome:
+    """Finishes work even if the caller is cancelled again, as it is when asyncio.run and `serve` both end."""
+    task, cancel = asyncio.create_task(work), None
+    while not task.done():
+        try:
+            await asyncio.wait([task])
+        except asyncio.CancelledError as error:
+            cancel = error
+    if cancel:
+        raise cancel
+    return task.result()

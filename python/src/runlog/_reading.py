@@ -1,0 +1,76 @@
+"""Reads of runs, their events and their step records."""
+
+import asyncio
+import math
+from collections.abc import AsyncIterator
+
+from ._errors import RunlogError
+from ._events import Json
+from ._nodes import Nodes, logger, run_path, thread_path
+
+_POLL_TIME = 5.0  # short, so that a reader soon leaves a node that hangs
+
+
+async def find_run(nodes: Nodes, run_id: str, *, patience: float = 30.0) -> Json | None:
+    """Returns a run, or None if it never existed."""
+    try:
+        return await nodes.read(run_path(run_id), patience=patience)
+    except RunlogError as error:
+        if error.code == "run_not_found":
+            return None
+        raise
+
+
+async def read_events(nodes: Nodes, run_id: str, offset: int, *, live: bool) -> AsyncIterator[tuple[int, Json]]:
+    """Yields the events from an offset on: until the run ends, or if not live, until its tail."""
+    patience, wait = (math.inf, _POLL_TIME) if live else (30.0, 0.0)
+    while True:
+        page = await nodes.read(run_path(run_id, "/events"), from_=offset, patience=patience, wait=wait)
+        for stored in page["events"]:
+            offset = stored["offset"] + 1
+            yield stored["offset"], stored["event"]
+        if offset >= page["tail"] and (page["ended"] or not live):
+            return
+
+
+async def read_step_records(nodes: Nodes, run_id: str) -> list[Json]:
+    """Returns the step records of a run, each with its offset and epoch.
+
+    It waits until all nodes have a version with step records. An older node would show their content to readers.
+    """
+    found: list[Json] = []
+    offset, warned = 0, False
+    while True:
+        url = nodes.current
+        try:
+            page = await nodes.read(run_path(run_id, "/records"), from_=offset)
+        except RunlogError as error:
+            if error.code not in ("not_found", "upgrade_pending"):
+                raise
+            if not warned:
+                logger.warning("run %s waits until all nodes have a version with steps: %s", run_id, error)
+            warned = True
+            nodes.leave(url)
+            await asyncio.sleep(0.5)
+            continue
+        found += page["records"]
+        offset = page["next"]
+        if offset >= page["tail"]:
+            return found
+
+
+async def read_thread_step_records(nodes: Nodes, thread_id: str) -> AsyncIterator[Json]:
+    """Yields the step records of all runs of a thread, each with its `runId`."""
+    cursor = None
+    while True:
+        page = await nodes.read(thread_path(thread_id, "/records"), cursor=cursor)
+        for stored in page["records"]:
+            yield stored
+        if not (cursor := page.get("cursor")):
+            return
+
+
+def members_of(stored: Json) -> Json:
+    """Returns the content of a step record. It is empty if the record has a form that this package does not know."""
+    members = stored["event"].get("event")
+    return members if isinstance(members, dict) else {}

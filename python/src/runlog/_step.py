@@ -1,0 +1,114 @@
+"""One attempt at a step, as its function sees it."""
+
+import hashlib
+import json
+from collections import Counter
+from collections.abc import Iterator
+from contextlib import contextmanager
+from contextvars import ContextVar
+from typing import Any
+
+from ._events import WITHDRAWN, Json, call_events, to_text
+from ._live_message import LiveMessage
+from ._writer import Writer
+
+
+class Attempt:
+    """What a step has produced so far. The integrations use more of it than `Step` offers."""
+
+    def __init__(self, writer: Writer, run_id: str, name: str, number: int, message_id: str) -> None:
+        self.writer, self.name = writer, name
+        self.outer: Attempt | None = None
+        """The step inside which this one runs."""
+        self.place = ""
+        """The part of a framework's agent in which the step runs."""
+        self.notes: list[Json] = []
+        """What was added to RUN_FINISHED during the step."""
+        self.text = LiveMessage(writer, message_id, "assistant")
+        self.end_metadata: dict[str, Json] = {}
+        """The metadata of END events, by the id of their message."""
+        self.events: list[Json] = []
+        """The events that are stored with the record."""
+        self.result_metadata: Json | None = None
+        """The metadata of a tool's result."""
+        self.uses: Counter[str] = Counter()
+        """How often each name was used for a step inside this one."""
+        self._reasoning: dict[int, LiveMessage] = {}
+        digest = hashlib.sha256(f"{run_id}\0{name}".encode(errors="surrogatepass"))
+        self.step = Step(self, digest.hexdigest()[:32], number)
+
+    def reasoning(self, index: int) -> LiveMessage:
+        """Returns one of the step's reasoning messages."""
+        if index not in self._reasoning:
+            self._reasoning[index] = LiveMessage(self.writer, f"{self.text.id}-reasoning-{index}", "reasoning")
+        return self._reasoning[index]
+
+    def call(self, id: str, name: str, arguments: Json | str, metadata: Json | None = None) -> None:
+        """Adds a tool call to the step's message."""
+        self.events += call_events(self.text.id, id, name, arguments, metadata)
+
+    def record(self, **members: Any) -> Json:
+        """Returns the content of the step's record."""
+        return {"step": self.name, **members} | ({"notes": self.notes} if self.notes else {})
+
+    def success_events(self) -> list[Json]:
+        """Ends the step's messages. It returns the events that stand before the record of a success."""
+        ends = [end for message in self._messages() for end in message.end(self.end_metadata.get(message.id))]
+        return ends + self.events
+
+    def failure_events(self) -> list[Json]:
+        """Ends the step's messages. It returns the events that withdraw them."""
+        return [end for message in self._messages() for end in message.end(WITHDRAWN)]
+
+    def abandon(self) -> None:
+        """Withdraws the messages of an attempt that gets no record."""
+        for message in self._messages():
+            message.withdraw()
+
+    @contextmanager
+    def as_current(self) -> Iterator[None]:
+        """Makes this the step that `current_step` returns."""
+        token = current_attempt.set(self)
+        try:
+            yield
+        finally:
+            current_attempt.reset(token)
+
+    def _messages(self) -> list[LiveMessage]:
+        return [*self._reasoning.values(), self.text]
+
+
+class Step:
+    """The argument of a step's function. Any thread may call its methods."""
+
+    key: str
+    """The same in each attempt, and different for each step. Use it as an idempotency key."""
+    attempt: int
+    """The number of this attempt, from 1."""
+
+    def __init__(self, work: Attempt, key: str, attempt: int) -> None:
+        self._work = work
+        self.key, self.attempt = key, attempt
+
+    def text(self, delta: str) -> None:
+        """Streams a part of an assistant message at once. The text is withdrawn if the step fails or is cut off."""
+        self._work.text.write(delta)
+
+    def tool_call(self, id: str, name: str, arguments: dict[str, Any] | str) -> None:
+        """Adds a tool call to the step's message. It is stored with the step's result, or never."""
+        self._work.call(id, name, arguments)
+
+    def emit(self, *events: dict[str, Any]) -> None:
+        """Adds AG-UI events. They are stored with the step's result, or never."""
+        if not all(isinstance(event, dict) for event in events):
+            raise TypeError("emit takes dictionaries, each as an argument of its own")
+        self._work.events += json.loads(to_text(events))  # a copy, because the caller may change the events later
+
+
+current_attempt: ContextVar[Attempt | None] = ContextVar("runlog_attempt", default=None)
+
+
+def current_step() -> Step | None:
+    """Returns the step in which the caller runs, for example inside a tool of a framework."""
+    attempt = current_attempt.get()
+    return attempt.step if attempt else None

@@ -1,0 +1,156 @@
+"""The appends of one host to one run."""
+
+import asyncio
+import threading
+from collections import deque
+from collections.abc import Sequence
+from dataclasses import dataclass
+
+from ._errors import RunlogError
+from ._events import Json, step_record, to_bytes
+from ._leases import Hold
+from ._nodes import Nodes, run_path
+
+_MAX_EVENTS = 1000
+_MAX_LARGEST_BYTES = (16 << 20) + (3 << 10)
+_MAX_OTHER_BYTES = 1 << 20
+
+REJECTIONS = ("invalid_event", "too_large")
+"""The codes with which the log rejects events because of their content. The run can continue."""
+
+
+@dataclass
+class _Append:
+    events: list[bytes]
+    size: int
+    stored: asyncio.Future[None] | None  # None for live events, for which nobody waits
+    sealed: bool  # whether no more events may be added
+
+
+class Writer:
+    """Appends events in order and each of them once, also if answers get lost.
+
+    After the hold has stopped, it sends what it has already accepted and accepts nothing new.
+    """
+
+    def __init__(self, nodes: Nodes, hold: Hold, patience: float) -> None:
+        self._nodes, self._hold, self._patience = nodes, hold, patience
+        self._lock = threading.Lock()  # steps stream from threads
+        self._queue: deque[_Append] = deque()
+        self._sequence = 0
+        self._sender: asyncio.Task[None] | None = None
+        self._broken = False
+
+    def stream(self, event: Json) -> None:
+        """Appends a small, valid event soon. Any thread may call this."""
+        data = to_bytes(event)
+        with self._lock:
+            if self._hold.stopped.done():
+                return
+            last = self._queue[-1] if self._queue else None
+            if last and not last.sealed and len(last.events) < _MAX_EVENTS and last.size + len(data) < _MAX_OTHER_BYTES:
+                last.events.append(data)
+                last.size += len(data)
+                return
+            self._queue.append(_Append([data], len(data), None, sealed=False))
+        self._hold.loop.call_soon_threadsafe(self._wake)
+
+    async def commit(self, events: Sequence[Json]) -> None:
+        """Stores events in one append, after all earlier ones.
+
+        If the log rejects them, it raises a RunlogError with one of the REJECTIONS. If the hold has stopped, it raises
+        CancelledError, so that no handler of the agent carries on.
+        """
+        if not self._hold.stopped.done():
+            await self._enqueue(events)
+        if self._hold.stopped.done():
+            raise asyncio.CancelledError
+
+    async def end(self, event: Json) -> None:
+        """Stores the last event of the run. Unlike `commit`, it succeeds if a cancel arrives too late."""
+        await self._enqueue([event])
+
+    def note_release(self) -> None:
+        """Adds the record that tells the next host that this one did not die. `drain` waits for it."""
+        self._enqueue([step_record({"released": True})])
+
+    async def drain(self) -> None:
+        """Returns when all accepted events are stored, or cannot be stored."""
+        self._wake()
+        if self._sender:
+            await asyncio.wait([self._sender])
+
+    async def close(self) -> None:
+        """Drops the events that are not stored yet."""
+        self._break()
+        if self._sender:
+            self._sender.cancel()
+            await asyncio.wait([self._sender])
+
+    def _enqueue(self, events: Sequence[Json]) -> asyncio.Future[None]:
+        encoded = [to_bytes(event) for event in events]
+        _check_size(encoded)
+        stored = self._hold.loop.create_future()
+        if self._broken:
+            stored.cancel()
+            return stored
+        with self._lock:
+            self._queue.append(_Append(encoded, 0, stored, sealed=True))
+        self._wake()
+        return stored
+
+    def _wake(self) -> None:
+        if self._queue and not self._broken and (self._sender is None or self._sender.done()):
+            self._sender = self._hold.loop.create_task(self._send_all())
+
+    async def _send_all(self) -> None:
+        # An append leaves the queue only after its answer. asyncio.run cancels all tasks at its end, also this one.
+        # The next sender then repeats the same request.
+        while self._queue:
+            with self._lock:
+                append = self._queue[0]
+                append.sealed = True
+            try:
+                await self._send(append.events)
+            except RunlogError as error:
+                if append.stored is None or error.code not in REJECTIONS:
+                    self._hold.stop(error)
+                    self._break()
+                    return
+                if not append.stored.done():
+                    append.stored.set_exception(error)
+            if append.stored and not append.stored.done():
+                append.stored.set_result(None)
+            self._queue.popleft()
+
+    async def _send(self, events: list[bytes]) -> None:
+        epoch = self._hold.epoch  # each epoch has one writer, so all hosts can use the same producer
+        headers = {
+            "Run-Epoch": epoch,
+            "Producer-Id": "runlog-python",
+            "Producer-Epoch": epoch,
+            "Producer-Seq": self._sequence,
+        }
+        path, body = run_path(self._hold.run_id, "/events"), b"[" + b",".join(events) + b"]"
+        answer = await self._nodes.send("POST", path, body, headers=headers, patience=self._patience)
+        self._sequence += 1
+        self._hold.stop_if_cancelled(answer)
+
+    def _break(self) -> None:
+        self._broken = True
+        with self._lock:
+            for append in self._queue:
+                if append.stored:
+                    append.stored.cancel()
+            self._queue.clear()
+
+
+def _check_size(events: list[bytes]) -> None:
+    """A node closes the connection during a request that is far too large. That would look like a failed node."""
+    sizes = [len(event) for event in events]
+    if len(sizes) > _MAX_EVENTS:
+        raise RunlogError("too_large", f"one append takes {_MAX_EVENTS} events, not {len(sizes)}")
+    if max(sizes) > _MAX_LARGEST_BYTES:
+        raise RunlogError("too_large", f"an event has {max(sizes)} bytes, and the limit is 16 MiB")
+    if sum(sizes) - max(sizes) > _MAX_OTHER_BYTES:
+        raise RunlogError("too_large", "the events of one append, without the largest one, have more than 1 MiB")

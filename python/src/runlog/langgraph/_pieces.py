@@ -1,0 +1,72 @@
+"""Keeps values so that the parts that they have in common are stored once.
+
+LangGraph saves the whole list of messages in each checkpoint, and again in the input of each subgraph and `Send`. So a
+value is cut into pieces at places that depend only on the bytes around them. Two values with a common part then have
+the same pieces there, whatever their types are. The numbers of the pieces are grouped in the same way, until one number
+stands for the whole value. A value that has grown by one message adds that message and a few groups.
+
+Only `join` and the form of the pieces are part of the stored format. The way of cutting may change.
+"""
+
+from collections.abc import Iterator
+
+Piece = bytes | tuple[int, ...]
+"""Some bytes, or the numbers of earlier pieces whose bytes follow each other."""
+
+_MIN_BYTES, _MAX_BYTES = 64, 4096
+_UNCUT_BYTES = 1024
+_MIXER = 0x9E3779B97F4A7C15  # an odd number with well-mixed bits
+
+
+class Pieces:
+    """A numbered list of pieces that only grows."""
+
+    def __init__(self) -> None:
+        self.all: list[Piece] = []
+        self._numbers: dict[Piece, int] = {}
+
+    def add(self, piece: Piece) -> int:
+        """Returns the number of a piece. A new piece gets the next number."""
+        number = self._numbers.setdefault(piece, len(self.all))
+        if number == len(self.all):
+            self.all.append(piece)
+        return number
+
+    def split(self, data: bytes) -> int:
+        """Adds the pieces of a value, and returns the number that stands for all of it."""
+        numbers = [self.add(part) for part in _cut(data)]
+        while len(numbers) > 1:
+            numbers = [self.add(group) for group in _group(numbers)]
+        return numbers[0]
+
+    def join(self, number: int) -> bytes:
+        """Returns the value for which a number stands."""
+        piece = self.all[number]
+        return piece if isinstance(piece, bytes) else b"".join(map(self.join, piece))
+
+
+def _cut(data: bytes) -> Iterator[bytes]:
+    if len(data) <= _UNCUT_BYTES:
+        yield data
+        return
+    # Each byte of this product depends on the eight bytes of the data before it. That is a rolling hash, without a
+    # slow loop in Python. About one byte in 256 marks the end of a piece.
+    hashes = (int.from_bytes(data, "little") * _MIXER).to_bytes(len(data) + 8, "little")
+    start = 0
+    while start < len(data):
+        end = hashes.find(b"\x5a", start + _MIN_BYTES, start + _MAX_BYTES)
+        end = start + _MAX_BYTES if end < 0 else end
+        yield data[start:end]
+        start = end
+
+
+def _group(numbers: list[int]) -> Iterator[tuple[int, ...]]:
+    group: list[int] = []
+    for number in numbers:
+        group.append(number)
+        ends_group = (number * _MIXER >> 32) % 8 == 0
+        if (ends_group and len(group) > 1) or len(group) == 64:
+            yield tuple(group)
+            group = []
+    if group:
+        yield tuple(group)

@@ -1,0 +1,168 @@
+"""The checkpointer."""
+
+import asyncio
+import itertools
+from collections.abc import AsyncIterator, Coroutine, Iterator, Sequence
+from typing import Any, TypeVar
+
+from langchain_core.runnables import RunnableConfig
+from langgraph.checkpoint.base import (
+    WRITES_IDX_MAP,
+    BaseCheckpointSaver,
+    ChannelVersions,
+    Checkpoint,
+    CheckpointMetadata,
+    CheckpointTuple,
+    get_checkpoint_id,
+    get_checkpoint_metadata,
+)
+from langgraph.checkpoint.serde.base import SerializerProtocol
+
+from ._display import Display
+from ._format import Operation, Stored, Value
+from ._store import Store
+
+T = TypeVar("T")
+
+
+class Saver(BaseCheckpointSaver[int]):
+    """A checkpointer whose checkpoints are step records of one run. It reads those of the run's branch from memory."""
+
+    def __init__(self, store: Store, display: Display | None = None, serde: SerializerProtocol | None = None) -> None:
+        super().__init__(serde=serde)
+        self.store, self._display = store, display
+
+    def dump(self, value: Any) -> Value:
+        """Serializes a value for an operation."""
+        return Value(*self.serde.dumps_typed(value))
+
+    def load(self, stored: Stored) -> Any:
+        """Returns a new copy of a stored value."""
+        return self.serde.loads_typed(self.store.format.join(stored))
+
+    async def aget_tuple(self, config: RunnableConfig) -> CheckpointTuple | None:
+        thread, namespace = _place_of(config)
+        id = get_checkpoint_id(config) or self.store.state.newest_checkpoint(thread, namespace)
+        if id is None or id not in self.store.state.checkpoints[thread, namespace]:
+            return None
+        found = self._tuple(thread, namespace, id)
+        if self._display:
+            written = [(channel, value) for _, channel, value in found.pending_writes or ()]
+            for channel, value in [*found.checkpoint["channel_values"].items(), *written]:
+                self._display.note(channel, value)
+        return found
+
+    async def alist(
+        self,
+        config: RunnableConfig | None,
+        *,
+        filter: dict[str, Any] | None = None,
+        before: RunnableConfig | None = None,
+        limit: int | None = None,
+    ) -> AsyncIterator[CheckpointTuple]:
+        places = self._places(config["configurable"] if config else {}, get_checkpoint_id(before) if before else None)
+        found = (self._tuple(*place) for place in places)
+        wanted = (filter or {}).items()
+        matching = (one for one in found if all(one.metadata.get(name) == value for name, value in wanted))
+        for one in itertools.islice(matching, None if limit is None else max(limit, 0)):
+            yield one
+
+    async def aput(
+        self,
+        config: RunnableConfig,
+        checkpoint: Checkpoint,
+        metadata: CheckpointMetadata,
+        new_versions: ChannelVersions,
+    ) -> RunnableConfig:
+        thread, namespace = _place_of(config)
+        parent_id = get_checkpoint_id(config)
+        parent = self.store.state.checkpoints[thread, namespace].get(parent_id or "")
+        values: dict[str, Stored | Value] = {}
+        for channel, value in checkpoint["channel_values"].items():
+            if parent and channel in parent.values and channel not in new_versions:
+                values[channel] = parent.values[channel]
+                continue
+            if self._display:
+                self._display.note(channel, value)
+            values[channel] = self.dump(value)
+        body = self.dump([{**checkpoint, "channel_values": {}}, get_checkpoint_metadata(config, metadata)])
+        await self.store.commit([["checkpoint", thread, namespace, checkpoint["id"], parent_id, body, values]])
+        return _config(thread, namespace, checkpoint["id"])
+
+    async def aput_writes(
+        self, config: RunnableConfig, writes: Sequence[tuple[str, Any]], task_id: str, task_path: str = ""
+    ) -> None:
+        events = self._display.events_of(writes, task_id, task_path) if self._display else []
+        dumped = [
+            [WRITES_IDX_MAP.get(channel, index), channel, self.dump(value)]
+            for index, (channel, value) in enumerate(writes)
+        ]
+        operations: list[Operation] = [["writes", *_place_of(config), get_checkpoint_id(config), task_id, dumped]]
+        for channel, value in writes:
+            if channel == "__interrupt__" and isinstance(value, list | tuple):
+                operations.append(["ask", [interrupt.id for interrupt in value if hasattr(interrupt, "id")]])
+        await self.store.commit(operations, events)
+
+    async def adelete_thread(self, thread_id: str) -> None:
+        """Makes the branch forget its checkpoints. The records stay in the log until their runs are deleted."""
+        await self.store.commit([["delete_thread", str(thread_id)]])
+
+    # A synchronous node that invokes a subgraph uses the following methods, from its thread.
+
+    def get_tuple(self, config: RunnableConfig) -> CheckpointTuple | None:
+        return self._from_thread(self.aget_tuple(config))
+
+    def put(
+        self,
+        config: RunnableConfig,
+        checkpoint: Checkpoint,
+        metadata: CheckpointMetadata,
+        new_versions: ChannelVersions,
+    ) -> RunnableConfig:
+        return self._from_thread(self.aput(config, checkpoint, metadata, new_versions))
+
+    def put_writes(
+        self, config: RunnableConfig, writes: Sequence[tuple[str, Any]], task_id: str, task_path: str = ""
+    ) -> None:
+        self._from_thread(self.aput_writes(config, writes, task_id, task_path))
+
+    def _from_thread(self, work: Coroutine[Any, Any, T]) -> T:
+        loop = self.store.execution.hold.loop
+        try:
+            blocks_loop = asyncio.get_running_loop() is loop
+        except RuntimeError:
+            blocks_loop = False
+        if blocks_loop:
+            work.close()
+            raise RuntimeError("async code must use the async methods of a graph, such as ainvoke and aget_state")
+        return asyncio.run_coroutine_threadsafe(work, loop).result()
+
+    def _places(self, wanted: dict[str, Any], before: str | None) -> Iterator[tuple[str, str, str]]:
+        for (thread, namespace), checkpoints in [*self.store.state.checkpoints.items()]:
+            if str(wanted.get("thread_id", thread)) != thread or wanted.get("checkpoint_ns") not in (None, namespace):
+                continue
+            ids = [*checkpoints]
+            if before:
+                ids = ids[: ids.index(before)] if before in checkpoints else [id for id in ids if id < before]
+            yield from ((thread, namespace, id) for id in reversed(ids) if wanted.get("checkpoint_id") in (None, id))
+
+    def _tuple(self, thread: str, namespace: str, id: str) -> CheckpointTuple:
+        saved = self.store.state.checkpoints[thread, namespace][id]
+        checkpoint, metadata = self.load(saved.body)
+        checkpoint["channel_values"] = {channel: self.load(value) for channel, value in saved.values.items()}
+        writes = self.store.state.writes.get((thread, namespace, id), {})
+        return CheckpointTuple(
+            config=_config(thread, namespace, id),
+            checkpoint=checkpoint,
+            metadata=metadata,
+            parent_config=_config(thread, namespace, saved.parent_id) if saved.parent_id else None,
+            pending_writes=[(task_id, channel, self.load(value)) for (task_id, _), (channel, value) in writes.items()],
+        )
+
+
+def _place_of(config: RunnableConfig) -> tuple[str, str]:
+    return str(config["configurable"]["thread_id"]), config["configurable"].get("checkpoint_ns", "")
+
+
+def _config(thread: str, namespace: str, id: str) -> RunnableConfig:
+    return {"configurable": {"thread_id": thread, "checkpoint_ns": namespace, "checkpoint_id": id}}

@@ -1,0 +1,73 @@
+"""What the operations of a branch add up to."""
+
+from collections import defaultdict
+from dataclasses import dataclass
+
+from .._errors import RunlogError
+from ._format import Operation, Stored
+
+
+@dataclass(frozen=True)
+class SavedCheckpoint:
+    """A checkpoint whose values are not decoded."""
+
+    parent_id: str | None
+    body: Stored
+    """The checkpoint without its values, and its metadata."""
+    values: dict[str, Stored]
+
+
+class GraphState:
+    """The checkpoints of a branch, and what `invoke` and `durable_tools` remember beside them."""
+
+    def __init__(self) -> None:
+        self.checkpoints: defaultdict[tuple[str, str], dict[str, SavedCheckpoint]] = defaultdict(dict)
+        """By thread and namespace, in the order of the log. Ids contain a time, but the clocks of hosts can differ."""
+        self.writes: defaultdict[tuple[str, str, str], dict[tuple[str, int], tuple[str, Stored]]] = defaultdict(dict)
+        """By thread, namespace and checkpoint, and then by task and index: the channel and the value."""
+        self.invocations: defaultdict[str, dict[str, str | None]] = defaultdict(dict)
+        """By run and name: the checkpoint that was the newest when the invocation began."""
+        self.given_messages: set[str] = set()
+        """The ids of the user's messages that were part of an input."""
+        self.asked_in: dict[str, str] = {}
+        """For each interrupt, the last run that has raised it."""
+        self.tool_results: dict[str, Stored] = {}
+        self.tool_answers: dict[str, Stored] = {}
+        """For each call that has paused, the answers that its earlier interrupts got."""
+        self.tools_in_progress: set[str] = set()
+        """The calls that must not run again if they were cut off."""
+
+    def newest_checkpoint(self, thread_id: str, namespace: str = "") -> str | None:
+        """Returns the id of the checkpoint that was stored last."""
+        return next(reversed(self.checkpoints.get((thread_id, namespace), {})), None)
+
+    def apply(self, operation: Operation, run_id: str) -> None:
+        """Applies an operation that is stored in a run. These forms must stay readable for ever."""
+        match operation:
+            case ["checkpoint", thread, namespace, id, parent_id, body, values]:
+                self.checkpoints[thread, namespace][id] = SavedCheckpoint(parent_id, body, values)
+            case ["writes", thread, namespace, checkpoint_id, task_id, writes]:
+                saved = self.writes[thread, namespace, checkpoint_id]
+                for index, channel, value in writes:
+                    if index < 0 or (task_id, index) not in saved:  # errors and interrupts replace earlier ones
+                        saved[task_id, index] = channel, value
+            case ["delete_thread", thread]:
+                for key in [key for key in self.checkpoints if key[0] == thread]:
+                    del self.checkpoints[key]
+                for place in [place for place in self.writes if place[0] == thread]:
+                    del self.writes[place]
+            case ["invoke", name, checkpoint_id, message_ids]:
+                self.invocations[run_id][name] = checkpoint_id
+                self.given_messages.update(message_ids)
+            case ["ask", interrupt_ids]:
+                self.asked_in.update(dict.fromkeys(interrupt_ids, run_id))
+            case ["tool_begin", call]:
+                self.tools_in_progress.add(call)
+            case ["tool_pause", call, answers]:
+                self.tools_in_progress.discard(call)
+                self.tool_answers[call] = answers
+            case ["tool_result", call, result]:
+                self.tools_in_progress.discard(call)
+                self.tool_results[call] = result
+            case _:
+                raise RunlogError("upgrade_pending", f"a newer version of this package wrote the graph in run {run_id}")

@@ -1,0 +1,118 @@
+"""Turns the answer of a model into events and into the value of its step."""
+
+from collections import defaultdict
+from collections.abc import Sequence
+from typing import Any
+
+from agents import Usage
+from agents.items import TResponseOutputItem
+from openai.types.responses import Response
+from openai.types.responses.response_usage import InputTokensDetails, OutputTokensDetails
+
+from .._events import Json
+from .._live_message import LiveMessage
+from .._step import Attempt
+
+METADATA = "openai-agents"
+"""The member of an event's metadata with what the provider needs to get the item back in a later run."""
+
+_TEXT_DELTAS = ("response.output_text.delta", "response.refusal.delta")
+_REASONING_DELTAS = ("response.reasoning_summary_text.delta", "response.reasoning_text.delta")
+
+
+class Answer:
+    """One attempt at a model call. It has one assistant message, and one message for each reasoning item."""
+
+    def __init__(self, attempt: Attempt) -> None:
+        self._attempt = attempt
+        self._places: defaultdict[object, int] = defaultdict(lambda: len(self._places))  # of reasoning items
+        self._summaries: dict[int, int] = {}
+        self._streamed: set[str] = set()
+
+    def stream(self, event: Any) -> None:
+        """Shows text and reasoning as they arrive."""
+        if event.type in _TEXT_DELTAS:
+            self._write(self._attempt.text, event.delta)
+        elif event.type == "response.output_item.added" and event.item.type == "reasoning":
+            self._attempt.reasoning(self._places[event.output_index]).start()
+        elif event.type in _REASONING_DELTAS:
+            index = self._places[getattr(event, "output_index", 0)]
+            part = getattr(event, "summary_index", 0)
+            gap = "\n\n" if self._summaries.get(index, part) != part else ""
+            self._summaries[index] = part
+            self._write(self._attempt.reasoning(index), gap + event.delta)
+
+    def finish(self, id: str | None, model: str, output: Sequence[TResponseOutputItem], usage: Any) -> Json:
+        """Adds the events of the complete answer to the step, and returns the step's value."""
+        items = [{**item.model_dump(mode="json", exclude_unset=True), "type": item.type} for item in output]
+        # A provider rejects reasoning without the item after it, and the transcript has no calls of hosted tools.
+        whole = all(item["type"] in ("reasoning", "message", "function_call") for item in items)
+        for index, item in enumerate(item for item in items if item["type"] == "reasoning"):
+            self._finish_reasoning(self._attempt.reasoning(index), item, whole)
+        if messages := [item for item in items if item["type"] == "message"]:
+            parts = [part.get("text") or part.get("refusal") or "" for item in messages for part in item["content"]]
+            self._write_unless_streamed(self._attempt.text, "".join(parts))
+            self._attempt.end_metadata[self._attempt.text.id] = _metadata(messages[0], "id", "phase", "provider_data")
+        for item in items:
+            if item["type"] == "function_call":
+                metadata = _metadata(item, "id", "namespace", "provider_data")
+                self._attempt.call(item["call_id"], item["name"], item["arguments"], metadata)
+        return {"id": id, "model": model, "output": items, "usage": _tokens_of(usage)}
+
+    def _finish_reasoning(self, message: LiveMessage, item: Json, whole: bool) -> None:
+        parts = item.get("summary") or item.get("content") or ()
+        message.start()
+        self._write_unless_streamed(message, "\n\n".join(part["text"] for part in parts))
+        if whole:
+            self._attempt.end_metadata[message.id] = _metadata(item, "id", "summary", "content", "provider_data")
+        if signature := item.get("encrypted_content"):
+            event = {"subtype": "message", "entityId": message.id, "encryptedValue": signature}
+            self._attempt.events.append({"type": "REASONING_ENCRYPTED_VALUE", **event})
+
+    def _write(self, message: LiveMessage, delta: str) -> None:
+        self._streamed.add(message.id)
+        message.write(delta)
+
+    def _write_unless_streamed(self, message: LiveMessage, text: str) -> None:
+        if message.id not in self._streamed:
+            message.write(text)
+
+
+def restore_item(item: Json) -> TResponseOutputItem:
+    """Returns the object of a recorded item. Like the OpenAI client, it accepts members that it does not know."""
+    output: Any = [item]
+    return Response.construct(output=output).output[0]
+
+
+def usage_of(tokens: Json) -> Usage:
+    """Converts recorded tokens to the usage of one request."""
+    cached: Any = {"cached_tokens": tokens.get("cachedInputTokens", 0)}
+    return Usage(
+        requests=1,
+        input_tokens=tokens.get("inputTokens", 0),
+        input_tokens_details=InputTokensDetails.construct(
+            **cached, cache_write_tokens=tokens.get("cacheWriteInputTokens", 0)
+        ),
+        output_tokens=tokens.get("outputTokens", 0),
+        output_tokens_details=OutputTokensDetails(reasoning_tokens=tokens.get("reasoningTokens", 0)),
+        total_tokens=tokens.get("totalTokens", 0),
+    )
+
+
+def _tokens_of(usage: Any) -> Json:
+    """Returns the numbers that the provider has reported, with the names of AG-UI."""
+    input_details, output_details = (getattr(usage, f"{side}_tokens_details", None) for side in ("input", "output"))
+    tokens = {
+        "inputTokens": getattr(usage, "input_tokens", None),
+        "outputTokens": getattr(usage, "output_tokens", None),
+        "totalTokens": getattr(usage, "total_tokens", None),
+        "reasoningTokens": getattr(output_details, "reasoning_tokens", None),
+        "cachedInputTokens": getattr(input_details, "cached_tokens", None),
+        "cacheWriteInputTokens": getattr(input_details, "cache_write_tokens", None),
+    }
+    return {name: count for name, count in tokens.items() if count is not None}
+
+
+def _metadata(item: Json, *names: str) -> Json:
+    kept = {name: item[name] for name in names if item.get(name) is not None}
+    return {METADATA: kept} if kept else {}

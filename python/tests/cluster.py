@@ -1,0 +1,108 @@
+"""Three real nodes."""
+
+import json
+import os
+import random
+import signal
+import socket
+import ssl
+import subprocess
+import time
+from pathlib import Path
+from typing import Any
+
+import httpx
+
+REPOSITORY = Path(__file__).resolve().parents[2]
+
+
+class Cluster:
+    def __init__(self, binary: str, folder: Path, *, secure: bool = False) -> None:
+        self.binary, self.folder, self.secure = binary, folder, secure
+        ports = free_ports(6)
+        self._http = [f"127.0.0.1:{port}" for port in ports[:3]]
+        self._raft = [f"127.0.0.1:{port}" for port in ports[3:]]
+        self.urls = [f"{'https' if secure else 'http'}://{address}" for address in self._http]
+        self.operator, self.ca = folder / "pki/operator.json", folder / "pki/n0/ca.crt"
+        settings: dict[str, Any] = {}
+        if secure:
+            self.command("secure", "pki", "--out", folder / "pki", *(f"--node=n{i}={self._http[i]}" for i in range(3)))
+            root = json.loads(self.operator.read_text())["key"]
+            trust = ssl.create_default_context(cafile=self.ca)
+            settings = {"verify": trust, "headers": {"Authorization": f"Bearer {root}"}}
+        self.http = httpx.Client(base_url=self.urls[0], timeout=60, trust_env=False, **settings)
+        self.processes: dict[int, subprocess.Popen[bytes]] = {}
+
+    def __enter__(self) -> "Cluster":
+        try:
+            for node in range(3):
+                self.start(node)
+            self.wait_until_ready()
+        except BaseException:
+            self.__exit__()
+            raise
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        for node in self.processes:
+            self.kill(node)
+        self.http.close()
+
+    def command(self, *arguments: object) -> str:
+        env = {**os.environ, "RUNLOG_ACCESS": str(self.operator)}
+        done = subprocess.run([self.binary, *map(str, arguments)], env=env, capture_output=True, text=True)
+        assert done.returncode == 0, done.stderr
+        return done.stdout.strip()
+
+    def start(self, node: int) -> None:
+        members = ",".join(f"n{i}={self._raft[i]}@{self._http[i]}" for i in range(3))
+        flags = [f"--id=n{node}", f"--data={self.folder}/n{node}", f"--bootstrap={members}"]
+        flags += [f"--http={self._http[node]}", f"--raft={self._raft[node]}"]
+        flags += [f"--secure={self.folder}/pki/n{node}"] if self.secure else []
+        with open(self.folder / f"n{node}.log", "ab") as output:
+            self.processes[node] = subprocess.Popen([self.binary, "serve", *flags], stdout=output, stderr=output)
+
+    def kill(self, node: int) -> None:
+        self.processes[node].send_signal(signal.SIGKILL)
+        self.processes[node].wait()
+
+    def wait_until_ready(self) -> None:
+        deadline = time.monotonic() + 300
+        for node, url in enumerate(self.urls):
+            while not self._is_ready(url):
+                assert self.processes[node].poll() is None, (self.folder / f"n{node}.log").read_text()
+                assert time.monotonic() < deadline, f"{url} is not ready"
+                time.sleep(0.05)
+
+    def _is_ready(self, url: str) -> bool:
+        try:
+            return self.http.get(f"{url}/readyz").is_success
+        except httpx.TransportError:
+            return False
+
+    def get(self, path: str, **query: Any) -> Any:
+        return self.http.get(path, params={**query, "consistency": "linearizable"}).raise_for_status().json()
+
+    def post(self, path: str, body: Any, **headers: str) -> Any:
+        return self.http.post(path, json=body, headers=headers).raise_for_status().json()
+
+    def step_records(self, run_id: str) -> list[dict[str, Any]]:
+        found, page = [], {"next": 0, "tail": 1}
+        while page["next"] < page["tail"]:
+            page = self.get(f"/v1/runs/{run_id}/records", **{"from": page["next"]})
+            found += [stored["event"]["event"] for stored in page["records"]]
+        return found
+
+
+def free_ports(count: int) -> list[int]:
+    ports: list[int] = []
+    while len(ports) < count:
+        port = random.SystemRandom().randrange(10_000, 20_000)  # below the ports that the kernel gives out
+        with socket.socket() as probe:
+            try:
+                probe.bind(("127.0.0.1", port))
+            except OSError:
+                continue
+        if port not in ports:
+            ports.append(port)
+    return ports

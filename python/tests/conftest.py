@@ -1,0 +1,60 @@
+"""The fixtures of all tests. RUNLOG_BINARY names the runlog program; without it, the program is built."""
+
+import os
+import subprocess
+from collections.abc import AsyncIterator, Iterator
+from pathlib import Path
+
+import pytest
+
+import runlog
+from cluster import REPOSITORY, Cluster
+from stage import Stage
+
+
+@pytest.fixture(scope="session")
+def binary(tmp_path_factory: pytest.TempPathFactory) -> str:
+    if named := os.environ.get("RUNLOG_BINARY"):
+        return named
+    path = str(tmp_path_factory.mktemp("bin") / "runlog")
+    subprocess.run(["go", "build", "-o", path, "./cmd/runlog"], cwd=REPOSITORY, check=True)
+    return path
+
+
+@pytest.fixture(scope="session")
+def cluster(binary: str, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Cluster]:
+    with Cluster(binary, tmp_path_factory.mktemp("cluster")) as started:
+        yield started
+
+
+@pytest.fixture(scope="session")
+def secure_cluster(binary: str, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Cluster]:
+    with Cluster(binary, tmp_path_factory.mktemp("secure"), secure=True) as started:
+        yield started
+
+
+@pytest.fixture(autouse=True)
+def _ledger(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    (tmp_path / "ledger").touch()
+    monkeypatch.setenv("LEDGER", str(tmp_path / "ledger"))
+
+
+@pytest.fixture
+async def log(cluster: Cluster) -> AsyncIterator[runlog.Client]:
+    async with runlog.Client(cluster.urls, takeover=600) as client:
+        yield client
+
+
+@pytest.fixture
+def stage(cluster: Cluster, log: runlog.Client) -> Iterator[Stage]:
+    stage = Stage(cluster, log)
+    yield stage
+    stage.close()
+
+
+@pytest.fixture
+async def secure_stage(secure_cluster: Cluster) -> AsyncIterator[Stage]:
+    async with runlog.Client([], access=secure_cluster.operator, takeover=600) as client:
+        stage = Stage(secure_cluster, client)
+        yield stage
+        stage.close()

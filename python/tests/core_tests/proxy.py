@@ -1,0 +1,41 @@
+"""A proxy in front of a node, which fails as networks do."""
+
+import http.server
+import threading
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
+
+import httpx
+
+Fault = Callable[[str, str], str | tuple[int, bytes] | None]
+"""Gets method and path. It returns `before` or `after` to break the connection then, an answer, or None."""
+
+
+@contextmanager
+def proxy(node: str, fault: Fault) -> Iterator[str]:
+    client = httpx.Client(base_url=node, timeout=60, trust_env=False)
+
+    class Handler(http.server.BaseHTTPRequestHandler):
+        def forward(self) -> None:
+            body = self.rfile.read(int(self.headers.get("Content-Length", 0)))
+            what = fault(self.command, self.path)
+            if what in (None, "after"):
+                answer = client.request(self.command, self.path, content=body, headers=self.headers.items())
+                what = what or (answer.status_code, answer.content)
+            if isinstance(what, tuple):
+                self.send_response(what[0])
+                self.send_header("Content-Length", str(len(what[1])))
+                self.end_headers()
+                self.wfile.write(what[1])
+
+        do_GET = do_POST = do_PUT = do_DELETE = forward
+
+        def log_message(self, *_: object) -> None:
+            pass
+
+    with client, http.server.ThreadingHTTPServer(("127.0.0.1", 0), Handler) as server:
+        threading.Thread(target=server.serve_forever, args=[0.05]).start()
+        try:
+            yield f"http://127.0.0.1:{server.server_port}"
+        finally:
+            server.shutdown()

@@ -1,0 +1,25 @@
+"""A host in a process of its own: host.py MODULE AGENT RUN_ID URL... With the id `-`, it serves."""
+
+import asyncio
+import importlib
+import os
+import sys
+
+import runlog
+
+
+async def host(module: str, name: str, run_id: str, *urls: str) -> None:
+    agent = getattr(importlib.import_module(module), name)
+    async with runlog.Client(urls, access=os.environ.get("ACCESS"), lease=1, takeover=600) as log:
+        if run_id == "-":
+            await log.serve(agent, prefix=os.environ["PREFIX"])
+        print((await log.record(agent, run_id=run_id, wait=60)).status)
+
+
+def main(arguments: list[str], env: dict[str, str]) -> None:
+    os.environ.update(env)
+    asyncio.run(host(*arguments))
+
+
+if __name__ == "__main__":
+    main(sys.argv[1:], {})

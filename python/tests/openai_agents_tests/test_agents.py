@@ -1,0 +1,185 @@
+"""The OpenAI Agents SDK."""
+
+import asyncio
+import datetime
+from typing import Any
+
+import openai
+import pytest
+from agents import (
+    LocalShellTool,
+    MaxTurnsExceeded,
+    Model,
+    ModelBehaviorError,
+    ModelResponse,
+    OpenAIChatCompletionsModel,
+    OpenAIProvider,
+    RunConfig,
+    ToolGuardrailFunctionOutput,
+    ToolOutputImage,
+    Usage,
+    function_tool,
+    tool_input_guardrail,
+)
+from assistant import agent, assistant, client, requests, weather
+from openai.types.responses import ResponseOutputMessage, ResponseOutputText
+
+import ledger
+from runlog.openai_agents import invoke
+from stage import INTERRUPTED, Stage, question
+
+
+def runs(**members: Any) -> Any:
+    options = members.pop("options", {})
+    return lambda run: invoke(run, assistant(**members), **options)
+
+
+@pytest.mark.parametrize(
+    ("point", "shown"), [("model 1", "model 1"), ("book", "celsius"), ("model 2", "model 2"), ("after", "")]
+)
+async def test_only_what_was_cut_off_runs_again(stage: Stage, point: str, shown: str) -> None:
+    run_id = await stage.ask("!weather !book")
+    await stage.kill_at(agent, run_id, point, shown=shown)
+    result = (await stage.take(agent, run_id)).result
+    for work in ("model 1", "weather", "book", "model 2"):
+        assert ledger.entries().count(work) == (2 if work == point else 1)
+    assert len(set(ledger.entries("key"))) == 1
+    assert await stage.roles() == ["user", "reasoning", "assistant", "tool", "tool", "reasoning", "assistant"]
+    assert (await stage.contents())[-1] == result.final_output
+    assert requests()[-1]["input"][1]["encrypted_content"] == (await stage.messages("reasoning"))[0]["encryptedValue"]
+    assert result.context_wrapper.usage.total_tokens == 30
+    tokens = {"inputTokens": 20, "outputTokens": 10, "totalTokens": 30, "reasoningTokens": 6, "cachedInputTokens": 4}
+    assert (await stage.log.run(run_id))["usage"] == [{"model": "scripted", **tokens}]
+
+
+async def test_no_repeat(stage: Stage) -> None:
+    run_id = await stage.ask("!pay")
+    await stage.kill_at(agent, run_id, "pay")
+    await stage.take(agent, run_id)
+    assert ledger.entries("pay") == ["pay"]
+    assert requests()[-1]["input"][-1]["output"] == INTERRUPTED
+
+
+@function_tool
+def photo() -> ToolOutputImage:
+    return ToolOutputImage(image_url="data:image/png;base64,AAAA")
+
+
+@function_tool
+def today() -> datetime.date:
+    return datetime.date(2026, 1, 2)
+
+
+async def test_the_next_run_sends_the_same_items(stage: Stage) -> None:
+    first = await stage.turn(runs(tools=[photo, today]), "!photo !today")
+    image = {"type": "image", "source": {"type": "url", "value": "https://example.com/a.png"}}
+    await stage.turn(agent, question([{"type": "text", "text": "And this?"}, image]))
+    *history, asked = requests()[-1]["input"]
+    assert history == first.result.to_input_list()
+    assert history[6]["output"] == "2026-01-02"
+    assert asked["content"][1] == {"type": "input_image", "detail": "auto", "image_url": "https://example.com/a.png"}
+    assert (await stage.contents("reasoning"))[0] == "\n\n".join(part["text"] for part in history[1]["summary"])
+
+
+async def test_after_a_lost_run_the_model_sees_results_and_no_unsigned_reasoning(stage: Stage) -> None:
+    for point, shown in [("model 1", "model 1"), ("book", "celsius")]:
+        run_id = await stage.ask("!weather !book")
+        await stage.kill_at(agent, run_id, point, shown=shown)
+        await stage.lose(run_id)
+    await stage.turn(agent)
+    sent = requests()[-1]["input"]
+    assert [item["output"] for item in sent if "output" in item] == ['{"celsius":21}', INTERRUPTED]
+    assert [bool(item["encrypted_content"]) for item in sent if item.get("type") == "reasoning"] == [True]
+
+
+async def test_chat_completions_and_models_with_a_name(stage: Stage) -> None:
+    provider = OpenAIProvider(openai_client=client(), use_responses=False)
+    named = runs(model="m", options={"run_config": RunConfig(model_provider=provider)})
+    replaced = runs(options={"run_config": RunConfig(model=OpenAIChatCompletionsModel("m", client()))})
+    for host in (named, replaced):
+        outcome = await stage.turn(host, "!weather")
+        assert (await stage.log.run(outcome.run_id))["usage"][0]["totalTokens"] == 30
+    assert await stage.roles() == ["user", "reasoning", "assistant", "tool", "reasoning", "assistant"] * 2
+    assert await stage.contents("reasoning") == ["thought"] * 4
+    assert [message["role"] for message in requests()[-1]["messages"]].count("tool") == 2
+
+
+class WithoutStream(Model):
+    async def get_response(self, *_: Any, **__: Any) -> ModelResponse:
+        text = ResponseOutputText(type="output_text", text="whole", annotations=[])
+        message = ResponseOutputMessage(id="1", type="message", role="assistant", status="completed", content=[text])
+        return ModelResponse(output=[message], usage=Usage(), response_id=None)
+
+    def stream_response(self, *_: Any, **__: Any) -> Any:
+        raise NotImplementedError
+
+
+async def test_a_model_that_cannot_stream(stage: Stage) -> None:
+    await stage.turn(runs(model=WithoutStream()))
+    assert await stage.contents("assistant") == ["whole"]
+
+
+async def test_an_agent_as_a_tool_is_one_step(stage: Stage) -> None:
+    config = RunConfig(model_provider=OpenAIProvider(openai_client=client()))
+    expert = assistant(model="m").as_tool("expert", "Knows more.")
+    outcome = await stage.turn(runs(tools=[expert], options={"run_config": config}), "!expert")
+    assert (await stage.contents("tool"))[0].startswith("model 1")
+    assert len(await stage.messages("assistant")) == 2
+    steps = [record["step"][:5] for record in stage.cluster.step_records(outcome.run_id) if "step" in record]
+    assert steps == ["model", "tool:", "model"]
+
+
+@tool_input_guardrail
+def forbids(_: Any) -> ToolGuardrailFunctionOutput:
+    return ToolGuardrailFunctionOutput.reject_content("not allowed")
+
+
+@function_tool(tool_input_guardrails=[forbids])
+def guarded() -> str:
+    raise AssertionError("the guardrail lets nothing pass")
+
+
+@function_tool(timeout=0.01)
+async def slow() -> None:
+    await asyncio.Event().wait()
+
+
+@function_tool
+def broken() -> None:
+    raise ValueError("no such city")
+
+
+async def test_results_that_the_sdk_makes_reach_the_log(stage: Stage) -> None:
+    await stage.turn(runs(tools=[guarded, slow, broken]), "!guarded !slow !broken")
+    sent = [item["output"] for item in requests()[-1]["input"][-3:]]
+    assert sorted(await stage.contents("tool")) == sorted(sent)
+    assert [sent[0], "timed out" in sent[1], "no such city" in sent[2]] == ["not allowed", True, True]
+
+
+@pytest.mark.parametrize(
+    ("text", "error"),
+    [("overload", openai.RateLimitError), ("break off", ModelBehaviorError), ("!weather", MaxTurnsExceeded)],
+)
+async def test_exceptions_keep_their_type(stage: Stage, text: str, error: type[Exception]) -> None:
+    assert isinstance((await stage.turn(runs(options={"max_turns": 1}), text, "failed")).error, error)
+    assert len(await stage.messages("assistant")) == (text == "!weather")
+
+
+@function_tool(needs_approval=True)
+def refund() -> None:
+    pass
+
+
+@pytest.mark.parametrize(
+    ("members", "text"),
+    [
+        ({"handoffs": [assistant()]}, "handoffs"),
+        ({"tools": [weather, refund]}, "refund needs approval"),
+        ({"tools": [LocalShellTool(executor=str)]}, "LocalShellTool"),
+        ({"options": {"previous_response_id": "resp_1"}}, "previous_response_id"),
+        ({"options": {"no_repeat": ["payy"]}}, "payy"),
+    ],
+)
+async def test_what_cannot_be_durable_is_rejected(stage: Stage, members: dict[str, Any], text: str) -> None:
+    assert text in str((await stage.turn(runs(**members), status="failed")).error)
+    assert requests() == []

@@ -1,0 +1,137 @@
+"""What most tests need: a thread, hosts that die in it, and a look at the log."""
+
+import asyncio
+import inspect
+import multiprocessing
+import os
+import subprocess
+import sys
+import time
+import uuid
+from collections.abc import AsyncIterator, Callable
+from contextlib import asynccontextmanager
+from pathlib import Path
+from typing import Any
+
+import host
+import ledger
+import runlog
+from cluster import Cluster
+
+TESTS = Path(__file__).parent
+INTERRUPTED = '{"status":"interrupted","reason":"host_lost"}'
+
+
+async def until(condition: Callable[[], Any]) -> Any:
+    """Returns the first true value of a function, which may be async."""
+    deadline = time.monotonic() + 300
+    while True:
+        value = condition()
+        if value := await value if inspect.isawaitable(value) else value:
+            return value
+        assert time.monotonic() < deadline, f"still waiting for {inspect.getsource(condition).strip()}"
+        await asyncio.sleep(0.02)
+
+
+def question(text: Any) -> dict[str, Any]:
+    return {"messages": [{"id": str(uuid.uuid4()), "role": "user", "content": text}]}
+
+
+def answer(interrupt: dict[str, Any], payload: Any) -> dict[str, Any]:
+    return {"resume": [{"interruptId": interrupt["id"], "status": "resolved", "payload": payload}]}
+
+
+class Stage:
+    def __init__(self, cluster: Cluster, log: runlog.Client) -> None:
+        self.cluster, self.log = cluster, log
+        self.thread_id = f"test:{uuid.uuid4()}"
+        self.processes: list[subprocess.Popen[str]] = []
+
+    async def ask(self, input: str | dict[str, Any] = "Hello") -> str:
+        return await self.log.ask(question(input) if isinstance(input, str) else input, thread_id=self.thread_id)
+
+    async def turn(self, agent: Any, input: str | dict[str, Any] = "Hello", status: str = "completed") -> Any:
+        """Asks, and answers in this process."""
+        return await self.take(agent, await self.ask(input), status)
+
+    async def take(self, agent: Any, run_id: str, status: str = "completed") -> runlog.Outcome:
+        """Takes a run over in this process."""
+        outcome = await self.log.record(agent, run_id=run_id, wait=60)
+        if outcome.error and outcome.status != status:
+            raise outcome.error
+        assert outcome.status == status
+        return outcome
+
+    def spawn(self, agent: Any, run_id: str, **env: str) -> subprocess.Popen[str]:
+        """Starts a host process for an agent, or for the path of a JavaScript host."""
+        env = {**os.environ, "PYTHONPATH": os.pathsep.join(sys.path), "PREFIX": self.thread_id, **env}
+        if isinstance(agent, Path):
+            command = ["node", str(agent), run_id]
+        else:
+            command = [sys.executable, str(TESTS / "host.py"), agent.__module__, agent.__name__, run_id]
+        self.processes.append(subprocess.Popen(command + self.cluster.urls, env=env, stdout=subprocess.PIPE, text=True))
+        return self.processes[-1]
+
+    async def hang(self, agent: Any, run_id: str, point: str, **env: str) -> subprocess.Popen[str]:
+        """Starts a host process, and returns when it hangs at a point."""
+        before = ledger.entries().count(point)
+        process = self.spawn(agent, run_id, HANG_AT=point, **env)
+        await until(lambda: ledger.entries().count(point) > before or process.poll() is not None)
+        assert process.poll() is None
+        return process
+
+    async def kill_at(self, agent: Any, run_id: str, point: str, *, shown: str = "", **env: str) -> None:
+        """Kills a host process at a point, as soon as the run's transcript contains a text."""
+        async with self._hanging(agent, run_id, point, env):
+            await until(lambda: shown in str(self.cluster.get(f"/v1/runs/{run_id}/transcript")["messages"]))
+
+    @asynccontextmanager
+    async def _hanging(self, agent: Any, run_id: str, point: str, env: dict[str, str]) -> AsyncIterator[None]:
+        if isinstance(agent, Path):
+            with await self.hang(agent, run_id, point, **env) as script:
+                try:
+                    yield
+                finally:
+                    script.kill()
+            return
+        # A framework takes seconds to import, so these hosts are forks of a process that has imported it.
+        forks = multiprocessing.get_context("forkserver")
+        forks.set_forkserver_preload(["agents", "langgraph.prebuilt", "httpx"])
+        arguments = [agent.__module__, agent.__name__, run_id, *self.cluster.urls]
+        process = forks.Process(target=host.main, args=(arguments, {**os.environ, **env, "HANG_AT": point}))
+        before = ledger.entries().count(point)
+        process.start()
+        try:
+            await until(lambda: ledger.entries().count(point) > before or not process.is_alive())
+            assert process.is_alive()
+            yield
+        finally:
+            process.kill()
+            process.join()
+
+    async def lose(self, run_id: str) -> None:
+        """Ends the takeover window of a run that had one host."""
+        self.cluster.http.delete(f"/v1/runs/{run_id}/lease?takeoverMs=0", headers={"Run-Epoch": "1"}).raise_for_status()
+        await until(lambda: self.cluster.get(f"/v1/runs/{run_id}")["status"] == "lost")
+
+    async def events(self, run_id: str, type: str = "") -> list[dict[str, Any]]:
+        return [event async for _, event in self.log.tail(run_id, live=False) if event["type"].startswith(type)]
+
+    async def messages(self, role: str | None = None) -> list[dict[str, Any]]:
+        found = (await self.log.thread(self.thread_id))["messages"]
+        return [message for message in found if role in (None, message["role"])]
+
+    async def contents(self, role: str | None = None) -> list[Any]:
+        return [message.get("content") for message in await self.messages(role)]
+
+    async def roles(self) -> list[str]:
+        return [message["role"] for message in await self.messages()]
+
+    async def interrupts(self) -> list[dict[str, Any]]:
+        found = (await self.log.thread(self.thread_id))["interrupts"]
+        return [one["interrupt"] for one in found if one["status"] == "pending"]
+
+    def close(self) -> None:
+        for process in self.processes:
+            with process:
+                process.kill()
