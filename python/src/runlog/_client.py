@@ -9,6 +9,7 @@ from collections.abc import AsyncIterator, Iterable, Sequence
 from typing import Any, NoReturn
 
 from ._access import read_access
+from ._appends import Appends
 from ._errors import RunlogError
 from ._events import to_bytes
 from ._hosting import Hosting, Outcome
@@ -48,6 +49,7 @@ class Client:
             raise ValueError(f"max_takeovers must be 0 or more, not {max_takeovers}")
         settings = read_access(access)
         self._nodes = Nodes(([urls] if isinstance(urls, str) else urls) if urls else settings.servers, settings)
+        self._appends = Appends(self._nodes)
         self._leases = Leases(self._nodes, lease, takeover)
         self._max_takeovers = max_takeovers
         self._producer = f"python-{uuid.uuid4()}"
@@ -61,6 +63,7 @@ class Client:
         try:
             await self._leases.close()
         finally:
+            await self._appends.close()
             await self._nodes.close()
 
     async def record(
@@ -79,7 +82,7 @@ class Client:
         """
         _check_agent(agent)
         hold = await self._leases.acquire(run_id, thread_id, input, wait)
-        return await Hosting(self._nodes, self._leases, hold, self._max_takeovers).run(agent)
+        return await Hosting(self._nodes, self._appends, self._leases, hold, self._max_takeovers).run(agent)
 
     async def serve(self, agent: Agent, *, prefix: str = "") -> NoReturn:
         """Answers the runs that were created without a host, in threads whose id begins with `prefix`.
@@ -121,14 +124,14 @@ class Client:
         body = to_bytes(events if isinstance(events, dict) else list(events))
         async with self._appending.setdefault(run_id, asyncio.Lock()):
             # Without the caller's numbers, each call begins a producer epoch. So a failed call leaves no gap.
-            headers = {
-                "Producer-Id": self._producer if producer is None else producer,
-                "Producer-Epoch": next(self._producer_epochs) if producer is None else epoch or 0,
-                "Producer-Seq": seq or 0,
+            head = {
+                "producerId": self._producer if producer is None else producer,
+                "producerEpoch": next(self._producer_epochs) if producer is None else epoch or 0,
+                "producerSeq": seq or 0,
             }
             if epoch is not None:
-                headers["Run-Epoch"] = epoch
-            return await self._nodes.send("POST", run_path(run_id, "/events"), body, headers=headers)
+                head["runEpoch"] = epoch
+            return await self._appends.send(run_id, head, body)
 
     async def transcript(self, run_id: str, *, scope: str = "run") -> dict[str, Any]:
         """Returns the `messages` of a run. With the scope `branch` or `thread`, those of earlier runs come first."""

@@ -6,6 +6,7 @@ from collections.abc import Coroutine
 from dataclasses import dataclass
 from typing import Any
 
+from ._appends import Appends
 from ._ending import error_event, finished_event
 from ._errors import RunlogError
 from ._execution import Execution
@@ -43,10 +44,10 @@ class Outcome:
 class Hosting:
     """Runs an agent for as long as this process has the run."""
 
-    def __init__(self, nodes: Nodes, leases: Leases, hold: Hold, max_takeovers: int) -> None:
+    def __init__(self, nodes: Nodes, appends: Appends, leases: Leases, hold: Hold, max_takeovers: int) -> None:
         self._nodes, self._leases, self._hold, self._max_takeovers = nodes, leases, hold, max_takeovers
         # After this time without an answer, the cluster has ended the run.
-        self._writer = Writer(nodes, hold, patience=leases.lease + leases.takeover + 10)
+        self._writer = Writer(appends, hold, patience=leases.lease + leases.takeover + 10)
         self._execution: Execution | None = None
         self._ending: Outcome | None = None  # set while the last event is on its way
 

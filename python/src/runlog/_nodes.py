@@ -6,7 +6,8 @@ import itertools
 import logging
 import random
 import time
-from collections.abc import Mapping, Sequence
+from collections.abc import AsyncIterator, Mapping, Sequence
+from contextlib import asynccontextmanager
 from typing import Any
 from urllib.parse import quote, urlencode, urlsplit
 
@@ -18,7 +19,7 @@ from ._events import Json, to_bytes
 
 logger = logging.getLogger("runlog")
 
-_TRANSIENT = {408, 429, 500, 502, 503, 504}
+TRANSIENT = {408, 429, 500, 502, 503, 504}
 _ANSWER_TIME = 15.0  # during an election, a node keeps a write for up to 10 s
 _CONNECT_TIME = 3.0
 _BYTES_PER_SECOND = 64_000  # the slowest network that is good enough
@@ -91,7 +92,7 @@ class Nodes:
         """
         content = to_bytes(body) if isinstance(body, dict) else body
         encoded = [(name.encode(), str(value).encode()) for name, value in (headers or {}).items()]
-        timeout = httpx.Timeout(_ANSWER_TIME + wait + len(content or b"") / _BYTES_PER_SECOND, connect=_CONNECT_TIME)
+        timeout = _timeout(len(content or b""), wait)
         deadline = time.monotonic() + patience
         for failures in itertools.count(1):
             if self._http.is_closed:
@@ -107,7 +108,7 @@ class Nodes:
                 if untrusted and failures >= self.count:
                     raise RunlogError(failure.code, f"{failure.detail}. {_TRUST_HINT}") from error
             else:
-                if answer.status_code not in _TRANSIENT:
+                if answer.status_code not in TRANSIENT:
                     return json_of(answer)
                 failure = _problem_of(answer)
             self.leave(url)
@@ -117,11 +118,28 @@ class Nodes:
                 await self._pause(failures - self.count, failure)
         raise AssertionError("the loop has no end")
 
+    @asynccontextmanager
+    async def attempt(self, method: str, path: str, body: bytes) -> AsyncIterator[httpx.Response]:
+        """Sends a request once, and yields the answer while it arrives. It raises RunlogError if the node fails."""
+        url = self.current
+        try:
+            async with self._http.stream(method, url + path, content=body, timeout=_timeout(len(body))) as answer:
+                if answer.status_code in TRANSIENT:
+                    self.leave(url)
+                yield answer
+        except httpx.RequestError as error:
+            self.leave(url)
+            raise _unreachable(url, error) from error
+
     @staticmethod
     async def _pause(earlier_pauses: int, failure: RunlogError) -> None:
         if earlier_pauses % 30 == 6:  # after about two seconds, and then about once a minute
             logger.warning("a request keeps failing and will be repeated: %s", failure)
         await asyncio.sleep(min(2.0, 0.05 * 2 ** min(earlier_pauses, 6)) * random.uniform(0.5, 1))
+
+
+def _timeout(size: int, wait: float = 0.0) -> httpx.Timeout:
+    return httpx.Timeout(_ANSWER_TIME + wait + size / _BYTES_PER_SECOND, connect=_CONNECT_TIME)
 
 
 def json_of(answer: httpx.Response) -> Json:

@@ -6,10 +6,10 @@ from collections import deque
 from collections.abc import Sequence
 from dataclasses import dataclass
 
+from ._appends import Appends
 from ._errors import RunlogError
 from ._events import Json, step_record, to_bytes
 from ._leases import Hold
-from ._nodes import Nodes, run_path
 
 _MAX_EVENTS = 1000
 _MAX_LARGEST_BYTES = (16 << 20) + (3 << 10)
@@ -33,8 +33,8 @@ class Writer:
     After the hold has stopped, it sends what it has already accepted and accepts nothing new.
     """
 
-    def __init__(self, nodes: Nodes, hold: Hold, patience: float) -> None:
-        self._nodes, self._hold, self._patience = nodes, hold, patience
+    def __init__(self, appends: Appends, hold: Hold, patience: float) -> None:
+        self._appends, self._hold, self._patience = appends, hold, patience
         self._lock = threading.Lock()  # steps stream from threads
         self._queue: deque[_Append] = deque()
         self._sequence = 0
@@ -125,14 +125,9 @@ class Writer:
 
     async def _send(self, events: list[bytes]) -> None:
         epoch = self._hold.epoch  # each epoch has one writer, so all hosts can use the same producer
-        headers = {
-            "Run-Epoch": epoch,
-            "Producer-Id": "runlog-python",
-            "Producer-Epoch": epoch,
-            "Producer-Seq": self._sequence,
-        }
-        path, body = run_path(self._hold.run_id, "/events"), b"[" + b",".join(events) + b"]"
-        answer = await self._nodes.send("POST", path, body, headers=headers, patience=self._patience)
+        head = {"runEpoch": epoch, "producerId": "runlog-python", "producerEpoch": epoch, "producerSeq": self._sequence}
+        body = b"[" + b",".join(events) + b"]"
+        answer = await self._appends.send(self._hold.run_id, head, body, patience=self._patience)
         self._sequence += 1
         self._hold.stop_if_cancelled(answer)
 

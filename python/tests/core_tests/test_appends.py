@@ -1,0 +1,187 @@
+"""The appends of many runs share requests. A proxy counts them. Like many reverse proxies, it holds data back."""
+
+import asyncio
+import re
+import uuid
+from collections import Counter
+from collections.abc import AsyncIterator, Awaitable, Callable
+from contextlib import asynccontextmanager, suppress
+from typing import Any
+from urllib.parse import urlsplit
+
+import httpx
+import pytest
+
+import runlog
+from cluster import Cluster
+from stage import until
+
+SHARED, SINGLE, RENEWAL = "POST /v1/append", "POST /v1/runs/*/events", "PUT /v1/leases"
+NUMBERS = range(5)
+
+
+class Proxy:
+    def __init__(self, cluster: Cluster) -> None:
+        self.node = httpx.AsyncClient(base_url=cluster.urls[0], timeout=60, trust_env=False)
+        self.requests: list[tuple[str, bytes]] = []
+        self.connections: list[asyncio.Task[Any] | None] = []
+        self.fault: str | int | None = None
+        """For shared requests: when the connection breaks, or the status of the answer."""
+        self.unstuck = asyncio.Event()
+        """Requests with the word `stuck` wait for this."""
+
+    def routes(self) -> Counter[str]:
+        return Counter(route for route, _ in self.requests)
+
+    async def serve(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+        self.connections.append(asyncio.current_task())
+        with suppress(asyncio.IncompleteReadError, ConnectionError):
+            while await self._forward(reader, writer):
+                pass
+        writer.close()
+
+    async def _forward(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> bool:
+        first, *lines = (await reader.readuntil(b"\r\n\r\n")).decode().strip().split("\r\n")
+        method, target, _ = first.split()
+        headers = dict(line.split(": ", 1) for line in lines)
+        body = await reader.readexactly(int(headers.get("Content-Length", 0)))
+        route = f"{method} {re.sub('runs/[^/]+', 'runs/*', urlsplit(target).path)}"
+        self.requests.append((route, body))
+        fault = self.fault if route == SHARED else None
+        if b"stuck" in body:
+            await self.unstuck.wait()
+        if fault == "before":
+            return False
+        if isinstance(fault, int):
+            answer = httpx.Response(fault, text="<html>Not from a node</html>")
+        else:
+            answer = await self.node.request(method, target, content=body, headers=headers)
+        if fault == "after":
+            return False
+        data, connection = answer.content, answer.headers.get("Connection", "keep-alive")
+        head = f"HTTP/1.1 {answer.status_code} -\r\nContent-Length: {len(data)}\r\nConnection: {connection}\r\n\r\n"
+        writer.write(head.encode() + (data[: len(data) // 2] if fault == "half" else data))
+        return fault != "half"
+
+
+@asynccontextmanager
+async def behind_proxy(cluster: Cluster) -> AsyncIterator[tuple[runlog.Client, Proxy]]:
+    proxy = Proxy(cluster)
+    async with proxy.node, await asyncio.start_server(proxy.serve, "127.0.0.1", 0) as server:
+        async with runlog.Client(f"http://127.0.0.1:{server.sockets[0].getsockname()[1]}", lease=8) as log:
+            yield log, proxy
+        await asyncio.gather(*filter(None, proxy.connections))
+
+
+Go = Callable[[], Awaitable[list[runlog.Outcome]]]
+
+
+async def start_runs(log: runlog.Client, agents: list[Any]) -> tuple[list[str], Go]:
+    """Starts runs, 20 at a time. Their agents wait for the function, which returns the outcomes."""
+    gate, begun = asyncio.Event(), asyncio.Semaphore(20)
+    ids, tasks = {}, []
+
+    async def record(number: int) -> runlog.Outcome:
+        async def waiting(run: runlog.Run) -> None:
+            ids[number] = run.run_id
+            begun.release()
+            await gate.wait()
+            await agents[number](run)
+
+        await begun.acquire()
+        return await log.record(waiting)
+
+    async def go() -> list[runlog.Outcome]:
+        gate.set()
+        return await asyncio.gather(*tasks)
+
+    tasks += [asyncio.create_task(record(number)) for number in range(len(agents))]
+    await until(lambda: len(ids) == len(agents))
+    return [ids[number] for number in range(len(agents))], go
+
+
+def emitting(event: dict[str, Any], name: str = "emit") -> Callable[[runlog.Run], Awaitable[None]]:
+    async def emit(step: runlog.Step) -> None:
+        step.emit(event)
+
+    return lambda run: run.step(name, emit)
+
+
+async def counting(run: runlog.Run) -> None:
+    """Makes ten appends, and the end of its run is one more."""
+    for value in NUMBERS:
+        await emitting({"type": "CUSTOM", "name": run.run_id, "value": value})(run)
+
+
+async def assert_all_count(cluster: Cluster, go: Go) -> None:
+    outcomes = await go()
+    assert {outcome.status for outcome in outcomes} == {"completed"}
+    for outcome in outcomes:
+        events = [stored["event"] for stored in cluster.get(f"/v1/runs/{outcome.run_id}/events")["events"]]
+        counted = [(event["name"], event["value"]) for event in events if event["type"] == "CUSTOM"]
+        assert counted == [(outcome.run_id, value) for value in NUMBERS]
+
+
+async def test_400_runs_need_few_connections_and_requests(cluster: Cluster) -> None:
+    async with behind_proxy(cluster) as (log, proxy):
+        _, go = await start_runs(log, [counting] * 400)
+        await until(lambda: any(route == RENEWAL and body.count(b"runId") == 400 for route, body in proxy.requests))
+        earlier = len(proxy.requests)
+        await assert_all_count(cluster, go)
+        print(f"4400 appends in {len(proxy.requests) - earlier} requests, {len(proxy.connections)} connections")
+        assert len(proxy.requests) - earlier < 4400 / 5
+        assert len(proxy.connections) < 400 / 5
+        others = [route for route, _ in proxy.requests if route not in (SHARED, SINGLE, RENEWAL)]
+        assert len(others) <= 4 * 400  # a run is created, and its records, events and branch are read once
+
+
+async def test_a_lone_run_sends_single_requests(cluster: Cluster) -> None:
+    async with behind_proxy(cluster) as (log, proxy):
+        assert (await log.record(counting)).status == "completed"
+        assert proxy.routes()[SHARED] == 0
+
+
+@pytest.mark.parametrize("fault", ["before", "after", "half", 502, 200, 404])
+async def test_each_event_is_stored_once_if_shared_requests_fail(cluster: Cluster, fault: str | int) -> None:
+    async with behind_proxy(cluster) as (log, proxy):
+        _, go = await start_runs(log, [counting] * 10)
+        proxy.requests.clear()
+        proxy.fault = fault
+        await assert_all_count(cluster, go)
+        assert proxy.routes()[SHARED] > 0
+        if fault == 404:  # a node without the route is not asked again in each round
+            assert proxy.routes()[SHARED] < 11
+
+
+async def test_a_rejected_fenced_cancelled_or_large_append_concerns_only_its_run(cluster: Cluster) -> None:
+    large = emitting({"type": "CUSTOM", "name": "large", "value": "x" * 100_000})
+    invalid = emitting({"type": "TEXT_MESSAGE_END", "messageId": "none"})
+    async with behind_proxy(cluster) as (log, proxy):
+        ids, go = await start_runs(log, [*[counting] * 12, invalid, large])
+        cluster.post(f"/v1/runs/{ids[10]}/lease", {"holder": "other", "steal": True, "ifEpoch": 1})
+        cluster.post(f"/v1/runs/{ids[11]}/cancel", {"withinMs": 600_000})
+        statuses = [outcome.status for outcome in await go()]
+        assert statuses == [*["completed"] * 10, "fenced", "cancelled", "failed", "completed"]
+        assert [route for route, body in proxy.requests if len(body) > 100_000] == [SINGLE]
+
+
+async def test_requests_without_an_answer_do_not_hold_up_other_runs(cluster: Cluster) -> None:
+    async with behind_proxy(cluster) as (log, proxy):
+        _, go_stuck = await start_runs(log, [emitting({"type": "CUSTOM", "name": "n", "value": 1}, "stuck")] * 5)
+        _, go = await start_runs(log, [counting] * 5)
+        stuck = asyncio.ensure_future(go_stuck())
+        await until(lambda: sum(body.count(b"stuck") for _, body in proxy.requests) >= 5)
+        await assert_all_count(cluster, go)
+        proxy.unstuck.set()
+        assert {outcome.status for outcome in await stuck} == {"completed"}
+
+
+async def test_append_has_the_same_answers_and_errors_in_a_shared_request(cluster: Cluster) -> None:
+    async with behind_proxy(cluster) as (log, proxy):
+        appends = [log.append(str(uuid.uuid4()), [{"type": "RUN_STARTED"}]) for _ in range(9)]
+        missing = log.append(str(uuid.uuid4()), [{"type": "CUSTOM", "name": "n", "value": 1}])
+        *answers, error = await asyncio.gather(*appends, missing, return_exceptions=True)
+        assert answers == [{"firstOffset": 0, "tail": 1, "duplicate": False}] * 9
+        assert isinstance(error, runlog.RunlogError)
+        assert error.code == "run_not_found"
+        assert proxy.routes()[SHARED] == 1
