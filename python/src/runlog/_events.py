@@ -11,6 +11,9 @@ WITHDRAWN = {"runlog.withdrawn": True}
 INTERRUPTED = '{"status":"interrupted","reason":"host_lost"}'
 """The result of a tool call that was cut off and must not run again."""
 
+CANCELLED = '{"status":"interrupted","reason":"cancelled"}'
+"""The result of a tool call whose run was cancelled."""
+
 
 def to_text(value: Any) -> str:
     """Returns compact JSON. It raises TypeError or ValueError if the value is not JSON."""
@@ -30,7 +33,7 @@ def step_record(members: Json) -> Json:
 def call_events(message_id: str, call_id: str, name: str, arguments: Json | str, metadata: Json | None) -> list[Json]:
     """Returns the events of a complete tool call."""
     start = {"type": "TOOL_CALL_START", "toolCallId": call_id, "toolCallName": name, "parentMessageId": message_id}
-    delta = arguments if isinstance(arguments, str) else to_text(arguments)
+    delta = (arguments or "{}") if isinstance(arguments, str) else to_text(arguments)
     return [
         with_metadata(start, metadata),
         {"type": "TOOL_CALL_ARGS", "toolCallId": call_id, "delta": delta},

@@ -51,6 +51,8 @@ class Execution:
         """What RUN_FINISHED will contain."""
         self.calls = journal.calls
         """For each tool call of the run, whether it has a result."""
+        self.begun_calls: set[str] = set()
+        """The calls whose tools this host has begun."""
         self.tasks: list[asyncio.Task[Any]] = []
         """The tasks that are inside a step."""
         self.integrations: dict[type, Any] = {}
@@ -135,6 +137,8 @@ class Execution:
                 await self.store_failure([], record, call_id)
                 return _result_of(record, call_id)
             attempt = self.new_attempt(name)
+            if call_id:
+                self.begun_calls.add(call_id)
             await self.commit([], {"begin": name})
             return await self._attempt(attempt, fn, call_id)
 
@@ -152,6 +156,8 @@ class Execution:
     async def _attempt(self, attempt: Attempt, fn: Callable[[Step], Any], call_id: str | None) -> Any:
         storing = False
         try:
+            if call_id and self.calls.get(call_id):  # the log would reject the result after the tool's effect
+                raise RunlogError("invalid_event", f"call {call_id} has a result. To try again, use step in the tool")
             with attempt.as_current():
                 value = await call(fn, attempt.step)
             text = value if call_id is not None and isinstance(value, str) else to_text(value)

@@ -9,6 +9,7 @@ from typing import Any
 from ._appends import Appends
 from ._ending import error_event, finished_event
 from ._errors import RunlogError
+from ._events import CANCELLED, result_event, step_record
 from ._execution import Execution
 from ._journal import read_branch, read_journal
 from ._leases import Hold, Leases
@@ -138,7 +139,11 @@ class Hosting:
 
     async def _give_up(self, reason: RunlogError) -> str | None:
         if reason.code == "released" and self._execution:
-            self._writer.note_release()
+            self._writer.add_after_stop(step_record({"released": True}))  # the next host does not count this one
+        if reason.code == "cancelled" and self._execution:
+            # The cluster closes only the calls of this run. An approved call belongs to an earlier one.
+            for call_id in sorted(self._execution.begun_calls - self._execution.calls.keys()):
+                self._writer.add_after_stop(result_event(call_id, CANCELLED, {"interrupted": True}))
         await self._writer.drain()
         await self._leases.release(self._hold, end=reason.code == "cancelled")  # the cluster closes what is open
         return await self._final_status() if reason.code == "cancelled" else None

@@ -210,6 +210,6 @@ def thread_path(thread_id: str, rest: str = "") -> str:
 
 
 def _segment(id: str) -> str:
-    if id in ("", ".", ".."):  # the request would go to another path
+    if not isinstance(id, str) or id in ("", ".", ".."):  # these strings would lead to another path
         raise RunlogError("bad_request", f"{id!r} is not an id")
     return quote(id, safe="")

@@ -117,6 +117,7 @@ class Serving:
         except RunlogError as error:
             if error.code in ("unreachable", "overloaded", "no_space"):
                 self._offered.add(run_id)
+                await asyncio.sleep(1)
             elif error.code not in _SOMEBODY_ELSE:
                 logger.error("cannot answer run %s: %s", run_id, error)
             return

@@ -102,6 +102,8 @@ class Step:
         """Adds AG-UI events. They are stored with the step's result, or never."""
         if not all(isinstance(event, dict) for event in events):
             raise TypeError("emit takes dictionaries, each as an argument of its own")
+        if any(event.get("type") == "RAW" and event.get("source") == "runlog.record" for event in events):
+            raise TypeError("emit does not take step records")
         self._work.events += json.loads(to_text(events))  # a copy, because the caller may change the events later
 
 

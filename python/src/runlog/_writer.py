@@ -8,7 +8,7 @@ from dataclasses import dataclass
 
 from ._appends import Appends
 from ._errors import RunlogError
-from ._events import Json, step_record, to_bytes
+from ._events import Json, to_bytes
 from ._leases import Hold
 
 _MAX_EVENTS = 1000
@@ -70,9 +70,9 @@ class Writer:
         """Stores the last event of the run. Unlike `commit`, it succeeds if a cancel arrives too late."""
         await self._enqueue([event])
 
-    def note_release(self) -> None:
-        """Adds the record that tells the next host that this one did not die. `drain` waits for it."""
-        self._enqueue([step_record({"released": True})])
+    def add_after_stop(self, event: Json) -> None:
+        """Adds an event although the hold has stopped. `drain` waits for it, and a rejection is ignored."""
+        self._enqueue([event]).add_done_callback(lambda stored: stored.cancelled() or stored.exception())
 
     async def drain(self) -> None:
         """Returns when all accepted events are stored, or cannot be stored."""

@@ -164,6 +164,17 @@ async def test_a_cancel_stops_the_agent_and_closes_its_calls(stage: Stage) -> No
     await stage.log.cancel(run_id)
 
 
+async def test_a_cancel_closes_the_call_of_an_earlier_run(stage: Stage) -> None:
+    async def cancels(run: runlog.Run, step: runlog.Step) -> None:
+        await stage.log.cancel(run.run_id)
+        step.text("an append tells the host of the cancel")
+        await asyncio.Event().wait()
+
+    await stage.turn(lambda run: run.step("model", lambda step: step.tool_call("c", "pay", "")))
+    await stage.turn(lambda run: run.tool("c", lambda step: cancels(run, step)), status="cancelled")
+    assert await stage.contents("tool") == ['{"status":"interrupted","reason":"cancelled"}']
+
+
 async def test_a_cancelled_run_keeps_its_half_text(stage: Stage) -> None:
     run_id = await stage.ask()
     async with runlog.Client(stage.cluster.urls, lease=2) as log:

@@ -101,11 +101,12 @@ async def test_a_failure_is_the_record(stage: Stage) -> None:
 
     async def agent(run: runlog.Run) -> list[str]:
         texts = [await failure_of(run.step("model", fails)), await failure_of(run.tool("c", fails))]
+        assert "has a result" in await failure_of(run.tool("c", lambda _: ledger.note("again")))
         return [*texts, await run.step("model", lambda _: "second try")]
 
     outcome = await twice(stage, agent)
     assert outcome.result == ["KeyError: 'no such city'", "KeyError: 'no such city'", "second try"]
-    assert await stage.roles() == ["user", "tool"]
+    assert (await stage.roles(), ledger.entries()) == (["user", "tool"], [])
     assert (await stage.messages("tool"))[0]["metadata"] == {"failed": True}
 
 
@@ -117,6 +118,7 @@ async def test_a_failure_is_the_record(stage: Stage) -> None:
         (lambda _: next(iter(())), "StopIteration"),
         (lambda step: step.text(b"bytes"), "must be a str"),
         (lambda step: step.emit([{"type": "CUSTOM"}]), "dictionaries"),
+        (lambda step: step.emit({"type": "RAW", "source": "runlog.record", "event": {}}), "step records"),
         (lambda step: step.emit({"type": "TEXT_MESSAGE_END", "messageId": "m"}), "invalid_event"),
         (lambda step: step.emit(*[{"type": "RAW", "event": 1}] * 1000), "too_large"),
         (lambda step: step.emit(*[{"type": "RAW", "event": "x" * 600_000}] * 3), "too_large"),

@@ -193,6 +193,22 @@ async def test_commands_unknown_tools_and_ids_that_are_used_again(stage: Stage, 
     assert ledger.entries("weather") == ["weather"] * 2
 
 
+async def test_a_node_that_uses_a_call_id_again(stage: Stage) -> None:
+    @tool
+    def mail(to: str) -> str:
+        """Sends a mail."""
+        ledger.note(to)
+        return to
+
+    async def node(_: MessagesState) -> None:
+        for to in "aba":
+            asked = AIMessage("", tool_calls=[{"id": "call_0", "name": "mail", "args": {"to": to}}])
+            assert (await tool_node([mail]).ainvoke({"messages": [asked]}))["messages"][0].text == to
+
+    await stage.turn(runs(sequence(node)))
+    assert ledger.entries() == ["a", "b", "a"]
+
+
 async def test_durable_tools_without_a_run() -> None:
     streamed = [message async for message, _ in chat().astream({"messages": ["!weather"]}, stream_mode="messages")]
     assert [message.text for message in streamed if message.type == "tool"] == ["sunny"]

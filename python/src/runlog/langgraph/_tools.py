@@ -6,8 +6,10 @@ After a pause this happens in the next run, so results are part of the graph's s
 
 import asyncio
 import itertools
+import json
 import uuid
-from collections import defaultdict
+import zlib
+from collections import Counter, defaultdict
 from collections.abc import Awaitable, Callable, Collection, Iterator
 from contextvars import ContextVar
 from typing import Any
@@ -33,7 +35,8 @@ Execute = Callable[[ToolCallRequest], Awaitable[Result]]
 def durable_tools(*, no_repeat: Collection[str] = ()) -> Callable[[ToolCallRequest, Execute], Awaitable[Result]]:
     """Returns the `awrap_tool_call` of a ToolNode. It makes each tool call a step while `invoke` runs the graph.
 
-    `no_repeat` names the tools that do not run again if a host dies during their call.
+    `no_repeat` names the tools that do not run again if a host dies during their call. A subgraph with tools needs
+    `ainvoke`, because LangGraph's synchronous `invoke` ignores `awrap_tool_call`.
     """
     if isinstance(no_repeat, str):
         raise TypeError("no_repeat takes a list of names")
@@ -49,7 +52,7 @@ def durable_tools(*, no_repeat: Collection[str] = ()) -> Callable[[ToolCallReque
 
 
 class ToolCalls(BaseCallbackHandler):
-    """The tool calls of one invocation. A call is known by the namespace of its node and its id."""
+    """The tool calls of one invocation."""
 
     run_inline = True
     raise_error = True
@@ -61,16 +64,18 @@ class ToolCalls(BaseCallbackHandler):
         self._store, self._execution = saver.store, saver.store.execution
         self._locks: defaultdict[str, defaultdict[str, asyncio.Lock]] = defaultdict(lambda: defaultdict(asyncio.Lock))
         self._interrupts: defaultdict[str, dict[str, Interrupt]] = defaultdict(dict)
+        self._uses: defaultdict[str, Counter[str]] = defaultdict(Counter)
         self._failures: dict[str, tuple[str, Json]] = {}
         self._nodes: dict[uuid.UUID, str] = {}
 
     async def perform(self, request: ToolCallRequest, execute: Execute, *, repeat: bool) -> Result:
         """Returns the stored result of a call, or performs the call."""
         namespace, call_id = request.runtime.config["configurable"]["checkpoint_ns"], request.tool_call["id"] or ""
+        call = self._identify(request, namespace)
         try:
             with self._execution.running():
                 async with self._locks[namespace][call_id]:  # a retry of the node waits for a call that still runs
-                    result = await self._result(request, execute, namespace, call_id, repeat)
+                    result = await self._result(request, execute, namespace, call, repeat)
         except GraphInterrupt:
             await self._wait(namespace)  # a person gets the questions of all calls of the node together
             raise GraphInterrupt(tuple(self._interrupts[namespace].values())) from None
@@ -89,11 +94,20 @@ class ToolCalls(BaseCallbackHandler):
         if namespace := node_namespace(details):
             self._nodes[run_id] = namespace
             self._interrupts.pop(namespace, None)
+            self._uses.pop(namespace, None)
 
     def on_chain_end(self, outputs: Any, *, run_id: uuid.UUID, **_: Any) -> None:
         """With `handle_tool_errors=True`, a ToolNode takes an interrupt from its wrapper for an error of the tool."""
         if interrupts := self._interrupts.get(self._nodes.pop(run_id, "")):
             raise GraphInterrupt(tuple(interrupts.values()))
+
+    def _identify(self, request: ToolCallRequest, namespace: str) -> str:
+        """Returns what a call is known by in all runs. A node can use an id twice, or for other arguments next time."""
+        asked = request.tool_call
+        content = json.dumps([asked["name"], asked["args"]], default=lambda value: type(value).__name__)
+        call = f"{namespace} {asked['id']} {zlib.crc32(content.encode()):x}"
+        self._uses[namespace][call] += 1
+        return f"{call} {self._uses[namespace][call]}"
 
     async def _wait(self, namespace: str) -> None:
         for lock in [*self._locks[namespace].values()]:
@@ -101,9 +115,9 @@ class ToolCalls(BaseCallbackHandler):
                 pass
 
     async def _result(
-        self, request: ToolCallRequest, execute: Execute, namespace: str, call_id: str, repeat: bool
+        self, request: ToolCallRequest, execute: Execute, namespace: str, call: str, repeat: bool
     ) -> Result:
-        call, state = f"{namespace} {call_id}", self._store.state
+        call_id, state = request.tool_call["id"] or "", self._store.state
         if call in state.tool_results:
             stored: Result = self._saver.load(state.tool_results[call])
             return stored
@@ -118,11 +132,12 @@ class ToolCalls(BaseCallbackHandler):
             return result
 
         attempt = self._execution.new_attempt(name)
+        self._execution.begun_calls.add(call_id)
         if repeat:
             await self._execution.commit([], {"begin": name})
         else:
             await self._store.commit([["tool_begin", call]], record={"begin": name})
-        result = await self._execute(attempt, request, execute, namespace, call_id)
+        result = await self._execute(attempt, request, execute, namespace, call)
         own = [message for message in _messages_of(result) if message.tool_call_id == call_id]
         shown = self._display.result_events(own[0]) if own else []
         record: Json = {"step": name, "result": "text"} if shown else {"step": name, "value": None}
@@ -130,9 +145,9 @@ class ToolCalls(BaseCallbackHandler):
         return result
 
     async def _execute(
-        self, attempt: Attempt, request: ToolCallRequest, execute: Execute, namespace: str, call_id: str
+        self, attempt: Attempt, request: ToolCallRequest, execute: Execute, namespace: str, call: str
     ) -> Result:
-        call = f"{namespace} {call_id}"
+        call_id = request.tool_call["id"] or ""
         earlier = self._store.state.tool_answers.get(call)
         answers = self._saver.load(earlier) if earlier else []
         if interrupt_id(call) in self._answers:
