@@ -66,7 +66,7 @@ func (w *Watch) Run(ctx context.Context) {
 			return
 		}
 		for attempt := range attempts {
-			if w.try(ctx) || sleep.For(ctx, firstPause<<attempt) != nil {
+			if w.try(ctx) || attempt == attempts-1 || sleep.For(ctx, firstPause<<attempt) != nil {
 				break
 			}
 		}

@@ -131,7 +131,7 @@ func (g *Log) FirstIndex() (uint64, error) { return g.inner.FirstIndex() }
 // LastIndex returns the last index in the log, or 0 if it is empty.
 func (g *Log) LastIndex() (uint64, error) { return g.inner.LastIndex() }
 
-// IsMonotonic reports whether the store rejects gaps. Then Raft empties it after a restore.
+// IsMonotonic reports whether the store rejects gaps.
 func (g *Log) IsMonotonic() bool {
 	m, ok := g.inner.(raft.MonotonicLogStore)
 	return ok && m.IsMonotonic()

@@ -43,6 +43,9 @@ func (l *Log) DeleteRange(lo, hi uint64) error {
 	if err = errors.Join(err, lastErr); err != nil {
 		return err
 	}
+	if last == 0 { // Raft also compacts an empty log. The replaced one must not be forgotten then
+		return nil
+	}
 	if hi < last {
 		l.upTo = max(l.upTo, hi)
 		select {
