@@ -8,6 +8,7 @@ from typing import Any
 from langchain_core.language_models import BaseChatModel
 from langchain_core.messages import AIMessage, AIMessageChunk, BaseMessage
 from langchain_core.outputs import ChatGenerationChunk, ChatResult
+from langchain_core.runnables import RunnableConfig
 from langchain_core.tools import tool
 from langgraph.graph import START, MessagesState, StateGraph
 from langgraph.prebuilt import ToolNode, tools_condition
@@ -98,8 +99,8 @@ TOOLS = [weather, book, pay, refund, delete]
 
 
 def chat(model: Model | None = None, tools: Any = None, **node_options: Any) -> Any:
-    async def answer(state: MessagesState) -> dict[str, Any]:
-        return {"messages": [await (model or Model()).ainvoke(state["messages"])]}
+    async def answer(state: MessagesState, config: RunnableConfig) -> dict[str, Any]:
+        return {"messages": [await (model or Model()).ainvoke(state["messages"], config)]}
 
     builder = StateGraph(MessagesState).add_node("model", answer)
     builder.add_node("tools", tools or tool_node(TOOLS), **node_options)
