@@ -1,5 +1,5 @@
 .DEFAULT_GOAL := help
-.PHONY: help build test race prop fuzz faults bench bench-compare bench-peers bench-steps lint cover cluster conformance release notices ci
+.PHONY: help build test race prop fuzz faults bench bench-compare bench-peers bench-steps lint cover cluster conformance agents release notices ci
 
 help: ## list the targets
 	@grep -E '^[a-z-]+:.*## ' $(MAKEFILE_LIST) | sed 's/:.*## /\t/' | expand -t 14
@@ -47,6 +47,9 @@ cluster: build ## three nodes on this machine, until Ctrl-C
 
 conformance: ## test runlog with published clients, suites and agents (needs Node)
 	./conformance/run
+
+agents: ## kill the hosts of Claude Code, Codex, Gemini CLI, opencode and Qwen Code in each situation (AGENTS="claude codex")
+	AGENTS="$(AGENTS)" ./conformance/host/agents/run long
 
 release: ## binaries, packages and checksums for a release, in dist (VERSION=v1.2.0 PLATFORM=linux/amd64)
 	cd packaging && go run ./release -version "$(VERSION)" -platform "$(PLATFORM)"

@@ -1,7 +1,7 @@
 // @ts-check
 // Hosts are killed while prompts are running. They must leave nothing behind.
 import assert from "node:assert/strict";
-import { mkdirSync, readFileSync } from "node:fs";
+import { existsSync, mkdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { after, before, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
@@ -74,6 +74,40 @@ test("a question that is open stays open", { timeout: 120_000 }, async () => {
   assert.equal(await done, "end_turn");
   assert.match(journal(at.dir, "prompt").at(-1) ?? "", /The answer is: Yes/);
   await host.stop();
+});
+
+test("a login outlives the worker", { timeout: 120_000 }, async () => {
+  const at = disk("login");
+  const host = await stage.host({ ...at, env: { ...at.env, SCRIPTED_AGENT_CAN: "load,login" } });
+  await host.post({ id: 1, method: "authenticate", params: { methodId: "key" } });
+  await host.killWorker();
+  const client = await Client.connect(host.url);
+  assert.equal(await ask(await client.session(), "say a"), "end_turn");
+  assert.equal(journal(at.dir, "authenticate").length, 2);
+  await host.stop();
+});
+
+test("a background job that has ended leaves the process table", { timeout: 120_000 }, async () => {
+  const at = disk("zombie");
+  const host = await stage.host(at);
+  const client = await Client.connect(host.url);
+  assert.equal(await ask(await client.session(), "orphan 600000"), "end_turn");
+  const pid = Number(journal(at.dir, "orphan")[0]);
+  process.kill(pid, "SIGTERM");
+  await until("the end of the job", () => !existsSync(`/proc/${pid}`));
+  await host.stop();
+});
+
+test("a key with read, write and create is enough, and the agent does not get it", { timeout: 180_000 }, async (t) => {
+  const secure = await new Stage().start({ secure: true });
+  t.after(() => secure.stop());
+  const file = join(secure.dir, "key.json");
+  secure.cluster.key("--tenant", "acme", "--may", "read,write,create", "-o", file);
+  const host = await secure.host({ env: { RUNLOG_ACCESS: file } });
+  const session = await (await Client.connect(host.url)).session();
+  await host.killWorker();
+  assert.equal(await ask(session, "say a"), "end_turn");
+  assert.doesNotMatch(readFileSync(`/proc/${journal(secure.dir, "start").at(-1)}/environ`, "utf8"), /RUNLOG_ACCESS/);
 });
 
 test("5,000 updates at once arrive once each, although the host dies", { timeout: 180_000 }, async () => {

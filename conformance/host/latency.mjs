@@ -33,7 +33,7 @@ const host = await stage.host();
 // The published server searches the PATH for the agents that it knows.
 const bin = join(stage.dir, "bin");
 mkdirSync(bin);
-writeFileSync(join(bin, "opencode"), `#!/bin/sh\n[ "$1" = --version ] && exec echo 1.0.0\nexec ${stage.agent}\n`);
+writeFileSync(join(bin, "opencode"), `#!/bin/sh\n[ "$1" = --version ] && exec echo 1.0.0\nexec ${host.options.command[0]}\n`);
 chmodSync(join(bin, "opencode"), 0o755);
 const port = await freePort();
 const published = spawn(join(import.meta.dirname, `node_modules/@sandbox-agent/cli-${process.platform}-${process.arch}/bin/sandbox-agent`),

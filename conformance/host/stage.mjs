@@ -1,7 +1,7 @@
 // @ts-check
 // A cluster of three real nodes, and hosts that can be killed.
 import { execFileSync, spawn } from "node:child_process";
-import { readFileSync, readdirSync } from "node:fs";
+import { existsSync, readFileSync, readdirSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { freePorts as freePort, startCluster, until } from "../../js/tests/stage.js";
 
@@ -52,17 +52,29 @@ export class Stage {
   #hosts = [];
   dir = "";
   runlog = "";
-  agent = "";
   /** @type {string[]} */
   urls = [];
 
-  /** start builds the binaries, unless the environment names them, and starts the nodes. */
-  async start() {
-    this.#cluster = await startCluster();
+  get cluster() {
+    if (!this.#cluster) throw new Error("the stage is not started");
+    return this.#cluster;
+  }
+
+  /**
+   * start builds runlog, unless the environment names it, and starts the nodes.
+   * @param {{ secure?: boolean }} [options]
+   */
+  async start(options) {
+    this.#cluster = await startCluster(options);
     ({ dir: this.dir, binary: this.runlog, urls: this.urls } = this.#cluster);
-    this.agent = process.env.AGENT_BINARY ?? join(this.dir, "agent");
-    if (!process.env.AGENT_BINARY) execFileSync("go", ["build", "-o", this.agent, "./conformance/host/agent"], { cwd: repository, stdio: "inherit" });
     return this;
+  }
+
+  /** scripted returns the options for the scripted agent. It builds the agent, unless the environment names it. */
+  #scripted() {
+    const agent = process.env.AGENT_BINARY ?? join(this.dir, "agent");
+    if (!existsSync(agent)) execFileSync("go", ["build", "-o", agent, "./conformance/host/agent"], { cwd: repository, stdio: "inherit" });
+    return { command: [agent], env: { ...process.env, SCRIPTED_AGENT_DIR: this.dir, SCRIPTED_AGENT_CAN: "load" } };
   }
 
   /**
@@ -89,11 +101,12 @@ export class Stage {
   }
 
   /**
-   * host starts `runlog host`.
+   * host starts `runlog host`. Without a command it runs the scripted agent. With one, `env` is the whole environment.
    * @param {Partial<HostOptions>} [options]
    */
   async host(options = {}) {
-    const host = new Host(this, { agent: "mock", name: "a", command: [this.agent], env: {}, flags: [], port: await freePort(), ...options });
+    const { command, env } = options.command ? { command: options.command, env: {} } : this.#scripted();
+    const host = new Host(this, { agent: "mock", name: "a", flags: [], port: await freePort(), ...options, command, env: { ...env, ...options.env } });
     this.#hosts.push(host);
     await host.start();
     return host;
@@ -134,7 +147,7 @@ export class Host {
   async start() {
     const { agent, name, command, env, flags, port } = this.options;
     const parent = spawn(this.stage.runlog, ["host", "--listen", `127.0.0.1:${port}`, "--server", this.stage.urls.join(","), "--agent", agent, "--name", name, ...flags, "--", ...command],
-      { stdio: ["ignore", "pipe", "pipe"], env: { ...process.env, SCRIPTED_AGENT_DIR: this.stage.dir, SCRIPTED_AGENT_CAN: "load", ...env } });
+      { stdio: ["ignore", "pipe", "pipe"], env });
     this.#parent = parent;
     parent.stderr.setEncoding("utf8").on("data", (text) => { this.log += text; });
     await new Promise((ready, failed) => {
@@ -145,6 +158,15 @@ export class Host {
 
   get pid() {
     return this.#parent?.pid ?? 0;
+  }
+
+  /**
+   * post sends a message that the SDK has no method for.
+   * @param {object} message
+   */
+  async post(message) {
+    const response = await fetch(`${this.url}/v1/acp/other`, { method: "POST", headers: { "Content-Type": "application/json" }, body: JSON.stringify({ jsonrpc: "2.0", ...message }) });
+    return response.text();
   }
 
   /** killWorker kills the process that runs the agent. The parent starts another. */
