@@ -179,11 +179,14 @@ func TestApprovalAfterAStopWithoutAHost(t *testing.T) {
 	}
 	s.ended(run)
 	again := a.foreignRun(client.NewRun{}, approval(interrupt))
-	s.host()
+	next := s.host()
 	want(t, "the run with the approval", string(s.ended(again).Status), "cancelled")
 	s.eventually("the question is closed", func() bool { return a.thread().Interrupts[0].Status != event.InterruptPending })
 	want(t, "the agent got", strings.Join(s.journal(s.disk, "prompt"), "|"), "approve pay 4711")
 	want(t, "the transcript", a.transcript(), "approve pay 4711|"+payCall+`|{"status":"interrupted","reason":"cancelled"}`)
+	a.visit(next)
+	want(t, "the next prompt", a.ask("say next"), "end_turn")
+	contains(t, "the agent got", s.journal(s.disk, "prompt")[1], payCutOff)
 }
 
 // The host that has asked frees its agent when the answer goes to another host.

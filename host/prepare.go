@@ -90,9 +90,14 @@ func promptFor(run *heldRun, what task) (json.RawMessage, error) {
 }
 
 // recall reads what is unfinished before a run continues or begins: the run itself, the runs of its turn before each
-// question, and turns that have failed. It closes what they have left open, and gives each of their calls a result.
+// question, and turns that have failed or were stopped.
+// It closes what they have left open, and gives each of their calls a result.
 func (h *Host) recall(run *heldRun) error {
-	runs, at, err := runsAround(h.ctx, h.cfg.Client, run.thread(), run.id())
+	isEnd := completesTurn
+	if run.input.Answers() { // an answer must not find the question of a stopped turn
+		isEnd = endsTurn
+	}
+	runs, at, err := runsAround(h.ctx, h.cfg.Client, run.thread(), run.id(), isEnd)
 	if err != nil {
 		return fmt.Errorf("read the unfinished runs: %w", err)
 	}

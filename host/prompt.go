@@ -56,7 +56,9 @@ func (h *endpoint) prompted(ctx context.Context, s *session, m message) error {
 		n.ParentRunID = now.newest()
 	}
 	n.Input = translation.PromptInput(s.id, id, translation.Request{Connection: m.connection, ID: m.ID, Prompt: prompt, Signature: s.sign(id)})
-	joined, err := h.start(n, task{prompt: prompt, record: &known, orderly: endsTurn(now.last())})
+	// After a stop, only the process that got the stop knows which calls it has cut off.
+	orderly := completesTurn(now.last()) || endsTurn(now.last()) && s.sawLastTurn(h.agent.running())
+	joined, err := h.start(n, task{prompt: prompt, record: &known, orderly: orderly})
 	if !joined || err != nil {
 		return err
 	}
@@ -165,7 +167,7 @@ func (h *Host) start(n client.NewRun, what task) (joined bool, err error) {
 // the log writes both together. If the append arrives before the creation, it is rejected, and the mark is
 // written later.
 func (h *Host) markEarly(n client.NewRun, what task) <-chan error {
-	if s := h.sessions.get(n.ThreadID); !what.orderly || what.record.Untold || len(s.idle) == 0 || !s.knows(h.agent.running(), *what.record) {
+	if s := h.sessions.get(n.ThreadID); !what.orderly || what.record.Untold || len(s.idle) == 0 || !s.knows(h.agent.running(), *what.record, h.cfg.Name) {
 		return nil
 	}
 	marked := make(chan error, 1)

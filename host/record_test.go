@@ -10,6 +10,7 @@ import (
 
 	"github.com/runlog/runlog/client"
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/host"
 )
 
 func withToken(token string) string {
@@ -194,4 +195,19 @@ func TestDuringAnUpgradeOfTheCluster(t *testing.T) {
 	want(t, "a prompt after the upgrade", a.ask("say two"), "end_turn")
 	want(t, "the settings", strings.Join(s.journal(s.disk, "set"), " "), "mode=plan mode=plan")
 	contains(t, "the session has", a.readable(), event.StepRecordSource)
+}
+
+// The first host's agent still has the session open, with the old mode and without the turn on the second host.
+func TestSessionReturnsFromAnotherHost(t *testing.T) {
+	s := newStage(t)
+	first := s.host()
+	a := s.actor("c1", first)
+	a.visit(s.host(func(c *host.Config) { c.Name = "b" }))
+	a.request("session/set_mode", `"modeId":"plan"`)
+	want(t, "a prompt", a.ask("say one"), "end_turn")
+	a.said()
+	a.visit(first)
+	want(t, "the next prompt", a.ask("recall"), "end_turn")
+	want(t, "the client gets", a.said(), `["say one","recall"]`)
+	want(t, "the settings", strings.Join(s.journal(s.disk, "set"), " "), "mode=plan mode=plan")
 }

@@ -37,7 +37,7 @@ func (h *Host) ready(ctx context.Context, s *session) (*process, error) {
 	if err != nil {
 		return nil, err
 	}
-	if p := h.agent.running(); s.knows(p, known) || s.isOpenIn(p) && s.presentTurn() != nil {
+	if p := h.agent.running(); s.knows(p, known, h.cfg.Name) || s.isOpenIn(p) && s.presentTurn() != nil {
 		return p, nil // new parameters wait for the end of the turn
 	}
 	defer h.use(s)()
@@ -58,7 +58,7 @@ func (h *Host) ready(ctx context.Context, s *session) (*process, error) {
 func (r *reviver) revive(ctx context.Context, s *session, known *record) (*process, error) {
 	r.agent.offerLogin(known.Login)
 	p, err := r.agent.up(ctx)
-	if err != nil || s.knows(p, *known) {
+	if err != nil || s.knows(p, *known, r.name) {
 		return p, err
 	}
 	last, err := lastRequest(ctx, r.client, s.id)
@@ -123,7 +123,7 @@ func (r *reviver) reload(ctx context.Context, p *process, s *session, known reco
 	}
 	s.setOffers(answer)
 	if !p.can.Load {
-		return !last.doubtful, nil
+		return !last.doubtful && known.Host == r.name, nil
 	}
 	return s.awaitQuiet(ctx, true), nil
 }

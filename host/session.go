@@ -31,9 +31,10 @@ type session struct {
 	loading *loading        // nil unless the host is restoring the session in the agent
 	answer  json.RawMessage // the agent's answer when it opened the session, with the current modes and options
 
-	turn   *turn               // nil while no turn is running
-	open   *heldRun            // the run that gets the updates; nil while none is open
-	scribe *translation.Scribe // of the last run that got updates
+	turn       *turn               // nil while no turn is running
+	lastTurnIn *process            // the process of the last turn
+	open       *heldRun            // the run that gets the updates; nil while none is open
+	scribe     *translation.Scribe // of the last run that got updates
 
 	late      []json.RawMessage // updates that came while no run was open
 	lateBytes int
@@ -133,11 +134,12 @@ func (s *session) nextScribe(run event.RunID, epoch event.Epoch) *translation.Sc
 	return s.scribe.Next(run, epoch)
 }
 
-// knows reports whether a process has the session open as its record describes it.
-func (s *session) knows(p *process, known record) bool {
+// knows reports whether a process of this host has the session open as its record describes it. It has not if another
+// host has worked on the session since.
+func (s *session) knows(p *process, known record, self event.HolderID) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return p != nil && s.process == p && s.native == known.Native && s.params != nil && bytes.Equal(s.params, known.Params)
+	return p != nil && known.Host == self && s.process == p && s.native == known.Native && s.params != nil && bytes.Equal(s.params, known.Params)
 }
 
 // isOpenIn reports whether a process has the session open, with whatever parameters.
@@ -145,6 +147,13 @@ func (s *session) isOpenIn(p *process) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return p != nil && s.process == p && s.params != nil
+}
+
+// sawLastTurn reports whether a process had the session during its last turn, and still has it.
+func (s *session) sawLastTurn(p *process) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return p != nil && s.lastTurnIn == p && s.params != nil
 }
 
 // setOpen records the parameters with which the process has opened the session. nil means that it must open the session
@@ -185,7 +194,9 @@ func (s *session) offers() json.RawMessage {
 func (s *session) setTurn(t *turn) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.turn = t
+	if s.turn = t; t != nil {
+		s.lastTurnIn = t.agent
+	}
 }
 
 func (s *session) presentTurn() *turn {

@@ -113,7 +113,7 @@ func (h *Host) closeQuestions(ctx context.Context, s *session, now outlook) erro
 // closing returns the content of the run that closes a question. It repeats the user's answer, if there was one. If the turn was
 // stopped, stopped is its last run, and results are for the calls that the cluster did not see in that run.
 func (h *Host) closing(ctx context.Context, thread event.ThreadID, id event.RunID, q event.Interrupt) (input json.RawMessage, results []event.Event, stopped event.RunID, err error) {
-	runs, at, err := runsAround(ctx, h.cfg.Client, thread, q.RunID)
+	runs, at, err := runsAround(ctx, h.cfg.Client, thread, q.RunID, endsTurn)
 	if err != nil {
 		return nil, nil, "", err
 	}

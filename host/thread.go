@@ -58,11 +58,12 @@ func isRemark(run event.Run) bool {
 	return kind == "key" || kind == "closed" || kind == "agent" && run.Status == event.StatusCompleted && !strings.Contains(string(run.RunID), "+")
 }
 
-// endsTurn reports whether a run has ended a turn in an orderly way. The agent then knows what became of its calls, and
-// the turn must not continue.
+// completesTurn reports whether the agent has finished a turn in this run.
+func completesTurn(run event.Run) bool { return !isRemark(run) && run.Status == event.StatusCompleted }
+
+// endsTurn reports whether a turn must not continue after this run.
 func endsTurn(run event.Run) bool {
-	invalid := run.Error != nil && run.Error.Code == codeInvalidAnswer
-	return !isRemark(run) && (run.Status == event.StatusCompleted || run.Status == event.StatusCancelled || invalid)
+	return completesTurn(run) || run.Status == event.StatusCancelled || run.Error != nil && run.Error.Code == codeInvalidAnswer
 }
 
 // outlook is the present state of a thread, with its newest runs.
@@ -131,14 +132,13 @@ func runsBack(ctx context.Context, c *client.Client, thread event.ThreadID, stop
 	}
 }
 
-// runsAround returns the runs of a thread since the last orderly end of a turn before a run, oldest first. at is the
-// index of that run.
-func runsAround(ctx context.Context, c *client.Client, thread event.ThreadID, id event.RunID) (runs []event.Run, at int, err error) {
+// runsAround returns the runs of a thread since the last end before a run, oldest first. at is the index of that run.
+func runsAround(ctx context.Context, c *client.Client, thread event.ThreadID, id event.RunID, isEnd func(event.Run) bool) (runs []event.Run, at int, err error) {
 	seen := false
 	runs, err = runsBack(ctx, c, thread, func(run event.Run) bool {
 		before := seen
 		seen = seen || run.RunID == id
-		return before && endsTurn(run)
+		return before && isEnd(run)
 	})
 	if at = slices.IndexFunc(runs, func(run event.Run) bool { return run.RunID == id }); err == nil && at < 0 {
 		err = event.ErrRunNotFound

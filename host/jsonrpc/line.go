@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"regexp"
 )
 
 // errDamaged ends a connection whose other side has sent a message that cannot be read. To continue without the
@@ -69,11 +70,19 @@ func split(line []byte) (messages []Message, rest []byte, err error) {
 		todo = todo[at+n:]
 	}
 	rest = append(rest, todo...)
-	if text := bytes.TrimSpace(rest); bytes.HasPrefix(text, []byte(`{"jsonrpc"`)) && !json.Valid(text) {
+	if isDamaged(rest) {
 		err = errDamaged
 	}
 	return messages, rest, err
 }
+
+// isDamaged reports whether the first object in a text begins like a message, and is not valid JSON.
+func isDamaged(text []byte) bool {
+	text = text[max(0, bytes.IndexByte(text, '{')):]
+	return messageStart.Match(text) && json.NewDecoder(bytes.NewReader(text)).Decode(new(json.RawMessage)) != nil
+}
+
+var messageStart = regexp.MustCompile(`^\{\s*("jsonrpc"|"method":\s*"session/|"id":\s*\d+,\s*"(jsonrpc|method|result)")`)
 
 // incoming is a JSON object that may be a message.
 type incoming struct {

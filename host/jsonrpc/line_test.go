@@ -37,11 +37,13 @@ func TestSplit(t *testing.T) {
 }
 
 func TestDamagedMessageEndsTheConnection(t *testing.T) {
-	p := &peer{}
-	c := New(p, io.Discard, strings.NewReader(`{"jsonrpc":"2.0","method":"n","params":"It is not`+"\nsafe\"}\n"+`{"method":"later"}`), io.Discard)
-	<-c.Done()
-	if !errors.Is(c.Err(), errDamaged) || len(p.seen) > 0 {
-		t.Errorf("handled %q, and ended with %v", p.seen, c.Err())
+	for _, start := range []string{`{"jsonrpc":"2.0","method":"n"`, "\x1b]0;title\x07" + `{"jsonrpc": "2.0"`, `{"method": "session/update"`} {
+		p := &peer{}
+		c := New(p, io.Discard, strings.NewReader(start+`,"params":"It is not`+"\nsafe\"}\n"+`{"method":"later"}`), io.Discard)
+		<-c.Done()
+		if !errors.Is(c.Err(), errDamaged) || len(p.seen) > 0 {
+			t.Errorf("%q: handled %q, and ended with %v", start, p.seen, c.Err())
+		}
 	}
 }
 
