@@ -13,13 +13,13 @@ import (
 
 // heldRun is a run that this host has leased. The host writes the agent's output to it.
 type heldRun struct {
-	claims  *claims
-	session *session
-	handle  *client.Handle // the lease; the recorder does the writing
-	input   translation.Input
-	log     *recorder
-	marked  <-chan error // result of writing the mark together with the new run; nil: the mark is not written that way
-	untold  bool         // its prompt brings the agent the earlier conversation
+	claims        *claims
+	session       *session
+	handle        *client.Handle // the lease; the recorder does the writing
+	input         translation.Input
+	log           *recorder
+	marked        <-chan error // result of writing the mark together with the new run; nil: the mark is not written that way
+	bringsHistory bool         // its prompt brings the agent the earlier conversation
 
 	// ctx ends with the handle's context, or earlier if the host learns of a stop before the next renewal does.
 	ctx  context.Context

@@ -44,7 +44,7 @@ func (h *Host) prepare(run *heldRun, what task) (*process, json.RawMessage, erro
 	if err := p.can.CheckPrompt(prompt); err != nil {
 		return nil, nil, &failure{translation.CodeUnsupportedContent, err}
 	}
-	if run.untold = known.Untold; run.untold {
+	if run.bringsHistory = known.NeedsHistory; run.bringsHistory {
 		conversation, err := h.reviver.conversation(ctx, run, what.handed)
 		if err != nil {
 			return nil, nil, err

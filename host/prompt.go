@@ -167,7 +167,7 @@ func (h *Host) start(n client.NewRun, what task) (joined bool, err error) {
 // the log writes both together. If the append arrives before the creation, it is rejected, and the mark is
 // written later.
 func (h *Host) markEarly(n client.NewRun, what task) <-chan error {
-	if s := h.sessions.get(n.ThreadID); !what.orderly || what.record.Untold || len(s.idle) == 0 || !s.knows(h.agent.running(), *what.record, h.cfg.Name) {
+	if s := h.sessions.get(n.ThreadID); !what.orderly || what.record.NeedsHistory || len(s.idle) == 0 || !s.knows(h.agent.running(), *what.record, h.cfg.Name) {
 		return nil
 	}
 	marked := make(chan error, 1)

@@ -34,8 +34,8 @@ type record struct {
 	Params json.RawMessage `json:"params,omitempty"`
 	// Login has the parameters of the last authenticate, or is nil.
 	Login json.RawMessage `json:"login,omitempty"`
-	// Untold means that the agent does not know the conversation so far.
-	Untold bool `json:"untold,omitempty"`
+	// NeedsHistory means that the agent does not know the conversation so far.
+	NeedsHistory bool `json:"untold,omitempty"`
 	// Choices are the settings, such as the mode, in the order of their last change.
 	Choices []setting `json:"choices,omitempty"`
 	// Revision counts the changes.
@@ -233,7 +233,7 @@ func (r *records) change(ctx context.Context, s *session, edit func(*record)) (r
 	case hasSecrets(after.Params) && !bytes.Equal(before.Params, after.Params):
 		return record{}, errSecretsNeedUpgrade
 	default:
-		members["params"], members["untold"], members["choices"] = after.Params, after.Untold, append([]setting{}, after.Choices...)
+		members["params"], members["untold"], members["choices"] = after.Params, after.NeedsHistory, append([]setting{}, after.Choices...)
 	}
 	if err := r.patch(ctx, s.id, members); err != nil {
 		return record{}, err

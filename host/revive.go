@@ -85,7 +85,7 @@ func (r *reviver) revive(ctx context.Context, s *session, known *record) (*proce
 	params := known.Params
 	*known, err = r.records.change(ctx, s, func(known *record) {
 		known.Native, known.Host, known.Login = s.nativeID(), r.name, r.agent.currentLogin()
-		known.Untold = known.Untold || !remembers
+		known.NeedsHistory = known.NeedsHistory || !remembers
 	})
 	if err != nil {
 		return nil, err

@@ -108,8 +108,8 @@ func (h *Host) prompt(agent *process, run *heldRun, prompt json.RawMessage) erro
 	defer t.end()
 	var last atomic.Pointer[heldRun] // the run that was open when the response came; later updates belong to the next turn
 	response, err := agent.Call(h.ctx, "session/prompt", map[string]any{"sessionId": t.native, "prompt": prompt}, func(json.RawMessage) { last.Store(s.detach()) })
-	if err == nil && run.untold && !t.isStopped() {
-		if _, err := h.records.change(h.ctx, s, func(r *record) { r.Untold = false }); err != nil {
+	if err == nil && run.bringsHistory && !t.isStopped() {
+		if _, err := h.records.change(h.ctx, s, func(r *record) { r.NeedsHistory = false }); err != nil {
 			h.log.Warn("the agent will get the conversation again", "session", s.id, "error", err)
 		}
 	}
