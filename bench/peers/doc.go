@@ -1,8 +1,10 @@
-// Command peers compares the speed of appends with that of NATS JetStream and etcd on this machine. It is a module of its
-// own, so that runlog does not depend on these servers.
+// Command peers compares runlog with NATS JetStream and etcd on this machine. It is a module of its own, so that runlog does
+// not depend on these servers.
 //
-//	go run . [-rounds N] [-duration D] [-writers N,…] [-long D] [-results FILE] [-write PAGE]
+//	go run . [-rounds N] [-chats N,…] [-most] [-writers N,…] [-sizes BYTES,…] [-duration D] [-long D] [-results FILE] [-write PAGE]
+//
+// It measures three loads: chats with live readers, small appends, and large events. An empty list leaves a load out.
 //
 // Each measurement starts three new processes of one system on free loopback ports, and nothing else runs meanwhile. All
-// systems have 256 bytes on disk on a majority before they acknowledge.
+// systems have an event on disk on a majority before they acknowledge it.
 package main

@@ -44,7 +44,7 @@ func serveEtcd(ctx context.Context, config string) error {
 }
 
 // measureEtcd puts a new key for each append.
-func measureEtcd(ctx context.Context, dir string, writers int, d time.Duration) (point, error) {
+func measureEtcd(ctx context.Context, dir string, w workload) (point, error) {
 	ports, err := freePorts(2, 3)
 	if err != nil {
 		return point{}, err
@@ -59,11 +59,11 @@ func measureEtcd(ctx context.Context, dir string, writers int, d time.Duration) 
 		}
 		configs[i] = string(b)
 	}
-	end, err := startServers("serve-etcd", configs)
+	members, err := startServers("serve-etcd", configs)
 	if err != nil {
 		return point{}, err
 	}
-	defer end()
+	defer members.stop()
 	leader, err := etcdLeader(ctx, client)
 	if err != nil {
 		return point{}, err
@@ -75,18 +75,18 @@ func measureEtcd(ctx context.Context, dir string, writers int, d time.Duration) 
 		}
 		defer clients[i].Close()
 	}
-	ops := make([]func() error, writers)
-	for w := range ops {
-		c, value, n := clients[w%len(clients)], string(payload), 0
-		ops[w] = func() error {
+	ops := make([]func() error, w.Writers)
+	for i := range ops {
+		c, payload, n := clients[i%len(clients)], payloads(w.Size), 0
+		ops[i] = func() error {
 			ctx, cancel := context.WithTimeout(ctx, 15*time.Second)
 			defer cancel()
 			n++
-			_, err := c.Put(ctx, fmt.Sprintf("runs/%04d/%012d", w, n), value)
+			_, err := c.Put(ctx, fmt.Sprintf("runs/%04d/%012d", i, n), string(payload()))
 			return err
 		}
 	}
-	return closedLoop(ops, d), nil
+	return closedLoop(ops, w.Duration), nil
 }
 
 func dialEtcd(port int) (*clientv3.Client, error) {

@@ -1,14 +1,27 @@
 package main
 
 import (
+	"encoding/binary"
+	"math/rand/v2"
 	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
 )
 
-// payload is what each append writes: 256 bytes.
-var payload = slices.Repeat([]byte("The certificate of tax.lookup expired at 17:04. "), 6)[:256]
+// payloads returns a function that gives an event of that size a new text and returns it. It is the event that
+// `runlog bench append` sends: its 16 letters compress to half of their size.
+func payloads(size int) func() []byte {
+	const head, tail = `{"type":"TEXT_MESSAGE_CONTENT","messageId":"m","delta":"`, `"}`
+	event := slices.Concat([]byte(head), make([]byte, max(size-len(head)-len(tail), 1)), []byte(tail))
+	return func() []byte {
+		var letters [8]byte
+		for text := event[len(head) : len(event)-len(tail)]; len(text) > 0; text = text[copy(text, letters[:]):] {
+			binary.LittleEndian.PutUint64(letters[:], rand.Uint64()&0x0f0f0f0f0f0f0f0f|0x4040404040404040)
+		}
+		return event
+	}
+}
 
 // closedLoop calls each op again and again in its own goroutine, and counts the calls that succeed within d. The first fifth
 // of the time, at most a second, is not measured. `runlog bench append` measures in the same way.
@@ -38,11 +51,7 @@ func closedLoop(ops []func() error, d time.Duration) point {
 	elapsed := time.Since(began)
 	over.Store(true)
 	running.Wait()
-	all := slices.Concat(took...)
-	slices.Sort(all)
-	p := point{Errors: failed.Load(), PerSecond: float64(len(all)) / elapsed.Seconds()}
-	if len(all) > 0 {
-		p.P50, p.P99 = all[len(all)/2], all[len(all)*99/100]
-	}
+	p := summarize(slices.Concat(took...), elapsed)
+	p.Errors = failed.Load()
 	return p
 }

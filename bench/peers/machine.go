@@ -5,7 +5,6 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
-	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -42,123 +41,77 @@ func newMachine(ctx context.Context, binary string) (*machine, error) {
 
 func (m *machine) remove() { os.RemoveAll(m.dir) }
 
-// measure makes one measurement of each system.
-func (m *machine) measure(ctx context.Context, o options, points []point, writers int, d time.Duration) ([]point, error) {
-	for _, system := range systems {
-		data, err := os.MkdirTemp(m.dir, "data-")
-		if err != nil {
-			return points, err
-		}
-		var p point
-		switch system {
-		case post:
-			p, err = m.measureRunlog(ctx, data, writers, d)
-		case stream:
-			p, err = m.measureRunlog(ctx, data, writers, d, "--streams", strconv.Itoa(min(writers, connections)))
-		case nats:
-			p, err = measureNATS(ctx, data, writers, d)
-		case etcd:
-			p, err = measureEtcd(ctx, data, writers, d)
-		}
-		os.RemoveAll(data)
-		if err != nil {
-			return points, fmt.Errorf("%s with %d writers: %w", system, writers, err)
-		}
-		p.System, p.Duration, p.Writers = system, d, writers
-		fmt.Fprintf(os.Stderr, "%-22s %4d writers %8.0f/s  p50 %-10s p99 %-10s errors %d\n", system, writers, p.PerSecond, p.P50, p.P99, p.Errors)
-		points = append(points, p)
-		if err := keep(o.results, p); err != nil {
-			return points, err
-		}
+// measure makes one measurement of a system.
+func (m *machine) measure(ctx context.Context, system string, w workload) (p point, err error) {
+	data, err := os.MkdirTemp(m.dir, "data-")
+	if err != nil {
+		return p, err
 	}
-	return points, nil
+	defer os.RemoveAll(data)
+	switch system {
+	case post, stream:
+		p, err = m.measureRunlog(ctx, data, system, w)
+	case nats:
+		p, err = measureNATS(ctx, data, w)
+	case etcd:
+		p, err = measureEtcd(ctx, data, w)
+	}
+	if err != nil {
+		return p, fmt.Errorf("%s with %s: %w", system, w, err)
+	}
+	p.System, p.workload = system, w
+	fmt.Fprintf(os.Stderr, "%-22s %-28s %6.0f/s  p50 %-10s p99 %-10s cores %.2f  errors %d\n", system, w, p.PerSecond,
+		p.P50.Round(time.Microsecond), p.P99.Round(time.Microsecond), p.Cores, p.Errors)
+	return p, nil
 }
 
-// connections is how many connections the clients of NATS and etcd have, and how many streams those of runlog.
+// connections is how many connections the appending clients of NATS and etcd have, and how many streams those of runlog.
 const connections = 4
 
-// measureRunlog starts three nodes and runs `runlog bench append`.
-func (m *machine) measureRunlog(ctx context.Context, data string, writers int, d time.Duration, flags ...string) (p point, err error) {
+// measureRunlog starts three nodes and measures them.
+func (m *machine) measureRunlog(ctx context.Context, data, system string, w workload) (p point, err error) {
 	ports, err := freePorts(2, 3)
 	if err != nil {
 		return p, err
 	}
-	nodes := exec.Command(m.runlog, "dev", "--data", data, "--http-port", strconv.Itoa(ports[0]), "--raft-port", strconv.Itoa(ports[1]))
-	out, err := nodes.StdoutPipe()
+	dev := exec.Command(m.runlog, "dev", "--data", data, "--http-port", strconv.Itoa(ports[0]), "--raft-port", strconv.Itoa(ports[1]))
+	out, err := dev.StdoutPipe()
 	if err != nil {
 		return p, err
 	}
-	if err := nodes.Start(); err != nil {
+	if err := dev.Start(); err != nil {
 		return p, err
 	}
-	defer stop(nodes)
+	started := processes{dev}
+	defer started.stop()
 	ready, err := bufio.NewReader(out).ReadString('\n')
 	if err != nil || !strings.HasPrefix(ready, "ready") {
 		return p, fmt.Errorf("%w: %q", errNoAnswer, ready)
 	}
-	args := append([]string{
-		"bench", "append", "--server", "http://127.0.0.1:" + strconv.Itoa(ports[0]), "--writers", strconv.Itoa(writers), "--duration", d.String(), "-o", "json",
-	}, flags...)
-	bench := exec.CommandContext(ctx, m.runlog, args...)
+	var nodes [3]string
+	for i := range nodes {
+		nodes[i] = "127.0.0.1:" + strconv.Itoa(ports[0]+i)
+	}
+	switch {
+	case w.Chats == 0:
+		return m.benchAppend(ctx, nodes[0], system, w)
+	case system == post:
+		return runChats(ctx, &postChats{nodes: nodes}, w.Chats, w.Duration, started.busy)
+	}
+	return runChats(ctx, &streamChats{postChats: postChats{nodes: nodes}}, w.Chats, w.Duration, started.busy)
+}
+
+// benchAppend runs `runlog bench append`.
+func (m *machine) benchAppend(ctx context.Context, node, system string, w workload) (p point, err error) {
+	bench := exec.CommandContext(ctx, m.runlog, "bench", "append", "--server", "http://"+node, "-o", "json",
+		"--writers", strconv.Itoa(w.Writers), "--size", strconv.Itoa(w.Size), "--duration", w.Duration.String())
+	if system == stream {
+		bench.Args = append(bench.Args, "--streams", strconv.Itoa(min(w.Writers, connections)))
+	}
 	bench.Stderr = os.Stderr
 	result, err := bench.Output()
 	if err != nil {
 		return p, err
 	}
 	return p, json.Unmarshal(result, &p)
-}
-
-// stop ends a process that this program started.
-func stop(cmd *exec.Cmd) {
-	_ = cmd.Process.Signal(os.Interrupt)
-	timer := time.AfterFunc(15*time.Second, func() { _ = cmd.Process.Kill() })
-	defer timer.Stop()
-	_ = cmd.Wait()
-}
-
-// freePorts returns the first ports of groups of free ports that follow each other.
-func freePorts(groups, size int) (first []int, err error) {
-	for port := 20_000 + os.Getpid()%1000*10; len(first) < groups && port < 32_000; port += size {
-		if allFree(port, size) {
-			first = append(first, port)
-		}
-	}
-	if len(first) < groups {
-		return nil, fmt.Errorf("no %d free ports in a row", size)
-	}
-	return first, nil
-}
-
-func allFree(port, size int) bool {
-	for i := range size {
-		l, err := net.Listen("tcp", "127.0.0.1:"+strconv.Itoa(port+i))
-		if err != nil {
-			return false
-		}
-		l.Close()
-	}
-	return true
-}
-
-// startServers starts this program three times as a server of another system.
-func startServers(command string, configs [3]string) (end func(), err error) {
-	self, err := os.Executable()
-	if err != nil {
-		return nil, err
-	}
-	var started []*exec.Cmd
-	end = func() {
-		for _, cmd := range started {
-			stop(cmd)
-		}
-	}
-	for _, c := range configs {
-		cmd := exec.Command(self, command, c)
-		if err := cmd.Start(); err != nil {
-			end()
-			return nil, err
-		}
-		started = append(started, cmd)
-	}
-	return end, nil
 }

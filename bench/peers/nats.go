@@ -36,8 +36,8 @@ jetstream { store_dir: %q, sync_interval: always }
 cluster { name: peers, listen: "127.0.0.1:%d", routes: ["nats://127.0.0.1:%d", "nats://127.0.0.1:%d", "nats://127.0.0.1:%d"] }
 `
 
-// measureNATS publishes to one JetStream stream with three replicas. Each writer has its own subject.
-func measureNATS(ctx context.Context, dir string, writers int, d time.Duration) (point, error) {
+// measureNATS measures one JetStream stream with three replicas. Each writer has its own subject.
+func measureNATS(ctx context.Context, dir string, w workload) (point, error) {
 	ports, err := freePorts(2, 3)
 	if err != nil {
 		return point{}, err
@@ -51,38 +51,92 @@ func measureNATS(ctx context.Context, dir string, writers int, d time.Duration) 
 			return point{}, err
 		}
 	}
-	end, err := startServers("serve-nats", configs)
+	nodes, err := startServers("serve-nats", configs)
 	if err != nil {
 		return point{}, err
 	}
-	defer end()
+	defer nodes.stop()
 	leader, err := createStream(ctx, listen)
 	if err != nil {
 		return point{}, err
 	}
-	var clients [connections]jetstream.JetStream
-	for i := range clients {
-		conn, err := natsclient.Connect(fmt.Sprintf("nats://127.0.0.1:%d", listen+leader), natsclient.DontRandomize(), natsclient.IgnoreDiscoveredServers())
-		if err != nil {
-			return point{}, err
-		}
-		defer conn.Close()
-		if clients[i], err = jetstream.New(conn); err != nil {
+	clients := &natsClients{port: listen}
+	if w.Chats > 0 {
+		return runChats(ctx, clients, w.Chats, w.Duration, nodes.busy)
+	}
+	defer clients.close()
+	var shared [connections]jetstream.JetStream
+	for i := range shared {
+		if shared[i], err = clients.connect(leader); err != nil {
 			return point{}, err
 		}
 	}
-	ops := make([]func() error, writers)
-	for w := range ops {
-		js, subject := clients[w%len(clients)], fmt.Sprintf("runs.%d", w)
-		ops[w] = func() error {
-			ctx, cancel := context.WithTimeout(ctx, 15*time.Second)
-			defer cancel()
-			_, err := js.Publish(ctx, subject, payload)
-			return err
-		}
+	ops := make([]func() error, w.Writers)
+	for i := range ops {
+		send, payload := publisher(ctx, shared[i%len(shared)], i), payloads(w.Size)
+		ops[i] = func() error { return send(payload()) }
 	}
-	return closedLoop(ops, d), nil
+	return closedLoop(ops, w.Duration), nil
 }
+
+func subject(run int) string { return fmt.Sprintf("runs.%d", run) }
+
+// publisher returns the function that appends to a run and waits for the acknowledgement.
+func publisher(ctx context.Context, js jetstream.JetStream, run int) func([]byte) error {
+	to := subject(run)
+	return func(data []byte) error {
+		ctx, cancel := context.WithTimeout(ctx, 15*time.Second)
+		defer cancel()
+		_, err := js.Publish(ctx, to, data)
+		return err
+	}
+}
+
+// natsClients has the connections of one measurement. As a [chatService], it has one connection for the writers of each node,
+// and one for each reader, as a browser has.
+type natsClients struct {
+	port    int // of the first server
+	conns   []*natsclient.Conn
+	writers [3]jetstream.JetStream
+}
+
+func (c *natsClients) connect(node int) (jetstream.JetStream, error) {
+	conn, err := natsclient.Connect(fmt.Sprintf("nats://127.0.0.1:%d", c.port+node), natsclient.DontRandomize(), natsclient.IgnoreDiscoveredServers())
+	if err != nil {
+		return nil, err
+	}
+	c.conns = append(c.conns, conn)
+	return jetstream.New(conn)
+}
+
+func (c *natsClients) open(ctx context.Context, i int, read func([]byte)) (send func([]byte) error, err error) {
+	node := writerNode(i)
+	if c.writers[node] == nil {
+		if c.writers[node], err = c.connect(node); err != nil {
+			return nil, err
+		}
+	}
+	reader, err := c.connect(readerNode(i))
+	if err != nil {
+		return nil, err
+	}
+	consumer, err := reader.OrderedConsumer(ctx, streamName, jetstream.OrderedConsumerConfig{FilterSubjects: []string{subject(i)}})
+	if err != nil {
+		return nil, err
+	}
+	if _, err := consumer.Consume(func(m jetstream.Msg) { read(m.Data()) }); err != nil { // it ends with its connection
+		return nil, err
+	}
+	return publisher(ctx, c.writers[node], i), nil
+}
+
+func (c *natsClients) close() {
+	for _, conn := range c.conns {
+		conn.Close()
+	}
+}
+
+const streamName = "RUNS"
 
 // createStream creates the stream as soon as the cluster is ready, and returns the number of its leader.
 func createStream(ctx context.Context, port int) (leader int, err error) {
@@ -110,7 +164,7 @@ func tryStream(ctx context.Context, conn *natsclient.Conn) (leader int, err erro
 	ctx, cancel := context.WithTimeout(ctx, 3*time.Second)
 	defer cancel()
 	s, err := js.CreateOrUpdateStream(ctx, jetstream.StreamConfig{
-		Name: "RUNS", Subjects: []string{"runs.*"}, Replicas: 3, Storage: jetstream.FileStorage,
+		Name: streamName, Subjects: []string{"runs.*"}, Replicas: 3, Storage: jetstream.FileStorage,
 	})
 	if err != nil {
 		return 0, err

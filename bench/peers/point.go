@@ -1,27 +1,17 @@
 package main
 
 import (
-	"bufio"
+	"bytes"
 	"encoding/json"
+	"errors"
 	"fmt"
+	"io/fs"
 	"os"
 	"slices"
-	"strings"
 	"time"
 )
 
-// point is one measurement.
-type point struct {
-	System    string        `json:"system"`
-	Duration  time.Duration `json:"durationNs"`
-	Writers   int           `json:"writers"`
-	PerSecond float64       `json:"requestsPerSecond"`
-	P50       time.Duration `json:"p50Ns"`
-	P99       time.Duration `json:"p99Ns"`
-	Errors    int64         `json:"errors"`
-}
-
-// The systems, in the order of the table's columns.
+// The systems.
 const (
 	post   = "runlog, one POST each"
 	stream = "runlog, append stream"
@@ -29,129 +19,78 @@ const (
 	etcd   = "etcd"
 )
 
-var systems = []string{post, stream, nats, etcd}
+// workload is the load of a measurement: chats, the search for the most chats, or writers with events of a size.
+type workload struct {
+	Duration time.Duration `json:"durationNs"`
+	Chats    int           `json:"chats,omitempty"`
+	Search   bool          `json:"search,omitempty"`
+	Writers  int           `json:"writers,omitempty"`
+	Size     int           `json:"size,omitempty"`
+}
 
-// load reads the measurements of earlier calls.
-func load(file string) (points []point, err error) {
+func (w workload) String() string {
+	if w.Chats > 0 {
+		return fmt.Sprintf("%d chats", w.Chats)
+	}
+	return fmt.Sprintf("%d writers of %d bytes", w.Writers, w.Size)
+}
+
+// point is one measurement. For chats, it counts tokens and has their delays.
+type point struct {
+	System string `json:"system"`
+	workload
+	PerSecond float64       `json:"requestsPerSecond"`
+	P50       time.Duration `json:"p50Ns"`
+	P99       time.Duration `json:"p99Ns"`
+	Errors    int64         `json:"errors"`
+	Cores     float64       `json:"serverCores,omitempty"` // that the three servers used for chats
+	MostChats int           `json:"mostChats,omitempty"`   // the result of a search
+}
+
+// summarize returns the rate and the percentiles of what happened in the elapsed time. It sorts took.
+func summarize(took []time.Duration, elapsed time.Duration) point {
+	slices.Sort(took)
+	p := point{PerSecond: float64(len(took)) / elapsed.Seconds()}
+	if len(took) > 0 {
+		p.P50, p.P99 = took[len(took)/2], took[len(took)*99/100]
+	}
+	return p
+}
+
+// results has all measurements.
+type results struct {
+	file   string // keeps them for later calls; "": nothing does
+	points []point
+}
+
+// openResults reads the measurements of earlier calls.
+func openResults(file string) (*results, error) {
+	r := &results{file: file}
 	if file == "" {
-		return nil, nil
+		return r, nil
 	}
-	f, err := os.Open(file)
-	if os.IsNotExist(err) {
-		return nil, nil
-	}
-	if err != nil {
+	lines, err := os.ReadFile(file)
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return nil, err
 	}
-	defer f.Close()
-	for lines := bufio.NewScanner(f); lines.Scan(); {
+	for line := range bytes.Lines(lines) {
 		var p point
-		if err := json.Unmarshal(lines.Bytes(), &p); err != nil {
+		if err := json.Unmarshal(line, &p); err != nil {
 			return nil, fmt.Errorf("%s: %w", file, err)
 		}
-		points = append(points, p)
+		r.points = append(r.points, p)
 	}
-	return points, nil
+	return r, nil
 }
 
-// keep adds a measurement to the file.
-func keep(file string, p point) error {
-	if file == "" {
+func (r *results) add(p point) error {
+	r.points = append(r.points, p)
+	if r.file == "" {
 		return nil
 	}
-	f, err := os.OpenFile(file, os.O_APPEND|os.O_CREATE|os.O_WRONLY, 0o644)
+	f, err := os.OpenFile(r.file, os.O_APPEND|os.O_CREATE|os.O_WRONLY, 0o644)
 	if err != nil {
 		return err
 	}
-	defer f.Close()
-	return json.NewEncoder(f).Encode(p)
-}
-
-// row is what the table compares: the same load for each system.
-type row struct {
-	duration time.Duration
-	writers  int
-}
-
-// median returns the median of a system's measurements in a row, by appends per second.
-func median(points []point, r row, system string) (point, int) {
-	var of []point
-	for _, p := range points {
-		if p.System == system && p.Writers == r.writers && p.Duration == r.duration {
-			of = append(of, p)
-		}
-	}
-	if len(of) == 0 {
-		return point{}, 0
-	}
-	slices.SortFunc(of, func(a, b point) int { return int(a.PerSecond - b.PerSecond) })
-	return of[(len(of)-1)/2], len(of)
-}
-
-// render returns the Markdown table of all measurements.
-func render(points []point) string {
-	var rows []row
-	for _, p := range points {
-		if r := (row{p.Duration, p.Writers}); !slices.Contains(rows, r) {
-			rows = append(rows, r)
-		}
-	}
-	slices.SortFunc(rows, func(a, b row) int {
-		if a.duration != b.duration {
-			return int(a.duration - b.duration)
-		}
-		return a.writers - b.writers
-	})
-	var b strings.Builder
-	b.WriteString("| writers | time | rounds | " + strings.Join(systems, " | ") + " | POST to NATS | stream to NATS | POST to etcd | stream to etcd |\n")
-	b.WriteString(strings.Repeat("|---", len(systems)+7) + "|\n")
-	for _, r := range rows {
-		rate := map[string]float64{}
-		cells, rounds := "", 0
-		for _, s := range systems {
-			p, n := median(points, r, s)
-			rate[s], rounds = p.PerSecond, max(rounds, n)
-			cells += fmt.Sprintf(" | %.0f/s, %.1f / %.1f ms", p.PerSecond, p.P50.Seconds()*1e3, p.P99.Seconds()*1e3)
-		}
-		fmt.Fprintf(&b, "| %d | %s | %d%s | %s | %s | %s | %s |\n", r.writers, span(r.duration), rounds, cells,
-			ratio(rate[post], rate[nats]), ratio(rate[stream], rate[nats]), ratio(rate[post], rate[etcd]), ratio(rate[stream], rate[etcd]))
-	}
-	for _, p := range points {
-		if p.Errors > 0 {
-			fmt.Fprintf(&b, "\n%s with %d writers had %d errors.\n", p.System, p.Writers, p.Errors)
-		}
-	}
-	return b.String()
-}
-
-// span formats a duration in seconds or minutes.
-func span(d time.Duration) string {
-	if d >= time.Minute {
-		return fmt.Sprintf("%g min", d.Minutes())
-	}
-	return fmt.Sprintf("%g s", d.Seconds())
-}
-
-func ratio(a, b float64) string {
-	if a == 0 || b == 0 {
-		return "–"
-	}
-	return fmt.Sprintf("%.2f", a/b)
-}
-
-// The comments in a page between which the table stands.
-const tableBegin, tableEnd = "<!-- bench-peers -->\n", "<!-- /bench-peers -->\n"
-
-// replaceTable writes the table into a Markdown page.
-func replaceTable(page, table string) error {
-	b, err := os.ReadFile(page)
-	if err != nil {
-		return err
-	}
-	before, rest, begun := strings.Cut(string(b), tableBegin)
-	_, after, ended := strings.Cut(rest, tableEnd)
-	if !begun || !ended {
-		return fmt.Errorf("%s has no comments %q and %q", page, strings.TrimSpace(tableBegin), strings.TrimSpace(tableEnd))
-	}
-	return os.WriteFile(page, []byte(before+tableBegin+table+tableEnd+after), 0o644)
+	return errors.Join(json.NewEncoder(f).Encode(p), f.Close())
 }
