@@ -7,5 +7,5 @@ export default [
     languageOptions: { ecmaVersion: 2023, globals: globals["shared-node-browser"] },
     rules: { "no-empty": ["error", { allowEmptyCatch: true }], "no-unused-vars": ["error", { varsIgnorePattern: "^_" }], eqeqeq: "error" },
   },
-  { files: ["tests/*.js", "*.test.js"], languageOptions: { globals: globals.node } },
+  { files: ["tests/*.js", "*.test.js", "**/*.mjs"], languageOptions: { globals: globals.node } },
 ];
