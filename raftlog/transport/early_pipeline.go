@@ -62,7 +62,7 @@ func (p *earlyPipeline) sendWrite(w *write) {
 	}
 	args := p.next
 	args.Entries, args.LeaderCommitIndex = w.entries, w.committed
-	p.raiseCommit(&args) // the entries may be committed before they are sent
+	p.raiseCommit(&args)                                  // the entries may be committed before they are sent
 	_, _ = p.send(&args, new(raft.AppendEntriesResponse)) // Raft gets the error with its next message
 }
 
