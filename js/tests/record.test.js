@@ -223,9 +223,11 @@ describe("record", () => {
     await assert.rejects(log.record([], { threadId: "busy", onBusy: "reject" }), code("thread_busy"));
 
     const next = runlog(cluster.urls).record([], { runId, waitMs: 30_000, onTakeover: "continue" });
+    await until("the message is open", async () => (await log.run(runId))?.tail === 2);
     await sleep(50); // so that it probably waits
     stop.abort();
-    await assert.rejects((await next).done.then(({ status }) => { throw new Error(status); }), /failed/); // the message is open
+    assert.equal((await (await next).done).status, "completed");
+    assert.deepEqual((await eventsOf(runId)).slice(-2).map(({ type }) => type), ["TEXT_MESSAGE_END", "RUN_FINISHED"]);
     await assert.rejects(log.record([], { runId }), code("run_ended"));
     await assert.rejects(runlog("http://127.0.0.1:1", { fetch: async () => { throw new TypeError("refused"); } }).record([], { signal: AbortSignal.timeout(300) }), { name: "TimeoutError" });
   });
