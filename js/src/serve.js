@@ -85,8 +85,10 @@ async function* openRuns(log, signal) {
 async function answer(log, agent, { runId, threadId }, { signal, onTakeover, onEnd }) {
   const ids = log._tenant.received({ runId, threadId });
   try {
-    const { events: [first] } = await log._nodes.json(runPath(runId, "/events?limit=1"), { signal });
+    const { events: [first, second] } = await log._nodes.json(runPath(runId, "/events?limit=2"), { signal });
     if (first?.epoch !== 0) return; // a host has created this run for itself
+    // A host without a lease writes this run. A run of `ask` has a takeover window.
+    if (second?.epoch === 0 && (await log._nodes.json(runPath(runId), { signal })).takeoverMs === null) return;
     const { input = {} } = first.event;
     /** @type {import("./steps/steps.js").Steps | undefined} */
     let steps;

@@ -107,3 +107,19 @@ it("leaves the runs of other hosts and threads alone", async () => {
   await server.close();
   await serving;
 });
+
+it("leaves a run alone that a host writes without a lease", async () => {
+  const append = (/** @type {object[]} */ ...events) => fetch(`${cluster.urls[0]}/v1/runs/plain/events`, {
+    method: "POST", headers: { "Content-Type": "application/json" }, body: JSON.stringify(events),
+  });
+  await append({ type: "RUN_STARTED", runId: "plain", threadId: "plain", input: question("q", "?") }, { type: "CUSTOM", name: "n", value: 1 });
+  const server = runlog(cluster.urls);
+  const serving = server.serve(echo, { prefix: "plain" });
+  for (const threadId of ["plain-2", "plain-3"]) {
+    await log.ask(question("q", "asked"), { threadId });
+    await until("an answer", async () => (await texts(threadId)).length === 2);
+  }
+  assert.equal((await append({ type: "RUN_FINISHED", runId: "plain", threadId: "plain" })).status, 200);
+  await server.close();
+  await serving;
+});
