@@ -145,6 +145,36 @@ describe("invoke", () => {
     });
   }
 
+  for (const [ending, middleware] of /** @type {Array<[string, object[]]>} */ ([["cancelled", []], ["cancelled", [{ onAfterToolCall() {} }]], ["lost", []]])) {
+    for (const next of ["question", "approval", "denial"]) {
+      it(`does not run the tools of an approval again: ${ending}, ${middleware.length} middleware, then a new ${next}`, async () => {
+        const runId = randomUUID();
+        /** @type {any[][]} */
+        const prompts = [];
+        let effects = 0;
+        const effect = async () => {
+          if (++effects > 2) return "again";
+          if (effects === 2 && ending === "cancelled") await log.cancel(runId);
+          else if (effects === 2) await fetch(`${cluster.urls[0]}/v1/runs/${runId}/lease?takeoverMs=0`, { method: "DELETE", headers: { "Run-Epoch": "1" } });
+          return new Promise(() => {});
+        };
+        const options = { adapter: scripted(undefined, prompts), middleware, tools: [toolOf("pay", effect, { needsApproval: true }), toolOf("email", effect)] };
+        const { threadId, interrupts: [{ interruptId }] } = await answer(question("#pay #email"), options);
+        const decision = (/** @type {boolean} */ approved) => ({ resume: [{ interruptId, status: "resolved", payload: { approved } }] });
+        await (await log.record((run) => invoke(run, chat, { ...options, ...decision(true) }), { runId, threadId, input: decision(true), leaseMs: 3000 })).done;
+        await until("the end", async () => (await log.run(runId))?.status === ending);
+
+        const interrupted = JSON.stringify({ status: "interrupted", reason: ending === "cancelled" && middleware.length === 0 ? "cancelled" : "host_lost" });
+        const passOver = { ...question("Well?"), resume: [{ interruptId, status: "cancelled" }] };
+        for (const input of [next === "question" ? passOver : decision(next === "approval"), question("And now?")]) {
+          const { status, error, results } = await answer(input, options, threadId);
+          assert.deepEqual([status, error, effects, results.length], ["completed", undefined, 2, 2]);
+          assert.deepEqual(prompts.at(-1)?.slice(2, 4).map(({ role, content }) => [role, content]), [["tool", interrupted], ["tool", interrupted]]);
+        }
+      });
+    }
+  }
+
   it("waits for a tool of the page", async () => {
     const tools = [toolDefinition({ name: "locate", description: "Finds the user." })];
     const { threadId, interrupts: [{ interruptId }] } = await answer(question("#locate"), { tools });

@@ -75,8 +75,9 @@ async function withCutOff(nodes, { interrupts, runIds }, init) {
   for (const asked of interrupts) {
     const between = runIds.slice(runIds.indexOf(asked.runId) + 1, runIds.findIndex((id) => id === asked.byRunId)); // -1 leaves out this run
     for (const runId of between.filter((id) => !actedOn.has(id))) {
-      const { events: [started, next] } = await nodes.json(runPath(runId, "/events?limit=2&consistency=linearizable"), init);
-      const answers = isStepRecord(next?.event) ? (started.event.input?.resume ?? []) : [];
+      // Middleware can write some events before the first step.
+      const { events } = await nodes.json(runPath(runId, "/events?limit=100&consistency=linearizable"), init);
+      const answers = events.some((/** @type {any} */ { event }) => isStepRecord(event)) ? (events[0].event.input?.resume ?? []) : [];
       actedOn.set(runId, answers.flatMap((/** @type {any} */ { interruptId, status }) => (status === "resolved" ? [interruptId] : [])));
     }
     marked.push(between.some((runId) => actedOn.get(runId)?.includes(asked.interruptId)) ? { ...asked, cutOff: true } : asked);

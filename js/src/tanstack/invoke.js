@@ -2,6 +2,7 @@
 import { resultEvent } from "../steps/events.js";
 import { scopeOf } from "../steps/scope.js";
 import { toChatMessages } from "./chunks.js";
+import { closeCutOff } from "./cut-off.js";
 import { ModelCalls } from "./model-calls.js";
 import { ToolCalls } from "./tool-calls.js";
 
@@ -18,7 +19,9 @@ export async function invoke(run, chat, { noRepeat = [], ...options }) {
   const loop = new Loop(scope, run.takenOver, options, noRepeat);
   await scope.ready();
   const history = await run.history();
-  const { resume, parentRunId } = { ...run.input, ...options };
+  const { messages, settled } = options.messages ? { messages: [], settled: [] } : await closeCutOff(scope, history);
+  const { resume: answers, parentRunId } = { ...run.input, ...options };
+  const resume = answers?.filter((/** @type {any} */ { interruptId }) => !settled.some((id) => id === interruptId));
   const asked = history.interrupts.find(({ interruptId }) => interruptId === resume?.[0]?.interruptId);
   const abortController = new AbortController();
   const signal = AbortSignal.any([run.signal, options.abortController?.signal ?? run.signal]);
@@ -27,7 +30,7 @@ export async function invoke(run, chat, { noRepeat = [], ...options }) {
   signal.addEventListener("abort", abort);
   try {
     const chunks = chat({
-      ...options, ...loop.options, messages: options.messages ?? toChatMessages(history.messages), stream: true, abortController,
+      ...options, ...loop.options, messages: options.messages ?? toChatMessages(messages), stream: true, abortController,
       runId: run.runId, threadId: run.threadId, resume, parentRunId: parentRunId ?? asked?.runId,
     });
     for await (const chunk of chunks) await loop.take(chunk);
