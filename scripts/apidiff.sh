@@ -22,7 +22,8 @@ status=0
 for package in "${packages[@]}"; do
   (cd "$work/base" && "$work/apidiff" -w "$work/base.api" "./$package")
   # apidiff prints the changes, but its exit code is 0.
-  changes=$("$work/apidiff" -incompatible "$work/base.api" "./$package")
+  # LevelCurrent names the newest level, so its value grows.
+  changes=$("$work/apidiff" -incompatible "$work/base.api" "./$package" | sed '/^- LevelCurrent: value changed/d')
   if [ -n "$changes" ]; then
     printf '%s is not compatible with %s:\n%s\n' "$package" "$base" "$changes"
     status=1
