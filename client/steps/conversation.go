@@ -5,6 +5,7 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"maps"
 	"slices"
 
 	"github.com/runlog/runlog/client"
@@ -20,10 +21,17 @@ type Conversation struct {
 	Interrupts []event.Interrupt
 	// Input is the RunAgentInput with which the run was created. It is nil if there was none.
 	Input json.RawMessage
+	// CutOff has the ids of the calls without a result whose tools an earlier run has begun after an approval. That run
+	// was lost. Call [Tool] for each of them: it stores the result "interrupted", and does not run the tool.
+	CutOff []string
 }
 
 // History reads the conversation for the agent that got ctx. It waits while the cluster cannot be reached. The
 // credential needs the verb read on the thread.
+//
+// If the run with an approval fails, is cancelled or is lost, the user is asked again. History then reads the step
+// records of that run, which needs the verb write on it. After that, [Tool] does not run the tools of that run again.
+// So call History outside of steps, where each host calls it.
 func History(ctx context.Context) (c Conversation, err error) {
 	s, err := scopeOf(ctx)
 	if err != nil {
@@ -31,32 +39,46 @@ func History(ctx context.Context) (c Conversation, err error) {
 	}
 	h := s.execution.handle
 	err = s.execution.writer.retry(func(ctx context.Context) error {
-		c, err = readConversation(ctx, h.Client(), h.Run())
-		return err
+		var runIDs []event.RunID
+		if c, runIDs, err = readConversation(ctx, h.Client(), h.Run()); err != nil {
+			return err
+		}
+		tools, err := readEarlierTools(ctx, h.Client(), h.Run(), runIDs, c)
+		if err != nil {
+			return err
+		}
+		s.execution.earlier.set(tools)
+		for _, callID := range slices.Sorted(maps.Keys(tools)) {
+			if !tools[callID].answered {
+				c.CutOff = append(c.CutOff, callID)
+			}
+		}
+		return nil
 	})
 	return c, err
 }
 
-func readConversation(ctx context.Context, c *client.Client, run event.Run) (Conversation, error) {
+// readConversation also returns the runs of the branch, oldest first.
+func readConversation(ctx context.Context, c *client.Client, run event.Run) (Conversation, []event.RunID, error) {
 	fresh := client.Read{Linearizable: true}
 	branch, err := c.Branch(ctx, run.RunID, client.View{At: new(event.Offset(1)), Read: fresh})
 	if err != nil {
-		return Conversation{}, err
+		return Conversation{}, nil, err
 	}
 	thread, err := c.Thread(ctx, run.ThreadID, client.ThreadQuery{Limit: 1, Messages: new(0), Read: fresh})
 	if err != nil {
-		return Conversation{}, err
+		return Conversation{}, nil, err
 	}
 	page, err := c.Events(ctx, run.RunID, client.EventsQuery{Limit: 1, Read: fresh})
 	if err != nil {
-		return Conversation{}, err
+		return Conversation{}, nil, err
 	}
 	var started struct{ Input json.RawMessage }
 	if len(page.Records) > 0 {
 		err = json.Unmarshal(page.Records[0].Raw, &started)
 	}
 	asked := slices.DeleteFunc(thread.Interrupts, func(i event.Interrupt) bool { return !slices.Contains(branch.RunIDs, i.RunID) })
-	return Conversation{branch.Messages, asked, started.Input}, err
+	return Conversation{Messages: branch.Messages, Interrupts: asked, Input: started.Input}, branch.RunIDs, err
 }
 
 // Question is something that the agent asks the user: an interrupt of AG-UI.

@@ -38,12 +38,18 @@ func Do[T any](ctx context.Context, name string, fn func(context.Context, *Step)
 // string as it is, and any other result as JSON. A result may have up to 16 MiB.
 //
 // If the step fails or is interrupted, the call gets the text of the [*Error] as its result. Give the model that text.
+//
+// If an earlier run has begun this tool after an approval, Tool does not call fn; see [History]. It returns what the tool
+// returned there, or an [*Error] that matches [ErrInterrupted].
 func Tool[T any](ctx context.Context, callID string, fn func(context.Context, *Step) (T, error), options ...Option) (T, error) {
 	if callID == "" {
 		return *new(T), errors.New("steps: a tool needs the id of its call")
 	}
-	return perform(ctx, task{name: "tool:" + callID, callID: callID, repeat: !slices.Contains(options, NoRepeat)}, fn)
+	return perform(ctx, task{name: toolPrefix + callID, callID: callID, repeat: !slices.Contains(options, NoRepeat)}, fn)
 }
+
+// toolPrefix is the beginning of the name of a tool's step.
+const toolPrefix = "tool:"
 
 // task is one call of Do or Tool.
 type task struct {
@@ -68,10 +74,14 @@ func perform[T any](ctx context.Context, t task, fn func(context.Context, *Step)
 	t.name = t.outer.number(t.name)
 
 	r, finished := x.journal.finished[t.name]
+	earlier, ranEarlier := x.earlier.take(t.callID)
 	switch {
 	case finished:
 		t.outer.note(r.Notes...)
-	case !t.repeat && x.journal.begins[t.name] > 0:
+	case ranEarlier && earlier.answered:
+		r = earlier.outcome // the next host finds the same, so nothing is stored
+		r.Step = t.name
+	case ranEarlier, !t.repeat && x.journal.begins[t.name] > 0:
 		r, err = t.storeFailure(record{Step: t.name, Interrupted: true}, nil, interruptedResult, "interrupted")
 	default:
 		r, err = t.attempt(ctx, encoded(fn))
@@ -116,6 +126,9 @@ func (t task) attempt(ctx context.Context, fn work) (record, error) {
 	}
 	if err := x.writer.stopped(); err != nil {
 		return record{}, err
+	}
+	if t.callID != "" {
+		defer x.toolBegan(t.callID)()
 	}
 	inner := &scope{execution: x, parent: t.outer, prefix: t.name + "/"}
 	s := newStep(x, t.name)

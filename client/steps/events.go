@@ -2,6 +2,8 @@ package steps
 
 import (
 	"encoding/json"
+	"maps"
+	"slices"
 
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/internal/rawjson"
@@ -75,7 +77,11 @@ func resultEvent(callID string, content any, mark string) event.Event {
 func finishedEvent(run event.Run, notes []note) event.Event {
 	var interrupts []json.RawMessage
 	places := map[string]int{}
+	var usage []members
+	metadata := map[string]json.RawMessage{}
 	for _, n := range notes {
+		usage = addUsage(usage, n.Usage)
+		maps.Copy(metadata, n.Metadata)
 		var q Question
 		if json.Unmarshal(n.Interrupt, &q) != nil {
 			continue // another kind of note
@@ -91,5 +97,35 @@ func finishedEvent(run event.Run, notes []note) event.Event {
 	if len(interrupts) > 0 {
 		m["outcome"] = members{"type": "interrupt", "interrupts": interrupts}
 	}
+	if len(usage) > 0 {
+		m["usage"] = usage
+	}
+	if len(metadata) > 0 {
+		m["metadata"] = metadata
+	}
 	return encode(m)
+}
+
+// addUsage adds the tokens of one call to the sum for its provider and model.
+func addUsage(sums []members, call members) []members {
+	if call == nil {
+		return sums
+	}
+	text := func(m members, name string) string { s, _ := m[name].(string); return s }
+	at := slices.IndexFunc(sums, func(sum members) bool {
+		return text(sum, "provider") == text(call, "provider") && text(sum, "model") == text(call, "model")
+	})
+	if at < 0 {
+		at, sums = len(sums), append(sums, members{})
+	}
+	for name, value := range call {
+		switch v := value.(type) {
+		case string:
+			sums[at][name] = v
+		case float64:
+			before, _ := sums[at][name].(float64)
+			sums[at][name] = before + v
+		}
+	}
+	return sums
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"sync"
 
 	"github.com/runlog/runlog/client"
@@ -17,12 +18,14 @@ type execution struct {
 	handle  *client.Handle
 	writer  *writer
 	journal *journal // nil until it is read. Then it does not change
+	earlier earlierTools
 
 	mu       sync.Mutex
 	idle     sync.Cond // signalled when running becomes 0
 	running  int       // steps that were called and have not returned
 	closed   bool      // no step can begin
 	attempts int
+	calls    []string // the ids of the calls whose tools run, or ran when the work was stopped
 }
 
 func newExecution(ctx context.Context, h *client.Handle, stop context.CancelCauseFunc) *execution {
@@ -94,6 +97,31 @@ func (x *execution) nextMessageID() string {
 	return fmt.Sprintf("%s-%d-%d", x.handle.Run().RunID, x.handle.Epoch(), x.attempts)
 }
 
+// toolBegan notes that the tool of a call runs. The caller must call the result when the step has ended.
+func (x *execution) toolBegan(callID string) (ended func()) {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	x.calls = append(x.calls, callID)
+	return func() {
+		x.mu.Lock()
+		defer x.mu.Unlock()
+		if x.writer.stopped() == nil {
+			x.calls = slices.DeleteFunc(x.calls, func(id string) bool { return id == callID })
+		}
+	}
+}
+
+// answerCalls gives a result to the calls whose tools a cancel has stopped. The cluster answers only the calls that this
+// run has made, and an approved call is from an earlier run. No step may be running.
+func (x *execution) answerCalls(ctx context.Context) {
+	for _, callID := range x.calls {
+		_, err := x.handle.Append(ctx, resultEvent(callID, cancelledResult, "interrupted"))
+		if err != nil && !isRejected(err) { // rejected: it has a result
+			return // the next run finds the call in its History
+		}
+	}
+}
+
 // fail ends the run with RUN_ERROR and returns why. If the work was stopped before, it leaves the run.
 func (x *execution) fail(e event.RunError, why error) error {
 	if err := x.writer.append(encode(members{"type": "RUN_ERROR", "message": e.Message, "code": e.Code})); err != nil {
@@ -110,6 +138,7 @@ func (x *execution) leave(why error) error {
 	}
 	ctx := context.WithoutCancel(x.writer.ctx) // the client limits the time of each call
 	if errors.Is(why, client.ErrCancelRequested) {
+		x.answerCalls(ctx)
 		// Without a lease, the cluster ends the run at once and gives each open call a result. If the release fails, it
 		// does so when the time of the cancel is over.
 		_ = h.Release(ctx, new(int64(0)))

@@ -15,13 +15,14 @@ type journal struct {
 	begins   map[string]int    // the number of attempts of each step
 	finished map[string]record // the record of a tool also has its Value
 	open     []span
+	calls    []string    // the ids of all calls, if the events were read
 	excused  event.Epoch // the epoch in which a step last finished, plus the releases since then
 }
 
 // takeovers returns the number of takeovers in a row without a finished step.
 func (j *journal) takeovers(epoch event.Epoch) int { return int(epoch) - int(j.excused) }
 
-// readJournal reads a run that this host has just acquired.
+// readJournal reads a run that this host has just acquired, or one that has ended.
 func readJournal(ctx context.Context, c *client.Client, run event.Run) (*journal, error) {
 	stored, err := c.StepRecords(ctx, run.RunID, client.Read{Linearizable: true})
 	if err != nil {
@@ -106,6 +107,9 @@ func (j *journal) track(raw []byte) {
 	e, _ := event.ParseEvent(raw) // the cluster has checked it
 	if kind, ok := starts[e.Header.Type]; ok {
 		j.open = append(j.open, span{kind, e.Header.ID})
+		if kind == callSpan {
+			j.calls = append(j.calls, e.Header.ID)
+		}
 	} else if kind, ok := ends[e.Header.Type]; ok {
 		j.open = slices.DeleteFunc(j.open, func(s span) bool { return s == span{kind, e.Header.ID} })
 	}

@@ -34,6 +34,9 @@ func (e *Error) Is(target error) bool { return e.interrupted && target == ErrInt
 // interruptedResult is the result of a tool that was cut off and must not run again.
 const interruptedResult = `{"status":"interrupted","reason":"host_lost"}`
 
+// cancelledResult is the result of a tool that ran when somebody cancelled the run. The cluster writes the same.
+const cancelledResult = `{"status":"interrupted","reason":"cancelled"}`
+
 // record is the content of a step record. docs/reference/events.md describes it. Its JSON must stay stable.
 type record struct {
 	Begin    string `json:"begin,omitempty"`
@@ -56,6 +59,9 @@ const (
 // note is something that a step has added to the end of the run. A new host skips the step, so the record keeps it.
 type note struct {
 	Interrupt json.RawMessage `json:"interrupt,omitempty"`
+	// Only hosts in other languages write the following.
+	Usage    members                    `json:"usage,omitempty"` // of one call of a model
+	Metadata map[string]json.RawMessage `json:"metadata,omitempty"`
 }
 
 // recordEvent is a step record as an event.

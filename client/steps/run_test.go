@@ -86,6 +86,7 @@ func TestCancelKeepsTheTextAndAnswersTheCalls(t *testing.T) {
 			})
 			return err
 		})
+		time.Sleep(100 * time.Millisecond) // the leader ends the run after the release
 		if status := s.state().Status; status != event.StatusCancelled {
 			s.Errorf("the run is %s", status)
 		}
@@ -201,3 +202,19 @@ func TestInterruptsAndHistory(t *testing.T) {
 		}
 	})
 }
+
+func TestUsageAndMetadataOfAnotherLanguageAreKept(t *testing.T) {
+	onStage(t, func(s *stage) {
+		h := s.acquire()
+		must(h.Append(s.Context(), must(event.ParseEvent([]byte(`{"type":"RAW","source":"runlog.record","event":{"step":"a#1","value":1,"notes":[`+
+			`{"usage":{"model":"m","inputTokens":2000000}},{"usage":{"model":"n","inputTokens":1}},{"metadata":{"a":1,"b":1}},`+
+			`{"usage":{"model":"m","inputTokens":3,"outputTokens":4}},{"metadata":{"b":2}}]}}`)))))
+		h.Close()
+		s.host(nil, func(ctx context.Context) error { return second(steps.Do(ctx, "a", returning(2, nil))) })
+		events := must(s.client.Events(s.Context(), s.run, client.EventsQuery{Read: fresh.Read})).Records
+		s.wantLines([]string{string(events[len(events)-1].Raw)}, `{"metadata":{"a":1,"b":2},"runId":"r","threadId":"`+string(s.state().ThreadID)+`","type":"RUN_FINISHED",`+
+			`"usage":[{"inputTokens":2000003,"model":"m","outputTokens":4},{"inputTokens":1,"model":"n"}]}`)
+	})
+}
+
+func second[T any](_ T, err error) error { return err }

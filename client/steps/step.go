@@ -23,6 +23,7 @@ type Step struct {
 
 	messageID string
 	live      *liveText
+	earlier   *earlierTools
 
 	mu     sync.Mutex
 	events []event.Event // to be stored with the record
@@ -31,7 +32,7 @@ type Step struct {
 
 func newStep(x *execution, name string) *Step {
 	sum := sha256.Sum256([]byte(string(x.handle.Run().RunID) + "\x00" + name))
-	return &Step{Key: hex.EncodeToString(sum[:16]), Attempt: x.journal.begins[name] + 1, messageID: x.nextMessageID(), live: newLiveText(x.writer)}
+	return &Step{Key: hex.EncodeToString(sum[:16]), Attempt: x.journal.begins[name] + 1, messageID: x.nextMessageID(), live: newLiveText(x.writer), earlier: &x.earlier}
 }
 
 // Text streams a part of the step's assistant message to the readers. It waits only if much text has not been sent
@@ -61,6 +62,7 @@ func (s *Step) ToolCall(id, name string, arguments any) {
 		}
 		text = string(raw)
 	}
+	s.earlier.take(id) // this is a new call, even if an earlier run has used the id
 	call := span{callSpan, id}
 	s.add(nil,
 		call.event("START", members{"toolCallName": name, "parentMessageId": s.messageID}),
