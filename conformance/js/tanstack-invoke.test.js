@@ -2,6 +2,7 @@
 import assert from "node:assert/strict";
 import { fork } from "node:child_process";
 import { randomUUID } from "node:crypto";
+import { once } from "node:events";
 import { after, before, describe, it } from "node:test";
 import { StreamProcessor, chat, toolDefinition } from "@tanstack/ai";
 import { runlog } from "@runlog/client";
@@ -83,10 +84,11 @@ describe("a host is killed", { concurrency: 2 }, () => {
   });
 
   it("in a tool: it runs again with the same key, and the finished tool beside it does not", async (t) => {
-    const { counts, points, events } = await survive(t, "email", charged);
+    const isProgress = (/** @type {any} */ { name, value }) => name === "progress" && value.name === "charge";
+    const { counts, points, events } = await survive(t, "email", (stored) => charged(stored) && stored.some(isProgress));
     assert.deepEqual(counts, [1, 1, 2, 1]);
     assert.equal(new Set(points.filter((point) => point.startsWith("email"))).size, 1);
-    assert.equal(events.filter(({ name, value }) => name === "progress" && value.name === "charge").length, 1);
+    assert.equal(events.filter(isProgress).length, 1);
   });
 
   it("in a tool of noRepeat: the call is interrupted", async (t) => {
@@ -152,11 +154,11 @@ describe("invoke", () => {
         /** @type {any[][]} */
         const prompts = [];
         let effects = 0;
-        const effect = async () => {
+        const effect = async (/** @type {unknown} */ _, /** @type {any} */ { step }) => {
           if (++effects > 2) return "again";
           if (effects === 2 && ending === "cancelled") await log.cancel(runId);
           else if (effects === 2) await fetch(`${cluster.urls[0]}/v1/runs/${runId}/lease?takeoverMs=0`, { method: "DELETE", headers: { "Run-Epoch": "1" } });
-          return new Promise(() => {});
+          return step.signal.aborted || once(step.signal, "abort"); // chat keeps a timer while a tool runs
         };
         const options = { adapter: scripted(undefined, prompts), middleware, tools: [toolOf("pay", effect, { needsApproval: true }), toolOf("email", effect)] };
         const { threadId, interrupts: [{ interruptId }] } = await answer(question("#pay #email"), options);
