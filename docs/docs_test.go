@@ -33,6 +33,7 @@ func pages(t *testing.T) map[string]string {
 	read(filepath.Join(root, "README.md"))
 	read(filepath.Join(root, "AGENTS.md"))
 	read(filepath.Join(root, "js", "README.md"))
+	read(filepath.Join(root, "python", "README.md"))
 	err := filepath.WalkDir(".", func(path string, d fs.DirEntry, err error) error {
 		if err == nil && strings.HasSuffix(path, ".md") {
 			read(path)

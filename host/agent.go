@@ -181,6 +181,8 @@ func (a *agent) start() (*process, error) {
 		<-p.over // the end of its tools must not hit the next process
 		if errors.Is(err, jsonrpc.ErrClosed) {
 			err = fmt.Errorf("it ended (%s) before it answered. Does its command speak ACP over its standard input and output? %w", p.exit, err)
+		} else if errors.As(err, new(*jsonrpc.Error)) {
+			err = fmt.Errorf("it has rejected initialize. Does its command speak ACP? %w", err)
 		}
 		return nil, err
 	}

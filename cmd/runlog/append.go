@@ -199,7 +199,7 @@ func (a *appending) stopped(err error, batch []eventfile.Entry) error {
 	}
 	switch {
 	case a.events == 0 && errors.Is(err, event.ErrRunNotFound) && !a.cmd.Create:
-		return fmt.Errorf("%w. A run begins with RUN_STARTED, or with --create", err)
+		return fmt.Errorf("%w. The first event of a new run must be RUN_STARTED", err)
 	case !unknown && errors.As(err, new(*event.ProducerFenced)) && strings.HasPrefix(a.cmd.Producer, sharedPrefix):
 		return fmt.Errorf("%w: a later command has used this producer. To continue, read the end of the run (runlog tail --no-follow), then send the missing events without --producer", err)
 	case a.events == 0 && !unknown && a.created:
