@@ -154,6 +154,7 @@ func TestLogIsKeptOnlyWhileItHelps(t *testing.T) {
 
 // A follower that gets only heartbeats does not know how far the log is. It is not ready.
 func TestNotReadyWithoutTheLog(t *testing.T) {
+	skipIfShort(t)
 	var messages filter
 	inBubble(t, messages.adjust, func(t *testing.T, c *cluster) {
 		time.Sleep(5 * time.Second)
@@ -172,6 +173,7 @@ func TestNotReadyWithoutTheLog(t *testing.T) {
 
 // A follower that has stored little of a long log says how far it is behind the leader.
 func TestLagCountsFromTheLeader(t *testing.T) {
+	skipIfShort(t)
 	var slow atomic.Bool
 	inBubble(t, func(id string, c *Config) {
 		if id == "n3" {

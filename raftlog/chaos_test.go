@@ -27,9 +27,7 @@ type history struct {
 // outcome at most once, and a rejected one never. All nodes must have the same content. A linearizable read must see
 // everything that was acknowledged before it.
 func TestNothingIsLostOrDoubled(t *testing.T) {
-	if testing.Short() {
-		t.Skip("slow")
-	}
+	skipIfShort(t)
 	for seed := range uint64(4) {
 		t.Run(fmt.Sprintf("seed=%d", seed), func(t *testing.T) {
 			store := []string{logstore.WAL, logstore.Bolt}[seed%2]

@@ -16,9 +16,7 @@ import (
 // A node can close if it is elected while it still replays its log. Raft then drops the start of the term without an
 // answer. The test uses the real clock, because the part of Raft that waits for this answer waits for ever.
 func TestCloseBeforeTheTermHasStarted(t *testing.T) {
-	if testing.Short() {
-		t.Skip("slow")
-	}
+	skipIfShort(t)
 	t.Parallel()
 	f, dir, disk := fabric.New(), t.TempDir(), &fakeDisk{}
 	open := func(beforeApply func(event.Entry)) *Node {

@@ -17,6 +17,13 @@ import (
 	"github.com/runlog/runlog/internal/test/fabric"
 )
 
+// skipIfShort skips a slow test with -short.
+func skipIfShort(t *testing.T) {
+	if testing.Short() {
+		t.Skip("slow")
+	}
+}
+
 // testNode is a node that can be restarted on its data.
 type testNode struct {
 	*Node

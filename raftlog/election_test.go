@@ -224,6 +224,7 @@ func heartbeatDuringVote(t *testing.T, loseOldLeader func(*cluster)) {
 
 // Followers that need two seconds for each write still answer heartbeats. So there is no election.
 func TestSlowDisksCauseNoElection(t *testing.T) {
+	skipIfShort(t)
 	var slow atomic.Bool
 	inBubble(t, func(_ string, c *Config) {
 		c.WrapLogStore = func(inner raft.LogStore) raft.LogStore { return busyLog{inner, &slow} }
@@ -261,6 +262,7 @@ func (l busyLog) StoreLogs(logs []*raft.Log) error {
 // Two transfers time out because the followers are slow, and then the node loses leadership. When it leads again, it
 // accepts writes.
 func TestLeaderWritesAfterFailedTransfers(t *testing.T) {
+	skipIfShort(t)
 	var messages filter
 	inBubble(t, messages.adjust, func(t *testing.T, c *cluster) {
 		time.Sleep(5 * time.Second)
@@ -298,6 +300,7 @@ func TestLeaderWritesAfterFailedTransfers(t *testing.T) {
 
 // A transfer chooses the voter that is up, whichever it is.
 func TestTransferWithAVoterDown(t *testing.T) {
+	skipIfShort(t)
 	for down := 1; down <= 2; down++ {
 		inBubble(t, nil, func(t *testing.T, c *cluster) {
 			time.Sleep(5 * time.Second)

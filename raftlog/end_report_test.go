@@ -12,9 +12,7 @@ import (
 
 // If a cancel is due at once, it does not wait for the lessor's next tick, whether there are other leases or not.
 func TestCancelWithoutALiveLeaseIsPrompt(t *testing.T) {
-	if testing.Short() {
-		t.Skip("slow")
-	}
+	skipIfShort(t)
 	for name, prepare := range map[string]func(l *leasing){
 		"lapsed": func(l *leasing) {
 			l.create("r", 1000, 60_000)
@@ -95,9 +93,7 @@ func TestEndThroughALeaderChangeIsCountedOnce(t *testing.T) {
 // The cluster rejects appends for a long time. Hosts that keep trying keep their runs, on every node. The runs of
 // lost hosts end.
 func TestOverloadEndsTheDeadAlone(t *testing.T) {
-	if testing.Short() {
-		t.Skip("slow")
-	}
+	skipIfShort(t)
 	withLeases(t, func(t *testing.T, l *leasing) {
 		lead, follower := l.lead(), l.nodes[l.follower()]
 		l.create("dead", 1500, 0)
@@ -131,9 +127,7 @@ func TestOverloadEndsTheDeadAlone(t *testing.T) {
 
 // Time without leases is not a gap, whoever asks first when there is a lease.
 func TestQuietTimeIsNoGap(t *testing.T) {
-	if testing.Short() {
-		t.Skip("slow")
-	}
+	skipIfShort(t)
 	withLeases(t, func(t *testing.T, l *leasing) {
 		n := l.lead()
 		time.Sleep(time.Minute)

@@ -16,6 +16,7 @@ func (n *testNode) die() { _ = n.network.Close() }
 
 // The followers elect a leader long before a timeout, in one election. The follower with the longer log wins.
 func TestDeadLeaderIsReplacedAtOnce(t *testing.T) {
+	skipIfShort(t)
 	for _, behind := range []raft.ServerID{"", "n2", "n3"} {
 		var messages filter
 		inBubble(t, messages.adjust, func(t *testing.T, c *cluster) {
@@ -106,6 +107,7 @@ func TestFollowersLearnOfACommitAtOnce(t *testing.T) {
 
 // A follower that fell behind under load catches up quickly when the load has ended, although the timer is slow.
 func TestLaggingFollowerCatchesUpWhenIdle(t *testing.T) {
+	skipIfShort(t)
 	withFaultyLogs(t, func(t *testing.T, c *cluster, logs [3]*faultyLog) {
 		time.Sleep(5 * time.Second)
 		logs[1].hanging.Store(true)

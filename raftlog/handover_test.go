@@ -13,9 +13,7 @@ import (
 // get appends that cannot be repeated safely. Each append is either done or certainly not written. So a client that
 // tries only once gets no 504.
 func TestPlannedStopLeavesNothingUnknown(t *testing.T) {
-	if testing.Short() {
-		t.Skip("slow")
-	}
+	skipIfShort(t)
 	inBubble(t, nil, func(t *testing.T, c *cluster) {
 		for round := range 6 {
 			leader := c.leader()

@@ -21,9 +21,7 @@ func largeEvent() []byte {
 // The largest events pass through every node while others write. Like hosts, the writers repeat an append without an
 // answer, because the leader can change on a busy machine.
 func TestLargeEvents(t *testing.T) {
-	if testing.Short() {
-		t.Skip("slow")
-	}
+	skipIfShort(t)
 	t.Parallel()
 	nodes := tcpCluster(t, logstore.WAL, func() State { return openFake(&fakeDisk{}) })
 	ctx, cancel := context.WithTimeout(t.Context(), 3*time.Minute)

@@ -202,9 +202,7 @@ func (l *leasing) endedBy(reason string) (n float64) {
 // The run of a lost host ends within lease + window + 1 s. It ends once, with one log line and one
 // count.
 func TestLostHostsRunEnds(t *testing.T) {
-	if testing.Short() {
-		t.Skip("slow")
-	}
+	skipIfShort(t)
 	for _, c := range []struct{ lease, window int64 }{{1500, 0}, {1000, 0}, {1500, 3000}, {10_000, 0}} {
 		t.Run(fmt.Sprintf("lease=%d,window=%d", c.lease, c.window), func(t *testing.T) {
 			withLeases(t, func(t *testing.T, l *leasing) {
@@ -242,9 +240,7 @@ func TestLostHostsRunEnds(t *testing.T) {
 
 // A renewed run does not end because of a new leader, planned or after a crash.
 func TestLeaderChangesEndNoRenewedRun(t *testing.T) {
-	if testing.Short() {
-		t.Skip("slow")
-	}
+	skipIfShort(t)
 	withLeases(t, func(t *testing.T, l *leasing) {
 		l.create("r", 1500, 0)
 		stop := l.host("r", 1500)
@@ -279,6 +275,7 @@ func TestLeaderChangesEndNoRenewedRun(t *testing.T) {
 
 // After a restart of all nodes, every lease gets its full time, and at least 2 s.
 func TestRestartOfAllNodesGivesAFullTerm(t *testing.T) {
+	skipIfShort(t)
 	withLeases(t, func(t *testing.T, l *leasing) {
 		l.create("r", 1000, 0)
 		for i := range l.nodes {
@@ -300,9 +297,7 @@ func TestRestartOfAllNodesGivesAFullTerm(t *testing.T) {
 
 // A slow disk, a late loop or rejected proposals do not prove that a host is dead.
 func TestStallsEndNoRun(t *testing.T) {
-	if testing.Short() {
-		t.Skip("slow")
-	}
+	skipIfShort(t)
 	for name, stall := range map[string]func(l *leasing){
 		"the leader's disk hangs": func(l *leasing) {
 			f := l.faults[l.lead().id]
@@ -397,9 +392,7 @@ func TestDeposedLeaderConfirmsNothing(t *testing.T) {
 }
 
 func TestTakeoverAndStealFence(t *testing.T) {
-	if testing.Short() {
-		t.Skip("slow")
-	}
+	skipIfShort(t)
 	withLeases(t, func(t *testing.T, l *leasing) {
 		l.create("r", 1500, 5000)
 		if r := l.propose(event.AcquireLease{Run: "r", Holder: "g", LeaseMs: 1500}); !errors.Is(r.Refusal, event.ErrLeaseHeld) {
@@ -438,9 +431,7 @@ func TestTakeoverAndStealFence(t *testing.T) {
 // A renewal makes an expired lease live again. If a renewal asks for a longer time than the log says, the next leader
 // knows it.
 func TestRenewalsThatAreWritten(t *testing.T) {
-	if testing.Short() {
-		t.Skip("slow")
-	}
+	skipIfShort(t)
 	withLeases(t, func(t *testing.T, l *leasing) {
 		l.create("r", 1000, 5000)
 		l.until("r", 3*time.Second, inState(event.LeaseStateLapsed))
@@ -507,9 +498,7 @@ func TestRefusedRenewals(t *testing.T) {
 
 // The holder learns of a cancel. If it does not react, the cluster ends the run, even if the host continues to write.
 func TestCancelIsSeenAndEnforced(t *testing.T) {
-	if testing.Short() {
-		t.Skip("slow")
-	}
+	skipIfShort(t)
 	withLeases(t, func(t *testing.T, l *leasing) {
 		l.create("r", 1500, 0)
 		stop := l.host("r", 1500)
@@ -547,9 +536,7 @@ func TestCancelWithoutALiveLeaseEndsAtOnce(t *testing.T) {
 
 // A run that cannot be read does not stop others from ending.
 func TestUnreadableRunBlocksNoOther(t *testing.T) {
-	if testing.Short() {
-		t.Skip("slow")
-	}
+	skipIfShort(t)
 	withLeases(t, func(t *testing.T, l *leasing) {
 		bad := event.RunID("bad")
 		l.bad.Store(&bad)
@@ -592,9 +579,7 @@ func TestLocksLapse(t *testing.T) {
 
 // Many hosts die at once. All their leases end, and meanwhile no time of the leader is a gap.
 func TestFleetDies(t *testing.T) {
-	if testing.Short() {
-		t.Skip("slow")
-	}
+	skipIfShort(t)
 	withLeases(t, func(t *testing.T, l *leasing) {
 		const n = 1000
 		var wg sync.WaitGroup

@@ -71,9 +71,7 @@ func stopAnswers(c *cluster, mark string) (release func()) {
 }
 
 func TestLeaderLostBetweenCommitAndAnswer(t *testing.T) {
-	if testing.Short() {
-		t.Skip("slow")
-	}
+	skipIfShort(t)
 	const mark = `{"mark":1}`
 	for _, via := range []string{"follower", "leader"} {
 		for name, c := range map[string]struct {
@@ -364,9 +362,7 @@ func TestCloseAnswersWhatWaits(t *testing.T) {
 }
 
 func TestTransferLosesNothing(t *testing.T) {
-	if testing.Short() {
-		t.Skip("slow")
-	}
+	skipIfShort(t)
 	inBubble(t, nil, func(t *testing.T, c *cluster) {
 		ctx, cancel := context.WithCancel(t.Context())
 		var wg sync.WaitGroup

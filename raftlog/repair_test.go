@@ -49,9 +49,7 @@ func compacting(_ string, c *Config) { c.SnapshotBytes, c.TrailingBytes = 80<<10
 
 // A condemned state is replaced with another node's. Log and vote stay.
 func TestRepairState(t *testing.T) {
-	if testing.Short() {
-		t.Skip("slow")
-	}
+	skipIfShort(t)
 	inBubble(t, compacting, func(t *testing.T, c *cluster) {
 		c.proposeBig(t, 0, 0, 200)
 		c.settle()
@@ -106,9 +104,7 @@ func TestRepairStateFromTheLog(t *testing.T) {
 // Another node is also down, so there is no majority. The state is still replaced, and the node returns with it. The
 // log is not replaced, because entries that this node has acknowledged may exist only on the node that is down.
 func TestRepairWithoutAQuorum(t *testing.T) {
-	if testing.Short() {
-		t.Skip("slow")
-	}
+	skipIfShort(t)
 	inBubble(t, compacting, func(t *testing.T, c *cluster) {
 		c.proposeBig(t, 0, 0, 200)
 		c.settle()
@@ -140,9 +136,7 @@ func TestRepairWithoutAQuorum(t *testing.T) {
 
 // A node that lost its log returns with everything that it had acknowledged.
 func TestRepairLog(t *testing.T) {
-	if testing.Short() {
-		t.Skip("slow")
-	}
+	skipIfShort(t)
 	bothStores(t, func(t *testing.T, store string) {
 		inBubble(t, func(id string, c *Config) { c.LogStore = store }, func(t *testing.T, c *cluster) {
 			c.proposeBig(t, 0, 0, 50)

@@ -53,9 +53,7 @@ func bothStores(t *testing.T, f func(t *testing.T, store string)) {
 
 // Nothing was flushed, so everything comes back from the log.
 func TestRestartFromTheLog(t *testing.T) {
-	if testing.Short() {
-		t.Skip("slow")
-	}
+	skipIfShort(t)
 	bothStores(t, func(t *testing.T, store string) {
 		inBubble(t, func(_ string, c *Config) { c.LogStore = store }, func(t *testing.T, c *cluster) {
 			c.proposeBig(t, 0, 0, 50)
@@ -79,9 +77,7 @@ func TestRestartFromTheLog(t *testing.T) {
 
 // Snapshots depend on the size of the log and compact it. A node restarts with the state that it flushed.
 func TestSnapshotAndRestart(t *testing.T) {
-	if testing.Short() {
-		t.Skip("slow")
-	}
+	skipIfShort(t)
 	bothStores(t, func(t *testing.T, store string) {
 		inBubble(t, func(_ string, c *Config) {
 			c.LogStore, c.SnapshotBytes, c.TrailingBytes = store, 80<<10, 1
@@ -139,9 +135,7 @@ func (c compactedLog) IsMonotonic() bool {
 // A follower was away for too long, and the log does not have its next entry any more. It gets the state and keeps
 // it.
 func TestSnapshotInstall(t *testing.T) {
-	if testing.Short() {
-		t.Skip("slow")
-	}
+	skipIfShort(t)
 	bothStores(t, func(t *testing.T, store string) {
 		inBubble(t, func(_ string, c *Config) {
 			c.LogStore, c.SnapshotBytes, c.TrailingBytes = store, 80<<10, 1
@@ -341,9 +335,7 @@ func TestLogTime(t *testing.T) {
 // The clocks of the nodes can differ by minutes. After a change of leader, the log time continues from its last value
 // or jumps ahead once. It never goes back.
 func TestClocksApart(t *testing.T) {
-	if testing.Short() {
-		t.Skip("slow")
-	}
+	skipIfShort(t)
 	off := map[string]time.Duration{"n1": -10 * time.Minute, "n2": 10 * time.Minute, "n3": 0}
 	adjust := func(id string, c *Config) {
 		c.WallClock = func() time.Time { return time.Now().Add(off[id]) }

@@ -87,6 +87,7 @@ func TestLowDisksRefuseAppends(t *testing.T) {
 
 // TestLowLeaderHandsOver: a leader with a low disk transfers leadership only to a member that has enough space.
 func TestLowLeaderHandsOver(t *testing.T) {
+	skipIfShort(t)
 	d := newDisks()
 	inBubble(t, d.adjust, func(t *testing.T, c *cluster) {
 		first := c.nodes[c.leader()].id
@@ -109,6 +110,7 @@ func TestLowLeaderHandsOver(t *testing.T) {
 
 // TestLowDiskShrinksTheLog: when disk space is low, the log that was kept for followers is removed.
 func TestLowDiskShrinksTheLog(t *testing.T) {
+	skipIfShort(t)
 	d := newDisks()
 	inBubble(t, d.adjust, func(t *testing.T, c *cluster) {
 		for i := range 2 * minTrailing {

@@ -18,9 +18,7 @@ import (
 )
 
 func TestOverTCP(t *testing.T) {
-	if testing.Short() {
-		t.Skip("slow")
-	}
+	skipIfShort(t)
 	t.Parallel()
 	fakes := []*fakeState{}
 	nodes := tcpCluster(t, logstore.WAL, func() State {
@@ -67,9 +65,7 @@ func TestOverTCP(t *testing.T) {
 }
 
 func TestSingleNodeAndItsMetrics(t *testing.T) {
-	if testing.Short() {
-		t.Skip("slow")
-	}
+	skipIfShort(t)
 	t.Parallel()
 	reg := prometheus.NewRegistry()
 	addr := freeAddr(t)
