@@ -99,6 +99,10 @@ func (c *committer) nextGroup() *group {
 		case <-c.closing:
 			return nil
 		}
+		if !c.queue.waiting() {
+			continue // the signal was for commands of the last group
+		}
+		c.announcer.Coming()
 		c.gathering.wait(c.queue)
 		if g := c.queue.take(); g != nil {
 			return g
@@ -125,7 +129,6 @@ func (c *committer) commit(ten *tenure, g *group, done func()) {
 	}
 	event.SealEntry(entry, ten.now())
 	began := time.Now()
-	c.announcer.Writing(began)
 	future := c.raft.Apply(entry, enqueueTimeout)
 	c.inFlight.Go(func() {
 		defer done()

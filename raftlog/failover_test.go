@@ -3,12 +3,15 @@ package raftlog
 import (
 	"context"
 	"net"
+	"sync"
 	"sync/atomic"
 	"syscall"
 	"testing"
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/runlog/runlog/raftlog/transport"
 )
 
 // die closes a node's connections and its port, as the system does when the process ends. The node says nothing before.
@@ -116,4 +119,64 @@ func TestLaggingFollowerCatchesUpWhenIdle(t *testing.T) {
 		time.Sleep(5 * c.nodes[0].cfg.CommitTimeout)
 		c.holdsBig(t, 200)
 	})
+}
+
+// countingTransport counts the messages without entries that a leader sends into its pipelines.
+type countingTransport struct {
+	transport.Full
+	empty *atomic.Int64
+}
+
+func (c countingTransport) AppendEntriesPipeline(id raft.ServerID, to raft.ServerAddress) (raft.AppendPipeline, error) {
+	p, err := c.Full.AppendEntriesPipeline(id, to)
+	return countingPipeline{p, c.empty}, err
+}
+
+type countingPipeline struct {
+	raft.AppendPipeline
+	empty *atomic.Int64
+}
+
+func (c countingPipeline) AppendEntries(a *raft.AppendEntriesRequest, r *raft.AppendEntriesResponse) (raft.AppendFuture, error) {
+	if len(a.Entries) == 0 {
+		c.empty.Add(1)
+	}
+	return c.AppendPipeline.AppendEntries(a, r)
+}
+
+// Busy writers cause no announcements, also if the leader waits long for the last of them.
+func TestBusyWritersCauseNoAnnouncements(t *testing.T) {
+	var empty atomic.Int64
+	inBubble(t, func(_ string, c *Config) {
+		c.Network = filteredNetwork{c.Network, countingTransport{c.Network.Raft().(transport.Full), &empty}}
+		c.WrapLogStore = func(raft.LogStore) raft.LogStore { return twiceSyncingLog{syncingLog{raft.NewInmemStore()}} }
+	}, func(t *testing.T, c *cluster) {
+		time.Sleep(5 * time.Second)
+		leader := c.nodes[c.leader()]
+		const writers, rounds = 4, 2 * gatherPause
+		before := empty.Load()
+		var writing sync.WaitGroup
+		for i := range writers {
+			writing.Go(func() {
+				for range rounds {
+					time.Sleep(time.Duration(i+1) * 3 * time.Millisecond / writers)
+					if err := leader.write(`1`); err != nil {
+						t.Error(err)
+					}
+				}
+			})
+		}
+		writing.Wait()
+		if sent := empty.Load() - before; sent > rounds/8 {
+			t.Errorf("%d messages without entries in %d rounds", sent, rounds)
+		}
+	})
+}
+
+// twiceSyncingLog needs twice the syncTime for a write.
+type twiceSyncingLog struct{ syncingLog }
+
+func (s twiceSyncingLog) StoreLogs(logs []*raft.Log) error {
+	time.Sleep(syncTime)
+	return s.syncingLog.StoreLogs(logs)
 }

@@ -58,7 +58,7 @@ type Announcer struct {
 
 	mu     sync.Mutex
 	index  uint64      // of the last commit
-	soon   time.Time   // an entry that begins until then follows that commit at once
+	soon   time.Time   // an entry that comes until then follows that commit at once
 	streak int         // of such entries
 	late   *time.Timer // announces the commit if no entry comes
 }
@@ -92,14 +92,14 @@ func (a *Announcer) stopWaiting() {
 	a.Announce(a.index)
 }
 
-// Writing is called before each entry.
-func (a *Announcer) Writing(now time.Time) {
+// Coming is called when the first command of the next entry is there. The entry may still wait for more commands.
+func (a *Announcer) Coming() {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if a.late != nil {
 		a.late.Stop()
 	}
-	if a.streak++; now.After(a.soon) {
+	if a.streak++; time.Now().After(a.soon) {
 		a.streak = 0
 	}
 }

@@ -35,7 +35,7 @@ func TestLoadCausesNoAnnouncements(t *testing.T) {
 			announced := make(chan uint64, 8)
 			a := Announcer{Announce: func(index uint64) { announced <- index }}
 			for index := uint64(1); index <= 8; index++ {
-				a.Writing(time.Now())
+				a.Coming()
 				time.Sleep(took)
 				a.Committed(index, took, c.waiting && index < 8)
 				time.Sleep(c.gap)
