@@ -98,7 +98,9 @@ func TestUpkeepAfterARest(t *testing.T) {
 		m := &machine{must(Open(cfg)), cfg}
 		defer m.close(t)
 		m.do(t, batch(t, "r", started, `{"type":"RUN_FINISHED"}`))
+		m.mu.RLock()
 		prefix := stored.LogKey(stored.KeySegment, must(m.find("r")).SID)
+		m.mu.RUnlock()
 		segments := func(after time.Duration) int {
 			time.Sleep(after)
 			synctest.Wait()

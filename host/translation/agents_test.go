@@ -92,7 +92,7 @@ func (th *thread) transcript() string {
 			fmt.Fprintf(&b, "call %s %s\n", c.Function.Name, c.Function.Arguments)
 		}
 		if m.Role == "tool" {
-			fmt.Fprintln(&b, strings.TrimSpace(fmt.Sprintf("result %q %s", start(m.Content, 200), m.Metadata)))
+			fmt.Fprintln(&b, strings.TrimSpace(fmt.Sprintf("result %q %s", start(m.Content, 200), string(m.Metadata))))
 		}
 	}
 	if err := json.Unmarshal(events[len(events)-1].Raw, &last); err != nil {
