@@ -4,8 +4,8 @@
 //
 // It prints a line for each step that begins, and hangs in the step that HANG names. SIGTERM releases the run.
 import { randomUUID } from "node:crypto";
-import { once } from "node:events";
 import process from "node:process";
+import { setTimeout as sleep } from "node:timers/promises";
 import { runlog } from "@runlog/client";
 
 const [runId, hang, ...urls] = process.argv.slice(2);
@@ -22,7 +22,7 @@ async function work(step, name) {
     step.text(word);
   }
   console.log(JSON.stringify({ name, key: step.key, attempt: step.attempt, word }));
-  if (name === hang) await once(step.signal, "abort");
+  if (name === hang) await sleep(600_000, undefined, { signal: step.signal }).catch(() => {}); // without a timer, Node would exit
   step.signal.throwIfAborted();
   return word;
 }

@@ -3,6 +3,7 @@
 import asyncio
 import importlib
 import os
+import signal
 import sys
 
 import runlog
@@ -18,6 +19,7 @@ async def host(module: str, name: str, run_id: str, *urls: str) -> None:
 
 def main(arguments: list[str], env: dict[str, str]) -> None:
     os.environ.update(env)
+    signal.signal(signal.SIGINT, signal.default_int_handler)  # a shell ignores it for background jobs
     asyncio.run(host(*arguments))
 
 
