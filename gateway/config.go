@@ -16,6 +16,8 @@ type Config struct {
 	Log     Log
 	Reader  Reader
 	Cluster Cluster
+	// Archive is the archive as this node sees it. If nil, its routes and metrics do not exist.
+	Archive Archive
 	// Appender takes many appends at once. If nil, the route for streams of appends does not exist.
 	Appender Appender
 	// Leases are the leases of this node's state. If nil, the routes for leases, cancels and locks do not

@@ -66,6 +66,7 @@ type (
 // The cluster, and the values that its methods take and return.
 type (
 	Cluster = admin.Cluster
+	Archive = admin.Archive
 	Members = admin.Members
 	Member  = admin.Member
 	NewNode = admin.NewNode

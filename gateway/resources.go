@@ -41,7 +41,7 @@ func resources(cfg *Config, m *metrics, live *flow.Live) ([]resource, error) {
 	all := []resource{
 		web.API{},
 		&admin.API{
-			Cluster: cfg.Cluster, State: state, Log: log, Checker: cfg.Access, Keys: cfg.Keys,
+			Cluster: cfg.Cluster, Archive: cfg.Archive, State: state, Log: log, Checker: cfg.Access, Keys: cfg.Keys,
 			Metrics: cfg.Registry, Drain: live.Drain, Logger: cfg.Logger,
 		},
 		&runs.API{Reader: cfg.Reader, State: state, Log: log, Leases: clock, Folds: folds, MinLease: cfg.MinLease},

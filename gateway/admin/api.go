@@ -18,6 +18,7 @@ import (
 // API serves the routes for operators. Every field is required, except where it says what nil means.
 type API struct {
 	Cluster Cluster
+	Archive Archive // nil: the routes of the archive do not exist
 	State   *replica.State
 	Log     replica.Log
 	Checker *access.Checker // nil: there is no access control. Programs that use tickets still work, and there are no keys
@@ -43,6 +44,10 @@ func (api *API) Routes(route request.Router) {
 	route(http.MethodPost, "/v1/cluster/transfer-leadership", access.Whole(event.MayOperate), api.transferLeadership)
 	route(http.MethodGet, "/v1/cluster/retention", access.Whole(event.MayObserve), api.getRetention)
 	route(http.MethodPut, "/v1/cluster/retention", access.Whole(event.MayOperate), api.setRetention)
+	if api.Archive != nil {
+		route(http.MethodGet, "/v1/cluster/archive", access.Whole(event.MayObserve), api.getArchive)
+		route(http.MethodPut, "/v1/cluster/archive", access.Whole(event.MayOperate), api.setArchive)
+	}
 	route(http.MethodGet, "/v1/backup", access.Whole(event.MayBackup), api.backup)
 
 	route(http.MethodGet, "/v1/access", access.Anybody, api.getAccess)
