@@ -10,6 +10,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/runlog/runlog/internal/diskspace"
+	"github.com/runlog/runlog/raftlog/applied"
 	"github.com/runlog/runlog/raftlog/guard"
 	"github.com/runlog/runlog/raftlog/trimming"
 )
@@ -32,10 +33,11 @@ const (
 //
 // A leader keeps the entries that a member still needs, until that member has caught up or is lost, or until the disk of
 // one of them is low. Otherwise the entries after a snapshot would be gone when the member has installed it. Under load,
-// the member would get one snapshot after the other.
+// the member would get one snapshot after the other. It also keeps the entries that the continuous backup has not copied.
 type compactor struct {
 	raft                         *raft.Raft
 	log                          *trimming.Log
+	reader                       *applied.Log  // of the continuous backup
 	growth                       *guard.Growth // of the log
 	survey                       *survey
 	disk                         func() diskspace.Reading // this node's
@@ -92,7 +94,7 @@ func (c *compactor) snapshot(least, trailing int64) {
 	}
 }
 
-// needed asks the members, and returns the first entry that this node must keep for them.
+// needed asks the members, and returns the first entry that this node must keep for them and for the backup.
 func (c *compactor) needed(ctx context.Context) uint64 {
 	first := uint64(math.MaxUint64)
 	conf, err := configuration(c.raft)
@@ -119,7 +121,7 @@ func (c *compactor) needed(ctx context.Context) uint64 {
 		}
 	}
 	c.members = members
-	return first
+	return min(first, c.reader.Needed())
 }
 
 // trailingEntries returns how many entries of the average size have want bytes together. Raft counts the log that it

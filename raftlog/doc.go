@@ -35,7 +35,7 @@
 //	failover             an election as soon as the leader's process has ended
 //	damage, datadir      which data must not be used again; the owner of a data directory
 //	logstore, guard      log, term and vote on one disk; stopping the node when the disk fails
-//	trimming             which entries the log loses, and when
+//	trimming, applied    which entries the log loses, and when; reading the entries for the continuous backup
 //	snapshot, startup    Raft's snapshot store; how to continue with the data on disk
 //	offline, repair      work on a stopped node; help from other nodes for a damaged one
 //

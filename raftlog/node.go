@@ -10,6 +10,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/runlog/runlog/raftlog/applied"
 	"github.com/runlog/runlog/raftlog/damage"
 	"github.com/runlog/runlog/raftlog/datadir"
 	"github.com/runlog/runlog/raftlog/failover"
@@ -39,6 +40,7 @@ type Node struct {
 	snapshots *snapshot.Store
 	guard     *guard.Log
 	log       *trimming.Log // the guard, as Raft uses it
+	applied   *applied.Log  // the guard, as the continuous backup reads it
 	network   Network
 	early     *transport.Early
 	matching  *transport.Matching // nil: the transport is used without it and without early
@@ -169,7 +171,7 @@ func (n *Node) openFiles() (err error) {
 		log = n.cfg.WrapLogStore(log)
 	}
 	n.guard = guard.NewLog(log, n.cfg.SnapshotBytes, n.metrics.storeLogs, n.failStop)
-	n.log = trimming.NewLog(n.guard)
+	n.log, n.applied = trimming.NewLog(n.guard), applied.NewLog(n.guard)
 	n.snapshots, err = snapshot.Open(filepath.Join(dir, "snapshots"), n.logger)
 	return err
 }
@@ -212,6 +214,9 @@ func (n *Node) startRaft(onLease func(uint64, []leaseView)) error {
 	n.snapshots.ExportWith((&exporter{state: n.state, disk: n.cfg.disk, closing: n.closing}).export)
 	return nil
 }
+
+// AppliedLog returns the reader of the entries that this node has applied.
+func (n *Node) AppliedLog() *applied.Log { return n.applied }
 
 // commitIndex returns Raft's commit index, or 0 until the node is open.
 func (n *Node) commitIndex() uint64 {

@@ -43,7 +43,7 @@ func (n *Node) makeParts(changes *changes, ends *endReport) (loops []func(contex
 		low: make(chan struct{}, 1),
 	}
 	compactor := &compactor{
-		raft: n.raft, log: n.log, growth: &n.guard.Growth, survey: n.survey, disk: cfg.disk, diskLow: n.space.low,
+		raft: n.raft, log: n.log, reader: n.applied, growth: &n.guard.Growth, survey: n.survey, disk: cfg.disk, diskLow: n.space.low,
 		snapshotBytes: cfg.SnapshotBytes, trailingBytes: cfg.TrailingBytes, logger: n.logger,
 	}
 	n.comparison = &comparison{

@@ -59,6 +59,7 @@ var parts = map[string][]string{
 	"raftlog/guard":     {"event", "internal/watchdog", "raftlog/damage", "raftlog/logstore"},
 	"raftlog/snapshot":  {"internal/durable", "raftlog/damage"},
 	"raftlog/trimming":  {},
+	"raftlog/applied":   {},
 	"raftlog/startup":   {"raftlog/damage", "raftlog/logstore", "raftlog/snapshot"},
 	"raftlog/offline":   {"event", "raftlog/damage", "raftlog/datadir", "raftlog/logstore", "raftlog/snapshot", "raftlog/startup"},
 	"raftlog/repair":    {"internal/durable", "raftlog/damage", "raftlog/datadir", "raftlog/logstore", "raftlog/snapshot", "raftlog/startup"},
