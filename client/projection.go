@@ -135,6 +135,7 @@ type ToolCall struct {
 	Name            string          `json:"name"`
 	Arguments       string          `json:"arguments"`
 	Status          CallStatus      `json:"status"`
+	Failed          bool            `json:"failed,omitempty"` // its result reports an error
 	ParentMessageID string          `json:"parentMessageId,omitempty"`
 	SubagentRunID   string          `json:"subagentRunId,omitempty"`
 	StartedOffset   event.Offset    `json:"startedOffset"`
@@ -145,6 +146,9 @@ type ToolCall struct {
 	ResultAt        *event.Time     `json:"resultAt,omitempty"`
 	ResultMessageID string          `json:"resultMessageId,omitempty"`
 	Result          json.RawMessage `json:"result,omitempty"` // a string or an array of parts
+	// RecordedMs is the time from the start to the result, according to the timestamps of these two events. It is nil
+	// if one of them has none. It is the duration of a call in an imported run.
+	RecordedMs *int64 `json:"recordedMs,omitempty"`
 }
 
 // ResultText returns the text of the result, like [Message.Text].

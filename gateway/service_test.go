@@ -122,7 +122,7 @@ func TestProjections(t *testing.T) {
 		h.problem(404, "run_not_found", "GET", strings.Replace(path, "/r/", "/none/", 1), "")
 	}
 	h.append("r", custom(1))
-	if etag := h.get("/v1/runs/r/state").header.Get("ETag"); etag != `"2-state-8"` {
+	if etag := h.get("/v1/runs/r/state").header.Get("ETag"); etag != `"3-state-8"` {
 		t.Errorf("ETag after an append: %s", etag)
 	}
 }

@@ -44,6 +44,7 @@ const (
 	fVersion
 	fSeq
 	fChunk
+	fTimestamp
 	fieldCount
 )
 
@@ -193,6 +194,8 @@ func rareFieldOf(name []byte) field {
 		return fSeq
 	case "chunk":
 		return fChunk
+	case "timestamp":
+		return fTimestamp
 	}
 	return fieldCount
 }

@@ -30,6 +30,8 @@ type toolCall struct {
 	resultMessageID       string
 	result                string // JSON value; "" if the result had no content
 	interrupted           bool   // the cluster closed it
+	failed                bool   // its result reports an error
+	startStamp, endStamp  stamp  // of the events that started it and gave its result
 	pending               bool   // its run ended, and the client must send the result
 	run, resultRun        string // for a thread: the runs that made it and answered it
 	inRun                 bool   // it is in toolsFold.started
@@ -77,7 +79,7 @@ func (t *toolsFold) Apply(r event.Record) {
 	switch f.typ {
 	case event.TypeToolCallStart:
 		t.start(string(f.get(fToolCallID)), string(f.get(fToolCallName)),
-			string(f.get(fParentMessageID)), string(f.get(fSubagent)), now)
+			string(f.get(fParentMessageID)), string(f.get(fSubagent)), now, f.stamp())
 	case event.TypeToolCallArgs:
 		t.arguments(f.key(fToolCallID), f.body(fDelta))
 	case event.TypeToolCallEnd:
@@ -99,17 +101,17 @@ func (t *toolsFold) chunk(f *fields, s step, now moment) {
 		return
 	}
 	if s.start {
-		t.start(s.lane.id, s.lane.name, s.lane.parent, s.lane.sub, now)
+		t.start(s.lane.id, s.lane.name, s.lane.parent, s.lane.sub, now, f.stamp())
 	}
 	t.arguments([]byte(s.lane.key), f.body(fDelta))
 }
 
 // start adds a call, or opens an existing one again. The next arguments then replace the old ones, as in the
 // transcript.
-func (t *toolsFold) start(id, name, parent, sub string, now moment) {
+func (t *toolsFold) start(id, name, parent, sub string, now moment, at stamp) {
 	c := t.byID[keyOf(id)]
 	if c == nil {
-		c = &toolCall{id: id, name: name, parent: parent, sub: sub, run: t.run, started: now}
+		c = &toolCall{id: id, name: name, parent: parent, sub: sub, run: t.run, started: now, startStamp: at}
 		t.byID[keyOf(id)] = c
 		t.list = append(t.list, c)
 		t.bytes += c.size()
@@ -150,6 +152,7 @@ func (t *toolsFold) result(f *fields, now moment) {
 	}
 	t.answer(c, message, string(f.get(fContent)), now)
 	c.interrupted = string(memberOf(f.get(fMetadata), "interrupted")) == "true"
+	c.failed, c.endStamp = string(memberOf(f.get(fMetadata), "failed")) == "true", f.stamp()
 	if c.interrupted && c.ended == nil {
 		c.ended = &now
 	}
@@ -173,8 +176,15 @@ func (t *toolsFold) inputResults(f *fields, now moment) {
 		}
 		if c := t.byID[keyOf(m.toolCallID)]; c != nil && c.resulted == nil && !m.envelope() {
 			t.answer(c, m.id, string(m.appendContent(nil)), now)
+			c.failed = m.reportsFailure()
 		}
 	}
+}
+
+// reportsFailure reports whether a tool message has runlog's mark for a failed call, or AG-UI's error member.
+func (m *message) reportsFailure() bool {
+	i := m.meta.find([]byte("failed"))
+	return i >= 0 && m.meta.members[i].value == "true" || len(m.errorText) > len(`""`)
 }
 
 func (t *toolsFold) leaveRun() {
@@ -234,6 +244,12 @@ func (c *toolCall) status() string {
 	return "streaming"
 }
 
+// recordedMs returns the time from the call's start to its result, according to the timestamps of these two events. It
+// returns false if one of them has no timestamp, or if the result is the earlier one.
+func (c *toolCall) recordedMs() (int64, bool) {
+	return int64(c.endStamp.at - c.startStamp.at), c.startStamp.set && c.endStamp.set && c.endStamp.at >= c.startStamp.at
+}
+
 // AppendJSON appends the array of calls.
 func (t *toolsFold) AppendJSON(dst []byte) []byte {
 	return appendCalls(dst, t.list, (*toolCall).appendJSON)
@@ -255,7 +271,7 @@ func (c *toolCall) appendBrief(dst []byte) []byte {
 	dst = appendMember(append(dst, '{'), "toolCallId", orEmpty(c.id))
 	dst = appendMember(dst, "name", orEmpty(c.name))
 	dst = append(append(append(appendName(dst, "arguments"), '"'), beginning(c.args, briefArguments)...), '"')
-	dst = appendMember(dst, "status", `"`+c.status()+`"`)
+	dst = c.appendOutcome(dst)
 	dst = appendMoment(dst, "started", &c.started)
 	dst = appendMoment(dst, "ended", c.ended)
 	return append(appendMoment(dst, "result", c.resulted), '}')
@@ -268,7 +284,7 @@ func (c *toolCall) appendJSON(dst []byte) []byte {
 	dst = appendMember(dst, "name", orEmpty(c.name))
 	dst = append(appendName(dst, "arguments"), '"')
 	dst = append(append(dst, c.args...), '"')
-	dst = appendMember(dst, "status", `"`+c.status()+`"`)
+	dst = c.appendOutcome(dst)
 	dst = appendMember(dst, "parentMessageId", c.parent)
 	dst = appendMember(dst, "subagentRunId", c.sub)
 	dst = appendMoment(dst, "started", &c.started)
@@ -280,6 +296,29 @@ func (c *toolCall) appendJSON(dst []byte) []byte {
 	dst = appendMember(dst, "resultMessageId", c.resultMessageID)
 	dst = appendMember(dst, "result", c.result)
 	return append(dst, '}')
+}
+
+// appendOutcome appends the members that say how the call went.
+func (c *toolCall) appendOutcome(dst []byte) []byte {
+	dst = appendMember(dst, "status", `"`+c.status()+`"`)
+	if c.failed {
+		dst = appendMember(dst, "failed", "true")
+	}
+	if ms, ok := c.recordedMs(); ok {
+		dst = strconv.AppendInt(appendName(dst, "recordedMs"), ms, 10)
+	}
+	return dst
+}
+
+// stamp is the timestamp member of an event.
+type stamp struct {
+	at  event.Time
+	set bool
+}
+
+func (f *fields) stamp() stamp {
+	at, ok := event.ParseTimestamp(f.get(fTimestamp))
+	return stamp{at, ok}
 }
 
 func appendMoment(dst []byte, what string, m *moment) []byte {

@@ -3,8 +3,9 @@ package projection
 import "github.com/runlog/runlog/event"
 
 // toolsVersion is the version of the layout that MarshalBinary writes: the calls in order, the numbers of the calls
-// that the current run started, the current run, the names, the open chunk streams. Version 3 kept withdrawn calls.
-const toolsVersion = 4
+// that the current run started, the current run, the names, the open chunk streams. Version 4 had no failed marks and
+// no timestamps.
+const toolsVersion = 5
 
 // Bits of a call's flags.
 const (
@@ -13,6 +14,7 @@ const (
 	callInterrupted = 1 << 2
 	callPending     = 1 << 3
 	callAgain       = 1 << 4
+	callFailed      = 1 << 5
 )
 
 // MarshalBinary returns the fold.
@@ -82,6 +84,9 @@ func (e *encoder) toolCall(c *toolCall) {
 	if c.again {
 		flags |= callAgain
 	}
+	if c.failed {
+		flags |= callFailed
+	}
 	e.Byte(flags)
 	for _, s := range []string{c.id, c.name, c.parent, c.sub, c.run, c.resultRun, c.resultMessageID, c.result} {
 		e.Text(s)
@@ -91,6 +96,11 @@ func (e *encoder) toolCall(c *toolCall) {
 		if m != nil {
 			e.Uvarint(uint64(m.offset))
 			e.Uvarint(uint64(m.at))
+		}
+	}
+	for _, s := range []stamp{c.startStamp, c.endStamp} {
+		if e.Flag(s.set); s.set {
+			e.Uvarint(uint64(s.at))
 		}
 	}
 }
@@ -110,9 +120,17 @@ func (d *decoder) toolCall() *toolCall {
 		m := d.moment()
 		c.resulted = &m
 	}
-	c.again = flags&callAgain != 0
+	c.startStamp, c.endStamp = d.stamp(), d.stamp()
+	c.again, c.failed = flags&callAgain != 0, flags&callFailed != 0
 	c.interrupted, c.pending = flags&callInterrupted != 0, flags&callPending != 0
 	return c
+}
+
+func (d *decoder) stamp() stamp {
+	if !d.Flag() {
+		return stamp{}
+	}
+	return stamp{event.Time(d.Uvarint()), true}
 }
 
 func (d *decoder) moment() moment {

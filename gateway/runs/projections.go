@@ -191,7 +191,7 @@ func (api *API) foldAt(c *gin.Context, id event.RunID, at *event.Offset) (event.
 
 // foldVersion is part of every projection's ETag. Change it when the same events give another result, so that
 // clients do not keep the old one.
-const foldVersion = "2"
+const foldVersion = "3"
 
 func projectionETag(kind projection.Kind, offset event.Offset, part extract) string {
 	return `"` + foldVersion + "-" + kind.String() + "-" + offset.String() + part.suffix() + `"`
