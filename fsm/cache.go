@@ -22,8 +22,8 @@ const (
 // cache contains flushed state that is also in Badger. If something is removed from the cache, it is read again. The
 // cache never influences what Apply decides.
 type cache struct {
-	names *lru.Cache[event.RunID, stored.NameEntry]
-	runs  *lru.Cache[stored.StreamID, *stored.Run] // never changed after they are added
+	names *lru.Cache[event.RunID, stored.NameEntry] // zero: no run ever had the id
+	runs  *lru.Cache[stored.StreamID, *stored.Run]  // never changed after they are added
 
 	streamNames *lru.Cache[event.StreamName, stored.NameEntry]
 	streams     *lru.Cache[stored.StreamID, *stored.Stream] // never changed after they are added

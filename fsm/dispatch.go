@@ -38,9 +38,7 @@ func applyEntry(tx *transaction, l *raft.Log, decoded event.Entry) []event.Resul
 	mt.StateHash = tx.effects.Sum64()
 	s := tx.state
 	s.hashes.add(l.Index, mt.StateHash)
-	mt.Names, mt.NameSum = s.names.Len(), s.names.Sum
 	mt.Streams = s.streamNames.Proof()
-	mt.Threads, mt.ThreadSum = s.threads.Len(), s.threads.Sum
 	return results
 }
 

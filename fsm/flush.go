@@ -180,5 +180,25 @@ func (f *flusher) flush() *stored.Overlay {
 	s.changed.Broadcast()
 	s.mu.Unlock()
 	f.flushes.set(o.Meta.Index)
+	if err := s.balanceNames(); err != nil {
+		s.fatal(fmt.Errorf("fsm: after the flush up to index %d: %w", o.Meta.Index, err))
+		return nil
+	}
 	return o
+}
+
+// balanceNames splits the long ranges of the index of names. Only the flusher can call it, between two flushes. It reads
+// the disk without the lock.
+func (s *state) balanceNames() error {
+	s.mu.RLock()
+	view := s.view()
+	s.mu.RUnlock()
+	defer view.Close()
+	next, changed, err := s.names.Balanced(view.Txn)
+	if changed {
+		s.mu.Lock()
+		s.names = next
+		s.mu.Unlock()
+	}
+	return err
 }

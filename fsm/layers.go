@@ -20,8 +20,9 @@ type layers struct {
 
 	// latest is a view of what store has below frozen and active. All reads of Badger use it.
 	latest   *stored.View
-	flushed  uint64 // applied index of latest
-	applying bool   // Apply has the lock: see fetch
+	flushed  uint64           // applied index of latest
+	names    stored.NameIndex // of latest; only the flusher changes it
+	applying bool             // Apply has the lock: see fetch
 }
 
 // overlays returns the overlays, the newest first.
@@ -55,6 +56,9 @@ func (l *layers) drop() {
 	o := l.frozen
 	l.latest.Retire()
 	l.latest = o.Written
+	for _, key := range o.NewNames {
+		l.names.Add(key)
+	}
 	for id, n := range o.Names {
 		l.cache.names.Add(id, n)
 	}

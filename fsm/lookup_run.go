@@ -13,7 +13,6 @@ import (
 // that [layers] requires.
 type runLookup struct {
 	*layers
-	names stored.NameSet // of all runs, including deleted ones
 }
 
 // find returns the run with that id. The error is event.ErrRunNotFound if it is proved that there is none,
@@ -43,15 +42,27 @@ func (l *runLookup) findName(id event.RunID) (stored.NameEntry, error) {
 			return n, nil
 		}
 	}
-	if n, ok := l.cache.names.Get(id); ok {
-		return n, nil
+	n, ok := l.cache.names.Get(id)
+	if !ok {
+		lacks, proof := l.names.Lacks(stored.NameKey(id))
+		if lacks {
+			return stored.NameEntry{}, event.ErrRunNotFound
+		}
+		var err error
+		if n, err = l.fetchName(id, proof); err != nil {
+			return n, err
+		}
 	}
-	if !l.names.Has(stored.FingerprintOf(id)) {
-		return stored.NameEntry{}, event.ErrRunNotFound
+	if n == (stored.NameEntry{}) {
+		return n, event.ErrRunNotFound
 	}
+	return n, nil
+}
+
+func (l *runLookup) fetchName(id event.RunID, proof stored.NameProof) (stored.NameEntry, error) {
 	var n stored.NameEntry
 	err := l.fetch(func(txn *badger.Txn) (err error) {
-		n, err = stored.GetName(txn, id)
+		n, err = stored.FindName(txn, id, proof)
 		return err
 	}, func() { l.cache.names.Add(id, n) })
 	return n, err

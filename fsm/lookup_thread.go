@@ -11,7 +11,6 @@ import (
 // use it, under the lock that [layers] requires.
 type threadLookup struct {
 	*layers
-	threads stored.NameSet // all threads that have or had a run
 }
 
 // findThread returns a thread's head. If the thread never had a run, this is the zero head.
@@ -19,9 +18,14 @@ func (l *threadLookup) findThread(id event.ThreadID) (stored.ThreadHead, error) 
 	if t, ok := l.memoryThread(id); ok {
 		return t, nil
 	}
+	fp := stored.FingerprintOf(id)
+	lacks, proof := l.names.Lacks(stored.ThreadHeadKey(fp))
+	if lacks {
+		return stored.ThreadHead{}, nil
+	}
 	var t stored.ThreadHead
 	err := l.fetch(func(txn *badger.Txn) (err error) {
-		t, err = stored.GetThread(txn, stored.FingerprintOf(id))
+		t, err = stored.FindThreadHead(txn, fp, proof)
 		return err
 	}, func() { l.cache.threads.Add(id, t) })
 	return t, err
@@ -33,9 +37,6 @@ func (l *threadLookup) memoryThread(id event.ThreadID) (t stored.ThreadHead, ok 
 		if t := o.Threads[id]; t != nil {
 			return t.ThreadHead, true
 		}
-	}
-	if !l.threads.Has(stored.FingerprintOf(id)) {
-		return t, true
 	}
 	return l.cache.threads.Get(id)
 }

@@ -57,7 +57,6 @@ func (s *state) adopt(st *stored.Store, res *stored.Resident, recentBytes int) {
 	s.layers = layers{store: st, latest: stored.NewStoreView(st), active: stored.NewOverlay(), flushed: res.Meta.Index, cache: newCache(), recent: recentChunks{limit: recentBytes}}
 	s.active.Meta = res.Meta
 	s.names = res.Names
-	s.threads = res.Threads
 	s.streamNames = res.StreamNames
 	s.openRuns = res.OpenRuns
 	s.locks = res.Locks

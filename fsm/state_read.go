@@ -64,7 +64,8 @@ func (s *state) locked(f func() error) error {
 }
 
 // renewView opens a new view of the store after upkeep has changed it. While an old view is open, Badger keeps the data
-// that was removed since. renewView can wait for the disk.
+// that was removed since. renewView can wait for the disk. It must not run during a flush, because the new view must
+// have the same names as [layers.names].
 func (s *state) renewView() {
 	var st *stored.Store
 	if s.look(func() error { st = s.store; st.Hold(); return nil }) != nil {

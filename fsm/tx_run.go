@@ -42,7 +42,7 @@ func addRun(tx *transaction, r *stored.Run) error {
 	o.SetName(r.ID, stored.NameEntry{SID: r.SID})
 	o.SetRun(r)
 	o.Mark(r.SID, stored.ChangeCreated, 80)
-	tx.state.runLookup.names.Add(stored.FingerprintOf(r.ID))
+	o.AddRunName(r.ID)
 	tx.state.openRuns.Add(r)
 	o.Meta.Runs++
 	tx.announce(event.ChangeCreated, r)

@@ -24,9 +24,6 @@ func writableThread(tx *transaction, id event.ThreadID) (*stored.ThreadChange, e
 	o.Grow(4*len(id) + 256)
 	o.Keys += 3
 	o.Threads[id] = t
-	if fp := stored.FingerprintOf(id); !tx.state.threadLookup.threads.Has(fp) {
-		tx.state.threadLookup.threads.Add(fp)
-	}
 	return t, nil
 }
 
@@ -35,6 +32,9 @@ func joinThread(tx *transaction, r *stored.Run) error {
 	t, err := writableThread(tx, r.Thread)
 	if err != nil {
 		return err
+	}
+	if t.Next == 0 {
+		tx.changes.AddThreadName(r.Thread)
 	}
 	r.Ordinal = t.Next
 	t.ID = r.Thread

@@ -8,7 +8,6 @@ import (
 
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/event/encoding"
-	"github.com/runlog/runlog/fsm/badgerdb"
 )
 
 // Fingerprint is the first 16 bytes of a SHA-256. This is long enough that nobody can find two names with the same
@@ -72,11 +71,26 @@ func DecodeName(value []byte) (n NameEntry, err error) {
 // namePurged stands in the place of a name's flag when retention deleted its run.
 const namePurged = 2
 
-// GetName reads what a run's name stands for; the name must exist.
-func GetName(txn *badger.Txn, id event.RunID) (NameEntry, error) {
-	value, err := badgerdb.Get(txn, NameKey(id))
-	if err != nil {
+// FindName reads what a run's name stands for. The entry is zero if p proves that no run ever had the name.
+func FindName(txn *badger.Txn, id event.RunID, p NameProof) (NameEntry, error) {
+	value, found, err := p.lookUp(txn, NameKey(id))
+	if !found {
 		return NameEntry{}, err
 	}
 	return DecodeName(value)
+}
+
+// AddRunName notes that a run's id is used for the first time.
+func (o *Overlay) AddRunName(id event.RunID) {
+	o.Meta.Names++
+	o.Meta.NameSum.Xor(FingerprintOf(id))
+	o.NewNames = append(o.NewNames, NameKey(id))
+}
+
+// AddThreadName notes that a thread gets its first run.
+func (o *Overlay) AddThreadName(id event.ThreadID) {
+	fp := FingerprintOf(id)
+	o.Meta.Threads++
+	o.Meta.ThreadSum.Xor(fp)
+	o.NewNames = append(o.NewNames, ThreadHeadKey(fp))
 }

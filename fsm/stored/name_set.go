@@ -2,12 +2,12 @@ package stored
 
 import "encoding/binary"
 
-// NameSet contains the fingerprints of names: of all run ids ever used, including deleted runs, or of all existing streams.
-// It decides whether a run exists. Badger cannot decide this, because it also answers "not found" after some kinds of
-// damage. Each flush stores the number of names and their sum, and opening the state compares them.
+// NameSet contains the fingerprints of the names of all plain streams. It decides whether a stream exists. Badger cannot
+// decide this, because it also answers "not found" after some kinds of damage. Each flush stores the number of names and
+// their sum, and opening the state compares them.
 //
-// A node has millions of names. So they are in many small tables, and each table grows alone. No command waits long for
-// that.
+// A node can have millions of names. So they are in many small tables, and each table grows alone. No command waits long
+// for that.
 type NameSet struct {
 	tables []HashSet[Fingerprint]
 	count  uint64
@@ -48,6 +48,11 @@ func (n *NameSet) Len() uint64 { return n.count }
 type proof struct {
 	count uint64
 	sum   Fingerprint
+}
+
+func (p *proof) add(f Fingerprint) {
+	p.count++
+	p.sum.Xor(f)
 }
 
 // Proof returns what is stored to compare the next load with.

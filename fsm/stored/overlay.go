@@ -14,6 +14,7 @@ type Overlay struct {
 	Meta Meta
 
 	Names     map[event.RunID]NameEntry
+	NewNames  [][]byte // the keys of runs and threads that the [NameIndex] gets after the flush
 	Runs      map[StreamID]*Run
 	Changed   map[StreamID]change
 	Chunks    map[StreamID]*Chunk

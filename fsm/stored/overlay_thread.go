@@ -39,7 +39,7 @@ func (o *Overlay) SetInterrupt(k InterruptKey, i *Interrupt) {
 func (w *Writer) threads(o *Overlay) {
 	for id, t := range o.Threads {
 		fp := FingerprintOf(id)
-		w.Put(threadHeadKey(fp), t.encode())
+		w.Put(ThreadHeadKey(fp), t.encode())
 		if t.Was != 0 && (t.Was != t.Activity || t.Live == 0) {
 			w.del(ActivityKey(t.Was, fp))
 		}

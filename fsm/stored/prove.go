@@ -97,11 +97,9 @@ func (p *prover) each(kind byte, f func(key, value []byte) error) error {
 func (p *prover) pair(key, value []byte) error {
 	switch {
 	case key[0] == KeyName:
-		p.names.count++
-		p.names.sum.Xor(FingerprintOf(event.RunID(key[1:])))
+		p.names.add(FingerprintOf(event.RunID(key[1:])))
 	case key[0] == keyThreadHead && len(key) == 17:
-		p.threads.count++
-		p.threads.sum.Xor(Fingerprint(key[1:]))
+		p.threads.add(Fingerprint(key[1:]))
 		return p.thread(Fingerprint(key[1:]), value)
 	case key[0] == KeySource && !bytes.Equal(value, []byte{0}): // comes before the heads
 		p.forked[LogOfKey(key)] = true
@@ -151,8 +149,7 @@ func (p *prover) streamName(name event.StreamName, value []byte) error {
 	if err != nil || n.Deleted {
 		return err
 	}
-	p.streams.count++
-	p.streams.sum.Xor(FingerprintOf(name))
+	p.streams.add(FingerprintOf(name))
 	_, err = badgerdb.Get(p.txn, LogKey(KeyStream, n.SID))
 	return err
 }

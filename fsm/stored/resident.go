@@ -14,8 +14,7 @@ import (
 // Resident is the part of the state that lives in memory whole.
 type Resident struct {
 	Meta     Meta
-	Names    NameSet
-	Threads  NameSet
+	Names    NameIndex
 	OpenRuns OpenRuns
 	Locks    map[event.LockName]*Lock
 
@@ -29,7 +28,7 @@ type Resident struct {
 
 // LoadResident reads the resident part and proves it against the counts stored with it.
 func (s *Store) LoadResident() (Resident, error) {
-	res := Resident{Names: newNameSet(), Threads: newNameSet(), OpenRuns: newOpenRuns(), Locks: make(map[event.LockName]*Lock),
+	res := Resident{Names: newNameIndex(defaultNameLimits), OpenRuns: newOpenRuns(), Locks: make(map[event.LockName]*Lock),
 		StreamNames: newNameSet(), Sources: make(map[StreamID]uint64), Roster: new(event.Roster), AccessKeys: make(map[event.KeyID]*event.Key)}
 	err := s.View(func(txn *badger.Txn) error {
 		if err := s.loadFlushes(txn); err != nil {
@@ -45,10 +44,7 @@ func (s *Store) LoadResident() (Resident, error) {
 		if err := item.Value(func(sealed []byte) (err error) { res.Meta, err = decodeMeta(sealed); return err }); err != nil {
 			return err
 		}
-		if err := res.loadNames(txn); err != nil {
-			return err
-		}
-		if err := res.loadThreads(txn); err != nil {
+		if res.Names, err = loadNameIndex(txn, &res.Meta, defaultNameLimits); err != nil {
 			return err
 		}
 		if err := res.loadLocks(txn); err != nil {
@@ -79,36 +75,6 @@ func requireEmpty(txn *badger.Txn) error {
 	defer it.Close()
 	if it.Rewind(); it.Valid() {
 		return fmt.Errorf("%w: the applied index is missing", ErrDamaged)
-	}
-	return nil
-}
-
-func (res *Resident) loadNames(txn *badger.Txn) error {
-	opt := badger.DefaultIteratorOptions
-	opt.Prefix, opt.PrefetchValues = []byte{KeyName}, false
-	it := txn.NewIterator(opt)
-	defer it.Close()
-	for it.Rewind(); it.Valid(); it.Next() {
-		res.Names.Add(FingerprintOf(event.RunID(it.Item().Key()[1:])))
-	}
-	if n := res.Names.Len(); n != res.Meta.Names || res.Names.Sum != res.Meta.NameSum {
-		return fmt.Errorf("%w: %d run ids are stored, there must be %d", ErrDamaged, n, res.Meta.Names)
-	}
-	return nil
-}
-
-func (res *Resident) loadThreads(txn *badger.Txn) error {
-	opt := badger.DefaultIteratorOptions
-	opt.Prefix, opt.PrefetchValues = []byte{keyThreadHead}, false
-	it := txn.NewIterator(opt)
-	defer it.Close()
-	for it.Rewind(); it.Valid(); it.Next() {
-		if key := it.Item().Key(); len(key) == 17 {
-			res.Threads.Add(Fingerprint(key[1:]))
-		}
-	}
-	if n := res.Threads.Len(); n != res.Meta.Threads || res.Threads.Sum != res.Meta.ThreadSum {
-		return fmt.Errorf("%w: %d threads are stored, there must be %d", ErrDamaged, n, res.Meta.Threads)
 	}
 	return nil
 }

@@ -97,12 +97,13 @@ func decodePlaced(value []byte) (p Placed, err error) {
 	return p, d.done("place in a thread")
 }
 
-func threadHeadKey(thread Fingerprint) []byte {
+// ThreadHeadKey is the key of a thread's head.
+func ThreadHeadKey(thread Fingerprint) []byte {
 	return append(append(make([]byte, 0, 25), keyThreadHead), thread[:]...)
 }
 
 func placeKey(p Place) []byte {
-	return binary.BigEndian.AppendUint64(threadHeadKey(p.Thread), uint64(p.Ordinal))
+	return binary.BigEndian.AppendUint64(ThreadHeadKey(p.Thread), uint64(p.Ordinal))
 }
 
 // ActivityKey sorts threads by their last activity, the latest first.
@@ -113,8 +114,17 @@ func ActivityKey(t event.Time, thread Fingerprint) []byte {
 
 // GetThread reads a thread's head; the thread must exist.
 func GetThread(txn *badger.Txn, thread Fingerprint) (ThreadHead, error) {
-	value, err := badgerdb.Get(txn, threadHeadKey(thread))
+	value, err := badgerdb.Get(txn, ThreadHeadKey(thread))
 	if err != nil {
+		return ThreadHead{}, err
+	}
+	return decodeThread(value)
+}
+
+// FindThreadHead reads a thread's head. The head is zero if p proves that the thread never had a run.
+func FindThreadHead(txn *badger.Txn, thread Fingerprint, p NameProof) (ThreadHead, error) {
+	value, found, err := p.lookUp(txn, ThreadHeadKey(thread))
+	if !found {
 		return ThreadHead{}, err
 	}
 	return decodeThread(value)

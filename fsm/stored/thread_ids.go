@@ -84,7 +84,7 @@ func (s *Store) IndexThreads(most int) (did bool, err error) {
 		err := badgerdb.ScanFrom(txn, []byte{keyThreadHead}, p.from, func(key, value []byte) (bool, error) {
 			p.from = append(key, 0)
 			seen++
-			if len(key) != len(threadHeadKey(Fingerprint{})) {
+			if len(key) != len(ThreadHeadKey(Fingerprint{})) {
 				return seen < most, nil // a place in the thread
 			}
 			t, err := decodeThread(value)
@@ -144,7 +144,7 @@ func (s *Store) ThreadIDs(txn *badger.Txn, prefix string, most int) (ids []event
 
 // FindThread reads a thread's head, if Badger has it.
 func FindThread(txn *badger.Txn, thread Fingerprint) (t ThreadHead, found bool, err error) {
-	key := threadHeadKey(thread)
+	key := ThreadHeadKey(thread)
 	item, err := txn.Get(key)
 	if errors.Is(err, badger.ErrKeyNotFound) {
 		return t, false, nil
