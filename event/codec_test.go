@@ -26,7 +26,9 @@ func genCommand() *rapid.Generator[Command] {
 		if rapid.Bool().Draw(t, "has epoch") {
 			epoch = ptr(Epoch(rapid.Uint64().Draw(t, "epoch")))
 		}
-		switch rapid.IntRange(0, 6).Draw(t, "family") {
+		switch rapid.IntRange(0, 7).Draw(t, "family") {
+		case 7:
+			return genArchiveCommand(t)
 		case 6:
 			return genAccessCommand(t)
 		case 0:
@@ -155,6 +157,7 @@ func TestEntryGolden(t *testing.T) {
 	maps.Copy(golden, goldenStreamCommands())
 	maps.Copy(golden, goldenSubscriptionCommands())
 	maps.Copy(golden, goldenAccessCommands())
+	maps.Copy(golden, goldenArchiveCommands())
 	maps.Copy(golden, goldenRunStreamCommands())
 	for name, c := range golden {
 		path := filepath.Join("testdata", "entries", name+".hex")
@@ -199,6 +202,9 @@ func TestUnknownKindIsAnError(t *testing.T) {
 
 func FuzzDecodeEntry(f *testing.F) {
 	f.Add(AppendEntry(nil, Entry{Commands: []Command{DeleteRun{"r"}, PatchRun{Run: "r", Patch: []byte("{}")}}}))
+	for _, c := range goldenArchiveCommands() {
+		f.Add(AppendEntry(nil, Entry{Commands: []Command{c}}))
+	}
 	f.Fuzz(func(t *testing.T, b []byte) {
 		if len(b) >= entryHeaderBytes { // correct the checksum, so that the fuzzer reaches the rest
 			b = bytes.Clone(b)

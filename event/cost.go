@@ -74,3 +74,16 @@ func keyCost(int, func() Command) int {
 
 // revokingCost is the additional cost of removing keys: it can remove all keys and subscriptions.
 func revokingCost(int, func() Command) int { return MaxKeys*128 + MaxSubscriptions*(MaxIDBytes+128) }
+
+// archiveCost is the additional cost of a command of the archive. It writes the archive's state, and a few keys for each
+// run or pack that it names.
+func archiveCost(_ int, decode func() Command) int {
+	const stateCost, namedCost = 8 << 10, 512
+	switch c := decode().(type) {
+	case *ArchiveRuns:
+		return stateCost + len(c.Runs)*namedCost
+	case *ForgetPacks:
+		return stateCost + len(c.Packs)*namedCost
+	}
+	return stateCost
+}

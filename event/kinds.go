@@ -63,6 +63,11 @@ const (
 	KindRevokeKey      Kind = 72
 	KindForgetKeys     Kind = 73
 	KindOwnedSubscribe Kind = 74
+
+	KindSetArchive   Kind = 80
+	KindClaimArchive Kind = 81
+	KindArchiveRuns  Kind = 82
+	KindForgetPacks  Kind = 83
 )
 
 // kind describes a kind of command, except how to apply it. To add a command, add its number above, its row here, its
@@ -139,6 +144,11 @@ var kinds = [...]kind{
 	KindRevokeKey:      {name: "RevokeKey", level: LevelAccess, decode: decodeRevokeKey, cost: revokingCost, repeatable: always},
 	KindForgetKeys:     {name: "ForgetKeys", level: LevelAccess, decode: decodeForgetKeys, cost: revokingCost, repeatable: always},
 	KindOwnedSubscribe: {name: "OwnedSubscribe", level: LevelAccess, decode: decodeOwnedSubscribe, grows: true, cost: wakingCost, repeatable: keyedSubscription},
+
+	KindSetArchive:   {name: "SetArchive", level: LevelArchive, decode: decodeSetArchive, cost: archiveCost, repeatable: always},
+	KindClaimArchive: {name: "ClaimArchive", level: LevelArchive, decode: decodeClaimArchive, cost: archiveCost},
+	KindArchiveRuns:  {name: "ArchiveRuns", level: LevelArchive, decode: decodeArchiveRuns, cost: archiveCost},
+	KindForgetPacks:  {name: "ForgetPacks", level: LevelArchive, decode: decodeForgetPacks, cost: archiveCost, repeatable: always},
 }
 
 // known returns the row of a kind, or nil if this build does not know it.

@@ -8,7 +8,7 @@ package event
 //   - a creation, a subscription, or the acquisition of a lease or lock with an idempotency key, likewise. A creation
 //     without a key and without a holder changes nothing the second time;
 //   - a deletion, a revocation, a revival, a release, a cancel, a close, a touch: the second one changes nothing;
-//   - the cluster's retention, which is replaced as a whole.
+//   - the cluster's retention and the setting of its archive, whose values are replaced.
 //
 // For other commands the result is false. A second append without these marks would write the events twice. A second
 // acquisition without a key would get another epoch. A second metadata patch could undo another patch that came in

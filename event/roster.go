@@ -21,8 +21,10 @@ const (
 	LevelAccess Level = 5
 	// LevelSteps hides the content of step records. They are accepted only from this level on.
 	LevelSteps Level = 6
+	// LevelArchive adds the kinds from 80 on: ended runs move to a bucket.
+	LevelArchive Level = 7
 	// LevelCurrent is the highest level that this build can apply.
-	LevelCurrent = LevelSteps
+	LevelCurrent = LevelArchive
 )
 
 // ClusterMember is what the cluster stores about one node, in addition to its Raft configuration.

@@ -1,0 +1,84 @@
+package event
+
+import "fmt"
+
+// MaxPackRuns is the maximum number of runs in a pack.
+const MaxPackRuns = 2000
+
+// PackID names a pack, which is an object in the archive with the records of ended runs.
+type PackID struct {
+	Cluster string // the id of the cluster that wrote it
+	Term    uint64 // of the leader that wrote it
+	Number  uint64 // chosen by that leader
+}
+
+// Name returns the pack's name in the folder of its cluster.
+func (id PackID) Name() string { return fmt.Sprintf("%d-%d", id.Term, id.Number) }
+
+// SID is the internal id of a run. Unlike a [RunID], it has a fixed size.
+type SID [16]byte
+
+// PackedRun says where a run is in a pack.
+type PackedRun struct {
+	SID   SID
+	Chain uint64 // after the run's last record
+	// Offset is the position of the first block in the pack. The other blocks follow without gaps.
+	Offset uint64
+	Blocks []PackBlock
+	// Summary is what lists show of the run's events. Apply stores it without reading it.
+	Summary []byte
+}
+
+// PackBlock is a part of a run that is read with one request.
+type PackBlock struct {
+	Records uint64
+	Size    uint64 // in bytes
+	Hash    uint64 // xxHash64 of the bytes
+}
+
+// SetArchive changes the setting of the archive. A field that is nil stays as it is.
+type SetArchive struct {
+	Enabled     *bool
+	KeepLocalMs *int64 // not negative, or [KeepLocalForever]
+	// TakeOver lets the leader replace an owner token that the cluster does not know. It is valid until the next
+	// [ClaimArchive].
+	TakeOver bool
+}
+
+// ClaimArchive adds a token to those that the cluster knows. After that, the leader writes it to the archive.
+type ClaimArchive struct {
+	Token string
+	// Found is the token that is in the archive now, or empty. If the cluster knows it, it is not forgotten.
+	Found string
+}
+
+// ArchiveRuns says that the leader has uploaded a pack. From now on, the runs are read from there, also if they were in
+// another pack. Apply refuses a pack of another term or cluster (StaleVerdict). It skips runs that were deleted in the
+// meantime, and marks the pack for rewriting. *ArchiveRuns implements Command.
+type ArchiveRuns struct {
+	Pack    PackID
+	Size    uint64
+	SHA256  [32]byte
+	LastEnd Time // the latest end of its runs
+	Runs    []PackedRun
+}
+
+// ForgetPacks says what the leader has deleted from the archive. *ForgetPacks implements Command.
+type ForgetPacks struct {
+	// Packs are removed from the state. Apply skips packs that still have runs.
+	Packs []PackID
+	// ErasedThrough is a log index. The archive has no content of runs that were deleted up to there. 0 changes nothing.
+	ErasedThrough uint64
+}
+
+// Kind returns the command's number.
+func (SetArchive) Kind() Kind { return KindSetArchive }
+
+// Kind returns the command's number.
+func (ClaimArchive) Kind() Kind { return KindClaimArchive }
+
+// Kind returns the command's number.
+func (*ArchiveRuns) Kind() Kind { return KindArchiveRuns }
+
+// Kind returns the command's number.
+func (*ForgetPacks) Kind() Kind { return KindForgetPacks }
