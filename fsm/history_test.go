@@ -113,7 +113,6 @@ func BenchmarkHistory(b *testing.B) {
 	for n := range uint64(reads) {
 		m.raws(b, historyRun(n*runs/reads), 0)
 	}
-	heap := heapInUse() - before
 	unknown := runs
 	for b.Loop() {
 		if _, err := m.read(historyRun(unknown)); !errors.Is(err, event.ErrRunNotFound) {
@@ -122,7 +121,7 @@ func BenchmarkHistory(b *testing.B) {
 		unknown++
 	}
 	b.ReportMetric(opening.Seconds(), "s/start")
-	b.ReportMetric(float64(heap)/(1<<20), "MiB-heap")
+	b.ReportMetric(float64(heapInUse()-before)/(1<<20), "MiB-heap")
 	b.ReportMetric(float64(tableBytes(b, cfg.Dir))/float64(runs), "disk-B/run")
 }
 

@@ -30,8 +30,9 @@ type NameIndex struct {
 // nameLimits says how many ranges an index can have, and how many keys a range.
 type nameLimits struct{ ranges, keys int }
 
-// defaultNameLimits allow about 37 MiB. Up to 16 million keys, the filters decide more than 96 % of the lookups.
-var defaultNameLimits = nameLimits{ranges: 64 << 10, keys: 512}
+// defaultNameLimits allow about 37 MiB. With 256 keys, a filter decides 99.7 % of the lookups of absent keys, and with 1,024
+// keys 84 %.
+var defaultNameLimits = nameLimits{ranges: 64 << 10, keys: 256}
 
 // nameKinds are the first bytes of the keys in the index, in order.
 var nameKinds = []byte{keyThreadHead, KeyName}
@@ -50,11 +51,11 @@ type rangeSum struct {
 
 func (s *rangeSum) add(hash uint64) { s.keys, s.sum = s.keys+1, s.sum+hash }
 
-// nameFilter is a Bloom filter of 4,096 bits. A hash sets three of them.
+// nameFilter is a Bloom filter of 4,096 bits. A hash sets four of them.
 type nameFilter [64]uint64
 
-func filterBits(hash uint64) [3]uint64 {
-	return [3]uint64{hash % 4096, hash >> 12 % 4096, hash >> 24 % 4096}
+func filterBits(hash uint64) [4]uint64 {
+	return [4]uint64{hash % 4096, hash >> 12 % 4096, hash >> 24 % 4096, hash >> 36 % 4096}
 }
 
 func (r *nameRange) add(key []byte) {
