@@ -21,7 +21,7 @@ var ours = map[string][]string{
 	"projection": {"event"},
 	"fsm":        {"event", "projection", "internal/durable", "internal/watchdog"},
 	"raftlog":    {"event", "fsm", "lease", "internal/diskspace", "internal/durable", "internal/firstbyte", "internal/watchdog"},
-	"archive":    {"internal/durable"},
+	"archive":    {"event", "fsm", "raftlog", "internal/durable"},
 	"lease":      {"event"},
 	"gateway":    {"event", "projection", "raftlog", "docs", "js", "python", "ui", "internal/rawjson", "internal/sse"},
 	"client":     {"event", "internal/rawjson"},
@@ -39,6 +39,7 @@ var ours = map[string][]string{
 // parts says which packages of this module one below another of ours may import, where that is less than its top folder may: so the
 // parts of raftlog and gateway have an order, too, and know nothing of the node, or the API, that is made of them.
 var parts = map[string][]string{
+	"archive/backup": {"event", "fsm/stored", "raftlog/applied", "archive/bucket"},
 	"archive/bucket": {"internal/durable"},
 
 	"event/alignment": {"event", "event/scan"},

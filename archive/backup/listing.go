@@ -1,0 +1,134 @@
+package backup
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/runlog/runlog/archive/bucket"
+)
+
+const (
+	baseFolder = "base/"
+	logFolder  = "log/"
+	// indexDigits is the length of an index in a key. With leading zeros, keys sort like their indexes.
+	indexDigits = 20
+)
+
+// baseName names a base. An idle cluster has two bases of the same index, so that the base before them can be deleted.
+// They differ in copy, which starts at 1.
+type baseName struct{ index, copy uint64 }
+
+func (b baseName) key() string {
+	key := fmt.Sprintf("%s%0*d", baseFolder, indexDigits, b.index)
+	if b.copy > 1 {
+		key += fmt.Sprintf(".%d", b.copy)
+	}
+	return key
+}
+
+func (b baseName) compare(other baseName) int {
+	return cmp.Or(cmp.Compare(b.index, other.index), cmp.Compare(b.copy, other.copy))
+}
+
+// logName names a log object. Invariant: 0 < first <= last.
+type logName struct{ first, last uint64 }
+
+func (l logName) key() string {
+	return fmt.Sprintf("%s%0*d-%0*d", logFolder, indexDigits, l.first, indexDigits, l.last)
+}
+
+// listBases returns the bases, the newest one last. It ignores objects with other names.
+func listBases(ctx context.Context, store bucket.Store) ([]baseName, error) {
+	objects, err := store.List(ctx, baseFolder)
+	var bases []baseName
+	for _, o := range objects {
+		b := baseName{copy: 1}
+		if n, _ := fmt.Sscanf(o.Key, baseFolder+"%d.%d", &b.index, &b.copy); n > 0 && b.key() == o.Key {
+			bases = append(bases, b)
+		}
+	}
+	slices.SortFunc(bases, baseName.compare)
+	return bases, err
+}
+
+// listLogs returns the log objects whose keys begin with prefix, sorted by their first index. It ignores objects with
+// other names.
+func listLogs(ctx context.Context, store bucket.Store, prefix string) ([]logName, error) {
+	objects, err := store.List(ctx, prefix)
+	var logs []logName
+	for _, o := range objects {
+		var l logName
+		if _, err := fmt.Sscanf(o.Key, logFolder+"%d-%d", &l.first, &l.last); err == nil && l.key() == o.Key && 0 < l.first && l.first <= l.last {
+			logs = append(logs, l)
+		}
+	}
+	return logs, err
+}
+
+// listing contains the objects of a backup at about one moment.
+type listing struct {
+	bases []baseName // the newest one last
+	logs  []logName  // sorted by first
+}
+
+func list(ctx context.Context, store bucket.Store) (l listing, err error) {
+	if l.bases, err = listBases(ctx, store); err != nil {
+		return l, err
+	}
+	l.logs, err = listLogs(ctx, store, logFolder)
+	return l, err
+}
+
+// reach returns the last index that the log objects lead to from the state at index, without a gap.
+func (l listing) reach(index uint64) uint64 {
+	for _, o := range l.logs {
+		if o.first > index+1 {
+			break
+		}
+		index = max(index, o.last)
+	}
+	return index
+}
+
+// end returns the highest index in any object.
+func (l listing) end() (index uint64) {
+	for _, b := range l.bases {
+		index = max(index, b.index)
+	}
+	for _, o := range l.logs {
+		index = max(index, o.last)
+	}
+	return index
+}
+
+// split returns the objects that the two newest bases need, and the others.
+func (l listing) split() (needed, unneeded listing) {
+	older := len(l.bases) - 2
+	if older < 0 {
+		return l, listing{}
+	}
+	needed.bases, unneeded.bases = l.bases[older:], l.bases[:older]
+	for _, o := range l.logs {
+		if o.last > l.bases[older].index {
+			needed.logs = append(needed.logs, o)
+		} else {
+			unneeded.logs = append(unneeded.logs, o)
+		}
+	}
+	return needed, unneeded
+}
+
+func (l listing) empty() bool { return len(l.bases)+len(l.logs) == 0 }
+
+// start returns the index before which the objects contain neither a state nor an entry.
+func (l listing) start() uint64 {
+	if len(l.bases) == 0 {
+		return 0
+	}
+	if len(l.logs) == 0 {
+		return l.bases[0].index
+	}
+	return min(l.bases[0].index, l.logs[0].first-1)
+}

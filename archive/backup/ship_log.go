@@ -1,0 +1,120 @@
+package backup
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"time"
+
+	"github.com/runlog/runlog/internal/sleep"
+	"github.com/runlog/runlog/raftlog/applied"
+)
+
+// logShipper writes the log objects.
+//
+// It reads the entries from the Raft log, so appends do no work for it. It builds each object in a file, so its memory
+// does not depend on the load or on the length of an outage.
+type logShipper struct {
+	cfg      *Config
+	progress *progress
+
+	turn      turn // protects the fields below
+	encoder   *logEncoder
+	pending   *pendingLog // nil: none
+	notBefore time.Time   // of the next upload
+}
+
+// pendingLog is a log object that is not uploaded yet. It is kept after a failure, so that an outage costs no CPU time.
+type pendingLog struct {
+	name     logName
+	file     *os.File
+	size     int64
+	newestAt time.Time // when its last entry was the newest one
+}
+
+// run ships until ctx ends or the state is closed.
+func (s *logShipper) run(ctx context.Context) {
+	for s.cfg.State.WaitApplied(ctx, s.progress.next()) == nil && ctx.Err() == nil {
+		s.progress.noteApplied()
+		report(ctx, s.cfg.Logger, s.progress, &s.progress.logErr, "log objects", s.ship(ctx))
+	}
+	s.turn <- struct{}{}
+	defer s.turn.release()
+	s.dropPending()
+}
+
+// ship writes one log object, if there are new entries. It first waits for the interval after the last attempt.
+func (s *logShipper) ship(ctx context.Context) error {
+	if err := s.turn.take(ctx); err != nil {
+		return err
+	}
+	defer s.turn.release()
+	if s.pending == nil {
+		s.cfg.Log.Keep(s.progress.next())
+	}
+	if err := sleep.For(ctx, time.Until(s.notBefore)); err != nil {
+		return err
+	}
+	if s.pending == nil {
+		s.notBefore = time.Now().Add(s.cfg.Interval) // in case that it fails
+		if err := s.prepare(); err != nil || s.pending == nil {
+			return err
+		}
+	}
+	p := s.pending
+	s.notBefore = time.Now().Add(s.cfg.Interval)
+	if err := s.cfg.Store.Put(ctx, p.name.key(), io.NewSectionReader(p.file, 0, p.size)); err != nil {
+		return err
+	}
+	s.progress.noteLog(p.name, p.newestAt)
+	s.dropPending()
+	return nil
+}
+
+// prepare makes the entries that are not shipped yet the pending object.
+func (s *logShipper) prepare() error {
+	now, h := time.Now(), logHeader{first: s.progress.next(), secure: s.cfg.Secure}
+	if h.last, h.hash = s.cfg.State.StateHash(); h.last < h.first {
+		return nil
+	}
+	file, err := namelessFile(s.cfg.Dir)
+	if err != nil {
+		return fmt.Errorf("build a log object: %w", err)
+	}
+	if s.encoder == nil {
+		s.encoder = newLogEncoder()
+	}
+	size, err := s.encoder.encode(file, h, s.cfg.Log)
+	switch {
+	case errors.Is(err, applied.ErrTrimmed):
+		s.cfg.Logger.Warn("the Raft log no longer has entries that the continuous backup lacks; a new base follows", "index", h.first)
+		s.progress.continueAfter(h.last)
+		return file.Close()
+	case err != nil:
+		return errors.Join(fmt.Errorf("build a log object: %w", err), file.Close())
+	}
+	s.pending = &pendingLog{name: logName{h.first, h.last}, file: file, size: size, newestAt: now}
+	s.cfg.Log.Keep(h.last + 1)
+	return nil
+}
+
+func (s *logShipper) dropPending() {
+	if s.pending != nil {
+		s.pending.file.Close() // nobody needs its content
+		s.pending = nil
+	}
+}
+
+// namelessFile returns a new file that disappears when it is closed, even if the process is killed.
+func namelessFile(dir string) (*os.File, error) {
+	f, err := os.CreateTemp(dir, "log-object-")
+	if err != nil {
+		return nil, err
+	}
+	if err := os.Remove(f.Name()); err != nil {
+		return nil, errors.Join(err, f.Close())
+	}
+	return f, nil
+}

@@ -1,0 +1,117 @@
+package backup
+
+import (
+	"context"
+	"errors"
+	"io"
+	"log/slog"
+	"sync"
+	"time"
+
+	"github.com/runlog/runlog/archive/bucket"
+	"github.com/runlog/runlog/raftlog/applied"
+)
+
+// Log is the Raft log of the leader. [applied.Log] implements it.
+type Log interface {
+	// Read calls f with the applied entries from first to last, or fails with [applied.ErrTrimmed].
+	Read(first, last uint64, f func(applied.Entry) error) error
+	// Keep asks the log to keep the entries from index on for a while.
+	Keep(index uint64)
+}
+
+// State is the state machine of the leader. fsm.Machine implements it.
+type State interface {
+	// StateHash returns the index of the last applied entry, and the state hash after it.
+	StateHash() (index, hash uint64)
+	// WaitApplied returns nil when the entry at index is applied.
+	WaitApplied(ctx context.Context, index uint64) error
+	// BackupNoting writes a backup of the state as of the call, or a later one.
+	BackupNoting(ctx context.Context, w io.Writer, secure *bool) error
+}
+
+// Config contains the settings of a [Shipper]. Store, Log and State are required.
+type Config struct {
+	// Store is the cluster's folder.
+	Store bucket.Store
+	Log   Log
+	State State
+	// Secure says whether every request to the node needs a credential. nil: not known.
+	Secure *bool
+	// Dir is the directory for the log object that is being uploaded. The file has no name. If Dir is empty, the
+	// system's temporary directory is used.
+	Dir string
+	// Interval is the minimum time between two log objects. 0 means 1 s.
+	Interval time.Duration
+	// Logger gets the messages. If it is nil, they are dropped.
+	Logger *slog.Logger
+}
+
+// Shipper writes the backup during one term of a leader. Call [Shipper.Resume] until it succeeds, and then
+// [Shipper.Run]. [Shipper.WriteBase] and [Shipper.Prune] can be called while Run runs, and [Shipper.Status] at any time.
+type Shipper struct {
+	cfg      Config
+	progress *progress
+	logs     *logShipper
+	// basesTurn is held while a base is written, and while the whole backup is listed or pruned.
+	basesTurn turn
+}
+
+// New returns a shipper. It sends no request.
+func New(cfg Config) *Shipper {
+	if cfg.Interval == 0 {
+		cfg.Interval = time.Second
+	}
+	if cfg.Logger == nil {
+		cfg.Logger = slog.New(slog.DiscardHandler)
+	}
+	s := &Shipper{cfg: cfg, progress: newProgress(cfg.State), basesTurn: newTurn()}
+	s.logs = &logShipper{cfg: &s.cfg, progress: s.progress, turn: newTurn()}
+	return s
+}
+
+// Run writes log objects until ctx ends. It writes a base if the bucket has none, or if the log objects after the
+// newest base have a gap. It repeats what fails, and writes nothing while nothing is applied.
+func (s *Shipper) Run(ctx context.Context) {
+	var bases sync.WaitGroup
+	bases.Go(func() { s.mendGaps(ctx) })
+	defer bases.Wait()
+	s.logs.run(ctx)
+}
+
+// Status returns the progress. It does not wait.
+func (s *Shipper) Status() Status { return s.progress.status() }
+
+// report stores the result of an attempt in *last, which is a field of the progress. It logs only changes between
+// success and failure, because attempts are repeated every second.
+func report(ctx context.Context, log *slog.Logger, p *progress, last *error, what string, err error) {
+	if ctx.Err() != nil || errors.Is(err, context.Canceled) {
+		return
+	}
+	p.mu.Lock()
+	failed := *last != nil
+	*last = err
+	p.mu.Unlock()
+	switch {
+	case err != nil && !failed:
+		log.Warn("the continuous backup cannot write "+what, "error", err)
+	case err == nil && failed:
+		log.Info("the continuous backup writes " + what + " again")
+	}
+}
+
+// turn is a lock. Waiting for it ends with a context.
+type turn chan struct{}
+
+func newTurn() turn { return make(turn, 1) }
+
+func (t turn) take(ctx context.Context) error {
+	select {
+	case t <- struct{}{}:
+		return nil
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+}
+
+func (t turn) release() { <-t }
