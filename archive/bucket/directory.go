@@ -126,7 +126,7 @@ func (d directory) Get(ctx context.Context, key string, offset, length int64) (i
 	case err != nil:
 	case info.IsDir():
 		err = ErrNotFound
-	case offset+max(length, 0) > info.Size():
+	case offset+max(length, 1) > info.Size() && (offset > 0 || length != ToEnd):
 		err = ErrTooShort
 	case length == ToEnd:
 		length = info.Size() - offset

@@ -41,7 +41,8 @@ type Object struct {
 // After an error of Put, Swap or Delete, the change may have been made or not.
 type Store interface {
 	// Put writes an object with the bytes of r, and replaces an existing one. If r fails, nothing is written, and
-	// the error wraps that of r. The object may be larger than memory. A *bytes.Reader is sent in one request.
+	// the error wraps that of r. The object may be larger than memory. A *bytes.Reader or an
+	// *io.SectionReader of up to 1 GiB is sent in one request.
 	Put(ctx context.Context, key string, r io.Reader) error
 
 	// Swap replaces a small object if its content is old, and otherwise returns ErrChanged. If old is nil, the
@@ -49,8 +50,9 @@ type Store interface {
 	// first and then writes.
 	Swap(ctx context.Context, key string, old, next []byte) error
 
-	// Get returns length bytes of an object from offset, with one request. The length is positive or ToEnd. Get
-	// returns ErrNotFound or ErrTooShort. An error of the reader is always a failure of the store, never of the
+	// Get returns length bytes of an object from offset, with one request. The length is positive or ToEnd.
+	// Get returns ErrNotFound if the object is missing, and ErrTooShort if it lacks a requested byte.
+	// An error of the reader is always a failure of the store, never of the
 	// object. The reader works only until ctx ends, and the caller closes it.
 	Get(ctx context.Context, key string, offset, length int64) (io.ReadCloser, error)
 

@@ -21,7 +21,7 @@ var ours = map[string][]string{
 	"projection": {"event"},
 	"fsm":        {"event", "projection", "internal/durable", "internal/watchdog"},
 	"raftlog":    {"event", "fsm", "lease", "internal/diskspace", "internal/durable", "internal/firstbyte", "internal/watchdog"},
-	"archive":    {"event", "fsm", "raftlog", "internal/durable"},
+	"archive":    {"event", "projection", "fsm", "raftlog", "internal/durable", "internal/rawjson"},
 	"lease":      {"event"},
 	"gateway":    {"event", "projection", "raftlog", "docs", "js", "python", "ui", "internal/rawjson", "internal/sse"},
 	"client":     {"event", "internal/rawjson"},
@@ -41,6 +41,7 @@ var ours = map[string][]string{
 var parts = map[string][]string{
 	"archive/backup": {"event", "fsm/stored", "raftlog/applied", "archive/bucket"},
 	"archive/bucket": {"internal/durable"},
+	"archive/tables": {"event", "event/scan", "projection", "internal/rawjson"},
 
 	"event/alignment": {"event", "event/scan"},
 	"event/encoding":  {},
@@ -98,6 +99,8 @@ var homes = map[string][]string{
 	"github.com/hashicorp/raft-wal":        {"raftlog/logstore"},
 	"go.etcd.io/bbolt":                     {"raftlog/logstore"},
 	"github.com/gin-gonic/gin":             {"gateway"},
+	"github.com/minio/":                    {"archive/bucket"},
+	"github.com/parquet-go/":               {"archive/tables"},
 	"github.com/yuin/goldmark":             {"gateway/web"},
 	"go.opentelemetry.io/":                 {"server/tracing"},
 	"github.com/alecthomas/kong":           {"cmd/runlog"},

@@ -56,7 +56,9 @@ func Hang(ctx context.Context, _ Request, _ func() error) error {
 // Slow delays every request.
 func Slow(d time.Duration) Fault {
 	return func(ctx context.Context, _ Request, do func() error) error {
-		sleep.For(ctx, d)
+		if err := sleep.For(ctx, d); err != nil {
+			return err
+		}
 		return do()
 	}
 }
@@ -219,7 +221,7 @@ func (b *Bucket) Get(ctx context.Context, key string, offset, length int64) (io.
 			return fmt.Errorf("offset %d with length %d is not a valid range", offset, length)
 		case !exists:
 			return bucket.ErrNotFound
-		case offset+max(length, 0) > int64(len(data)):
+		case offset+max(length, 1) > int64(len(data)) && (offset > 0 || length != bucket.ToEnd):
 			return bucket.ErrTooShort
 		}
 		if part = data[offset:]; length != bucket.ToEnd {

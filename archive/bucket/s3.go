@@ -1,0 +1,298 @@
+package bucket
+
+import (
+	"bytes"
+	"context"
+	"crypto/md5"
+	"encoding/base64"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/minio/minio-go/v7"
+)
+
+// partBytes is the size of the parts of a large object. Put holds one part in memory. S3 allows 10,000 parts, so an
+// object can have 625 GiB. Some servers need all parts to have the same size.
+const partBytes = 64 << 20
+
+// requestBytes is the most that Put sends in one request. S3 allows 5 GiB.
+const requestBytes = 1 << 30
+
+// abortTime limits the attempt to remove the parts of a failed upload.
+const abortTime = 2 * time.Second
+
+// s3 is a whole S3 bucket. It uses the requests of minio.Core, because these are one HTTP request each.
+type s3 struct {
+	core   minio.Core
+	bucket string
+}
+
+// putOptions makes a request without signed chunks or checksum trailers, which many servers reject. Content-MD5
+// protects the data instead.
+func putOptions() minio.PutObjectOptions {
+	return minio.PutObjectOptions{DisableContentSha256: true}
+}
+
+func contentMD5(r io.Reader) (string, error) {
+	sum := md5.New()
+	_, err := io.Copy(sum, r)
+	return base64.StdEncoding.EncodeToString(sum.Sum(nil)), err
+}
+
+func (s *s3) String() string { return "s3://" + s.bucket }
+
+// section is data that can be read again without a copy in memory.
+type section interface {
+	io.ReaderAt
+	io.Seeker
+	Size() int64
+}
+
+func (s *s3) Put(ctx context.Context, key string, r io.Reader) error {
+	return s.failed("write", key, s.putAny(ctx, key, r))
+}
+
+func (s *s3) putAny(ctx context.Context, key string, r io.Reader) error {
+	if err := CheckKey(key); err != nil {
+		return err
+	}
+	if data, ok := r.(section); ok && data.Size() <= requestBytes {
+		return s.put(ctx, key, data, putOptions())
+	}
+	var part bytes.Buffer
+	n, err := part.ReadFrom(io.LimitReader(r, partBytes))
+	if err != nil {
+		return err
+	}
+	if n < partBytes {
+		return s.put(ctx, key, bytes.NewReader(part.Bytes()), putOptions())
+	}
+	return s.putParts(ctx, key, &part, r)
+}
+
+// put writes the unread bytes of data with one request.
+func (s *s3) put(ctx context.Context, key string, data section, options minio.PutObjectOptions) error {
+	from, err := data.Seek(0, io.SeekCurrent)
+	if err != nil {
+		return err
+	}
+	size := data.Size() - from
+	sum, err := contentMD5(io.NewSectionReader(data, from, size))
+	if err == nil {
+		_, err = s.core.PutObject(ctx, s.bucket, key, io.NewSectionReader(data, from, size), size, sum, "", options)
+	}
+	return err
+}
+
+// putParts writes an object that consists of part and the rest of r.
+func (s *s3) putParts(ctx context.Context, key string, part *bytes.Buffer, r io.Reader) (err error) {
+	upload, err := s.core.NewMultipartUpload(ctx, s.bucket, key, putOptions())
+	if err != nil {
+		return err
+	}
+	defer func() {
+		if err != nil {
+			ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), abortTime)
+			defer cancel()
+			_ = s.core.AbortMultipartUpload(ctx, s.bucket, key, upload) // if this fails, DropUnfinished does it later
+		}
+	}()
+	var parts []minio.CompletePart
+	for part.Len() > 0 {
+		number, data := len(parts)+1, part.Bytes()
+		sum, _ := contentMD5(bytes.NewReader(data)) // reading from memory cannot fail
+		options := minio.PutObjectPartOptions{Md5Base64: sum, DisableContentSha256: true}
+		written, err := s.core.PutObjectPart(ctx, s.bucket, key, upload, number, bytes.NewReader(data), int64(len(data)), options)
+		if err != nil {
+			return err
+		}
+		parts = append(parts, minio.CompletePart{PartNumber: number, ETag: written.ETag})
+		part.Reset()
+		if _, err := part.ReadFrom(io.LimitReader(r, partBytes)); err != nil {
+			return err
+		}
+	}
+	_, err = s.core.CompleteMultipartUpload(ctx, s.bucket, key, upload, parts, putOptions())
+	return err
+}
+
+func (s *s3) Swap(ctx context.Context, key string, old, next []byte) error {
+	return s.failed("replace", key, s.swap(ctx, key, old, next))
+}
+
+func (s *s3) swap(ctx context.Context, key string, old, next []byte) error {
+	found, etag, err := s.readSmall(ctx, key)
+	if err := compare(old, found, err); err != nil {
+		return err
+	}
+	options := putOptions()
+	if old == nil {
+		options.SetMatchETagExcept("*")
+	} else {
+		options.SetMatchETag(etag)
+	}
+	err = s.put(ctx, key, bytes.NewReader(next), options)
+	switch responseOf(err).StatusCode {
+	case http.StatusPreconditionFailed, http.StatusConflict, http.StatusNotFound, http.StatusBadRequest, http.StatusNotImplemented:
+	default:
+		return err
+	}
+	// The server has rejected the condition. The present content shows why.
+	found, _, readErr := s.readSmall(ctx, key)
+	if readErr == nil && bytes.Equal(found, next) {
+		return nil // the first attempt succeeded, its answer was lost, and the client tried again
+	}
+	if err := compare(old, found, readErr); err != nil {
+		return err
+	}
+	if responseOf(err).StatusCode == http.StatusConflict {
+		return err // another write is in progress
+	}
+	return s.put(ctx, key, bytes.NewReader(next), putOptions()) // the server does not support conditions
+}
+
+// readSmall returns a whole object and its ETag.
+func (s *s3) readSmall(ctx context.Context, key string) ([]byte, string, error) {
+	body, etag, err := s.get(ctx, key, 0, ToEnd)
+	if err != nil {
+		return nil, "", err
+	}
+	defer body.Close()
+	data, err := io.ReadAll(body)
+	return data, etag, err
+}
+
+func (s *s3) Get(ctx context.Context, key string, offset, length int64) (io.ReadCloser, error) {
+	body, _, err := s.get(ctx, key, offset, length)
+	return body, s.failed("read", key, err)
+}
+
+func (s *s3) get(ctx context.Context, key string, offset, length int64) (body io.ReadCloser, etag string, err error) {
+	if err := errors.Join(CheckKey(key), checkRange(offset, length)); err != nil {
+		return nil, "", err
+	}
+	var options minio.GetObjectOptions
+	if length != ToEnd {
+		options.Set("Range", fmt.Sprintf("bytes=%d-%d", offset, offset+length-1))
+	} else if offset > 0 {
+		options.Set("Range", fmt.Sprintf("bytes=%d-", offset))
+	}
+	body, info, header, err := s.core.GetObject(ctx, s.bucket, key, options)
+	switch response := responseOf(err); {
+	case response.Code == minio.NoSuchKey && answeredByS3(response):
+		return nil, "", ErrNotFound
+	case response.StatusCode == http.StatusRequestedRangeNotSatisfiable:
+		return nil, "", ErrTooShort
+	case err != nil:
+		return nil, "", err
+	}
+	if length != ToEnd || offset > 0 {
+		if err := checkContentRange(header.Get("Content-Range"), info.Size, offset, length); err != nil {
+			body.Close()
+			return nil, "", err
+		}
+	}
+	return body, info.ETag, nil
+}
+
+// checkContentRange checks that an answer of size bytes is the requested range.
+func checkContentRange(header string, size, offset, length int64) error {
+	first, last, total := int64(0), size-1, size // without the header, the answer is the whole object
+	if header != "" {
+		if _, err := fmt.Sscanf(header, "bytes %d-%d/%d", &first, &last, &total); err != nil {
+			return fmt.Errorf("the server sent the invalid Content-Range %q", header)
+		}
+	}
+	if length == ToEnd {
+		length = max(total-offset, 1)
+	}
+	switch {
+	case total >= 0 && offset+length > total:
+		return ErrTooShort
+	case first != offset || last != offset+length-1:
+		return errors.New("the server or a proxy before it did not send the requested range of bytes")
+	}
+	return nil
+}
+
+func (s *s3) List(ctx context.Context, prefix string) ([]Object, error) {
+	var objects []Object
+	err := s.list(ctx, prefix, true, func(o minio.ObjectInfo) {
+		if CheckKey(o.Key) == nil { // some tools create an empty object for each folder
+			objects = append(objects, Object{o.Key, o.Size})
+		}
+	})
+	if err != nil {
+		return nil, err
+	}
+	slices.SortFunc(objects, func(a, b Object) int { return strings.Compare(a.Key, b.Key) }) // not every server sorts
+	return objects, nil
+}
+
+func (s *s3) Folders(ctx context.Context, folder string) ([]string, error) {
+	var names []string
+	err := s.list(ctx, folder, false, func(o minio.ObjectInfo) {
+		if name, ok := strings.CutSuffix(strings.TrimPrefix(o.Key, folder), "/"); ok && CheckKey(name) == nil {
+			names = append(names, name)
+		}
+	})
+	if err != nil {
+		return nil, err
+	}
+	slices.Sort(names)
+	return names, nil
+}
+
+func (s *s3) list(ctx context.Context, prefix string, recursive bool, visit func(minio.ObjectInfo)) error {
+	if err := checkPrefix(prefix); err != nil {
+		return s.failed("list", prefix, err)
+	}
+	options := minio.ListObjectsOptions{Prefix: prefix, Recursive: recursive, FetchOwner: new(false)}
+	for o := range s.core.ListObjectsIter(ctx, s.bucket, options) {
+		if o.Err != nil {
+			return s.failed("list", prefix, o.Err)
+		}
+		visit(o)
+	}
+	return s.failed("list", prefix, ctx.Err()) // a cancelled listing ends early without an error
+}
+
+func (s *s3) Delete(ctx context.Context, key string) error {
+	err := CheckKey(key)
+	if err == nil {
+		err = s.core.RemoveObject(ctx, s.bucket, key, minio.RemoveObjectOptions{})
+	}
+	if response := responseOf(err); response.Code == minio.NoSuchKey && answeredByS3(response) {
+		return nil
+	}
+	return s.failed("delete", key, err)
+}
+
+func (s *s3) DropUnfinished(ctx context.Context, prefix string, before time.Time) error {
+	const action = "remove unfinished uploads in"
+	if err := checkPrefix(prefix); err != nil {
+		return s.failed(action, prefix, err)
+	}
+	for page := (minio.ListMultipartUploadsResult{IsTruncated: true}); page.IsTruncated; {
+		var err error
+		page, err = s.core.ListMultipartUploads(ctx, s.bucket, prefix, page.NextKeyMarker, page.NextUploadIDMarker, "", 1000)
+		if err != nil {
+			return s.failed(action, prefix, err)
+		}
+		for _, upload := range page.Uploads {
+			if !strings.HasPrefix(upload.Key, prefix) || !upload.Initiated.Before(before) {
+				continue
+			}
+			err := s.core.AbortMultipartUpload(ctx, s.bucket, upload.Key, upload.UploadID)
+			if err != nil && responseOf(err).Code != minio.NoSuchUpload {
+				return s.failed(action, prefix, err)
+			}
+		}
+	}
+	return nil
+}

@@ -1,0 +1,159 @@
+package bucket
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"net"
+	"net/http"
+	"net/url"
+	"os"
+	"strings"
+	"time"
+
+	"github.com/minio/minio-go/v7"
+	"github.com/minio/minio-go/v7/pkg/credentials"
+	"github.com/minio/minio-go/v7/pkg/s3utils"
+)
+
+const (
+	// attempts is how often a request is sent before it fails. It is low, so that callers soon learn the cause.
+	attempts = 3
+	// stallTime is how long a connection can be without progress before its request fails.
+	stallTime = 20 * time.Second
+	// idleConnections is how many connections stay open for later requests. The runs of a thread are read in parallel.
+	idleConnections = 128
+)
+
+// openS3 opens the store at place, which is the URL after "s3://".
+func openS3(c Config, place string) (Store, error) {
+	name, prefix, _ := strings.Cut(strings.TrimRight(place, "/"), "/")
+	if strings.ContainsAny(place, "@?#") { // do not repeat the URL, because it may contain a secret
+		return nil, errors.New("the URL of the archive must be only s3://bucket/prefix: use --archive-endpoint, --archive-region and --archive-credentials for the rest")
+	}
+	if err := s3utils.CheckValidBucketName(name); err != nil || strings.Contains(name, ":") {
+		return nil, fmt.Errorf("%q is not a valid name of a bucket: give s3://bucket/prefix, and the server with --archive-endpoint", name)
+	}
+	if prefix != "" && CheckKey(prefix) != nil {
+		return nil, fmt.Errorf("the prefix %q of the archive is not valid: no name in it may be empty or begin with a dot", prefix)
+	}
+	client, err := newClient(c)
+	if err != nil {
+		return nil, err
+	}
+	whole := &s3{core: minio.Core{Client: client}, bucket: name}
+	if prefix == "" {
+		return whole, nil
+	}
+	return Sub(whole, prefix), nil
+}
+
+func newClient(c Config) (*minio.Client, error) {
+	endpoint, err := parseEndpoint(cmp.Or(c.Endpoint, os.Getenv("AWS_ENDPOINT_URL_S3"), os.Getenv("AWS_ENDPOINT_URL"), "s3.amazonaws.com"))
+	if err != nil {
+		return nil, err
+	}
+	options := &minio.Options{
+		Secure:     endpoint.Scheme == "https",
+		Region:     cmp.Or(c.Region, os.Getenv("AWS_REGION"), os.Getenv("AWS_DEFAULT_REGION")),
+		MaxRetries: attempts,
+	}
+	if options.Region == "" && !s3utils.IsAmazonEndpoint(*endpoint) {
+		options.Region = "us-east-1"
+	}
+	if options.Creds, err = credentialsOf(c.Credentials); err != nil {
+		return nil, err
+	}
+	if options.Transport, err = newTransport(options.Secure, stallTime); err != nil {
+		return nil, err
+	}
+	client, err := minio.New(endpoint.Host, options)
+	if err != nil {
+		return nil, fmt.Errorf("the endpoint of the archive: %w", err)
+	}
+	return client, nil
+}
+
+// parseEndpoint accepts a URL, or a host, which then needs TLS.
+func parseEndpoint(endpoint string) (*url.URL, error) {
+	if !strings.Contains(endpoint, "://") {
+		endpoint = "https://" + endpoint
+	}
+	u, err := url.Parse(strings.TrimRight(endpoint, "/"))
+	if err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Host == "" || u.User != nil || u.Path != "" || u.RawQuery != "" {
+		return nil, errors.New("the endpoint of the archive must have the form https://host:port or http://host:port, without a bucket, a path or credentials")
+	}
+	return u, nil
+}
+
+// credentialsOf returns the credentials that [Config.Credentials] names.
+func credentialsOf(source string) (*credentials.Credentials, error) {
+	switch source {
+	case "role":
+		return credentials.New(&credentials.IAM{Client: &http.Client{Timeout: stallTime}}), nil
+	case "", "env":
+		creds := credentials.NewEnvAWS()
+		if value, err := creds.GetWithContext(nil); err != nil || value.SignerType.IsAnonymous() {
+			return nil, errors.New("the archive has no credentials: set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or give --archive-credentials with a file or `role`")
+		}
+		return creds, nil
+	}
+	creds := credentials.New(&credentialsFile{credentials.FileAWSCredentials{Filename: source}})
+	_, err := creds.GetWithContext(nil)
+	return creds, err
+}
+
+// credentialsFile is a file in the format of ~/.aws/credentials. The library reads it for each request, so a new key
+// needs no restart.
+type credentialsFile struct{ credentials.FileAWSCredentials }
+
+// RetrieveWithCredContext replaces the errors of the library, because they quote lines of the file.
+func (f *credentialsFile) RetrieveWithCredContext(cc *credentials.CredContext) (credentials.Value, error) {
+	value, err := f.FileAWSCredentials.RetrieveWithCredContext(cc)
+	if _, unreadable := errors.AsType[*fs.PathError](err); unreadable {
+		return value, fmt.Errorf("read the credentials of the archive: %w", err)
+	}
+	if err != nil || value.AccessKeyID == "" || value.SecretAccessKey == "" {
+		return value, fmt.Errorf("the file %s has no credentials for the archive: it needs a section [%s] with aws_access_key_id and aws_secret_access_key",
+			f.Filename, cmp.Or(os.Getenv("AWS_PROFILE"), "default"))
+	}
+	return value, nil
+}
+
+// newTransport returns a transport whose requests fail when they make no progress for the given time. A limit for
+// the whole request would not suit both small and very large objects.
+func newTransport(secure bool, stall time.Duration) (*http.Transport, error) {
+	transport, err := minio.DefaultTransport(secure)
+	if err != nil {
+		return nil, err
+	}
+	transport.MaxIdleConnsPerHost = idleConnections
+	transport.IdleConnTimeout = stall * 3 / 4
+	dialer := net.Dialer{Timeout: stall}
+	transport.DialContext = func(ctx context.Context, network, address string) (net.Conn, error) {
+		conn, err := dialer.DialContext(ctx, network, address)
+		if err != nil {
+			return nil, err
+		}
+		return watchedConn{conn, stall}, nil
+	}
+	return transport, nil
+}
+
+// watchedConn moves both deadlines with every read and write. So the wait for an answer begins with the last write.
+type watchedConn struct {
+	net.Conn
+	stall time.Duration
+}
+
+func (c watchedConn) Read(p []byte) (int, error) {
+	_ = c.SetDeadline(time.Now().Add(c.stall)) // it fails only on a closed connection, and then Read fails too
+	return c.Conn.Read(p)
+}
+
+func (c watchedConn) Write(p []byte) (int, error) {
+	_ = c.SetDeadline(time.Now().Add(c.stall))
+	return c.Conn.Write(p)
+}

@@ -1,0 +1,53 @@
+package bucket
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"os"
+
+	"github.com/minio/minio-go/v7"
+)
+
+// responseOf returns the answer of the server that caused err, or the zero value.
+func responseOf(err error) minio.ErrorResponse {
+	response, _ := errors.AsType[minio.ErrorResponse](err)
+	return response
+}
+
+// answeredByS3 reports whether a response had an S3 error as its body. The library also invents codes for other
+// bodies. But a 404 of a reverse proxy does not mean that an object is missing.
+func answeredByS3(response minio.ErrorResponse) bool { return response.XMLName.Local == "Error" }
+
+// failed adds the action and the cause to an error, which may be nil.
+func (s *s3) failed(action, key string, err error) error {
+	if err == nil {
+		return nil
+	}
+	return fmt.Errorf("%s %s/%s: %w", action, s, key, s.explain(err))
+}
+
+// explain returns err in words for an operator.
+func (s *s3) explain(err error) error {
+	server, r := s.core.EndpointURL().Host, responseOf(err)
+	switch {
+	case errors.Is(err, context.DeadlineExceeded), errors.Is(err, os.ErrDeadlineExceeded):
+		return fmt.Errorf("%s did not answer in time: %w", server, err)
+	case r.StatusCode == 0:
+		return err
+	case !answeredByS3(r):
+		return fmt.Errorf("%s answered %d %s, without an S3 error: check the endpoint and any proxy before it", server, r.StatusCode, http.StatusText(r.StatusCode))
+	case r.Code == minio.NoSuchBucket:
+		return fmt.Errorf("%w at %s: create it, or correct the URL", ErrNoBucket, server)
+	case r.Code == "RequestTimeTooSkewed":
+		return fmt.Errorf("the clocks of this machine and of %s differ too much (%s)", server, r.Code)
+	case r.Region != "" && (r.Code == "PermanentRedirect" || r.Code == minio.AuthorizationHeaderMalformed || r.Code == minio.InvalidRegion):
+		return fmt.Errorf("the bucket is in the region %s: give it with --archive-region (%s)", r.Region, r.Code)
+	case r.Code == "InvalidObjectState":
+		return fmt.Errorf("the object is in a storage class that cannot be read: restore it, and remove the lifecycle rule (%s)", r.Code)
+	case r.StatusCode == http.StatusForbidden, r.StatusCode == http.StatusUnauthorized, r.Code == "ExpiredToken", r.Code == "InvalidToken":
+		return fmt.Errorf("%w: check the credentials and their permissions (%s answered %s: %s)", ErrDenied, server, r.Code, r.Message)
+	}
+	return fmt.Errorf("%s answered %d %s: %s", server, r.StatusCode, r.Code, r.Message)
+}

@@ -1,0 +1,66 @@
+package tables
+
+import (
+	"bytes"
+	"strconv"
+	"strings"
+	"unicode/utf16"
+	"unicode/utf8"
+
+	"github.com/runlog/runlog/event/scan"
+)
+
+// textOf returns the text of a JSON string as valid Unicode. It returns nil for other values.
+func textOf(value []byte) *string {
+	if len(value) < 2 || !scan.IsString(value) {
+		return nil
+	}
+	return new(string(scan.Text([]byte(wholeCharacters(value[1 : len(value)-1])))))
+}
+
+// jsonOf returns a JSON value whose strings are valid Unicode. It returns nil if the value is absent or null.
+func jsonOf(value []byte) *string {
+	if len(value) == 0 || scan.IsNull(value) {
+		return nil
+	}
+	return new(wholeCharacters(value))
+}
+
+// wholeCharacters returns JSON, or the body of a JSON string, with \ufffd in the place of each escaped half of a
+// surrogate pair that lacks its other half.
+func wholeCharacters(raw []byte) string {
+	const escape = len(`\u0000`)
+	var out strings.Builder
+	out.Grow(len(raw))
+	for {
+		i := bytes.IndexByte(raw, '\\')
+		if i < 0 {
+			out.Write(raw)
+			return validUTF8(out.String())
+		}
+		out.Write(raw[:i])
+		raw = raw[i:]
+		n := min(2, len(raw)) // also skips the second character of \\
+		if unit := escapedUnit(raw); utf16.IsSurrogate(unit) {
+			if utf16.DecodeRune(unit, escapedUnit(raw[escape:])) == utf8.RuneError {
+				out.WriteString(`\ufffd`)
+				raw = raw[escape:]
+				continue
+			}
+			n = 2 * escape
+		}
+		out.Write(raw[:n])
+		raw = raw[n:]
+	}
+}
+
+// escapedUnit returns the UTF-16 unit of the \u escape at the beginning of raw, or 0.
+func escapedUnit(raw []byte) rune {
+	if len(raw) < 6 || raw[0] != '\\' || raw[1] != 'u' {
+		return 0
+	}
+	unit, _ := strconv.ParseUint(string(raw[2:6]), 16, 16) // 0 after an error
+	return rune(unit)
+}
+
+func validUTF8(s string) string { return strings.ToValidUTF8(s, "\ufffd") }
