@@ -105,7 +105,7 @@ func TestProblems(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, f := range files {
+	for _, f := range append(files, filepath.Join(root, "event", "archive_status.go")) {
 		refusals += page(t, f)
 	}
 	codes := map[string]string{} // by the name of the constant

@@ -1134,6 +1134,43 @@ paths:
             application/json:
               schema: {$ref: "#/components/schemas/Retention"}
         default: {$ref: "#/components/responses/Problem"}
+  /v1/cluster/archive:
+    get:
+      operationId: getArchive
+      tags: [cluster]
+      summary: The setting and the state of the archive.
+      responses:
+        "200":
+          description: The status, with the figures of the leader.
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/ArchiveStatus"}
+        default: {$ref: "#/components/responses/Problem"}
+    put:
+      operationId: setArchive
+      tags: [cluster]
+      summary: Switch the archive on or off, or change how long nodes keep their copies.
+      description: >-
+        A member that is absent keeps its value, but enabled or keepLocalMs must be present. If
+        the archive is on afterwards, all ended runs begin to move at once. If a node does not
+        see the leader's archive, the answer is 409 archive_mismatch.
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              type: object
+              properties:
+                enabled: {type: boolean, nullable: true, description: "false pauses writing and deleting, not reading."}
+                keepLocalMs: {type: integer, nullable: true, minimum: -1, maximum: 3153600000000, description: "How long a node keeps its copy of an archived run. -1: for ever."}
+                takeOver: {type: boolean, description: "Continue after archive_conflict. It needs enabled: true."}
+      responses:
+        "200":
+          description: The status after the change.
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/ArchiveStatus"}
+        default: {$ref: "#/components/responses/Problem"}
   /v1/backup:
     get:
       operationId: backup
@@ -1675,6 +1712,27 @@ components:
         maxAgeMs: {type: integer, nullable: true, minimum: 60000, maximum: 3153600000000, description: "How long a run is kept after its end. null: no limit."}
         maxRuns: {type: integer, nullable: true, minimum: 1, description: "How many ended runs are kept. The runs that ended last are kept. null: no limit."}
         suspended: {type: boolean, description: The cluster was restored from a backup or recovered. No run is purged until the retention is set again.}
+    ArchiveStatus:
+      type: object
+      required: [enabled, keepLocalMs, url, backedUpIndex, backupLagMs, baseAt, archivedRuns, waitingRuns, packs, bytes,
+        damagedPacks, inheritedPacks, oldestErasureAt]
+      properties:
+        enabled: {type: boolean}
+        keepLocalMs: {type: integer, description: "How long a node keeps its copy of an archived run. -1: for ever."}
+        url: {type: string, description: The place of the archive. Empty without --archive.}
+        backedUpIndex: {type: integer, description: The last log entry that the archive has.}
+        backupLagMs: {type: integer, description: The age of the oldest write that the archive does not have.}
+        baseAt: {type: integer, nullable: true, description: When the newest complete copy of the state was written.}
+        archivedRuns: {type: integer}
+        waitingRuns: {type: integer, description: Ended runs that are not in the archive yet.}
+        packs: {type: integer, description: The objects that contain the archived runs.}
+        bytes: {type: integer, description: The size of the packs.}
+        damagedPacks: {type: integer, description: Packs that were found missing or changed.}
+        inheritedPacks: {type: integer, description: Packs that a restored cluster still reads in the folder of an earlier cluster.}
+        oldestErasureAt: {type: integer, nullable: true, description: The time of the oldest deletion whose content the archive may still have.}
+        problem: {type: string, enum: [archive_unavailable, archive_damaged, archive_mismatch, archive_conflict], description: Absent while the archive works.}
+        problemDetail: {type: string, description: The cause of the problem.}
+        warnings: {type: array, items: {type: string}, description: Settings of the bucket that can destroy history or keep erased content.}
     ToolCall:
       type: object
       required: [toolCallId, name, arguments, status, startedOffset, startedAt]
@@ -1713,4 +1771,5 @@ components:
             stream_not_found, stream_gone, stream_exists, stream_closed, content_type_conflict, stream_seq_conflict,
             producer_reset, fork_source, fork_offset, stream_name_taken, fork_source_gone, subscription_not_found,
             subscription_exists, wake_fenced, wake_claimed, nothing_pending, bad_ack, too_many_subscriptions,
-            upgrade_pending, unauthenticated, forbidden, key_not_found, node_not_found, node_refused, quorum_at_risk]
+            upgrade_pending, unauthenticated, forbidden, key_not_found, node_not_found, node_refused, quorum_at_risk,
+            archive_unavailable, archive_damaged, archive_mismatch]

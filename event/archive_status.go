@@ -66,6 +66,8 @@ type ArchiveStatus struct {
 	// Problem is one of the codes below if the archive does not work. ProblemDetail then names the cause.
 	Problem       string `json:"problem,omitempty"`
 	ProblemDetail string `json:"problemDetail,omitempty"`
+	// Warnings are sentences about settings of the bucket that can destroy history or keep erased content.
+	Warnings []string `json:"warnings,omitempty"`
 }
 
 // The codes of the archive's problems.

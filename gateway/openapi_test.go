@@ -174,6 +174,8 @@ func (c *conformance) service() {
 	c.check(200, "PUT", "/v1/cluster/retention", `{"maxAgeMs":2592000000,"maxRuns":null}`)
 	c.check(200, "GET", "/v1/cluster/retention", "")
 	c.check(400, "PUT", "/v1/cluster/retention", `{"maxAgeMs":30,"maxRuns":null}`)
+	c.check(200, "PUT", "/v1/cluster/archive", `{"enabled":true,"keepLocalMs":-1}`)
+	c.check(200, "GET", "/v1/cluster/archive", "")
 	c.check(200, "GET", "/v1/backup", "", "Accept", "application/octet-stream")
 }
 

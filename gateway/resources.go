@@ -35,6 +35,11 @@ func resources(cfg *Config, m *metrics, live *flow.Live) ([]resource, error) {
 			return nil, err
 		}
 	}
+	if cfg.Archive != nil {
+		if err := cfg.Registry.Register(admin.ArchiveMetrics{Archive: cfg.Archive}); err != nil {
+			return nil, err
+		}
+	}
 	log, clock := replica.Log{Proposer: cfg.Log, State: state}, leases.Clock{Leases: cfg.Leases}
 	folds := flow.NewFolds(cfg.ReadWait)
 	tails := &tail.API{Reader: cfg.Reader, State: state, Folds: folds, Live: live, Logger: cfg.Logger}

@@ -10,7 +10,7 @@ import (
 
 func (s *fakeState) Leases() ([]event.LeaseView, []error)    { return nil, nil }
 func (s *fakeState) OnLease(func(uint64, []event.LeaseView)) {}
-func (s *fakeState) Run(context.Context, event.RunID) (event.Run, error) {
+func (s *fakeState) RunHead(context.Context, event.RunID) (event.Run, error) {
 	return event.Run{}, event.ErrRunNotFound
 }
 func (s *fakeState) OverdueWakes() []event.LapseWake        { return nil }

@@ -26,7 +26,7 @@ type lessor struct {
 	state      interface {
 		Applied() uint64
 		Leases() (views []event.LeaseView, unreadable []error)
-		Run(ctx context.Context, id event.RunID) (event.Run, error)
+		RunHead(ctx context.Context, id event.RunID) (event.Run, error)
 		ClosingBytes(ctx context.Context, run event.RunID, status event.Status) (uint64, error)
 	}
 	abort   <-chan struct{} // see ending

@@ -133,7 +133,7 @@ func (l *lessor) unrenewable(ctx context.Context, r *Renewal) (event.Refusal, er
 	if r.Lock {
 		return &event.Fenced{Epoch: r.Epoch}, nil
 	}
-	run, err := l.state.Run(ctx, r.Run)
+	run, err := l.state.RunHead(ctx, r.Run)
 	var refusal event.Refusal
 	switch {
 	case errors.As(err, &refusal):

@@ -40,8 +40,8 @@ type State interface {
 	Export(ctx context.Context, w io.Writer) (index uint64, err error)
 	// WholeRecords reads a run, with the content of step records. [Node.Propose] needs it after an unknown outcome.
 	WholeRecords(ctx context.Context, run event.RunID, from event.Offset, maxRecords, maxBytes int) (event.Page, error)
-	// Run reads a run. It is needed to say why a lease cannot be renewed.
-	Run(ctx context.Context, id event.RunID) (event.Run, error)
+	// RunHead reads a run, but none of its events. It is needed to say why a lease cannot be renewed.
+	RunHead(ctx context.Context, id event.RunID) (event.Run, error)
 	// Leases returns everything that the lessor must check: open runs with a lease, a takeover window or a cancel, and
 	// locks. Runs that cannot be read are returned as errors and do not affect the others.
 	Leases() (views []event.LeaseView, unreadable []error)

@@ -61,12 +61,9 @@ func (api *API) setArchive(c *gin.Context) error {
 
 // archiveChangeOf reads the body of PUT /v1/cluster/archive.
 func archiveChangeOf(o *request.Object) event.ArchiveChange {
-	change := event.ArchiveChange{
-		KeepLocalMs: o.Number("keepLocalMs", event.KeepLocalForever, event.MaxRetainMs),
-		TakeOver:    o.Flag("takeOver", false),
-	}
+	change := event.ArchiveChange{KeepLocalMs: o.Term("keepLocalMs"), TakeOver: o.Flag("takeOver", false)}
 	enabled := o.Flag("enabled", false)
-	if enabled == o.Flag("enabled", true) { // it is not absent or null
+	if _, sent := o.Get("enabled"); sent {
 		change.Enabled = &enabled
 	}
 	switch {

@@ -37,7 +37,7 @@ func (l *Live) Serve(c *gin.Context, events bool, watch Watch, what string, run 
 		return err
 	}
 	l.Ended(ctx, err, what)
-	if !events {
+	if !events || response.IsArchive(err) {
 		panic(http.ErrAbortHandler) // after a normal end the client would think that this was everything
 	}
 	return nil

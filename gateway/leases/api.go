@@ -14,7 +14,7 @@ import (
 type API struct {
 	Leases Node
 	Runs   interface {
-		Run(ctx context.Context, id event.RunID) (event.Run, error)
+		RunHead(ctx context.Context, id event.RunID) (event.Run, error)
 		Watch(id event.RunID) flow.Watch
 	}
 	State    *replica.State

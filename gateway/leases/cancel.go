@@ -54,7 +54,10 @@ func (api *cancelAPI) cancelRun(c *gin.Context) error {
 	if err != nil {
 		return err
 	}
-	run := api.replica.Written(c.Request.Context(), res)
+	run, err := api.replica.Written(c.Request.Context(), res)
+	if err != nil {
+		return err // the run had ended before, so nothing has changed
+	}
 	api.leases.Show(run)
 	return response.Value(c, http.StatusAccepted, run)
 }

@@ -42,7 +42,7 @@ type leaseAPI struct {
 		LeaseRemaining(run event.RunID) (time.Duration, bool)
 	}
 	runs interface {
-		Run(ctx context.Context, id event.RunID) (event.Run, error)
+		RunHead(ctx context.Context, id event.RunID) (event.Run, error)
 		Watch(id event.RunID) flow.Watch
 	}
 }
@@ -69,7 +69,7 @@ func (api *leaseAPI) acquireLease(c *gin.Context) error {
 		access.Audited(c, string(id))
 	}
 	free := func() bool {
-		run, err := api.runs.Run(c.Request.Context(), id)
+		run, err := api.runs.RunHead(c.Request.Context(), id)
 		return err != nil || run.Ended || run.Lease == nil || run.Lease.State != event.LeaseStateHeld
 	}
 	watch := api.runs.Watch(id)

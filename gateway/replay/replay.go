@@ -33,8 +33,8 @@ type Config struct {
 
 // Reader is the part of a node's own state with which replays are compared.
 type Reader interface {
-	// Run returns the run as it is now.
-	Run(ctx context.Context, id event.RunID) (event.Run, error)
+	// RunHead returns the run as it is now, without the values from its terminal event. It never waits for the archive.
+	RunHead(ctx context.Context, id event.RunID) (event.Run, error)
 	// WholeRecords reads events from an offset, with the content of step records. Otherwise a replay would not find its
 	// step records in the log, and would append them again.
 	WholeRecords(ctx context.Context, id event.RunID, from event.Offset, maxRecords, maxBytes int) (event.Page, error)
@@ -142,7 +142,7 @@ func (r *replay) admit(ctx context.Context) (event.ThreadID, error) {
 	if err := r.api.State.Freshen(ctx); err != nil {
 		return "", err
 	}
-	run, err := r.api.Runs.Run(ctx, r.run)
+	run, err := r.api.Runs.RunHead(ctx, r.run)
 	switch {
 	case errors.Is(err, event.ErrRunNotFound):
 		return "", nil
@@ -202,7 +202,7 @@ func (r *replay) take(ctx context.Context, p piece) (over bool, err error) {
 // the log, including those of the new host, no append was rejected. This node's own state is enough for the
 // check, because it has everything that the replay found in it.
 func (r *replay) checkHolder(ctx context.Context) error {
-	run, err := r.api.Runs.Run(ctx, r.run)
+	run, err := r.api.Runs.RunHead(ctx, r.run)
 	switch {
 	case err != nil && !errors.Is(err, event.ErrRunNotFound):
 		return err
@@ -329,7 +329,7 @@ func (r *replay) result(ctx context.Context) Result {
 		Matched: r.align.Matched(), Skipped: r.align.Skipped(), Lacking: r.align.Lacking(),
 		Appended: r.align.Appended(), Tail: r.align.Tail(), CancelRequested: r.cancelled,
 	}
-	if run, err := r.api.Runs.Run(ctx, r.run); err == nil { // the replay may have stopped before the tail
+	if run, err := r.api.Runs.RunHead(ctx, r.run); err == nil { // the replay may have stopped before the tail
 		res.Tail = max(res.Tail, run.Tail)
 		res.CancelRequested = res.CancelRequested || run.CancelRequested
 	}

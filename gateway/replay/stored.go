@@ -40,7 +40,7 @@ func (r *replay) ending(ctx context.Context, err error) error {
 		return err
 	}
 	diverged.Stored, diverged.Replayed = event.HideStepRecord(diverged.Stored), event.HideStepRecord(diverged.Replayed)
-	run, runErr := r.api.Runs.Run(ctx, r.run)
+	run, runErr := r.api.Runs.RunHead(ctx, r.run)
 	if runErr != nil {
 		return err
 	}

@@ -42,6 +42,7 @@ type State struct {
 	}
 	Runs interface {
 		Run(ctx context.Context, id event.RunID) (event.Run, error)
+		RunHead(ctx context.Context, id event.RunID) (event.Run, error)
 	}
 	Wait time.Duration // how long a read waits at most
 
@@ -89,7 +90,7 @@ func (s *State) Reach(ctx context.Context, index uint64) error {
 // lower, the offset does not exist.
 func (s *State) waitTail(ctx context.Context, id event.RunID, offset event.Offset) error {
 	return s.Prove(ctx, func() error {
-		run, err := s.Runs.Run(ctx, id)
+		run, err := s.Runs.RunHead(ctx, id)
 		if err == nil && run.Tail < offset {
 			return &event.OffsetOutOfRange{Offset: offset, Tail: run.Tail}
 		}
@@ -116,7 +117,7 @@ func (s *State) Prove(ctx context.Context, read func() error) error {
 // event.ErrRunNotFound. Both cases take the same steps, so a caller cannot tell them apart.
 func (s *State) FindThread(ctx context.Context, id event.RunID, accept func(event.ThreadID) bool) (thread event.ThreadID, err error) {
 	err = s.Prove(ctx, func() error {
-		run, err := s.Runs.Run(ctx, id)
+		run, err := s.Runs.RunHead(ctx, id)
 		if errors.Is(err, event.ErrRunDeleted) || err == nil && !accept(run.ThreadID) {
 			return event.ErrRunNotFound
 		}
@@ -151,17 +152,17 @@ func behind(ctx context.Context, err error) error {
 }
 
 // Written returns the run from the result of a write, and adds the fields that come from its terminal event. A
-// result does not have them, and only an ended run needs them.
-func (s *State) Written(ctx context.Context, res event.Result) *event.Run {
+// result does not have them, and only an ended run needs them. The only errors are those of the archive.
+func (s *State) Written(ctx context.Context, res event.Result) (*event.Run, error) {
 	run := res.Run
-	if run == nil || !run.Ended {
-		return run
+	if run == nil || !run.Ended || s.Reach(ctx, res.Index) != nil {
+		return run, nil
 	}
-	if s.Reach(ctx, res.Index) != nil {
-		return run
+	switch full, err := s.Runs.Run(ctx, run.RunID); {
+	case err == nil:
+		return &full, nil
+	case response.IsArchive(err):
+		return nil, err
 	}
-	if full, err := s.Runs.Run(ctx, run.RunID); err == nil {
-		return &full
-	}
-	return run
+	return run, nil
 }

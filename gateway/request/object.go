@@ -161,6 +161,22 @@ func (o *Object) Number(name string, low, high int64) *int64 {
 	return &m
 }
 
+// Term returns a member that says how long something is kept: milliseconds, or -1 for ever. It returns nil if the
+// member is absent or null.
+func (o *Object) Term(name string) *int64 {
+	v, ok := o.Get(name)
+	if !ok {
+		return nil
+	}
+	ms := event.RetainForever
+	if n, natural := ParseNumber(v.Raw); natural && n <= event.MaxRetainMs {
+		ms = int64(n)
+	} else if v.Raw != "-1" {
+		o.Fail(name, "must be a whole number up to "+strconv.Itoa(event.MaxRetainMs)+", or -1: for ever")
+	}
+	return &ms
+}
+
 // Flag returns a member that is true or false. If it is missing, Flag returns absent.
 func (o *Object) Flag(name string, absent bool) bool {
 	v, ok := o.Get(name)

@@ -108,6 +108,12 @@ var problems = map[string]problemKind{
 	CodeOriginRefused: {status: 403, title: "The request comes from another site's page"},
 	codeUpgrading:     {status: 503, title: "An upgrade is under way", detail: "not every member of the cluster supports this operation yet; nothing was written", retry: true},
 
+	event.CodeArchiveUnavailable: {status: 503, title: "The archive is not available", detail: "the events are only in the archive, " +
+		"and it cannot be read now; GET /v1/cluster/archive and the node's log have the cause", retry: true},
+	event.CodeArchiveDamaged: {status: 500, title: "The archive is damaged", detail: "the events are only in the archive, " +
+		"and their object is missing or was changed; the node's log names it"},
+	event.CodeArchiveMismatch: {status: 409, title: "A node sees another archive", detail: "not all nodes see the same archive"},
+
 	raftlog.MemberNotFound: {status: 404, title: "No such member"},
 	raftlog.MemberRefused:  {status: 409, title: "The cluster rejects the node"},
 	raftlog.MemberAtRisk:   {status: 409, title: "The cluster needs the node"},
@@ -163,6 +169,16 @@ var (
 	ErrForkSourceGone = errors.New("the source of the fork was deleted")
 )
 
+// IsArchive reports whether err says that events cannot be read from the archive. An answer that has begun must then
+// be cut off, so that it does not look complete.
+func IsArchive(err error) bool {
+	return errors.Is(err, event.ErrArchiveUnavailable) || errors.Is(err, event.ErrArchiveDamaged)
+}
+
+// AfterWrite returns the error for a request that has written but cannot be answered. Its problem does not claim
+// that nothing was written.
+func AfterWrite(err error) error { return errors.Join(raftlog.ErrOutcomeUnknown, err) }
+
 // Problem is an error in the form that clients get (RFC 9457).
 type Problem struct {
 	Code   string
@@ -202,12 +218,15 @@ func find(err error) Problem {
 	var tooLong *http.MaxBytesError
 	var known coded
 	var member *raftlog.MembershipError
+	var mismatch *event.ArchiveMismatch
 	switch {
 	// If a retry was refused, the first attempt may be the cause. If the credential ended meanwhile, the request may have
 	// been carried out. Such errors are in the table below.
 	case errors.As(err, &known) && !errors.Is(err, raftlog.ErrOutcomeUnknown):
 		code, fields := known.Problem()
 		return NewProblem(code, known.Error(), fields)
+	case errors.As(err, &mismatch):
+		return NewProblem(event.CodeArchiveMismatch, mismatch.Error(), mismatch)
 	case errors.As(err, &member):
 		return NewProblem(member.Code, member.Reason, nil)
 	case errors.As(err, &refusal) && !errors.Is(err, raftlog.ErrOutcomeUnknown):
@@ -234,6 +253,9 @@ var conditions = []struct {
 	code string
 }{
 	{raftlog.ErrOutcomeUnknown, codeOutcomeUnknown},
+	{event.ErrArchiveDamaged, event.CodeArchiveDamaged},
+	{event.ErrArchiveUnavailable, event.CodeArchiveUnavailable},
+	{event.ErrArchiveMismatch, event.CodeArchiveMismatch},
 	{raftlog.ErrOverloaded, codeOverloaded},
 	{raftlog.ErrNoSpace, CodeNoSpace},
 	{raftlog.ErrUpgrading, codeUpgrading},

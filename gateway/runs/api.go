@@ -32,6 +32,8 @@ type API struct {
 type Reader interface {
 	// Run returns the run as it is now.
 	Run(ctx context.Context, id event.RunID) (event.Run, error)
+	// RunHead is Run without the values from the terminal event. It never waits for the archive.
+	RunHead(ctx context.Context, id event.RunID) (event.Run, error)
 	// RunAt returns the run as it was when it had only the events before at.
 	RunAt(ctx context.Context, id event.RunID, at event.Offset) (event.Run, error)
 	// Runs returns a page of the runs that match q, and the cursor of the next page, or "" after the last
@@ -182,11 +184,20 @@ func (api *API) patchRun(c *gin.Context) error {
 	if obj.Err != nil {
 		return obj.Err
 	}
+	// The answer needs the terminal event. If the archive cannot give it, the request must fail before it writes.
+	ctx := c.Request.Context()
+	if _, err := api.Reader.Run(ctx, id); response.IsArchive(err) {
+		return err
+	}
 	res, err := api.Log.Write(c, event.PatchRun{Run: id, Epoch: (*event.Epoch)(epoch), Patch: patch, Retain: retain})
 	if err != nil {
 		return err
 	}
-	return response.Value(c, http.StatusOK, api.State.Written(c.Request.Context(), res))
+	run, err := api.State.Written(ctx, res)
+	if err != nil {
+		return response.AfterWrite(err)
+	}
+	return response.Value(c, http.StatusOK, run)
 }
 
 // deleteRun is DELETE /v1/runs/{runId}.
@@ -208,5 +219,5 @@ func retainPatch(o *request.Object) *event.RetainPatch {
 	if !o.Sent("retainMs") {
 		return nil
 	}
-	return &event.RetainPatch{Ms: retainMs(o)}
+	return &event.RetainPatch{Ms: o.Term("retainMs")}
 }

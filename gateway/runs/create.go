@@ -4,7 +4,6 @@ import (
 	"errors"
 	"net/http"
 	"net/url"
-	"strconv"
 	"time"
 
 	"github.com/gin-gonic/gin"
@@ -56,8 +55,11 @@ func (api *API) createRun(c *gin.Context) error {
 	if res.Created {
 		status = http.StatusCreated
 	}
+	run, err := api.State.Written(c.Request.Context(), res)
+	if err != nil {
+		return err // the run had ended before, so nothing has changed
+	}
 	c.Writer.Header().Set("Location", "/v1/runs/"+url.PathEscape(string(cmd.Run)))
-	run := api.State.Written(c.Request.Context(), res)
 	api.Leases.Show(run)
 	return response.Value(c, status, createdRun{run, res.Created})
 }
@@ -75,7 +77,7 @@ func (api *API) parseCreate(b []byte, key string, who *access.Caller) (*event.Cr
 		TakeoverMs: o.Number("takeoverMs", 0, request.MaxTakeoverMs),
 		RejectBusy: o.OneOf("onBusy", "allow", "allow", "reject") == "reject",
 		Metadata:   o.Raw("metadata", gjson.Result.IsObject, "an object"),
-		RetainMs:   retainMs(o),
+		RetainMs:   o.Term("retainMs"),
 		Grammar:    event.Grammar(o.OneOf("grammar", "strict", "strict", "lenient")),
 	}
 	lease := o.Number("leaseMs", api.MinLease.Milliseconds(), request.MaxLeaseMs)
@@ -146,19 +148,4 @@ func runStarted(cmd *event.CreateRun, input []byte) (*event.Event, error) {
 		return nil, response.Invalid("body", "input", "cannot be part of an event: "+err.Error())
 	}
 	return &e, nil
-}
-
-// retainMs returns a run's own retention time, or nil if it is absent or null.
-func retainMs(o *request.Object) *int64 {
-	v, ok := o.Get("retainMs")
-	if !ok {
-		return nil
-	}
-	ms := event.RetainForever
-	if n, natural := request.ParseNumber(v.Raw); natural && n <= event.MaxRetainMs {
-		ms = int64(n)
-	} else if v.Raw != "-1" {
-		o.Fail("retainMs", "must be a whole number up to "+strconv.Itoa(event.MaxRetainMs)+", or -1: for ever")
-	}
-	return &ms
 }

@@ -115,7 +115,7 @@ func (api *API) project(kind projection.Kind, head func([]byte, *event.Run) []by
 			return nil
 		}
 		var b []byte
-		free, err := api.Folds.Answer(ctx, func() ([]byte, error) {
+		free, err := api.Folds.Answer(ctx, func(ctx context.Context) ([]byte, error) {
 			fold, branch, err := api.fold(ctx, id, kind, offset, part.scope)
 			if err != nil {
 				return nil, err
@@ -177,7 +177,7 @@ func (api *API) foldAt(c *gin.Context, id event.RunID, at *event.Offset) (event.
 	ctx := c.Request.Context()
 	var run event.Run
 	err := api.State.Prove(ctx, func() (err error) {
-		run, err = api.Reader.Run(ctx, id)
+		run, err = api.Reader.RunHead(ctx, id)
 		if err == nil && at != nil && *at > run.Tail {
 			err = &event.OffsetOutOfRange{Offset: *at, Tail: run.Tail}
 		}

@@ -35,7 +35,7 @@ type Config struct {
 
 // runStates is a node's own state of runs.
 type runStates interface {
-	Run(ctx context.Context, id event.RunID) (event.Run, error)
+	RunHead(ctx context.Context, id event.RunID) (event.Run, error)
 	Watch(id event.RunID) flow.Watch
 }
 

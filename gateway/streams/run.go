@@ -72,7 +72,7 @@ func (s runStream) fencedFirst(r *http.Request, complaint error) error {
 	if epoch == nil || err != nil || complaint == nil || errors.Is(complaint, event.ErrFenced) || s.replica.Freshen(r.Context()) != nil {
 		return complaint
 	}
-	if run, err := s.runs.Run(r.Context(), s.id); err == nil && event.Epoch(*epoch) < run.Epoch {
+	if run, err := s.runs.RunHead(r.Context(), s.id); err == nil && event.Epoch(*epoch) < run.Epoch {
 		return &event.Fenced{Epoch: event.Epoch(*epoch), CurrentEpoch: run.Epoch}
 	}
 	return complaint
@@ -231,7 +231,7 @@ func (s runStream) delete(ctx context.Context, h http.Header) (uint64, error) {
 		if err := s.replica.Freshen(ctx); err != nil {
 			return 0, err
 		}
-		if run, err := s.runs.Run(ctx, s.id); err == nil && event.Epoch(*epoch) < run.Epoch {
+		if run, err := s.runs.RunHead(ctx, s.id); err == nil && event.Epoch(*epoch) < run.Epoch {
 			return 0, &event.Fenced{Epoch: event.Epoch(*epoch), CurrentEpoch: run.Epoch}
 		}
 	}
@@ -254,7 +254,7 @@ func (s runStream) generation() event.Generation {
 }
 
 func (s runStream) head(ctx context.Context) (event.Stream, error) {
-	run, err := s.runs.Run(ctx, s.id)
+	run, err := s.runs.RunHead(ctx, s.id)
 	if err != nil {
 		return event.Stream{}, err
 	}

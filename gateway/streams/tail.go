@@ -31,8 +31,9 @@ type tail struct {
 	from   event.Offset
 	cursor cursor
 
-	watch flow.Watch
-	begun bool // a control event was sent
+	watch  flow.Watch
+	opened bool // the answer has begun
+	begun  bool // a control event was sent
 }
 
 // tail answers a read with live=sse.
@@ -47,11 +48,22 @@ func (r *reads) tail(c *gin.Context, s stream, v *event.Stream, q readQuery) err
 	defer t.watch.Close()
 	ctx := c.Request.Context()
 	err = t.run(ctx)
+	if !t.opened {
+		return err
+	}
 	t.Live.Ended(ctx, err, "tail", "stream", v.Generation, "offset", t.from)
+	if response.IsArchive(err) {
+		panic(http.ErrAbortHandler)
+	}
 	return nil
 }
 
-func (t *tail) run(ctx context.Context) error {
+// open begins the answer. It is called after the first read, so that an error of that read reaches the reader.
+func (t *tail) open() error {
+	if t.opened {
+		return nil
+	}
+	t.opened = true
 	h := t.C.Writer.Header()
 	h["Content-Type"] = response.ContentTypeSSE
 	response.NoCache(h)
@@ -60,9 +72,10 @@ func (t *tail) run(ctx context.Context) error {
 		h["Stream-Sse-Data-Encoding"] = []string{"base64"}
 	}
 	t.C.Writer.WriteHeader(http.StatusOK)
-	if err := t.Send(nil); err != nil {
-		return err
-	}
+	return t.Send(nil)
+}
+
+func (t *tail) run(ctx context.Context) error {
 	window := time.NewTimer(t.reads.window)
 	defer window.Stop()
 	f := flow.Follower{Live: t.Live, Watch: t.watch, Until: window.C, Idle: func() error { return t.Send([]byte(sse.Comment)) }}
@@ -82,7 +95,7 @@ func (t *tail) run(ctx context.Context) error {
 func (t *tail) pump(ctx context.Context) (event.StreamPage, error) {
 	page, free, err := t.reads.readPiece(ctx, t.s, t.from, flow.ChunkBytes)
 	if errors.Is(err, event.ErrOffsetOutOfRange) {
-		return event.StreamPage{Tail: t.from}, nil // the state was replaced, and the new one is still behind
+		return event.StreamPage{Tail: t.from}, t.open() // the state was replaced, and the new one is still behind
 	}
 	if err != nil {
 		return page, err
@@ -90,6 +103,9 @@ func (t *tail) pump(ctx context.Context) (event.StreamPage, error) {
 	defer free()
 	if page.Generation != t.state.Generation {
 		return page, event.ErrStreamNotFound // another stream has the name now
+	}
+	if err := t.open(); err != nil {
+		return page, err
 	}
 	n := len(page.Messages)
 	closed := page.Closed && t.from+event.Offset(n) == page.Tail

@@ -18,8 +18,8 @@ import (
 
 // Reader is the part of a node's own state that has the events of runs.
 type Reader interface {
-	// Run returns the run as it is now.
-	Run(ctx context.Context, id event.RunID) (event.Run, error)
+	// RunHead returns the run as it is now, without the values from its terminal event. It never waits for the archive.
+	RunHead(ctx context.Context, id event.RunID) (event.Run, error)
 	// Records reads events from the offset from. It returns at most maxRecords, and at most maxBytes of raw
 	// JSON unless the first record alone is larger. At the tail the page is empty.
 	Records(ctx context.Context, id event.RunID, from event.Offset, maxRecords, maxBytes int) (event.Page, error)

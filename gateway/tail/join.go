@@ -33,7 +33,7 @@ func (t *tail) awaitFirst(ctx context.Context) error {
 	}
 	begun := false
 	err := t.Follow(ctx, func() (flow.Next, error) {
-		run, err := t.api.Reader.Run(ctx, t.sel.run)
+		run, err := t.api.Reader.RunHead(ctx, t.sel.run)
 		if begun = err == nil && run.Tail > 0; begun || err != nil {
 			return flow.End, err
 		}
@@ -52,7 +52,7 @@ func (t *tail) awaitFirst(ctx context.Context) error {
 //
 // The result counts against the budget of answers until free is called.
 func (t *tail) prelude(ctx context.Context) (frames []byte, free func(), err error) {
-	free, err = t.api.Folds.Answer(ctx, func() ([]byte, error) {
+	free, err = t.api.Folds.Answer(ctx, func(ctx context.Context) ([]byte, error) {
 		frames, err = t.buildPrelude(ctx)
 		return frames, err
 	})
@@ -60,7 +60,7 @@ func (t *tail) prelude(ctx context.Context) (frames []byte, free func(), err err
 }
 
 func (t *tail) buildPrelude(ctx context.Context) ([]byte, error) {
-	run, err := t.api.Reader.Run(ctx, t.sel.run)
+	run, err := t.api.Reader.RunHead(ctx, t.sel.run)
 	if err != nil {
 		return nil, err
 	}
@@ -79,7 +79,7 @@ func (t *tail) buildPrelude(ctx context.Context) ([]byte, error) {
 
 // rejoin continues for a client that got a snapshot earlier and reconnects after an event.
 func (t *tail) rejoin(ctx context.Context) error {
-	free, err := t.api.Folds.Answer(ctx, func() ([]byte, error) {
+	free, err := t.api.Folds.Answer(ctx, func(ctx context.Context) ([]byte, error) {
 		_, err := t.stateEvents(ctx, t.sel.from, *t.joined)
 		return nil, err
 	})
@@ -92,7 +92,7 @@ func (t *tail) rejoin(ctx context.Context) error {
 // stateEvents returns the events that tell a client the run's state at an offset. It also prepares the later
 // events for what the client can read.
 func (t *tail) stateEvents(ctx context.Context, at event.Offset, scope event.Scope) (events [][]byte, err error) {
-	run, err := t.api.Reader.Run(ctx, t.sel.run)
+	run, err := t.api.Reader.RunHead(ctx, t.sel.run)
 	if err != nil {
 		return nil, err
 	}
@@ -156,7 +156,7 @@ func (t *tail) addJoined(buf *[]byte, r event.Record, events [][]byte) error {
 // transcript is computed again, because it would take much memory to keep one for each client.
 func (t *tail) sendWithdrawal(ctx context.Context, buf *[]byte, r event.Record) error {
 	var events [][]byte
-	free, err := t.api.Folds.Answer(ctx, func() ([]byte, error) {
+	free, err := t.api.Folds.Answer(ctx, func(ctx context.Context) ([]byte, error) {
 		after := r.Offset + 1
 		transcript, _, err := t.api.Reader.Fold(ctx, t.sel.run, projection.KindTranscript, &after, t.scope)
 		if err != nil {

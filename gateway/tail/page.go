@@ -83,7 +83,7 @@ func (api *API) writePage(c *gin.Context, sel selection, p event.Page) {
 		*buf = (*buf)[:0]
 		var err error
 		if p, err = api.Reader.Records(ctx, sel.run, next, min(left, flow.ChunkRecords), flow.ChunkBytes); err != nil {
-			if ctx.Err() == nil {
+			if ctx.Err() == nil && !response.IsArchive(err) {
 				api.Logger.Error("page cut off", "run", sel.run, "offset", next, "error", err)
 			}
 			panic(http.ErrAbortHandler) // an incomplete answer must not look complete

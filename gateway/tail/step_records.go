@@ -24,11 +24,10 @@ func (api *API) getStepRecords(c *gin.Context) error {
 	if q.Err != nil {
 		return q.Err
 	}
-	ctx := c.Request.Context()
-	if err := api.State.Settle(ctx, id, fresh); err != nil {
+	if err := api.State.Settle(c.Request.Context(), id, fresh); err != nil {
 		return err
 	}
-	return api.AnswerStepRecords(c, func(maxBytes int) (b []byte, err error) {
+	return api.AnswerStepRecords(c, func(ctx context.Context, maxBytes int) (b []byte, err error) {
 		var page event.StepRecordPage
 		err = api.State.Prove(ctx, func() (err error) {
 			page, err = api.Reader.StepRecords(ctx, id, from, limit, maxBytes)
@@ -48,14 +47,14 @@ func (api *API) getStepRecords(c *gin.Context) error {
 
 // AnswerStepRecords answers with the page of step records that build returns. The page should end after maxBytes. Hosts
 // use these routes to ask whether they may write step records. So the answer is an error until the cluster accepts them.
-func (api *API) AnswerStepRecords(c *gin.Context, build func(maxBytes int) ([]byte, error)) error {
+func (api *API) AnswerStepRecords(c *gin.Context, build func(ctx context.Context, maxBytes int) ([]byte, error)) error {
 	ctx := c.Request.Context()
 	if err := api.requireSteps(ctx); err != nil {
 		return err
 	}
 	var b []byte
-	free, err := api.Folds.Answer(ctx, func() (_ []byte, err error) {
-		b, err = build(maxPageBytes)
+	free, err := api.Folds.Answer(ctx, func(ctx context.Context) (_ []byte, err error) {
+		b, err = build(ctx, maxPageBytes)
 		return b, err
 	})
 	if err != nil {

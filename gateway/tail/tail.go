@@ -7,6 +7,7 @@ import (
 
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/gateway/flow"
+	"github.com/runlog/runlog/gateway/response"
 	"github.com/runlog/runlog/internal/sse"
 	"github.com/runlog/runlog/projection"
 )
@@ -52,7 +53,7 @@ func (t *tail) serve() error {
 		return err
 	}
 	t.Live.Ended(ctx, err, "tail", "run", t.sel.run, "offset", t.sel.from)
-	if !t.SSE && !t.whole && (err != nil || !t.follow) {
+	if !t.SSE && !t.whole && (err != nil || !t.follow) || response.IsArchive(err) {
 		// Lines have no offset, so after a normal end the client would think that this was everything. A live
 		// tail normally ends only with the run, so draining may end it between two events.
 		panic(http.ErrAbortHandler)
@@ -77,7 +78,7 @@ func (t *tail) run(ctx context.Context) error {
 		}
 		return nil
 	}
-	if err := t.start(ctx); err != nil {
+	if err := t.start(ctx, &page); err != nil {
 		return err
 	}
 	if t.C.Request.Method == http.MethodHead {
@@ -147,13 +148,18 @@ func (t *tail) leaveNewest() {
 }
 
 // start begins the answer, with a snapshot if the request asks for one.
-func (t *tail) start(ctx context.Context) error {
+func (t *tail) start(ctx context.Context, located *event.Page) error {
 	if t.joined != nil {
 		if err := t.rejoin(ctx); err != nil {
 			return err
 		}
 	}
 	if t.join == nil {
+		if located.Ended && t.sel.from < located.Tail && t.C.Request.Method != http.MethodHead {
+			// The events may be in the archive. The answer begins when their first part is read. Otherwise a reader
+			// would get 200 and no event each time that it reconnects, and never the reason.
+			return nil
+		}
 		return t.Open()
 	}
 	if err := t.awaitFirst(ctx); err != nil {
@@ -194,9 +200,12 @@ func (t *tail) pump(ctx context.Context) (event.Page, error) {
 	defer free()
 	page, err := t.api.Reader.Records(ctx, t.sel.run, t.sel.from, most, bytes)
 	if errors.Is(err, event.ErrOffsetOutOfRange) {
-		return event.Page{}, nil // the state was replaced, and the new one is still behind
+		return event.Page{}, t.Open() // the state was replaced, and the new one is still behind
 	}
 	if err != nil || len(page.Records) == 0 {
+		return page, err
+	}
+	if err := t.Open(); err != nil {
 		return page, err
 	}
 	n := len(page.Records)
@@ -277,7 +286,7 @@ func (t *tail) pastEnd(ctx context.Context, page *event.Page, err error) error {
 	if !t.SSE || !errors.Is(err, event.ErrOffsetOutOfRange) {
 		return err
 	}
-	run, runErr := t.api.Reader.Run(ctx, t.sel.run)
+	run, runErr := t.api.Reader.RunHead(ctx, t.sel.run)
 	if runErr != nil || !run.Ended {
 		return err
 	}

@@ -39,6 +39,8 @@ type Reader interface {
 	// event.ErrRunNotFound or event.ErrRunDeleted. If the cursor never came from an answer, the error is
 	// event.ErrBadCursor.
 	Thread(ctx context.Context, id event.ThreadID, q event.ThreadQuery) (event.ThreadView, error)
+	// ThreadEnd returns only the cursor of Thread. It never waits for the archive.
+	ThreadEnd(ctx context.Context, id event.ThreadID) (event.ThreadCursor, error)
 	// Threads lists threads by their last activity, newest first.
 	Threads(ctx context.Context, prefix string, limit int, cursor string) ([]event.ThreadSummary, string, error)
 	// ThreadRecords reads the events of a thread after a cursor, in the order of its runs. A run's events come
@@ -180,7 +182,7 @@ func (api *API) getThreadTranscript(c *gin.Context) error {
 func (api *API) answerThread(c *gin.Context, id event.ThreadID, sel event.ThreadQuery, build func(*threadRead) ([]byte, error)) error {
 	ctx := c.Request.Context()
 	var b []byte
-	free, err := api.Folds.Answer(ctx, func() ([]byte, error) {
+	free, err := api.Folds.Answer(ctx, func(ctx context.Context) ([]byte, error) {
 		var t threadRead
 		err := api.State.Prove(ctx, func() (err error) {
 			t, err = api.history().read(ctx, id, sel)

@@ -77,7 +77,7 @@ func (api *API) connectThread(c *gin.Context) error {
 // connectEnded sends a client the state of a thread that has no open run.
 func (api *API) connectEnded(ctx context.Context, f *flow.Feed, id event.ThreadID, in *connectInput) error {
 	var frames []byte
-	free, err := api.Folds.Answer(ctx, func() ([]byte, error) {
+	free, err := api.Folds.Answer(ctx, func(ctx context.Context) ([]byte, error) {
 		events, err := api.history().ended(ctx, id, in)
 		for _, raw := range events {
 			frames = sse.AppendJSON(frames, raw)

@@ -93,32 +93,41 @@ func (api *API) getThreadEvents(c *gin.Context) error {
 }
 
 func (t *feed) run(ctx context.Context) error {
-	found, err := t.Begin(ctx, func() error { return t.locate(ctx) })
+	var first event.ThreadRecordPage
+	found, err := t.Begin(ctx, func() (err error) {
+		first, err = t.locate(ctx)
+		return err
+	})
 	if !found || err != nil {
 		return err
 	}
 	if err := t.Open(); err != nil {
 		return err
 	}
+	if _, err := t.sendPage(&first); err != nil {
+		return err
+	}
 	return t.Pump(ctx, t.follow, func() (flow.Next, error) { return t.send(ctx) })
 }
 
-// locate finds the cursor in the thread, or proves that it does not exist.
-func (t *feed) locate(ctx context.Context) error {
+// locate finds the cursor in the thread, or proves that it does not exist. It returns the first events.
+func (t *feed) locate(ctx context.Context) (first event.ThreadRecordPage, err error) {
 	if err := t.replica.Settle(ctx, "", t.fresh); err != nil {
-		return err
+		return first, err
 	}
-	return t.replica.Prove(ctx, func() error {
-		view, err := t.threads.Thread(ctx, t.thread, event.ThreadQuery{Limit: 1})
-		if err == nil && compareCursors(t.after, view.Cursor) > 0 {
-			err = &beyondThread{t.after, view.Cursor, t.cursors}
+	err = t.replica.Prove(ctx, func() error {
+		end, err := t.threads.ThreadEnd(ctx, t.thread)
+		if err == nil && compareCursors(t.after, end) > 0 {
+			err = &beyondThread{t.after, end, t.cursors}
 		}
 		if err == nil {
-			// If the next events were purged, the error must come before the answer begins.
-			_, err = t.threads.ThreadRecords(ctx, t.thread, t.after, 1, 1)
+			// If the next events were purged or the archive cannot give them, the error must come before the answer
+			// begins.
+			first, err = t.threads.ThreadRecords(ctx, t.thread, t.after, flow.ChunkRecords, flow.ChunkBytes)
 		}
 		return err
 	})
+	return first, err
 }
 
 // send writes the next events.
@@ -137,8 +146,13 @@ func (t *feed) send(ctx context.Context) (flow.Next, error) {
 	if err != nil {
 		return flow.End, err
 	}
+	return t.sendPage(&page)
+}
+
+// sendPage writes a page and moves the cursor behind it.
+func (t *feed) sendPage(page *event.ThreadRecordPage) (flow.Next, error) {
 	if n := len(page.Records); n > 0 {
-		if err := t.sendRecords(&page); err != nil {
+		if err := t.sendRecords(page); err != nil {
 			return flow.End, err
 		}
 		t.Live.EventsTailed.Add(float64(n))

@@ -1,6 +1,8 @@
 package threads
 
 import (
+	"context"
+
 	"github.com/gin-gonic/gin"
 
 	"github.com/runlog/runlog/event"
@@ -25,14 +27,13 @@ func (api *API) getStepRecords(c *gin.Context) error {
 	if err := r.finish(api.State, c); err != nil {
 		return err
 	}
-	ctx := c.Request.Context()
 	if after != (event.ThreadCursor{}) {
 		// The cursor can come from a node that is ahead. This node must not answer that nothing follows it.
-		if err := api.State.Freshen(ctx); err != nil {
+		if err := api.State.Freshen(c.Request.Context()); err != nil {
 			return err
 		}
 	}
-	return api.Tails.AnswerStepRecords(c, func(maxBytes int) ([]byte, error) {
+	return api.Tails.AnswerStepRecords(c, func(ctx context.Context, maxBytes int) ([]byte, error) {
 		page, more, err := api.Threads.ThreadStepRecords(ctx, r.id, after, limit, maxBytes)
 		b := []byte(`{"records":[`)
 		for i := range page.Records {

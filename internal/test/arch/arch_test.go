@@ -76,7 +76,7 @@ var parts = map[string][]string{
 	"secure/pki": {"event", "secure", "internal/durable"},
 
 	"gateway/response": {"event", "raftlog", "internal/rawjson"},
-	"gateway/flow":     {"gateway/response", "internal/socket", "internal/sse"},
+	"gateway/flow":     {"gateway/response", "internal/detour", "internal/socket", "internal/sse"},
 	"gateway/request":  {"event", "event/scan", "gateway/response", "gateway/flow"},
 	"gateway/access":   {"event", "raftlog", "gateway/response", "gateway/flow", "gateway/request"},
 	"gateway/replica":  {"event", "gateway/access", "gateway/response", "gateway/flow", "gateway/request"},

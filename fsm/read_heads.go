@@ -1,0 +1,29 @@
+package fsm
+
+import (
+	"context"
+
+	"github.com/runlog/runlog/event"
+)
+
+// RunHead is [RunReader.Run] without the values from the terminal event. It reads no event, so it never waits for the
+// archive.
+func (rd *RunReader) RunHead(_ context.Context, id event.RunID) (event.Run, error) {
+	s, err := rd.state.read(id)
+	if err != nil {
+		return event.Run{}, err
+	}
+	defer s.release()
+	return *s.run.View(), nil
+}
+
+// ThreadEnd returns the cursor of [ThreadReader.Thread]. It reads no event, so it never waits for the archive.
+func (rd *ThreadReader) ThreadEnd(_ context.Context, id event.ThreadID) (event.ThreadCursor, error) {
+	t, err := newThreadRead(rd.state, id)
+	if err != nil {
+		return event.ThreadCursor{}, rd.state.noteDamage(err)
+	}
+	defer t.Close()
+	end, err := t.cursor()
+	return end, rd.state.noteDamage(err)
+}
