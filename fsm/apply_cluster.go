@@ -52,6 +52,7 @@ func refound(tx *transaction, c *event.Refound) event.Result {
 	tx.changes.Meta.ClusterID = c.ClusterID
 	tx.effects.WriteString(c.ClusterID)
 	suspendRetention(tx)
+	inheritArchive(tx)
 	return keepRoster(tx, &r)
 }
 

@@ -1,6 +1,7 @@
 package fsm
 
 import (
+	"bytes"
 	"errors"
 	"slices"
 
@@ -103,6 +104,11 @@ func patchRun(tx *transaction, c *event.PatchRun) (event.Result, error) {
 		}
 		if len(merged) > event.MaxMetadataBytes {
 			return refuse(&event.TooLarge{What: "metadata bytes", Limit: event.MaxMetadataBytes}), nil
+		}
+	}
+	if !bytes.Equal(merged, r.Metadata) {
+		if err := archivedRunPatched(tx, r); err != nil {
+			return event.Result{}, err
 		}
 	}
 	r = writableRun(tx, r)

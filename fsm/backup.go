@@ -10,11 +10,22 @@ import (
 	"github.com/runlog/runlog/fsm/stored"
 )
 
-// Backup writes the state as of the call, or a later one. The backup does not say whether the cluster is secure.
+// Backup writes the state as of the call, or a later one. The backup does not say whether the cluster is secure. It
+// has the events of archived runs, so it needs the archive now, and its restore does not.
 func (m *Machine) Backup(ctx context.Context, w io.Writer) error { return m.BackupNoting(ctx, w, nil) }
 
 // BackupNoting is like [Machine.Backup], and notes secure as [stored.BackupInfo.Secure].
 func (m *Machine) BackupNoting(ctx context.Context, w io.Writer, secure *bool) error {
+	return m.backup(ctx, w, secure, true)
+}
+
+// Base is like [Machine.BackupNoting], but it has the pointers of archived runs instead of their events. It does not
+// read the archive.
+func (m *Machine) Base(ctx context.Context, w io.Writer, secure *bool) error {
+	return m.backup(ctx, w, secure, false)
+}
+
+func (m *Machine) backup(ctx context.Context, w io.Writer, secure *bool, withEvents bool) error {
 	if err := m.Flush(ctx); err != nil {
 		return fmt.Errorf("fsm: backup: %w", err)
 	}
@@ -23,7 +34,11 @@ func (m *Machine) BackupNoting(ctx context.Context, w io.Writer, secure *bool) e
 		return err
 	}
 	defer st.ReleaseLong()
-	if err := st.BackupNoting(ctx, w, m.Roster().Level, secure); err != nil {
+	var read stored.BlockReader
+	if withEvents {
+		read = func(ctx context.Context, blocks []Block) ([][]byte, error) { return m.readBlocks(ctx, st, blocks) }
+	}
+	if err := st.BackupReading(ctx, w, m.Roster().Level, secure, read); err != nil {
 		return fmt.Errorf("fsm: backup: %w", m.noteDamage(err))
 	}
 	return nil

@@ -19,8 +19,11 @@ type checkpoints struct {
 }
 
 // leave gives the fold's state to the flusher. If the flusher is busy, no checkpoint is written, and the next reader
-// that comes this far tries again.
+// that comes this far tries again. A run that is only in the archive gets no checkpoints, because nothing would drop them.
 func (c *checkpoints) leave(s *runRead, kind projection.Kind, at event.Offset, fold projection.Fold) {
+	if s.pointer != nil {
+		return
+	}
 	state, err := fold.MarshalBinary()
 	if err != nil {
 		c.log.Warn("cannot write a checkpoint", "run", s.run.ID, "offset", at, "error", err)
@@ -28,6 +31,9 @@ func (c *checkpoints) leave(s *runRead, kind projection.Kind, at event.Offset, f
 	}
 	sid, st := s.run.SID, s.Store
 	c.tasks.offer(st, func() error {
+		if dropped, err := st.Dropped(sid); dropped || err != nil {
+			return err
+		}
 		c.left.Inc()
 		return st.WriteCheckpoint(stored.CheckpointPrefix(sid, kind), at, state)
 	})

@@ -138,6 +138,15 @@ func applyCommand(tx *transaction, position int, c event.Command) (event.Result,
 	case event.PurgeRun:
 		return purgeRun(tx, &c)
 
+	case event.SetArchive:
+		return setArchive(tx, &c), nil
+	case event.ClaimArchive:
+		return claimArchive(tx, &c), nil
+	case *event.ArchiveRuns:
+		return archiveRuns(tx, c)
+	case *event.ForgetPacks:
+		return forgetPacks(tx, c)
+
 	case event.LeaderStart:
 		return leaderStart(tx, &c), nil
 	case event.SetMember:

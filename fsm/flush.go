@@ -1,6 +1,7 @@
 package fsm
 
 import (
+	"context"
 	"fmt"
 	"time"
 
@@ -17,6 +18,7 @@ type flusher struct {
 	metrics *metrics
 	flushes *waitIndex // wakes the callers that wait for flushes
 	search  *retentionSearch
+	chores  *upkeep.Chores // of the current store; only for tasks
 
 	kick    chan struct{} // capacity 1: requests a flush now
 	tasks   tasks
@@ -59,6 +61,29 @@ func (ts tasks) offer(st *stored.Store, do func() error) {
 	}
 }
 
+// await lets the flusher do a task and waits for it. If await fails, the task can still run later. An error of the task
+// stops the machine.
+func (ts tasks) await(ctx context.Context, st *stored.Store, do func() error) error {
+	done := make(chan error, 1)
+	t := task{st, func() error {
+		err := do()
+		done <- err
+		return err
+	}}
+	for queue := ts; ; {
+		select {
+		case queue <- t:
+			queue = nil
+		case err := <-done:
+			return err
+		case <-st.Closing():
+			return errClosed
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+	}
+}
+
 // start starts writing to the state's current store.
 func (f *flusher) start() {
 	f.quit = make(chan struct{})
@@ -89,6 +114,7 @@ func (f *flusher) run(st *stored.Store) {
 	tick := time.NewTicker(f.cfg.FlushInterval)
 	defer tick.Stop()
 	chores := newChores(f)
+	f.chores = chores
 	upkeep := time.NewTicker(chores.Every)
 	defer upkeep.Stop()
 	defer chores.Stop()

@@ -113,9 +113,14 @@ func (l *layers) chunksOf(s stored.StreamID) memoryChunks {
 // view returns a view of Badger's current content. The caller closes it.
 func (l *layers) view() *stored.View { return l.latest.Hold() }
 
-// logRead returns the current places of a log's records. The caller closes the view.
-func (l *layers) logRead(log *stored.LogHead, v *stored.View) logRead {
-	return logRead{LogHead: *log, chunks: l.chunksOf(log.SID), View: v}
+// memoryPair returns the value that the overlays have for a key of [stored.Overlay.SetPair].
+func (l *layers) memoryPair(key []byte) (value []byte, ok bool) {
+	for _, o := range l.overlays() {
+		if value, ok := o.Pairs[string(key)]; ok {
+			return value, true
+		}
+	}
+	return nil, false
 }
 
 // producersOf returns all producers that the log remembers. Only the FSM goroutine can call it.

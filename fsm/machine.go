@@ -32,6 +32,8 @@ type Config struct {
 	TailCacheBytes int
 	// CheckpointBytes is the minimum size of the records between two checkpoints of a projection. 0 means 1 MiB.
 	CheckpointBytes int
+	// Packs reads archived runs. If it is nil, such reads fail with [event.ErrArchiveUnavailable]. Apply never uses it.
+	Packs PackSource
 	// Registerer registers the machine's metrics. If it is nil, they are not registered.
 	Registerer prometheus.Registerer
 	// InMemory keeps Badger in memory, for tests with virtual time. The state is lost after Close.
@@ -49,6 +51,9 @@ func (c *Config) validate() error {
 	}
 	if c.Logger == nil {
 		c.Logger = slog.New(slog.DiscardHandler)
+	}
+	if c.Packs == nil {
+		c.Packs = noPacks{}
 	}
 	setDefault(&c.FlushInterval, 500*time.Millisecond)
 	setDefault(&c.FlushTimeout, 10*time.Second)
@@ -84,6 +89,8 @@ type Machine struct {
 	AccessReader
 	ProjectionReader
 	Deadlines
+	ArchiveReader
+	LocalCopies
 
 	cfg     Config
 	metrics *metrics
@@ -120,6 +127,7 @@ func Open(cfg Config) (*Machine, error) {
 // newMachine returns a machine without a store.
 func newMachine(cfg Config) *Machine {
 	s, todo := newState(cfg.Fatal), make(tasks, maxTasks)
+	s.packs = cfg.Packs
 	search := &retentionSearch{state: s, tasks: todo}
 	m := &Machine{state: s, cfg: cfg, metrics: newMetrics(cfg.Registerer)}
 	m.applied.init()
@@ -135,6 +143,8 @@ func newMachine(cfg Config) *Machine {
 	m.AccessReader = AccessReader{s.accessKeys}
 	m.ProjectionReader = ProjectionReader{s, &checkpoints{every: cfg.CheckpointBytes, tasks: todo, log: cfg.Logger, left: m.metrics.checkpoints}}
 	m.Deadlines = Deadlines{s, search}
+	m.ArchiveReader = ArchiveReader{s, todo, m.Flush}
+	m.LocalCopies = LocalCopies{archive: &m.ArchiveReader, flusher: &m.flusher, damaged: make(map[event.PackID]time.Time)}
 	return m
 }
 

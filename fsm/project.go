@@ -66,7 +66,9 @@ func (rd *ProjectionReader) foldOnce(ctx context.Context, id event.RunID, kind p
 		return nil, 0, err
 	}
 	defer releaseAll(before)
-	fold, err := rd.foldRuns(ctx, append(before, s), kind, to)
+	runs := append(before, s)
+	pauseTogether(runs...)
+	fold, err := rd.foldRuns(ctx, runs, kind, to)
 	return fold, to, err
 }
 

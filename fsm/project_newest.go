@@ -178,6 +178,7 @@ func (rd *ProjectionReader) foldThreadToOnce(ctx context.Context, id event.Threa
 
 // advance processes the events between the transcript's position and a cursor.
 func (rd *ProjectionReader) advance(ctx context.Context, id event.ThreadID, t *threadTranscript, before event.ThreadCursor) error {
+	var ahead threadPrefetch
 	for {
 		last := t.at.Ordinal == before.Ordinal
 		s, _, err := rd.state.readPlace(id, t.at.Ordinal)
@@ -192,7 +193,9 @@ func (rd *ProjectionReader) advance(ctx context.Context, id event.ThreadID, t *t
 			if last {
 				to = before.Offset
 			}
-			err = t.take(ctx, s, to)
+			if err = ahead.before(ctx, s, t.at.Offset); err == nil {
+				err = t.take(ctx, s, to)
+			}
 			s.release()
 		}
 		if err != nil || last {

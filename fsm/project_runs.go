@@ -35,7 +35,14 @@ func (rd *ProjectionReader) foldRuns(ctx context.Context, runs []*runRead, kind 
 	f := threadFolder{checkpoints: rd.checkpoints, runs: runs}
 	f.addPrefixes(kind)
 	i, from := f.nearest(kind, to)
-	for ; i < len(runs); i++ {
+	for prefetched := i; i < len(runs); i++ {
+		if i == prefetched {
+			n, err := prefetchRuns(ctx, runs[i:], from)
+			if err != nil {
+				return nil, err
+			}
+			prefetched += n
+		}
 		end := runs[i].run.Tail
 		if i == len(runs)-1 {
 			end = to
@@ -114,7 +121,7 @@ func (f *threadFolder) run(ctx context.Context, i int, from, to event.Offset) er
 
 // checkpoint writes a checkpoint at that offset of run i, if it is worth it.
 func (f *threadFolder) checkpoint(i int, at event.Offset) {
-	if i >= len(f.prefixes) || at == 0 || f.far < max(min(threadCheckpointBytes, f.checkpoints.every), f.fold.Size()/2) {
+	if i >= len(f.prefixes) || at == 0 || f.runs[i].pointer != nil || f.far < max(min(threadCheckpointBytes, f.checkpoints.every), f.fold.Size()/2) {
 		return
 	}
 	f.far = 0
@@ -131,6 +138,9 @@ func (f *threadFolder) checkpoint(i int, at event.Offset) {
 	f.checkpoints.tasks.offer(st, func() error {
 		if gone, err := st.AnyDeleted(lineage); gone || err != nil {
 			return err // the thread's checkpoints may already have been removed
+		}
+		if dropped, err := st.Dropped(lineage[i]); dropped || err != nil {
+			return err
 		}
 		f.checkpoints.left.Inc()
 		return st.WriteCheckpoint(prefix, at, state)

@@ -105,6 +105,7 @@ func (rd *ProjectionReader) readThread(ctx context.Context, thread event.ThreadI
 		runs = append(runs, rd.state.openRun(r))
 	}
 	slices.SortFunc(runs, func(a, b *runRead) int { return slices.Compare(a.run.SID[:], b.run.SID[:]) })
+	pauseTogether(runs...)
 	return runs, nil
 }
 

@@ -2,6 +2,7 @@ package fsm
 
 import (
 	"context"
+	"errors"
 	"fmt"
 
 	"github.com/runlog/runlog/event"
@@ -9,12 +10,13 @@ import (
 )
 
 // logRead gives access to a log's records before tail, as of one moment. Records that are deleted later can still be
-// read.
+// read, unless the read has waited for the archive: see [logRead.pause].
 type logRead struct {
 	stored.LogHead
 	chunks memoryChunks
 	plain  bool // the log is a plain stream's, so it has no events
 	*stored.View
+	archiveAccess
 }
 
 // runRead gives access to a run and its records, as of one moment.
@@ -61,7 +63,11 @@ func (s *logRead) eachWhole(ctx context.Context, from event.Offset, f func(event
 		return more
 	}
 	if stored := min(s.chunks.from(s.Tail), s.Tail); from < stored {
-		if err := s.EachStored(ctx, s.SID, from, stored, take); err != nil || !more {
+		err := s.eachLocal(ctx, from, stored, take)
+		if errors.Is(err, errNotLocal) {
+			err = s.eachArchived(ctx, next, stored, take)
+		}
+		if err != nil || !more {
 			return err
 		}
 	}

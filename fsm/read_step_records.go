@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"context"
+	"errors"
 
 	"github.com/runlog/runlog/event"
 )
@@ -62,6 +63,7 @@ func (rd *RunReader) StepRecords(ctx context.Context, id event.RunID, from event
 // does not wait for the end of open ones. more reports whether the thread has events after page.Next.
 func (rd *ThreadReader) ThreadStepRecords(ctx context.Context, id event.ThreadID, after event.ThreadCursor, maxRecords, maxBytes int) (page event.ThreadRecordPage, more bool, err error) {
 	q := stepSearch{maxRecords, maxBytes, maxSearchBytes}
+	var ahead threadPrefetch
 	for page.Next = after; err == nil; err = cmp.Or(err, ctx.Err()) {
 		at := page.Next
 		s, left, readErr := rd.state.readPlace(id, at.Ordinal)
@@ -82,6 +84,10 @@ func (rd *ThreadReader) ThreadStepRecords(ctx context.Context, id event.ThreadID
 			s.release()
 			return page, true, nil
 		default:
+			if err = ahead.before(ctx, s, at.Offset); err != nil {
+				s.release()
+				break
+			}
 			q.searchBytes -= placeSearchBytes
 			page.Next.Offset, err = q.run(ctx, s, at.Offset, func(r event.Record) {
 				cursor := event.ThreadCursor{Ordinal: at.Ordinal, Offset: r.Offset + 1}
@@ -91,6 +97,9 @@ func (rd *ThreadReader) ThreadStepRecords(ctx context.Context, id event.ThreadID
 				page.Next = event.ThreadCursor{Ordinal: at.Ordinal + 1}
 			}
 			s.release()
+			if errors.Is(err, errDeletedMeanwhile) {
+				err = nil // the next round skips the run
+			}
 		}
 	}
 	return page, false, rd.state.noteDamage(err)

@@ -54,6 +54,15 @@ func (rd *StreamReader) WatchStream(name event.StreamName) *Watch {
 // tail the error is an *event.OffsetOutOfRange. The other errors are those of [StreamReader.Stream]. The messages are
 // from one moment. Their bytes must not be changed.
 func (rd *StreamReader) Messages(ctx context.Context, name event.StreamName, from event.Offset, maxMessages, maxBytes int) (event.StreamPage, error) {
+	for tries := 0; ; tries++ {
+		page, err := rd.messages(ctx, name, from, maxMessages, maxBytes)
+		if !errors.Is(err, errDeletedMeanwhile) || tries == maxThreadTries { // otherwise the next try finds the stream deleted or replaced
+			return page, err
+		}
+	}
+}
+
+func (rd *StreamReader) messages(ctx context.Context, name event.StreamName, from event.Offset, maxMessages, maxBytes int) (event.StreamPage, error) {
 	s, parts, err := rd.readStream(name)
 	if err != nil {
 		return event.StreamPage{}, rd.state.noteDamage(err)
@@ -108,7 +117,6 @@ func (rd *StreamReader) copyStream(name event.StreamName) (own stored.Stream, er
 // streamRead gives access to a stream's records, as of one moment. They can be in several logs: the stream's own log is
 // the last one, before it come those of its source, of the source's source, and so on.
 type streamRead struct {
-	*stored.View
 	parts []streamPart // by offset, without gaps
 }
 
@@ -120,17 +128,31 @@ type streamPart struct {
 
 // partsOf returns access to a stream's records, which are in logs. The caller must hold mu.
 func (s *state) partsOf(logs []logRange, of *stored.Stream) streamRead {
-	r := streamRead{View: s.view(), parts: make([]streamPart, 0, len(logs))}
+	r := streamRead{parts: make([]streamPart, 0, len(logs))}
 	for i := range logs {
 		log := &logs[i].LogHead
 		if log.SID == of.SID {
 			log = &of.LogHead
 		}
-		part := streamPart{logs[i].first, s.logRead(log, r.View)}
+		part := streamPart{logs[i].first, s.logRead(log, s.view())}
 		part.plain = !logs[i].ofRun
 		r.parts = append(r.parts, part)
 	}
+	if logs[0].ofRun { // only the first part can be a run, which can be archived
+		var group []*logRead
+		for i := range r.parts {
+			group = append(group, &r.parts[i].logRead)
+		}
+		r.parts[0].group = &group
+	}
 	return r
+}
+
+// Close ends the reads of all parts.
+func (p *streamRead) Close() {
+	for i := range p.parts {
+		p.parts[i].Close()
+	}
 }
 
 // logRange is the part of a log that belongs to a stream: the records from first to its tail.

@@ -2,6 +2,7 @@ package fsm
 
 import (
 	"context"
+	"errors"
 	"slices"
 	"strconv"
 
@@ -40,11 +41,26 @@ func (rd *ThreadReader) ThreadRuns(ctx context.Context, thread event.ThreadID) (
 // not a run of the thread, the error is [event.ErrRunNotFound] or [event.ErrRunDeleted]. If q.Before does not come from
 // a view, it is [event.ErrBadCursor].
 func (rd *ThreadReader) Thread(ctx context.Context, id event.ThreadID, q event.ThreadQuery) (event.ThreadView, error) {
-	v, err := rd.thread(ctx, id, q)
-	return v, rd.state.noteDamage(err)
+	for tries := 0; ; tries++ {
+		v, err := rd.threadOnce(ctx, id, q)
+		if !errors.Is(err, errThreadChanged) || tries == maxThreadTries {
+			return v, rd.state.noteDamage(err)
+		}
+	}
 }
 
-func (rd *ThreadReader) thread(ctx context.Context, id event.ThreadID, q event.ThreadQuery) (v event.ThreadView, err error) {
+func (rd *ThreadReader) threadOnce(ctx context.Context, id event.ThreadID, q event.ThreadQuery) (event.ThreadView, error) {
+	var wanted wantedEvents
+	defer wanted.release()
+	v, err := rd.viewThread(ctx, id, q, &wanted)
+	if err == nil {
+		err = wanted.finish(ctx)
+	}
+	return v, err
+}
+
+// viewThread returns the thread without the values from events that are only in the archive. It adds those to wanted.
+func (rd *ThreadReader) viewThread(ctx context.Context, id event.ThreadID, q event.ThreadQuery, wanted *wantedEvents) (v event.ThreadView, err error) {
 	v.ThreadID = id
 	before := uint64(1<<64 - 1)
 	if q.Before != "" {
@@ -57,6 +73,7 @@ func (rd *ThreadReader) thread(ctx context.Context, id event.ThreadID, q event.T
 		return v, err
 	}
 	defer t.Close()
+	t.wanted = wanted
 	if v.Cursor, err = t.cursor(); err != nil {
 		return v, err
 	}
@@ -118,17 +135,16 @@ func (t *threadRead) page(ctx context.Context, q *event.ThreadQuery, before uint
 // viewRuns returns runs as a page lists them: with the values from their terminal events, but without their open
 // messages and calls.
 func (t *threadRead) viewRuns(ctx context.Context, runs []*stored.Run) (views []event.Run, err error) {
-	for _, r := range runs {
-		v := r.View()
+	views = slices.Grow(views, len(runs))[:len(runs)]
+	for i, r := range runs {
+		v := &views[i]
+		*v = *r.View()
 		v.Open = nil
 		if v.Ended {
-			raw, err := t.rawAt(ctx, r.SID, *v.TerminalOffset)
-			if err != nil {
+			if err := t.want(ctx, r.SID, r.Terminal, func(raw []byte) { fillTerminal(v, raw) }); err != nil {
 				return nil, err
 			}
-			fillTerminal(v, raw)
 		}
-		views = append(views, *v)
 	}
 	return views, nil
 }
@@ -152,36 +168,28 @@ func (t *threadRead) viewInterrupts(ctx context.Context, chain map[stored.Stream
 		}
 		return int(a.Index) - int(b.Index)
 	})
-	views := make([]event.Interrupt, 0, len(list))
-	for _, i := range list {
-		v, err := t.viewInterrupt(ctx, i)
-		if err != nil {
+	views := make([]event.Interrupt, len(list))
+	for n, i := range list {
+		if err := t.viewInterrupt(ctx, i, &views[n]); err != nil {
 			return nil, err
 		}
-		views = append(views, v)
 	}
 	return views, nil
 }
 
 // viewInterrupt reads the question and the answer from their events.
-func (t *threadRead) viewInterrupt(ctx context.Context, i *stored.Interrupt) (event.Interrupt, error) {
-	v := event.Interrupt{InterruptID: i.ID, RunID: i.Asked, Status: i.Status}
-	raw, err := t.rawAt(ctx, i.AskedBy, i.AskedAt)
-	if err != nil {
-		return v, err
-	}
-	v.Interrupt = element(raw, "outcome.interrupts", "id", i.ID)
-	if i.Status == event.InterruptPending {
-		return v, nil
+func (t *threadRead) viewInterrupt(ctx context.Context, i *stored.Interrupt, v *event.Interrupt) error {
+	*v = event.Interrupt{InterruptID: i.ID, RunID: i.Asked, Status: i.Status}
+	err := t.want(ctx, i.AskedBy, i.AskedAt, func(raw []byte) { v.Interrupt = element(raw, "outcome.interrupts", "id", i.ID) })
+	if err != nil || i.Status == event.InterruptPending {
+		return err
 	}
 	v.ByRunID = i.Answerer
-	raw, err = t.rawAt(ctx, i.Answered, i.AnswerAt) // nil if the answer was deleted with its run
-	if answer := element(raw, "input.resume", "interruptId", i.ID); len(answer) > 0 {
-		if payload := gjson.GetBytes(answer, "payload"); payload.Exists() {
+	return t.want(ctx, i.Answered, i.AnswerAt, func(raw []byte) { // not called if the answer was deleted with its run
+		if payload := gjson.GetBytes(element(raw, "input.resume", "interruptId", i.ID), "payload"); payload.Exists() {
 			v.Response = []byte(payload.Raw)
 		}
-	}
-	return v, err
+	})
 }
 
 // element returns the element of a list in which the member field has the value id.

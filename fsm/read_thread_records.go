@@ -2,6 +2,7 @@ package fsm
 
 import (
 	"context"
+	"errors"
 
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/fsm/stored"
@@ -20,6 +21,7 @@ import (
 func (rd *ThreadReader) ThreadRecords(ctx context.Context, id event.ThreadID, after event.ThreadCursor, maxRecords, maxBytes int) (event.ThreadRecordPage, error) {
 	page := event.ThreadRecordPage{Next: after}
 	at := after
+	var ahead threadPrefetch
 	for maxRecords > 0 && maxBytes > 0 {
 		s, left, err := rd.state.readPlace(id, at.Ordinal)
 		if err != nil || s == nil && left == nil {
@@ -40,7 +42,7 @@ func (rd *ThreadReader) ThreadRecords(ctx context.Context, id event.ThreadID, af
 			page.Next = at
 			continue
 		}
-		if at.Offset < s.run.Tail {
+		if err = ahead.before(ctx, s, at.Offset); err == nil && at.Offset < s.run.Tail {
 			err = s.each(ctx, at.Offset, func(r event.Record) bool {
 				page.Next = event.ThreadCursor{Ordinal: at.Ordinal, Offset: r.Offset + 1}
 				page.Records = append(page.Records, event.ThreadRecord{Run: s.run.ID, Cursor: page.Next, Record: r})
@@ -51,6 +53,12 @@ func (rd *ThreadReader) ThreadRecords(ctx context.Context, id event.ThreadID, af
 		}
 		tail, ended := s.run.Tail, s.run.Ended()
 		s.release()
+		if errors.Is(err, errDeletedMeanwhile) {
+			if page.Next.Ordinal == at.Ordinal {
+				at = page.Next
+			}
+			continue
+		}
 		if err != nil {
 			return page, rd.state.noteDamage(err)
 		}

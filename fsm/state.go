@@ -30,6 +30,8 @@ type state struct {
 	sources  map[stored.StreamID]uint64 // how many forks read a log
 	expiries stored.Expiries
 	subs     stored.Subscriptions
+	archive  *stored.Archive // changed in place only while the active overlay has it
+	packs    PackSource      // Config.Packs; never changed
 
 	accessKeys *accessKeys
 	judge      retentionJudge
@@ -63,6 +65,7 @@ func (s *state) adopt(st *stored.Store, res *stored.Resident, recentBytes int) {
 	s.sources = res.Sources
 	s.expiries = res.Expiries
 	s.subs = res.Subs
+	s.archive = res.Archive
 	s.accessKeys.replace(res.AccessKeys, res.Meta.Index)
 	s.roster.Store(res.Roster)
 	s.hashes = new(pastHashes)

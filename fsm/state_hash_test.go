@@ -37,6 +37,9 @@ func TestStateHashIsStable(t *testing.T) {
 	}
 }
 
+// chainOfQ is the chain of the run q in hashedSteps.
+const chainOfQ = 0xb3cfd2ed0b9119d3
+
 // hashedSteps is a history in which every command changes something. Step n is log entry n, starting at 1.
 func hashedSteps(t *testing.T) []event.Command {
 	window, epoch, ttl := int64(0), event.Epoch(1), int64(60)
@@ -111,7 +114,19 @@ func hashedSteps(t *testing.T) []event.Command {
 		event.RevokeKey{ID: "k"},
 		&event.CreateKey{ID: "l", Public: event.PublicKey{3}},
 		event.ForgetKeys{},
-		event.RaiseLevel{Level: event.LevelSteps})
+		event.RaiseLevel{Level: event.LevelSteps},
+		event.RaiseLevel{Level: event.LevelArchive},
+		event.SetArchive{Enabled: ptr(true), KeepLocalMs: ptr(int64(5))},
+		event.ClaimArchive{Token: "one"})
+	pack := event.PackID{Cluster: "d", Term: 1, Number: 1}
+	add(&event.ArchiveRuns{Pack: pack, Size: 100, SHA256: [32]byte{1}, LastEnd: 1015, Runs: []event.PackedRun{
+		{SID: event.SID(stored.NewStreamID(13, 0)), Chain: chainOfQ, Offset: 8, Blocks: []event.PackBlock{{Records: 2, Size: 92, Hash: 3}}, Summary: []byte("s")}}},
+		event.PatchRun{Run: "q", Patch: []byte(`{"c":3}`)},
+		&event.CreateStream{Name: "fork", Fork: &event.Fork{Source: "q", OfRun: true}},
+		event.DeleteRun{Run: "q"},
+		event.Refound{ClusterID: "e"},
+		event.DeleteStream{Name: "fork"},
+		&event.ForgetPacks{Packs: []event.PackID{pack}, ErasedThrough: 1000})
 	return steps
 }
 

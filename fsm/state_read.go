@@ -6,6 +6,7 @@ import (
 	"github.com/dgraph-io/badger/v4"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/fsm/badgerdb"
 	"github.com/runlog/runlog/fsm/stored"
 )
 
@@ -97,4 +98,44 @@ func (s *state) read(id event.RunID) (read *runRead, err error) {
 // openRun does the same as read for a run that was already found. r must not change any more. The caller must hold mu.
 func (s *state) openRun(r *stored.Run) *runRead {
 	return &runRead{run: r, logRead: s.logRead(&r.LogHead, s.view())}
+}
+
+// logRead returns the current places of a log's records. The caller must hold mu. Closing the result closes v.
+func (s *state) logRead(log *stored.LogHead, v *stored.View) logRead {
+	return logRead{LogHead: *log, chunks: s.chunksOf(log.SID), View: v, archiveAccess: s.archiveAccess()}
+}
+
+// archiveAccess returns what a new read needs to use the archive. The caller must hold mu.
+func (s *state) archiveAccess() archiveAccess {
+	if !s.archive.Used {
+		return archiveAccess{}
+	}
+	return archiveAccess{state: s}
+}
+
+// viewStored calls f with a view of Badger, without the lock.
+func (s *state) viewStored(f func(*stored.View) error) error {
+	var v *stored.View
+	if err := s.locked(func() error { v = s.view(); return nil }); err != nil {
+		return err
+	}
+	defer v.Close()
+	return s.noteDamage(f(v))
+}
+
+// currentPair returns the value of a key that overlays have as a pair. It is empty if there is none.
+func (s *state) currentPair(key []byte) (value []byte, err error) {
+	var v *stored.View
+	err = s.locked(func() error {
+		var inMemory bool
+		if value, inMemory = s.memoryPair(key); !inMemory {
+			v = s.view()
+		}
+		return nil
+	})
+	if v != nil {
+		defer v.Close()
+		value, _, err = badgerdb.LookUp(v.Txn, key)
+	}
+	return value, s.noteDamage(err)
 }

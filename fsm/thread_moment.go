@@ -23,6 +23,8 @@ type threadRead struct {
 	places     map[event.Ordinal]stored.Placed
 	interrupts map[stored.Fingerprint]*stored.Interrupt
 	open       []*stored.OpenRun // in order of creation
+	archive    archiveAccess
+	wanted     *wantedEvents // events that are read after the view is closed
 	*stored.View
 }
 
@@ -43,7 +45,7 @@ func newThreadRead(s *state, id event.ThreadID) (*threadRead, error) {
 			}
 		}
 		t.open = slices.Clone(s.openRuns.InThread(id))
-		t.View = s.view()
+		t.View, t.archive = s.view(), s.archiveAccess()
 		return nil
 	})
 	if err != nil {
@@ -204,15 +206,14 @@ func (t *threadRead) active(s stored.StreamID) (*event.Run, error) {
 	return r.View(), nil
 }
 
-// rawAt returns one event of a run of the thread, or nil if the run was deleted.
-func (t *threadRead) rawAt(ctx context.Context, sid stored.StreamID, offset event.Offset) ([]byte, error) {
+// want passes one event of a run of the thread to use, unless the run was deleted. If the run is only in the archive,
+// this happens later: see [wantedEvents].
+func (t *threadRead) want(ctx context.Context, sid stored.StreamID, offset event.Offset, use func(raw []byte)) error {
 	r, err := t.run(sid)
 	if err != nil || r == nil {
-		return nil, err
+		return err
 	}
-	s := runRead{run: r, logRead: logRead{LogHead: r.LogHead, chunks: t.chunks[sid], View: t.View}}
-	rec, err := s.record(ctx, offset)
-	return rec.Raw, err
+	return t.wanted.add(ctx, r, logRead{LogHead: r.LogHead, chunks: t.chunks[sid], View: t.View, archiveAccess: t.archive}, offset, use)
 }
 
 // allInterrupts returns all interrupts that the thread remembers, by the hash of their ids.

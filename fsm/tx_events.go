@@ -102,6 +102,7 @@ func advanceRun(tx *transaction, r *stored.Run, w *event.Walk) error {
 		if r.RetainMs != nil {
 			o.Meta.Retention.Own++
 		}
+		noteWaiting(tx, r)
 		return noteEnd(tx, r)
 	}
 	return nil

@@ -99,6 +99,7 @@ func removeFork(tx *transaction, b *stored.Branch) (*stored.Stream, error) {
 		name, err := tx.state.runLookup.findName(event.RunID(b.Source))
 		if err == nil && name.Deleted {
 			tx.changes.Sweep(b.SID)
+			err = eraseForkedRun(tx, b.SID)
 		}
 		return nil, err
 	}

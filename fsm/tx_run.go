@@ -101,13 +101,14 @@ func dropRun(tx *transaction, r *stored.Run, purged bool) error {
 		o.Meta.Retention.Own--
 	}
 	o.SetName(r.ID, stored.NameEntry{SID: r.SID, Deleted: true, Purged: purged})
-	o.DropRun(r, tx.state.sources[r.SID] > 0)
+	forked := tx.state.sources[r.SID] > 0
+	o.DropRun(r, forked)
 	o.Meta.Runs--
 	tx.state.runLookup.cache.forget(r.ID, r.SID)
 	tx.effects.WriteString("deleted")
 	tx.effects.Write(r.SID[:])
 	tx.touchRun(r)
-	return nil
+	return eraseRun(tx, r, forked)
 }
 
 // reviveRun records that the run was written to. If its lease had lapsed, it is live again, because no other host has

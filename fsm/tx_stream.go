@@ -72,6 +72,7 @@ func dropStream(tx *transaction, s *stored.Stream) {
 	o.DropStream(s)
 	tx.state.streamLookup.streamNames.Remove(stored.FingerprintOf(s.Name))
 	tx.state.streamLookup.cache.forgetStream(s)
+	noteErasure(tx)
 	tx.effects.WriteString("dropped")
 	tx.effects.Write(s.SID[:])
 }

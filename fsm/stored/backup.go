@@ -72,8 +72,14 @@ func (st *Store) Backup(ctx context.Context, w io.Writer, level event.Level) err
 
 // BackupNoting is like [Store.Backup], and notes secure as [BackupInfo.Secure].
 func (st *Store) BackupNoting(ctx context.Context, w io.Writer, level event.Level, secure *bool) error {
+	return st.BackupReading(ctx, w, level, secure, nil)
+}
+
+// BackupReading is like [Store.BackupNoting]. If read is not nil, the backup has the events of archived runs instead of
+// their pointers.
+func (st *Store) BackupReading(ctx context.Context, w io.Writer, level event.Level, secure *bool, read BlockReader) error {
 	b := backupWriter{w: w, digest: xxhash.New()}
-	err := st.Export(ctx, &b, func(mt *Meta) error { return b.header(mt, uint64(level), secure) })
+	err := st.export(ctx, &b, func(mt *Meta) error { return b.header(mt, uint64(level), secure) }, read)
 	if err != nil {
 		return err
 	}

@@ -15,14 +15,18 @@ type digester struct {
 	txn    *badger.Txn
 	packer *packer
 	hash   *xxhash.Digest
+	filter *archiveFilter
 }
 
 // Digest hashes all replicated keys and values in key order. It hashes each record separately, so the result does not
-// depend on the limits of the segments.
+// depend on the limits of the segments. Of archived runs it hashes the pointers, and no records.
 func (st *Store) Digest() (uint64, error) {
 	d := digester{packer: st.Packer, hash: xxhash.New()}
-	err := st.ViewWhole(func(txn *badger.Txn) error {
+	err := st.ViewWhole(func(txn *badger.Txn) (err error) {
 		d.txn = txn
+		if d.filter, err = newArchiveFilter(txn, false); err != nil {
+			return err
+		}
 		if err := d.pairs(); err != nil {
 			return err
 		}
@@ -42,10 +46,11 @@ func (d *digester) pairs() error {
 			continue
 		}
 		err := badgerdb.Scan(d.txn, []byte{kind}, func(key, value []byte) error {
-			if !leftover(key, value, deleted) {
+			omitted, err := d.filter.omits(key)
+			if !omitted && !leftover(key, value, deleted) {
 				d.pair(key, value)
 			}
-			return nil
+			return err
 		})
 		if err != nil {
 			return err
@@ -75,6 +80,9 @@ func (d *digester) records() error {
 		}
 		h, err := DecodeHead(value)
 		if err != nil {
+			return err
+		}
+		if omitted, err := d.filter.omits(LogKey(KeySegment, h.SID)); omitted || err != nil {
 			return err
 		}
 		return d.log(h.SID, 0, h.Tail)

@@ -10,26 +10,32 @@ import (
 	"github.com/runlog/runlog/fsm/badgerdb"
 )
 
-// Export writes the state that one transaction sees. Before that, it calls begin with the meta of this state.
+// Export writes the state that one transaction sees. Before that, it calls begin with the meta of this state. Of
+// archived runs it writes the pointers, and no events.
 func (st *Store) Export(ctx context.Context, w io.Writer, begin func(*Meta) error) error {
+	return st.export(ctx, w, begin, nil)
+}
+
+// export is Export. With read, it writes the events of archived runs instead of their pointers.
+func (st *Store) export(ctx context.Context, w io.Writer, begin func(*Meta) error, read BlockReader) error {
 	return st.ViewWhole(func(txn *badger.Txn) error {
 		mt, err := readMeta(txn)
 		if err == nil {
 			err = begin(&mt)
 		}
 		if err == nil {
-			err = exportTxn(ctx, txn, w)
+			err = exportTxn(ctx, txn, w, read)
 		}
 		return err
 	})
 }
 
-func exportTxn(ctx context.Context, txn *badger.Txn, w io.Writer) error {
+func exportTxn(ctx context.Context, txn *badger.Txn, w io.Writer, read BlockReader) error {
 	out, err := newExportWriter(w)
 	if err != nil {
 		return err
 	}
-	x := exporter{ctx: ctx, out: out}
+	x := exporter{ctx: ctx, out: out, read: read}
 	if err = x.all(txn); err == nil {
 		err = out.trailer()
 	}
@@ -41,6 +47,8 @@ type exporter struct {
 	ctx     context.Context
 	out     *exportWriter
 	deleted map[StreamID]kept
+	filter  *archiveFilter
+	read    BlockReader // nil: the export has pointers
 }
 
 func (x *exporter) all(txn *badger.Txn) error {
@@ -49,12 +57,18 @@ func (x *exporter) all(txn *badger.Txn) error {
 	if x.deleted, err = deletedLogs(txn); err != nil {
 		return err
 	}
+	if x.filter, err = newArchiveFilter(txn, x.read != nil); err != nil {
+		return err
+	}
 	for _, prefix := range replicated {
 		opt := badger.DefaultIteratorOptions
 		opt.Prefix, opt.PrefetchValues = []byte{prefix}, false
 		if err := x.prefix(txn, opt, merged); err != nil {
 			return err
 		}
+	}
+	if x.read != nil {
+		return x.archived(txn)
 	}
 	return nil
 }
@@ -101,11 +115,13 @@ func deletedLogs(txn *badger.Txn) (map[StreamID]kept, error) {
 // kept says of a deleted log that its records still count.
 type kept bool
 
-// leftover reports whether a pair belongs to a deleted log, or says that a name is free.
+// leftover reports whether a pair belongs to a deleted log, or says that a name is free or that something was removed.
 func leftover(key, value []byte, deleted map[StreamID]kept) bool {
 	switch key[0] {
-	case keyMeta, KeyName, KeyThread, keyLock, KeySubscription, keySubscribed, keyThreadHead, KeyActivity, keyInterrupt, KeyStatus, KeyParent, keyRoster, keyAccessKey:
+	case keyMeta, KeyName, KeyThread, keyLock, KeySubscription, keySubscribed, keyThreadHead, KeyActivity, keyInterrupt, KeyStatus, KeyParent, keyRoster, keyAccessKey, keyArchive:
 		return false
+	case KeyPointer, keyPack, keyPackRuns:
+		return len(value) == 0
 	case keyStreamName:
 		n, err := DecodeName(value)
 		return err == nil && n.Deleted
@@ -128,6 +144,11 @@ func (x *exporter) prefix(txn *badger.Txn, opt badger.IteratorOptions, merged ma
 		}
 		key := it.Item().Key()
 		if key[0] == KeySegment && merged[LogOfKey(key)] {
+			continue
+		}
+		if omitted, err := x.filter.omits(key); err != nil {
+			return err
+		} else if omitted {
 			continue
 		}
 		sealed, err := badgerdb.Sealed(txn, it.Item())
@@ -159,6 +180,9 @@ func (x *exporter) merged(txn *badger.Txn, merged map[StreamID]bool) error {
 	return badgerdb.Scan(txn, []byte{KeyMerged}, func(key, value []byte) error {
 		if len(key) == 17 || !merged[LogOfKey(key)] || leftover(key, value, x.deleted) {
 			return nil
+		}
+		if omitted, err := x.filter.omits(key); omitted || err != nil {
+			return err
 		}
 		as := append([]byte(nil), key...)
 		as[0] = KeySegment

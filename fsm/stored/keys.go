@@ -37,6 +37,11 @@ const (
 	KeyParent       = 'j' // j <parent hash 16> <sid> → nothing: the runs of one parent
 	keyAccessKey    = 'K' // K <id>             → an access key, without its secret
 
+	KeyPointer  = 'A' // A <sid>                 → where an archived run is; nothing when removed
+	keyArchive  = 'B' // B                       → the archive's setting and counts
+	keyPack     = 'P' // P <term 8> <number 8> <cluster> → a pack; nothing when forgotten
+	keyPackRuns = 'R' // R <term 8> <number 8> <cluster> → the stream ids of the runs that came with a pack
+
 	// Local keys are not replicated: they are left out of exports and of the state hash.
 	KeyCheckpoint   = 'k' // k <sid> <kind> <offset 8> <part 2> → a projection's state at offset
 	KeyThreadFold   = 'f' // f <thread hash 16> <kind> <sid> <lineage 8> <offset 8> <part 2> → a projection's state over a thread's runs
@@ -48,12 +53,15 @@ const (
 	KeyUnmerged     = 'g' // g <sid>              → nothing: an ended run whose segments are still to be merged
 	KeyEnded        = 'E' // E <part> <time 8> <sid> → run id: ended runs in the order in which retention looks at them; E alone: how far the index was built
 	KeyThreadID     = 'W' // W <thread id>        → nothing: a thread that does not have the id of a run; W alone: how far the index was built
+	keyWaiting      = 'U' // U <time 8> <sid>     → nothing: an ended run that is in no pack; U alone: how far the index was built
+	keyCopies       = 'L' // L <time 8> <term 8> <number 8> <cluster> → nothing: a pack of whose runs this node can have copies
 	KeyFiller       = 'z' // z <n>                → zeros, soon removed; z alone: disk space is owed: see reclaimer
 )
 
 // replicated lists the prefixes that an export carries, in key order.
 var replicated = []byte{
-	KeySource, KeyStream, keyAccessKey, keyStreamName, keySubscribed, KeySubscription, keyThreadHead, KeyExpiring, KeyMetadata, KeySegment, KeyHead,
+	KeyPointer, keyArchive, KeySource, KeyStream, keyAccessKey, keyStreamName, keyPack, keySubscribed, keyPackRuns, KeySubscription, keyThreadHead,
+	KeyExpiring, KeyMetadata, KeySegment, KeyHead,
 	keyInterrupt, KeyParent, keyLock, keyMeta, KeyName, KeySpan, KeyProducer, KeyOpenRun, KeyStatus, KeyThread, KeyUsed, keyRoster, KeyActivity,
 }
 

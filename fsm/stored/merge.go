@@ -3,6 +3,8 @@ package stored
 import (
 	"fmt"
 
+	"github.com/dgraph-io/badger/v4"
+
 	"github.com/runlog/runlog/event"
 )
 
@@ -11,29 +13,37 @@ const mergedSegmentBytes = 256 << 10
 
 // Merge writes all of a run's records anew under keyMerged, then the mark that makes them count.
 func (st *Store) Merge(r *Run) error {
-	m := merger{st: st, sid: r.SID}
-	err := st.eachSegment(r.SID, 0, r.Tail, m.add)
-	if err == nil {
-		err = m.flush()
-	}
-	if err == nil && m.chain != r.Chain {
-		err = fmt.Errorf("%w: run %s: the records' chain is %x, the head's %x", ErrDamaged, r.SID, m.chain, r.Chain)
-	}
-	if err != nil {
+	m := merger{packer: st.Packer, sid: r.SID, put: func(first event.Offset, _ int, value []byte) error {
+		return st.Put(offsetKey(KeyMerged, r.SID, first), value)
+	}}
+	if err := st.View(func(txn *badger.Txn) error { return m.all(txn, r.Tail, r.Chain) }); err != nil {
 		return err
 	}
 	return st.Put(LogKey(KeyMerged, r.SID), nil)
 }
 
-// merger gathers segments into one of mergedSegmentBytes.
+// merger gathers segments into ones of mergedSegmentBytes, and hands each to put.
 type merger struct {
-	st     *Store
+	packer *packer
 	sid    StreamID
+	put    func(first event.Offset, count int, value []byte) error
+
 	first  event.Offset
 	count  int
 	before uint64
 	chain  uint64 // after the last record gathered or written
 	buf    []byte
+}
+
+// all merges all segments of a run, and compares their chain with the head's.
+func (m *merger) all(txn *badger.Txn, tail event.Offset, chain uint64) error {
+	if err := eachSegment(txn, m.packer, m.sid, 0, tail, m.add); err != nil {
+		return err
+	}
+	if m.chain != chain {
+		return fmt.Errorf("%w: run %s: the records' chain is %x, the head's %x", ErrDamaged, m.sid, m.chain, chain)
+	}
+	return m.flush()
 }
 
 func (m *merger) add(s segment) error {
@@ -58,8 +68,8 @@ func (m *merger) flush() error {
 	if m.count == 0 {
 		return nil
 	}
-	value := m.st.Packer.compress(segmentHeader(segmentCompressed, m.count, m.before, m.chain, len(m.buf)/2), m.buf)
-	err := m.st.Put(offsetKey(KeyMerged, m.sid, m.first), value)
+	value := m.packer.compress(segmentHeader(segmentCompressed, m.count, m.before, m.chain, len(m.buf)/2), m.buf)
+	err := m.put(m.first, m.count, value)
 	m.buf, m.count = m.buf[:0], 0
 	return err
 }

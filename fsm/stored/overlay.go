@@ -35,6 +35,9 @@ type Overlay struct {
 
 	Pairs map[string][]byte // keys and values that are written as they are
 
+	Archive *Archive        // nil: unchanged
+	waiting map[string]bool // keys of the index of waiting runs; false: removed
+
 	Bytes int // estimated size of the transaction that writes it
 	Keys  int
 	// continued is the number of logs that have records in this overlay and before it.

@@ -23,6 +23,7 @@ type prover struct {
 
 	names, threads, streams proof
 	ownTerm                 uint64 // ended runs with a retention of their own
+	archive                 archiveCounts
 
 	report Report
 }
@@ -47,6 +48,9 @@ func (st *Store) Prove(read func(bytes int) error) (Report, error) {
 		}
 		if err := p.log(&LogHead{SID: ChangesID, Tail: mt.Changes.Tail, Chain: mt.Changes.Chain}, mt.Changes.First); err != nil {
 			return fmt.Errorf("stream of changes: %w", err)
+		}
+		if err := p.archiveCounts(); err != nil {
+			return err
 		}
 		return p.counts(&mt)
 	})
@@ -109,6 +113,10 @@ func (p *prover) pair(key, value []byte) error {
 		}
 	case key[0] == KeyHead:
 		return p.run(LogOfKey(key))
+	case key[0] == KeyPointer:
+		return p.pointer(LogOfKey(key), value)
+	case key[0] == keyPack:
+		return p.pack(parsePackKey(key[1:]), value)
 	case key[0] == keyStreamName:
 		return p.streamName(event.StreamName(key[1:]), value)
 	case key[0] == KeyStream && !IsDeleted(value):
@@ -128,14 +136,14 @@ func (p *prover) run(sid StreamID) error {
 		p.ownTerm++
 	}
 	p.report.Records += uint64(r.Tail)
-	var used HashSet[event.IDHash]
-	if err = ScanUsed(p.txn, sid, &used); err == nil {
-		err = ProveUsed(r, &used)
+	dropped, err := OnlyArchived(p.txn, sid)
+	if err == nil {
+		err = p.used(r)
 	}
 	if err == nil {
 		err = p.producers(&r.LogHead)
 	}
-	if err == nil {
+	if err == nil && !dropped {
 		err = p.log(&r.LogHead, 0)
 	}
 	if err != nil {
@@ -214,6 +222,9 @@ func (p *prover) log(l *LogHead, first event.Offset) error {
 
 // orphan checks the log of a deleted run that forks still read. Its head is gone, so the log ends with its last segment.
 func (p *prover) orphan(sid StreamID) error {
+	if dropped, err := OnlyArchived(p.txn, sid); dropped || err != nil {
+		return err
+	}
 	kind, err := SegmentKind(p.txn, sid)
 	if err != nil {
 		return err

@@ -74,6 +74,18 @@ func recode(p *packer, key, value []byte) ([]byte, error) {
 			return value, nil
 		}
 		return encoded(decodeInterrupt(value))((*Interrupt).Encode)
+	case keyArchive:
+		return encoded(decodeArchive(value))((*Archive).Encode)
+	case keyPack:
+		if len(value) == 0 {
+			return value, nil
+		}
+		return encoded(DecodePack(event.PackID{}, value))((*Pack).Encode)
+	case KeyPointer:
+		if len(value) == 0 {
+			return value, nil
+		}
+		return encoded(DecodePointer(StreamID{}, value))((*Pointer).Encode)
 	case KeySegment:
 		s, err := decodeSegment(key, badgerdb.Seal(key, bytes.Clone(value)), p)
 		if err == nil {
@@ -149,7 +161,8 @@ func TestFirstReleaseValues(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, kind := range replicated {
-		if !kinds[kind] && kind != keyAccessKey { // which is newer than the first release
+		newer := []byte{keyAccessKey, KeyPointer, keyArchive, keyPack, keyPackRuns} // than the first release
+		if !kinds[kind] && !bytes.Contains(newer, []byte{kind}) {
 			t.Errorf("the backup has no key %q", kind)
 		}
 	}

@@ -23,13 +23,14 @@ type Resident struct {
 	Expiries    Expiries
 	Subs        Subscriptions
 	Roster      *event.Roster
+	Archive     *Archive
 	AccessKeys  map[event.KeyID]*event.Key
 }
 
 // LoadResident reads the resident part and proves it against the counts stored with it.
 func (s *Store) LoadResident() (Resident, error) {
 	res := Resident{Names: newNameIndex(defaultNameLimits), OpenRuns: newOpenRuns(), Locks: make(map[event.LockName]*Lock),
-		StreamNames: newNameSet(), Sources: make(map[StreamID]uint64), Roster: new(event.Roster), AccessKeys: make(map[event.KeyID]*event.Key)}
+		StreamNames: newNameSet(), Sources: make(map[StreamID]uint64), Roster: new(event.Roster), Archive: NewArchive(), AccessKeys: make(map[event.KeyID]*event.Key)}
 	err := s.View(func(txn *badger.Txn) error {
 		if err := s.loadFlushes(txn); err != nil {
 			return err
@@ -57,6 +58,9 @@ func (s *Store) LoadResident() (Resident, error) {
 			return err
 		}
 		if err := res.loadRoster(txn); err != nil {
+			return err
+		}
+		if res.Archive, err = getArchive(txn); err != nil {
 			return err
 		}
 		if err := res.loadAccessKeys(txn); err != nil {

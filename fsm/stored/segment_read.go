@@ -41,10 +41,6 @@ func (v *View) EachStored(ctx context.Context, s StreamID, from, to event.Offset
 var errEnough = errors.New("enough")
 
 // eachSegment calls f with the segments that hold records [from, to), which must be consecutive.
-func (st *Store) eachSegment(s StreamID, from, to event.Offset, f func(segment) error) error {
-	return st.View(func(txn *badger.Txn) error { return eachSegment(txn, st.Packer, s, from, to, f) })
-}
-
 func eachSegment(txn *badger.Txn, p *packer, s StreamID, from, to event.Offset, f func(segment) error) error {
 	if from >= to {
 		return nil

@@ -90,6 +90,7 @@ func (w *Writer) Overlay(o *Overlay) {
 	}
 	w.streams(o)
 	w.threads(o)
+	w.archive(o)
 	w.doomed(o) // last: a run may have been made and deleted within the overlay
 	w.Put(MetaKey, o.Meta.Encode())
 }

@@ -21,7 +21,11 @@ func (c *Chores) MergeEnded() (bool, error) {
 	if err := st.View(func(txn *badger.Txn) (err error) { r, err = stored.HeadRun(txn, s); return err }); err != nil {
 		return false, err
 	}
-	if r == nil { // deleted in the meantime
+	dropped, err := st.Dropped(s)
+	if err != nil {
+		return false, err
+	}
+	if r == nil || dropped { // in the meantime
 		return true, st.Remove([][]byte{stored.LogKey(stored.KeyUnmerged, s)})
 	}
 	var merged bool

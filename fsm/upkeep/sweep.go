@@ -90,7 +90,7 @@ func (c *Chores) sweep(b *backlog, rest func(*debris, stored.StreamID) error, la
 // SweepDoomed removes keys of deleted runs. Older views can still read them, because they hold a transaction.
 func (c *Chores) SweepDoomed() (bool, error) {
 	return c.sweep(&c.doomed, func(d *debris, s stored.StreamID) error {
-		err := d.addOf(s, stored.KeySegment, stored.KeyMerged, stored.KeyUsed, stored.KeyProducer, stored.KeySpan, stored.KeyMetadata, stored.KeyCheckpoint, stored.KeyUnmerged, stored.KeyOpenRun)
+		err := d.addOf(s, stored.KeySegment, stored.KeyMerged, stored.KeyUsed, stored.KeyProducer, stored.KeySpan, stored.KeyMetadata, stored.KeyCheckpoint, stored.KeyUnmerged, stored.KeyOpenRun, stored.KeyPointer)
 		if err != nil {
 			return err
 		}

@@ -1,0 +1,135 @@
+package fsm
+
+import (
+	"context"
+	"errors"
+	"maps"
+	"sync"
+	"time"
+
+	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/fsm/stored"
+)
+
+// LocalCopies drops this node's copies of archived runs. Each node decides this for itself, by its own clock and its own
+// check of the pack. It can be called from any goroutine.
+type LocalCopies struct {
+	archive *ArchiveReader
+	flusher *flusher
+
+	dropping sync.Mutex                 // held while copies are dropped
+	damaged  map[event.PackID]time.Time // packs whose check has failed, and when
+}
+
+// recheckAfter is how long a node waits before it reads a damaged pack again.
+const recheckAfter = time.Minute
+
+// DropLocalCopies drops the segments, used ids and checkpoints of the runs in each pack whose last run ended at least
+// keep-local before now. First it reads the whole pack and checks it. It keeps the copies of damaged packs, and returns
+// these packs. It does nothing while the archive is off.
+func (c *LocalCopies) DropLocalCopies(ctx context.Context, now time.Time) (damaged []event.PackID, err error) {
+	c.dropping.Lock()
+	defer c.dropping.Unlock()
+	maps.DeleteFunc(c.damaged, func(_ event.PackID, at time.Time) bool { return now.Sub(at) >= recheckAfter })
+	for last := (Pack{}); ; {
+		next, err := c.nextDue(ctx, &last, now)
+		if next == nil {
+			return damaged, err
+		}
+		last = *next
+		switch err := c.dropPack(ctx, next, now); {
+		case errors.Is(err, event.ErrArchiveDamaged):
+			damaged = append(damaged, next.ID)
+		case err != nil:
+			return damaged, err
+		}
+	}
+}
+
+// nextDue returns the first pack after last whose copies are due, or nil. It reads the setting each time, so that a
+// change takes effect at once.
+func (c *LocalCopies) nextDue(ctx context.Context, last *Pack, now time.Time) (*Pack, error) {
+	a := c.archive.Archive()
+	if !a.Enabled || a.KeepLocalMs < 0 || ctx.Err() != nil {
+		return nil, ctx.Err()
+	}
+	var due []Pack
+	err := c.archive.state.viewStored(func(v *stored.View) (err error) {
+		due, err = stored.PacksWithCopies(v.Txn, last, event.Time(now.UnixMilli()-a.KeepLocalMs), 1)
+		return err
+	})
+	if len(due) == 0 || err != nil {
+		return nil, err
+	}
+	return &due[0], nil
+}
+
+// dropPack checks a pack, if this node has copies of its runs, and drops them.
+func (c *LocalCopies) dropPack(ctx context.Context, due *Pack, now time.Time) error {
+	var st *stored.Store
+	var runs []stored.StreamID
+	copies := false
+	err := c.archive.viewFlushed(ctx, func(v *stored.View) error {
+		st = v.Store
+		return stored.PackMembers(v.Txn, due.ID, func(sid stored.StreamID, _ *stored.Pointer) (err error) {
+			if runs = append(runs, sid); !copies {
+				copies, err = stored.HasCopy(v.Txn, sid)
+			}
+			return err
+		})
+	})
+	if err == nil && copies {
+		err = c.check(ctx, due.ID, now)
+	}
+	for err == nil && len(runs) > 0 {
+		runs, err = c.dropSome(ctx, st, due.ID, runs)
+	}
+	if err != nil {
+		return err
+	}
+	return c.archive.tasks.await(ctx, st, func() error {
+		defer c.archive.state.renewView()
+		return st.Remove([][]byte{stored.CopiesKey(due.LastEnd, due.ID)})
+	})
+}
+
+// check reads a pack from the archive and compares it with the state.
+func (c *LocalCopies) check(ctx context.Context, id event.PackID, now time.Time) error {
+	if _, failed := c.damaged[id]; failed {
+		return event.ErrArchiveDamaged
+	}
+	pack, err := c.archive.Pack(id)
+	if pack == nil {
+		return err // it was forgotten a moment ago, so no run points to it
+	}
+	content, err := c.archive.state.packs.OpenPack(ctx, id)
+	if err == nil {
+		err = errors.Join(CheckPack(*pack, content), content.Close())
+	}
+	if err == nil {
+		return nil
+	}
+	if err = sourceError(ctx, err); errors.Is(err, event.ErrArchiveDamaged) {
+		c.damaged[id] = now
+	}
+	return err
+}
+
+// dropSome lets the flusher do one step, and returns the runs that are left.
+func (c *LocalCopies) dropSome(ctx context.Context, st *stored.Store, pack event.PackID, runs []stored.StreamID) ([]stored.StreamID, error) {
+	var done int
+	err := c.archive.tasks.await(ctx, st, func() (err error) {
+		done, err = c.flusher.chores.DropCopies(pack, runs)
+		s := c.archive.state
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		for _, sid := range runs[:done] {
+			s.recent.remove(sid)
+		}
+		return err
+	})
+	if err != nil {
+		return nil, err
+	}
+	return runs[done:], nil
+}

@@ -1,0 +1,136 @@
+package fsm
+
+import (
+	"context"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"hash"
+	"io"
+
+	"github.com/cespare/xxhash/v2"
+
+	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/fsm/stored"
+)
+
+// PackWriter writes the content of a pack, and makes the command that announces it. One goroutine can use it.
+type PackWriter struct {
+	state *state
+	w     io.Writer
+	sum   hash.Hash
+	pack  event.ArchiveRuns
+	err   error // why the content cannot be used
+}
+
+// NewPackWriter begins a pack. w should be memory or a local file, because a view of the state is open during a write.
+func (rd *ArchiveReader) NewPackWriter(w io.Writer) *PackWriter {
+	p := &PackWriter{state: rd.state, w: w, sum: sha256.New()}
+	p.write([]byte(stored.PackMagic))
+	return p
+}
+
+// Len returns the number of runs in the pack.
+func (p *PackWriter) Len() int { return len(p.pack.Runs) }
+
+// Size returns the number of bytes that were written.
+func (p *PackWriter) Size() int64 { return int64(p.pack.Size) }
+
+// Err returns the error after which the pack cannot be continued or finished, or nil.
+func (p *PackWriter) Err() error { return p.err }
+
+// Add adds a run from [ArchiveReader.WaitingRuns] or [ArchiveReader.PackRuns]. It reads this node's copy, or else the
+// run's current pack. The error is [event.ErrRunDeleted] if no pack needs the run any more. After an error, other runs
+// can be added, unless a part of this run was written: see [PackWriter.Err].
+func (p *PackWriter) Add(ctx context.Context, sid event.SID) error {
+	if p.err != nil {
+		return p.err
+	}
+	if p.Len() == event.MaxPackRuns {
+		return fmt.Errorf("fsm: a pack has at most %d runs", event.MaxPackRuns)
+	}
+	packed := event.PackedRun{SID: sid, Offset: p.pack.Size}
+	ended, err := p.writeRun(ctx, &packed)
+	if err == nil {
+		p.pack.Runs, p.pack.LastEnd = append(p.pack.Runs, packed), max(p.pack.LastEnd, ended)
+	} else if p.pack.Size > packed.Offset {
+		p.err = err // the pack would have content that no deletion finds
+	}
+	return p.state.noteDamage(err)
+}
+
+// Finish returns the command for the pack, after its content was stored under this id.
+func (p *PackWriter) Finish(id event.PackID) (*event.ArchiveRuns, error) {
+	if p.err != nil {
+		return nil, p.err
+	}
+	c := p.pack
+	c.Pack, c.SHA256 = id, [32]byte(p.sum.Sum(nil))
+	return &c, nil
+}
+
+func (p *PackWriter) write(data []byte) {
+	p.sum.Write(data)
+	p.pack.Size += uint64(len(data))
+	if _, err := p.w.Write(data); p.err == nil {
+		p.err = err
+	}
+}
+
+// writeRun writes the blocks of a run and fills in packed. It returns the run's end, or 0 for a deleted run.
+func (p *PackWriter) writeRun(ctx context.Context, packed *event.PackedRun) (ended event.Time, err error) {
+	s, archived, err := p.open(stored.StreamID(packed.SID))
+	if err != nil {
+		return 0, err
+	}
+	defer s.release()
+	if packed.Chain = s.Chain; archived != nil {
+		packed.Summary = archived.Summary
+	} else if packed.Summary, err = packedSummary(ctx, s); err != nil {
+		return 0, err
+	}
+	put := func(records uint64, data []byte) error {
+		p.write(data)
+		packed.Blocks = append(packed.Blocks, event.PackBlock{Records: records, Size: uint64(len(data)), Hash: xxhash.Sum64(data)})
+		return errors.Join(p.err, ctx.Err())
+	}
+	if s.pointer == nil {
+		return s.run.EndedAt, s.Store.WriteBlocks(s.Txn, s.SID, s.Tail, s.Chain, put)
+	}
+	s.pause()
+	for at := event.Offset(0); at < s.Tail && err == nil; {
+		block, _, end := s.pointer.BlockAt(at)
+		var contents [][]byte
+		if contents, err = p.state.readBlocks(ctx, s.Store, []Block{block}); err == nil {
+			at, err = end, put(uint64(end-at), contents[0])
+		}
+	}
+	return s.run.EndedAt, err
+}
+
+// open opens an ended run as Badger has it. A run that only forks keep gets a head with nothing but its log. archived
+// is the run's pointer, also if this node has a copy. The caller releases the run.
+func (p *PackWriter) open(sid stored.StreamID) (s *runRead, archived *stored.Pointer, err error) {
+	err = p.state.viewStored(func(v *stored.View) error {
+		r, err := stored.LiveRun(v.Txn, sid)
+		if err == nil {
+			archived, err = stored.GetPointer(v.Txn, sid)
+		}
+		switch {
+		case err != nil:
+			return err
+		case r == nil && archived == nil:
+			return event.ErrRunDeleted
+		case r == nil:
+			r = &stored.Run{Head: stored.Head{LogHead: stored.LogHead{SID: sid, Tail: archived.Tail(), Chain: archived.Chain}}}
+		case !r.Ended():
+			return &event.RunActive{}
+		}
+		pointer, err := stored.PointerWithoutCopy(v.Txn, sid)
+		if err == nil {
+			s = &runRead{run: r, logRead: logRead{LogHead: r.LogHead, View: v.Hold(), archiveAccess: archiveAccess{pointer: pointer}}}
+		}
+		return err
+	})
+	return s, archived, err
+}

@@ -1,0 +1,140 @@
+package fsm
+
+import (
+	"context"
+
+	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/fsm/stored"
+)
+
+// ArchiveReader answers what the code that writes the archive must know. Each answer includes at least the entries
+// that were applied before the call. It can be called from any goroutine.
+type ArchiveReader struct {
+	state *state
+	tasks tasks
+	flush func(context.Context) error
+}
+
+// ArchiveState is the setting of the archive and its counts.
+type ArchiveState struct {
+	stored.Archive
+	// WaitingRuns is the number of ended runs that are in no pack.
+	WaitingRuns uint64
+}
+
+// ArchiveRun is an ended run that is in a pack or waits for one.
+type ArchiveRun struct {
+	SID event.SID
+	// Deleted says that the run is deleted and forks still read it. The fields below are then not set.
+	Deleted bool
+	ID      event.RunID
+	Thread  event.ThreadID
+	Ordinal event.Ordinal
+	EndedAt event.Time
+	Bytes   uint64 // of its records, not compressed
+}
+
+func archiveRun(r *stored.Run) ArchiveRun {
+	return ArchiveRun{SID: event.SID(r.SID), ID: r.ID, Thread: r.Thread, Ordinal: r.Ordinal, EndedAt: r.EndedAt, Bytes: r.Bytes}
+}
+
+// Archive returns the state of the archive. It reads only memory.
+func (rd *ArchiveReader) Archive() *ArchiveState {
+	s := rd.state
+	s.mu.RLock()
+	defer s.mu.RUnlock()
+	return &ArchiveState{*s.archive, s.active.Meta.Runs - uint64(len(s.openRuns.BySID)) - s.archive.Runs}
+}
+
+// viewFlushed calls f with a view that has all entries that were applied before the call.
+func (rd *ArchiveReader) viewFlushed(ctx context.Context, f func(*stored.View) error) error {
+	if err := rd.flush(ctx); err != nil {
+		return err
+	}
+	return rd.state.viewStored(f)
+}
+
+// indexedAtOnce is how many heads one step of building the index of waiting runs reads.
+const indexedAtOnce = 1000
+
+// WaitingRuns returns at most limit ended runs that are in no pack, in the order of their ends. It returns none before
+// the archive was first enabled. The first call on a node reads the heads of all runs.
+func (rd *ArchiveReader) WaitingRuns(ctx context.Context, limit int) (runs []ArchiveRun, err error) {
+	if a := rd.Archive(); !a.Used || a.WaitingRuns == 0 || limit <= 0 {
+		return nil, nil
+	}
+	for err, whole := rd.flush(ctx), false; !whole; {
+		var st *stored.Store
+		if err == nil {
+			err = rd.state.viewStored(func(v *stored.View) (err error) {
+				st = v.Store
+				if whole, _, err = stored.WaitingIndexed(v.Txn); !whole {
+					return err
+				}
+				return stored.EachWaiting(v.Txn, func(r *stored.Run) bool {
+					runs = append(runs, archiveRun(r))
+					return len(runs) < limit
+				})
+			})
+		}
+		if err != nil {
+			return nil, err
+		}
+		if !whole {
+			err = rd.tasks.await(ctx, st, func() error {
+				defer rd.state.renewView()
+				return st.IndexWaiting(indexedAtOnce)
+			})
+		}
+	}
+	return runs, nil
+}
+
+// packsAtOnce is how many packs are read with one view.
+const packsAtOnce = 1000
+
+// EachPack calls f with all packs, also retired ones, by term and number. It stops at f's first error. f can take long,
+// and can change the state.
+func (rd *ArchiveReader) EachPack(ctx context.Context, f func(Pack) error) error {
+	for after := (event.PackID{}); ; {
+		var packs []Pack
+		err := rd.viewFlushed(ctx, func(v *stored.View) (err error) {
+			packs, err = stored.PacksAfter(v.Txn, after, packsAtOnce)
+			return err
+		})
+		for i := 0; err == nil && i < len(packs); i++ {
+			after, err = packs[i].ID, f(packs[i])
+		}
+		if err != nil || len(packs) < packsAtOnce {
+			return err
+		}
+	}
+}
+
+// Pack returns a pack, or nil if the state does not have it.
+func (rd *ArchiveReader) Pack(id event.PackID) (*Pack, error) {
+	value, err := rd.state.currentPair(stored.PackKey(id))
+	if err != nil {
+		return nil, err
+	}
+	p, err := stored.DecodePack(id, value)
+	return p, rd.state.noteDamage(err)
+}
+
+// PackRuns returns the runs that point to a pack, in the pack's order.
+func (rd *ArchiveReader) PackRuns(ctx context.Context, id event.PackID) (runs []ArchiveRun, err error) {
+	err = rd.viewFlushed(ctx, func(v *stored.View) error {
+		return stored.PackMembers(v.Txn, id, func(sid stored.StreamID, p *stored.Pointer) error {
+			if p.Deleted {
+				runs = append(runs, ArchiveRun{SID: p.SID, Deleted: true})
+				return nil
+			}
+			r, err := stored.HeadRun(v.Txn, sid)
+			if r != nil {
+				runs = append(runs, archiveRun(r))
+			}
+			return err
+		})
+	})
+	return runs, err
+}

@@ -1,0 +1,161 @@
+package stored
+
+import (
+	"slices"
+
+	"github.com/dgraph-io/badger/v4"
+
+	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/encoding"
+	"github.com/runlog/runlog/fsm/badgerdb"
+)
+
+// Archive is the replicated state of the archive, without its packs and pointers. Its size is limited. Its slices are
+// never changed in place, so a copy stays valid.
+type Archive struct {
+	Enabled     bool
+	KeepLocalMs int64
+	// TakeOver says that the leader may replace an owner token that the cluster does not know.
+	TakeOver bool
+	// SetAt is the log index of the last [event.SetArchive].
+	SetAt uint64
+	// Used says that the archive was enabled at some time. Before that, no other command reads or changes this state.
+	Used bool
+
+	Runs       uint64 // that are in a pack and are not deleted
+	ForkedRuns uint64 // that are in a pack and are deleted, because forks still read them
+
+	Packs          uint64 // that have runs
+	Bytes          uint64 // of these packs
+	InheritedPacks uint64 // how many of them an earlier cluster wrote
+	RetiredPacks   uint64 // that have no runs and are not forgotten yet
+
+	tokens   []string  // oldest first
+	erasures []erasure // oldest first
+}
+
+// erasure stands for deletions of about one hour, whose content the archive can still have.
+type erasure struct {
+	first event.Time // the log time of the first deletion
+	last  uint64     // the log index of the last one
+}
+
+const (
+	archiveVersion = 1
+
+	maxTokens   = 16
+	maxErasures = 48
+)
+
+var archiveKey = []byte{keyArchive}
+
+// NewArchive returns the state of an archive that was never set.
+func NewArchive() *Archive { return &Archive{KeepLocalMs: event.DefaultKeepLocalMs} }
+
+// Knows reports whether a leader of this cluster has committed the owner token.
+func (a *Archive) Knows(token string) bool { return slices.Contains(a.tokens, token) }
+
+// Claim adds an owner token. If there are too many, it forgets the oldest that is not the one found in the archive.
+func (a *Archive) Claim(token, found string) {
+	a.tokens = append(slices.Clone(a.tokens), token)
+	if len(a.tokens) > maxTokens {
+		oldest := 0
+		if a.tokens[0] == found {
+			oldest = 1
+		}
+		a.tokens = slices.Delete(a.tokens, oldest, oldest+1)
+	}
+	a.TakeOver = false
+}
+
+// OldestErasure returns the time of the oldest deletion whose content the archive can still have. The time can be up to
+// an hour too early.
+func (a *Archive) OldestErasure() (at event.Time, any bool) {
+	if len(a.erasures) == 0 {
+		return 0, false
+	}
+	return a.erasures[0].first, true
+}
+
+// NoteErasure records a deletion.
+func (a *Archive) NoteErasure(now event.Time, index uint64) {
+	a.erasures = slices.Clone(a.erasures)
+	if n := len(a.erasures); n == maxErasures || n > 0 && now < a.erasures[n-1].first+ChangesHour {
+		a.erasures[n-1].last = index
+		return
+	}
+	a.erasures = append(a.erasures, erasure{now, index})
+}
+
+// ForgetErasures forgets the deletions up to a log index.
+func (a *Archive) ForgetErasures(through uint64) {
+	for len(a.erasures) > 0 && a.erasures[0].last <= through {
+		a.erasures = a.erasures[1:]
+	}
+}
+
+// Inherit makes it the state of a new cluster, whose own folder is empty.
+func (a *Archive) Inherit() {
+	a.InheritedPacks, a.TakeOver, a.tokens, a.erasures = a.Packs, false, nil, nil
+}
+
+// withoutPacks returns the state for a backup that has all events itself.
+func (a *Archive) withoutPacks() *Archive {
+	return &Archive{Enabled: a.Enabled, KeepLocalMs: a.KeepLocalMs, SetAt: a.SetAt, Used: a.Used}
+}
+
+// counts returns the counts in their stored order.
+func (a *Archive) counts() []*uint64 {
+	return []*uint64{&a.Runs, &a.ForkedRuns, &a.Packs, &a.Bytes, &a.InheritedPacks, &a.RetiredPacks}
+}
+
+// Encode returns the stored form.
+func (a *Archive) Encode() []byte {
+	var e Encoder
+	e.Byte(archiveVersion)
+	e.Flag(a.Enabled)
+	e.Varint(a.KeepLocalMs)
+	e.Flag(a.TakeOver)
+	e.Uvarint(a.SetAt)
+	e.Flag(a.Used)
+	for _, n := range a.counts() {
+		e.Uvarint(*n)
+	}
+	e.Uvarint(uint64(len(a.tokens)))
+	for _, token := range a.tokens {
+		e.Text(token)
+	}
+	e.Uvarint(uint64(len(a.erasures)))
+	for _, x := range a.erasures {
+		e.Varint(int64(x.first))
+		e.Uvarint(x.last)
+	}
+	return e.B
+}
+
+func decodeArchive(b []byte) (*Archive, error) {
+	d := Decoder{encoding.Read(b)}
+	if v := d.Byte(); v != archiveVersion {
+		return nil, unknownVersion("the archive's state", v, archiveVersion)
+	}
+	a := &Archive{Enabled: d.Flag(), KeepLocalMs: d.Varint(), TakeOver: d.Flag(), SetAt: d.Uvarint(), Used: d.Flag()}
+	for _, n := range a.counts() {
+		*n = d.Uvarint()
+	}
+	for range d.Count(1) {
+		a.tokens = append(a.tokens, d.Text())
+	}
+	for range d.Count(2) {
+		a.erasures = append(a.erasures, erasure{event.Time(d.Varint()), d.Uvarint()})
+	}
+	return a, d.done("the archive's state")
+}
+
+// getArchive reads the state of the archive. It is not stored until it is first changed.
+func getArchive(txn *badger.Txn) (*Archive, error) {
+	value, found, err := badgerdb.LookUp(txn, archiveKey)
+	if !found {
+		return NewArchive(), err
+	}
+	return decodeArchive(value)
+}

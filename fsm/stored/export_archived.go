@@ -1,0 +1,118 @@
+package stored
+
+import (
+	"context"
+
+	"github.com/dgraph-io/badger/v4"
+
+	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/fsm/badgerdb"
+)
+
+// BlockReader returns the checked contents of blocks, in their order.
+type BlockReader func(ctx context.Context, blocks []Block) ([][]byte, error)
+
+// archiveFilter decides what an export or a digest has of archived runs. Each node drops its copies at its own time, so
+// they are not part of the replicated state.
+type archiveFilter struct {
+	txn     *badger.Txn
+	archive *Archive
+	// withEvents says that the export has the events of archived runs, and no pointers or packs.
+	withEvents bool
+
+	last     StreamID // the log that was looked up last; the keys of a log come one after the other
+	archived bool
+	copied   bool
+}
+
+func newArchiveFilter(txn *badger.Txn, withEvents bool) (*archiveFilter, error) {
+	a, err := getArchive(txn)
+	return &archiveFilter{txn: txn, archive: a, withEvents: withEvents}, err
+}
+
+// omits reports whether a key is left out.
+func (f *archiveFilter) omits(key []byte) (bool, error) {
+	switch key[0] {
+	case keyArchive, KeyPointer, keyPack, keyPackRuns:
+		return f.withEvents, nil
+	case KeyUsed:
+		err := f.lookUp(LogOfKey(key))
+		return f.archived, err
+	case KeySegment, KeyMerged:
+		err := f.lookUp(LogOfKey(key))
+		return f.archived && !(f.withEvents && f.copied), err
+	}
+	return false, nil
+}
+
+func (f *archiveFilter) lookUp(sid StreamID) error {
+	if sid == f.last || f.archive.Packs == 0 {
+		return nil
+	}
+	p, err := GetPointer(f.txn, sid)
+	if f.last, f.archived = sid, p != nil; f.archived && f.withEvents {
+		f.copied, err = HasCopy(f.txn, sid)
+	}
+	return err
+}
+
+// An export reads this many blocks, or about this many bytes, at the same time.
+const (
+	exportedBlocks     = 64
+	exportedBlockBytes = 16 << 20
+)
+
+// blockExporter writes the segments of runs that are only in the archive.
+type blockExporter struct {
+	*exporter
+	blocks []Block
+	starts []blockStart // of blocks
+	bytes  int64
+}
+
+type blockStart struct {
+	sid   StreamID
+	first event.Offset
+}
+
+// archived writes what an export with events has in place of the pointers and packs.
+func (x *exporter) archived(txn *badger.Txn) error {
+	if x.filter.archive.SetAt == 0 {
+		return nil
+	}
+	b := blockExporter{exporter: x}
+	err := badgerdb.Scan(txn, []byte{KeyPointer}, func(key, _ []byte) error {
+		p, err := PointerWithoutCopy(txn, LogOfKey(key))
+		for at := event.Offset(0); err == nil && p != nil && at < p.Tail(); {
+			block, first, end := p.BlockAt(at)
+			at, err = end, b.add(block, blockStart{LogOfKey(key), first})
+		}
+		return err
+	})
+	if err == nil {
+		err = b.flush()
+	}
+	if err != nil {
+		return err
+	}
+	return x.out.pair(archiveKey, badgerdb.Seal(archiveKey, x.filter.archive.withoutPacks().Encode()))
+}
+
+func (b *blockExporter) add(block Block, start blockStart) error {
+	b.blocks, b.starts, b.bytes = append(b.blocks, block), append(b.starts, start), b.bytes+block.Size
+	if len(b.blocks) < exportedBlocks && b.bytes < exportedBlockBytes {
+		return nil
+	}
+	return b.flush()
+}
+
+func (b *blockExporter) flush() error {
+	contents, err := b.read(b.ctx, b.blocks)
+	for i := 0; err == nil && i < len(contents); i++ {
+		err = eachSealed(b.starts[i].sid, b.starts[i].first, contents[i], func(key, sealed []byte, _ event.Offset) error {
+			return b.out.pair(key, sealed)
+		})
+	}
+	b.blocks, b.starts, b.bytes = b.blocks[:0], b.starts[:0], 0
+	return err
+}

@@ -1,0 +1,138 @@
+package stored
+
+import (
+	"encoding/binary"
+	"fmt"
+
+	"github.com/dgraph-io/badger/v4"
+
+	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/encoding"
+	"github.com/runlog/runlog/fsm/badgerdb"
+)
+
+// Pack is what the state knows about an object with ended runs.
+type Pack struct {
+	ID      event.PackID
+	Size    uint64
+	SHA256  [32]byte
+	LastEnd event.Time // the latest end of its runs
+	// Runs is the number of pointers to it.
+	Runs uint64
+	// StaleSince is when the first of its runs was deleted or got other metadata. The pack must then be rewritten. 0: never.
+	StaleSince event.Time
+	// RetiredAt is the log index at which its last run left it. States from there on do not need it. 0: it has runs.
+	RetiredAt uint64
+}
+
+const packVersion = 1
+
+// packKey is the key of one kind that belongs to a pack.
+func packKey(prefix []byte, id event.PackID) []byte {
+	return append(binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(prefix, id.Term), id.Number), id.Cluster...)
+}
+
+// parsePackKey reads what packKey appended.
+func parsePackKey(b []byte) event.PackID {
+	return event.PackID{Term: binary.BigEndian.Uint64(b), Number: binary.BigEndian.Uint64(b[8:]), Cluster: string(b[16:])}
+}
+
+// PackKey is the key of a pack. Its value is empty after the pack was forgotten.
+func PackKey(id event.PackID) []byte { return packKey([]byte{keyPack}, id) }
+
+// Encode returns the stored form.
+func (p *Pack) Encode() []byte {
+	var e Encoder
+	e.Byte(packVersion)
+	e.Uvarint(p.Size)
+	e.Raw(p.SHA256[:])
+	e.Varint(int64(p.LastEnd))
+	e.Uvarint(p.Runs)
+	e.Varint(int64(p.StaleSince))
+	e.Uvarint(p.RetiredAt)
+	return e.B
+}
+
+// DecodePack reads a stored pack. It returns nil for an empty value.
+func DecodePack(id event.PackID, b []byte) (*Pack, error) {
+	if len(b) == 0 {
+		return nil, nil
+	}
+	d := Decoder{encoding.Read(b)}
+	if v := d.Byte(); v != packVersion {
+		return nil, unknownVersion("a pack", v, packVersion)
+	}
+	p := &Pack{ID: id, Size: d.Uvarint()}
+	copy(p.SHA256[:], d.Take(32))
+	p.LastEnd, p.Runs, p.StaleSince, p.RetiredAt = event.Time(d.Varint()), d.Uvarint(), event.Time(d.Varint()), d.Uvarint()
+	return p, d.done("pack")
+}
+
+// PacksAfter returns the packs that follow a pack in the order of their keys, at most limit. The zero id is before all.
+func PacksAfter(txn *badger.Txn, after event.PackID, limit int) (packs []Pack, err error) {
+	err = badgerdb.ScanFrom(txn, []byte{keyPack}, append(PackKey(after), 0), func(key, value []byte) (bool, error) {
+		p, err := DecodePack(parsePackKey(key[1:]), value)
+		if p != nil {
+			packs = append(packs, *p)
+		}
+		return len(packs) < limit, err
+	})
+	return packs, err
+}
+
+// PackMembers calls f with the runs whose pointers lead to a pack, in the pack's order.
+func PackMembers(txn *badger.Txn, id event.PackID, f func(StreamID, *Pointer) error) error {
+	sids, _, err := badgerdb.LookUp(txn, packKey([]byte{keyPackRuns}, id))
+	for ; err == nil && len(sids) >= len(StreamID{}); sids = sids[len(StreamID{}):] {
+		var p *Pointer
+		if p, err = GetPointer(txn, StreamID(sids)); p != nil && p.Pack == id {
+			err = f(StreamID(sids), p)
+		}
+	}
+	return err
+}
+
+// SetPack notes a changed pack.
+func (o *Overlay) SetPack(p *Pack) { o.SetPair(PackKey(p.ID), p.Encode()) }
+
+// AddPack notes a new pack with its runs, and that this node can have copies of them.
+func (o *Overlay) AddPack(p *Pack, runs []StreamID) {
+	sids := make([]byte, 0, len(runs)*len(StreamID{}))
+	for _, sid := range runs {
+		sids = append(sids, sid[:]...)
+	}
+	o.SetPack(p)
+	o.SetPair(packKey([]byte{keyPackRuns}, p.ID), sids)
+	o.SetPair(CopiesKey(p.LastEnd, p.ID), nil)
+}
+
+// ForgetPack removes a pack. Its keys are overwritten, not deleted: nothing may rely on Badger's deletes.
+func (o *Overlay) ForgetPack(id event.PackID) {
+	o.SetPair(PackKey(id), nil)
+	o.SetPair(packKey([]byte{keyPackRuns}, id), nil)
+}
+
+// CopiesKey is the key that says that this node can still have copies of a pack's runs.
+func CopiesKey(lastEnd event.Time, id event.PackID) []byte {
+	return packKey(binary.BigEndian.AppendUint64([]byte{keyCopies}, uint64(lastEnd)), id)
+}
+
+// PacksWithCopies returns the packs of whose runs this node can still have copies, if all these runs ended until a time.
+// Only ID and LastEnd are set. It returns at most limit, beginning after the given one.
+func PacksWithCopies(txn *badger.Txn, after *Pack, until event.Time, limit int) (packs []Pack, err error) {
+	err = badgerdb.ScanFrom(txn, []byte{keyCopies}, append(CopiesKey(after.LastEnd, after.ID), 0), func(key, _ []byte) (bool, error) {
+		end := event.Time(binary.BigEndian.Uint64(key[1:]))
+		if end > until {
+			return false, nil
+		}
+		packs = append(packs, Pack{ID: parsePackKey(key[9:]), LastEnd: end})
+		return len(packs) < limit, nil
+	})
+	return packs, err
+}
+
+// DamagedPack returns the error for a pack with wrong content. It does not wrap cause, because [ErrDamaged] would stop
+// the node.
+func DamagedPack(id event.PackID, cause any) error {
+	return fmt.Errorf("%w: pack %s of cluster %s: %v", event.ErrArchiveDamaged, id.Name(), id.Cluster, cause)
+}

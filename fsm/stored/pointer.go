@@ -1,0 +1,137 @@
+package stored
+
+import (
+	"errors"
+	"fmt"
+
+	"github.com/dgraph-io/badger/v4"
+
+	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/encoding"
+	"github.com/runlog/runlog/fsm/badgerdb"
+)
+
+// Pointer says where an archived run is. If a run has one, its segments on this node are only a copy.
+type Pointer struct {
+	Pack event.PackID
+	event.PackedRun
+	// Deleted says that the run is deleted and forks still read it. The pointer then has no summary.
+	Deleted bool
+}
+
+const pointerVersion = 1
+
+// Tail returns the number of the run's records.
+func (p *Pointer) Tail() (tail event.Offset) {
+	for _, b := range p.Blocks {
+		tail += event.Offset(b.Records)
+	}
+	return tail
+}
+
+// Encode returns the stored form.
+func (p *Pointer) Encode() []byte {
+	var e Encoder
+	e.Byte(pointerVersion)
+	e.Text(p.Pack.Cluster)
+	e.Uvarint(p.Pack.Term)
+	e.Uvarint(p.Pack.Number)
+	e.Flag(p.Deleted)
+	e.Uint64(p.Chain)
+	e.Uvarint(p.Offset)
+	e.Uvarint(uint64(len(p.Blocks)))
+	for _, b := range p.Blocks {
+		e.Uvarint(b.Records)
+		e.Uvarint(b.Size)
+		e.Uint64(b.Hash)
+	}
+	e.Bytes(p.Summary)
+	return e.B
+}
+
+// DecodePointer reads a stored pointer. It returns nil for an empty value, which is what remains of a removed one. The
+// summary aliases b.
+func DecodePointer(sid StreamID, b []byte) (*Pointer, error) {
+	if len(b) == 0 {
+		return nil, nil
+	}
+	d := Decoder{encoding.Read(b)}
+	if v := d.Byte(); v != pointerVersion {
+		return nil, unknownVersion("a pointer", v, pointerVersion)
+	}
+	p := &Pointer{Pack: event.PackID{Cluster: d.Text(), Term: d.Uvarint(), Number: d.Uvarint()}, Deleted: d.Flag()}
+	p.SID, p.Chain, p.Offset = event.SID(sid), d.Uint64(), d.Uvarint()
+	for range d.Count(10) {
+		p.Blocks = append(p.Blocks, event.PackBlock{Records: d.Uvarint(), Size: d.Uvarint(), Hash: d.Uint64()})
+	}
+	p.Summary = d.Bytes()
+	if err := d.done("pointer"); err != nil {
+		return nil, err
+	}
+	return p, nil
+}
+
+// GetPointer returns a run's pointer, or nil if the run is not archived.
+func GetPointer(txn *badger.Txn, sid StreamID) (*Pointer, error) {
+	value, _, err := badgerdb.LookUp(txn, LogKey(KeyPointer, sid))
+	if err != nil {
+		return nil, err
+	}
+	return DecodePointer(sid, value)
+}
+
+// HasCopy reports whether this node has all segments of an archived run. The two keys that it looks for are the first
+// that are removed.
+func HasCopy(txn *badger.Txn, sid StreamID) (bool, error) {
+	for _, key := range [][]byte{LogKey(KeyMerged, sid), offsetKey(KeySegment, sid, 0)} {
+		if _, err := txn.Get(key); err == nil {
+			return true, nil
+		} else if !errors.Is(err, badger.ErrKeyNotFound) {
+			return false, fmt.Errorf("read: %w", err)
+		}
+	}
+	return false, nil
+}
+
+// PointerWithoutCopy returns a run's pointer if its records are only in the archive. Otherwise it returns nil.
+func PointerWithoutCopy(txn *badger.Txn, sid StreamID) (*Pointer, error) {
+	p, err := GetPointer(txn, sid)
+	if p == nil {
+		return nil, err
+	}
+	if local, err := HasCopy(txn, sid); local || err != nil {
+		return nil, err
+	}
+	return p, nil
+}
+
+// OnlyArchived reports whether a run's records are only in the archive.
+func OnlyArchived(txn *badger.Txn, sid StreamID) (bool, error) {
+	p, err := PointerWithoutCopy(txn, sid)
+	return p != nil, err
+}
+
+// Dropped is [OnlyArchived] for the store's current content.
+func (st *Store) Dropped(sid StreamID) (dropped bool, err error) {
+	err = st.View(func(txn *badger.Txn) (err error) { dropped, err = OnlyArchived(txn, sid); return err })
+	return dropped, err
+}
+
+// LiveRun is [HeadRun] for a run that can have been deleted long ago. An export has no heads of such runs.
+func LiveRun(txn *badger.Txn, sid StreamID) (*Run, error) {
+	value, found, err := badgerdb.LookUp(txn, LogKey(KeyHead, sid))
+	if !found {
+		return nil, err
+	}
+	return headRun(txn, sid, value)
+}
+
+// LogExists reports whether a run or a stream has this id and is not deleted.
+func LogExists(txn *badger.Txn, sid StreamID) (bool, error) {
+	for _, kind := range []byte{KeyHead, KeyStream} {
+		if value, found, err := badgerdb.LookUp(txn, LogKey(kind, sid)); found || err != nil {
+			return found && !IsDeleted(value), err
+		}
+	}
+	return false, nil
+}

@@ -1,0 +1,94 @@
+package stored
+
+import (
+	"fmt"
+
+	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/fsm/badgerdb"
+)
+
+// archiveCounts is what a proof has found of the archive.
+type archiveCounts struct {
+	Archive        // only the counts
+	listed  uint64 // the runs that the packs count
+}
+
+// pointer proves that a pointer has a pack, and that it fits its run or a fork needs it.
+func (p *prover) pointer(sid StreamID, value []byte) error {
+	at, err := DecodePointer(sid, value)
+	if at == nil {
+		return err
+	}
+	if value, err = badgerdb.Get(p.txn, PackKey(at.Pack)); err != nil {
+		return err
+	}
+	r, err := LiveRun(p.txn, sid)
+	switch {
+	case err != nil:
+		return err
+	case len(value) == 0, at.Deleted != (r == nil), r != nil && (r.Tail != at.Tail() || r.Chain != at.Chain):
+		return fmt.Errorf("%w: the pointer of run %s does not match its head or its pack", ErrDamaged, sid)
+	case at.Deleted:
+		p.archive.ForkedRuns++
+	default:
+		p.archive.Runs++
+	}
+	return nil
+}
+
+// pack proves that a pack lists the runs that it counts.
+func (p *prover) pack(id event.PackID, value []byte) error {
+	pack, err := DecodePack(id, value)
+	if pack == nil {
+		return err
+	}
+	var members uint64
+	if err := PackMembers(p.txn, id, func(StreamID, *Pointer) error { members++; return nil }); err != nil {
+		return err
+	}
+	if members != pack.Runs {
+		return fmt.Errorf("%w: pack %s has %d runs, there must be %d", ErrDamaged, id.Name(), members, pack.Runs)
+	}
+	c := &p.archive
+	if c.listed += members; members == 0 {
+		c.RetiredPacks++
+		return nil
+	}
+	c.Packs++
+	c.Bytes += pack.Size
+	if id.Cluster != p.report.ClusterID {
+		c.InheritedPacks++
+	}
+	return nil
+}
+
+// archiveCounts compares the pointers and packs with the counts in the archive's state.
+func (p *prover) archiveCounts() error {
+	a, err := getArchive(p.txn)
+	if err != nil {
+		return err
+	}
+	found, stored := p.archive.counts(), a.counts()
+	for i := range stored {
+		if *found[i] != *stored[i] || p.archive.listed != a.Runs+a.ForkedRuns {
+			return fmt.Errorf("%w: there are %d archived runs in %d packs, which does not match the archive's counts", ErrDamaged, p.archive.Runs, p.archive.Packs)
+		}
+	}
+	return nil
+}
+
+// used proves the ids that a run has used. An ended run needs none of them. It loses them when it is archived, and a
+// backup with its events does not bring them back.
+func (p *prover) used(r *Run) error {
+	var used HashSet[event.IDHash]
+	if err := ScanUsed(p.txn, r.SID, &used); err != nil || r.Ended() && used.Len() == 0 {
+		return err
+	}
+	err := ProveUsed(r, &used)
+	if err != nil {
+		if at, lookErr := GetPointer(p.txn, r.SID); at != nil || lookErr != nil {
+			return lookErr // they are being dropped
+		}
+	}
+	return err
+}

@@ -1,0 +1,98 @@
+package stored
+
+import (
+	"encoding/binary"
+
+	"github.com/dgraph-io/badger/v4"
+
+	"github.com/runlog/runlog/event/encoding"
+	"github.com/runlog/runlog/fsm/badgerdb"
+)
+
+// The index of waiting runs has the ended runs that are in no pack, sorted by their end. It belongs to this node. Flushes
+// keep it current from the time at which the archive is first enabled. Older runs, and the runs of an export, are added
+// when the index is first needed: see [Store.IndexWaiting].
+
+// waitingMark is the key that says whether the index is complete, and at which head building it continues.
+var waitingMark = []byte{keyWaiting}
+
+func waitingKey(r *Run) []byte {
+	return append(binary.BigEndian.AppendUint64([]byte{keyWaiting}, uint64(r.EndedAt)), r.SID[:]...)
+}
+
+// SetWaiting notes whether an ended run waits for a pack.
+func (o *Overlay) SetWaiting(r *Run, waits bool) {
+	if o.waiting == nil {
+		o.waiting = make(map[string]bool)
+	}
+	o.Grow(32)
+	o.waiting[string(waitingKey(r))] = waits
+}
+
+// archive writes the archive's state and the changes of the index.
+func (w *Writer) archive(o *Overlay) {
+	if o.Archive != nil {
+		w.Put(archiveKey, o.Archive.Encode())
+	}
+	for key, waits := range o.waiting {
+		if waits {
+			w.Put([]byte(key), nil)
+		} else {
+			w.del([]byte(key))
+		}
+	}
+}
+
+// WaitingIndexed reports whether the index is complete. If not, from is the head at which building it continues.
+func WaitingIndexed(txn *badger.Txn) (whole bool, from []byte, err error) {
+	value, found, err := badgerdb.LookUp(txn, waitingMark)
+	if !found {
+		return false, nil, err
+	}
+	d := Decoder{encoding.Read(value)}
+	return d.Flag(), d.Rest(), nil
+}
+
+// IndexWaiting reads up to limit heads and adds the waiting runs among them to the index. Only the flusher can call it.
+func (st *Store) IndexWaiting(limit int) error {
+	return st.Update(func(txn *badger.Txn) error {
+		whole, from, err := WaitingIndexed(txn)
+		if whole || err != nil {
+			return err
+		}
+		w := Writer{To: txn}
+		err = badgerdb.ScanFrom(txn, []byte{KeyHead}, from, func(key, value []byte) (bool, error) {
+			from = append(key, 0)
+			limit--
+			if IsDeleted(value) {
+				return limit > 0, nil
+			}
+			h, err := DecodeHead(value)
+			if r := (&Run{Head: h}); err == nil && r.Ended() {
+				var p *Pointer
+				if p, err = GetPointer(txn, r.SID); p == nil {
+					w.Put(waitingKey(r), nil)
+				}
+			}
+			return limit > 0, err
+		})
+		if err != nil {
+			return err
+		}
+		w.Put(waitingMark, append(encoding.AppendFlag(nil, limit > 0), from...))
+		return w.Err
+	})
+}
+
+// EachWaiting calls f with the waiting runs, in the order of their ends, until f returns false.
+func EachWaiting(txn *badger.Txn, f func(*Run) bool) error {
+	return badgerdb.ScanFrom(txn, []byte{keyWaiting}, []byte{keyWaiting, 0}, func(key, _ []byte) (bool, error) {
+		sid := StreamID(key[9:])
+		// A removed entry can come back, so the run decides.
+		if p, err := GetPointer(txn, sid); p != nil || err != nil {
+			return true, err
+		}
+		r, err := LiveRun(txn, sid)
+		return r == nil || f(r), err
+	})
+}
