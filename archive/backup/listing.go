@@ -12,6 +12,7 @@ import (
 const (
 	baseFolder = "base/"
 	logFolder  = "log/"
+	packFolder = "packs/"
 	// indexDigits is the length of an index in a key. With leading zeros, keys sort like their indexes.
 	indexDigits = 20
 )
@@ -73,12 +74,18 @@ type listing struct {
 	logs  []logName  // sorted by first
 }
 
+// list lists the bases last. If the leader deletes log objects meanwhile, the listing has the bases that replace them.
 func list(ctx context.Context, store bucket.Store) (l listing, err error) {
-	if l.bases, err = listBases(ctx, store); err != nil {
+	if l.logs, err = listLogs(ctx, store, logFolder); err != nil {
 		return l, err
 	}
-	l.logs, err = listLogs(ctx, store, logFolder)
+	l.bases, err = listBases(ctx, store)
 	return l, err
+}
+
+// extends reports whether l differs from an earlier listing only by log objects at the end.
+func (l listing) extends(earlier listing) bool {
+	return slices.Equal(l.bases, earlier.bases) && len(l.logs) >= len(earlier.logs) && slices.Equal(l.logs[:len(earlier.logs)], earlier.logs)
 }
 
 // reach returns the last index that the log objects lead to from the state at index, without a gap.

@@ -174,22 +174,22 @@ func checkLog(r io.Reader) (logHeader, error) {
 }
 
 // entries calls f with each entry of an object that has passed [checkLog]. f can keep the data.
-func (d *logDecoder) entries(r io.Reader, f func(applied.Entry) error) error {
+func (d *logDecoder) entries(r io.Reader, f func(applied.Entry) error) (logHeader, error) {
 	h, err := readLogHeader(r)
 	if err != nil {
-		return err
+		return h, err
 	}
 	if err := d.z.Reset(r); err != nil {
-		return badFormat("%v", err)
+		return h, badFormat("%v", err)
 	}
 	d.in.Reset(d.z)
 	for next := h.first; ; {
 		entry, err := d.entry(next, h.last)
 		if err != nil {
-			return badFormat("after index %d: %v", next-1, err)
+			return h, badFormat("after index %d: %v", next-1, err)
 		}
 		if err := f(entry); err != nil {
-			return err
+			return h, err
 		}
 		if entry.Index == h.last {
 			break
@@ -197,9 +197,9 @@ func (d *logDecoder) entries(r io.Reader, f func(applied.Entry) error) error {
 		next = entry.Index + 1
 	}
 	if _, err := d.in.ReadByte(); err != io.EOF {
-		return badFormat("it continues after its last entry")
+		return h, badFormat("it continues after its last entry")
 	}
-	return nil
+	return h, nil
 }
 
 // entry reads one entry, whose index must be between next and last.

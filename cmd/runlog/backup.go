@@ -8,38 +8,43 @@ import (
 	"os"
 	"path/filepath"
 
+	"github.com/runlog/runlog/archive/backup"
 	"github.com/runlog/runlog/cmd/runlog/internal/cli"
 	"github.com/runlog/runlog/fsm/stored"
 )
 
-// backupCmd copies the cluster's state into a file.
+// backupCmd copies the cluster's state into a file, from a node or from the archive.
 type backupCmd struct {
 	cli.Connection
 	Output string `short:"o" env:"-" help:"The file to write. Default: standard output." default:"-" placeholder:"FILE"`
+
+	FromArchive *string `env:"-" help:"Replay the continuous backup in this archive instead of asking a node: s3://bucket/prefix or a directory." placeholder:"URL"`
+	Cluster     string  `env:"-" help:"The id of the cluster, if the archive has several." placeholder:"ID"`
+	Until       *uint64 `env:"-" help:"Replay up to this index, and accept the loss of all later writes." placeholder:"INDEX"`
+	cli.ArchiveAccess
 }
 
 // Run writes the backup. An output file gets its name only when it is complete and checked.
 func (c *backupCmd) Run(ctx context.Context, t *cli.Terminal) (err error) {
-	cl, err := c.Client()
-	if err != nil {
-		return err
+	write := c.fromNode
+	switch {
+	case c.FromArchive == nil && (c.Cluster != "" || c.Until != nil):
+		return cli.UsageError("--cluster and --until need --from-archive")
+	case c.Until != nil && *c.Until == 0:
+		return cli.UsageError("--until: the first index is 1")
+	case c.FromArchive != nil:
+		write = func(ctx context.Context, w io.Writer) error { return c.fromArchive(ctx, w, t.Err) }
 	}
-	body, err := cl.Backup(ctx)
-	if err != nil {
-		return err
-	}
-	defer body.Close()
 	if c.Output == "-" {
-		_, err = io.Copy(t.Out, body)
-		return err
+		return write(ctx, t.Out)
 	}
 	f, err := os.CreateTemp(filepath.Dir(c.Output), filepath.Base(c.Output)+".part-*")
 	if err != nil {
 		return err
 	}
 	defer func() { err = errors.Join(err, f.Close(), os.RemoveAll(f.Name())) }()
-	if _, err := io.Copy(f, body); err != nil {
-		return fmt.Errorf("backup: the stream ended early: %w", err)
+	if err := write(ctx, f); err != nil {
+		return err
 	}
 	info, err := stored.CheckBackup(f)
 	if err == nil {
@@ -53,6 +58,61 @@ func (c *backupCmd) Run(ctx context.Context, t *cli.Terminal) (err error) {
 	}
 	fmt.Fprintf(t.Err, "%s: %s\n", cli.OneLine(c.Output), describe(info))
 	return nil
+}
+
+func (c *backupCmd) fromNode(ctx context.Context, w io.Writer) error {
+	cl, err := c.Client()
+	if err != nil {
+		return err
+	}
+	body, err := cl.Backup(ctx)
+	if err != nil {
+		return err
+	}
+	defer body.Close()
+	if _, err := io.Copy(w, body); err != nil {
+		return fmt.Errorf("backup: the stream ended early: %w", err)
+	}
+	return nil
+}
+
+// fromArchive replays the continuous backup. It says on notes which objects it used.
+func (c *backupCmd) fromArchive(ctx context.Context, w, notes io.Writer) error {
+	archive, clusters, err := c.OpenClusters(ctx, *c.FromArchive, c.Cluster)
+	if err != nil {
+		return err
+	}
+	if len(clusters) > 1 {
+		return fmt.Errorf("%s has several clusters. Choose one with --cluster:\n%s", archive, cli.ClusterList(clusters))
+	}
+	src, until := backup.Source{Archive: archive, Cluster: clusters[0].ID}, uint64(0)
+	if c.Output != "-" {
+		src.Dir = filepath.Dir(c.Output) // the temporary directory is often too small for a state
+	}
+	if c.Until != nil {
+		until = *c.Until
+	}
+	how, err := backup.Replay(ctx, src, until, w)
+	if err != nil {
+		return withUntil(err)
+	}
+	for _, why := range how.Skipped {
+		fmt.Fprintf(notes, "a newer base cannot be used: %s\n", cli.OneLine(why.Error()))
+	}
+	fmt.Fprintln(notes, describeReplay(how))
+	return nil
+}
+
+// withUntil adds to a loss how to accept it.
+func withUntil(err error) error {
+	if loss, ok := errors.AsType[*backup.LossError](err); ok && loss.LastGood > 0 {
+		return fmt.Errorf("%w\nTo accept the loss of all later writes: runlog backup --from-archive URL --until %d", err, loss.LastGood)
+	}
+	return err
+}
+
+func describeReplay(how backup.Replayed) string {
+	return fmt.Sprintf("replayed %s and %s, up to the writes of %s", how.Base, cli.Plural(uint64(how.LogObjects), "log object"), cli.Moment(how.LogTime))
 }
 
 func describe(i stored.BackupInfo) string {

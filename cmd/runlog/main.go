@@ -51,9 +51,9 @@ type commandLine struct {
 	Ready      readyCmd      `cmd:"" help:"Ask whether a node can serve requests, for health checks and scripts."`
 	Cluster    clusterCmd    `cmd:"" help:"Show and change the cluster: nodes, leader, retention."`
 
-	Backup  backupCmd  `cmd:"" help:"Copy the cluster's state into a file."`
+	Backup  backupCmd  `cmd:"" help:"Copy the cluster's state into a file, from a node or from the archive."`
 	Restore restoreCmd `cmd:"" help:"Create a node of a new cluster from a backup."`
-	Verify  verifyCmd  `cmd:"" help:"Check a stopped node's data, or a backup."`
+	Verify  verifyCmd  `cmd:"" help:"Check a stopped node's data, a backup, or an archive."`
 
 	Bench   bench.Command `cmd:"" help:"Measure a running cluster."`
 	Version versionCmd    `cmd:"" help:"Print the version."`

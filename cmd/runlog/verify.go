@@ -8,9 +8,13 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 
+	"github.com/alecthomas/kong"
+
+	"github.com/runlog/runlog/archive/backup"
 	"github.com/runlog/runlog/cmd/runlog/internal/cli"
 	"github.com/runlog/runlog/fsm"
 	"github.com/runlog/runlog/fsm/stored"
@@ -18,15 +22,29 @@ import (
 	"github.com/runlog/runlog/raftlog/offline"
 )
 
-// verifyCmd checks a stopped node's data, or a backup.
+// verifyCmd checks a stopped node's data, a backup, or an archive.
 type verifyCmd struct {
-	Path    string  `arg:"" help:"A stopped node's data directory, or a backup."`
+	Path    string `arg:"" optional:"" help:"A stopped node's data directory, or a backup."`
+	Archive string `help:"Check this archive, and try to restore its backup: s3://bucket/prefix or a directory." placeholder:"URL"`
+	Cluster string `env:"-" help:"Check only this cluster of the archive." placeholder:"ID"`
+	cli.ArchiveAccess
+
 	Part    string  `help:"Check one part of a directory in this process." enum:"all,state,log" default:"all" env:"-" hidden:""`
 	Applied *uint64 `help:"The last entry that the state includes." env:"-" hidden:""`
 }
 
 // Run reads and checks all data. If something is damaged, the error names it, and the exit code is 1.
-func (c *verifyCmd) Run(ctx context.Context, t *cli.Terminal) error {
+func (c *verifyCmd) Run(ctx context.Context, t *cli.Terminal, parsed *kong.Context) error {
+	// The configuration of a node names its archive. That must not keep anybody from checking a file.
+	typed := slices.ContainsFunc(parsed.Path, func(p *kong.Path) bool { return p.Flag != nil && !p.Resolved && p.Flag.Name == "archive" })
+	switch {
+	case c.Path == "" && c.Archive == "":
+		return cli.UsageError("name a data directory, a backup, or an archive with --archive")
+	case c.Path == "":
+		return c.archive(ctx, t)
+	case typed || c.Cluster != "":
+		return cli.UsageError("--archive and --cluster cannot be used with a data directory or a backup")
+	}
 	i, err := os.Stat(c.Path)
 	if err != nil {
 		return err
@@ -121,6 +139,35 @@ func (c *verifyCmd) file(ctx context.Context, t *cli.Terminal) error {
 	fmt.Fprintf(t.Out, "backup %s: every checksum fits\n", describe(info))
 	printReport(t, r)
 	return nil
+}
+
+// archive checks each cluster of an archive.
+func (c *verifyCmd) archive(ctx context.Context, t *cli.Terminal) error {
+	archive, clusters, err := c.OpenClusters(ctx, c.Archive, c.Cluster)
+	if err != nil {
+		return err
+	}
+	var problems []error
+	for _, cluster := range clusters {
+		id := cli.OneLine(cluster.ID)
+		r, err := backup.Verify(ctx, backup.Source{Archive: archive, Cluster: cluster.ID})
+		if err != nil {
+			return errors.Join(append(problems, fmt.Errorf("cluster %s: %w", id, err))...)
+		}
+		fmt.Fprintf(t.Out, "intact cluster %s: %s, %s, %s, %s\n", id, cli.Plural(uint64(r.Bases), "base"),
+			cli.Plural(uint64(r.LogObjects), "log object"), cli.Plural(uint64(r.Packs), "pack"), cli.Plural(uint64(r.Tables), "table file"))
+		if r.State.Index > 0 {
+			fmt.Fprintf(t.Out, "backup %s\n", describeReplay(r.Replayed))
+			printReport(t, r.State)
+		}
+		for _, note := range r.Notes {
+			fmt.Fprintf(t.Out, "note   %s\n", cli.OneLine(note))
+		}
+		for _, p := range r.Problems {
+			problems = append(problems, fmt.Errorf("cluster %s: %w", id, withUntil(p)))
+		}
+	}
+	return errors.Join(problems...)
 }
 
 func printReport(t *cli.Terminal, r stored.Report) {

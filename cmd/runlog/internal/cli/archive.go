@@ -1,6 +1,15 @@
 package cli
 
-import "github.com/runlog/runlog/archive/bucket"
+import (
+	"context"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/runlog/runlog/archive/backup"
+	"github.com/runlog/runlog/archive/bucket"
+	"github.com/runlog/runlog/event"
+)
 
 // ArchiveAccess has the flags of every command that opens an archive. Each command has its own flag for the URL.
 type ArchiveAccess struct {
@@ -13,3 +22,41 @@ type ArchiveAccess struct {
 func (a *ArchiveAccess) Bucket(url string) bucket.Config {
 	return bucket.Config{URL: url, Endpoint: a.ArchiveEndpoint, Region: a.ArchiveRegion, Credentials: a.ArchiveCredentials}
 }
+
+// OpenClusters opens an archive and returns the clusters in it: at least one. If id is not empty, it returns only that one.
+func (a *ArchiveAccess) OpenClusters(ctx context.Context, url, id string) (bucket.Store, []backup.Cluster, error) {
+	archive, err := bucket.Open(a.Bucket(url))
+	if err != nil {
+		return nil, nil, err
+	}
+	clusters, err := backup.Clusters(ctx, archive)
+	switch {
+	case err != nil:
+		return nil, nil, err
+	case len(clusters) == 0:
+		return nil, nil, fmt.Errorf("%s has no backup. Is this the URL of \"serve --archive\", and was \"runlog cluster archive on\" run?", archive)
+	case id == "":
+		return archive, clusters, nil
+	}
+	for _, c := range clusters {
+		if c.ID == id {
+			return archive, []backup.Cluster{c}, nil
+		}
+	}
+	return nil, nil, fmt.Errorf("%s has no cluster %s. It has:\n%s", archive, OneLine(id), ClusterList(clusters))
+}
+
+// ClusterList describes the clusters of an archive, one in each line.
+func ClusterList(clusters []backup.Cluster) string {
+	lines := make([]string, len(clusters))
+	for i, c := range clusters {
+		lines[i] = OneLine(c.ID) + "  its newest base is missing or damaged"
+		if c.BaseIndex > 0 {
+			lines[i] = fmt.Sprintf("%s  newest base: %s, index %d", OneLine(c.ID), Moment(c.BaseAt), c.BaseIndex)
+		}
+	}
+	return strings.Join(lines, "\n")
+}
+
+// Moment returns a date and time in UTC, exact to the second.
+func Moment(t event.Time) string { return time.UnixMilli(int64(t)).UTC().Format(time.RFC3339) }
