@@ -67,7 +67,7 @@ func classify(status int, err error) *failure {
 	switch status {
 	case http.StatusServiceUnavailable, http.StatusTooManyRequests:
 	case http.StatusInternalServerError, http.StatusBadGateway, http.StatusGatewayTimeout:
-		f.ambiguous = true
+		f.ambiguous = !errors.Is(err, event.ErrArchiveDamaged)
 	default:
 		f.final = true
 	}

@@ -45,7 +45,7 @@ func (f *follower) follow(ctx context.Context) error {
 			return nil
 		case ctx.Err() != nil:
 			return context.Cause(ctx)
-		case errors.As(err, new(finalError)):
+		case errors.As(err, new(finalError)), f.s.lost(failures, err):
 			return err
 		case alive:
 			answered = time.Now()

@@ -46,6 +46,20 @@ func (p *Problem) Error() string {
 	return fmt.Sprintf("the server answered %d %s", p.Status, http.StatusText(p.Status))
 }
 
+// Is makes the problems of the archive match [event.ErrArchiveUnavailable], [event.ErrArchiveDamaged] and
+// [event.ErrArchiveMismatch].
+func (p *Problem) Is(target error) bool {
+	switch p.Code {
+	case event.CodeArchiveUnavailable:
+		return target == event.ErrArchiveUnavailable
+	case event.CodeArchiveDamaged:
+		return target == event.ErrArchiveDamaged
+	case event.CodeArchiveMismatch:
+		return target == event.ErrArchiveMismatch
+	}
+	return false
+}
+
 // maxProblemBytes limits how much of an error response is read. The response may quote two events.
 const maxProblemBytes = 2*event.MaxEventBytes + 1<<20
 

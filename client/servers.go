@@ -17,6 +17,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/internal/sleep"
 )
 
@@ -111,7 +112,7 @@ func (s *servers) do(ctx context.Context, r *call) (*answer, error) {
 			return a, nil
 		}
 		maybe = maybe || f.again
-		if p, ok := errors.AsType[*Problem](f.err); f.final || ok && r.finalCode != "" && p.Code == r.finalCode {
+		if p, ok := errors.AsType[*Problem](f.err); f.final || s.lost(n, f.err) || ok && r.finalCode != "" && p.Code == r.finalCode {
 			s.current.Store(at)
 			if maybe {
 				return nil, fmt.Errorf("%w (earlier attempt: %w)", f.err, ErrOutcomeUnknown)
@@ -127,6 +128,12 @@ func (s *servers) do(ctx context.Context, r *call) (*answer, error) {
 			return nil, fmt.Errorf("%w: %w", gaveUp(r, maybe), f.err)
 		}
 	}
+}
+
+// lost reports whether attempt n shows that no server can read a run. If its pack in the archive is damaged, another
+// node may still have a copy, but waiting does not help.
+func (s *servers) lost(n int, err error) bool {
+	return n+1 >= len(s.all) && errors.Is(err, event.ErrArchiveDamaged)
 }
 
 // first makes the first attempt of a call in a special way, if the call has one. It returns nothing if there was no

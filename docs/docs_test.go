@@ -452,9 +452,12 @@ func TestMetrics(t *testing.T) {
 		"gateway/metrics.go": `name\("(\w+)"\)`,
 		"raftlog/metrics.go": `(?:metricsPrefix \+ |gauge\()"(\w+)"`,
 		// Other packages have only a few metrics.
-		"gateway/access/checker.go": `Name: "(runlog_\w+)"`,
+		"gateway/access/checker.go":        `Name: "(runlog_\w+)"`,
+		"gateway/admin/archive_metrics.go": `archiveGauge\("(\w+)"`,
 	} {
-		prefix := map[string]string{"gateway/metrics.go": "runlog_gateway_", "raftlog/metrics.go": "runlog_raftlog_"}[file]
+		prefix := map[string]string{
+			"gateway/metrics.go": "runlog_gateway_", "raftlog/metrics.go": "runlog_raftlog_", "gateway/admin/archive_metrics.go": "runlog_archive_",
+		}[file]
 		source := page(t, filepath.Join(root, file))
 		if file == "gateway/metrics.go" {
 			source += page(t, filepath.Join(root, "gateway", "flow", "metrics.go"))

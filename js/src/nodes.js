@@ -99,6 +99,8 @@ export class Nodes {
           continue;
         }
         if (!repeat(failure)) throw failure;
+        // Another node may still have its copy of the run, but waiting does not help.
+        if (failure.code === "archive_damaged" && failures + 1 >= this.#urls.length) throw failure;
         waitMs = 1000 * Number(response.headers.get("Retry-After"));
       } catch (error) {
         signal?.throwIfAborted();

@@ -99,6 +99,32 @@ groups:
         annotations:
           summary: "{{ $value }} runs lost their hosts in ten minutes"
           runbook_url: http://{{ with query "up{job='runlog'} == 1" }}{{ . | first | label "instance" | reReplaceAll ":9437$" ":4437" }}{{ end }}/docs/howto/alarms/hosts-lost.md
+      - alert: RunlogArchiveStopped
+        expr: max by (code) (runlog_archive_problem{code!="archive_damaged"}) > 0 or sum by (code) (rate(runlog_gateway_problems_total{code="archive_unavailable"}[2m])) > 0
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: "The archive does not work: {{ $labels.code }}"
+          runbook_url: http://{{ with query "up{job='runlog'} == 1" }}{{ . | first | label "instance" | reReplaceAll ":9437$" ":4437" }}{{ end }}/docs/howto/alarms/archive-stopped.md
+      - alert: RunlogBackupBehind
+        expr: max(runlog_archive_backup_lag_seconds * runlog_archive_enabled) > 60
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "The backup lacks the writes of the last {{ $value | humanizeDuration }}"
+          runbook_url: http://{{ with query "up{job='runlog'} == 1" }}{{ . | first | label "instance" | reReplaceAll ":9437$" ":4437" }}{{ end }}/docs/howto/alarms/backup-behind.md
+      - alert: RunlogArchiveDamaged
+        expr: max(runlog_archive_damaged_packs) > 0 or sum(increase(runlog_gateway_problems_total{code="archive_damaged"}[10m])) > 0
+        labels: {severity: critical}
+        annotations:
+          summary: "Packs in the archive are missing or were changed"
+          runbook_url: http://{{ with query "up{job='runlog'} == 1" }}{{ . | first | label "instance" | reReplaceAll ":9437$" ":4437" }}{{ end }}/docs/howto/alarms/archive-damaged.md
+      - alert: RunlogErasureOverdue
+        expr: time() - min(runlog_archive_oldest_erasure_timestamp_seconds > 0) > 18 * 3600
+        labels: {severity: warning}
+        annotations:
+          summary: "The archive may still have content that was deleted {{ $value | humanizeDuration }} ago"
+          runbook_url: http://{{ with query "up{job='runlog'} == 1" }}{{ . | first | label "instance" | reReplaceAll ":9437$" ":4437" }}{{ end }}/docs/howto/alarms/erasure-overdue.md
       - alert: RunlogCertificateExpires
         expr: runlog_certificate_expires_timestamp_seconds - time() < 30 * 86400
         labels: {severity: warning}

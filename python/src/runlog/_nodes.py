@@ -113,7 +113,7 @@ class Nodes:
                 failure = _problem_of(answer)
             self.leave(url)
             if failures >= self.count:
-                if time.monotonic() >= deadline:
+                if time.monotonic() >= deadline or failure.code == "archive_damaged":  # waiting does not repair it
                     raise failure
                 await self._pause(failures - self.count, failure)
         raise AssertionError("the loop has no end")

@@ -1,0 +1,124 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"text/tabwriter"
+	"time"
+
+	"github.com/runlog/runlog/cmd/runlog/internal/cli"
+	"github.com/runlog/runlog/event"
+)
+
+// clusterArchiveCmd prints the state of the archive, or changes its setting.
+type clusterArchiveCmd struct {
+	Switch string `arg:"" optional:"" name:"on|off" help:"on: write to the archive. off: pause writing and deleting. Archived runs can always be read."`
+	cli.Connection
+	KeepLocal string `help:"How long a node keeps its copy of an archived run: 0, 24h, 7d or forever." type:"word" placeholder:"DURATION"`
+	TakeOver  bool   `help:"With on: continue after archive_conflict. First stop the other cluster that has this cluster's id."`
+	Output    string `short:"o" enum:"text,json" default:"text" help:"text or json."`
+}
+
+// archivePatience is the time for a change. The nodes first check the bucket.
+const archivePatience = 30 * time.Second
+
+// Run changes the setting if the command line asks for it, and prints the status.
+func (c *clusterArchiveCmd) Run(ctx context.Context, t *cli.Terminal) error {
+	change, err := c.change()
+	if err != nil {
+		return err
+	}
+	status, err := c.send(ctx, change)
+	if err != nil {
+		return err
+	}
+	if c.Output == "json" {
+		return cli.PrintJSON(t.Out, status)
+	}
+	return printArchive(t.Out, &status)
+}
+
+func (c *clusterArchiveCmd) change() (change event.ArchiveChange, err error) {
+	switch c.Switch {
+	case "on", "off":
+		change.Enabled = new(c.Switch == "on")
+	case "":
+	default:
+		return change, cli.UsageError("the archive can be switched on or off. Its place is a flag of the nodes: serve --archive URL")
+	}
+	if change.TakeOver = c.TakeOver; c.TakeOver && c.Switch != "on" {
+		return change, cli.UsageError("--take-over needs on")
+	}
+	if c.KeepLocal != "" {
+		if change.KeepLocalMs, err = parseTerm(c.KeepLocal, "forever"); err != nil {
+			return change, cli.UsageError("--keep-local " + err.Error() + ", or forever")
+		}
+		if change.KeepLocalMs == nil {
+			change.KeepLocalMs = new(event.KeepLocalForever)
+		}
+	}
+	return change, nil
+}
+
+// send makes the change, if there is one, and returns the status.
+func (c *clusterArchiveCmd) send(ctx context.Context, change event.ArchiveChange) (event.ArchiveStatus, error) {
+	cl, err := c.Client()
+	if err != nil {
+		return event.ArchiveStatus{}, err
+	}
+	status, err := cl.Archive(ctx) // fails soon if there is no cluster
+	if err != nil || change == (event.ArchiveChange{}) {
+		return status, err
+	}
+	if cl, err = c.PatientClient(archivePatience); err != nil {
+		return status, err
+	}
+	return cl.SetArchive(ctx, change)
+}
+
+func printArchive(w io.Writer, s *event.ArchiveStatus) error {
+	tw := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
+	line := func(name, format string, values ...any) {
+		fmt.Fprintf(tw, "%s\t%s\n", name, cli.OneLine(fmt.Sprintf(format, values...)))
+	}
+	count := func(n int64, noun string) string { return cli.Plural(uint64(n), noun) }
+	switch {
+	case s.URL == "":
+		line("archive", "none: start the nodes with --archive")
+	case s.Enabled:
+		line("archive", "on, %s", s.URL)
+	default:
+		line("archive", "off, %s", s.URL)
+	}
+	if s.KeepLocalMs == event.KeepLocalForever {
+		line("keep local", "forever")
+	} else {
+		line("keep local", "%s", days(s.KeepLocalMs))
+	}
+	if s.BaseAt != nil {
+		line("backup", "up to entry %d, %s behind, base of %s", s.BackedUpIndex, time.Duration(s.BackupLagMs)*time.Millisecond, utc(*s.BaseAt))
+	} else if s.Enabled {
+		line("backup", "no base yet")
+	}
+	line("runs", "%d archived, %d waiting", s.ArchivedRuns, s.WaitingRuns)
+	line("packs", "%d, %s", s.Packs, count(s.Bytes, "byte"))
+	if s.DamagedPacks > 0 {
+		line("damaged", "%s", count(s.DamagedPacks, "pack"))
+	}
+	if s.InheritedPacks > 0 {
+		line("inherited", "%s in the folder of an earlier cluster: do not delete it yet", count(s.InheritedPacks, "pack"))
+	}
+	if s.OldestErasureAt != nil {
+		line("erasure", "pending for deletions since %s", utc(*s.OldestErasureAt))
+	}
+	if s.Problem != "" {
+		line("problem", "%s: %s", s.Problem, s.ProblemDetail)
+	}
+	for _, warning := range s.Warnings {
+		line("warning", "%s", warning)
+	}
+	return tw.Flush()
+}
+
+func utc(t event.Time) string { return time.UnixMilli(int64(t)).UTC().Format(time.RFC3339) }
