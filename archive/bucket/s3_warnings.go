@@ -53,8 +53,9 @@ func warningsOf(rules []lifecycle.Rule, versioning, prefix string) []string {
 		if !rule.Expiration.IsDaysNull() || !rule.Expiration.IsDateNull() || !rule.AllVersionsExpiration.IsNull() {
 			warnings = append(warnings, fmt.Sprintf("The lifecycle rule %q deletes objects of the archive. This destroys archived runs and the backup. Remove the rule, and use runlog's retention instead.", rule.ID))
 		}
-		if class := rule.Transition.StorageClass; class == "GLACIER" || class == "DEEP_ARCHIVE" {
-			warnings = append(warnings, fmt.Sprintf("The lifecycle rule %q moves objects of the archive to %s, where runlog cannot read them. Remove the rule.", rule.ID, class))
+		// A rule can have several transitions, and the library keeps only one. So each class gets a warning.
+		if class := rule.Transition.StorageClass; class != "" {
+			warnings = append(warnings, fmt.Sprintf("The lifecycle rule %q moves objects of the archive to %s. Check that all storage classes of the rule can be read at once: runlog cannot read GLACIER or DEEP_ARCHIVE.", rule.ID, class))
 		}
 		anySize := filter.ObjectSizeLessThan+filter.ObjectSizeGreaterThan+filter.And.ObjectSizeLessThan+filter.And.ObjectSizeGreaterThan == 0
 		if old := rule.NoncurrentVersionExpiration; all && anySize && old.NoncurrentDays > 0 && old.NewerNoncurrentVersions == 0 {

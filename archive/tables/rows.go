@@ -105,7 +105,7 @@ func messageRows(r *event.Run, transcript []byte) []messageRow {
 }
 
 // contentText returns the text of a message's content, which is a string or an array of parts. Text parts are joined
-// with line breaks.
+// as they are.
 func contentText(content []byte) *string {
 	var texts []string
 	parts := scan.Elements(content)
@@ -117,7 +117,7 @@ func contentText(content []byte) *string {
 	if texts == nil {
 		return textOf(content)
 	}
-	return new(strings.Join(texts, "\n"))
+	return new(strings.Join(texts, ""))
 }
 
 // callRows returns the rows for the JSON of a tool history.

@@ -4,6 +4,7 @@ package faultybucket
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -47,10 +48,10 @@ type Fault func(ctx context.Context, r Request, do func() error) error
 // Down fails every request.
 func Down(context.Context, Request, func() error) error { return ErrInjected }
 
-// Hang blocks every request until its context ends, also if the fault is removed in the meantime.
+// Hang blocks every request until its context ends, or for 20 seconds. The request then fails, like one to an S3 server
+// that makes no progress. Removing the fault does not end the wait.
 func Hang(ctx context.Context, _ Request, _ func() error) error {
-	<-ctx.Done()
-	return ctx.Err()
+	return cmp.Or(sleep.For(ctx, 20*time.Second), ErrInjected)
 }
 
 // Slow delays every request.
