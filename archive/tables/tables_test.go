@@ -62,7 +62,7 @@ func expectRows[Row any](t *testing.T, file []byte, want ...Row) {
 
 func sample() []Run {
 	first := runOf("r1",
-		`{"type":"RUN_STARTED","input":{"messages":[{"id":"u","role":"user","content":[{"type":"text","text":"a"},{"type":"binary","mimeType":"image/png","url":"x"},{"type":"text","text":"b"}]}]}}`,
+		`{"type":"RUN_STARTED","input":{"messages":[{"id":"u","role":"user","content":[{"type":"text","text":"a"},{"type":"image","source":{"type":"url","value":"x"}},{"type":"text","text":"b"}]}]}}`,
 		`{"type":"TEXT_MESSAGE_START","messageId":"m","role":"assistant"}`,
 		`{"type":"TEXT_MESSAGE_CONTENT","messageId":"m","delta":"\ud83d"}`,
 		`{"type":"TEXT_MESSAGE_CONTENT","messageId":"m","delta":"\ude00 \ud83d"}`,
@@ -90,7 +90,7 @@ func TestRows(t *testing.T) {
 		runRow{RunID: "r2", ThreadID: "t", ParentRunID: new("r1"), Ordinal: 1, Status: "failed", StartedAt: 1000, EndedAt: 2000, Events: 6, Epoch: 2, Error: new(`{"message":"broke","code":"E"}`)},
 	)
 	expectRows(t, write(t, sample()[0])[1],
-		messageRow{"r1", "t", 0, new("u"), new("user"), new("ab"), `{"id":"u","role":"user","content":[{"type":"text","text":"a"},{"type":"binary","mimeType":"image/png","url":"x"},{"type":"text","text":"b"}]}`},
+		messageRow{"r1", "t", 0, new("u"), new("user"), new("ab"), `{"id":"u","role":"user","content":[{"type":"text","text":"a"},{"type":"image","source":{"type":"url","value":"x"}},{"type":"text","text":"b"}]}`},
 		messageRow{"r1", "t", 1, new("m"), new("assistant"), new("😀 \ufffd"), `{"id":"m","role":"assistant","content":"\ud83d\ude00 \ufffd"}`},
 	)
 	expectRows(t, files[2],
