@@ -14,6 +14,7 @@ tags:
   - name: projections
   - name: streams
   - name: threads
+  - name: search
   - name: access
   - name: cluster
   - name: service
@@ -47,6 +48,7 @@ paths:
         - {name: parentRunId, in: query, schema: {$ref: "#/components/schemas/Id"}}
         - {name: prefix, in: query, description: The beginning of the run id., schema: {type: string, maxLength: 256}}
         - {name: order, in: query, schema: {type: string, enum: [asc, desc], default: desc}}
+        - {name: summary, in: query, description: Add a summary to each row., schema: {type: boolean, default: false}}
         - {name: limit, in: query, schema: {type: integer, minimum: 1, maximum: 1000, default: 100}}
         - {name: cursor, in: query, description: The nextCursor of the previous page., schema: {type: string}}
         - $ref: "#/components/parameters/MinToken"
@@ -633,6 +635,7 @@ paths:
       summary: List threads by their last activity, newest first.
       parameters:
         - {name: prefix, in: query, description: The beginning of the thread id., schema: {type: string, maxLength: 256}}
+        - {name: summary, in: query, description: Add a summary to each row., schema: {type: boolean, default: false}}
         - {name: limit, in: query, schema: {type: integer, minimum: 1, maximum: 1000, default: 100}}
         - {name: cursor, in: query, description: The nextCursor of the previous page., schema: {type: string}}
         - $ref: "#/components/parameters/MinToken"
@@ -656,6 +659,7 @@ paths:
                         runs: {$ref: "#/components/schemas/Number"}
                         lastActivity: {type: integer, description: Milliseconds since 1970-01-01 UTC.}
                         activeRuns: {type: array, items: {$ref: "#/components/schemas/Id"}}
+                        summary: {$ref: "#/components/schemas/Summary"}
                   nextCursor: {type: string}
         default: {$ref: "#/components/responses/Problem"}
   /v1/threads/{threadId}:
@@ -866,6 +870,103 @@ paths:
           content:
             text/event-stream:
               schema: {type: string}
+        default: {$ref: "#/components/responses/Problem"}
+  /v1/search:
+    get:
+      operationId: search
+      tags: [search]
+      summary: Find the messages that contain words, in the newest runs first.
+      description: >-
+        A request ends after about one second. The answer has a cursor if runs remain, even if
+        it has no hits. The answer depends only on runs that the caller may read.
+      parameters:
+        - {name: q, in: query, required: true, description: "Words that must all be in one message. Words in double quotes must stand together.", schema: {type: string, maxLength: 1024}}
+        - {name: prefix, in: query, description: The beginning of the run id., schema: {type: string, maxLength: 256}}
+        - {name: threadId, in: query, schema: {$ref: "#/components/schemas/Id"}}
+        - {name: status, in: query, schema: {$ref: "#/components/schemas/Status"}}
+        - {name: tool, in: query, description: Only runs that called this tool., schema: {type: string}}
+        - {name: since, in: query, description: "Only runs that started at this time or later, in milliseconds since 1970-01-01 UTC.", schema: {$ref: "#/components/schemas/Number"}}
+        - {name: until, in: query, description: Only runs that started before this time., schema: {$ref: "#/components/schemas/Number"}}
+        - {name: limit, in: query, schema: {type: integer, minimum: 1, maximum: 1000, default: 20}}
+        - {name: cursor, in: query, description: The cursor of the previous page., schema: {type: string}}
+        - $ref: "#/components/parameters/MinToken"
+        - $ref: "#/components/parameters/Consistency"
+      responses:
+        "200":
+          description: A page of hits.
+          content:
+            application/json:
+              schema:
+                type: object
+                required: [hits, scannedRuns, archivedRuns]
+                properties:
+                  hits:
+                    type: array
+                    items:
+                      type: object
+                      required: [runId, threadId, messageId, role, offset, snippet]
+                      properties:
+                        runId: {$ref: "#/components/schemas/Id"}
+                        threadId: {$ref: "#/components/schemas/Id"}
+                        messageId: {type: string, description: The id in the run's transcript.}
+                        role: {type: string}
+                        offset: {type: integer, description: The offset of the event that began the message.}
+                        snippet: {type: string, description: Plain text around the first word of the query.}
+                  scannedRuns: {type: integer, description: The runs that this request has read.}
+                  archivedRuns: {type: integer, description: "The runs that this request has skipped, because only the archive has their events."}
+                  cursor: {type: string}
+        default: {$ref: "#/components/responses/Problem"}
+  /v1/stats:
+    get:
+      operationId: getStats
+      tags: [search]
+      summary: Count runs, tool calls and tokens.
+      parameters:
+        - {name: prefix, in: query, description: The beginning of the run id., schema: {type: string, maxLength: 256}}
+        - {name: threadId, in: query, schema: {$ref: "#/components/schemas/Id"}}
+        - {name: status, in: query, schema: {$ref: "#/components/schemas/Status"}}
+        - {name: tool, in: query, description: Only runs that called this tool., schema: {type: string}}
+        - {name: since, in: query, description: "Only runs that started at this time or later, in milliseconds since 1970-01-01 UTC. The default is 24 hours before until, or before now.", schema: {$ref: "#/components/schemas/Number"}}
+        - {name: until, in: query, description: Only runs that started before this time., schema: {$ref: "#/components/schemas/Number"}}
+        - $ref: "#/components/parameters/MinToken"
+        - $ref: "#/components/parameters/Consistency"
+      responses:
+        "200":
+          description: The statistics of the runs that the caller may read.
+          content:
+            application/json:
+              schema:
+                type: object
+                required: [runs, tools, usage, archivedRuns, since, complete]
+                properties:
+                  runs: {type: object, description: The number of runs for each status., additionalProperties: {$ref: "#/components/schemas/Number"}}
+                  tools:
+                    type: array
+                    description: Most calls first.
+                    items:
+                      type: object
+                      required: [name, calls, failed, interrupted]
+                      properties:
+                        name: {type: string}
+                        calls: {$ref: "#/components/schemas/Number"}
+                        failed: {$ref: "#/components/schemas/Number"}
+                        interrupted: {$ref: "#/components/schemas/Number"}
+                        p50Ms: {type: integer, description: The median time from a call's start to its result. Absent if no duration is known.}
+                        p99Ms: {type: integer}
+                  usage:
+                    type: array
+                    description: Most tokens first.
+                    items:
+                      type: object
+                      required: [provider, model, inputTokens, outputTokens]
+                      properties:
+                        provider: {type: string}
+                        model: {type: string}
+                        inputTokens: {$ref: "#/components/schemas/Number"}
+                        outputTokens: {$ref: "#/components/schemas/Number"}
+                  archivedRuns: {type: integer, description: "The runs that were skipped, because only the archive has their events."}
+                  since: {type: integer, description: The answer includes the runs that started at this time or later.}
+                  complete: {type: boolean, description: "False if one second was not enough. Then since is later than requested."}
         default: {$ref: "#/components/responses/Problem"}
   /v1/changes:
     get:
@@ -1697,6 +1798,17 @@ components:
             type: object
             required: [epoch, holder]
             properties: {epoch: {$ref: "#/components/schemas/Number"}, holder: {type: string}}
+        summary: {$ref: "#/components/schemas/Summary"}
+    Summary:
+      type: object
+      description: Only in lists with summary=true.
+      required: [title, toolCalls, failedToolCalls, inputTokens, outputTokens]
+      properties:
+        title: {type: string, description: "The first 120 characters of a run's question, or of a thread's first user message. Otherwise those of the first text."}
+        toolCalls: {$ref: "#/components/schemas/Number"}
+        failedToolCalls: {$ref: "#/components/schemas/Number"}
+        inputTokens: {$ref: "#/components/schemas/Number"}
+        outputTokens: {$ref: "#/components/schemas/Number"}
     RetainMs:
       type: integer
       nullable: true

@@ -48,6 +48,7 @@ type RunQuery struct {
 	Ascending       bool   // oldest first
 	Limit           int    // 0: DefaultRunLimit; at most MaxRunLimit
 	Cursor          string // RunPage.NextCursor of the previous page
+	Summary         bool   // add Run.Summary to each run
 }
 
 // LeaseStateNone selects runs without a lease in a [RunQuery].

@@ -91,4 +91,6 @@ type Run struct {
 	RetainMs *int64 `json:"retainMs,omitempty"`
 	// EarlierHolders are the holders before the present one, oldest first. Only the last eight are known.
 	EarlierHolders []EpochHolder `json:"earlierHolders,omitempty"`
+	// Summary is set only in a list that was requested with summaries.
+	Summary *Summary `json:"summary,omitempty"`
 }

@@ -26,6 +26,7 @@ type ThreadSummary struct {
 	Runs         uint64   `json:"runs"` // without deleted runs
 	LastActivity Time     `json:"lastActivity"`
 	ActiveRuns   []RunID  `json:"activeRuns"`
+	Summary      *Summary `json:"summary,omitempty"` // only if the list was requested with summaries
 }
 
 // ThreadRecord is an event with its position in a thread.

@@ -34,6 +34,8 @@ type Config struct {
 	CheckpointBytes int
 	// Packs reads archived runs. If it is nil, such reads fail with [event.ErrArchiveUnavailable]. Apply never uses it.
 	Packs PackSource
+	// ScanTime is how long one request for a search or for statistics reads runs. 0 means 1 s.
+	ScanTime time.Duration
 	// Registerer registers the machine's metrics. If it is nil, they are not registered.
 	Registerer prometheus.Registerer
 	// InMemory keeps Badger in memory, for tests with virtual time. The state is lost after Close.
@@ -59,6 +61,7 @@ func (c *Config) validate() error {
 	setDefault(&c.FlushTimeout, 10*time.Second)
 	setDefault(&c.TailCacheBytes, 32<<20)
 	setDefault(&c.CheckpointBytes, 1<<20)
+	setDefault(&c.ScanTime, time.Second)
 	return nil
 }
 
@@ -88,6 +91,7 @@ type Machine struct {
 	LeaseReader
 	AccessReader
 	ProjectionReader
+	Finder
 	Deadlines
 	ArchiveReader
 	LocalCopies
@@ -142,6 +146,7 @@ func newMachine(cfg Config) *Machine {
 	m.LeaseReader = LeaseReader{s, &m.watches}
 	m.AccessReader = AccessReader{s.accessKeys}
 	m.ProjectionReader = ProjectionReader{s, &checkpoints{every: cfg.CheckpointBytes, tasks: todo, log: cfg.Logger, left: m.metrics.checkpoints}}
+	m.Finder = newFinder(s, &m.applied, cfg.ScanTime)
 	m.Deadlines = Deadlines{s, search}
 	m.ArchiveReader = ArchiveReader{s, todo, m.Flush}
 	m.LocalCopies = LocalCopies{archive: &m.ArchiveReader, flusher: &m.flusher, damaged: make(map[event.PackID]time.Time)}

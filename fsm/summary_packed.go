@@ -1,6 +1,46 @@
 package fsm
 
-import "context"
+import (
+	"context"
+	"fmt"
 
-// packedSummary returns the summary that a run's pointer keeps.
-func packedSummary(context.Context, *runRead) ([]byte, error) { return nil, nil }
+	"github.com/runlog/runlog/fsm/stored"
+	"github.com/runlog/runlog/projection"
+)
+
+// packedSummary returns the summary that a run's pointer keeps. So lists never read from the archive, also not on a
+// node that never had the run's events.
+func packedSummary(ctx context.Context, s *runRead) ([]byte, error) {
+	tallier := projection.NewTallier()
+	if err := feed(ctx, s, 0, nil, tallier.Apply); err != nil {
+		return nil, err
+	}
+	return tallier.Tally().Encode(), nil
+}
+
+// mayBeArchived reports whether it is worth looking for the run's pointer.
+func mayBeArchived(s *runRead) bool { return s.archiveAccess.state != nil && s.run.Ended() }
+
+// archivedSummary returns the summary in a run's pointer, or nil if the run is not archived.
+func archivedSummary(s *runRead) (*projection.RunSummary, error) {
+	if !mayBeArchived(s) {
+		return nil, nil
+	}
+	pointer, err := stored.GetPointer(s.Txn, s.SID)
+	if pointer == nil {
+		return nil, err
+	}
+	summary, err := projection.DecodeRunSummary(pointer.Summary)
+	if err != nil {
+		return nil, fmt.Errorf("fsm: summary of the archived run %s: %w", s.SID, err)
+	}
+	return summary, nil
+}
+
+// onlyInArchive reports whether this node has dropped the run's events, or never had them.
+func onlyInArchive(s *runRead) (bool, error) {
+	if !mayBeArchived(s) {
+		return false, nil
+	}
+	return stored.OnlyArchived(s.Txn, s.SID)
+}

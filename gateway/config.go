@@ -34,6 +34,9 @@ type Config struct {
 	WebhookTargets WebhookTargets
 	// Threads are those of this node's state. If nil, the routes for threads and changes do not exist.
 	Threads Threads
+	// Finder searches and counts in this node's state. If nil, the routes for searches and statistics do not exist, and
+	// lists have no summaries.
+	Finder Finder
 	// Access checks who sends a request. If nil, everybody may do everything.
 	Access *access.Checker
 	// Keys are the access keys of this node's state. They are required with Access.

@@ -10,6 +10,7 @@ import (
 	"github.com/runlog/runlog/gateway/leases"
 	"github.com/runlog/runlog/gateway/replay"
 	"github.com/runlog/runlog/gateway/runs"
+	"github.com/runlog/runlog/gateway/search"
 	"github.com/runlog/runlog/gateway/streams"
 	"github.com/runlog/runlog/gateway/tail"
 	"github.com/runlog/runlog/gateway/threads"
@@ -48,6 +49,13 @@ type Threads interface {
 	Changes(ctx context.Context, from event.Offset, max int) (event.ChangePage, error)
 	// WatchChanges subscribes to the stream of changes.
 	WatchChanges() Watch
+}
+
+// Finder searches and counts in a node's own state. fsm.Machine implements it. It can be behind the committed log.
+type Finder interface {
+	search.Scanner
+	runs.Summaries
+	threads.Summaries
 }
 
 // Watch is a subscription to changes.

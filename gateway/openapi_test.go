@@ -223,7 +223,8 @@ func (c *conformance) threads() {
 		c.check(200, "GET", "/v1/threads/talk"+path, "")
 	}
 	c.check(200, "GET", "/v1/threads/t", "")
-	c.check(200, "GET", "/v1/threads?prefix=t&limit=2", "")
+	c.check(200, "GET", "/v1/threads?prefix=t&limit=2&summary=true", "")
+	c.finding()
 	c.check(200, "GET", "/v1/threads/talk/events?after=0.1&live=false", "", "Last-Event-ID", "0.2")
 	c.check(200, "POST", "/v1/threads/talk/connect", `{"threadId":"talk","runId":"x","messages":[{"id":"m1"}]}`)
 	c.check(204, "DELETE", "/v1/threads/talk", "")
@@ -233,6 +234,16 @@ func (c *conformance) threads() {
 	c.check(404, "GET", "/v1/threads/talk?head=none", "")
 	c.check(409, "DELETE", "/v1/threads/null", "")
 	c.check(416, "GET", "/v1/changes?from=99", "")
+}
+
+func (c *conformance) finding() {
+	c.h.append("sought", started(), said("m1", "hi"), `{"type":"TOOL_CALL_CHUNK","toolCallId":"c","toolCallName":"greet","delta":"{}"}`,
+		`{"type":"TOOL_CALL_RESULT","messageId":"r","toolCallId":"c","content":"hi"}`,
+		`{"type":"RUN_FINISHED","usage":[{"model":"m","inputTokens":1}]}`)
+	c.check(200, "GET", "/v1/runs?summary=true", "")
+	c.check(200, "GET", "/v1/search?q=hi&limit=1&prefix=s&status=completed&tool=greet&since=0&until=9007199254740991", "")
+	c.check(200, "GET", "/v1/stats?since=0", "")
+	c.check(400, "GET", "/v1/search?q=hi&cursor=x", "")
 }
 
 // access sends the requests about keys to another node, which has access control.

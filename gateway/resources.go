@@ -12,6 +12,7 @@ import (
 	"github.com/runlog/runlog/gateway/replica"
 	"github.com/runlog/runlog/gateway/request"
 	"github.com/runlog/runlog/gateway/runs"
+	"github.com/runlog/runlog/gateway/search"
 	"github.com/runlog/runlog/gateway/streams"
 	"github.com/runlog/runlog/gateway/tail"
 	"github.com/runlog/runlog/gateway/threads"
@@ -49,7 +50,7 @@ func resources(cfg *Config, m *metrics, live *flow.Live) ([]resource, error) {
 			Cluster: cfg.Cluster, Archive: cfg.Archive, State: state, Log: log, Checker: cfg.Access, Keys: cfg.Keys,
 			Metrics: cfg.Registry, Drain: live.Drain, Logger: cfg.Logger,
 		},
-		&runs.API{Reader: cfg.Reader, State: state, Log: log, Leases: clock, Folds: folds, MinLease: cfg.MinLease},
+		&runs.API{Reader: cfg.Reader, Summaries: cfg.Finder, State: state, Log: log, Leases: clock, Folds: folds, MinLease: cfg.MinLease},
 		tails,
 		appends.New(&appends.Config{
 			Log: log, Appender: cfg.Appender, Leases: clock, Live: live, Logger: cfg.Logger, Sizes: m.appendEvents, Problems: m.problems,
@@ -66,10 +67,13 @@ func resources(cfg *Config, m *metrics, live *flow.Live) ([]resource, error) {
 	if cfg.Threads != nil {
 		all = append(all,
 			&threads.API{
-				Threads: cfg.Threads, Runs: cfg.Reader, Tails: tails, State: state, Log: log, Leases: clock, Folds: folds, Live: live,
+				Threads: cfg.Threads, Runs: cfg.Reader, Summaries: cfg.Finder, Tails: tails, State: state, Log: log, Leases: clock, Folds: folds, Live: live,
 			},
 			&tail.ChangeAPI{Changes: replica.Changes{State: cfg.Threads}, State: state, Live: live},
 		)
+	}
+	if cfg.Finder != nil {
+		all = append(all, search.New(cfg.Finder, state))
 	}
 	if cfg.Streams != nil {
 		protocol := streams.Config{

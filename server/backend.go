@@ -24,6 +24,7 @@ func apiConfig(node *raftlog.Node, state *fsm.Machine, security Security) gatewa
 		Leases:        leases{node, state},
 		Threads:       threads{state},
 		Streams:       plainStreams{state},
+		Finder:        state,
 		RunStreams:    state,
 		Subscriptions: subscriptions{state, node},
 		Keys:          keys{state, node},

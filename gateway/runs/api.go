@@ -18,14 +18,15 @@ import (
 	"github.com/runlog/runlog/projection"
 )
 
-// API serves runs and their projections. All fields are required.
+// API serves runs and their projections. All fields except Summaries are required.
 type API struct {
-	Reader   Reader
-	State    *replica.State
-	Log      replica.Log
-	Leases   leases.Clock
-	Folds    *flow.Folds
-	MinLease time.Duration // the shortest lease that clients can request
+	Reader    Reader
+	Summaries Summaries // if nil, lists have no summaries
+	State     *replica.State
+	Log       replica.Log
+	Leases    leases.Clock
+	Folds     *flow.Folds
+	MinLease  time.Duration // the shortest lease that clients can request
 }
 
 // Reader is the part of a node's own state that has runs and their projections.
@@ -106,7 +107,7 @@ func (api *API) listRuns(c *gin.Context) error {
 		ParentRunID: event.RunID(q.ID("parentRunId")), Prefix: q.Text("prefix"),
 		Ascending: q.OneOf("order", "desc", "asc", "desc") == "asc",
 		Limit:     q.Count("limit", event.DefaultRunLimit, 1, event.MaxRunLimit),
-		Cursor:    q.Text("cursor"),
+		Cursor:    q.Text("cursor"), Summary: q.Flag("summary", false),
 	}
 	if ms := q.Number("expiresWithinMs"); ms != nil {
 		within := int64(*ms)
@@ -143,6 +144,11 @@ func (api *API) listRuns(c *gin.Context) error {
 	}
 	for i := range page.Runs {
 		page.Runs[i].Open = nil
+	}
+	if sel.Summary {
+		if err := api.addSummaries(ctx, page.Runs); err != nil {
+			return err
+		}
 	}
 	return response.Value(c, http.StatusOK, &page)
 }

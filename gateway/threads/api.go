@@ -21,16 +21,17 @@ import (
 	"github.com/runlog/runlog/projection"
 )
 
-// API serves threads. All fields are required.
+// API serves threads. All fields except Summaries are required.
 type API struct {
-	Threads Reader
-	Runs    Records
-	Tails   *tail.API // for clients that connect to an open run, and for pages of step records
-	State   *replica.State
-	Log     replica.Log
-	Leases  leases.Clock
-	Folds   *flow.Folds
-	Live    *flow.Live
+	Threads   Reader
+	Runs      Records
+	Summaries Summaries // if nil, lists have no summaries
+	Tails     *tail.API // for clients that connect to an open run, and for pages of step records
+	State     *replica.State
+	Log       replica.Log
+	Leases    leases.Clock
+	Folds     *flow.Folds
+	Live      *flow.Live
 }
 
 // Reader is the part of a node's own state that has threads. An unknown thread is the same as an empty one.
@@ -247,7 +248,7 @@ func appendThreadRest(dst []byte, t *threadRead) ([]byte, error) {
 // listThreads is GET /v1/threads. Threads with the newest activity come first.
 func (api *API) listThreads(c *gin.Context) error {
 	r := threadRequest{q: request.NewQuery(c.Request)}
-	prefix, cursor := r.q.Text("prefix"), r.q.Text("cursor")
+	prefix, cursor, summary := r.q.Text("prefix"), r.q.Text("cursor"), r.q.Flag("summary", false)
 	limit := r.q.Count("limit", event.DefaultRunLimit, 1, event.MaxRunLimit)
 	if len(prefix) > event.MaxIDBytes {
 		r.q.Fail("prefix", "is longer than any id")
@@ -276,6 +277,11 @@ func (api *API) listThreads(c *gin.Context) error {
 	for i := range page.Threads {
 		if page.Threads[i].ActiveRuns == nil {
 			page.Threads[i].ActiveRuns = []event.RunID{}
+		}
+	}
+	if summary {
+		if err := api.addSummaries(ctx, page.Threads); err != nil {
+			return err
 		}
 	}
 	return response.Value(c, http.StatusOK, &page)

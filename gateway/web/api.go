@@ -37,7 +37,7 @@ func getLinks(c *gin.Context) error {
 		`"runs":"/v1/runs","run":"/v1/runs/{runId}","events":"/v1/runs/{runId}/events",`+
 		`"transcript":"/v1/runs/{runId}/transcript","tools":"/v1/runs/{runId}/tools","state":"/v1/runs/{runId}/state",`+
 		`"lease":"/v1/runs/{runId}/lease","lock":"/v1/locks/{name}","stream":"/v1/stream/{name}",`+
-		`"threads":"/v1/threads","thread":"/v1/threads/{threadId}","changes":"/v1/changes","cluster":"/v1/cluster","backup":"/v1/backup",`+
+		`"threads":"/v1/threads","thread":"/v1/threads/{threadId}","search":"/v1/search","stats":"/v1/stats","changes":"/v1/changes","cluster":"/v1/cluster","backup":"/v1/backup",`+
 		`"page":"/ui","docs":"/docs","openapi":"/openapi.json","javascript":"/js/client.tgz","python":"`+wheelPath+`",`+
 		`"healthz":"/healthz","readyz":"/readyz","metrics":"/metrics"}}`))
 }

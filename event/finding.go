@@ -1,0 +1,102 @@
+package event
+
+import (
+	"slices"
+	"strings"
+)
+
+// RunFilter selects the runs of a search or of statistics. The zero value selects all runs.
+type RunFilter struct {
+	Prefix   string // of the run id
+	ThreadID ThreadID
+	Status   Status
+	Tool     string // only runs that called this tool
+	Since    *Time  // only runs that started at this time or later
+	Until    *Time  // only runs that started before this time
+}
+
+// Readable lists the runs that a caller may read. The zero value contains no run.
+type Readable struct {
+	Prefixes []string // of run ids
+	Threads  []ThreadID
+	Runs     []RunID
+}
+
+// Contains reports whether the caller may read a run.
+func (r *Readable) Contains(run RunID, thread ThreadID) bool {
+	return slices.ContainsFunc(r.Prefixes, func(p string) bool { return strings.HasPrefix(string(run), p) }) ||
+		slices.Contains(r.Threads, thread) || slices.Contains(r.Runs, run)
+}
+
+// SearchQuery requests one page of a search.
+type SearchQuery struct {
+	// Words must all be in one message. Words in double quotes must stand together.
+	Words string
+	RunFilter
+	Limit  int    // of hits; 0: DefaultSearchLimit; at most MaxSearchLimit
+	Cursor string // SearchPage.Cursor of the previous page
+}
+
+// Limits for a page of a search.
+const (
+	DefaultSearchLimit = 20
+	MaxSearchLimit     = 1000
+)
+
+// SearchPage is one page of a search. It can have a cursor although it has no hits.
+type SearchPage struct {
+	Hits         []Hit  `json:"hits"`
+	ScannedRuns  uint64 `json:"scannedRuns"`      // read for this page
+	ArchivedRuns uint64 `json:"archivedRuns"`     // skipped for this page, because only the archive has their events
+	Cursor       string `json:"cursor,omitempty"` // empty if no runs remain
+}
+
+// Hit is a message that a search found.
+type Hit struct {
+	RunID     RunID    `json:"runId"`
+	ThreadID  ThreadID `json:"threadId"`
+	MessageID string   `json:"messageId"` // as in the run's transcript
+	Role      string   `json:"role"`
+	Offset    Offset   `json:"offset"`  // of the event that began the message
+	Snippet   string   `json:"snippet"` // plain text around the first word of the query
+}
+
+// Summary describes a run or a thread in a list.
+type Summary struct {
+	Title           string `json:"title"`
+	ToolCalls       uint64 `json:"toolCalls"`
+	FailedToolCalls uint64 `json:"failedToolCalls"`
+	InputTokens     uint64 `json:"inputTokens"`
+	OutputTokens    uint64 `json:"outputTokens"`
+}
+
+// Stats are the statistics of the selected runs that started at Since or later.
+type Stats struct {
+	Runs         map[Status]uint64 `json:"runs"`
+	Tools        []ToolStats       `json:"tools"`        // most calls first
+	Usage        []ModelUsage      `json:"usage"`        // most tokens first
+	ArchivedRuns uint64            `json:"archivedRuns"` // skipped, because only the archive has their events
+	Since        Time              `json:"since"`
+	// Complete is false if the time of the request was not enough. Since is then later than requested.
+	Complete bool `json:"complete"`
+}
+
+// ToolStats are the statistics of one tool.
+type ToolStats struct {
+	Name        string `json:"name"`
+	Calls       uint64 `json:"calls"`
+	Failed      uint64 `json:"failed"`
+	Interrupted uint64 `json:"interrupted"`
+	// P50Ms and P99Ms are percentiles of the time from a call's start to its result. They are nil if no call has a known
+	// duration.
+	P50Ms *int64 `json:"p50Ms,omitempty"`
+	P99Ms *int64 `json:"p99Ms,omitempty"`
+}
+
+// ModelUsage is the number of tokens that one model used. Provider and Model are empty if the host did not name them.
+type ModelUsage struct {
+	Provider     string `json:"provider"`
+	Model        string `json:"model"`
+	InputTokens  uint64 `json:"inputTokens"`
+	OutputTokens uint64 `json:"outputTokens"`
+}

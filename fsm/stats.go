@@ -1,0 +1,78 @@
+package fsm
+
+import (
+	"cmp"
+	"context"
+	"time"
+
+	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/fsm/stored"
+	"github.com/runlog/runlog/projection"
+)
+
+// Stats computes the statistics of the selected runs that the caller may read. It begins with the newest run, and stops
+// after Config.ScanTime. It never stops between two runs that started in the same millisecond. So a request with the
+// answer's Since as its Until continues exactly there.
+func (f *Finder) Stats(ctx context.Context, filter event.RunFilter, may event.Readable) (event.Stats, error) {
+	deadline := time.Now().Add(f.scanTime)
+	p, err := f.pacer.begin(ctx)
+	defer p.end()
+	if err != nil {
+		return event.Stats{}, err
+	}
+	c := counting{finder: f, filter: &filter, pace: p, sum: projection.NewStatistics()}
+	reached, err := c.run(ctx, &may, deadline)
+	stats := c.sum.Stats()
+	stats.ArchivedRuns, stats.Complete = c.archived, reached == nil
+	if since := cmp.Or(reached, filter.Since); since != nil {
+		stats.Since = *since
+	}
+	return stats, f.state.noteDamage(err)
+}
+
+// counting is one request for statistics.
+type counting struct {
+	finder   *Finder
+	filter   *event.RunFilter
+	pace     *pace
+	sum      *projection.Statistics
+	archived uint64
+}
+
+// run counts the runs. If the time is not enough for all, it returns when the oldest counted run started.
+func (c *counting) run(ctx context.Context, may *event.Readable, deadline time.Time) (reached *event.Time, err error) {
+	for r, err := range readableRuns(ctx, c.finder.state, may, c.filter, stored.StreamID{}) {
+		if err == nil {
+			err = c.pace.step(ctx)
+		}
+		switch {
+		case err != nil || c.filter.Since != nil && r.StartedAt < *c.filter.Since: // log time never goes back
+			return nil, err
+		case c.filter.Until != nil && r.StartedAt >= *c.filter.Until:
+			continue
+		case reached != nil && r.StartedAt < *reached && time.Now().After(deadline):
+			return reached, nil
+		}
+		reached = &r.StartedAt
+		if err := c.add(ctx, r); err != nil {
+			return nil, err
+		}
+	}
+	return nil, nil
+}
+
+func (c *counting) add(ctx context.Context, r listedRun) error {
+	tally, archived, err := c.finder.tallyListed(ctx, r, c.pace)
+	if archived {
+		c.archived++
+	}
+	if tally == nil {
+		return err
+	}
+	if c.filter.Tool == "" || tally.Called(c.filter.Tool) {
+		_, imported := event.ImportOf(r.Metadata)
+		c.sum.Add(tally, r.Thread, r.Status, imported)
+	}
+	c.sum.AddLateResults(tally, r.Thread)
+	return nil
+}

@@ -1,0 +1,39 @@
+package access
+
+import (
+	"context"
+	"errors"
+	"slices"
+
+	"github.com/runlog/runlog/event"
+)
+
+// Readable returns the runs that the caller may read, for a search. If the search is limited to a thread that the
+// caller may read, these are all runs of that thread, as in a list.
+func (c *Caller) Readable(ctx context.Context, thread event.ThreadID) (event.Readable, error) {
+	if thread != "" && c.Thread(event.MayRead, thread) == nil {
+		return event.Readable{Threads: []event.ThreadID{thread}}, nil
+	}
+	var may event.Readable
+	if prefixes, err := c.Prefixes(event.MayRead); err == nil { // otherwise only threads and runs are granted
+		slices.Sort(prefixes)
+		may.Prefixes = slices.Compact(prefixes)
+	}
+	if c == nil {
+		return may, nil
+	}
+	for _, g := range slices.Concat(c.permissions...) {
+		switch {
+		case g.Thread != "" && !slices.Contains(may.Threads, g.Thread) && c.Thread(event.MayRead, g.Thread) == nil:
+			may.Threads = append(may.Threads, g.Thread)
+		case g.Run != "" && !slices.Contains(may.Runs, g.Run):
+			switch err := c.Run(ctx, event.MayRead, g.Run); {
+			case err == nil:
+				may.Runs = append(may.Runs, g.Run)
+			case !Hidden(err) && !errors.Is(err, event.ErrRunDeleted):
+				return event.Readable{}, err
+			}
+		}
+	}
+	return may, nil
+}

@@ -1,0 +1,34 @@
+package runs
+
+import (
+	"context"
+
+	"github.com/runlog/runlog/event"
+)
+
+// Summaries is the part of a node's own state that computes the summaries of runs.
+type Summaries interface {
+	// RunSummary returns the summary of a run. It is empty if the run does not exist.
+	RunSummary(ctx context.Context, id event.RunID) (event.Summary, error)
+}
+
+// addSummaries adds the summary to each run of a list.
+func (api *API) addSummaries(ctx context.Context, runs []event.Run) error {
+	if api.Summaries == nil {
+		return nil
+	}
+	free, err := api.Folds.Answer(ctx, func(ctx context.Context) ([]byte, error) { // for the limit on folds
+		for i := range runs {
+			summary, err := api.Summaries.RunSummary(ctx, runs[i].RunID)
+			if err != nil {
+				return nil, err
+			}
+			runs[i].Summary = &summary
+		}
+		return nil, nil
+	})
+	if err == nil {
+		free()
+	}
+	return err
+}

@@ -1,0 +1,141 @@
+// Package search serves searches and statistics. Both read the events of many runs.
+package search
+
+import (
+	"context"
+	"errors"
+	"net/http"
+	"time"
+
+	"github.com/gin-gonic/gin"
+
+	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/gateway/access"
+	"github.com/runlog/runlog/gateway/replica"
+	"github.com/runlog/runlog/gateway/request"
+	"github.com/runlog/runlog/gateway/response"
+	"github.com/runlog/runlog/projection/words"
+)
+
+// Scanner is the part of a node's own state that reads many runs. Each call ends after about one second, and uses only
+// the runs in may.
+type Scanner interface {
+	// Search returns one page of a search. If q.Cursor did not come from a search, the error is event.ErrBadCursor.
+	Search(ctx context.Context, q event.SearchQuery, may event.Readable) (event.SearchPage, error)
+	// Stats returns the statistics of the selected runs.
+	Stats(ctx context.Context, filter event.RunFilter, may event.Readable) (event.Stats, error)
+}
+
+// maxScans is the number of scans that can run at the same time. Each can need as much memory as the text of a run.
+const maxScans = 4
+
+// defaultPeriod is the period of statistics without since.
+const defaultPeriod = 24 * time.Hour
+
+// API serves searches and statistics.
+type API struct {
+	scanner Scanner
+	state   *replica.State
+	running chan struct{} // one element for each running scan
+}
+
+// New returns the API. A scan waits at most for state.Wait until it can run.
+func New(scanner Scanner, state *replica.State) *API {
+	return &API{scanner: scanner, state: state, running: make(chan struct{}, maxScans)}
+}
+
+// Routes registers the handlers of this package.
+func (api *API) Routes(route request.Router) {
+	route(http.MethodGet, "/v1/search", access.Some(event.MayRead), api.search)
+	route(http.MethodGet, "/v1/stats", access.Some(event.MayRead), api.stats)
+}
+
+// search is GET /v1/search.
+func (api *API) search(c *gin.Context) error {
+	q := request.NewQuery(c.Request)
+	sel := event.SearchQuery{
+		Words: q.Text("q"), RunFilter: filterOf(q),
+		Limit: q.Count("limit", event.DefaultSearchLimit, 1, event.MaxSearchLimit), Cursor: q.Text("cursor"),
+	}
+	if _, err := words.Parse(sel.Words); err != nil {
+		q.Fail("q", err.Error())
+	}
+	page, err := scan(c.Request.Context(), api, q, sel.ThreadID, func(may event.Readable) (event.SearchPage, error) {
+		return api.scanner.Search(c.Request.Context(), sel, may)
+	})
+	if errors.Is(err, event.ErrBadCursor) {
+		return response.Invalid("query", "cursor", "did not come from a search")
+	}
+	if err != nil {
+		return err
+	}
+	response.NoCache(c.Writer.Header())
+	return response.Value(c, http.StatusOK, &page)
+}
+
+// stats is GET /v1/stats.
+func (api *API) stats(c *gin.Context) error {
+	q := request.NewQuery(c.Request)
+	filter := filterOf(q)
+	if filter.Since == nil {
+		end := event.Time(time.Now().UnixMilli())
+		if filter.Until != nil {
+			end = min(end, *filter.Until)
+		}
+		filter.Since = new(max(0, end-event.Time(defaultPeriod.Milliseconds())))
+	}
+	stats, err := scan(c.Request.Context(), api, q, filter.ThreadID, func(may event.Readable) (event.Stats, error) {
+		return api.scanner.Stats(c.Request.Context(), filter, may)
+	})
+	if err != nil {
+		return err
+	}
+	response.NoCache(c.Writer.Header())
+	return response.Value(c, http.StatusOK, &stats)
+}
+
+func filterOf(q *request.Query) event.RunFilter {
+	moment := func(name string) *event.Time {
+		if ms := q.Number(name); ms != nil {
+			return new(event.Time(*ms))
+		}
+		return nil
+	}
+	f := event.RunFilter{
+		Prefix: q.Text("prefix"), ThreadID: event.ThreadID(q.ID("threadId")), Tool: q.Text("tool"),
+		Status: event.Status(q.OneOf("status", "", "running", "completed", "waiting", "cancelled", "failed", "lost")),
+		Since:  moment("since"), Until: moment("until"),
+	}
+	if len(f.Prefix) > event.MaxIDBytes {
+		q.Fail("prefix", "is longer than any id")
+	}
+	return f
+}
+
+// scan checks the query, waits until this node's state is as fresh as the request requires and until a scan can run,
+// and then calls read with the runs that the caller may read.
+func scan[T any](ctx context.Context, api *API, q *request.Query, thread event.ThreadID, read func(event.Readable) (T, error)) (none T, err error) {
+	fresh := replica.FreshnessOf(q)
+	if fresh.Offset != nil {
+		q.Fail("minOffset", "needs a run")
+	}
+	if q.Err != nil {
+		return none, q.Err
+	}
+	if err := api.state.Settle(ctx, "", fresh); err != nil {
+		return none, err
+	}
+	may, err := access.Of(ctx).Readable(ctx, thread)
+	if err != nil {
+		return none, err
+	}
+	wait, cancel := context.WithTimeoutCause(ctx, api.state.Wait, response.ErrOverloaded)
+	defer cancel()
+	select {
+	case api.running <- struct{}{}:
+		defer func() { <-api.running }()
+		return read(may)
+	case <-wait.Done():
+		return none, context.Cause(wait)
+	}
+}

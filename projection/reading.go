@@ -1,0 +1,210 @@
+package projection
+
+import (
+	"bytes"
+	"encoding/json"
+	"iter"
+
+	"github.com/cespare/xxhash/v2"
+
+	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/scan"
+)
+
+// Reading computes the messages of one run as the plain text that people read, for a search. It has the same messages
+// with the same ids as the run's transcript. Only one goroutine can use a Reading.
+type Reading struct {
+	transcript *transcriptFold
+	origins    map[string]origin // by the key of a message's id
+	asked      bool              // there was a user's message
+	answered   bool              // after it, the run began a message with another role
+}
+
+// origin is the event in which a message first appeared.
+type origin struct {
+	offset event.Offset
+	typ    event.Type
+}
+
+// NewReading returns the reading of a run without events. number is as in [NumberRun].
+func NewReading(number uint64) *Reading {
+	r := &Reading{transcript: newTranscript(), origins: make(map[string]origin)}
+	r.transcript.names.begin(number)
+	return r
+}
+
+// Apply processes one record, like [Fold.Apply].
+func (r *Reading) Apply(rec event.Record) {
+	var f fields
+	if f.parse(rec.Raw) {
+		r.take(&f, rec.Offset)
+	}
+}
+
+func (r *Reading) take(f *fields, offset event.Offset) {
+	t := r.transcript
+	before := t.conv.len
+	t.names.take(f)
+	t.take(f)
+	at := origin{offset, f.typ}
+	switch {
+	case at.listed():
+		for e := t.conv.head; e != nil; e = e.next {
+			r.note(e.msg, at)
+		}
+	case t.conv.len > before:
+		added := t.conv.tail
+		if e := t.conv.byID[string(f.key(fMessageID))]; f.typ == event.TypeToolCallResult && e != nil {
+			added = e // it follows its call
+		}
+		r.note(added.msg, at)
+		r.answered = r.answered || r.asked && added.msg.role != roleUser
+	}
+}
+
+// listed reports whether the event has a list of messages. Such a list can repeat earlier runs.
+func (o origin) listed() bool {
+	return o.typ == event.TypeRunStarted || o.typ == event.TypeMessagesSnapshot
+}
+
+func (r *Reading) note(m *message, at origin) {
+	r.asked = r.asked || m.role == roleUser
+	key := keyOf(m.id)
+	if _, known := r.origins[key]; !known {
+		r.origins[key] = at
+	}
+}
+
+// Source says how a message came into its run.
+type Source uint8
+
+// The sources of a message.
+const (
+	// SourceStream is a message that the run wrote with events of its own. It is always new.
+	SourceStream Source = iota
+	// SourceTurn is a message of the input or of a snapshot, from the last question on. Usually it is new.
+	SourceTurn
+	// SourceHistory is an older message of the input or of a snapshot. Usually an earlier run has it too.
+	SourceHistory
+)
+
+// PlainMessage is a message of a [Reading].
+type PlainMessage struct {
+	ID     string
+	Role   string
+	Offset event.Offset // of the event that began it
+	Source Source
+	// Texts are its content, and the name and the arguments of each call. They are valid until the next message.
+	Texts [][]byte
+}
+
+// Hash returns a hash of the role and the texts.
+func (m *PlainMessage) Hash() uint64 {
+	d := xxhash.New()
+	d.WriteString(m.Role)
+	for _, text := range m.Texts {
+		if len(text) > 0 { // clients write no content in several ways
+			d.WriteString("\x00")
+			d.Write(text)
+		}
+	}
+	return d.Sum64()
+}
+
+// Messages returns the messages in the order of the transcript. Activities are left out, because they are not text.
+func (r *Reading) Messages() iter.Seq[PlainMessage] {
+	return func(yield func(PlainMessage) bool) {
+		turn := r.turn()
+		source := SourceHistory
+		var texts [][]byte
+		for e := r.transcript.conv.head; e != nil; e = e.next {
+			if e == turn {
+				source = SourceTurn
+			}
+			m := e.msg
+			if m.role == roleActivity {
+				continue
+			}
+			texts = m.appendTexts(texts[:0])
+			at := r.origins[keyOf(m.id)]
+			plain := PlainMessage{ID: goString([]byte(m.id)), Role: m.roleName(), Offset: at.offset, Texts: texts}
+			if at.listed() {
+				plain.Source = source
+			}
+			if !yield(plain) {
+				return
+			}
+		}
+	}
+}
+
+// turn returns the first message that is not history: the last question, or the message after the last answer of the
+// input. The latter is for a run that continues with the results of the client's tools.
+func (r *Reading) turn() *entry {
+	conv := &r.transcript.conv
+	for e := conv.tail; e != nil; e = e.prev {
+		at := r.origins[keyOf(e.msg.id)]
+		switch {
+		case e.msg.role == roleUser:
+			return e
+		case e.msg.role == roleAssistant && at.typ == event.TypeRunStarted:
+			return e.next
+		}
+	}
+	return conv.head
+}
+
+// Withdrawn contains the hashed ids of what a run has withdrawn. Clients can send such messages back as history.
+type Withdrawn map[uint64]bool
+
+// Withdrawn returns what the run has withdrawn.
+func (r *Reading) Withdrawn() Withdrawn { return r.transcript.names.withdrawn }
+
+// Has reports whether the message with this id was withdrawn.
+func (w Withdrawn) Has(id string) bool { return w[hashID(messageIDs, id)] }
+
+func (m *message) roleName() string {
+	if m.role == roleOther {
+		return goString([]byte(m.activityType))
+	}
+	return roleNames[m.role]
+}
+
+// appendTexts appends the decoded texts of the message and of its calls.
+func (m *message) appendTexts(texts [][]byte) [][]byte {
+	from := len(texts)
+	texts = m.appendContentTexts(texts)
+	if m.role == roleTool {
+		for i, text := range texts[from:] {
+			if bytes.IndexByte(text, '\\') >= 0 && json.Valid(text) {
+				texts[from+i] = scan.Unescape(text) // many tools answer with JSON that escapes all letters outside of ASCII
+			}
+		}
+	}
+	if m.errorText != "" {
+		texts = append(texts, keyBytes([]byte(m.errorText)))
+	}
+	for _, c := range m.calls {
+		if c.name != "" {
+			texts = append(texts, keyBytes([]byte(c.name)))
+		}
+		texts = append(texts, scan.Text(scan.Text(c.args))) // a string that contains JSON
+	}
+	return texts
+}
+
+// appendContentTexts appends the decoded content, without images and other attachments.
+func (m *message) appendContentTexts(texts [][]byte) [][]byte {
+	switch m.kind {
+	case contentText:
+		return append(texts, scan.Text(m.text))
+	case contentJSON:
+		parts := scan.Elements(m.text)
+		for part, ok := parts.Next(); ok; part, ok = parts.Next() {
+			if text := memberOf(part, "text"); scan.IsString(text) {
+				texts = append(texts, keyBytes(text))
+			}
+		}
+	}
+	return texts
+}

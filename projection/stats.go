@@ -1,0 +1,116 @@
+package projection
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/runlog/runlog/event"
+)
+
+// Statistics adds the tallies of runs. Only one goroutine can use it.
+type Statistics struct {
+	runs  map[event.Status]uint64
+	tools map[string]*toolStatistics
+	usage map[[2]string]*event.ModelUsage // by provider and model
+	late  map[threadCall]LateResult       // results whose call has not been added yet
+}
+
+type toolStatistics struct {
+	event.ToolStats
+	durations []int64
+}
+
+type threadCall struct {
+	thread event.ThreadID
+	call   CallKey
+}
+
+// NewStatistics returns the statistics of no runs.
+func NewStatistics() *Statistics {
+	return &Statistics{
+		runs: map[event.Status]uint64{
+			event.StatusRunning: 0, event.StatusCompleted: 0, event.StatusWaiting: 0,
+			event.StatusCancelled: 0, event.StatusFailed: 0, event.StatusLost: 0,
+		},
+		tools: make(map[string]*toolStatistics), usage: make(map[[2]string]*event.ModelUsage), late: make(map[threadCall]LateResult),
+	}
+}
+
+// Add adds a run. The newest run must come first. The calls of an imported run count with their recorded durations.
+func (s *Statistics) Add(t *Tally, thread event.ThreadID, status event.Status, imported bool) {
+	s.runs[status]++
+	for _, c := range t.Calls {
+		if late, ok := s.late[threadCall{thread, c.Waiting}]; ok {
+			delete(s.late, threadCall{thread, c.Waiting})
+			c.Failed, c.Interrupted = late.Failed, late.Interrupted
+		}
+		s.addCall(&c, imported)
+	}
+	for _, u := range t.Usage {
+		key := [2]string{u.Provider, u.Model}
+		if sum := s.usage[key]; sum != nil {
+			sum.InputTokens, sum.OutputTokens = AddTokens(sum.InputTokens, u.InputTokens), AddTokens(sum.OutputTokens, u.OutputTokens)
+		} else {
+			s.usage[key] = &u
+		}
+	}
+}
+
+// AddLateResults notes the results that a run has for the calls of earlier runs. Call it after Add, and also for a run
+// that is not added.
+func (s *Statistics) AddLateResults(t *Tally, thread event.ThreadID) {
+	for _, late := range t.Late {
+		s.late[threadCall{thread, late.Call}] = late
+	}
+}
+
+func (s *Statistics) addCall(c *TalliedCall, imported bool) {
+	tool := s.tools[c.Name]
+	if tool == nil {
+		tool = &toolStatistics{ToolStats: event.ToolStats{Name: c.Name}}
+		s.tools[c.Name] = tool
+	}
+	tool.Calls++
+	if c.Failed {
+		tool.Failed++
+	}
+	if c.Interrupted {
+		tool.Interrupted++
+	}
+	ms := c.LoggedMs
+	if imported {
+		ms = c.RecordedMs
+	}
+	if ms >= 0 {
+		tool.durations = append(tool.durations, ms)
+	}
+}
+
+// Stats returns the runs, the tools and the usage.
+func (s *Statistics) Stats() event.Stats {
+	out := event.Stats{Runs: s.runs, Tools: []event.ToolStats{}, Usage: []event.ModelUsage{}}
+	for _, tool := range s.tools { // sorted below
+		slices.Sort(tool.durations)
+		tool.P50Ms, tool.P99Ms = percentile(tool.durations, 50), percentile(tool.durations, 99)
+		out.Tools = append(out.Tools, tool.ToolStats)
+	}
+	slices.SortFunc(out.Tools, func(a, b event.ToolStats) int {
+		return cmp.Or(cmp.Compare(b.Calls, a.Calls), cmp.Compare(a.Name, b.Name))
+	})
+	for _, u := range s.usage {
+		out.Usage = append(out.Usage, *u)
+	}
+	slices.SortFunc(out.Usage, func(a, b event.ModelUsage) int {
+		return cmp.Or(cmp.Compare(b.InputTokens+b.OutputTokens, a.InputTokens+a.OutputTokens),
+			cmp.Compare(a.Provider, b.Provider), cmp.Compare(a.Model, b.Model))
+	})
+	return out
+}
+
+// percentile returns the smallest value that is at least as large as p percent of the values, or nil if there are none.
+func percentile(sorted []int64, p int) *int64 {
+	if len(sorted) == 0 {
+		return nil
+	}
+	return new(sorted[(len(sorted)*p+99)/100-1])
+}

@@ -1,0 +1,121 @@
+package projection
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/encoding"
+)
+
+// RunSummary is the summary of a run, with what the summary of its thread needs in addition.
+type RunSummary struct {
+	event.Summary
+	Late    []LateResult
+	opening string    // the title that the run's first user's message gives
+	waiting []CallKey // calls without a result
+}
+
+// CallKey is the hash of a call's id. It is persisted.
+type CallKey uint64
+
+func callKey(id string) CallKey { return CallKey(hashID(callIDs, id)) }
+
+// LateResult says that a call of an earlier run went wrong. A run has such results after a user's approval, and if the
+// client runs the tool.
+type LateResult struct {
+	Call                CallKey
+	Failed, Interrupted bool
+}
+
+// An encoded summary stays on a node when only the archive has the run's events.
+//
+//	version       uint8    1
+//	title         text
+//	opening       flag: the same as the title; otherwise text
+//	tool calls, failed tool calls, input tokens, output tokens: uvarint each
+//	waiting       count uvarint, then uint64 each
+//	late results  count uvarint, then for each: uint64, failed flag, interrupted flag
+const summaryVersion = 1
+
+// maxLinkedCalls limits each of the two lists of calls in an encoded summary, and the calls for which the summary of a
+// thread expects a result. The newest ones are kept. An encoded summary is then smaller than 2 KiB.
+const maxLinkedCalls = 48
+
+func newestCalls[T any](list []T) []T { return list[max(0, len(list)-maxLinkedCalls):] }
+
+// Encode returns the summary in its stored form.
+func (s *RunSummary) Encode() []byte {
+	var w encoding.Writer
+	w.Byte(summaryVersion)
+	w.Text(s.Title)
+	if w.Flag(s.opening == s.Title); s.opening != s.Title {
+		w.Text(s.opening)
+	}
+	for _, n := range []uint64{s.ToolCalls, s.FailedToolCalls, s.InputTokens, s.OutputTokens} {
+		w.Uvarint(n)
+	}
+	w.Uvarint(uint64(len(newestCalls(s.waiting))))
+	for _, call := range newestCalls(s.waiting) {
+		w.Uint64(uint64(call))
+	}
+	w.Uvarint(uint64(len(newestCalls(s.Late))))
+	for _, late := range newestCalls(s.Late) {
+		w.Uint64(uint64(late.Call))
+		w.Flag(late.Failed)
+		w.Flag(late.Interrupted)
+	}
+	return w.B
+}
+
+// DecodeRunSummary reads what [RunSummary.Encode] returned. The error is [ErrVersion] or [ErrCorrupt].
+func DecodeRunSummary(data []byte) (*RunSummary, error) {
+	r := encoding.Read(data)
+	if version := r.Byte(); r.Err() == nil && version != summaryVersion {
+		return nil, ErrVersion
+	}
+	s := new(RunSummary)
+	s.Title = r.Text()
+	if s.opening = s.Title; !r.Flag() {
+		s.opening = r.Text()
+	}
+	s.ToolCalls, s.FailedToolCalls, s.InputTokens, s.OutputTokens = r.Uvarint(), r.Uvarint(), r.Uvarint(), r.Uvarint()
+	for range r.Count(8) {
+		s.waiting = append(s.waiting, CallKey(r.Uint64()))
+	}
+	for range r.Count(10) {
+		s.Late = append(s.Late, LateResult{CallKey(r.Uint64()), r.Flag(), r.Flag()})
+	}
+	if r.Err() != nil || len(r.Rest()) > 0 {
+		return nil, ErrCorrupt
+	}
+	return s, nil
+}
+
+// ThreadSummary is the summary of the first runs of a thread. The zero value has no runs. A value never changes.
+type ThreadSummary struct {
+	event.Summary
+	asked   bool // the title is from a user's message
+	waiting []CallKey
+}
+
+// With returns the summary after one more run.
+func (t ThreadSummary) With(run *RunSummary) ThreadSummary {
+	if !t.asked {
+		t.Title, t.asked = cmp.Or(run.opening, t.Title, run.Title), run.opening != ""
+	}
+	t.ToolCalls += run.ToolCalls
+	t.FailedToolCalls += run.FailedToolCalls
+	t.InputTokens, t.OutputTokens = AddTokens(t.InputTokens, run.InputTokens), AddTokens(t.OutputTokens, run.OutputTokens)
+	for _, late := range newestCalls(run.Late) {
+		if i := slices.Index(t.waiting, late.Call); i >= 0 {
+			if t.waiting = slices.Concat(t.waiting[:i], t.waiting[i+1:]); late.Failed {
+				t.FailedToolCalls++
+			}
+		}
+	}
+	if len(run.waiting) > 0 {
+		t.waiting = slices.Clone(newestCalls(slices.Concat(t.waiting, run.waiting)))
+	}
+	return t
+}

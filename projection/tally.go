@@ -1,0 +1,237 @@
+package projection
+
+import (
+	"bytes"
+	"cmp"
+	"math"
+	"slices"
+	"strconv"
+	"strings"
+	"unicode/utf8"
+
+	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/scan"
+)
+
+// Tally is what one run adds to lists and statistics. It is small, because it has no texts except the titles.
+type Tally struct {
+	RunSummary
+	Calls []TalliedCall
+	Usage []event.ModelUsage
+}
+
+// TalliedCall is a call in a [Tally].
+type TalliedCall struct {
+	Name                string
+	Failed, Interrupted bool
+	Waiting             CallKey // 0 if the call has its result
+	// LoggedMs is the time from the call's start to its result in the log, and RecordedMs the same according to the
+	// timestamps in the events. They are negative if there is no such time.
+	LoggedMs, RecordedMs int64
+}
+
+// Called reports whether the run called a tool.
+func (t *Tally) Called(tool string) bool {
+	return slices.ContainsFunc(t.Calls, func(c TalliedCall) bool { return c.Name == tool })
+}
+
+// Size estimates the tally's memory in bytes.
+func (t *Tally) Size() int {
+	n := 4*overhead + len(t.Title) + len(t.opening) + 8*len(t.waiting) + 16*len(t.Late)
+	for _, c := range t.Calls {
+		n += overhead + len(c.Name)
+	}
+	for _, u := range t.Usage {
+		n += overhead + len(u.Provider) + len(u.Model)
+	}
+	return n
+}
+
+// Tallier computes the [Tally] of one run. Only one goroutine can use it.
+type Tallier struct {
+	reading        *Reading // nil when the run has begun to answer its question, because the titles are then known
+	title, opening string
+	tools          *toolsFold
+	late           []LateResult
+	usage          []event.ModelUsage
+}
+
+// NewTallier returns the tallier of a run without events.
+func NewTallier() *Tallier { return &Tallier{reading: NewReading(1), tools: newTools()} }
+
+// Apply processes one record, like [Fold.Apply].
+func (t *Tallier) Apply(r event.Record) {
+	var f fields
+	if !f.parse(r.Raw) {
+		return
+	}
+	switch f.typ {
+	case event.TypeRunStarted:
+		t.lateInput(&f)
+		t.tools.Apply(r)
+	case event.TypeToolCallStart, event.TypeToolCallChunk, event.TypeToolCallEnd, event.TypeMessagesSnapshot:
+		t.tools.Apply(r)
+	case event.TypeToolCallResult:
+		t.tools.Apply(r)
+		t.result(&f)
+	case event.TypeRunFinished, event.TypeRunError:
+		t.usage = usageOf(f.get(fUsage))
+	}
+	if t.reading != nil {
+		if t.reading.take(&f, r.Offset); t.reading.answered {
+			t.title, t.opening = t.reading.titles()
+			t.reading = nil
+		}
+	}
+}
+
+// result drops the texts of an answered call, or notes the result of a call of an earlier run.
+func (t *Tallier) result(f *fields) {
+	id := string(f.key(fToolCallID))
+	if c := t.tools.byID[t.tools.names.call(id)]; c != nil {
+		t.tools.bytes -= len(c.args) + len(c.result)
+		c.args, c.result = nil, ""
+		return
+	}
+	meta := f.get(fMetadata)
+	t.noteLate(id, string(memberOf(meta, "failed")) == "true", string(memberOf(meta, "interrupted")) == "true")
+}
+
+// lateInput notes the results at the end of a run's input. The client has run these tools for the run before.
+func (t *Tallier) lateInput(f *fields) {
+	var results [][]byte
+	list := scan.Elements(memberOf(f.get(fInput), "messages"))
+	for v, ok := list.Next(); ok; v, ok = list.Next() {
+		switch m := readListed(v); m.role {
+		case roleAssistant:
+			results = results[:0]
+		case roleTool:
+			results = append(results, v)
+		}
+	}
+	for _, v := range results {
+		m := parseMessage(v)
+		t.noteLate(keyOf(m.toolCallID), m.reportsFailure(), false)
+	}
+}
+
+func (t *Tallier) noteLate(call string, failed, interrupted bool) {
+	if failed || interrupted {
+		t.late = append(t.late, LateResult{callKey(call), failed, interrupted})
+	}
+}
+
+// Size estimates the tallier's memory in bytes.
+func (t *Tallier) Size() int {
+	if t.reading == nil {
+		return 2 * t.tools.Size()
+	}
+	return 2 * (t.tools.Size() + t.reading.transcript.Size())
+}
+
+// Tally returns the tally of the records so far. Later records do not change it.
+func (t *Tallier) Tally() *Tally {
+	out := &Tally{Usage: t.usage, Calls: make([]TalliedCall, len(t.tools.list))}
+	out.Title, out.opening, out.Late = t.title, t.opening, t.late[:len(t.late):len(t.late)]
+	if t.reading != nil {
+		out.Title, out.opening = t.reading.titles()
+	}
+	for i, c := range t.tools.list {
+		out.Calls[i] = c.tallied()
+		out.ToolCalls++
+		if c.failed {
+			out.FailedToolCalls++
+		}
+		if c.resulted == nil {
+			out.waiting = append(out.waiting, out.Calls[i].Waiting)
+		}
+	}
+	for _, u := range t.usage {
+		out.InputTokens, out.OutputTokens = AddTokens(out.InputTokens, u.InputTokens), AddTokens(out.OutputTokens, u.OutputTokens)
+	}
+	return out
+}
+
+func (c *toolCall) tallied() TalliedCall {
+	out := TalliedCall{Name: goString([]byte(c.name)), Failed: c.failed, Interrupted: c.interrupted, LoggedMs: -1, RecordedMs: -1}
+	switch {
+	case c.resulted == nil:
+		out.Waiting = callKey(keyOf(c.id))
+	case !c.interrupted: // the end of an interrupted call says nothing about the tool
+		out.LoggedMs = int64(c.resulted.at - c.started.at)
+		if ms, ok := c.recordedMs(); ok {
+			out.RecordedMs = ms
+		}
+	}
+	return out
+}
+
+// maxTokens is the largest number that JSON readers can represent exactly.
+const maxTokens = 1<<53 - 1
+
+// AddTokens adds two numbers of tokens. The sum stops at the largest number that JSON readers can represent exactly.
+func AddTokens(a, b uint64) uint64 { return min(a+b, maxTokens) }
+
+// usageOf reads the usage of a terminal event. Lenient runs can have one object instead of the list.
+func usageOf(raw []byte) (usage []event.ModelUsage) {
+	if scan.IsObject(raw) {
+		return []event.ModelUsage{modelUsage(raw)}
+	}
+	list := scan.Elements(raw)
+	for v, ok := list.Next(); ok; v, ok = list.Next() {
+		if scan.IsObject(v) {
+			usage = append(usage, modelUsage(v))
+		}
+	}
+	return usage
+}
+
+func modelUsage(raw []byte) event.ModelUsage {
+	tokens := func(name string) uint64 {
+		n, err := strconv.ParseFloat(string(memberOf(raw, name)), 64) // JSON also allows 1e3 and 12.0
+		if err != nil || n < 0 {
+			return 0
+		}
+		return uint64(math.Min(n, maxTokens))
+	}
+	return event.ModelUsage{
+		Provider: goString(memberOf(raw, "provider")), Model: goString(memberOf(raw, "model")),
+		InputTokens: tokens("inputTokens"), OutputTokens: tokens("outputTokens"),
+	}
+}
+
+// titleRunes is the length of a title in characters.
+const titleRunes = 120
+
+// titles returns the title of the run, and the title that its first user's message gives to a thread. The title of a
+// run is its question, which is the last user's message. Without one, it is the first answer, or else any first text.
+func (r *Reading) titles() (title, opening string) {
+	var answer, other string
+	for e := r.transcript.conv.head; e != nil; e = e.next {
+		switch m := e.msg; {
+		case m.role == roleUser:
+			if text := m.title(); text != "" {
+				if title = text; opening == "" {
+					opening = text
+				}
+			}
+		case m.role == roleAssistant && answer == "":
+			answer = m.title()
+		case m.role != roleTool && other == "":
+			other = m.title()
+		}
+	}
+	return cmp.Or(title, answer, other), opening
+}
+
+// title returns the beginning of the message's text, or "" if it has only white space.
+func (m *message) title() string {
+	for _, text := range m.appendContentTexts(nil) {
+		if len(bytes.TrimSpace(text)) == 0 {
+			continue
+		}
+		runes := []rune(strings.ToValidUTF8(string(text[:min(len(text), (titleRunes+1)*utf8.UTFMax)]), "\uFFFD"))
+		return string(runes[:min(len(runes), titleRunes)])
+	}
+	return ""
+}

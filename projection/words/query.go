@@ -1,0 +1,88 @@
+package words
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"math"
+	"slices"
+	"strings"
+	"unicode/utf8"
+)
+
+// Limits of a query.
+const (
+	MaxBytes = 1024
+	MaxTerms = 64 // words and phrases
+)
+
+// Query is a parsed query. Only one goroutine can use it.
+type Query struct {
+	terms [][]byte // words and phrases in canonical form
+	buf   []byte
+}
+
+// Parse reads a query: words with white space between them, and phrases in double quotes. A phrase without a closing
+// quote ends with the query. The text of an error continues a sentence that begins with the name of the query.
+func Parse(query string) (*Query, error) {
+	if len(query) > MaxBytes {
+		return nil, fmt.Errorf("must have at most %d bytes", MaxBytes)
+	}
+	if !utf8.ValidString(query) {
+		return nil, errors.New("must be UTF-8")
+	}
+	q := new(Query)
+	for i, part := range strings.Split(query, `"`) {
+		terms := []string{part}
+		if i%2 == 0 {
+			terms = strings.Fields(part)
+		}
+		for _, term := range terms {
+			q.add(term)
+		}
+	}
+	switch {
+	case len(q.terms) == 0:
+		return nil, errors.New("must contain a word")
+	case len(q.terms) > MaxTerms:
+		return nil, fmt.Errorf("must have at most %d words and phrases", MaxTerms)
+	}
+	return q, nil
+}
+
+func (q *Query) add(text string) {
+	term, _ := canonical(nil, []byte(text), math.MaxInt)
+	term = bytes.Trim(term, " ")
+	if len(term) > 0 && !slices.ContainsFunc(q.terms, func(t []byte) bool { return bytes.Equal(t, term) }) {
+		q.terms = append(q.terms, term)
+	}
+}
+
+// Match is the place of a query's first word in a text.
+type Match struct {
+	text []byte
+	at   int // in the canonical form
+}
+
+// Find reports whether each word and each phrase of the query is in one of the texts.
+func (q *Query) Find(texts [][]byte) (m Match, ok bool) {
+	var found uint64 // one bit for each term
+	all := uint64(math.MaxUint64) >> (MaxTerms - len(q.terms))
+	for _, text := range texts {
+		q.buf, _ = canonical(q.buf, text, math.MaxInt)
+		for i, term := range q.terms {
+			if found&(1<<i) != 0 {
+				continue
+			}
+			if at := bytes.Index(q.buf, term); at >= 0 {
+				if found |= 1 << i; i == 0 {
+					m = Match{text, at}
+				}
+			}
+		}
+		if found == all {
+			return m, true
+		}
+	}
+	return Match{}, false
+}
