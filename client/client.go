@@ -43,6 +43,7 @@ type Client struct {
 
 	// The methods of these types are part of Client's public API. They need only the servers.
 	threads
+	finder
 	leases
 	operator
 	credentials
@@ -57,7 +58,7 @@ func New(cfg Config) (*Client, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &Client{servers: s, streams: newAppendStreams(s), threads: threads{s}, leases: leases{s}, operator: operator{s}, credentials: credentials{s}, renewers: renewers{leases: &leases{s}}}, nil
+	return &Client{servers: s, streams: newAppendStreams(s), threads: threads{s}, finder: finder{s}, leases: leases{s}, operator: operator{s}, credentials: credentials{s}, renewers: renewers{leases: &leases{s}}}, nil
 }
 
 func orDefault(d, def time.Duration) time.Duration {

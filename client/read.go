@@ -123,7 +123,7 @@ func (c *Client) Runs(ctx context.Context, q event.RunQuery) iter.Seq2[event.Run
 	return func(yield func(event.Run, error) bool) {
 		for {
 			var page event.RunPage
-			if err := c.get(ctx, "/v1/runs", runQuery(q), &page); err != nil {
+			if err := c.list(ctx, "/v1/runs", runQuery(q), q.Summary, &page); err != nil {
 				yield(event.Run{}, fmt.Errorf("list runs: %w", err))
 				return
 			}

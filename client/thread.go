@@ -89,15 +89,30 @@ func setText(v url.Values, name, value string) {
 // Threads requests the next page when the loop needs it. The sequence ends after the last thread or with an
 // error.
 func (c *threads) Threads(ctx context.Context, prefix string) iter.Seq2[event.ThreadSummary, error] {
+	return c.ListThreads(ctx, ThreadListQuery{Prefix: prefix})
+}
+
+// ThreadListQuery selects threads for a list.
+type ThreadListQuery struct {
+	Prefix  string // of the thread id
+	Summary bool   // add a summary to each thread
+	Limit   int    // threads in one request; 0: the server's default
+}
+
+// ListThreads is [Client.Threads] with more options.
+func (c *threads) ListThreads(ctx context.Context, q ThreadListQuery) iter.Seq2[event.ThreadSummary, error] {
 	return func(yield func(event.ThreadSummary, error) bool) {
 		v := url.Values{}
-		setText(v, "prefix", prefix)
+		setText(v, "prefix", q.Prefix)
+		if q.Limit > 0 {
+			v.Set("limit", strconv.Itoa(q.Limit))
+		}
 		for {
 			var page struct {
 				Threads    []event.ThreadSummary
 				NextCursor string
 			}
-			if err := c.get(ctx, "/v1/threads", v, &page); err != nil {
+			if err := c.list(ctx, "/v1/threads", v, q.Summary, &page); err != nil {
 				yield(event.ThreadSummary{}, fmt.Errorf("list threads: %w", err))
 				return
 			}

@@ -108,6 +108,61 @@ export interface Step extends StepRunner {
   emit<E extends AgentEvent[]>(...events: E): void;
 }
 
+/** Selects the runs of a search or of statistics. */
+export interface RunFilter {
+  /** The beginning of the run id. */
+  prefix?: string;
+  threadId?: string;
+  status?: RunInfo["status"];
+  /** Only runs that called this tool. */
+  tool?: string;
+  /** Only runs that started at this time or later. A number is in milliseconds since 1970. */
+  since?: Date | number;
+  /** Only runs that started before this time. */
+  until?: Date | number;
+}
+
+export interface SearchOptions extends RunFilter {
+  /** The highest number of hits, at most 1,000. The default is 20. */
+  limit?: number;
+  /** The `cursor` of the previous page. */
+  cursor?: string;
+  signal?: AbortSignal;
+}
+
+/** A message that a search found. */
+export interface Hit {
+  runId: string;
+  threadId: string;
+  messageId: string;
+  role: string;
+  /** The offset of the event that began the message. */
+  offset: number;
+  /** Plain text around the first word. Escape it before you put it into HTML. */
+  snippet: string;
+}
+
+export interface SearchPage {
+  hits: Hit[];
+  scannedRuns: number;
+  /** How many runs were skipped, because only the archive has their events. */
+  archivedRuns: number;
+  /** It is present if runs remain. */
+  cursor?: string;
+}
+
+export interface Stats {
+  runs: Record<RunInfo["status"], number>;
+  /** Most calls first. The times are absent if no duration is known. */
+  tools: { name: string; calls: number; failed: number; interrupted: number; p50Ms?: number; p99Ms?: number }[];
+  usage: { provider: string; model: string; inputTokens: number; outputTokens: number }[];
+  archivedRuns: number;
+  /** The numbers include the runs that started at this time or later. */
+  since: number;
+  /** It is false if the node had no time for all runs. Then `since` is later than requested. */
+  complete: boolean;
+}
+
 /** One branch of a conversation. */
 export interface History {
   /** AG-UI messages. */
@@ -281,6 +336,13 @@ export declare class Runlog {
   thread(threadId: string, options?: { signal?: AbortSignal }): Promise<ThreadInfo>;
   /** The branch of the newest run of a conversation: without the answers that the user has replaced. */
   history(threadId: string, options?: { signal?: AbortSignal }): Promise<History>;
+  /**
+   * One page of the messages that contain all words, in the newest runs first. Words in double quotes must stand together.
+   * A page can have a `cursor` although it has no hits. Repeat the call with that cursor until there is none.
+   */
+  search(words: string, options?: SearchOptions): Promise<SearchPage>;
+  /** Counts runs, tool calls and tokens. Without `since`, it counts the last 24 hours. */
+  stats(options?: RunFilter & { signal?: AbortSignal }): Promise<Stats>;
   /** Requests the end of a run, wherever its host is. If the host does not end it within `withinMs`, the cluster does. */
   cancel(runId: string, options?: { reason?: string; withinMs?: number; signal?: AbortSignal }): Promise<void>;
   /**

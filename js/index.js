@@ -1,5 +1,6 @@
 // runlog for JavaScript: record the steps or the events of an agent, follow a run, take over a run whose host died.
 import { RunlogError, hasCode } from "./src/error.js";
+import { filterQuery } from "./src/filter.js";
 import { readBranch, readQuestion, readThread } from "./src/history.js";
 import { Leases, drop } from "./src/leases.js";
 import { Nodes, runPath, threadPath } from "./src/nodes.js";
@@ -171,6 +172,20 @@ export class Runlog {
     const thread = await readThread(this._nodes, this._tenant.inCluster(threadId), { signal });
     const { messages, interrupts } = await readBranch(this._nodes, thread, { signal });
     return this._tenant.received({ messages, interrupts });
+  }
+
+  /**
+   * @param {string} words
+   * @param {import("./index.js").SearchOptions} [options]
+   */
+  async search(words, { signal, limit, cursor, ...filter } = {}) {
+    const page = await this._nodes.json(`/v1/search?${filterQuery(this._tenant, filter, { q: words, limit, cursor })}`, { signal });
+    return { ...page, hits: page.hits.map((/** @type {import("./index.js").Hit} */ hit) => this._tenant.received(hit)) };
+  }
+
+  /** @param {import("./index.js").RunFilter & { signal?: AbortSignal }} [options] */
+  async stats({ signal, ...filter } = {}) {
+    return this._nodes.json(`/v1/stats?${filterQuery(this._tenant, filter)}`, { signal });
   }
 
   /**

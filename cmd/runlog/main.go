@@ -44,6 +44,8 @@ type commandLine struct {
 	State      stateCmd      `cmd:"" help:"Print a run's shared state."`
 	Runs       runsCmd       `cmd:"" help:"List runs, or watch their changes."`
 	Threads    threadsCmd    `cmd:"" help:"List threads, the latest activity first."`
+	Search     searchCmd     `cmd:"" help:"Find the messages that contain words."`
+	Stats      statsCmd      `cmd:"" help:"Count runs, tool calls and tokens. The default is the last 24 hours."`
 	Lease      leaseCmd      `cmd:"" help:"Acquire, renew and release the leases of runs."`
 	Cancel     cancelCmd     `cmd:"" help:"Request the end of a run. If its host does not end it, the cluster does."`
 	Retain     retainCmd     `cmd:"" help:"Set how long one run is kept after its end."`

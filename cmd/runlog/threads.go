@@ -5,15 +5,18 @@ import (
 	"fmt"
 	"text/tabwriter"
 
+	"github.com/runlog/runlog/client"
 	"github.com/runlog/runlog/cmd/runlog/internal/cli"
+	"github.com/runlog/runlog/event"
 )
 
 // threadsCmd lists threads.
 type threadsCmd struct {
 	cli.Connection
-	Prefix string `help:"Only threads whose id begins with this text." placeholder:"TEXT"`
-	Max    int    `help:"Maximum number of threads. 0: all." default:"100"`
-	Output string `short:"o" enum:"text,json" default:"text" help:"text, or json: one thread per line."`
+	Prefix  string `help:"Only threads whose id begins with this text." placeholder:"TEXT"`
+	Summary bool   `help:"With -o json: add each thread's title, tool calls and tokens."`
+	Max     int    `help:"Maximum number of threads. 0: all." default:"100"`
+	Output  string `short:"o" enum:"text,json" default:"text" help:"text, or json: one thread per line."`
 }
 
 // Run prints the listing.
@@ -27,17 +30,19 @@ func (c *threadsCmd) Run(ctx context.Context, t *cli.Terminal) error {
 	}
 	tw := tabwriter.NewWriter(t.Out, 0, 0, 2, ' ', 0)
 	if c.Output == "text" {
-		fmt.Fprintln(tw, "THREAD\tRUNS\tOPEN\tLAST ACTIVITY")
+		fmt.Fprintln(tw, "THREAD\tRUNS\tOPEN\tLAST ACTIVITY\tTITLE")
 	}
 	n := 0
-	for thread, err := range cl.Threads(ctx, c.Prefix) {
+	q := client.ThreadListQuery{Prefix: c.Prefix, Summary: c.Output == "text" || c.Summary, Limit: min(c.Max, event.DefaultRunLimit)}
+	for thread, err := range cl.ListThreads(ctx, q) {
 		if err != nil {
 			return err
 		}
 		if c.Output == "json" {
 			err = cli.PrintJSONLine(t.Out, thread)
 		} else {
-			_, err = fmt.Fprintf(tw, "%s\t%d\t%d\t%s\n", cli.OneLine(string(thread.ThreadID)), thread.Runs, len(thread.ActiveRuns), cli.Clock(thread.LastActivity))
+			_, err = fmt.Fprintf(tw, "%s\t%d\t%d\t%s\t%s\n", cli.OneLine(string(thread.ThreadID)), thread.Runs, len(thread.ActiveRuns),
+				cli.Clock(thread.LastActivity), titleCell(thread.Summary))
 		}
 		if err != nil {
 			return err

@@ -47,6 +47,27 @@ const clusters = [
 
 for (const [where, clients] of clusters) {
   describe(where, () => {
+    it("a search and the statistics have only the runs of the tenant, with the ids of the program", async () => {
+      const { log, all, page } = clients();
+      const usage = [{ model: "m", inputTokens: 3, outputTokens: 4 }];
+      const since = new Date(Date.now() - 1000);
+      /** @type {[Runlog, string][]} */
+      const runs = [[log, "find-1"], [log, "find-2"], [all, "globex:find-3"]];
+      for (const [client, runId] of runs) {
+        const events = [...text("m", `Größe & a+b=c #${runId}`), { type: "RUN_FINISHED", usage }];
+        await (await client.record(events, { runId, threadId: runId })).done;
+      }
+      const first = await log.search('"GRÖSSE & a+b"', { limit: 1, since, status: "completed" });
+      assert.deepEqual(first.hits, [{ runId: "find-2", threadId: "find-2", messageId: "m", role: "assistant", offset: 1, snippet: "Größe & a+b=c #find-2" }]);
+      const second = await log.search('"GRÖSSE & a+b"', { cursor: first.cursor });
+      assert.deepEqual([second.hits.map(({ runId }) => runId), second.cursor], [["find-1"], undefined]);
+      assert.equal((await all.search("a+b=c")).hits.length, 3);
+      assert.equal((await (await page("find-1")).search("a+b=c", { threadId: "find-1" })).hits.length, 1);
+      const stats = await log.stats({ prefix: "find-" });
+      assert.deepEqual([stats.runs.completed, stats.usage], [2, [{ provider: "", model: "m", inputTokens: 6, outputTokens: 8 }]]);
+      await assert.rejects(log.search(" "), { status: 400 });
+    });
+
     it("a program uses its own ids, and the cluster has them with the tenant", async () => {
       const { log, all } = clients();
       const run = await log.record(({ runId, threadId }) => [{ type: "RUN_STARTED", parentRunId: "p" }, ...text(`${runId} ${threadId}`, "Hi")], { runId: "r", threadId: "t", parentRunId: "p" });

@@ -6,6 +6,7 @@ import os
 import uuid
 import weakref
 from collections.abc import AsyncIterator, Iterable, Sequence
+from datetime import datetime
 from typing import Any, NoReturn
 
 from ._access import read_access
@@ -145,6 +146,44 @@ class Client:
         """Returns a thread with its messages, runs and interrupts. An unknown thread is empty."""
         return await self._nodes.read(thread_path(thread_id))
 
+    async def search(
+        self,
+        words: str,
+        *,
+        prefix: str | None = None,
+        thread_id: str | None = None,
+        status: str | None = None,
+        tool: str | None = None,
+        since: datetime | None = None,
+        until: datetime | None = None,
+        limit: int | None = None,
+        cursor: str | None = None,
+    ) -> dict[str, Any]:
+        """Returns one page of the messages that contain all words, in the newest runs first: `hits` and `cursor`.
+
+        Words in double quotes must stand together. The other arguments select runs, as in `stats`. A page can have a
+        `cursor` although it has no hits. Repeat the call with that cursor until there is none.
+        """
+        runs = _run_filter(prefix, thread_id, status, tool, since, until)
+        return await self._nodes.read("/v1/search", q=words, limit=limit, cursor=cursor, **runs)
+
+    async def stats(
+        self,
+        *,
+        prefix: str | None = None,
+        thread_id: str | None = None,
+        status: str | None = None,
+        tool: str | None = None,
+        since: datetime | None = None,
+        until: datetime | None = None,
+    ) -> dict[str, Any]:
+        """Counts runs, tool calls and tokens. Without `since`, it counts the last 24 hours.
+
+        `prefix` is the beginning of the run id. `tool` selects the runs that called it. `since` and `until` apply to
+        the start of a run.
+        """
+        return await self._nodes.read("/v1/stats", **_run_filter(prefix, thread_id, status, tool, since, until))
+
     async def cancel(self, run_id: str, *, reason: str | None = None) -> None:
         """Asks the host of a run to end it. It does nothing if the run has ended."""
         try:
@@ -152,6 +191,18 @@ class Client:
         except RunlogError as error:
             if error.code != "run_ended":
                 raise
+
+
+def _run_filter(
+    prefix: str | None,
+    thread_id: str | None,
+    status: str | None,
+    tool: str | None,
+    since: datetime | None,
+    until: datetime | None,
+) -> dict[str, Any]:
+    start, end = (None if time is None else max(0, round(time.timestamp() * 1000)) for time in (since, until))
+    return {"prefix": prefix, "threadId": thread_id, "status": status, "tool": tool, "since": start, "until": end}
 
 
 def _check_agent(agent: Agent) -> None:

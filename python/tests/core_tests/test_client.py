@@ -6,6 +6,7 @@ import signal
 import subprocess
 import sys
 import uuid
+from datetime import datetime, timedelta
 from pathlib import Path
 from typing import Any
 
@@ -33,6 +34,23 @@ async def code_of(call: Any) -> str:
     with pytest.raises(runlog.RunlogError) as raised:
         await call
     return raised.value.code
+
+
+async def test_search_and_stats(log: runlog.Client) -> None:
+    prefix, before = f"find {uuid.uuid4()}&", datetime.now().astimezone() - timedelta(minutes=1)
+    for name in "ab":
+        said = {"type": "TEXT_MESSAGE_CHUNK", "messageId": "m", "delta": f"Größe & a+b=c #{name}"}
+        called = {"type": "TOOL_CALL_CHUNK", "toolCallId": "c", "toolCallName": f"tool {name}", "delta": "{}"}
+        await log.append(prefix + name, [STARTED, said, called, {**FINISHED, "usage": [{"inputTokens": 3}]}])
+    first = await log.search('"GRÖSSE & a+b"', prefix=prefix, since=before, status="completed", limit=1)
+    assert [(hit["runId"], hit["snippet"]) for hit in first["hits"]] == [(prefix + "b", "Größe & a+b=c #b")]
+    second = await log.search('"GRÖSSE & a+b"', prefix=prefix, cursor=first["cursor"])
+    assert [hit["runId"] for hit in second["hits"]] == [prefix + "a"]
+    assert "cursor" not in second
+    assert (await log.search("a+b", prefix=prefix, until=before))["hits"] == []
+    stats = await log.stats(prefix=prefix, tool="tool a")
+    assert (stats["runs"]["completed"], stats["usage"][0]["inputTokens"]) == (1, 3)
+    assert await code_of(log.search(" ")) == "invalid_request"
 
 
 async def test_append_and_read(log: runlog.Client) -> None:

@@ -1,0 +1,93 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"io"
+	"strconv"
+	"strings"
+	"text/tabwriter"
+
+	"github.com/runlog/runlog/cmd/runlog/internal/cli"
+	"github.com/runlog/runlog/event"
+)
+
+// statsCmd counts runs, tool calls and tokens.
+type statsCmd struct {
+	cli.Connection
+	cli.RunFilter
+	Output string `short:"o" enum:"text,json" default:"text" help:"text or json."`
+}
+
+// Run prints the statistics.
+func (c *statsCmd) Run(ctx context.Context, t *cli.Terminal) error {
+	cl, err := c.Client()
+	if err != nil {
+		return err
+	}
+	stats, err := cl.Stats(ctx, c.Filter())
+	if err != nil {
+		return err
+	}
+	if c.Output == "json" {
+		return cli.PrintJSON(t.Out, stats)
+	}
+	if err := printStats(t.Out, &stats); err != nil {
+		return err
+	}
+	if !stats.Complete {
+		fmt.Fprintf(t.Err, "The node had no time for older runs. Repeat the command, or count them with --until %d.\n", stats.Since)
+	}
+	noteArchived(t.Err, stats.ArchivedRuns)
+	return nil
+}
+
+func printStats(w io.Writer, stats *event.Stats) error {
+	tw := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
+	fmt.Fprintln(tw, runCounts(stats))
+	if len(stats.Tools) > 0 {
+		fmt.Fprintln(tw, "\nTOOL\tCALLS\tFAILED\tINTERRUPTED\tP50 MS\tP99 MS")
+	}
+	for _, t := range stats.Tools {
+		fmt.Fprintf(tw, "%s\t%d\t%d\t%d\t%s\t%s\n", nameCell(t.Name), t.Calls, t.Failed, t.Interrupted, msCell(t.P50Ms), msCell(t.P99Ms))
+	}
+	if len(stats.Usage) > 0 {
+		fmt.Fprintln(tw, "\nPROVIDER\tMODEL\tINPUT TOKENS\tOUTPUT TOKENS")
+	}
+	for _, u := range stats.Usage {
+		fmt.Fprintf(tw, "%s\t%s\t%d\t%d\n", nameCell(u.Provider), nameCell(u.Model), u.InputTokens, u.OutputTokens)
+	}
+	return tw.Flush()
+}
+
+// runCounts returns a line such as "3 runs since 2026-01-02 15:04:05: 2 completed, 1 failed".
+func runCounts(stats *event.Stats) string {
+	var total uint64
+	var counts []string
+	for _, status := range []event.Status{
+		event.StatusRunning, event.StatusCompleted, event.StatusWaiting, event.StatusCancelled, event.StatusFailed, event.StatusLost,
+	} {
+		if n := stats.Runs[status]; n > 0 {
+			total += n
+			counts = append(counts, fmt.Sprintf("%d %s", n, status))
+		}
+	}
+	line := cli.Plural(total, "run")
+	if stats.Since > 0 {
+		line += " since " + cli.Clock(stats.Since)
+	}
+	if total > 0 {
+		line += ": " + strings.Join(counts, ", ")
+	}
+	return line
+}
+
+func nameCell(name string) string { return cmp.Or(cli.Shorten(name, 60), "–") }
+
+func msCell(ms *int64) string {
+	if ms == nil {
+		return "–"
+	}
+	return strconv.FormatInt(*ms, 10)
+}
