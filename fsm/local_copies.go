@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"maps"
+	"math"
 	"sync"
 	"time"
 
@@ -54,7 +55,7 @@ func (c *LocalCopies) nextDue(ctx context.Context, last *Pack, now time.Time) (*
 		return nil, ctx.Err()
 	}
 	var due []Pack
-	err := c.archive.state.viewStored(func(v *stored.View) (err error) {
+	err := c.archive.viewFlushed(ctx, func(v *stored.View) (err error) {
 		due, err = stored.PacksWithCopies(v.Txn, last, event.Time(now.UnixMilli()-a.KeepLocalMs), 1)
 		return err
 	})
@@ -62,6 +63,25 @@ func (c *LocalCopies) nextDue(ctx context.Context, last *Pack, now time.Time) (*
 		return nil, err
 	}
 	return &due[0], nil
+}
+
+// NextDrop returns the first time after now at which [LocalCopies.DropLocalCopies] has more work. It is zero if there is
+// none until the setting changes or a pack is added.
+func (c *LocalCopies) NextDrop(ctx context.Context, now time.Time) (time.Time, error) {
+	a := c.archive.Archive()
+	if !a.Enabled || a.KeepLocalMs < 0 {
+		return time.Time{}, nil
+	}
+	var next []Pack
+	err := c.archive.viewFlushed(ctx, func(v *stored.View) (err error) {
+		notDue := Pack{LastEnd: event.Time(max(0, now.UnixMilli()-a.KeepLocalMs+1))}
+		next, err = stored.PacksWithCopies(v.Txn, &notDue, math.MaxInt64, 1)
+		return err
+	})
+	if len(next) == 0 || err != nil {
+		return time.Time{}, err
+	}
+	return time.UnixMilli(int64(next[0].LastEnd) + a.KeepLocalMs), nil
 }
 
 // dropPack checks a pack, if this node has copies of its runs, and drops them.

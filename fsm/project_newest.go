@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"sync"
+	"sync/atomic"
 
 	"github.com/hashicorp/golang-lru/v2/simplelru"
 
@@ -34,6 +35,10 @@ type threadTranscript struct {
 	begun   bool               // the run at this place has begun in the fold
 	deleted uint64             // how many runs of the thread had been deleted
 
+	// waiting says that the holder of mu can be waiting for the archive. Other readers then compute their own transcript,
+	// because their waiting times would add up.
+	waiting atomic.Bool
+
 	size int // in threadTranscripts.bytes; protected by its mu
 }
 
@@ -43,7 +48,7 @@ func newThreadTranscripts() *threadTranscripts {
 	return c
 }
 
-// take returns a thread's transcript, which can be empty, and locks it.
+// take returns a thread's transcript, which can be empty, and locks it. It returns nil if that can take long.
 func (c *threadTranscripts) take(id event.ThreadID) *threadTranscript {
 	c.mu.Lock()
 	t, ok := c.byID.Get(id)
@@ -52,6 +57,9 @@ func (c *threadTranscripts) take(id event.ThreadID) *threadTranscript {
 		c.byID.Add(id, t)
 	}
 	c.mu.Unlock()
+	if t.waiting.Load() {
+		return nil
+	}
 	t.mu.Lock()
 	return t
 }
@@ -63,6 +71,7 @@ func (c *threadTranscripts) giveBack(id event.ThreadID, t *threadTranscript) {
 	if t.fold != nil {
 		size = t.fold.Size()
 	}
+	t.waiting.Store(false)
 	t.mu.Unlock()
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -83,19 +92,27 @@ func (c *threadTranscripts) giveBack(id event.ThreadID, t *threadTranscript) {
 // If the cursor's run was deleted since the view, the error is [event.ErrRunNotFound].
 func (rd *ProjectionReader) ThreadTranscript(ctx context.Context, id event.ThreadID, before event.ThreadCursor) (transcript projection.Fold, release func(), err error) {
 	var kept *threadTranscripts
-	if err := rd.state.look(func() error { kept = rd.state.cache.transcripts; return nil }); err != nil {
+	var archived bool
+	if err := rd.state.look(func() error { kept, archived = rd.state.cache.transcripts, rd.state.archive.Packs > 0; return nil }); err != nil {
 		return nil, nil, err
 	}
+	separate := func() (projection.Fold, func(), error) {
+		transcript, _, err := rd.foldThreadTo(ctx, id, before)
+		return transcript, func() {}, rd.state.noteDamage(err)
+	}
 	t := kept.take(id)
+	if t == nil {
+		return separate()
+	}
 	deleted, err := rd.deletedRuns(id)
 	if err == nil && t.fold != nil && t.deleted == deleted {
 		if compareCursors(before, t.at) < 0 { // a newer view was read in between
 			kept.giveBack(id, t)
-			transcript, _, err := rd.foldThreadTo(ctx, id, before)
-			return transcript, func() {}, err
+			return separate()
 		}
 		err = rd.advance(ctx, id, t, before)
 	} else if err == nil {
+		t.waiting.Store(archived)
 		err = rd.startTranscript(ctx, id, t, before, deleted)
 	}
 	if err != nil {

@@ -36,8 +36,8 @@ type Archive struct {
 
 // erasure stands for deletions of about one hour, whose content the archive can still have.
 type erasure struct {
-	first event.Time // the log time of the first deletion
-	last  uint64     // the log index of the last one
+	first, last event.Time // the log times of the first and the last deletion
+	index       uint64     // the log index of the last one
 }
 
 const (
@@ -81,15 +81,28 @@ func (a *Archive) OldestErasure() (at event.Time, any bool) {
 func (a *Archive) NoteErasure(now event.Time, index uint64) {
 	a.erasures = slices.Clone(a.erasures)
 	if n := len(a.erasures); n == maxErasures || n > 0 && now < a.erasures[n-1].first+ChangesHour {
-		a.erasures[n-1].last = index
+		a.erasures[n-1].last, a.erasures[n-1].index = now, index
 		return
 	}
-	a.erasures = append(a.erasures, erasure{now, index})
+	a.erasures = append(a.erasures, erasure{now, now, index})
+}
+
+// Erasable returns the value for [event.ForgetPacks.ErasedThrough], or 0 if that would change nothing. Bases and log
+// objects have no content that was deleted up to the log index through. staleSince is the oldest [Pack.StaleSince] of the
+// packs that are still in the archive, or 0.
+func (a *Archive) Erasable(through uint64, staleSince event.Time) (index uint64) {
+	for _, x := range a.erasures {
+		if x.index > through || staleSince != 0 && x.last >= staleSince {
+			break
+		}
+		index = x.index
+	}
+	return index
 }
 
 // ForgetErasures forgets the deletions up to a log index.
 func (a *Archive) ForgetErasures(through uint64) {
-	for len(a.erasures) > 0 && a.erasures[0].last <= through {
+	for len(a.erasures) > 0 && a.erasures[0].index <= through {
 		a.erasures = a.erasures[1:]
 	}
 }
@@ -128,7 +141,8 @@ func (a *Archive) Encode() []byte {
 	e.Uvarint(uint64(len(a.erasures)))
 	for _, x := range a.erasures {
 		e.Varint(int64(x.first))
-		e.Uvarint(x.last)
+		e.Varint(int64(x.last))
+		e.Uvarint(x.index)
 	}
 	return e.B
 }
@@ -145,8 +159,8 @@ func decodeArchive(b []byte) (*Archive, error) {
 	for range d.Count(1) {
 		a.tokens = append(a.tokens, d.Text())
 	}
-	for range d.Count(2) {
-		a.erasures = append(a.erasures, erasure{event.Time(d.Varint()), d.Uvarint()})
+	for range d.Count(3) {
+		a.erasures = append(a.erasures, erasure{event.Time(d.Varint()), event.Time(d.Varint()), d.Uvarint()})
 	}
 	return a, d.done("the archive's state")
 }
