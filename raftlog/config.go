@@ -90,6 +90,9 @@ type Config struct {
 
 	// OnTraced gets what other nodes tell with [Node.ShareTraced]. It can be nil, and must return at once.
 	OnTraced func(Traced)
+	// Answer answers what nodes ask with [Node.Ask] and [Node.AskLeader]. It can be nil. It is called only after Open has
+	// made the node, and can be called from several goroutines.
+	Answer func(ctx context.Context, question []byte) ([]byte, error)
 
 	// Network replaces the TCP listener on RaftAddr in tests.
 	Network Network

@@ -77,6 +77,44 @@ func (l *leadership) run(ctx context.Context) {
 	}
 }
 
+// Lead calls work each time this node becomes the leader, until ctx ends or the node closes. At that time, the state
+// includes all that earlier leaders committed. The context of work ends with the term. Lead waits for work to return.
+func (n *Node) Lead(ctx context.Context, work func(ctx context.Context, term uint64)) {
+	l := n.leadership
+	for l.awaitOtherThan(ctx, nil) {
+		ten := l.tenure.Load()
+		if ten == nil {
+			continue
+		}
+		during, end := context.WithCancel(ctx)
+		var working sync.WaitGroup
+		working.Go(func() { work(during, ten.term) })
+		l.awaitOtherThan(ctx, ten)
+		end()
+		working.Wait()
+	}
+}
+
+// awaitOtherThan waits until the tenure is not ten. It returns false if ctx ends or the node closes.
+func (l *leadership) awaitOtherThan(ctx context.Context, ten *tenure) bool {
+	for {
+		changed := l.changed.C()
+		select {
+		case <-l.closing:
+			return false
+		default:
+		}
+		if ctx.Err() != nil || l.tenure.Load() != ten {
+			return ctx.Err() == nil
+		}
+		select {
+		case <-changed:
+		case <-l.closing:
+		case <-ctx.Done():
+		}
+	}
+}
+
 // other returns the Raft address of the leader if it is known and is another node.
 func (l *leadership) other() (addr raft.ServerAddress, ok bool) {
 	addr, id := l.raft.LeaderWithID()

@@ -3,7 +3,10 @@ package raftlog
 import (
 	"context"
 	"errors"
+	"fmt"
 	"time"
+
+	"github.com/hashicorp/raft"
 
 	"github.com/runlog/runlog/raftlog/failover"
 )
@@ -80,6 +83,75 @@ func (s *service) Transfer(_ *Empty, _ *Empty) error {
 		return errors.New("not the leader")
 	}
 	return s.n.handover.transfer(context.Background())
+}
+
+// Question is a message for [Config.Answer], or its answer. This package does not know the content.
+type Question struct {
+	Body      []byte
+	ForLeader bool
+}
+
+// Peers returns the Raft addresses of the other members by their ids.
+func (n *Node) Peers() (map[string]string, error) {
+	conf, err := configuration(n.raft)
+	peers := make(map[string]string)
+	for _, s := range conf.Servers {
+		if s.ID != n.id {
+			peers[string(s.ID)] = string(s.Address)
+		}
+	}
+	return peers, err
+}
+
+// Ask returns what [Config.Answer] says on the node with the Raft address addr. That node need not be a member.
+func (n *Node) Ask(ctx context.Context, addr string, question []byte) ([]byte, error) {
+	var reply Question
+	err := n.questions.Ask(ctx, raft.ServerAddress(addr), "Answer", &Question{Body: question}, &reply)
+	return reply.Body, err
+}
+
+// AskLeader returns what [Config.Answer] says on the leader, which can be this node. After an error it asks again, until
+// ctx ends or up to Config.HoldFor, and then returns [ErrUnavailable].
+func (n *Node) AskLeader(ctx context.Context, question []byte) ([]byte, error) {
+	ctx, cancel := context.WithTimeout(ctx, n.cfg.HoldFor)
+	defer cancel()
+	for {
+		changed := n.leadership.changed.C()
+		args, reply := &Question{Body: question, ForLeader: true}, Question{}
+		var err error
+		if leader, ok := n.leadership.other(); ok {
+			err = n.questions.Ask(ctx, leader, "Answer", args, &reply)
+		} else {
+			reply.Body, err = n.answer(ctx, args)
+		}
+		if err == nil {
+			return reply.Body, nil
+		}
+		if n.leadership.pause(ctx, changed) != nil {
+			return nil, fmt.Errorf("%w: %w", ErrUnavailable, err)
+		}
+	}
+}
+
+// Answer answers another node's [Node.Ask] or [Node.AskLeader].
+func (s *service) Answer(args *Question, reply *Question) (err error) {
+	if err := s.n.started(); err != nil {
+		return err
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), s.n.cfg.HoldFor)
+	defer cancel()
+	reply.Body, err = s.n.answer(ctx, args)
+	return err
+}
+
+func (n *Node) answer(ctx context.Context, q *Question) ([]byte, error) {
+	switch {
+	case q.ForLeader && n.leadership.tenure.Load() == nil:
+		return nil, errNotReady
+	case n.cfg.Answer == nil:
+		return nil, errors.New("this node answers no questions")
+	}
+	return n.cfg.Answer(ctx, q.Body)
 }
 
 // Traced says that these events were written by a request that belongs to a trace. It is not stored: only nodes that run
