@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/runlog/runlog/archive"
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/fsm"
 	"github.com/runlog/runlog/gateway"
@@ -15,12 +16,13 @@ import (
 
 // apiConfig returns the configuration of a gateway that serves the node and its state, with every route. The
 // caller sets the other fields. State must be the one with which the node was opened.
-func apiConfig(node *raftlog.Node, state *fsm.Machine, security Security) gateway.Config {
+func apiConfig(node *raftlog.Node, state *fsm.Machine, archive *archive.Archive, security Security) gateway.Config {
 	return gateway.Config{
 		Log:           node,
 		Appender:      node,
 		Reader:        reader{state, node},
-		Cluster:       cluster{node, state, security.required()},
+		Cluster:       cluster{node, state, archive, security.required()},
+		Archive:       archive,
 		Leases:        leases{node, state},
 		Threads:       threads{state},
 		Streams:       plainStreams{state},

@@ -4,6 +4,7 @@ import (
 	"context"
 	"io"
 
+	"github.com/runlog/runlog/archive"
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/fsm"
 	"github.com/runlog/runlog/gateway"
@@ -13,12 +14,16 @@ import (
 // cluster converts the node's view of the cluster to the types of the gateway, and copies the node's state.
 type cluster struct {
 	*raftlog.Node
-	state  *fsm.Machine
-	secure *bool // what backups note
+	state   *fsm.Machine
+	archive *archive.Archive
+	secure  *bool // what backups note
 }
 
-// AddNode adds a node to the cluster.
+// AddNode adds a node to the cluster, unless it sees another archive.
 func (c cluster) AddNode(ctx context.Context, n gateway.NewNode) error {
+	if err := c.archive.Admit(ctx, n.ID, n.Raft); err != nil {
+		return err
+	}
 	return c.Node.AddNode(ctx, raftlog.NodeSpec(n))
 }
 

@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 	"time"
 
+	"github.com/runlog/runlog/archive"
 	"github.com/runlog/runlog/client"
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/fsm/stored"
@@ -48,6 +49,10 @@ type Config struct {
 	Security     Security
 	Origins      []gateway.Origin // of web pages that may use the node
 	WebhookAllow []netip.Prefix   // private or loopback networks to which webhooks may be sent
+
+	// Archive has the bucket to which ended runs and the continuous backup go. It is optional. All nodes need the same
+	// bucket. A setting of the cluster switches its use on.
+	Archive archive.Config
 
 	// These fields have the meanings and defaults of [raftlog.Config].
 	LogStore                                         string
@@ -112,6 +117,9 @@ func (c *Config) complete() error {
 			state, err := stored.VerifyState(ctx, c.stateDir())
 			return state.Index, err
 		}
+	}
+	if c.WallClock == nil {
+		c.WallClock = time.Now
 	}
 	if c.Advise == nil {
 		c.Advise = func(error) string { return "" }

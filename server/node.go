@@ -11,6 +11,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/runlog/runlog/archive"
 	"github.com/runlog/runlog/fsm"
 	"github.com/runlog/runlog/gateway"
 	"github.com/runlog/runlog/gateway/streams"
@@ -26,6 +27,7 @@ type Node struct {
 	cfg      *Config
 	raft     *raftlog.Node // owns state
 	state    *fsm.Machine
+	archive  *archive.Archive
 	gateway  *gateway.Gateway
 	webhooks *streams.Webhooks
 	ports    []port
@@ -92,7 +94,7 @@ func open(ctx context.Context, c *Config) (_ *Node, err error) {
 	return n, nil
 }
 
-// openLog opens the state machine and the replicated log.
+// openLog opens the state machine, the replicated log and the archive.
 func (n *Node) openLog(registry *prometheus.Registry) (err error) {
 	c := n.cfg
 	if c.RaftMetrics {
@@ -100,7 +102,8 @@ func (n *Node) openLog(registry *prometheus.Registry) (err error) {
 			return err
 		}
 	}
-	n.state, err = openState(c.Dir, fsm.Config{Dir: c.stateDir(), Logger: c.log, Registerer: registry, Fatal: n.failState})
+	n.archive = archive.New(c.Archive, c.log)
+	n.state, err = openState(c.Dir, fsm.Config{Dir: c.stateDir(), Packs: n.archive.Packs(), Logger: c.log, Registerer: registry, Fatal: n.failState})
 	if err != nil {
 		return err
 	}
@@ -126,6 +129,7 @@ func (n *Node) openLog(registry *prometheus.Registry) (err error) {
 		Logger:           c.Logger,
 		Registerer:       registry,
 		Fatal:            n.fail,
+		Answer:           n.archive.Answer,
 	}
 	if c.disk != nil {
 		cfg.Disk = c.disk.Read
@@ -139,12 +143,15 @@ func (n *Node) openLog(registry *prometheus.Registry) (err error) {
 	if n.raft, err = raftlog.Open(cfg); err != nil {
 		return errors.Join(err, n.state.Close())
 	}
-	return nil
+	return n.archive.Start(archive.Node{
+		ID: c.ID, Dir: c.Dir, Log: n.raft, Entries: n.raft.AppliedLog(), State: n.state, Secure: c.Security.required(),
+		Now: cfg.WallClock, Fatal: n.fail,
+	})
 }
 
 // openAPI returns the handler of the HTTP API.
 func (n *Node) openAPI(registry *prometheus.Registry) (_ http.Handler, err error) {
-	c, api := n.cfg, apiConfig(n.raft, n.state, n.cfg.Security)
+	c, api := n.cfg, apiConfig(n.raft, n.state, n.archive, n.cfg.Security)
 	api.WebhookTargets = gateway.WebhookTargets{Allow: c.WebhookAllow}
 	api.LongPoll, api.StreamWindow, api.MinLease = c.LongPoll, c.StreamWindow, c.MinLease
 	api.Logger, api.Registry, api.Access = c.log, registry, c.access
@@ -194,6 +201,9 @@ func (n *Node) Log() *raftlog.Node { return n.raft }
 // State returns the node's state machine.
 func (n *Node) State() *fsm.Machine { return n.state }
 
+// Archive returns the archive as this node sees it.
+func (n *Node) Archive() *archive.Archive { return n.archive }
+
 // Failed returns a channel that gets a serious error, after which the node must not be used.
 func (n *Node) Failed() <-chan error { return n.fatal }
 
@@ -239,6 +249,9 @@ func (n *Node) close(drain time.Duration) error {
 		if err := n.tracer.Close(); err != nil {
 			n.cfg.log.Warn("the last traces are lost", "error", err)
 		}
+	}
+	if n.archive != nil {
+		n.archive.Close()
 	}
 	if n.raft != nil {
 		if err := n.raft.Close(); err != nil {

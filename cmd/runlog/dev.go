@@ -1,19 +1,24 @@
 package main
 
 import (
-	"cmp"
 	"context"
+	"errors"
 	"fmt"
+	"os"
+	"path/filepath"
+	"time"
 
+	"github.com/runlog/runlog/client"
 	"github.com/runlog/runlog/cmd/runlog/internal/cli"
 	"github.com/runlog/runlog/cmd/runlog/internal/supervise"
+	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/gateway"
 )
 
 // devCmd runs a cluster on this machine. It starts, watches and stops three processes, each a `runlog serve`.
 // On Linux they also end if this process is killed.
 type devCmd struct {
-	Data     string `help:"Directory for the nodes' data and logs. Default: ${default}." default:"runlog-data" placeholder:"DIR"`
+	Data     string `help:"Directory for the nodes' data, their logs and the archive. Default: ${default}." default:"runlog-data" placeholder:"DIR"`
 	HTTPPort int    `name:"http-port" help:"HTTP port of the first node. The other nodes use the next two ports." default:"4437"`
 	RaftPort int    `name:"raft-port" help:"Raft port of the first node. The other nodes use the next two ports." default:"5437"`
 
@@ -22,15 +27,22 @@ type devCmd struct {
 
 // Run runs the cluster until ctx is done.
 func (c *devCmd) Run(ctx context.Context, t *cli.Terminal) error {
+	data, err := filepath.Abs(c.Data)
+	if err != nil {
+		return err
+	}
 	group, err := supervise.Local{
-		Data: cmp.Or(c.Data, "."), HTTPPort: c.HTTPPort, RaftPort: c.RaftPort, ExactPorts: true, Origins: c.Origins,
+		Data: data, HTTPPort: c.HTTPPort, RaftPort: c.RaftPort, ExactPorts: true, Origins: c.Origins, Archive: supervise.ArchiveIn(data),
 		Report: func(line string) { fmt.Fprintln(t.Err, line) },
 	}.Start()
 	if err != nil {
 		return err
 	}
 	defer group.Stop()
-	if err := group.Ready(ctx); err != nil {
+	if err = group.Ready(ctx); err == nil {
+		err = startArchive(ctx, group)
+	}
+	if err != nil {
 		if ctx.Err() != nil {
 			return group.Stop() // stopped before it was up
 		}
@@ -40,4 +52,22 @@ func (c *devCmd) Run(ctx context.Context, t *cli.Terminal) error {
 	fmt.Fprintf(t.Err, "web page at %s\ndata and logs in %s; Ctrl-C stops all\n", cli.WebPage(group.Nodes[0].URL()), group.Dir)
 	<-ctx.Done()
 	return group.Stop()
+}
+
+// startArchive switches the archive on if the cluster has never used it. So it stays off after "runlog cluster archive off".
+func startArchive(ctx context.Context, group *supervise.Cluster) error {
+	// The data can be from an older version. Then the cluster needs a moment to reach the level of the archive.
+	cl, err := client.New(client.Config{Servers: []string{group.Nodes[0].URL()}, RetryFor: time.Minute})
+	if err != nil {
+		return err
+	}
+	cluster, err := cl.Cluster(ctx)
+	if err != nil {
+		return err
+	}
+	if _, err := os.Stat(filepath.Join(supervise.ArchiveIn(group.Dir), cluster.ClusterID)); !errors.Is(err, os.ErrNotExist) {
+		return err
+	}
+	_, err = cl.SetArchive(ctx, event.ArchiveChange{Enabled: new(true)})
+	return err
 }

@@ -14,6 +14,8 @@ import (
 	"sync"
 	"time"
 
+	"github.com/runlog/runlog/archive"
+	"github.com/runlog/runlog/archive/bucket"
 	"github.com/runlog/runlog/cmd/runlog/internal/cli"
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/fsm/stored"
@@ -51,6 +53,11 @@ type serveCmd struct {
 	Origins []gateway.Origin `help:"Origins of web pages that may use a node on a loopback address, in addition to localhost: https://app.example.com. With --secure, only these pages may use the node." placeholder:"ORIGIN"`
 
 	WebhookAllow []netip.Prefix `help:"Private or loopback networks to which webhooks of subscriptions may be sent." placeholder:"CIDR"`
+
+	Archive string `help:"Bucket for ended runs, the continuous backup and SQL tables: s3://bucket/prefix, or a directory that all nodes share. \"runlog cluster archive on\" switches its use on." placeholder:"URL"`
+	cli.ArchiveAccess
+	ArchivePackEvery  time.Duration `help:"How long an ended run waits for its pack. For tests." hidden:""`
+	ArchiveRoundEvery time.Duration `help:"The time between two bases in the archive. For tests." hidden:""`
 
 	Repair bool `help:"Replace damaged data with data of the other nodes." default:"true" negatable:""`
 
@@ -103,6 +110,10 @@ func (c *serveCmd) Run(ctx context.Context, t *cli.Terminal) error {
 		}
 		return cli.ErrReported
 	}
+	if cfg.Archive.Store, err = c.openArchive(true); err != nil {
+		log.Error("start failed", "error", err)
+		return errReportedUsage
+	}
 	if err = server.Run(ctx, cfg); err == nil {
 		return nil
 	}
@@ -119,6 +130,8 @@ func withFlags(err error) error {
 	switch {
 	case errors.Is(err, server.ErrWasSecure):
 		return fmt.Errorf("%w, and --secure is missing. A node that was restored from a secure cluster needs it, too. To open it to everybody, start it once with --secure and --transition first", err)
+	case errors.Is(err, archive.ErrNeeded):
+		return fmt.Errorf("%w: start it with the same --archive as the other nodes", err)
 	case errors.Is(err, server.ErrNoRepair):
 		return fmt.Errorf("%w: --no-repair forbids it", err)
 	case cli.Distrust(err) != "":
@@ -137,6 +150,20 @@ func (c *serveCmd) folder(log *slog.Logger) (*secure.Folder, error) {
 		return nil, fmt.Errorf("--secure: %w", err)
 	}
 	return folder, nil
+}
+
+// openArchive returns the store of --archive, or nil if the flag is not set. With create, it creates a missing directory.
+func (c *serveCmd) openArchive(create bool) (bucket.Store, error) {
+	if c.Archive == "" {
+		return nil, nil
+	}
+	cfg := c.Bucket(c.Archive)
+	cfg.Create = create
+	store, err := bucket.Open(cfg)
+	if err != nil {
+		return nil, fmt.Errorf("--archive: %w", err)
+	}
+	return store, nil
 }
 
 // config checks the flags and returns the node's configuration, without the logger and what comes from files.
@@ -159,6 +186,7 @@ func (c *serveCmd) config(ctx context.Context) (cfg server.Config, err error) {
 		HeartbeatTimeout: c.HeartbeatTimeout, ElectionTimeout: c.ElectionTimeout, CommitTimeout: c.CommitTimeout,
 		ScrubInterval: c.ScrubInterval, MinLease: c.MinLease, LongPoll: c.LongPoll, StreamWindow: c.StreamWindow,
 		DiskLowBytes: c.DiskLow << 20, DiskFullBytes: c.DiskFull << 20, NoRepair: !c.Repair,
+		Archive: archive.Config{PackEvery: c.ArchivePackEvery, RoundEvery: c.ArchiveRoundEvery},
 		Version: buildVersion(), Traces: c.Traces, RaftMetrics: true, Advise: cli.Distrust,
 		WallClock: func() time.Time { return time.Now().Add(c.ClockOffset) },
 		OnAbandon: func() { time.AfterFunc(exitWithin, func() { os.Exit(exitFailed) }) },
@@ -199,6 +227,7 @@ func (c *serveCmd) checkValues() error {
 		{"heartbeat-timeout", c.HeartbeatTimeout, 5 * time.Millisecond}, {"election-timeout", c.ElectionTimeout, c.HeartbeatTimeout},
 		{"commit-timeout", c.CommitTimeout, time.Millisecond}, {"scrub-interval", c.ScrubInterval, 0},
 		{"long-poll", c.LongPoll, time.Millisecond}, {"stream-window", c.StreamWindow, time.Millisecond},
+		{"archive-pack-every", c.ArchivePackEvery, 0}, {"archive-round-every", c.ArchiveRoundEvery, 0},
 	} {
 		if d.value < d.least {
 			return cli.UsageError(fmt.Sprintf("--%s %s must be at least %s", d.flag, d.value, d.least))

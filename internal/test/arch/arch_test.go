@@ -21,7 +21,7 @@ var ours = map[string][]string{
 	"projection": {"event"},
 	"fsm":        {"event", "projection", "internal/durable", "internal/watchdog"},
 	"raftlog":    {"event", "fsm", "lease", "internal/diskspace", "internal/durable", "internal/firstbyte", "internal/watchdog"},
-	"archive":    {"event", "projection", "fsm", "raftlog", "internal/durable", "internal/rawjson"},
+	"archive":    {"event", "projection", "fsm", "raftlog", "internal/detour", "internal/durable", "internal/rawjson"},
 	"lease":      {"event"},
 	"gateway":    {"event", "projection", "raftlog", "docs", "js", "python", "ui", "internal/rawjson", "internal/sse"},
 	"client":     {"event", "internal/rawjson"},
@@ -32,7 +32,7 @@ var ours = map[string][]string{
 	"js":         {},
 	"python":     {},
 	"ui":         {},
-	"server":     {"event", "fsm", "raftlog", "gateway", "client", "secure", "internal/address", "internal/dirlock", "internal/diskspace", "internal/durable", "internal/openfiles"},
+	"server":     {"event", "fsm", "archive", "raftlog", "gateway", "client", "secure", "internal/address", "internal/dirlock", "internal/diskspace", "internal/durable", "internal/openfiles"},
 	"cmd/runlog": {"event", "fsm", "archive", "raftlog", "gateway", "server", "client", "host", "secure", "internal/address", "internal/dirlock", "internal/diskspace", "internal/durable", "internal/freeport", "internal/memory", "internal/openfiles", "internal/socket", "internal/rawjson"},
 }
 

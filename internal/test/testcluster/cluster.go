@@ -11,6 +11,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/runlog/runlog/archive"
 	"github.com/runlog/runlog/fsm"
 	"github.com/runlog/runlog/gateway"
 	"github.com/runlog/runlog/internal/test/fabric"
@@ -18,10 +19,11 @@ import (
 	"github.com/runlog/runlog/server"
 )
 
-// Node is one member: its Raft node and its state.
+// Node is one member: its Raft node, its state and its archive.
 type Node struct {
 	*raftlog.Node
-	State *fsm.Machine
+	State   *fsm.Machine
+	Archive *archive.Archive
 
 	server *server.Node
 	pipes  *listener
@@ -35,6 +37,7 @@ type Cluster struct {
 	dir    string
 	adjust func(*raftlog.Config)
 	api    func(*gateway.Config)
+	server func(i int, cfg *server.Config)
 
 	mu    sync.Mutex
 	nodes [3]*Node // nil while stopped
@@ -50,7 +53,19 @@ func Start(t testing.TB, adjust func(*raftlog.Config)) *Cluster {
 // StartAPI is like Start. api, if not nil, changes the configuration of each node's HTTP API.
 func StartAPI(t testing.TB, adjust func(*raftlog.Config), api func(*gateway.Config)) *Cluster {
 	t.Helper()
-	c := &Cluster{Fabric: fabric.New(), t: t, dir: t.TempDir(), adjust: adjust, api: api}
+	return start(&Cluster{t: t, adjust: adjust, api: api})
+}
+
+// StartServers is like Start. adjust changes the whole configuration of node i each time before it opens, for example to give
+// it an archive.
+func StartServers(t testing.TB, adjust func(i int, cfg *server.Config)) *Cluster {
+	t.Helper()
+	return start(&Cluster{t: t, server: adjust})
+}
+
+func start(c *Cluster) *Cluster {
+	c.t.Helper()
+	c.Fabric, c.dir = fabric.New(), c.t.TempDir()
 	for i := range c.nodes {
 		c.Open(i)
 	}
@@ -77,13 +92,16 @@ func (c *Cluster) Open(i int) {
 	for k := range c.nodes {
 		cfg.Bootstrap = append(cfg.Bootstrap, server.Member{ID: id(k), Raft: id(k), HTTP: id(k) + ".http"})
 	}
+	if c.server != nil {
+		c.server(i, &cfg)
+	}
 	n, err := server.Open(context.Background(), cfg)
 	if err != nil {
 		c.t.Fatalf("open %s: %v", id(i), err)
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.nodes[i] = &Node{Node: n.Log(), State: n.State(), server: n, pipes: pipes}
+	c.nodes[i] = &Node{Node: n.Log(), State: n.State(), Archive: n.Archive(), server: n, pipes: pipes}
 }
 
 // Node returns node i, or nil while it is stopped.

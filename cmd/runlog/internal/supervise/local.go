@@ -30,7 +30,10 @@ type Local struct {
 	// ExactPorts makes it an error if the nodes cannot have these ports.
 	ExactPorts bool
 	Origins    []gateway.Origin
-	Report     func(line string) // as in [Config]
+	// Archive is the value of --archive. If it is empty and [ArchiveIn] Data exists, the nodes get that directory, because
+	// they cannot start without it once it has runs.
+	Archive string
+	Report  func(line string) // as in [Config]
 }
 
 // Cluster is a running local cluster.
@@ -62,13 +65,27 @@ func (l Local) Start() (c *Cluster, err error) {
 		err = c.claim(l)
 	}
 	if err == nil {
-		c.Group, err = Start(Config{Program: l.Program, Args: serveArgs(c.Nodes, l.Origins...), Nodes: c.Nodes, Report: l.Report})
+		c.Group, err = Start(Config{Program: l.Program, Args: serveArgs(c.Nodes, l.flags(c.Dir)...), Nodes: c.Nodes, Report: l.Report})
 	}
 	if err != nil {
 		return nil, errors.Join(err, c.release())
 	}
 	return c, nil
 }
+
+// flags returns the flags that all nodes get. dir is the cluster's directory.
+func (l Local) flags(dir string) (flags []string) {
+	for _, o := range l.Origins {
+		flags = append(flags, "--origins", o.String())
+	}
+	if _, missing := os.Stat(ArchiveIn(dir)); l.Archive != "" || missing == nil {
+		flags = append(flags, "--archive", cmp.Or(l.Archive, ArchiveIn(dir)))
+	}
+	return flags
+}
+
+// ArchiveIn returns the directory in which "runlog dev" keeps the archive of the cluster in data.
+func ArchiveIn(data string) string { return filepath.Join(data, "archive") }
 
 // claim locks the directory and chooses the ports. It creates nothing if other processes use the data or the ports.
 func (c *Cluster) claim(l Local) (err error) {
@@ -131,7 +148,7 @@ func localNodes(dir string, httpPort, raftPort int) []Node {
 
 // serveArgs returns the arguments with which this program serves one of the nodes. All other settings come from
 // the environment, which the child shares with its parent.
-func serveArgs(nodes []Node, origins ...gateway.Origin) func(Node) []string {
+func serveArgs(nodes []Node, flags ...string) func(Node) []string {
 	members := make([]string, len(nodes))
 	for i, n := range nodes {
 		members[i] = fmt.Sprintf("%s=%s@%s", n.ID, n.Raft, n.HTTP)
@@ -139,10 +156,7 @@ func serveArgs(nodes []Node, origins ...gateway.Origin) func(Node) []string {
 	bootstrap := strings.Join(members, ",")
 	return func(n Node) []string {
 		args := []string{"serve", "--id", n.ID, "--data", n.Dir, "--http", n.HTTP, "--raft", n.Raft, "--bootstrap", bootstrap}
-		for _, o := range origins {
-			args = append(args, "--origins", o.String())
-		}
-		return args
+		return append(args, flags...)
 	}
 }
 

@@ -1,0 +1,76 @@
+package archive
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"sync"
+	"sync/atomic"
+
+	"github.com/runlog/runlog/fsm"
+)
+
+// ErrNeeded is the error of a node without a bucket in a cluster that has archived runs.
+var ErrNeeded = errors.New("the cluster has moved runs to its archive, and this node has no archive")
+
+// Archive is the archive as one node sees it. Call [New], open the state machine with [Archive.Packs] and the log with
+// [Archive.Answer], and then call [Archive.Start]. After that, all methods can be called from any goroutine.
+type Archive struct {
+	node
+	leader  atomic.Pointer[leader] // nil: this node is not the leader
+	stop    context.CancelFunc
+	ctx     context.Context // ends with Close
+	running sync.WaitGroup
+}
+
+// New returns an archive. It sends no request. The caller must call [Archive.Close].
+func New(cfg Config, logger *slog.Logger) *Archive {
+	a := &Archive{node: node{Config: cfg.withDefaults(), logger: logger}}
+	a.ctx, a.stop = context.WithCancel(context.Background())
+	a.reader = newReader(a.ctx, a.Store, a.CacheBytes, logger)
+	return a
+}
+
+// Packs returns the source from which the state machine reads archived runs.
+func (a *Archive) Packs() fsm.PackSource { return a.reader }
+
+// Start begins the work in the background. It fails with [ErrNeeded] if the node cannot work without a bucket.
+func (a *Archive) Start(n Node) error {
+	a.Node = n
+	if a.Store == nil && hasPacks(n.State.Archive()) {
+		return ErrNeeded
+	}
+	a.running.Go(func() { n.Log.Lead(a.ctx, a.lead) })
+	if a.Store == nil {
+		a.running.Go(func() { a.stopAtFirstPack(a.ctx) })
+		return nil
+	}
+	a.running.Go(func() { a.dropLocalCopies(a.ctx) })
+	a.running.Go(func() { a.reportDamage(a.ctx) })
+	return nil
+}
+
+// Close ends the work and all reads of the bucket, and waits for them. Call it before the log is closed.
+func (a *Archive) Close() {
+	a.stop()
+	a.running.Wait()
+	a.reader.close()
+}
+
+// lead does the leader's work until its term ends.
+func (a *Archive) lead(ctx context.Context, term uint64) {
+	l := newLeader(&a.node, term)
+	a.leader.Store(l)
+	defer a.leader.Store(nil)
+	l.run(ctx)
+}
+
+// stopAtFirstPack stops a node without a bucket that learns of a pack after its start: it was down when the archive was
+// switched on, or the pack was only in its log.
+func (a *Archive) stopAtFirstPack(ctx context.Context) {
+	if a.await(ctx, hasPacks) == nil {
+		a.Fatal(ErrNeeded)
+	}
+}
+
+func hasPacks(s *fsm.ArchiveState) bool { return s.Packs > 0 }

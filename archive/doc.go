@@ -1,0 +1,21 @@
+// Package archive connects a node with the cluster's bucket. Ended runs move there in packs and stay readable. The same
+// bucket has a continuous backup, and tables for SQL.
+//
+// Every node reads from the bucket (reader.go), and drops its own copies of archived runs (local_copies.go). Only the
+// leader writes, and only in the folder that has the cluster's id:
+//
+//	owner                       the token of the leader that writes (owner.go)
+//	packs/<term>-<number>       the records of ended runs (packing.go)
+//	tables/<table>/day=…/…      the rows of each pack (table_files.go, package tables)
+//	log/…, base/…               the continuous backup (package backup)
+//
+// While the archive is on, the leader runs a session (session.go). The session ships the log, packs runs, and does a
+// round every six hours (round.go). The round removes deleted content from the bucket and compares a listing with the
+// state (listing.go).
+//
+// A leader can die between any two steps. So it keeps nothing in memory that the next leader needs. An object is
+// uploaded before the state refers to it, and deleted before the state forgets it. Each session begins with a listing,
+// which finds what an earlier one left unfinished.
+//
+// docs/adr/0067-the-leader-writes-the-archive.md has the reasons.
+package archive

@@ -1,0 +1,29 @@
+package archive
+
+import (
+	"path"
+	"strconv"
+	"strings"
+
+	"github.com/runlog/runlog/event"
+)
+
+// Keys in the folder of a cluster.
+const (
+	ownerKey   = "owner"
+	packFolder = "packs/"
+)
+
+// packKey returns the key of a pack in the folder of the cluster that wrote it.
+func packKey(id event.PackID) string { return packFolder + id.Name() }
+
+// packPath returns the key of a pack in the whole store.
+func packPath(id event.PackID) string { return id.Cluster + "/" + packKey(id) }
+
+// termOf returns the term of the leader that wrote a pack or a file of a table. ok is false if no leader writes such a key.
+func termOf(key string) (term uint64, ok bool) {
+	first, second, _ := strings.Cut(strings.TrimSuffix(path.Base(key), ".parquet"), "-")
+	term, errTerm := strconv.ParseUint(first, 10, 64)
+	_, errNumber := strconv.ParseUint(second, 10, 64)
+	return term, errTerm == nil && errNumber == nil
+}

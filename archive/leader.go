@@ -1,0 +1,174 @@
+package archive
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/runlog/runlog/archive/backup"
+	"github.com/runlog/runlog/archive/bucket"
+	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/fsm"
+	"github.com/runlog/runlog/internal/sleep"
+)
+
+var errNotLeader = errors.New("this node is not the leader")
+
+// leader is the work on the archive during one term. While the archive is on, it runs a session.
+type leader struct {
+	*node
+	term    uint64
+	cluster string
+	folder  bucket.Store // of the cluster. nil: the node has no bucket
+	owner   owner
+
+	// followed is a log index. The leader has acted on the setting as it was there.
+	followed atomic.Uint64
+	// doubt is set if a pack was proposed, and may still be committed.
+	doubt atomic.Bool
+	// lastPack is the number of the last pack. Only the holder of session.writing uses it.
+	lastPack uint64
+
+	// These fields are for the status.
+	problems      problems
+	shipper       atomic.Pointer[backup.Shipper] // of the last session
+	warnings      atomic.Pointer[[]string]
+	withoutTables atomic.Int64 // runs that are being packed and are not yet in the tables
+
+	mu        sync.Mutex
+	damaged   map[event.PackID]struct{}
+	newDamage chan struct{} // capacity 1
+}
+
+func newLeader(n *node, term uint64) *leader {
+	l := &leader{
+		node: n, term: term, cluster: n.State.ClusterID(), owner: owner{turn: newTurn()}, problems: problems{logger: n.logger},
+		damaged: make(map[event.PackID]struct{}), newDamage: make(chan struct{}, 1),
+	}
+	if n.Store != nil {
+		l.folder = bucket.Sub(n.Store, l.cluster)
+	}
+	return l
+}
+
+// run runs a session whenever the archive is on, until ctx ends.
+func (l *leader) run(ctx context.Context) {
+	if l.Store == nil {
+		l.followed.Store(^uint64(0))
+		<-ctx.Done()
+		return
+	}
+	var warnings sync.WaitGroup
+	defer warnings.Wait()
+	warnings.Go(func() { l.readWarnings(ctx) })
+	for l.await(ctx, l.isOn) == nil {
+		newSession(l).run(ctx)
+		l.problems.clear()
+	}
+}
+
+// isOn reports whether the archive is on. It is called while no session runs.
+func (l *leader) isOn(s *fsm.ArchiveState) bool {
+	if !s.Enabled {
+		l.followed.Store(s.SetAt)
+	}
+	return s.Enabled
+}
+
+// awaitFollowed waits for a short time until the leader has acted on the setting at a log index.
+func (l *leader) awaitFollowed(ctx context.Context, index uint64) {
+	ctx, cancel := context.WithTimeout(ctx, followWithin)
+	defer cancel()
+	for l.followed.Load() < index && ctx.Err() == nil {
+		sleep.For(ctx, lookEvery/10)
+	}
+}
+
+// readWarnings asks the bucket for dangerous settings: at once, after each change of the setting, and as often as there
+// are rounds. It also does this while the archive is off, because archived runs stay in danger.
+func (l *leader) readWarnings(ctx context.Context) {
+	for ctx.Err() == nil {
+		setAt := l.State.Archive().SetAt
+		if warnings, err := l.folder.Warnings(ctx, ""); err == nil { // other requests report a bucket that does not work
+			l.warnings.Store(&warnings)
+		}
+		l.awaitUntil(ctx, time.Now().Add(l.RoundEvery), func(s *fsm.ArchiveState) bool { return s.SetAt != setAt })
+	}
+}
+
+// confirmTerm returns nil if this node was still the leader when it was called.
+func (l *leader) confirmTerm(ctx context.Context) error {
+	err := l.Log.ReadIndex(ctx)
+	if err == nil && l.State.LeaderTerm() != l.term {
+		return errNotLeader
+	}
+	return err
+}
+
+// commit proposes a command and waits until this node has applied it.
+func (l *leader) commit(ctx context.Context, cmd event.Command) error {
+	result, err := l.Log.Propose(ctx, cmd)
+	if err == nil && result.Refusal != nil {
+		err = result.Refusal
+	}
+	if err == nil {
+		err = l.State.WaitApplied(ctx, result.Index)
+	}
+	if err != nil {
+		return fmt.Errorf("write to the cluster's log: %w", err)
+	}
+	return nil
+}
+
+// noteDamaged notes that a pack seems to be missing or changed. The session checks it, and saves what it can.
+func (l *leader) noteDamaged(id event.PackID) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if _, known := l.damaged[id]; known {
+		return
+	}
+	l.damaged[id] = struct{}{}
+	l.logger.Error("a pack of the archive is missing or was changed", "pack", packPath(id))
+	signal(l.newDamage)
+}
+
+// noteIntact notes that a pack is not damaged, or is no longer needed.
+func (l *leader) noteIntact(id event.PackID) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	delete(l.damaged, id)
+}
+
+func (l *leader) isDamaged(id event.PackID) bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	_, damaged := l.damaged[id]
+	return damaged
+}
+
+// damagedPacks returns the damaged packs that still have runs, oldest first.
+func (l *leader) damagedPacks() []event.PackID {
+	l.mu.Lock()
+	ids := slices.Collect(maps.Keys(l.damaged))
+	l.mu.Unlock()
+	ids = slices.DeleteFunc(ids, func(id event.PackID) bool {
+		pack, err := l.State.Pack(id)
+		return err == nil && (pack == nil || pack.RetiredAt != 0)
+	})
+	slices.SortFunc(ids, func(a, b event.PackID) int { return cmp.Compare(a.Number, b.Number) })
+	return ids
+}
+
+// signal wakes the goroutine that reads a channel with capacity 1.
+func signal(c chan struct{}) {
+	select {
+	case c <- struct{}{}:
+	default:
+	}
+}

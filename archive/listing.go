@@ -1,0 +1,140 @@
+package archive
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"slices"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/runlog/runlog/archive/tables"
+	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/fsm"
+)
+
+// parallelDeletes is how many objects are deleted at the same time.
+const parallelDeletes = 16
+
+// compareListing makes the packs and tables in the folder agree with the state. It notes missing packs, deletes objects that
+// the state does not know, and writes missing tables.
+func (s *session) compareListing(ctx context.Context) error {
+	var objects map[string]int64
+	var incomplete []fsm.Pack
+	err := s.writing.do(ctx, func() (err error) {
+		if err := s.endDoubt(ctx); err != nil {
+			return err
+		}
+		if objects, err = s.list(ctx, packFolder, tables.Folder); err != nil {
+			return err
+		}
+		// An empty listing of the wrong place must not look like damage.
+		if err := s.mayWrite(ctx); err != nil {
+			return err
+		}
+		var unknown []string
+		if incomplete, unknown, err = s.examine(ctx, objects); err != nil {
+			return err
+		}
+		return s.deleteAll(ctx, unknown)
+	})
+	if err != nil {
+		return err
+	}
+	return s.completeTables(ctx, incomplete, objects)
+}
+
+// endDoubt waits until all packs that this leader has proposed are committed or never will be. Otherwise a pack could be
+// deleted as unknown, and be committed afterwards. The log keeps the order of proposals, so any later command is enough.
+func (s *session) endDoubt(ctx context.Context) error {
+	if !s.doubt.Load() {
+		return nil
+	}
+	err := s.commit(ctx, &event.ForgetPacks{})
+	s.doubt.Store(err != nil)
+	return err
+}
+
+// list returns the sizes of the objects in some folders by their keys.
+func (s *session) list(ctx context.Context, folders ...string) (map[string]int64, error) {
+	sizes := make(map[string]int64)
+	for _, folder := range folders {
+		objects, err := s.folder.List(ctx, folder)
+		if err != nil {
+			return nil, err
+		}
+		for _, o := range objects {
+			sizes[o.Key] = o.Size
+		}
+	}
+	return sizes, nil
+}
+
+// examine compares objects with the state, and notes damaged packs. It returns the packs that lack tables, and the objects
+// that can be deleted. These are never objects of a later term, because this leader's state may not know them yet.
+func (s *session) examine(ctx context.Context, objects map[string]int64) (incomplete []fsm.Pack, unknown []string, err error) {
+	known := make(map[string]bool, len(objects))
+	err = s.State.EachPack(ctx, func(pack fsm.Pack) error {
+		if s.inherited(&pack) {
+			return nil
+		}
+		known[packKey(pack.ID)] = true
+		if pack.RetiredAt != 0 {
+			return nil // a base may need the pack, but nobody needs its tables
+		}
+		if objects[packKey(pack.ID)] != int64(pack.Size) {
+			s.noteDamaged(pack.ID)
+		}
+		complete := true
+		for _, key := range tableKeys(&pack) {
+			_, exists := objects[key]
+			known[key], complete = true, complete && exists
+		}
+		if !complete {
+			incomplete = append(incomplete, pack)
+		}
+		return nil
+	})
+	for key := range objects {
+		if term, ours := termOf(key); ours && term <= s.term && !known[key] {
+			unknown = append(unknown, key)
+		}
+	}
+	slices.Sort(unknown)
+	return incomplete, unknown, err
+}
+
+// completeTables writes the files of packs that are not among the objects. A pack with a problem does not keep the others
+// from getting theirs.
+func (s *session) completeTables(ctx context.Context, packs []fsm.Pack, objects map[string]int64) (first error) {
+	for _, pack := range packs {
+		if s.isDamaged(pack.ID) {
+			continue
+		}
+		if err := s.mayWrite(ctx); err != nil {
+			return err
+		}
+		err := s.writeTables(s.reader.withWholePack(ctx, pack.ID), &pack, objects)
+		if errors.Is(err, event.ErrArchiveDamaged) {
+			s.noteDamaged(pack.ID)
+		} else {
+			first = cmp.Or(first, err)
+		}
+	}
+	return first
+}
+
+// deleteAll deletes objects of the folder. The caller has checked that it may write.
+func (s *session) deleteAll(ctx context.Context, keys []string) error {
+	group, ctx := errgroup.WithContext(ctx)
+	group.SetLimit(parallelDeletes)
+	for _, key := range keys {
+		group.Go(func() error {
+			if err := ctx.Err(); err != nil {
+				return err
+			}
+			return s.folder.Delete(ctx, key)
+		})
+	}
+	return group.Wait()
+}

@@ -1,0 +1,63 @@
+package archive
+
+import (
+	"context"
+	"time"
+
+	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/fsm"
+	"github.com/runlog/runlog/internal/sleep"
+)
+
+// checkDamagedEvery is how often a node downloads a damaged pack again while it waits to drop its copies. A new pack or a
+// change of the setting ends the wait.
+const checkDamagedEvery = 10 * time.Minute
+
+// dropLocalCopies removes this node's copies of archived runs when they are old enough, until ctx ends. The state machine
+// checks each pack first.
+func (n *node) dropLocalCopies(ctx context.Context) {
+	retry := backoff{first: n.ShipEvery}
+	for n.await(ctx, drops) == nil {
+		before := n.State.Archive()
+		damaged, next, err := n.dropDue(ctx)
+		if err != nil && retry.last == 0 && ctx.Err() == nil {
+			n.logger.Warn("the local copies of archived runs cannot be dropped yet", "error", err)
+		}
+		again := retry.after(err)
+		if !next.IsZero() {
+			again = earliest(again, time.Now().Add(next.Sub(n.Now())))
+		}
+		for _, id := range damaged {
+			n.reader.suspect(id)
+			again = earliest(again, time.Now().Add(checkDamagedEvery))
+		}
+		sleep.For(ctx, lookEvery)
+		n.awaitUntil(ctx, again, func(s *fsm.ArchiveState) bool {
+			return s.SetAt != before.SetAt || s.Packs != before.Packs || s.RetiredPacks != before.RetiredPacks
+		})
+	}
+}
+
+// dropDue drops the copies that are old enough. It returns the damaged packs, and when more copies are due.
+func (n *node) dropDue(ctx context.Context) (damaged []event.PackID, next time.Time, err error) {
+	if err := n.State.Flush(ctx); err != nil { // only flushed packs are found
+		return nil, next, err
+	}
+	now := n.Now()
+	if damaged, err = n.State.DropLocalCopies(ctx, now); err != nil {
+		return damaged, next, err
+	}
+	keep := n.State.Archive().KeepLocalMs
+	err = n.State.EachPack(ctx, func(pack fsm.Pack) error {
+		if due := time.UnixMilli(int64(pack.LastEnd) + keep); due.After(now) {
+			next = earliest(next, due)
+		}
+		return nil
+	})
+	return damaged, next, err
+}
+
+// drops reports whether nodes drop their copies.
+func drops(s *fsm.ArchiveState) bool {
+	return s.Enabled && s.KeepLocalMs != event.KeepLocalForever && s.Packs > 0
+}

@@ -1,0 +1,155 @@
+package archive
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/runlog/runlog/archive/bucket"
+	"github.com/runlog/runlog/event"
+)
+
+// Nodes see the same bucket if they read the same owner object. Their URLs do not decide it: one path can name a different
+// directory on each machine, and one bucket can have several addresses.
+
+const (
+	// lookWithin limits a read of the owner object, and checkWithin a whole check that a client waits for.
+	lookWithin  = 4 * time.Second
+	checkWithin = 9 * time.Second
+
+	reasonNoStore = "it was started without --archive"
+)
+
+// view is what a node sees of a cluster's owner object.
+type view struct {
+	URL   string `json:"url"`   // empty: the node has no bucket
+	Owner []byte `json:"owner"` // nil: the object does not exist, or cannot be read
+	// Error says why the object cannot be read. Rejected is set if a retry does not help.
+	Error    string `json:"error,omitempty"`
+	Rejected bool   `json:"rejected,omitempty"`
+
+	node string
+}
+
+// look reads the owner object of a cluster.
+func (n *node) look(ctx context.Context, cluster string) view {
+	if n.Store == nil {
+		return view{}
+	}
+	owner, err := readOwner(ctx, bucket.Sub(n.Store, cluster))
+	v := view{URL: n.Store.String(), Owner: owner}
+	if err != nil {
+		v.Error, v.Rejected = err.Error(), errors.Is(err, bucket.ErrDenied) || errors.Is(err, bucket.ErrNoBucket)
+	}
+	return v
+}
+
+// checkMembers returns an error unless the bucket works and all members that answer see it. If the folder has no owner
+// object, it writes one. A member that is down checks each pack itself before it drops a copy.
+func (l *leader) checkMembers(ctx context.Context) error {
+	if l.Store == nil {
+		return &event.ArchiveMismatch{Node: l.ID, Reason: reasonNoStore}
+	}
+	ctx, cancel := context.WithTimeout(ctx, checkWithin)
+	defer cancel()
+	peers, err := l.Log.Peers()
+	if err != nil {
+		return err
+	}
+	return l.owner.turn.do(ctx, func() error {
+		found, err := readOwner(ctx, l.folder)
+		if err == nil {
+			err = l.compareViews(found, l.views(ctx, peers))
+		}
+		if err != nil || found != nil || l.conflictWith(nil) != nil {
+			return err
+		}
+		if err := l.replaceOwner(ctx, nil); err != nil {
+			return err
+		}
+		return l.compareViews(l.owner.object(), l.views(ctx, peers))
+	})
+}
+
+// checkNew returns an error unless the nodes at these addresses see the leader's bucket.
+func (l *leader) checkNew(ctx context.Context, nodes map[string]string) error {
+	if l.Store == nil {
+		return fmt.Errorf("the leader %s was started without --archive", l.ID)
+	}
+	ctx, cancel := context.WithTimeout(ctx, checkWithin)
+	defer cancel()
+	found, err := readOwner(ctx, l.folder)
+	views := l.views(ctx, nodes)
+	if err != nil {
+		// It must be possible to replace a node while the bucket is down. Then the URL is all that can be compared.
+		if !slices.ContainsFunc(views, func(v view) bool { return v.URL != l.Store.String() }) {
+			return nil
+		}
+		return err
+	}
+	if err = l.compareViews(found, views); err != nil {
+		if again, _ := readOwner(ctx, l.folder); !bytes.Equal(found, again) {
+			return errors.New("the owner object has changed during the check")
+		}
+	}
+	return err
+}
+
+// views returns the views of the nodes that answer, sorted by their ids.
+func (l *leader) views(ctx context.Context, nodes map[string]string) (views []view) {
+	ctx, cancel := context.WithTimeout(ctx, lookWithin+time.Second/2)
+	defer cancel()
+	var mu sync.Mutex
+	var asked sync.WaitGroup
+	for id, addr := range nodes {
+		asked.Go(func() {
+			reply, err := ask(ctx, question{Owner: l.cluster}, func(ctx context.Context, body []byte) ([]byte, error) {
+				return l.Log.Ask(ctx, addr, body)
+			})
+			if err == nil && reply.View != nil {
+				reply.View.node = id
+				mu.Lock()
+				defer mu.Unlock()
+				views = append(views, *reply.View)
+			}
+		})
+	}
+	asked.Wait()
+	slices.SortFunc(views, func(a, b view) int { return cmp.Compare(a.node, b.node) })
+	return views
+}
+
+// compareViews returns an error unless all views show the owner object that the leader has read.
+func (l *leader) compareViews(owner []byte, views []view) error {
+	url := l.Store.String()
+	var differing []view
+	var failure error
+	for _, v := range views {
+		switch {
+		case v.URL == "":
+			return &event.ArchiveMismatch{Node: v.node, Reason: reasonNoStore}
+		case v.Rejected || v.Error != "" && v.URL != url:
+			return &event.ArchiveMismatch{Node: v.node, Reason: v.Error}
+		case v.Error != "":
+			failure = fmt.Errorf("node %s: %s", v.node, v.Error)
+		case !bytes.Equal(v.Owner, owner):
+			differing = append(differing, v)
+		}
+	}
+	if len(differing) == 0 {
+		return failure
+	}
+	odd, usual := differing[0], view{node: l.ID, URL: url}
+	if odd.URL == url {
+		return &event.ArchiveMismatch{Node: odd.node, Reason: fmt.Sprintf("it finds other content in %s than node %s. All nodes must share this place", url, l.ID)}
+	}
+	if len(differing) > 1 && !slices.ContainsFunc(views, func(v view) bool { return v.URL != odd.URL }) {
+		odd, usual = usual, odd // all others agree, so the leader is wrong
+	}
+	return &event.ArchiveMismatch{Node: odd.node, Reason: fmt.Sprintf("it uses %s, and node %s uses %s", odd.URL, usual.node, usual.URL)}
+}

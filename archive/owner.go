@@ -1,0 +1,156 @@
+package archive
+
+import (
+	"bytes"
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"sync/atomic"
+
+	"github.com/runlog/runlog/archive/backup"
+	"github.com/runlog/runlog/archive/bucket"
+	"github.com/runlog/runlog/event"
+)
+
+// Two clusters have the same id if one was started from copies of the other's disks. Each would delete the other's objects.
+// So a leader commits a random token and then writes it to the owner object. A cluster that finds a token that it has not
+// committed knows that there is another one.
+
+var (
+	// errConflict means that the folder may belong to another cluster. Only an operator can decide this.
+	errConflict = errors.New("nothing is written or deleted")
+	// errNotOwner means that the owner object no longer has this leader's token.
+	errNotOwner = errors.New("the owner object was replaced")
+)
+
+// owner is what a leader has done to own the folder.
+type owner struct {
+	turn  turn                   // is held while the object is examined and replaced
+	token atomic.Pointer[string] // committed in this term. nil: none yet
+	// takenFrom is the content that an operator has allowed to replace, if takingOver is set. The permission ends with the
+	// commit of the token, but writing the object can fail after that.
+	takenFrom  []byte
+	takingOver bool
+}
+
+// object returns the content of the owner object while this leader is the owner, or nil before it has a token.
+func (o *owner) object() []byte {
+	if token := o.token.Load(); token != nil {
+		return []byte(*token + "\n")
+	}
+	return nil
+}
+
+// tokenIn returns the token in the content of an owner object.
+func tokenIn(object []byte) string { return string(bytes.TrimSpace(object)) }
+
+// readOwner returns the content of the owner object, or nil if it does not exist.
+func readOwner(ctx context.Context, folder bucket.Store) ([]byte, error) {
+	ctx, cancel := context.WithTimeout(ctx, lookWithin)
+	defer cancel()
+	object, err := bucket.Read(ctx, folder, ownerKey, 0, bucket.ToEnd)
+	if errors.Is(err, bucket.ErrNotFound) {
+		return nil, nil
+	}
+	return object, err
+}
+
+// claim makes this leader the owner of the folder, and finds the place where shipper continues.
+func (l *leader) claim(ctx context.Context, shipper *backup.Shipper) error {
+	return l.owner.turn.do(ctx, func() error {
+		found, err := readOwner(ctx, l.folder)
+		if err == nil && found == nil { // this node may be the only one that sees an empty folder
+			var peers map[string]string
+			if peers, err = l.Log.Peers(); err == nil {
+				err = l.compareViews(nil, l.views(ctx, peers))
+			}
+		}
+		if err != nil {
+			return err
+		}
+		if err = l.conflictWith(found); err == nil {
+			err = l.resume(ctx, shipper)
+		}
+		if errors.Is(err, errConflict) && l.mayTakeOver(found) {
+			err = l.takeOver(ctx, found, shipper)
+		}
+		if err != nil {
+			return err
+		}
+		return l.replaceOwner(ctx, found)
+	})
+}
+
+// conflictWith returns errConflict unless this cluster has left the owner object as it was found.
+func (l *leader) conflictWith(found []byte) error {
+	s := l.State.Archive()
+	switch {
+	case found != nil && !s.Knows(tokenIn(found)):
+		return fmt.Errorf("%w, because another cluster with the same id has written to %s", errConflict, l.folder)
+	case found == nil && s.Packs > s.InheritedPacks:
+		return fmt.Errorf("%w, because %s/%s is missing: --archive may name the wrong place", errConflict, l.folder, ownerKey)
+	}
+	return nil
+}
+
+// resume is [backup.Shipper.Resume]. It finds a copy of the cluster that was made during a term, which knows the token.
+func (l *leader) resume(ctx context.Context, shipper *backup.Shipper) error {
+	err := shipper.Resume(ctx)
+	if errors.Is(err, backup.ErrOtherHistory) {
+		return fmt.Errorf("%w, because %w", errConflict, err)
+	}
+	return err
+}
+
+func (l *leader) mayTakeOver(found []byte) bool {
+	return l.State.Archive().TakeOver || l.owner.takingOver && bytes.Equal(found, l.owner.takenFrom)
+}
+
+// takeOver removes the other cluster's backup, because a restore must never mix two histories. The owner object is replaced
+// after that. So the conflict stays if this leader dies in between.
+func (l *leader) takeOver(ctx context.Context, found []byte, shipper *backup.Shipper) error {
+	if err := l.confirmTerm(ctx); err != nil {
+		return err
+	}
+	l.logger.Warn("taking over the archive: its continuous backup is deleted and begins again", "folder", l.folder.String())
+	l.owner.takenFrom, l.owner.takingOver = found, true
+	if err := backup.Discard(ctx, l.folder); err != nil {
+		return err
+	}
+	return l.resume(ctx, shipper)
+}
+
+// replaceOwner writes this leader's token to the owner object, which has the content found. The caller has the turn.
+func (l *leader) replaceOwner(ctx context.Context, found []byte) error {
+	if err := l.confirmTerm(ctx); err != nil {
+		return err
+	}
+	// A permission to take over must not stay until a later conflict. The commit ends it.
+	if s := l.State.Archive(); s.TakeOver || !s.Knows(tokenIn(l.owner.object())) {
+		claim := event.ClaimArchive{Token: rand.Text()}
+		if s.Knows(tokenIn(found)) {
+			claim.Found = tokenIn(found)
+		}
+		if err := l.commit(ctx, claim); err != nil {
+			return err
+		}
+		l.owner.token.Store(&claim.Token)
+	}
+	if mine := l.owner.object(); !bytes.Equal(found, mine) {
+		if err := l.folder.Swap(ctx, ownerKey, found, mine); err != nil {
+			return err
+		}
+	}
+	l.owner.takingOver = false
+	return nil
+}
+
+// checkOwner returns errNotOwner unless the owner object has this leader's token.
+func (l *leader) checkOwner(ctx context.Context) error {
+	found, err := readOwner(ctx, l.folder)
+	if err == nil && !bytes.Equal(found, l.owner.object()) {
+		return errNotOwner
+	}
+	return err
+}

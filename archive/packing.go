@@ -1,0 +1,137 @@
+package archive
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/fsm"
+	"github.com/runlog/runlog/internal/sleep"
+)
+
+// packBytes is the size at which a pack gets no more runs.
+const packBytes = 64 << 20
+
+// packEndedRuns moves ended runs to the bucket until ctx ends. A full pack is written at once. All other runs move when the
+// session begins, when an operator sends the setting, and at the latest after Config.PackEvery.
+func (s *session) packEndedRuns(ctx context.Context) {
+	retry := backoff{first: s.ShipEvery}
+	var setAt uint64
+	var due time.Time // when all runs move. Zero: no run waits
+	for ctx.Err() == nil {
+		var err error
+		switch now := s.State.Archive(); {
+		case now.SetAt != setAt || reached(due):
+			setAt, due = now.SetAt, time.Time{}
+			err = s.packUntil(ctx, s.State.LogTime())
+		case now.WaitingRuns >= event.MaxPackRuns:
+			err = s.packUntil(ctx, 0)
+		}
+		s.problems.note(ctx, jobPacks, err)
+		if again := retry.after(err); err != nil {
+			due = again
+		} else if due.IsZero() && s.State.Archive().WaitingRuns > 0 {
+			due = time.Now().Add(s.PackEvery)
+		}
+		sleep.For(ctx, lookEvery)
+		s.awaitUntil(ctx, due, func(now *fsm.ArchiveState) bool {
+			return now.SetAt != setAt || err == nil && now.WaitingRuns >= event.MaxPackRuns || due.IsZero() && now.WaitingRuns > 0
+		})
+	}
+}
+
+// packUntil packs the runs that had ended at a time, oldest first, and more as long as they fill packs.
+func (s *session) packUntil(ctx context.Context, end event.Time) error {
+	for {
+		runs, err := s.State.WaitingRuns(ctx, event.MaxPackRuns)
+		if err != nil || len(runs) == 0 || runs[0].EndedAt > end && len(runs) < event.MaxPackRuns {
+			return err
+		}
+		if err := s.writing.do(ctx, func() error { return s.packFirst(ctx, runs) }); err != nil {
+			return err
+		}
+	}
+}
+
+// packFirst writes one pack with the first of the waiting runs.
+func (s *session) packFirst(ctx context.Context, runs []fsm.ArchiveRun) error {
+	if err := s.mayWrite(ctx); err != nil {
+		return err
+	}
+	d := s.newDraft()
+	for _, run := range runs {
+		if dayOf(run.EndedAt) != dayOf(runs[0].EndedAt) || d.writer.Len() > 0 && d.writer.Size()+int64(run.Bytes) > packBytes {
+			break
+		}
+		if err := d.add(ctx, run); err != nil {
+			return err
+		}
+	}
+	if d.writer.Len() == 0 {
+		return nil
+	}
+	s.withoutTables.Store(int64(d.writer.Len()))
+	defer s.withoutTables.Store(0)
+	return s.publish(ctx, d, nil)
+}
+
+// dayOf returns the number of a time's day in UTC.
+func dayOf(t event.Time) int64 { return int64(t) / (24 * time.Hour).Milliseconds() }
+
+// draft is a pack in memory.
+type draft struct {
+	data   bytes.Buffer
+	writer *fsm.PackWriter
+}
+
+func (s *session) newDraft() *draft {
+	d := new(draft)
+	d.writer = s.State.NewPackWriter(&d.data)
+	return d
+}
+
+// add adds a run, unless it has just been deleted.
+func (d *draft) add(ctx context.Context, run fsm.ArchiveRun) error {
+	if err := d.writer.Add(ctx, run.SID); err != nil && !errors.Is(err, event.ErrRunDeleted) {
+		return fmt.Errorf("pack run %s: %w", run.ID, err)
+	}
+	return nil
+}
+
+// publish uploads a pack, commits it and writes its tables. If its runs come from another pack, the tables of that one are
+// deleted before the commit, so that no row is ever in two files. The caller holds s.writing.
+func (s *session) publish(ctx context.Context, d *draft, replaced *fsm.Pack) (err error) {
+	defer func() {
+		if err != nil {
+			signal(s.leftovers)
+		}
+	}()
+	// No name is used twice, because an upload that has failed can still arrive. With the index, a copy of this cluster
+	// hardly ever uses the same name.
+	s.lastPack = max(s.lastPack+1, s.State.Applied())
+	id := event.PackID{Cluster: s.cluster, Term: s.term, Number: s.lastPack}
+	cmd, err := d.writer.Finish(id)
+	if err != nil {
+		return err
+	}
+	if err := s.folder.Put(ctx, packKey(id), bytes.NewReader(d.data.Bytes())); err != nil {
+		return err
+	}
+	if replaced != nil {
+		if err := s.deleteTables(ctx, replaced); err != nil {
+			return err
+		}
+	}
+	if err := s.commit(ctx, cmd); err != nil {
+		s.doubt.Store(true)
+		return err
+	}
+	s.logger.Debug("pack written", "pack", id.Name(), "runs", len(cmd.Runs), "bytes", cmd.Size)
+	if s.writeTables(withPack(ctx, id, d.data.Bytes()), &fsm.Pack{ID: id, LastEnd: cmd.LastEnd}, nil) != nil {
+		signal(s.leftovers) // the comparison tries again and reports the error. The runs are safe, and others wait
+	}
+	return nil
+}

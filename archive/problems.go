@@ -1,0 +1,58 @@
+package archive
+
+import (
+	"cmp"
+	"context"
+	"log/slog"
+	"sync"
+)
+
+// job is a part of the leader's work that can fail and is then repeated.
+type job int
+
+const (
+	jobOwner job = iota
+	jobPacks
+	jobRound
+	jobs
+)
+
+var jobNames = [jobs]string{"check the owner", "pack ended runs", "clean up"}
+
+// problems has the result of the last attempt of each job.
+type problems struct {
+	logger *slog.Logger
+
+	mu   sync.Mutex
+	last [jobs]error
+}
+
+// note stores the result of an attempt, unless ctx has ended. It logs only changes between success and failure.
+func (p *problems) note(ctx context.Context, j job, err error) {
+	if ctx.Err() != nil {
+		return
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	switch failed := p.last[j] != nil; {
+	case err != nil && !failed:
+		p.logger.Warn("work on the archive has failed and is repeated", "work", jobNames[j], "error", err)
+	case err == nil && failed:
+		p.logger.Info("work on the archive succeeds again", "work", jobNames[j])
+	}
+	p.last[j] = err
+}
+
+// first returns the error of the most important job that has failed, or nil.
+func (p *problems) first() error {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return cmp.Or(p.last[:]...)
+}
+
+// clear forgets all errors.
+func (p *problems) clear() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.last = [jobs]error{}
+}

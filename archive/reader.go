@@ -1,0 +1,259 @@
+package archive
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"log/slog"
+	"sync"
+	"time"
+
+	"golang.org/x/sync/semaphore"
+
+	"github.com/runlog/runlog/archive/bucket"
+	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/fsm"
+	"github.com/runlog/runlog/internal/detour"
+)
+
+// The limits of reads.
+const (
+	// fetchWithin limits the time for one block, with the wait for a free request.
+	fetchWithin = 7 * time.Second
+	// waitWhileStalled is how long a caller waits after a fetch has reached its limit, until another one succeeds. A request
+	// can ask for a block twice, and must still fail within 10 s.
+	waitWhileStalled = time.Second
+	// At most maxRequests requests for together maxRequestBytes run at a time. At most maxFetches run or wait.
+	maxRequests     = 128
+	maxRequestBytes = 64 << 20
+	maxFetches      = 4096
+	// logReadsEvery is the minimum time between two log messages about failed reads.
+	logReadsEvery = 10 * time.Second
+)
+
+var (
+	errNoStore = fmt.Errorf("%w: this node was started without --archive", event.ErrArchiveUnavailable)
+	errStalled = fmt.Errorf("%w: the bucket did not answer in time", event.ErrArchiveUnavailable)
+)
+
+// reader reads packs for the state machine. It implements [fsm.PackSource].
+type reader struct {
+	ctx      context.Context // ends when the archive closes
+	store    bucket.Store    // can be nil
+	logger   *slog.Logger
+	requests *semaphore.Weighted
+	damaged  chan event.PackID // packs that this node found damaged, for the leader
+	fetching sync.WaitGroup
+
+	mu       sync.Mutex
+	cache    *blockCache
+	fetches  map[fsm.Block]*fetch
+	stalled  bool
+	failure  error // of the last fetch, if the bucket was not available
+	failedAt time.Time
+	loggedAt time.Time
+}
+
+// fetch is the request for one block. All callers that need the block share it. It continues if they leave, so that a
+// client with a short timeout finds the block in the cache at its next attempt.
+type fetch struct {
+	done chan struct{}
+	data []byte
+	err  error
+}
+
+func newReader(ctx context.Context, store bucket.Store, cacheBytes int, logger *slog.Logger) *reader {
+	return &reader{
+		ctx: ctx, store: store, logger: logger, requests: semaphore.NewWeighted(maxRequestBytes),
+		damaged: make(chan event.PackID, 256), cache: newBlockCache(cacheBytes), fetches: make(map[fsm.Block]*fetch),
+	}
+}
+
+// close waits for the fetches. r.ctx must have ended.
+func (r *reader) close() {
+	r.mu.Lock()
+	clear(r.fetches) // under the lock, so that no fetch begins after this
+	r.mu.Unlock()
+	r.fetching.Wait()
+}
+
+// ReadBlock returns the checked bytes of a block. The caller must not change them.
+func (r *reader) ReadBlock(ctx context.Context, b fsm.Block) ([]byte, error) {
+	if held, ok := ctx.Value(heldKey{b.Pack}).(heldPack); ok {
+		return held.block(b)
+	}
+	data, f, wait, err := r.find(b)
+	if f == nil {
+		return data, err
+	}
+	// The fetch has a limit of its own, but a directory on a network can hang in spite of it.
+	waiting, cancel := context.WithTimeout(ctx, wait)
+	defer cancel()
+	if err := detour.Begin(waiting); err != nil && waiting.Err() == nil {
+		return nil, fmt.Errorf("%w: %v", event.ErrArchiveUnavailable, err)
+	}
+	select {
+	case <-f.done:
+		return f.data, f.err
+	case <-waiting.Done():
+	}
+	if ctx.Err() != nil {
+		return nil, ctx.Err()
+	}
+	if wait == fetchWithin {
+		r.note(errStalled)
+	}
+	return nil, errStalled
+}
+
+// find returns a block from the cache. Otherwise it returns its fetch and how long to wait for it.
+func (r *reader) find(b fsm.Block) (data []byte, f *fetch, wait time.Duration, err error) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if data, ok := r.cache.get(b); ok {
+		return data, nil, 0, nil
+	}
+	switch f = r.fetches[b]; {
+	case f != nil:
+	case r.store == nil:
+		return nil, nil, 0, errNoStore
+	case r.ctx.Err() != nil:
+		return nil, nil, 0, fmt.Errorf("%w: the node is closing", event.ErrArchiveUnavailable)
+	case len(r.fetches) >= maxFetches:
+		return nil, nil, 0, fmt.Errorf("%w: %d reads wait for the bucket", event.ErrArchiveUnavailable, maxFetches)
+	default:
+		f = &fetch{done: make(chan struct{})}
+		r.fetches[b] = f
+		r.fetching.Go(func() { r.fetch(b, f) })
+	}
+	if r.stalled {
+		return nil, f, waitWhileStalled, nil
+	}
+	return nil, f, fetchWithin, nil
+}
+
+func (r *reader) fetch(b fsm.Block, f *fetch) {
+	defer close(f.done)
+	f.data, f.err = r.get(b)
+	if errors.Is(f.err, event.ErrArchiveDamaged) {
+		r.suspect(b.Pack)
+	}
+	r.note(f.err)
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	delete(r.fetches, b)
+	if f.err == nil {
+		r.cache.add(b, f.data)
+	}
+}
+
+// get reads a block from the bucket and checks it.
+func (r *reader) get(b fsm.Block) (data []byte, err error) {
+	ctx, cancel := context.WithTimeout(r.ctx, fetchWithin)
+	defer cancel()
+	weight := min(max(b.Size, maxRequestBytes/maxRequests), maxRequestBytes)
+	if err = r.requests.Acquire(ctx, weight); err == nil {
+		data, err = bucket.Read(ctx, r.store, packPath(b.Pack), b.Offset, b.Size)
+		r.requests.Release(weight)
+	}
+	switch {
+	case err != nil && ctx.Err() != nil:
+		return nil, errStalled
+	case err != nil:
+		return nil, readError(err)
+	case !b.Matches(data):
+		return nil, changed(b)
+	}
+	return data, nil
+}
+
+// note records the result of a fetch. Readers do not learn the cause of an error, so the log must have it.
+func (r *reader) note(err error) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.stalled, r.failure = errors.Is(err, errStalled), nil
+	if errors.Is(err, event.ErrArchiveUnavailable) {
+		r.failure, r.failedAt = err, time.Now()
+	}
+	if err != nil && r.ctx.Err() == nil && time.Since(r.loggedAt) >= logReadsEvery {
+		r.loggedAt = time.Now()
+		r.logger.Warn("an archived run cannot be read", "error", err)
+	}
+}
+
+// recentFailure returns the error of the last fetch, if that has just failed because the bucket was not available.
+func (r *reader) recentFailure() error {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if time.Since(r.failedAt) > logReadsEvery {
+		return nil
+	}
+	return r.failure
+}
+
+// suspect tells the leader of a damaged pack.
+func (r *reader) suspect(id event.PackID) {
+	select {
+	case r.damaged <- id:
+	default: // the next read reports it again
+	}
+}
+
+// OpenPack returns the bytes of a whole pack, without checking them.
+func (r *reader) OpenPack(ctx context.Context, id event.PackID) (io.ReadCloser, error) {
+	if r.store == nil {
+		return nil, errNoStore
+	}
+	content, err := r.store.Get(ctx, packPath(id), 0, bucket.ToEnd)
+	if err != nil {
+		return nil, readError(err)
+	}
+	return content, nil
+}
+
+// readError converts an error of the store. It does not wrap it: a missing object must never look like a missing run, and
+// the bucket's timeout never like that of a request.
+func readError(err error) error {
+	if errors.Is(err, bucket.ErrNotFound) || errors.Is(err, bucket.ErrTooShort) {
+		return fmt.Errorf("%w: %v", event.ErrArchiveDamaged, err)
+	}
+	return fmt.Errorf("%w: %v", event.ErrArchiveUnavailable, err)
+}
+
+func changed(b fsm.Block) error {
+	return fmt.Errorf("%w: %s was changed in the %d bytes from offset %d", event.ErrArchiveDamaged, packPath(b.Pack), b.Size, b.Offset)
+}
+
+// heldPack returns all bytes of a pack. The leader reads every run of a pack when it rewrites the pack or writes its
+// tables. With the pack in the context, this takes at most one request, and leaves the cache to the clients.
+type heldPack func() ([]byte, error)
+
+type heldKey struct{ id event.PackID }
+
+// withPack returns a context in which the blocks of a pack come from data.
+func withPack(ctx context.Context, id event.PackID, data []byte) context.Context {
+	return context.WithValue(ctx, heldKey{id}, heldPack(func() ([]byte, error) { return data, nil }))
+}
+
+// withWholePack returns a context in which the first read of a block of the pack downloads all of it.
+func (r *reader) withWholePack(ctx context.Context, id event.PackID) context.Context {
+	return context.WithValue(ctx, heldKey{id}, heldPack(sync.OnceValues(func() ([]byte, error) {
+		data, err := bucket.Read(ctx, r.store, packPath(id), 0, bucket.ToEnd)
+		if err != nil {
+			return nil, readError(err)
+		}
+		return data, nil
+	})))
+}
+
+func (h heldPack) block(b fsm.Block) ([]byte, error) {
+	data, err := h()
+	if err != nil {
+		return nil, err
+	}
+	if end := b.Offset + b.Size; end <= int64(len(data)) && b.Matches(data[b.Offset:end]) {
+		return data[b.Offset:end:end], nil
+	}
+	return nil, changed(b)
+}

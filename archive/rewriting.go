@@ -1,0 +1,121 @@
+package archive
+
+import (
+	"context"
+	"errors"
+	"slices"
+
+	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/fsm"
+)
+
+// inherited reports whether a pack is in the folder of the cluster from whose backup this one was restored.
+func (l *leader) inherited(pack *fsm.Pack) bool { return pack.ID.Cluster != l.cluster }
+
+// outdated reports whether a pack must be replaced although it is intact.
+func (l *leader) outdated(pack *fsm.Pack) bool { return pack.StaleSince != 0 || l.inherited(pack) }
+
+// rewriteOutdated replaces the packs that have deleted or changed runs, and copies inherited packs to the cluster's folder.
+func (s *session) rewriteOutdated(ctx context.Context) error {
+	var own, inherited []event.PackID
+	err := s.State.EachPack(ctx, func(pack fsm.Pack) error {
+		switch {
+		case pack.RetiredAt != 0 || !s.outdated(&pack):
+		case s.inherited(&pack):
+			inherited = append(inherited, pack.ID)
+		default:
+			own = append(own, pack.ID)
+		}
+		return nil
+	})
+	if err != nil {
+		return err
+	}
+	for _, id := range slices.Concat(own, inherited) { // only erasure has a time limit
+		if err := s.rewrite(ctx, id); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// repairDamaged checks the packs that seem damaged. Their runs move to new packs if they can still be read.
+func (s *session) repairDamaged(ctx context.Context) error {
+	for _, id := range s.damagedPacks() {
+		switch err := s.checkPack(ctx, id); {
+		case err == nil:
+			s.logger.Info("a pack of the archive is intact again", "pack", packPath(id))
+			s.noteIntact(id)
+			signal(s.leftovers) // it may have lost its tables
+		case !errors.Is(err, event.ErrArchiveDamaged):
+			return err
+		default:
+			if err := s.rewrite(ctx, id); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// checkPack compares a pack in the bucket with its checksum in the state.
+func (s *session) checkPack(ctx context.Context, id event.PackID) error {
+	pack, err := s.State.Pack(id)
+	if pack == nil {
+		return err
+	}
+	content, err := s.reader.OpenPack(ctx, id)
+	if err != nil {
+		return err
+	}
+	defer content.Close()
+	return fsm.CheckPack(*pack, content)
+}
+
+// rewrite moves the runs of a pack to a new one. They come from this node's copies or from the pack. A run that is damaged in
+// the pack and has no copy stays there, so that it can be read again if an operator brings the object back.
+func (s *session) rewrite(ctx context.Context, id event.PackID) error {
+	return s.writing.do(ctx, func() error {
+		pack, err := s.State.Pack(id)
+		if pack == nil || pack.RetiredAt != 0 {
+			return err
+		}
+		if err := s.mayWrite(ctx); err != nil {
+			return err
+		}
+		switch d, err := s.copyReadable(ctx, id); {
+		case err != nil:
+			return err
+		case d.writer.Len() > 0:
+			return s.publish(ctx, d, pack)
+		case pack.StaleSince != 0:
+			return s.deleteTables(ctx, pack) // they can have the rows of deleted runs
+		}
+		return nil
+	})
+}
+
+// copyReadable returns a new pack with those runs of a pack that can be read.
+func (s *session) copyReadable(ctx context.Context, id event.PackID) (*draft, error) {
+	runs, err := s.State.PackRuns(ctx, id)
+	if err != nil {
+		return nil, err
+	}
+	ctx = s.reader.withWholePack(ctx, id)
+	d := s.newDraft()
+	for i := 0; i < len(runs); {
+		switch err := d.add(ctx, runs[i]); {
+		case err == nil:
+			i++
+		case !errors.Is(err, event.ErrArchiveDamaged):
+			return nil, err
+		default:
+			s.noteDamaged(id)
+			runs = slices.Delete(runs, i, i+1)
+			if d.writer.Err() != nil { // it has a part of the run
+				d, i = s.newDraft(), 0
+			}
+		}
+	}
+	return d, nil
+}

@@ -1,0 +1,221 @@
+package archive
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"time"
+
+	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/fsm"
+	"github.com/runlog/runlog/internal/sleep"
+)
+
+// A deletion needs two rounds to leave the bucket. The first one rewrites the pack and writes a base without the content. The
+// second one writes another base, and deletes the old pack, the old base and the log objects between them.
+
+const (
+	// overdueRounds is the number of rounds after which a deletion is overdue. This happens after the archive was off or
+	// broken. A round then writes two bases, so that it removes the content alone.
+	overdueRounds = 2
+	// abandonedAfter is the age of an unfinished upload after which no leader can still work on it.
+	abandonedAfter = time.Hour
+	// maxForgotten is the maximum number of packs in one command.
+	maxForgotten = 1000
+)
+
+// rounds keeps the bucket clean during a session. Its flags say which steps are to be done. A step that fails keeps its flag.
+type rounds struct {
+	*session
+	began     time.Time
+	next      time.Time // of the next round
+	scheduled bool      // next takes the earlier sessions into account
+
+	compare, repair, rewrite, base, erase bool
+	hurry                                 bool // an overdue deletion may get a second base
+}
+
+func newRounds(s *session) *rounds {
+	return &rounds{session: s, began: time.Now(), next: time.Now().Add(s.RoundEvery)}
+}
+
+// run does a round every Config.RoundEvery, until ctx ends. At the beginning and when an operator sends the setting, it does
+// all steps except the base.
+func (r *rounds) run(ctx context.Context) {
+	retry := backoff{first: r.ShipEvery}
+	r.wantAll()
+	for ctx.Err() == nil {
+		if reached(r.next) {
+			r.wantAll()
+			r.base, r.hurry, r.next = true, true, time.Now().Add(r.RoundEvery)
+		}
+		err := r.work(ctx)
+		r.problems.note(ctx, jobRound, err)
+		if again := retry.after(err); err != nil || !r.base {
+			r.wait(ctx, again)
+		}
+	}
+}
+
+func (r *rounds) wantAll() { r.compare, r.repair, r.rewrite, r.erase = true, true, true, true }
+
+// wait waits for new work. After an error, again is the time of the next attempt. Then only an operator ends the wait
+// earlier, because failed steps report leftovers and damage.
+func (r *rounds) wait(ctx context.Context, again time.Time) {
+	until, leftovers, damage := r.next, r.leftovers, r.newDamage
+	if !again.IsZero() {
+		until, leftovers, damage = again, nil, nil
+	}
+	timer := time.NewTimer(time.Until(until))
+	defer timer.Stop()
+	select {
+	case <-r.requested:
+		r.wantAll()
+	case <-leftovers:
+		r.compare = true
+	case <-damage:
+		r.repair = true
+	case <-timer.C:
+	case <-ctx.Done():
+	}
+}
+
+// work does the steps that are to be done. Each needs those before it. Only the comparison is an exception, so that a
+// problem with a table cannot delay erasure.
+func (r *rounds) work(ctx context.Context) error {
+	compared := step(ctx, &r.compare, r.compareListing)
+	if err := step(ctx, &r.repair, r.repairDamaged); err != nil {
+		return err
+	}
+	if err := step(ctx, &r.rewrite, r.rewriteOutdated); err != nil {
+		return err
+	}
+	if err := step(ctx, &r.base, r.writeBase); err != nil {
+		return err
+	}
+	return cmp.Or(step(ctx, &r.erase, r.eraseOld), compared)
+}
+
+// step calls do if the flag is set, and clears the flag after a success.
+func step(ctx context.Context, wanted *bool, do func(context.Context) error) error {
+	if !*wanted {
+		return nil
+	}
+	err := do(ctx)
+	*wanted = err != nil
+	return err
+}
+
+// writeBase writes a base after the log objects have reached the present state. Otherwise the log object that contains the
+// base's index would also contain the last rewrite, and the old pack would stay for one more round.
+func (r *rounds) writeBase(ctx context.Context) error {
+	index := r.State.Applied()
+	for tries := 0; tries < 3 && r.backup.Status().BackedUpIndex < index; tries++ {
+		sleep.For(ctx, r.ShipEvery)
+	}
+	if err := r.mayWrite(ctx); err != nil {
+		return err
+	}
+	r.erase = true
+	return r.backup.WriteBase(ctx)
+}
+
+// eraseOld deletes what the two newest bases do not need, and plans the next base.
+func (r *rounds) eraseOld(ctx context.Context) error {
+	if err := r.mayWrite(ctx); err != nil {
+		return err
+	}
+	if err := r.backup.Prune(ctx); err != nil {
+		return err
+	}
+	if err := r.forgetRetired(ctx, r.backup.Status().Erased); err != nil {
+		return err
+	}
+	r.plan()
+	// This comes last, because some credentials do not allow it.
+	if err := r.dropUnfinished(ctx); err != nil {
+		r.logger.Warn("unfinished uploads to the archive cannot be removed", "error", err)
+	}
+	return nil
+}
+
+// dropUnfinished removes the uploads of leaders that died. It spares the base that the shipper may be uploading for hours.
+func (r *rounds) dropUnfinished(ctx context.Context) error {
+	before := time.Now().Add(-abandonedAfter)
+	if r.backup.Status().Lag > 0 && r.began.Before(before) {
+		before = r.began
+	}
+	return r.folder.DropUnfinished(ctx, "", before)
+}
+
+// plan sets the time of the next round from the age of the newest base, so that changes of the leader do not delay it.
+func (r *rounds) plan() {
+	oldest, pending := r.State.Archive().OldestErasure()
+	overdue := pending && r.age(oldest) > overdueRounds*r.RoundEvery
+	if r.hurry && overdue {
+		r.base = true
+	}
+	r.hurry = false
+	if r.scheduled {
+		return
+	}
+	r.scheduled = true
+	if baseAt := r.backup.Status().BaseAt; overdue {
+		r.next = time.Now()
+	} else if baseAt != 0 {
+		r.next = earliest(r.next, time.Now().Add(r.RoundEvery-r.age(baseAt)))
+	}
+}
+
+// forgetRetired deletes the packs without runs that no base needs, and tells the state what has left the bucket. erased is
+// the index up to which the backup has no deleted content.
+func (s *session) forgetRetired(ctx context.Context, erased uint64) error {
+	var retired []fsm.Pack
+	var staleSince event.Time // the oldest deletion in the packs that stay
+	err := s.State.EachPack(ctx, func(pack fsm.Pack) error {
+		if pack.RetiredAt != 0 && pack.RetiredAt <= erased {
+			retired = append(retired, pack)
+		} else if pack.StaleSince != 0 && !s.inherited(&pack) && (staleSince == 0 || pack.StaleSince < staleSince) {
+			staleSince = pack.StaleSince
+		}
+		return nil
+	})
+	if err != nil {
+		return err
+	}
+	for packs := range slices.Chunk(retired, maxForgotten) {
+		if err := s.forget(ctx, packs); err != nil {
+			return err
+		}
+	}
+	if _, pending := s.State.Archive().OldestErasure(); !pending || erased == 0 || staleSince != 0 {
+		return nil
+	}
+	return s.commit(ctx, &event.ForgetPacks{ErasedThrough: erased})
+}
+
+// forget deletes retired packs with their tables, and then removes them from the state. Inherited packs are not deleted.
+func (s *session) forget(ctx context.Context, packs []fsm.Pack) error {
+	var keys []string
+	cmd := new(event.ForgetPacks)
+	for _, pack := range packs {
+		cmd.Packs = append(cmd.Packs, pack.ID)
+		if !s.inherited(&pack) {
+			files := tableKeys(&pack)
+			keys = append(append(keys, files[:]...), packKey(pack.ID))
+		}
+	}
+	if err := s.mayWrite(ctx); err != nil {
+		return err
+	}
+	if err := s.deleteAll(ctx, keys); err != nil {
+		return err
+	}
+	if err := s.commit(ctx, cmd); err != nil {
+		return err
+	}
+	for _, id := range cmd.Packs {
+		s.noteIntact(id)
+	}
+	return nil
+}

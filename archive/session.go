@@ -1,0 +1,112 @@
+package archive
+
+import (
+	"context"
+	"errors"
+	"sync"
+	"time"
+
+	"github.com/runlog/runlog/archive/backup"
+	"github.com/runlog/runlog/fsm"
+)
+
+// checkOwnerEvery is how often a leader that ships its log reads the owner object, as a multiple of Config.ShipEvery. It
+// also reads it before each pack and before it deletes.
+const checkOwnerEvery = 10
+
+// session is the time in which a leader writes to the folder. It ends when the archive is switched off, or when the owner
+// object has changed.
+type session struct {
+	*leader
+	backup *backup.Shipper
+	end    context.CancelFunc
+	// writing is held from the upload of a pack until it has its tables, and during a comparison with a listing. So the
+	// comparison never sees work in progress.
+	writing turn
+
+	requested chan struct{} // capacity 1: an operator has sent the setting
+	leftovers chan struct{} // capacity 1: a pack may be uploaded and not committed, or committed without tables
+}
+
+func newSession(l *leader) *session {
+	shipper := backup.New(backup.Config{
+		Store: l.folder, Log: l.Entries, State: l.State, Secure: l.Secure, Dir: l.Dir, Interval: l.ShipEvery, Logger: l.logger,
+	})
+	l.shipper.Store(shipper)
+	return &session{
+		leader: l, backup: shipper, writing: newTurn(), requested: make(chan struct{}, 1), leftovers: make(chan struct{}, 1),
+	}
+}
+
+// run returns when the session has ended and none of its requests is running.
+func (s *session) run(ctx context.Context) {
+	var work sync.WaitGroup
+	defer work.Wait()
+	ctx, s.end = context.WithCancel(ctx)
+	defer s.end()
+	work.Go(func() {
+		_ = s.await(ctx, func(now *fsm.ArchiveState) bool { return !now.Enabled }) // or the session has ended
+		s.end()
+	})
+	setAt, ok := s.becomeOwner(ctx)
+	if !ok {
+		return
+	}
+	work.Go(func() { s.backup.Run(ctx) })
+	work.Go(func() { s.packEndedRuns(ctx) })
+	work.Go(func() { newRounds(s).run(ctx) })
+	s.stayOwner(ctx, setAt)
+}
+
+// becomeOwner claims the folder until it succeeds or ctx ends. It returns the index of the setting at that time.
+func (s *session) becomeOwner(ctx context.Context) (setAt uint64, ok bool) {
+	retry := backoff{first: s.ShipEvery}
+	for ctx.Err() == nil {
+		setAt = s.State.Archive().SetAt
+		err := s.claim(ctx, s.backup)
+		s.problems.note(ctx, jobOwner, err)
+		s.followed.Store(setAt)
+		if err == nil {
+			return setAt, true
+		}
+		s.awaitUntil(ctx, retry.after(err), func(now *fsm.ArchiveState) bool { return now.SetAt != setAt })
+	}
+	return 0, false
+}
+
+// stayOwner checks the owner object after each change of the setting, and regularly while the cluster is not idle.
+func (s *session) stayOwner(ctx context.Context, setAt uint64) {
+	changed := func(now *fsm.ArchiveState) bool { return now.SetAt != setAt }
+	for err := error(nil); ctx.Err() == nil; {
+		applied := s.State.Applied()
+		s.awaitUntil(ctx, time.Now().Add(checkOwnerEvery*s.ShipEvery), changed)
+		if err == nil {
+			s.awaitUntil(ctx, time.Time{}, func(now *fsm.ArchiveState) bool { return changed(now) || s.State.Applied() != applied })
+		}
+		now := s.State.Archive()
+		if !now.Enabled || now.TakeOver {
+			return
+		}
+		if err = s.checkOwner(ctx); errors.Is(err, errNotOwner) || ctx.Err() != nil {
+			return
+		}
+		s.problems.note(ctx, jobOwner, err)
+		if changed(now) {
+			setAt = now.SetAt
+			signal(s.requested)
+			s.followed.Store(setAt)
+		}
+	}
+}
+
+// mayWrite returns nil if this node is still the leader and the owner. If it is not the owner, the session ends.
+func (s *session) mayWrite(ctx context.Context) error {
+	err := s.checkOwner(ctx)
+	if errors.Is(err, errNotOwner) {
+		s.end()
+	}
+	if err != nil {
+		return err
+	}
+	return s.confirmTerm(ctx)
+}

@@ -1,0 +1,61 @@
+package archive
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/raftlog"
+)
+
+// followWithin is how long [Archive.Set] waits for the leader to act on a new setting.
+const followWithin = 3 * time.Second
+
+// Set changes the cluster's setting. If the archive is on afterwards, all ended runs begin to move. Besides the errors of a
+// proposal, Set returns *[event.ArchiveMismatch] and [event.ErrArchiveUnavailable] if it cannot switch the archive on.
+func (a *Archive) Set(ctx context.Context, change event.ArchiveChange) error {
+	if change.Enabled != nil && *change.Enabled {
+		if err := a.checkOn(ctx); err != nil {
+			return err
+		}
+	}
+	result, err := a.Log.Propose(ctx, event.SetArchive(change))
+	if err != nil {
+		return err
+	}
+	if result.Refusal != nil {
+		return result.Refusal
+	}
+	// The operator reads the status next. It should show a conflict at once, and no conflict that has just ended.
+	_, _ = a.askLeader(ctx, question{Follow: result.Index}) // the setting is changed in any case
+	return nil
+}
+
+// checkOn returns an error if the archive cannot be switched on.
+func (a *Archive) checkOn(ctx context.Context) error {
+	if err := a.Log.ReadIndex(ctx); err != nil {
+		return err
+	}
+	if a.State.Roster().Level < event.LevelArchive {
+		return raftlog.ErrUpgrading
+	}
+	_, err := a.askLeader(ctx, question{CheckMembers: true})
+	if errors.Is(err, event.ErrArchiveUnavailable) && a.State.Archive().Enabled {
+		return nil // the bucket has worked before, and the status shows its problem
+	}
+	return err
+}
+
+// Admit returns *[event.ArchiveMismatch] if a node that wants to join does not see the cluster's bucket. raftAddr is its
+// address for other nodes. If the node does not answer, Admit returns nil, because adding it fails with a better error.
+func (a *Archive) Admit(ctx context.Context, id, raftAddr string) error {
+	if err := a.Log.ReadIndex(ctx); err != nil {
+		return err
+	}
+	if s := a.State.Archive(); !s.Enabled && !hasPacks(s) {
+		return nil
+	}
+	_, err := a.askLeader(ctx, question{CheckNew: map[string]string{id: raftAddr}})
+	return err
+}

@@ -1,0 +1,94 @@
+package archive
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/runlog/runlog/event"
+)
+
+// Status returns the leader's view of the archive. It never waits for the bucket.
+func (a *Archive) Status(ctx context.Context) (event.ArchiveStatus, error) {
+	if a.State.Roster().Level < event.LevelArchive {
+		return a.Local(), nil // nothing is archived, and the leader may not know the question
+	}
+	reply, err := a.askLeader(ctx, question{})
+	if err != nil {
+		return event.ArchiveStatus{}, err
+	}
+	status := *reply.Status
+	addProblem(&status, a.ownProblem())
+	return status, nil
+}
+
+// Local returns what this node knows, without waiting. On a follower, the figures that only the leader knows are zero.
+func (a *Archive) Local() event.ArchiveStatus {
+	s := a.State.Archive()
+	status := event.ArchiveStatus{
+		ArchiveSetting: event.ArchiveSetting{Enabled: s.Enabled, KeepLocalMs: s.KeepLocalMs},
+		ArchivedRuns:   int64(s.Runs), WaitingRuns: int64(s.WaitingRuns),
+		Packs: int64(s.Packs), Bytes: int64(s.Bytes), InheritedPacks: int64(s.InheritedPacks),
+	}
+	if a.Store != nil {
+		status.URL = a.Store.String()
+	}
+	if at, ok := s.OldestErasure(); ok {
+		status.OldestErasureAt = &at
+	}
+	if l := a.leader.Load(); l != nil {
+		l.describe(&status)
+	}
+	addProblem(&status, a.ownProblem())
+	return status
+}
+
+// ownProblem returns why this node cannot read the archive, or nil.
+func (n *node) ownProblem() error {
+	if n.Store == nil && n.State.Archive().Enabled {
+		return &event.ArchiveMismatch{Node: n.ID, Reason: reasonNoStore}
+	}
+	return n.reader.recentFailure()
+}
+
+// describe adds what only the leader knows.
+func (l *leader) describe(status *event.ArchiveStatus) {
+	status.WaitingRuns = max(status.WaitingRuns, l.withoutTables.Load())
+	if warnings := l.warnings.Load(); warnings != nil {
+		status.Warnings = *warnings
+	}
+	addProblem(status, l.problems.first())
+	if shipper := l.shipper.Load(); shipper != nil {
+		backup := shipper.Status()
+		status.BackedUpIndex = backup.BackedUpIndex
+		if backup.BaseAt != 0 {
+			status.BaseAt = &backup.BaseAt
+		}
+		if status.Enabled {
+			status.BackupLagMs = backup.Lag.Milliseconds()
+			addProblem(status, backup.Err)
+		}
+	}
+	if damaged := l.damagedPacks(); len(damaged) > 0 {
+		status.DamagedPacks = int64(len(damaged))
+		addProblem(status, fmt.Errorf("%w: %s/%s is missing or was changed", event.ErrArchiveDamaged, l.Store, packPath(damaged[0])))
+	}
+}
+
+// addProblem makes err the problem of a status, unless err is nil or the status has a problem already.
+func addProblem(status *event.ArchiveStatus, err error) {
+	if err == nil || status.Problem != "" {
+		return
+	}
+	status.ProblemDetail = err.Error()
+	switch {
+	case errors.Is(err, errConflict):
+		status.Problem = event.CodeArchiveConflict
+	case errors.Is(err, event.ErrArchiveMismatch):
+		status.Problem = event.CodeArchiveMismatch
+	case errors.Is(err, event.ErrArchiveDamaged):
+		status.Problem = event.CodeArchiveDamaged
+	default:
+		status.Problem = event.CodeArchiveUnavailable
+	}
+}
