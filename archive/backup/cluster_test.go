@@ -171,11 +171,12 @@ func (c *cluster) flip(key string) {
 // holders returns the keys of the objects that contain the text when they are decompressed.
 func (c *cluster) holders(text string) (keys []string) {
 	for key, data := range c.bucket.Objects() {
-		z, err := zstd.NewReader(bytes.NewReader(data[bytes.Index(data, []byte("\x28\xb5\x2f\xfd")):]), zstd.WithDecoderConcurrency(1))
+		start := max(0, bytes.Index(data, []byte("\x28\xb5\x2f\xfd")))
+		z, err := zstd.NewReader(bytes.NewReader(data[start:]), zstd.WithDecoderConcurrency(1))
 		must(c.t, err)
 		plain, _ := io.ReadAll(z) // a base has a trailer after the compressed part
 		z.Close()
-		if bytes.Contains(plain, []byte(text)) {
+		if bytes.Contains(append(plain, data...), []byte(text)) {
 			keys = append(keys, key)
 		}
 	}

@@ -182,5 +182,5 @@ func checkLogObject(objects downloads, name logName) error {
 
 // write writes the state as a backup file that points to the packs.
 func (r *rebuilt) write(ctx context.Context, w io.Writer) error {
-	return r.BackupNoting(ctx, w, r.secure)
+	return r.Base(ctx, w, r.secure)
 }

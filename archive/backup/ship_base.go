@@ -70,7 +70,7 @@ func (s *Shipper) uploadBase(ctx context.Context) error {
 	defer cancel()
 	r, w := io.Pipe()
 	context.AfterFunc(ctx, func() { r.CloseWithError(ctx.Err()) }) // releases the state, even if the store hangs
-	export.Go(func() { w.CloseWithError(s.cfg.State.BackupNoting(ctx, w, s.cfg.Secure)) })
+	export.Go(func() { w.CloseWithError(s.cfg.State.Base(ctx, w, s.cfg.Secure)) })
 
 	var header bytes.Buffer
 	info, err := stored.ReadBackupInfo(io.TeeReader(r, &header))

@@ -26,8 +26,8 @@ type State interface {
 	StateHash() (index, hash uint64)
 	// WaitApplied returns nil when the entry at index is applied.
 	WaitApplied(ctx context.Context, index uint64) error
-	// BackupNoting writes a backup of the state as of the call, or a later one.
-	BackupNoting(ctx context.Context, w io.Writer, secure *bool) error
+	// Base writes the state as of the call, or a later one, without the events that are in packs.
+	Base(ctx context.Context, w io.Writer, secure *bool) error
 }
 
 // Config contains the settings of a [Shipper]. Store, Log and State are required.

@@ -124,7 +124,7 @@ func (v *verifier) newest(ctx context.Context, l listing) (baseName, error) {
 			return baseName{}, err
 		}
 	}
-	return state.base, nil
+	return state.base, v.packs(ctx, state.Machine)
 }
 
 // restore writes the state to a backup file and restores that.

@@ -8,7 +8,38 @@ import (
 
 	"github.com/runlog/runlog/archive/bucket"
 	"github.com/runlog/runlog/archive/tables"
+	"github.com/runlog/runlog/fsm"
 )
+
+// packs checks the packs of a state. Inherited ones are in the folder of an earlier cluster.
+func (v *verifier) packs(ctx context.Context, state *fsm.Machine) error {
+	var packs []fsm.Pack
+	err := state.EachPack(ctx, func(p fsm.Pack) error {
+		if p.RetiredAt == 0 { // no run needs a retired pack, and the leader may have deleted it
+			packs = append(packs, p)
+		}
+		return nil
+	})
+	if err != nil {
+		return err
+	}
+	for _, p := range packs {
+		key := p.ID.Cluster + "/" + packFolder + p.ID.Name()
+		if !v.intactPacks[key] {
+			damage, err := v.examine(ctx, key, func(f *os.File, _ int64) error { return fsm.CheckPack(p, f) })
+			if err != nil {
+				return err
+			}
+			if damage != nil {
+				v.problem(fmt.Errorf("%s: %w", key, damage))
+				continue
+			}
+		}
+		v.intactPacks[key] = true
+		v.Packs++
+	}
+	return nil
+}
 
 // tables reads every file of the tables. It ignores files that the leader deletes meanwhile.
 func (v *verifier) tables(ctx context.Context) error {
