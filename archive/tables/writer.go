@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/parquet-go/parquet-go"
+	"github.com/parquet-go/parquet-go/compress/zstd"
 
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/projection"
@@ -95,7 +96,8 @@ func newTable[Row any](name string) *table[Row] {
 	t := new(table[Row])
 	t.rows = parquet.NewGenericWriter[Row](&t.file,
 		parquet.NewSchema(name, parquet.SchemaOf(new(Row))),
-		parquet.Compression(&parquet.Zstd),
+		// The library's own codec shares encoders, whose channels must not pass from one test's bubble to another.
+		parquet.Compression(&zstd.Codec{Level: zstd.DefaultLevel}),
 		// Some engines cannot read the library's defaults: version 2 of pages, and delta encoding of strings.
 		parquet.DataPageVersion(1),
 		parquet.DefaultEncoding(&parquet.Plain),
