@@ -110,21 +110,14 @@ func (l listing) end() (index uint64) {
 	return index
 }
 
-// split returns the objects that the two newest bases need, and the others.
-func (l listing) split() (needed, unneeded listing) {
+// unneeded returns the objects that the two newest bases do not need.
+func (l listing) unneeded() listing {
 	older := len(l.bases) - 2
 	if older < 0 {
-		return l, listing{}
+		return listing{}
 	}
-	needed.bases, unneeded.bases = l.bases[older:], l.bases[:older]
-	for _, o := range l.logs {
-		if o.last > l.bases[older].index {
-			needed.logs = append(needed.logs, o)
-		} else {
-			unneeded.logs = append(unneeded.logs, o)
-		}
-	}
-	return needed, unneeded
+	needed := func(o logName) bool { return o.last > l.bases[older].index }
+	return listing{bases: l.bases[:older], logs: slices.DeleteFunc(slices.Clone(l.logs), needed)}
 }
 
 func (l listing) empty() bool { return len(l.bases)+len(l.logs) == 0 }

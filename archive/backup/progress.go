@@ -22,8 +22,6 @@ type Status struct {
 	BaseAt    event.Time
 	// Settled is true if the two newest bases both contain the present state. Then a new base would change nothing.
 	Settled bool
-	// Unpruned is true if [Shipper.Prune] has something to delete.
-	Unpruned bool
 	// Erased is an index. No base and no log object contains what was deleted up to this entry, or needs a pack that
 	// the state forgot up to this entry.
 	Erased uint64
@@ -45,11 +43,10 @@ type progress struct {
 	shippedAt     time.Time
 	behindSince   time.Time // zero: the backup includes all applied entries
 
-	listed   bool
-	bases    []baseName // the newest one last
-	baseAt   event.Time
-	unpruned bool
-	erased   uint64
+	listed bool
+	bases  []baseName // the newest one last
+	baseAt event.Time
+	erased uint64
 
 	logErr, baseErr error
 }
@@ -63,8 +60,7 @@ func (p *progress) status() Status {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	s := Status{
-		Listed: p.listed, BackedUpIndex: p.backedUp(), BaseAt: p.baseAt, Unpruned: p.unpruned, Erased: p.erased,
-		Err: cmp.Or(p.logErr, p.baseErr),
+		Listed: p.listed, BackedUpIndex: p.backedUp(), BaseAt: p.baseAt, Erased: p.erased, Err: cmp.Or(p.logErr, p.baseErr),
 	}
 	if s.BackedUpIndex < applied && !p.behindSince.IsZero() {
 		s.Lag = time.Since(p.behindSince)
@@ -140,7 +136,7 @@ func (p *progress) noteBase(b baseName, logTime event.Time, began time.Time) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.bases = append(p.bases, b)
-	p.baseAt, p.reach, p.unpruned = logTime, max(p.reach, b.index), len(p.bases) > 1
+	p.baseAt, p.reach = logTime, max(p.reach, b.index)
 	p.caughtUp(began, applied)
 }
 
@@ -148,10 +144,9 @@ func (p *progress) noteBase(b baseName, logTime event.Time, began time.Time) {
 // is the log time of its newest base, or 0 if that is not usable.
 func (p *progress) noteListing(l listing, baseAt event.Time, next uint64) {
 	applied, _ := p.state.StateHash()
-	_, unneeded := l.split()
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.listed, p.bases, p.baseAt, p.unpruned = true, l.bases, baseAt, !unneeded.empty()
+	p.listed, p.bases, p.baseAt = true, l.bases, baseAt
 	p.erased = min(l.start(), next-1)
 	p.from, p.reach = max(p.from, next), 0
 	if baseAt != 0 {

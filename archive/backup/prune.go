@@ -26,7 +26,7 @@ func (s *Shipper) Prune(ctx context.Context) error {
 		}
 	}
 	l, err := s.survey(ctx)
-	if _, unneeded := l.split(); err == nil && !unneeded.empty() {
+	if unneeded := l.unneeded(); err == nil && !unneeded.empty() {
 		if err = remove(ctx, s.cfg.Store, unneeded); err == nil {
 			_, err = s.survey(ctx)
 		}

@@ -2,7 +2,6 @@ package backup
 
 import (
 	"context"
-	"errors"
 	"io"
 	"log/slog"
 	"sync"
@@ -85,7 +84,7 @@ func (s *Shipper) Status() Status { return s.progress.status() }
 // report stores the result of an attempt in *last, which is a field of the progress. It logs only changes between
 // success and failure, because attempts are repeated every second.
 func report(ctx context.Context, log *slog.Logger, p *progress, last *error, what string, err error) {
-	if ctx.Err() != nil || errors.Is(err, context.Canceled) {
+	if ctx.Err() != nil {
 		return
 	}
 	p.mu.Lock()

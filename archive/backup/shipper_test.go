@@ -151,7 +151,7 @@ func TestErasure(t *testing.T) {
 					}
 					c.round()
 				}
-				if s, left := c.Status(), c.holders(secret); len(left) > 0 || s.Erased < deleted || s.Unpruned {
+				if s, left := c.Status(), c.holders(secret); len(left) > 0 || s.Erased < deleted {
 					t.Errorf("the secret is in %v; status %+v", left, s)
 				}
 				if bases := c.keys(baseFolder); len(bases) != 2 {
