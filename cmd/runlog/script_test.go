@@ -46,6 +46,7 @@ func TestScript(t *testing.T) {
 			"gone":        gone,
 			"appears":     appears,
 			"purged":      purged,
+			"backedup":    backedUp,
 
 			"conversation": conversation,
 			"supervisor":   supervisor,
