@@ -20,7 +20,7 @@ fuzz: ## fuzz each decoder for half a minute
 	./scripts/fuzz.sh 30s
 
 faults: ## cause faults in real nodes while clients use them (FOR=5m SEED=0 STATE=2000)
-	go test ./internal/test/faults -count 1 -v -timeout 0 -faults.state $(or $(STATE),2000) -faults.for $(or $(FOR),5m) -faults.seed $(or $(SEED),0)
+	go test ./internal/test/faults -count 1 -v -timeout 0 -faults.state $(or $(STATE),2000) -faults.disaster 1m -faults.for $(or $(FOR),5m) -faults.seed $(or $(SEED),0)
 
 bench: ## run the Go benchmarks ten times, for benchstat
 	go test -run '^$$' -bench . -count 10 ./...

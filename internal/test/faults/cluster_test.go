@@ -26,6 +26,9 @@ type cluster struct {
 	dir   string
 	nodes []*member
 	admin *client.Client
+	// archive is the directory that the nodes share as their archive. Empty: they have none.
+	archive    string
+	roundEvery time.Duration // the time between two bases
 }
 
 // member is a node, and what was done to it.
@@ -45,8 +48,11 @@ const settles = 2 * time.Minute
 // clientIP is the address of the clients. Cuts between nodes do not affect it.
 const clientIP = "127.0.1.1"
 
-func found(t *testing.T, rnd *rand.Rand, dir string) *cluster {
+func found(t *testing.T, rnd *rand.Rand, dir string, withArchive bool) *cluster {
 	c := &cluster{t: t, rnd: rnd, dir: dir}
+	if withArchive {
+		c.archive, c.roundEvery = filepath.Join(dir, "archive"), 10*time.Second
+	}
 	for i := range 3 {
 		c.nodes = append(c.nodes, c.lay(i+1))
 	}
@@ -61,6 +67,9 @@ func found(t *testing.T, rnd *rand.Rand, dir string) *cluster {
 		}
 	}
 	c.bootstrap()
+	if withArchive {
+		c.archiveNow()
+	}
 	return c
 }
 
@@ -89,7 +98,11 @@ func (c *cluster) lay(k int) *member {
 // start starts a node. Its clock is wrong by up to ten minutes, each time by a different amount.
 func (c *cluster) start(n *member) {
 	off := time.Duration(c.rnd.IntN(1201)-600) * time.Second
-	n.Serve(append([]string{"--clock-offset=" + off.String()}, n.args...)...)
+	args := []string{"--clock-offset=" + off.String()}
+	if c.archive != "" {
+		args = append(args, "--archive", c.archive, "--archive-pack-every=2s", "--archive-round-every="+c.roundEvery.String())
+	}
+	n.Serve(append(args, n.args...)...)
 }
 
 // mend waits until a node is ready. If the node has ended, it starts the node again, as a supervisor does. If

@@ -25,7 +25,7 @@ var (
 )
 
 // TestFaults lets clients use one run after the other while nemeses cause faults. Then it ends all faults, and
-// compares what the clients saw with the content of the nodes.
+// compares what the clients saw with the content of the nodes. With an odd seed, the cluster has an archive.
 func TestFaults(t *testing.T) {
 	if testing.Short() {
 		t.Skip("runs real nodes")
@@ -47,7 +47,7 @@ func TestFaults(t *testing.T) {
 		}
 	})
 	rnd := rand.New(rand.NewPCG(seed, 0))
-	c := found(t, rnd, dir)
+	c := found(t, rnd, dir, seed%2 == 1)
 	all := available(c)
 	if shared != "" {
 		t.Logf("no links are cut and no disk is filled: %s", shared)
@@ -82,6 +82,9 @@ func TestFaults(t *testing.T) {
 	found := g.judge(c, dir)
 	for _, a := range found {
 		t.Error(a)
+	}
+	if c.archive != "" {
+		c.checkArchive()
 	}
 	t.Log(g.summary(struck, len(found)))
 }

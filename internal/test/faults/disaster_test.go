@@ -1,0 +1,172 @@
+package faults
+
+import (
+	"context"
+	"errors"
+	"flag"
+	"math/rand/v2"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/runlog/runlog/client"
+	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/internal/test/localnode"
+)
+
+var disasterFlag = flag.Duration("faults.disaster", 0, "how much longer clients write before all disks are lost")
+
+// mostLoss is the promise of the continuous backup.
+const mostLoss = 5 * time.Second
+
+// TestLossOfAllDisks destroys all three disks while clients write, and restores the cluster from its archive. The
+// restored cluster must have exactly the writes up to one index, and these must include all but the last seconds.
+func TestLossOfAllDisks(t *testing.T) {
+	if testing.Short() {
+		t.Skip("runs real nodes")
+	}
+	c := &cluster{t: t, rnd: rand.New(rand.NewPCG(*seedFlag, 0)), dir: t.TempDir()}
+	c.archive, c.roundEvery = filepath.Join(c.dir, "archive"), time.Hour
+	for i := range 3 {
+		c.nodes = append(c.nodes, c.lay(i+1))
+	}
+	c.bootstrap()
+	c.archiveNow()
+	old, err := c.admin.Cluster(t.Context())
+	if err != nil {
+		t.Fatal(err)
+	}
+	l := startLedger(t, localnode.URLs(c.nodes))
+	defer l.stop()
+
+	// At the loss, some runs are only in packs, and the log objects come from two leaders.
+	c.awaitArchive("runs are in packs", func(s event.ArchiveStatus) bool { return s.ArchivedRuns > 0 && s.BaseAt != nil })
+	c.run("verify", "--archive", c.archive)
+	leader := c.leader()
+	leader.Kill()
+	c.mend(leader)
+	// Without the backup of the new leader, the loss would be too large.
+	time.Sleep(mostLoss + *disasterFlag + time.Duration(c.rnd.IntN(1000))*time.Millisecond)
+	lostAt := time.Now()
+	for _, n := range c.nodes {
+		n.Signal(syscall.SIGKILL)
+	}
+	for _, n := range c.nodes {
+		n.Kill()
+		n.Wipe()
+	}
+	l.stop()
+
+	index := c.restoreFromArchive()
+	c.awaitArchive("the packs are copied", func(s event.ArchiveStatus) bool {
+		return s.InheritedPacks == 0 && s.Packs > 0 && s.BackupLagMs == 0 && s.BaseAt != nil
+	})
+	if err := os.RemoveAll(filepath.Join(c.archive, old.ClusterID)); err != nil {
+		t.Fatal(err)
+	}
+	l.check(c, index, lostAt)
+	c.checkArchive()
+}
+
+// restoreFromArchive starts a new cluster on the empty disks, as an operator does. It returns the restored index.
+func (c *cluster) restoreFromArchive() (index uint64) {
+	c.t.Helper()
+	file := filepath.Join(c.dir, "runs.backup")
+	out := c.run("backup", "--from-archive", c.archive, "-o", file)
+	c.t.Log(out)
+	m := described.FindStringSubmatch(out)
+	if m == nil {
+		c.t.Fatalf("no index in %q", out)
+	}
+	for _, n := range c.nodes {
+		c.run("restore", file, "--id", n.ID, "--data", n.Dir, "--bootstrap", localnode.Members(c.nodes))
+	}
+	c.bootstrap()
+	index, _ = strconv.ParseUint(m[1], 10, 64) // the pattern accepts only digits
+	return index
+}
+
+// ledger writes whole runs, and notes each acknowledgement.
+type ledger struct {
+	stop     func() // returns when the writers have ended. Then receipts can be read
+	mu       sync.Mutex
+	receipts []receipt
+}
+
+// receipt is an acknowledged append.
+type receipt struct {
+	run   event.RunID
+	index uint64 // of its log entry, or of the retry that found it
+	retry bool
+	at    time.Time
+}
+
+func startLedger(t *testing.T, servers []string) *ledger {
+	ctx, cancel := context.WithCancel(t.Context())
+	var writers sync.WaitGroup
+	l := &ledger{stop: func() { cancel(); writers.Wait() }}
+	for w := range *loadFlag {
+		cl := newClient(t, client.Config{Servers: slices.Concat(servers[w%3:], servers[:w%3]), RetryFor: settles})
+		writers.Go(func() {
+			for n := int64(0); ; n++ {
+				id := loadRun(w, n)
+				a, err := cl.Append(ctx, event.Batch{Run: id, Producer: &event.Producer{ID: "load"}, Events: wholeRun(id)})
+				if err != nil && ctx.Err() != nil {
+					return
+				}
+				index, tokenErr := strconv.ParseUint(strings.TrimPrefix(string(a.Token), "t"), 36, 64)
+				if err = errors.Join(err, tokenErr); err != nil {
+					t.Errorf("%s: %v", id, err)
+					return
+				}
+				l.mu.Lock()
+				l.receipts = append(l.receipts, receipt{id, index, a.Duplicate, time.Now()})
+				l.mu.Unlock()
+			}
+		})
+	}
+	return l
+}
+
+// check compares the restored cluster with the receipts.
+func (l *ledger) check(c *cluster, restored uint64, lostAt time.Time) {
+	t, present := c.t, map[event.RunID]bool{}
+	for run, err := range c.admin.Runs(t.Context(), event.RunQuery{}) {
+		if err != nil {
+			t.Fatal(err)
+		}
+		present[run.RunID] = true
+	}
+	var kept []event.RunID
+	var loss time.Duration
+	for _, r := range l.receipts {
+		if present[r.run] != (r.index <= restored) && !(r.retry && present[r.run]) {
+			t.Errorf("%s was written at index %d. It is in the state of index %d: %v", r.run, r.index, restored, present[r.run])
+		}
+		if present[r.run] {
+			kept = append(kept, r.run)
+		} else {
+			loss = max(loss, lostAt.Sub(r.at))
+		}
+	}
+	t.Logf("%d of %d acknowledged runs are restored; the oldest lost one was acknowledged %v before the loss", len(kept), len(l.receipts), loss.Round(time.Millisecond))
+	if loss > mostLoss || len(kept) == 0 {
+		t.Fatalf("more than %v of writes are lost", mostLoss)
+	}
+	// The first run was in a pack of the old cluster, and the last one only in its log.
+	reader := &load{g: &gathering{t: t}}
+	for _, n := range c.nodes {
+		cl := newClient(t, client.Config{Servers: []string{n.URL()}, RetryFor: settles})
+		reader.same(cl, n.ID, kept[0])
+		reader.same(cl, n.ID, kept[len(kept)-1])
+		for range 30 {
+			reader.same(cl, n.ID, kept[c.rnd.IntN(len(kept))])
+		}
+	}
+}
