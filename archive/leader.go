@@ -68,8 +68,11 @@ func (l *leader) run(ctx context.Context) {
 	defer warnings.Wait()
 	warnings.Go(func() { l.readWarnings(ctx) })
 	for l.await(ctx, l.isOn) == nil {
+		setAt, notBefore := l.State.Archive().SetAt, time.Now().Add(l.ShipEvery)
 		newSession(l).run(ctx)
 		l.problems.clear()
+		// A bucket that does not show the new owner object at once ends each session immediately.
+		l.awaitUntil(ctx, notBefore, func(s *fsm.ArchiveState) bool { return s.SetAt != setAt })
 	}
 }
 

@@ -33,27 +33,17 @@ func (n *node) dropLocalCopies(ctx context.Context) {
 		}
 		sleep.For(ctx, lookEvery)
 		n.awaitUntil(ctx, again, func(s *fsm.ArchiveState) bool {
-			return s.SetAt != before.SetAt || s.Packs != before.Packs || s.RetiredPacks != before.RetiredPacks
+			return s.SetAt != before.SetAt || s.Bytes != before.Bytes || s.RetiredPacks != before.RetiredPacks
 		})
 	}
 }
 
 // dropDue drops the copies that are old enough. It returns the damaged packs, and when more copies are due.
 func (n *node) dropDue(ctx context.Context) (damaged []event.PackID, next time.Time, err error) {
-	if err := n.State.Flush(ctx); err != nil { // only flushed packs are found
-		return nil, next, err
-	}
 	now := n.Now()
-	if damaged, err = n.State.DropLocalCopies(ctx, now); err != nil {
-		return damaged, next, err
+	if damaged, err = n.State.DropLocalCopies(ctx, now); err == nil {
+		next, err = n.State.NextDrop(ctx, now)
 	}
-	keep := n.State.Archive().KeepLocalMs
-	err = n.State.EachPack(ctx, func(pack fsm.Pack) error {
-		if due := time.UnixMilli(int64(pack.LastEnd) + keep); due.After(now) {
-			next = earliest(next, due)
-		}
-		return nil
-	})
 	return damaged, next, err
 }
 

@@ -47,11 +47,14 @@ func tokenIn(object []byte) string { return string(bytes.TrimSpace(object)) }
 
 // readOwner returns the content of the owner object, or nil if it does not exist.
 func readOwner(ctx context.Context, folder bucket.Store) ([]byte, error) {
-	ctx, cancel := context.WithTimeout(ctx, lookWithin)
+	reading, cancel := context.WithTimeout(ctx, lookWithin)
 	defer cancel()
-	object, err := bucket.Read(ctx, folder, ownerKey, 0, bucket.ToEnd)
-	if errors.Is(err, bucket.ErrNotFound) {
+	object, err := bucket.Read(reading, folder, ownerKey, 0, bucket.ToEnd)
+	switch {
+	case errors.Is(err, bucket.ErrNotFound):
 		return nil, nil
+	case err != nil && reading.Err() != nil && ctx.Err() == nil:
+		return nil, fmt.Errorf("%s did not answer within %s", folder, lookWithin)
 	}
 	return object, err
 }

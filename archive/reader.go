@@ -21,15 +21,16 @@ import (
 const (
 	// fetchWithin limits the time for one block, with the wait for a free request.
 	fetchWithin = 7 * time.Second
-	// waitWhileStalled is how long a caller waits after a fetch has reached its limit, until another one succeeds. A request
-	// can ask for a block twice, and must still fail within 10 s.
+	// waitWhileStalled is how long a caller waits if the last fetch has just reached its limit. A request can
+	// ask for a block twice, and must still fail within 10 s.
 	waitWhileStalled = time.Second
 	// At most maxRequests requests for together maxRequestBytes run at a time. At most maxFetches run or wait.
 	maxRequests     = 128
 	maxRequestBytes = 64 << 20
 	maxFetches      = 4096
-	// logReadsEvery is the minimum time between two log messages about failed reads.
-	logReadsEvery = 10 * time.Second
+	// failureLasts is how long a failed fetch says something about the bucket. It is also the minimum time between two log
+	// messages about failed reads.
+	failureLasts = 10 * time.Second
 )
 
 var (
@@ -49,8 +50,7 @@ type reader struct {
 	mu       sync.Mutex
 	cache    *blockCache
 	fetches  map[fsm.Block]*fetch
-	stalled  bool
-	failure  error // of the last fetch, if the bucket was not available
+	failure  error // of the last fetch, unless it has found damage
 	failedAt time.Time
 	loggedAt time.Time
 }
@@ -127,7 +127,7 @@ func (r *reader) find(b fsm.Block) (data []byte, f *fetch, wait time.Duration, e
 		r.fetches[b] = f
 		r.fetching.Go(func() { r.fetch(b, f) })
 	}
-	if r.stalled {
+	if errors.Is(r.failure, errStalled) && time.Since(r.failedAt) <= failureLasts {
 		return nil, f, waitWhileStalled, nil
 	}
 	return nil, f, fetchWithin, nil
@@ -172,21 +172,21 @@ func (r *reader) get(b fsm.Block) (data []byte, err error) {
 func (r *reader) note(err error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.stalled, r.failure = errors.Is(err, errStalled), nil
-	if errors.Is(err, event.ErrArchiveUnavailable) {
-		r.failure, r.failedAt = err, time.Now()
+	r.failure, r.failedAt = err, time.Now()
+	if errors.Is(err, event.ErrArchiveDamaged) {
+		r.failure = nil // the leader reports it
 	}
-	if err != nil && r.ctx.Err() == nil && time.Since(r.loggedAt) >= logReadsEvery {
+	if err != nil && r.ctx.Err() == nil && time.Since(r.loggedAt) >= failureLasts {
 		r.loggedAt = time.Now()
 		r.logger.Warn("an archived run cannot be read", "error", err)
 	}
 }
 
-// recentFailure returns the error of the last fetch, if that has just failed because the bucket was not available.
+// recentFailure returns the error of the last fetch, if that has just failed.
 func (r *reader) recentFailure() error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if time.Since(r.failedAt) > logReadsEvery {
+	if time.Since(r.failedAt) > failureLasts {
 		return nil
 	}
 	return r.failure
@@ -223,37 +223,4 @@ func readError(err error) error {
 
 func changed(b fsm.Block) error {
 	return fmt.Errorf("%w: %s was changed in the %d bytes from offset %d", event.ErrArchiveDamaged, packPath(b.Pack), b.Size, b.Offset)
-}
-
-// heldPack returns all bytes of a pack. The leader reads every run of a pack when it rewrites the pack or writes its
-// tables. With the pack in the context, this takes at most one request, and leaves the cache to the clients.
-type heldPack func() ([]byte, error)
-
-type heldKey struct{ id event.PackID }
-
-// withPack returns a context in which the blocks of a pack come from data.
-func withPack(ctx context.Context, id event.PackID, data []byte) context.Context {
-	return context.WithValue(ctx, heldKey{id}, heldPack(func() ([]byte, error) { return data, nil }))
-}
-
-// withWholePack returns a context in which the first read of a block of the pack downloads all of it.
-func (r *reader) withWholePack(ctx context.Context, id event.PackID) context.Context {
-	return context.WithValue(ctx, heldKey{id}, heldPack(sync.OnceValues(func() ([]byte, error) {
-		data, err := bucket.Read(ctx, r.store, packPath(id), 0, bucket.ToEnd)
-		if err != nil {
-			return nil, readError(err)
-		}
-		return data, nil
-	})))
-}
-
-func (h heldPack) block(b fsm.Block) ([]byte, error) {
-	data, err := h()
-	if err != nil {
-		return nil, err
-	}
-	if end := b.Offset + b.Size; end <= int64(len(data)) && b.Matches(data[b.Offset:end]) {
-		return data[b.Offset:end:end], nil
-	}
-	return nil, changed(b)
 }

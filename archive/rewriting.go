@@ -12,31 +12,39 @@ import (
 // inherited reports whether a pack is in the folder of the cluster from whose backup this one was restored.
 func (l *leader) inherited(pack *fsm.Pack) bool { return pack.ID.Cluster != l.cluster }
 
-// outdated reports whether a pack must be replaced although it is intact.
-func (l *leader) outdated(pack *fsm.Pack) bool { return pack.StaleSince != 0 || l.inherited(pack) }
+// rewriteStale replaces the cluster's own packs that have deleted or changed runs.
+func (s *session) rewriteStale(ctx context.Context) error {
+	began := s.State.LogTime()
+	return s.State.EachPack(ctx, func(pack fsm.Pack) error {
+		// A new pack can be stale at once. It waits for the next round, so that this one ends.
+		if pack.RetiredAt != 0 || pack.StaleSince == 0 || pack.StaleSince > began || s.inherited(&pack) {
+			return nil
+		}
+		return s.rewrite(ctx, pack.ID)
+	})
+}
 
-// rewriteOutdated replaces the packs that have deleted or changed runs, and copies inherited packs to the cluster's folder.
-func (s *session) rewriteOutdated(ctx context.Context) error {
-	var own, inherited []event.PackID
+// errInterrupted ends a loop over the packs early.
+var errInterrupted = errors.New("interrupted")
+
+// copyInherited moves the runs of inherited packs to the cluster's own folder, until interrupted returns true.
+func (s *session) copyInherited(ctx context.Context, interrupted func() bool) error {
+	if s.State.Archive().InheritedPacks == 0 {
+		return nil
+	}
 	err := s.State.EachPack(ctx, func(pack fsm.Pack) error {
 		switch {
-		case pack.RetiredAt != 0 || !s.outdated(&pack):
-		case s.inherited(&pack):
-			inherited = append(inherited, pack.ID)
-		default:
-			own = append(own, pack.ID)
+		case pack.RetiredAt != 0 || !s.inherited(&pack) || s.isDamaged(pack.ID):
+			return nil
+		case interrupted():
+			return errInterrupted
 		}
-		return nil
+		return s.rewrite(ctx, pack.ID)
 	})
-	if err != nil {
-		return err
+	if errors.Is(err, errInterrupted) {
+		return nil
 	}
-	for _, id := range slices.Concat(own, inherited) { // only erasure has a time limit
-		if err := s.rewrite(ctx, id); err != nil {
-			return err
-		}
-	}
-	return nil
+	return err
 }
 
 // repairDamaged checks the packs that seem damaged. Their runs move to new packs if they can still be read.

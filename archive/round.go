@@ -27,7 +27,6 @@ const (
 // rounds keeps the bucket clean during a session. Its flags say which steps are to be done. A step that fails keeps its flag.
 type rounds struct {
 	*session
-	began     time.Time
 	next      time.Time // of the next round
 	scheduled bool      // next takes the earlier sessions into account
 
@@ -35,9 +34,7 @@ type rounds struct {
 	hurry                                 bool // an overdue deletion may get a second base
 }
 
-func newRounds(s *session) *rounds {
-	return &rounds{session: s, began: time.Now(), next: time.Now().Add(s.RoundEvery)}
-}
+func newRounds(s *session) *rounds { return &rounds{session: s, next: time.Now().Add(s.RoundEvery)} }
 
 // run does a round every Config.RoundEvery, until ctx ends. At the beginning and when an operator sends the setting, it does
 // all steps except the base.
@@ -51,29 +48,27 @@ func (r *rounds) run(ctx context.Context) {
 		}
 		err := r.work(ctx)
 		r.problems.note(ctx, jobRound, err)
-		if again := retry.after(err); err != nil || !r.base {
-			r.wait(ctx, again)
+		if again := retry.after(err); err != nil {
+			sleep.For(ctx, time.Until(again))
+		}
+		if (err == nil && !r.base) || r.signalled() {
+			r.wait(ctx)
 		}
 	}
 }
 
 func (r *rounds) wantAll() { r.compare, r.repair, r.rewrite, r.erase = true, true, true, true }
 
-// wait waits for new work. After an error, again is the time of the next attempt. Then only an operator ends the wait
-// earlier, because failed steps report leftovers and damage.
-func (r *rounds) wait(ctx context.Context, again time.Time) {
-	until, leftovers, damage := r.next, r.leftovers, r.newDamage
-	if !again.IsZero() {
-		until, leftovers, damage = again, nil, nil
-	}
-	timer := time.NewTimer(time.Until(until))
+// wait waits for new work.
+func (r *rounds) wait(ctx context.Context) {
+	timer := time.NewTimer(time.Until(r.next))
 	defer timer.Stop()
 	select {
 	case <-r.requested:
 		r.wantAll()
-	case <-leftovers:
+	case <-r.leftovers:
 		r.compare = true
-	case <-damage:
+	case <-r.newDamage:
 		r.repair = true
 	case <-timer.C:
 	case <-ctx.Done():
@@ -87,14 +82,23 @@ func (r *rounds) work(ctx context.Context) error {
 	if err := step(ctx, &r.repair, r.repairDamaged); err != nil {
 		return err
 	}
-	if err := step(ctx, &r.rewrite, r.rewriteOutdated); err != nil {
+	if err := step(ctx, &r.rewrite, r.rewriteStale); err != nil {
 		return err
 	}
 	if err := step(ctx, &r.base, r.writeBase); err != nil {
 		return err
 	}
-	return cmp.Or(step(ctx, &r.erase, r.eraseOld), compared)
+	if err := step(ctx, &r.erase, r.eraseOld); err != nil {
+		return err
+	}
+	return cmp.Or(r.copyInherited(ctx, r.interrupted), compared)
 }
+
+// interrupted reports whether other work waits. Copying the packs of an earlier cluster can take days, so it gives way.
+func (r *rounds) interrupted() bool { return r.base || reached(r.next) || r.signalled() }
+
+// signalled reports whether [rounds.wait] would get a signal at once.
+func (r *rounds) signalled() bool { return len(r.requested)+len(r.leftovers)+len(r.newDamage) > 0 }
 
 // step calls do if the flag is set, and clears the flag after a success.
 func step(ctx context.Context, wanted *bool, do func(context.Context) error) error {
@@ -132,20 +136,11 @@ func (r *rounds) eraseOld(ctx context.Context) error {
 		return err
 	}
 	r.plan()
-	// This comes last, because some credentials do not allow it.
-	if err := r.dropUnfinished(ctx); err != nil {
+	// Prune has waited for a base that was being written. So old uploads belong to leaders that have died.
+	if err := r.folder.DropUnfinished(ctx, "", time.Now().Add(-abandonedAfter)); err != nil && ctx.Err() == nil {
 		r.logger.Warn("unfinished uploads to the archive cannot be removed", "error", err)
 	}
 	return nil
-}
-
-// dropUnfinished removes the uploads of leaders that died. It spares the base that the shipper may be uploading for hours.
-func (r *rounds) dropUnfinished(ctx context.Context) error {
-	before := time.Now().Add(-abandonedAfter)
-	if r.backup.Status().Lag > 0 && r.began.Before(before) {
-		before = r.began
-	}
-	return r.folder.DropUnfinished(ctx, "", before)
 }
 
 // plan sets the time of the next round from the age of the newest base, so that changes of the leader do not delay it.
@@ -188,10 +183,10 @@ func (s *session) forgetRetired(ctx context.Context, erased uint64) error {
 			return err
 		}
 	}
-	if _, pending := s.State.Archive().OldestErasure(); !pending || erased == 0 || staleSince != 0 {
-		return nil
+	if through := s.State.Archive().Erasable(erased, staleSince); through != 0 {
+		return s.commit(ctx, &event.ForgetPacks{ErasedThrough: through})
 	}
-	return s.commit(ctx, &event.ForgetPacks{ErasedThrough: erased})
+	return nil
 }
 
 // forget deletes retired packs with their tables, and then removes them from the state. Inherited packs are not deleted.

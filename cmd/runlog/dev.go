@@ -39,14 +39,16 @@ func (c *devCmd) Run(ctx context.Context, t *cli.Terminal) error {
 		return err
 	}
 	defer group.Stop()
-	if err = group.Ready(ctx); err == nil {
-		err = startArchive(ctx, group)
-	}
-	if err != nil {
+	if err := group.Ready(ctx); err != nil {
 		if ctx.Err() != nil {
 			return group.Stop() // stopped before it was up
 		}
 		return err
+	}
+	if err := startArchive(ctx, group); ctx.Err() != nil {
+		return group.Stop()
+	} else if err != nil { // the cluster is useful without it
+		fmt.Fprintf(t.Err, "the archive is off: %s\n", cli.OneLine(err.Error()))
 	}
 	fmt.Fprintf(t.Out, "ready %s\n", supervise.URLs(group.Nodes, " "))
 	fmt.Fprintf(t.Err, "web page at %s\ndata and logs in %s; Ctrl-C stops all\n", cli.WebPage(group.Nodes[0].URL()), group.Dir)
@@ -57,7 +59,7 @@ func (c *devCmd) Run(ctx context.Context, t *cli.Terminal) error {
 // startArchive switches the archive on if the cluster has never used it. So it stays off after "runlog cluster archive off".
 func startArchive(ctx context.Context, group *supervise.Cluster) error {
 	// The data can be from an older version. Then the cluster needs a moment to reach the level of the archive.
-	cl, err := client.New(client.Config{Servers: []string{group.Nodes[0].URL()}, RetryFor: time.Minute})
+	cl, err := client.New(client.Config{Servers: []string{group.Nodes[0].URL()}, RetryFor: 15 * time.Second})
 	if err != nil {
 		return err
 	}
@@ -65,7 +67,7 @@ func startArchive(ctx context.Context, group *supervise.Cluster) error {
 	if err != nil {
 		return err
 	}
-	if _, err := os.Stat(filepath.Join(supervise.ArchiveIn(group.Dir), cluster.ClusterID)); !errors.Is(err, os.ErrNotExist) {
+	if _, err := os.Stat(filepath.Join(supervise.ArchiveIn(group.Dir), cluster.ClusterID, "base")); !errors.Is(err, os.ErrNotExist) {
 		return err
 	}
 	_, err = cl.SetArchive(ctx, event.ArchiveChange{Enabled: new(true)})

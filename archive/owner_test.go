@@ -1,0 +1,203 @@
+package archive_test
+
+import (
+	"errors"
+	"fmt"
+	"net"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/runlog/runlog/archive"
+	"github.com/runlog/runlog/archive/bucket"
+	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/internal/test/faultybucket"
+	"github.com/runlog/runlog/raftlog"
+	"github.com/runlog/runlog/server"
+)
+
+func TestConflict(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		const round = 10 * time.Second
+		c := start(t, faultybucket.New(), round, nil)
+		c.end("first")
+		c.on(0)
+		c.awaitTidy()
+		takeOver := event.ArchiveChange{Enabled: new(true), TakeOver: true}
+		must(t, c.trySet(takeOver)) // there is no conflict, and the permission must not stay for a later one
+		for i, owner := range [][]byte{[]byte("another token\n"), {}, nil} {
+			c.bucket.SetObject(c.folder()+"owner", owner)
+			foreign := c.folder() + "log/00000000000000009000-00000000000000009001"
+			c.bucket.SetObject(foreign, []byte("of another history"))
+			c.end(fmt.Sprint("run", i))
+			c.awaitProblem(event.CodeArchiveConflict)
+
+			c.bucket.ResetCounts()
+			c.on(0)
+			if i == 0 {
+				c.restart(c.leader())
+			}
+			time.Sleep(2 * round)
+			if s := c.status(); c.writes() > 0 || s.Problem != event.CodeArchiveConflict || s.WaitingRuns != 1 || s.BackupLagMs == 0 {
+				t.Errorf("owner %q: %d writes, and %+v", owner, c.writes(), s)
+			}
+			c.checkReads()
+
+			if i == 0 { // the permission lasts until the object is written
+				c.bucket.SetFault(failing(faultybucket.Put, "owner"))
+				must(t, c.trySet(takeOver))
+				c.bucket.SetFault(nil)
+				c.awaitProblem("")
+			} else if must(t, c.trySet(takeOver)); c.status().Problem != "" {
+				t.Errorf("owner %q: after taking over: %+v", owner, c.status())
+			}
+			c.awaitTidy()
+			c.checkGone([]string{foreign})
+		}
+		c.verify()
+	})
+}
+
+func TestTokenOfEarlierLeaderIsNoConflict(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		c := start(t, faultybucket.New(), never, nil)
+		c.on(0)
+		key := c.folder() + "owner"
+		earlier := c.bucket.Objects()[key]
+		c.restart(c.leader())
+		replaced := func() bool { return string(c.bucket.Objects()[key]) != string(earlier) }
+		c.await("new token", replaced)
+		c.bucket.SetObject(key, earlier) // a request of the earlier leader arrives late
+		c.end("a")
+		c.await("new token", replaced)
+		c.awaitTidy()
+	})
+}
+
+func checkMismatch(t *testing.T, err error, node int, reason string) {
+	t.Helper()
+	var mismatch *event.ArchiveMismatch
+	if !errors.As(err, &mismatch) || mismatch.Node != fmt.Sprint("n", node+1) || !strings.Contains(mismatch.Reason, reason) {
+		t.Errorf("got %v, want a mismatch of n%d with %q", err, node+1, reason)
+	}
+}
+
+func TestMismatch(t *testing.T) {
+	denied := faultybucket.New()
+	denied.SetFault(failing(faultybucket.Get, ""))
+	for name, test := range map[string]struct {
+		store  func(shared bucket.Store) bucket.Store
+		reason string
+		leads  bool // the odd node is also named if it is the leader
+	}{
+		"no archive":     {func(bucket.Store) bucket.Store { return nil }, "without --archive", true},
+		"another prefix": {func(b bucket.Store) bucket.Store { return bucket.Sub(b, "typo") }, "it uses memory://bucket/typo", true},
+		"not shared":     {func(bucket.Store) bucket.Store { return faultybucket.New() }, "other content", false},
+		"denied":         {func(bucket.Store) bucket.Store { return denied }, "denied", false},
+	} {
+		t.Run(name, func(t *testing.T) {
+			bubble(t, func(t *testing.T) {
+				odd := -1
+				c := start(t, faultybucket.New(), never, func(i int, cfg *server.Config) {
+					if i == odd {
+						cfg.Archive.Store = test.store(cfg.Archive.Store)
+					}
+				})
+				on := event.ArchiveChange{Enabled: new(true)}
+				odd = c.follower()
+				c.restart(odd)
+				must(t, c.Settle(t.Context()))
+				checkMismatch(t, c.trySet(on), odd, test.reason)
+				if test.leads {
+					for c.leader() != odd {
+						c.restart(c.leader())
+						must(t, c.Settle(t.Context()))
+					}
+					checkMismatch(t, c.trySet(on), odd, test.reason)
+				}
+				if c.status().Enabled {
+					t.Error("the archive is on")
+				}
+
+				c.Stop(odd) // a member that is down does not prevent it
+				must(t, c.trySet(on))
+				c.Open(odd)
+				id := fmt.Sprint("n", odd+1)
+				status, answer := c.request(c.leader(), "POST", "/v1/cluster/nodes", fmt.Sprintf(`{"id":%q,"raft":%[1]q,"http":"%[1]s.http:80"}`, id))
+				if status != 409 || !strings.Contains(answer, event.CodeArchiveMismatch) || !strings.Contains(answer, id) {
+					t.Errorf("joining: %d %s", status, answer)
+				}
+			})
+		})
+	}
+}
+
+func TestBucketIsDownForTheOperator(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		c := start(t, faultybucket.New(), never, nil)
+		for fault, cause := range map[*faultybucket.Fault]string{
+			new(faultybucket.Fault(faultybucket.Hang)): "did not answer", new(failing(faultybucket.Put, "")): "denied",
+		} {
+			c.bucket.SetFault(*fault)
+			if err := c.trySet(event.ArchiveChange{Enabled: new(true)}); !errors.Is(err, event.ErrArchiveUnavailable) || !strings.Contains(err.Error(), cause) {
+				t.Errorf("got %v, want the cause %q", err, cause)
+			}
+		}
+		c.bucket.SetFault(nil)
+		c.bucket.SetWarnings("versioning is on")
+		c.on(0)
+		c.awaitStatus("warning", func(s event.ArchiveStatus) bool { return len(s.Warnings) == 1 })
+
+		c.bucket.SetFault(faultybucket.Hang)
+		id := fmt.Sprint("n", c.follower()+1)
+		if err := c.Node(c.leader()).Archive.Admit(t.Context(), id, id); err != nil {
+			t.Errorf("a node with the same URL cannot join: %v", err)
+		}
+		c.off()
+	})
+}
+
+func TestOnNeedsTheLevel(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		c := open(t, faultybucket.New(), never, func(_ int, cfg *server.Config) { cfg.Level = event.LevelArchive - 1 })
+		if err := c.trySet(event.ArchiveChange{Enabled: new(true)}); !errors.Is(err, raftlog.ErrUpgrading) || c.status().Enabled || c.writes() > 0 {
+			t.Errorf("got %v and %d writes", err, c.writes())
+		}
+	})
+}
+
+func TestNodeNeedsItsArchive(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		var configs [3]server.Config
+		c := start(t, faultybucket.New(), never, func(i int, cfg *server.Config) { configs[i] = *cfg })
+		without := func(i int) (*server.Node, error) {
+			cfg := configs[i]
+			cfg.Archive, cfg.Listener, cfg.Network = archive.Config{}, noListener{}, c.Fabric.Join(cfg.Network.Raft().LocalAddr())
+			return server.Open(t.Context(), cfg)
+		}
+		i := c.follower()
+		c.Stop(i)
+		c.end("a")
+		c.on(0)
+		c.awaitPacked()
+
+		node, err := without(i) // it does not know the pack yet
+		must(t, err)
+		if err := <-node.Failed(); !errors.Is(err, archive.ErrNeeded) {
+			t.Errorf("the node stopped with %v", err)
+		}
+		must(t, node.Close())
+		if _, err := without(i); !errors.Is(err, archive.ErrNeeded) {
+			t.Errorf("the start ended with %v", err)
+		}
+		c.Open(i)
+		c.checkReads()
+	})
+}
+
+// noListener is a port that has been closed.
+type noListener struct{}
+
+func (noListener) Accept() (net.Conn, error) { return nil, net.ErrClosed }
+func (noListener) Close() error              { return nil }
+func (noListener) Addr() net.Addr            { return &net.UnixAddr{} }
