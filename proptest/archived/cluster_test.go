@@ -1,0 +1,208 @@
+package archived
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"io"
+	"net/http"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/runlog/runlog/archive"
+	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/internal/test/faultybucket"
+	"github.com/runlog/runlog/internal/test/testcluster"
+	"github.com/runlog/runlog/raftlog"
+	"github.com/runlog/runlog/server"
+)
+
+// inBubble runs a test in virtual time. There, work takes no time, and only timers and the bucket's delays do.
+func inBubble(t *testing.T, test func(*testing.T)) {
+	if testing.Short() {
+		t.Skip("runs whole clusters")
+	}
+	synctest.Test(t, test)
+}
+
+// cluster is three nodes and a client of their HTTP API.
+type cluster struct {
+	*testcluster.Cluster
+	t      *testing.T
+	http   *http.Client
+	bucket *faultybucket.Bucket // nil: the nodes have no archive
+}
+
+// start starts a cluster. If settings is not nil, it has an archive that is on, and its nodes keep no copies.
+func start(t *testing.T, settings func(node int) archive.Config) *cluster {
+	c := &cluster{t: t}
+	if settings != nil {
+		c.bucket = faultybucket.New()
+	}
+	c.Cluster = testcluster.StartServers(t, func(i int, cfg *server.Config) {
+		if settings != nil {
+			cfg.Archive = settings(i)
+			cfg.Archive.Store = c.bucket
+		}
+		adjust := cfg.AdjustLog
+		cfg.AdjustLog = func(log *raftlog.Config) {
+			adjust(log)
+			log.WallClock = onMillisecond
+			log.SnapshotBytes, log.TrailingBytes = 20<<10, 1 // so that a node that was away needs a snapshot
+		}
+	})
+	c.http = &http.Client{Transport: &http.Transport{DialContext: c.Dial, DisableKeepAlives: true, DisableCompression: true}}
+	t.Cleanup(c.Close)
+	c.await("the cluster has its level", func() bool { return c.Node(0).State.Roster().Level == event.LevelCurrent })
+	if settings != nil {
+		c.must(200, request{"PUT", archivePath, `{"enabled":true,"keepLocalMs":0}`, nil})
+	}
+	return c
+}
+
+// onMillisecond waits for the next whole millisecond and returns it. A leader counts whole milliseconds from this moment.
+// So the leaders of two clusters give the same time to writes that they get at the same moment.
+func onMillisecond() time.Time {
+	next := time.Now().Truncate(time.Millisecond).Add(time.Millisecond)
+	time.Sleep(time.Until(next))
+	return next
+}
+
+// noCache is the setting of nodes that need the bucket for every read of an archived run.
+func noCache(int) archive.Config { return archive.Config{CacheBytes: 1} }
+
+const archivePath = "/v1/cluster/archive"
+
+// request is an HTTP request. header has pairs of name and value.
+type request struct {
+	method, path, body string
+	header             []string
+}
+
+func get(path string, header ...string) request { return request{"GET", path, "", header} }
+
+func (r request) String() string { return fmt.Sprintf("%s %s %q", r.method, r.path, r.header) }
+
+// answer is what a client sees.
+type answer struct {
+	status int
+	header string // those that describe the content
+	body   string
+	cut    bool // the connection broke before the end
+	took   time.Duration
+}
+
+func (a answer) String() string {
+	return fmt.Sprintf("%d %scut=%v after %s: %.600s", a.status, a.header, a.cut, a.took, a.body)
+}
+
+// same reports whether two answers differ only in their duration.
+func (a answer) same(b answer) bool {
+	a.took = b.took
+	return a == b
+}
+
+// is reports whether the answer is a problem.
+func (a answer) is(status int, code string) bool {
+	return a.status == status && (a.body == "" || strings.Contains(a.body, `"code":"`+code+`"`)) // HEAD has no body
+}
+
+var contentHeaders = []string{
+	"Content-Type", "Cache-Control", "Run-Epoch", "Stream-Next-Offset", "Stream-Up-To-Date", "Stream-Closed",
+}
+
+// send sends a request to a node and reads the whole answer.
+func (c *cluster) send(node int, r request) (a answer) {
+	began := time.Now()
+	defer func() { a.took = time.Since(began) }()
+	ctx, cancel := context.WithTimeout(c.t.Context(), time.Minute)
+	defer cancel()
+	req, err := http.NewRequestWithContext(ctx, r.method, c.URLs()[node]+r.path, strings.NewReader(r.body))
+	if err != nil {
+		panic(err)
+	}
+	for i := 0; i < len(r.header); i += 2 {
+		req.Header.Set(r.header[i], r.header[i+1])
+	}
+	resp, err := c.http.Do(req)
+	if err != nil {
+		return answer{cut: true}
+	}
+	defer resp.Body.Close()
+	body, err := io.ReadAll(resp.Body)
+	a = answer{status: resp.StatusCode, body: string(body), cut: err != nil}
+	for _, name := range contentHeaders {
+		if value := resp.Header.Get(name); value != "" {
+			a.header += name + ": " + value + "; "
+		}
+	}
+	if strings.Contains(r.path, "/runs/") { // that of a plain stream is random
+		a.header += resp.Header.Get("ETag")
+	}
+	return a
+}
+
+// must sends a request to the leader and requires a status.
+func (c *cluster) must(status int, r request) answer {
+	c.t.Helper()
+	a := c.send(c.leader(), r)
+	if a.status != status || a.cut {
+		c.t.Fatalf("%s: want %d, got %s", r, status, a)
+	}
+	return a
+}
+
+// await waits until a condition is true.
+func (c *cluster) await(what string, is func() bool) {
+	c.t.Helper()
+	for deadline := time.Now().Add(2 * time.Minute); !is(); time.Sleep(50 * time.Millisecond) {
+		if time.Now().After(deadline) {
+			c.t.Fatalf("still waiting until %s; the archive: %s", what, c.send(c.leader(), get(archivePath)))
+		}
+	}
+}
+
+// leader waits until there is a leader and all running nodes have its state.
+func (c *cluster) leader() int {
+	c.t.Helper()
+	for range 1000 {
+		for i := range 3 {
+			if n := c.Node(i); n != nil && n.Status().Role == raftlog.RoleLeader && c.Settle(c.t.Context()) == nil {
+				return i
+			}
+		}
+		time.Sleep(50 * time.Millisecond)
+	}
+	c.t.Fatal("there is no leader")
+	return 0
+}
+
+func (c *cluster) status() (s event.ArchiveStatus) {
+	c.t.Helper()
+	if err := json.Unmarshal([]byte(c.must(200, get(archivePath)).body), &s); err != nil {
+		c.t.Fatal(err)
+	}
+	return s
+}
+
+// moveAll moves all ended runs to the bucket, and waits until the nodes have dropped their copies.
+func (c *cluster) moveAll() {
+	c.t.Helper()
+	c.must(200, request{"PUT", archivePath, `{"enabled":true,"keepLocalMs":0}`, nil})
+	c.await("all ended runs are archived", func() bool {
+		s := c.status()
+		return s.WaitingRuns == 0 && s.BackupLagMs == 0 && s.BaseAt != nil
+	})
+	time.Sleep(2 * time.Second) // more than all timers between a pack and its drop
+}
+
+// restart restarts all nodes, one after the other. This empties their caches.
+func (c *cluster) restart() {
+	for i := range 3 {
+		c.Stop(i)
+		c.Open(i)
+		c.leader()
+	}
+}
