@@ -1,5 +1,5 @@
 .DEFAULT_GOAL := help
-.PHONY: help build test race prop fuzz faults bench bench-compare bench-peers bench-steps lint cover cluster conformance agents release notices ci
+.PHONY: help build test race prop prop-archive fuzz faults bench bench-compare bench-peers bench-steps bench-archive lint cover cluster conformance agents release notices ci
 
 help: ## list the targets
 	@grep -E '^[a-z-]+:.*## ' $(MAKEFILE_LIST) | sed 's/:.*## /\t/' | expand -t 14
@@ -15,6 +15,9 @@ race: ## run every test under the race detector
 
 prop: ## run the property tests with more cases
 	go test $$(grep -rl '"pgregory.net/rapid"$$' --include='*_test.go' . | xargs -n1 dirname | sort -u) -rapid.checks=2000 -timeout 60m
+
+prop-archive: ## compare clusters with and without an archive under more faults (SCHEDULES=50)
+	go test ./proptest/archived -run SameAnswers -schedules $(or $(SCHEDULES),50) -steps 200 -timeout 60m
 
 fuzz: ## fuzz each decoder for half a minute
 	./scripts/fuzz.sh 30s
@@ -33,6 +36,9 @@ bench-peers: ## compare chats and appends with NATS JetStream and etcd, and rewr
 
 bench-steps: ## compare steps with DBOS on PostgreSQL, and rewrite the table in docs (ROUNDS=3)
 	cd bench/steps && go run . -rounds $(or $(ROUNDS),3) -write ../../docs/reference/performance.md
+
+bench-archive: build ## compare appends without and with the archive (FOR=10m for each)
+	bin/runlog bench archive --for $(or $(FOR),10m)
 
 lint: ## vet, staticcheck, gofmt
 	go vet ./...

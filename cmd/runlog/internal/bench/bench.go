@@ -28,6 +28,7 @@ type Command struct {
 	Growth    growthCmd    `cmd:"" help:"How the speed of appends changes while runs, events, readers or leases grow."`
 	Capacity  capacityCmd  `cmd:"" help:"What open runs, appends and readers cost a node in memory, disk and CPU."`
 	Sustained sustainedCmd `cmd:"" help:"Speed and memory of a new cluster under a long, steady load."`
+	Archive   archiveCmd   `cmd:"" help:"The load of sustained, without and with an archive."`
 	Floor     floorCmd     `cmd:"" help:"How long the round trips and syncs of one append take on this machine."`
 }
 
@@ -103,7 +104,13 @@ func trustIn(access *client.Access, server string) (*tls.Config, error) {
 // startCluster starts three nodes for one measurement. If data is empty, they use a temporary directory. If data has
 // a cluster of an earlier measurement, that one continues.
 func startCluster(ctx context.Context, t *cli.Terminal, data string) (*supervise.Cluster, error) {
-	c, err := supervise.Local{Data: data, Report: func(line string) { fmt.Fprintln(t.Err, line) }}.Start()
+	return startLocal(ctx, t, supervise.Local{Data: data})
+}
+
+// startLocal starts three nodes and waits until they are ready.
+func startLocal(ctx context.Context, t *cli.Terminal, l supervise.Local) (*supervise.Cluster, error) {
+	l.Report = func(line string) { fmt.Fprintln(t.Err, line) }
+	c, err := l.Start()
 	if err != nil {
 		return nil, err
 	}

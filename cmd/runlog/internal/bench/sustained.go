@@ -151,8 +151,7 @@ func (c *sustainedCmd) print(t *cli.Terminal, nodes []supervise.Node, p sustaine
 	if c.Output == "json" {
 		return cli.PrintJSONLine(t.Out, p)
 	}
-	fmt.Fprintf(t.Out, "%d runs of %d events in %d s: median %.0f/s, slowest tenth of the seconds %.0f/s (%.0f %%), errors=%d\n",
-		p.Runs, c.Events, p.Seconds, p.Median, p.SlowestTenth, 100*p.SlowestTenth/max(p.Median, 1), p.Errors)
+	fmt.Fprintln(t.Out, c.summary(p))
 	for _, n := range nodes {
 		fmt.Fprintf(t.Out, "%s  peak memory %d MiB\n", n.ID, p.PeakBytes[n.ID]>>20)
 	}
@@ -160,4 +159,9 @@ func (c *sustainedCmd) print(t *cli.Terminal, nodes []supervise.Node, p sustaine
 		fmt.Fprintf(t.Err, "first error: %s\n", cli.OneLine(p.FirstErr))
 	}
 	return nil
+}
+
+func (c *sustainedCmd) summary(p sustainedPoint) string {
+	return fmt.Sprintf("%d runs of %d events in %d s: median %.0f/s, slowest tenth of the seconds %.0f/s (%.0f %%), errors=%d",
+		p.Runs, c.Events, p.Seconds, p.Median, p.SlowestTenth, 100*p.SlowestTenth/max(p.Median, 1), p.Errors)
 }
