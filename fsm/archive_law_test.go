@@ -60,7 +60,7 @@ func genArchivedCommand(t *rapid.T) event.Command {
 		said(string(run), "text"), `{"type":"RAW","source":"runlog.record","event":{"step":"s"}}`)
 	a.Producer = &event.Producer{ID: "p"}
 	end := rapid.SampledFrom([]string{finished, failed, asks("i")}).Draw(t, "end")
-	switch rapid.IntRange(0, 13).Draw(t, "kind") {
+	switch rapid.IntRange(0, 14).Draw(t, "kind") {
 	case 0:
 		return genCommand(t)
 	case 1:
@@ -75,7 +75,7 @@ func genArchivedCommand(t *rapid.T) event.Command {
 		return event.PurgeRun{Run: run}
 	case 6, 7:
 		return &event.CreateStream{Name: fork, Fork: &event.Fork{Source: event.StreamName(run), OfRun: true}, Messages: [][]byte{[]byte("1")}}
-	case 8:
+	case 8, 9:
 		return rapid.SampledFrom([]event.Command{event.DeleteStream{Name: fork}, &event.CreateStream{Name: "f2", Fork: &event.Fork{Source: "f1"}}}).Draw(t, "stream")
 	}
 	a.Events = append(a.Events, ev(t, end))

@@ -185,7 +185,12 @@ func (t *threadRead) viewInterrupt(ctx context.Context, i *stored.Interrupt, v *
 		return err
 	}
 	v.ByRunID = i.Answerer
-	return t.want(ctx, i.Answered, i.AnswerAt, func(raw []byte) { // not called if the answer was deleted with its run
+	if _, err := t.named(i.Answerer); errors.Is(err, event.ErrRunDeleted) {
+		return nil // the answer was deleted with its run
+	} else if err != nil && !errors.Is(err, event.ErrRunNotFound) { // the run must exist, so want reports that as damage
+		return err
+	}
+	return t.want(ctx, i.Answered, i.AnswerAt, func(raw []byte) {
 		if payload := gjson.GetBytes(element(raw, "input.resume", "interruptId", i.ID), "payload"); payload.Exists() {
 			v.Response = []byte(payload.Raw)
 		}

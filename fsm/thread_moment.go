@@ -175,6 +175,9 @@ func (t *threadRead) named(id event.RunID) (*stored.Run, error) {
 		// The name is from now, the other data is older: a run that was created in between is not there yet.
 		_, err := t.Txn.Get(stored.LogKey(stored.KeyHead, n.SID))
 		if errors.Is(err, badger.ErrKeyNotFound) {
+			if n.Deleted { // a state that came from an export has no heads of deleted runs
+				return nil, n.Gone()
+			}
 			return nil, event.ErrRunNotFound
 		}
 		if r, err = stored.HeadRun(t.Txn, n.SID); err != nil {

@@ -291,3 +291,19 @@ func ctxOf(t tb) context.Context {
 	}
 	return context.Background()
 }
+
+// An export has no heads of deleted runs. A thread can still name such a run.
+func TestDeletedAnswerAfterASnapshot(t *testing.T) {
+	t.Parallel()
+	m := open(t, "")
+	defer m.close(t)
+	m.do(t, batch(t, "asks", inThread("asks"), asks("i")), batch(t, "answers", answers("resolved", "i"), finished), event.DeleteRun{Run: "answers"})
+	m.restoreFrom(t, m)
+	v, err := m.Thread(t.Context(), "t", event.ThreadQuery{})
+	if err != nil || len(v.Interrupts) != 1 || v.Interrupts[0].ByRunID != "answers" || v.Interrupts[0].Response != nil {
+		t.Errorf("%+v, %v", v.Interrupts, err)
+	}
+	if _, err := m.Thread(t.Context(), "t", event.ThreadQuery{Head: "answers"}); !errors.Is(err, event.ErrRunDeleted) {
+		t.Errorf("the deleted run as head: %v", err)
+	}
+}
