@@ -36,6 +36,9 @@ func (p *prover) pointer(sid StreamID, value []byte) error {
 	return nil
 }
 
+// pointerBytes is about what is read for one pointer.
+const pointerBytes = 128
+
 // pack proves that a pack lists the runs that it counts.
 func (p *prover) pack(id event.PackID, value []byte) error {
 	pack, err := DecodePack(id, value)
@@ -43,7 +46,7 @@ func (p *prover) pack(id event.PackID, value []byte) error {
 		return err
 	}
 	var members uint64
-	if err := PackMembers(p.txn, id, func(StreamID, *Pointer) error { members++; return nil }); err != nil {
+	if err := PackMembers(p.txn, id, func(StreamID, *Pointer) error { members++; return p.read(pointerBytes) }); err != nil {
 		return err
 	}
 	if members != pack.Runs {

@@ -19,9 +19,9 @@ const (
 	hiddenRecord = `{"type":"RAW","source":"runlog.record","event":null}`
 )
 
-// TestStepRecordsWithEarlierVersions runs the real binaries of versions that do not know step records. These versions
-// would show their content to every reader.
-func TestStepRecordsWithEarlierVersions(t *testing.T) {
+// TestEarlierVersions runs the real binaries of versions that know neither the archive nor step records. These versions
+// would show the content of step records to every reader.
+func TestEarlierVersions(t *testing.T) {
 	if testing.Short() {
 		t.Skip("builds earlier versions and starts processes")
 	}
@@ -36,6 +36,7 @@ func TestStepRecordsWithEarlierVersions(t *testing.T) {
 				t.Fatal(err)
 			}
 			t.Run("rolling upgrade", func(t *testing.T) { upgradeToSteps(t, old) })
+			t.Run("archive", func(t *testing.T) { upgradeToArchive(t, old) })
 			t.Run("downgrade after a kill", func(t *testing.T) { downgradeAfterKill(t, old) })
 		})
 	}
