@@ -56,18 +56,11 @@ func Sealed(txn *badger.Txn, item *badger.Item) ([]byte, error) {
 // Get returns a checked copy of the value under key. If the key is missing, this is damage, because callers use Get
 // only for keys that must exist.
 func Get(txn *badger.Txn, key []byte) ([]byte, error) {
-	item, err := txn.Get(key)
-	if errors.Is(err, badger.ErrKeyNotFound) {
-		return nil, fmt.Errorf("%w: %q is missing", ErrDamaged, key)
+	value, found, err := LookUp(txn, key)
+	if err == nil && !found {
+		err = fmt.Errorf("%w: %q is missing", ErrDamaged, key)
 	}
-	if err != nil {
-		return nil, fmt.Errorf("read %q: %w", key, err)
-	}
-	sealed, err := Sealed(txn, item)
-	if err != nil {
-		return nil, fmt.Errorf("read %q: %w", key, err)
-	}
-	return Unseal(key, sealed)
+	return value, err
 }
 
 // Scan calls f for every key under prefix, in order, with its checked value. Both are valid only during the call.
@@ -121,9 +114,16 @@ func ScanFrom(txn *badger.Txn, prefix, from []byte, f func(key, value []byte) (m
 
 // LookUp is Get for a key that can be missing.
 func LookUp(txn *badger.Txn, key []byte) (value []byte, found bool, err error) {
-	if _, err := txn.Get(key); errors.Is(err, badger.ErrKeyNotFound) {
+	item, err := txn.Get(key)
+	if errors.Is(err, badger.ErrKeyNotFound) {
 		return nil, false, nil
 	}
-	value, err = Get(txn, key)
+	if err == nil {
+		value, err = Sealed(txn, item)
+	}
+	if err != nil {
+		return nil, false, fmt.Errorf("read %q: %w", key, err)
+	}
+	value, err = Unseal(key, value)
 	return value, err == nil, err
 }

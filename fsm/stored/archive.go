@@ -70,7 +70,7 @@ func (a *Archive) Claim(token, found string) {
 
 // OldestErasure returns the time of the oldest deletion whose content the archive can still have. The time can be up to
 // an hour too early.
-func (a *Archive) OldestErasure() (at event.Time, any bool) {
+func (a *Archive) OldestErasure() (at event.Time, ok bool) {
 	if len(a.erasures) == 0 {
 		return 0, false
 	}
