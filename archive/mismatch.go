@@ -79,7 +79,7 @@ func (l *leader) checkMembers(ctx context.Context) error {
 // checkNew returns an error unless the nodes at these addresses see the leader's bucket.
 func (l *leader) checkNew(ctx context.Context, nodes map[string]string) error {
 	if l.Store == nil {
-		return fmt.Errorf("the leader %s was started without --archive", l.ID)
+		return nil // there are no packs. The cluster may have got the setting from a backup
 	}
 	ctx, cancel := context.WithTimeout(ctx, checkWithin)
 	defer cancel()

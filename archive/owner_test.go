@@ -132,6 +132,19 @@ func TestMismatch(t *testing.T) {
 	}
 }
 
+// A backup from a node has the setting, and can be restored without an archive.
+func TestNodeJoinsClusterThatIsOnWithoutBucket(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		c := start(t, faultybucket.New(), never, func(_ int, cfg *server.Config) { cfg.Archive.Store = nil })
+		_, err := c.Node(0).Propose(t.Context(), event.SetArchive{Enabled: new(true)})
+		must(t, err)
+		c.awaitProblem(event.CodeArchiveMismatch)
+		must(t, c.Node(0).Archive.Admit(t.Context(), "n2", "n2"))
+		c.off()
+		c.awaitProblem("")
+	})
+}
+
 func TestBucketIsDownForTheOperator(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		c := start(t, faultybucket.New(), never, nil)

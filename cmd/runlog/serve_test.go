@@ -59,3 +59,19 @@ func TestKeyWithoutServers(t *testing.T) {
 		}
 	}
 }
+
+// TestWrongArchive: a value of --archive with which no node can work ends it with exit code 2.
+func TestWrongArchive(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	serve := []string{"serve", "--id", "n1", "--data", filepath.Join(dir, "data"), "--http", "127.0.0.1:0", "--raft", "127.0.0.1:0"}
+	for want, args := range map[string][]string{
+		"gs://":              {"--archive", "gs://bucket"},
+		"--archive-endpoint": {"--archive", filepath.Join(dir, "archive"), "--archive-endpoint", "http://127.0.0.1:1"},
+		"at least 0s":        {"--archive-round-every=-1s"},
+	} {
+		if code, _, err := runlog(append(serve, args...)...); code != 2 || !strings.Contains(err, want) {
+			t.Errorf("%q: exit code %d, %s", args, code, err)
+		}
+	}
+}
