@@ -156,6 +156,19 @@ async def test_results_that_the_sdk_makes_reach_the_log(stage: Stage) -> None:
     assert [sent[0], "timed out" in sent[1], "no such city" in sent[2]] == ["not allowed", True, True]
 
 
+@function_tool(failure_error_function=lambda _context, _error: "Sorry.")
+def polite() -> None:
+    raise ValueError("no such city")
+
+
+async def test_calls_that_fail_are_marked(stage: Stage) -> None:
+    await stage.turn(runs(tools=[guarded, slow, broken, polite, today]), "!guarded !slow !broken !polite !today")
+    sent = [item for item in requests()[-1]["input"] if "output" in item]
+    results = {result["toolCallId"]: result for result in await stage.messages("tool")}
+    assert [results[item["call_id"]].get("metadata") for item in sent] == [{"failed": True}] * 4 + [None]
+    assert sent[3]["output"] == "Sorry."
+
+
 @pytest.mark.parametrize(
     ("text", "error"),
     [("overload", openai.RateLimitError), ("break off", ModelBehaviorError), ("!weather", MaxTurnsExceeded)],

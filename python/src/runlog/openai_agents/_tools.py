@@ -6,7 +6,13 @@ from collections.abc import Iterable
 from typing import Any
 
 from agents import FunctionTool, ToolOutputFileContent, ToolOutputImage, ToolOutputText
-from agents.tool import invoke_function_tool
+from agents.tool import (
+    ToolErrorFunction,
+    default_tool_timeout_error_message,
+    invoke_function_tool,
+    resolve_function_tool_failure_error_function,
+    set_function_tool_failure_error_function,
+)
 from agents.tool_context import ToolContext
 from pydantic_core import to_jsonable_python
 
@@ -24,7 +30,9 @@ def durable_tool(run: Run, tool: FunctionTool, *, repeat: bool) -> FunctionTool:
 
     async def on_invoke_tool(context: ToolContext[Any], arguments: str) -> Any:
         async def call(_: Step) -> Any:
-            return _storable(tool, await invoke_function_tool(function_tool=tool, context=context, arguments=arguments))
+            marking = _marking_failures(tool)
+            output = await invoke_function_tool(function_tool=marking, context=context, arguments=arguments)
+            return _storable(tool, output)
 
         try:
             return await run.tool(context.tool_call_id, call, repeat=repeat)
@@ -37,8 +45,33 @@ def durable_tool(run: Run, tool: FunctionTool, *, repeat: bool) -> FunctionTool:
     return durable
 
 
+def _marking_failures(tool: FunctionTool) -> FunctionTool:
+    """Returns a copy of a tool for the current step. The SDK turns an exception or a timeout into a usual result."""
+    attempt = current_attempt.get()
+
+    def marking(describe: ToolErrorFunction) -> ToolErrorFunction:
+        def mark(context: Any, error: Exception) -> Any:
+            if attempt:
+                attempt.result_metadata = {"failed": True}
+            return describe(context, error)
+
+        return mark
+
+    def describe_timeout(_context: Any, _error: Exception) -> str:
+        return default_tool_timeout_error_message(tool_name=tool.name, timeout_seconds=tool.timeout_seconds or 0)
+
+    copied = copy.copy(tool)
+    copied.timeout_error_function = marking(tool.timeout_error_function or describe_timeout)
+    if describe_failure := resolve_function_tool_failure_error_function(tool):
+        set_function_tool_failure_error_function(copied, marking(describe_failure))
+    return copied
+
+
 async def show_missing_results(run: Run, items: Iterable[Any]) -> None:
-    """Stores the results that the SDK has made without calling the tool, for example after a guardrail."""
+    """Stores the results that the SDK has made without calling the tool, for example after a guardrail.
+
+    Such a call has not done its work, so it counts as failed.
+    """
     execution = run._execution
     results: dict[str, Any] = {}
     for item in items:
@@ -49,7 +82,7 @@ async def show_missing_results(run: Run, items: Iterable[Any]) -> None:
     for call_id, output in results.items():
         if execution.calls.get(call_id) is False:
             content = output if isinstance(output, str) else to_text(output)
-            await execution.commit([result_event(call_id, content)])
+            await execution.commit([result_event(call_id, content, {"failed": True})])
 
 
 def _storable(tool: FunctionTool, output: Any) -> Any:
@@ -57,7 +90,7 @@ def _storable(tool: FunctionTool, output: Any) -> Any:
     parts = list(output) if isinstance(output, list | tuple) else [output]
     if parts and all(isinstance(part, _PARTS) for part in parts):
         if attempt := current_attempt.get():
-            attempt.result_metadata = {METADATA: {"parts": True}}
+            attempt.result_metadata = {**(attempt.result_metadata or {}), METADATA: {"parts": True}}
         return [part.model_dump(exclude_none=True) for part in parts]
     if getattr(tool, "output_json_schema", None):
         return to_jsonable_python(output)
