@@ -141,15 +141,16 @@ func (c *threads) DeleteThread(ctx context.Context, id event.ThreadID) error {
 // EnvelopeQuery says how to pack a thread's messages into an envelope.
 type EnvelopeQuery struct {
 	MaxChars int         // Unicode code points; 0: the server's default
-	Format   string      // "agui" or "text"; empty: agui
+	Format   string      // "agui", "text", "openai" or "anthropic"; empty: agui
 	Head     event.RunID // only this run and its chain of parents; empty: all runs
 	Read
 }
 
-// Envelope contains a thread's messages for use in a new run. It is marked: if it is sent in the input of a
-// run, the cluster does not record these messages again.
+// Envelope contains a thread's messages for use in a new run. The formats agui and text are marked: if they
+// are sent in the input of a run, the cluster does not record these messages again.
 type Envelope struct {
-	Messages []Message // for format agui
+	Messages []Message // for the formats of providers, use only their Raw
+	System   string    // for format anthropic
 	Text     string    // for format text
 	Kept     int       // number of included messages
 	Omitted  int       // number of older messages that were left out

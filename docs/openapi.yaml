@@ -313,6 +313,25 @@ paths:
                   state: {nullable: true}
         "304": {$ref: "#/components/responses/NotModified"}
         default: {$ref: "#/components/responses/Problem"}
+  /v1/runs/{runId}/markdown:
+    parameters:
+      - $ref: "#/components/parameters/RunId"
+    get:
+      operationId: getRunMarkdown
+      tags: [projections]
+      summary: "The messages of a run as Markdown."
+      parameters:
+        - {name: at, in: query, description: "Only the events before this offset.", schema: {$ref: "#/components/schemas/Number"}}
+        - $ref: "#/components/parameters/MinOffset"
+        - $ref: "#/components/parameters/MinToken"
+        - $ref: "#/components/parameters/Consistency"
+      responses:
+        "200":
+          description: "A CommonMark file, which a browser saves."
+          content:
+            text/markdown:
+              schema: {type: string}
+        default: {$ref: "#/components/responses/Problem"}
   /v1/runs/{runId}/outline:
     parameters: *projection
     get:
@@ -756,10 +775,11 @@ paths:
       summary: "The conversation, shortened for the start of a new run."
       description: >-
         The envelope has at most maxChars characters. It keeps the newest messages, and each
-        call with its result. It is marked, so that runlog never records it again.
+        call with its result. The formats agui and text are marked, so that runlog never records them again.
+        openai and anthropic are the messages of the Chat Completions API and of the Messages API.
       parameters:
         - {name: maxChars, in: query, schema: {type: integer, minimum: 1000, maximum: 10000000, default: 100000}}
-        - {name: format, in: query, schema: {type: string, enum: [agui, text], default: agui}}
+        - {name: format, in: query, schema: {type: string, enum: [agui, text, openai, anthropic], default: agui}}
         - $ref: "#/components/parameters/Head"
         - $ref: "#/components/parameters/MinToken"
         - $ref: "#/components/parameters/Consistency"
@@ -774,12 +794,34 @@ paths:
                 properties:
                   threadId: {$ref: "#/components/schemas/Id"}
                   cursor: {$ref: "#/components/schemas/ThreadCursor"}
-                  format: {type: string, enum: [agui, text]}
-                  messages: {$ref: "#/components/schemas/Messages"}
+                  format: {type: string, enum: [agui, text, openai, anthropic]}
+                  messages:
+                    type: array
+                    description: "AG-UI messages, or those of the provider's API."
+                    items: {type: object, required: [role], properties: {role: {type: string}}, additionalProperties: true}
+                  system: {type: string, description: "Only for anthropic, and only if there is system text."}
                   text: {type: string}
                   kept: {type: integer}
                   omitted: {type: integer}
                   missingRunId: {$ref: "#/components/schemas/MissingRunId"}
+        default: {$ref: "#/components/responses/Problem"}
+  /v1/threads/{threadId}/markdown:
+    parameters:
+      - $ref: "#/components/parameters/ThreadId"
+    get:
+      operationId: getThreadMarkdown
+      tags: [threads]
+      summary: "The messages of a thread as Markdown."
+      parameters:
+        - $ref: "#/components/parameters/Head"
+        - $ref: "#/components/parameters/MinToken"
+        - $ref: "#/components/parameters/Consistency"
+      responses:
+        "200":
+          description: "A CommonMark file, which a browser saves."
+          content:
+            text/markdown:
+              schema: {type: string}
         default: {$ref: "#/components/responses/Problem"}
   /v1/threads/{threadId}/events:
     parameters:

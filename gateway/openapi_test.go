@@ -133,7 +133,7 @@ func (c *conformance) check(status int, method, path, body string, headers ...st
 // In every operation, the running gateway does what the document says.
 func TestOpenAPIConformance(t *testing.T) {
 	slow(t)
-	for _, ct := range []string{"application/x-ndjson", "text/event-stream", "application/octet-stream", "application/gzip", "text/html"} {
+	for _, ct := range []string{"application/x-ndjson", "text/event-stream", "application/octet-stream", "application/gzip", "text/html", "text/markdown"} {
 		openapi3filter.RegisterBodyDecoder(ct, openapi3filter.PlainBodyDecoder)
 	}
 	doc := loadOpenAPI(t)
@@ -219,9 +219,11 @@ func (c *conformance) events() {
 
 func (c *conformance) threads() {
 	c.check(200, "POST", "/v1/runs/talk/events", startIn("talk")+"\n"+said("m1", "hi")+"\n"+finished())
-	for _, path := range []string{"?messages=1&limit=1&head=talk", "", "/transcript?head=talk", "/envelope?maxChars=1000&format=text", "/envelope"} {
+	for _, path := range []string{"?messages=1&limit=1&head=talk", "", "/transcript?head=talk", "/envelope?maxChars=1000&format=text", "/envelope",
+		"/envelope?format=openai", "/envelope?format=anthropic", "/markdown"} {
 		c.check(200, "GET", "/v1/threads/talk"+path, "")
 	}
+	c.check(200, "GET", "/v1/runs/talk/markdown", "")
 	c.check(200, "GET", "/v1/threads/t", "")
 	c.check(200, "GET", "/v1/threads?prefix=t&limit=2&summary=true", "")
 	c.finding()

@@ -12,10 +12,13 @@ import (
 type EnvelopeFormat string
 
 // EnvelopeAGUI is a list of AG-UI messages, for hosts that accept roles and tool calls. EnvelopeText is one text, for
-// hosts that accept only a prompt.
+// hosts that accept only a prompt. EnvelopeOpenAI and EnvelopeAnthropic are the messages of the Chat Completions API and
+// of the Messages API.
 const (
-	EnvelopeAGUI EnvelopeFormat = "agui"
-	EnvelopeText EnvelopeFormat = "text"
+	EnvelopeAGUI      EnvelopeFormat = "agui"
+	EnvelopeText      EnvelopeFormat = "text"
+	EnvelopeOpenAI    EnvelopeFormat = "openai"
+	EnvelopeAnthropic EnvelopeFormat = "anthropic"
 )
 
 // MinEnvelopeChars is the smallest limit for an envelope, because its explanation needs some space.
@@ -28,14 +31,16 @@ const (
 // Errors of [Envelope].
 var (
 	ErrEnvelopeChars  = fmt.Errorf("an envelope cannot be held to fewer than %d characters", MinEnvelopeChars)
-	ErrEnvelopeFormat = errors.New(`the formats of an envelope are "agui" and "text"`)
+	ErrEnvelopeFormat = errors.New(`the formats of an envelope are "agui", "text", "openai" and "anthropic"`)
 )
 
 // Rehydration is a conversation that was packed for a new run.
 type Rehydration struct {
-	// Messages is the envelope as AG-UI messages, the oldest first. The first message is an explanation. It is nil in
-	// another format.
+	// Messages is the envelope as messages, the oldest first. For EnvelopeAGUI, the first one is an explanation. It is
+	// nil for EnvelopeText.
 	Messages []json.RawMessage
+	// System is the text of the system and developer messages for EnvelopeAnthropic; empty in another format.
+	System string
 	// Text is the envelope as text; empty in another format.
 	Text string
 	// Kept and Omitted count the transcript's messages that the envelope includes and omits. They do not count
@@ -44,14 +49,14 @@ type Rehydration struct {
 	Kept, Omitted int
 }
 
-// Envelope packs a transcript for a new run. The result has at most maxChars characters (Unicode code points). For
-// EnvelopeAGUI, the messages count as a JSON array.
+// Envelope packs a transcript for a new run. The result has at most maxChars characters (Unicode code points).
+// Messages count as a JSON array, with the exception for images that [export.Chars] describes.
 //
 // If the transcript is longer, the newest messages are kept, and long texts in them can be shortened. A message with
 // calls stays together with their results: each call has exactly one result, and each result has its call. If a call
-// was interrupted or never answered, its result says this, because nobody knows whether the call took effect. All
-// messages are marked. So if they come back in a run's input or in a snapshot, they do not become part of the
-// transcript.
+// was interrupted or never answered, its result says this, because nobody knows whether the call took effect. The
+// AG-UI messages and the text are marked. So if they come back in a run's input or in a snapshot, they do not become
+// part of the transcript.
 //
 // transcript must come from [New] with KindTranscript. The errors are [ErrEnvelopeChars] and [ErrEnvelopeFormat].
 func Envelope(transcript Fold, maxChars int, format EnvelopeFormat) (Rehydration, error) {
@@ -64,27 +69,31 @@ func Envelope(transcript Fold, maxChars int, format EnvelopeFormat) (Rehydration
 		w = aguiWriter{}
 	case EnvelopeText:
 		w = textWriter{}
+	case EnvelopeOpenAI, EnvelopeAnthropic:
+		w = providerWriter(format)
 	default:
 		return Rehydration{}, ErrEnvelopeFormat
 	}
-	turns, spoken := transcript.(*transcriptFold).turns()
-	kept := fit(w, turns, maxChars-explanationChars)
-	r := Rehydration{Omitted: spoken}
+	msgs := transcript.(*transcriptFold).history()
+	turns := turnsOf(msgs)
+	kept := w.fit(turns, maxChars-explanationChars)
+	r := Rehydration{Omitted: spoken(msgs)}
 	for _, t := range kept {
 		r.Kept += t.spoken
 	}
 	r.Omitted -= r.Kept
-	w.write(&r, explain(r.Omitted), kept)
+	w.write(&r, kept, len(kept) < len(turns))
 	return r, nil
 }
 
 // envelopeWriter writes one format.
 type envelopeWriter interface {
-	chars(t turn) int // the size of the turn, with separators
-	write(r *Rehydration, explanation string, turns []turn)
+	chars(t turn) int                  // the size of the turn, with separators
+	fit(turns []turn, room int) []turn // the turns to keep
+	write(r *Rehydration, turns []turn, shortened bool)
 }
 
-// explanationChars is an upper limit for the text around the turns, in both formats.
+// explanationChars is an upper limit for the text around the turns, in all formats.
 const explanationChars = 800
 
 func explain(omitted int) string {
@@ -134,21 +143,33 @@ type aguiWriter struct{}
 
 func (aguiWriter) chars(t turn) int {
 	n := 0
-	for _, m := range t.messages {
-		n += utf8.RuneCount(m.appendJSON(nil)) + 1
+	for _, m := range t.marked() {
+		n += utf8.RuneCount(m) + 1
 	}
 	return n
 }
 
-func (aguiWriter) write(r *Rehydration, explanation string, turns []turn) {
+func (w aguiWriter) fit(turns []turn, room int) []turn { return fit(w, turns, room) }
+
+// marked returns the messages of a turn with the mark as their only metadata, and without unsigned reasoning.
+func (t turn) marked() (messages []json.RawMessage) {
+	for _, m := range t.messages {
+		if own := *m; m.role != roleReasoning || m.encrypted != "" {
+			own.meta = metadata{}
+			own.mark()
+			messages = append(messages, own.appendJSON(nil))
+		}
+	}
+	return messages
+}
+
+func (aguiWriter) write(r *Rehydration, turns []turn, _ bool) {
 	first := &message{id: `"runlog-envelope"`, role: roleSystem}
-	first.setText(explanation)
+	first.setText(explain(r.Omitted))
 	first.mark()
 	r.Messages = []json.RawMessage{first.appendJSON(nil)}
 	for _, t := range turns {
-		for _, m := range t.messages {
-			r.Messages = append(r.Messages, m.appendJSON(nil))
-		}
+		r.Messages = append(r.Messages, t.marked()...)
 	}
 }
 
@@ -157,9 +178,11 @@ type textWriter struct{}
 
 func (textWriter) chars(t turn) int { return utf8.RuneCountInString(t.text()) }
 
-func (textWriter) write(r *Rehydration, explanation string, turns []turn) {
+func (w textWriter) fit(turns []turn, room int) []turn { return fit(w, turns, room) }
+
+func (textWriter) write(r *Rehydration, turns []turn, _ bool) {
 	var b strings.Builder
-	b.WriteString(envelopeBegin + "\n" + explanation + "\n")
+	b.WriteString(envelopeBegin + "\n" + explain(r.Omitted) + "\n")
 	for _, t := range turns {
 		b.WriteString(t.text())
 	}

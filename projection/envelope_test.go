@@ -103,7 +103,8 @@ func checkEnvelope(t fataler, r Rehydration, f Fold) {
 		t.Fatalf("a call has no result:\n%s", raw)
 	}
 	// The envelope contains the last of the turns that it could contain.
-	turns, spoken := f.(*transcriptFold).turns()
+	history := f.(*transcriptFold).history()
+	turns, spoken := turnsOf(history), spoken(history)
 	var ids []string
 	for _, turn := range turns {
 		for _, m := range turn.messages {

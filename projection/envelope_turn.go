@@ -10,15 +10,30 @@ import (
 )
 
 // turn is a message with the results of its calls. An envelope includes or omits it as a whole. Its messages are
-// copies. They are marked, and they do not contain data that only the original run can use.
+// copies. They do not contain data that only the original run can use, except for the metadata of reasoning and of
+// results, which they share with the transcript.
 type turn struct {
 	messages []*message
 	spoken   int // how many of the transcript's messages it represents
 }
 
-// turns divides the transcript into turns, the oldest first. spoken is the number of messages that could be kept.
-func (t *transcriptFold) turns() (turns []turn, spoken int) {
-	msgs := t.history()
+// isSpoken reports whether an envelope counts the message.
+func (m *message) isSpoken() bool {
+	return m.role != roleReasoning && m.role != roleActivity && !m.envelope()
+}
+
+// spoken returns the number of messages that an envelope could keep.
+func spoken(msgs []*message) (n int) {
+	for _, m := range msgs {
+		if m.isSpoken() {
+			n++
+		}
+	}
+	return n
+}
+
+// turnsOf divides messages into turns, the oldest first.
+func turnsOf(msgs []*message) (turns []turn) {
 	results := make(map[string][]*message)
 	for _, m := range msgs {
 		if m.role == roleTool {
@@ -28,15 +43,12 @@ func (t *transcriptFold) turns() (turns []turn, spoken int) {
 	seen := make(map[string]bool)
 	var signed []*message // reasoning that providers need back, before the message that follows it
 	for _, m := range msgs {
-		if m.role == roleReasoning && m.encrypted != "" {
-			own := &message{id: m.id, role: m.role, kind: m.kind, text: m.text, encrypted: m.encrypted}
-			own.mark()
-			signed = append(signed, own)
+		if m.role == roleReasoning && (m.encrypted != "" || m.meta.set) { // the AI SDK has signatures in the metadata
+			signed = append(signed, &message{id: m.id, role: m.role, kind: m.kind, text: m.text, encrypted: m.encrypted, meta: m.meta})
 		}
-		if m.role == roleReasoning || m.role == roleActivity || m.envelope() {
+		if !m.isSpoken() {
 			continue
 		}
-		spoken++
 		if m.role == roleTool {
 			continue // it belongs to its call's turn, or it has no call
 		}
@@ -49,7 +61,7 @@ func (t *transcriptFold) turns() (turns []turn, spoken int) {
 		}
 		signed = nil
 	}
-	return turns, spoken
+	return turns
 }
 
 // newTurn copies m, with one result for each call that no earlier message has made.
@@ -59,7 +71,6 @@ func newTurn(m *message, results map[string][]*message, seen map[string]bool) tu
 		own.role = roleAssistant
 		own.setText("[" + decoded(m.activityType) + "] " + m.plain())
 	}
-	own.mark()
 	t := turn{messages: []*message{own}, spoken: 1}
 	for _, c := range m.calls {
 		key := keyOf(c.id)
@@ -82,7 +93,6 @@ func newTurn(m *message, results map[string][]*message, seen map[string]bool) tu
 // text about how the call ended.
 func answerOf(c *call, results []*message) *message {
 	answer := &message{id: quote(keyOf(c.id) + "-unanswered"), role: roleTool, toolCallID: c.id}
-	answer.mark()
 	var stopped *message
 	for _, r := range results {
 		if i := r.meta.find([]byte("interrupted")); i >= 0 && r.meta.members[i].value == "true" {
@@ -92,6 +102,7 @@ func answerOf(c *call, results []*message) *message {
 			continue
 		}
 		answer.id, answer.kind, answer.text, answer.errorText, answer.encrypted = r.id, r.kind, r.text, r.errorText, r.encrypted
+		answer.meta = r.meta
 		if r.kind == contentNone {
 			answer.setText("")
 		}
@@ -101,7 +112,7 @@ func answerOf(c *call, results []*message) *message {
 		answer.setText("No result of this call was recorded. It may have taken effect all the same: check before making it again.")
 		return answer
 	}
-	answer.id = stopped.id
+	answer.id, answer.meta = stopped.id, stopped.meta
 	answer.setText("This call was interrupted: its run ended before a result was recorded. " +
 		"It may have taken effect all the same: check before making it again. " +
 		"What was recorded: " + stopped.plain())
@@ -156,6 +167,9 @@ func (t turn) cut(limit int) turn {
 	out := turn{spoken: t.spoken}
 	for _, m := range t.messages {
 		short := *m
+		if m.role == roleReasoning && m.encrypted == "" && m.meta.size() > limit {
+			continue
+		}
 		if utf8.RuneCount(m.text) > limit || len(m.encrypted) > limit {
 			if m.role == roleReasoning {
 				continue // it is useless without its signature

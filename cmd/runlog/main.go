@@ -37,6 +37,7 @@ type commandLine struct {
 	Host hostCmd `cmd:"" help:"Run an agent that speaks ACP, so that its sessions survive restarts: runlog host -- opencode acp"`
 
 	Append     appendCmd     `cmd:"" help:"Append events from a file or standard input to a run."`
+	Import     importCmd     `cmd:"" help:"Load recorded AG-UI streams from files as runs."`
 	Tail       tailCmd       `cmd:"" help:"Follow the events of a run until it ends, or of all runs of a thread."`
 	Replay     replayCmd     `cmd:"" help:"Send a host's whole stream again and append the events that are missing in the run."`
 	Transcript transcriptCmd `cmd:"" help:"Print the messages of a run or of a thread."`

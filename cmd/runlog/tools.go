@@ -4,7 +4,10 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"slices"
+	"strings"
 	"text/tabwriter"
+	"time"
 
 	"github.com/runlog/runlog/client"
 	"github.com/runlog/runlog/cmd/runlog/internal/cli"
@@ -32,16 +35,43 @@ func (c *toolsCmd) Run(ctx context.Context, t *cli.Terminal) error {
 	if c.Output == "json" {
 		return cli.PrintJSON(t.Out, h)
 	}
-	return printTools(t.Out, h.ToolCalls)
+	run, err := cl.Run(ctx, c.RunID, client.View{Read: c.view.view().Read})
+	if err != nil {
+		return err
+	}
+	_, imported := event.ImportOf(run.Metadata)
+	return printTools(t.Out, h.ToolCalls, imported)
 }
 
-// printTools prints one line per tool call.
-func printTools(w io.Writer, calls []client.ToolCall) error {
+// recordedDuration returns the time from the start of a call to its result, or "–" if the events do not say it.
+func recordedDuration(c client.ToolCall) string {
+	if c.RecordedMs == nil {
+		return "–"
+	}
+	return (time.Duration(*c.RecordedMs) * time.Millisecond).String()
+}
+
+// callOutcome returns the status of a call, or "failed" if its result reports an error.
+func callOutcome(c client.ToolCall) string {
+	if c.Failed && c.Status == client.CallCompleted {
+		return "failed"
+	}
+	return cli.OneLine(string(c.Status))
+}
+
+// printTools prints one line per tool call. An imported run has a column with the recorded durations.
+func printTools(w io.Writer, calls []client.ToolCall, imported bool) error {
 	tw := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
-	fmt.Fprintln(tw, "CALL\tTOOL\tSTATUS\tOFFSETS\tARGUMENTS\tRESULT")
+	row := func(cells ...string) {
+		if !imported {
+			cells = slices.Delete(cells, 4, 5)
+		}
+		fmt.Fprintln(tw, strings.Join(cells, "\t"))
+	}
+	row("CALL", "TOOL", "STATUS", "OFFSETS", "TOOK", "ARGUMENTS", "RESULT")
 	for _, c := range calls {
-		fmt.Fprintf(tw, "%s\t%s\t%s\t%s\t%s\t%s\n", cli.Shorten(c.ToolCallID, 24), cli.Shorten(c.Name, 24), cli.OneLine(string(c.Status)),
-			cli.Span(c), cli.Shorten(c.Arguments, 40), cli.Shorten(cli.ResultText(c), 40))
+		row(cli.Shorten(c.ToolCallID, 24), cli.Shorten(c.Name, 24), callOutcome(c), cli.Span(c), recordedDuration(c),
+			cli.Shorten(c.Arguments, 40), cli.Shorten(cli.ResultText(c), 40))
 	}
 	return tw.Flush()
 }

@@ -2,12 +2,15 @@ package main
 
 import (
 	"context"
+	"encoding/json"
 	"fmt"
 	"io"
 
 	"github.com/runlog/runlog/client"
 	"github.com/runlog/runlog/cmd/runlog/internal/cli"
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/projection"
+	"github.com/runlog/runlog/projection/export"
 )
 
 // transcriptCmd prints a run's messages.
@@ -17,7 +20,7 @@ type transcriptCmd struct {
 	view
 	Thread event.ThreadID `help:"Print the messages of all runs of this thread." placeholder:"ID"`
 	Head   event.RunID    `help:"With --thread: only this run and its chain of parents." placeholder:"RUN"`
-	Output string         `short:"o" enum:"text,json" default:"text" help:"text or json."`
+	Output string         `short:"o" enum:"text,json,markdown,openai,anthropic" default:"text" help:"text, json or markdown. openai and anthropic: the messages for the API of that provider."`
 }
 
 // Run prints the transcript.
@@ -43,8 +46,28 @@ func (c *transcriptCmd) Run(ctx context.Context, t *cli.Terminal) error {
 	if c.Output == "json" {
 		return cli.PrintJSON(t.Out, tr)
 	}
-	printTranscript(t.Out, tr.Messages)
-	return nil
+	return c.print(t.Out, "Run", string(c.RunID), tr.Messages)
+}
+
+// print prints the messages of a run or a thread in any form except json.
+func (c *transcriptCmd) print(w io.Writer, kind, id string, messages []client.Message) error {
+	raw := make([]json.RawMessage, len(messages))
+	for i, m := range messages {
+		raw[i] = m.Raw
+	}
+	switch c.Output {
+	case "text":
+		printTranscript(w, messages)
+		return nil
+	case "markdown":
+		_, err := w.Write(export.Markdown(kind, id, raw))
+		return err
+	}
+	r := projection.ForProvider(raw, projection.EnvelopeFormat(c.Output))
+	return cli.PrintJSON(w, struct {
+		System   string            `json:"system,omitempty"`
+		Messages []json.RawMessage `json:"messages"`
+	}{r.System, r.Messages})
 }
 
 // thread prints the transcript of a thread. The text form also lists the questions that wait for an answer.
@@ -63,7 +86,9 @@ func (c *transcriptCmd) thread(ctx context.Context, cl *client.Client, t *cli.Te
 	if len(thread.Runs) == 0 {
 		fmt.Fprintf(t.Err, "thread %s has no run\n", cli.OneLine(string(c.Thread)))
 	}
-	printTranscript(t.Out, thread.Messages)
+	if err := c.print(t.Out, "Thread", string(c.Thread), thread.Messages); err != nil || c.Output != "text" {
+		return err
+	}
 	for _, i := range thread.Interrupts {
 		if i.Status == event.InterruptPending {
 			fmt.Fprintf(t.Out, "\nwaiting for an answer to %s (run %s)\n", cli.OneLine(i.InterruptID), cli.OneLine(string(i.RunID)))
@@ -82,7 +107,7 @@ func printTranscript(w io.Writer, messages []client.Message) {
 			fmt.Fprintln(w)
 		}
 		if m.ToolCallID != "" {
-			fmt.Fprintf(w, "%s (%s)\n", cli.OneLine(m.Role), cli.OneLine(m.ToolCallID))
+			fmt.Fprintf(w, "%s (%s)%s\n", cli.OneLine(m.Role), cli.OneLine(m.ToolCallID), cli.FailedMark(m.Raw))
 		} else {
 			fmt.Fprintln(w, cli.OneLine(m.Role))
 		}

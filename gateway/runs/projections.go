@@ -20,6 +20,7 @@ func (api *API) projectionRoutes(route request.Router) {
 	route(http.MethodGet, "/v1/runs/:runId/tools", access.Run(event.MayRead), api.project(projection.KindTools, toolsHead, "toolCalls"))
 	route(http.MethodGet, "/v1/runs/:runId/state", access.Run(event.MayRead), api.project(projection.KindState, stateHead, "state"))
 	route(http.MethodGet, "/v1/runs/:runId/outline", access.Run(event.MayRead), api.project(projection.KindOutline, toolsHead, "outline"))
+	route(http.MethodGet, "/v1/runs/:runId/markdown", access.Run(event.MayRead), api.getMarkdown)
 }
 
 // The head functions write the part of each projection's answer that comes before the offset.

@@ -74,6 +74,7 @@ func (api *API) Routes(route request.Router) {
 	route(http.MethodDelete, "/v1/threads/:threadId", access.Thread(event.MayDelete), api.deleteThread)
 	route(http.MethodGet, "/v1/threads/:threadId/transcript", access.Thread(event.MayRead), api.getThreadTranscript)
 	route(http.MethodGet, "/v1/threads/:threadId/envelope", access.Thread(event.MayRead), api.getEnvelope)
+	route(http.MethodGet, "/v1/threads/:threadId/markdown", access.Thread(event.MayRead), api.getMarkdown)
 	route(http.MethodGet, "/v1/threads/:threadId/events", access.Thread(event.MayRead), api.getThreadEvents)
 	route(http.MethodGet, "/v1/threads/:threadId/records", access.Thread(event.MayWrite), api.getStepRecords)
 	route(http.MethodPost, "/v1/threads/:threadId/connect", access.Thread(event.MayRead), api.connectThread)
@@ -181,6 +182,11 @@ func (api *API) getThreadTranscript(c *gin.Context) error {
 // answerThread reads a thread and answers with the result of build. Before it answers that a head does not
 // exist, it proves that.
 func (api *API) answerThread(c *gin.Context, id event.ThreadID, sel event.ThreadQuery, build func(*threadRead) ([]byte, error)) error {
+	return api.sendThread(c, id, sel, build, func(b []byte) error { return response.JSON(c, http.StatusOK, b) })
+}
+
+// sendThread is answerThread for an answer of any type.
+func (api *API) sendThread(c *gin.Context, id event.ThreadID, sel event.ThreadQuery, build func(*threadRead) ([]byte, error), send func([]byte) error) error {
 	ctx := c.Request.Context()
 	var b []byte
 	free, err := api.Folds.Answer(ctx, func(ctx context.Context) ([]byte, error) {
@@ -207,7 +213,7 @@ func (api *API) answerThread(c *gin.Context, id event.ThreadID, sel event.Thread
 	}
 	defer free()
 	response.NoCache(c.Writer.Header())
-	return response.JSON(c, http.StatusOK, b)
+	return send(b)
 }
 
 // appendThreadHead appends the part of the answer before the messages.

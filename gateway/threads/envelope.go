@@ -23,7 +23,7 @@ func (api *API) getEnvelope(c *gin.Context) error {
 	}
 	sel := event.ThreadQuery{Head: r.head(), Limit: 1}
 	chars := r.q.Count("maxChars", projection.DefaultEnvelopeChars, projection.MinEnvelopeChars, maxEnvelopeChars)
-	format := projection.EnvelopeFormat(r.q.OneOf("format", string(projection.EnvelopeAGUI), string(projection.EnvelopeAGUI), string(projection.EnvelopeText)))
+	format := projection.EnvelopeFormat(r.q.OneOf("format", "agui", "agui", "text", "openai", "anthropic"))
 	if err := r.finish(api.State, c); err != nil {
 		return err
 	}
@@ -46,6 +46,9 @@ func appendRehydration(dst []byte, t *threadRead, env *projection.Rehydration, f
 	dst = response.AppendString(append(dst, `{"threadId":`...), string(t.ThreadID))
 	dst = append(cursors.append(append(dst, `,"cursor":"`...), t.Cursor), `","format":"`...)
 	dst = append(append(dst, format...), `",`...)
+	if env.System != "" {
+		dst = append(response.AppendString(append(dst, `"system":`...), env.System), ',')
+	}
 	if format == projection.EnvelopeText {
 		dst = response.AppendString(append(dst, `"text":`...), env.Text)
 	} else {

@@ -33,7 +33,7 @@ var ours = map[string][]string{
 	"python":     {},
 	"ui":         {},
 	"server":     {"event", "fsm", "archive", "raftlog", "gateway", "client", "secure", "internal/address", "internal/dirlock", "internal/diskspace", "internal/durable", "internal/openfiles"},
-	"cmd/runlog": {"event", "fsm", "archive", "raftlog", "gateway", "server", "client", "host", "secure", "internal/address", "internal/dirlock", "internal/diskspace", "internal/durable", "internal/freeport", "internal/memory", "internal/openfiles", "internal/socket", "internal/rawjson"},
+	"cmd/runlog": {"event", "projection", "fsm", "archive", "raftlog", "gateway", "server", "client", "host", "secure", "internal/address", "internal/dirlock", "internal/diskspace", "internal/durable", "internal/freeport", "internal/memory", "internal/openfiles", "internal/socket", "internal/rawjson"},
 }
 
 // parts says which packages of this module one below another of ours may import, where that is less than its top folder may: so the
@@ -46,6 +46,8 @@ var parts = map[string][]string{
 	"event/alignment": {"event", "event/scan"},
 	"event/encoding":  {},
 	"event/scan":      {},
+
+	"projection/export": {"event/scan"},
 
 	"fsm/badgerdb": {},
 	"fsm/upkeep":   {"event", "fsm/badgerdb", "fsm/stored"},
@@ -84,9 +86,9 @@ var parts = map[string][]string{
 	"gateway/leases":   {"event", "raftlog", "gateway/access", "gateway/response", "gateway/flow", "gateway/request", "gateway/replica"},
 	"gateway/replay":   {"event", "event/alignment", "raftlog", "gateway/access", "gateway/response", "gateway/flow", "gateway/request", "gateway/replica"},
 	"gateway/streams":  {"event", "raftlog", "gateway/access", "gateway/response", "gateway/flow", "gateway/request", "gateway/replica", "internal/rawjson", "internal/sse"},
-	"gateway/runs":     {"event", "projection", "gateway/access", "gateway/response", "gateway/flow", "gateway/request", "gateway/replica", "gateway/leases"},
+	"gateway/runs":     {"event", "projection", "projection/export", "gateway/access", "gateway/response", "gateway/flow", "gateway/request", "gateway/replica", "gateway/leases"},
 	"gateway/tail":     {"event", "projection", "raftlog", "gateway/access", "gateway/response", "gateway/flow", "gateway/request", "gateway/replica", "internal/rawjson", "internal/sse"},
-	"gateway/threads":  {"event", "projection", "gateway/access", "gateway/response", "gateway/flow", "gateway/request", "gateway/replica", "gateway/leases", "gateway/runs", "gateway/tail", "internal/rawjson", "internal/sse"},
+	"gateway/threads":  {"event", "projection", "projection/export", "gateway/access", "gateway/response", "gateway/flow", "gateway/request", "gateway/replica", "gateway/leases", "gateway/runs", "gateway/tail", "internal/rawjson", "internal/sse"},
 	"gateway/search":   {"event", "projection/words", "gateway/access", "gateway/response", "gateway/request", "gateway/replica"},
 	"gateway/admin":    {"event", "gateway/access", "gateway/response", "gateway/flow", "gateway/request", "gateway/replica"},
 	"gateway/web":      {"docs", "js", "python", "ui", "gateway/access", "gateway/response", "gateway/request"},

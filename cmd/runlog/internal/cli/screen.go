@@ -185,7 +185,7 @@ func (s *Screen) result(v shown) {
 	if json.Unmarshal(v.Content, &text) == nil {
 		content = text
 	}
-	s.line("← %s: %s", name, Shorten(content, 100))
+	s.line("← %s%s: %s", name, failedMark(v.Metadata, ""), Shorten(content, 100))
 }
 
 // line prints a separate line. Its arguments come from events.

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"encoding/json"
 	"fmt"
 	"strings"
 	"time"
@@ -85,6 +86,24 @@ func Span(c client.ToolCall) string {
 		}
 	}
 	return s
+}
+
+// FailedMark returns " failed" if a tool message reports an error, and otherwise "".
+func FailedMark(message json.RawMessage) string {
+	var m struct {
+		Metadata json.RawMessage `json:"metadata"`
+		Error    string          `json:"error"`
+	}
+	_ = json.Unmarshal(message, &m) // a member of another form counts as absent
+	return failedMark(m.Metadata, m.Error)
+}
+
+func failedMark(metadata json.RawMessage, errorText string) string {
+	var members map[string]json.RawMessage
+	if errorText != "" || json.Unmarshal(metadata, &members) == nil && string(members["failed"]) == "true" {
+		return " failed"
+	}
+	return ""
 }
 
 // ResultText returns the result of a call as text, or as JSON if it has no text.

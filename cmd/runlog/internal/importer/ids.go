@@ -1,0 +1,122 @@
+package importer
+
+import (
+	"cmp"
+	"crypto/sha256"
+	"encoding/json"
+	"fmt"
+	"slices"
+	"strings"
+	"unicode"
+
+	"github.com/runlog/runlog/client/eventfile"
+	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/scan"
+	"github.com/runlog/runlog/internal/rawjson"
+)
+
+// MaxPrefixBytes is the limit for the prefix of ids.
+const MaxPrefixBytes = 128
+
+// suffixBytes is the room for what makes a run id unique.
+const suffixBytes = len("-12345678-123")
+
+// usableID puts the prefix before a recorded id. If the result is not a valid id or leaves no room for a suffix, it
+// returns a similar one that is valid.
+func usableID(prefix, recorded string) string {
+	const room = event.MaxIDBytes - suffixBytes
+	id := prefix + recorded
+	if len(id) <= room && event.CheckID("id", id) == nil {
+		return id
+	}
+	sum := sha256.Sum256([]byte(id))
+	id = strings.Map(func(r rune) rune {
+		if unicode.IsControl(r) {
+			return '_'
+		}
+		return r
+	}, id)
+	return fmt.Sprintf("%s-%x", strings.ToValidUTF8(id[:min(len(id), room-len("-12345678"))], ""), sum[:4])
+}
+
+// member returns the JSON value of an object's member, or nil.
+func member(object []byte, want string) (value []byte) {
+	members := scan.Members(object)
+	for name, v, ok := members.Next(); ok; name, v, ok = members.Next() {
+		if string(scan.Text(name)) == want {
+			value = v
+		}
+	}
+	return value
+}
+
+// recordedID returns an id of an event. Some producers use the names of Python, such as run_id, or write numbers.
+func recordedID(e eventfile.Entry, name, pythonName string) string {
+	return cmp.Or(idText(member(e.Raw, name)), idText(member(e.Raw, pythonName)))
+}
+
+func idText(value []byte) string {
+	if scan.IsString(value) {
+		return string(scan.Text(value[1 : len(value)-1]))
+	}
+	var n json.Number
+	_ = json.Unmarshal(value, &n) // other values are no id
+	return n.String()
+}
+
+// ids are the ids of a run in the cluster.
+type ids struct {
+	run, parent event.RunID
+	thread      event.ThreadID
+}
+
+// put returns an event, or the input in it, with these ids in place of the recorded ones. All other bytes stay.
+func (n ids) put(object []byte) []byte {
+	var out []byte
+	from := 0
+	members := scan.Members(object)
+	for name, v, ok := members.Next(); ok; name, v, ok = members.Next() {
+		var id string
+		value := v
+		switch string(scan.Text(name)) {
+		case "runId", "run_id":
+			id = string(n.run)
+		case "threadId", "thread_id":
+			id = string(n.thread)
+		case "parentRunId", "parent_run_id":
+			id = string(n.parent)
+		case "input":
+			value = n.put(v)
+		}
+		if old := idText(v); id != "" && old != "" && old != id {
+			value, _ = rawjson.Marshal(id) // a string can always be encoded
+		}
+		at := scan.Offset(object, v)
+		out, from = append(append(out, object[from:at]...), value...), at+len(v)
+	}
+	return append(out, object[from:]...)
+}
+
+// eventsAs returns the events of a recording for a run with these ids.
+func (r *recording) eventsAs(n ids) []event.Event {
+	events := make([]event.Event, len(r.events))
+	for i, e := range r.events {
+		if events[i] = e.Event; e.Header.Type == event.TypeRunStarted || isEnd(e) {
+			events[i].Raw = n.put(e.Raw)
+		}
+	}
+	return events
+}
+
+// withoutAnswers returns an event in which input.resume has the name input.recordedResume. The cluster then does not
+// take it for an answer to interrupts.
+func withoutAnswers(raw []byte) []byte {
+	members := scan.Members(member(raw, "input"))
+	for name, _, ok := members.Next(); ok; name, _, ok = members.Next() {
+		if string(scan.Text(name)) == "resume" {
+			at := scan.Offset(raw, name)
+			return slices.Concat(raw[:at], []byte("recordedResume"), raw[at+len(name):])
+		}
+	}
+	return raw
+}

@@ -1,0 +1,204 @@
+package importer
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"github.com/runlog/runlog/client"
+	"github.com/runlog/runlog/client/eventfile"
+	"github.com/runlog/runlog/cmd/runlog/internal/cli"
+	"github.com/runlog/runlog/event"
+)
+
+// Result says what happened to one run, or to a file that could not be read.
+type Result struct {
+	File     string         `json:"file"`
+	RunID    event.RunID    `json:"runId,omitempty"`
+	ThreadID event.ThreadID `json:"threadId,omitempty"`
+	Grammar  event.Grammar  `json:"grammar,omitempty"`
+	// Events is the number of recorded events of the run. Added of them were written by this import.
+	Events int `json:"events"`
+	Added  int `json:"added"`
+	// Notes say how the run differs from its recording.
+	Notes []string `json:"notes,omitempty"`
+	Err   error    `json:"-"`
+}
+
+// Import is one import of files.
+type Import struct {
+	Client *client.Client
+	Prefix string    // is put before run and thread ids; at most [MaxPrefixBytes]
+	Stdin  io.Reader // the file with the name "-"
+}
+
+// inFlight is the number of runs that are imported at the same time.
+const inFlight = 32
+
+// Run imports the files, and calls report for each run and for each broken file, in their order. Runs of the same
+// thread are written one after the other, and other runs at the same time.
+//
+// If ctx ends, Run finishes the runs that it has begun, and returns the cause. It also stops at an error that other runs
+// would have too, such as a cluster that does not answer.
+func (im Import) Run(ctx context.Context, files []string, report func(Result)) error {
+	ctx, stop := context.WithCancelCause(ctx)
+	defer stop(nil)
+	p := &planner{
+		Import: im, stop: stop, jobs: make(chan *job, inFlight),
+		copies: map[[sha256.Size]byte]int{}, threads: map[event.ThreadID]*job{}, runs: map[event.RunID]*job{}, recorded: map[ids]*job{},
+	}
+	go func() {
+		defer close(p.jobs)
+		seen := map[string]bool{}
+		for _, name := range files {
+			if path, _ := filepath.Abs(name); !seen[path] && ctx.Err() == nil {
+				seen[path] = true
+				p.file(ctx, name)
+			}
+		}
+	}()
+	for j := range p.jobs {
+		if <-j.done; j.result != nil {
+			report(*j.result)
+		}
+	}
+	return context.Cause(ctx)
+}
+
+// job is the import of one run in the background.
+type job struct {
+	done   chan struct{}
+	result *Result // set when done is closed; nil if the import was stopped before the job
+}
+
+// planner reads the files and starts the jobs.
+type planner struct {
+	Import
+	stop   context.CancelCauseFunc
+	jobs   chan *job
+	copies map[[sha256.Size]byte]int // how often the same recording was read
+	// The latest job of each thread, of each wanted run id, and of each such id in its thread.
+	threads  map[event.ThreadID]*job
+	runs     map[event.RunID]*job
+	recorded map[ids]*job
+}
+
+// file reads a file twice, so that a broken one writes nothing, and a large one is never in memory as a whole.
+func (p *planner) file(ctx context.Context, name string) {
+	err := p.open(ctx, name, func(in io.ReadSeeker) error {
+		if err := eachRecording(in, func(*recording) error { return ctx.Err() }); err != nil {
+			return fmt.Errorf("%w; nothing of this file was written", err)
+		}
+		if _, err := in.Seek(0, io.SeekStart); err != nil {
+			return err
+		}
+		return eachRecording(in, func(r *recording) error {
+			p.start(ctx, name, r)
+			return ctx.Err()
+		})
+	})
+	if err != nil && ctx.Err() == nil {
+		failed := &job{done: make(chan struct{}), result: &Result{File: name, Err: err}}
+		close(failed.done)
+		p.jobs <- failed
+	}
+}
+
+// open calls read with a file, or with a copy of what a pipe has sent.
+func (p *planner) open(ctx context.Context, name string, read func(io.ReadSeeker) error) error {
+	if info, err := os.Stat(name); err == nil && info.IsDir() {
+		return fmt.Errorf("is a folder: name its files, as in %s", filepath.Join(name, "*"))
+	}
+	in, err := cli.OpenEvents(name, &cli.Terminal{In: p.Stdin})
+	if err != nil {
+		return cmp.Or(errors.Unwrap(err), err) // the report names the file
+	}
+	defer in.Close()
+	if in.File && name != "-" {
+		return read(in.ReadCloser.(*os.File))
+	}
+	defer context.AfterFunc(ctx, func() { in.Close() })()
+	all, err := io.ReadAll(in)
+	if err != nil {
+		return err
+	}
+	return read(bytes.NewReader(all))
+}
+
+// start begins the job for a recording. The job waits for the one before it in its thread, and for the one that wants
+// the same run id. So the order of the files decides the order in a thread, and which run keeps its id.
+func (p *planner) start(ctx context.Context, file string, r *recording) {
+	l := p.plan(file, r)
+	j, want := &job{done: make(chan struct{})}, l.wanted
+	before := []*job{p.threads[want.thread], p.runs[want.run]}
+	parent := p.recorded[ids{run: want.parent, thread: want.thread}]
+	p.threads[want.thread], p.runs[want.run], p.recorded[ids{run: want.run, thread: want.thread}] = j, j, j
+	p.jobs <- j
+	go func() {
+		defer close(j.done)
+		for _, other := range before {
+			if other != nil {
+				<-other.done
+			}
+		}
+		if ctx.Err() != nil {
+			return
+		}
+		if parent != nil && parent.result.RunID != "" {
+			l.wanted.parent = parent.result.RunID
+		}
+		err := l.run(context.WithoutCancel(ctx))
+		if !concernsOneRun(err) {
+			p.stop(err)
+			return
+		}
+		result := l.result // a copy, so that the job does not keep the events
+		j.result, result.Err = &result, err
+	}()
+}
+
+// concernsOneRun reports whether the import of other runs can succeed after this result.
+func concernsOneRun(err error) bool {
+	var problem *client.Problem
+	return err == nil || errors.Is(err, errNoID) || errors.As(err, new(*eventfile.LineError)) || errors.As(err, new(event.Refusal)) ||
+		errors.As(err, &problem) && problem.Code == "forbidden"
+}
+
+// plan returns the load for a recording. A run without a recorded id gets the name of its file.
+func (p *planner) plan(file string, r *recording) *load {
+	name := filepath.Base(file)
+	if file == "-" {
+		name = "stdin"
+	}
+	sum := r.sum()
+	digest := sha256.Sum256(fmt.Appendf(sum[:], "%d", p.copies[sum]))
+	p.copies[sum]++
+	run := cmp.Or(r.run, strings.TrimSuffix(name, filepath.Ext(name)), name)
+	l := &load{
+		cl: p.Client, rec: r,
+		origin: event.Import{File: name, Digest: fmt.Sprintf("%x", digest[:16]), DurationMs: r.durationMs()},
+		wanted: ids{run: event.RunID(usableID(p.Prefix, run)), thread: event.ThreadID(usableID(p.Prefix, cmp.Or(r.thread, run)))},
+	}
+	if r.parent != "" {
+		l.wanted.parent = event.RunID(usableID(p.Prefix, r.parent))
+	}
+	l.result = Result{File: file, Grammar: event.GrammarStrict, Events: len(r.events)}
+	if r.flaw != nil {
+		l.result.Grammar = event.GrammarLenient
+		l.note("it is lenient, because it breaks the strict grammar: %v", r.flaw)
+	}
+	if !r.ended {
+		l.note("it has no end, so the cluster closes it as lost")
+	}
+	if r.late > 0 {
+		l.note("%s after the end of the run left out, from line %d", cli.Plural(uint64(r.late), "event"), r.lateLine)
+	}
+	return l
+}

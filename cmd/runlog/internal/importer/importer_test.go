@@ -1,0 +1,243 @@
+package importer
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/runlog/runlog/client"
+	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/internal/test/testcluster"
+)
+
+// stage is a cluster in virtual time, and a folder for files.
+type stage struct {
+	*testing.T
+	dir       string
+	cl        *client.Client
+	transport *http.Transport
+	// before is called with each append. If it returns an error, the request fails.
+	before atomic.Pointer[func() error]
+}
+
+func staged(t *testing.T, test func(*stage)) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		cluster := testcluster.Start(t, nil)
+		defer cluster.Close()
+		s := &stage{T: t, dir: t.TempDir(), transport: &http.Transport{DialContext: cluster.Dial}}
+		defer s.transport.CloseIdleConnections()
+		s.cl = must(client.New(client.Config{Servers: cluster.URLs(), HTTPClient: &http.Client{Transport: s}, RetryFor: time.Second}))
+		if err := cluster.Settle(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+		test(s)
+	})
+}
+
+func must[T any](v T, err error) T {
+	if err != nil {
+		panic(err)
+	}
+	return v
+}
+
+func (s *stage) RoundTrip(r *http.Request) (*http.Response, error) {
+	if before := s.before.Load(); before != nil && r.Method == http.MethodPost && strings.HasSuffix(r.URL.Path, "/events") {
+		if err := (*before)(); err != nil {
+			return nil, err
+		}
+	}
+	return s.transport.RoundTrip(r)
+}
+
+func (s *stage) file(name string, lines ...string) string {
+	path := filepath.Join(s.dir, name)
+	if err := os.WriteFile(path, []byte(strings.Join(lines, "\n")), 0o600); err != nil {
+		s.Fatal(err)
+	}
+	return path
+}
+
+func (s *stage) try(ctx context.Context, prefix string, files ...string) (results []Result, err error) {
+	err = Import{Client: s.cl, Prefix: prefix}.Run(ctx, files, func(r Result) { results = append(results, r) })
+	return results, err
+}
+
+// load imports files. want has the beginning of "added events, run id, thread id, notes or error" for each result.
+func (s *stage) load(prefix string, files []string, want ...string) []Result {
+	s.Helper()
+	results := must(s.try(s.Context(), prefix, files...))
+	var got []string
+	for _, r := range results {
+		id := string(r.RunID)
+		if origin, ok := s.origin(r.RunID); ok {
+			id = strings.Replace(id, origin.Digest[:8], "DIGEST", 1)
+		}
+		got = append(got, fmt.Sprintf("%d %s %s %s", r.Added, id, r.ThreadID, r.Notes))
+		if r.Err != nil {
+			got[len(got)-1] = r.Err.Error()
+		}
+	}
+	if !slices.EqualFunc(got, want, strings.HasPrefix) {
+		s.Fatalf("got\n%s\nwant\n%s", strings.Join(got, "\n"), strings.Join(want, "\n"))
+	}
+	return results
+}
+
+var fresh = client.Read{Linearizable: true}
+
+func (s *stage) origin(id event.RunID) (event.Import, bool) {
+	if id == "" {
+		return event.Import{}, false
+	}
+	return event.ImportOf(s.run(id).Metadata)
+}
+
+func (s *stage) run(id event.RunID) event.Run {
+	return must(s.cl.Run(s.Context(), id, client.View{Read: fresh}))
+}
+
+func (s *stage) event(id event.RunID, at event.Offset) string {
+	return string(must(s.cl.Events(s.Context(), id, client.EventsQuery{From: at, Limit: 1, Read: fresh})).Records[0].Raw)
+}
+
+func started(run, more string) string {
+	return `{"type":"RUN_STARTED","threadId":"t","runId":"` + run + `"` + more + `}`
+}
+
+func custom(n int) string { return fmt.Sprintf(`{"type":"CUSTOM","name":"n","value":%d}`, n) }
+
+const finished = `{"type":"RUN_FINISHED"}`
+
+func TestIDs(t *testing.T) {
+	staged(t, func(s *stage) {
+		hosted := must(s.cl.CreateRun(s.Context(), client.NewRun{RunID: "p/live", ThreadID: "p/t"}))
+		files := []string{
+			s.file("a", started("r", ""), custom(1), finished),
+			s.file("b", started("r", `, "input":{"runId":"r","n":12345678901234567890}`), finished, started("child", `,"parentRunId":"r"`), finished),
+			s.file("copy", started("r", ""), custom(1), finished),
+			s.file("c", started("live", ""), finished),
+			s.file("python", `{"type":"RUN_STARTED","thread_id":7,"run_id":"snake"}`, finished),
+			s.file("no ids.ndjson", custom(1), finished),
+			s.file("odd", started(`a\n`+strings.Repeat("é", 200), ""), finished),
+		}
+		want := []string{"3 p/r p/t []", "2 p/r-DIGEST p/t []", "2 p/child p/t []", "3 p/r-DIGEST p/t []", "2 p/live-DIGEST p/t []", "2 p/snake p/7 []",
+			"2 p/no ids p/no ids [it is lenient", "2 p/a_éé"}
+		results := s.load("p/", append(files, files[0]), want...)
+		renamed := results[1].RunID
+		if got := s.event(renamed, 0); got != fmt.Sprintf(`{"type":"RUN_STARTED","threadId":"p/t","runId":%q, "input":{"runId":%[1]q,"n":12345678901234567890}}`, renamed) {
+			s.Error(got)
+		}
+		if parent := s.run("p/child").ParentRunID; parent != renamed {
+			s.Errorf("the parent is %s, want %s", parent, renamed)
+		}
+		if now := s.run("p/live"); now.Epoch != hosted.Epoch || now.Tail != hosted.Tail {
+			s.Errorf("the run of a host was changed: %+v", now)
+		}
+		for i := range want {
+			want[i] = "0" + want[i][1:]
+		}
+		s.load("p/", files, want...)
+		s.load("p/", files[1:2], want[1:3]...)
+	})
+}
+
+func TestWildFiles(t *testing.T) {
+	staged(t, func(s *stage) {
+		asks := `{"type":"RUN_FINISHED","outcome":{"type":"interrupt","interrupts":[{"id":"i","reason":"input_required"}]}}`
+		answer := `,"input":{"resume":[{"interruptId":"i","status":"resolved"}]}`
+		files := []string{
+			s.file("broken", started("never", ""), finished, started("broken", ""), `{"type":`),
+			s.file("empty"),
+			filepath.Join(s.dir, "missing"),
+			s.dir,
+			s.file("overlap", started("outer", ""), started("inner", ""), finished, `{"type":"RUN_FINISHED","runId":"outer"}`),
+			s.file("late", started("late", ""), `{"type":"RUN_ERROR","message":"x"}`, custom(1), finished),
+			s.file("twice", started("twice", ""), started("twice", ""), finished),
+			s.file("open", started("open", ""), custom(1), started("next", ""), finished),
+			s.file("approval", started("asks", ""), asks, started("answers", answer), finished, started("again", answer), finished),
+		}
+		problems := []string{"line 4: the event is cut short; nothing", "the file has no event", "no such file", "is a folder", `line 4: run "outer" ends after`}
+		s.load("", files, append(problems, "2 late t [2 events after the end of the run left out, from line 3]",
+			"3 twice t [it is lenient, because it breaks the strict grammar: line 2: ", "2 open t [it has no end", "2 next t []",
+			"2 asks t []", "2 answers t []", `2 again t [it answers interrupt "i"`)...)
+		again := append(problems, "0 late", "0 twice", "0 open", "0 next", "0 asks", "0 answers", "0 again")
+		s.load("", files, again...)
+		time.Sleep(5 * time.Second)
+		s.load("", files, again...)
+		if _, err := s.cl.Run(s.Context(), "never", client.View{Read: fresh}); !errors.Is(err, event.ErrRunNotFound) {
+			s.Errorf("a run of the broken file: %v", err)
+		}
+		if open, late, twice := s.run("open"), s.run("late"), s.run("twice"); open.Status != event.StatusLost || late.Grammar != event.GrammarStrict || twice.Grammar != event.GrammarLenient {
+			s.Errorf("open is %s, late is %s, twice is %s", open.Status, late.Grammar, twice.Grammar)
+		}
+		if got := s.event("again", 0); !strings.Contains(got, `"recordedResume":[{"interruptId":"i"`) {
+			s.Error(got)
+		}
+	})
+}
+
+// long returns a file with a run that needs three appends, and a second run.
+func (s *stage) long() []string {
+	lines := []string{started("long", "")}
+	for n := range 2 * event.MaxBatchEvents {
+		lines = append(lines, custom(n))
+	}
+	return []string{s.file("long", append(lines, finished, started("next", ""), finished)...)}
+}
+
+// breakOff imports files until the second append, and then cannot reach the cluster.
+func (s *stage) breakOff(files []string) {
+	var appends atomic.Int32
+	s.before.Store(new(func() error {
+		if appends.Add(1) > 1 {
+			return errors.New("the network is down")
+		}
+		return nil
+	}))
+	defer s.before.Store(nil)
+	if results, err := s.try(s.Context(), "", files...); err == nil || len(results) > 0 {
+		s.Fatalf("got %v, %v", results, err)
+	}
+}
+
+func TestContinuesARun(t *testing.T) {
+	staged(t, func(s *stage) {
+		s.breakOff(s.long())
+		s.load("", s.long(), "1002 long t []", "2 next t []")
+		if run := s.run("long"); run.Status != event.StatusCompleted || run.Tail != 2002 || s.event("long", 1000) != custom(999) {
+			s.Errorf("%+v", run)
+		}
+	})
+}
+
+func TestReplacesARunThatWasClosed(t *testing.T) {
+	staged(t, func(s *stage) {
+		s.breakOff(s.long())
+		must(s.cl.Cancel(s.Context(), "long", "", 0))
+		time.Sleep(5 * time.Second)
+		s.load("", s.long(), "2002 long-DIGEST t [it replaces the incomplete run long", "2 next t []")
+		s.load("", s.long(), "0 long-DIGEST t []", "0 next t []")
+	})
+}
+
+func TestInterruptFinishesTheRun(t *testing.T) {
+	staged(t, func(s *stage) {
+		ctx, interrupt := context.WithCancel(s.Context())
+		s.before.Store(new(func() error { interrupt(); return nil }))
+		if results, err := s.try(ctx, "", s.long()...); !errors.Is(err, context.Canceled) || len(results) != 1 {
+			s.Fatalf("got %v, %v", results, err)
+		}
+		s.load("", s.long(), "0 long t []", "2 next t []")
+	})
+}

@@ -1,0 +1,181 @@
+package importer
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"strconv"
+
+	"github.com/runlog/runlog/client"
+	"github.com/runlog/runlog/client/eventfile"
+	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/internal/rawjson"
+)
+
+// The lease of a run that is being imported. The run has no takeover window, so it is never offered to hosts. The lease
+// is as long as possible, because an import that was killed can continue the run only until it expires.
+const (
+	holder  = "runlog-import"
+	leaseMs = 600_000
+)
+
+// maxNames is the number of ids that are tried for one recording.
+const maxNames = 100
+
+var errNoID = errors.New("all ids that the run could get are taken: choose another --prefix")
+
+// load is the import of one recording.
+type load struct {
+	cl     *client.Client
+	rec    *recording
+	origin event.Import
+	wanted ids // the run gets another id if this one is taken
+	result Result
+}
+
+// run finds or creates the recording's run, and appends the events that it does not have yet.
+func (l *load) run(ctx context.Context) error {
+	for n := range maxNames {
+		names := l.names(n)
+		run, err := l.findOrCreate(ctx, names)
+		if errors.Is(err, event.ErrRunDeleted) || errors.Is(err, event.ErrRunExists) {
+			continue
+		}
+		if err != nil {
+			return err
+		}
+		if origin, _ := event.ImportOf(run.Metadata); origin.Digest != l.origin.Digest || run.ThreadID != names.thread {
+			continue
+		}
+		events := l.rec.eventsAs(names)
+		l.result.RunID, l.result.ThreadID = run.RunID, run.ThreadID
+		if !run.Ended {
+			return l.write(ctx, run, events)
+		}
+		if whole, err := l.hasAll(ctx, run, events); whole || err != nil {
+			return err
+		}
+		l.discard(ctx, run.RunID)
+	}
+	return errNoID
+}
+
+// names returns the ids for attempt n. They depend only on the recording, so that a later import tries the same ones.
+func (l *load) names(n int) ids {
+	names := l.wanted
+	if n > 0 {
+		names.run += event.RunID("-" + l.origin.Digest[:8])
+	}
+	if n > 1 {
+		names.run += event.RunID("-" + strconv.Itoa(n))
+	}
+	if l.rec.thread == "" { // files with the same name or run id have nothing else in common
+		names.thread = event.ThreadID(names.run)
+	}
+	if l.rec.parent != "" && l.rec.parent == l.rec.run { // it begins a new branch
+		names.parent = names.run
+	}
+	return names
+}
+
+// findOrCreate reads first, because a creation with a holder would acquire the open run of a host.
+func (l *load) findOrCreate(ctx context.Context, names ids) (event.Run, error) {
+	run, err := l.cl.Run(ctx, names.run, client.View{Read: client.Read{Linearizable: true}})
+	if !errors.Is(err, event.ErrRunNotFound) {
+		return run, err
+	}
+	n := client.NewRun{
+		RunID: names.run, ThreadID: names.thread, ParentRunID: names.parent, Started: new(false),
+		Holder: holder, LeaseMs: leaseMs, TakeoverMs: new(int64(0)), IdempotencyKey: l.origin.Digest,
+	}
+	if l.rec.flaw != nil {
+		n.Grammar = event.GrammarLenient
+	}
+	if n.Metadata, err = rawjson.Marshal(map[string]event.Import{"import": l.origin}); err != nil {
+		return run, err
+	}
+	created, err := l.cl.CreateRun(ctx, n)
+	return created.Run, err
+}
+
+// write appends the events after the run's tail. If they have no end, or if the run rejects them, it asks the cluster to
+// close the run.
+func (l *load) write(ctx context.Context, run event.Run, events []event.Event) error {
+	err := l.append(ctx, run, events)
+	if err == nil && l.rec.ended || err != nil && !errors.As(err, new(*eventfile.LineError)) {
+		return err
+	}
+	return errors.Join(err, l.cl.Release(ctx, run.RunID, run.Epoch, new(int64(0))))
+}
+
+func (l *load) append(ctx context.Context, run event.Run, events []event.Event) error {
+	for at := run.Tail; at < event.Offset(len(events)); {
+		batch := nextBatch(events[at:])
+		done, err := l.cl.Append(ctx, event.Batch{Run: run.RunID, Epoch: &run.Epoch, Expect: &at, Events: batch})
+		var (
+			question *event.InterruptNotPending
+			invalid  *event.InvalidEvent
+		)
+		switch {
+		case err == nil:
+			at, l.result.Added = done.Tail, l.result.Added+len(batch)
+		case errors.As(err, &question) && dropAnswers(batch):
+			l.note("it answers interrupt %q, which is not pending: input.resume was stored as input.recordedResume", question.InterruptID)
+		case errors.As(err, &invalid) && invalid.Index < len(batch):
+			return &eventfile.LineError{Line: l.rec.events[int(at)+invalid.Index].Line, Err: errors.New(invalid.Reason)}
+		default:
+			return err
+		}
+	}
+	return nil
+}
+
+// nextBatch returns as many events as one append can have.
+func nextBatch(events []event.Event) []event.Event {
+	n, size := 1, len(events[0].Raw)
+	for ; n < min(len(events), event.MaxBatchEvents); n++ {
+		if size += len(events[n].Raw) + 1; size > event.MaxBatchBytes {
+			break
+		}
+	}
+	return events[:n]
+}
+
+// dropAnswers applies [withoutAnswers] to a batch, and reports whether that has changed it.
+func dropAnswers(batch []event.Event) (changed bool) {
+	for i, e := range batch {
+		if e.Header.Type == event.TypeRunStarted {
+			batch[i].Raw = withoutAnswers(e.Raw)
+			changed = changed || !bytes.Equal(batch[i].Raw, e.Raw)
+		}
+	}
+	return changed
+}
+
+// hasAll reports whether an ended run has all events of the recording. If the cluster has closed the run, its tail does
+// not show this.
+func (l *load) hasAll(ctx context.Context, run event.Run, events []event.Event) (bool, error) {
+	last := event.Offset(len(events) - 1)
+	if run.Tail <= last || run.Status != event.StatusLost && run.Status != event.StatusCancelled {
+		return run.Tail > last, nil
+	}
+	page, err := l.cl.Events(ctx, run.RunID, client.EventsQuery{From: last, Limit: 1, Read: client.Read{Linearizable: true}})
+	if err != nil || len(page.Records) == 0 {
+		return false, err
+	}
+	return bytes.Equal(withoutAnswers(page.Records[0].Raw), withoutAnswers(events[last].Raw)), nil
+}
+
+// discard deletes a run that the cluster closed before an earlier import had written all its events.
+func (l *load) discard(ctx context.Context, id event.RunID) {
+	if err := l.cl.DeleteRun(ctx, id); err != nil {
+		l.note("an earlier import left the incomplete run %s, which could not be deleted: %v", id, err)
+		return
+	}
+	l.note("it replaces the incomplete run %s of an earlier import", id)
+}
+
+func (l *load) note(format string, args ...any) {
+	l.result.Notes = append(l.result.Notes, fmt.Sprintf(format, args...))
+}

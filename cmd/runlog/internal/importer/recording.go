@@ -1,0 +1,137 @@
+package importer
+
+import (
+	"cmp"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"io"
+
+	"github.com/runlog/runlog/client/eventfile"
+	"github.com/runlog/runlog/event"
+)
+
+// recording is one run in a file.
+type recording struct {
+	events []eventfile.Entry
+	// run, thread and parent are the recorded ids. Each can be empty.
+	run, thread, parent string
+	started, ended      bool
+	flaw                error // the first violation of the strict grammar
+	// late is the number of events after the end, which no run can store. The first one is on line lateLine.
+	late, lateLine int
+}
+
+// eachRecording divides a stream into runs. It stops at the first error.
+func eachRecording(in io.Reader, visit func(*recording) error) error {
+	unfinished := map[string]bool{} // runs without an end that another run follows
+	r := &recording{}
+	finish := func() error {
+		if err := r.check(); err != nil {
+			return err
+		}
+		return visit(r)
+	}
+	for reader := eventfile.NewReader(in); ; {
+		e, err := reader.Next()
+		switch {
+		case errors.Is(err, io.EOF) && len(r.events) == 0:
+			return errors.New("the file has no event")
+		case errors.Is(err, io.EOF):
+			return finish()
+		case err != nil:
+			return err
+		case r.isFollowedBy(e):
+			if err := finish(); err != nil {
+				return err
+			}
+			if !r.ended && r.run != "" {
+				unfinished[r.run] = true
+			}
+			r = &recording{}
+		case isEnd(e):
+			if id := recordedID(e, "runId", "run_id"); unfinished[id] && id != r.run {
+				return &eventfile.LineError{Line: e.Line, Err: fmt.Errorf("run %q ends after another run has started: save runs that overlap in separate files", id)}
+			}
+		}
+		r.add(e)
+	}
+}
+
+func isEnd(e eventfile.Entry) bool {
+	return e.Header.Type == event.TypeRunFinished || e.Header.Type == event.TypeRunError
+}
+
+// isFollowedBy reports whether e begins another run. Some producers send RUN_STARTED twice in a row.
+func (r *recording) isFollowedBy(e eventfile.Entry) bool {
+	if e.Header.Type != event.TypeRunStarted || !r.started && !r.ended {
+		return false
+	}
+	return r.events[len(r.events)-1].Header.Type != event.TypeRunStarted || recordedID(e, "runId", "run_id") != r.run
+}
+
+func (r *recording) add(e eventfile.Entry) {
+	if r.ended {
+		r.late, r.lateLine = r.late+1, cmp.Or(r.lateLine, e.Line)
+		return
+	}
+	r.events, r.ended = append(r.events, e), isEnd(e)
+	if !r.started && (r.ended || e.Header.Type == event.TypeRunStarted) {
+		r.started = !r.ended
+		r.run, r.thread = recordedID(e, "runId", "run_id"), recordedID(e, "threadId", "thread_id")
+		r.parent = recordedID(e, "parentRunId", "parent_run_id")
+	}
+}
+
+// check sets r.flaw. It returns an error if not even a lenient run would accept the events.
+func (r *recording) check() error {
+	if r.flaw = r.walk(true); r.flaw == nil {
+		return nil
+	}
+	return r.walk(false)
+}
+
+func (r *recording) walk(strict bool) error {
+	used, first := map[event.IDHash]bool{}, r.events[0].Header
+	w := event.NewWalk(event.Progress{}, event.Rules{
+		Strict: strict, Reuse: true, Run: first.RunID, Thread: first.ThreadID, Used: func(h event.IDHash) bool { return used[h] },
+	})
+	for i := range r.events {
+		if reason := w.Take(&r.events[i].Header); reason != "" {
+			return &eventfile.LineError{Line: r.events[i].Line, Err: errors.New(reason)}
+		}
+		for _, h := range w.Added {
+			used[h] = true
+		}
+		w.Added = w.Added[:0]
+	}
+	return nil
+}
+
+// sum identifies the events. It does not depend on the file's name, encoding or line ends.
+func (r *recording) sum() (sum [sha256.Size]byte) {
+	h := sha256.New()
+	for _, e := range r.events {
+		h.Write(e.Raw)
+	}
+	h.Sum(sum[:0])
+	return sum
+}
+
+// durationMs returns the time between the earliest and the latest timestamp, or nil if there are fewer than two.
+func (r *recording) durationMs() *int64 {
+	var first, last event.Time
+	n := 0
+	for _, e := range r.events {
+		if at, ok := event.ParseTimestamp(member(e.Raw, "timestamp")); ok {
+			if n++; n == 1 {
+				first = at
+			}
+			first, last = min(first, at), max(last, at)
+		}
+	}
+	if n < 2 {
+		return nil
+	}
+	return new(int64(last - first))
+}

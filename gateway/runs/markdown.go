@@ -1,0 +1,38 @@
+package runs
+
+import (
+	"context"
+
+	"github.com/gin-gonic/gin"
+
+	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/gateway/response"
+	"github.com/runlog/runlog/projection"
+	"github.com/runlog/runlog/projection/export"
+)
+
+// getMarkdown is GET /v1/runs/{runId}/markdown. It returns the transcript as a file for people.
+func (api *API) getMarkdown(c *gin.Context) error {
+	id, at, err := readOf(c, api.State)
+	if err != nil {
+		return err
+	}
+	_, offset, err := api.foldAt(c, id, at)
+	if err != nil {
+		return err
+	}
+	var b []byte
+	free, err := api.Folds.Answer(c.Request.Context(), func(ctx context.Context) ([]byte, error) {
+		fold, _, err := api.fold(ctx, id, projection.KindTranscript, offset, event.ScopeRun)
+		if err == nil {
+			b = export.Markdown("Run", string(id), projection.History(fold))
+		}
+		return b, err
+	})
+	if err != nil {
+		return err
+	}
+	defer free()
+	response.NoCache(c.Writer.Header())
+	return response.Markdown(c, string(id), b)
+}

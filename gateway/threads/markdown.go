@@ -1,0 +1,26 @@
+package threads
+
+import (
+	"github.com/gin-gonic/gin"
+
+	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/gateway/response"
+	"github.com/runlog/runlog/projection"
+	"github.com/runlog/runlog/projection/export"
+)
+
+// getMarkdown is GET /v1/threads/{threadId}/markdown. It returns the transcript as a file for people.
+func (api *API) getMarkdown(c *gin.Context) error {
+	r, err := threadOf(c)
+	if err != nil {
+		return err
+	}
+	sel := event.ThreadQuery{Head: r.head(), Limit: 1}
+	if err := r.finish(api.State, c); err != nil {
+		return err
+	}
+	render := func(t *threadRead) ([]byte, error) {
+		return export.Markdown("Thread", string(r.id), projection.History(t.transcript)), nil
+	}
+	return api.sendThread(c, r.id, sel, render, func(b []byte) error { return response.Markdown(c, string(r.id), b) })
+}

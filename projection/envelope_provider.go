@@ -1,0 +1,86 @@
+package projection
+
+import (
+	"encoding/json"
+	"fmt"
+	"slices"
+	"unicode/utf8"
+
+	"github.com/runlog/runlog/projection/export"
+)
+
+// providerWriter writes the messages of a model provider's API. Such messages cannot have marks.
+type providerWriter EnvelopeFormat
+
+// ForProvider converts all messages of a transcript to [EnvelopeOpenAI] or [EnvelopeAnthropic]. It differs from
+// [Envelope] only in that it has no limit.
+func ForProvider(messages []json.RawMessage, format EnvelopeFormat) Rehydration {
+	msgs := make([]*message, len(messages))
+	for i, raw := range messages {
+		msgs[i] = parseMessage(raw)
+	}
+	return providerWriter(format).convert(turnsOf(msgs))
+}
+
+func (w providerWriter) convert(turns []turn) (r Rehydration) {
+	var messages []json.RawMessage
+	for _, t := range turns {
+		for _, m := range t.messages {
+			messages = append(messages, m.appendJSON(nil))
+		}
+	}
+	if EnvelopeFormat(w) == EnvelopeAnthropic {
+		r.System, r.Messages = export.Anthropic(messages)
+	} else {
+		r.Messages = export.OpenAI(messages)
+	}
+	return r
+}
+
+// chars returns the size of the turn between other turns. A question stands before it, so that the conversion adds no
+// opening. An answer stands after it, so that reasoning at its end is counted.
+func (w providerWriter) chars(t turn) int {
+	var around []turn
+	for _, r := range []role{roleUser, roleAssistant} {
+		around = append(around, turn{messages: []*message{{role: r, kind: contentText, text: []byte(".")}}})
+	}
+	return providerChars(w.convert([]turn{around[0], t, around[1]})) - providerChars(w.convert(around)) + providerSlack
+}
+
+// providerSlack is room for the message around a turn, if the turn was joined with its neighbour when it was measured.
+const providerSlack = len(`{"role":"assistant","content":[]},`)
+
+func providerChars(r Rehydration) int {
+	n := utf8.RuneCountInString(quote(r.System))
+	for _, m := range r.Messages {
+		n += export.Chars(m) + 1
+	}
+	return n
+}
+
+// fit also keeps the instructions at the start of the conversation, if they need at most half of the room.
+func (w providerWriter) fit(turns []turn, room int) []turn {
+	n, left := 0, room
+	for ; n < len(turns); n++ {
+		if r := turns[n].messages[0].role; r != roleSystem && r != roleDeveloper {
+			break
+		}
+		size := w.chars(turns[n])
+		if left-size < room/2 {
+			break
+		}
+		left -= size
+	}
+	return slices.Concat(turns[:n], fit(w, turns[n:], left))
+}
+
+// write has no explanation, unless older messages are missing. The last message can be the new request.
+func (w providerWriter) write(r *Rehydration, turns []turn, shortened bool) {
+	if shortened {
+		note := &message{role: roleSystem}
+		note.setText(fmt.Sprintf("%d older messages of this conversation are left out.", r.Omitted))
+		turns = append([]turn{{messages: []*message{note}}}, turns...)
+	}
+	converted := w.convert(turns)
+	r.System, r.Messages = converted.System, converted.Messages
+}

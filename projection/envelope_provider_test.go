@@ -1,0 +1,108 @@
+package projection
+
+import (
+	"bytes"
+	"encoding/json"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"unicode/utf8"
+
+	"github.com/rogpeppe/go-internal/txtar"
+	"pgregory.net/rapid"
+
+	"github.com/runlog/runlog/projection/export"
+)
+
+var providers = []EnvelopeFormat{EnvelopeOpenAI, EnvelopeAnthropic}
+
+func snapshotOf(messages ...string) Fold {
+	return foldRaw(`{"type":"MESSAGES_SNAPSHOT","messages":[` + strings.Join(messages, ",") + `]}`)
+}
+
+// Each archive in testdata/export has messages, one in each line, and what they become. conformance/export checks the
+// same messages with the packages of the providers.
+func TestExport(t *testing.T) {
+	t.Parallel()
+	files, _ := filepath.Glob("testdata/export/*.txtar")
+	if len(files) == 0 {
+		t.Fatal("no golden files")
+	}
+	for _, file := range files {
+		a, err := txtar.ParseFile(file)
+		if err != nil {
+			t.Fatal(err)
+		}
+		golden, fold := txtar.Format(a), snapshotOf(strings.Split(strings.TrimSpace(string(a.Files[0].Data)), "\n")...)
+		a.Files = a.Files[:1]
+		for _, format := range providers {
+			r := mustEnvelope(t, fold, DefaultEnvelopeChars, format)
+			if whole := ForProvider(History(fold), format); whole.System != r.System || !bytes.Equal(envelopeJSON(whole), envelopeJSON(r)) {
+				t.Errorf("%s: ForProvider differs from the envelope for %s", file, format)
+			}
+			a.Files = append(a.Files, txtar.File{Name: fmt.Sprintf("%s, system %q", format, r.System), Data: bytes.Join(rawLines(r.Messages), []byte("\n"))})
+		}
+		a.Files = append(a.Files, txtar.File{Name: "markdown", Data: export.Markdown("Thread", "t", History(fold))})
+		if got := txtar.Format(a); *update {
+			if err := os.WriteFile(file, got, 0o644); err != nil {
+				t.Fatal(err)
+			}
+		} else if !bytes.Equal(got, golden) {
+			t.Errorf("%s: run with -update and read the diff; got\n%s", file, got)
+		}
+	}
+}
+
+// An envelope for a provider keeps its limit, the instructions and the newest message, however long the thread is.
+func TestProviderEnvelopeLimit(t *testing.T) {
+	t.Parallel()
+	rapid.Check(t, func(t *rapid.T) {
+		messages := []string{`{"id":"s","role":"system","content":"Be brief."}`}
+		for i := range rapid.IntRange(0, 30).Draw(t, "turns") {
+			text := strings.Repeat(rapid.SampledFrom([]string{"x", `中\n`, `\"`, "\u2028"}).Draw(t, "unit"), rapid.IntRange(0, 400).Draw(t, "times"))
+			messages = append(messages, strings.NewReplacer("#", fmt.Sprint(i), "TEXT", text).Replace(rapid.SampledFrom([]string{
+				`{"id":"#","role":"user","content":"TEXT"}`, `{"id":"#","role":"assistant","content":"TEXT"}`, `{"id":"#","role":"developer","content":"TEXT"}`,
+				`{"id":"#","role":"reasoning","content":"TEXT","encryptedValue":"E"},{"id":"a#","role":"assistant","content":""}`,
+				`{"id":"#","role":"assistant","toolCalls":[{"id":"c:#","function":{"name":"f","arguments":"TEXT"}}]},{"id":"r#","role":"tool","toolCallId":"c:#","content":"TEXT"}`,
+			}).Draw(t, "turn")))
+		}
+		fold := snapshotOf(append(messages, `{"id":"last","role":"user","content":"And now?"}`)...)
+		chars := rapid.IntRange(MinEnvelopeChars+200, 6000).Draw(t, "chars")
+		for _, format := range providers {
+			r := mustEnvelope(t, fold, chars, format)
+			all := quote(r.System) + "[" + string(bytes.Join(rawLines(r.Messages), []byte(","))) + "]"
+			if n := utf8.RuneCountInString(all); n > chars || !strings.Contains(all, "Be brief.") || !strings.Contains(all, "And now?") ||
+				strings.Contains(all, "are left out") != (r.Omitted > 0) {
+				t.Fatalf("%s: %d characters of %d, %d messages omitted: %s", format, n, chars, r.Omitted, all)
+			}
+		}
+	})
+}
+
+func TestLargeImageFitsProviderEnvelope(t *testing.T) {
+	t.Parallel()
+	data := strings.Repeat("AAAA", DefaultEnvelopeChars)
+	image := `[{"type":"image","source":{"type":"data","mimeType":"image/png","value":"` + data + `"}}]`
+	fold := snapshotOf(`{"id":"1","role":"user","content":`+image+`}`,
+		`{"id":"2","role":"assistant","toolCalls":[{"id":"c","function":{"name":"f"}}]}`, `{"id":"3","role":"tool","toolCallId":"c","content":`+image+`}`)
+	for _, format := range providers {
+		if r := mustEnvelope(t, fold, DefaultEnvelopeChars, format); r.Omitted != 0 || bytes.Count(envelopeJSON(r), []byte(data)) != 2 {
+			t.Errorf("%s: an image is missing; %d messages omitted", format, r.Omitted)
+		}
+	}
+}
+
+func TestOpenAIMessageHasAtMost128Calls(t *testing.T) {
+	t.Parallel()
+	calls := make([]string, 130)
+	for i := range calls {
+		calls[i] = fmt.Sprintf(`{"id":"c%d","function":{"name":"f"}}`, i)
+	}
+	r := ForProvider([]json.RawMessage{[]byte(`{"role":"assistant","toolCalls":[` + strings.Join(calls, ",") + `]}`)}, EnvelopeOpenAI)
+	count := func(i int) int { return bytes.Count(r.Messages[i], []byte(`"arguments"`)) }
+	if len(r.Messages) != 132 || count(0) != 128 || count(129) != 2 {
+		t.Errorf("%d messages, the first with %d calls", len(r.Messages), count(0))
+	}
+}

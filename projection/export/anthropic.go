@@ -1,0 +1,143 @@
+package export
+
+import (
+	"cmp"
+	"encoding/json"
+	"slices"
+	"strings"
+	"unicode"
+)
+
+// anthropicMaxID is the limit for the id of a call on Amazon Bedrock.
+const anthropicMaxID = 64
+
+// opening is the first message if a conversation does not begin with the user. Not every model accepts that.
+const opening = "[The earlier part of the conversation is not available.]"
+
+type anthropicMessage struct {
+	Role    string  `json:"role"`
+	Content []block `json:"content"`
+}
+
+// block is a content block of any type.
+type block struct {
+	Type      string            `json:"type"`
+	Text      string            `json:"text,omitempty"`
+	Source    map[string]string `json:"source,omitempty"`
+	Thinking  *string           `json:"thinking,omitempty"`
+	Signature string            `json:"signature,omitempty"`
+	Data      string            `json:"data,omitempty"`
+	ID        string            `json:"id,omitempty"`
+	Name      string            `json:"name,omitempty"`
+	Input     json.RawMessage   `json:"input,omitempty"`
+	ToolUseID string            `json:"tool_use_id,omitempty"`
+	Content   any               `json:"content,omitempty"` // a string or []block
+	IsError   bool              `json:"is_error,omitempty"`
+}
+
+// Anthropic returns the members system and messages for the Messages API. The roles of the messages alternate, and the
+// first one is the user's. messages must have the same form as for [OpenAI].
+func Anthropic(messages []json.RawMessage) (system string, out []json.RawMessage) {
+	var (
+		instructions []string
+		d            dialogue
+	)
+	for _, t := range turnsOf(messages, anthropicMaxID) {
+		switch parts := t.parts(); {
+		case t.role == "reasoning":
+			d.think(&t.message)
+		case t.role == "user":
+			d.add("user", blocks(parts))
+		case len(parts) == 0:
+		case t.role == "assistant":
+			d.add("assistant", []block{{Type: "text", Text: joinText(parts)}})
+		default:
+			instructions = append(instructions, joinText(parts))
+		}
+		d.addCalls(t.exchanges)
+	}
+	return strings.Join(instructions, "\n\n"), d.encode()
+}
+
+// dialogue collects the messages.
+type dialogue struct {
+	messages []anthropicMessage
+	thoughts []block // they wait for the assistant's next block, because a message cannot end with thinking
+}
+
+// think adds reasoning that Anthropic has signed. Other reasoning would be rejected.
+func (d *dialogue) think(m *message) {
+	sdk := member(m.metadata, "ai-sdk", "providerMetadata", "anthropic")
+	signature := cmp.Or(text(sdk, "signature"), m.encrypted)
+	switch data := text(sdk, "redactedData"); {
+	case data != "":
+		d.thoughts = append(d.thoughts, block{Type: "redacted_thinking", Data: data})
+	case signature != "" && !strings.HasPrefix(signature, "gAAAAA"): // OpenAI's encrypted reasoning begins like this
+		d.thoughts = append(d.thoughts, block{Type: "thinking", Thinking: new(text(m.content)), Signature: signature})
+	}
+}
+
+// add adds blocks to the last message, or to a new one if the role changes.
+func (d *dialogue) add(role string, content []block) {
+	if len(content) == 0 {
+		return
+	}
+	if len(d.messages) == 0 && role != "user" {
+		d.messages = []anthropicMessage{{"user", []block{{Type: "text", Text: opening}}}}
+	}
+	if n := len(d.messages); n == 0 || d.messages[n-1].Role != role {
+		d.messages = append(d.messages, anthropicMessage{Role: role})
+	}
+	last := &d.messages[len(d.messages)-1]
+	if role == "assistant" {
+		at := len(last.Content)
+		if at > 0 && !strings.HasSuffix(last.Content[0].Type, "thinking") {
+			at = 0 // a message with thinking must begin with it
+		}
+		last.Content = slices.Insert(last.Content, at, d.thoughts...)
+	}
+	last.Content, d.thoughts = append(last.Content, content...), nil
+}
+
+func (d *dialogue) addCalls(exchanges []exchange) {
+	var uses, results []block
+	for _, e := range exchanges {
+		uses = append(uses, block{Type: "tool_use", ID: e.id, Name: e.name, Input: e.input})
+		result := block{Type: "tool_result", ToolUseID: e.id, Content: joinText(e.result), IsError: e.failed}
+		if content := blocks(e.result); !e.failed && slices.ContainsFunc(content, func(b block) bool { return b.Type != "text" }) {
+			result.Content = content // an error can contain only text
+		}
+		results = append(results, result)
+	}
+	d.add("assistant", uses)
+	d.add("user", results)
+}
+
+func (d *dialogue) encode() []json.RawMessage {
+	out := make([]json.RawMessage, len(d.messages))
+	for i, m := range d.messages {
+		if i == len(out)-1 && m.Role == "assistant" { // the model would continue this text, which must not end with a space
+			last := &m.Content[len(m.Content)-1]
+			last.Text = strings.TrimRightFunc(last.Text, unicode.IsSpace)
+		}
+		out[i] = encode(m)
+	}
+	return out
+}
+
+func blocks(parts []part) []block {
+	out := make([]block, len(parts))
+	for i, p := range parts {
+		switch readable := p.isImage() || p.isPDF(); {
+		case readable && p.url != "":
+			out[i] = block{Type: p.kind, Source: map[string]string{"type": "url", "url": p.url}}
+		case readable && p.data != nil:
+			out[i] = block{Type: p.kind, Source: map[string]string{"type": "base64", "media_type": p.mime, "data": p.base64()}}
+		case p.provider == "anthropic" && (p.kind == "image" || p.kind == "document"):
+			out[i] = block{Type: p.kind, Source: map[string]string{"type": "file", "file_id": p.fileID}}
+		default:
+			out[i] = block{Type: "text", Text: p.asText()}
+		}
+	}
+	return out
+}

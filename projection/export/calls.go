@@ -1,0 +1,89 @@
+package export
+
+import (
+	"crypto/sha256"
+	"encoding/hex"
+	"encoding/json"
+	"regexp"
+	"strings"
+
+	"github.com/runlog/runlog/event/scan"
+)
+
+// exchange is a call in the form that providers require, with its result.
+type exchange struct {
+	id, name string
+	input    json.RawMessage // an object
+	result   []part
+	failed   bool
+}
+
+// turn is a message that is not a result, with its calls.
+type turn struct {
+	message
+	exchanges []exchange
+}
+
+// turnsOf joins each call with its result. maxID is the provider's limit for the length of ids.
+func turnsOf(raw []json.RawMessage, maxID int) []turn {
+	var turns []turn
+	used := map[string]bool{}
+	for rest := decode(raw); len(rest) > 0; {
+		t := turn{message: rest[0]}
+		for i, c := range t.calls {
+			result := &rest[1+i]
+			e := exchange{callID(c.id, maxID, used), plainName(c.name), input(c.arguments), result.parts(), result.failed()}
+			if e.failed && len(e.result) == 0 {
+				e.result = []part{textPart("The call failed.")} // Anthropic rejects an empty error
+			}
+			t.exchanges = append(t.exchanges, e)
+		}
+		turns, rest = append(turns, t), rest[1+len(t.calls):]
+	}
+	return turns
+}
+
+// notPlain matches the characters that providers reject in ids and names.
+var notPlain = regexp.MustCompile(`[^a-zA-Z0-9_-]`)
+
+// callID returns the id, or another one if a provider would reject it. The same id gives the same replacement in every
+// export, so that prompt caches keep working.
+func callID(id string, maxLength int, used map[string]bool) string {
+	for id == "" || len(id) > maxLength || notPlain.MatchString(id) || used[id] {
+		sum := sha256.Sum256([]byte(id))
+		id = "call_" + hex.EncodeToString(sum[:12])
+	}
+	used[id] = true
+	return id
+}
+
+// maxName is the limit for the names of tools and participants.
+const maxName = 64
+
+func plainName(name string) string {
+	if name == "" {
+		return "unnamed"
+	}
+	name = notPlain.ReplaceAllLiteralString(name, "_")
+	return name[:min(len(name), maxName)]
+}
+
+// surrogates matches an escaped backslash, an escaped surrogate pair, or half of a pair.
+var surrogates = regexp.MustCompile(`\\\\|\\u(?i:d[89ab]..)\\u(?i:d[c-f]..)|\\u(?i:d[89a-f]..)`)
+
+// input returns the arguments of a call as an object.
+func input(arguments string) json.RawMessage {
+	value := []byte(surrogates.ReplaceAllStringFunc(strings.TrimSpace(arguments), func(escape string) string {
+		if len(escape) == len(`\ud800`) {
+			return `\ufffd`
+		}
+		return escape
+	}))
+	switch {
+	case scan.IsObject(value):
+		return value
+	case scan.IsNull(value):
+		return json.RawMessage(`{}`)
+	}
+	return json.RawMessage(`{"value":` + string(value) + `}`)
+}

@@ -1,0 +1,98 @@
+package export
+
+import (
+	"bytes"
+	"encoding/json"
+
+	"github.com/runlog/runlog/event/scan"
+)
+
+// message is a decoded message of a transcript. A member that has another form counts as absent.
+type message struct {
+	role, name string
+	content    []byte // JSON, or nil
+	calls      []call
+	callID     string // of a result
+	errorText  string // of a result
+	encrypted  string
+	activity   string // its activityType
+	metadata   []byte // JSON, or nil
+}
+
+// call is a tool call of a message.
+type call struct{ id, name, arguments string }
+
+func decode(messages []json.RawMessage) []message {
+	all := make([]message, len(messages))
+	for i, raw := range messages {
+		m := &all[i]
+		members := scan.Members(raw)
+		for name, v, ok := members.Next(); ok; name, v, ok = members.Next() {
+			m.set(string(name), v)
+		}
+	}
+	return all
+}
+
+func (m *message) set(name string, v []byte) {
+	switch name {
+	case "role":
+		m.role = text(v)
+	case "name":
+		m.name = text(v)
+	case "content":
+		m.content = v
+	case "toolCallId":
+		m.callID = text(v)
+	case "error":
+		m.errorText = text(v)
+	case "encryptedValue":
+		m.encrypted = text(v)
+	case "activityType":
+		m.activity = text(v)
+	case "metadata":
+		m.metadata = v
+	case "toolCalls":
+		calls := scan.Elements(v)
+		for c, ok := calls.Next(); ok; c, ok = calls.Next() {
+			m.calls = append(m.calls, call{text(c, "id"), text(c, "function", "name"), text(c, "function", "arguments")})
+		}
+	}
+}
+
+// marked reports whether a member of the metadata is true.
+func (m *message) marked(name string) bool { return string(member(m.metadata, name)) == "true" }
+
+// failed reports whether a result reports an error.
+func (m *message) failed() bool { return m.marked("failed") || m.errorText != "" }
+
+// member returns the value at a path of member names, or nil. If a name appears twice, the last one counts.
+func member(value []byte, path ...string) []byte {
+	for _, want := range path {
+		members := scan.Members(value)
+		value = nil
+		for name, v, ok := members.Next(); ok; name, v, ok = members.Next() {
+			if string(scan.Text(name)) == want {
+				value = v
+			}
+		}
+	}
+	return value
+}
+
+// text returns the string at a path of member names, or "" if there is none.
+func text(value []byte, path ...string) string {
+	if value = member(value, path...); !scan.IsString(value) {
+		return ""
+	}
+	return string(bytes.ToValidUTF8(scan.Text(value[1:len(value)-1]), []byte("\uFFFD")))
+}
+
+// encode returns a value of this package as JSON. Raw JSON in it keeps its numbers.
+func encode(v any) json.RawMessage {
+	var b bytes.Buffer
+	e := json.NewEncoder(&b)
+	e.SetEscapeHTML(false)
+	_ = e.Encode(v) // the values consist of strings and of JSON that was checked
+	return bytes.TrimSpace(b.Bytes())
+}

@@ -1,0 +1,28 @@
+package export
+
+import (
+	"encoding/json"
+	"unicode/utf8"
+
+	"github.com/runlog/runlog/event/scan"
+)
+
+// ImageChars is the most that one image counts in [Chars].
+const ImageChars = 4000
+
+// Chars returns the number of characters in a message of [OpenAI] or [Anthropic]. An image counts at most [ImageChars],
+// because a model does not read its data as text.
+func Chars(message json.RawMessage) int {
+	n := utf8.RuneCount(message)
+	content := scan.Elements(member(message, "content"))
+	for b, ok := content.Next(); ok; b, ok = content.Next() {
+		size := utf8.RuneCount(b)
+		switch text(b, "type") {
+		case "image", "image_url":
+			n -= max(0, size-ImageChars)
+		case "tool_result":
+			n -= size - Chars(b)
+		}
+	}
+	return n
+}
