@@ -25,7 +25,7 @@ func (s *session) compareListing(ctx context.Context) error {
 		if err := s.endDoubt(ctx); err != nil {
 			return err
 		}
-		if objects, err = s.list(ctx, packFolder, tables.Folder); err != nil {
+		if objects, err = s.list(ctx); err != nil {
 			return err
 		}
 		// An empty listing of the wrong place must not look like damage.
@@ -55,11 +55,11 @@ func (s *session) endDoubt(ctx context.Context) error {
 	return err
 }
 
-// list returns the sizes of the objects in some folders by their keys.
-func (s *session) list(ctx context.Context, folders ...string) (map[string]int64, error) {
+// list returns the sizes of the packs and the files of tables by their keys.
+func (l *leader) list(ctx context.Context) (map[string]int64, error) {
 	sizes := make(map[string]int64)
-	for _, folder := range folders {
-		objects, err := s.folder.List(ctx, folder)
+	for _, folder := range []string{packFolder, tables.Folder} {
+		objects, err := l.folder.List(ctx, folder)
 		if err != nil {
 			return nil, err
 		}
@@ -125,7 +125,7 @@ func (s *session) completeTables(ctx context.Context, packs []fsm.Pack, objects 
 }
 
 // deleteAll deletes objects of the folder. The caller has checked that it may write.
-func (s *session) deleteAll(ctx context.Context, keys []string) error {
+func (l *leader) deleteAll(ctx context.Context, keys []string) error {
 	group, ctx := errgroup.WithContext(ctx)
 	group.SetLimit(parallelDeletes)
 	for _, key := range keys {
@@ -133,7 +133,7 @@ func (s *session) deleteAll(ctx context.Context, keys []string) error {
 			if err := ctx.Err(); err != nil {
 				return err
 			}
-			return s.folder.Delete(ctx, key)
+			return l.folder.Delete(ctx, key)
 		})
 	}
 	return group.Wait()

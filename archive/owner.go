@@ -6,6 +6,8 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
+	"maps"
+	"slices"
 	"sync/atomic"
 
 	"github.com/runlog/runlog/archive/backup"
@@ -110,15 +112,28 @@ func (l *leader) mayTakeOver(found []byte) bool {
 	return l.State.Archive().TakeOver || l.owner.takingOver && bytes.Equal(found, l.owner.takenFrom)
 }
 
-// takeOver removes the other cluster's backup, because a restore must never mix two histories. The owner object is replaced
-// after that. So the conflict stays if this leader dies in between.
+// takeOver removes the other cluster's backup, because a restore must never mix two histories. It also removes the packs and
+// tables of later terms, which no round would delete. The owner object is replaced after that. So the conflict stays if this
+// leader dies in between.
 func (l *leader) takeOver(ctx context.Context, found []byte, shipper *backup.Shipper) error {
+	objects, err := l.list(ctx)
+	if err != nil {
+		return err
+	}
+	// This proves that no later leader of this cluster has written one of these objects.
 	if err := l.confirmTerm(ctx); err != nil {
 		return err
 	}
-	l.logger.Warn("taking over the archive: its continuous backup is deleted and begins again", "folder", l.folder.String())
+	l.logger.Warn("taking over the archive: the other cluster's objects are deleted, and the backup begins again", "folder", l.folder.String())
 	l.owner.takenFrom, l.owner.takingOver = found, true
+	later := slices.DeleteFunc(slices.Collect(maps.Keys(objects)), func(key string) bool {
+		term, ours := termOf(key)
+		return !ours || term <= l.term
+	})
 	if err := backup.Discard(ctx, l.folder); err != nil {
+		return err
+	}
+	if err := l.deleteAll(ctx, later); err != nil {
 		return err
 	}
 	return l.resume(ctx, shipper)

@@ -27,8 +27,10 @@ func TestConflict(t *testing.T) {
 		must(t, c.trySet(takeOver)) // there is no conflict, and the permission must not stay for a later one
 		for i, owner := range [][]byte{[]byte("another token\n"), {}, nil} {
 			c.bucket.SetObject(c.folder()+"owner", owner)
-			foreign := c.folder() + "log/00000000000000009000-00000000000000009001"
-			c.bucket.SetObject(foreign, []byte("of another history"))
+			foreign := []string{c.folder() + "log/00000000000000009000-00000000000000009001", c.folder() + "packs/999-1"}
+			for _, key := range foreign {
+				c.bucket.SetObject(key, []byte("of another history"))
+			}
 			c.end(fmt.Sprint("run", i))
 			c.awaitProblem(event.CodeArchiveConflict)
 
@@ -52,7 +54,7 @@ func TestConflict(t *testing.T) {
 				t.Errorf("owner %q: after taking over: %+v", owner, c.status())
 			}
 			c.awaitTidy()
-			c.checkGone([]string{foreign})
+			c.checkGone(foreign)
 		}
 		c.verify()
 	})
