@@ -234,20 +234,14 @@ func (d directory) walk(ctx context.Context, prefix string, visit func(key strin
 	return nil
 }
 
-// exists returns ErrNoBucket if the directory is missing.
+// exists returns ErrNoDirectory if the directory is missing.
 func (d directory) exists() error {
 	_, err := os.Stat(string(d))
 	if errors.Is(err, fs.ErrNotExist) {
-		return missingDirectory{}
+		return ErrNoDirectory
 	}
 	return err
 }
-
-// missingDirectory is ErrNoBucket with the right words for a directory.
-type missingDirectory struct{}
-
-func (missingDirectory) Error() string        { return "the directory of the archive does not exist" }
-func (missingDirectory) Is(target error) bool { return target == ErrNoBucket }
 
 // failed adds the action and the cause to an error, which may be nil.
 func (d directory) failed(action, key string, err error) error {

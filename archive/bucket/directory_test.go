@@ -36,7 +36,7 @@ func TestMissingDirectory(t *testing.T) {
 	_, listErr := s.List(ctx, "a/")
 	_, foldersErr := s.Folders(ctx, "")
 	for i, err := range []error{readErr, listErr, foldersErr, s.Put(ctx, "a/x", strings.NewReader("x")), s.Swap(ctx, "x", nil, []byte("x")), s.Delete(ctx, "a/x")} {
-		if !errors.Is(err, bucket.ErrNoBucket) || errors.Is(err, bucket.ErrNotFound) || !strings.Contains(err.Error(), dir) {
+		if !errors.Is(err, bucket.ErrNoDirectory) || errors.Is(err, bucket.ErrNotFound) || !strings.Contains(err.Error(), dir) {
 			t.Errorf("call %d returns %v", i, err)
 		}
 	}

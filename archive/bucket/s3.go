@@ -11,6 +11,7 @@ import (
 	"net/http"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/minio/minio-go/v7"
@@ -30,6 +31,8 @@ const abortTime = 2 * time.Second
 type s3 struct {
 	core   minio.Core
 	bucket string
+	// uploads has the ids of the multipart uploads that Put is writing now.
+	uploads sync.Map
 }
 
 // putOptions makes a request without signed chunks or checksum trailers, which many servers reject. Content-MD5
@@ -95,7 +98,9 @@ func (s *s3) putParts(ctx context.Context, key string, part *bytes.Buffer, r io.
 	if err != nil {
 		return err
 	}
+	s.uploads.Store(upload, nil)
 	defer func() {
+		s.uploads.Delete(upload)
 		if err != nil {
 			ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), abortTime)
 			defer cancel()
@@ -285,7 +290,8 @@ func (s *s3) DropUnfinished(ctx context.Context, prefix string, before time.Time
 			return s.failed(action, prefix, err)
 		}
 		for _, upload := range page.Uploads {
-			if !strings.HasPrefix(upload.Key, prefix) || !upload.Initiated.Before(before) {
+			// SeaweedFS does not say when an upload began, so all its uploads look old.
+			if _, running := s.uploads.Load(upload.UploadID); running || !strings.HasPrefix(upload.Key, prefix) || !upload.Initiated.Before(before) {
 				continue
 			}
 			err := s.core.AbortMultipartUpload(ctx, s.bucket, upload.Key, upload.UploadID)

@@ -18,8 +18,10 @@ var (
 	ErrTooShort = errors.New("the object is shorter than expected")
 	// ErrChanged means that Swap did not find the expected content.
 	ErrChanged = errors.New("another writer has changed the object")
-	// ErrNoBucket means that the bucket or the directory does not exist.
+	// ErrNoBucket means that the bucket does not exist.
 	ErrNoBucket = errors.New("the bucket does not exist")
+	// ErrNoDirectory is the ErrNoBucket of a directory.
+	ErrNoDirectory = fmt.Errorf("%w: its directory is missing", ErrNoBucket)
 	// ErrDenied means that the credentials are wrong or do not allow the request.
 	ErrDenied = errors.New("access is denied")
 )
@@ -67,7 +69,7 @@ type Store interface {
 	Delete(ctx context.Context, key string) error
 
 	// DropUnfinished removes the data of Puts below prefix that began before the given time and have not finished.
-	// A killed process leaves such data, and List does not show it.
+	// A killed process leaves such data, and List does not show it. A Put of another process can fail because of this.
 	DropUnfinished(ctx context.Context, prefix string, before time.Time) error
 
 	// Warnings describes the settings of the bucket that endanger the objects below prefix, or keep them after
