@@ -8,6 +8,7 @@ import (
 
 	"github.com/runlog/runlog/cmd/runlog/internal/cli"
 	"github.com/runlog/runlog/cmd/runlog/internal/doctor"
+	"github.com/runlog/runlog/internal/dirlock"
 	"github.com/runlog/runlog/internal/openfiles"
 )
 
@@ -90,6 +91,11 @@ func (c *serveCmd) examine(ctx context.Context, e *doctor.Examination) error {
 		err = withFlags(cfg.Security.CheckDir(c.Data))
 	}
 	e.Node(ctx, &cfg, err, c.Secure != nil && !c.PlainHTTP)
+	if store, err := c.openArchive(false); err != nil {
+		doctor.NoBucket(&e.Report, dirlock.Taken(c.Data), err)
+	} else if store != nil {
+		doctor.Bucket(ctx, &e.Report, store)
+	}
 	return nil
 }
 

@@ -147,6 +147,9 @@ func (e *Examination) Cluster(ctx context.Context, silence Level) {
 		return
 	}
 	Cluster(&e.Report, &cluster)
+	if cluster.Leader != "" {
+		askArchive(ctx, &e.Report, cl)
+	}
 	scheme, _, _ := strings.Cut(e.Servers[0], "://")
 	urls := slices.Clone(e.Servers[:1])
 	if len(cluster.Nodes) > 0 {

@@ -1,0 +1,115 @@
+package doctor
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"net/http"
+	"slices"
+	"time"
+
+	"github.com/runlog/runlog/archive/bucket"
+	"github.com/runlog/runlog/client"
+	"github.com/runlog/runlog/event"
+)
+
+const (
+	// lagLimit is the loss of writes that the backup promises not to exceed.
+	lagLimit = 5 * time.Second
+	// erasureLimit is the promised time until deleted content has left the archive.
+	erasureLimit = 24 * time.Hour
+	// bucketPatience limits the checks of the bucket.
+	bucketPatience = 10 * time.Second
+)
+
+// NoBucket reports why the node's settings give no store. If the node runs, it usually has credentials in its own
+// environment, which this process lacks.
+func NoBucket(r *Report, running bool, cause error) {
+	if running {
+		r.add(Warning, "bucket", "run doctor with the node's environment variables", "not checked: %v", cause)
+	} else {
+		r.add(Problem, "bucket", "correct the settings that begin with --archive", "%v", cause)
+	}
+}
+
+// Bucket checks that this machine can list the archive's bucket with the node's settings. It writes nothing.
+func Bucket(ctx context.Context, r *Report, store bucket.Store) {
+	ctx, cancel := context.WithTimeout(ctx, bucketPatience)
+	defer cancel()
+	_, err := store.Folders(ctx, "")
+	switch {
+	case errors.Is(err, bucket.ErrNoDirectory):
+		r.add(Warning, "bucket", "mount the directory that all nodes share", "%s does not exist, so the node would create it", store)
+		return
+	case err != nil:
+		r.add(Problem, "bucket", "correct the cause, then run: runlog doctor", "%v", err)
+		return
+	}
+	r.ok("bucket", "%s can be listed", store)
+	warnings, err := store.Warnings(ctx, "")
+	if err != nil {
+		warnings = []string{err.Error()}
+	}
+	bucketWarnings(r, warnings)
+}
+
+// bucketWarnings adds the warnings that the report does not have yet. This machine and the leader find the same ones.
+func bucketWarnings(r *Report, warnings []string) {
+	for _, text := range warnings {
+		if !slices.ContainsFunc(r.Findings, func(f Finding) bool { return f.Text == text }) {
+			r.add(Warning, "bucket", "change the bucket's settings. The leader reads them again after: runlog cluster archive on", "%s", text)
+		}
+	}
+}
+
+// askArchive checks the archive of a cluster that has a leader.
+func askArchive(ctx context.Context, r *Report, cl *client.Client) {
+	status, err := cl.Archive(ctx)
+	if answer, ok := errors.AsType[*client.Problem](err); ok && answer.Status == http.StatusNotFound {
+		return // the node has a version without an archive
+	}
+	if err != nil {
+		r.add(Warning, "archive", "runlog cluster archive", "%v", err)
+		return
+	}
+	Archive(r, &status, time.Now())
+}
+
+// archiveStep says what to do about each problem of the archive.
+var archiveStep = map[string]string{
+	event.CodeArchiveUnavailable: "correct the cause. The cluster then continues by itself",
+	event.CodeArchiveMismatch:    "restart that node with the same --archive as the others",
+	event.CodeArchiveConflict:    "stop the other cluster, then run: runlog cluster archive on --take-over",
+}
+
+// Archive checks the status of the archive. It reports nothing for a cluster without one.
+func Archive(r *Report, s *event.ArchiveStatus, now time.Time) {
+	before := len(r.Findings)
+	if s.DamagedPacks > 0 {
+		r.add(Problem, "archive", "runlog cluster archive --keep-local forever, then: runlog verify --archive "+s.URL,
+			"the bucket has %s. Runs that are only there cannot be read", number(int(s.DamagedPacks), "missing or changed pack"))
+	}
+	if s.Problem != "" && (s.Problem != event.CodeArchiveDamaged || s.DamagedPacks == 0) {
+		r.add(Problem, "archive", cmp.Or(archiveStep[s.Problem], "runlog verify --archive "+s.URL), "%s: %s", s.Problem, s.ProblemDetail)
+	}
+	if s.OldestErasureAt != nil {
+		if age := now.Sub(time.UnixMilli(int64(*s.OldestErasureAt))); age > erasureLimit {
+			r.add(Problem, "archive", "runlog cluster archive", "the bucket may still have a run that was deleted %d hours ago", int(age.Hours()))
+		}
+	}
+	switch lag := time.Duration(s.BackupLagMs) * time.Millisecond; {
+	case !s.Enabled && s.URL == "":
+	case !s.Enabled:
+		r.add(Warning, "archive", "runlog cluster archive on", "the archive is off, so %s gets no backup and no runs", s.URL)
+	case lag > lagLimit:
+		r.add(Warning, "archive", "runlog cluster archive", "the backup is %s behind. The loss of all disks would lose these writes", lag.Round(time.Second))
+	case s.BaseAt == nil:
+		r.add(Warning, "archive", "wait, then run: runlog cluster archive", "the backup has no base yet, so it cannot be restored")
+	case len(r.Findings) == before:
+		r.ok("archive", "%s has %s, and the backup up to entry %d", s.URL, number(int(s.ArchivedRuns), "run"), s.BackedUpIndex)
+	}
+	if s.InheritedPacks > 0 {
+		r.add(Warning, "archive", "keep that folder until this warning is gone", "the cluster still needs %s in the folder of an earlier cluster", number(int(s.InheritedPacks), "pack"))
+	}
+	bucketWarnings(r, s.Warnings)
+}
