@@ -51,7 +51,7 @@ cover: ## test coverage by package
 cluster: build ## three nodes on this machine, until Ctrl-C
 	bin/runlog dev
 
-conformance: ## test runlog with published clients, suites and agents (needs Node)
+conformance: ## test runlog with published clients, suites and agents (needs Node and micromamba)
 	./conformance/run
 
 agents: ## kill the hosts of Claude Code, Codex, Gemini CLI, opencode and Qwen Code in each situation (AGENTS="claude codex")

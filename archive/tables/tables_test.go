@@ -141,6 +141,16 @@ func TestFormat(t *testing.T) {
 	}
 }
 
+func TestLongTextIsNotInTheFooter(t *testing.T) {
+	t.Parallel()
+	text := strings.Repeat("long ", 100_000)
+	file := write(t, runOf("r", `{"type":"TEXT_MESSAGE_CHUNK","messageId":"m","delta":"`+text+`"}`, `{"type":"RUN_FINISHED"}`))[1]
+	if len(file) > 10_000 {
+		t.Errorf("the file has %d bytes", len(file))
+	}
+	expectRows(t, file, messageRow{"r", "t", 0, new("m"), new("assistant"), &text, `{"id":"m","role":"assistant","content":"` + text + `"}`})
+}
+
 func TestCheck(t *testing.T) {
 	t.Parallel()
 	check := func(file []byte) (int64, error) { return Check(bytes.NewReader(file), int64(len(file))) }

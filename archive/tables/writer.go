@@ -71,11 +71,13 @@ func (w *Writer) Add(r Run) error {
 
 // Close returns the files, in the order of [Keys]. A table without rows also gets a file, because a query fails if
 // it finds no file.
-func (w *Writer) Close() ([Count][]byte, error) {
-	if err := errors.Join(w.runs.rows.Close(), w.messages.rows.Close(), w.calls.rows.Close()); err != nil {
-		return [Count][]byte{}, fmt.Errorf("finish the tables: %w", err)
+func (w *Writer) Close() (files [Count][]byte, err error) {
+	for i, finish := range [Count]func() ([]byte, error){w.runs.finish, w.messages.finish, w.calls.finish} {
+		if files[i], err = finish(); err != nil {
+			return [Count][]byte{}, fmt.Errorf("finish the tables: %w", err)
+		}
 	}
-	return [Count][]byte{w.runs.file.Bytes(), w.messages.file.Bytes(), w.calls.file.Bytes()}, nil
+	return files, nil
 }
 
 // groupBytes is the size of the text at which a row group ends. Engines read a row group as one unit.
@@ -90,8 +92,8 @@ type table[Row any] struct {
 
 // newTable starts a file.
 //
-// Do not add parquet.SkipPageBounds for long texts. The library then writes an empty minimum and maximum into the page
-// index, and an engine that uses this index skips rows that match.
+// parquet.SkipPageBounds cannot replace [withoutLongBounds]. With it, the library writes an empty minimum and maximum
+// into the page index, and an engine that uses this index skips rows that match.
 func newTable[Row any](name string) *table[Row] {
 	t := new(table[Row])
 	t.rows = parquet.NewGenericWriter[Row](&t.file,
@@ -117,4 +119,12 @@ func (t *table[Row]) add(rows []Row, size int) error {
 	}
 	t.bytes = 0
 	return t.rows.Flush()
+}
+
+// finish returns the file.
+func (t *table[Row]) finish() ([]byte, error) {
+	if err := t.rows.Close(); err != nil {
+		return nil, err
+	}
+	return withoutLongBounds(t.file.Bytes())
 }

@@ -186,6 +186,12 @@ func listings(t *testing.T, s bucket.Store) {
 		}
 	}
 	expectKeys(t, s, "a/log/", "a/log/0010", "a/log/0020")
+	if err := s.Delete(t.Context(), "ab/deep/er/x"); err != nil {
+		t.Error(err)
+	}
+	if got, err := s.Folders(t.Context(), ""); err != nil || !slices.Equal(got, []string{"a", "a-b"}) {
+		t.Errorf("after the last object of ab was deleted, the folders are %q, error %v", got, err)
+	}
 	if _, err := bucket.Read(t.Context(), s, "a/log/0012", 0, bucket.ToEnd); !errors.Is(err, bucket.ErrNotFound) {
 		t.Errorf("reading a deleted object gives error %v", err)
 	}

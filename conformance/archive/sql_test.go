@@ -1,0 +1,294 @@
+package archive
+
+import (
+	"bytes"
+	"cmp"
+	"encoding/json"
+	"fmt"
+	"maps"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/runlog/runlog/client"
+	"github.com/runlog/runlog/event"
+)
+
+// apiRun is what the HTTP API says about a run.
+type apiRun struct {
+	event.Run
+	ordinal  int
+	messages []client.Message
+	calls    []client.ToolCall
+}
+
+// TestQueries runs the SQL of the manual with DuckDB, and compares the results with the answers of the API.
+func TestQueries(t *testing.T) {
+	t.Parallel()
+	duckdb, ctx, dir := program(t, "duckdb"), t.Context(), t.TempDir()
+	c := newCluster(t, 1, "--archive", dir).restart()
+	page := must(os.ReadFile("../../docs/howto/query-with-sql.md"))(t)
+	blocks := regexp.MustCompile("(?s)```sql\n(.*?)```").FindAllStringSubmatch(string(page), -1)
+	queries := []func([]apiRun) [][]any{endings, frequentErrors, toolFigures, tokens, questions}
+	if len(blocks) != 1+len(queries) {
+		t.Fatalf("the page has %d blocks of SQL", len(blocks))
+	}
+	db := database{duckdb, filepath.Join(dir, must(c.Cluster(ctx))(t).ClusterID), blocks[0][1]}
+
+	// The first pack has no messages and no calls. Its empty files must not break a query.
+	ids := []event.RunID{c.write(client.NewRun{RunID: "empty", ThreadID: "empty"}, `{"type":"RUN_FINISHED"}`)}
+	c.archiveAll(1)
+	db.expect(t, "SELECT (SELECT count(*) FROM runs) a, (SELECT count(*) FROM messages) b, (SELECT count(*) FROM tool_calls) c", [][]any{{1, 0, 0}})
+
+	ids = slices.Concat(ids, c.writeAll("corpus", corpus(t)...), c.writeAll("generated", generated(30)...), c.writeShop())
+	var runs []apiRun
+	ordinals := map[event.ThreadID]int{}
+	for _, id := range ids {
+		run := must(c.Run(ctx, id, client.View{}))(t)
+		runs = append(runs, apiRun{run, ordinals[run.ThreadID], must(c.Transcript(ctx, id, client.View{}))(t).Messages, must(c.Tools(ctx, id, client.View{}))(t).ToolCalls})
+		ordinals[run.ThreadID]++
+	}
+	slices.SortFunc(runs, func(a, b apiRun) int { return cmp.Compare(a.RunID, b.RunID) })
+	c.archiveAll(len(runs))
+
+	for i, query := range queries {
+		db.expect(t, blocks[1+i][1], query(runs))
+	}
+	db.expectAllRows(t, runs)
+	db.expect(t, `SELECT count(*) FROM (SELECT runs::VARCHAR AS row FROM runs UNION ALL SELECT messages::VARCHAR FROM messages
+		UNION ALL SELECT tool_calls::VARCHAR FROM tool_calls) WHERE row LIKE '%not for analysts%'`, [][]any{{0}})
+	db.expect(t, "SELECT run_id FROM messages WHERE text = repeat('😀', 999)", [][]any{{"shop-1"}}) // its bounds are not in the footer
+	db.expect(t, `SELECT arguments->>'name' a, result->>'name' b FROM tool_calls WHERE name = 'halves'`, [][]any{{"\ufffd", "\ufffd"}})
+}
+
+// writeShop writes runs with everything that the queries look for, and with half surrogate pairs in every place.
+func (c *cluster) writeShop() []event.RunID {
+	const question = `{"id":"q1","role":"user","content":"Can I get a REFUND? \ud83d"}`
+	call := func(id, name, result string) []string {
+		return []string{
+			`{"type":"TOOL_CALL_START","toolCallId":"` + id + `","toolCallName":"` + name + `"}`,
+			`{"type":"TOOL_CALL_ARGS","toolCallId":"` + id + `","delta":"{\"name\":\"\\ud83d\"}"}`,
+			`{"type":"TOOL_CALL_END","toolCallId":"` + id + `"}`,
+			`{"type":"TOOL_CALL_RESULT","toolCallId":"` + id + `","messageId":"result-` + id + `",` + result + `}`,
+		}
+	}
+	return []event.RunID{
+		c.write(client.NewRun{RunID: "shop-1", ThreadID: "shop", Metadata: []byte(`{"customer":"a"}`), Input: []byte(`{"messages":[` + question + `]}`)}, slices.Concat(
+			call("c1", "halves", `"content":"{\"name\":\"\ude00\"}"`),
+			call("c2", "pay", `"content":"declined","metadata":{"failed":true}`),
+			[]string{
+				`{"type":"RAW","source":"runlog.record","event":{"result":"not for analysts"}}`,
+				`{"type":"TEXT_MESSAGE_START","messageId":"m1","role":"assistant"}`,
+				`{"type":"TEXT_MESSAGE_CONTENT","messageId":"m1","delta":"not for analysts"}`,
+				`{"type":"TEXT_MESSAGE_END","messageId":"m1","metadata":{"runlog.withdrawn":true}}`,
+				`{"type":"TEXT_MESSAGE_CHUNK","messageId":"m2","role":"assistant","delta":"\u0000 \ud83d"}`,
+				`{"type":"TEXT_MESSAGE_CHUNK","delta":"\ude00 \ud83d"}`,
+				`{"type":"TEXT_MESSAGE_CHUNK","messageId":"m3","role":"assistant","delta":"` + strings.Repeat("😀", 999) + `"}`,
+				`{"type":"RUN_FINISHED","result":{"\udc00":12345678901234567890},"usage":[{"model":"small","inputTokens":10,"outputTokens":2},{"model":"large\ud83d","inputTokens":5}]}`,
+			})...),
+		c.write(client.NewRun{
+			RunID: "shop-2", ThreadID: "shop", ParentRunID: "shop-1", Metadata: []byte(`{"customer":"a","note":"\ud83d"}`),
+			Input: []byte(`{"messages":[` + question + `,{"id":"q2","role":"user","content":[{"type":"text","text":"Where is my re"},{"type":"text","text":"fund?"}]}]}`),
+		}, append(call("c2", "pay", `"content":"paid"`), `{"type":"RUN_ERROR","code":"limit","message":"too long \ud83d","usage":[{"model":"small","inputTokens":7,"outputTokens":1}]}`)...),
+	}
+}
+
+// database runs DuckDB in the folder of a cluster.
+type database struct{ program, dir, views string }
+
+// expect compares the rows of a query. A wanted json.RawMessage matches a text with the same JSON value.
+func (db database) expect(t *testing.T, query string, want [][]any) {
+	t.Helper()
+	cmd := exec.CommandContext(t.Context(), db.program, "-init", os.DevNull, "-bail", "-jsonlines", "-c", "SET autoinstall_known_extensions = false; "+db.views+query)
+	var problems bytes.Buffer
+	cmd.Dir, cmd.Stderr = db.dir, &problems
+	out, err := cmd.Output()
+	if err != nil {
+		t.Fatalf("%s\n%v: %s", query, err, &problems)
+	}
+	lines := slices.Collect(bytes.Lines(out))
+	if len(lines) != len(want) || len(want) == 0 {
+		t.Fatalf("%s\ngives %d rows, want %d and at least one:\n%.3000s\n%.3000v", query, len(lines), len(want), out, want)
+	}
+	for i, line := range lines {
+		decoder := json.NewDecoder(bytes.NewReader(line))
+		decoder.UseNumber()
+		must(decoder.Token())(t) // {
+		for _, cell := range want[i] {
+			column, got := must(decoder.Token())(t), must(decoder.Token())(t)
+			if raw, isJSON := cell.(json.RawMessage); isJSON {
+				text, _ := got.(string)
+				got, cell = canonical([]byte(text)), canonical(raw)
+			}
+			if (got == nil) != (cell == nil) || fmt.Sprint(got) != fmt.Sprint(cell) {
+				t.Fatalf("%s\nhas %s = %#v, want %#v, in row %d:\n%.3000s", query, column, got, cell, i, line)
+			}
+		}
+	}
+}
+
+// canonical returns JSON in one form, with all digits, and with U+FFFD for half surrogate pairs. It returns nil for
+// null and for a text that is not JSON.
+func canonical(raw []byte) any {
+	decoder := json.NewDecoder(bytes.NewReader(raw))
+	decoder.UseNumber()
+	var value any
+	if !json.Valid(raw) || decoder.Decode(&value) != nil || value == nil {
+		return nil
+	}
+	text, _ := json.Marshal(value) // it was decoded from JSON
+	return string(text)
+}
+
+// orNull returns nil for the zero value.
+func orNull[T comparable](value T) any {
+	if value == *new(T) {
+		return nil
+	}
+	return value
+}
+
+func pointee[T any](p *T) any {
+	if p == nil {
+		return nil
+	}
+	return *p
+}
+
+// payload returns what the tables have for the arguments or the result of a call.
+func payload(text string) any {
+	if canonical([]byte(text)) != nil {
+		return json.RawMessage(text)
+	}
+	return text
+}
+
+// expectAllRows compares every column of every row. The cast to JSON makes DuckDB parse each value.
+func (db database) expectAllRows(t *testing.T, runs []apiRun) {
+	t.Helper()
+	var runRows, messageRows, callRows [][]any
+	for _, r := range runs {
+		runRows = append(runRows, []any{
+			r.RunID, r.ThreadID, orNull(r.ParentRunID), r.ordinal, r.Status, int64(r.StartedAt), int64(*r.EndedAt), r.Tail, r.Epoch,
+			json.RawMessage(must(json.Marshal(r.Error))(t)), r.Outcome, r.Usage, r.Result, r.Metadata,
+		})
+		for i, m := range r.messages {
+			messageRows = append(messageRows, []any{r.RunID, r.ThreadID, i, m.ID, m.Role, m.Text(), m.Raw})
+		}
+		for i, c := range r.calls {
+			var result any = c.Result
+			if text := ""; len(c.Result) > 0 && c.Result[0] == '"' && json.Unmarshal(c.Result, &text) == nil {
+				result = payload(text)
+			}
+			callRows = append(callRows, []any{r.RunID, r.ThreadID, i, c.ToolCallID, c.Name, c.Status, payload(c.Arguments), result, c.StartedAt, pointee(c.EndedAt), pointee(c.ResultAt)})
+		}
+	}
+	db.expect(t, `SELECT run_id, thread_id, parent_run_id, ordinal, status, epoch_ms(started_at), epoch_ms(ended_at), events, epoch,
+		COLUMNS('^(error|outcome|usage|result|metadata)$')::JSON::VARCHAR FROM runs ORDER BY run_id`, runRows)
+	db.expect(t, `SELECT run_id, thread_id, position, coalesce(message_id, ''), role, coalesce(text, ''), json::JSON::VARCHAR
+		FROM messages ORDER BY run_id, position`, messageRows)
+	db.expect(t, `SELECT run_id, thread_id, position, tool_call_id, name, status, arguments, result,
+		epoch_ms(started_at), epoch_ms(ended_at), epoch_ms(result_at) FROM tool_calls ORDER BY run_id, position`, callRows)
+}
+
+// The functions below compute the results of the five queries from the answers of the API. The runs are sorted by id.
+
+type pair [2]string
+
+// sortedPairs sorts like SQL, if the empty string stands for NULL.
+func sortedPairs[V any](m map[pair]V) []pair {
+	const last = "\xff"
+	return slices.SortedFunc(maps.Keys(m), func(a, b pair) int {
+		return cmp.Or(cmp.Compare(cmp.Or(a[0], last), cmp.Or(b[0], last)), cmp.Compare(cmp.Or(a[1], last), cmp.Or(b[1], last)))
+	})
+}
+
+func endings(runs []apiRun) (rows [][]any) {
+	durations := map[pair][]int64{}
+	for _, r := range runs {
+		key := pair{time.UnixMilli(int64(*r.EndedAt)).UTC().Format(time.DateOnly), string(r.Status)}
+		durations[key] = append(durations[key], int64(*r.EndedAt-r.StartedAt))
+	}
+	for _, key := range sortedPairs(durations) {
+		ms := slices.Sorted(slices.Values(durations[key]))
+		rows = append(rows, []any{key[0], key[1], len(ms), ms[(len(ms)-1)/2]})
+	}
+	return rows
+}
+
+func frequentErrors(runs []apiRun) (rows [][]any) {
+	ids := map[event.RunError][]event.RunID{}
+	for _, r := range runs {
+		if r.Error != nil {
+			ids[*r.Error] = append(ids[*r.Error], r.RunID)
+		}
+	}
+	for _, e := range slices.SortedFunc(maps.Keys(ids), func(a, b event.RunError) int {
+		return cmp.Or(len(ids[b])-len(ids[a]), cmp.Compare(ids[a][0], ids[b][0]))
+	}) {
+		rows = append(rows, []any{orNull(e.Code), e.Message, len(ids[e]), ids[e][0]})
+	}
+	return rows[:min(len(rows), 20)]
+}
+
+func toolFigures(runs []apiRun) (rows [][]any) {
+	calls, failed, slowest := map[string]int{}, map[string]int{}, map[string]any{}
+	for _, r := range runs {
+		for _, c := range r.calls {
+			if calls[c.Name]++; c.Failed {
+				failed[c.Name]++
+			}
+			if before, _ := slowest[c.Name].(event.Time); c.ResultAt != nil {
+				slowest[c.Name] = max(before, *c.ResultAt-c.StartedAt)
+			}
+		}
+	}
+	for _, name := range slices.SortedFunc(maps.Keys(calls), func(a, b string) int { return cmp.Or(calls[b]-calls[a], cmp.Compare(a, b)) }) {
+		rows = append(rows, []any{name, calls[name], failed[name], slowest[name]})
+	}
+	return rows
+}
+
+func tokens(runs []apiRun) (rows [][]any) {
+	sums := map[pair][2]any{}
+	for _, r := range runs {
+		var metadata struct{ Customer string }
+		var usage []struct {
+			Model                     string
+			InputTokens, OutputTokens *int
+		}
+		_, _ = json.Unmarshal(r.Metadata, &metadata), json.Unmarshal(r.Usage, &usage) // both can be absent
+		for _, entry := range usage {
+			key := pair{metadata.Customer, entry.Model}
+			sum := sums[key]
+			for i, n := range []*int{entry.InputTokens, entry.OutputTokens} {
+				if before, _ := sum[i].(int); n != nil {
+					sum[i] = before + *n
+				}
+			}
+			sums[key] = sum
+		}
+	}
+	for _, key := range sortedPairs(sums) {
+		rows = append(rows, []any{orNull(key[0]), orNull(key[1]), sums[key][0], sums[key][1]})
+	}
+	return rows
+}
+
+func questions(runs []apiRun) (rows [][]any) {
+	seen := map[pair]bool{}
+	for _, r := range runs {
+		for _, m := range r.messages {
+			if key := (pair{string(r.ThreadID), m.ID}); m.Role == "user" && strings.Contains(strings.ToLower(m.Text()), "refund") && !seen[key] {
+				seen[key] = true
+				rows = append(rows, []any{r.ThreadID, r.RunID, m.Text()})
+			}
+		}
+	}
+	return rows
+}
