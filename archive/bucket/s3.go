@@ -227,10 +227,11 @@ func checkContentRange(header string, size, offset, length int64) error {
 
 func (s *s3) List(ctx context.Context, prefix string) ([]Object, error) {
 	var objects []Object
-	err := s.list(ctx, prefix, true, func(o minio.ObjectInfo) {
+	err := s.list(ctx, minio.ListObjectsOptions{Prefix: prefix, Recursive: true}, func(o minio.ObjectInfo) bool {
 		if CheckKey(o.Key) == nil { // some tools create an empty object for each folder
 			objects = append(objects, Object{o.Key, o.Size})
 		}
+		return true
 	})
 	if err != nil {
 		return nil, err
@@ -240,31 +241,44 @@ func (s *s3) List(ctx context.Context, prefix string) ([]Object, error) {
 }
 
 func (s *s3) Folders(ctx context.Context, folder string) ([]string, error) {
-	var names []string
-	err := s.list(ctx, folder, false, func(o minio.ObjectInfo) {
+	var listed, names []string
+	err := s.list(ctx, minio.ListObjectsOptions{Prefix: folder}, func(o minio.ObjectInfo) bool {
 		if name, ok := strings.CutSuffix(strings.TrimPrefix(o.Key, folder), "/"); ok && CheckKey(name) == nil {
-			names = append(names, name)
+			listed = append(listed, name)
 		}
+		return true
 	})
 	if err != nil {
 		return nil, err
 	}
-	slices.Sort(names)
+	slices.Sort(listed)
+	for _, name := range listed { // SeaweedFS also lists folders whose objects were deleted
+		err := s.list(ctx, minio.ListObjectsOptions{Prefix: folder + name + "/", Recursive: true, MaxKeys: 10}, func(o minio.ObjectInfo) bool {
+			if CheckKey(o.Key) != nil {
+				return true
+			}
+			names = append(names, name)
+			return false
+		})
+		if err != nil {
+			return nil, err
+		}
+	}
 	return names, nil
 }
 
-func (s *s3) list(ctx context.Context, prefix string, recursive bool, visit func(minio.ObjectInfo)) error {
-	if err := checkPrefix(prefix); err != nil {
-		return s.failed("list", prefix, err)
+// list visits the entries of a listing until visit returns false.
+func (s *s3) list(ctx context.Context, options minio.ListObjectsOptions, visit func(minio.ObjectInfo) bool) error {
+	if err := checkPrefix(options.Prefix); err != nil {
+		return s.failed("list", options.Prefix, err)
 	}
-	options := minio.ListObjectsOptions{Prefix: prefix, Recursive: recursive, FetchOwner: new(false)}
+	options.FetchOwner = new(false)
 	for o := range s.core.ListObjectsIter(ctx, s.bucket, options) {
-		if o.Err != nil {
-			return s.failed("list", prefix, o.Err)
+		if o.Err != nil || !visit(o) {
+			return s.failed("list", options.Prefix, o.Err)
 		}
-		visit(o)
 	}
-	return s.failed("list", prefix, ctx.Err()) // a cancelled listing ends early without an error
+	return s.failed("list", options.Prefix, ctx.Err()) // a cancelled listing ends early without an error
 }
 
 func (s *s3) Delete(ctx context.Context, key string) error {
