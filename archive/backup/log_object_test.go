@@ -6,12 +6,17 @@ import (
 	"flag"
 	"fmt"
 	"io"
+	"log/slog"
 	"math/rand/v2"
 	"os"
 	"reflect"
 	"testing"
 
+	"github.com/hashicorp/raft"
+
+	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/raftlog/applied"
+	"github.com/runlog/runlog/raftlog/logstore"
 )
 
 // entryList is a Log with fixed entries.
@@ -125,25 +130,38 @@ func FuzzLogObject(f *testing.F) {
 	})
 }
 
-// BenchmarkEncodeLog measures the leader's work for one second of log, apart from reading the log and the upload.
-func BenchmarkEncodeLog(b *testing.B) {
-	rnd, size := rand.New(rand.NewPCG(1, 0)), 0
-	var entries entryList
-	for i := range uint64(2000) {
-		var data []byte
-		for range 20 {
-			data = fmt.Appendf(data, `run-%d {"type":"TEXT_MESSAGE_CONTENT","messageId":"m1","delta":"%x"}`, rnd.IntN(1000), rnd.Uint64())
-		}
-		entries, size = append(entries, applied.Entry{Index: i + 1, Term: 1, Data: data}), size+len(data)
-	}
-	f, err := namelessFile("")
-	must(b, err)
-	defer f.Close()
-	e := newLogEncoder()
-	b.SetBytes(int64(size))
-	b.ReportAllocs()
-	for b.Loop() {
-		_, err := e.encode(f, logHeader{first: 1, last: 2000}, entries)
-		must(b, err)
+// BenchmarkLogObject measures the leader's work for one second of a busy log, without the upload: it reads 5,000 entries
+// from the Raft log on disk, and builds the object.
+func BenchmarkLogObject(b *testing.B) {
+	const entries = 5000
+	for _, batch := range []int{1, 20} {
+		b.Run(fmt.Sprint("appends=", batch), func(b *testing.B) {
+			rnd, size := rand.New(rand.NewPCG(1, 0)), 0
+			var logs []*raft.Log
+			for i := range uint64(entries) {
+				var entry event.Entry
+				for range batch {
+					e, err := event.ParseEvent(fmt.Appendf(nil, `{"type":"TEXT_MESSAGE_CONTENT","messageId":"m1","delta":"%x"}`, rnd.Uint64()))
+					must(b, err)
+					entry.Commands = append(entry.Commands, &event.Append{Batch: event.Batch{Run: event.RunID(fmt.Sprint("run-", rnd.IntN(1000))), Events: []event.Event{e}}})
+				}
+				logs = append(logs, &raft.Log{Index: i + 1, Term: 1, Data: event.AppendEntry(nil, entry)})
+				size += len(logs[i].Data)
+			}
+			stores, err := logstore.Open(b.TempDir(), logstore.WAL, slog.New(slog.DiscardHandler))
+			must(b, err)
+			defer stores.Close()
+			must(b, stores.Log.StoreLogs(logs))
+			f, err := namelessFile(b.TempDir())
+			must(b, err)
+			defer f.Close()
+			e, log := newLogEncoder(), applied.NewLog(stores.Log)
+			b.SetBytes(int64(size))
+			b.ReportAllocs()
+			for b.Loop() {
+				_, err := e.encode(f, logHeader{first: 1, last: entries}, log)
+				must(b, err)
+			}
+		})
 	}
 }

@@ -16,6 +16,7 @@ type Status struct {
 	// BackedUpIndex is the last entry that a restore would include.
 	BackedUpIndex uint64
 	// Lag is the age of the oldest applied entry that a restore would not include. It counts at most from [New].
+	// If there is such an entry, Lag is at least 1 ms. So a script can wait for 0.
 	Lag time.Duration
 	// BaseIndex and BaseAt are the index and the log time of the newest base. 0: there is none.
 	BaseIndex uint64
@@ -62,8 +63,8 @@ func (p *progress) status() Status {
 	s := Status{
 		Listed: p.listed, BackedUpIndex: p.backedUp(), BaseAt: p.baseAt, Erased: p.erased, Err: cmp.Or(p.logErr, p.baseErr),
 	}
-	if s.BackedUpIndex < applied && !p.behindSince.IsZero() {
-		s.Lag = time.Since(p.behindSince)
+	if s.BackedUpIndex < applied {
+		s.Lag = max(time.Since(cmp.Or(p.behindSince, time.Now())), time.Millisecond)
 	}
 	if n := len(p.bases); n > 0 {
 		s.BaseIndex = p.bases[n-1].index

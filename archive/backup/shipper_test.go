@@ -23,6 +23,9 @@ func TestOnePutASecondAndNoneWhileIdle(t *testing.T) {
 		c.bucket.ResetCounts()
 		for range 500 {
 			c.write("text")
+			if s := c.Status(); s.Lag == 0 && s.BackedUpIndex < c.index {
+				t.Fatalf("at index %d, the status is %+v", c.index, s)
+			}
 			pass(10 * time.Millisecond)
 			if s := c.Status(); s.Lag > time.Second {
 				t.Fatalf("the lag is %v", s.Lag)
@@ -233,7 +236,7 @@ func TestStatusIsTrue(t *testing.T) {
 					l, err := list(t.Context(), c.folder())
 					must(t, err)
 					s, reach := c.Status(), l.reach(l.bases[len(l.bases)-1].index)
-					if s.BackedUpIndex > reach || s.Erased > l.start() {
+					if s.BackedUpIndex > reach || s.Erased > l.start() || s.Lag == 0 && reach < c.index {
 						t.Fatalf("step %d at index %d: %+v, but the bucket has %d to %d", step, c.index, s, l.start(), reach)
 					}
 				}

@@ -154,20 +154,28 @@ func (c *verifyCmd) archive(ctx context.Context, t *cli.Terminal) error {
 		if err != nil {
 			return errors.Join(append(problems, fmt.Errorf("cluster %s: %w", id, err))...)
 		}
-		fmt.Fprintf(t.Out, "intact cluster %s: %s, %s, %s, %s\n", id, cli.Plural(uint64(r.Bases), "base"),
-			cli.Plural(uint64(r.LogObjects), "log object"), cli.Plural(uint64(r.Packs), "pack"), cli.Plural(uint64(r.Tables), "table file"))
-		if r.State.Index > 0 {
-			fmt.Fprintf(t.Out, "backup %s\n", describeReplay(r.Replayed))
-			printReport(t, r.State)
-		}
-		for _, note := range r.Notes {
-			fmt.Fprintf(t.Out, "note   %s\n", cli.OneLine(note))
-		}
+		printArchiveReport(t, id, &r)
 		for _, p := range r.Problems {
 			problems = append(problems, fmt.Errorf("cluster %s: %w", id, withUntil(p)))
 		}
 	}
 	return errors.Join(problems...)
+}
+
+// printArchiveReport prints all but the problems, which become the command's error.
+func printArchiveReport(t *cli.Terminal, cluster string, r *backup.Report) {
+	count := func(n int, noun string) string { return cli.Plural(uint64(n), noun) }
+	intact := strings.Join([]string{count(r.Bases, "base"), count(r.LogObjects, "log object"), count(r.Packs, "pack"), count(r.Tables, "table file")}, ", ")
+	if len(r.Problems) > 0 {
+		fmt.Fprintf(t.Out, "FAILED cluster %s has %s. No problem in %s\n", cluster, count(len(r.Problems), "problem"), intact)
+		return
+	}
+	fmt.Fprintf(t.Out, "backup %s\n", describeReplay(r.Replayed))
+	printReport(t, r.State)
+	for _, note := range r.Notes {
+		fmt.Fprintf(t.Out, "note   %s\n", cli.OneLine(note))
+	}
+	fmt.Fprintf(t.Out, "intact %s: a restore will work\n", intact)
 }
 
 func printReport(t *cli.Terminal, r stored.Report) {
