@@ -63,7 +63,7 @@ func RestoreBackup(ctx context.Context, f *os.File, cfg Config) (stored.BackupIn
 		return info, stored.Report{}, err
 	}
 	err = m.Restore(io.NopCloser(export))
-	info.Keys = m.AccessKeys()
+	info.Keys, info.ArchivedRuns = m.AccessKeys(), m.Archive().Runs
 	if cerr := m.Close(); err == nil {
 		err = cerr
 	}

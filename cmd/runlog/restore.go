@@ -63,7 +63,16 @@ func (c *restoreCmd) Run(ctx context.Context, t *cli.Terminal) error {
 	}
 	fmt.Fprintf(t.Out, "restored %d runs, %d events: index %d, state hash %s, as in the backup. The new cluster is %s.\n",
 		report.Runs, report.Records, report.Index, report.StateHash, id)
+	printArchived(t.Out, &info)
 	return c.printAccess(t.Out, &info)
+}
+
+// printArchived says whether a backup needs the archive.
+func printArchived(w io.Writer, info *stored.BackupInfo) {
+	if info.ArchivedRuns > 0 {
+		fmt.Fprintf(w, "The events of %s are not in this file, but in the archive. The new cluster needs the same --archive.\n",
+			cli.Plural(info.ArchivedRuns, "archived run"))
+	}
 }
 
 // printAccess says who can use the restored cluster.

@@ -138,6 +138,7 @@ func (c *verifyCmd) file(ctx context.Context, t *cli.Terminal) error {
 	}
 	fmt.Fprintf(t.Out, "backup %s: every checksum fits\n", describe(info))
 	printReport(t, r)
+	printArchived(t.Out, &info)
 	return nil
 }
 

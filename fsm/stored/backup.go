@@ -55,6 +55,8 @@ type BackupInfo struct {
 	Digest uint64 `json:"-"`
 	// Keys are the access keys in the state. They are not part of the header, and only a restore sets them.
 	Keys []*event.Key `json:"-"`
+	// ArchivedRuns is the number of runs whose events are not in the backup, but in packs. Only a restore sets it.
+	ArchivedRuns uint64 `json:"-"`
 }
 
 // WasSecure reports whether a restored backup is of a secure cluster. If the header does not say it, an access key does.
