@@ -1,5 +1,5 @@
 .DEFAULT_GOAL := help
-.PHONY: help build test race prop prop-archive fuzz faults bench bench-compare bench-peers bench-steps bench-archive lint cover cluster conformance agents release notices ci
+.PHONY: help build test race prop prop-archive fuzz faults bench bench-compare bench-peers bench-steps bench-archive bench-search lint cover cluster conformance agents release notices ci
 
 help: ## list the targets
 	@grep -E '^[a-z-]+:.*## ' $(MAKEFILE_LIST) | sed 's/:.*## /\t/' | expand -t 14
@@ -39,6 +39,9 @@ bench-steps: ## compare steps with DBOS on PostgreSQL, and rewrite the table in 
 
 bench-archive: build ## compare appends without and with the archive (FOR=10m for each)
 	bin/runlog bench archive --for $(or $(FOR),10m)
+
+bench-search: build ## measure searches in recorded runs (RECORDED=runs.ndjson RUNS=20000)
+	bin/runlog bench search $(RECORDED) --runs $(or $(RUNS),20000)
 
 lint: ## vet, staticcheck, gofmt
 	go vet ./...

@@ -1,10 +1,5 @@
 package event
 
-import (
-	"slices"
-	"strings"
-)
-
 // RunFilter selects the runs of a search or of statistics. The zero value selects all runs.
 type RunFilter struct {
 	Prefix   string // of the run id
@@ -20,12 +15,6 @@ type Readable struct {
 	Prefixes []string // of run ids
 	Threads  []ThreadID
 	Runs     []RunID
-}
-
-// Contains reports whether the caller may read a run.
-func (r *Readable) Contains(run RunID, thread ThreadID) bool {
-	return slices.ContainsFunc(r.Prefixes, func(p string) bool { return strings.HasPrefix(string(run), p) }) ||
-		slices.Contains(r.Threads, thread) || slices.Contains(r.Runs, run)
 }
 
 // SearchQuery requests one page of a search.

@@ -11,10 +11,10 @@ import (
 
 // RunFilter has the flags that select the runs of a search or of statistics.
 type RunFilter struct {
-	Prefix string  `help:"Only runs whose id begins with this text." placeholder:"TEXT"`
-	Thread string  `help:"Only runs of this thread." placeholder:"ID"`
-	Status string  `help:"Only runs with this status: running, completed, waiting, cancelled, failed or lost." enum:",running,completed,waiting,cancelled,failed,lost" default:"" placeholder:"STATUS"`
-	Tool   string  `help:"Only runs that called this tool." placeholder:"NAME"`
+	Prefix string    `help:"Only runs whose id begins with this text." placeholder:"TEXT"`
+	Thread string    `help:"Only runs of this thread." placeholder:"ID"`
+	Status string    `help:"Only runs with this status: running, completed, waiting, cancelled, failed or lost." enum:",running,completed,waiting,cancelled,failed,lost" default:"" placeholder:"STATUS"`
+	Tool   string    `help:"Only runs that called this tool." placeholder:"NAME"`
 	Since  *TimeFlag `help:"Only runs that started at this time or later: an age such as 2h or 7d, a date, or 0 for all runs." placeholder:"TIME"`
 	Until  *TimeFlag `help:"Only runs that started before this time." placeholder:"TIME"`
 }

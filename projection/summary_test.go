@@ -1,0 +1,129 @@
+package projection
+
+import (
+	"bytes"
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/runlog/runlog/event"
+)
+
+func tallyOf(events ...string) *Tally {
+	t := NewTallier()
+	for i, e := range events {
+		t.Apply(event.Record{Offset: event.Offset(i), Time: event.Time(10 * i), Raw: []byte(e)})
+	}
+	return t.Tally()
+}
+
+func TestTitles(t *testing.T) {
+	says := func(id, role, text string) string {
+		return fmt.Sprintf(`{"type":"TEXT_MESSAGE_CHUNK","messageId":%q,"role":%q,"delta":"%s"}`, id, role, text)
+	}
+	const history = `[{"id":"s","role":"system","content":"Be brief"},{"id":"u1","role":"user","content":"First"},` +
+		`{"id":"a1","role":"assistant","content":"Yes"},{"id":"u2","role":"user","content":[{"type":"image","source":{"type":"url","value":"x"}},{"type":"text","text":"Second"}]}]`
+	for name, c := range map[string]struct {
+		events      []string
+		run, thread string
+	}{
+		"input":       {[]string{`{"type":"RUN_STARTED","input":{"messages":` + history + `}}`, says("a", "assistant", "No")}, "Second", "First"},
+		"snapshot":    {[]string{says("a", "assistant", "No"), `{"type":"MESSAGES_SNAPSHOT","messages":` + history + `}`}, "Second", "First"},
+		"streamed":    {[]string{says("u", "user", "Why"), says("u", "user", "?"), says("a", "assistant", "So"), says("v", "user", "Stop")}, "Why?", "Why?"},
+		"no user":     {[]string{says("s", "system", "Be brief"), says("e", "assistant", " "), says("a", "assistant", "Hi")}, "Hi", "Hi"},
+		"no answer":   {[]string{says("s", "system", "Be brief")}, "Be brief", "Be brief"},
+		"long":        {[]string{says("u", "user", strings.Repeat(`\ud83d\ude00`, 200))}, strings.Repeat("😀", 120), strings.Repeat("😀", 120)},
+		"half a pair": {[]string{says("u", "user", `a\ud83d`)}, "a\uFFFD", "a\uFFFD"},
+		"empty":       {nil, "", ""},
+	} {
+		tally := tallyOf(c.events...)
+		if thread := (ThreadSummary{}).With(&tally.RunSummary); tally.Title != c.run || thread.Title != c.thread {
+			t.Errorf("%s: run %q, thread %q", name, tally.Title, thread.Title)
+		}
+	}
+}
+
+func TestUnusualUsage(t *testing.T) {
+	for usage, want := range map[string]uint64{
+		`[{"inputTokens":1e3},{"inputTokens":2.0},null,{"inputTokens":-5},{"inputTokens":"7"},{"inputTokens":null}]`: 1002,
+		`{"inputTokens":4}`: 4, `null`: 0, `"many"`: 0,
+		`[{"inputTokens":12345678901234567890},{"inputTokens":9007199254740991}]`: maxTokens,
+	} {
+		if got := tallyOf(`{"type":"RUN_ERROR","message":"x","usage":` + usage + `}`).InputTokens; got != want {
+			t.Errorf("%s: %d tokens", usage, got)
+		}
+	}
+}
+
+// A call fails in a later run: after an approval, or in the client. History that repeats the result does not count again.
+func TestLateResults(t *testing.T) {
+	const call = `{"type":"TOOL_CALL_CHUNK","toolCallId":"%s","toolCallName":"pay","delta":"{}"}`
+	const history = `{"id":"a","role":"assistant","toolCalls":[{"id":"d"}]},{"id":"r2","role":"tool","toolCallId":"d","content":"","error":"no"}`
+	runs := []*Tally{
+		tallyOf(fmt.Sprintf(call, "c"), fmt.Sprintf(call, "d"), fmt.Sprintf(call, "e")),
+		tallyOf(`{"type":"TOOL_CALL_RESULT","messageId":"r1","toolCallId":"c","content":"","metadata":{"failed":true}}`),
+		tallyOf(`{"type":"RUN_STARTED","input":{"messages":[` + history + `]}}`),
+		tallyOf(`{"type":"RUN_STARTED","input":{"messages":[` + history + `,{"id":"b","role":"assistant","content":"Sorry"}]}}`),
+	}
+	var thread ThreadSummary
+	stats := NewStatistics()
+	for i, run := range runs {
+		stored, err := DecodeRunSummary(run.Encode())
+		if err != nil {
+			t.Fatal(err)
+		}
+		thread = thread.With(stored)
+		newest := runs[len(runs)-1-i]
+		stats.Add(newest, "t", event.StatusCompleted, false)
+		stats.AddLateResults(newest, "t")
+	}
+	if thread.ToolCalls != 3 || thread.FailedToolCalls != 2 {
+		t.Errorf("thread: %+v", thread.Summary)
+	}
+	if tools := stats.Stats().Tools; len(tools) != 1 || tools[0] != (event.ToolStats{Name: "pay", Calls: 3, Failed: 2}) {
+		t.Errorf("tools: %+v", tools)
+	}
+}
+
+func TestDurationsOfImportedRuns(t *testing.T) {
+	tally := tallyOf(
+		`{"type":"TOOL_CALL_START","toolCallId":"c","toolCallName":"stamped","timestamp":1700000000000}`,
+		`{"type":"TOOL_CALL_RESULT","messageId":"r","toolCallId":"c","content":"","timestamp":1700000000250}`,
+		`{"type":"TOOL_CALL_START","toolCallId":"d","toolCallName":"unstamped"}`,
+		`{"type":"TOOL_CALL_RESULT","messageId":"s","toolCallId":"d","content":""}`)
+	stats := NewStatistics()
+	stats.Add(tally, "t", event.StatusCompleted, true)
+	if tools := stats.Stats().Tools; *tools[0].P50Ms != 250 || tools[1].P50Ms != nil {
+		t.Errorf("tools: %+v", tools)
+	}
+}
+
+// Pointers of archived runs keep these bytes.
+const storedSummary = "\x01\x02Hi\x00\x03Why\x02\x01\xac\x02\x07\x01\x00\x00\x00\x00\x00\x00\x00\x09\x01\x00\x00\x00\x00\x00\x00\x00\x08\x01\x00"
+
+func TestStoredSummary(t *testing.T) {
+	s := RunSummary{
+		Summary: event.Summary{Title: "Hi", ToolCalls: 2, FailedToolCalls: 1, InputTokens: 300, OutputTokens: 7},
+		opening: "Why", waiting: []CallKey{9}, Late: []LateResult{{Call: 8, Failed: true}},
+	}
+	if got := string(s.Encode()); got != storedSummary {
+		t.Errorf("encoded: %q", got)
+	}
+	if got := callKey("a"); got != ^CallKey(0xd24ec4f1a98c6e5b) {
+		t.Errorf("the key of a call has changed: %x", got)
+	}
+}
+
+func FuzzDecodeRunSummary(f *testing.F) {
+	f.Add([]byte(storedSummary))
+	f.Fuzz(func(t *testing.T, data []byte) {
+		s, err := DecodeRunSummary(data)
+		if err != nil {
+			return
+		}
+		again, err := DecodeRunSummary(s.Encode())
+		if err != nil || again.Summary != s.Summary || !bytes.Equal(again.Encode(), s.Encode()) {
+			t.Fatalf("%+v became %+v, %v", s, again, err)
+		}
+	})
+}
