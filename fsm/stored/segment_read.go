@@ -49,36 +49,56 @@ func eachSegment(txn *badger.Txn, p *packer, s StreamID, from, to event.Offset, 
 	if err != nil {
 		return err
 	}
-	first, err := segmentAt(txn, kind, s, from)
-	if err != nil {
-		return err
+	next := from
+	take := func(item *badger.Item) error {
+		sealed, err := badgerdb.Sealed(txn, item)
+		if err != nil {
+			return fmt.Errorf("read segment: %w", err)
+		}
+		seg, err := decodeSegment(item.Key(), sealed, p)
+		if err != nil {
+			return err
+		}
+		if seg.first > next || seg.end() <= next {
+			return missingRecord(s, next)
+		}
+		next = seg.end()
+		return f(seg)
+	}
+	if from == 0 { // Most runs have one segment, and a lookup costs much less than an iterator.
+		item, err := txn.Get(offsetKey(kind, s, 0))
+		if errors.Is(err, badger.ErrKeyNotFound) {
+			return missingRecord(s, 0)
+		} else if err != nil {
+			return fmt.Errorf("read segment: %w", err)
+		}
+		if err := take(item); err != nil || next >= to {
+			return err
+		}
+	}
+	first := offsetKey(kind, s, next)
+	if from > 0 {
+		if first, err = segmentAt(txn, kind, s, from); err != nil {
+			return err
+		}
 	}
 	opt := badger.DefaultIteratorOptions
 	opt.Prefix, opt.PrefetchValues = LogKey(kind, s), false // one event may have 16 MiB
 	it := txn.NewIterator(opt)
 	defer it.Close()
-	next := from
 	for it.Seek(first); it.Valid() && next < to; it.Next() {
-		sealed, err := badgerdb.Sealed(txn, it.Item())
-		if err != nil {
-			return fmt.Errorf("read segment: %w", err)
-		}
-		seg, err := decodeSegment(it.Item().Key(), sealed, p)
-		if err != nil {
-			return err
-		}
-		if seg.first > next || seg.end() <= next {
-			break // a gap, reported below
-		}
-		next = seg.end()
-		if err := f(seg); err != nil {
+		if err := take(it.Item()); err != nil {
 			return err
 		}
 	}
 	if next < to {
-		return fmt.Errorf("%w: record %d of log %s is missing", ErrDamaged, next, s)
+		return missingRecord(s, next)
 	}
 	return nil
+}
+
+func missingRecord(s StreamID, at event.Offset) error {
+	return fmt.Errorf("%w: record %d of log %s is missing", ErrDamaged, at, s)
 }
 
 // SegmentKind tells under which prefix a run's segments are: merged once the run has ended and

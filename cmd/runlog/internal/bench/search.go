@@ -8,7 +8,7 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"slices"
+	"strings"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -116,7 +116,7 @@ peak memory of a node: %d MiB
 	return err
 }
 
-// readRecorded returns the events of each recorded run up to its end, without the ids of the run and its thread.
+// readRecorded returns the events of each recorded run.
 func readRecorded(path string) (runs [][]event.Event, err error) {
 	f, err := os.Open(path)
 	if err != nil {
@@ -124,26 +124,40 @@ func readRecorded(path string) (runs [][]event.Event, err error) {
 	}
 	defer f.Close()
 	for lines := json.NewDecoder(f); ; {
-		var line struct{ Events []map[string]json.RawMessage }
+		var line struct{ Events []json.RawMessage }
 		if err := lines.Decode(&line); err == io.EOF && len(runs) > 0 {
 			return runs, nil
 		} else if err != nil || len(line.Events) == 0 {
 			return nil, fmt.Errorf("%s: run %d: %w", path, len(runs)+1, cmp.Or(err, errors.New("it has no events")))
 		}
-		var events []event.Event
-		for _, e := range line.Events {
-			delete(e, "runId")
-			delete(e, "threadId")
-			raw, err := rawjson.Marshal(e)
-			if err != nil {
-				return nil, err
-			}
-			if events = append(events, event.Event{Raw: raw}); slices.Contains([]string{`"RUN_FINISHED"`, `"RUN_ERROR"`}, string(e["type"])) {
-				break
-			}
+		events, err := withoutRunIDs(line.Events)
+		if err != nil {
+			return nil, fmt.Errorf("%s: run %d: %w", path, len(runs)+1, err)
 		}
 		runs = append(runs, events)
 	}
+}
+
+// withoutRunIDs returns a run's events up to its end, without the ids of the run and its thread.
+func withoutRunIDs(recorded []json.RawMessage) (events []event.Event, err error) {
+	for _, raw := range recorded {
+		var members map[string]json.RawMessage
+		if err := json.Unmarshal(raw, &members); err != nil {
+			return nil, err
+		}
+		typ := string(members["type"])
+		if strings.HasPrefix(typ, `"RUN_`) {
+			delete(members, "runId")
+			delete(members, "threadId")
+			if raw, err = rawjson.Marshal(members); err != nil {
+				return nil, err
+			}
+		}
+		if events = append(events, event.Event{Raw: raw}); typ == `"RUN_FINISHED"` || typ == `"RUN_ERROR"` {
+			break
+		}
+	}
+	return events, nil
 }
 
 // recordedPrefix begins the ids of the recorded runs.

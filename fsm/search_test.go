@@ -1,0 +1,238 @@
+package fsm
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/projection"
+)
+
+var allRuns = event.Readable{Prefixes: []string{""}}
+
+// addRun writes an ended run. input is the content of its list of messages.
+func (m *machine) addRun(t tb, run event.RunID, thread event.ThreadID, input string, events ...string) {
+	t.Helper()
+	start := ev(t, `{"type":"RUN_STARTED","input":{"messages":[`+input+`]}}`)
+	end := `{"type":"RUN_FINISHED","usage":[{"inputTokens":10,"outputTokens":1}]}`
+	create := event.CreateRun{Run: run, Thread: thread, Started: &start, Grammar: event.GrammarLenient}
+	for _, res := range m.do(t, create, batch(t, run, append(events, end)...)) {
+		if res.Refusal != nil {
+			t.Fatal(res.Refusal)
+		}
+	}
+}
+
+func listedMessage(id, role, text string) string {
+	return fmt.Sprintf(`{"id":%q,"role":%q,"content":%q}`, id, role, text)
+}
+
+func textChunk(id, text string) string {
+	return fmt.Sprintf(`{"type":"TEXT_MESSAGE_CHUNK","messageId":%q,"delta":%q}`, id, text)
+}
+
+// hits returns the hits of a search as "run/message".
+func (m *machine) hits(t tb, words string, may event.Readable) (string, event.SearchPage) {
+	t.Helper()
+	page, err := m.Search(context.Background(), event.SearchQuery{Words: words}, may)
+	if err != nil {
+		t.Fatal(err)
+	}
+	var hits []string
+	for _, h := range page.Hits {
+		hits = append(hits, fmt.Sprint(h.RunID, "/", h.MessageID))
+	}
+	return strings.Join(hits, " "), page
+}
+
+func TestSearchReadsOnlyText(t *testing.T) {
+	t.Parallel()
+	m := open(t, "")
+	defer m.close(t)
+	m.addRun(t, "r", "t", `{"id":"hidden1","role":"user","content":[{"type":"image","source":{"type":"data","mimeType":"image/png","value":"hidden"}},{"type":"text","text":"picture"}]}`,
+		`{"type":"REASONING_MESSAGE_CHUNK","messageId":"thought","delta":"ponder"}`,
+		`{"type":"REASONING_ENCRYPTED_VALUE","subtype":"message","entityId":"thought","encryptedValue":"hidden"}`,
+		`{"type":"TOOL_CALL_CHUNK","toolCallId":"a","toolCallName":"weather","delta":"{\"city\":\"M\\u00fcnchen\"}","metadata":{"a":"hidden"}}`,
+		`{"type":"TOOL_CALL_CHUNK","toolCallId":"b","toolCallName":"files","delta":"{}"}`,
+		`{"type":"TOOL_CALL_RESULT","messageId":"ra","toolCallId":"a","content":"{\"sky\":\"bew\\u00f6lkt\"}"}`,
+		`{"type":"TOOL_CALL_RESULT","messageId":"rb","toolCallId":"b","content":"[1] C:\\new"}`,
+		`{"type":"STATE_SNAPSHOT","snapshot":{"a":"hidden"}}`, `{"type":"RAW","event":"hidden"}`,
+		`{"type":"ACTIVITY_SNAPSHOT","messageId":"act","activityType":"plan","content":{"text":"hidden"}}`,
+		`{"type":"RAW","source":"`+event.StepRecordSource+`","event":{"result":"hidden"}}`)
+	for words, want := range map[string]string{
+		"hidden": "", "messageId": "", "assistant": "", "u00fc": "",
+		"picture": "r/hidden1", "ponder": "r/thought", "weather münchen": "r/a", "BEWÖLKT": "r/ra", `C:\new`: "r/rb",
+	} {
+		if got, _ := m.hits(t, words, allRuns); got != want {
+			t.Errorf("%s: %q, want %q", words, got, want)
+		}
+	}
+}
+
+func TestSearchFindsHistoryOnce(t *testing.T) {
+	t.Parallel()
+	question, answer, next := listedMessage("q", "user", "word?"), listedMessage("a", "assistant", "word!"), listedMessage("n", "user", "next")
+	snapshot := func(list ...string) string {
+		return `{"type":"MESSAGES_SNAPSHOT","messages":[` + strings.Join(list, ",") + `]}`
+	}
+	for name, c := range map[string]struct {
+		input  []string
+		events []string
+		want   string // of the second run
+	}{
+		"the same ids":           {input: []string{question, answer, next}},
+		"new ids":                {input: []string{listedMessage("x", "user", "word?"), listedMessage("y", "assistant", "word!"), next}},
+		"another form":           {input: []string{question, listedMessage("a", "assistant", "word !"), next}},
+		"a new answer":           {input: []string{question}, events: []string{textChunk("a", "word!")}, want: "r2/a "},
+		"asked again":            {input: []string{question, answer, listedMessage("x", "user", "word?")}, want: "r2/x "},
+		"an id is used again":    {input: []string{listedMessage("q", "user", "another word")}, want: "r2/q "},
+		"a snapshot":             {events: []string{snapshot(question, answer, next, listedMessage("x", "assistant", "word!"))}, want: "r2/x "},
+		"a withdrawn message":    {input: []string{question, listedMessage("w", "assistant", "wrong word"), answer, next}},
+		"history of elsewhere":   {input: []string{listedMessage("x", "assistant", "old word"), next}, want: "r2/x "},
+		"a result of the client": {input: []string{question, answer, `{"id":"x","role":"tool","toolCallId":"c","content":"word"}`}, want: "r2/x "},
+	} {
+		t.Run(name, func(t *testing.T) {
+			m := open(t, "")
+			defer m.close(t)
+			m.addRun(t, "r1", "t", question, `{"type":"TEXT_MESSAGE_START","messageId":"w"}`, `{"type":"TEXT_MESSAGE_CONTENT","messageId":"w","delta":"wrong word"}`,
+				`{"type":"TEXT_MESSAGE_END","messageId":"w","metadata":{"`+event.WithdrawnKey+`":true}}`, textChunk("a", "word!"))
+			m.addRun(t, "between", "t", "")
+			m.addRun(t, "r2", "t", strings.Join(c.input, ","), c.events...)
+			if got, _ := m.hits(t, "word", allRuns); got != c.want+"r1/q r1/a" {
+				t.Errorf("got %q", got)
+			}
+		})
+	}
+}
+
+// Summaries stay when the events are dropped, also on a node that never had them. Nothing here reads the archive.
+func TestFindingWithArchivedRuns(t *testing.T) {
+	t.Parallel()
+	m, packs := archiving(t)
+	question := listedMessage("q", "user", "word?")
+	m.addRun(t, "a:old", "a:t", question, `{"type":"TOOL_CALL_CHUNK","toolCallId":"c","toolCallName":"pay","delta":"{}"}`)
+	m.addRun(t, "b:old", "b:t", question)
+	m.flushNow(t)
+	m.archiveAll(t)
+	m.addRun(t, "a:new", "a:t", question+","+listedMessage("n", "user", "next"),
+		`{"type":"TOOL_CALL_RESULT","messageId":"r","toolCallId":"c","content":"no","metadata":{"failed":true}}`)
+	m.flushNow(t)
+	joined := openWith(t, "", packs)
+	defer joined.close(t)
+	joined.restoreFrom(t, m)
+	packs.reset(func(context.Context) error { t.Error("the archive was read"); return errors.New("down") })
+
+	ctx, tenant := context.Background(), event.Readable{Prefixes: []string{"a:"}}
+	for _, node := range []*machine{m, joined} {
+		if got, page := node.hits(t, "word", tenant); got != "a:new/q" || page.ScannedRuns != 1 || page.ArchivedRuns != 1 {
+			t.Errorf("search: %+v", page)
+		}
+		if s, err := node.Stats(ctx, event.RunFilter{}, allRuns); err != nil || s.ArchivedRuns != 2 || s.Runs[event.StatusCompleted] != 1 {
+			t.Errorf("statistics: %+v, %v", s, err)
+		}
+		want := event.Summary{Title: "word?", ToolCalls: 1, InputTokens: 10, OutputTokens: 1}
+		if s, err := node.RunSummary(ctx, "a:old"); err != nil || s != want {
+			t.Errorf("run: %+v, %v", s, err)
+		}
+		want = event.Summary{Title: "word?", ToolCalls: 1, FailedToolCalls: 1, InputTokens: 20, OutputTokens: 2}
+		if s, err := node.ThreadSummary(ctx, "a:t"); err != nil || s != want {
+			t.Errorf("thread: %+v, %v", s, err)
+		}
+	}
+}
+
+func TestScansLeaveTheCachesOfLiveRuns(t *testing.T) {
+	t.Parallel()
+	m := open(t, "")
+	defer m.close(t)
+	for i := range 5 {
+		m.addRun(t, event.RunID(fmt.Sprint("r", i)), "t", listedMessage("q", "user", "word"))
+	}
+	m.flushNow(t)
+	m.cache.runs.Purge()
+	m.cache.names.Purge()
+	m.hits(t, "word", allRuns)
+	if _, err := m.Stats(context.Background(), event.RunFilter{}, allRuns); err != nil || m.cache.runs.Len()+m.cache.names.Len() > 0 {
+		t.Errorf("%d runs and %d names are cached; %v", m.cache.runs.Len(), m.cache.names.Len(), err)
+	}
+
+	c := newSummaryCache()
+	large := talliedRun{tail: 1, tally: &projection.Tally{RunSummary: projection.RunSummary{Summary: event.Summary{Title: strings.Repeat("a", 1<<20)}}}}
+	for i := range 100 {
+		c.put([16]byte{byte(i)}, large, i == 0 || i == 99)
+		if kept := c.runs.Contains([16]byte{0}); kept != (i < 99) || c.bytes > cachedTallyBytes {
+			t.Fatalf("after %d tallies: %d bytes, and the first is kept: %v", i+1, c.bytes, kept)
+		}
+	}
+}
+
+// Scans read while runs are written, flushed, removed and summarised.
+func TestFindingWhileRunsChange(t *testing.T) {
+	t.Parallel()
+	m := open(t, "")
+	defer m.close(t)
+	ctx, stop := context.WithCancel(context.Background())
+	var readers sync.WaitGroup
+	for range 3 {
+		readers.Go(func() {
+			for ctx.Err() == nil {
+				_, searchErr := m.Search(ctx, event.SearchQuery{Words: "word"}, event.Readable{Prefixes: []string{"r"}, Threads: []event.ThreadID{"t"}})
+				_, statsErr := m.Stats(ctx, event.RunFilter{}, allRuns)
+				_, summaryErr := m.ThreadSummary(ctx, "t")
+				if err := errors.Join(searchErr, statsErr, summaryErr); err != nil && ctx.Err() == nil {
+					t.Error(err)
+				}
+			}
+		})
+	}
+	for i := range 90 {
+		m.addRun(t, event.RunID(fmt.Sprint("r", i)), "t", listedMessage("q", "user", "word"))
+		if i%3 == 2 {
+			m.do(t, event.DeleteRun{Run: event.RunID(fmt.Sprint("r", i-2))})
+			m.flushNow(t)
+		}
+	}
+	stop()
+	readers.Wait()
+	if s, err := m.ThreadSummary(context.Background(), "t"); err != nil || s.OutputTokens != 60 {
+		t.Errorf("%+v, %v", s, err)
+	}
+}
+
+// In virtual time, two scans share one turn. They rest only while the node applies entries.
+func TestPace(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		var applied waitIndex
+		applied.init()
+		shared := &pacer{turns: make(chan struct{}, 1), rest: 4, applied: &applied}
+		var ends []time.Duration
+		for _, writes := range []uint64{0, 1} {
+			start := time.Now()
+			var scans sync.WaitGroup
+			for range 2 {
+				scans.Go(func() {
+					p, err := shared.begin(t.Context())
+					defer p.end()
+					for i := 0; i < 10 && err == nil; i++ {
+						time.Sleep(scanSlice) // its work
+						applied.set(applied.get() + writes)
+						err = p.step(t.Context())
+					}
+				})
+			}
+			scans.Wait()
+			ends = append(ends, time.Since(start))
+		}
+		if want := []time.Duration{20 * scanSlice, 100 * scanSlice}; !slices.Equal(ends, want) {
+			t.Errorf("the scans took %v, want %v", ends, want)
+		}
+	})
+}
