@@ -61,6 +61,16 @@ func listRuns(ctx context.Context, s *state, q event.RunQuery, after stored.Stre
 	}
 }
 
+// untilCursor returns a cursor before which all runs started at until or later, so that a scan need not pass them one
+// by one. It is zero if until is nil.
+func untilCursor(s *state, until *event.Time) (after stored.StreamID, err error) {
+	if until != nil {
+		index := s.flushedIndex()
+		err = s.viewStored(func(v *stored.View) (err error) { after, err = stored.StartedFrom(v.Txn, *until, index); return err })
+	}
+	return after, err
+}
+
 // readableRuns returns the runs after a cursor that a caller may read, the newest first. It uses the prefix, the thread
 // and the status of the filter. It has one list for each grant, so the runs of others cost nearly no time.
 func readableRuns(ctx context.Context, s *state, may *event.Readable, f *event.RunFilter, after stored.StreamID) runSequence {

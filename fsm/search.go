@@ -46,12 +46,19 @@ type search struct {
 	may     *event.Readable
 	pace    *pace
 	earlier map[stored.StreamID]*runMatches // runs that were read to recognise repeated messages
+	kept    int                             // the number of matches in earlier
 	page    event.SearchPage
 }
 
 func (s *search) run(ctx context.Context, from searchCursor, deadline time.Time) error {
-	q, first := &s.query, true
-	for r, err := range readableRuns(ctx, s.finder.state, s.may, &q.RunFilter, from.after()) {
+	q, first, after := &s.query, true, from.after()
+	if q.Cursor == "" {
+		var err error
+		if after, err = untilCursor(s.finder.state, q.Until); err != nil {
+			return err
+		}
+	}
+	for r, err := range readableRuns(ctx, s.finder.state, s.may, &q.RunFilter, after) {
 		if err == nil {
 			err = s.pace.step(ctx)
 		}
@@ -62,13 +69,14 @@ func (s *search) run(ctx context.Context, from searchCursor, deadline time.Time)
 		if r.SID == from.run {
 			at = from
 		}
+		if q.Until != nil && r.StartedAt >= *q.Until {
+			continue
+		}
 		if len(s.page.Hits) == q.Limit || !first && time.Now().After(deadline) {
 			s.page.Cursor = at.String()
 			return nil
 		}
-		if first = false; q.Until != nil && r.StartedAt >= *q.Until {
-			continue
-		}
+		first = false
 		if err := s.take(ctx, r, at); err != nil || s.page.Cursor != "" {
 			return err
 		}

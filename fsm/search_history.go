@@ -9,9 +9,16 @@ import (
 	"github.com/runlog/runlog/projection/words"
 )
 
-// maxEarlierRuns is in how many earlier runs of a thread a search looks for the original of a message. A client that
-// repeats history does so in each run, so the original or another copy is nearly always in the run before.
-const maxEarlierRuns = 1000
+// In how many earlier runs of a thread a search looks for the original of a message. A client that repeats history does
+// so in each run, so the original or another copy is nearly always in the run before. A question is usually new, and
+// then all of these runs are read in vain.
+const (
+	runsBeforeHistory = 1000
+	runsBeforeTurn    = 20
+)
+
+// maxKeptMatches limits the matches of earlier runs that one request remembers.
+const maxKeptMatches = 50_000
 
 // repeated reports for each match of a run whether it only repeats a message of an earlier run of the thread. Earlier
 // runs count only if the caller may read them and this node has their events. So the caller gets one hit for each
@@ -27,7 +34,7 @@ func (s *search) repeated(ctx context.Context, r listedRun, found []messageMatch
 	if len(undecided) == 0 || r.Ordinal == 0 {
 		return repeated, nil
 	}
-	left := maxEarlierRuns
+	compared := 0
 	for earlier, err := range readableRuns(ctx, s.finder.state, s.may, &event.RunFilter{ThreadID: r.Thread}, r.SID) {
 		if err != nil {
 			return nil, err
@@ -36,11 +43,12 @@ func (s *search) repeated(ctx context.Context, r listedRun, found []messageMatch
 		if err != nil {
 			return nil, err
 		}
+		compared++
 		undecided = slices.DeleteFunc(undecided, func(i int) bool {
 			repeated[i] = known.has(&found[i])
-			return repeated[i]
+			return repeated[i] || found[i].source == projection.SourceTurn && compared == runsBeforeTurn
 		})
-		if left--; left == 0 || len(undecided) == 0 {
+		if compared == runsBeforeHistory || len(undecided) == 0 {
 			break
 		}
 	}
@@ -58,6 +66,10 @@ func (s *search) earlierMatches(ctx context.Context, r listedRun) (*runMatches, 
 	}
 	for i := range found.messages {
 		found.messages[i].match = words.Match{}
+	}
+	if s.kept += len(found.messages); s.kept > maxKeptMatches {
+		clear(s.earlier)
+		s.kept = len(found.messages)
 	}
 	s.earlier[r.SID] = found
 	return found, s.pace.step(ctx)

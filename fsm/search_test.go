@@ -2,6 +2,7 @@ package fsm
 
 import (
 	"context"
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"slices"
@@ -169,6 +170,28 @@ func TestScansLeaveTheCachesOfLiveRuns(t *testing.T) {
 		c.put([16]byte{byte(i)}, large, i == 0 || i == 99)
 		if kept := c.runs.Contains([16]byte{0}); kept != (i < 99) || c.bytes > cachedTallyBytes {
 			t.Fatalf("after %d tallies: %d bytes, and the first is kept: %v", i+1, c.bytes, kept)
+		}
+	}
+}
+
+// A scan with until begins near its first run, and never after it.
+func TestUntilCursor(t *testing.T) {
+	t.Parallel()
+	m := open(t, "")
+	defer m.close(t)
+	const runs = 400
+	for i := 1; i <= runs; i++ { // in the entry with this index
+		m.addRun(t, event.RunID(fmt.Sprint("r", i)), "t", "")
+	}
+	for i := 50; i < 250; i++ {
+		m.do(t, event.DeleteRun{Run: event.RunID(fmt.Sprint("r", i))})
+	}
+	m.flushNow(t)
+	for i := uint64(1); i <= runs+1; i++ {
+		after, err := untilCursor(m.state, new(event.Time(1000+i)))
+		index := binary.BigEndian.Uint64(after[:])
+		if err != nil || index != 0 && index < i || i >= 250 && index != i%(runs+1) {
+			t.Fatalf("until run %d: run %d, %v", i, index, err)
 		}
 	}
 }

@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/runlog/runlog/event"
-	"github.com/runlog/runlog/fsm/stored"
 	"github.com/runlog/runlog/projection"
 )
 
@@ -41,7 +40,11 @@ type counting struct {
 
 // run counts the runs. If the time is not enough for all, it returns when the oldest counted run started.
 func (c *counting) run(ctx context.Context, may *event.Readable, deadline time.Time) (reached *event.Time, err error) {
-	for r, err := range readableRuns(ctx, c.finder.state, may, c.filter, stored.StreamID{}) {
+	after, err := untilCursor(c.finder.state, c.filter.Until)
+	if err != nil {
+		return nil, err
+	}
+	for r, err := range readableRuns(ctx, c.finder.state, may, c.filter, after) {
 		if err == nil {
 			err = c.pace.step(ctx)
 		}

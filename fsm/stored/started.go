@@ -1,0 +1,44 @@
+package stored
+
+import (
+	"encoding/binary"
+
+	"github.com/dgraph-io/badger/v4"
+
+	"github.com/runlog/runlog/event"
+)
+
+// maxDeletedProbed is how many deleted runs in a row [StartedFrom] looks through in one step.
+const maxDeletedProbed = 100
+
+// StartedFrom returns a run that started at t or later. So did all runs with a higher id, because log time never goes
+// back. Usually it is one of the first such runs. The result is zero if the search finds none. index is the applied
+// index of txn. The cost is that of a binary search.
+func StartedFrom(txn *badger.Txn, t event.Time, index uint64) (first StreamID, err error) {
+	opt := badger.DefaultIteratorOptions
+	opt.Prefix, opt.PrefetchValues = []byte{KeyHead}, false
+	it := txn.NewIterator(opt)
+	defer it.Close()
+	for low, high := uint64(0), index+1; low < high; {
+		middle := low + (high-low)/2
+		var r *Run
+		it.Seek(LogKey(KeyHead, NewStreamID(middle, 0)))
+		for n := 0; r == nil && n < maxDeletedProbed && it.Valid(); n++ {
+			if r, err = HeadRunAt(txn, it.Item()); err != nil {
+				return StreamID{}, err
+			}
+			it.Next()
+		}
+		switch {
+		case r != nil && r.StartedAt >= t:
+			first, high = r.SID, middle
+		case r != nil:
+			low = binary.BigEndian.Uint64(r.SID[:]) + 1
+		case it.Valid():
+			low = middle + 1 // many deleted runs; the result can be later than necessary
+		default:
+			high = middle
+		}
+	}
+	return first, nil
+}
