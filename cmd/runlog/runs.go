@@ -1,9 +1,11 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"io"
+	"os"
 	"strings"
 	"text/tabwriter"
 
@@ -23,7 +25,7 @@ type runsCmd struct {
 	Oldest  bool   `help:"Oldest first."`
 	Within  *int64 `name:"expires-within-ms" help:"Only runs whose lease ends within this number of milliseconds." placeholder:"MS"`
 	Watch   bool   `help:"Print new changes of runs until Ctrl-C. Filter with --prefix, --thread and --holder."`
-	Summary bool   `help:"With -o json: add each run's title, tool calls and tokens."`
+	Summary bool   `help:"Add each run's title, and with -o json its tool calls and tokens. A table in a terminal always has titles."`
 	Max     int    `help:"Maximum number of runs. 0: all." default:"100"`
 	Output  string `short:"o" enum:"text,json" default:"text" help:"text, or json: one run per line."`
 }
@@ -40,6 +42,7 @@ func (c *runsCmd) Run(ctx context.Context, t *cli.Terminal) error {
 	if c.Watch {
 		return c.watch(ctx, cl, t.Out)
 	}
+	c.Summary = withSummaries(c.Summary, c.Output, t.Out)
 	print, flush := c.printer(t.Out)
 	n := 0
 	for run, err := range cl.Runs(ctx, c.query()) {
@@ -77,7 +80,7 @@ func (c *runsCmd) query() event.RunQuery {
 		Prefix:      c.Prefix,
 
 		ExpiresWithinMs: c.Within,
-		Summary:         c.Output == "text" || c.Summary,
+		Summary:         c.Summary,
 		Ascending:       c.Oldest,
 		Limit:           event.MaxRunLimit,
 	}
@@ -92,7 +95,7 @@ func (c *runsCmd) printer(w io.Writer) (print func(event.Run) error, flush func(
 		return func(r event.Run) error { return cli.PrintJSONLine(w, r) }, func() error { return nil }
 	}
 	tw := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
-	fmt.Fprintln(tw, "RUN\tSTATUS\tEVENTS\tEPOCH\tLEASE\tUPDATED\tTHREAD\tTITLE")
+	fmt.Fprintln(tw, "RUN\tSTATUS\tEVENTS\tEPOCH\tLEASE\tUPDATED\tTHREAD"+titleHeading(c.Summary))
 	return func(r event.Run) error {
 		lease := "–"
 		if r.Lease != nil {
@@ -102,16 +105,35 @@ func (c *runsCmd) printer(w io.Writer) (print func(event.Run) error, flush func(
 			}
 			lease = fmt.Sprintf("%s (%s)", state, cli.Shorten(string(r.Lease.Holder), 24))
 		}
-		_, err := fmt.Fprintf(tw, "%s\t%s\t%d\t%d\t%s\t%s\t%s\t%s\n", cli.OneLine(string(r.RunID)), r.Status, r.Tail, r.Epoch, lease,
+		_, err := fmt.Fprintf(tw, "%s\t%s\t%d\t%d\t%s\t%s\t%s%s\n", cli.OneLine(string(r.RunID)), r.Status, r.Tail, r.Epoch, lease,
 			cli.Clock(r.UpdatedAt), cli.OneLine(string(r.ThreadID)), titleCell(r.Summary))
 		return err
 	}, tw.Flush
 }
 
-// titleCell returns the title of a summary for the last column of a table.
-func titleCell(s *event.Summary) string {
-	if s == nil || s.Title == "" {
-		return "–"
+// withSummaries reports whether a list has summaries. A table has them by default only in a terminal, because scripts
+// rely on its last column.
+func withSummaries(requested bool, output string, out io.Writer) bool {
+	f, ok := out.(*os.File)
+	if requested || output != "text" || !ok {
+		return requested
 	}
-	return cli.Shorten(strings.Join(strings.Fields(s.Title), " "), 60)
+	info, err := f.Stat()
+	return err == nil && info.Mode()&os.ModeCharDevice != 0
+}
+
+// titleHeading returns the heading of the last column of a list with summaries, with the tab before it.
+func titleHeading(summaries bool) string {
+	if !summaries {
+		return ""
+	}
+	return "\tTITLE"
+}
+
+// titleCell returns a row's cell under [titleHeading].
+func titleCell(s *event.Summary) string {
+	if s == nil {
+		return ""
+	}
+	return "\t" + cmp.Or(cli.Shorten(strings.Join(strings.Fields(s.Title), " "), 60), "–")
 }

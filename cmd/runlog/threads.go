@@ -14,7 +14,7 @@ import (
 type threadsCmd struct {
 	cli.Connection
 	Prefix  string `help:"Only threads whose id begins with this text." placeholder:"TEXT"`
-	Summary bool   `help:"With -o json: add each thread's title, tool calls and tokens."`
+	Summary bool   `help:"Add each thread's title, and with -o json its tool calls and tokens. A table in a terminal always has titles."`
 	Max     int    `help:"Maximum number of threads. 0: all." default:"100"`
 	Output  string `short:"o" enum:"text,json" default:"text" help:"text, or json: one thread per line."`
 }
@@ -28,12 +28,13 @@ func (c *threadsCmd) Run(ctx context.Context, t *cli.Terminal) error {
 	if err != nil {
 		return err
 	}
+	c.Summary = withSummaries(c.Summary, c.Output, t.Out)
 	tw := tabwriter.NewWriter(t.Out, 0, 0, 2, ' ', 0)
 	if c.Output == "text" {
-		fmt.Fprintln(tw, "THREAD\tRUNS\tOPEN\tLAST ACTIVITY\tTITLE")
+		fmt.Fprintln(tw, "THREAD\tRUNS\tOPEN\tLAST ACTIVITY"+titleHeading(c.Summary))
 	}
 	n := 0
-	q := client.ThreadListQuery{Prefix: c.Prefix, Summary: c.Output == "text" || c.Summary, Limit: min(c.Max, event.DefaultRunLimit)}
+	q := client.ThreadListQuery{Prefix: c.Prefix, Summary: c.Summary, Limit: min(c.Max, event.DefaultRunLimit)}
 	for thread, err := range cl.ListThreads(ctx, q) {
 		if err != nil {
 			return err
@@ -41,7 +42,7 @@ func (c *threadsCmd) Run(ctx context.Context, t *cli.Terminal) error {
 		if c.Output == "json" {
 			err = cli.PrintJSONLine(t.Out, thread)
 		} else {
-			_, err = fmt.Fprintf(tw, "%s\t%d\t%d\t%s\t%s\n", cli.OneLine(string(thread.ThreadID)), thread.Runs, len(thread.ActiveRuns),
+			_, err = fmt.Fprintf(tw, "%s\t%d\t%d\t%s%s\n", cli.OneLine(string(thread.ThreadID)), thread.Runs, len(thread.ActiveRuns),
 				cli.Clock(thread.LastActivity), titleCell(thread.Summary))
 		}
 		if err != nil {
