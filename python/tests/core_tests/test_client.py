@@ -50,7 +50,7 @@ async def test_search_and_stats(log: runlog.Client) -> None:
     assert (await log.search("a+b", prefix=prefix, until=before))["hits"] == []
     stats = await log.stats(prefix=prefix, tool="tool a")
     assert (stats["runs"]["completed"], stats["usage"][0]["inputTokens"]) == (1, 3)
-    assert await code_of(log.search(" ")) == "invalid_request"
+    assert await code_of(log.search(" ")) == "bad_request"
 
 
 async def test_append_and_read(log: runlog.Client) -> None:
