@@ -74,6 +74,24 @@ func TestArchiveSettingFails(t *testing.T) {
 	}
 }
 
+// withoutArchive is a node that cannot read the terminal events of its runs.
+type withoutArchive struct{ *testNode }
+
+func (withoutArchive) Run(context.Context, event.RunID) (event.Run, error) {
+	return event.Run{}, event.ErrArchiveDamaged
+}
+
+// The node finds the thread of a run without its events. So a ticket for a thread can delete a run whose pack is lost.
+func TestAccessNeedsNoArchive(t *testing.T) {
+	t.Parallel()
+	root := event.NewAccessKey()
+	h := start(t, secured(root), func(cfg *Config) { cfg.Reader = withoutArchive{cfg.Reader.(*testNode)} })
+	ticket := []string{"Authorization", "Bearer " + ticketOf(t, root, `[{"may":["read","write","create","delete"],"thread":"t"}]`)}
+	h.must(200, "POST", "/v1/runs/r/events", `[{"type":"RUN_STARTED","threadId":"t"},{"type":"RUN_FINISHED"}]`, "Authorization", "Bearer "+root.Text())
+	h.must(500, "GET", "/v1/runs/r", "", ticket...)
+	h.must(204, "DELETE", "/v1/runs/r", "", ticket...)
+}
+
 func TestArchiveMetrics(t *testing.T) {
 	t.Parallel()
 	archive := &testArchive{status: event.ArchiveStatus{

@@ -47,6 +47,7 @@ func TestScript(t *testing.T) {
 			"appears":     appears,
 			"purged":      purged,
 			"backedup":    backedUp,
+			"archived":    archived,
 
 			"conversation": conversation,
 			"supervisor":   supervisor,

@@ -189,3 +189,16 @@ async def test_nodes_die_and_hang_during_a_run(binary: str, tmp_path: Path) -> N
     assert outcome.status == "completed"
     assert [offset for offset, _ in events] == list(range(len(events)))
     assert "".join(event.get("delta", "") for _, event in events) == "".join(f"{n} " for n in range(20)) * 4
+
+
+async def test_each_node_is_asked_once_for_a_damaged_run(cluster: Cluster) -> None:
+    asked: list[str] = []
+
+    def damaged(method: str, path: str) -> tuple[int, bytes]:
+        asked.append(path)
+        return 500, b'{"code":"archive_damaged","detail":"the pack is missing"}'
+
+    with proxy(cluster.urls[0], damaged) as first, proxy(cluster.urls[1], damaged) as second:
+        async with runlog.Client([first, second]) as log:
+            assert await code_of(log.transcript("r")) == "archive_damaged"
+    assert len(asked) == 2
