@@ -27,7 +27,7 @@ func readsOfRun(run string, at int) []request {
 		get(p+"/events?live=false", ndjson...), get(p+"/events?live=false&envelope=true&from="+offset, ndjson...),
 		get(p+"/events?live=false", sse...), get(p+"/events?live=false&from="+offset, sse...),
 		get(p+"/events?live=false&join=snapshot", sse...), get(p+"/events?live=false&join=snapshot&scope=run", sse...),
-		get(p + "/records"),
+		get(p + "/records"), get(p + "/markdown"),
 		get(stream), get(fmt.Sprintf("%s?offset=%020d", stream, at)), get("/streams/runs/" + run),
 		get(p + "/transcript?scope=thread"), get(p + "/transcript?scope=branch"), get(p + "/transcript?messages=1"),
 	}
@@ -54,7 +54,7 @@ func readsOfThread(thread, head string) []request {
 	return []request{
 		get(p), get(p + "?limit=1&messages=false"), get(p + "?head=" + head),
 		get(p + "/transcript"), get(p + "/transcript?head=" + head), get(p + "/envelope"), get(p + "/envelope?format=text"),
-		get(p+"/events?live=false", sse...), get(p + "/records"),
+		get(p+"/events?live=false", sse...), get(p + "/records"), get(p + "/markdown"),
 	}
 }
 
