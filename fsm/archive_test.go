@@ -345,6 +345,7 @@ func TestErrorsOfTheBucket(t *testing.T) {
 	ctx := t.Context()
 	fails := func(when string, want error) {
 		t.Helper()
+		var backup bytes.Buffer
 		for name, err := range map[string]error{
 			"run":            asErr(m.Run(ctx, "a")),
 			"records":        asErr(m.Records(ctx, "a", 0, 10, 1000)),
@@ -352,12 +353,15 @@ func TestErrorsOfTheBucket(t *testing.T) {
 			"thread":         asErr(m.Thread(ctx, "t", event.ThreadQuery{})),
 			"thread records": asErr(m.ThreadRecords(ctx, "t", event.ThreadCursor{}, 10, 1000)),
 			"fork":           asErr(m.Messages(ctx, "fork", 0, 10, 1000)),
-			"backup":         m.Backup(ctx, io.Discard),
+			"backup":         m.Backup(ctx, &backup),
 			"rewrite":        m.NewPackWriter(io.Discard).Add(ctx, m.runsOf(t, id)[0].SID),
 		} {
 			if !errors.Is(err, want) || errors.Is(err, stored.ErrDamaged) {
 				t.Errorf("%s: %s: %v", when, name, err)
 			}
+		}
+		if backup.Len() > 0 {
+			t.Errorf("%s: the backup has begun, so its error cannot be sent", when)
 		}
 		requests := packs.requests
 		_, _, listErr := m.Runs(ctx, event.RunQuery{})

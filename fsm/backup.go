@@ -1,6 +1,7 @@
 package fsm
 
 import (
+	"bufio"
 	"context"
 	"fmt"
 	"io"
@@ -34,14 +35,23 @@ func (m *Machine) backup(ctx context.Context, w io.Writer, secure *bool, withEve
 		return err
 	}
 	defer st.ReleaseLong()
+	// The header stays in the buffer until the archive has answered once. So a caller that has sent nothing yet can
+	// still report why the backup failed.
+	out := bufio.NewWriter(w)
 	var read stored.BlockReader
 	if withEvents {
-		read = func(ctx context.Context, blocks []Block) ([][]byte, error) { return m.readBlocks(ctx, st, blocks) }
+		read = func(ctx context.Context, blocks []Block) ([][]byte, error) {
+			contents, err := m.readBlocks(ctx, st, blocks)
+			if err != nil {
+				return nil, err
+			}
+			return contents, out.Flush()
+		}
 	}
-	if err := st.BackupReading(ctx, w, m.Roster().Level, secure, read); err != nil {
+	if err := st.BackupReading(ctx, out, m.Roster().Level, secure, read); err != nil {
 		return fmt.Errorf("fsm: backup: %w", m.noteDamage(err))
 	}
-	return nil
+	return out.Flush()
 }
 
 // RestoreBackup writes the state of a backup to cfg.Dir, which must be empty or not exist. It checks the backup before

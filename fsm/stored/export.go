@@ -42,7 +42,7 @@ func exportTxn(ctx context.Context, txn *badger.Txn, w io.Writer, read BlockRead
 	return errors.Join(err, out.z.Close())
 }
 
-// exporter writes the replicated part of a store, in key order.
+// exporter writes the replicated part of a store, mostly in key order.
 type exporter struct {
 	ctx     context.Context
 	out     *exportWriter
@@ -60,15 +60,17 @@ func (x *exporter) all(txn *badger.Txn) error {
 	if x.filter, err = newArchiveFilter(txn, x.read != nil); err != nil {
 		return err
 	}
+	if x.read != nil { // first, so that a backup fails early if the bucket does not work
+		if err := x.archived(txn); err != nil {
+			return err
+		}
+	}
 	for _, prefix := range replicated {
 		opt := badger.DefaultIteratorOptions
 		opt.Prefix, opt.PrefetchValues = []byte{prefix}, false
 		if err := x.prefix(txn, opt, merged); err != nil {
 			return err
 		}
-	}
-	if x.read != nil {
-		return x.archived(txn)
 	}
 	return nil
 }

@@ -18,7 +18,7 @@ import (
 //
 //	magic     8 bytes   "RUNLOGX1"
 //	then, zstd-compressed:
-//	  per key, in key order:
+//	  per key:
 //	    key length    uvarint, not 0
 //	    key
 //	    value length  uvarint
