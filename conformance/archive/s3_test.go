@@ -131,7 +131,7 @@ func TestSlowBucket(t *testing.T) {
 			return true
 		}
 	}))
-	c.expectOutage(id, "did not answer in time", answers)
+	c.expectOutage(id, "did not answer", answers)
 
 	close(recovered)
 	c.expectNoLoss(b, 2, answers)

@@ -38,6 +38,8 @@ var seaweed struct {
 	port  int // the first of two ports for each of the services
 	cmd   *exec.Cmd
 	admin *minio.Client
+
+	buckets atomic.Int32 // how many names were given
 }
 
 func startSeaweed(weed string) (err error) {
@@ -126,13 +128,13 @@ type testBucket struct {
 	intercept atomic.Pointer[func(http.ResponseWriter, *http.Request) bool]
 }
 
-// missingBucket returns a bucket that is named after the test and does not exist yet.
+// missingBucket returns a bucket that does not exist yet.
 func missingBucket(t *testing.T) *testBucket {
 	t.Helper()
 	weed := program(t, "weed")
 	seaweed.once.Do(func() { seaweed.err = startSeaweed(weed) })
 	check(t, seaweed.err)
-	b := &testBucket{name: strings.ToLower(t.Name())}
+	b := &testBucket{name: fmt.Sprint("bucket-", seaweed.buckets.Add(1))}
 	proxy := httputil.NewSingleHostReverseProxy(seaweed.admin.EndpointURL())
 	proxy.ErrorLog = log.New(io.Discard, "", 0) // killed nodes leave requests behind
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {

@@ -3,6 +3,7 @@ package archive
 import (
 	"bytes"
 	"cmp"
+	"context"
 	"encoding/json"
 	"fmt"
 	"maps"
@@ -64,6 +65,19 @@ func TestQueries(t *testing.T) {
 		UNION ALL SELECT tool_calls::VARCHAR FROM tool_calls) WHERE row LIKE '%not for analysts%'`, [][]any{{0}})
 	db.expect(t, "SELECT run_id FROM messages WHERE text = repeat('😀', 999)", [][]any{{"shop-1"}}) // its bounds are not in the footer
 	db.expect(t, `SELECT arguments->>'name' a, result->>'name' b FROM tool_calls WHERE name = 'halves'`, [][]any{{"\ufffd", "\ufffd"}})
+
+	// A deletion and a change of metadata replace the files. All other rows stay, once each.
+	check(t, c.DeleteRun(ctx, "shop-2"))
+	patched := must(c.PatchRun(ctx, "shop-1", []byte(`{"customer":"b"}`)))(t)
+	runs = runs[:len(runs)-1] // the runs of the shop are the last ones
+	runs[len(runs)-1].Metadata = patched.Metadata
+	c.archiveAll(len(runs))
+	c.nodes[0].Eventually("the files are replaced", func() bool {
+		out, _ := db.query(ctx, `SELECT DISTINCT run_id, metadata->>'customer' c FROM runs JOIN messages USING (run_id) JOIN tool_calls USING (run_id)
+			WHERE run_id LIKE 'shop%'`) // it can fail while files are replaced
+		return strings.TrimSpace(string(out)) == `{"run_id":"shop-1","c":"b"}`
+	})
+	db.expectAllRows(t, runs)
 }
 
 // writeShop writes runs with everything that the queries look for, and with half surrogate pairs in every place.
@@ -101,16 +115,22 @@ func (c *cluster) writeShop() []event.RunID {
 // database runs DuckDB in the folder of a cluster.
 type database struct{ program, dir, views string }
 
-// expect compares the rows of a query. A wanted json.RawMessage matches a text with the same JSON value.
-func (db database) expect(t *testing.T, query string, want [][]any) {
-	t.Helper()
-	cmd := exec.CommandContext(t.Context(), db.program, "-init", os.DevNull, "-bail", "-jsonlines", "-c", "SET autoinstall_known_extensions = false; "+db.views+query)
+// query returns one line of JSON for each row.
+func (db database) query(ctx context.Context, sql string) ([]byte, error) {
+	cmd := exec.CommandContext(ctx, db.program, "-init", os.DevNull, "-bail", "-jsonlines", "-c", "SET autoinstall_known_extensions = false; "+db.views+sql)
 	var problems bytes.Buffer
 	cmd.Dir, cmd.Stderr = db.dir, &problems
 	out, err := cmd.Output()
 	if err != nil {
-		t.Fatalf("%s\n%v: %s", query, err, &problems)
+		return nil, fmt.Errorf("%s\n%w: %s", sql, err, &problems)
 	}
+	return out, nil
+}
+
+// expect compares the rows of a query. A wanted json.RawMessage matches a text with the same JSON value.
+func (db database) expect(t *testing.T, query string, want [][]any) {
+	t.Helper()
+	out := must(db.query(t.Context(), query))(t)
 	lines := slices.Collect(bytes.Lines(out))
 	if len(lines) != len(want) || len(want) == 0 {
 		t.Fatalf("%s\ngives %d rows, want %d and at least one:\n%.3000s\n%.3000v", query, len(lines), len(want), out, want)
