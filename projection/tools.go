@@ -152,7 +152,7 @@ func (t *toolsFold) result(f *fields, now moment) {
 	}
 	t.answer(c, message, string(f.get(fContent)), now)
 	c.interrupted = string(memberOf(f.get(fMetadata), "interrupted")) == "true"
-	c.failed, c.endStamp = string(memberOf(f.get(fMetadata), "failed")) == "true", f.stamp()
+	c.failed, c.endStamp = event.MarksFailure(f.get(fMetadata)), f.stamp()
 	if c.interrupted && c.ended == nil {
 		c.ended = &now
 	}
@@ -181,10 +181,9 @@ func (t *toolsFold) inputResults(f *fields, now moment) {
 	}
 }
 
-// reportsFailure reports whether a tool message has runlog's mark for a failed call, or AG-UI's error member.
+// reportsFailure reports whether a tool message has a mark for a failed call, or AG-UI's error member.
 func (m *message) reportsFailure() bool {
-	i := m.meta.find([]byte("failed"))
-	return i >= 0 && m.meta.members[i].value == "true" || len(m.errorText) > len(`""`)
+	return m.meta.set && event.MarksFailure(m.meta.appendJSON(nil)) || len(m.errorText) > len(`""`)
 }
 
 func (t *toolsFold) leaveRun() {

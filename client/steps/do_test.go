@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/runlog/runlog/client"
 	"github.com/runlog/runlog/client/steps"
 	"github.com/runlog/runlog/event"
 )
@@ -219,5 +220,21 @@ func TestMisuseIsNamed(t *testing.T) {
 		})
 		_, err := steps.Do(late, "b", returning(1, nil))
 		wantError(s.T, err, "the agent has returned")
+	})
+}
+
+func TestFailedToolIsMarked(t *testing.T) {
+	t.Parallel()
+	onStage(t, func(s *stage) {
+		s.host(nil, func(ctx context.Context) error {
+			call(ctx, "works", "fails")
+			must(steps.Tool(ctx, "works", returning("yes", nil)))
+			_, _ = steps.Tool(ctx, "fails", returning("", errors.New("no")))
+			return nil
+		})
+		calls := must(s.client.Tools(s.Context(), s.run, client.View{Read: client.Read{Linearizable: true}})).ToolCalls
+		if len(calls) != 2 || calls[0].Failed || !calls[1].Failed {
+			s.Errorf("%+v", calls)
+		}
 	})
 }

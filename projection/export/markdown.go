@@ -98,7 +98,7 @@ func (d *document) call(c call, results []*message) {
 }
 
 func (d *document) result(label string, m *message) {
-	if m.marked("interrupted") {
+	if m.interrupted() {
 		label += " (interrupted)"
 	} else if m.failed() {
 		label += " (failed)"

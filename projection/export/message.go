@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding/json"
 
+	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/event/scan"
 )
 
@@ -60,11 +61,11 @@ func (m *message) set(name string, v []byte) {
 	}
 }
 
-// marked reports whether a member of the metadata is true.
-func (m *message) marked(name string) bool { return string(member(m.metadata, name)) == "true" }
+// interrupted reports whether a result stands for one that never came.
+func (m *message) interrupted() bool { return string(member(m.metadata, "interrupted")) == "true" }
 
 // failed reports whether a result reports an error.
-func (m *message) failed() bool { return m.marked("failed") || m.errorText != "" }
+func (m *message) failed() bool { return event.MarksFailure(m.metadata) || m.errorText != "" }
 
 // member returns the value at a path of member names, or nil. If a name appears twice, the last one counts.
 func member(value []byte, path ...string) []byte {

@@ -47,7 +47,7 @@ var parts = map[string][]string{
 	"event/encoding":  {},
 	"event/scan":      {},
 
-	"projection/export": {"event/scan"},
+	"projection/export": {"event", "event/scan"},
 
 	"fsm/badgerdb": {},
 	"fsm/upkeep":   {"event", "fsm/badgerdb", "fsm/stored"},

@@ -99,8 +99,7 @@ func FailedMark(message json.RawMessage) string {
 }
 
 func failedMark(metadata json.RawMessage, errorText string) string {
-	var members map[string]json.RawMessage
-	if errorText != "" || json.Unmarshal(metadata, &members) == nil && string(members["failed"]) == "true" {
+	if errorText != "" || event.MarksFailure(metadata) {
 		return " failed"
 	}
 	return ""

@@ -1,0 +1,14 @@
+package event
+
+import "github.com/tidwall/gjson"
+
+// MarksFailure reports whether the metadata of a tool's result says that the call has failed. runlog's adapters write
+// "failed": true. Chunks of TanStack AI that are stored as they are have its own mark, which denied calls also have.
+func MarksFailure(metadata []byte) bool {
+	if len(metadata) == 0 {
+		return false
+	}
+	m := gjson.ParseBytes(metadata)
+	tanstack := m.Get("tanstack")
+	return m.Get("failed").Type == gjson.True || tanstack.Get("state").Str == "output-error" && tanstack.Get("toolResultOutcome").Str != "denied"
+}
