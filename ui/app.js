@@ -1,8 +1,9 @@
 // The frame of every page: navigation, the state of the connection, errors. The path says which view it shows, as it
 // says which resource the API returns.
 import { render, html, nothing } from "./vendor/lit-html/lit-html.js";
+import { listenForSlash, searchBox } from "./find/box.js";
 import { authorization, signIn, signOut } from "./node/access.js";
-import { isTemporary, Problem } from "./node/request.js";
+import { isOfArchive, isTemporary, Problem } from "./node/request.js";
 
 /** @import { Drawn, Frame } from "./types.d.ts" */
 
@@ -49,7 +50,7 @@ const frame = {
   fail(error) {
     console.info(error);
     if (page.view && isTemporary(error)) {
-      frame.notice("The node does not answer at the moment. Try it again.");
+      frame.notice(isOfArchive(error) ? error.message : "The node does not answer at the moment. Try it again.");
       return;
     }
     page.error = error;
@@ -69,8 +70,10 @@ const shell = () => html`
     <nav aria-label="Pages">
       ${link("/ui/", "Runs", section === "" || section === "runs")}
       ${link("/ui/threads", "Threads", section === "threads")}
+      ${link("/ui/stats", "Tools and tokens", section === "stats")}
       ${link("/ui/cluster", "Cluster", section === "cluster")}
     </nav>
+    ${searchBox(section === "search" ? frame.query : new URLSearchParams())}
     <span class="connection" role="status" data-live=${String(page.live ?? "")}>${page.live === undefined ? "" : page.live ? "live" : "reconnecting…"}</span>
     ${authorization().authorization ? signOut() : nothing}
   </header>
@@ -84,12 +87,18 @@ const link = (href, name, current) => html`<a href=${href} aria-current=${curren
 function failure(error) {
   const status = error instanceof Problem ? error.status : 0;
   if (status === 401) return signIn(/** @type {Problem} */ (error));
+  if (isOfArchive(error)) return archiveFailure(error);
   const title = { 403: "Not allowed", 404: "Not found", 410: "Deleted", 416: "Not found" }[status] ?? "That did not work";
   const needs = status === 403 ? /** @type {Problem} */ (error).body?.needs : undefined;
   return html`<section class="problem" role="alert"><h1>${title}</h1><p>${error instanceof Error ? error.message : String(error)}</p>
     ${needs ? html`<p>It needs this permission: <code>${JSON.stringify(needs)}</code></p>` : nothing}
     <p><a href="/ui/">All runs</a></p></section>`;
 }
+
+/** @param {Problem} problem */
+const archiveFailure = (problem) => html`<section class="problem" role="alert">
+  <h1>${isTemporary(problem) ? "The archive does not answer" : "The archive is damaged"}</h1><p>${problem.message}</p>
+  <p>${isTemporary(problem) ? html`<button class="primary" @click=${() => location.reload()}>Try again</button> ` : nothing}<a href="/ui/cluster">The state of the archive</a></p></section>`;
 
 /** @param {string} part */
 function decode(part) {
@@ -101,9 +110,12 @@ const views = {
   "": () => import("./runs.js"),
   runs: () => id ? import("./run/view.js") : import("./runs.js"),
   threads: () => id ? import("./thread.js") : import("./threads.js"),
+  search: () => import("./find/search.js"),
+  stats: () => import("./find/stats.js"),
   cluster: () => import("./cluster.js"),
 };
 
+listenForSlash();
 frame.draw();
 if (Object.hasOwn(views, section)) views[section]().then((view) => view.open(frame)).catch(frame.fail);
 else frame.fail(new Problem(404, { detail: `There is no page at ${location.pathname}.` }));

@@ -1,10 +1,11 @@
 // The nodes of the cluster, as the node sees them that serves this page.
 import { html, nothing } from "./vendor/lit-html/lit-html.js";
+import { archive } from "./archive.js";
 import { copyCurl, curl } from "./copy.js";
 import { get, isTemporary, Problem } from "./node/request.js";
-import { count, duration, number } from "./text/words.js";
+import { count, number, roundDuration } from "./text/words.js";
 
-/** @import { Frame } from "./types.d.ts" */
+/** @import { Archive, Frame } from "./types.d.ts" */
 
 /** @typedef {{id: string, http: string, role: string, voter: boolean, appliedIndex: number, lag: number, stateHash?: string, version?: string}} Node */
 /** @typedef {{ready: boolean, checks: {name: string, ok: boolean, detail?: string}[]}} Readiness */
@@ -21,11 +22,14 @@ export async function open(frame) {
   let readiness;
   /** @type {Retention | null} */
   let retention;
+  /** @type {Archive | null} */
+  let archived;
   const load = async () => {
-    [cluster, readiness, retention] = await Promise.all([
+    [cluster, readiness, retention, archived] = await Promise.all([
       get("/v1/cluster"),
       get("/readyz").catch((e) => e instanceof Problem && e.body?.checks ? e.body : null), // a node that is not ready answers 503
       get("/v1/cluster/retention").catch(() => null),
+      get("/v1/cluster/archive").catch(() => null),
     ]);
     frame.live(true);
     frame.draw();
@@ -40,6 +44,7 @@ export async function open(frame) {
       <tbody>${cluster.nodes.map(node)}</tbody></table>
     ${readiness ? html`<h2>This node is ${readiness.ready ? "ready" : html`<span class="bad">not ready</span>`}</h2>
     <ul class="checks">${readiness.checks.map((c) => html`<li data-check=${c.name} data-ok=${String(c.ok)}><b>${c.name}</b>${c.detail}${c.ok ? "" : html` <b class="bad">failed</b>`}</li>`)}</ul>` : nothing}
+    ${archived ? archive(archived) : nothing}
     ${retention ? html`<p class="dim">${kept(retention)} Cluster ${cluster.clusterId}.</p>` : nothing}`);
   setInterval(() => {
     if (!document.hidden) load().catch((e) => isTemporary(e) ? frame.live(false) : frame.fail(e));
@@ -61,6 +66,6 @@ function node(n) {
 /** @param {Retention} r */
 function kept({ maxAgeMs, maxRuns }) {
   if (maxAgeMs === null && maxRuns === null) return "Ended runs are kept for ever.";
-  const age = maxAgeMs === null ? "" : ` for ${duration(maxAgeMs)}`, runs = maxRuns === null ? "" : `, at most ${number(maxRuns)} of them`;
+  const age = maxAgeMs === null ? "" : ` for ${roundDuration(maxAgeMs)}`, runs = maxRuns === null ? "" : `, at most ${number(maxRuns)} of them`;
   return `Ended runs are kept${age}${runs}.`;
 }

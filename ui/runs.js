@@ -4,6 +4,8 @@ import { repeat } from "./vendor/lit-html/directives/repeat.js";
 import { copyCurl, curl } from "./copy.js";
 import { followChanges, soon } from "./node/changes.js";
 import { get } from "./node/request.js";
+import { lasted } from "./run/imported.js";
+import { named, summaryCells, summaryHeads } from "./summary.js";
 import { ago, duration, epochMark, number, pill, roughly } from "./text/words.js";
 
 /** @import { Frame, Run } from "./types.d.ts" */
@@ -27,7 +29,7 @@ export async function open(frame) {
   /** @param {string} [cursor] */
   const path = (cursor) => {
     const wanted = filters.flatMap((name) => query.get(name) ? [[name, query.get(name) ?? ""]] : []);
-    return `/v1/runs?${new URLSearchParams([...wanted, ["limit", String(most)], ...(cursor ? [["cursor", cursor]] : [])])}`;
+    return `/v1/runs?${new URLSearchParams([...wanted, ["summary", "true"], ["limit", String(most)], ...(cursor ? [["cursor", cursor]] : [])])}`;
   };
   const load = async () => {
     const asked = path(), page = await get(asked);
@@ -57,13 +59,13 @@ export async function open(frame) {
     <div class="bar"><h1>Runs</h1>
       <div class="choices" role="group" aria-label="Status">${["", ...statuses].map((s) => html`<button aria-pressed=${String((query.get("status") ?? "") === s)}
         @click=${() => filter("status", s)}>${s || "all"}</button>`)}</div>
-      <input type="search" aria-label="Run id begins with" placeholder="Run id begins with…" .value=${query.get("prefix") ?? ""}
+      <input aria-label="Run id begins with" placeholder="Run id begins with…" .value=${query.get("prefix") ?? ""}
         @input=${(/** @type {InputEvent} */ e) => filter("prefix", /** @type {HTMLInputElement} */ (e.target).value)}>
       <span class="space"></span>${copyCurl(() => curl(path()))}</div>
     ${["threadId", "holder", "lease"].map((name) => query.get(name) ? html`<p class="filter">Only ${{ threadId: "thread", holder: "holder", lease: "lease" }[name]}
       <b>${query.get(name)}</b> <button class="quiet" @click=${() => filter(name, "")}>Show all</button></p>` : nothing)}
-    ${runs.length > 0 ? html`<table aria-label="Runs">
-      <thead><tr><th scope="col">Run</th><th scope="col">Status</th><th scope="col" class="wide">Holder</th><th scope="col" class="number wide">Events</th><th scope="col" class="number wide">Lasted</th><th scope="col">Last event</th></tr></thead>
+    ${runs.length > 0 ? html`<table class="list" aria-label="Runs">
+      <thead><tr><th scope="col">Run</th><th scope="col">Status</th><th scope="col" class="wider">Holder</th>${summaryHeads}<th scope="col" class="number wider">Events</th><th scope="col" class="number wide">Lasted</th><th scope="col">Last event</th></tr></thead>
       <tbody>${repeat(runs, (r) => r.runId, (r) => row(r, changed.has(r.runId)))}</tbody></table>` : html`<div class="empty">${query.size > 0 ? "No run matches."
         : html`No run yet. <code>runlog demo</code> shows one, and this command begins one:<pre>${curl("/v1/runs/hello/events", '[{"type":"RUN_STARTED"}]')}</pre>`}</div>`}
     ${cursor ? html`<button @click=${() => older().catch(frame.fail)}>Older runs</button>` : nothing}`);
@@ -80,22 +82,18 @@ export async function open(frame) {
     frame.draw(); // times count up
     if (runs.some((r) => !r.ended)) reload(); // an event is no change
   }, 5000);
-  addEventListener("keydown", (e) => {
-    if (e.key !== "/" || /** @type {Element} */ (e.target).matches("input")) return;
-    e.preventDefault();
-    /** @type {HTMLElement | null} */ (document.querySelector("input[type=search]"))?.focus();
-  });
 }
 
 /** @param {Run} r @param {boolean} changed */
 function row(r, changed) {
-  const quiet = Date.now() - r.updatedAt, lease = r.lease;
+  const quiet = Date.now() - r.updatedAt, lease = r.lease, ms = lasted(r, Date.now());
   return html`<tr data-run-id=${r.runId} data-status=${r.status} data-changed=${String(changed)}>
-    <td><a class="id" href="/ui/runs/${encodeURIComponent(r.runId)}">${r.runId}</a>${r.threadId === r.runId ? nothing
-      : html`<a class="thread" href="/ui/threads/${encodeURIComponent(r.threadId)}" aria-label="Thread ${r.threadId}">${r.threadId}</a>`}</td>
+    ${named(`/ui/runs/${encodeURIComponent(r.runId)}`, r.runId, r.summary, r.threadId === r.runId ? nothing
+      : html`<a class="thread" href="/ui/threads/${encodeURIComponent(r.threadId)}" aria-label="Thread ${r.threadId}">${r.threadId}</a>`)}
     <td>${pill(r.status)}</td>
-    <td class="wide">${lease ? html`${epochMark(r.epoch)} ${lease.holder}${r.ended || lease.state === "held" ? nothing : html` <b class="warn">${lease.state === "lapsed" ? "expired" : lease.state}</b>`}` : html`<span class="dim">–</span>`}</td>
-    <td class="number wide">${number(r.tail)}</td>
-    <td class="number wide">${duration((r.endedAt ?? Date.now()) - r.startedAt)}</td>
+    <td class="ids wider">${lease ? html`${epochMark(r.epoch)} ${lease.holder}${r.ended || lease.state === "held" ? nothing : html` <b class="warn">${lease.state === "lapsed" ? "expired" : lease.state}</b>`}` : html`<span class="dim">–</span>`}</td>
+    ${summaryCells(r.summary)}
+    <td class="number wider">${number(r.tail)}</td>
+    <td class="number wide">${ms === undefined ? html`<span class="dim">–</span>` : duration(ms)}</td>
     <td>${!r.ended && quiet >= silent ? html`<span class="warn">silent for ${roughly(quiet)}</span>` : ago(r.updatedAt)}</td></tr>`;
 }

@@ -34,6 +34,12 @@ export class EndKeeper {
     this.#below = el.scrollHeight - el.scrollTop;
   }
 
+  /** Stays at the place that the page has just scrolled to. */
+  stay() {
+    this.atEnd = false;
+    this.changed();
+  }
+
   /** Must be called after each drawing. */
   drawn() {
     const el = this.box();

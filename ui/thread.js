@@ -1,15 +1,18 @@
 // One thread: the conversation across its runs, its runs, and its questions.
 import { html, nothing } from "./vendor/lit-html/lit-html.js";
 import { copyCurl, curl } from "./copy.js";
+import { downloadMarkdown } from "./download.js";
 import { soon } from "./node/changes.js";
+import { Latest } from "./node/latest.js";
 import { get, threadPath } from "./node/request.js";
 import { follow } from "./node/stream.js";
 import { questions } from "./questions.js";
 import { transcript } from "./run/transcript.js";
 import { EndKeeper } from "./scroll.js";
-import { ago, pill } from "./text/words.js";
+import { named } from "./summary.js";
+import { ago, count, number, pill } from "./text/words.js";
 
-/** @import { Frame, Run, Thread } from "./types.d.ts" */
+/** @import { Frame, Run, Summary, Thread } from "./types.d.ts" */
 
 const first = 60, further = 200;
 
@@ -17,6 +20,7 @@ const first = 60, further = 200;
 export async function open(frame) {
   const path = threadPath(frame.id), wide = matchMedia("(min-width: 901px)");
   let most = first, thread = /** @type {Thread} */ (await get(`${path}?messages=${most}`));
+  const summaries = new Latest((/** @type {string} */ _) => summariesOf(frame.id), frame.draw, frame.fail);
   const load = async () => {
     thread = await get(`${path}?messages=${most}`);
     frame.draw();
@@ -38,17 +42,35 @@ export async function open(frame) {
   };
   frame.show(frame.id, () => {
     const run = /** @type {Run} */ ({ ended: !thread.activeRun, tail: 0 }), pending = thread.interrupts.filter((i) => i.status === "pending");
+    const known = summaries.want(thread.runs.map((r) => r.runId + r.status).join()); // they are read again when a run begins or ends
     return html`<section class="run" data-thread-id=${frame.id}>
-      <div class="bar"><h1>${frame.id}</h1>${thread.activeRun ? pill("running") : nothing}<span class="space"></span>${copyCurl(() => curl(path))}</div>
+      <div class="bar"><h1>${frame.id}</h1>${thread.activeRun ? pill("running") : nothing}<span class="space"></span>
+        ${downloadMarkdown(frame, `${path}/markdown`, frame.id)}${copyCurl(() => curl(path))}</div>
+      <div class="now"><p class="dim">${known?.complete ? totals([...known.byRun.values()]) : nothing}
+        <a href="/ui/stats?${new URLSearchParams({ threadId: frame.id, last: "all" })}">By tool and model</a></p></div>
       ${questions(frame, frame.id, pending, again)}
       <div class="columns" data-tab="thread">
         <div class="transcript" role="log" aria-live="off" aria-label="Transcript" tabindex="0">
           ${transcript({ messages: thread.messages, omitted: thread.messagesOmitted ?? 0, tools: [], run, now: Date.now(), more })}
           ${scroll.atEnd ? nothing : html`<button class="newest" @click=${() => { scroll.atEnd = true; frame.draw(); }}>↓ Newest</button>`}</div>
-        <div class="panel"><table aria-label="Runs">
+        <div class="panel"><table class="list" aria-label="Runs">
           <thead><tr><th scope="col">Run</th><th scope="col">Status</th><th scope="col">Last event</th></tr></thead>
           <tbody>${thread.runs.map((r) => html`<tr data-run-id=${r.runId} data-status=${r.status}>
-            <td><a class="id" href="/ui/runs/${encodeURIComponent(r.runId)}">${r.runId}</a></td><td>${pill(r.status)}</td><td>${ago(r.updatedAt)}</td></tr>`)}</tbody></table></div>
+            ${named(`/ui/runs/${encodeURIComponent(r.runId)}`, r.runId, known?.byRun.get(r.runId))}<td>${pill(r.status)}</td><td>${ago(r.updatedAt)}</td></tr>`)}</tbody></table></div>
       </div></section>`;
   }, () => scroll.drawn());
+}
+
+/** Returns the summaries of a thread's newest runs. @param {string} threadId */
+async function summariesOf(threadId) {
+  /** @type {{runs: Run[], nextCursor?: string}} */
+  const { runs, nextCursor } = await get(`/v1/runs?${new URLSearchParams({ threadId, summary: "true", limit: "1000" })}`);
+  return { byRun: new Map(runs.map((r) => [r.runId, r.summary])), complete: !nextCursor };
+}
+
+/** @param {(Summary | undefined)[]} summaries of all runs */
+function totals(summaries) {
+  const sum = (/** @type {Exclude<keyof Summary, "title">} */ name) => summaries.reduce((total, s) => total + (s?.[name] ?? 0), 0);
+  const input = sum("inputTokens"), output = sum("outputTokens");
+  return `${count(summaries.length, "run")} · ${count(sum("toolCalls"), "tool call")} · ${input + output > 0 ? `${number(input)} input and ${number(output)} output tokens · ` : ""}`;
 }

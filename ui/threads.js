@@ -4,21 +4,22 @@ import { repeat } from "./vendor/lit-html/directives/repeat.js";
 import { copyCurl, curl } from "./copy.js";
 import { followChanges, soon } from "./node/changes.js";
 import { get } from "./node/request.js";
+import { named, summaryCells, summaryHeads } from "./summary.js";
 import { ago, number } from "./text/words.js";
 
-/** @import { Frame } from "./types.d.ts" */
+/** @import { Frame, Summary } from "./types.d.ts" */
 
-/** @typedef {{threadId: string, runs: number, activeRuns: string[], lastActivity: number}} Summary */
+/** @typedef {{threadId: string, runs: number, activeRuns: string[], lastActivity: number, summary?: Summary}} Row */
 
 /** @param {Frame} frame */
 export async function open(frame) {
   const { query } = frame;
-  /** @type {Summary[]} */
+  /** @type {Row[]} */
   let threads = [];
   /** @type {string | undefined} */
   let cursor;
   /** @param {string} [cursor] */
-  const path = (cursor) => `/v1/threads?${new URLSearchParams([["prefix", query.get("prefix") ?? ""], ["limit", "100"], ["cursor", cursor ?? ""]].filter(([, v]) => v))}`;
+  const path = (cursor) => `/v1/threads?${new URLSearchParams([["prefix", query.get("prefix") ?? ""], ["summary", "true"], ["limit", "100"], ["cursor", cursor ?? ""]].filter(([, v]) => v))}`;
   const load = async () => {
     ({ threads, nextCursor: cursor } = await get(path()));
     frame.draw();
@@ -39,14 +40,15 @@ export async function open(frame) {
 
   frame.show("Threads", () => html`
     <div class="bar"><h1>Threads</h1>
-      <input type="search" aria-label="Thread id begins with" placeholder="Thread id begins with…" .value=${query.get("prefix") ?? ""} @input=${filter}>
+      <input aria-label="Thread id begins with" placeholder="Thread id begins with…" .value=${query.get("prefix") ?? ""} @input=${filter}>
       <span class="space"></span>${copyCurl(() => curl(path()))}</div>
-    ${threads.length > 0 ? html`<table aria-label="Threads">
-      <thead><tr><th scope="col">Thread</th><th scope="col" class="number">Runs</th><th scope="col">Open run</th><th scope="col">Last activity</th></tr></thead>
+    ${threads.length > 0 ? html`<table class="list" aria-label="Threads">
+      <thead><tr><th scope="col">Thread</th><th scope="col" class="number wide">Runs</th>${summaryHeads}<th scope="col" class="wide">Open run</th><th scope="col">Last activity</th></tr></thead>
       <tbody>${repeat(threads, (t) => t.threadId, (t) => html`<tr data-thread-id=${t.threadId}>
-        <td><a class="id" href="/ui/threads/${encodeURIComponent(t.threadId)}">${t.threadId}</a></td>
-        <td class="number">${number(t.runs)}</td>
-        <td>${t.activeRuns.map((id) => html`<a href="/ui/runs/${encodeURIComponent(id)}">${id}</a> `)}</td>
+        ${named(`/ui/threads/${encodeURIComponent(t.threadId)}`, t.threadId, t.summary)}
+        <td class="number wide">${number(t.runs)}</td>
+        ${summaryCells(t.summary)}
+        <td class="ids wide">${t.activeRuns.map((id) => html`<a href="/ui/runs/${encodeURIComponent(id)}">${id}</a> `)}</td>
         <td>${ago(t.lastActivity)}</td></tr>`)}</tbody></table>` : html`<p class="empty">${query.get("prefix") ? "No thread matches." : "No thread yet."}</p>`}
     ${cursor ? html`<button @click=${() => older().catch(frame.fail)}>Older threads</button>` : nothing}`);
   await followChanges(frame, soon(load, frame.fail));

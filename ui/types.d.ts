@@ -18,6 +18,45 @@ export interface Run {
   error?: { message: string; code?: string };
   cancelRequested?: boolean;
   open?: { messages: string[]; toolCalls: string[] };
+  metadata?: { import?: { file?: string; digest?: string; durationMs?: number } } | null;
+  summary?: Summary;
+}
+
+/** What a list says about a run or a thread. */
+export interface Summary { title?: string; toolCalls: number; failedToolCalls: number; inputTokens: number; outputTokens: number }
+
+/** A message that a search has found. */
+export interface Hit { runId: string; threadId: string; messageId: string; role: string; snippet: string }
+
+export interface Stats {
+  runs: { [status: string]: number };
+  tools: ToolStats[];
+  usage: Usage[];
+  since: number;
+  complete: boolean;
+  archivedRuns?: number;
+}
+
+export interface ToolStats { name: string; calls: number; failed: number; interrupted: number; p50Ms?: number | null; p99Ms?: number | null }
+
+export interface Usage { provider?: string; model?: string; inputTokens: number; outputTokens: number }
+
+export interface Archive {
+  url: string;
+  enabled: boolean;
+  keepLocalMs: number;
+  backupLagMs: number;
+  baseAt?: number | null;
+  archivedRuns: number;
+  waitingRuns: number;
+  packs: number;
+  bytes: number;
+  damagedPacks: number;
+  inheritedPacks: number;
+  oldestErasureAt?: number | null;
+  problem?: string | null;
+  problemDetail?: string;
+  warnings?: string[];
 }
 
 /** A part of a message's content, for example a text or a picture. */
@@ -31,6 +70,7 @@ export interface Message {
   toolCalls?: { id: string; function: { name: string; arguments: string } }[];
   toolCallId?: string;
   error?: string;
+  metadata?: { failed?: unknown } | null;
 }
 
 /** A tool call without its result. Its arguments are shortened. */
@@ -39,12 +79,15 @@ export interface Call {
   name: string;
   arguments: string;
   status: "streaming" | "called" | "pending" | "completed" | "interrupted";
+  failed?: boolean;
   startedOffset: number;
   startedAt: number;
   endedOffset?: number;
   endedAt?: number;
   resultOffset?: number;
   resultAt?: number;
+  /** The time between the timestamps of its start and its result. */
+  recordedMs?: number;
 }
 
 export interface OutlineAnswer {
@@ -58,6 +101,7 @@ export interface Writing { messageId: string; role: string; startedOffset: numbe
 
 export interface Event {
   type: string;
+  timestamp?: unknown;
   messageId?: string;
   toolCallId?: string;
   toolCallName?: string;

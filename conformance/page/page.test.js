@@ -4,9 +4,8 @@ import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { readFileSync } from "node:fs";
 import { after, afterEach, test } from "node:test";
-import axe from "axe-core";
 import { startCluster } from "../../js/tests/stage.js";
-import { api, browser, call, closePages, cluster, message, open, post, result, same, stop, until, Writer } from "./stage.js";
+import { accessible, api, browser, call, closePages, cluster, download, message, open, post, result, same, stop, until, Writer } from "./stage.js";
 import { libraries } from "./vendor.js";
 
 after(stop);
@@ -225,6 +224,7 @@ test("a secure node gets the key or ticket that somebody enters", async (t) => {
     await page.getByLabel("Key or ticket").fill(credential);
     await page.getByRole("button", { name: "Sign in" }).click();
   };
+  const said = page.getByRole("log").getByText("only for acme");
   await ask("/v1/runs", { runId: "acme:one", threadId: "acme:talk", input: { messages: [{ id: "u", role: "user", content: "only for acme" }] } });
   await page.goto(`${url}/ui/runs`);
   await signIn("wrong");
@@ -232,16 +232,23 @@ test("a secure node gets the key or ticket that somebody enters", async (t) => {
   await signIn(key);
   await page.getByText("live", { exact: true }).waitFor();
   await page.getByRole("link", { name: "acme:one", exact: true }).click();
-  await page.getByText("only for acme").waitFor();
+  await said.waitFor();
   assert.ok(!(page.url() + await page.content()).includes(key));
+  await page.goto(`${url}/ui/cluster`);
+  await page.getByRole("heading", { name: "There is no archive" }).waitFor();
+  await page.goto(`${url}/ui/search?q=acme`);
+  await page.locator(".hit").click();
+  await said.waitFor();
 
   const { ticket } = await ask("/v1/tickets", { grants: [{ may: ["read"], thread: "acme:talk" }] });
   await page.getByRole("button", { name: "Sign out" }).click();
   await signIn(ticket);
-  await page.getByText("only for acme").waitFor();
+  await said.waitFor();
+  assert.match((await download(page)).text, /only for acme/);
   await page.getByRole("link", { name: "acme:talk", exact: true }).click();
-  await page.getByText("only for acme").waitFor();
+  await page.locator("section[data-thread-id]").getByText("1 run ·").waitFor();
   await page.getByText("live", { exact: true }).waitFor();
+  assert.match((await download(page)).text, /only for acme/);
   await page.getByRole("link", { name: "Runs", exact: true }).click();
   await page.getByRole("alert").getByText("Not allowed").waitFor();
 });
@@ -264,7 +271,8 @@ test("a run of 50,000 events opens with few requests, and any offset is near", a
   const { page, requests } = await open("/ui/runs/long");
   await page.getByText("the newest message").waitFor();
   await page.getByRole("img", { name: /^Timeline/ }).waitFor();
-  assert.ok(requests.length < 60, `${requests.length} requests`);
+  const asked = requests.filter((url) => url.includes("/v1/"));
+  assert.ok(asked.length < 15, asked.join("\n"));
   const elements = await page.locator("*").count();
   assert.ok(elements < 5000, `${elements} elements`);
   await page.getByRole("slider", { name: "Offset" }).fill("25000");
@@ -290,11 +298,7 @@ test("every page is accessible, in light and dark, wide and narrow", async () =>
       const { page, session } = await open(path, { context });
       await page.locator("main h1:not(.empty)").waitFor();
       await page.locator(path.includes("runs/") ? "svg.timeline" : "main [data-run-id], main [data-thread-id], main [data-node]").first().waitFor();
-      await page.evaluate(axe.source);
-      const { violations } = await page.evaluate(() => /** @type {any} */ (globalThis).axe.run({ resultTypes: ["violations"] }));
-      const serious = violations.filter((/** @type {any} */ v) => /serious|critical/.test(v.impact));
-      assert.deepEqual(serious.map((/** @type {any} */ v) => `${v.id}: ${v.nodes[0].html} ${v.nodes[0].failureSummary}`), [], `${path} ${context.colorScheme}`);
-      assert.equal(await page.evaluate(() => document.documentElement.scrollWidth - document.documentElement.clientWidth), 0, `${path} scrolls sideways`);
+      await accessible(page);
       await session.close();
     }
   }

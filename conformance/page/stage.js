@@ -1,11 +1,13 @@
 // @ts-check
 // What the tests of the page need: a cluster, a browser, and runs to look at.
 import assert from "node:assert/strict";
+import { readFileSync } from "node:fs";
+import axe from "axe-core";
 import { chromium } from "playwright-core";
 import { startCluster, until } from "../../js/tests/stage.js";
 
 export { until };
-export const cluster = await startCluster();
+export const cluster = await startCluster({ archive: true });
 export const browser = await chromium.launch({ executablePath: process.env.CHROMIUM ?? "/usr/bin/chromium", args: ["--headless", "--no-sandbox",
   "--disable-gpu", "--disable-quic", "--disable-background-networking", "--disable-component-update", "--disable-sync", "--no-first-run"] });
 
@@ -90,6 +92,21 @@ export async function open(path, { node = 0, context } = {}) {
   });
   await page.goto(url + path);
   return { page, session, url, errors, requests };
+}
+
+/** Checks that axe finds nothing serious, and that the page does not scroll sideways. @param {import("playwright-core").Page} page */
+export async function accessible(page) {
+  await page.evaluate(axe.source);
+  const { violations } = await page.evaluate(() => /** @type {any} */ (globalThis).axe.run({ resultTypes: ["violations"] }));
+  const serious = violations.filter((/** @type {any} */ v) => /serious|critical/.test(v.impact));
+  assert.deepEqual(serious.map((/** @type {any} */ v) => `${page.url()} ${v.id}: ${v.nodes[0].html} ${v.nodes[0].failureSummary}`), []);
+  assert.equal(await page.evaluate(() => document.documentElement.scrollWidth - document.documentElement.clientWidth), 0, `${page.url()} scrolls sideways`);
+}
+
+/** Clicks "Download as Markdown", and returns the file. @param {import("playwright-core").Page} page */
+export async function download(page) {
+  const [file] = await Promise.all([page.waitForEvent("download"), page.getByRole("button", { name: "Download as Markdown" }).click()]);
+  return { name: file.suggestedFilename(), text: readFileSync(await file.path(), "utf8") };
 }
 
 /** What a run's page shows. @param {import("playwright-core").Page} page */

@@ -59,9 +59,10 @@ export async function kill(child, signal = "SIGKILL") {
  * startCluster starts three nodes on free ports, and waits until they are ready. A node that is killed starts again.
  * @param {object} [options]
  * @param {boolean} [options.secure] with HTTPS and access control
+ * @param {boolean} [options.archive] with the folder "archive" in `dir` as its archive. It is off at first
  * @param {string} [options.binary] the runlog program. The default is RUNLOG_BINARY. Without both, the program is built
  */
-export async function startCluster({ secure = false, binary: given = process.env.RUNLOG_BINARY } = {}) {
+export async function startCluster({ secure = false, archive = false, binary: given = process.env.RUNLOG_BINARY } = {}) {
   const dir = mkdtempSync(join(tmpdir(), "runlog-js-"));
   const binary = given ?? join(dir, "runlog");
   if (!given) execFileSync("go", ["build", "-o", binary, "./cmd/runlog"], { cwd: resolve(import.meta.dirname, "../.."), stdio: "inherit" });
@@ -74,7 +75,8 @@ export async function startCluster({ secure = false, binary: given = process.env
   if (secure) run(["secure", "pki", "--out", pki, ...members.flatMap(({ id, http }) => ["--node", `${id}=${http}`])]);
   const bootstrap = members.map(({ id, raft, http }) => `${id}=${raft}@${http}`).join(",");
   const nodes = members.map(({ id, http, raft }) => new Node(binary, join(dir, `${id}.log`),
-    ["serve", "--id", id, "--data", join(dir, id), "--http", http, "--raft", raft, "--bootstrap", bootstrap, ...(secure ? ["--secure", join(pki, id)] : [])]));
+    ["serve", "--id", id, "--data", join(dir, id), "--http", http, "--raft", raft, "--bootstrap", bootstrap, ...(secure ? ["--secure", join(pki, id)] : []),
+      ...(archive ? ["--archive", join(dir, "archive")] : [])]));
   const cluster = {
     urls,
     binary,

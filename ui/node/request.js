@@ -1,11 +1,17 @@
 // Requests to the node that serves the page.
 import { authorization } from "./access.js";
 
+/** What the problems of the archive mean for a reader. */
+const ofArchive = new Map([
+  ["archive_unavailable", "The events are in the archive, and the node cannot reach it at the moment. Try it again later."],
+  ["archive_damaged", "The events are in the archive, and their file there is missing or changed. Tell the operator of the cluster."],
+]);
+
 /** An error of the API (RFC 9457), or an answer that is not from the API. */
 export class Problem extends Error {
   /** @param {number} status @param {{code?: string, detail?: string, title?: string, [member: string]: any} | null} body */
   constructor(status, body) {
-    super(body?.detail ?? body?.title ?? `The node answered with status ${status}.`);
+    super(ofArchive.get(body?.code ?? "") ?? body?.detail ?? body?.title ?? `The node answered with status ${status}.`);
     this.status = status;
     this.code = body?.code;
     this.body = body;
@@ -13,7 +19,10 @@ export class Problem extends Error {
 }
 
 /** Reports whether the same request can succeed later: the node is restarting, busy, or without a leader. @param {unknown} error */
-export const isTemporary = (error) => !(error instanceof Problem) || error.status >= 500 || error.status === 429;
+export const isTemporary = (error) => !(error instanceof Problem) || error.status >= 500 && error.code !== "archive_damaged" || error.status === 429;
+
+/** Reports whether a request failed because of the archive. @param {unknown} error @returns {error is Problem} */
+export const isOfArchive = (error) => error instanceof Problem && ofArchive.has(error.code ?? "");
 
 /**
  * Sends a request and returns a successful answer.
@@ -27,8 +36,8 @@ export async function send(path, init = {}) {
   throw new Problem(answer.status, body);
 }
 
-/** Returns JSON. @param {string} path @returns {Promise<any>} */
-export const get = async (path) => (await send(path)).json();
+/** Returns JSON. @param {string} path @param {AbortSignal} [signal] @returns {Promise<any>} */
+export const get = async (path, signal) => (await send(path, { signal })).json();
 
 /** Returns JSON as it was sent, so that numbers keep all digits. @param {string} path @param {string} [accept] */
 export const getText = async (path, accept = "application/json") => (await send(path, { headers: { accept } })).text();

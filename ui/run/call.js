@@ -2,17 +2,24 @@
 import { html, nothing } from "../vendor/lit-html/lit-html.js";
 import { bare, output } from "../text/markup.js";
 import { counting, duration } from "../text/words.js";
+import { importOf } from "./imported.js";
 
 /** @import { Call, Message, Run } from "../types.d.ts" */
 
 /** Reports whether a call runs at the shown moment. @param {Call | undefined} call @param {Run} run */
 export const isRunning = (call, run) => !run.ended && (call?.status === "called" || call?.status === "streaming");
 
+/** What became of a call. The API keeps the status "completed" for a call that failed. @param {Call} call */
+export const outcome = (call) => call.failed && call.status === "completed" ? "failed" : call.status;
+
 /**
- * How long a call took, or has been running at the shown moment.
- * @param {Call} call @param {number} now
+ * How long a call took until its result, or has been running at the shown moment. undefined: nobody knows it.
+ * @param {Call} call @param {Run} run @param {number} now
  */
-export const took = (call, now) => Math.max(0, (call.resultAt ?? now) - call.startedAt);
+export function took(call, run, now) {
+  if (importOf(run)) return call.recordedMs;
+  return call.resultAt || isRunning(call, run) ? Math.max(0, (call.resultAt ?? now) - call.startedAt) : undefined;
+}
 
 /** The content of a message as text. @param {Message["content"]} content */
 export function contentText(content) {
@@ -35,14 +42,14 @@ function brief(text) {
  * @param {Run} run @param {number} now
  */
 export function toolCall(call, known, result, run, now) {
-  const args = call.function.arguments ?? "", runs = isRunning(known, run);
+  const args = call.function.arguments ?? "", runs = isRunning(known, run), ms = known && took(known, run, now);
   const text = result ? contentText(result.content) : "";
-  const status = known?.status ?? (result ? "completed" : "called");
+  const status = known ? outcome(known) : !result ? "called" : result.metadata?.failed === true || result.error ? "failed" : "completed";
   return html`<details class="tool" data-tool-call-id=${call.id} data-status=${status} ?open=${runs}>
     <summary><span class="name">${call.function.name}</span> <span class="arguments">${brief(args)}</span>
-      <span class="took">${known && runs ? html`<b class="warn">running for ${counting(took(known, now))}</b>`
-        : html`${known?.resultAt ? duration(took(known, now)) : ""}${status === "completed" ? nothing : html` <b class=${status === "interrupted" ? "bad" : "warn"}>${status}</b>`}`}</span>
+      <span class="took">${runs ? html`<b class="warn">running${ms === undefined ? "" : ` for ${counting(ms)}`}</b>`
+        : html`${ms === undefined ? "" : duration(ms)}${status === "completed" ? nothing : html` <b class=${status === "interrupted" || status === "failed" ? "bad" : "warn"}>${status}</b>`}`}</span>
       ${result ? html`<span class="result">${brief(text) || "(empty)"}</span>` : nothing}</summary>
     ${args ? output(args) : nothing}
-    ${result ? html`<div class="output">${output(text)}</div>` : nothing}</details>`;
+    ${result ? html`<div class="output" data-result-id=${result.id}>${output(text)}</div>` : nothing}</details>`;
 }

@@ -2,7 +2,7 @@
 // near as the first.
 import { html, nothing } from "../vendor/lit-html/lit-html.js";
 import { repeat } from "../vendor/lit-html/directives/repeat.js";
-import { get, getText, runPath } from "../node/request.js";
+import { get, getText, isOfArchive, runPath } from "../node/request.js";
 import { json } from "../text/markup.js";
 import { count, epochColour, exactClock, number } from "../text/words.js";
 import { withdraws } from "./outline.js";
@@ -90,7 +90,7 @@ export class Events {
     for (let n = Math.floor(first / page); n * page < end; n++) {
       const missing = Math.max(first, n * page);
       const complete = this.#known.has(missing) && this.#known.has(Math.min(end, (n + 1) * page) - 1);
-      if (!complete && !this.#pages.has(n)) this.#load(missing, tail).then(this.frame.draw, () => { /* it is asked again */ });
+      if (!complete && !this.#pages.has(n)) this.#load(missing, tail).then(this.frame.draw, (e) => isOfArchive(e) && this.frame.fail(e)); // it is asked again
     }
     // A very long list has no place of its own for each row. There, the rows move with the reader.
     const start = scale === 1 ? first * row : this.#top + (first - Math.floor(this.#top * scale / row)) * row;

@@ -29,7 +29,6 @@ export function listen(moves) {
       End: () => moves.go(null),
       j: () => moves.beyondDeltas(1),
       k: () => moves.beyondDeltas(-1),
-      "/": () => /** @type {HTMLElement | null} */ (document.querySelector("input[type=search]"))?.focus(),
       "?": showKeys,
     };
     const action = Object.hasOwn(actions, e.key) ? actions[e.key] : tab && (() => moves.open(tab[0]));

@@ -1,9 +1,11 @@
 // How the page of a run looks.
 import { html, nothing } from "../vendor/lit-html/lit-html.js";
 import { copyCurl, curl } from "../copy.js";
+import { downloadMarkdown } from "../download.js";
 import { post, runPath } from "../node/request.js";
 import { questions } from "../questions.js";
 import { ago, count, epochMark, exactClock, number, pill } from "../text/words.js";
+import { importOf } from "./imported.js";
 import { keyList, showKeys, tabs } from "./keys.js";
 import { jsonPanel, toolsPanel } from "./panels.js";
 import { sentence } from "./sentence.js";
@@ -17,18 +19,20 @@ export function runPage(view) {
   const { moment, frame } = view, { run } = moment, live = view.at === null, what = sentence(moment, live);
   const tab = view.tab in tabs ? view.tab : view.narrow ? "transcript" : "tools";
   const beside = tab === "transcript" ? "tools" : tab; // a wide page has the transcript, too
-  const now = live && !run.ended ? Date.now() : run.updatedAt;
+  const now = live && !run.ended ? Date.now() : run.updatedAt, imported = importOf(run);
   return html`<section class="run" data-run-id=${view.id} data-status=${run.status} data-offset=${moment.offset}>
     <div class="bar">
       <h1>${view.id}</h1>${pill(run.status)}
       ${run.threadId === view.id ? nothing : html`<a class="thread" href="/ui/threads/${encodeURIComponent(run.threadId)}" title="The thread of this run">${run.threadId}</a>`}
       <span class="space"></span>
+      ${downloadMarkdown(frame, `${runPath(view.id)}/markdown`, view.id)}
       ${copyCurl(() => curl(shownPath(view, tab)))}
       ${view.run.ended || run.ended ? nothing : html`<button class="danger" ?disabled=${view.run.cancelRequested} @click=${() => cancel(view)}>${view.run.cancelRequested ? "Cancelling…" : "Cancel run"}</button>`}
     </div>
     <div class="now">
       <p role="status" data-tone=${what.tone}>${what.text}</p>
-      <p class="dim">${run.lease ? html`${epochMark(run.epoch)} ${holder(view)} · ` : nothing}${count(moment.offset, "event")} · began ${ago(run.startedAt)}</p>
+      <p class="dim">${imported ? html`${count(moment.offset, "event")} · imported from ${imported.file} ${ago(run.startedAt)}`
+        : html`${run.lease ? html`${epochMark(run.epoch)} ${holder(view)} · ` : nothing}${count(moment.offset, "event")} · began ${ago(run.startedAt)}`}</p>
     </div>
     ${run.status === "waiting" ? questions(frame, run.threadId, view.interrupts.want("") ?? [], () => view.interrupts.again()) : nothing}
     ${time(view)}
@@ -63,11 +67,12 @@ function panel(view, tab, now) {
 /** The timeline and the slider. While somebody drags the slider, its width must stay the same. @param {RunView} view */
 function time(view) {
   const { outline, offset, tail, run } = view, live = view.at === null, width = Math.max(280, Math.min(document.documentElement.clientWidth, 1680) - (view.narrow ? 24 : 48));
+  const timed = !importOf(run) || view.times;
   return html`<figure class="time">
-    ${outline ? timeline({ outline, tools: view.live?.moment.tools ?? [], width, offset, live, open: !view.live?.moment.run.ended, go: (to) => view.go(to, true) }) : html`<div class="timeline" aria-busy="true"></div>`}
+    ${!timed ? nothing : outline ? timeline({ outline, tools: view.tools, width, offset, live, open: !view.live?.moment.run.ended, go: (to) => view.go(to, true) }) : html`<div class="timeline" aria-busy="true"></div>`}
     <div class="slider">
       <input type="range" aria-label="Offset" aria-valuetext="event ${offset} of ${tail}" min="0" max=${tail} .value=${String(offset)} @input=${(/** @type {InputEvent} */ e) => view.go(Number(/** @type {HTMLInputElement} */ (e.target).value))}>
-      <output>${number(offset).padStart(number(tail).length, "\u00a0")} / ${number(tail)}${outline && tail > 0 ? ` · ${exactClock(offset > 0 && view.moment.offset === offset ? view.moment.run.updatedAt : outline.timeAt(offset))}` : ""}</output>
+      <output>${number(offset).padStart(number(tail).length, "\u00a0")} / ${number(tail)}${timed && outline && tail > 0 ? ` · ${exactClock(offset > 0 && view.moment.offset === offset ? view.moment.run.updatedAt : outline.timeAt(offset))}` : ""}</output>
       ${live ? html`<span class="end">${run.ended ? "end" : "now"}</span>` : html`<button class="primary" @click=${() => view.go(null, true)}>Back to ${run.ended ? "the end" : "now"}</button>`}
     </div></figure>`;
 }

@@ -1,7 +1,9 @@
 // Says in a sentence what a run does.
 import { counting, duration, roughly } from "../text/words.js";
 import { isRunning, took } from "./call.js";
+import { lasted } from "./imported.js";
 
+/** @import { Call } from "../types.d.ts" */
 /** @import { Moment } from "./moment.js" */
 
 /** A run that writes nothing for this long, in ms, is called silent. */
@@ -17,17 +19,19 @@ export function sentence({ run, tools }, live) {
   if (run.error) return { text: run.error.message + (run.error.code ? ` (${run.error.code})` : ""), tone: "bad" };
   if (run.ended) {
     const end = run.status === "cancelled" ? "Was cancelled" : run.status === "completed" ? "Finished" : "Ended";
-    return { text: `${end} after ${duration((run.endedAt ?? run.updatedAt) - run.startedAt)}.`, tone: "" };
+    const ms = lasted(run, run.updatedAt);
+    return { text: ms === undefined ? `${end}.` : `${end} after ${duration(ms)}.`, tone: "" };
   }
   const running = tools.filter((t) => isRunning(t, run));
+  const since = (/** @type {Call} */ call) => { const ms = took(call, run, now); return ms === undefined ? "" : ` for ${counting(ms)}`; };
   if (!live) {
-    const names = running.map((t) => `${t.name} had been running for ${counting(took(t, now))}`);
+    const names = running.map((t) => `${t.name} had been running${since(t)}`);
     return { text: names.length > 0 ? `${list(names)}.` : run.open?.messages.length ? "A message was being written." : "It was running.", tone: "" };
   }
   const silence = now - run.updatedAt, lapsed = run.lease?.state === "lapsed";
   const lease = lapsed ? ` The lease of ${run.lease?.holder} has expired: another host can take over.` : run.lease?.state === "released" ? ` ${run.lease.holder} has released it.` : "";
   const tone = lapsed || silence > long ? "warn" : "good";
-  if (running.length > 0) return { text: `${list(running.map((t) => `${t.name} has been running for ${counting(took(t, now))}`))}.${lease}`, tone };
+  if (running.length > 0) return { text: `${list(running.map((t) => `${t.name} has been running${since(t)}`))}.${lease}`, tone };
   if (run.tail === 0) return { text: `No event yet.${lease}`, tone };
   return { text: (silence > quiet ? `No event for ${silence < 60_000 ? counting(silence) : roughly(silence)}.` : "Is writing.") + lease, tone };
 }

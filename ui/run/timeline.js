@@ -1,6 +1,7 @@
 // The timeline of a run: which host held it, when it wrote, which tools ran, and when nothing happened.
 import { html, nothing, svg } from "../vendor/lit-html/lit-html.js";
 import { clock, count, duration, epochColour, roughly } from "../text/words.js";
+import { outcome } from "./call.js";
 import { Scale } from "./scale.js";
 
 /** @import { Call } from "../types.d.ts" */
@@ -118,12 +119,12 @@ function arrange(tools, scale, until) {
       const last = near[near.length - 1];
       last.width = Math.max(last.width, x + width - last.x);
       last.calls++;
-      if (t.status === "interrupted") last.status = t.status;
+      if (t.status === "interrupted" || t.failed) last.status = outcome(t);
       continue;
     }
     let row = rows.find((row) => end(row) <= x + 0.5);
     if (!row && rows.length < mostRows) rows.push(row = []);
-    (row ?? rows[rows.length - 1]).push({ x, width, name: t.name, status: t.status, took: to - t.startedAt, calls: 1 });
+    (row ?? rows[rows.length - 1]).push({ x, width, name: t.name, status: outcome(t), took: to - t.startedAt, calls: 1 });
   }
   return rows;
 }

@@ -5,6 +5,8 @@ import { EndKeeper } from "../scroll.js";
 import { lastMember } from "../text/json.js";
 import { count } from "../text/words.js";
 import { Events } from "./events.js";
+import { reach, reveal } from "./hit.js";
+import { recordedMoment, recordedOutline, recordedTimes } from "./imported.js";
 import { listen } from "./keys.js";
 import { Live } from "./live.js";
 import { momentAt } from "./moment.js";
@@ -24,9 +26,20 @@ const wide = matchMedia("(min-width: 901px)");
 export async function open(frame) {
   const { id } = frame, run = /** @type {Run} */ (await get(runPath(id))), at = offsetOf(frame.query);
   if (at !== null && at > run.tail) throw new Problem(416, { detail: `This run has ${count(run.tail, "event")}, so it has no offset ${at} yet.` });
-  const moment = await momentAt(id, at ?? run.tail, first);
+  const moment = await momentWith(id, at ?? run.tail, frame.query.get("message"));
   const view = new RunView(frame, run, moment, at);
   await view.follow(at === null ? moment : undefined);
+}
+
+/** Returns a moment with the newest messages, and older ones back to a wanted one. @param {string} id @param {number} offset @param {string | null} wanted */
+async function momentWith(id, offset, wanted) {
+  for (let most = first; ; most = Math.min(all, 8 * most)) {
+    const moment = await momentAt(id, offset, most), needed = wanted === null ? 0 : reach(moment, wanted);
+    if (needed === undefined && most < all) continue;
+    const surplus = moment.messages.length - (needed ?? 0) - first; // some earlier messages stay, for the context
+    moment.omitted += moment.messages.splice(0, surplus).length;
+    return moment;
+  }
 }
 
 /** @param {URLSearchParams} query */
@@ -40,9 +53,15 @@ export class RunView {
   outline;
   /** @type {Live | undefined} the present moment */
   live;
+  /** @type {number[] | undefined} the time of each event of an imported run */
+  times;
+  /** @type {WeakMap<Moment, Moment>} moments with those times */
+  #recorded = new WeakMap();
   /** The text to find. */
   find = "";
-  #most = first;
+  #most;
+  /** The id of the message that the next drawing scrolls to. */
+  #hit;
 
   /** @param {Frame} frame @param {Run} run @param {Moment} moment @param {number | null} at the chosen offset; null: the end */
   constructor(frame, run, moment, at) {
@@ -51,9 +70,11 @@ export class RunView {
     this.run = run;
     this.at = at;
     this.tab = frame.query.get("tab") ?? "";
+    this.#most = Math.max(first, moment.messages.length);
+    this.#hit = frame.query.get("message");
     this.past = new Latest((/** @type {string} */ key) => momentAt(this.id, ...split(key)), frame.draw, frame.fail);
     this.past.value = moment;
-    this.past.key = `${moment.offset} ${first}`;
+    this.past.key = `${moment.offset} ${this.#most}`;
     const path = runPath(this.id);
     this.state = new Latest(async (/** @type {number} */ offset) => lastMember(await getText(`${path}/state?at=${offset}`), "state"), frame.draw, frame.fail);
     this.record = new Latest((/** @type {number} */ offset) => getText(`${path}?at=${offset}`), frame.draw, frame.fail);
@@ -74,7 +95,15 @@ export class RunView {
     addEventListener("popstate", () => this.#readAddress());
     document.addEventListener("click", (e) => this.#clicked(e));
     listen({ offset: () => this.offset, tail: () => this.tail, go: (to) => this.go(to), open: (tab) => this.open(tab), beyondDeltas: (step) => this.#beyondDeltas(step) });
-    frame.show(this.id, () => runPage(this), () => this.scroll.drawn());
+    frame.show(this.id, () => runPage(this), () => this.#drawn());
+  }
+
+  #drawn() {
+    this.scroll.drawn();
+    if (this.#hit === null || !this.live) return; // the timeline and the notes between messages still move the text
+    if (reveal(this.#hit, this.frame.query.get("q") ?? "")) this.scroll.stay();
+    else this.frame.notice("This run no longer shows the message that the link names.");
+    this.#hit = null;
   }
 
   get tail() { return this.live?.moment.offset ?? this.run.tail; }
@@ -84,8 +113,17 @@ export class RunView {
 
   /** @returns {Moment} the shown moment */
   get moment() {
-    if (this.at === null && this.live) return this.live.moment;
-    return /** @type {Moment} */ (this.past.want(`${this.offset} ${this.#most}`));
+    if (this.at === null && this.live) return this.#timed(this.live.moment);
+    return this.#timed(/** @type {Moment} */ (this.past.want(`${this.offset} ${this.#most}`)));
+  }
+
+  /** The tool calls of the whole run. */
+  get tools() { return this.live ? this.#timed(this.live.moment).tools : []; }
+
+  /** @param {Moment} moment */
+  #timed(moment) {
+    if (this.times && !this.#recorded.has(moment)) this.#recorded.set(moment, recordedMoment(moment, this.times));
+    return this.#recorded.get(moment) ?? moment;
   }
 
   /** Whether there is one column. */
@@ -94,9 +132,11 @@ export class RunView {
   /** Loads what the timeline needs, then follows the run. @param {Moment} [now] the present moment, if it is known */
   async follow(now) {
     const tail = this.run.tail, path = runPath(this.id);
-    this.outline = new Outline((await get(`${path}/outline?at=${tail}`)).outline, tail);
+    const [{ outline }, times] = await Promise.all([get(`${path}/outline?at=${tail}`), recordedTimes(this.run)]);
+    this.times = times;
+    this.outline = new Outline(times ? recordedOutline(outline, times) : outline, tail);
     this.outline.name(this.run);
-    this.live = new Live(this.frame, this.id, now ?? await momentAt(this.id, tail, first), this.outline, this.#most);
+    this.live = new Live(this.frame, this.id, now ?? await momentAt(this.id, tail, this.#most), this.outline, this.#most);
     this.frame.draw();
     if (this.run.ended) return;
     const timer = setInterval(() => this.#poll().catch(() => { /* the stream says that it reconnects */ }), 3000);

@@ -70,7 +70,7 @@ export const bare = (text) => text.replace(controls, "").replaceAll("\x1b", "");
 /** The output of a tool: JSON with indentation, other text with the colours of a terminal. @param {string} text */
 export function output(text) {
   const short = text.slice(0, mostShown), json = text.length > mostShown ? undefined : pretty(text);
-  return html`<pre>${json ?? (short.includes("\x1b") ? colours(short) : bare(short))}</pre>${text.length > mostShown
+  return html`<pre tabindex="0">${json ?? (short.includes("\x1b") ? colours(short) : bare(short))}</pre>${text.length > mostShown
     ? html`<p class="cut">These are the first ${number(mostShown)} of ${number(text.length)} characters. “Copy curl” gives a command that prints all.</p>` : ""}`;
 }
 

@@ -13,6 +13,9 @@ export function duration(ms) {
   return `${Math.floor(ms / day)} days`;
 }
 
+/** A duration that somebody has chosen, without a second unit of 0: "24 h". @param {number} ms */
+export const roundDuration = (ms) => duration(ms).replace(/\.0| 0 \w+$/, "");
+
 /** A duration that counts up, in whole seconds. @param {number} ms */
 export const counting = (ms) => ms < minute ? `${Math.max(0, Math.floor(ms / second))} s` : duration(ms);
 
@@ -36,8 +39,23 @@ export const clock = (time) => new Date(time).toLocaleTimeString("en-GB");
 /** The time of day with milliseconds. @param {number} time in ms since 1970 */
 export const exactClock = (time) => `${clock(time)}.${String(Math.floor(time) % 1000).padStart(3, "0")}`;
 
+/** A day and a time: "26 Dec 2026, 17:04". @param {number} time in ms since 1970 */
+export const dateAndTime = (time) => new Date(time).toLocaleString("en-GB", { dateStyle: "medium", timeStyle: "short" });
+
 /** @param {number} n */
 export const number = (n) => n.toLocaleString("en");
+
+/** A number that can be large, rounded from 100,000 on: "1.25M". @param {number} n */
+export const short = (n) => n < 100_000 ? number(n) : n.toLocaleString("en", { notation: "compact", maximumSignificantDigits: 3 });
+
+/** A part of a whole: "0.4 %", "12 %". @param {number} part @param {number} whole */
+export const percent = (part, whole) => `${(100 * part / whole).toLocaleString("en", { maximumSignificantDigits: 2 })} %`;
+
+/** A size: "1.5 GiB". @param {number} n */
+export function bytes(n) {
+  const power = Math.min(4, Math.floor(Math.log2(Math.max(1, n)) / 10));
+  return power === 0 ? `${n} B` : `${(n / 1024 ** power).toFixed(1)} ${" KMGT"[power]}iB`;
+}
 
 /** A number of things: "1 event", "2 events". @param {number} n @param {string} thing @param {string} [things] */
 export const count = (n, thing, things = thing + "s") => `${number(n)} ${n === 1 ? thing : things}`;

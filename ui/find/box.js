@@ -1,0 +1,22 @@
+// The search box at the top of every page.
+import { html } from "../vendor/lit-html/lit-html.js";
+
+/** @param {URLSearchParams} query of the shown search. A new search keeps its filters */
+export function searchBox(query) {
+  /** @param {SubmitEvent} e */
+  const submit = (e) => {
+    e.preventDefault(); // the page's policy lets no form send a request
+    const next = new URLSearchParams(query);
+    next.set("q", String(new FormData(/** @type {HTMLFormElement} */ (e.target)).get("q")).trim());
+    location.assign(`/ui/search?${next}`);
+  };
+  return html`<form role="search" @submit=${submit}>
+    <input type="search" name="q" aria-label="Search all conversations" placeholder="Search all conversations" enterkeyhint="search" value=${query.get("q") ?? ""}></form>`;
+}
+
+/** Lets the key "/" lead to the box. On the page of a run, it leads to the run's own box. */
+export const listenForSlash = () => addEventListener("keydown", (e) => {
+  if (e.key !== "/" || e.ctrlKey || e.metaKey || /** @type {Element} */ (e.target).matches("input:not([type=range]), textarea, dialog *")) return;
+  e.preventDefault();
+  /** @type {HTMLElement | null} */ (document.querySelector(".heads input") ?? document.querySelector("[role=search] input"))?.focus();
+});

@@ -1,0 +1,29 @@
+// What a run or a thread is about, in a few words and numbers.
+import { html, nothing } from "./vendor/lit-html/lit-html.js";
+import { bare } from "./text/markup.js";
+import { number, short } from "./text/words.js";
+
+/** @import { Drawn, Summary } from "./types.d.ts" */
+
+/**
+ * The first cell of a row: the title, and the id below it. Without a title, the id takes its place.
+ * @param {string} href @param {string} id @param {Summary | undefined} summary @param {Drawn} [beside] follows the id
+ */
+export function named(href, id, summary, beside = nothing) {
+  const title = bare(summary?.title ?? "").trim();
+  return html`<td class="named">${title ? html`<a class="title" href=${href} title=${title} dir="auto">${title}</a>` : nothing}<a class="id" href=${href}>${id}</a>${beside}</td>`;
+}
+
+/** The heads of the columns that summaryCells fills. */
+export const summaryHeads = html`<th scope="col" class="number wide">Tool calls</th><th scope="col" class="number wide">Tokens in / out</th>`;
+
+const none = html`<span class="dim">–</span>`;
+
+/** @param {Summary | undefined} s */
+export const summaryCells = (s) => html`
+  <td class="number wide">${s?.toolCalls ? html`${s.failedToolCalls ? html`<span class="bad">${number(s.failedToolCalls)} failed</span> of ` : nothing}${number(s.toolCalls)}` : none}</td>
+  <td class="number wide">${s?.inputTokens || s?.outputTokens
+    ? html`<span title="${number(s.inputTokens)} input tokens, ${number(s.outputTokens)} output tokens">${short(s.inputTokens)} / ${short(s.outputTokens)}</span>` : none}</td>`;
+
+/** A large number with its name, for a list of the class "figures". @param {string} name @param {unknown} value */
+export const figure = (name, value) => html`<div data-figure=${name}><dt>${name}</dt><dd>${value}</dd></div>`;

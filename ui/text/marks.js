@@ -1,0 +1,47 @@
+// Finds the words of a search in a text, so that the page can mark them. The node decides what a hit is.
+import { html } from "../vendor/lit-html/lit-html.js";
+
+/** A letter with its accents, or white space. Korean syllables can be written as several code points, too. */
+const unit = /\s+|[^\p{M}][\p{M}\u1160-\u11ff]*|\p{M}+/gu;
+
+/** Makes letter case, normal form and the kind of white space equal, as the node does. @param {string} letter */
+const fold = (letter) => /^\s/.test(letter) ? " " : letter.normalize("NFKD").toLowerCase().toUpperCase().toLowerCase() // "ẞ", "ß" and "ss" are equal
+  .replaceAll("ς", "σ").replaceAll("i\u0307", "i").normalize("NFKC");
+
+/** Returns the words of a search, and what it has in double quotes. @param {string} q */
+export const wordsOf = (q) => [...q.matchAll(/"([^"]*)"?|[^\s"]+/g)].map(([word, quoted]) => (quoted ?? word).trim().replace(unit, fold)).filter(Boolean);
+
+/**
+ * Returns where a text has the words: in order, and without overlaps.
+ * @param {string} text @param {string[]} words from wordsOf @returns {{from: number, to: number}[]}
+ */
+export function places(text, words) {
+  let folded = "";
+  /** @type {number[]} for each character of folded, where its letter begins and ends in text */
+  const starts = [], ends = /** @type {number[]} */ ([]);
+  for (const { 0: letter, index } of text.matchAll(unit)) {
+    folded += fold(letter);
+    while (starts.length < folded.length) {
+      starts.push(index);
+      ends.push(index + letter.length);
+    }
+  }
+  const found = [];
+  for (const word of words) {
+    for (let i = folded.indexOf(word); i >= 0; i = folded.indexOf(word, i + word.length)) found.push({ from: starts[i], to: ends[i + word.length - 1] });
+  }
+  /** @type {{from: number, to: number}[]} */
+  const joined = [];
+  for (const place of found.sort((a, b) => a.from - b.from)) {
+    const last = joined.at(-1);
+    if (last && place.from <= last.to) last.to = Math.max(last.to, place.to);
+    else joined.push(place);
+  }
+  return joined;
+}
+
+/** A text with marks on the words. It stays text. @param {string} text @param {string[]} words from wordsOf */
+export function marked(text, words) {
+  const found = places(text, words);
+  return html`${found.map(({ from, to }, i) => html`${text.slice(found[i - 1]?.to ?? 0, from)}<mark>${text.slice(from, to)}</mark>`)}${text.slice(found.at(-1)?.to ?? 0)}`;
+}
