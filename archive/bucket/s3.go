@@ -68,6 +68,7 @@ func (s *s3) putAny(ctx context.Context, key string, r io.Reader) error {
 		return s.put(ctx, key, data, putOptions())
 	}
 	var part bytes.Buffer
+	part.Grow(partBytes + bytes.MinRead) // growing in steps would need three times the memory
 	n, err := part.ReadFrom(io.LimitReader(r, partBytes))
 	if err != nil {
 		return err
