@@ -146,7 +146,8 @@ func (l *leader) compareViews(owner []byte, views []view) error {
 	}
 	odd, usual := differing[0], view{node: l.ID, URL: url}
 	if odd.URL == url {
-		return &event.ArchiveMismatch{Node: odd.node, Reason: fmt.Sprintf("it finds other content in %s than node %s. All nodes must share this place", url, l.ID)}
+		reason := fmt.Sprintf("it finds other content in %s than node %s. All nodes must share this place", url, l.ID)
+		return &event.ArchiveMismatch{Node: odd.node, Reason: reason}
 	}
 	if len(differing) > 1 && !slices.ContainsFunc(views, func(v view) bool { return v.URL != odd.URL }) {
 		odd, usual = usual, odd // all others agree, so the leader is wrong

@@ -124,7 +124,7 @@ func (l *leader) takeOver(ctx context.Context, found []byte, shipper *backup.Shi
 	if err := l.confirmTerm(ctx); err != nil {
 		return err
 	}
-	l.logger.Warn("taking over the archive: the other cluster's objects are deleted, and the backup begins again", "folder", l.folder.String())
+	l.logger.Warn("taking over the archive: the other cluster's objects are deleted, and the backup begins again")
 	l.owner.takenFrom, l.owner.takingOver = found, true
 	later := slices.DeleteFunc(slices.Collect(maps.Keys(objects)), func(key string) bool {
 		term, ours := termOf(key)

@@ -75,13 +75,11 @@ func (r *rounds) wait(ctx context.Context) {
 	}
 }
 
-// work does the steps that are to be done. Each needs those before it. Only the comparison is an exception, so that a
-// problem with a table cannot delay erasure.
+// work does the steps that are to be done. The steps of erasure need each other. They do not wait for the comparison and the
+// repair, so that a problem with one object cannot delay them.
 func (r *rounds) work(ctx context.Context) error {
 	compared := step(ctx, &r.compare, r.compareListing)
-	if err := step(ctx, &r.repair, r.repairDamaged); err != nil {
-		return err
-	}
+	repaired := step(ctx, &r.repair, r.repairDamaged)
 	if err := step(ctx, &r.rewrite, r.rewriteStale); err != nil {
 		return err
 	}
@@ -91,7 +89,7 @@ func (r *rounds) work(ctx context.Context) error {
 	if err := step(ctx, &r.erase, r.eraseOld); err != nil {
 		return err
 	}
-	return cmp.Or(r.copyInherited(ctx, r.interrupted), compared)
+	return cmp.Or(r.copyInherited(ctx, r.interrupted), compared, repaired)
 }
 
 // interrupted reports whether other work waits. Copying the packs of an earlier cluster can take days, so it gives way.
