@@ -15,9 +15,9 @@ import (
 // with the same ids as the run's transcript. Only one goroutine can use a Reading.
 type Reading struct {
 	transcript *transcriptFold
-	origins    map[string]origin // by the key of a message's id
-	asked      bool              // there was a user's message
-	answered   bool              // after it, the run began a message with another role
+	origins    map[messageKey]origin
+	asked      bool // there was a user's message
+	answered   bool // after it, the run began a message with another role
 }
 
 // origin is the event in which a message first appeared.
@@ -26,9 +26,23 @@ type origin struct {
 	typ    event.Type
 }
 
+// messageKey names a message by its id, because a snapshot replaces the message itself. Lenient runs also have messages
+// without an id.
+type messageKey struct {
+	id      string
+	unnamed *message
+}
+
+func (m *message) key() messageKey {
+	if m.id == "" {
+		return messageKey{unnamed: m}
+	}
+	return messageKey{id: keyOf(m.id)}
+}
+
 // NewReading returns the reading of a run without events. number is as in [NumberRun].
 func NewReading(number uint64) *Reading {
-	r := &Reading{transcript: newTranscript(), origins: make(map[string]origin)}
+	r := &Reading{transcript: newTranscript(), origins: make(map[messageKey]origin)}
 	r.transcript.names.begin(number)
 	return r
 }
@@ -54,8 +68,8 @@ func (r *Reading) take(f *fields, offset event.Offset) {
 		}
 	case t.conv.len > before:
 		added := t.conv.tail
-		if e := t.conv.byID[string(f.key(fMessageID))]; f.typ == event.TypeToolCallResult && e != nil {
-			added = e // it follows its call
+		if call, ok := t.conv.calls[string(f.key(fToolCallID))]; ok && f.typ == event.TypeToolCallResult && f.has(fToolCallID) {
+			added = call.owner.next.run.last // a result is inserted after its call
 		}
 		r.note(added.msg, at)
 		r.answered = r.answered || r.asked && added.msg.role != roleUser
@@ -69,7 +83,7 @@ func (o origin) listed() bool {
 
 func (r *Reading) note(m *message, at origin) {
 	r.asked = r.asked || m.role == roleUser
-	key := keyOf(m.id)
+	key := m.key()
 	if _, known := r.origins[key]; !known {
 		r.origins[key] = at
 	}
@@ -126,7 +140,7 @@ func (r *Reading) Messages() iter.Seq[PlainMessage] {
 				continue
 			}
 			texts = m.appendTexts(texts[:0])
-			at := r.origins[keyOf(m.id)]
+			at := r.origins[m.key()]
 			plain := PlainMessage{ID: goString([]byte(m.id)), Role: m.roleName(), Offset: at.offset, Texts: texts}
 			if at.listed() {
 				plain.Source = source
@@ -143,7 +157,7 @@ func (r *Reading) Messages() iter.Seq[PlainMessage] {
 func (r *Reading) turn() *entry {
 	conv := &r.transcript.conv
 	for e := conv.tail; e != nil; e = e.prev {
-		at := r.origins[keyOf(e.msg.id)]
+		at := r.origins[e.msg.key()]
 		switch {
 		case e.msg.role == roleUser:
 			return e

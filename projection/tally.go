@@ -65,14 +65,13 @@ func (t *Tallier) Apply(r event.Record) {
 	if !f.parse(r.Raw) {
 		return
 	}
+	if t.concernsCalls(f.typ) {
+		t.tools.Apply(r)
+	}
 	switch f.typ {
 	case event.TypeRunStarted:
 		t.lateInput(&f)
-		t.tools.Apply(r)
-	case event.TypeToolCallStart, event.TypeToolCallChunk, event.TypeToolCallEnd, event.TypeMessagesSnapshot:
-		t.tools.Apply(r)
 	case event.TypeToolCallResult:
-		t.tools.Apply(r)
 		t.result(&f)
 	case event.TypeRunFinished, event.TypeRunError:
 		t.usage = usageOf(f.get(fUsage))
@@ -83,6 +82,18 @@ func (t *Tallier) Apply(r event.Record) {
 			t.reading = nil
 		}
 	}
+}
+
+// concernsCalls reports whether an event can change which calls the run has. The most frequent events can do so only by
+// ending a stream of chunks.
+func (t *Tallier) concernsCalls(typ event.Type) bool {
+	switch typ {
+	case event.TypeRaw:
+		return false
+	case event.TypeTextMessageContent, event.TypeReasoningMessageContent, event.TypeToolCallArgs, event.TypeStateSnapshot, event.TypeStateDelta:
+		return len(t.tools.lanes.open) > 0
+	}
+	return true
 }
 
 // result drops the texts of an answered call, or notes the result of a call of an earlier run.

@@ -1,0 +1,78 @@
+package projection
+
+import (
+	"fmt"
+	"testing"
+
+	"github.com/tidwall/gjson"
+	"pgregory.net/rapid"
+
+	"github.com/runlog/runlog/event"
+)
+
+// A reading has the messages of the transcript, and each has the offset at which the transcript first shows it.
+func TestReadingOfTheCorpus(t *testing.T) {
+	for _, file := range []string{"ag-ui-golden.ndjson", "real-runs.ndjson"} {
+		t.Run(file, func(t *testing.T) {
+			for _, run := range readCorpus(t, file) {
+				reading, transcript := NewReading(1), New(KindTranscript)
+				first := map[string]int{} // by id
+				var want, got []string
+				for i, raw := range run.Events {
+					r := event.Record{Offset: event.Offset(i), Raw: raw}
+					reading.Apply(r)
+					transcript.Apply(r)
+					want = want[:0]
+					for n, m := range gjson.ParseBytes(transcript.AppendJSON(nil)).Array() {
+						key := m.Get("id").Raw
+						if key == "" {
+							key = fmt.Sprint(m.Get("role"), m.Get("toolCallId"), n)
+						}
+						if _, ok := first[key]; !ok {
+							first[key] = i
+						}
+						if m.Get("role").Str != "activity" {
+							want = append(want, fmt.Sprintln(m.Get("id"), m.Get("role"), first[key]))
+						}
+					}
+				}
+				for m := range reading.Messages() {
+					got = append(got, fmt.Sprintln(m.ID, m.Role, m.Offset))
+				}
+				if fmt.Sprint(got) != fmt.Sprint(want) {
+					t.Errorf("%s: %q, want %q", run.Name, got, want)
+				}
+			}
+		})
+	}
+}
+
+// For any events, also broken ones, reading and tally agree with the transcript and the tool history.
+func TestReadingAndTallyOfAnyRun(t *testing.T) {
+	rapid.Check(t, func(t *rapid.T) {
+		reading, tallier, transcript, tools := NewReading(1), NewTallier(), New(KindTranscript), New(KindTools)
+		for _, r := range anyRun(t) {
+			for _, apply := range []func(event.Record){reading.Apply, tallier.Apply, transcript.Apply, tools.Apply} {
+				apply(r)
+			}
+		}
+		var want, got []string
+		for _, m := range gjson.ParseBytes(transcript.AppendJSON(nil)).Array() {
+			if m.Get("role").Str != "activity" {
+				want = append(want, m.Get("role").Str)
+			}
+		}
+		for _, c := range gjson.ParseBytes(tools.AppendJSON(nil)).Array() {
+			want = append(want, fmt.Sprintln(c.Get("name"), c.Get("failed").Bool(), c.Get("status").Str == "interrupted"))
+		}
+		for m := range reading.Messages() {
+			got = append(got, m.Role)
+		}
+		for _, c := range tallier.Tally().Calls {
+			got = append(got, fmt.Sprintln(c.Name, c.Failed, c.Interrupted))
+		}
+		if fmt.Sprint(got) != fmt.Sprint(want) {
+			t.Fatalf("%q, want %q", got, want)
+		}
+	})
+}
