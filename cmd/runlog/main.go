@@ -120,7 +120,7 @@ func (o *output) failed() error {
 // run parses the command line, runs the command and returns the exit code.
 func run(ctx context.Context, args []string, t *cli.Terminal) int {
 	out := &output{to: t.Out}
-	t = &cli.Terminal{In: t.In, Out: out, Err: t.Err}
+	t = &cli.Terminal{In: t.In, Out: out, Err: t.Err, Screen: cli.IsScreen(t.Out)}
 	var cl commandLine
 	exited := -1
 	parser := newParser(&cl,

@@ -5,7 +5,6 @@ import (
 	"context"
 	"fmt"
 	"io"
-	"os"
 	"strings"
 	"text/tabwriter"
 
@@ -42,7 +41,7 @@ func (c *runsCmd) Run(ctx context.Context, t *cli.Terminal) error {
 	if c.Watch {
 		return c.watch(ctx, cl, t.Out)
 	}
-	c.Summary = withSummaries(c.Summary, c.Output, t.Out)
+	c.Summary = withSummaries(c.Summary, c.Output, t)
 	print, flush := c.printer(t.Out)
 	n := 0
 	for run, err := range cl.Runs(ctx, c.query()) {
@@ -113,13 +112,8 @@ func (c *runsCmd) printer(w io.Writer) (print func(event.Run) error, flush func(
 
 // withSummaries reports whether a list has summaries. A table has them by default only in a terminal, because scripts
 // rely on its last column.
-func withSummaries(requested bool, output string, out io.Writer) bool {
-	f, ok := out.(*os.File)
-	if requested || output != "text" || !ok {
-		return requested
-	}
-	info, err := f.Stat()
-	return err == nil && info.Mode()&os.ModeCharDevice != 0
+func withSummaries(requested bool, output string, t *cli.Terminal) bool {
+	return requested || output == "text" && t.Screen
 }
 
 // titleHeading returns the heading of the last column of a list with summaries, with the tab before it.

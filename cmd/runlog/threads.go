@@ -28,7 +28,7 @@ func (c *threadsCmd) Run(ctx context.Context, t *cli.Terminal) error {
 	if err != nil {
 		return err
 	}
-	c.Summary = withSummaries(c.Summary, c.Output, t.Out)
+	c.Summary = withSummaries(c.Summary, c.Output, t)
 	tw := tabwriter.NewWriter(t.Out, 0, 0, 2, ' ', 0)
 	if c.Output == "text" {
 		fmt.Fprintln(tw, "THREAD\tRUNS\tOPEN\tLAST ACTIVITY"+titleHeading(c.Summary))

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"io"
+	"os"
 
 	"github.com/runlog/runlog/internal/rawjson"
 )
@@ -13,6 +14,18 @@ import (
 type Terminal struct {
 	In       io.Reader
 	Out, Err io.Writer
+	// Screen says that Out is a terminal device, so a person reads the output.
+	Screen bool
+}
+
+// IsScreen reports whether w is a terminal device.
+func IsScreen(w io.Writer) bool {
+	f, ok := w.(*os.File)
+	if !ok {
+		return false
+	}
+	info, err := f.Stat()
+	return err == nil && info.Mode()&os.ModeCharDevice != 0
 }
 
 // ErrReported means that the command has already printed its error.
