@@ -105,7 +105,7 @@ func (t *Tallier) result(f *fields) {
 		return
 	}
 	meta := f.get(fMetadata)
-	t.noteLate(id, string(memberOf(meta, "failed")) == "true", string(memberOf(meta, "interrupted")) == "true")
+	t.noteLate(id, event.MarksFailure(meta), string(memberOf(meta, "interrupted")) == "true")
 }
 
 // lateInput notes the results at the end of a run's input. The client has run these tools for the run before.
