@@ -40,10 +40,14 @@ func archiveRuns(tx *transaction, c *event.ArchiveRuns) (event.Result, error) {
 	case known != nil, !tx.state.archive.Used, c.Pack.Cluster != mt.ClusterID, c.Pack.Term != mt.LeaderTerm:
 		return refuse(event.ErrStaleVerdict), nil
 	}
+	before, err := readPackedRuns(tx, c.Runs)
+	if err != nil {
+		return event.Result{}, err
+	}
 	pack := &stored.Pack{ID: c.Pack, Size: c.Size, SHA256: c.SHA256, LastEnd: c.LastEnd}
 	var members []stored.StreamID
 	for i := range c.Runs {
-		moved, err := moveRun(tx, c.Pack, &c.Runs[i])
+		moved, err := moveRun(tx, c.Pack, &c.Runs[i], before)
 		if err != nil {
 			return event.Result{}, err
 		}
@@ -67,11 +71,50 @@ func archiveRuns(tx *transaction, c *event.ArchiveRuns) (event.Result, error) {
 	return archiveChanged(tx), nil
 }
 
+// packedRuns is what the state had about the runs of a new pack before the command.
+type packedRuns struct {
+	pointers map[stored.StreamID][]byte      // as Badger has them
+	heads    map[stored.StreamID]*stored.Run // of the runs without a pointer, at least; nil: deleted
+}
+
+// readPackedRuns reads the pointers and heads of all runs together, because appends wait for it. It puts nothing into the
+// cache, where it would replace runs that are in use.
+func readPackedRuns(tx *transaction, runs []event.PackedRun) (p packedRuns, err error) {
+	sids := make([]stored.StreamID, len(runs))
+	for i := range runs {
+		sids[i] = stored.StreamID(runs[i].SID)
+	}
+	if p.pointers, err = stored.LookUpLogs(tx.state.latest.Txn, stored.KeyPointer, sids); err != nil {
+		return p, err
+	}
+	p.heads = make(map[stored.StreamID]*stored.Run, len(sids))
+	var unread []stored.StreamID
+	for _, sid := range sids {
+		if r, inMemory := tx.state.runLookup.memoryRun(sid); inMemory {
+			p.heads[sid] = r
+		} else if len(p.pointers[sid]) == 0 {
+			unread = append(unread, sid)
+		}
+	}
+	values, err := stored.LookUpLogs(tx.state.latest.Txn, stored.KeyHead, unread)
+	for _, sid := range unread {
+		if value, found := values[sid]; err == nil && found && !stored.IsDeleted(value) {
+			p.heads[sid] = new(stored.Run)
+			p.heads[sid].Head, err = stored.DecodeHead(value)
+		}
+	}
+	return p, err
+}
+
 // moveRun lets a run point to a new pack. It returns false if the run is deleted, or the pack does not have all of it.
-func moveRun(tx *transaction, pack event.PackID, packed *event.PackedRun) (bool, error) {
+func moveRun(tx *transaction, pack event.PackID, packed *event.PackedRun, before packedRuns) (bool, error) {
 	sid := stored.StreamID(packed.SID)
 	p := &stored.Pointer{Pack: pack, PackedRun: *packed}
-	old, err := findPointer(tx, sid)
+	value, inMemory := tx.state.memoryPair(stored.LogKey(stored.KeyPointer, sid))
+	if !inMemory {
+		value = before.pointers[sid]
+	}
+	old, err := stored.DecodePointer(sid, value)
 	if err != nil {
 		return false, err
 	}
@@ -85,12 +128,7 @@ func moveRun(tx *transaction, pack event.PackID, packed *event.PackedRun) (bool,
 		setPointer(tx, p)
 		return true, leavePack(tx, old.Pack)
 	}
-	r, inMemory := tx.state.runLookup.memoryRun(sid)
-	if !inMemory { // it is not put into the cache, because it would replace runs that are in use
-		if r, err = stored.LiveRun(tx.state.latest.Txn, sid); err != nil {
-			return false, err
-		}
-	}
+	r := before.heads[sid]
 	if r == nil || !r.Ended() || r.Chain != p.Chain || r.Tail != p.Tail() {
 		return false, nil
 	}

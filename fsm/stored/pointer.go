@@ -1,8 +1,10 @@
 package stored
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/dgraph-io/badger/v4"
 
@@ -124,6 +126,22 @@ func LiveRun(txn *badger.Txn, sid StreamID) (*Run, error) {
 		return nil, err
 	}
 	return headRun(txn, sid, value)
+}
+
+// LookUpLogs returns the values that logs have under the key of one kind. It is much faster than single lookups if the
+// logs were created at about the same time.
+func LookUpLogs(txn *badger.Txn, kind byte, sids []StreamID) (map[StreamID][]byte, error) {
+	c := badgerdb.NewCursor(txn, kind)
+	defer c.Close()
+	values := make(map[StreamID][]byte)
+	for _, sid := range slices.SortedFunc(slices.Values(sids), func(a, b StreamID) int { return bytes.Compare(a[:], b[:]) }) {
+		if value, found, err := c.LookUp(LogKey(kind, sid)); err != nil {
+			return nil, err
+		} else if found {
+			values[sid] = value
+		}
+	}
+	return values, nil
 }
 
 // LogExists reports whether a run or a stream has this id and is not deleted.
