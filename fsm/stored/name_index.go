@@ -230,13 +230,20 @@ func (p NameProof) each(txn *badger.Txn, f func(key []byte)) {
 	opt.Prefix, opt.PrefetchValues = p.from[:1], false
 	it := txn.NewIterator(opt)
 	defer it.Close()
-	for it.Seek(p.from); it.Valid(); it.Next() {
+	places := 0 // in a row
+	for it.Seek(p.from); it.Valid(); {
 		key := it.Item().Key()
 		if p.to != nil && bytes.Compare(key, p.to) >= 0 {
 			return
 		}
-		if key[0] == KeyName || len(key) == 1+len(Fingerprint{}) { // longer keys are the places in a thread
+		const headLength = 1 + len(Fingerprint{}) // longer keys are the places in a thread
+		if key[0] == KeyName || len(key) == headLength {
 			f(key)
+			places = 0
+		} else if places++; places > badgerdb.StepsPerSeek { // Apply can be waiting, and a thread can have any length
+			it.Seek(slices.Concat(key[:headLength], bytes.Repeat([]byte{0xff}, len(key))))
+			continue
 		}
+		it.Next()
 	}
 }

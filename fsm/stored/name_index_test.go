@@ -41,7 +41,9 @@ func TestNameIndex(t *testing.T) {
 				if !has(NameKey(event.RunID(id))) {
 					o.AddRunName(event.RunID(id))
 					o.AddThreadName(event.ThreadID(id))
-					w.Put(placeKey(Place{Thread: FingerprintOf(id)}), nil)
+					for n := range 1 + 2*badgerdb.StepsPerSeek*(len(id)%2) { // some threads are so long that their places are skipped
+						w.Put(placeKey(Place{Thread: FingerprintOf(id), Ordinal: event.Ordinal(n)}), nil)
+					}
 				}
 			}
 			for _, key := range o.NewNames {
