@@ -37,17 +37,18 @@ func (st *Store) Digest() (uint64, error) {
 
 // pairs hashes all but records.
 func (d *digester) pairs() error {
-	deleted, err := deletedLogs(d.txn)
-	if err != nil {
-		return err
-	}
+	leftovers := newLeftovers(d.txn)
+	defer leftovers.close()
 	for _, kind := range replicated {
 		if kind == KeySegment {
 			continue
 		}
 		err := badgerdb.Scan(d.txn, []byte{kind}, func(key, value []byte) error {
 			omitted, err := d.filter.omits(key)
-			if !omitted && !leftover(key, value, deleted) {
+			if !omitted && err == nil {
+				omitted, err = leftovers.has(key, value)
+			}
+			if !omitted {
 				d.pair(key, value)
 			}
 			return err

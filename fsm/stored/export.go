@@ -1,6 +1,8 @@
 package stored
 
 import (
+	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"io"
@@ -44,19 +46,16 @@ func exportTxn(ctx context.Context, txn *badger.Txn, w io.Writer, read BlockRead
 
 // exporter writes the replicated part of a store, mostly in key order.
 type exporter struct {
-	ctx     context.Context
-	out     *exportWriter
-	deleted map[StreamID]kept
-	filter  *archiveFilter
-	read    BlockReader // nil: the export has pointers
+	ctx       context.Context
+	out       *exportWriter
+	leftovers *leftovers
+	filter    *archiveFilter
+	read      BlockReader // nil: the export has pointers
 }
 
-func (x *exporter) all(txn *badger.Txn) error {
-	merged := mergedRuns(txn)
-	var err error
-	if x.deleted, err = deletedLogs(txn); err != nil {
-		return err
-	}
+func (x *exporter) all(txn *badger.Txn) (err error) {
+	x.leftovers = newLeftovers(txn)
+	defer x.leftovers.close()
 	if x.filter, err = newArchiveFilter(txn, x.read != nil); err != nil {
 		return err
 	}
@@ -66,122 +65,70 @@ func (x *exporter) all(txn *badger.Txn) error {
 		}
 	}
 	for _, prefix := range replicated {
-		opt := badger.DefaultIteratorOptions
-		opt.Prefix, opt.PrefetchValues = []byte{prefix}, false
-		if err := x.prefix(txn, opt, merged); err != nil {
+		if err := x.prefix(txn, prefix); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// mergedRuns returns the runs with merged segments, which have the prefix KeyMerged. Some of their old segments may already
-// be removed. So the export contains the merged segments, with the keys of ordinary segments.
-func mergedRuns(txn *badger.Txn) map[StreamID]bool {
-	merged := make(map[StreamID]bool)
+// prefix writes the keys of one kind. A run with merged segments may have lost some of its old segments already. So the
+// export contains the merged segments, with the keys of ordinary segments.
+func (x *exporter) prefix(txn *badger.Txn, kind byte) error {
+	marks := badgerdb.NewCursor(txn, KeyMerged)
+	defer marks.Close()
 	opt := badger.DefaultIteratorOptions
-	opt.Prefix, opt.PrefetchValues = []byte{KeyMerged}, false
+	opt.Prefix, opt.PrefetchValues = []byte{kind}, false
 	it := txn.NewIterator(opt)
 	defer it.Close()
 	for it.Rewind(); it.Valid(); it.Next() {
-		if k := it.Item().Key(); len(k) == 17 {
-			merged[LogOfKey(k)] = true
-		}
-	}
-	return merged
-}
-
-// deletedLogs returns the deleted runs and streams. Only their names are part of the replicated state. Each node removes
-// their other keys when it has time. If forks still read a deleted log, kept is true, and its records count too.
-func deletedLogs(txn *badger.Txn) (map[StreamID]kept, error) {
-	deleted := make(map[StreamID]kept)
-	for _, kind := range []byte{KeyHead, KeyStream} {
-		err := badgerdb.Scan(txn, []byte{kind}, func(key, value []byte) error {
-			if IsDeleted(value) {
-				deleted[LogOfKey(key)] = false
-			}
-			return nil
-		})
-		if err != nil {
-			return nil, err
-		}
-	}
-	return deleted, badgerdb.Scan(txn, []byte{KeySource}, func(key, value []byte) error {
-		if _, ok := deleted[LogOfKey(key)]; ok && (len(value) != 1 || value[0] != 0) {
-			deleted[LogOfKey(key)] = true
-		}
-		return nil
-	})
-}
-
-// kept says of a deleted log that its records still count.
-type kept bool
-
-// leftover reports whether a pair belongs to a deleted log, or says that a name is free or that something was removed.
-func leftover(key, value []byte, deleted map[StreamID]kept) bool {
-	switch key[0] {
-	case keyMeta, KeyName, KeyThread, keyLock, KeySubscription, keySubscribed, keyThreadHead, KeyActivity, keyInterrupt, KeyStatus, KeyParent, keyRoster, keyAccessKey, keyArchive:
-		return false
-	case KeyPointer, keyPack, keyPackRuns:
-		return len(value) == 0
-	case keyStreamName:
-		n, err := DecodeName(value)
-		return err == nil && n.Deleted
-	case KeySource:
-		return len(value) == 1 && value[0] == 0
-	}
-	if len(deleted) == 0 {
-		return false
-	}
-	kept, gone := deleted[LogOfKey(key)]
-	return gone && !(bool(kept) && (key[0] == KeySegment || key[0] == KeyMerged))
-}
-
-func (x *exporter) prefix(txn *badger.Txn, opt badger.IteratorOptions, merged map[StreamID]bool) error {
-	it := txn.NewIterator(opt)
-	defer it.Close()
-	for it.Rewind(); it.Valid(); it.Next() {
-		if err := x.ctx.Err(); err != nil {
-			return err
-		}
 		key := it.Item().Key()
-		if key[0] == KeySegment && merged[LogOfKey(key)] {
-			continue
+		omitted, err := x.filter.omits(key)
+		if kind == KeySegment && !omitted && err == nil {
+			_, omitted, err = marks.LookUp(LogKey(KeyMerged, LogOfKey(key)))
 		}
-		if omitted, err := x.filter.omits(key); err != nil {
-			return err
-		} else if omitted {
-			continue
+		if !omitted && err == nil {
+			err = x.item(txn, it.Item())
 		}
-		sealed, err := badgerdb.Sealed(txn, it.Item())
-		if err != nil {
-			return err
-		}
-		value, err := badgerdb.Unseal(key, sealed)
-		if err != nil {
-			return err
-		}
-		if leftover(key, value, x.deleted) {
-			continue
-		}
-		if err := x.out.pair(key, sealed); err != nil {
+		if err = cmp.Or(err, x.ctx.Err()); err != nil {
 			return err
 		}
 	}
-	if opt.Prefix[0] == KeySegment {
-		return x.merged(txn, merged)
+	if kind == KeySegment {
+		return x.merged(txn)
 	}
 	return nil
+}
+
+// item writes a pair, unless it is a leftover.
+func (x *exporter) item(txn *badger.Txn, item *badger.Item) error {
+	sealed, err := badgerdb.Sealed(txn, item)
+	if err != nil {
+		return err
+	}
+	value, err := badgerdb.Unseal(item.Key(), sealed)
+	if err != nil {
+		return err
+	}
+	if leftover, err := x.leftovers.has(item.Key(), value); leftover || err != nil {
+		return err
+	}
+	return x.out.pair(item.Key(), sealed)
 }
 
 // merged writes merged segments under keySegment, sealed for that key.
-func (x *exporter) merged(txn *badger.Txn, merged map[StreamID]bool) error {
-	if len(merged) == 0 {
-		return nil
-	}
+func (x *exporter) merged(txn *badger.Txn) error {
+	var mark []byte // the last one; it comes before the segments of its run, and makes them count
 	return badgerdb.Scan(txn, []byte{KeyMerged}, func(key, value []byte) error {
-		if len(key) == 17 || !merged[LogOfKey(key)] || leftover(key, value, x.deleted) {
+		if len(key) == 17 {
+			mark = append(mark[:0], key...)
+			return x.ctx.Err()
+		}
+		if !bytes.Equal(key[:17], mark) {
 			return nil
+		}
+		if leftover, err := x.leftovers.has(key, value); leftover || err != nil {
+			return err
 		}
 		if omitted, err := x.filter.omits(key); omitted || err != nil {
 			return err

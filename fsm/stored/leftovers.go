@@ -1,0 +1,69 @@
+package stored
+
+import (
+	"github.com/dgraph-io/badger/v4"
+
+	"github.com/runlog/runlog/fsm/badgerdb"
+)
+
+// leftovers finds the pairs that a node still has, but that are not part of the replicated state. Of a deleted run or
+// stream only the name is replicated. Each node removes the other keys when it has time. If forks still read a deleted
+// log, its records count too.
+//
+// It reads the heads alongside the keys that it is asked about, so its memory does not grow with history.
+type leftovers struct {
+	runs, streams, sources *badgerdb.Cursor
+
+	last            *StreamID // the log that was looked up last; the keys of a log come one after the other
+	deleted, forked bool
+}
+
+func newLeftovers(txn *badger.Txn) *leftovers {
+	return &leftovers{runs: badgerdb.NewCursor(txn, KeyHead), streams: badgerdb.NewCursor(txn, KeyStream), sources: badgerdb.NewCursor(txn, KeySource)}
+}
+
+func (l *leftovers) close() {
+	l.runs.Close()
+	l.streams.Close()
+	l.sources.Close()
+}
+
+// has reports whether a pair belongs to a deleted log, or says that a name is free or that something was removed.
+func (l *leftovers) has(key, value []byte) (bool, error) {
+	switch key[0] {
+	case keyMeta, KeyName, KeyThread, keyLock, KeySubscription, keySubscribed, keyThreadHead, KeyActivity, keyInterrupt, KeyStatus, KeyParent, keyRoster, keyAccessKey, keyArchive:
+		return false, nil
+	case KeyPointer, keyPack, keyPackRuns:
+		return len(value) == 0, nil
+	case KeyHead, KeyStream:
+		return IsDeleted(value), nil
+	case keyStreamName:
+		n, err := DecodeName(value)
+		return err == nil && n.Deleted, nil
+	case KeySource:
+		return noForks(value), nil
+	}
+	err := l.lookUp(LogOfKey(key))
+	return l.deleted && !(l.forked && (key[0] == KeySegment || key[0] == KeyMerged)), err
+}
+
+func noForks(count []byte) bool { return len(count) == 1 && count[0] == 0 }
+
+func (l *leftovers) lookUp(sid StreamID) error {
+	if l.last != nil && *l.last == sid {
+		return nil
+	}
+	l.last, l.deleted = new(sid), false
+	head, hasHead, err := l.runs.LookUp(LogKey(KeyHead, sid))
+	if !hasHead && err == nil {
+		head, hasHead, err = l.streams.LookUp(LogKey(KeyStream, sid))
+	}
+	if err != nil || hasHead && !IsDeleted(head) {
+		return err
+	}
+	// A state that came from an export has no head for a deleted run that forks have read. The stream of changes has no
+	// head either, but it never has forks.
+	count, hadForks, err := l.sources.LookUp(LogKey(KeySource, sid))
+	l.deleted, l.forked = hasHead || hadForks, hadForks && !noForks(count)
+	return err
+}
