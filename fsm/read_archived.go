@@ -65,14 +65,13 @@ func (s *logRead) Close() {
 	s.Store.Release()
 }
 
-// withView calls f with the read's view, or with a new one if the read has paused.
+// withView calls f with the read's view, or with a new one if the read has paused. The new one must not show a part of
+// a flush: a deleted run that has lost its pointer and still has its head would look like damage.
 func (s *logRead) withView(f func(*stored.View) error) error {
 	if !s.paused {
 		return f(s.View)
 	}
-	v := stored.NewStoreView(s.Store)
-	defer v.Retire()
-	return f(v)
+	return s.Store.ViewWhole(func(txn *badger.Txn) error { return f(&stored.View{Store: s.Store, Txn: txn}) })
 }
 
 // eachLocal reads records [from, to) from Badger. It fails with errNotLocal if the rest of them is in the archive.
