@@ -63,6 +63,16 @@ for (const context of [undefined, darkAndNarrow]) {
   });
 }
 
+test("a hit leads to a message without an id", async () => {
+  const run = await Writer.create("no-ids", { grammar: "lenient" }), [start, content, end] = message("", "");
+  await run.add(...call("c", "look", "{}"), { ...result("c", "a decoy"), messageId: undefined },
+    ...[start, { ...content, delta: "an unnamed answer" }, end].map((e) => ({ ...e, messageId: undefined })));
+  const { page } = await open("/ui/search?q=unnamed");
+  await page.locator('.hit[data-message-id=""]').click();
+  await page.locator(".transcript [aria-current]").waitFor();
+  assert.deepEqual(await highlighted(page), { texts: ["unnamed"], seen: true });
+});
+
 test("the marks follow the rules of the search", async () => {
   const { page } = await open(`/ui/search?${new URLSearchParams({ q: 'ZU\u0308RICH "is checkout"' })}`);
   await page.locator(".hit").waitFor();

@@ -9,7 +9,7 @@ import { places, wordsOf } from "../text/marks.js";
  * @param {Moment} moment @param {string} id
  */
 export function reach({ messages, omitted }, id) {
-  let i = messages.findIndex((m) => m.id === id);
+  let i = messages.findIndex((m) => (m.id ?? "") === id);
   const { role, toolCallId } = messages[i] ?? {};
   if (role === "tool") i = messages.findIndex((m) => m.toolCalls?.some((c) => c.id === toolCallId));
   return i >= 0 ? messages.length - i : omitted > 0 ? undefined : messages.length;
@@ -21,9 +21,25 @@ export function reach({ messages, omitted }, id) {
  * @param {string} id @param {string} q
  */
 export function reveal(id, q) {
-  const quoted = CSS.escape(id), message = document.querySelector(`.transcript :is([data-message-id="${quoted}"], [data-result-id="${quoted}"])`);
+  const quoted = CSS.escape(id), words = wordsOf(q);
+  // Some frameworks give their messages no id. Then the words tell them apart.
+  const candidates = [...document.querySelectorAll(`.transcript :is([data-message-id="${quoted}"], [data-result-id="${quoted}"])`)];
+  const message = candidates.find((m) => words.every((word) => rangesIn(m, [word]).length > 0)) ?? candidates[0];
   if (!(message instanceof HTMLElement)) return false;
-  const words = wordsOf(q), texts = document.createTreeWalker(message, NodeFilter.SHOW_TEXT), ranges = [];
+  const ranges = rangesIn(message, words);
+  for (const inner of [message, ...ranges.map((r) => r.startContainer.parentElement)]) inner?.closest("details")?.setAttribute("open", "");
+  CSS.highlights?.set("hit", new Highlight(...ranges.slice(0, 1000))); // older browsers only frame the message
+  message.setAttribute("aria-current", "true");
+  message.tabIndex = -1;
+  message.focus({ preventScroll: true });
+  message.scrollIntoView({ block: "center" });
+  if (ranges.length > 0) centre(ranges[0]);
+  return true;
+}
+
+/** Returns where a message has the words. @param {Element} message @param {string[]} words */
+function rangesIn(message, words) {
+  const texts = document.createTreeWalker(message, NodeFilter.SHOW_TEXT), ranges = [];
   for (let text; (text = texts.nextNode());) {
     const parent = /** @type {Element} */ (text.parentElement);
     if (parent.closest("header, .arguments, .result, .took")) continue;
@@ -33,17 +49,9 @@ export function reveal(id, q) {
       range.setStart(text, from);
       range.setEnd(text, to);
       ranges.push(range);
-      parent.closest("details")?.setAttribute("open", "");
     }
   }
-  message.closest("details")?.setAttribute("open", "");
-  CSS.highlights?.set("hit", new Highlight(...ranges.slice(0, 1000))); // older browsers only frame the message
-  message.setAttribute("aria-current", "true");
-  message.tabIndex = -1;
-  message.focus({ preventScroll: true });
-  message.scrollIntoView({ block: "center" });
-  if (ranges.length > 0) centre(ranges[0]);
-  return true;
+  return ranges;
 }
 
 /** Scrolls each box around a range, so that the range is in its middle. A message can be longer than the window. @param {Range} range */

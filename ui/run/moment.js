@@ -49,6 +49,6 @@ export function addText(moment, { offset, time, event }) {
  */
 function only(moment, id) {
   if (!moment.run.open?.messages.includes(id)) return undefined;
-  const found = moment.messages.filter((m) => m.id === id || m.id.startsWith(id + "--"));
+  const found = moment.messages.filter((m) => m.id === id || m.id?.startsWith(id + "--"));
   return found.length === 1 && found[0].id === id && typeof (found[0].content ?? "") === "string" && !/tool|activity/.test(found[0].role) ? found[0] : undefined;
 }
