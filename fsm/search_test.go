@@ -61,7 +61,7 @@ func TestSearchReadsOnlyText(t *testing.T) {
 		`{"type":"REASONING_MESSAGE_CHUNK","messageId":"thought","delta":"ponder"}`,
 		`{"type":"REASONING_ENCRYPTED_VALUE","subtype":"message","entityId":"thought","encryptedValue":"hidden"}`,
 		`{"type":"TOOL_CALL_CHUNK","toolCallId":"a","toolCallName":"weather","delta":"{\"city\":\"M\\u00fcnchen\"}","metadata":{"a":"hidden"}}`,
-		`{"type":"TOOL_CALL_CHUNK","toolCallId":"b","toolCallName":"files","delta":"{}"}`,
+		`{"type":"TOOL_CALL_CHUNK","toolCallId":"b","toolCallName":"files","delta":"dir D:\\table"}`,
 		`{"type":"TOOL_CALL_RESULT","messageId":"ra","toolCallId":"a","content":"{\"sky\":\"bew\\u00f6lkt\"}"}`,
 		`{"type":"TOOL_CALL_RESULT","messageId":"rb","toolCallId":"b","content":"[1] C:\\new"}`,
 		`{"type":"STATE_SNAPSHOT","snapshot":{"a":"hidden"}}`, `{"type":"RAW","event":"hidden"}`,
@@ -69,7 +69,7 @@ func TestSearchReadsOnlyText(t *testing.T) {
 		`{"type":"RAW","source":"`+event.StepRecordSource+`","event":{"result":"hidden"}}`)
 	for words, want := range map[string]string{
 		"hidden": "", "messageId": "", "assistant": "", "u00fc": "",
-		"picture": "r/hidden1", "ponder": "r/thought", "weather münchen": "r/a", "BEWÖLKT": "r/ra", `C:\new`: "r/rb",
+		"picture": "r/hidden1", `D:\table`: "r/b", "ponder": "r/thought", "weather münchen": "r/a", "BEWÖLKT": "r/ra", `C:\new`: "r/rb",
 	} {
 		if got, _ := m.hits(t, words, allRuns); got != want {
 			t.Errorf("%s: %q, want %q", words, got, want)

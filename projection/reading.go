@@ -202,7 +202,11 @@ func (m *message) appendTexts(texts [][]byte) [][]byte {
 		if c.name != "" {
 			texts = append(texts, keyBytes([]byte(c.name)))
 		}
-		texts = append(texts, scan.Text(scan.Text(c.args))) // a string that contains JSON
+		args := scan.Text(c.args)
+		if start := args[scan.SkipSpace(args, 0):]; scan.IsObject(start) || scan.IsArray(start) || scan.IsString(start) {
+			args = scan.Text(args) // JSON, which can be incomplete
+		}
+		texts = append(texts, args)
 	}
 	return texts
 }

@@ -27,10 +27,14 @@ func TestTitles(t *testing.T) {
 		events      []string
 		run, thread string
 	}{
-		"input":       {[]string{`{"type":"RUN_STARTED","input":{"messages":` + history + `}}`, says("a", "assistant", "No")}, "Second", "First"},
-		"snapshot":    {[]string{says("a", "assistant", "No"), `{"type":"MESSAGES_SNAPSHOT","messages":` + history + `}`}, "Second", "First"},
-		"streamed":    {[]string{says("u", "user", "Why"), says("u", "user", "?"), says("a", "assistant", "So"), says("v", "user", "Stop")}, "Why?", "Why?"},
-		"no user":     {[]string{says("s", "system", "Be brief"), says("e", "assistant", " "), says("a", "assistant", "Hi")}, "Hi", "Hi"},
+		"input":    {[]string{`{"type":"RUN_STARTED","input":{"messages":` + history + `}}`, says("a", "assistant", "No")}, "Second", "First"},
+		"snapshot": {[]string{says("a", "assistant", "No"), `{"type":"MESSAGES_SNAPSHOT","messages":` + history + `}`}, "Second", "First"},
+		"streamed": {[]string{says("u", "user", "Why"), says("u", "user", "?"), says("a", "assistant", "So"), says("v", "user", "Stop")}, "Why?", "Why?"},
+		"no user":  {[]string{says("s", "system", "Be brief"), says("e", "assistant", " "), says("a", "assistant", "Hi")}, "Hi", "Hi"},
+		"only an image": {[]string{
+			`{"type":"RUN_STARTED","input":{"messages":[{"id":"u","role":"user","content":[{"type":"image","source":{"type":"url","value":"x"}}]}]}}`,
+			`{"type":"TEXT_MESSAGE_START","messageId":"a"}`, `{"type":"TEXT_MESSAGE_CONTENT","messageId":"a","delta":"A cat"}`,
+		}, "A cat", "A cat"},
 		"no answer":   {[]string{says("s", "system", "Be brief")}, "Be brief", "Be brief"},
 		"long":        {[]string{says("u", "user", strings.Repeat(`\ud83d\ude00`, 200))}, strings.Repeat("😀", 120), strings.Repeat("😀", 120)},
 		"half a pair": {[]string{says("u", "user", `a\ud83d`)}, "a\uFFFD", "a\uFFFD"},

@@ -78,9 +78,18 @@ func (t *Tallier) Apply(r event.Record) {
 	}
 	if t.reading != nil {
 		if t.reading.take(&f, r.Offset); t.reading.answered {
-			t.title, t.opening = t.reading.titles()
-			t.reading = nil
+			t.settleTitles()
 		}
+	}
+}
+
+// settleTitles keeps the titles and drops the messages. If the question has no text, the title must come from later
+// events.
+func (t *Tallier) settleTitles() {
+	if t.title, t.opening = t.reading.titles(); t.opening != "" {
+		t.reading = nil
+	} else {
+		t.reading.asked, t.reading.answered = false, false
 	}
 }
 
