@@ -170,6 +170,8 @@ func unexpected(rest []byte) error {
 		return errors.New("found a comma between events outside an array: remove the comma")
 	case bytes.HasPrefix(head, []byte("\xef\xbb\xbf")):
 		return errors.New("found a byte-order mark in the middle of the file: remove it")
+	case bytes.HasPrefix(head, []byte("\x1f\x8b")):
+		return errors.New("the file is compressed with gzip: decompress it first")
 	}
 	if i := bytes.IndexAny(head, "\r\n"); i >= 0 {
 		head = head[:i]

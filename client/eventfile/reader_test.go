@@ -114,6 +114,7 @@ func TestBroken(t *testing.T) {
 		lines + "\xef\xbb\xbf" + lines:         {2, "line 3: found a byte-order mark in the middle"},
 		"{\"type\":\"\xe9\"}":                  {0, "line 1: the event is not valid UTF-8"},
 		"{\"name\":\"\"}":                      {0, "line 1: "},
+		"\x1f\x8b\b\b\xf7\x1b":                 {0, "line 1: the file is compressed with gzip"},
 		"type,name\nCUSTOM,a\n":                {0, `line 1: "type,name" is not an event`},
 		"data: " + first + "\n\ndata: {\n":     {1, "line 3: the event is cut short"},
 		"{\"type\":\"" + strings.Repeat("x", event.MaxEventBytes+2<<20): {0, "line 1: the event is larger than"},

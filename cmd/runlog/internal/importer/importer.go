@@ -1,16 +1,19 @@
 package importer
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"crypto/sha256"
 	"errors"
 	"fmt"
 	"io"
+	"net/http"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
+
+	"golang.org/x/sync/semaphore"
 
 	"github.com/runlog/runlog/client"
 	"github.com/runlog/runlog/client/eventfile"
@@ -39,8 +42,11 @@ type Import struct {
 	Stdin  io.Reader // the file with the name "-"
 }
 
-// inFlight is the number of runs that are imported at the same time.
-const inFlight = 32
+// Limits for the runs that are in memory and are imported at the same time. A larger run is imported alone.
+const (
+	inFlight      = 32
+	inFlightBytes = 16 << 20
+)
 
 // Run imports the files, and calls report for each run and for each broken file, in their order. Runs of the same
 // thread are written one after the other, and other runs at the same time.
@@ -51,8 +57,8 @@ func (im Import) Run(ctx context.Context, files []string, report func(Result)) e
 	ctx, stop := context.WithCancelCause(ctx)
 	defer stop(nil)
 	p := &planner{
-		Import: im, stop: stop, jobs: make(chan *job, inFlight),
-		copies: map[[sha256.Size]byte]int{}, threads: map[event.ThreadID]*job{}, runs: map[event.RunID]*job{}, recorded: map[ids]*job{},
+		Import: im, stop: stop, jobs: make(chan *job, inFlight), memory: semaphore.NewWeighted(inFlightBytes),
+		copies: map[sameRun]int{}, threads: map[event.ThreadID]*job{}, runs: map[event.RunID]*job{}, recorded: map[ids]*job{},
 	}
 	go func() {
 		defer close(p.jobs)
@@ -78,12 +84,19 @@ type job struct {
 	result *Result // set when done is closed; nil if the import was stopped before the job
 }
 
+// sameRun is equal for recordings that have the same events and want the same id.
+type sameRun struct {
+	events [sha256.Size]byte
+	id     string
+}
+
 // planner reads the files and starts the jobs.
 type planner struct {
 	Import
 	stop   context.CancelCauseFunc
 	jobs   chan *job
-	copies map[[sha256.Size]byte]int // how often the same recording was read
+	memory *semaphore.Weighted // bytes of the runs whose jobs have not ended
+	copies map[sameRun]int     // how often each was read
 	// The latest job of each thread, of each wanted run id, and of each such id in its thread.
 	threads  map[event.ThreadID]*job
 	runs     map[event.RunID]*job
@@ -92,17 +105,14 @@ type planner struct {
 
 // file reads a file twice, so that a broken one writes nothing, and a large one is never in memory as a whole.
 func (p *planner) file(ctx context.Context, name string) {
-	err := p.open(ctx, name, func(in io.ReadSeeker) error {
+	err := p.open(ctx, name, func(in io.Reader, again io.ReadSeeker) error {
 		if err := eachRecording(in, func(*recording) error { return ctx.Err() }); err != nil {
 			return fmt.Errorf("%w; nothing of this file was written", err)
 		}
-		if _, err := in.Seek(0, io.SeekStart); err != nil {
+		if _, err := again.Seek(0, io.SeekStart); err != nil {
 			return err
 		}
-		return eachRecording(in, func(r *recording) error {
-			p.start(ctx, name, r)
-			return ctx.Err()
-		})
+		return eachRecording(again, func(r *recording) error { return p.start(ctx, name, r) })
 	})
 	if err != nil && ctx.Err() == nil {
 		failed := &job{done: make(chan struct{}), result: &Result{File: name, Err: err}}
@@ -111,8 +121,8 @@ func (p *planner) file(ctx context.Context, name string) {
 	}
 }
 
-// open calls read with a file, or with a copy of what a pipe has sent.
-func (p *planner) open(ctx context.Context, name string, read func(io.ReadSeeker) error) error {
+// open calls read with a file. again has all bytes that were read from in. For a pipe, it is a temporary file.
+func (p *planner) open(ctx context.Context, name string, read func(in io.Reader, again io.ReadSeeker) error) error {
 	if info, err := os.Stat(name); err == nil && info.IsDir() {
 		return fmt.Errorf("is a folder: name its files, as in %s", filepath.Join(name, "*"))
 	}
@@ -122,19 +132,27 @@ func (p *planner) open(ctx context.Context, name string, read func(io.ReadSeeker
 	}
 	defer in.Close()
 	if in.File && name != "-" {
-		return read(in.ReadCloser.(*os.File))
+		return read(in, in.ReadCloser.(*os.File))
 	}
 	defer context.AfterFunc(ctx, func() { in.Close() })()
-	all, err := io.ReadAll(in)
+	copied, err := os.CreateTemp("", "runlog-import-")
 	if err != nil {
-		return err
+		return fmt.Errorf("cannot keep a copy of the input: %w", err)
 	}
-	return read(bytes.NewReader(all))
+	if os.Remove(copied.Name()) != nil { // at once, so that a killed import leaves nothing. Windows refuses this
+		defer os.Remove(copied.Name())
+	}
+	defer copied.Close()
+	return read(io.TeeReader(in, copied), copied)
 }
 
 // start begins the job for a recording. The job waits for the one before it in its thread, and for the one that wants
 // the same run id. So the order of the files decides the order in a thread, and which run keeps its id.
-func (p *planner) start(ctx context.Context, file string, r *recording) {
+func (p *planner) start(ctx context.Context, file string, r *recording) error {
+	size := min(r.size(), inFlightBytes)
+	if err := p.memory.Acquire(ctx, size); err != nil {
+		return err
+	}
 	l := p.plan(file, r)
 	j, want := &job{done: make(chan struct{})}, l.wanted
 	before := []*job{p.threads[want.thread], p.runs[want.run]}
@@ -143,6 +161,7 @@ func (p *planner) start(ctx context.Context, file string, r *recording) {
 	p.jobs <- j
 	go func() {
 		defer close(j.done)
+		defer p.memory.Release(size)
 		for _, other := range before {
 			if other != nil {
 				<-other.done
@@ -162,13 +181,17 @@ func (p *planner) start(ctx context.Context, file string, r *recording) {
 		result := l.result // a copy, so that the job does not keep the events
 		j.result, result.Err = &result, err
 	}()
+	return nil
 }
+
+// rejections are the statuses with which a node or a proxy rejects the ids or the events of one run.
+var rejections = []int{http.StatusBadRequest, http.StatusForbidden, http.StatusRequestEntityTooLarge}
 
 // concernsOneRun reports whether the import of other runs can succeed after this result.
 func concernsOneRun(err error) bool {
 	var problem *client.Problem
 	return err == nil || errors.Is(err, errNoID) || errors.As(err, new(*eventfile.LineError)) || errors.As(err, new(event.Refusal)) ||
-		errors.As(err, &problem) && problem.Code == "forbidden"
+		errors.As(err, &problem) && slices.Contains(rejections, problem.Status)
 }
 
 // plan returns the load for a recording. A run without a recorded id gets the name of its file.
@@ -177,10 +200,10 @@ func (p *planner) plan(file string, r *recording) *load {
 	if file == "-" {
 		name = "stdin"
 	}
-	sum := r.sum()
-	digest := sha256.Sum256(fmt.Appendf(sum[:], "%d", p.copies[sum]))
-	p.copies[sum]++
 	run := cmp.Or(r.run, strings.TrimSuffix(name, filepath.Ext(name)), name)
+	same := sameRun{r.sum(), run}
+	digest := sha256.Sum256(fmt.Appendf(same.events[:], "%d", p.copies[same]))
+	p.copies[same]++
 	l := &load{
 		cl: p.Client, rec: r,
 		origin: event.Import{File: name, Digest: fmt.Sprintf("%x", digest[:16]), DurationMs: r.durationMs()},

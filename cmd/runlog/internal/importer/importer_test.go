@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"net/http"
 	"os"
 	"path/filepath"
@@ -11,6 +12,7 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"testing/iotest"
 	"testing/synctest"
 	"time"
 
@@ -27,6 +29,8 @@ type stage struct {
 	transport *http.Transport
 	// before is called with each append. If it returns an error, the request fails.
 	before atomic.Pointer[func() error]
+	// proxy, if it is set, gets each request first. It returns a status with which it rejects the request, or 0.
+	proxy func(*http.Request) int
 }
 
 func staged(t *testing.T, test func(*stage)) {
@@ -52,6 +56,11 @@ func must[T any](v T, err error) T {
 }
 
 func (s *stage) RoundTrip(r *http.Request) (*http.Response, error) {
+	if s.proxy != nil {
+		if status := s.proxy(r); status != 0 {
+			return &http.Response{StatusCode: status, Body: http.NoBody, Request: r}, nil
+		}
+	}
 	if before := s.before.Load(); before != nil && r.Method == http.MethodPost && strings.HasSuffix(r.URL.Path, "/events") {
 		if err := (*before)(); err != nil {
 			return nil, err
@@ -183,6 +192,68 @@ func TestWildFiles(t *testing.T) {
 		}
 		if got := s.event("again", 0); !strings.Contains(got, `"recordedResume":[{"interruptId":"i"`) {
 			s.Error(got)
+		}
+	})
+}
+
+// A secure node answers 400 if a run and its thread have different tenants, and a proxy answers 413 to a large event.
+func TestARejectedRunDoesNotStopOthers(t *testing.T) {
+	staged(t, func(s *stage) {
+		rejected := map[string]int{"/v1/runs/a:b": http.StatusBadRequest, "/v1/runs/large/events": http.StatusRequestEntityTooLarge}
+		s.proxy = func(r *http.Request) int { return rejected[r.URL.Path] }
+		files := []string{s.file("f", started("a:b", ""), finished, started("large", ""), finished, started("good", ""), finished)}
+		results := must(s.try(s.Context(), "", files...))
+		if len(results) != 3 || results[0].Err == nil || results[1].Err == nil || results[2].Err != nil {
+			s.Fatalf("%+v", results)
+		}
+		clear(rejected)
+		s.load("", files, "2 a:b", "2 large t", "0 good")
+	})
+}
+
+func TestEqualFilesWithoutIDs(t *testing.T) {
+	staged(t, func(s *stage) {
+		a, b := s.file("a", custom(1), finished), s.file("b", custom(1), finished)
+		s.load("", []string{a, b}, "2 a a", "2 b b")
+		s.load("", []string{b, a}, "0 b b", "0 a a")
+	})
+}
+
+func TestPipe(t *testing.T) {
+	staged(t, func(s *stage) {
+		var results []Result
+		for _, in := range []io.Reader{
+			strings.NewReader(started("one", "") + finished + started("two", "") + finished),
+			io.MultiReader(strings.NewReader("not an event\n"), iotest.ErrReader(errors.New("the import has read past the broken line"))),
+		} {
+			if err := (Import{Client: s.cl, Stdin: in}).Run(s.Context(), []string{"-"}, func(r Result) { results = append(results, r) }); err != nil {
+				s.Fatal(err)
+			}
+		}
+		if len(results) != 3 || results[0].Added != 2 || results[1].RunID != "two" || !strings.HasPrefix(fmt.Sprint(results[2].Err), "line 1:") {
+			s.Fatalf("%+v", results)
+		}
+	})
+}
+
+func TestLargeRunsAreNotInMemoryTogether(t *testing.T) {
+	if testing.Short() {
+		t.Skip("reads large files")
+	}
+	staged(t, func(s *stage) {
+		large := `{"type":"CUSTOM","name":"n","value":"` + strings.Repeat("x", inFlightBytes/4) + `"}`
+		files := []string{s.file("a", large, large, finished), s.file("b", large, large, finished)}
+		var waiting atomic.Int32
+		s.proxy = func(*http.Request) int {
+			defer waiting.Add(-1)
+			if waiting.Add(1) > 1 {
+				s.Error("both runs are imported at the same time")
+			}
+			time.Sleep(time.Millisecond)
+			return http.StatusForbidden
+		}
+		if results := must(s.try(s.Context(), "", files...)); len(results) != 2 {
+			s.Fatalf("%+v", results)
 		}
 	})
 }

@@ -108,6 +108,14 @@ func (r *recording) walk(strict bool) error {
 	return nil
 }
 
+// size returns the number of bytes in the events.
+func (r *recording) size() (n int64) {
+	for _, e := range r.events {
+		n += int64(len(e.Raw))
+	}
+	return n
+}
+
 // sum identifies the events. It does not depend on the file's name, encoding or line ends.
 func (r *recording) sum() (sum [sha256.Size]byte) {
 	h := sha256.New()
