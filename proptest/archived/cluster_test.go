@@ -197,12 +197,3 @@ func (c *cluster) moveAll() {
 	})
 	time.Sleep(2 * time.Second) // more than all timers between a pack and its drop
 }
-
-// restart restarts all nodes, one after the other. This empties their caches.
-func (c *cluster) restart() {
-	for i := range 3 {
-		c.Stop(i)
-		c.Open(i)
-		c.leader()
-	}
-}
