@@ -6,6 +6,8 @@ import (
 	"os"
 	"strings"
 	"unicode/utf8"
+
+	"github.com/runlog/runlog/cmd/runlog/internal/cli"
 )
 
 // gutter prints the lines that a reader sees. It puts a mark before each line, wraps long lines, and colours
@@ -106,12 +108,7 @@ func (g *gutter) mark() string         { return g.tint(dimTint, "│") }
 func (g *gutter) bold(s string) string { return g.tint(boldTint, s) }
 func (g *gutter) good(s string) string { return g.tint(greenTint, s) }
 
-// onTerminal reports whether w is a terminal that shows colours. It respects NO_COLOR (no-color.org).
-func onTerminal(w io.Writer) bool {
-	f, ok := w.(*os.File)
-	if !ok || os.Getenv("NO_COLOR") != "" || os.Getenv("TERM") == "dumb" {
-		return false
-	}
-	info, err := f.Stat()
-	return err == nil && info.Mode()&os.ModeCharDevice != 0
+// showsColours reports whether the output is a terminal that shows colours. It respects NO_COLOR (no-color.org).
+func showsColours(t *cli.Terminal) bool {
+	return t.Screen && os.Getenv("NO_COLOR") == "" && os.Getenv("TERM") != "dumb"
 }

@@ -4,6 +4,8 @@ import (
 	"io"
 	"strings"
 	"testing"
+
+	"github.com/runlog/runlog/cmd/runlog/internal/cli"
 )
 
 // TestGutter: lines get a mark and are wrapped between words, however the text is split into writes.
@@ -30,5 +32,20 @@ func TestGutterColour(t *testing.T) {
 	io.WriteString(&gutter{w: &out, colour: true}, "✗ no\nmore\n")
 	if want := "\x1b[2m│\x1b[0m \x1b[31m✗ no\x1b[0m\n\x1b[2m│\x1b[0m more\n"; out.String() != want {
 		t.Errorf("%q", out.String())
+	}
+}
+
+// TestShowsColours: the output of a command is never a file itself, because the program wraps it.
+func TestShowsColours(t *testing.T) {
+	for _, c := range []struct {
+		screen        bool
+		term, noColor string
+		want          bool
+	}{{true, "xterm", "", true}, {false, "xterm", "", false}, {true, "dumb", "", false}, {true, "xterm", "1", false}} {
+		t.Setenv("TERM", c.term)
+		t.Setenv("NO_COLOR", c.noColor)
+		if got := showsColours(&cli.Terminal{Out: io.Discard, Screen: c.screen}); got != c.want {
+			t.Errorf("%+v: got %v", c, got)
+		}
 	}
 }

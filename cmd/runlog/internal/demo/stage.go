@@ -61,7 +61,7 @@ func (r demoRun) takenOver() demoRun {
 }
 
 func newStage(t *cli.Terminal, nodes []supervise.Node) *stage {
-	g := &gutter{w: t.Out, colour: onTerminal(t.Out)}
+	g := &gutter{w: t.Out, colour: showsColours(t)}
 	return &stage{out: t.Out, gutter: g, screen: cli.NewScreen(g), nodes: nodes, reader: readerOf(nodes), news: make(chan news, 64)}
 }
 
