@@ -37,6 +37,12 @@ func Open(c Config) (Store, error) {
 		return nil, errors.New("the URL of a bucket has two slashes: s3://bucket/prefix")
 	case c.Endpoint != "":
 		return nil, fmt.Errorf("--archive-endpoint needs an archive of the form s3://bucket/prefix, but %s is a directory", c.URL)
+	case c.Region != "" || c.Credentials != "" && c.Credentials != "env": // s3:// was probably forgotten
+		return nil, fmt.Errorf("--archive-region and --archive-credentials need an archive of the form s3://bucket/prefix, but %s is a directory", c.URL)
+	case strings.HasPrefix(c.URL, "~/"):
+		return nil, fmt.Errorf("only a shell replaces the ~ in %s: give the full path", c.URL)
+	case strings.TrimSpace(c.URL) != c.URL:
+		return nil, fmt.Errorf("the path %q begins or ends with white space", c.URL)
 	}
 	return openDirectory(c.URL, c.Create)
 }
