@@ -45,6 +45,7 @@ func (a *Archive) Start(n Node) error {
 		a.running.Go(func() { a.stopAtFirstPack(a.ctx) })
 		return nil
 	}
+	a.running.Go(func() { a.findFolder(a.ctx) })
 	a.running.Go(func() { a.dropLocalCopies(a.ctx) })
 	a.running.Go(func() { a.reportDamage(a.ctx) })
 	return nil

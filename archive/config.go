@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"log/slog"
+	"sync/atomic"
 	"time"
 
 	"github.com/runlog/runlog/archive/backup"
@@ -68,4 +69,6 @@ type node struct {
 	Node
 	reader *reader
 	logger *slog.Logger
+	// misplaced says why this node cannot use the cluster's folder. See [node.findFolder].
+	misplaced atomic.Pointer[error]
 }

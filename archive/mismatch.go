@@ -12,6 +12,8 @@ import (
 
 	"github.com/runlog/runlog/archive/bucket"
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/fsm"
+	"github.com/runlog/runlog/internal/sleep"
 )
 
 // Nodes see the same bucket if they read the same owner object. Their URLs do not decide it: one path can name a different
@@ -48,6 +50,37 @@ func (n *node) look(ctx context.Context, cluster string) view {
 	}
 	return v
 }
+
+// findFolder reads the owner object until it succeeds, as soon as the cluster has packs of its own. The cluster checks a node
+// only at "on" and when it joins. So a follower that is restarted with a wrong place or wrong credentials would look healthy
+// until somebody reads an old run from it.
+func (n *node) findFolder(ctx context.Context) {
+	defer n.misplaced.Store(nil)
+	if n.await(ctx, hasOwnPacks) != nil {
+		return
+	}
+	for retry := (backoff{first: n.ShipEvery}); ctx.Err() == nil; {
+		var problem error
+		switch v := n.look(ctx, n.State.ClusterID()); {
+		case v.Owner != nil:
+			return
+		case v.Error == "":
+			problem = &event.ArchiveMismatch{Node: n.ID, Reason: fmt.Sprintf("it does not find %s/%s/%s", v.URL, n.State.ClusterID(), ownerKey)}
+		case v.Rejected:
+			problem = fmt.Errorf("%w: node %s: %s", event.ErrArchiveUnavailable, n.ID, v.Error)
+		default: // the leader reports a bucket that is down
+			sleep.For(ctx, n.ShipEvery)
+			continue
+		}
+		if n.misplaced.Swap(&problem) == nil {
+			n.logger.Error("this node cannot read archived runs: check its --archive", "error", problem)
+		}
+		sleep.For(ctx, time.Until(retry.after(problem)))
+	}
+}
+
+// hasOwnPacks reports whether the cluster has written packs. Then it has also written the owner object.
+func hasOwnPacks(s *fsm.ArchiveState) bool { return s.Packs > s.InheritedPacks }
 
 // checkMembers returns an error unless the bucket works and all members that answer see it. If the folder has no owner
 // object, it writes one. A member that is down checks each pack itself before it drops a copy.

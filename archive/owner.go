@@ -93,7 +93,7 @@ func (l *leader) conflictWith(found []byte) error {
 	switch {
 	case found != nil && !s.Knows(tokenIn(found)):
 		return fmt.Errorf("%w, because another cluster with the same id has written to %s", errConflict, l.folder)
-	case found == nil && s.Packs > s.InheritedPacks:
+	case found == nil && hasOwnPacks(s):
 		return fmt.Errorf("%w, because %s/%s is missing: --archive may name the wrong place", errConflict, l.folder, ownerKey)
 	}
 	return nil

@@ -134,6 +134,32 @@ func TestMismatch(t *testing.T) {
 	}
 }
 
+// Nobody reads an archived run here, and the node keeps its copies. So only the node's own check can find the mistake.
+func TestFollowerRestartsWithWrongArchive(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		odd, other := -1, faultybucket.New()
+		c := start(t, faultybucket.New(), never, func(i int, cfg *server.Config) {
+			if i == odd {
+				cfg.Archive.Store = other
+			}
+		})
+		c.end("a")
+		c.on(event.KeepLocalForever)
+		c.awaitPacked()
+		odd = c.follower()
+		c.restart(odd)
+		reports := func(code string) func() bool {
+			return func() bool { return c.Node(odd).Archive.Local().Problem == code }
+		}
+		c.await("mismatch", reports(event.CodeArchiveMismatch))
+		other.SetFault(failing(faultybucket.Get, ""))
+		c.await("denied access", reports(event.CodeArchiveUnavailable))
+		other.SetFault(nil)
+		other.SetObject(c.folder()+"owner", c.bucket.Objects()[c.folder()+"owner"]) // the directory is mounted late
+		c.await("no problem", reports(""))
+	})
+}
+
 // A backup from a node has the setting, and can be restored without an archive.
 func TestNodeJoinsClusterThatIsOnWithoutBucket(t *testing.T) {
 	bubble(t, func(t *testing.T) {

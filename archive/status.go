@@ -48,6 +48,9 @@ func (n *node) ownProblem() error {
 	if n.Store == nil && n.State.Archive().Enabled {
 		return &event.ArchiveMismatch{Node: n.ID, Reason: reasonNoStore}
 	}
+	if err := n.misplaced.Load(); err != nil {
+		return *err
+	}
 	return n.reader.recentFailure()
 }
 
