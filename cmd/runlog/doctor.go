@@ -95,6 +95,7 @@ func (c *serveCmd) examine(ctx context.Context, e *doctor.Examination) error {
 		doctor.NoBucket(&e.Report, dirlock.Taken(c.Data), err)
 	} else if store != nil {
 		doctor.Bucket(ctx, &e.Report, store)
+		doctor.ArchivePlace(&e.Report, store, c.Data)
 	}
 	return nil
 }

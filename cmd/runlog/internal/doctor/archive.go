@@ -5,7 +5,7 @@ import (
 	"context"
 	"errors"
 	"net/http"
-	"slices"
+	"path/filepath"
 	"time"
 
 	"github.com/runlog/runlog/archive/bucket"
@@ -53,10 +53,22 @@ func Bucket(ctx context.Context, r *Report, store bucket.Store) {
 	bucketWarnings(r, warnings)
 }
 
+// ArchivePlace warns of an archive inside a node's data directory. It would be deleted with the node's data.
+func ArchivePlace(r *Report, store bucket.Store, dataDir string) {
+	dataDir, err := filepath.Abs(dataDir)
+	if err != nil {
+		return
+	}
+	if below, err := filepath.Rel(dataDir, store.String()); err == nil && filepath.IsLocal(below) {
+		r.add(Warning, "bucket", "move the archive to another disk, and change --archive",
+			"%s is inside the data directory. If you lose or replace this node, you lose the archived runs and the backup", store)
+	}
+}
+
 // bucketWarnings adds the warnings that the report does not have yet. This machine and the leader find the same ones.
 func bucketWarnings(r *Report, warnings []string) {
 	for _, text := range warnings {
-		if !slices.ContainsFunc(r.Findings, func(f Finding) bool { return f.Text == text }) {
+		if !r.has(text) {
 			r.add(Warning, "bucket", "change the bucket's settings. The leader reads them again after: runlog cluster archive on", "%s", text)
 		}
 	}
@@ -75,6 +87,28 @@ func askArchive(ctx context.Context, r *Report, cl *client.Client) {
 	Archive(r, &status, time.Now())
 }
 
+// askNodeArchive adds the problem that only one node has with the archive. Each node answers with the leader's problem, or
+// else with its own.
+func askNodeArchive(ctx context.Context, r *Report, node client.Config) {
+	ctx, cancel := context.WithTimeout(ctx, peerPatience)
+	defer cancel()
+	cl, err := client.New(node)
+	if err != nil {
+		return
+	}
+	if status, err := cl.Archive(ctx); err == nil { // Ready reports a node that does not answer
+		archiveProblem(r, &status)
+	}
+}
+
+// archiveProblem adds the problem of a status, unless the report has it already.
+func archiveProblem(r *Report, s *event.ArchiveStatus) {
+	text := s.Problem + ": " + s.ProblemDetail
+	if s.Problem != "" && (s.Problem != event.CodeArchiveDamaged || s.DamagedPacks == 0) && !r.has(text) {
+		r.add(Problem, "archive", cmp.Or(archiveStep[s.Problem], "runlog verify --archive "+s.URL), "%s", text)
+	}
+}
+
 // archiveStep says what to do about each problem of the archive.
 var archiveStep = map[string]string{
 	event.CodeArchiveUnavailable: "correct the cause. The cluster then continues by itself",
@@ -89,9 +123,7 @@ func Archive(r *Report, s *event.ArchiveStatus, now time.Time) {
 		r.add(Problem, "archive", "runlog cluster archive --keep-local forever, then: runlog verify --archive "+s.URL,
 			"the bucket has %s. Runs that are only there cannot be read", number(int(s.DamagedPacks), "missing or changed pack"))
 	}
-	if s.Problem != "" && (s.Problem != event.CodeArchiveDamaged || s.DamagedPacks == 0) {
-		r.add(Problem, "archive", cmp.Or(archiveStep[s.Problem], "runlog verify --archive "+s.URL), "%s: %s", s.Problem, s.ProblemDetail)
-	}
+	archiveProblem(r, s)
 	if s.OldestErasureAt != nil {
 		if age := now.Sub(time.UnixMilli(int64(*s.OldestErasureAt))); age > erasureLimit {
 			r.add(Problem, "archive", "runlog cluster archive", "the bucket may still have a run that was deleted %d hours ago", int(age.Hours()))
@@ -103,7 +135,7 @@ func Archive(r *Report, s *event.ArchiveStatus, now time.Time) {
 		r.add(Warning, "archive", "runlog cluster archive on", "the archive is off, so %s gets no backup and no runs", s.URL)
 	case lag > lagLimit:
 		r.add(Warning, "archive", "runlog cluster archive", "the backup is %s behind. The loss of all disks would lose these writes", lag.Round(time.Second))
-	case s.BaseAt == nil:
+	case s.BaseAt == nil && s.Problem == "": // a leader with a problem may not have seen the bases
 		r.add(Warning, "archive", "wait, then run: runlog cluster archive", "the backup has no base yet, so it cannot be restored")
 	case len(r.Findings) == before:
 		r.ok("archive", "%s has %s, and the backup up to entry %d", s.URL, number(int(s.ArchivedRuns), "run"), s.BackedUpIndex)

@@ -1,11 +1,15 @@
 package doctor
 
 import (
+	"encoding/json"
+	"net/http"
+	"net/http/httptest"
 	"path/filepath"
 	"testing"
 	"time"
 
 	"github.com/runlog/runlog/archive/bucket"
+	"github.com/runlog/runlog/client"
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/internal/test/faultybucket"
 )
@@ -27,6 +31,7 @@ func TestArchive(t *testing.T) {
 		{func(s *status) { s.OldestErasureAt = hour(5) }, Problem, "deleted 25 hours ago"},
 		{func(s *status) { s.DamagedPacks, s.Problem = 2, event.CodeArchiveDamaged }, Problem, "2 missing or changed packs"},
 		{func(s *status) { s.Problem, s.ProblemDetail = event.CodeArchiveUnavailable, "access is denied" }, Problem, "archive_unavailable: access is denied"},
+		{func(s *status) { s.Problem, s.BaseAt = event.CodeArchiveConflict, nil }, Problem, "archive_conflict"},
 		{func(s *status) { s.Problem = "of_a_later_version" }, Problem, "of_a_later_version"},
 	} {
 		s := status{ArchiveSetting: event.ArchiveSetting{Enabled: true}, URL: "s3://b", BaseAt: hour(29), ArchivedRuns: 1, BackedUpIndex: 9}
@@ -75,4 +80,34 @@ func TestBucket(t *testing.T) {
 	NoBucket(&r, true, err)
 	expect(t, &r, Warning, "not checked")
 	expect(t, &r, Problem, "cannot use ftp://")
+}
+
+func TestArchiveProblemOfOneNode(t *testing.T) {
+	t.Parallel()
+	var r Report
+	for _, s := range []event.ArchiveStatus{
+		{}, {Problem: event.CodeArchiveMismatch, ProblemDetail: "node n2"}, {Problem: event.CodeArchiveMismatch, ProblemDetail: "node n2"},
+	} {
+		node := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { _ = json.NewEncoder(w).Encode(s) }))
+		askNodeArchive(t.Context(), &r, client.Config{Servers: []string{node.URL}})
+		node.Close()
+	}
+	if expect(t, &r, Problem, "archive_mismatch: node n2"); len(r.Findings) != 1 {
+		t.Errorf("the findings are %+v", r.Findings)
+	}
+}
+
+func TestArchiveInsideDataDirectory(t *testing.T) {
+	t.Parallel()
+	for url, warnings := range map[string]int{"n1": 1, "n1/archive": 1, "n1-archive": 0, "archive": 0, ".": 0} {
+		store, err := bucket.Open(bucket.Config{URL: url})
+		if err != nil {
+			t.Fatal(err)
+		}
+		var r Report
+		ArchivePlace(&r, store, "./n1/")
+		if ArchivePlace(&r, faultybucket.New(), "."); r.Count(Warning) != warnings {
+			t.Errorf("%s has the findings %+v", url, r.Findings)
+		}
+	}
 }

@@ -164,6 +164,9 @@ func (e *Examination) Cluster(ctx context.Context, silence Level) {
 	defer transport.CloseIdleConnections()
 	for _, url := range urls {
 		Ready(ctx, &e.Report, &http.Client{Transport: transport}, url)
+		if cluster.Leader != "" {
+			askNodeArchive(ctx, &e.Report, client.Config{Servers: []string{url}, RetryFor: time.Second, TLS: e.trust, Access: e.Access})
+		}
 	}
 }
 

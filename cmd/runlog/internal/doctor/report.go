@@ -3,6 +3,7 @@ package doctor
 import (
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 )
 
@@ -68,4 +69,9 @@ func number(n int, what string) string {
 		return "1 " + what
 	}
 	return fmt.Sprintf("%d %ss", n, what)
+}
+
+// has reports whether a finding has this text.
+func (r *Report) has(text string) bool {
+	return slices.ContainsFunc(r.Findings, func(f Finding) bool { return f.Text == text })
 }
