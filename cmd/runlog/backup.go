@@ -100,6 +100,7 @@ func (c *backupCmd) fromArchive(ctx context.Context, w, notes io.Writer) error {
 		fmt.Fprintf(notes, "a newer base cannot be used: %s\n", cli.OneLine(why.Error()))
 	}
 	fmt.Fprintln(notes, describeReplay(how))
+	fmt.Fprintln(notes, `Keep the archive: this backup only points to the events of archived runs. "runlog verify --archive" checks them.`)
 	return nil
 }
 
