@@ -1,6 +1,7 @@
 package archive
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -12,16 +13,31 @@ import (
 // inherited reports whether a pack is in the folder of the cluster from whose backup this one was restored.
 func (l *leader) inherited(pack *fsm.Pack) bool { return pack.ID.Cluster != l.cluster }
 
+// unreadPacks lets work continue after a pack that the bucket has, but does not give. A lifecycle rule can have moved
+// just this one to cold storage. If the whole bucket is down, the check of the owner fails first.
+type unreadPacks struct{ first error }
+
+// skip returns nil for the error of such a pack, and keeps the first one. It returns all other errors.
+func (u *unreadPacks) skip(err error) error {
+	if !errors.Is(err, event.ErrArchiveUnavailable) {
+		return err
+	}
+	u.first = cmp.Or(u.first, err)
+	return nil
+}
+
 // rewriteStale replaces the cluster's own packs that have deleted or changed runs.
 func (s *session) rewriteStale(ctx context.Context) error {
 	began := s.State.LogTime()
-	return s.State.EachPack(ctx, func(pack fsm.Pack) error {
+	var unread unreadPacks
+	err := s.State.EachPack(ctx, func(pack fsm.Pack) error {
 		// A new pack can be stale at once. It waits for the next round, so that this one ends.
 		if pack.RetiredAt != 0 || pack.StaleSince == 0 || pack.StaleSince > began || s.inherited(&pack) {
 			return nil
 		}
-		return s.rewrite(ctx, pack.ID)
+		return unread.skip(s.rewrite(ctx, pack.ID))
 	})
+	return cmp.Or(err, unread.first)
 }
 
 // errInterrupted ends a loop over the packs early.

@@ -75,12 +75,13 @@ func (r *rounds) wait(ctx context.Context) {
 	}
 }
 
-// work does the steps that are to be done. The steps of erasure need each other. They do not wait for the comparison and the
-// repair, so that a problem with one object cannot delay them.
+// work does the steps that are to be done. The steps of erasure need each other. They do not wait for the comparison, the
+// repair, or a pack that cannot be read now. So a problem with one object cannot delay them.
 func (r *rounds) work(ctx context.Context) error {
 	compared := step(ctx, &r.compare, r.compareListing)
 	repaired := step(ctx, &r.repair, r.repairDamaged)
-	if err := step(ctx, &r.rewrite, r.rewriteStale); err != nil {
+	var unread unreadPacks
+	if err := unread.skip(step(ctx, &r.rewrite, r.rewriteStale)); err != nil {
 		return err
 	}
 	if err := step(ctx, &r.base, r.writeBase); err != nil {
@@ -89,7 +90,7 @@ func (r *rounds) work(ctx context.Context) error {
 	if err := step(ctx, &r.erase, r.eraseOld); err != nil {
 		return err
 	}
-	return cmp.Or(r.copyInherited(ctx, r.interrupted), compared, repaired)
+	return cmp.Or(r.copyInherited(ctx, r.interrupted), unread.first, compared, repaired)
 }
 
 // interrupted reports whether other work waits. Copying the packs of an earlier cluster can take days, so it gives way.

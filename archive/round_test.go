@@ -69,6 +69,33 @@ func TestErasureInIdleCluster(t *testing.T) {
 	}
 }
 
+func TestErasureContinuesAfterAnUnreadablePack(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		const round = 5 * time.Second
+		c := start(t, faultybucket.New(), round, nil)
+		c.end("cold", "cold-deleted")
+		c.on(0)
+		c.awaitDropped()
+		cold := c.keys("packs/")[0]
+		c.end("stays", "deleted")
+		c.on(0)
+		c.awaitDropped()
+		others := slices.DeleteFunc(slices.Concat(c.keys("base/"), c.keys("log/"), c.keys("packs/")), func(key string) bool { return key == cold })
+		c.bucket.SetFault(failing(faultybucket.Get, cold))
+		c.delete("cold-deleted")
+		c.delete("deleted")
+		time.Sleep(4 * round)
+		c.checkGone(others)
+		if s := c.status(); s.OldestErasureAt == nil || s.Problem == "" {
+			t.Errorf("the status does not show the pack that stays: %+v", s)
+		}
+		c.bucket.SetFault(nil)
+		c.awaitErased()
+		c.checkGone([]string{cold})
+		c.checkReads()
+	})
+}
+
 // death lets the leader die at one of its steps.
 type death struct {
 	mu    sync.Mutex
