@@ -88,7 +88,7 @@ var (
 // BenchmarkHistory reports what a state with many ended runs costs: the time to open it, its heap when the caches are
 // full, its disk space, and the time to prove that an id is unknown.
 func BenchmarkHistory(b *testing.B) {
-	cfg := Config{Dir: *historyDir, Fatal: func(err error) { panic(err) }}
+	cfg := Config{Dir: *historyDir, FlushTimeout: time.Hour, Fatal: func(err error) { panic(err) }}
 	if cfg.Dir == "" {
 		cfg.Dir = b.TempDir()
 	}
