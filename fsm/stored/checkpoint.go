@@ -53,17 +53,9 @@ func (st *Store) WriteCheckpoint(prefix []byte, at event.Offset, state []byte) e
 // the offset of the checkpoint that cannot be read.
 func (st *Store) ReadCheckpoint(prefix []byte, limit event.Offset) (state []byte, at event.Offset, err error) {
 	err = st.View(func(txn *badger.Txn) error {
-		opt := badger.DefaultIteratorOptions
-		opt.Reverse, opt.PrefetchValues, opt.Prefix = true, false, prefix
-		it := txn.NewIterator(opt)
-		defer it.Close()
-		var key []byte
-		for it.Seek(checkpointKey(prefix, limit, 0)); it.Valid(); it.Next() {
-			if k := it.Item().Key(); len(k) == len(prefix)+10 && binary.BigEndian.Uint16(k[len(prefix)+8:]) == 0 {
-				key = it.Item().KeyCopy(nil)
-				break
-			}
-		}
+		key := badgerdb.LastKey(txn, prefix, checkpointKey(prefix, limit, 0), func(key []byte) bool {
+			return len(key) == len(prefix)+10 && binary.BigEndian.Uint16(key[len(prefix)+8:]) == 0
+		})
 		if key == nil {
 			return nil
 		}

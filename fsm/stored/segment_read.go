@@ -116,13 +116,9 @@ func SegmentKind(txn *badger.Txn, s StreamID) (byte, error) {
 
 // segmentAt returns the key of the last segment that begins at or before offset.
 func segmentAt(txn *badger.Txn, kind byte, s StreamID, offset event.Offset) ([]byte, error) {
-	opt := badger.DefaultIteratorOptions
-	opt.Reverse, opt.PrefetchValues, opt.Prefix = true, false, LogKey(kind, s)
-	it := txn.NewIterator(opt)
-	defer it.Close()
-	it.Seek(offsetKey(kind, s, offset))
-	if !it.Valid() || len(it.Item().Key()) != 25 {
+	key := badgerdb.LastKey(txn, LogKey(kind, s), offsetKey(kind, s, offset), func(key []byte) bool { return len(key) == 25 })
+	if key == nil {
 		return nil, fmt.Errorf("%w: no segment of log %s holds record %d", ErrDamaged, s, offset)
 	}
-	return it.Item().KeyCopy(nil), nil
+	return key, nil
 }
