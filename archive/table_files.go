@@ -57,16 +57,12 @@ func (s *session) buildTables(ctx context.Context, id event.PackID) (files [tabl
 }
 
 // readRun returns what the tables show of a run.
-func (s *session) readRun(ctx context.Context, run fsm.ArchiveRun) (rows tables.Run, err error) {
-	rows.Ordinal = run.Ordinal
-	if rows.Run, err = s.State.Run(ctx, run.ID); err != nil {
-		return rows, err
+func (s *session) readRun(ctx context.Context, run fsm.ArchiveRun) (tables.Run, error) {
+	view, folds, err := s.State.FoldAtOnce(ctx, run.ID, projection.KindTranscript, projection.KindTools)
+	if err != nil {
+		return tables.Run{}, err
 	}
-	if rows.Transcript, _, err = s.State.Fold(ctx, run.ID, projection.KindTranscript, nil, event.ScopeRun); err != nil {
-		return rows, err
-	}
-	rows.Tools, _, err = s.State.Fold(ctx, run.ID, projection.KindTools, nil, event.ScopeRun)
-	return rows, err
+	return tables.Run{Run: view, Ordinal: run.Ordinal, Transcript: folds[0], Tools: folds[1]}, nil
 }
 
 // deleteTables deletes the files of a pack, unless they are in the folder of an earlier cluster.

@@ -33,6 +33,7 @@ type merger struct {
 	before uint64
 	chain  uint64 // after the last record gathered or written
 	buf    []byte
+	ready  []byte // the value for buf, if buf has only one segment and that was compressed
 }
 
 // all merges all segments of a run, and compares their chain with the head's.
@@ -55,8 +56,8 @@ func (m *merger) add(s segment) error {
 			return err
 		}
 	}
-	if len(m.buf) == 0 {
-		m.first, m.count, m.before = s.first, 0, s.before
+	if m.ready = nil; len(m.buf) == 0 {
+		m.first, m.count, m.before, m.ready = s.first, 0, s.before, s.compressed
 	}
 	m.buf = append(m.buf, s.records...)
 	m.count += s.count
@@ -68,7 +69,10 @@ func (m *merger) flush() error {
 	if m.count == 0 {
 		return nil
 	}
-	value := m.packer.compress(segmentHeader(segmentCompressed, m.count, m.before, m.chain, len(m.buf)/2), m.buf)
+	value := m.ready
+	if value == nil {
+		value = m.packer.compress(segmentHeader(segmentCompressed, m.count, m.before, m.chain, len(m.buf)/2), m.buf)
+	}
 	err := m.put(m.first, m.count, value)
 	m.buf, m.count = m.buf[:0], 0
 	return err

@@ -148,6 +148,7 @@ type segment struct {
 	count         int
 	before, after uint64
 	records       []byte
+	compressed    []byte // the stored value without its checksum, if the records are compressed in it
 }
 
 func (s *segment) end() event.Offset { return s.first + event.Offset(s.count) }
@@ -169,6 +170,7 @@ func decodeSegment(key, sealed []byte, p *packer) (segment, error) {
 	switch version {
 	case segmentPlain:
 	case segmentCompressed:
+		s.compressed = value
 		if s.records, err = p.decompress(d.Rest()); err != nil {
 			return segment{}, fmt.Errorf("%w: segment under %q: %v", ErrDamaged, key, err)
 		}
