@@ -38,7 +38,7 @@ bench-steps: ## compare steps with DBOS on PostgreSQL, and rewrite the table in 
 	cd bench/steps && go run . -rounds $(or $(ROUNDS),3) -write ../../docs/reference/performance.md
 
 bench-archive: build ## compare appends without and with the archive (FOR=10m for each)
-	bin/runlog bench archive --for $(or $(FOR),10m)
+	bin/runlog bench archive --single --for $(or $(FOR),10m)
 
 bench-search: build ## measure searches in recorded runs (RECORDED=runs.ndjson RUNS=20000)
 	bin/runlog bench search $(RECORDED) --runs $(or $(RUNS),20000)

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -22,7 +23,8 @@ import (
 type sustainedCmd struct {
 	For     time.Duration `help:"How long the load lasts." default:"1m"`
 	Writers int           `help:"How many writers. Each sends its next run when the previous one is acknowledged." default:"12"`
-	Events  int           `help:"Events in a run. One request sends the whole run." default:"25"`
+	Events  int           `help:"Events in a run." default:"25"`
+	Single  bool          `help:"Send each event in its own request, as a streaming agent does. Otherwise one request sends the whole run."`
 	Size    int           `help:"Bytes of an event's JSON." default:"256"`
 	Data    string        `help:"Where the nodes keep their data. Default: a temporary directory, removed at the end." placeholder:"DIR"`
 	Seconds bool          `help:"Also print the number of runs in each second."`
@@ -116,17 +118,27 @@ func (c *sustainedCmd) writer(conn *load.Conn, addr, prefix, text string) load.O
 	size := c.Size - len(benchDelta(1)) + 1
 	return func() error {
 		run := fmt.Sprintf("%s-%d", prefix, n)
-		body := fmt.Appendf(nil, `[{"type":"RUN_STARTED","threadId":%q,"runId":%q},{"type":"TEXT_MESSAGE_START","messageId":"m","role":"assistant"},`, run, run)
+		events := []string{
+			fmt.Sprintf(`{"type":"RUN_STARTED","threadId":%q,"runId":%q}`, run, run),
+			`{"type":"TEXT_MESSAGE_START","messageId":"m","role":"assistant"}`,
+		}
 		for range c.Events - minRunEvents + 1 {
 			at = (at + 1_000_003) % (1 << 20) // a prime number, so that every part of the text is used
-			body = fmt.Appendf(body, `{"type":"TEXT_MESSAGE_CONTENT","messageId":"m","delta":"%s"},`, text[at:at+max(size, 1)])
+			events = append(events, `{"type":"TEXT_MESSAGE_CONTENT","messageId":"m","delta":"`+text[at:at+max(size, 1)]+`"}`)
 		}
-		body = fmt.Appendf(body, `{"type":"TEXT_MESSAGE_END","messageId":"m"},{"type":"RUN_FINISHED","threadId":%q,"runId":%q}]`, run, run)
-		err := conn.Do(load.Request("POST", addr, eventsPath(run), jsonHeader, body))
-		if err == nil {
-			n++
+		events = append(events, `{"type":"TEXT_MESSAGE_END","messageId":"m"}`, fmt.Sprintf(`{"type":"RUN_FINISHED","threadId":%q,"runId":%q}`, run, run))
+		n++ // also after an error, because a part of the run may be stored
+		inRequest := len(events)
+		if c.Single {
+			inRequest = 1
 		}
-		return err
+		for part := range slices.Chunk(events, inRequest) {
+			body := []byte("[" + strings.Join(part, ",") + "]")
+			if err := conn.Do(load.Request("POST", addr, eventsPath(run), jsonHeader, body)); err != nil {
+				return err
+			}
+		}
+		return nil
 	}
 }
 
