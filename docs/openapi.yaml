@@ -1904,7 +1904,7 @@ components:
         resultOffset: {type: integer}
         resultAt: {type: integer}
         failed: {type: boolean, description: "Present and true if the result reports an error."}
-        recordedMs: {type: integer, description: "From the start to the result, according to the `timestamp` of these two events. Absent if one of them has none."}
+        recordedMs: {type: integer, description: "Only in imported runs: from the start to the result, according to the `timestamp` of these two events. Absent if one of them has none."}
         resultMessageId: {type: string}
         result: {description: A string or an array of content parts.}
     Problem:

@@ -24,6 +24,7 @@ type toolsFold struct {
 type toolCall struct {
 	id, name, parent, sub string
 	args                  []byte // body of a JSON string
+	showRecorded          bool   // not in checkpoints: see [ShowRecorded]
 	started               moment
 	ended                 *moment
 	resulted              *moment
@@ -249,6 +250,14 @@ func (c *toolCall) recordedMs() (int64, bool) {
 	return int64(c.endStamp.at - c.startStamp.at), c.startStamp.set && c.endStamp.set && c.endStamp.at >= c.startStamp.at
 }
 
+// ShowRecorded adds recordedMs to the JSON of the calls that a tool history has now. It is for imported runs, whose times
+// in the log are those of the import.
+func ShowRecorded(tools Fold) {
+	for _, c := range tools.(*toolsFold).list {
+		c.showRecorded = true
+	}
+}
+
 // AppendJSON appends the array of calls.
 func (t *toolsFold) AppendJSON(dst []byte) []byte {
 	return appendCalls(dst, t.list, (*toolCall).appendJSON)
@@ -303,7 +312,7 @@ func (c *toolCall) appendOutcome(dst []byte) []byte {
 	if c.failed {
 		dst = appendMember(dst, "failed", "true")
 	}
-	if ms, ok := c.recordedMs(); ok {
+	if ms, ok := c.recordedMs(); ok && c.showRecorded {
 		dst = strconv.AppendInt(appendName(dst, "recordedMs"), ms, 10)
 	}
 	return dst

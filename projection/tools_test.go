@@ -31,6 +31,10 @@ func TestTools(t *testing.T) {
 		for i, line := range bytes.Split(bytes.TrimSpace(a.Files[0].Data), []byte("\n")) {
 			f.Apply(event.Record{Offset: event.Offset(i), Time: event.Time(1000 + i), Raw: line})
 		}
+		if plain := f.AppendJSON(nil); bytes.Contains(plain, []byte("recordedMs")) {
+			t.Errorf("%s: a run that was not imported has %s", file, plain)
+		}
+		ShowRecorded(f)
 		var calls []json.RawMessage
 		if err := json.Unmarshal(f.AppendJSON(nil), &calls); err != nil {
 			t.Fatalf("%s: %v", file, err)

@@ -77,7 +77,8 @@ func runBroken(t *testing.T, file, was, is, pkg, law string) (string, error) {
 	if err := os.WriteFile(list, overlay, 0o644); err != nil {
 		t.Fatal(err)
 	}
-	args := []string{"test", "-overlay", list, "-count=1", "-run", "^" + law + "$", pkg}
+	// A seed does not decide the order of goroutines. So a law about elections can miss a fault in one attempt.
+	args := []string{"test", "-overlay", list, "-count=5", "-failfast", "-run", "^" + law + "$", pkg}
 	if pkg != "./raftlog" { // its tests have their own seeds
 		args = append(args, "-rapid.checks=300", "-rapid.nofailfile", "-rapid.shrinktime=1s")
 	}

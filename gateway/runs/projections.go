@@ -121,6 +121,9 @@ func (api *API) project(kind projection.Kind, head func([]byte, *event.Run) []by
 			if err != nil {
 				return nil, err
 			}
+			if kind == projection.KindTools && isImported(&run) {
+				projection.ShowRecorded(fold)
+			}
 			size := fold.Size()
 			if part.suffix() != "" {
 				size = 0 // the answer has only a part, and grows as it is written
@@ -140,6 +143,11 @@ func (api *API) project(kind projection.Kind, head func([]byte, *event.Run) []by
 		}
 		return response.JSON(c, http.StatusOK, b)
 	}
+}
+
+func isImported(run *event.Run) bool {
+	_, imported := event.ImportOf(run.Metadata)
+	return imported
 }
 
 // fold computes a projection. For a branch it also returns the runs; otherwise branch is empty.
