@@ -33,8 +33,7 @@ func TestQueries(t *testing.T) {
 	t.Parallel()
 	duckdb, ctx, dir := program(t, "duckdb"), t.Context(), t.TempDir()
 	c := newCluster(t, 1, "--archive", dir).restart()
-	page := must(os.ReadFile("../../docs/howto/query-with-sql.md"))(t)
-	blocks := regexp.MustCompile("(?s)```sql\n(.*?)```").FindAllStringSubmatch(string(page), -1)
+	blocks := sqlOf(t, "howto/query-with-sql.md")
 	queries := []func([]apiRun) [][]any{endings, frequentErrors, toolFigures, tokens, questions}
 	if len(blocks) != 1+len(queries) {
 		t.Fatalf("the page has %d blocks of SQL", len(blocks))
@@ -45,6 +44,8 @@ func TestQueries(t *testing.T) {
 	ids := []event.RunID{c.write(client.NewRun{RunID: "empty", ThreadID: "empty"}, `{"type":"RUN_FINISHED"}`)}
 	c.archiveAll(1)
 	db.expect(t, "SELECT (SELECT count(*) FROM runs) a, (SELECT count(*) FROM messages) b, (SELECT count(*) FROM tool_calls) c", [][]any{{1, 0, 0}})
+	allCells := database{program: duckdb, dir: dir}
+	allCells.expect(t, sqlOf(t, "reference/capacity.md")[0][1], [][]any{{"completed", 1}})
 
 	ids = slices.Concat(ids, c.writeAll("corpus", corpus(t)...), c.writeAll("generated", generated(30)...), c.writeShop())
 	var runs []apiRun
@@ -78,6 +79,11 @@ func TestQueries(t *testing.T) {
 		return strings.TrimSpace(string(out)) == `{"run_id":"shop-1","c":"b"}`
 	})
 	db.expectAllRows(t, runs)
+}
+
+// sqlOf returns the blocks of SQL in a page of the manual. The second element of each is its text.
+func sqlOf(t *testing.T, page string) [][]string {
+	return regexp.MustCompile("(?s)```sql\n(.*?)```").FindAllStringSubmatch(string(must(os.ReadFile("../../docs/"+page))(t)), -1)
 }
 
 // writeShop writes runs with everything that the queries look for, and with half surrogate pairs in every place.
