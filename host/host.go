@@ -45,6 +45,7 @@ func New(cfg Config) (*Host, error) {
 	h.reviver = reviver{client: cfg.Client, name: cfg.Name, log: h.log, agent: h.agent, sessions: h.sessions, records: h.records}
 	h.handler = (&endpoint{Host: h}).routes()
 	h.tasks.Go(h.recover)
+	h.tasks.Go(h.recoverAgain)
 	h.tasks.Go(h.upgradeSessions)
 	h.tasks.Go(func() { // so that the first client need not wait for the agent
 		if _, err := h.agent.up(h.ctx); err != nil && h.ctx.Err() == nil {

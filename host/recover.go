@@ -24,6 +24,24 @@ func (h *Host) recover() {
 	}
 }
 
+// attemptsInWindow is how often a host looks for a run without a host before the cluster ends it.
+const attemptsInWindow = 3
+
+// recoverAgain regularly takes over the runs that still have no host. The cluster reports each lost host only once, and
+// the attempt that follows can fail.
+func (h *Host) recoverAgain() {
+	every := max(time.Duration(h.cfg.TakeoverMs)*time.Millisecond/attemptsInWindow, time.Second)
+	for h.cfg.TakeoverMs > 0 && sleep.For(h.ctx, every) == nil {
+		for _, state := range []event.LeaseState{event.LeaseStateLapsed, event.LeaseStateReleased} {
+			for run, err := range h.cfg.Client.Runs(h.ctx, event.RunQuery{Status: event.StatusRunning, Lease: state, Prefix: h.cfg.Prefix}) {
+				if err == nil { // otherwise recover reports that the cluster does not answer
+					h.found(run)
+				}
+			}
+		}
+	}
+}
+
 // watch first reads the tail of the changes, then lists the runs, then follows the changes from that tail. So
 // it misses nothing.
 func (h *Host) watch() error {
@@ -135,8 +153,17 @@ func (h *Host) takeOver(id event.RunID) {
 		return
 	}
 	one, free := h.claims.take(id)
-	if !free {
-		return
+	for !free {
+		// The other attempt may have found the lease still held, a moment before it expired.
+		select {
+		case <-one.ready:
+		case <-h.ctx.Done():
+			return
+		}
+		if one.err == nil {
+			return
+		}
+		one, free = h.claims.take(id)
 	}
 	handle, err := h.cfg.Client.Takeover(h.ctx, id, client.Takeover{Holder: h.cfg.Name, LeaseMs: h.cfg.LeaseMs})
 	if err != nil {

@@ -49,19 +49,30 @@ type stage struct {
 	ctx  context.Context
 	disk string
 	// oldNodes makes the cluster answer requests for step records as during an upgrade.
-	oldNodes  atomic.Bool
-	transport http.RoundTripper
+	oldNodes atomic.Bool
+	// nextTakeover answers the next request for a lease instead of the cluster.
+	nextTakeover atomic.Pointer[func() *http.Response]
+	transport    http.RoundTripper
 }
 
 func (s *stage) RoundTrip(r *http.Request) (*http.Response, error) {
+	if r.Method == http.MethodPost && strings.HasSuffix(r.URL.Path, "/lease") {
+		if answer := s.nextTakeover.Swap(nil); answer != nil {
+			return (*answer)(), nil
+		}
+	}
 	if !s.oldNodes.Load() || !strings.HasSuffix(r.URL.Path, "/records") {
 		return s.transport.RoundTrip(r)
 	}
+	return problemAnswer(http.StatusServiceUnavailable, "upgrade_pending"), nil
+}
+
+func problemAnswer(status int, code string) *http.Response {
 	w := httptest.NewRecorder()
 	w.Header().Set("Content-Type", "application/problem+json")
-	w.WriteHeader(http.StatusServiceUnavailable)
-	fmt.Fprint(w, `{"code":"upgrade_pending"}`)
-	return w.Result(), nil
+	w.WriteHeader(status)
+	fmt.Fprintf(w, `{"code":%q}`, code)
+	return w.Result()
 }
 
 func newStage(t *testing.T) *stage {
