@@ -233,18 +233,32 @@ func checkWritten(t *testing.T, c *testcluster.Cluster, run event.RunID, log wri
 	}
 }
 
+// checkSameState compares the nodes at one index. The cluster writes entries of its own after an election or a restart,
+// so the comparison is repeated if an entry arrives meanwhile.
 func checkSameState(t *testing.T, c *testcluster.Cluster) {
 	t.Helper()
 	type sums struct{ index, hash, digest uint64 }
 	var all [3]sums
-	for i := range all {
-		s := c.Node(i).State
-		digest, err := s.Digest(t.Context())
-		if err != nil {
+	for range 60 {
+		if err := c.Settle(t.Context()); err != nil {
 			t.Fatal(err)
 		}
-		all[i].index, all[i].hash = s.StateHash()
-		all[i].digest = digest
+		indexes := map[uint64]bool{}
+		for i := range all {
+			s := c.Node(i).State
+			indexes[s.Applied()] = true
+			digest, err := s.Digest(t.Context())
+			if err != nil {
+				t.Fatal(err)
+			}
+			all[i].index, all[i].hash = s.StateHash()
+			all[i].digest = digest
+			indexes[all[i].index] = true
+		}
+		if len(indexes) == 1 {
+			break
+		}
+		time.Sleep(time.Second)
 	}
 	if all[0] != all[1] || all[1] != all[2] {
 		t.Errorf("the nodes differ: %x", all)

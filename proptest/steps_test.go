@@ -82,7 +82,7 @@ func stepSchedule(t *testing.T, seed uint64) {
 	runs.Wait()
 	stop()
 	faults.Wait()
-	checkSameStateSoon(t, c)
+	checkSameState(t, c)
 }
 
 // fate is how a host is lost.

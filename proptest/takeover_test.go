@@ -63,25 +63,6 @@ func takeoverSchedule(t *testing.T, seed uint64) {
 	wg.Wait()
 	stop()
 	faults.Wait()
-	checkSameStateSoon(t, c)
-}
-
-// checkSameStateSoon compares the nodes at one index. They reach it when the last election is over.
-func checkSameStateSoon(t *testing.T, c *testcluster.Cluster) {
-	for range 60 {
-		if err := c.Settle(t.Context()); err != nil {
-			t.Error(err)
-			return
-		}
-		at := map[uint64]bool{}
-		for i := range 3 {
-			at[c.Node(i).State.Applied()] = true
-		}
-		if len(at) == 1 {
-			break
-		}
-		time.Sleep(time.Second)
-	}
 	checkSameState(t, c)
 }
 
