@@ -34,7 +34,7 @@ type machine struct {
 func open(t tb, dir string) *machine {
 	t.Helper()
 	cfg := Config{Dir: dir, InMemory: dir == "", FlushInterval: time.Hour, CheckpointBytes: 2000, TailCacheBytes: 4 << 10,
-		Fatal: func(err error) { panic(err) }}
+		ScanTime: time.Hour, Fatal: func(err error) { panic(err) }}
 	m, err := Open(cfg)
 	if err != nil {
 		t.Fatal(err)

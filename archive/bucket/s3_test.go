@@ -215,7 +215,9 @@ func TestSilentServer(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _, err := (&http.Client{Transport: transport}).Get(serve(t, silent)); !errors.Is(err, os.ErrDeadlineExceeded) {
+	// On a busy machine, the time can be over before there is a connection. The dialer has the second error.
+	_, err = (&http.Client{Transport: transport}).Get(serve(t, silent))
+	if !errors.Is(err, os.ErrDeadlineExceeded) && !errors.Is(err, context.DeadlineExceeded) {
 		t.Errorf("without a deadline, the error is %v", err)
 	}
 }

@@ -12,13 +12,14 @@ import (
 	"github.com/runlog/runlog/event"
 )
 
-// archived waits until the archive has a number of runs, and none waits.
+// archived waits until the archive has a number of runs and a complete backup, and no run waits.
 func archived(ts *testscript.TestScript, neg bool, args []string) {
 	cl, err := client.New(client.Config{Servers: []string{ts.Getenv("N1")}})
 	ts.Check(err)
 	poll(ts, "the runs are not archived", func() bool {
 		s, err := cl.Archive(context.Background())
-		return err == nil && s.WaitingRuns == 0 && strconv.FormatInt(s.ArchivedRuns, 10) == args[0]
+		backedUp := s.BaseAt != nil && s.BackupLagMs == 0 && s.Problem == ""
+		return err == nil && backedUp && s.WaitingRuns == 0 && strconv.FormatInt(s.ArchivedRuns, 10) == args[0]
 	})
 }
 

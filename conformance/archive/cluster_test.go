@@ -174,6 +174,7 @@ func get(t *testing.T, n *crash.Node, path string) string {
 // answers returns the answers of the routes that read these runs and their threads, by path.
 func (c *cluster) answers(ids ...event.RunID) map[string]string {
 	c.t.Helper()
+	get(c.t, c.nodes[0], "/v1/runs?consistency=linearizable") // the node may not have applied the last write
 	answers := map[string]string{}
 	for _, id := range ids {
 		run, thread := "/v1/runs/"+string(id), "/v1/threads/"+string(must(c.Run(c.t.Context(), id, client.View{}))(c.t).ThreadID)

@@ -5,7 +5,7 @@ import { execFileSync } from "node:child_process";
 import { renameSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { after, afterEach, test } from "node:test";
-import { accessible, api, call, closePages, cluster, download, message, open, post, result, stop, until, Writer } from "./stage.js";
+import { accessible, api, applied, call, closePages, cluster, download, message, open, post, result, stop, until, Writer } from "./stage.js";
 
 after(stop);
 afterEach(closePages);
@@ -38,6 +38,7 @@ await first.add({ ...result("c1", `${"a line of the trace\n".repeat(200)}x509: c
 const second = await Writer.create("outage-2", { threadId: "on/call", input: { messages: [{ id: "again", role: "user", content: "Open a ticket." }] } });
 await second.add(...call("c3", "open_ticket", "{}"), result("c3", "OPS-1"), ...call("c4", "open_ticket", "{}"), result("c4", "OPS-2"),
   ...call("c5", "open_ticket", "{}"), result("c5", "OPS-3"), finished("small", 300, 20));
+await applied();
 
 for (const context of [undefined, darkAndNarrow]) {
   test(`a search leads to its messages, ${context ? "dark and narrow" : "light and wide"}`, async () => {
@@ -67,6 +68,7 @@ test("a hit leads to a message without an id", async () => {
   const run = await Writer.create("no-ids", { grammar: "lenient" }), [start, content, end] = message("", "");
   await run.add(...call("c", "look", "{}"), { ...result("c", "a decoy"), messageId: undefined },
     ...[start, { ...content, delta: "an unnamed answer" }, end].map((e) => ({ ...e, messageId: undefined })));
+  await applied();
   const { page } = await open("/ui/search?q=unnamed");
   await page.locator('.hit[data-message-id=""]').click();
   await page.locator(".transcript [aria-current]").waitFor();
@@ -90,6 +92,7 @@ test("a search follows cursors, and continues after a failed request", async () 
     await route.continue({ url: route.request().url().replace(/limit=\d+/, "limit=7") }); // as if each request ran out of time
   });
   for (let i = 0; i < 30; i++) await post(`/v1/runs/paged-${i}/events`, [{ type: "RUN_STARTED" }, ...message("m", "a needle"), { type: "RUN_FINISHED" }]);
+  await applied();
   await page.goto(`${url}/ui/search?q=needle&prefix=paged-`);
   await page.getByRole("alert").getByText("the node is busy").waitFor();
   await page.getByRole("button", { name: "Search older runs" }).click();
@@ -134,6 +137,7 @@ test("snippets, titles and the names of tools and models stay text", async () =>
   const evil = `<img src=x onerror="window.hacked=1"><b>bold</b>`;
   const run = await Writer.create("evil", { input: asking(evil) });
   await run.add(...call("c", evil, "{}"), result("c", evil), finished(evil, 1, 1));
+  await applied();
   const { page, url, errors } = await open("/ui/search");
   for (const path of ["/ui/runs?prefix=evil", "/ui/threads?prefix=evil", "/ui/stats?prefix=evil", `/ui/search?${new URLSearchParams({ q: "<img <b>", tool: evil })}`]) {
     await page.goto(url + path);
@@ -150,6 +154,7 @@ test("an imported run has the durations of its timestamps, or none", async () =>
     writeFileSync(join(cluster.dir, name), list.map((e, i) => JSON.stringify(i === 0 ? { ...e, runId: name, threadId: name } : e)).join("\n"));
   }
   execFileSync(cluster.binary, ["import", "--prefix", "old-", "--server", cluster.urls[0], ...Object.keys(files)], { cwd: cluster.dir, stdio: "pipe" });
+  await applied();
 
   const { page, url, errors } = await open("/ui/runs?prefix=old-"), { runs } = await api("/v1/runs?prefix=old-&order=asc");
   const [timed, bare] = ["timed", "bare"].map((file) => runs.find((/** @type {any} */ r) => r.metadata.import.file === file).runId);

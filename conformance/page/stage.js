@@ -37,6 +37,9 @@ export const api = (path, init) => until(path, async () => {
 /** @param {string} path @param {unknown} body @param {Record<string, string>} [headers] */
 export const post = (path, body, headers) => api(path, { method: "POST", body: JSON.stringify(body), headers });
 
+/** Waits until the first node has applied all writes. A page that does not follow changes shows only these. */
+export const applied = () => api("/v1/runs?limit=1&consistency=linearizable");
+
 /** A run that a test writes. Each batch has a number, so a repeated request writes nothing twice. */
 export class Writer {
   seq = 0;
