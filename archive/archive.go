@@ -21,6 +21,8 @@ type Archive struct {
 	stop    context.CancelFunc
 	ctx     context.Context // ends with Close
 	running sync.WaitGroup
+	// interrupted is the term that Close has ended. nil: the node was not the leader.
+	interrupted atomic.Pointer[leader]
 }
 
 // New returns an archive. It sends no request. The caller must call [Archive.Close].
@@ -51,8 +53,10 @@ func (a *Archive) Start(n Node) error {
 	return nil
 }
 
-// Close ends the work and all reads of the bucket, and waits for them. Call it before the log is closed.
+// Close ends the work and all reads of the bucket, and waits for them. Call it before the log is closed, and
+// [Archive.FinishBackup] when the log has stopped.
 func (a *Archive) Close() {
+	a.awaitClaim()
 	a.stop()
 	a.running.Wait()
 	a.reader.close()
@@ -62,8 +66,13 @@ func (a *Archive) Close() {
 func (a *Archive) lead(ctx context.Context, term uint64) {
 	l := newLeader(&a.node, term)
 	a.leader.Store(l)
-	defer a.leader.Store(nil)
 	l.run(ctx)
+	a.leader.Store(nil)
+	if a.ctx.Err() != nil {
+		a.interrupted.Store(l) // entries are committed until the log stops
+		return
+	}
+	l.finishBackup()
 }
 
 // stopAtFirstPack stops a node without a bucket that learns of a pack after its start: it was down when the archive was

@@ -34,6 +34,8 @@ type leader struct {
 	doubt atomic.Bool
 	// lastPack is the number of the last pack. Only the holder of session.writing uses it.
 	lastPack uint64
+	// lastBackup is the shipper of the session that owned the folder when run returned. nil: there was none.
+	lastBackup *backup.Shipper
 
 	// These fields are for the status.
 	problems      problems
@@ -69,7 +71,10 @@ func (l *leader) run(ctx context.Context) {
 	warnings.Go(func() { l.readWarnings(ctx) })
 	for l.await(ctx, l.isOn) == nil {
 		setAt, notBefore := l.State.Archive().SetAt, time.Now().Add(l.ShipEvery)
-		newSession(l).run(ctx)
+		s := newSession(l)
+		if owned := s.run(ctx); owned && ctx.Err() != nil {
+			l.lastBackup = s.backup
+		}
 		l.problems.clear()
 		// A bucket that does not show the new owner object at once ends each session immediately.
 		l.awaitUntil(ctx, notBefore, func(s *fsm.ArchiveState) bool { return s.SetAt != setAt })

@@ -38,8 +38,9 @@ func newSession(l *leader) *session {
 	}
 }
 
-// run returns when the session has ended and none of its requests is running.
-func (s *session) run(ctx context.Context) {
+// run returns when the session has ended and none of its requests is running. It reports whether the session has
+// become the owner.
+func (s *session) run(ctx context.Context) (owned bool) {
 	var work sync.WaitGroup
 	defer work.Wait()
 	ctx, s.end = context.WithCancel(ctx)
@@ -50,12 +51,13 @@ func (s *session) run(ctx context.Context) {
 	})
 	setAt, ok := s.becomeOwner(ctx)
 	if !ok {
-		return
+		return false
 	}
 	work.Go(func() { s.backup.Run(ctx) })
 	work.Go(func() { s.packEndedRuns(ctx) })
 	work.Go(func() { newRounds(s).run(ctx) })
 	s.stayOwner(ctx, setAt)
+	return true
 }
 
 // becomeOwner claims the folder until it succeeds or ctx ends. It returns the index of the setting at that time.

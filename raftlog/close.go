@@ -73,6 +73,9 @@ func (n *Node) release() error {
 	}
 	if down != nil {
 		errs = append(errs, down.Error())
+		if n.cfg.OnStopped != nil {
+			n.cfg.OnStopped()
+		}
 	}
 	if n.matching != nil {
 		n.matching.Stop()

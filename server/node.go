@@ -130,6 +130,7 @@ func (n *Node) openLog(registry *prometheus.Registry) (err error) {
 		Registerer:       registry,
 		Fatal:            n.fail,
 		Answer:           n.archive.Answer,
+		OnStopped:        n.archive.FinishBackup,
 	}
 	if c.disk != nil {
 		cfg.Disk = c.disk.Read
@@ -223,7 +224,7 @@ func (n *Node) Disconnect() {
 }
 
 // Close stops the node in this order: readers are sent to other nodes, requests in progress are finished, leadership is
-// handed over, and files are closed.
+// handed over, the continuous backup gets the last entries, and files are closed.
 func (n *Node) Close() error { return n.close(httpDrain) }
 
 // close closes all open parts, in the reverse order of opening. drain limits the wait for requests in progress.

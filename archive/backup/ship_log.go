@@ -45,6 +45,13 @@ func (s *logShipper) run(ctx context.Context) {
 	s.dropPending()
 }
 
+// finish makes a last attempt at once. Nothing else runs any more.
+func (s *logShipper) finish(ctx context.Context) error {
+	defer s.dropPending()
+	s.notBefore = time.Time{}
+	return s.ship(ctx)
+}
+
 // ship writes one log object, if there are new entries. It first waits for the interval after the last attempt.
 func (s *logShipper) ship(ctx context.Context) error {
 	if err := s.turn.take(ctx); err != nil {

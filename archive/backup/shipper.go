@@ -2,6 +2,7 @@ package backup
 
 import (
 	"context"
+	"errors"
 	"io"
 	"log/slog"
 	"sync"
@@ -76,6 +77,17 @@ func (s *Shipper) Run(ctx context.Context) {
 	bases.Go(func() { s.mendGaps(ctx) })
 	defer bases.Wait()
 	s.logs.run(ctx)
+}
+
+// Finish writes the entries that are not shipped yet, without waiting for the interval. Call it after Run has returned.
+func (s *Shipper) Finish(ctx context.Context) error {
+	if err := s.logs.finish(ctx); err != nil {
+		return err
+	}
+	if s.Status().Listed && s.progress.needsBase() {
+		return errors.New("the backup needs a new base")
+	}
+	return nil
 }
 
 // Status returns the progress. It does not wait.

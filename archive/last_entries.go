@@ -1,0 +1,54 @@
+package archive
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/runlog/runlog/internal/sleep"
+)
+
+// A leader ships its log once a second, and the next leader continues there. If the whole cluster stops, there is no next
+// leader. So each leader ships the rest of its entries after its term. They are committed, and log objects may overlap.
+
+// finishWithin limits each wait for the bucket at the end of a term.
+const finishWithin = 3 * time.Second
+
+var errNoClaim = errors.New("this leader has not become the owner of the cluster's folder")
+
+// FinishBackup ships the last entries of a node that was the leader at [Archive.Close]. Call it when no entry is applied any
+// more, and the log and the state can still be read.
+func (a *Archive) FinishBackup() {
+	if l := a.interrupted.Swap(nil); l != nil {
+		l.finishBackup()
+	}
+}
+
+// awaitClaim gives a leader that has just been elected the time to claim the folder. Otherwise it may not write to it.
+func (a *Archive) awaitClaim() {
+	l := a.leader.Load()
+	if l == nil || !a.State.Archive().Enabled {
+		return
+	}
+	ctx, cancel := context.WithTimeout(a.ctx, finishWithin)
+	defer cancel()
+	for a.leader.Load() == l && l.followed.Load() < a.State.Archive().SetAt && ctx.Err() == nil {
+		sleep.For(ctx, lookEvery/10)
+	}
+}
+
+// finishBackup ships the entries that the backup lacks after [leader.run] has returned.
+func (l *leader) finishBackup() {
+	if l.Store == nil || !l.State.Archive().Enabled {
+		return
+	}
+	err := errNoClaim
+	if l.lastBackup != nil {
+		ctx, cancel := context.WithTimeout(context.Background(), finishWithin)
+		defer cancel()
+		err = l.lastBackup.Finish(ctx)
+	}
+	if err != nil {
+		l.logger.Warn("the continuous backup lacks the last writes until the next leader ships them", "error", err)
+	}
+}
