@@ -58,9 +58,10 @@ type reader struct {
 // fetch is the request for one block. All callers that need the block share it. It continues if they leave, so that a
 // client with a short timeout finds the block in the cache at its next attempt.
 type fetch struct {
-	done chan struct{}
-	data []byte
-	err  error
+	began time.Time
+	done  chan struct{}
+	data  []byte
+	err   error
 }
 
 func newReader(ctx context.Context, store bucket.Store, cacheBytes int, logger *slog.Logger) *reader {
@@ -87,6 +88,9 @@ func (r *reader) ReadBlock(ctx context.Context, b fsm.Block) ([]byte, error) {
 	if f == nil {
 		return data, err
 	}
+	if patience, ok := detour.Patience(ctx); ok {
+		wait = min(wait, patience-time.Since(f.began)) // not from now, because a request can ask for a block twice
+	}
 	// The fetch has a limit of its own, but a directory on a network can hang in spite of it.
 	waiting, cancel := context.WithTimeout(ctx, wait)
 	defer cancel()
@@ -101,7 +105,7 @@ func (r *reader) ReadBlock(ctx context.Context, b fsm.Block) ([]byte, error) {
 	if ctx.Err() != nil {
 		return nil, ctx.Err()
 	}
-	if wait == fetchWithin {
+	if time.Since(f.began) >= fetchWithin {
 		r.note(errStalled)
 	}
 	return nil, errStalled
@@ -123,7 +127,7 @@ func (r *reader) find(b fsm.Block) (data []byte, f *fetch, wait time.Duration, e
 	case len(r.fetches) >= maxFetches:
 		return nil, nil, 0, fmt.Errorf("%w: %d reads wait for the bucket", event.ErrArchiveUnavailable, maxFetches)
 	default:
-		f = &fetch{done: make(chan struct{})}
+		f = &fetch{began: time.Now(), done: make(chan struct{})}
 		r.fetches[b] = f
 		r.fetching.Go(func() { r.fetch(b, f) })
 	}

@@ -14,7 +14,8 @@
 //
 // A rejected request returns a refusal: the error value of package event that the cluster decided on. So
 // errors.Is(err, event.ErrFenced) works on the client, and errors.As gives the details. All other errors
-// are [ErrUnavailable], [ErrOutcomeUnknown] or a [*Problem].
+// are [ErrUnavailable], [ErrOutcomeUnknown] or a [*Problem]. If the nodes cannot read an archived run in time,
+// the error also matches event.ErrArchiveUnavailable.
 //
 // Every method takes a context. Without a deadline, a call still gives up after Config.RetryFor. A Client is
 // safe for concurrent use.

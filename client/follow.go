@@ -37,9 +37,11 @@ const (
 func (f *follower) follow(ctx context.Context) error {
 	at := f.s.current.Load()
 	answered := time.Now()
+	var cause error // of the failures since a server has answered
 	for failures := 0; ; {
 		began, from := time.Now(), f.place()
 		how, alive, err := f.connect(ctx, at)
+		cause = clearest(cause, err)
 		switch {
 		case how != endLost:
 			return nil
@@ -48,9 +50,9 @@ func (f *follower) follow(ctx context.Context) error {
 		case errors.As(err, new(finalError)), f.s.lost(failures, err):
 			return err
 		case alive:
-			answered = time.Now()
+			answered, cause = time.Now(), nil
 		case time.Since(answered) > f.s.retry:
-			return fmt.Errorf("%w: %w", ErrUnavailable, err)
+			return fmt.Errorf("%w: %w", ErrUnavailable, cause)
 		}
 		f.s.log.DebugContext(ctx, "stream reconnects", "at", f.place(), "server", f.s.all[at].Host, "error", err)
 		if f.place() != from || alive && time.Since(began) > time.Second {
@@ -82,6 +84,7 @@ func (f *follower) connect(ctx context.Context, at uint32) (how end, alive bool,
 	if err != nil {
 		return endLost, false, finalError{err}
 	}
+	announcePatience(req, f.s.attempt)
 	resp, err := f.s.http.Do(req)
 	if err != nil {
 		return endLost, false, err

@@ -13,6 +13,7 @@ import (
 	"net/http"
 	"net/http/httptrace"
 	"net/url"
+	"strconv"
 	"strings"
 	"sync/atomic"
 	"time"
@@ -99,6 +100,7 @@ func (s *servers) do(ctx context.Context, r *call) (*answer, error) {
 	defer cancel()
 	start := s.current.Load()
 	maybe := false
+	var cause error
 	for n := 0; ; n++ {
 		at := s.next(start, n)
 		a, f := s.first(ctx, n, r, time.Until(until))
@@ -120,12 +122,13 @@ func (s *servers) do(ctx context.Context, r *call) (*answer, error) {
 			return nil, f.err
 		}
 		maybe = maybe || f.ambiguous
+		cause = clearest(cause, f.err)
 		if f.ambiguous && !r.repeatable {
-			return nil, fmt.Errorf("%w: %w", ErrOutcomeUnknown, f.err)
+			return nil, fmt.Errorf("%w: %w", ErrOutcomeUnknown, cause)
 		}
 		s.log.DebugContext(ctx, "attempt failed", "server", s.all[at].Host, "attempt", n+1, "error", f.err)
 		if !s.pause(waiting, n, f.retryAfter) {
-			return nil, fmt.Errorf("%w: %w", gaveUp(r, maybe), f.err)
+			return nil, fmt.Errorf("%w: %w", gaveUp(r, maybe), cause)
 		}
 	}
 }
@@ -182,6 +185,9 @@ func (s *servers) try(ctx context.Context, at uint32, r *call, patience time.Dur
 	if err != nil {
 		return nil, &failure{err: err, final: true}
 	}
+	if r.method == http.MethodGet || r.method == http.MethodPatch { // other requests do not read the archive
+		announcePatience(req, patience)
+	}
 	resp, err := s.http.Do(req)
 	if err != nil {
 		return nil, &failure{err: silence(ctx, err), ambiguous: connections > 0}
@@ -200,6 +206,23 @@ func (s *servers) try(ctx context.Context, at uint32, r *call, patience time.Dur
 		return nil, &failure{err: silence(ctx, err), ambiguous: true}
 	}
 	return &answer{status: resp.StatusCode, header: resp.Header, body: body, repeated: again}, nil
+}
+
+// announcePatience tells the node how long the attempt lasts. If the bucket of the archive hangs, the node then says so
+// in time. The header has whole seconds.
+func announcePatience(req *http.Request, patience time.Duration) {
+	if patience >= time.Second {
+		req.Header.Set("Prefer", "wait="+strconv.Itoa(int(patience.Round(time.Second/10)/time.Second)))
+	}
+}
+
+// clearest returns the error that a call reports after one more attempt has failed. A node that cannot read the archive
+// says more than a node that is down, or than a last attempt that had too little time.
+func clearest(earlier, last error) error {
+	if _, answered := errors.AsType[*Problem](last); !answered && errors.Is(earlier, event.ErrArchiveUnavailable) {
+		return earlier
+	}
+	return last
 }
 
 // silence returns errSilent if the watchdog ended the attempt. Otherwise it returns err.

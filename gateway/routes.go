@@ -54,6 +54,7 @@ func (g *Gateway) handle(name string, h request.Handler) gin.HandlerFunc {
 			request.ReleaseBody(c)
 			observe(c.Writer.Status(), time.Since(start))
 		}()
+		request.LimitDetours(c)
 		err := h(c)
 		switch {
 		case err == nil:

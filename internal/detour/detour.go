@@ -1,8 +1,12 @@
 // Package detour lets code deep in a call tell its caller that it is about to wait for another server. The caller can
-// then give up a scarce resource, so that requests that need only this node do not wait too.
+// then give up a scarce resource, so that requests that need only this node do not wait too. The caller can also
+// limit the wait.
 package detour
 
-import "context"
+import (
+	"context"
+	"time"
+)
 
 type key struct{}
 
@@ -18,4 +22,17 @@ func Begin(ctx context.Context) error {
 		return begin(ctx)
 	}
 	return nil
+}
+
+type patienceKey struct{}
+
+// WithPatience returns a context in which [Patience] returns d.
+func WithPatience(ctx context.Context, d time.Duration) context.Context {
+	return context.WithValue(ctx, patienceKey{}, d)
+}
+
+// Patience returns how long the other server may take for one answer. ok is false if the caller has set no limit.
+func Patience(ctx context.Context) (d time.Duration, ok bool) {
+	d, ok = ctx.Value(patienceKey{}).(time.Duration)
+	return d, ok
 }
