@@ -33,6 +33,8 @@ type Replayed struct {
 	LogTime event.Time
 	// Skipped says why newer bases were not used.
 	Skipped []error
+	// LostPacks are the packs of the state that a listing does not show. Only [Replay] sets it.
+	LostPacks []LostPack
 }
 
 // LossError means that the backup cannot be replayed to its end, because objects are missing or damaged.
@@ -56,7 +58,8 @@ func (e *LossError) Error() string {
 func (e *LossError) Unwrap() error { return e.Cause }
 
 // Replay rebuilds the state after the entry at until, and writes it as a backup file. If until is 0, it rebuilds the
-// newest state in the backup. The file points to the packs and does not contain their events.
+// newest state in the backup. The file points to the packs and does not contain their events. A lost pack is no
+// error, because the file restores all other runs: the caller must look at [Replayed.LostPacks].
 //
 // If the newest base is damaged, Replay uses an older one. It never accepts a loss by itself, but fails with a
 // [*LossError]. The cluster can be running. After an error, what was written to w must not be used.
@@ -76,6 +79,9 @@ func Replay(ctx context.Context, src Source, until uint64, w io.Writer) (Replaye
 		return how, err
 	}
 	defer state.close()
+	if how.LostPacks, err = lostPacks(ctx, src.Archive, state.Machine); err != nil {
+		return how, err
+	}
 	if err := state.write(ctx, w); err != nil {
 		return how, err
 	}

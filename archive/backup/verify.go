@@ -40,7 +40,7 @@ func Verify(ctx context.Context, src Source) (Report, error) {
 	defer os.RemoveAll(objects.dir)
 	v := &verifier{src: src, objects: objects, intactPacks: map[string]bool{}}
 	err = withListing(ctx, objects.store, func(l listing) error {
-		v.Report = Report{}
+		v.Report, v.tabled = Report{}, nil
 		if err := v.backup(ctx, l); err != nil || len(v.Problems) == 0 {
 			return err
 		}
@@ -58,6 +58,7 @@ type verifier struct {
 	src         Source
 	objects     downloads
 	intactPacks map[string]bool // by key. They are not read again if the check begins again
+	tabled      []tabledPack    // of the newest state
 }
 
 // problem adds a problem, unless the report has it. A damaged object can stop a replay and also fail its own check.

@@ -7,24 +7,17 @@ import (
 	"path/filepath"
 
 	"github.com/runlog/runlog/archive/bucket"
-	"github.com/runlog/runlog/archive/tables"
 	"github.com/runlog/runlog/fsm"
 )
 
 // packs checks the packs of a state. Inherited ones are in the folder of an earlier cluster.
 func (v *verifier) packs(ctx context.Context, state *fsm.Machine) error {
-	var packs []fsm.Pack
-	err := state.EachPack(ctx, func(p fsm.Pack) error {
-		if p.RetiredAt == 0 { // no run needs a retired pack, and the leader may have deleted it
-			packs = append(packs, p)
-		}
-		return nil
-	})
+	packs, err := livePacks(ctx, state)
 	if err != nil {
 		return err
 	}
 	for _, p := range packs {
-		key := p.ID.Cluster + "/" + packFolder + p.ID.Name()
+		key := packPath(p.ID)
 		if !v.intactPacks[key] {
 			damage, err := v.examine(ctx, key, func(f *os.File, _ int64) error { return fsm.CheckPack(p, f) })
 			if err != nil {
@@ -38,30 +31,8 @@ func (v *verifier) packs(ctx context.Context, state *fsm.Machine) error {
 		v.intactPacks[key] = true
 		v.Packs++
 	}
-	return nil
-}
-
-// tables reads every file of the tables. It ignores files that the leader deletes meanwhile.
-func (v *verifier) tables(ctx context.Context) error {
-	files, err := v.src.Archive.List(ctx, v.src.Cluster+"/"+tables.Folder)
-	if err != nil {
-		return err
-	}
-	for _, o := range files {
-		damage, err := v.examine(ctx, o.Key, func(f *os.File, size int64) error {
-			_, err := tables.Check(f, size)
-			return err
-		})
-		switch {
-		case err != nil:
-			return err
-		case damage == nil:
-			v.Tables++
-		case !absent(damage):
-			v.problem(fmt.Errorf("%s: %w", o.Key, damage))
-		}
-	}
-	return nil
+	v.tabled, err = v.packsWithTables(ctx, state)
+	return err
 }
 
 // examine downloads an object of the archive, and returns the result of check as damage. A missing object is damage,

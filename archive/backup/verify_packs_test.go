@@ -4,8 +4,11 @@ import (
 	"bytes"
 	"context"
 	"path"
+	"slices"
 	"strings"
+	"sync"
 	"testing"
+	"time"
 
 	"github.com/runlog/runlog/archive/tables"
 	"github.com/runlog/runlog/event"
@@ -62,6 +65,88 @@ func TestPacksAndTables(t *testing.T) {
 		must(t, c.bucket.Delete(t.Context(), table))
 		must(t, c.bucket.Delete(t.Context(), pack))
 		c.reports(pack)
+	})
+}
+
+// tables writes the table files of a pack, and returns their keys.
+func (c *cluster) tables(pack string) (keys []string) {
+	c.t.Helper()
+	files, err := tables.NewWriter().Close()
+	must(c.t, err)
+	for i, key := range tables.Keys(c.state.LogTime(), path.Base(pack)) {
+		keys = append(keys, path.Join(clusterID, key))
+		c.bucket.SetObject(keys[i], files[i])
+	}
+	return keys
+}
+
+// nextRun writes a run after [cluster.endedRun].
+func (c *cluster) nextRun() event.SID {
+	c.t.Helper()
+	c.write("text")
+	waiting, err := c.state.WaitingRuns(c.t.Context(), 1)
+	must(c.t, err)
+	return waiting[0].SID
+}
+
+func TestMissingTableFile(t *testing.T) {
+	withCluster(t, func(t *testing.T, c *cluster) {
+		first := c.endedRun("text")
+		older, newest := c.pack(first), c.pack(c.nextRun())
+		remove := func(key string) { must(t, c.bucket.Delete(t.Context(), key)) }
+		c.tables(newest)
+
+		// The files of an older pack must exist, but a new leader gets the time to write them.
+		var leader sync.WaitGroup
+		leader.Go(func() {
+			time.Sleep(tablesWithin / 2)
+			c.tables(older)
+		})
+		if r := c.verifies(); r.Tables != 2*tables.Count || len(r.Notes) > 0 {
+			t.Errorf("report: %+v", r)
+		}
+		leader.Wait()
+
+		// The leader writes the files of the newest pack in order.
+		files := c.tables(newest)
+		remove(files[tables.Count-1])
+		if r := c.verifies(); len(r.Notes) != 1 || !strings.Contains(r.Notes[0], files[tables.Count-1]) {
+			t.Errorf("notes: %q", r.Notes)
+		}
+		remove(c.tables(newest)[0])
+		c.reports(files[0])
+
+		c.tables(newest)
+		files = c.tables(older)
+		remove(files[tables.Count-1])
+		c.reports(files[tables.Count-1])
+
+		// The leader has deleted the file because it replaces the pack. The first replay does not show this yet.
+		leader.Go(func() {
+			time.Sleep(time.Second)
+			c.pack(first)
+		})
+		r, err := Verify(t.Context(), c.source())
+		leader.Wait()
+		if err != nil || len(r.Problems) > 0 {
+			t.Errorf("%v, %q", err, r.Problems)
+		}
+	})
+}
+
+func TestReplayNamesLostPacks(t *testing.T) {
+	withCluster(t, func(t *testing.T, c *cluster) {
+		run := c.endedRun("text")
+		retired, missing, short := c.pack(run), c.pack(run), c.pack(c.nextRun())
+		must(t, c.bucket.Delete(t.Context(), retired))
+		if how, _ := c.replays(0, c.index); len(how.LostPacks) > 0 {
+			t.Errorf("lost: %v", how.LostPacks)
+		}
+		must(t, c.bucket.Delete(t.Context(), missing))
+		c.bucket.SetObject(short, c.bucket.Objects()[short][1:])
+		if how, _ := c.replays(0, c.index); !slices.Equal(how.LostPacks, []LostPack{{missing, 1}, {short, 1}}) {
+			t.Errorf("lost: %v", how.LostPacks)
+		}
 	})
 }
 

@@ -7,6 +7,7 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"strings"
 
 	"github.com/runlog/runlog/archive/backup"
 	"github.com/runlog/runlog/cmd/runlog/internal/cli"
@@ -24,26 +25,38 @@ type backupCmd struct {
 	cli.ArchiveAccess
 }
 
-// Run writes the backup. An output file gets its name only when it is complete and checked.
-func (c *backupCmd) Run(ctx context.Context, t *cli.Terminal) (err error) {
-	write := c.fromNode
+// Run writes the backup.
+func (c *backupCmd) Run(ctx context.Context, t *cli.Terminal) error {
 	switch {
 	case c.FromArchive == nil && (c.Cluster != "" || c.Until != nil):
 		return cli.UsageError("--cluster and --until need --from-archive")
 	case c.Until != nil && *c.Until == 0:
 		return cli.UsageError("--until: the first index is 1")
-	case c.FromArchive != nil:
-		write = func(ctx context.Context, w io.Writer) error { return c.fromArchive(ctx, w, t.Err) }
+	case c.FromArchive == nil:
+		return c.save(t, func(w io.Writer) error { return c.fromNode(ctx, w) })
 	}
+	var how backup.Replayed
+	err := c.save(t, func(w io.Writer) (err error) {
+		how, err = c.fromArchive(ctx, w, t.Err)
+		return err
+	})
+	if err == nil && len(how.LostPacks) > 0 {
+		return lostPacksError(how.LostPacks)
+	}
+	return err
+}
+
+// save gives the output to write. A file gets its name only when it is complete and checked.
+func (c *backupCmd) save(t *cli.Terminal, write func(io.Writer) error) (err error) {
 	if c.Output == "-" {
-		return write(ctx, t.Out)
+		return write(t.Out)
 	}
 	f, err := os.CreateTemp(filepath.Dir(c.Output), filepath.Base(c.Output)+".part-*")
 	if err != nil {
 		return err
 	}
 	defer func() { err = errors.Join(err, f.Close(), os.RemoveAll(f.Name())) }()
-	if err := write(ctx, f); err != nil {
+	if err := write(f); err != nil {
 		return err
 	}
 	info, err := stored.CheckBackup(f)
@@ -77,13 +90,13 @@ func (c *backupCmd) fromNode(ctx context.Context, w io.Writer) error {
 }
 
 // fromArchive replays the continuous backup. It says on notes which objects it used.
-func (c *backupCmd) fromArchive(ctx context.Context, w, notes io.Writer) error {
+func (c *backupCmd) fromArchive(ctx context.Context, w, notes io.Writer) (how backup.Replayed, err error) {
 	archive, clusters, err := c.OpenClusters(ctx, *c.FromArchive, c.Cluster)
 	if err != nil {
-		return err
+		return how, err
 	}
 	if len(clusters) > 1 {
-		return fmt.Errorf("%s has several clusters. Choose one with --cluster:\n%s", archive, cli.ClusterList(clusters))
+		return how, fmt.Errorf("%s has several clusters. Choose one with --cluster:\n%s", archive, cli.ClusterList(clusters))
 	}
 	src, until := backup.Source{Archive: archive, Cluster: clusters[0].ID}, uint64(0)
 	if c.Output != "-" {
@@ -92,16 +105,33 @@ func (c *backupCmd) fromArchive(ctx context.Context, w, notes io.Writer) error {
 	if c.Until != nil {
 		until = *c.Until
 	}
-	how, err := backup.Replay(ctx, src, until, w)
+	how, err = backup.Replay(ctx, src, until, w)
 	if err != nil {
-		return withUntil(err)
+		return how, withUntil(err)
 	}
 	for _, why := range how.Skipped {
 		fmt.Fprintf(notes, "a newer base cannot be used: %s\n", cli.OneLine(why.Error()))
 	}
 	fmt.Fprintln(notes, describeReplay(how))
 	fmt.Fprintln(notes, `Keep the archive: this backup only points to the events of archived runs. "runlog verify --archive" checks them.`)
-	return nil
+	return how, nil
+}
+
+// lostPacksError says which runs a restored cluster could not read.
+func lostPacksError(lost []backup.LostPack) error {
+	const mostNamed = 10
+	var runs uint64
+	var list strings.Builder
+	for i, p := range lost {
+		if runs += p.Runs; i < mostNamed {
+			fmt.Fprintf(&list, "%s (%s)\n", cli.OneLine(p.Key), cli.Plural(p.Runs, "run"))
+		}
+	}
+	if len(lost) > mostNamed {
+		list.WriteString("and more: \"runlog verify --archive\" names all\n")
+	}
+	return fmt.Errorf("the backup is written, but the archive lacks the events of %s. These packs are missing or have a wrong size:\n%s"+
+		"You can restore the backup. These runs then answer archive_damaged until you put the packs back", cli.Plural(runs, "run"), &list)
 }
 
 // withUntil adds to a loss how to accept it.

@@ -160,6 +160,9 @@ func (c *verifyCmd) archive(ctx context.Context, t *cli.Terminal) error {
 			problems = append(problems, fmt.Errorf("cluster %s: %w", id, withUntil(p)))
 		}
 	}
+	if errors.Is(errors.Join(problems...), backup.ErrTableMissing) {
+		problems = append(problems, errors.New(`"runlog cluster archive on" writes missing table files again. A restore does not need them`))
+	}
 	return errors.Join(problems...)
 }
 
