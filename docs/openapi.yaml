@@ -1303,6 +1303,7 @@ paths:
           application/json:
             schema:
               type: object
+              additionalProperties: false
               properties:
                 enabled: {type: boolean, nullable: true, description: "false pauses writing and deleting, not reading."}
                 keepLocalMs: {type: integer, nullable: true, minimum: -1, maximum: 3153600000000, description: "How long a node keeps its copy of an archived run. -1: for ever."}

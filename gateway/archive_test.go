@@ -51,6 +51,7 @@ func TestArchiveSetting(t *testing.T) {
 	for _, body := range []string{
 		`{}`, `{"enable":true}`, `{"enabled":"true"}`, `{"enabled":true,"keep_local_ms":1}`, `{"keepLocalMs":-2}`,
 		`{"keepLocalMs":"24h"}`, `{"takeOver":true}`, `{"enabled":false,"takeOver":true}`,
+		`{"enabled":true,"keepLocal":-1}`, `{"enable":false,"keepLocalMs":1}`, `{"enabled":true,"enabled":false}`,
 	} {
 		h.must(400, "PUT", "/v1/cluster/archive", body)
 	}

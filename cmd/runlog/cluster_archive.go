@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"text/tabwriter"
@@ -9,6 +10,7 @@ import (
 
 	"github.com/runlog/runlog/cmd/runlog/internal/cli"
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/internal/sleep"
 )
 
 // clusterArchiveCmd prints the state of the archive, or changes its setting.
@@ -34,9 +36,16 @@ func (c *clusterArchiveCmd) Run(ctx context.Context, t *cli.Terminal) error {
 		return err
 	}
 	if c.Output == "json" {
-		return cli.PrintJSON(t.Out, status)
+		err = cli.PrintJSON(t.Out, status)
+	} else {
+		err = printArchive(t.Out, &status)
 	}
-	return printArchive(t.Out, &status)
+	if err == nil && c.Switch == "on" && status.Problem == event.CodeArchiveConflict {
+		return fmt.Errorf("%s: %s\nCheck --archive on the nodes, and stop any other cluster with this id. "+
+			"Then \"runlog cluster archive on --take-over\" continues, and deletes the objects of the other cluster",
+			status.Problem, cli.OneLine(status.ProblemDetail))
+	}
+	return err
 }
 
 func (c *clusterArchiveCmd) change() (change event.ArchiveChange, err error) {
@@ -74,7 +83,17 @@ func (c *clusterArchiveCmd) send(ctx context.Context, change event.ArchiveChange
 	if cl, err = c.PatientClient(archivePatience); err != nil {
 		return status, err
 	}
-	return cl.SetArchive(ctx, change)
+	status, err = cl.SetArchive(ctx, change)
+	// The conflict ends when the leader has deleted the objects of the other cluster.
+	for began := time.Now(); err == nil && change.TakeOver && status.Problem == event.CodeArchiveConflict; {
+		if time.Since(began) > archivePatience {
+			return status, errors.New(`the leader has not finished taking over yet: "runlog cluster archive" shows when the conflict has ended`)
+		}
+		if err = sleep.For(ctx, time.Second/4); err == nil {
+			status, err = cl.Archive(ctx)
+		}
+	}
+	return status, err
 }
 
 func printArchive(w io.Writer, s *event.ArchiveStatus) error {
@@ -97,7 +116,7 @@ func printArchive(w io.Writer, s *event.ArchiveStatus) error {
 		line("keep local", "%s", days(s.KeepLocalMs))
 	}
 	if s.BaseAt != nil {
-		line("backup", "up to entry %d, %s behind, base of %s", s.BackedUpIndex, time.Duration(s.BackupLagMs)*time.Millisecond, utc(*s.BaseAt))
+		line("backup", "up to entry %d, %s behind, base of %s", s.BackedUpIndex, time.Duration(s.BackupLagMs)*time.Millisecond, cli.Moment(*s.BaseAt))
 	} else if s.Enabled {
 		line("backup", "no base yet")
 	}
@@ -110,7 +129,7 @@ func printArchive(w io.Writer, s *event.ArchiveStatus) error {
 		line("inherited", "%s in the folder of an earlier cluster: do not delete it yet", count(s.InheritedPacks, "pack"))
 	}
 	if s.OldestErasureAt != nil {
-		line("erasure", "pending for deletions since %s", utc(*s.OldestErasureAt))
+		line("erasure", "pending for deletions since %s", cli.Moment(*s.OldestErasureAt))
 	}
 	if s.Problem != "" {
 		line("problem", "%s: %s", s.Problem, s.ProblemDetail)
@@ -120,5 +139,3 @@ func printArchive(w io.Writer, s *event.ArchiveStatus) error {
 	}
 	return tw.Flush()
 }
-
-func utc(t event.Time) string { return time.UnixMilli(int64(t)).UTC().Format(time.RFC3339) }
