@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"math"
 	"net/http"
 	"os"
 	"path/filepath"
@@ -103,16 +104,19 @@ type planner struct {
 	recorded map[ids]*job
 }
 
-// file reads a file twice, so that a broken one writes nothing, and a large one is never in memory as a whole.
+// file reads a file three times: to find its runs, to check them, and to import them. So a broken file writes nothing,
+// and a large one is never in memory as a whole.
 func (p *planner) file(ctx context.Context, name string) {
-	err := p.open(ctx, name, func(in io.Reader, again io.ReadSeeker) error {
-		if err := eachRecording(in, func(*recording) error { return ctx.Err() }); err != nil {
+	err := p.open(ctx, name, func(in io.Reader, again io.ReaderAt) error {
+		fromStart := func() io.Reader { return io.NewSectionReader(again, 0, math.MaxInt64) }
+		runs, err := readLayout(ctx, in)
+		if err == nil {
+			err = runs.eachRecording(fromStart(), func(*recording) error { return ctx.Err() })
+		}
+		if err != nil {
 			return fmt.Errorf("%w; nothing of this file was written", err)
 		}
-		if _, err := again.Seek(0, io.SeekStart); err != nil {
-			return err
-		}
-		return eachRecording(again, func(r *recording) error { return p.start(ctx, name, r) })
+		return runs.eachRecording(fromStart(), func(r *recording) error { return p.start(ctx, name, r) })
 	})
 	if err != nil && ctx.Err() == nil {
 		failed := &job{done: make(chan struct{}), result: &Result{File: name, Err: err}}
@@ -122,7 +126,7 @@ func (p *planner) file(ctx context.Context, name string) {
 }
 
 // open calls read with a file. again has all bytes that were read from in. For a pipe, it is a temporary file.
-func (p *planner) open(ctx context.Context, name string, read func(in io.Reader, again io.ReadSeeker) error) error {
+func (p *planner) open(ctx context.Context, name string, read func(in io.Reader, again io.ReaderAt) error) error {
 	if info, err := os.Stat(name); err == nil && info.IsDir() {
 		return fmt.Errorf("is a folder: name its files, as in %s", filepath.Join(name, "*"))
 	}
@@ -216,6 +220,9 @@ func (p *planner) plan(file string, r *recording) *load {
 	if r.flaw != nil {
 		l.result.Grammar = event.GrammarLenient
 		l.note("it is lenient, because it breaks the strict grammar: %v", r.flaw)
+	}
+	if r.inside != nil {
+		l.note("it is inside run %q, so it got all events between its start and its end", r.inside.id)
 	}
 	if !r.ended {
 		l.note("it has no end, so the cluster closes it as lost")

@@ -170,17 +170,18 @@ func TestWildFiles(t *testing.T) {
 			s.file("empty"),
 			filepath.Join(s.dir, "missing"),
 			s.dir,
-			s.file("overlap", started("outer", ""), started("inner", ""), finished, `{"type":"RUN_FINISHED","runId":"outer"}`),
+			s.file("overlap", started("outer", ""), started("inner", ""), custom(1), `{"type":"RUN_FINISHED","runId":"outer"}`, finished),
+			s.file("nested", started("main", ""), started("sub", ""), custom(1), finished, custom(2), `{"type":"RUN_FINISHED","runId":"main"}`),
 			s.file("late", started("late", ""), `{"type":"RUN_ERROR","message":"x"}`, custom(1), finished),
 			s.file("twice", started("twice", ""), started("twice", ""), finished),
 			s.file("open", started("open", ""), custom(1), started("next", ""), finished),
 			s.file("approval", started("asks", ""), asks, started("answers", answer), finished, started("again", answer), finished),
 		}
-		problems := []string{"line 4: the event is cut short; nothing", "the file has no event", "no such file", "is a folder", `line 4: run "outer" ends after`}
-		s.load("", files, append(problems, "2 late t [2 events after the end of the run left out, from line 3]",
+		problems := []string{"line 4: the event is cut short; nothing", "the file has no event", "no such file", "is a folder", `line 3: runs "outer" and "inner" write`}
+		s.load("", files, append(problems, "3 main t []", `3 sub t [it is inside run "main"`, "2 late t [2 events after the end of the run left out, from line 3]",
 			"3 twice t [it is lenient, because it breaks the strict grammar: line 2: ", "2 open t [it has no end", "2 next t []",
 			"2 asks t []", "2 answers t []", `2 again t [it answers interrupt "i"`)...)
-		again := append(problems, "0 late", "0 twice", "0 open", "0 next", "0 asks", "0 answers", "0 again")
+		again := append(problems, "0 main", "0 sub", "0 late", "0 twice", "0 open", "0 next", "0 asks", "0 answers", "0 again")
 		s.load("", files, again...)
 		time.Sleep(5 * time.Second)
 		s.load("", files, again...)

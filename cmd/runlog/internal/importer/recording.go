@@ -4,8 +4,6 @@ import (
 	"cmp"
 	"crypto/sha256"
 	"errors"
-	"fmt"
-	"io"
 
 	"github.com/runlog/runlog/client/eventfile"
 	"github.com/runlog/runlog/event"
@@ -17,57 +15,14 @@ type recording struct {
 	// run, thread and parent are the recorded ids. Each can be empty.
 	run, thread, parent string
 	started, ended      bool
-	flaw                error // the first violation of the strict grammar
+	flaw                error   // the first violation of the strict grammar
+	inside              *extent // see [extent]
 	// late is the number of events after the end, which no run can store. The first one is on line lateLine.
 	late, lateLine int
 }
 
-// eachRecording divides a stream into runs. It stops at the first error.
-func eachRecording(in io.Reader, visit func(*recording) error) error {
-	unfinished := map[string]bool{} // runs without an end that another run follows
-	r := &recording{}
-	finish := func() error {
-		if err := r.check(); err != nil {
-			return err
-		}
-		return visit(r)
-	}
-	for reader := eventfile.NewReader(in); ; {
-		e, err := reader.Next()
-		switch {
-		case errors.Is(err, io.EOF) && len(r.events) == 0:
-			return errors.New("the file has no event")
-		case errors.Is(err, io.EOF):
-			return finish()
-		case err != nil:
-			return err
-		case r.isFollowedBy(e):
-			if err := finish(); err != nil {
-				return err
-			}
-			if !r.ended && r.run != "" {
-				unfinished[r.run] = true
-			}
-			r = &recording{}
-		case isEnd(e):
-			if id := recordedID(e, "runId", "run_id"); unfinished[id] && id != r.run {
-				return &eventfile.LineError{Line: e.Line, Err: fmt.Errorf("run %q ends after another run has started: save runs that overlap in separate files", id)}
-			}
-		}
-		r.add(e)
-	}
-}
-
 func isEnd(e eventfile.Entry) bool {
 	return e.Header.Type == event.TypeRunFinished || e.Header.Type == event.TypeRunError
-}
-
-// isFollowedBy reports whether e begins another run. Some producers send RUN_STARTED twice in a row.
-func (r *recording) isFollowedBy(e eventfile.Entry) bool {
-	if e.Header.Type != event.TypeRunStarted || !r.started && !r.ended {
-		return false
-	}
-	return r.events[len(r.events)-1].Header.Type != event.TypeRunStarted || recordedID(e, "runId", "run_id") != r.run
 }
 
 func (r *recording) add(e eventfile.Entry) {

@@ -1,0 +1,242 @@
+package importer
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+
+	"github.com/runlog/runlog/client/eventfile"
+	"github.com/runlog/runlog/event"
+)
+
+// layout says to which run each event of a file belongs.
+//
+// Most events do not name their run. They belong to the open run that started last. This is right for runs that follow
+// each other, and for a subagent's run inside another run. It can be wrong if two runs write at the same time, so such a
+// file is rejected unless each of these events shows its run.
+type layout struct {
+	events []place
+	runs   []*extent // in the order of their starts
+}
+
+// place is an event in a layout.
+type place struct {
+	run  *extent // nil while it is unknown
+	line int32
+	end  bool // the event is RUN_FINISHED or RUN_ERROR
+	// doubt means that the event has the id of a message or call of run, but can also belong to another run.
+	doubt bool
+}
+
+// extent is a run in a layout. Positions count the events of the file from 0.
+type extent struct {
+	id          string // as recorded; can be empty
+	first, last int    // positions of its events
+	// inside is the run that was open at its start, if some of its events do not show that they are its own.
+	inside *extent
+}
+
+// readLayout reads a whole stream. It stops at the first error.
+func readLayout(ctx context.Context, in io.Reader) (*layout, error) {
+	s := survey{named: map[string]*surveyed{}, subjects: map[subject]*surveyed{}}
+	for reader := eventfile.NewReader(in); ctx.Err() == nil; {
+		e, err := reader.Next()
+		switch {
+		case errors.Is(err, io.EOF) && len(s.events) == 0:
+			return nil, errors.New("the file has no event")
+		case errors.Is(err, io.EOF):
+			return &s.layout, s.complete()
+		case err != nil:
+			return nil, err
+		}
+		s.add(e)
+	}
+	return nil, ctx.Err()
+}
+
+// survey makes a layout with the events that show their run: by its id, or by a message or call that it has begun.
+type survey struct {
+	layout
+	current  *surveyed             // the run of the last such event
+	previous event.Type            // of the last event
+	named    map[string]*surveyed  // the latest run with each id
+	subjects map[subject]*surveyed // the messages and calls of runs that have not ended
+}
+
+// surveyed is a run in a survey.
+type surveyed struct {
+	extent
+	started, ended bool
+	subjects       []subject
+}
+
+// subject is a message or a tool call.
+type subject struct {
+	call bool
+	id   string
+}
+
+func (s *survey) add(e eventfile.Entry) {
+	var (
+		run *surveyed
+		p   = place{line: int32(e.Line), end: isEnd(e)}
+	)
+	if e.Header.Type == event.TypeRunStarted || s.current == nil {
+		run = s.start(e)
+	} else if run = s.byName(e); run == nil {
+		run, p.doubt = s.bySubject(e.Header)
+	}
+	if run != nil {
+		if p.run = &run.extent; !p.doubt {
+			s.current, run.last = run, len(s.events)
+		}
+	}
+	s.events, s.previous = append(s.events, p), e.Header.Type
+	s.remember(e)
+}
+
+// start returns the run that an event starts. Some producers send RUN_STARTED twice in a row, or after other events.
+func (s *survey) start(e eventfile.Entry) *surveyed {
+	run, id := s.current, recordedID(e, "runId", "run_id")
+	if run == nil || run.ended || run.started && (s.previous != event.TypeRunStarted || id != run.id) {
+		run = &surveyed{extent: extent{first: len(s.events)}}
+		s.runs = append(s.runs, &run.extent)
+	}
+	if e.Header.Type == event.TypeRunStarted {
+		if run.id, run.started = id, true; id != "" {
+			s.named[id] = run
+		}
+	}
+	return run
+}
+
+// byName returns the run whose id an event has. Some producers end a run with another id than its own. So the id of a
+// run that was over when the latest run started does not count.
+func (s *survey) byName(e eventfile.Entry) *surveyed {
+	run := s.named[recordedID(e, "runId", "run_id")]
+	if run == nil || run.ended && run.last < s.runs[len(s.runs)-1].first {
+		return nil
+	}
+	return run
+}
+
+// bySubject returns the run that has begun the message or call of an event.
+func (s *survey) bySubject(h event.Header) (run *surveyed, doubt bool) {
+	switch h.Type {
+	case event.TypeTextMessageContent, event.TypeTextMessageEnd, event.TypeReasoningMessageContent, event.TypeReasoningMessageEnd,
+		event.TypeToolCallArgs, event.TypeToolCallEnd:
+		return s.subjects[subjectOf(h)], false
+	case event.TypeToolCallResult: // a later run can have the result of a call
+		run = s.subjects[subjectOf(h)]
+		return run, run != nil && run != s.current && !s.current.ended
+	case event.TypeTextMessageChunk, event.TypeReasoningMessageChunk, event.TypeToolCallChunk: // a later run can use the id again
+		run = s.subjects[subjectOf(h)]
+		return run, run != nil && run != s.current
+	}
+	return nil, false
+}
+
+func subjectOf(h event.Header) subject {
+	switch h.Type {
+	case event.TypeToolCallStart, event.TypeToolCallArgs, event.TypeToolCallEnd, event.TypeToolCallChunk, event.TypeToolCallResult:
+		return subject{true, h.ID}
+	}
+	return subject{false, h.ID}
+}
+
+// remember notes that the current run begins a message or call, or ends.
+func (s *survey) remember(e eventfile.Entry) {
+	run := s.current
+	switch e.Header.Type {
+	case event.TypeTextMessageStart, event.TypeReasoningMessageStart, event.TypeToolCallStart,
+		event.TypeTextMessageChunk, event.TypeReasoningMessageChunk, event.TypeToolCallChunk:
+		if key := subjectOf(e.Header); run.ended {
+			delete(s.subjects, key)
+		} else if key.id != "" && s.subjects[key] != run {
+			s.subjects[key], run.subjects = run, append(run.subjects, key)
+		}
+	case event.TypeRunFinished, event.TypeRunError:
+		for _, key := range run.subjects {
+			if s.subjects[key] == run {
+				delete(s.subjects, key)
+			}
+		}
+		run.ended, run.subjects = true, nil
+	}
+}
+
+// complete gives a run to the events that do not show theirs. It fails if that would be a guess.
+func (l *layout) complete() error {
+	var (
+		open    []*extent // in the order of their starts
+		ended   *extent   // the run that ended last
+		mixed   bool      // since runs began to overlap, one of them has written while a later one was open
+		unclear error     // about the first event of this overlap that does not show its run
+	)
+	for at := range l.events {
+		p := &l.events[at]
+		if p.run != nil && p.run.first == at {
+			// A run without an end is over if nothing more of it is known.
+			open = append(slices.DeleteFunc(open, func(run *extent) bool { return run.last < at }), p.run)
+		}
+		if len(open) < 2 {
+			mixed, unclear = false, nil
+		}
+		if i := slices.Index(open, p.run); i >= 0 && i < len(open)-1 {
+			mixed = true
+		}
+		switch {
+		case p.run != nil && !p.doubt:
+		case len(open) == 0, p.end && l.events[at-1].end: // some producers end a run twice
+			p.run = ended
+		default:
+			if p.run = open[len(open)-1]; len(open) > 1 && unclear == nil {
+				unclear = &eventfile.LineError{Line: int(p.line), Err: fmt.Errorf(
+					"runs %q and %q write at the same time, and this event has no runId: save the runs in separate files", open[len(open)-2].id, p.run.id)}
+			}
+			if len(open) > 1 {
+				p.run.inside = open[len(open)-2]
+			}
+		}
+		if mixed && unclear != nil {
+			return unclear
+		}
+		p.run.last = max(p.run.last, at)
+		if i := slices.Index(open, p.run); p.end && i >= 0 {
+			open, ended = slices.Delete(open, i, i+1), p.run
+		}
+	}
+	return nil
+}
+
+// eachRecording reads the stream of the layout again, and calls visit for each run in the order of their starts. It
+// stops at the first error. Events that were added to the stream in the meantime are not read.
+func (l *layout) eachRecording(in io.Reader, visit func(*recording) error) error {
+	reader, waiting, begun := eventfile.NewReader(in), l.runs, map[*extent]*recording{}
+	for at, p := range l.events {
+		e, err := reader.Next()
+		if errors.Is(err, io.EOF) || err == nil && (int32(e.Line) != p.line || isEnd(e) != p.end) {
+			return errors.New("the file has changed during the import")
+		}
+		if err != nil {
+			return err
+		}
+		if p.run.first == at {
+			begun[p.run] = &recording{inside: p.run.inside}
+		}
+		begun[p.run].add(e)
+		for ; len(waiting) > 0 && waiting[0].last <= at; waiting = waiting[1:] {
+			r := begun[waiting[0]]
+			delete(begun, waiting[0])
+			if err := r.check(); err != nil {
+				return err
+			}
+			if err := visit(r); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
