@@ -119,8 +119,11 @@ func (o *output) failed() error {
 
 // run parses the command line, runs the command and returns the exit code.
 func run(ctx context.Context, args []string, t *cli.Terminal) int {
-	out := &output{to: t.Out}
-	t = &cli.Terminal{In: t.In, Out: out, Err: t.Err, Screen: cli.IsScreen(t.Out)}
+	out, screen := &output{to: t.Out}, t.Screen || cli.IsScreen(t.Out)
+	if screen {
+		out.to = cli.EscapeForScreen(t.Out)
+	}
+	t = &cli.Terminal{In: t.In, Out: out, Err: t.Err, Screen: screen}
 	var cl commandLine
 	exited := -1
 	parser := newParser(&cl,

@@ -7,6 +7,8 @@ import (
 	"io"
 	"os"
 
+	"github.com/mattn/go-isatty"
+
 	"github.com/runlog/runlog/internal/rawjson"
 )
 
@@ -21,11 +23,7 @@ type Terminal struct {
 // IsScreen reports whether w is a terminal device.
 func IsScreen(w io.Writer) bool {
 	f, ok := w.(*os.File)
-	if !ok {
-		return false
-	}
-	info, err := f.Stat()
-	return err == nil && info.Mode()&os.ModeCharDevice != 0
+	return ok && isatty.IsTerminal(f.Fd())
 }
 
 // ErrReported means that the command has already printed its error.
