@@ -15,6 +15,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/internal/nameless"
 	"github.com/runlog/runlog/raftlog/applied"
 	"github.com/runlog/runlog/raftlog/logstore"
 )
@@ -39,7 +40,7 @@ var (
 )
 
 func encodeLog(t testing.TB, h logHeader, log Log) []byte {
-	f, err := namelessFile("")
+	f, err := nameless.File("")
 	must(t, err)
 	defer f.Close()
 	size, err := newLogEncoder().encode(f, h, log)
@@ -152,7 +153,7 @@ func BenchmarkLogObject(b *testing.B) {
 			must(b, err)
 			defer stores.Close()
 			must(b, stores.Log.StoreLogs(logs))
-			f, err := namelessFile(b.TempDir())
+			f, err := nameless.File(b.TempDir())
 			must(b, err)
 			defer f.Close()
 			e, log := newLogEncoder(), applied.NewLog(stores.Log)

@@ -8,6 +8,7 @@ import (
 	"os"
 	"time"
 
+	"github.com/runlog/runlog/internal/nameless"
 	"github.com/runlog/runlog/internal/sleep"
 	"github.com/runlog/runlog/raftlog/applied"
 )
@@ -86,7 +87,7 @@ func (s *logShipper) prepare() error {
 	if h.last, h.hash = s.cfg.State.StateHash(); h.last < h.first {
 		return nil
 	}
-	file, err := namelessFile(s.cfg.Dir)
+	file, err := nameless.File(s.cfg.Dir)
 	if err != nil {
 		return fmt.Errorf("build a log object: %w", err)
 	}
@@ -112,16 +113,4 @@ func (s *logShipper) dropPending() {
 		s.pending.file.Close() // nobody needs its content
 		s.pending = nil
 	}
-}
-
-// namelessFile returns a new file that disappears when it is closed, even if the process is killed.
-func namelessFile(dir string) (*os.File, error) {
-	f, err := os.CreateTemp(dir, "log-object-")
-	if err != nil {
-		return nil, err
-	}
-	if err := os.Remove(f.Name()); err != nil {
-		return nil, errors.Join(err, f.Close())
-	}
-	return f, nil
 }

@@ -21,7 +21,7 @@ var ours = map[string][]string{
 	"projection": {"event"},
 	"fsm":        {"event", "projection", "internal/durable", "internal/watchdog"},
 	"raftlog":    {"event", "fsm", "lease", "internal/diskspace", "internal/durable", "internal/firstbyte", "internal/watchdog"},
-	"archive":    {"event", "projection", "fsm", "raftlog", "internal/detour", "internal/durable", "internal/rawjson"},
+	"archive":    {"event", "projection", "fsm", "raftlog", "internal/detour", "internal/durable", "internal/nameless", "internal/rawjson"},
 	"lease":      {"event"},
 	"gateway":    {"event", "projection", "raftlog", "docs", "js", "python", "ui", "internal/rawjson", "internal/sse"},
 	"client":     {"event", "internal/rawjson"},
@@ -39,7 +39,7 @@ var ours = map[string][]string{
 // parts says which packages of this module one below another of ours may import, where that is less than its top folder may: so the
 // parts of raftlog and gateway have an order, too, and know nothing of the node, or the API, that is made of them.
 var parts = map[string][]string{
-	"archive/backup": {"event", "fsm", "fsm/stored", "raftlog/applied", "archive/bucket", "archive/tables"},
+	"archive/backup": {"event", "fsm", "fsm/stored", "raftlog/applied", "archive/bucket", "archive/tables", "internal/nameless"},
 	"archive/bucket": {"internal/durable"},
 	"archive/tables": {"event", "event/scan", "projection", "internal/rawjson"},
 
