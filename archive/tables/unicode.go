@@ -15,7 +15,11 @@ func textOf(value []byte) *string {
 	if len(value) < 2 || !scan.IsString(value) {
 		return nil
 	}
-	return new(string(scan.Text([]byte(wholeCharacters(value[1 : len(value)-1])))))
+	body := value[1 : len(value)-1]
+	if text := scan.Text(body); utf8.Valid(text) { // it is not if it has half a pair
+		return new(string(text))
+	}
+	return new(string(scan.Text([]byte(wholeCharacters(body)))))
 }
 
 // jsonOf returns a JSON value whose strings are valid Unicode. It returns nil if the value is absent or null.
@@ -63,4 +67,9 @@ func escapedUnit(raw []byte) rune {
 	return rune(unit)
 }
 
-func validUTF8(s string) string { return strings.ToValidUTF8(s, "\ufffd") }
+func validUTF8(s string) string {
+	if utf8.ValidString(s) { // much faster than the function below
+		return s
+	}
+	return strings.ToValidUTF8(s, "\ufffd")
+}

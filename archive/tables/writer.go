@@ -32,7 +32,7 @@ type Run struct {
 	event.Run
 	Ordinal event.Ordinal
 	// Transcript and Tools are the folds of these kinds over all events of this run, without the earlier runs of
-	// its thread.
+	// its thread. If they are nil, the run has only its row in the table of runs.
 	Transcript, Tools projection.Fold
 }
 
@@ -41,14 +41,17 @@ type Writer struct {
 	runs     *table[runRow]
 	messages *table[messageRow]
 	calls    *table[callRow]
+	json     []byte // of the last projection
 }
 
 // NewWriter returns a writer without rows.
 func NewWriter() *Writer {
+	// The library's own codec shares encoders, whose channels must not pass from one test's bubble to another.
+	codec := &zstd.Codec{Level: zstd.SpeedFastest}
 	return &Writer{
-		runs:     newTable[runRow]("runs"),
-		messages: newTable[messageRow]("messages"),
-		calls:    newTable[callRow]("tool_calls"),
+		runs:     newTable[runRow]("runs", codec),
+		messages: newTable[messageRow]("messages", codec),
+		calls:    newTable[callRow]("tool_calls", codec),
 	}
 }
 
@@ -56,12 +59,15 @@ func NewWriter() *Writer {
 func (w *Writer) Add(r Run) error {
 	run, err := rowOf(&r)
 	if err == nil {
-		messages, calls := r.Transcript.AppendJSON(nil), r.Tools.AppendJSON(nil)
-		err = errors.Join(
-			w.runs.add([]runRow{run}, len(r.Outcome)+len(r.Usage)+len(r.Result)+len(r.Metadata)),
-			w.messages.add(messageRows(&r.Run, messages), 2*len(messages)),
-			w.calls.add(callRows(&r.Run, calls), len(calls)),
-		)
+		err = w.runs.add([]runRow{run}, len(r.Outcome)+len(r.Usage)+len(r.Result)+len(r.Metadata))
+	}
+	if err == nil && r.Transcript != nil {
+		w.json = r.Transcript.AppendJSON(w.json[:0])
+		err = w.messages.add(messageRows(&r.Run, w.json), 2*len(w.json))
+	}
+	if err == nil && r.Tools != nil {
+		w.json = r.Tools.AppendJSON(w.json[:0])
+		err = w.calls.add(callRows(&r.Run, w.json), len(w.json))
 	}
 	if err != nil {
 		return fmt.Errorf("add run %s to the tables: %w", r.RunID, err)
@@ -94,12 +100,11 @@ type table[Row any] struct {
 //
 // parquet.SkipPageBounds cannot replace [withoutLongBounds]. With it, the library writes an empty minimum and maximum
 // into the page index, and an engine that uses this index skips rows that match.
-func newTable[Row any](name string) *table[Row] {
+func newTable[Row any](name string, codec *zstd.Codec) *table[Row] {
 	t := new(table[Row])
 	t.rows = parquet.NewGenericWriter[Row](&t.file,
 		parquet.NewSchema(name, parquet.SchemaOf(new(Row))),
-		// The library's own codec shares encoders, whose channels must not pass from one test's bubble to another.
-		parquet.Compression(&zstd.Codec{Level: zstd.DefaultLevel}),
+		parquet.Compression(codec),
 		// Some engines cannot read the library's defaults: version 2 of pages, and delta encoding of strings.
 		parquet.DataPageVersion(1),
 		parquet.DefaultEncoding(&parquet.Plain),
@@ -117,13 +122,22 @@ func (t *table[Row]) add(rows []Row, size int) error {
 	if t.bytes += size; t.bytes < groupBytes {
 		return nil
 	}
+	return t.endGroup()
+}
+
+// footerRoom is enough for the index and the footer of a usual file.
+const footerRoom = 64 << 10
+
+// endGroup moves the open row group to the file.
+func (t *table[Row]) endGroup() error {
 	t.bytes = 0
+	t.file.Grow(max(0, int(t.rows.Size())-t.file.Len()) + footerRoom) // growing in steps would need four times the memory
 	return t.rows.Flush()
 }
 
 // finish returns the file.
 func (t *table[Row]) finish() ([]byte, error) {
-	if err := t.rows.Close(); err != nil {
+	if err := errors.Join(t.endGroup(), t.rows.Close()); err != nil {
 		return nil, err
 	}
 	return withoutLongBounds(t.file.Bytes())
