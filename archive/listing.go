@@ -114,7 +114,7 @@ func (s *session) completeTables(ctx context.Context, packs []fsm.Pack, objects 
 		if err := s.mayWrite(ctx); err != nil {
 			return err
 		}
-		err := s.writeTables(s.reader.withWholePack(ctx, pack.ID), &pack, objects)
+		err := s.writeTables(ctx, &pack, nil, objects)
 		if errors.Is(err, event.ErrArchiveDamaged) {
 			s.noteDamaged(pack.ID)
 		} else {

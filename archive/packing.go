@@ -1,10 +1,8 @@
 package archive
 
 import (
-	"bytes"
+	"cmp"
 	"context"
-	"errors"
-	"fmt"
 	"time"
 
 	"github.com/runlog/runlog/event"
@@ -61,7 +59,11 @@ func (s *session) packFirst(ctx context.Context, runs []fsm.ArchiveRun) error {
 	if err := s.mayWrite(ctx); err != nil {
 		return err
 	}
-	d := s.newDraft()
+	d, err := s.newDraft()
+	if err != nil {
+		return err
+	}
+	defer d.close()
 	for _, run := range runs {
 		if dayOf(run.EndedAt) != dayOf(runs[0].EndedAt) || d.writer.Len() > 0 && d.writer.Size()+int64(run.Bytes) > packBytes {
 			break
@@ -78,28 +80,17 @@ func (s *session) packFirst(ctx context.Context, runs []fsm.ArchiveRun) error {
 	return s.publish(ctx, d, nil)
 }
 
+// withPackIfSmall returns the context for reading all runs of a pack. The pack of a very large run is read block by block.
+// All others need one request.
+func (s *session) withPackIfSmall(ctx context.Context, pack *fsm.Pack) context.Context {
+	if pack.Size > 2*packBytes {
+		return ctx
+	}
+	return s.reader.withWholePack(ctx, pack.ID)
+}
+
 // dayOf returns the number of a time's day in UTC.
 func dayOf(t event.Time) int64 { return int64(t) / (24 * time.Hour).Milliseconds() }
-
-// draft is a pack in memory.
-type draft struct {
-	data   bytes.Buffer
-	writer *fsm.PackWriter
-}
-
-func (s *session) newDraft() *draft {
-	d := new(draft)
-	d.writer = s.State.NewPackWriter(&d.data)
-	return d
-}
-
-// add adds a run, unless it has just been deleted.
-func (d *draft) add(ctx context.Context, run fsm.ArchiveRun) error {
-	if err := d.writer.Add(ctx, run.SID); err != nil && !errors.Is(err, event.ErrRunDeleted) {
-		return fmt.Errorf("pack run %s: %w", run.ID, err)
-	}
-	return nil
-}
 
 // publish uploads a pack, commits it and writes its tables. If its runs come from another pack, the tables of that one are
 // deleted before the commit, so that no row is ever in two files. The caller holds s.writing.
@@ -117,10 +108,15 @@ func (s *session) publish(ctx context.Context, d *draft, replaced *fsm.Pack) (er
 	if err != nil {
 		return err
 	}
-	if err := s.folder.Put(ctx, packKey(id), bytes.NewReader(d.data.Bytes())); err != nil {
+	content, err := d.content()
+	if err != nil {
+		return err
+	}
+	if err := s.folder.Put(ctx, packKey(id), content); err != nil {
 		return err
 	}
 	if replaced != nil {
+		cmd.LastEnd = cmp.Or(cmd.LastEnd, replaced.LastEnd) // runs that only forks keep have no end any more
 		if err := s.deleteTables(ctx, replaced); err != nil {
 			return err
 		}
@@ -130,7 +126,7 @@ func (s *session) publish(ctx context.Context, d *draft, replaced *fsm.Pack) (er
 		return err
 	}
 	s.logger.Debug("pack written", "pack", id.Name(), "runs", len(cmd.Runs), "bytes", cmd.Size)
-	if s.writeTables(withPack(ctx, id, d.data.Bytes()), &fsm.Pack{ID: id, LastEnd: cmd.LastEnd}, nil) != nil {
+	if s.writeTables(ctx, &fsm.Pack{ID: id, Size: cmd.Size, LastEnd: cmd.LastEnd}, d.rows, nil) != nil {
 		signal(s.leftovers) // the comparison tries again and reports the error. The runs are safe, and others wait
 	}
 	return nil

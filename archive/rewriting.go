@@ -107,9 +107,12 @@ func (s *session) rewrite(ctx context.Context, id event.PackID) error {
 		if err := s.mayWrite(ctx); err != nil {
 			return err
 		}
-		switch d, err := s.copyReadable(ctx, id); {
-		case err != nil:
+		d, err := s.copyReadable(ctx, pack)
+		if err != nil {
 			return err
+		}
+		defer d.close()
+		switch {
 		case d.writer.Len() > 0:
 			return s.publish(ctx, d, pack)
 		case pack.StaleSince != 0:
@@ -119,27 +122,29 @@ func (s *session) rewrite(ctx context.Context, id event.PackID) error {
 	})
 }
 
-// copyReadable returns a new pack with those runs of a pack that can be read.
-func (s *session) copyReadable(ctx context.Context, id event.PackID) (*draft, error) {
-	runs, err := s.State.PackRuns(ctx, id)
+// copyReadable returns a new pack with those runs of a pack that can be read. The caller closes it.
+func (s *session) copyReadable(ctx context.Context, pack *fsm.Pack) (*draft, error) {
+	runs, err := s.State.PackRuns(ctx, pack.ID)
 	if err != nil {
 		return nil, err
 	}
-	ctx = s.reader.withWholePack(ctx, id)
-	d := s.newDraft()
-	for i := 0; i < len(runs); {
-		switch err := d.add(ctx, runs[i]); {
+	ctx = s.withPackIfSmall(ctx, pack)
+	d, err := s.newDraft()
+	for i := 0; err == nil && i < len(runs); {
+		switch err = d.add(ctx, runs[i]); {
 		case err == nil:
 			i++
 		case !errors.Is(err, event.ErrArchiveDamaged):
-			return nil, err
+			d.close()
 		default:
-			s.noteDamaged(id)
-			runs = slices.Delete(runs, i, i+1)
+			s.noteDamaged(pack.ID)
+			runs, err = slices.Delete(runs, i, i+1), nil
 			if d.writer.Err() != nil { // it has a part of the run
-				d, i = s.newDraft(), 0
+				d.close()
+				d, err = s.newDraft()
+				i = 0
 			}
 		}
 	}
-	return d, nil
+	return d, err
 }

@@ -5,19 +5,39 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
+	"slices"
 
 	"github.com/runlog/runlog/archive/tables"
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/fsm"
-	"github.com/runlog/runlog/projection"
 )
 
 func tableKeys(pack *fsm.Pack) [tables.Count]string { return tables.Keys(pack.LastEnd, pack.ID.Name()) }
 
-// writeTables writes the files of a committed pack, except those that exist. The rows are read after the commit. So a run
-// that changes after it was read marks the pack for rewriting.
-func (s *session) writeTables(ctx context.Context, pack *fsm.Pack, existing map[string]int64) error {
-	files, err := s.buildTables(ctx, pack.ID)
+// packRows has the rows of the runs that a pack writer has read.
+type packRows struct {
+	tables *tables.Writer
+	runs   []fsm.ArchiveRun // as they were then
+}
+
+// collectRows returns the rows of the runs that are added to w from now on.
+func (s *session) collectRows(w *fsm.PackWriter) *packRows {
+	rows := &packRows{tables: tables.NewWriter()}
+	w.Fold(s.MaxFoldBytes, func(r *fsm.FoldedRun) error {
+		if r.Transcript == nil {
+			s.logger.Warn("a run is too large for the tables of messages and tool calls", "run", r.ID, "bytes", r.Bytes)
+		}
+		rows.runs = append(rows.runs, r.ArchiveRun)
+		return rows.tables.Add(tables.Run{Run: r.Run, Ordinal: r.Ordinal, Transcript: r.Transcript, Tools: r.Tools})
+	})
+	return rows
+}
+
+// writeTables writes the files of a committed pack, except those that exist. drafted has the rows from the time before the
+// commit, or is nil.
+func (s *session) writeTables(ctx context.Context, pack *fsm.Pack, drafted *packRows, existing map[string]int64) error {
+	files, err := s.buildTables(ctx, pack, drafted)
 	if err != nil {
 		return fmt.Errorf("build the tables of pack %s: %w", pack.ID.Name(), err)
 	}
@@ -32,37 +52,26 @@ func (s *session) writeTables(ctx context.Context, pack *fsm.Pack, existing map[
 	return nil
 }
 
-func (s *session) buildTables(ctx context.Context, id event.PackID) (files [tables.Count][]byte, err error) {
-	runs, err := s.State.PackRuns(ctx, id)
+// buildTables returns files that show the runs as they were at a time after the commit. Only a change after the commit
+// marks the pack for rewriting. So it reads the runs again if one has changed since the draft.
+func (s *session) buildTables(ctx context.Context, pack *fsm.Pack, drafted *packRows) (files [tables.Count][]byte, err error) {
+	runs, err := s.State.PackRuns(ctx, pack.ID)
 	if err != nil {
 		return files, err
 	}
-	w := tables.NewWriter()
+	runs = slices.DeleteFunc(runs, func(r fsm.ArchiveRun) bool { return r.Deleted }) // the pack has them only for forks
+	if drafted != nil && slices.Equal(runs, drafted.runs) {
+		return drafted.tables.Close()
+	}
+	ctx = s.withPackIfSmall(ctx, pack)
+	w := s.State.NewPackWriter(io.Discard)
+	rows := s.collectRows(w)
 	for _, run := range runs {
-		if run.Deleted { // the pack has it only for a fork
-			continue
-		}
-		rows, err := s.readRun(ctx, run)
-		if errors.Is(err, event.ErrRunDeleted) {
-			continue
-		}
-		if err == nil {
-			err = w.Add(rows)
-		}
-		if err != nil {
+		if err := w.Add(ctx, run.SID); err != nil && !errors.Is(err, event.ErrRunDeleted) {
 			return files, err
 		}
 	}
-	return w.Close()
-}
-
-// readRun returns what the tables show of a run.
-func (s *session) readRun(ctx context.Context, run fsm.ArchiveRun) (tables.Run, error) {
-	view, folds, err := s.State.FoldAtOnce(ctx, run.ID, projection.KindTranscript, projection.KindTools)
-	if err != nil {
-		return tables.Run{}, err
-	}
-	return tables.Run{Run: view, Ordinal: run.Ordinal, Transcript: folds[0], Tools: folds[1]}, nil
+	return rows.tables.Close()
 }
 
 // deleteTables deletes the files of a pack, unless they are in the folder of an earlier cluster.

@@ -12,6 +12,7 @@ import (
 
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/fsm/stored"
+	"github.com/runlog/runlog/projection"
 )
 
 // PackWriter writes the content of a pack, and makes the command that announces it. One goroutine can use it.
@@ -21,6 +22,9 @@ type PackWriter struct {
 	sum   hash.Hash
 	pack  event.ArchiveRuns
 	err   error // why the content cannot be used
+
+	folded       func(*FoldedRun) error // can be nil
+	maxFoldBytes int
 }
 
 // NewPackWriter begins a pack. w should be memory or a local file, because a view of the state is open during a write.
@@ -28,6 +32,12 @@ func (rd *ArchiveReader) NewPackWriter(w io.Writer) *PackWriter {
 	p := &PackWriter{state: rd.state, w: w, sum: sha256.New()}
 	p.write([]byte(stored.PackMagic))
 	return p
+}
+
+// Fold makes [PackWriter.Add] call f with each run that it has added, unless only forks keep that run. A projection
+// can have about maxBytes. An error of f ends the pack.
+func (p *PackWriter) Fold(maxBytes int, f func(*FoldedRun) error) {
+	p.maxFoldBytes, p.folded = maxBytes, f
 }
 
 // Len returns the number of runs in the pack.
@@ -84,28 +94,49 @@ func (p *PackWriter) writeRun(ctx context.Context, packed *event.PackedRun) (end
 		return 0, err
 	}
 	defer s.release()
+	fold := packFold{maxBytes: p.maxFoldBytes}
 	if packed.Chain = s.Chain; archived != nil {
 		packed.Summary = archived.Summary
-	} else if packed.Summary, err = packedSummary(ctx, s); err != nil {
+	} else {
+		fold.tallier = projection.NewTallier()
+	}
+	if p.folded != nil && s.run.Ended() {
+		fold.folded = newFoldedRun(s.run)
+	}
+	if err := p.writeBlocks(ctx, s, packed, hidingStepRecords(s.unwrapping(fold.take))); err != nil {
 		return 0, err
 	}
+	if fold.tallier != nil { // with the summary in the pointer, lists never read from the archive
+		packed.Summary = fold.tallier.Tally().Encode()
+	}
+	if fold.folded != nil {
+		err = p.folded(fold.folded)
+	}
+	return s.run.EndedAt, err
+}
+
+// writeBlocks writes the blocks of a run and adds them to packed. It calls each with all records.
+func (p *PackWriter) writeBlocks(ctx context.Context, s *runRead, packed *event.PackedRun, each func(event.Record) bool) (err error) {
 	put := func(records uint64, data []byte) error {
 		p.write(data)
 		packed.Blocks = append(packed.Blocks, event.PackBlock{Records: records, Size: uint64(len(data)), Hash: xxhash.Sum64(data)})
 		return errors.Join(p.err, ctx.Err())
 	}
 	if s.pointer == nil {
-		return s.run.EndedAt, s.Store.WriteBlocks(s.Txn, s.SID, s.Tail, s.Chain, put)
+		return s.Store.WriteBlocks(s.Txn, s.SID, s.Tail, s.Chain, each, put)
 	}
 	s.pause()
 	for at := event.Offset(0); at < s.Tail && err == nil; {
 		block, _, end := s.pointer.BlockAt(at)
 		var contents [][]byte
 		if contents, err = p.state.readBlocks(ctx, s.Store, []Block{block}); err == nil {
+			err = s.Store.EachInBlock(s.pointer, contents[0], at, each)
+		}
+		if err == nil {
 			at, err = end, put(uint64(end-at), contents[0])
 		}
 	}
-	return s.run.EndedAt, err
+	return err
 }
 
 // open opens an ended run as Badger has it. A run that only forks keep gets a head with nothing but its log. archived
@@ -126,7 +157,10 @@ func (p *PackWriter) open(sid stored.StreamID) (s *runRead, archived *stored.Poi
 		case !r.Ended():
 			return &event.RunActive{}
 		}
-		pointer, err := stored.PointerWithoutCopy(v.Txn, sid)
+		var pointer *stored.Pointer
+		if archived != nil {
+			pointer, err = stored.PointerWithoutCopy(v.Txn, sid)
+		}
 		if err == nil {
 			s = &runRead{run: r, logRead: logRead{LogHead: r.LogHead, View: v.Hold(), archiveAccess: archiveAccess{pointer: pointer}}}
 		}

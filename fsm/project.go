@@ -72,31 +72,6 @@ func (rd *ProjectionReader) foldOnce(ctx context.Context, id event.RunID, kind p
 	return fold, to, err
 }
 
-// FoldAtOnce returns a run and its own projections of several kinds. It reads each event once, and it neither uses nor
-// writes checkpoints. So it suits runs that are read only once. The caller owns the folds.
-func (rd *ProjectionReader) FoldAtOnce(ctx context.Context, id event.RunID, kinds ...projection.Kind) (event.Run, []projection.Fold, error) {
-	s, err := rd.state.read(id)
-	if err != nil {
-		return event.Run{}, nil, err
-	}
-	defer s.release()
-	run, folds := s.run.View(), make([]projection.Fold, len(kinds))
-	for i, kind := range kinds {
-		folds[i] = projection.New(kind)
-		projection.NumberRun(folds[i], uint64(s.run.Ordinal)+1)
-	}
-	err = s.each(ctx, 0, func(r event.Record) bool {
-		for _, fold := range folds {
-			fold.Apply(r)
-		}
-		if run.Ended && r.Offset == s.run.Terminal {
-			fillTerminal(run, r.Raw)
-		}
-		return true
-	})
-	return *run, folds, rd.state.noteDamage(err)
-}
-
 // foldRun processes one run's records before offset to, from the nearest checkpoint on. If this is far, it writes new
 // checkpoints.
 func (rd *ProjectionReader) foldRun(ctx context.Context, s *runRead, kind projection.Kind, to event.Offset) (projection.Fold, error) {

@@ -2,6 +2,7 @@ package fsm
 
 import (
 	"context"
+	"crypto/sha256"
 
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/fsm/stored"
@@ -32,10 +33,15 @@ type ArchiveRun struct {
 	Ordinal event.Ordinal
 	EndedAt event.Time
 	Bytes   uint64 // of its records, not compressed
+	// MetadataHash is the SHA-256 of the metadata. With it, two values are equal only if the run's rows in the tables are.
+	MetadataHash [32]byte
 }
 
 func archiveRun(r *stored.Run) ArchiveRun {
-	return ArchiveRun{SID: event.SID(r.SID), ID: r.ID, Thread: r.Thread, Ordinal: r.Ordinal, EndedAt: r.EndedAt, Bytes: r.Bytes}
+	return ArchiveRun{
+		SID: event.SID(r.SID), ID: r.ID, Thread: r.Thread, Ordinal: r.Ordinal, EndedAt: r.EndedAt, Bytes: r.Bytes,
+		MetadataHash: sha256.Sum256(r.Metadata),
+	}
 }
 
 // Archive returns the state of the archive. It reads only memory.

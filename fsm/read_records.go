@@ -48,10 +48,15 @@ func (s *logRead) each(ctx context.Context, from event.Offset, f func(event.Reco
 	if s.plain {
 		return s.eachWhole(ctx, from, f)
 	}
-	return s.eachWhole(ctx, from, func(r event.Record) bool {
+	return s.eachWhole(ctx, from, hidingStepRecords(f))
+}
+
+// hidingStepRecords returns a function that gives f step records without their content.
+func hidingStepRecords(f func(event.Record) bool) func(event.Record) bool {
+	return func(r event.Record) bool {
 		r.Raw = event.HideStepRecord(r.Raw)
 		return f(r)
-	})
+	}
 }
 
 // eachWhole is each with the content of step records.

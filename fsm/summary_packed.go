@@ -1,22 +1,11 @@
 package fsm
 
 import (
-	"context"
 	"fmt"
 
 	"github.com/runlog/runlog/fsm/stored"
 	"github.com/runlog/runlog/projection"
 )
-
-// packedSummary returns the summary that a run's pointer keeps. So lists never read from the archive, also not on a
-// node that never had the run's events.
-func packedSummary(ctx context.Context, s *runRead) ([]byte, error) {
-	tallier := projection.NewTallier()
-	if err := feed(ctx, s, 0, nil, tallier.Apply); err != nil {
-		return nil, err
-	}
-	return tallier.Tally().Encode(), nil
-}
 
 // mayBeArchived reports whether it is worth looking for the run's pointer.
 func mayBeArchived(s *runRead) bool { return s.archiveAccess.state != nil && s.run.Ended() }

@@ -46,11 +46,14 @@ func (p *Pointer) BlockAt(offset event.Offset) (b Block, first, end event.Offset
 	return b, first, end
 }
 
-// WriteBlocks checks a run's segments and gives put the run's blocks. data is valid only during the call.
-func (st *Store) WriteBlocks(txn *badger.Txn, sid StreamID, tail event.Offset, chain uint64, put func(records uint64, data []byte) error) error {
+// WriteBlocks checks a run's segments and gives put the run's blocks. data is valid only during the call. It also gives
+// each the run's records, so that the caller need not decompress them again. each must return true.
+func (st *Store) WriteBlocks(txn *badger.Txn, sid StreamID, tail event.Offset, chain uint64,
+	each func(event.Record) bool, put func(records uint64, data []byte) error,
+) error {
 	var block []byte
 	var records uint64
-	m := merger{packer: st.Packer, sid: sid, put: func(first event.Offset, count int, value []byte) error {
+	m := merger{packer: st.Packer, sid: sid, each: each, put: func(first event.Offset, count int, value []byte) error {
 		if len(block) > 0 && len(block)+len(value) > maxBlockBytes-16 {
 			if err := put(records, block); err != nil {
 				return err

@@ -27,6 +27,7 @@ type merger struct {
 	packer *packer
 	sid    StreamID
 	put    func(first event.Offset, count int, value []byte) error
+	each   func(event.Record) bool // gets all records; can be nil
 
 	first  event.Offset
 	count  int
@@ -50,6 +51,11 @@ func (m *merger) all(txn *badger.Txn, tail event.Offset, chain uint64) error {
 func (m *merger) add(s segment) error {
 	if s.before != m.chain {
 		return fmt.Errorf("%w: segment at %d of run %s does not follow the one before", ErrDamaged, s.first, m.sid)
+	}
+	if m.each != nil {
+		if err := s.each(s.first, m.each); err != nil {
+			return err
+		}
 	}
 	if len(m.buf) > 0 && len(m.buf)+len(s.records) > mergedSegmentBytes {
 		if err := m.flush(); err != nil {
