@@ -7,23 +7,32 @@ import (
 	"github.com/dgraph-io/badger/v4"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/fsm/badgerdb"
 	"github.com/runlog/runlog/fsm/stored"
 )
 
 // droppedRuns is how many runs one step of dropping looks at. A flush can wait for the step.
-const droppedRuns = 64
+const droppedRuns = 256
+
+// copyKinds are the kinds of a run's keys that its pack replaces. The order matters: see [stored.HasCopy].
+var copyKinds = [...]byte{stored.KeyUnmerged, stored.KeySegment, stored.KeyMerged, stored.KeyUsed, stored.KeyCheckpoint}
 
 // DropCopies does one step of removing this node's copies of runs in a pack: segments, used ids and checkpoints. It
-// returns how many of the runs are done. It skips runs that have left the pack.
+// returns how many of the runs are done. It skips runs that have left the pack. It is fastest if the runs are sorted.
 func (c *Chores) DropCopies(pack event.PackID, runs []stored.StreamID) (done int, err error) {
 	d := debris{store: c.Store.DB}
-	for ; done < min(len(runs), droppedRuns); done++ {
-		if err := d.addCopy(pack, runs[done]); err != nil {
-			return 0, err
+	err = d.store.View(func(txn *badger.Txn) error {
+		finder := newCopyFinder(txn)
+		defer finder.close()
+		for ; done < min(len(runs), droppedRuns); done++ {
+			if err := finder.add(&d, pack, runs[done]); err != nil || d.full() {
+				return err // if d is full, the run can have more keys
+			}
 		}
-		if d.full() {
-			break // the run can have more keys
-		}
+		return nil
+	})
+	if err != nil {
+		return 0, err
 	}
 	if len(d.keys) == 0 {
 		return done, nil
@@ -32,30 +41,64 @@ func (c *Chores) DropCopies(pack event.PackID, runs []stored.StreamID) (done int
 	return done, errors.Join(d.store.Remove(d.keys), c.reclaimer.mark())
 }
 
-// addCopy adds the keys of a run that its pack replaces.
-func (d *debris) addCopy(pack event.PackID, s stored.StreamID) error {
-	var p *stored.Pointer
-	var r *stored.Run
-	err := d.store.View(func(txn *badger.Txn) (err error) {
-		if p, err = stored.GetPointer(txn, s); err == nil {
-			r, err = stored.LiveRun(txn, s)
-		}
-		return err
-	})
-	if err != nil || p == nil || p.Pack != pack {
+// copyFinder finds the keys of archived runs. All runs share its iterators, because opening one costs more than a run's keys.
+type copyFinder struct {
+	pointers, heads *badgerdb.Cursor
+	ofRuns          [len(copyKinds)]*badgerdb.Prefixes
+	ofThreads       *badgerdb.Prefixes
+}
+
+func newCopyFinder(txn *badger.Txn) *copyFinder {
+	f := &copyFinder{
+		pointers: badgerdb.NewCursor(txn, stored.KeyPointer), heads: badgerdb.NewCursor(txn, stored.KeyHead),
+		ofThreads: badgerdb.NewPrefixes(txn, stored.KeyThreadFold),
+	}
+	for i, kind := range copyKinds {
+		f.ofRuns[i] = badgerdb.NewPrefixes(txn, kind)
+	}
+	return f
+}
+
+func (f *copyFinder) close() {
+	f.pointers.Close()
+	f.heads.Close()
+	f.ofThreads.Close()
+	for _, keys := range f.ofRuns {
+		keys.Close()
+	}
+}
+
+// add adds the keys of a run to d, until d is full.
+func (f *copyFinder) add(d *debris, pack event.PackID, s stored.StreamID) error {
+	value, _, err := f.pointers.LookUp(stored.LogKey(stored.KeyPointer, s))
+	if err != nil {
 		return err
 	}
-	// The order matters: see [stored.HasCopy].
-	if err := d.addOf(s, stored.KeyUnmerged, stored.KeySegment, stored.KeyMerged, stored.KeyUsed, stored.KeyCheckpoint); err != nil || r == nil {
+	if p, err := stored.DecodePointer(s, value); p == nil || p.Pack != pack {
+		return err
+	}
+	take := func(item *badger.Item) bool {
+		d.take(item)
+		return !d.full()
+	}
+	for i, kind := range copyKinds {
+		if f.ofRuns[i].EachKey(stored.LogKey(kind, s), take); d.full() {
+			return nil
+		}
+	}
+	value, found, err := f.heads.LookUp(stored.LogKey(stored.KeyHead, s))
+	if !found || stored.IsDeleted(value) {
+		return err
+	}
+	head, err := stored.DecodeHead(value)
+	if err != nil {
 		return err
 	}
 	// The checkpoints of the thread that end in this run. Their keys continue with the kind and the run.
-	thread := stored.FingerprintOf(r.Thread)
+	thread := stored.FingerprintOf(head.Thread)
 	prefix := append([]byte{stored.KeyThreadFold}, thread[:]...)
-	return d.store.EachKey(prefix, 1<<30, func(item *badger.Item) {
-		if !d.full() && bytes.HasPrefix(item.Key()[len(prefix)+1:], s[:]) {
-			d.keys = append(d.keys, item.KeyCopy(nil))
-			d.bytes += item.EstimatedSize()
-		}
+	f.ofThreads.EachKey(prefix, func(item *badger.Item) bool {
+		return !bytes.HasPrefix(item.Key()[len(prefix)+1:], s[:]) || take(item)
 	})
+	return nil
 }

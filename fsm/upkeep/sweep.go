@@ -25,10 +25,12 @@ func (d *debris) full() bool { return len(d.keys) >= doomedKeys }
 
 // add adds the keys under a prefix until the debris is full.
 func (d *debris) add(prefix []byte) error {
-	return d.store.EachKey(prefix, doomedKeys-len(d.keys), func(item *badger.Item) {
-		d.keys = append(d.keys, item.KeyCopy(nil))
-		d.bytes += item.EstimatedSize()
-	})
+	return d.store.EachKey(prefix, doomedKeys-len(d.keys), d.take)
+}
+
+func (d *debris) take(item *badger.Item) {
+	d.keys = append(d.keys, item.KeyCopy(nil))
+	d.bytes += item.EstimatedSize()
 }
 
 // addOf adds the keys of a log that have these kinds.
