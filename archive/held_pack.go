@@ -25,7 +25,7 @@ func (r *reader) withWholePack(ctx context.Context, id event.PackID) context.Con
 	return context.WithValue(ctx, heldKey{id}, heldPack(sync.OnceValues(func() ([]byte, error) {
 		data, err := bucket.Read(ctx, r.store, packPath(id), 0, bucket.ToEnd)
 		if err != nil {
-			return nil, readError(err)
+			return nil, r.readError(ctx, id, err)
 		}
 		return data, nil
 	})))

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/runlog/runlog/archive/bucket"
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/internal/sleep"
 )
@@ -129,7 +128,7 @@ func (n *node) reportDamage(ctx context.Context) {
 	for {
 		select {
 		case id := <-n.reader.damaged:
-			if n.report(ctx, id) != nil {
+			if _, err := n.askLeader(ctx, question{Damaged: &id}); err != nil {
 				n.reader.suspect(id)
 				sleep.For(ctx, n.ShipEvery)
 			}
@@ -137,19 +136,4 @@ func (n *node) reportDamage(ctx context.Context) {
 			return
 		}
 	}
-}
-
-// report tells the leader of a damaged pack. A node that looks at the wrong place finds all packs damaged. It reports none
-// of them, because the leader would download each one.
-func (n *node) report(ctx context.Context, id event.PackID) error {
-	owner, err := readOwner(ctx, bucket.Sub(n.Store, n.State.ClusterID()))
-	switch {
-	case err != nil:
-		return err
-	case owner == nil:
-		n.reader.note(&event.ArchiveMismatch{Node: n.ID, Reason: fmt.Sprintf("it finds neither packs nor an owner in %s", n.Store)})
-		return nil
-	}
-	_, err = n.askLeader(ctx, question{Damaged: &id})
-	return err
 }

@@ -165,7 +165,7 @@ func (r *reader) get(b fsm.Block) (data []byte, err error) {
 	case err != nil && ctx.Err() != nil:
 		return nil, errStalled
 	case err != nil:
-		return nil, readError(err)
+		return nil, r.readError(ctx, b.Pack, err)
 	case !b.Matches(data):
 		return nil, changed(b)
 	}
@@ -211,14 +211,23 @@ func (r *reader) OpenPack(ctx context.Context, id event.PackID) (io.ReadCloser, 
 	}
 	content, err := r.store.Get(ctx, packPath(id), 0, bucket.ToEnd)
 	if err != nil {
-		return nil, readError(err)
+		return nil, r.readError(ctx, id, err)
 	}
 	return content, nil
 }
 
 // readError converts an error of the store. It does not wrap it: a missing object must never look like a missing run, and
 // the bucket's timeout never like that of a request.
-func readError(err error) error {
+//
+// A folder with packs also has an owner object. If both are missing, the node probably looks at the wrong place. That is no
+// damage, and another node can answer.
+func (r *reader) readError(ctx context.Context, id event.PackID, err error) error {
+	if errors.Is(err, bucket.ErrNotFound) {
+		folder := bucket.Sub(r.store, id.Cluster)
+		if owner, err := readOwner(ctx, folder); owner == nil && err == nil {
+			return fmt.Errorf("%w: neither pack %s nor the object %q is in %s", event.ErrArchiveMisplaced, id.Name(), ownerKey, folder)
+		}
+	}
 	if errors.Is(err, bucket.ErrNotFound) || errors.Is(err, bucket.ErrTooShort) {
 		return fmt.Errorf("%w: %v", event.ErrArchiveDamaged, err)
 	}

@@ -33,6 +33,7 @@ func withReader(t *testing.T, cacheBytes int, f func(*testing.T, *testPack)) {
 			p.data = append(p.data, byte(i), byte(i>>8), 'a', 'b')
 		}
 		p.bucket.SetObject("c/packs/1-2", p.data)
+		p.bucket.SetObject("c/owner", []byte("token"))
 		p.reader = newReader(t.Context(), p.bucket, cacheBytes, slog.New(slog.DiscardHandler))
 		t.Cleanup(p.close)
 		f(t, p)

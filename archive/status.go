@@ -51,7 +51,10 @@ func (n *node) ownProblem() error {
 	if err := n.misplaced.Load(); err != nil {
 		return *err
 	}
-	return n.reader.recentFailure()
+	if err := n.reader.recentFailure(); err != nil {
+		return fmt.Errorf("node %s: %w", n.ID, err)
+	}
+	return nil
 }
 
 // describe adds what only the leader knows.
@@ -87,7 +90,7 @@ func addProblem(status *event.ArchiveStatus, err error) {
 	switch {
 	case errors.Is(err, errConflict):
 		status.Problem = event.CodeArchiveConflict
-	case errors.Is(err, event.ErrArchiveMismatch):
+	case errors.Is(err, event.ErrArchiveMismatch), errors.Is(err, event.ErrArchiveMisplaced):
 		status.Problem = event.CodeArchiveMismatch
 	case errors.Is(err, event.ErrArchiveDamaged):
 		status.Problem = event.CodeArchiveDamaged

@@ -227,6 +227,8 @@ func find(err error) Problem {
 		return NewProblem(code, known.Error(), fields)
 	case errors.As(err, &mismatch):
 		return NewProblem(event.CodeArchiveMismatch, mismatch.Error(), mismatch)
+	case errors.Is(err, event.ErrArchiveMisplaced) && !errors.Is(err, raftlog.ErrOutcomeUnknown):
+		return NewProblem(event.CodeArchiveUnavailable, event.ErrArchiveMisplaced.Error(), nil) // err has the bucket's URL
 	case errors.As(err, &member):
 		return NewProblem(member.Code, member.Reason, nil)
 	case errors.As(err, &refusal) && !errors.Is(err, raftlog.ErrOutcomeUnknown):
