@@ -48,52 +48,23 @@ func (s *session) copyInherited(ctx context.Context, interrupted func() bool) er
 	if s.State.Archive().InheritedPacks == 0 {
 		return nil
 	}
+	var unread unreadPacks
+	absent := make(map[string]bool) // the clusters whose whole folder is missing
 	err := s.State.EachPack(ctx, func(pack fsm.Pack) error {
 		switch {
-		case pack.RetiredAt != 0 || !s.inherited(&pack) || s.isDamaged(pack.ID):
+		case pack.RetiredAt != 0 || !s.inherited(&pack) || s.isDamaged(pack.ID) || absent[pack.ID.Cluster]:
 			return nil
 		case interrupted():
 			return errInterrupted
 		}
-		return s.rewrite(ctx, pack.ID)
+		err := s.rewrite(ctx, pack.ID)
+		absent[pack.ID.Cluster] = errors.Is(err, event.ErrArchiveMisplaced)
+		return unread.skip(err)
 	})
 	if errors.Is(err, errInterrupted) {
-		return nil
+		return unread.first
 	}
-	return err
-}
-
-// repairDamaged checks the packs that seem damaged. Their runs move to new packs if they can still be read.
-func (s *session) repairDamaged(ctx context.Context) error {
-	for _, id := range s.damagedPacks() {
-		switch err := s.checkPack(ctx, id); {
-		case err == nil:
-			s.logger.Info("a pack of the archive is intact again", "pack", packPath(id))
-			s.noteIntact(id)
-			signal(s.leftovers) // it may have lost its tables
-		case !errors.Is(err, event.ErrArchiveDamaged):
-			return err
-		default:
-			if err := s.rewrite(ctx, id); err != nil {
-				return err
-			}
-		}
-	}
-	return nil
-}
-
-// checkPack compares a pack in the bucket with its checksum in the state.
-func (s *session) checkPack(ctx context.Context, id event.PackID) error {
-	pack, err := s.State.Pack(id)
-	if pack == nil {
-		return err
-	}
-	content, err := s.reader.OpenPack(ctx, id)
-	if err != nil {
-		return err
-	}
-	defer content.Close()
-	return fsm.CheckPack(*pack, content)
+	return cmp.Or(err, unread.first)
 }
 
 // rewrite moves the runs of a pack to a new one. They come from this node's copies or from the pack. A run that is damaged in

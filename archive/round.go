@@ -87,10 +87,8 @@ func (r *rounds) work(ctx context.Context) error {
 	if err := step(ctx, &r.base, r.writeBase); err != nil {
 		return err
 	}
-	if err := step(ctx, &r.erase, r.eraseOld); err != nil {
-		return err
-	}
-	return cmp.Or(r.copyInherited(ctx, r.interrupted), unread.first, compared, repaired)
+	erased := step(ctx, &r.erase, r.eraseOld)
+	return cmp.Or(erased, r.copyInherited(ctx, r.interrupted), unread.first, compared, repaired)
 }
 
 // interrupted reports whether other work waits. Copying the packs of an earlier cluster can take days, so it gives way.
@@ -112,15 +110,21 @@ func step(ctx context.Context, wanted *bool, do func(context.Context) error) err
 // writeBase writes a base after the log objects have reached the present state. Otherwise the log object that contains the
 // base's index would also contain the last rewrite, and the old pack would stay for one more round.
 func (r *rounds) writeBase(ctx context.Context) error {
-	index := r.State.Applied()
-	for tries := 0; tries < 3 && r.backup.Status().BackedUpIndex < index; tries++ {
-		sleep.For(ctx, r.ShipEvery)
-	}
+	r.awaitBackup(ctx)
 	if err := r.mayWrite(ctx); err != nil {
 		return err
 	}
 	r.erase = true
 	return r.backup.WriteBase(ctx)
+}
+
+// awaitBackup waits for a short time until the log objects have reached the present state, and reports whether they have.
+func (s *session) awaitBackup(ctx context.Context) bool {
+	index := s.State.Applied()
+	for tries := 0; tries < 3 && s.backup.Status().BackedUpIndex < index; tries++ {
+		sleep.For(ctx, s.ShipEvery)
+	}
+	return s.backup.Status().BackedUpIndex >= index
 }
 
 // eraseOld deletes what the two newest bases do not need, and plans the next base.
@@ -131,7 +135,13 @@ func (r *rounds) eraseOld(ctx context.Context) error {
 	if err := r.backup.Prune(ctx); err != nil {
 		return err
 	}
-	if err := r.forgetRetired(ctx, r.backup.Status().Erased); err != nil {
+	erased := r.backup.Status().Erased
+	stale, err := r.forgetRetired(ctx, erased)
+	if err != nil {
+		return err
+	}
+	stale, unerased := r.eraseInDamaged(ctx, stale, erased)
+	if err := r.forgetErasures(ctx, stale, erased); err != nil {
 		return err
 	}
 	r.plan()
@@ -139,7 +149,7 @@ func (r *rounds) eraseOld(ctx context.Context) error {
 	if err := r.folder.DropUnfinished(ctx, "", time.Now().Add(-abandonedAfter)); err != nil && ctx.Err() == nil {
 		r.logger.Warn("unfinished uploads to the archive cannot be removed", "error", err)
 	}
-	return nil
+	return unerased
 }
 
 // plan sets the time of the next round from the age of the newest base, so that changes of the leader do not delay it.
@@ -161,26 +171,34 @@ func (r *rounds) plan() {
 	}
 }
 
-// forgetRetired deletes the packs without runs that no base needs, and tells the state what has left the bucket. erased is
-// the index up to which the backup has no deleted content.
-func (s *session) forgetRetired(ctx context.Context, erased uint64) error {
+// forgetRetired deletes the packs without runs that no base needs. It returns the cluster's other packs that can have deleted
+// content. erased is the index up to which the backup has no deleted content.
+func (s *session) forgetRetired(ctx context.Context, erased uint64) (stale []fsm.Pack, err error) {
 	var retired []fsm.Pack
-	var staleSince event.Time // the oldest deletion in the packs that stay
-	err := s.State.EachPack(ctx, func(pack fsm.Pack) error {
+	err = s.State.EachPack(ctx, func(pack fsm.Pack) error {
 		if pack.RetiredAt != 0 && pack.RetiredAt <= erased {
 			retired = append(retired, pack)
-		} else if pack.StaleSince != 0 && !s.inherited(&pack) && (staleSince == 0 || pack.StaleSince < staleSince) {
-			staleSince = pack.StaleSince
+		} else if pack.StaleSince != 0 && !s.inherited(&pack) {
+			stale = append(stale, pack)
 		}
 		return nil
 	})
 	if err != nil {
-		return err
+		return nil, err
 	}
 	for packs := range slices.Chunk(retired, maxForgotten) {
 		if err := s.forget(ctx, packs); err != nil {
-			return err
+			return nil, err
 		}
+	}
+	return stale, nil
+}
+
+// forgetErasures tells the state which deletions have left the bucket: those up to the index erased that no stale pack has.
+func (s *session) forgetErasures(ctx context.Context, stale []fsm.Pack, erased uint64) error {
+	var staleSince event.Time
+	for _, pack := range stale {
+		staleSince = min(cmp.Or(staleSince, pack.StaleSince), pack.StaleSince)
 	}
 	if through := s.State.Archive().Erasable(erased, staleSince); through != 0 {
 		return s.commit(ctx, &event.ForgetPacks{ErasedThrough: through})

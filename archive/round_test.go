@@ -1,6 +1,7 @@
 package archive_test
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"os"
@@ -299,6 +300,8 @@ func TestRestoredClusterCopiesPacks(t *testing.T) {
 			old.on(0)
 			old.awaitDropped()
 		}
+		var first event.PackID // the first to be copied
+		must(t, old.Node(old.leader()).State.EachPack(t.Context(), func(p fsm.Pack) error { first = cmp.Or(first, p.ID); return nil }))
 		old.delete("deleted")
 		old.awaitStatus("backup", func(s event.ArchiveStatus) bool { return s.BackupLagMs == 0 })
 		oldFolder, oldKeys := old.folder(), old.keys("")
@@ -326,6 +329,8 @@ func TestRestoredClusterCopiesPacks(t *testing.T) {
 		if s := c.status(); s.InheritedPacks != 2 {
 			t.Errorf("%+v, want two inherited packs", s)
 		}
+		c.bucket.SetFault(failing(faultybucket.Get, oldFolder+"packs/"+first.Name()))
+		c.awaitStatus("copy of the later pack", func(s event.ArchiveStatus) bool { return s.InheritedPacks == 1 })
 		c.bucket.SetFault(nil)
 		c.awaitStatus("copies", func(s event.ArchiveStatus) bool { return s.InheritedPacks == 0 })
 		c.awaitTidy()

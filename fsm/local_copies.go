@@ -1,10 +1,13 @@
 package fsm
 
 import (
+	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"maps"
 	"math"
+	"slices"
 	"sync"
 	"time"
 
@@ -20,31 +23,50 @@ type LocalCopies struct {
 
 	dropping sync.Mutex                 // held while copies are dropped
 	damaged  map[event.PackID]time.Time // packs whose check has failed, and when
+	resume   Pack                       // after which the next call begins
 }
 
-// recheckAfter is how long a node waits before it reads a damaged pack again.
-const recheckAfter = time.Minute
+const (
+	// recheckAfter is how long a node waits before it reads a damaged pack again.
+	recheckAfter = time.Minute
+	// unreadPerCall limits the work of a call while the whole bucket is down.
+	unreadPerCall = 8
+)
 
 // DropLocalCopies drops the segments, used ids and checkpoints of the runs in each pack whose last run ended at least
 // keep-local before now. First it reads the whole pack and checks it. It keeps the copies of damaged packs, and returns
 // these packs. It does nothing while the archive is off.
+//
+// A pack that cannot be read now does not hold up the others. The error is then that of the first such pack. After several
+// of them, the call ends, and the next call begins behind them.
 func (c *LocalCopies) DropLocalCopies(ctx context.Context, now time.Time) (damaged []event.PackID, err error) {
 	c.dropping.Lock()
 	defer c.dropping.Unlock()
 	maps.DeleteFunc(c.damaged, func(_ event.PackID, at time.Time) bool { return now.Sub(at) >= recheckAfter })
-	for last := (Pack{}); ; {
+	var unread []error
+	last := c.resume
+	c.resume = Pack{}
+	for skipped := last != (Pack{}); len(unread) < unreadPerCall; {
 		next, err := c.nextDue(ctx, &last, now)
-		if next == nil {
-			return damaged, err
+		switch {
+		case next == nil && err == nil && skipped && len(unread) == 0:
+			last, skipped, damaged = Pack{}, false, nil // no error would make the caller come back for the first packs
+			continue
+		case next == nil:
+			return damaged, cmp.Or(err, cmp.Or(unread...))
 		}
 		last = *next
 		switch err := c.dropPack(ctx, next, now); {
 		case errors.Is(err, event.ErrArchiveDamaged):
 			damaged = append(damaged, next.ID)
+		case errors.Is(err, event.ErrArchiveUnavailable):
+			unread = append(unread, err)
 		case err != nil:
 			return damaged, err
 		}
 	}
+	c.resume = last
+	return damaged, unread[0]
 }
 
 // nextDue returns the first pack after last whose copies are due, or nil. It reads the setting each time, so that a
@@ -101,6 +123,7 @@ func (c *LocalCopies) dropPack(ctx context.Context, due *Pack, now time.Time) er
 	if err == nil && copies {
 		err = c.check(ctx, due.ID, now)
 	}
+	slices.SortFunc(runs, func(a, b stored.StreamID) int { return bytes.Compare(a[:], b[:]) })
 	for err == nil && len(runs) > 0 {
 		runs, err = c.dropSome(ctx, st, due.ID, runs)
 	}

@@ -144,3 +144,39 @@ func (rd *ArchiveReader) PackRuns(ctx context.Context, id event.PackID) (runs []
 	})
 	return runs, err
 }
+
+// PackBlocks returns the blocks of the runs that point to a pack.
+func (rd *ArchiveReader) PackBlocks(ctx context.Context, id event.PackID) (blocks []Block, err error) {
+	err = rd.viewFlushed(ctx, func(v *stored.View) error {
+		return stored.PackMembers(v.Txn, id, func(_ stored.StreamID, p *stored.Pointer) error {
+			for at, tail := event.Offset(0), p.Tail(); at < tail; {
+				block, _, end := p.BlockAt(at)
+				blocks, at = append(blocks, block), end
+			}
+			return nil
+		})
+	})
+	return blocks, err
+}
+
+// FillPack reports whether a pack consists only of its header and these blocks.
+func FillPack(blocks []Block, p Pack) bool {
+	size := int64(len(stored.PackMagic))
+	for _, b := range blocks {
+		size += b.Size
+	}
+	return uint64(size) == p.Size
+}
+
+// BlankPack returns a copy of a pack's content that has zeros outside of its header and the given blocks. The content can
+// be shorter or longer than it must be.
+func BlankPack(content []byte, keep []Block) []byte {
+	blanked := make([]byte, len(content))
+	copy(blanked, content[:min(len(content), len(stored.PackMagic))])
+	for _, b := range keep {
+		if size := int64(len(content)); b.Offset < size {
+			copy(blanked[b.Offset:], content[b.Offset:min(b.Offset+b.Size, size)])
+		}
+	}
+	return blanked
+}

@@ -47,7 +47,7 @@ type Store interface {
 	// *io.SectionReader of up to 1 GiB is sent in one request.
 	Put(ctx context.Context, key string, r io.Reader) error
 
-	// Swap replaces a small object if its content is old, and otherwise returns ErrChanged. If old is nil, the
+	// Swap replaces an object if its content is old, and otherwise returns ErrChanged. If old is nil, the
 	// object must not exist. Swap is atomic only where the store supports conditional writes. Elsewhere it compares
 	// first and then writes.
 	Swap(ctx context.Context, key string, old, next []byte) error
