@@ -61,6 +61,7 @@ runlog() {
   await "$work/ready"
   local urls
   urls=$(sed 's/^ready //; s/ /,/g' "$work/ready")
+  "$work/runlog" cluster archive off --server "${urls%%,*}" >/dev/null # the other server makes no backup either
   [ -n "$all" ] || urls=$(node -e '
     fetch(process.argv[1] + "/v1/cluster").then((r) => r.json()).then((c) => {
       const url = c.nodes.find((n) => n.id === c.leader).http;

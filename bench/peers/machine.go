@@ -92,6 +92,10 @@ func (m *machine) measureRunlog(ctx context.Context, data, system string, w work
 	for i := range nodes {
 		nodes[i] = "127.0.0.1:" + strconv.Itoa(ports[0]+i)
 	}
+	// "dev" switches the archive on. The other systems make no backup either.
+	if said, err := exec.CommandContext(ctx, m.runlog, "cluster", "archive", "off", "--server", "http://"+nodes[0]).CombinedOutput(); err != nil {
+		return p, fmt.Errorf("switch the archive off: %w: %s", err, said)
+	}
 	switch {
 	case w.Chats == 0:
 		return m.benchAppend(ctx, nodes[0], system, w)

@@ -54,6 +54,9 @@ func startRunlog(binary, dir string, m *meter) (*cluster, error) {
 	} else {
 		c.client, err = leaderClient(strings.Fields(urls))
 	}
+	if err == nil { // "dev" switches the archive on. PostgreSQL makes no backup either.
+		_, err = c.client.SetArchive(context.Background(), event.ArchiveChange{Enabled: new(false)})
+	}
 	if err != nil {
 		c.stop()
 		return nil, err
