@@ -113,13 +113,13 @@ func (p *pair) run() {
 
 func pick[T any](rnd *rand.Rand, from []T) T { return from[rnd.IntN(len(from))] }
 
-// running returns a node of the archiving cluster.
+// running returns a node of the archiving cluster. It draws exactly one number, because the stopped node can be the winner
+// of a random election. So a seed always gives the same writes and faults.
 func (p *pair) running() int {
-	for {
-		if i := p.rnd.IntN(3); i != p.stopped {
-			return i
-		}
+	if p.stopped < 0 {
+		return p.rnd.IntN(3)
 	}
+	return (p.stopped + 1 + p.rnd.IntN(2)) % 3
 }
 
 // reads returns the reads of a run, of its thread and of the forks.
