@@ -60,8 +60,11 @@ func TestErasureInADamagedPack(t *testing.T) {
 		}
 
 		t.Log("the original objects still bring the other runs back")
+		c.bucket.SetFault(failing(faultybucket.Get, key))
 		c.bucket.SetObject(key, originals[key])
 		c.bucket.SetObject(missing, originals[missing])
+		c.awaitStatus("check of the later pack", func(s event.ArchiveStatus) bool { return s.DamagedPacks == 1 })
+		c.bucket.SetFault(nil)
 		c.awaitProblem("")
 		c.checkReads()
 		c.await("removal of the old packs", func() bool {

@@ -94,7 +94,7 @@ func (l *loneLeader) end(id string, parts, size int) {
 // rewriteAll writes the packs with deleted or changed runs again.
 func (l *loneLeader) rewriteAll() {
 	l.t.Helper()
-	l.must(l.rewriteStale(l.t.Context()))
+	l.must((&rounds{session: l.session, rewrite: true}).rewriteStale(l.t.Context()))
 }
 
 // packAll moves all ended runs to the bucket.

@@ -26,18 +26,33 @@ func (u *unreadPacks) skip(err error) error {
 	return nil
 }
 
-// rewriteStale replaces the cluster's own packs that have deleted or changed runs.
-func (s *session) rewriteStale(ctx context.Context) error {
-	began := s.State.LogTime()
-	var unread unreadPacks
-	err := s.State.EachPack(ctx, func(pack fsm.Pack) error {
-		// A new pack can be stale at once. It waits for the next round, so that this one ends.
-		if pack.RetiredAt != 0 || pack.StaleSince == 0 || pack.StaleSince > began || s.inherited(&pack) {
+// rewriteStale replaces the cluster's own packs that have deleted or changed runs, if this step is wanted. It always tries
+// those again that it could not read. Packs that have become stale since then wait for the next round. Otherwise one
+// unreadable pack would make each deletion cost a new pack.
+func (r *rounds) rewriteStale(ctx context.Context) error {
+	if r.rewrite {
+		r.stale = nil
+		err := r.State.EachPack(ctx, func(pack fsm.Pack) error {
+			if pack.RetiredAt == 0 && pack.StaleSince != 0 && !r.inherited(&pack) {
+				r.stale = append(r.stale, pack.ID)
+			}
 			return nil
+		})
+		if err != nil {
+			return err
 		}
-		return unread.skip(s.rewrite(ctx, pack.ID))
-	})
-	return cmp.Or(err, unread.first)
+	}
+	var unread unreadPacks
+	var left []event.PackID
+	for _, id := range r.stale {
+		if err := r.session.rewrite(ctx, id); unread.skip(err) != nil {
+			return err
+		} else if err != nil {
+			left = append(left, id)
+		}
+	}
+	r.rewrite, r.stale = false, left
+	return unread.first
 }
 
 // errInterrupted ends a loop over the packs early.

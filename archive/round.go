@@ -32,6 +32,8 @@ type rounds struct {
 
 	compare, repair, rewrite, base, erase bool
 	hurry                                 bool // an overdue deletion may get a second base
+
+	stale []event.PackID // packs that this round must still rewrite
 }
 
 func newRounds(s *session) *rounds { return &rounds{session: s, next: time.Now().Add(s.RoundEvery)} }
@@ -81,7 +83,7 @@ func (r *rounds) work(ctx context.Context) error {
 	compared := step(ctx, &r.compare, r.compareListing)
 	repaired := step(ctx, &r.repair, r.repairDamaged)
 	var unread unreadPacks
-	if err := unread.skip(step(ctx, &r.rewrite, r.rewriteStale)); err != nil {
+	if err := unread.skip(r.rewriteStale(ctx)); err != nil {
 		return err
 	}
 	if err := step(ctx, &r.base, r.writeBase); err != nil {

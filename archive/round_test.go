@@ -97,6 +97,29 @@ func TestErasureContinuesAfterAnUnreadablePack(t *testing.T) {
 	})
 }
 
+func TestOnlyAnUnreadablePackIsTriedAgain(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		c := start(t, faultybucket.New(), never, nil)
+		c.end("cold", "cold-deleted")
+		c.on(0)
+		c.awaitDropped()
+		cold := c.keys("packs/")[0]
+		c.end("stays", "deleted")
+		c.on(0)
+		c.awaitDropped()
+		c.bucket.SetFault(failing(faultybucket.Get, cold))
+		c.delete("cold-deleted")
+		c.on(0)
+		c.awaitProblem(event.CodeArchiveUnavailable)
+		c.delete("deleted")
+		c.bucket.SetFault(nil)
+		c.awaitProblem("")
+		if packs := c.keys("packs/"); len(packs) != 3 {
+			t.Errorf("want the two packs and a new one for the first: %v", packs)
+		}
+	})
+}
+
 // death lets the leader die at one of its steps.
 type death struct {
 	mu    sync.Mutex
