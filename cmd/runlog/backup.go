@@ -51,6 +51,9 @@ func (c *backupCmd) save(t *cli.Terminal, write func(io.Writer) error) (err erro
 	if c.Output == "-" {
 		return write(t.Out)
 	}
+	if info, err := os.Stat(c.Output); err == nil && info.IsDir() { // otherwise only the last step would fail
+		return fmt.Errorf("--output: %s is a directory", cli.OneLine(c.Output))
+	}
 	f, err := os.CreateTemp(filepath.Dir(c.Output), filepath.Base(c.Output)+".part-*")
 	if err != nil {
 		return err
