@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"sync/atomic"
 
 	"github.com/runlog/runlog/archive/backup"
@@ -116,6 +117,11 @@ func (l *leader) mayTakeOver(found []byte) bool {
 // tables of later terms, which no round would delete. The owner object is replaced after that. So the conflict stays if this
 // leader dies in between.
 func (l *leader) takeOver(ctx context.Context, found []byte, shipper *backup.Shipper) error {
+	if found != nil {
+		if err := l.checkInherited(ctx); err != nil {
+			return err
+		}
+	}
 	objects, err := l.list(ctx)
 	if err != nil {
 		return err
@@ -137,6 +143,22 @@ func (l *leader) takeOver(ctx context.Context, found []byte, shipper *backup.Shi
 		return err
 	}
 	return l.resume(ctx, shipper)
+}
+
+// checkInherited returns errConflict if an inherited pack is missing. A file that is restored twice gives two clusters with
+// the same id. If the folder of the original cluster is deleted, the first of them has the only copies of these runs.
+func (l *leader) checkInherited(ctx context.Context) error {
+	if l.State.Archive().InheritedPacks == 0 {
+		return nil
+	}
+	lost, err := backup.LostPacks(ctx, l.Store, l.State)
+	for _, pack := range lost {
+		if !strings.HasPrefix(pack.Key, l.cluster+"/") {
+			return fmt.Errorf("%w, because %s is missing, and a take-over could delete the only copy of its runs in %s. "+
+				"Restore from that folder, or move it away", errConflict, pack.Key, l.folder)
+		}
+	}
+	return err
 }
 
 // replaceOwner writes this leader's token to the owner object, which has the content found. The caller has the turn.

@@ -339,14 +339,15 @@ func TestRestoredClusterCopiesPacks(t *testing.T) {
 
 		old.bucket.ResetCounts()
 		old.bucket.SetFault(failing(faultybucket.Put, "packs/"))
-		c := start(t, old.bucket, never, func(_ int, cfg *server.Config) {
+		restore := func(_ int, cfg *server.Config) {
 			info, _, err := fsm.RestoreBackup(t.Context(), file, fsm.Config{Dir: filepath.Join(cfg.Dir, "state"), Fatal: func(error) {}})
 			must(t, err)
 			must(t, offline.Seed(offline.SeedConfig{
 				Dir: cfg.Dir, NodeID: cfg.ID, LogStore: "wal", Members: server.RaftMembers(cfg.Bootstrap), ClusterID: "restored",
 				Index: info.Index, Term: info.Term,
 			}))
-		})
+		}
+		c := start(t, old.bucket, never, restore)
 		c.transcripts = old.transcripts
 		c.awaitProblem(event.CodeArchiveUnavailable)
 		if s := c.status(); s.InheritedPacks != 2 {
@@ -365,5 +366,16 @@ func TestRestoredClusterCopiesPacks(t *testing.T) {
 		}
 		c.checkReads()
 		c.verify()
+
+		// The same file is restored again. The folder of the first restore has the only copies now.
+		for i := range 3 {
+			c.Stop(i)
+		}
+		c.bucket.ResetCounts()
+		again := start(t, c.bucket, never, restore)
+		must(t, again.trySet(event.ArchiveChange{Enabled: new(true), TakeOver: true}))
+		if s := again.status(); s.Problem != event.CodeArchiveConflict || !strings.Contains(s.ProblemDetail, "only copy") || again.writes() > 0 {
+			t.Errorf("after a take-over: %d writes, and %+v", again.writes(), s)
+		}
 	})
 }

@@ -30,8 +30,8 @@ func livePacks(ctx context.Context, state *fsm.Machine) (packs []fsm.Pack, err e
 	return packs, err
 }
 
-// lostPacks compares the packs of a state with a listing of each folder that has some of them. It reads no pack.
-func lostPacks(ctx context.Context, archive bucket.Store, state *fsm.Machine) (lost []LostPack, err error) {
+// LostPacks compares the packs of a state with a listing of each folder that has some of them. It reads no pack.
+func LostPacks(ctx context.Context, archive bucket.Store, state *fsm.Machine) (lost []LostPack, err error) {
 	packs, err := livePacks(ctx, state)
 	if err != nil {
 		return nil, err

@@ -79,7 +79,7 @@ func Replay(ctx context.Context, src Source, until uint64, w io.Writer) (Replaye
 		return how, err
 	}
 	defer state.close()
-	if how.LostPacks, err = lostPacks(ctx, src.Archive, state.Machine); err != nil {
+	if how.LostPacks, err = LostPacks(ctx, src.Archive, state.Machine); err != nil {
 		return how, err
 	}
 	if err := state.write(ctx, w); err != nil {

@@ -2,7 +2,6 @@ package main
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"io"
 	"text/tabwriter"
@@ -41,11 +40,17 @@ func (c *clusterArchiveCmd) Run(ctx context.Context, t *cli.Terminal) error {
 		err = printArchive(t.Out, &status)
 	}
 	if err == nil && c.Switch == "on" && status.Problem == event.CodeArchiveConflict {
-		return fmt.Errorf("%s: %s\nCheck --archive on the nodes, and stop any other cluster with this id. "+
-			"Then \"runlog cluster archive on --take-over\" continues, and deletes the objects of the other cluster",
-			status.Problem, cli.OneLine(status.ProblemDetail))
+		return fmt.Errorf("%s: %s\n%s", status.Problem, cli.OneLine(status.ProblemDetail), c.conflictAdvice())
 	}
 	return err
+}
+
+func (c *clusterArchiveCmd) conflictAdvice() string {
+	if c.TakeOver {
+		return `The leader keeps trying to take over. "runlog cluster archive" shows when the conflict has ended`
+	}
+	return `Check --archive on the nodes. The other cluster can be a copy of this one, or an earlier restore of the same file.
+If you need none of its writes, stop it and add --take-over. This deletes its objects for ever`
 }
 
 func (c *clusterArchiveCmd) change() (change event.ArchiveChange, err error) {
@@ -85,10 +90,8 @@ func (c *clusterArchiveCmd) send(ctx context.Context, change event.ArchiveChange
 	}
 	status, err = cl.SetArchive(ctx, change)
 	// The conflict ends when the leader has deleted the objects of the other cluster.
-	for began := time.Now(); err == nil && change.TakeOver && status.Problem == event.CodeArchiveConflict; {
-		if time.Since(began) > archivePatience {
-			return status, errors.New(`the leader has not finished taking over yet: "runlog cluster archive" shows when the conflict has ended`)
-		}
+	until := time.Now().Add(archivePatience)
+	for err == nil && change.TakeOver && status.Problem == event.CodeArchiveConflict && time.Now().Before(until) {
 		if err = sleep.For(ctx, time.Second/4); err == nil {
 			status, err = cl.Archive(ctx)
 		}
