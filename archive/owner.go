@@ -104,6 +104,12 @@ func (l *leader) conflictWith(found []byte) error {
 func (l *leader) resume(ctx context.Context, shipper *backup.Shipper) error {
 	err := shipper.Resume(ctx)
 	if errors.Is(err, backup.ErrOtherHistory) {
+		// The previous leader ships once more after its term. It can have applied an entry before this node has.
+		if err = l.confirmTerm(ctx); err == nil {
+			err = shipper.Resume(ctx)
+		}
+	}
+	if errors.Is(err, backup.ErrOtherHistory) {
 		return fmt.Errorf("%w, because %w", errConflict, err)
 	}
 	return err
