@@ -79,7 +79,7 @@ var parts = map[string][]string{
 
 	"gateway/response": {"event", "raftlog", "internal/rawjson"},
 	"gateway/flow":     {"gateway/response", "internal/detour", "internal/socket", "internal/sse"},
-	"gateway/request":  {"event", "event/scan", "gateway/response", "gateway/flow"},
+	"gateway/request":  {"event", "event/scan", "gateway/response", "gateway/flow", "internal/detour"},
 	"gateway/access":   {"event", "raftlog", "gateway/response", "gateway/flow", "gateway/request"},
 	"gateway/replica":  {"event", "gateway/access", "gateway/response", "gateway/flow", "gateway/request"},
 	"gateway/appends":  {"event", "raftlog", "gateway/access", "gateway/response", "gateway/flow", "gateway/request", "gateway/replica", "gateway/leases"},
