@@ -14,8 +14,7 @@ import (
 // Finish ends the run with the agent's response to session/prompt.
 func (s *Scribe) Finish(thread event.ThreadID, response json.RawMessage) []event.Event {
 	var r struct {
-		StopReason string          `json:"stopReason"`
-		Usage      json.RawMessage `json:"usage"`
+		StopReason string `json:"stopReason"`
 	}
 	_ = json.Unmarshal(response, &r) // a response without a reason counts as a success
 	if s.stopped && r.StopReason != "cancelled" {
@@ -41,9 +40,7 @@ func (s *Scribe) Finish(thread event.ThreadID, response json.RawMessage) []event
 	if !absent(response) {
 		members = append(members, "result", response)
 	}
-	if u := usage(r.Usage); u != nil {
-		members = append(members, "usage", []json.RawMessage{u})
-	}
+	members = append(members, s.usageMembers(response)...)
 	return append(out, event.Event{Raw: object(members...)})
 }
 
@@ -62,24 +59,6 @@ func (s *Scribe) noteStatus(meta json.RawMessage) {
 	}
 }
 
-// usage changes the names of ACP's token counts to those of AG-UI.
-func usage(raw json.RawMessage) json.RawMessage {
-	counts := membersOf(raw)
-	var members []any
-	for _, name := range [][2]string{
-		{"inputTokens", "inputTokens"}, {"outputTokens", "outputTokens"}, {"totalTokens", "totalTokens"},
-		{"thoughtTokens", "reasoningTokens"}, {"cachedReadTokens", "cachedInputTokens"}, {"cachedWriteTokens", "cacheWriteInputTokens"},
-	} {
-		if n := counts[name[0]]; !absent(n) {
-			members = append(members, name[1], n)
-		}
-	}
-	if members == nil {
-		return nil
-	}
-	return object(members...)
-}
-
 // Fail ends the run with an error. An error from the agent is kept completely, for the client that waits for
 // the response.
 func (s *Scribe) Fail(code string, err error) []event.Event {
@@ -88,6 +67,7 @@ func (s *Scribe) Fail(code string, err error) []event.Event {
 	if errors.As(err, &own) {
 		members = []any{"type", "RUN_ERROR", "message", explain(own), "code", code, "rawEvent", own}
 	}
+	members = append(members, s.usageMembers(nil)...)
 	return append(s.Interrupt(code), event.Event{Raw: object(members...)})
 }
 

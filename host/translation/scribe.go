@@ -21,7 +21,8 @@ type Scribe struct {
 	waiting []*call          // calls without a result, in the order of their start
 	cut     []*call          // calls that were interrupted
 	asked   question
-	stopped bool // the user has stopped the turn
+	stopped bool  // the user has stopped the turn
+	used    usage // the sum of what the chunks of the turn have reported. Qwen Code reports its tokens only there
 
 	broken   bool            // the agent has reported an error outside its response
 	lastText json.RawMessage // the last chunk, which then describes the error
@@ -43,7 +44,7 @@ func NewScribe(run event.RunID, epoch event.Epoch) *Scribe {
 // results there.
 func (s *Scribe) Continue(run event.RunID, epoch event.Epoch) *Scribe {
 	next := NewScribe(run, epoch)
-	next.calls, next.waiting, next.asked, next.stopped = s.calls, s.waiting, s.asked, s.stopped
+	next.calls, next.waiting, next.asked, next.stopped, next.used = s.calls, s.waiting, s.asked, s.stopped, s.used
 	return next
 }
 
@@ -90,6 +91,9 @@ func (s *Scribe) Update(raw json.RawMessage) []event.Event {
 	}
 	switch u.Kind {
 	case "agent_message_chunk":
+		if u.Meta != nil {
+			s.used.add(u.Meta)
+		}
 		return s.chunk("TEXT_MESSAGE", u, raw)
 	case "agent_thought_chunk":
 		return s.chunk("REASONING_MESSAGE", u, raw)

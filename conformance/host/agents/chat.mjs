@@ -118,6 +118,16 @@ export class Chat {
     };
   }
 
+  /** tokens returns what the statistics count for the thread. */
+  async tokens() {
+    /** @type {{ usage: { inputTokens: number, outputTokens: number }[] }} */
+    const { usage } = await until("complete statistics", async () => {
+      const stats = await this.host.stage.get(`/v1/stats?threadId=${this.session.agentSessionId}&consistency=linearizable`);
+      return stats.complete && stats;
+    });
+    return { input: usage.reduce((sum, u) => sum + u.inputTokens, 0), output: usage.reduce((sum, u) => sum + u.outputTokens, 0) };
+  }
+
   /**
    * onlyCall checks that the last turn has one call with one result, and returns the result.
    * @param {string} part of the call

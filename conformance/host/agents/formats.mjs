@@ -3,12 +3,16 @@
 
 /** @typedef {(answer: import("./model.mjs").Answer, n: number) => Generator<object | string>} Format */
 
+/** The tokens of each answer. The cached tokens are a part of the input. */
+export const tokens = { input: 103, cached: 100, output: 5 };
+const { input, cached, output } = tokens, total = input + output;
+
 /** @param {string | undefined} text */
 const words = (text) => text?.match(/\S+\s*/g) ?? [];
 
 /** @type {Format} */
 function* anthropic({ text, tool, endless }, n) {
-  const usage = { input_tokens: 3, output_tokens: 5 };
+  const usage = { input_tokens: input - cached, cache_read_input_tokens: cached, output_tokens: output };
   yield { type: "message_start", message: { id: `msg_${n}`, type: "message", role: "assistant", model: "scripted", content: [], stop_reason: null, usage } };
   let index = 0;
   if (text) {
@@ -37,10 +41,11 @@ function* responses({ text, tool, endless }, n) {
     yield { type: "response.output_item.done", item: { ...item, content: [{ type: "output_text", text }] } };
   }
   if (tool) {
-    const input = typeof tool.input === "string" ? { type: "custom_tool_call", input: tool.input } : { type: "function_call", arguments: JSON.stringify(tool.input) };
-    yield { type: "response.output_item.done", item: { id: `fc_${n}`, call_id: `call_${n}`, name: tool.name, ...input } };
+    const call = typeof tool.input === "string" ? { type: "custom_tool_call", input: tool.input } : { type: "function_call", arguments: JSON.stringify(tool.input) };
+    yield { type: "response.output_item.done", item: { id: `fc_${n}`, call_id: `call_${n}`, name: tool.name, ...call } };
   }
-  yield { type: "response.completed", response: { id: `resp_${n}`, usage: { input_tokens: 3, output_tokens: 5, total_tokens: 8 } } };
+  const usage = { input_tokens: input, input_tokens_details: { cached_tokens: cached }, output_tokens: output, total_tokens: total };
+  yield { type: "response.completed", response: { id: `resp_${n}`, usage } };
 }
 
 /** @type {Format} */
@@ -48,7 +53,8 @@ function* gemini({ text, tool, endless }) {
   for (const word of words(text)) yield { candidates: [{ content: { role: "model", parts: [{ text: word }] } }] };
   if (endless) return;
   const parts = [tool ? { functionCall: { name: tool.name, args: tool.input } } : { text: "" }];
-  yield { candidates: [{ content: { role: "model", parts }, finishReason: "STOP" }], usageMetadata: { promptTokenCount: 3, candidatesTokenCount: 5, totalTokenCount: 8 } };
+  const usageMetadata = { promptTokenCount: input, cachedContentTokenCount: cached, candidatesTokenCount: output, totalTokenCount: total };
+  yield { candidates: [{ content: { role: "model", parts }, finishReason: "STOP" }], usageMetadata };
 }
 
 /** @type {Format} */
@@ -59,7 +65,8 @@ function* chat({ text, tool, endless }, n) {
   for (const content of words(text)) yield chunk({ content });
   if (endless) return;
   if (tool) yield chunk({ tool_calls: [{ index: 0, id: `call_${n}`, type: "function", function: { name: tool.name, arguments: JSON.stringify(tool.input) } }] });
-  yield { ...chunk({}, tool ? "tool_calls" : "stop"), usage: { prompt_tokens: 3, completion_tokens: 5, total_tokens: 8 } };
+  const usage = { prompt_tokens: input, prompt_tokens_details: { cached_tokens: cached }, completion_tokens: output, total_tokens: total };
+  yield { ...chunk({}, tool ? "tool_calls" : "stop"), usage };
   yield "[DONE]";
 }
 

@@ -7,6 +7,7 @@ import { after, before, test } from "node:test";
 import { Stage, until } from "../stage.mjs";
 import { agents } from "./agents.mjs";
 import { Chat } from "./chat.mjs";
+import { tokens } from "./formats.mjs";
 import { Model } from "./model.mjs";
 
 const stage = new Stage(), model = new Model();
@@ -47,6 +48,9 @@ const scenes = [
       await chat.answer("once");
       assert.equal(await done, "end_turn");
       assert.match(String((await chat.onlyCall("expr 6000 + 42")).content), /6042/);
+      // The two turns have called the model three times. opencode reports only the last call of a turn.
+      const calls = chat.name === "opencode" ? 2 : 3;
+      assert.deepEqual(await chat.tokens(), { input: calls * tokens.input, output: calls * tokens.output });
     },
   },
   {

@@ -1,0 +1,72 @@
+package translation
+
+import "encoding/json"
+
+// tokens are the token counts of ACP.
+type tokens struct {
+	Input       uint64 `json:"inputTokens"`
+	Output      uint64 `json:"outputTokens"`
+	Total       uint64 `json:"totalTokens"`
+	Thought     uint64 `json:"thoughtTokens"`
+	CachedRead  uint64 `json:"cachedReadTokens"`
+	CachedWrite uint64 `json:"cachedWriteTokens"`
+}
+
+// usage is the token counts of AG-UI. Input includes the cached tokens, and Output includes the reasoning.
+type usage struct {
+	Model       string `json:"model,omitempty"`
+	Input       uint64 `json:"inputTokens"`
+	Output      uint64 `json:"outputTokens"`
+	Total       uint64 `json:"totalTokens"`
+	Reasoning   uint64 `json:"reasoningTokens,omitempty"`
+	CachedRead  uint64 `json:"cachedInputTokens,omitempty"`
+	CachedWrite uint64 `json:"cacheWriteInputTokens,omitempty"`
+}
+
+// add adds the `usage` of an object, if it has one.
+//
+// Gemini CLI and Qwen Code count cached tokens as a part of the input. Claude Code, Codex and opencode count them
+// separately. Reasoning differs in the same way. The total shows which counts are separate.
+func (u *usage) add(object json.RawMessage) {
+	var t tokens
+	_ = json.Unmarshal(membersOf(object)["usage"], &t) // a count that is not a number stays 0
+	cached, base := t.CachedRead+t.CachedWrite, t.Input+t.Output
+	if t.Total == base+cached || t.Total == base+cached+t.Thought || cached > t.Input {
+		t.Input += cached
+	}
+	if t.Total == t.Input+t.Output+t.Thought || t.Thought > t.Output {
+		t.Output += t.Thought
+	}
+	u.Input, u.Output, u.Total = u.Input+t.Input, u.Output+t.Output, u.Total+t.Input+t.Output
+	u.Reasoning, u.CachedRead, u.CachedWrite = u.Reasoning+t.Thought, u.CachedRead+t.CachedRead, u.CachedWrite+t.CachedWrite
+}
+
+// usageMembers returns the member `usage` for the end of a turn, or nil if the agent has reported no tokens. response is
+// the agent's response to the prompt, if there is one.
+func (s *Scribe) usageMembers(response json.RawMessage) []any {
+	var u usage
+	if u.add(response); u.Total == 0 {
+		u = s.used
+	}
+	if u.Total == 0 {
+		return nil
+	}
+	u.Model = onlyModel(response)
+	return []any{"usage", []usage{u}}
+}
+
+// onlyModel returns the model of a turn that has used only one. Claude Code, Codex and Gemini CLI list the models in _meta.
+func onlyModel(response json.RawMessage) string {
+	var r struct {
+		Meta struct {
+			Quota struct {
+				Models []struct{ Model string } `json:"model_usage"`
+			}
+		} `json:"_meta"`
+	}
+	_ = json.Unmarshal(response, &r) // _meta can have any form
+	if models := r.Meta.Quota.Models; len(models) == 1 {
+		return models[0].Model
+	}
+	return ""
+}
