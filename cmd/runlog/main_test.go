@@ -65,6 +65,7 @@ func TestExitCodes(t *testing.T) {
 		"bench append --help":         {0, ""},
 		"nonsense":                    {2, "there is no command nonsense"},
 		"cluster nonsense":            {2, "there is no command nonsense"},
+		"stats --since 1h --until 2h": {2, "--since is later than --until"},
 		"tail r nonsense":             {2, "unexpected argument nonsense"},
 		"transcript":                  {2, "give either a run or --thread"},
 		"tail r --thread t":           {2, "give either a run or --thread"},

@@ -19,6 +19,14 @@ type RunFilter struct {
 	Until  *TimeFlag `help:"Only runs that started before this time." placeholder:"TIME"`
 }
 
+// Validate rejects times between which no run can have started. The parser calls it.
+func (f *RunFilter) Validate() error {
+	if f.Since != nil && f.Until != nil && *f.Since > *f.Until {
+		return errors.New("--since is later than --until: for example, use --since 2h --until 1h")
+	}
+	return nil
+}
+
 // Filter returns the filter that the flags describe.
 func (f *RunFilter) Filter() event.RunFilter {
 	return event.RunFilter{

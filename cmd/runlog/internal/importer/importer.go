@@ -65,7 +65,7 @@ func (im Import) Run(ctx context.Context, files []string, report func(Result)) e
 		defer close(p.jobs)
 		seen := map[string]bool{}
 		for _, name := range files {
-			if path, _ := filepath.Abs(name); !seen[path] && ctx.Err() == nil {
+			if path := realPath(name); !seen[path] && ctx.Err() == nil {
 				seen[path] = true
 				p.file(ctx, name)
 			}
@@ -77,6 +77,13 @@ func (im Import) Run(ctx context.Context, files []string, report func(Result)) e
 		}
 	}
 	return context.Cause(ctx)
+}
+
+// realPath is equal for a file and the links to it.
+func realPath(name string) string {
+	path, _ := filepath.Abs(name)
+	target, _ := filepath.EvalSymlinks(path) // a file that cannot be opened is reported later
+	return cmp.Or(target, path)
 }
 
 // job is the import of one run in the background.

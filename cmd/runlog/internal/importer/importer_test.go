@@ -142,7 +142,11 @@ func TestIDs(t *testing.T) {
 		}
 		want := []string{"3 p/r p/t []", "2 p/r-DIGEST p/t []", "2 p/child p/t []", "3 p/r-DIGEST p/t []", "2 p/live-DIGEST p/t []", "2 p/snake p/7 []",
 			"2 p/no ids p/no ids [it is lenient", "2 p/a_éé"}
-		results := s.load("p/", append(files, files[0]), want...)
+		link := filepath.Join(s.dir, "latest")
+		if err := os.Symlink("a", link); err != nil {
+			s.Fatal(err)
+		}
+		results := s.load("p/", append(files, files[0], link), want...)
 		renamed := results[1].RunID
 		if got := s.event(renamed, 0); got != fmt.Sprintf(`{"type":"RUN_STARTED","threadId":"p/t","runId":%q, "input":{"runId":%[1]q,"n":12345678901234567890}}`, renamed) {
 			s.Error(got)
