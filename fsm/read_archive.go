@@ -3,6 +3,7 @@ package fsm
 import (
 	"context"
 	"crypto/sha256"
+	"fmt"
 
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/fsm/stored"
@@ -77,10 +78,7 @@ func (rd *ArchiveReader) WaitingRuns(ctx context.Context, limit int) (runs []Arc
 				if whole, _, err = stored.WaitingIndexed(v.Txn); !whole {
 					return err
 				}
-				return stored.EachWaiting(v.Txn, func(r *stored.Run) bool {
-					runs = append(runs, archiveRun(r))
-					return len(runs) < limit
-				})
+				return stored.EachWaiting(v.Txn, limit, func(r *stored.Run) { runs = append(runs, archiveRun(r)) })
 			})
 		}
 		if err != nil {
@@ -130,17 +128,24 @@ func (rd *ArchiveReader) Pack(id event.PackID) (*Pack, error) {
 // PackRuns returns the runs that point to a pack, in the pack's order.
 func (rd *ArchiveReader) PackRuns(ctx context.Context, id event.PackID) (runs []ArchiveRun, err error) {
 	err = rd.viewFlushed(ctx, func(v *stored.View) error {
-		return stored.PackMembers(v.Txn, id, func(sid stored.StreamID, p *stored.Pointer) error {
-			if p.Deleted {
-				runs = append(runs, ArchiveRun{SID: p.SID, Deleted: true})
-				return nil
-			}
-			r, err := stored.HeadRun(v.Txn, sid)
-			if r != nil {
-				runs = append(runs, archiveRun(r))
-			}
-			return err
+		var sids []stored.StreamID
+		err := stored.PackMembers(v.Txn, id, func(sid stored.StreamID, p *stored.Pointer) error {
+			sids, runs = append(sids, sid), append(runs, ArchiveRun{SID: p.SID, Deleted: p.Deleted})
+			return nil
 		})
+		if err != nil {
+			return err
+		}
+		liveRun, err := stored.LiveRuns(v.Txn, sids)
+		for i := 0; err == nil && i < len(sids); i++ {
+			var r *stored.Run
+			if r, err = liveRun(sids[i]); r != nil {
+				runs[i] = archiveRun(r)
+			} else if err == nil && !runs[i].Deleted {
+				err = fmt.Errorf("%w: run %s has a pointer and no head", stored.ErrDamaged, sids[i])
+			}
+		}
+		return err
 	})
 	return runs, err
 }

@@ -82,11 +82,19 @@ func PacksAfter(txn *badger.Txn, after event.PackID, limit int) (packs []Pack, e
 
 // PackMembers calls f with the runs whose pointers lead to a pack, in the pack's order.
 func PackMembers(txn *badger.Txn, id event.PackID, f func(StreamID, *Pointer) error) error {
-	sids, _, err := badgerdb.LookUp(txn, packKey([]byte{keyPackRuns}, id))
-	for ; err == nil && len(sids) >= len(StreamID{}); sids = sids[len(StreamID{}):] {
+	list, _, err := badgerdb.LookUp(txn, packKey([]byte{keyPackRuns}, id))
+	if err != nil {
+		return err
+	}
+	var sids []StreamID
+	for ; len(list) >= len(StreamID{}); list = list[len(StreamID{}):] {
+		sids = append(sids, StreamID(list))
+	}
+	pointers, err := LookUpLogs(txn, KeyPointer, sids)
+	for i := 0; err == nil && i < len(sids); i++ {
 		var p *Pointer
-		if p, err = GetPointer(txn, StreamID(sids)); p != nil && p.Pack == id {
-			err = f(StreamID(sids), p)
+		if p, err = DecodePointer(sids[i], pointers[sids[i]]); p != nil && p.Pack == id {
+			err = f(sids[i], p)
 		}
 	}
 	return err

@@ -128,6 +128,17 @@ func LiveRun(txn *badger.Txn, sid StreamID) (*Run, error) {
 	return headRun(txn, sid, value)
 }
 
+// LiveRuns returns a function that is [LiveRun] for these runs. It reads their heads with [LookUpLogs].
+func LiveRuns(txn *badger.Txn, sids []StreamID) (func(StreamID) (*Run, error), error) {
+	heads, err := LookUpLogs(txn, KeyHead, sids)
+	return func(sid StreamID) (*Run, error) {
+		if value, found := heads[sid]; found {
+			return headRun(txn, sid, value)
+		}
+		return nil, nil
+	}, err
+}
+
 // LookUpLogs returns the values that logs have under the key of one kind. It is much faster than single lookups if the
 // logs were created at about the same time.
 func LookUpLogs(txn *badger.Txn, kind byte, sids []StreamID) (map[StreamID][]byte, error) {

@@ -2,9 +2,11 @@ package stored
 
 import (
 	"encoding/binary"
+	"errors"
 
 	"github.com/dgraph-io/badger/v4"
 
+	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/event/encoding"
 	"github.com/runlog/runlog/fsm/badgerdb"
 )
@@ -84,15 +86,31 @@ func (st *Store) IndexWaiting(limit int) error {
 	})
 }
 
-// EachWaiting calls f with the waiting runs, in the order of their ends, until f returns false.
-func EachWaiting(txn *badger.Txn, f func(*Run) bool) error {
-	return badgerdb.ScanFrom(txn, []byte{keyWaiting}, []byte{keyWaiting, 0}, func(key, _ []byte) (bool, error) {
-		sid := StreamID(key[9:])
-		// A removed entry can come back, so the run decides.
-		if p, err := GetPointer(txn, sid); p != nil || err != nil {
-			return true, err
+// EachWaiting calls f with at most limit waiting runs, in the order of their ends.
+func EachWaiting(txn *badger.Txn, limit int, f func(*Run)) error {
+	for from := []byte{keyWaiting, 0}; limit > 0; {
+		var sids []StreamID
+		err := badgerdb.ScanFrom(txn, []byte{keyWaiting}, from, func(key, _ []byte) (bool, error) {
+			sids, from = append(sids, StreamID(key[9:])), append(key, 0)
+			return len(sids) < event.MaxPackRuns, nil
+		})
+		if err != nil || len(sids) == 0 {
+			return err
 		}
-		r, err := LiveRun(txn, sid)
-		return r == nil || f(r), err
-	})
+		// A removed entry can come back, so the run decides.
+		pointers, errPointers := LookUpLogs(txn, KeyPointer, sids)
+		liveRun, err := LiveRuns(txn, sids)
+		if err = errors.Join(errPointers, err); err != nil {
+			return err
+		}
+		for _, sid := range sids {
+			if r, err := liveRun(sid); err != nil {
+				return err
+			} else if r != nil && len(pointers[sid]) == 0 && limit > 0 {
+				f(r)
+				limit--
+			}
+		}
+	}
+	return nil
 }
