@@ -1,6 +1,7 @@
 package host
 
 import (
+	"context"
 	"sync"
 
 	"github.com/runlog/runlog/client"
@@ -16,11 +17,22 @@ type claims struct {
 
 // claim is the claim of one run.
 type claim struct {
+	id    event.RunID
 	ready chan struct{} // closed when it is known whether the run was acquired
 	err   error         // why the run was not acquired; read it after ready
 
 	run     *heldRun
 	stopped bool // somebody has asked to cancel the run
+}
+
+// wait returns why the run was not acquired, as soon as that is known, or why ctx has ended.
+func (one *claim) wait(ctx context.Context) error {
+	select {
+	case <-one.ready:
+		return one.err
+	case <-ctx.Done():
+		return context.Cause(ctx)
+	}
 }
 
 // take claims a run. If the run is claimed already, it returns the existing claim and false.
@@ -30,7 +42,7 @@ func (c *claims) take(id event.RunID) (*claim, bool) {
 	if one := c.runs[id]; one != nil {
 		return one, false
 	}
-	one := &claim{ready: make(chan struct{})}
+	one := &claim{id: id, ready: make(chan struct{})}
 	if c.runs == nil {
 		c.runs = map[event.RunID]*claim{}
 	}
@@ -48,15 +60,15 @@ func (c *claims) had(one *claim, run *heldRun) {
 	close(one.ready)
 }
 
-// drop removes a claim. err is the reason if the run could not be acquired.
-func (c *claims) drop(id event.RunID, err error) {
+// drop removes a claim. err is the reason if the run could not be acquired. A second call does nothing, even if the run has
+// been claimed again.
+func (c *claims) drop(one *claim, err error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	one := c.runs[id]
-	if one == nil {
+	if c.runs[one.id] != one {
 		return
 	}
-	delete(c.runs, id)
+	delete(c.runs, one.id)
 	if one.run == nil {
 		one.err = err
 		close(one.ready)

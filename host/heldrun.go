@@ -13,7 +13,7 @@ import (
 
 // heldRun is a run that this host has leased. The host writes the agent's output to it.
 type heldRun struct {
-	claims        *claims
+	unclaim       func() // ends this host's claim of the run
 	session       *session
 	handle        *client.Handle // the lease; the recorder does the writing
 	input         translation.Input
@@ -30,10 +30,10 @@ type heldRun struct {
 	over   bool // the run's last event is written
 }
 
-func (h *Host) hold(handle *client.Handle, in translation.Input) *heldRun {
+func (h *Host) hold(one *claim, handle *client.Handle, in translation.Input) *heldRun {
 	run := handle.Run()
 	r := &heldRun{
-		claims:  &h.claims,
+		unclaim: func() { h.claims.drop(one, nil) },
 		session: h.sessions.get(run.ThreadID),
 		handle:  handle,
 		input:   in,
@@ -112,7 +112,7 @@ func (r *heldRun) finish(last func(*translation.Scribe) []event.Event) error {
 func (r *heldRun) close() error {
 	err := r.log.end()
 	r.handle.Close()
-	r.claims.drop(r.id(), nil)
+	r.unclaim()
 	return err
 }
 
@@ -141,6 +141,6 @@ func (r *heldRun) release(ctx context.Context, window *int64) error {
 	_ = r.log.end() // events that are not written yet are lost, as if the agent had never sent them
 	err := r.handle.Release(ctx, window)
 	r.handle.Close()
-	r.claims.drop(r.id(), nil)
+	r.unclaim()
 	return err
 }

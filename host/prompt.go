@@ -132,31 +132,30 @@ func (h *Host) start(n client.NewRun, what task) (joined bool, err error) {
 	if h.stopping.Load() {
 		return false, errStopped
 	}
+	in, err := translation.InputOf(wrapInput(n.Input))
+	if err != nil {
+		return false, err
+	}
 	one, free := h.claims.take(n.RunID)
 	if !free {
-		<-one.ready
-		return true, one.err
+		return true, one.wait(h.ctx)
 	}
 	n.Holder, n.LeaseMs, n.TakeoverMs = h.cfg.Name, h.cfg.LeaseMs, &h.cfg.TakeoverMs
 	marked := h.markEarly(n, what)
 	handle, err := h.cfg.Client.Start(h.ctx, n)
 	if errors.Is(err, event.ErrRunEnded) {
-		h.claims.drop(n.RunID, nil)
+		h.claims.drop(one, nil)
 		return true, nil
 	}
 	if err != nil {
-		h.claims.drop(n.RunID, err)
+		h.claims.drop(one, err)
 		return false, err
 	}
 	if handle.Epoch() > 1 { // an earlier host had the run
 		h.spawn(func() { h.resume(one, handle) })
 		return true, nil
 	}
-	in, err := translation.InputOf(wrapInput(n.Input))
-	if err != nil {
-		return false, err
-	}
-	run := h.hold(handle, in)
+	run := h.hold(one, handle, in)
 	run.marked = marked
 	h.claims.had(one, run)
 	h.spawn(func() { h.begin(run, what) })

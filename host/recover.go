@@ -24,13 +24,17 @@ func (h *Host) recover() {
 	}
 }
 
-// attemptsInWindow is how often a host looks for a run without a host before the cluster ends it.
-const attemptsInWindow = 3
+const (
+	// attemptsInWindow is how often a host at least looks for a run without a host before the cluster ends it.
+	attemptsInWindow = 3
+	// maxAttemptPause limits the time between two attempts if the window is long, because a user waits for the run.
+	maxAttemptPause = 20 * time.Second
+)
 
 // recoverAgain regularly takes over the runs that still have no host. The cluster reports each lost host only once, and
 // the attempt that follows can fail.
 func (h *Host) recoverAgain() {
-	every := max(time.Duration(h.cfg.TakeoverMs)*time.Millisecond/attemptsInWindow, time.Second)
+	every := min(max(time.Duration(h.cfg.TakeoverMs)*time.Millisecond/attemptsInWindow, time.Second), maxAttemptPause)
 	for h.cfg.TakeoverMs > 0 && sleep.For(h.ctx, every) == nil {
 		for _, state := range []event.LeaseState{event.LeaseStateLapsed, event.LeaseStateReleased} {
 			for run, err := range h.cfg.Client.Runs(h.ctx, event.RunQuery{Status: event.StatusRunning, Lease: state, Prefix: h.cfg.Prefix}) {
@@ -102,7 +106,7 @@ func (h *Host) changed(c event.Change) {
 	}
 }
 
-// found handles a run that was open when the host started.
+// found handles an open run from a list.
 func (h *Host) found(run event.Run) {
 	switch {
 	case !h.sessions.ours(run.ThreadID), run.RunID == recordRun(run.ThreadID):
@@ -152,28 +156,34 @@ func (h *Host) takeOver(id event.RunID) {
 	if err != nil || run.Ended {
 		return
 	}
-	one, free := h.claims.take(id)
-	for !free {
-		// The other attempt may have found the lease still held, a moment before it expired.
-		select {
-		case <-one.ready:
-		case <-h.ctx.Done():
-			return
-		}
-		if one.err == nil {
-			return
-		}
-		one, free = h.claims.take(id)
+	one := h.claimInTurn(id)
+	if one == nil {
+		return
 	}
 	handle, err := h.cfg.Client.Takeover(h.ctx, id, client.Takeover{Holder: h.cfg.Name, LeaseMs: h.cfg.LeaseMs})
 	if err != nil {
-		h.claims.drop(id, err)
+		h.claims.drop(one, err)
 		if !errors.Is(err, event.ErrLeaseHeld) && !errors.Is(err, event.ErrRunEnded) {
 			h.log.Warn("a run was not taken over", "run", id, "error", err)
 		}
 		return
 	}
 	h.resume(one, handle)
+}
+
+// claimInTurn claims a run after the other attempts of this host have failed: they may have found the lease still held, a
+// moment before it expired. It returns nil if one of them has succeeded, or if the host stops.
+func (h *Host) claimInTurn(id event.RunID) *claim {
+	for !h.stopping.Load() && h.ctx.Err() == nil {
+		one, free := h.claims.take(id)
+		if free {
+			return one
+		}
+		if one.wait(h.ctx) == nil {
+			break
+		}
+	}
+	return nil
 }
 
 var errForeignRun = errors.New("another client has created the run; --accept-runs allows the agent to answer it")
@@ -195,7 +205,7 @@ func (h *Host) mayAnswer(run event.Run) error {
 func (h *Host) resume(one *claim, handle *client.Handle) {
 	run := handle.Run()
 	far, err := progressOf(h.ctx, h.cfg.Client, run)
-	held := h.hold(handle, far.input)
+	held := h.hold(one, handle, far.input)
 	h.claims.had(one, held)
 	if err == nil {
 		err = h.mayAnswer(run) // a client can also take the id that the next prompt will have

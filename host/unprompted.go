@@ -151,12 +151,12 @@ func (h *Host) startUnprompted(s *session) (*heldRun, error) {
 		Holder: h.cfg.Name, LeaseMs: h.cfg.LeaseMs, TakeoverMs: &h.cfg.TakeoverMs,
 	})
 	if err != nil {
-		if h.claims.drop(id, err); errors.Is(err, event.ErrThreadBusy) {
+		if h.claims.drop(one, err); errors.Is(err, event.ErrThreadBusy) {
 			err = nil
 		}
 		return nil, err
 	}
-	run := h.hold(handle, translation.Input{})
+	run := h.hold(one, handle, translation.Input{})
 	run.scribe = s.nextScribe(id, handle.Epoch())
 	h.claims.had(one, run)
 	return run, nil

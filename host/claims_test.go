@@ -1,0 +1,76 @@
+package host
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"testing"
+	"testing/synctest"
+
+	"github.com/runlog/runlog/client"
+	"github.com/runlog/runlog/event"
+)
+
+// A run that is released ends its claim twice: with the release, and with the end of its turn.
+func TestSecondDropKeepsANewClaim(t *testing.T) {
+	var c claims
+	old, _ := c.take("r")
+	c.had(old, &heldRun{})
+	c.drop(old, nil)
+	next, _ := c.take("r")
+	c.drop(old, nil)
+	c.had(next, &heldRun{})
+	if len(c.held()) != 1 {
+		t.Error("the new claim is lost")
+	}
+}
+
+// The host has no client, so it cannot create the run either.
+func TestUnreadableInputLeavesNoClaim(t *testing.T) {
+	h := &Host{ctx: t.Context()}
+	if _, err := h.start(client.NewRun{RunID: "r", Input: json.RawMessage(`{"messages":1}`)}, task{}); err == nil {
+		t.Error("the input is accepted")
+	}
+	if _, free := h.claims.take("r"); !free {
+		t.Error("the run is still claimed")
+	}
+}
+
+// A host that closes does not finish its attempts.
+func TestRepeatedRequestEndsWithTheHost(t *testing.T) {
+	ctx, end := context.WithCancelCause(t.Context())
+	h := &Host{ctx: ctx}
+	h.claims.take("r")
+	end(errStopped)
+	if _, err := h.start(client.NewRun{RunID: "r", Input: json.RawMessage(`{}`)}, task{}); !errors.Is(err, errStopped) {
+		t.Error(err)
+	}
+}
+
+func TestClaimInTurn(t *testing.T) {
+	for name, c := range map[string]struct {
+		meanwhile func(h *Host, first *claim)
+		claims    bool
+	}{
+		"the first attempt fails":    {func(h *Host, first *claim) { h.claims.drop(first, event.ErrLeaseHeld) }, true},
+		"the first attempt succeeds": {func(h *Host, first *claim) { h.claims.had(first, &heldRun{}) }, false},
+		"the host begins to drain": {func(h *Host, first *claim) {
+			h.stopping.Store(true)
+			h.claims.drop(first, event.ErrLeaseHeld)
+		}, false},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				h := &Host{ctx: t.Context()}
+				first, _ := h.claims.take("r")
+				second := make(chan *claim)
+				go func() { second <- h.claimInTurn("r") }()
+				synctest.Wait()
+				c.meanwhile(h, first)
+				if got := <-second != nil; got != c.claims {
+					t.Errorf("the second attempt claims the run: %t", got)
+				}
+			})
+		})
+	}
+}
