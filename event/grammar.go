@@ -42,6 +42,9 @@ func (w *Walk) Take(h *Header) (reason string) {
 		if h.Flaw != "" {
 			return h.Type.String() + ": " + h.Flaw
 		}
+		if !w.Started && h.Type == TypeUnknown {
+			return "the first event of a run must be RUN_STARTED, but this event has a type that runlog does not know"
+		}
 		if !w.Started && h.Type != TypeRunStarted {
 			return "the first event of a run must be RUN_STARTED, not " + h.Type.String()
 		}

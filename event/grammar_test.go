@@ -57,6 +57,7 @@ func TestStrictRefuses(t *testing.T) {
 		reason string
 	}{
 		{"not RUN_STARTED first", []string{textStart}, "must be RUN_STARTED"},
+		{"an unknown type first", []string{`{"type":"NOPE"}`}, "must be RUN_STARTED, but this event has a type that runlog does not know"},
 		{"RUN_ERROR alone", []string{errored}, "must be RUN_STARTED"},
 		{"RUN_STARTED twice", []string{started, started}, "started already"},
 		{"another run's id", []string{`{"type":"RUN_STARTED","runId":"x"}`}, "runId"},
