@@ -107,6 +107,15 @@ func TestAcquire(t *testing.T) {
 	l.want(504, "POST", leasePath, `{"holder":"g"}`, "", "code", `"outcome_unknown"`)
 }
 
+// An ended run shows its lease as it was at the end, so a program can see whether the run still had a host.
+func TestEndedRunKeepsItsLastLease(t *testing.T) {
+	t.Parallel()
+	l := startLeasing(t)
+	l.want(200, "POST", eventPath, runError, "Run-Epoch: 1")
+	l.want(200, "GET", "/v1/runs/r", "", "", "ended", "true", "lease", `{"holder":"h","leaseMs":1000,"state":"held"}`)
+	l.want(200, "GET", "/v1/runs?lease=held", "", "", "runs", "[]")
+}
+
 func TestLeaseInput(t *testing.T) {
 	t.Parallel()
 	l := startLeasing(t)
