@@ -24,6 +24,7 @@ type readersCmd struct {
 	Writers  int           `help:"How many writers append to other runs." default:"4"`
 	Duration time.Duration `help:"How long each part of a measurement takes." default:"5s"`
 	Size     int           `help:"Bytes of an event's JSON." default:"256"`
+	HTTP2    bool          `name:"http2" help:"The readers use HTTP/2, as browsers do with a secure cluster."`
 	Output   string        `short:"o" enum:"text,json" default:"text" help:"text, or json with one measurement per line."`
 }
 
@@ -110,7 +111,11 @@ func (c *readersCmd) followed(ctx context.Context, cl *client.Client, addr strin
 	if err := beginRun(ctx, cl, run); err != nil {
 		return 0, 0, err
 	}
-	f, err := load.Follow(ctx, addr, eventsPath(run), readers)
+	follow := load.Follow
+	if c.HTTP2 {
+		follow = load.FollowHTTP2
+	}
+	f, err := follow(ctx, addr, eventsPath(run), readers)
 	if err != nil {
 		return 0, 0, err
 	}

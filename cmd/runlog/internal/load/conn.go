@@ -46,14 +46,16 @@ func (c *Conn) connect() error {
 
 // secure is how this process reaches a secure cluster. It is set before the first connection.
 var secure struct {
-	tls    *tls.Config // nil: no TLS
-	header string      // of every request
+	tls           *tls.Config // nil: no TLS
+	authorization string      // the value of that header
+	header        string      // of every request
 }
 
 // Secure makes all requests carry a credential, and all connections use TLS unless conf is nil.
 func Secure(conf *tls.Config, credential string) {
 	secure.tls = conf
-	secure.header = "Authorization: Bearer " + credential + "\r\n"
+	secure.authorization = "Bearer " + credential
+	secure.header = "Authorization: " + secure.authorization + "\r\n"
 }
 
 func dial(ctx context.Context, addr string) (net.Conn, error) {

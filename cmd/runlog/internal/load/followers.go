@@ -5,7 +5,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net"
+	"io"
+	"net/http"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -18,7 +19,7 @@ import (
 type Followers struct {
 	events atomic.Int64
 	lost   atomic.Int64 // connections that the server has ended
-	conns  []net.Conn
+	conns  []io.ReadCloser
 	wait   sync.WaitGroup
 }
 
@@ -27,19 +28,54 @@ const followDials = 64
 
 // Follow opens n connections to host:port and requests path on each of them.
 func Follow(ctx context.Context, addr, path string, n int) (*Followers, error) {
-	f := &Followers{conns: make([]net.Conn, n)}
 	request := fmt.Appendf(nil, "GET %s HTTP/1.1\r\nHost: %s\r\nAccept: text/event-stream\r\n%s\r\n", path, addr, secure.header)
+	return follow(n, func() (io.ReadCloser, error) {
+		conn, err := dial(ctx, addr)
+		if err != nil {
+			return nil, err
+		}
+		_, err = conn.Write(request)
+		return conn, err
+	})
+}
+
+// FollowHTTP2 is like [Follow], with HTTP/2. Each reader has its own connection, as a browser does.
+func FollowHTTP2(ctx context.Context, addr, path string, n int) (*Followers, error) {
+	if secure.tls == nil {
+		return nil, errors.New("HTTP/2 needs a cluster with TLS, and its access file")
+	}
+	transport := &http.Transport{TLSClientConfig: secure.tls.Clone(), Protocols: new(http.Protocols), DisableCompression: true}
+	transport.Protocols.SetHTTP2(true)
+	return follow(n, func() (io.ReadCloser, error) {
+		request, err := http.NewRequestWithContext(ctx, http.MethodGet, "https://"+addr+path, nil)
+		if err != nil {
+			return nil, err
+		}
+		request.Header = http.Header{"Accept": {"text/event-stream"}, "Authorization": {secure.authorization}}
+		conn, err := transport.NewClientConn(ctx, "https", addr)
+		if err != nil {
+			return nil, err
+		}
+		answer, err := conn.RoundTrip(request)
+		if err != nil {
+			return nil, errors.Join(err, conn.Close())
+		}
+		return struct {
+			io.Reader
+			io.Closer
+		}{answer.Body, conn}, nil
+	})
+}
+
+// follow opens n streams and reads them. If open returns a stream with an error, follow closes it.
+func follow(n int, open func() (io.ReadCloser, error)) (*Followers, error) {
+	f := &Followers{conns: make([]io.ReadCloser, n)}
 	errs := make([]error, followDials)
 	var dials sync.WaitGroup
 	for first := range followDials {
 		dials.Go(func() {
 			for i := first; i < n && errs[first] == nil; i += followDials {
-				conn, err := dial(ctx, addr)
-				if err == nil {
-					f.conns[i] = conn
-					_, err = conn.Write(request)
-				}
-				errs[first] = err
+				f.conns[i], errs[first] = open()
 			}
 		})
 	}
@@ -58,7 +94,7 @@ func Follow(ctx context.Context, addr, path string, n int) (*Followers, error) {
 // cannot look like this.
 var dataLine = []byte("\ndata")
 
-func (f *Followers) read(conn net.Conn) {
+func (f *Followers) read(conn io.Reader) {
 	defer f.lost.Add(1)
 	buf, kept := make([]byte, 2048), 0
 	for {
