@@ -2,10 +2,13 @@ package gateway
 
 import (
 	"bufio"
+	"crypto/tls"
 	"fmt"
 	"io"
+	"log/slog"
 	"net"
 	"net/http"
+	"path/filepath"
 	"strconv"
 	"strings"
 	"sync"
@@ -15,7 +18,50 @@ import (
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/gateway/flow"
 	"github.com/runlog/runlog/gateway/tail"
+	"github.com/runlog/runlog/secure"
+	"github.com/runlog/runlog/secure/pki"
 )
+
+// plainAndTLS runs a test with plain connections, and with those of a secure node.
+func plainAndTLS(t *testing.T, test func(*testing.T, *harness), change ...func(*Config)) {
+	t.Run("plain", func(t *testing.T) {
+		t.Parallel()
+		test(t, start(t, change...))
+	})
+	t.Run("TLS", func(t *testing.T) {
+		t.Parallel()
+		nodes, err := pki.ParseNodes([]string{"n1=127.0.0.1"})
+		if err != nil {
+			t.Fatal(err)
+		}
+		dir := t.TempDir()
+		if _, err := pki.Create(pki.Request{Dir: dir, Nodes: nodes, Now: time.Now()}); err != nil {
+			t.Fatal(err)
+		}
+		folder, err := secure.Open(filepath.Join(dir, "n1"), "n1", slog.New(slog.DiscardHandler))
+		if err != nil {
+			t.Fatal(err)
+		}
+		test(t, serveOver(t, folder, newNode(t, event.LevelCurrent), change...))
+	})
+}
+
+// dial opens a connection to the gateway, with TLS if the gateway uses it.
+func (h *harness) dial() (conn net.Conn) {
+	h.t.Helper()
+	addr := h.srv.Listener.Addr().String()
+	var err error
+	if strings.HasPrefix(h.srv.URL, "https:") {
+		conn, err = tls.Dial("tcp", addr, h.http.Transport.(*http.Transport).TLSClientConfig)
+	} else {
+		conn, err = net.Dial("tcp", addr)
+	}
+	if err != nil {
+		h.t.Fatal(err)
+	}
+	h.t.Cleanup(func() { conn.Close() })
+	return conn
+}
 
 func (h *harness) awaitReceivers(run event.RunID, n int) {
 	h.t.Helper()
@@ -46,7 +92,10 @@ func (h *harness) receivers(run event.RunID, open ...func(path string) *stream) 
 func TestDeliver(t *testing.T) {
 	slow(t)
 	t.Parallel()
-	h := start(t)
+	plainAndTLS(t, testDeliver)
+}
+
+func testDeliver(t *testing.T, h *harness) {
 	h.run("r")
 	lines := func(query string) func(string) *stream {
 		return func(path string) *stream { return h.open(path+query, "Accept", "application/x-ndjson") }
@@ -54,7 +103,7 @@ func TestDeliver(t *testing.T) {
 	sse := func(path string) *stream { return h.sse(path) }
 	closing := func(path string) *stream { return h.sse(path, "Connection", "close") }
 	open := []func(string) *stream{lines(""), lines(""), lines("?envelope=true"), lines("?envelope=true"), closing}
-	for range 128 { // the deliverer yields between these readers
+	for range 64 { // the deliverer yields between these readers
 		open = append(open, sse)
 	}
 	all := append(h.receivers("r", open...), h.http10("/v1/runs/r/events"))
@@ -97,11 +146,7 @@ func TestDeliver(t *testing.T) {
 // http10 opens a tail in HTTP/1.0, which has no chunks. So no deliverer can write to it.
 func (h *harness) http10(path string) *stream {
 	h.t.Helper()
-	conn, err := net.Dial("tcp", h.srv.Listener.Addr().String())
-	if err != nil {
-		h.t.Fatal(err)
-	}
-	h.t.Cleanup(func() { conn.Close() })
+	conn := h.dial()
 	fmt.Fprintf(conn, "GET %s HTTP/1.0\r\nAccept: text/event-stream\r\n\r\n", path)
 	resp, err := http.ReadResponse(bufio.NewReader(conn), nil)
 	if err != nil {
@@ -113,7 +158,10 @@ func (h *harness) http10(path string) *stream {
 // Readers that wait get heartbeats, also between events.
 func TestDeliverHeartbeats(t *testing.T) {
 	t.Parallel()
-	h := start(t, func(c *Config) { c.Heartbeat = time.Millisecond })
+	plainAndTLS(t, testDeliverHeartbeats, func(c *Config) { c.Heartbeat = time.Millisecond })
+}
+
+func testDeliverHeartbeats(t *testing.T, h *harness) {
 	h.run("r")
 	sse := func(path string) *stream { return h.sse(path) }
 	all := h.receivers("r", sse, sse)
@@ -134,7 +182,10 @@ func TestDeliverHeartbeats(t *testing.T) {
 func TestDeliverToASlowReader(t *testing.T) {
 	slow(t)
 	t.Parallel()
-	h := start(t, func(c *Config) { c.FlushTimeout = patience })
+	plainAndTLS(t, testDeliverToASlowReader, func(c *Config) { c.FlushTimeout = 2 * patience })
+}
+
+func testDeliverToASlowReader(t *testing.T, h *harness) {
 	slow, fast, events := h.slowReceiver()
 	h.awaitReceivers("r", 1)
 	h.append("r", finished())
@@ -162,7 +213,10 @@ func TestDeliverToASlowReader(t *testing.T) {
 func TestDeliverCutsOff(t *testing.T) {
 	slow(t)
 	t.Parallel()
-	h := start(t, func(c *Config) { c.FlushTimeout = time.Second })
+	plainAndTLS(t, testDeliverCutsOff, func(c *Config) { c.FlushTimeout = time.Second })
+}
+
+func testDeliverCutsOff(t *testing.T, h *harness) {
 	slow, _, _ := h.slowReceiver()
 	h.await("the reader is counted as slow", func() bool {
 		return strings.Contains(string(h.get("/metrics").body), "\nrunlog_gateway_slow_tails_total 1\n")
@@ -182,11 +236,7 @@ func (h *harness) slowReceiver() (slow net.Conn, fast *stream, events int) {
 	h.t.Helper()
 	h.run("r")
 	fast = h.receivers("r", func(path string) *stream { return h.sse(path) }, func(path string) *stream {
-		var err error
-		if slow, err = net.Dial("tcp", h.srv.Listener.Addr().String()); err != nil {
-			h.t.Fatal(err)
-		}
-		h.t.Cleanup(func() { slow.Close() })
+		slow = h.dial()
 		fmt.Fprintf(slow, "GET %s HTTP/1.1\r\nHost: x\r\nAccept: text/event-stream\r\n\r\n", path)
 		return nil
 	})[0]

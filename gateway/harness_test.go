@@ -3,6 +3,8 @@ package gateway
 import (
 	"bufio"
 	"context"
+	"crypto/tls"
+	"crypto/x509"
 	"encoding/json"
 	"fmt"
 	"io"
@@ -13,6 +15,7 @@ import (
 	"time"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/secure"
 )
 
 // harness is a gateway with a [testNode]. It listens on a real socket and has the settings of the real server.
@@ -31,6 +34,12 @@ func start(t testing.TB, change ...func(*Config)) *harness {
 
 func serve(t testing.TB, n *testNode, change ...func(*Config)) *harness {
 	t.Helper()
+	return serveOver(t, nil, n, change...)
+}
+
+// serveOver is like serve. With a folder, all connections use TLS and HTTP/1.1.
+func serveOver(t testing.TB, folder *secure.Folder, n *testNode, change ...func(*Config)) *harness {
+	t.Helper()
 	cfg := n.config()
 	for _, f := range change {
 		f(&cfg)
@@ -41,10 +50,19 @@ func serve(t testing.TB, n *testNode, change ...func(*Config)) *harness {
 	}
 	srv := httptest.NewUnstartedServer(gw)
 	srv.Config = NewServer(gw, nil)
+	if folder != nil {
+		srv.Listener = folder.Listen(srv.Listener, false, 256)
+	}
 	srv.Listener = Listener(srv.Listener)
 	srv.Start()
 	// Each test has its own transport, so that closing it does not affect parallel tests.
-	h := &harness{t, n, gw, srv, &http.Client{Transport: &http.Transport{DisableCompression: true, MaxIdleConnsPerHost: 8}}}
+	transport := &http.Transport{DisableCompression: true, MaxIdleConnsPerHost: 8}
+	if folder != nil {
+		srv.URL = "https://" + srv.Listener.Addr().String()
+		transport.TLSClientConfig = &tls.Config{RootCAs: x509.NewCertPool()}
+		transport.TLSClientConfig.RootCAs.AppendCertsFromPEM([]byte(folder.CA()))
+	}
+	h := &harness{t, n, gw, srv, &http.Client{Transport: transport}}
 	t.Cleanup(func() {
 		gw.Drain()
 		h.http.CloseIdleConnections()

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/runlog/runlog/internal/firstbyte"
+	"github.com/runlog/runlog/internal/socket"
 )
 
 // Listen returns a listener for HTTPS on l. With plain, it also accepts plain HTTP.
@@ -126,7 +127,7 @@ func (g *greeter) handshake(c net.Conn) (net.Conn, error) {
 		}
 		c = again
 	}
-	t := tls.Server(c, g.conf)
+	t := tls.Server(socket.Wrap(c), g.conf) // so that one goroutine can write to many readers
 	// The server gets the same error, and answers it: a client without TLS reads that this port needs it.
 	_ = t.HandshakeContext(g.open)
 	return t, nil

@@ -1,11 +1,12 @@
 package flow
 
 import (
+	"crypto/tls"
 	"errors"
+	"io"
 	"net"
 	"net/http"
 	"strconv"
-	"syscall"
 	"time"
 
 	"github.com/runlog/runlog/gateway/response"
@@ -15,86 +16,121 @@ import (
 // Direct writes to a reader's connection without waiting. So one goroutine can write to thousands of readers, and their
 // own goroutines sleep meanwhile.
 //
-// It writes past net/http. So the reader's own goroutine must not write at the same time, everything before must have
-// been sent, and the text must be an HTTP chunk: see [AppendChunk].
+// It writes past net/http. So the reader's own goroutine must not write between Begin and Finish, everything before must
+// have been sent, and the text must be an HTTP chunk: see [AppendChunk]. It is not safe for concurrent use.
 type Direct struct {
 	w    *Writer
-	conn *net.TCPConn
-	raw  syscall.RawConn
-	call func(fd uintptr) bool // the method try. Making it for each write would need memory
-	left []byte                // of the text that try writes
-	err  error                 // of try
+	tcp  *net.TCPConn
+	conn io.Writer // tcp, or TLS around it
+
+	sender *socket.Sender // of a plain connection
+	below  *socket.Conn   // of a connection with TLS
+
+	begun  bool
+	behind bool   // the reader has only a part of the last chunk
+	rest   []byte // of that chunk. It can be empty while below keeps its last bytes
 }
 
 // Direct returns direct access to the connection. It returns nil if the connection does not allow this, for example
-// because it is encrypted. The answer must have begun, without a known length.
+// because it uses HTTP/2. The answer must have begun, without a known length.
 func (w *Writer) Direct() *Direct {
 	r, h := w.C.Request, w.C.Writer.Header()
-	conn, _ := r.Context().Value(connKey{}).(*net.TCPConn)
+	conn, _ := r.Context().Value(connKey{}).(net.Conn)
 	if conn == nil || r.ProtoMajor != 1 || r.ProtoMinor < 1 || r.Method == http.MethodHead || h["Content-Length"] != nil || h["Content-Encoding"] != nil {
 		return nil
 	}
-	raw, err := conn.SyscallConn()
+	tcp, _ := socket.Inside[*net.TCPConn](conn) // ConnContext has found it
+	if encrypted, ok := socket.Inside[*tls.Conn](conn); ok {
+		below, ok := encrypted.NetConn().(*socket.Conn)
+		if !ok {
+			return nil
+		}
+		return &Direct{w: w, tcp: tcp, conn: encrypted, below: below}
+	}
+	sender, err := socket.NewSender(tcp)
 	if err != nil {
 		return nil
 	}
-	d := &Direct{w: w, conn: conn, raw: raw}
-	d.call = d.try
-	return d
+	return &Direct{w: w, tcp: tcp, conn: tcp, sender: sender}
 }
 
 // Begin must be called before other goroutines call Write. It removes the time limit of the last write.
 func (d *Direct) Begin() {
-	d.w.limit = time.Time{}
+	if d.below != nil {
+		// TLS also writes when it reads, to answer the reader. Such a write holds a lock that Write needs. So it must end
+		// now, and later ones must not wait.
+		d.w.setLimit()
+		d.below.SetNoWait(true)
+	}
+	d.begun, d.w.limit = true, time.Time{}
 	_ = d.w.rc.SetWriteDeadline(d.w.limit) // a closed connection reports its error at the next write
 }
 
-// Write writes as much of a chunk as the connection takes at once, and returns the rest. The rest must be written with
-// Finish before anything else.
-func (d *Direct) Write(chunk []byte) (rest []byte, err error) {
-	d.left, d.err = chunk, nil
-	err = d.raw.Write(d.call)
-	if err == nil {
-		err = d.err
+// Write writes as much of a chunk as the connection takes at once, and reports whether that was all. If not, Finish must
+// be called before anything else is written, and the chunk must not change until then.
+func (d *Direct) Write(chunk []byte) (all bool, err error) {
+	if d.below == nil {
+		d.rest, err = d.sender.Send(chunk)
+		d.behind = len(d.rest) > 0
+	} else {
+		err = d.encrypt(chunk)
 	}
 	if err != nil {
-		err = errors.Join(errReader, err)
+		return false, errors.Join(errReader, err)
 	}
-	if len(d.left) > 0 {
-		rest = d.left
-	}
-	d.left = nil // otherwise an idle connection would keep the text in memory
-	return rest, err
+	return !d.behind, nil
 }
 
-func (d *Direct) try(fd uintptr) (done bool) {
-	for {
-		n, err := socket.Send(fd, d.left)
-		switch err {
-		case nil:
-			d.left = d.left[n:]
-		case syscall.EINTR:
-			continue
-		case syscall.EAGAIN: // the reader is slow
-		default:
-			d.err = err
-		}
-		return true
+// encrypt is Write for TLS. It encrypts one piece at a time, so a slow reader holds a copy of only one piece.
+func (d *Direct) encrypt(chunk []byte) (err error) {
+	for len(chunk) > 0 && !d.behind {
+		n := min(len(chunk), socket.PieceBytes)
+		_, err = d.conn.Write(chunk[:n])
+		chunk, d.behind = chunk[n:], err != nil || d.below.Unsent()
 	}
+	if len(chunk) > 0 {
+		d.rest = chunk
+	}
+	return err
 }
 
-// Finish writes the rest of a chunk. It waits for the reader, with the time limit for slow readers.
-func (d *Direct) Finish(rest []byte) error {
-	err := response.Write(d.conn, d.w.rc, rest, d.w.Live.flushTimeout)
+// Finish gives the connection back to the reader's own goroutine. It writes the rest of the last chunk, and waits for the
+// reader with the time limit for slow readers.
+func (d *Direct) Finish() (err error) {
+	d.end()
+	if !d.behind {
+		return nil
+	}
+	if d.below != nil {
+		d.w.setLimit()
+		err = d.below.Flush()
+	}
+	if err == nil && len(d.rest) > 0 {
+		err = response.Write(d.conn, d.w.rc, d.rest, d.w.Live.flushTimeout)
+	}
 	d.w.limit = time.Time{} // the next write needs a new one
 	if err != nil {
 		return errors.Join(errReader, err)
 	}
+	d.behind, d.rest = false, nil
 	return nil
 }
 
-// Abort closes the connection, because the rest of a chunk will not be written.
-func (d *Direct) Abort() { _ = d.conn.Close() }
+// Close is like Finish, but it does not wait. If the reader has only a part of a chunk, it closes the connection.
+func (d *Direct) Close() {
+	d.end()
+	if d.behind {
+		_ = d.tcp.Close()
+	}
+}
+
+// end undoes Begin.
+func (d *Direct) end() {
+	if d.begun && d.below != nil {
+		d.below.SetNoWait(false)
+	}
+	d.begun = false
+}
 
 // AppendChunk appends text as a chunk of an HTTP/1.1 answer (RFC 9112, section 7.1). The text must not be empty.
 func AppendChunk(dst, text []byte) []byte {

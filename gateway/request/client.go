@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"github.com/gin-gonic/gin"
+
+	"github.com/runlog/runlog/internal/socket"
 )
 
 // Listener returns a listener for the server, so that [AnswersSoon] has an effect on the connections of l. If they use TLS,
@@ -26,26 +28,12 @@ func (l listener) Accept() (net.Conn, error) {
 	case *net.TCPConn:
 		return &plainConn{TCPConn: c, client: client{tcp: c}}, err
 	case *tls.Conn:
-		tcp := tcpOf(c)
+		tcp, _ := socket.Inside[*net.TCPConn](c)
 		if state := c.ConnectionState(); noticesGoodbye && tcp != nil && state.HandshakeComplete && state.NegotiatedProtocol != "h2" {
 			return &tlsConn{Conn: c, client: client{tcp: tcp}}, err
 		}
 	}
 	return c, err
-}
-
-// tcpOf returns the connection inside c, or nil.
-func tcpOf(c net.Conn) *net.TCPConn {
-	for {
-		switch inner := c.(type) {
-		case *net.TCPConn:
-			return inner
-		case interface{ NetConn() net.Conn }:
-			c = inner.NetConn()
-		default:
-			return nil
-		}
-	}
 }
 
 // plainConn and tlsConn are connections that can look for their client now and then, instead of waiting for it all the time.

@@ -36,7 +36,6 @@ type receiver struct {
 	mu    sync.Mutex
 	waits bool         // the deliverer may write to the reader
 	from  event.Offset // the next event
-	rest  []byte       // the tail must write this before anything else
 	err   error        // of the deliverer's last write
 }
 
@@ -179,7 +178,8 @@ func (d *round) read(ctx context.Context, from event.Offset) *news {
 // write writes a chunk to a waiting receiver, which then is at the offset end. The caller holds mu.
 func (r *receiver) write(chunk []byte, end event.Offset) {
 	r.from = end
-	if r.rest, r.err = r.direct.Write(chunk); len(r.rest) > 0 || r.err != nil {
+	var all bool
+	if all, r.err = r.direct.Write(chunk); !all {
 		r.waits = false
 		r.signal()
 	}
@@ -208,13 +208,7 @@ func (r *receiver) resume() (event.Offset, error) {
 	if r.err != nil {
 		return r.from, r.err
 	}
-	if len(r.rest) > 0 {
-		if err := r.direct.Finish(r.rest); err != nil {
-			return r.from, err
-		}
-		r.rest = nil
-	}
-	return r.from, nil
+	return r.from, r.direct.Finish()
 }
 
 // pause says that the tail has sent the events before an offset, and whether it now waits for the next one.
@@ -230,9 +224,7 @@ func (r *receiver) pause(from event.Offset, waits bool) {
 // Close ends the deliveries. If the reader has only a part of a chunk, its connection cannot be used any more.
 func (r *receiver) Close() {
 	r.C()
-	if len(r.rest) > 0 {
-		r.direct.Abort()
-	}
+	r.direct.Close()
 	r.of.remove(r)
 }
 

@@ -26,7 +26,7 @@ var ours = map[string][]string{
 	"gateway":    {"event", "projection", "raftlog", "docs", "js", "python", "ui", "internal/rawjson", "internal/sse"},
 	"client":     {"event", "internal/rawjson"},
 	"host":       {"event", "client", "internal/address", "internal/rawjson", "internal/sse"},
-	"secure":     {"event", "internal/durable", "internal/firstbyte"},
+	"secure":     {"event", "internal/durable", "internal/firstbyte", "internal/socket"},
 	"bench":      {"event", "client", "internal/freeport"},
 	"docs":       {},
 	"js":         {},
@@ -79,7 +79,7 @@ var parts = map[string][]string{
 
 	"gateway/response": {"event", "raftlog", "internal/rawjson"},
 	"gateway/flow":     {"gateway/response", "internal/detour", "internal/socket", "internal/sse"},
-	"gateway/request":  {"event", "event/scan", "gateway/response", "gateway/flow", "internal/detour"},
+	"gateway/request":  {"event", "event/scan", "gateway/response", "gateway/flow", "internal/detour", "internal/socket"},
 	"gateway/access":   {"event", "raftlog", "gateway/response", "gateway/flow", "gateway/request"},
 	"gateway/replica":  {"event", "gateway/access", "gateway/response", "gateway/flow", "gateway/request"},
 	"gateway/appends":  {"event", "raftlog", "gateway/access", "gateway/response", "gateway/flow", "gateway/request", "gateway/replica", "gateway/leases"},
