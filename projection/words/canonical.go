@@ -1,6 +1,7 @@
 package words
 
 import (
+	"sync/atomic"
 	"unicode"
 	"unicode/utf8"
 
@@ -11,7 +12,7 @@ import (
 // caseFold has no state, so all goroutines can share it.
 var caseFold = cases.Fold()
 
-// pieceBytes is the approximate size of the pieces in which text outside of ASCII is converted. A position in the
+// pieceBytes is the approximate size of the pieces in which text is converted if its characters are not plain. A position in the
 // canonical form can be traced back only to the beginning of its piece.
 const pieceBytes = 32
 
@@ -30,6 +31,13 @@ func canonical(buf, text []byte, limit int) (out []byte, at int) {
 			i++
 			continue
 		}
+		if r, size := plainAt(text[i:]); r != 0 && (i+size == len(text) || beginsPlain(text[i+size:])) {
+			if r != ' ' || !endsWith(out, ' ') {
+				out = utf8.AppendRune(out, r)
+			}
+			i += size
+			continue
+		}
 		i = pieceEnd(text, i)
 		out = appendPiece(out, text[at:i])
 	}
@@ -44,6 +52,40 @@ var canonicalASCII = func() (table [utf8.RuneSelf]byte) {
 	}
 	return table
 }()
+
+// plainForms remembers the results of plainForm, because Unicode's algorithms take many times longer than a lookup. An
+// element is 0 until it is needed, and then the result plus 1.
+var plainForms [1 << 16]atomic.Int32
+
+// plainAt returns the [plainForm] and the size of the first character of text.
+func plainAt(text []byte) (form rune, size int) {
+	r, size := utf8.DecodeRune(text)
+	if r == utf8.RuneError || int(r) >= len(plainForms) {
+		return 0, size
+	}
+	known := plainForms[r].Load()
+	if known == 0 {
+		known = plainForm(text[:size]) + 1
+		plainForms[r].Store(known)
+	}
+	return known - 1, size
+}
+
+func beginsPlain(text []byte) bool {
+	form, _ := plainAt(text)
+	return form != 0
+}
+
+// plainForm returns the canonical form of a character if this is one character, and never combines with the character
+// before it. This is true for most letters of most scripts. Otherwise it returns 0.
+func plainForm(char []byte) rune {
+	out := appendPiece(nil, char)
+	form, size := utf8.DecodeRune(out)
+	if size != len(out) || !norm.NFKC.Properties(char).BoundaryBefore() || !norm.NFKC.Properties(out).BoundaryBefore() {
+		return 0
+	}
+	return form
+}
 
 func endsWith(b []byte, c byte) bool { return len(b) > 0 && b[len(b)-1] == c }
 

@@ -3,6 +3,7 @@ package words
 import (
 	"bytes"
 	"math"
+	"math/rand/v2"
 	"strings"
 	"testing"
 	"unicode/utf8"
@@ -56,6 +57,25 @@ func TestFind(t *testing.T) {
 	} {
 		if _, got := find(t, c.query, strings.Split(c.text, "|")...); got != c.want {
 			t.Errorf("%q in %q: %v", c.query, c.text, got)
+		}
+	}
+}
+
+// The shortcuts for single characters give the same form as Unicode's algorithms on the whole text.
+func TestCanonicalFormOfAnyScript(t *testing.T) {
+	tricky := []rune("aIi ßİıΣςйёかｶﾞ\u3099\u0301\u0307\u0345\u00a0\u00b4한하ㄱㅏㄳ\u1112\u1161\u11abक\u093c\u094d\u09c7\u09be\u0e33😀")
+	random := rand.New(rand.NewPCG(1, 2))
+	for range 10_000 {
+		var text []byte
+		for range 5 {
+			r := tricky[random.IntN(len(tricky))]
+			if random.IntN(2) == 0 {
+				r = random.Int32N(0x3400)
+			}
+			text = utf8.AppendRune(text, r)
+		}
+		if got, _ := canonical(nil, text, math.MaxInt); !bytes.Equal(got, appendPiece(nil, text)) {
+			t.Fatalf("%+q is %+q, not %+q", text, got, appendPiece(nil, text))
 		}
 	}
 }
