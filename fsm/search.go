@@ -2,10 +2,7 @@ package fsm
 
 import (
 	"context"
-	"encoding/binary"
 	"fmt"
-	"strconv"
-	"strings"
 	"time"
 
 	"github.com/runlog/runlog/event"
@@ -50,13 +47,11 @@ type search struct {
 	page    event.SearchPage
 }
 
-func (s *search) run(ctx context.Context, from searchCursor, deadline time.Time) error {
-	q, first, after := &s.query, true, from.after()
-	if q.Cursor == "" {
-		var err error
-		if after, err = untilCursor(s.finder.state, q.Until); err != nil {
-			return err
-		}
+func (s *search) run(ctx context.Context, from *searchCursor, deadline time.Time) error {
+	q, first := &s.query, true
+	after, err := s.start(ctx, from)
+	if err != nil {
+		return err
 	}
 	for r, err := range readableRuns(ctx, s.finder.state, s.may, &q.RunFilter, after) {
 		if err == nil {
@@ -65,12 +60,12 @@ func (s *search) run(ctx context.Context, from searchCursor, deadline time.Time)
 		if err != nil || q.Since != nil && r.StartedAt < *q.Since { // log time never goes back
 			return err
 		}
-		at := searchCursor{run: r.SID}
-		if r.SID == from.run {
-			at = from
-		}
 		if q.Until != nil && r.StartedAt >= *q.Until {
 			continue
+		}
+		at := cursorAt(r)
+		if from != nil && from.run == at.run {
+			at = *from
 		}
 		if len(s.page.Hits) == q.Limit || !first && time.Now().After(deadline) {
 			s.page.Cursor = at.String()
@@ -113,7 +108,8 @@ func (s *search) take(ctx context.Context, r listedRun, at searchCursor) error {
 			continue
 		}
 		if len(s.page.Hits) == s.query.Limit {
-			s.page.Cursor = searchCursor{at.run, at.passed + i}.String()
+			at.passed += i
+			s.page.Cursor = at.String()
 			break
 		}
 		s.page.Hits = append(s.page.Hits, event.Hit{
@@ -171,35 +167,4 @@ func (s *search) matchesOf(ctx context.Context, r listedRun) (*runMatches, error
 		return noMatches, nil
 	}
 	return &runMatches{messages: messages, withdrawn: reading.Withdrawn()}, nil
-}
-
-// searchCursor says where a search continues. Its run is always one that the caller may read.
-type searchCursor struct {
-	run    stored.StreamID // zero: at the newest run
-	passed int             // how many matches of that run the earlier pages have used
-}
-
-func (c searchCursor) String() string { return c.run.String() + "-" + strconv.Itoa(c.passed) }
-
-func parseSearchCursor(text string) (c searchCursor, err error) {
-	if text == "" {
-		return c, nil
-	}
-	run, passed, _ := strings.Cut(text, "-")
-	n, err := strconv.ParseUint(passed, 10, 31)
-	if err == nil {
-		c.run, err = stored.ParseStreamID(run)
-	}
-	if c.passed = int(n); err != nil {
-		return c, event.ErrBadCursor
-	}
-	return c, nil
-}
-
-// after returns the cursor for a lister, which does not include the run that its cursor names.
-func (c searchCursor) after() stored.StreamID {
-	if c.run != (stored.StreamID{}) {
-		binary.BigEndian.PutUint64(c.run[8:], binary.BigEndian.Uint64(c.run[8:])+1)
-	}
-	return c.run
 }

@@ -35,7 +35,7 @@ func (s *secure) findAll(credential string) (runs, answers string) {
 	}
 	for _, path := range []string{
 		"/v1/search?q=nothing", "/v1/search?q=word&prefix=globex:", "/v1/search?q=word&threadId=globex:t", "/v1/search?q=word&tool=globex:0",
-		"/v1/search?q=word&cursor=ffffffffffffffff0000000000000000-0", "/v1/stats?since=0", "/v1/stats?since=0&threadId=globex:t",
+		"/v1/search?q=word&cursor=9999999999999-0-0", "/v1/stats?since=0", "/v1/stats?since=0&threadId=globex:t",
 		"/v1/runs?summary=true", "/v1/threads?summary=true",
 	} {
 		answers += s.do(credential, "GET", path, "").body
