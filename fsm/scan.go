@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"iter"
+	"slices"
 	"strings"
 
 	"github.com/runlog/runlog/event"
@@ -25,6 +26,12 @@ func (r listedRun) open(s *state) (*runRead, error) {
 		return &runRead{run: r.Run, logRead: logRead{LogHead: r.LogHead, View: r.lister.Hold(), archiveAccess: r.archive}}, nil
 	}
 	return readUnlessDeleted(s, r.ID)
+}
+
+// readable reports whether a caller may read the run.
+func (r listedRun) readable(may *event.Readable) bool {
+	return slices.Contains(may.Threads, r.Thread) || slices.Contains(may.Runs, r.ID) ||
+		slices.ContainsFunc(may.Prefixes, func(prefix string) bool { return strings.HasPrefix(string(r.ID), prefix) })
 }
 
 // readUnlessDeleted opens a run that has existed. It returns nil if the run was deleted.

@@ -34,13 +34,13 @@ func TestFindingAgreesWithTranscripts(t *testing.T) {
 				c.change()
 			}
 			all := c.read()
-			c.checkSummaries(all)
 			for range 3 {
 				may, filter := c.caller(), c.filter()
 				readable := slices.DeleteFunc(slices.Clone(all), func(r shownRun) bool { return !mayRead(may, &r.Run) })
 				c.checkSearch(readable, may, filter)
 				c.checkStats(readable, may, filter)
 			}
+			c.checkSummaries(all) // statistics have left tallies without titles in the cache
 		}
 	})
 }

@@ -12,6 +12,9 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/cespare/xxhash/v2"
+	"github.com/hashicorp/raft"
+
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/projection"
 )
@@ -258,4 +261,118 @@ func TestPace(t *testing.T) {
 			t.Errorf("the scans took %v, want %v", ends, want)
 		}
 	})
+}
+
+// pages returns the hits of all pages of one hit each as "run/message", and the cursors. It calls between after the first.
+func (m *machine) pages(t tb, q event.SearchQuery, may event.Readable, between func()) (hits, cursors []string) {
+	t.Helper()
+	for q.Limit = 1; ; {
+		page, err := m.Search(context.Background(), q, may)
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, h := range page.Hits {
+			hits = append(hits, fmt.Sprint(h.RunID, "/", h.MessageID))
+		}
+		if q.Cursor = page.Cursor; q.Cursor == "" {
+			return hits, cursors
+		}
+		if cursors = append(cursors, q.Cursor); len(cursors) == 1 {
+			between()
+		}
+	}
+}
+
+// openRunAt writes an open run with two hits for "word". It starts at the given time.
+func (m *machine) openRunAt(t tb, at event.Time, run event.RunID) {
+	t.Helper()
+	create := event.CreateRun{Run: run, Thread: event.ThreadID(event.Tenant(run) + "t"), Grammar: event.GrammarLenient}
+	entry := event.Entry{Time: at, Commands: []event.Command{create, batch(t, run, textChunk("1", "word"), textChunk("2", "word"))}}
+	m.Apply(&raft.Log{Index: m.Applied() + 1, Term: 1, Type: raft.LogCommand, Data: event.AppendEntry(nil, entry)})
+}
+
+// A tenant gets the same pages and cursors, whatever other tenants have written.
+func TestSearchCursorsShowNothingOfOthers(t *testing.T) {
+	t.Parallel()
+	tenant := event.Readable{Prefixes: []string{"a:"}}
+	var seen [2][]string
+	for others := range seen {
+		m := open(t, "")
+		defer m.close(t)
+		for i, at := range []event.Time{10, 20, 20, 30} {
+			m.openRunAt(t, at, event.RunID(fmt.Sprint("a:", i)))
+			if others > 0 {
+				m.openRunAt(t, at, event.RunID(fmt.Sprint("b:", i)))
+			}
+		}
+		hits, cursors := m.pages(t, event.SearchQuery{Words: "word"}, tenant, func() { m.flushNow(t) })
+		invented := searchCursor{started: 20, run: xxhash.Sum64String("b:1")}
+		guessed, _ := m.pages(t, event.SearchQuery{Words: "word", Cursor: invented.String()}, tenant, func() {})
+		if seen[others] = slices.Concat(hits, cursors, guessed); len(hits) != 8 {
+			t.Errorf("hits: %q", hits)
+		}
+	}
+	if !slices.Equal(seen[0], seen[1]) {
+		t.Errorf("alone: %q\nwith others: %q", seen[0], seen[1])
+	}
+}
+
+func TestSearchCursorOfAChangedRun(t *testing.T) {
+	t.Parallel()
+	end, remove := batch(t, "a:2", finished), event.DeleteRun{Run: "a:2"}
+	for name, c := range map[string]struct {
+		older   event.Time // when a:1 started; a:2 started at 20
+		changes []event.Command
+	}{
+		"ended":                   {20, []event.Command{end}},
+		"deleted":                 {10, []event.Command{end, remove}},
+		"deleted, with a sibling": {20, []event.Command{end, remove}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			m := open(t, "")
+			defer m.close(t)
+			m.openRunAt(t, c.older, "a:1")
+			m.openRunAt(t, 20, "a:2")
+			q := event.SearchQuery{Words: "word", RunFilter: event.RunFilter{Status: event.StatusRunning}}
+			hits, _ := m.pages(t, q, event.Readable{Threads: []event.ThreadID{"a:t"}}, func() {
+				m.do(t, c.changes...)
+				m.openRunAt(t, 5000, "a:newer")
+			})
+			if got := strings.Join(hits, " "); got != "a:2/1 a:1/1 a:1/2" {
+				t.Errorf("got %q", got)
+			}
+		})
+	}
+}
+
+// A call that fails in a later run counts as failed, even if the filter leaves that run out. It does not count for a
+// caller that may not read that run.
+func TestLateFailuresWithFilters(t *testing.T) {
+	t.Parallel()
+	m := open(t, "")
+	defer m.close(t)
+	const call = `{"type":"TOOL_CALL_CHUNK","toolCallId":"c","toolCallName":"pay","delta":"{}"}`
+	for i, failed := range []bool{false, true, true} {
+		run := event.RunID(fmt.Sprint("asks", i))
+		m.do(t, event.CreateRun{Run: run, Thread: "t", Grammar: event.GrammarLenient}, batch(t, run, call, asks(string(run))))
+		m.addRun(t, event.RunID(fmt.Sprint("answers", i)), "t", "",
+			fmt.Sprintf(`{"type":"TOOL_CALL_RESULT","messageId":"r","toolCallId":"c","content":"","metadata":{"failed":%v}}`, failed))
+	}
+	for name, c := range map[string]struct {
+		filter        event.RunFilter
+		may           event.Readable
+		calls, failed uint64
+	}{
+		"all":      {event.RunFilter{}, allRuns, 3, 2},
+		"status":   {event.RunFilter{Status: event.StatusWaiting}, allRuns, 3, 2},
+		"until":    {event.RunFilter{Until: new(event.Time(1004))}, allRuns, 2, 1},
+		"prefix":   {event.RunFilter{Prefix: "asks1"}, allRuns, 1, 1},
+		"success":  {event.RunFilter{Prefix: "asks0"}, allRuns, 1, 0},
+		"a ticket": {event.RunFilter{Status: event.StatusWaiting}, event.Readable{Runs: []event.RunID{"asks1"}}, 1, 0},
+	} {
+		s, err := m.Stats(t.Context(), c.filter, c.may)
+		if want := []event.ToolStats{{Name: "pay", Calls: c.calls, Failed: c.failed}}; err != nil || !slices.Equal(s.Tools, want) {
+			t.Errorf("%s: %+v, %v", name, s.Tools, err)
+		}
+	}
 }

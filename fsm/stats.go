@@ -3,6 +3,7 @@ package fsm
 import (
 	"cmp"
 	"context"
+	"slices"
 	"time"
 
 	"github.com/runlog/runlog/event"
@@ -19,8 +20,11 @@ func (f *Finder) Stats(ctx context.Context, filter event.RunFilter, may event.Re
 	if err != nil {
 		return event.Stats{}, err
 	}
-	c := counting{finder: f, filter: &filter, pace: p, sum: projection.NewStatistics()}
-	reached, err := c.run(ctx, &may, deadline)
+	c := counting{finder: f, filter: &filter, may: &may, pace: p, sum: projection.NewStatistics()}
+	if filter.Status != "" || filter.Until != nil || filter.Prefix != "" {
+		c.followed = make(map[event.ThreadID]event.Ordinal)
+	}
+	reached, err := c.run(ctx, deadline)
 	stats := c.sum.Stats()
 	stats.ArchivedRuns, stats.Complete = c.archived, reached == nil
 	if since := cmp.Or(reached, filter.Since); since != nil {
@@ -36,15 +40,19 @@ type counting struct {
 	pace     *pace
 	sum      *projection.Statistics
 	archived uint64
+	may      *event.Readable
+	// followed has for each thread the oldest run whose later runs were read for results. It is nil if the filter
+	// selects all later runs anyway.
+	followed map[event.ThreadID]event.Ordinal
 }
 
 // run counts the runs. If the time is not enough for all, it returns when the oldest counted run started.
-func (c *counting) run(ctx context.Context, may *event.Readable, deadline time.Time) (reached *event.Time, err error) {
+func (c *counting) run(ctx context.Context, deadline time.Time) (reached *event.Time, err error) {
 	after, err := untilCursor(c.finder.state, c.filter.Until)
 	if err != nil {
 		return nil, err
 	}
-	for r, err := range readableRuns(ctx, c.finder.state, may, c.filter, after) {
+	for r, err := range readableRuns(ctx, c.finder.state, c.may, c.filter, after) {
 		if err == nil {
 			err = c.pace.step(ctx)
 		}
@@ -73,9 +81,53 @@ func (c *counting) add(ctx context.Context, r listedRun) error {
 		return err
 	}
 	if c.filter.Tool == "" || tally.Called(c.filter.Tool) {
+		if c.followed != nil && tally.Waits() {
+			if err := c.follow(ctx, r); err != nil {
+				return err
+			}
+		}
 		_, imported := event.ImportOf(r.Metadata)
 		c.sum.Add(tally, r.Thread, r.Status, imported)
 	}
-	c.sum.AddLateResults(tally, r.Thread)
+	if c.followed == nil {
+		c.sum.AddLateResults(tally, r.Thread)
+	}
+	return nil
+}
+
+// runsAfterCall is in how many later runs statistics with a filter look for the result of a call. It is nearly always
+// in the next one.
+const runsAfterCall = 10
+
+// follow notes the late results of the runs after r in its thread. It ignores the filter, because a call has failed
+// whichever run says so.
+func (c *counting) follow(ctx context.Context, r listedRun) error {
+	last, followed := c.followed[r.Thread]
+	c.followed[r.Thread] = r.Ordinal
+	var later []*projection.Tally
+	for next, err := range listRuns(ctx, c.finder.state, event.RunQuery{ThreadID: r.Thread, Ascending: true}, r.SID, nil) {
+		if err == nil {
+			err = c.pace.step(ctx)
+		}
+		if err != nil {
+			return err
+		}
+		if len(later) == runsAfterCall || followed && next.Ordinal > last {
+			break
+		}
+		if !next.readable(c.may) {
+			continue
+		}
+		tally, _, err := c.finder.tallyListed(ctx, next, c.pace)
+		if err != nil {
+			return err
+		}
+		if tally != nil {
+			later = append(later, tally)
+		}
+	}
+	for _, tally := range slices.Backward(later) {
+		c.sum.AddLateResults(tally, r.Thread)
+	}
 	return nil
 }

@@ -15,7 +15,7 @@ func (f *Finder) RunSummary(ctx context.Context, id event.RunID) (event.Summary,
 		return event.Summary{}, err
 	}
 	defer read.release()
-	summary, err := f.summaryOf(ctx, read, true)
+	summary, err := f.summaryOf(ctx, read, tallyUse{titles: true, again: true})
 	if err != nil {
 		return event.Summary{}, f.state.noteDamage(err)
 	}
@@ -60,34 +60,40 @@ func (f *Finder) threadSummary(ctx context.Context, id event.ThreadID) (sum proj
 	return sum, nil
 }
 
-// withRun adds a run to the summary of its thread.
-func (f *Finder) withRun(ctx context.Context, sum projection.ThreadSummary, r listedRun, wanted bool) (projection.ThreadSummary, error) {
+// withRun adds a run to the summary of its thread. For again, see [tallyUse].
+func (f *Finder) withRun(ctx context.Context, sum projection.ThreadSummary, r listedRun, again bool) (projection.ThreadSummary, error) {
 	read, err := r.open(f.state)
 	if err != nil || read == nil {
 		return sum, err
 	}
 	defer read.release()
-	run, err := f.summaryOf(ctx, read, wanted)
+	run, err := f.summaryOf(ctx, read, tallyUse{titles: sum.NeedsTitle(), again: again})
 	if err != nil {
 		return sum, err
 	}
 	return sum.With(run), nil
 }
 
-// summaryOf returns the summary of a run. For wanted, see [summaryCache.put].
-func (f *Finder) summaryOf(ctx context.Context, s *runRead, wanted bool) (*projection.RunSummary, error) {
+// tallyUse says what the caller needs from a tally.
+type tallyUse struct {
+	titles bool
+	again  bool // a list will probably ask again: see [summaryCache.put]
+}
+
+// summaryOf returns the summary of a run.
+func (f *Finder) summaryOf(ctx context.Context, s *runRead, use tallyUse) (*projection.RunSummary, error) {
 	if summary, err := archivedSummary(s); summary != nil || err != nil {
 		return summary, err
 	}
-	tally, err := f.tally(ctx, s, nil, wanted)
+	tally, err := f.tally(ctx, s, nil, use)
 	if err != nil {
 		return nil, err
 	}
 	return &tally.RunSummary, nil
 }
 
-// tallyListed returns the tally of a run for a scan. It is nil if the run was deleted, or if only the archive has its
-// events.
+// tallyListed returns the tally of a run for a scan, perhaps without titles. It is nil if the run was deleted, or if only
+// the archive has its events.
 func (f *Finder) tallyListed(ctx context.Context, r listedRun, p *pace) (t *projection.Tally, archived bool, err error) {
 	read, err := r.open(f.state)
 	if err != nil || read == nil {
@@ -97,20 +103,27 @@ func (f *Finder) tallyListed(ctx context.Context, r listedRun, p *pace) (t *proj
 	if archived, err = onlyInArchive(read); archived || err != nil {
 		return nil, archived, err
 	}
-	t, err = f.tally(ctx, read, p, false)
+	t, err = f.tally(ctx, read, p, tallyUse{})
 	return t, false, err
 }
 
 // tally returns the tally of a run. It reads only the events that the cache has not seen.
-func (f *Finder) tally(ctx context.Context, s *runRead, p *pace, wanted bool) (*projection.Tally, error) {
-	known := f.summaries.take(s.SID, s.Tail, wanted)
-	if known.tally != nil && known.tail == s.Tail {
+func (f *Finder) tally(ctx context.Context, s *runRead, p *pace, use tallyUse) (*projection.Tally, error) {
+	known := f.summaries.take(s.SID, s.Tail, use.again)
+	switch {
+	case known.tally != nil && known.tally.Untitled && use.titles:
+		known = talliedRun{}
+	case known.tally != nil && known.tail == s.Tail:
 		return known.tally, nil
 	}
 	if known.tallier == nil {
-		known = talliedRun{tallier: projection.NewTallier()}
+		begin := projection.NewUntitledTallier
+		if use.titles {
+			begin = projection.NewTallier
+		}
+		known = talliedRun{tallier: begin()}
 	}
-	wanted = wanted || known.tail > 0
+	wanted := use.again || known.tail > 0
 	if err := feed(ctx, s, known.tail, p, known.tallier.Apply); err != nil {
 		return nil, err
 	}

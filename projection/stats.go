@@ -12,7 +12,7 @@ type Statistics struct {
 	runs  map[event.Status]uint64
 	tools map[string]*toolStatistics
 	usage map[[2]string]*event.ModelUsage // by provider and model
-	late  map[threadCall]LateResult       // results whose call has not been added yet
+	late  map[threadCall][]LateResult     // results whose call has not been added yet, the newest first
 }
 
 type toolStatistics struct {
@@ -32,7 +32,7 @@ func NewStatistics() *Statistics {
 			event.StatusRunning: 0, event.StatusCompleted: 0, event.StatusWaiting: 0,
 			event.StatusCancelled: 0, event.StatusFailed: 0, event.StatusLost: 0,
 		},
-		tools: make(map[string]*toolStatistics), usage: make(map[[2]string]*event.ModelUsage), late: make(map[threadCall]LateResult),
+		tools: make(map[string]*toolStatistics), usage: make(map[[2]string]*event.ModelUsage), late: make(map[threadCall][]LateResult),
 	}
 }
 
@@ -40,9 +40,10 @@ func NewStatistics() *Statistics {
 func (s *Statistics) Add(t *Tally, thread event.ThreadID, status event.Status, imported bool) {
 	s.runs[status]++
 	for _, c := range t.Calls {
-		if late, ok := s.late[threadCall{thread, c.Waiting}]; ok {
-			delete(s.late, threadCall{thread, c.Waiting})
-			c.Failed, c.Interrupted = late.Failed, late.Interrupted
+		key := threadCall{thread, c.Waiting}
+		if late := s.late[key]; len(late) > 0 {
+			first := late[len(late)-1]
+			c.Failed, c.Interrupted, s.late[key] = first.Failed, first.Interrupted, late[:len(late)-1]
 		}
 		s.addCall(&c, imported)
 	}
@@ -56,11 +57,12 @@ func (s *Statistics) Add(t *Tally, thread event.ThreadID, status event.Status, i
 	}
 }
 
-// AddLateResults notes the results that a run has for the calls of earlier runs. Call it after Add, and also for a run
-// that is not added.
+// AddLateResults notes the results that a run has for the calls of earlier runs. Call it before these runs are added,
+// and for the newest run first. The run itself need not be added.
 func (s *Statistics) AddLateResults(t *Tally, thread event.ThreadID) {
-	for _, late := range t.Late {
-		s.late[threadCall{thread, late.Call}] = late
+	for _, late := range slices.Backward(t.Late) {
+		key := threadCall{thread, late.Call}
+		s.late[key] = append(s.late[key], late)
 	}
 }
 

@@ -3,6 +3,7 @@ package projection
 import (
 	"cmp"
 	"slices"
+	"strings"
 
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/event/encoding"
@@ -16,12 +17,20 @@ type RunSummary struct {
 	waiting []CallKey // calls without a result
 }
 
-// CallKey is the hash of a call's id. It is persisted.
+// CallKey is the hash of a call's id, without what [naming] adds to an id that is used again. A call and its result in a
+// later run then have the same key, whichever form of the id they use. It is persisted.
 type CallKey uint64
 
-func callKey(id string) CallKey { return CallKey(hashID(callIDs, id)) }
+func callKey(id string) CallKey {
+	for _, mark := range [...]string{runMark, countMark} {
+		if stem := strings.TrimRight(id, "0123456789"); stem != id && strings.HasSuffix(stem, mark) {
+			id = strings.TrimSuffix(stem, mark)
+		}
+	}
+	return CallKey(hashID(callIDs, id))
+}
 
-// LateResult says that a call of an earlier run went wrong. A run has such results after a user's approval, and if the
+// LateResult is the result of a call of an earlier run. A run has such results after a user's approval, and if the
 // client runs the tool.
 type LateResult struct {
 	Call                CallKey
@@ -98,6 +107,9 @@ type ThreadSummary struct {
 	asked   bool // the title is from a user's message
 	waiting []CallKey
 }
+
+// NeedsTitle reports whether the titles of a later run can still change the thread's title.
+func (t ThreadSummary) NeedsTitle() bool { return !t.asked }
 
 // With returns the summary after one more run.
 func (t ThreadSummary) With(run *RunSummary) ThreadSummary {

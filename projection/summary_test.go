@@ -89,6 +89,50 @@ func TestLateResults(t *testing.T) {
 	}
 }
 
+// Some providers give the first call of each turn the same id. A client can also send an id as the transcript shows it.
+func TestLateResultsWithReusedIDs(t *testing.T) {
+	const call = `{"type":"TOOL_CALL_CHUNK","toolCallId":"c","toolCallName":"pay","delta":"{}"}`
+	const history = `{"type":"RUN_STARTED","input":{"messages":[{"id":"a","role":"assistant","toolCalls":[{"id":"c"}]},` +
+		`{"id":"r","role":"tool","toolCallId":"c","content":""%s},{"id":"u","role":"user","content":"again"}]}}`
+	result := func(id string, failed bool) string {
+		return fmt.Sprintf(`{"type":"TOOL_CALL_RESULT","messageId":"m","toolCallId":%q,"content":"","metadata":{"failed":%v}}`, id, failed)
+	}
+	for name, runs := range map[string][][]string{
+		"in the run":         {{call, result("c", false), `{"type":"TOOL_CALL_START","toolCallId":"c","toolCallName":"pay"}`}, {result("c", true)}},
+		"in the history":     {{fmt.Sprintf(history, ""), call}, {result("c", true)}},
+		"from a transcript":  {{call}, {result("c--2--r5", true)}},
+		"a repeated failure": {{call}, {result("c", false)}, {call, result("c", true)}, {fmt.Sprintf(history, `,"error":"no"`)}},
+	} {
+		var thread ThreadSummary
+		stats := NewStatistics()
+		for i := range runs {
+			thread = thread.With(&tallyOf(runs[i]...).RunSummary)
+			newest := tallyOf(runs[len(runs)-1-i]...)
+			stats.Add(newest, "t", event.StatusCompleted, false)
+			stats.AddLateResults(newest, "t")
+		}
+		if tools := stats.Stats().Tools; thread.FailedToolCalls != 1 || tools[0].Failed != 1 {
+			t.Errorf("%s: thread %+v, tools %+v", name, thread.Summary, tools)
+		}
+	}
+}
+
+// A tallier does not keep all texts of a huge run that has no question.
+func TestTallierOfAHugeRun(t *testing.T) {
+	tallier, text := NewTallier(), strings.Repeat("a", maxTitleSearch/8)
+	for _, format := range []string{
+		`{"type":"TEXT_MESSAGE_CHUNK","messageId":"m","delta":"%s"}`, `{"type":"TOOL_CALL_CHUNK","toolCallId":"c","toolCallName":"n","delta":"%s"}`,
+	} {
+		raw := fmt.Appendf(nil, format, text)
+		for range 5 {
+			tallier.Apply(event.Record{Raw: raw})
+		}
+	}
+	if tally := tallier.Tally(); tallier.Size() > 1<<10 || tally.Title != text[:titleRunes] || tally.ToolCalls != 1 {
+		t.Errorf("%d bytes for %+v", tallier.Size(), tally)
+	}
+}
+
 func TestDurationsOfImportedRuns(t *testing.T) {
 	tally := tallyOf(
 		`{"type":"TOOL_CALL_START","toolCallId":"c","toolCallName":"stamped","timestamp":1700000000000}`,

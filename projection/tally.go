@@ -18,6 +18,8 @@ type Tally struct {
 	RunSummary
 	Calls []TalliedCall
 	Usage []event.ModelUsage
+	// Untitled says that the titles were not computed: see [NewUntitledTallier].
+	Untitled bool
 }
 
 // TalliedCall is a call in a [Tally].
@@ -35,6 +37,9 @@ func (t *Tally) Called(tool string) bool {
 	return slices.ContainsFunc(t.Calls, func(c TalliedCall) bool { return c.Name == tool })
 }
 
+// Waits reports whether the run has a call without a result.
+func (t *Tally) Waits() bool { return len(t.waiting) > 0 }
+
 // Size estimates the tally's memory in bytes.
 func (t *Tally) Size() int {
 	n := 4*overhead + len(t.Title) + len(t.opening) + 8*len(t.waiting) + 16*len(t.Late)
@@ -51,6 +56,7 @@ func (t *Tally) Size() int {
 type Tallier struct {
 	reading        *Reading // nil when the run has begun to answer its question, because the titles are then known
 	title, opening string
+	untitled       bool
 	tools          *toolsFold
 	late           []LateResult
 	usage          []event.ModelUsage
@@ -59,6 +65,12 @@ type Tallier struct {
 // NewTallier returns the tallier of a run without events.
 func NewTallier() *Tallier { return &Tallier{reading: NewReading(1), tools: newTools()} }
 
+// NewUntitledTallier is [NewTallier] for callers that need no titles. It is faster, because it computes no messages.
+func NewUntitledTallier() *Tallier { return &Tallier{untitled: true, tools: newTools()} }
+
+// maxTitleSearch is how many bytes of messages a tallier keeps while it looks for the run's question.
+const maxTitleSearch = 32 << 20
+
 // Apply processes one record, like [Fold.Apply].
 func (t *Tallier) Apply(r event.Record) {
 	var f fields
@@ -66,21 +78,34 @@ func (t *Tallier) Apply(r event.Record) {
 		return
 	}
 	if t.concernsCalls(f.typ) {
-		t.tools.Apply(r)
+		t.count(f, moment{r.Offset, r.Time})
 	}
+	if t.reading == nil {
+		return
+	}
+	switch t.reading.take(&f, r.Offset); {
+	case t.reading.transcript.Size() > maxTitleSearch:
+		t.title, t.opening = t.reading.titles()
+		t.reading = nil
+	case t.reading.answered:
+		t.settleTitles()
+	}
+}
+
+// count takes the calls, results and tokens from an event. It changes f, so it gets a copy.
+func (t *Tallier) count(f fields, now moment) {
 	switch f.typ {
 	case event.TypeRunStarted:
 		t.lateInput(&f)
 	case event.TypeToolCallResult:
-		t.result(&f)
+		t.lateResult(&f)
 	case event.TypeRunFinished, event.TypeRunError:
 		t.usage = usageOf(f.get(fUsage))
 	}
-	if t.reading != nil {
-		if t.reading.take(&f, r.Offset); t.reading.answered {
-			t.settleTitles()
-		}
-	}
+	t.tools.names.take(&f)
+	f.forget(fDelta) // a tally needs neither arguments nor results
+	f.forget(fContent)
+	t.tools.take(&f, now)
 }
 
 // settleTitles keeps the titles and drops the messages. If the question has no text, the title must come from later
@@ -105,16 +130,13 @@ func (t *Tallier) concernsCalls(typ event.Type) bool {
 	return true
 }
 
-// result drops the texts of an answered call, or notes the result of a call of an earlier run.
-func (t *Tallier) result(f *fields) {
+// lateResult notes a result if it belongs to a call of an earlier run.
+func (t *Tallier) lateResult(f *fields) {
 	id := string(f.key(fToolCallID))
-	if c := t.tools.byID[t.tools.names.call(id)]; c != nil {
-		t.tools.bytes -= len(c.args) + len(c.result)
-		c.args, c.result = nil, ""
-		return
+	if call := t.tools.names.call(id); t.tools.byID[call] == nil && !t.tools.names.withdrawn[hashID(callIDs, call)] {
+		meta := f.get(fMetadata)
+		t.late = append(t.late, LateResult{callKey(id), event.MarksFailure(meta), string(memberOf(meta, "interrupted")) == "true"})
 	}
-	meta := f.get(fMetadata)
-	t.noteLate(id, event.MarksFailure(meta), string(memberOf(meta, "interrupted")) == "true")
 }
 
 // lateInput notes the results at the end of a run's input. The client has run these tools for the run before.
@@ -131,13 +153,7 @@ func (t *Tallier) lateInput(f *fields) {
 	}
 	for _, v := range results {
 		m := parseMessage(v)
-		t.noteLate(keyOf(m.toolCallID), m.reportsFailure(), false)
-	}
-}
-
-func (t *Tallier) noteLate(call string, failed, interrupted bool) {
-	if failed || interrupted {
-		t.late = append(t.late, LateResult{callKey(call), failed, interrupted})
+		t.late = append(t.late, LateResult{Call: callKey(keyOf(m.toolCallID)), Failed: m.reportsFailure()})
 	}
 }
 
@@ -151,7 +167,7 @@ func (t *Tallier) Size() int {
 
 // Tally returns the tally of the records so far. Later records do not change it.
 func (t *Tallier) Tally() *Tally {
-	out := &Tally{Usage: t.usage, Calls: make([]TalliedCall, len(t.tools.list))}
+	out := &Tally{Usage: t.usage, Calls: make([]TalliedCall, len(t.tools.list)), Untitled: t.untitled}
 	out.Title, out.opening, out.Late = t.title, t.opening, t.late[:len(t.late):len(t.late)]
 	if t.reading != nil {
 		out.Title, out.opening = t.reading.titles()

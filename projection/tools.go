@@ -63,18 +63,22 @@ func (t *toolsFold) Apply(r event.Record) {
 		return
 	}
 	t.names.take(&f)
-	s := t.lanes.take(&f)
+	t.take(&f, moment{r.Offset, r.Time})
+}
+
+// take processes an event whose ids are unique.
+func (t *toolsFold) take(f *fields, now moment) {
+	s := t.lanes.take(f)
 	if s.reject {
 		return
 	}
-	now := moment{r.Offset, r.Time}
 	for _, ln := range s.closed {
 		if ln.kind == streamTool {
 			t.end([]byte(ln.key), now)
 		}
 	}
 	if s.lane != nil {
-		t.chunk(&f, s, now)
+		t.chunk(f, s, now)
 		return
 	}
 	switch f.typ {
@@ -88,10 +92,10 @@ func (t *toolsFold) Apply(r event.Record) {
 			t.withdraw(string(f.key(fToolCallID)))
 		}
 	case event.TypeToolCallResult:
-		t.result(&f, now)
+		t.result(f, now)
 	case event.TypeRunStarted:
 		t.leaveRun()
-		t.inputResults(&f, now)
+		t.inputResults(f, now)
 	case event.TypeRunFinished:
 		t.finish(f.get(fOutcome))
 	}

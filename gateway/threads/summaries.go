@@ -3,6 +3,8 @@ package threads
 import (
 	"context"
 
+	"golang.org/x/sync/errgroup"
+
 	"github.com/runlog/runlog/event"
 )
 
@@ -12,20 +14,26 @@ type Summaries interface {
 	ThreadSummary(ctx context.Context, id event.ThreadID) (event.Summary, error)
 }
 
+// summariesAtOnce is how many threads of a page are read at the same time. The first summary of a thread reads all of
+// its runs, perhaps from the disk.
+const summariesAtOnce = 4
+
 // addSummaries adds the summary to each thread of a list.
 func (api *API) addSummaries(ctx context.Context, threads []event.ThreadSummary) error {
 	if api.Summaries == nil {
 		return nil
 	}
 	free, err := api.Folds.Answer(ctx, func(ctx context.Context) ([]byte, error) { // for the limit on folds
+		g, ctx := errgroup.WithContext(ctx)
+		g.SetLimit(summariesAtOnce)
 		for i := range threads {
-			summary, err := api.Summaries.ThreadSummary(ctx, threads[i].ThreadID)
-			if err != nil {
-				return nil, err
-			}
-			threads[i].Summary = &summary
+			g.Go(func() error {
+				summary, err := api.Summaries.ThreadSummary(ctx, threads[i].ThreadID)
+				threads[i].Summary = &summary
+				return err
+			})
 		}
-		return nil, nil
+		return nil, g.Wait()
 	})
 	if err == nil {
 		free()
