@@ -48,6 +48,7 @@ func TestScript(t *testing.T) {
 			"purged":      purged,
 			"backedup":    backedUp,
 			"archived":    archived,
+			"conflict":    conflict,
 
 			"conversation": conversation,
 			"supervisor":   supervisor,
