@@ -15,11 +15,6 @@ type heldPack func() ([]byte, error)
 
 type heldKey struct{ id event.PackID }
 
-// withPack returns a context in which the blocks of a pack come from data.
-func withPack(ctx context.Context, id event.PackID, data []byte) context.Context {
-	return context.WithValue(ctx, heldKey{id}, heldPack(func() ([]byte, error) { return data, nil }))
-}
-
 // withWholePack returns a context in which the first read of a block of the pack downloads all of it.
 func (r *reader) withWholePack(ctx context.Context, id event.PackID) context.Context {
 	return context.WithValue(ctx, heldKey{id}, heldPack(sync.OnceValues(func() ([]byte, error) {
