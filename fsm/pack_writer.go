@@ -27,6 +27,15 @@ type PackWriter struct {
 	maxFoldBytes int
 }
 
+// FoldedRun is a run of a pack with its own projections, without the earlier runs of its thread.
+type FoldedRun struct {
+	ArchiveRun
+	// Run includes the values of the terminal event.
+	Run event.Run
+	// Transcript and Tools are nil if one of them has grown beyond the limit of [PackWriter.Fold].
+	Transcript, Tools projection.Fold
+}
+
 // NewPackWriter begins a pack. w should be memory or a local file, because a view of the state is open during a write.
 func (rd *ArchiveReader) NewPackWriter(w io.Writer) *PackWriter {
 	p := &PackWriter{state: rd.state, w: w, sum: sha256.New()}
@@ -87,30 +96,35 @@ func (p *PackWriter) write(data []byte) {
 	}
 }
 
-// writeRun writes the blocks of a run and fills in packed. It returns the run's end, or 0 for a deleted run.
+// writeRun writes the blocks of a run and fills in packed. It reads each event only once. It returns the run's end, or 0 for a deleted run.
 func (p *PackWriter) writeRun(ctx context.Context, packed *event.PackedRun) (ended event.Time, err error) {
 	s, archived, err := p.open(stored.StreamID(packed.SID))
 	if err != nil {
 		return 0, err
 	}
 	defer s.release()
-	fold := packFold{maxBytes: p.maxFoldBytes}
+	whole := projection.NewWholeRun(uint64(s.run.Ordinal)+1, p.maxFoldBytes)
+	var terminal []byte
+	err = p.writeBlocks(ctx, s, packed, hidingStepRecords(s.unwrapping(func(r event.Record) bool {
+		if whole.Apply(r); r.Offset == s.run.Terminal {
+			terminal = r.Raw
+		}
+		return true
+	})))
+	if err != nil {
+		return 0, err
+	}
+	// With the summary in the pointer, lists never read from the archive.
 	if packed.Chain = s.Chain; archived != nil {
 		packed.Summary = archived.Summary
 	} else {
-		fold.tallier = projection.NewTallier()
+		packed.Summary = whole.Tally().Encode()
 	}
 	if p.folded != nil && s.run.Ended() {
-		fold.folded = newFoldedRun(s.run)
-	}
-	if err := p.writeBlocks(ctx, s, packed, hidingStepRecords(s.unwrapping(fold.take))); err != nil {
-		return 0, err
-	}
-	if fold.tallier != nil { // with the summary in the pointer, lists never read from the archive
-		packed.Summary = fold.tallier.Tally().Encode()
-	}
-	if fold.folded != nil {
-		err = p.folded(fold.folded)
+		run := &FoldedRun{ArchiveRun: archiveRun(s.run), Run: *s.run.View()}
+		run.Transcript, run.Tools = whole.Folds()
+		fillTerminal(&run.Run, terminal)
+		err = p.folded(run)
 	}
 	return s.run.EndedAt, err
 }

@@ -74,16 +74,20 @@ const maxTitleSearch = 32 << 20
 // Apply processes one record, like [Fold.Apply].
 func (t *Tallier) Apply(r event.Record) {
 	var f fields
-	if !f.parse(r.Raw) {
-		return
+	if f.parse(r.Raw) {
+		t.take(f, moment{r.Offset, r.Time})
 	}
+}
+
+// take processes a parsed event. It changes f, so it gets a copy.
+func (t *Tallier) take(f fields, now moment) {
 	if t.concernsCalls(f.typ) {
-		t.count(f, moment{r.Offset, r.Time})
+		t.count(f, now)
 	}
 	if t.reading == nil {
 		return
 	}
-	switch t.reading.take(&f, r.Offset); {
+	switch t.reading.take(&f, now.offset); {
 	case t.reading.transcript.Size() > maxTitleSearch:
 		t.title, t.opening = t.reading.titles()
 		t.reading = nil

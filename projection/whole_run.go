@@ -1,0 +1,57 @@
+package projection
+
+import "github.com/runlog/runlog/event"
+
+// WholeRun computes the transcript, the tool history and the [Tally] of one run together. This costs less than three
+// separate folds: it parses each event once, and takes the titles from the transcript. Only one goroutine can use it.
+type WholeRun struct {
+	tallier    *Tallier
+	transcript *transcriptFold // nil after maxBytes
+	tools      *toolsFold
+	maxBytes   int
+}
+
+// NewWholeRun returns the folds of a run without events. number is as in [NumberRun]. If the transcript or the tool history
+// grows beyond about maxBytes, only the tally is continued.
+func NewWholeRun(number uint64, maxBytes int) *WholeRun {
+	reading := NewReading(number)
+	w := &WholeRun{tallier: &Tallier{reading: reading, tools: newTools()}, transcript: reading.transcript, tools: newTools(), maxBytes: maxBytes}
+	w.tools.names.begin(number)
+	return w
+}
+
+// Apply processes one record, like [Fold.Apply].
+func (w *WholeRun) Apply(r event.Record) {
+	var f fields
+	if !f.parse(r.Raw) {
+		return
+	}
+	now := moment{r.Offset, r.Time}
+	if w.transcript == nil {
+		w.tallier.take(f, now)
+		return
+	}
+	if w.tallier.reading == nil { // until then, the tallier continues the transcript
+		own := f
+		w.transcript.names.take(&own)
+		w.transcript.take(&own)
+	}
+	w.tallier.take(f, now)
+	w.tools.names.take(&f)
+	w.tools.take(&f, now)
+	if max(w.transcript.Size(), w.tools.Size()) > w.maxBytes {
+		w.transcript, w.tools = nil, nil
+	}
+}
+
+// Tally returns the tally of the records so far.
+func (w *WholeRun) Tally() *Tally { return w.tallier.Tally() }
+
+// Folds returns the transcript and the tool history. Both are nil if one has grown too large, because a part of them
+// could have text that a later event withdraws.
+func (w *WholeRun) Folds() (transcript, tools Fold) {
+	if w.transcript == nil {
+		return nil, nil
+	}
+	return w.transcript, w.tools
+}

@@ -1,0 +1,57 @@
+package projection
+
+import (
+	"bytes"
+	"math"
+	"reflect"
+	"testing"
+
+	"pgregory.net/rapid"
+
+	"github.com/runlog/runlog/event"
+)
+
+// compareWholeRun compares a [WholeRun] with separate folds.
+func compareWholeRun(t interface{ Fatalf(string, ...any) }, rs []event.Record, number uint64, maxBytes int) {
+	whole, tallier := NewWholeRun(number, maxBytes), NewTallier()
+	separate := []Fold{New(KindTranscript), New(KindTools)}
+	tooLarge := false
+	for _, fold := range separate {
+		NumberRun(fold, number)
+		for _, r := range rs {
+			fold.Apply(r)
+			tooLarge = tooLarge || fold.Size() > maxBytes
+		}
+	}
+	for _, r := range rs {
+		whole.Apply(r)
+		tallier.Apply(r)
+	}
+	if got, want := whole.Tally(), tallier.Tally(); !reflect.DeepEqual(got, want) {
+		t.Fatalf("the tally is %+v, want %+v", got, want)
+	}
+	transcript, tools := whole.Folds()
+	for i, fold := range []Fold{transcript, tools} {
+		if (fold == nil) != tooLarge {
+			t.Fatalf("fold %d is %v, but too large is %v", i, fold, tooLarge)
+		}
+		if want := separate[i].AppendJSON(nil); fold != nil && !bytes.Equal(fold.AppendJSON(nil), want) {
+			t.Fatalf("got %s, want %s", fold.AppendJSON(nil), want)
+		}
+	}
+}
+
+func TestWholeRunEqualsSeparateFolds(t *testing.T) {
+	t.Parallel()
+	rapid.Check(t, func(t *rapid.T) {
+		maxBytes := rapid.SampledFrom([]int{math.MaxInt, 1000}).Draw(t, "maxBytes")
+		compareWholeRun(t, anyRun(t), rapid.Uint64Range(1, 20).Draw(t, "number"), maxBytes)
+	})
+}
+
+func TestWholeRecordedRuns(t *testing.T) {
+	t.Parallel()
+	for _, run := range readCorpus(t, "real-runs.ndjson") {
+		compareWholeRun(t, records(run.Events), 7, math.MaxInt)
+	}
+}
