@@ -28,7 +28,7 @@ type Config struct {
 	// CacheBytes limits the memory for recently read parts of packs. The default is 64 MiB.
 	CacheBytes int
 	// MaxFoldBytes limits the memory for the transcript of a run, and for its tool history. A run that needs more gets no
-	// rows in the tables of messages and tool calls. The default is 128 MiB.
+	// rows in the tables of messages and tool calls. The default is 64 MiB.
 	MaxFoldBytes int
 }
 
@@ -37,7 +37,7 @@ func (c Config) withDefaults() Config {
 	c.RoundEvery = cmp.Or(c.RoundEvery, 6*time.Hour)
 	c.ShipEvery = cmp.Or(c.ShipEvery, time.Second)
 	c.CacheBytes = cmp.Or(c.CacheBytes, 64<<20)
-	c.MaxFoldBytes = cmp.Or(c.MaxFoldBytes, 128<<20)
+	c.MaxFoldBytes = cmp.Or(c.MaxFoldBytes, 64<<20)
 	return c
 }
 
