@@ -1,6 +1,7 @@
 package gateway
 
 import (
+	"context"
 	"errors"
 	"go/ast"
 	"go/parser"
@@ -10,6 +11,8 @@ import (
 	"testing"
 
 	"github.com/gin-gonic/gin"
+
+	"github.com/runlog/runlog/event"
 )
 
 // Handlers never choose the status of an error. Only the code for the problem table and the readiness check
@@ -59,6 +62,22 @@ func TestUnknownRoutes(t *testing.T) {
 				t.Errorf("%s: Allow %q lacks %s", path, r.header.Get("Allow"), m)
 			}
 		}
+	}
+}
+
+type panickingFinder struct{ Finder }
+
+func (panickingFinder) ThreadSummary(context.Context, event.ThreadID) (event.Summary, error) {
+	panic("secret")
+}
+
+// The summaries of threads are computed in other goroutines. A panic there also ends only its request.
+func TestPanicInASummaryIsAnswered(t *testing.T) {
+	t.Parallel()
+	h := start(t, func(c *Config) { c.Finder = panickingFinder{c.Finder} })
+	h.run("r")
+	if r := h.problem(500, "internal", "GET", "/v1/threads?summary=true", ""); strings.Contains(string(r.body), "goroutine") {
+		t.Errorf("answer %s", r)
 	}
 }
 

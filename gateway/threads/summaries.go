@@ -2,6 +2,8 @@ package threads
 
 import (
 	"context"
+	"fmt"
+	"runtime/debug"
 
 	"golang.org/x/sync/errgroup"
 
@@ -27,16 +29,25 @@ func (api *API) addSummaries(ctx context.Context, threads []event.ThreadSummary)
 		g, ctx := errgroup.WithContext(ctx)
 		g.SetLimit(summariesAtOnce)
 		for i := range threads {
-			g.Go(func() error {
-				summary, err := api.Summaries.ThreadSummary(ctx, threads[i].ThreadID)
-				threads[i].Summary = &summary
-				return err
-			})
+			g.Go(func() error { return api.addSummary(ctx, &threads[i]) })
 		}
 		return nil, g.Wait()
 	})
 	if err == nil {
 		free()
 	}
+	return err
+}
+
+// addSummary runs outside the handler's goroutine, where a panic would end the node. So it returns a panic as an error.
+// The error has the position in the code, and no content of the thread.
+func (api *API) addSummary(ctx context.Context, thread *event.ThreadSummary) (err error) {
+	defer func() {
+		if p := recover(); p != nil {
+			err = fmt.Errorf("the summary of a thread panicked with a %T: %s", p, debug.Stack())
+		}
+	}()
+	summary, err := api.Summaries.ThreadSummary(ctx, thread.ThreadID)
+	thread.Summary = &summary
 	return err
 }
