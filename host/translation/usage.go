@@ -1,6 +1,9 @@
 package translation
 
-import "encoding/json"
+import (
+	"cmp"
+	"encoding/json"
+)
 
 // tokens are the token counts of ACP.
 type tokens struct {
@@ -37,7 +40,8 @@ func (u *usage) add(object json.RawMessage) {
 	if t.Total == t.Input+t.Output+t.Thought || t.Thought > t.Output {
 		t.Output += t.Thought
 	}
-	u.Input, u.Output, u.Total = u.Input+t.Input, u.Output+t.Output, u.Total+t.Input+t.Output
+	u.Input, u.Output = u.Input+t.Input, u.Output+t.Output
+	u.Total += cmp.Or(t.Input+t.Output, t.Total) // an agent may know only the total
 	u.Reasoning, u.CachedRead, u.CachedWrite = u.Reasoning+t.Thought, u.CachedRead+t.CachedRead, u.CachedWrite+t.CachedWrite
 }
 

@@ -29,6 +29,7 @@ func TestUsageOfResponses(t *testing.T) {
 		{"no total, and two models",
 			`{"usage":{"inputTokens":3,"outputTokens":5,"cachedReadTokens":1000,"thoughtTokens":null},"_meta":{"quota":{"model_usage":[{"model":"a"},{"model":"b"}]}}}`,
 			`[{"inputTokens":1003,"outputTokens":5,"totalTokens":1008,"cachedInputTokens":1000}]`},
+		{"only a total", `{"usage":{"inputTokens":0,"outputTokens":0,"totalTokens":70}}`, `[{"inputTokens":0,"outputTokens":0,"totalTokens":70}]`},
 		{"no counts", `{"usage":"many","_meta":7}`, ""},
 	} {
 		if got := usageAtEnd(NewScribe("r", 1).Finish("t", json.RawMessage(c.response))); got != c.want {
