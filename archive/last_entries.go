@@ -42,13 +42,30 @@ func (l *leader) finishBackup() {
 	if l.Store == nil || !l.State.Archive().Enabled {
 		return
 	}
-	err := errNoClaim
-	if l.lastBackup != nil {
-		ctx, cancel := context.WithTimeout(context.Background(), finishWithin)
-		defer cancel()
-		err = l.lastBackup.Finish(ctx)
-	}
-	if err != nil {
+	if err := l.shipRest(); err != nil {
 		l.logger.Warn("the continuous backup lacks the last writes until the next leader ships them", "error", err)
 	}
+}
+
+func (l *leader) shipRest() error {
+	if l.lastBackup == nil {
+		return errNoClaim
+	}
+	if l.lastBackup.Status().Lag == 0 {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), finishWithin)
+	defer cancel()
+	// An idle leader may not have read the owner object for hours. An unknown token is that of another cluster, or of a
+	// later leader, which ships these entries itself.
+	found, err := readOwner(ctx, l.folder)
+	switch {
+	case err != nil:
+		return err
+	case found == nil:
+		return errNotOwner
+	case !l.State.Archive().Knows(tokenIn(found)):
+		return nil
+	}
+	return l.lastBackup.Finish(ctx)
 }

@@ -65,3 +65,22 @@ func TestHangingBucketDoesNotPreventAStop(t *testing.T) {
 		}
 	})
 }
+
+// An idle leader does not read the owner object. So it can be stopped long after a copy of the cluster has taken the folder.
+func TestStopWritesNothingToTheFolderOfAnotherCluster(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		c := start(t, faultybucket.New(), never, shipRarely)
+		c.on(event.KeepLocalForever)
+		c.awaitStatus("base", func(s event.ArchiveStatus) bool { return s.BaseAt != nil })
+		c.end("a")
+		c.bucket.SetObject(c.folder()+"owner", []byte("another token\n"))
+		c.bucket.ResetCounts()
+		leader := c.leader()
+		for i := range 3 {
+			c.Stop((leader + i) % 3)
+		}
+		if c.writes() > 0 {
+			t.Errorf("the requests were %v", c.bucket.Requests())
+		}
+	})
+}
