@@ -4,11 +4,9 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
-	"net/http"
 	"strings"
 	"testing"
 
-	"github.com/runlog/runlog/client"
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/host"
 )
@@ -222,43 +220,23 @@ func updateIn(raw json.RawMessage) json.RawMessage {
 	return nil
 }
 
-// The first attempt to take over fails. The host tries again, although the cluster reports nothing more.
+// The first attempt to take over fails. The host tries again, although the cluster reports nothing more. It does so even if
+// its own runs would not wait for another host.
 func TestTakeoverIsRepeated(t *testing.T) {
-	s := newStage(t)
-	takeOverAfter(s, func(c *host.Config) { c.AcceptRuns, c.TakeoverMs = false, 3000 }, func() *http.Response {
-		return problemAnswer(http.StatusForbidden, "forbidden")
-	})
-}
-
-// A host that accepts runs asks for each new run after one lease time. It learns that the lease has expired while it still
-// waits for the refusal. It does not need the regular search to take over.
-func TestLeaseExpiresDuringAnAttempt(t *testing.T) {
-	s := newStage(t)
-	takeOverAfter(s, func(c *host.Config) { c.TakeoverMs = 0 }, func() *http.Response {
-		for change, err := range s.Changes(s.ctx, client.ChangesFrom{Oldest: true}) {
-			if err != nil || change.Change.Change == event.ChangeLapsed {
-				break
+	for _, window := range []int64{0, 3000} {
+		t.Run(fmt.Sprintf("window=%d", window), func(t *testing.T) {
+			s := newStage(t)
+			first, second := s.host(), s.host(s.emptyDisk("b"), func(c *host.Config) { c.AcceptRuns, c.TakeoverMs = false, window })
+			a := s.actor("c1", first)
+			s.refuseTakeover.Store(true)
+			id := a.prompt("stuck rm")
+			a.until("the call", func() bool { return len(a.updates) == 3 })
+			first.stop()
+			a.visit(second)
+			want(t, "the prompt", a.response(id), "end_turn")
+			if s.refuseTakeover.Load() {
+				t.Error("no attempt has failed")
 			}
-		}
-		for range 20 { // the host gets the change, too, and then needs fewer reads than these
-			_, _ = s.ChangesTail(s.ctx)
-		}
-		return problemAnswer(http.StatusConflict, event.CodeLeaseHeld)
-	})
-}
-
-// takeOverAfter lets a host die during a call. Another host must finish the prompt, after its first request for the lease got
-// the given answer.
-func takeOverAfter(s *stage, adjust func(*host.Config), answer func() *http.Response) {
-	first, second := s.host(), s.host(s.emptyDisk("b"), adjust)
-	a := s.actor("c1", first)
-	s.nextTakeover.Store(&answer)
-	id := a.prompt("stuck rm")
-	a.until("the call", func() bool { return len(a.updates) == 3 })
-	first.stop()
-	a.visit(second)
-	want(s.t, "the prompt", a.response(id), "end_turn")
-	if s.nextTakeover.Load() != nil {
-		s.t.Error("no attempt has failed")
+		})
 	}
 }

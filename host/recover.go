@@ -32,10 +32,10 @@ const (
 )
 
 // recoverAgain regularly takes over the runs that still have no host. The cluster reports each lost host only once, and
-// the attempt that follows can fail.
+// the attempt that follows can fail. A host without a window looks, too: released runs and those of other hosts have their own.
 func (h *Host) recoverAgain() {
 	every := min(max(time.Duration(h.cfg.TakeoverMs)*time.Millisecond/attemptsInWindow, time.Second), maxAttemptPause)
-	for h.cfg.TakeoverMs > 0 && sleep.For(h.ctx, every) == nil {
+	for sleep.For(h.ctx, every) == nil {
 		for _, state := range []event.LeaseState{event.LeaseStateLapsed, event.LeaseStateReleased} {
 			for run, err := range h.cfg.Client.Runs(h.ctx, event.RunQuery{Status: event.StatusRunning, Lease: state, Prefix: h.cfg.Prefix}) {
 				if err == nil { // otherwise recover reports that the cluster does not answer

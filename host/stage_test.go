@@ -50,16 +50,14 @@ type stage struct {
 	disk string
 	// oldNodes makes the cluster answer requests for step records as during an upgrade.
 	oldNodes atomic.Bool
-	// nextTakeover answers the next request for a lease instead of the cluster.
-	nextTakeover atomic.Pointer[func() *http.Response]
-	transport    http.RoundTripper
+	// refuseTakeover makes the next request for a lease fail.
+	refuseTakeover atomic.Bool
+	transport      http.RoundTripper
 }
 
 func (s *stage) RoundTrip(r *http.Request) (*http.Response, error) {
-	if r.Method == http.MethodPost && strings.HasSuffix(r.URL.Path, "/lease") {
-		if answer := s.nextTakeover.Swap(nil); answer != nil {
-			return (*answer)(), nil
-		}
+	if r.Method == http.MethodPost && strings.HasSuffix(r.URL.Path, "/lease") && s.refuseTakeover.Swap(false) {
+		return problemAnswer(http.StatusForbidden, "forbidden"), nil
 	}
 	if !s.oldNodes.Load() || !strings.HasSuffix(r.URL.Path, "/records") {
 		return s.transport.RoundTrip(r)
