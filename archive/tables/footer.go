@@ -10,8 +10,8 @@ import (
 // maxBoundBytes limits the minimum and the maximum of a column in the footer. The longest id fits.
 const maxBoundBytes = 256
 
-// withoutLongBounds removes long minimums and maximums from the footer of a file. The library writes whole values
-// there, without compression. Every query reads all footers, and engines reject very large ones.
+// withoutLongBounds removes long minimums and maximums from the footer of a file. They are not true bounds,
+// because [shortBoundsPage] has cut them. Whole values would be too large, because every query reads all footers.
 func withoutLongBounds(file []byte) ([]byte, error) {
 	const magic = "PAR1" // a file ends with the footer, its length in four bytes, and this text
 	end := len(file) - 4 - len(magic)

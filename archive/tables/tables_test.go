@@ -4,7 +4,9 @@ import (
 	"bytes"
 	"encoding/json"
 	"fmt"
+	"math/rand/v2"
 	"reflect"
+	"runtime"
 	"slices"
 	"strings"
 	"testing"
@@ -149,6 +151,47 @@ func TestLongTextIsNotInTheFooter(t *testing.T) {
 		t.Errorf("the file has %d bytes", len(file))
 	}
 	expectRows(t, file, messageRow{"r", "t", 0, new("m"), new("assistant"), &text, `{"id":"m","role":"assistant","content":"` + text + `"}`})
+}
+
+// A bound that is cut would make an engine skip rows that match.
+func TestBoundsIncludeLongTexts(t *testing.T) {
+	t.Parallel()
+	const column = 5 // text
+	for _, size := range []int{maxBoundBytes, maxBoundBytes + 1, 10 * maxBoundBytes} {
+		text := strings.Repeat("x", size)
+		data := write(t, runOf("r", `{"type":"TEXT_MESSAGE_CHUNK","messageId":"m","delta":"`+text+`"}`))[1]
+		file, err := parquet.OpenFile(bytes.NewReader(data), int64(len(data)))
+		if err != nil {
+			t.Fatal(err)
+		}
+		if page := file.ColumnIndexes()[column]; string(page.MinValues[0]) > text || string(page.MaxValues[0]) < text {
+			t.Errorf("%d bytes: the page index has %q to %q", size, page.MinValues[0], page.MaxValues[0])
+		}
+		want := ""
+		if size <= maxBoundBytes {
+			want = text
+		}
+		if s := file.Metadata().RowGroups[0].Columns[column].MetaData.Statistics; string(s.MinValue) != want || string(s.MaxValue) != want {
+			t.Errorf("%d bytes: the footer has %q to %q", size, s.MinValue, s.MaxValue)
+		}
+	}
+}
+
+// This test is not parallel, because it counts all allocations. Its text cannot be compressed.
+func TestMemoryOfALongMessage(t *testing.T) {
+	text, random := make([]byte, 4<<20), rand.New(rand.NewPCG(1, 1))
+	for i := range text {
+		text[i] = byte('a' + random.IntN(26))
+	}
+	run := runOf("r", `{"type":"TEXT_MESSAGE_CHUNK","messageId":"m","delta":"`+string(text)+`"}`)
+	var before, after runtime.MemStats
+	runtime.ReadMemStats(&before)
+	write(t, run)
+	runtime.ReadMemStats(&after)
+	// It is 15, and more with the race detector, which empties pools at random. With whole bounds it is about 40.
+	if copies := (after.TotalAlloc - before.TotalAlloc) / uint64(len(text)); copies > 30 {
+		t.Errorf("the writer allocates %d times the size of the message", copies)
+	}
 }
 
 func TestCheck(t *testing.T) {

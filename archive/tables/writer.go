@@ -47,7 +47,7 @@ type Writer struct {
 // NewWriter returns a writer without rows.
 func NewWriter() *Writer {
 	// The library's own codec shares encoders, whose channels must not pass from one test's bubble to another.
-	codec := &zstd.Codec{Level: zstd.SpeedFastest}
+	codec := pageCodec{&zstd.Codec{Level: zstd.SpeedFastest}}
 	return &Writer{
 		runs:     newTable[runRow]("runs", codec),
 		messages: newTable[messageRow]("messages", codec),
@@ -86,6 +86,17 @@ func (w *Writer) Close() (files [Count][]byte, err error) {
 	return files, nil
 }
 
+// pageCodec compresses pages.
+type pageCodec struct{ *zstd.Codec }
+
+// Encode first makes room for a page that cannot be compressed. Growing in steps would need five times the memory.
+func (c pageCodec) Encode(dst, page []byte) ([]byte, error) {
+	if room := len(page) + len(page)/1000 + 64; cap(dst) < room {
+		dst = make([]byte, 0, room)
+	}
+	return c.Codec.Encode(dst, page)
+}
+
 // groupBytes is the size of the text at which a row group ends. Engines read a row group as one unit.
 const groupBytes = 64 << 20
 
@@ -98,12 +109,12 @@ type table[Row any] struct {
 
 // newTable starts a file.
 //
-// parquet.SkipPageBounds cannot replace [withoutLongBounds]. With it, the library writes an empty minimum and maximum
-// into the page index, and an engine that uses this index skips rows that match.
-func newTable[Row any](name string, codec *zstd.Codec) *table[Row] {
+// parquet.SkipPageBounds cannot replace [shortBoundsSchema] and [withoutLongBounds]. With it, the library writes an empty
+// minimum and maximum into the page index, and an engine that uses this index skips rows that match.
+func newTable[Row any](name string, codec pageCodec) *table[Row] {
 	t := new(table[Row])
 	t.rows = parquet.NewGenericWriter[Row](&t.file,
-		parquet.NewSchema(name, parquet.SchemaOf(new(Row))),
+		parquet.NewSchema(name, shortBoundsSchema{parquet.SchemaOf(new(Row))}),
 		parquet.Compression(codec),
 		// Some engines cannot read the library's defaults: version 2 of pages, and delta encoding of strings.
 		parquet.DataPageVersion(1),
