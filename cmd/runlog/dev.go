@@ -56,7 +56,7 @@ func (c *devCmd) Run(ctx context.Context, t *cli.Terminal) error {
 	return group.Stop()
 }
 
-// startArchive switches the archive on if the cluster has never used it. So it stays off after "runlog cluster archive off".
+// startArchive switches the archive on, once for each cluster. So it stays off after "runlog cluster archive off".
 func startArchive(ctx context.Context, group *supervise.Cluster) error {
 	// The data can be from an older version. Then the cluster needs a moment to reach the level of the archive.
 	cl, err := client.New(client.Config{Servers: []string{group.Nodes[0].URL()}, RetryFor: 15 * time.Second})
@@ -67,9 +67,15 @@ func startArchive(ctx context.Context, group *supervise.Cluster) error {
 	if err != nil {
 		return err
 	}
-	if _, err := os.Stat(filepath.Join(supervise.ArchiveIn(group.Dir), cluster.ClusterID, "base")); !errors.Is(err, os.ErrNotExist) {
+	started := filepath.Join(group.Dir, "archive-started-"+cluster.ClusterID)
+	// A base shows that the archive was switched on in another way, or by a version that wrote no such file.
+	for _, proof := range []string{started, filepath.Join(supervise.ArchiveIn(group.Dir), cluster.ClusterID, "base")} {
+		if _, err := os.Stat(proof); !errors.Is(err, os.ErrNotExist) {
+			return err
+		}
+	}
+	if _, err = cl.SetArchive(ctx, event.ArchiveChange{Enabled: new(true)}); err != nil {
 		return err
 	}
-	_, err = cl.SetArchive(ctx, event.ArchiveChange{Enabled: new(true)})
-	return err
+	return os.WriteFile(started, nil, 0o644)
 }
