@@ -11,6 +11,7 @@ import (
 	"github.com/runlog/runlog/archive/bucket"
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/fsm"
+	"github.com/runlog/runlog/internal/diskspace"
 )
 
 // Config contains the settings of a node's archive. The zero value is a node without a bucket. The intervals are for
@@ -51,11 +52,13 @@ type Log interface {
 	AskLeader(ctx context.Context, question []byte) ([]byte, error)
 }
 
-// Node is the open node to which an archive belongs. All fields except Secure are required.
+// Node is the open node to which an archive belongs. All fields except Disk and Secure are required.
 type Node struct {
 	ID string
 	// Dir is a directory for temporary files.
-	Dir     string
+	Dir string
+	// Disk returns the free space of Dir. nil: not known.
+	Disk    func() diskspace.Reading
 	Log     Log
 	Entries backup.Log
 	State   *fsm.Machine

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"math"
 	"os"
 
 	"github.com/runlog/runlog/event"
@@ -18,6 +19,7 @@ import (
 type draft struct {
 	file   *os.File
 	buffer *bufio.Writer
+	spare  int64 // the size that the disk allows
 	writer *fsm.PackWriter
 	rows   *packRows
 }
@@ -28,8 +30,11 @@ func (s *session) newDraft() (*draft, error) {
 	if err != nil {
 		return nil, fmt.Errorf("build a pack: %w", err)
 	}
-	d := &draft{file: file, buffer: bufio.NewWriterSize(file, 256<<10)}
-	d.writer = s.State.NewPackWriter(d.buffer)
+	d := &draft{file: file, buffer: bufio.NewWriterSize(file, 256<<10), spare: math.MaxInt64}
+	if s.Disk != nil {
+		d.spare = int64(min(s.Disk().Spare(), math.MaxInt64))
+	}
+	d.writer = s.State.NewPackWriter(&limitedWriter{w: d.buffer, limit: d.spare})
 	d.rows = s.collectRows(d.writer)
 	return d, nil
 }
@@ -50,4 +55,18 @@ func (d *draft) content() (io.Reader, error) {
 		return nil, fmt.Errorf("build a pack: %w", err)
 	}
 	return io.NewSectionReader(d.file, 0, d.writer.Size()), nil
+}
+
+// limitedWriter keeps a pack from filling the disk. The leader would hand over or be suspended, and so would each next one.
+type limitedWriter struct {
+	w           io.Writer
+	size, limit int64
+}
+
+// Write writes all of data or nothing.
+func (l *limitedWriter) Write(data []byte) (int, error) {
+	if l.size += int64(len(data)); l.size > l.limit {
+		return 0, fmt.Errorf("the leader's disk has too little free space: it can spare only %d MiB for a pack", l.limit>>20)
+	}
+	return l.w.Write(data)
 }

@@ -18,6 +18,7 @@ import (
 	"github.com/runlog/runlog/archive/bucket"
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/fsm"
+	"github.com/runlog/runlog/internal/diskspace"
 	"github.com/runlog/runlog/internal/test/faultybucket"
 )
 
@@ -195,6 +196,26 @@ func TestLargeRunIsNotHeldInMemory(t *testing.T) {
 			t.Errorf("a pack of %d bytes is downloaded as a whole: %v", size, held)
 		}
 	}
+}
+
+func TestPackDoesNotFillTheDisk(t *testing.T) {
+	t.Parallel()
+	b := faultybucket.New()
+	l := newLoneLeader(t, b)
+	disk := diskspace.Reading{Free: 15_000}
+	l.Disk = func() diskspace.Reading { return disk }
+	l.end("a", 1, 10_000)
+	l.end("b", 1, 10_000)
+	l.end("large", 4, 10_000)
+	if err := l.packUntil(t.Context(), l.State.LogTime()); err == nil || !strings.Contains(err.Error(), "too little free space") {
+		t.Errorf("the error is %v", err)
+	}
+	if s := l.State.Archive(); s.Packs != 2 || s.WaitingRuns != 1 {
+		t.Errorf("%d packs and %d waiting runs, want one pack for each small run", s.Packs, s.WaitingRuns)
+	}
+	disk.Free = 50_000
+	l.packAll()
+	l.expectRows(b, "messages", "a", "b", "large")
 }
 
 func TestPackForForksKeepsItsDay(t *testing.T) {

@@ -64,8 +64,9 @@ func (s *session) packFirst(ctx context.Context, runs []fsm.ArchiveRun) error {
 		return err
 	}
 	defer d.close()
+	limit := min(packBytes, d.spare)
 	for _, run := range runs {
-		if dayOf(run.EndedAt) != dayOf(runs[0].EndedAt) || d.writer.Len() > 0 && d.writer.Size()+int64(run.Bytes) > packBytes {
+		if dayOf(run.EndedAt) != dayOf(runs[0].EndedAt) || d.writer.Len() > 0 && d.writer.Size()+int64(run.Bytes) > limit {
 			break
 		}
 		if err := d.add(ctx, run); err != nil {

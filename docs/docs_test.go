@@ -318,7 +318,7 @@ var foreign = regexp.MustCompile(`^(heartbeat timeout reached|failed to (make|co
 func TestMessages(t *testing.T) {
 	t.Parallel()
 	var source strings.Builder
-	for _, folder := range []string{"cmd", "server", "event", "fsm", "host", "internal", "raftlog", "secure"} {
+	for _, folder := range []string{"archive", "cmd", "server", "event", "fsm", "host", "internal", "raftlog", "secure"} {
 		err := filepath.WalkDir(filepath.Join(root, folder), func(path string, d fs.DirEntry, err error) error {
 			if err == nil && strings.HasSuffix(path, ".go") && !strings.HasSuffix(path, "_test.go") {
 				source.WriteString(page(t, path))

@@ -146,7 +146,7 @@ func (n *Node) openLog(registry *prometheus.Registry) (err error) {
 	}
 	return n.archive.Start(archive.Node{
 		ID: c.ID, Dir: c.Dir, Log: n.raft, Entries: n.raft.AppliedLog(), State: n.state, Secure: c.Security.required(),
-		Now: cfg.WallClock, Fatal: n.fail,
+		Disk: cfg.Disk, Now: cfg.WallClock, Fatal: n.fail,
 	})
 }
 

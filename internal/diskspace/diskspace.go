@@ -45,6 +45,13 @@ type Reading struct {
 // then not be written.
 func (r Reading) Tight() bool { return r.Free < r.Full+(r.Low-r.Full)/2 }
 
+// Spare returns the size that a temporary file may have. A larger one could make the disk full, or make it low only while
+// the file exists. The level would then change twice at each attempt to write the file.
+func (r Reading) Spare() uint64 {
+	above := func(mark uint64) uint64 { return r.Free - min(r.Free, mark) }
+	return max(above(r.Low), min(r.margin(), above(r.Full+r.margin())))
+}
+
 // next returns the level after a reading. To leave a level, the free space must be somewhat above its mark.
 // Otherwise the level of a disk near the mark would change with every write.
 func (m Marks) next(was Level, free uint64) Level {

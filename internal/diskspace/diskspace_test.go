@@ -83,3 +83,13 @@ func TestMarksInTheWrongOrder(t *testing.T) {
 		t.Error("a directory that is not there has room")
 	}
 }
+
+func TestSpare(t *testing.T) {
+	t.Parallel()
+	marks := Marks{Low: 1024, Full: 512}
+	for free, want := range map[uint64]uint64{0: 0, 640: 0, 700: 60, 768: 128, 1030: 128, 1152: 128, 3024: 2000} {
+		if got := (Reading{Free: free, Marks: marks}).Spare(); got != want {
+			t.Errorf("a disk with %d free bytes can spare %d, want %d", free, got, want)
+		}
+	}
+}

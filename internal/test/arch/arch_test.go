@@ -21,7 +21,7 @@ var ours = map[string][]string{
 	"projection": {"event"},
 	"fsm":        {"event", "projection", "internal/durable", "internal/watchdog"},
 	"raftlog":    {"event", "fsm", "lease", "internal/diskspace", "internal/durable", "internal/firstbyte", "internal/watchdog"},
-	"archive":    {"event", "projection", "fsm", "raftlog", "internal/detour", "internal/durable", "internal/nameless", "internal/rawjson"},
+	"archive":    {"event", "projection", "fsm", "raftlog", "internal/detour", "internal/diskspace", "internal/durable", "internal/nameless", "internal/rawjson"},
 	"lease":      {"event"},
 	"gateway":    {"event", "projection", "raftlog", "docs", "js", "python", "ui", "internal/rawjson", "internal/sse"},
 	"client":     {"event", "internal/rawjson"},
