@@ -55,7 +55,7 @@ func (f *follower) follow(ctx context.Context) error {
 			return fmt.Errorf("%w: %w", ErrUnavailable, cause)
 		}
 		f.s.log.DebugContext(ctx, "stream reconnects", "at", f.place(), "server", f.s.all[at].Host, "error", err)
-		if f.place() != from || alive && time.Since(began) > time.Second {
+		if f.place() != from || alive && time.Since(began) > time.Second && !errors.Is(err, errSilent) {
 			failures = 0
 			continue
 		}
@@ -104,7 +104,7 @@ func (f *follower) connect(ctx context.Context, at uint32) (how end, alive bool,
 	body := &watched{r: resp.Body, timer: watchdog, d: f.s.idle}
 	watchdog.Reset(f.s.idle)
 	how, err = f.read(newFrames(body))
-	return how, true, err
+	return how, true, silence(ctx, err)
 }
 
 // watched is a reader that restarts a timer whenever data arrives.
