@@ -12,7 +12,6 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
-	"time"
 
 	"github.com/runlog/runlog/client"
 	"github.com/runlog/runlog/event"
@@ -34,8 +33,8 @@ func (l *numberedLog) write(run, seq string) (duplicate bool) {
 	return l.written[run+" "+seq] > 1
 }
 
-// server returns the URL of a server whose POST /v1/append is handled by stream.
-func (l *numberedLog) server(t *testing.T, stream http.HandlerFunc) string {
+// server returns a server whose POST /v1/append is handled by stream.
+func (l *numberedLog) server(stream http.HandlerFunc) http.HandlerFunc {
 	if l.written == nil {
 		l.written = map[string]int{}
 	}
@@ -46,7 +45,7 @@ func (l *numberedLog) server(t *testing.T, stream http.HandlerFunc) string {
 		appended(seq, seq+1, l.write(r.PathValue("run"), strconv.Itoa(seq)))(w, r)
 	})
 	mux.HandleFunc("POST /v1/append", stream)
-	return serve(t, mux.ServeHTTP)
+	return mux.ServeHTTP
 }
 
 // answering answers a stream. answer returns the answer to a line, or "" for none. After the first "", the stream is silent.
@@ -82,12 +81,8 @@ func answering(answer func(id json.Number, run string, seq int) string) http.Han
 }
 
 // writeAll appends from 20 writers, each to its own run, until enough of them succeeded. Every append must succeed once.
-func writeAll(t *testing.T, l *numberedLog, enough func() bool, urls ...string) {
+func writeAll(t *testing.T, l *numberedLog, enough func() bool, c *client.Client) {
 	t.Helper()
-	c, err := client.New(client.Config{Servers: urls, AttemptTimeout: 300 * time.Millisecond, RetryFor: time.Minute})
-	if err != nil {
-		t.Fatal(err)
-	}
 	var total atomic.Int64
 	var writing sync.WaitGroup
 	for w := range 20 {
@@ -114,16 +109,13 @@ func writeAll(t *testing.T, l *numberedLog, enough func() bool, urls ...string) 
 
 // Many appends at the same time use a stream, as soon as it works.
 func TestAppendsShareAStream(t *testing.T) {
-	if testing.Short() {
-		t.Skip("waits in real time")
-	}
 	t.Parallel()
 	l := &numberedLog{}
-	url := l.server(t, answering(func(id json.Number, run string, seq int) string {
+	url := serve(t, l.server(answering(func(id json.Number, run string, seq int) string {
 		l.streamed.Add(1)
 		return fmt.Sprintf(`{"id":%s,"firstOffset":%d,"tail":%d,"duplicate":%t,"token":"t1"}`+"\n", id, seq, seq+1, l.write(run, strconv.Itoa(seq)))
-	}))
-	writeAll(t, l, func() bool { return l.streamed.Load() > 100 }, url)
+	})))
+	writeAll(t, l, func() bool { return l.streamed.Load() > 100 }, newClient(t, url))
 }
 
 // Servers that do not know streams, and proxies that hold data back, get single requests. Nothing is lost or written twice.
@@ -136,72 +128,66 @@ func TestAppendsWithoutAStream(t *testing.T) {
 		"a proxy that waits for all": func(_ http.ResponseWriter, r *http.Request) { _, _ = io.Copy(io.Discard, r.Body) },
 	} {
 		t.Run(name, func(t *testing.T) {
-			t.Parallel()
-			l, tried := &numberedLog{}, atomic.Int64{}
-			url := l.server(t, counted(&tried, stream))
-			writeAll(t, l, func() bool { return tried.Load() > 0 }, url)
-			if tried.Load() != 1 {
-				t.Errorf("%d attempts to open a stream", tried.Load())
-			}
+			inBubble(t, func(t *testing.T, b *bubble) {
+				l, tried := &numberedLog{}, atomic.Int64{}
+				url := b.serve(l.server(counted(&tried, stream)))
+				writeAll(t, l, func() bool { return tried.Load() > 0 }, b.client(url))
+				if tried.Load() != 1 {
+					t.Errorf("%d attempts to open a stream", tried.Load())
+				}
+			})
 		})
 	}
 }
 
 // If answers stop to come, the appends are repeated as single requests. The server recognises those that it has.
 func TestAppendsLeaveASilentStream(t *testing.T) {
-	t.Parallel()
-	l := &numberedLog{}
-	url := l.server(t, answering(func(id json.Number, run string, seq int) string {
-		duplicate := l.write(run, strconv.Itoa(seq))
-		if l.streamed.Add(1) > 50 {
-			return ""
-		}
-		return fmt.Sprintf(`{"id":%s,"firstOffset":%d,"tail":%d,"duplicate":%t}`+"\n", id, seq, seq+1, duplicate)
-	}))
-	writeAll(t, l, func() bool { return l.streamed.Load() > 50 && l.singles.Load() > 100 }, url)
+	inBubble(t, func(t *testing.T, b *bubble) {
+		l := &numberedLog{}
+		url := b.serve(l.server(answering(func(id json.Number, run string, seq int) string {
+			duplicate := l.write(run, strconv.Itoa(seq))
+			if l.streamed.Add(1) > 50 {
+				return ""
+			}
+			return fmt.Sprintf(`{"id":%s,"firstOffset":%d,"tail":%d,"duplicate":%t}`+"\n", id, seq, seq+1, duplicate)
+		})))
+		writeAll(t, l, func() bool { return l.streamed.Load() > 50 && l.singles.Load() > 100 }, b.client(url))
+	})
 }
 
 // If a server takes lines but has no leader for them, the appends go to another server. The stream is not used again.
 func TestAppendsLeaveAStreamAfterAFailure(t *testing.T) {
-	if testing.Short() {
-		t.Skip("waits in real time")
-	}
-	t.Parallel()
-	l, held := &numberedLog{}, atomic.Int64{}
-	first := l.server(t, answering(func(id json.Number, run string, seq int) string {
-		if l.streamed.Add(1) > 50 {
-			held.Add(1)
-			return "\n" // the server works, but there is no answer yet
+	inBubble(t, func(t *testing.T, b *bubble) {
+		l, held := &numberedLog{}, atomic.Int64{}
+		first := b.serve(l.server(answering(func(id json.Number, run string, seq int) string {
+			if l.streamed.Add(1) > 50 {
+				held.Add(1)
+				return "\n" // the server works, but there is no answer yet
+			}
+			return fmt.Sprintf(`{"id":%s,"firstOffset":%d,"tail":%d,"duplicate":%t}`+"\n", id, seq, seq+1, l.write(run, strconv.Itoa(seq)))
+		})))
+		second := b.serve(l.server(refuse(http.StatusNotFound, "not_found", nil)))
+		writeAll(t, l, func() bool { return held.Load() > 0 && l.singles.Load() > 1000 }, b.client(first, second))
+		if held.Load() > 40 { // 20 writers have one append at a time
+			t.Errorf("%d appends waited for the first server", held.Load())
 		}
-		return fmt.Sprintf(`{"id":%s,"firstOffset":%d,"tail":%d,"duplicate":%t}`+"\n", id, seq, seq+1, l.write(run, strconv.Itoa(seq)))
-	}))
-	second := l.server(t, refuse(http.StatusNotFound, "not_found", nil))
-	writeAll(t, l, func() bool { return held.Load() > 0 && l.singles.Load() > 1000 }, first, second)
-	if held.Load() > 40 { // 20 writers have one append at a time
-		t.Errorf("%d appends waited for the first server", held.Load())
-	}
+	})
 }
 
 // A server that cannot read a line's id answers with the line's number. This rejects only that append. The others of the
 // stream, which have no producer, are not repeated.
 func TestStreamedLineWithoutID(t *testing.T) {
-	if testing.Short() {
-		t.Skip("waits in real time")
-	}
 	t.Parallel()
 	l := &numberedLog{}
 	var opened, rejected atomic.Int64
-	url := l.server(t, counted(&opened, answering(func(number json.Number, run string, _ int) string {
+	url := serve(t, l.server(counted(&opened, answering(func(number json.Number, run string, _ int) string {
 		if l.streamed.Add(1)%50 == 25 && rejected.Add(1) <= 3 {
 			return fmt.Sprintf(`{"line":%s,"problem":{"type":"urn:runlog:problem:overloaded","title":"x","status":429,"detail":"x","code":"overloaded"}}`+"\n", number)
 		}
 		l.write(run, "0")
 		return fmt.Sprintf(`{"id":%s,"firstOffset":0,"tail":1,"duplicate":false}`+"\n", number)
-	})))
-	c, err := client.New(client.Config{Servers: []string{url}, RetryFor: time.Minute})
-	if err != nil {
-		t.Fatal(err)
-	}
+	}))))
+	c := newClient(t, url)
 	var writing sync.WaitGroup
 	for w := range 20 {
 		writing.Go(func() {
@@ -230,15 +216,12 @@ func TestStreamedLineWithoutID(t *testing.T) {
 
 // An append in a stream returns the errors of a single request.
 func TestStreamedErrors(t *testing.T) {
-	if testing.Short() {
-		t.Skip("waits in real time")
-	}
 	t.Parallel()
 	l := &numberedLog{}
 	problem := func(status int, code, more string) string {
 		return fmt.Sprintf(`"problem":{"type":"urn:runlog:problem:%s","title":"x","status":%d,"detail":"x","code":"%s"%s}}`+"\n", code, status, code, more)
 	}
-	url := l.server(t, answering(func(id json.Number, run string, seq int) string {
+	url := serve(t, l.server(answering(func(id json.Number, run string, seq int) string {
 		l.streamed.Add(1)
 		start := fmt.Sprintf(`{"id":%s,`, id)
 		switch run {
@@ -250,7 +233,7 @@ func TestStreamedErrors(t *testing.T) {
 			return start + problem(400, "bad_request", "")
 		}
 		return start + fmt.Sprintf(`"firstOffset":%d,"tail":%d,"duplicate":%t}`+"\n", seq, seq+1, l.write(run, strconv.Itoa(seq)))
-	}))
+	})))
 	c := newClient(t, url)
 	over := make(chan struct{})
 	var writing sync.WaitGroup

@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/runlog/runlog/client"
 	"github.com/runlog/runlog/event"
@@ -157,11 +158,8 @@ func TestAppendFencedAfterUnknown(t *testing.T) {
 
 // TestAppendGivesUp: if no server answers, the error says that nothing was written.
 func TestAppendGivesUp(t *testing.T) {
-	if testing.Short() {
-		t.Skip("waits in real time")
-	}
 	t.Parallel()
-	c := newClient(t, deadServer(t), deadServer(t))
+	c := connect(t, client.Config{Servers: []string{deadServer(t), deadServer(t)}, RetryFor: 100 * time.Millisecond})
 	_, err := c.Append(context.Background(), batch(1))
 	if !errors.Is(err, client.ErrUnavailable) || errors.Is(err, client.ErrOutcomeUnknown) {
 		t.Fatal(err)
@@ -175,19 +173,17 @@ func TestAppendGivesUp(t *testing.T) {
 
 // TestAppendHungServer: a server that hangs costs only one attempt if the append can be retried.
 func TestAppendHungServer(t *testing.T) {
-	if testing.Short() {
-		t.Skip("waits in real time")
-	}
-	t.Parallel()
-	hang := func(_ http.ResponseWriter, r *http.Request) {
-		io.Copy(io.Discard, r.Body) // the server notices a closed connection only once it reads nothing
-		<-r.Context().Done()
-	}
-	c := newClient(t, serve(t, hang), serve(t, appended(0, 1, true)))
-	if got, err := c.Append(context.Background(), withProducer(batch(1))); err != nil || got.Tail != 1 {
-		t.Fatalf("%+v, %v", got, err)
-	}
-	if _, err := newClient(t, serve(t, hang)).Append(context.Background(), withProducer(batch(1))); !errors.Is(err, client.ErrOutcomeUnknown) {
-		t.Fatal(err)
-	}
+	inBubble(t, func(t *testing.T, b *bubble) {
+		hang := func(_ http.ResponseWriter, r *http.Request) {
+			io.Copy(io.Discard, r.Body) // the server notices a closed connection only once it reads nothing
+			<-r.Context().Done()
+		}
+		c := b.client(b.serve(hang), b.serve(appended(0, 1, true)))
+		if got, err := c.Append(context.Background(), withProducer(batch(1))); err != nil || got.Tail != 1 {
+			t.Fatalf("%+v, %v", got, err)
+		}
+		if _, err := b.client(b.serve(hang)).Append(context.Background(), withProducer(batch(1))); !errors.Is(err, client.ErrOutcomeUnknown) {
+			t.Fatal(err)
+		}
+	})
 }

@@ -134,10 +134,10 @@ func text(s string) event.Event {
 	return event.Event{Raw: fmt.Appendf(nil, `{"type":"TEXT_MESSAGE_CONTENT","messageId":"m","delta":%q}`, s)}
 }
 
-// start returns a handle on f's run. The client tries the servers in order.
-func start(t *testing.T, servers ...string) *client.Handle {
+// start returns a handle on the run of a [fakeRun].
+func start(t *testing.T, c *client.Client) *client.Handle {
 	t.Helper()
-	h, err := newClient(t, servers...).Start(t.Context(), client.NewRun{RunID: "r", ThreadID: "t", Holder: "h1", LeaseMs: 300})
+	h, err := c.Start(t.Context(), client.NewRun{RunID: "r", ThreadID: "t", Holder: "h1", LeaseMs: 300})
 	if err != nil {
 		t.Fatal(err)
 	}

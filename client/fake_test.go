@@ -11,22 +11,29 @@ import (
 
 	"github.com/runlog/runlog/client"
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/internal/freeport"
 )
 
 // serve starts a server with the test's handler and returns its URL.
 func serve(t *testing.T, h http.HandlerFunc) string {
 	t.Helper()
 	s := httptest.NewServer(h)
-	t.Cleanup(s.Close)
+	t.Cleanup(func() {
+		s.CloseClientConnections() // Close would wait for an open stream of appends
+		s.Close()
+	})
 	return s.URL
 }
 
-// deadServer returns the URL of a server that refuses connections.
+// deadServer returns the URL of a server that refuses connections. The port of a closed server would not do, because the
+// server of another test can get it.
 func deadServer(t *testing.T) string {
 	t.Helper()
-	s := httptest.NewServer(http.NotFoundHandler())
-	s.Close()
-	return s.URL
+	addr, err := freeport.Addr()
+	if err != nil {
+		t.Fatal(err)
+	}
+	return "http://" + addr
 }
 
 // hangUp reads the request, then closes the connection without an answer.
@@ -67,10 +74,18 @@ func appended(first, tail int, duplicate bool) http.HandlerFunc {
 	return reply(http.StatusOK, map[string]any{"firstOffset": first, "tail": tail, "duplicate": duplicate})
 }
 
-// newClient returns a client with short time limits.
+// patience is a time limit that no test reaches, also on a slow machine.
+const patience = time.Minute
+
+// newClient returns a client whose time limits do not pass. A test that needs one to pass runs in a [bubble].
 func newClient(t *testing.T, servers ...string) *client.Client {
 	t.Helper()
-	c, err := client.New(client.Config{Servers: servers, RetryFor: 2 * time.Second, AttemptTimeout: time.Second})
+	return connect(t, client.Config{Servers: servers, RetryFor: patience, AttemptTimeout: patience})
+}
+
+func connect(t *testing.T, cfg client.Config) *client.Client {
+	t.Helper()
+	c, err := client.New(cfg)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -44,7 +44,7 @@ const a1, a2, a3 = `[{"type":"TEXT_MESSAGE_CONTENT","messageId":"m","delta":"1"}
 func TestHandleAppend(t *testing.T) {
 	t.Parallel()
 	f := newFakeRun()
-	h := start(t, deadServer(t), serve(t, f.ServeHTTP))
+	h := start(t, newClient(t, deadServer(t), serve(t, f.ServeHTTP)))
 	for i, e := range []event.Event{text("1"), text("2")} {
 		done, err := h.Append(t.Context(), e)
 		if err != nil || done.FirstOffset != event.Offset(1+i) {
@@ -61,43 +61,41 @@ func TestHandleAppend(t *testing.T) {
 // were definitely not written are not sent again. This includes events whose write had to wait for the
 // unsettled ones.
 func TestHandleSettles(t *testing.T) {
-	if testing.Short() {
-		t.Skip("waits in real time")
-	}
-	t.Parallel()
-	f := newFakeRun()
-	h := start(t, serve(t, f.ServeHTTP))
-	f.fault("POST events", refuse(http.StatusGatewayTimeout, "outcome_unknown", nil))
-	if _, err := h.Append(briefly(t), text("1")); !errors.Is(err, client.ErrOutcomeUnknown) {
-		t.Fatal(err)
-	}
-	f.fault("POST events", unavailable)
-	if _, err := h.Append(briefly(t), text("2")); !errors.Is(err, client.ErrUnavailable) || errors.Is(err, client.ErrOutcomeUnknown) || !strings.Contains(err.Error(), "earlier write") {
-		t.Fatal(err)
-	}
-	for _, w := range f.writes() {
-		if w != "1/0 "+a1 {
-			t.Fatalf("wrote %s before the first was settled", w)
+	inBubble(t, func(t *testing.T, b *bubble) {
+		f := newFakeRun()
+		h := start(t, b.client(b.serve(f.ServeHTTP)))
+		f.fault("POST events", refuse(http.StatusGatewayTimeout, "outcome_unknown", nil))
+		if _, err := h.Append(briefly(t), text("1")); !errors.Is(err, client.ErrOutcomeUnknown) {
+			t.Fatal(err)
 		}
-	}
-	n := len(f.writes())
-	f.fault("POST events", nil)
-	if _, err := h.Append(t.Context(), text("3")); err != nil {
-		t.Fatal(err)
-	}
-	want(t, f.writes()[n:], "1/0 "+a1, "1/1 "+a3)
+		f.fault("POST events", unavailable)
+		if _, err := h.Append(briefly(t), text("2")); !errors.Is(err, client.ErrUnavailable) || errors.Is(err, client.ErrOutcomeUnknown) || !strings.Contains(err.Error(), "earlier write") {
+			t.Fatal(err)
+		}
+		for _, w := range f.writes() {
+			if w != "1/0 "+a1 {
+				t.Fatalf("wrote %s before the first was settled", w)
+			}
+		}
+		n := len(f.writes())
+		f.fault("POST events", nil)
+		if _, err := h.Append(t.Context(), text("3")); err != nil {
+			t.Fatal(err)
+		}
+		want(t, f.writes()[n:], "1/0 "+a1, "1/1 "+a3)
 
-	f.fault("POST events", unavailable)
-	if _, err := h.Append(briefly(t), text("1")); !errors.Is(err, client.ErrUnavailable) || errors.Is(err, client.ErrOutcomeUnknown) {
-		t.Fatal(err)
-	}
-	f.fault("POST events", nil)
-	if _, err := h.Append(t.Context(), text("2")); err != nil {
-		t.Fatal(err)
-	}
-	if w := f.writes(); w[len(w)-1] != "1/2 "+a2 {
-		t.Errorf("wrote %s", w[len(w)-1])
-	}
+		f.fault("POST events", unavailable)
+		if _, err := h.Append(briefly(t), text("1")); !errors.Is(err, client.ErrUnavailable) || errors.Is(err, client.ErrOutcomeUnknown) {
+			t.Fatal(err)
+		}
+		f.fault("POST events", nil)
+		if _, err := h.Append(t.Context(), text("2")); err != nil {
+			t.Fatal(err)
+		}
+		if w := f.writes(); w[len(w)-1] != "1/2 "+a2 {
+			t.Errorf("wrote %s", w[len(w)-1])
+		}
+	})
 }
 
 // TestHandleRefusedAfterUnknown: after an unknown outcome, a refusal is definite only if it proves that nothing
@@ -108,7 +106,7 @@ func TestHandleRefusedAfterUnknown(t *testing.T) {
 		t.Run(code, func(t *testing.T) {
 			t.Parallel()
 			f := newFakeRun()
-			h := start(t, serve(t, f.ServeHTTP))
+			h := start(t, newClient(t, serve(t, f.ServeHTTP)))
 			first := true
 			f.fault("POST events", func(w http.ResponseWriter, r *http.Request) {
 				if first {
@@ -153,7 +151,7 @@ func TestHandleContext(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			f := newFakeRun()
-			h := start(t, serve(t, f.ServeHTTP))
+			h := start(t, newClient(t, serve(t, f.ServeHTTP)))
 			f.fault(c.kind, c.fault)
 			switch c.kind {
 			case "POST events":
@@ -177,57 +175,59 @@ func TestHandleContext(t *testing.T) {
 // TestHandleCancelled: after a cancel request the host can still write, and its lease is renewed until the run
 // ends.
 func TestHandleCancelled(t *testing.T) {
-	t.Parallel()
-	f := newFakeRun()
-	h := start(t, serve(t, f.ServeHTTP))
-	f.mu.Lock()
-	f.cancel = true
-	f.mu.Unlock()
-	<-h.Context().Done()
-	if why := context.Cause(h.Context()); !errors.Is(why, client.ErrCancelRequested) {
-		t.Fatal(why)
-	}
-	f.await(t, "PUT lease")
-	f.await(t, "PUT lease")
-	for range 2 {
-		done, err := h.Finish(t.Context(), client.Cancelled)
-		if err != nil || done.FirstOffset != 1 {
-			t.Fatalf("%+v, %v", done, err)
+	inBubble(t, func(t *testing.T, b *bubble) {
+		f := newFakeRun()
+		h := start(t, b.client(b.serve(f.ServeHTTP)))
+		f.mu.Lock()
+		f.cancel = true
+		f.mu.Unlock()
+		<-h.Context().Done()
+		if why := context.Cause(h.Context()); !errors.Is(why, client.ErrCancelRequested) {
+			t.Fatal(why)
 		}
-	}
-	want(t, f.writes(), `1/0 [{"type":"RUN_FINISHED","threadId":"t","runId":"r","outcome":{"type":"cancelled"}}]`)
-	h.Close() // returns, because the renewals have ended
+		f.await(t, "PUT lease")
+		f.await(t, "PUT lease")
+		for range 2 {
+			done, err := h.Finish(t.Context(), client.Cancelled)
+			if err != nil || done.FirstOffset != 1 {
+				t.Fatalf("%+v, %v", done, err)
+			}
+		}
+		want(t, f.writes(), `1/0 [{"type":"RUN_FINISHED","threadId":"t","runId":"r","outcome":{"type":"cancelled"}}]`)
+		h.Close() // returns, because the renewals have ended
+	})
 }
 
 // TestHandleFinishUnknown: a Finish of unknown outcome can be called again, and the terminal event is written
 // once.
 func TestHandleFinishUnknown(t *testing.T) {
-	t.Parallel()
-	f := newFakeRun()
-	h := start(t, serve(t, f.ServeHTTP))
-	f.fault("POST events", hangUp)
-	if _, err := h.Fail(briefly(t), event.RunError{Message: "no", Code: "x"}); !errors.Is(err, client.ErrOutcomeUnknown) {
-		t.Fatal(err)
-	}
-	f.fault("POST events", nil)
-	if _, err := h.Fail(t.Context(), event.RunError{Message: "no", Code: "x"}); err != nil {
-		t.Fatal(err)
-	}
-	if f.appends != 1 {
-		t.Errorf("written %d times", f.appends)
-	}
-	for _, w := range f.writes() {
-		if w != `1/0 [{"type":"RUN_ERROR","message":"no","code":"x"}]` {
-			t.Error(w)
+	inBubble(t, func(t *testing.T, b *bubble) {
+		f := newFakeRun()
+		h := start(t, b.client(b.serve(f.ServeHTTP)))
+		f.fault("POST events", hangUp)
+		if _, err := h.Fail(briefly(t), event.RunError{Message: "no", Code: "x"}); !errors.Is(err, client.ErrOutcomeUnknown) {
+			t.Fatal(err)
 		}
-	}
+		f.fault("POST events", nil)
+		if _, err := h.Fail(t.Context(), event.RunError{Message: "no", Code: "x"}); err != nil {
+			t.Fatal(err)
+		}
+		if f.appends != 1 {
+			t.Errorf("written %d times", f.appends)
+		}
+		for _, w := range f.writes() {
+			if w != `1/0 [{"type":"RUN_ERROR","message":"no","code":"x"}]` {
+				t.Error(w)
+			}
+		}
+	})
 }
 
 // TestHandleRelease: the request has the takeover window. After the release nothing is renewed.
 func TestHandleRelease(t *testing.T) {
 	t.Parallel()
 	f := newFakeRun()
-	h := start(t, serve(t, f.ServeHTTP))
+	h := start(t, newClient(t, serve(t, f.ServeHTTP)))
 	window := int64(5000)
 	if err := h.Release(t.Context(), &window); err != nil {
 		t.Fatal(err)
@@ -240,17 +240,18 @@ func TestHandleRelease(t *testing.T) {
 
 // TestHandleSurvivesOutage: renewals continue after a time without any server.
 func TestHandleSurvivesOutage(t *testing.T) {
-	t.Parallel()
-	f := newFakeRun()
-	h := start(t, serve(t, f.ServeHTTP))
-	f.fault("PUT lease", hangUp)
-	f.await(t, "PUT lease")
-	f.await(t, "PUT lease")
-	f.fault("PUT lease", nil)
-	f.await(t, "PUT lease")
-	if h.Context().Err() != nil {
-		t.Error(context.Cause(h.Context()))
-	}
+	inBubble(t, func(t *testing.T, b *bubble) {
+		f := newFakeRun()
+		h := start(t, b.client(b.serve(f.ServeHTTP)))
+		f.fault("PUT lease", hangUp)
+		f.await(t, "PUT lease")
+		f.await(t, "PUT lease")
+		f.fault("PUT lease", nil)
+		f.await(t, "PUT lease")
+		if h.Context().Err() != nil {
+			t.Error(context.Cause(h.Context()))
+		}
+	})
 }
 
 // TestTakeover: the takeover waits until the old lease has expired, with one Idempotency-Key for all attempts.

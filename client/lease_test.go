@@ -113,7 +113,7 @@ func TestAcquireWaits(t *testing.T) {
 	s := &script{answers: []http.HandlerFunc{heldBy("g"), heldBy("g"), leaseGranted}}
 	c := newClient(t, serve(t, s.ServeHTTP))
 	got, err := c.Acquire(t.Context(), "r", client.Acquisition{Holder: "h", Wait: time.Minute})
-	if err != nil || got.Epoch != 2 || len(s.asked) != 3 || !strings.Contains(s.asked[0], `"waitMs":500`) {
+	if err != nil || got.Epoch != 2 || len(s.asked) != 3 || !strings.Contains(s.asked[0], `"waitMs":30000`) { // half the time of an attempt
 		t.Errorf("%+v, %v, asked %q", got, err, s.asked)
 	}
 }
@@ -121,41 +121,39 @@ func TestAcquireWaits(t *testing.T) {
 var lockGranted = reply(http.StatusOK, map[string]any{"epoch": 4, "expiresInMs": 600})
 
 func TestLockIsRenewedAndGivenUp(t *testing.T) {
-	if testing.Short() {
-		t.Skip("waits in real time")
-	}
-	t.Parallel()
-	renewals := make(chan struct{}, 100)
-	s := serve(t, func(w http.ResponseWriter, r *http.Request) {
-		if r.Method == http.MethodPut {
-			renewals <- struct{}{}
+	inBubble(t, func(t *testing.T, b *bubble) {
+		renewals := make(chan struct{}, 100)
+		s := b.serve(func(w http.ResponseWriter, r *http.Request) {
+			if r.Method == http.MethodPut {
+				renewals <- struct{}{}
+			}
+			lockGranted(w, r)
+		})
+		c := b.client(b.deadServer(), s)
+		l, err := c.Lock(t.Context(), "k", client.Acquisition{Holder: "h", LeaseMs: 60_000})
+		if err != nil || l.Epoch() != 4 {
+			t.Fatal(l, err)
 		}
-		lockGranted(w, r)
+		if err := l.Unlock(t.Context()); err != nil || !errors.Is(context.Cause(l.Context()), context.Canceled) {
+			t.Error(err, context.Cause(l.Context()))
+		}
+		if l, err = c.Lock(t.Context(), "k", client.Acquisition{Holder: "h"}); err != nil {
+			t.Fatal(err)
+		}
+		for range 3 {
+			select {
+			case <-renewals:
+			case <-l.Context().Done():
+				t.Fatal(context.Cause(l.Context()))
+			}
+		}
+		if l.Context().Err() != nil {
+			t.Error(context.Cause(l.Context()))
+		}
+		if err := l.Unlock(t.Context()); err != nil {
+			t.Error(err)
+		}
 	})
-	c := newClient(t, deadServer(t), s)
-	l, err := c.Lock(t.Context(), "k", client.Acquisition{Holder: "h", LeaseMs: 60_000})
-	if err != nil || l.Epoch() != 4 {
-		t.Fatal(l, err)
-	}
-	if err := l.Unlock(t.Context()); err != nil || !errors.Is(context.Cause(l.Context()), context.Canceled) {
-		t.Error(err, context.Cause(l.Context()))
-	}
-	if l, err = c.Lock(t.Context(), "k", client.Acquisition{Holder: "h"}); err != nil {
-		t.Fatal(err)
-	}
-	for range 3 {
-		select {
-		case <-renewals:
-		case <-l.Context().Done():
-			t.Fatal(context.Cause(l.Context()))
-		}
-	}
-	if l.Context().Err() != nil {
-		t.Error(context.Cause(l.Context()))
-	}
-	if err := l.Unlock(t.Context()); err != nil {
-		t.Error(err)
-	}
 }
 
 func TestLostLockEndsItsContext(t *testing.T) {
@@ -170,20 +168,21 @@ func TestLostLockEndsItsContext(t *testing.T) {
 		"hangs up":    {hangUp, client.ErrLockLapsed},
 	} {
 		t.Run(name, func(t *testing.T) {
-			t.Parallel()
-			s := &script{answers: []http.HandlerFunc{lockGranted, c.then}}
-			cl := newClient(t, serve(t, s.ServeHTTP))
-			l, err := cl.Lock(t.Context(), "k", client.Acquisition{Holder: "h"})
-			if err != nil {
-				t.Fatal(err)
-			}
-			<-l.Context().Done()
-			if err := context.Cause(l.Context()); !errors.Is(err, c.why) {
-				t.Error(err)
-			}
-			if err := l.Unlock(t.Context()); name == "fenced" && err != nil {
-				t.Errorf("giving up a lost lock: %v", err)
-			}
+			inBubble(t, func(t *testing.T, b *bubble) {
+				s := &script{answers: []http.HandlerFunc{lockGranted, c.then}}
+				cl := b.client(b.serve(s.ServeHTTP))
+				l, err := cl.Lock(t.Context(), "k", client.Acquisition{Holder: "h"})
+				if err != nil {
+					t.Fatal(err)
+				}
+				<-l.Context().Done()
+				if err := context.Cause(l.Context()); !errors.Is(err, c.why) {
+					t.Error(err)
+				}
+				if err := l.Unlock(t.Context()); name == "fenced" && err != nil {
+					t.Errorf("giving up a lost lock: %v", err)
+				}
+			})
 		})
 	}
 	_, err := newClient(t, serve(t, heldBy("g"))).Lock(t.Context(), "k", client.Acquisition{Holder: "h"})

@@ -9,7 +9,6 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
-	"time"
 
 	"github.com/runlog/runlog/client"
 	"github.com/runlog/runlog/event"
@@ -129,21 +128,22 @@ func TestReplayDisturbed(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			t.Parallel()
-			f := newFakeRun()
-			var opened, appends atomic.Int64
-			url := serve(t, func(w http.ResponseWriter, r *http.Request) {
-				if r.Method == http.MethodPost && appends.Add(1)%2 == 1 {
-					disturb(f, w, r)
-					return
+			inBubble(t, func(t *testing.T, b *bubble) {
+				f := newFakeRun()
+				var opened, appends atomic.Int64
+				url := b.serve(func(w http.ResponseWriter, r *http.Request) {
+					if r.Method == http.MethodPost && appends.Add(1)%2 == 1 {
+						disturb(f, w, r)
+						return
+					}
+					f.ServeHTTP(w, r)
+				})
+				result, err := b.client(url).Replay(t.Context(), "r", 1, lines(&opened, started, custom(1), custom(2), custom(3)), nil)
+				got := strings.ReplaceAll(f.log(), custom(9)+"\n", "")
+				if err != nil || got != strings.Join([]string{started, custom(1), custom(2), custom(3)}, "\n")+"\n" || opened.Load() != 1 {
+					t.Errorf("%+v, %v, opened %d times, the log is\n%s", result, err, opened.Load(), f.log())
 				}
-				f.ServeHTTP(w, r)
 			})
-			result, err := newClient(t, url).Replay(t.Context(), "r", 1, lines(&opened, started, custom(1), custom(2), custom(3)), nil)
-			got := strings.ReplaceAll(f.log(), custom(9)+"\n", "")
-			if err != nil || got != strings.Join([]string{started, custom(1), custom(2), custom(3)}, "\n")+"\n" || opened.Load() != 1 {
-				t.Errorf("%+v, %v, opened %d times, the log is\n%s", result, err, opened.Load(), f.log())
-			}
 		})
 	}
 }
@@ -211,29 +211,26 @@ func TestReplayGivesUp(t *testing.T) {
 		"unavailable in the middle": {refuse(http.StatusServiceUnavailable, "unavailable", nil), 1, client.ErrOutcomeUnknown},
 	} {
 		t.Run(name, func(t *testing.T) {
-			t.Parallel()
-			f := newFakeRun()
-			r, w := io.Pipe()
-			go io.WriteString(w, started+"\n"+custom(1)+"\n")
-			var appends atomic.Int64
-			url := serve(t, func(w2 http.ResponseWriter, r *http.Request) {
-				if r.Method == http.MethodPost && int(appends.Add(1)) > c.before {
-					c.h(w2, r)
-					return
-				}
-				f.ServeHTTP(w2, r)
-				if r.Method == http.MethodPost {
-					go io.WriteString(w, custom(2)+"\n")
+			inBubble(t, func(t *testing.T, b *bubble) {
+				f := newFakeRun()
+				r, w := io.Pipe()
+				go io.WriteString(w, started+"\n"+custom(1)+"\n")
+				var appends atomic.Int64
+				url := b.serve(func(w2 http.ResponseWriter, r *http.Request) {
+					if r.Method == http.MethodPost && int(appends.Add(1)) > c.before {
+						c.h(w2, r)
+						return
+					}
+					f.ServeHTTP(w2, r)
+					if r.Method == http.MethodPost {
+						go io.WriteString(w, custom(2)+"\n")
+					}
+				})
+				_, err := b.client(url).Replay(t.Context(), "r", 1, func() (io.ReadCloser, error) { return r, nil }, nil)
+				if !errors.Is(err, c.err) || c.err != client.ErrOutcomeUnknown && errors.Is(err, client.ErrOutcomeUnknown) {
+					t.Error(err)
 				}
 			})
-			c2, err := client.New(client.Config{Servers: []string{url}, RetryFor: time.Second})
-			if err != nil {
-				t.Fatal(err)
-			}
-			_, err = c2.Replay(t.Context(), "r", 1, func() (io.ReadCloser, error) { return r, nil }, nil)
-			if !errors.Is(err, c.err) || c.err != client.ErrOutcomeUnknown && errors.Is(err, client.ErrOutcomeUnknown) {
-				t.Error(err)
-			}
 		})
 	}
 }
@@ -263,33 +260,34 @@ func (f failing) Read([]byte) (int, error) { return 0, f.err }
 // TestHandleReplayLive: a replay stays open while the agent is running. Other writes wait for its end, then
 // continue with the handle's next sequence number.
 func TestHandleReplayLive(t *testing.T) {
-	t.Parallel()
-	f := newFakeRun()
-	h := start(t, serve(t, f.ServeHTTP))
-	r, w := io.Pipe()
-	through := make(chan uint64, 10)
-	done := make(chan error)
-	go func() {
-		_, err := h.Replay(t.Context(), func() (io.ReadCloser, error) { return r, nil }, func(p client.ReplayProgress) { through <- p.Through })
-		done <- err
-	}()
-	for i := range uint64(3) {
-		if _, err := io.WriteString(w, []string{started, custom(1), custom(2)}[i]+"\n"); err != nil {
+	inBubble(t, func(t *testing.T, b *bubble) {
+		f := newFakeRun()
+		h := start(t, b.client(b.serve(f.ServeHTTP)))
+		r, w := io.Pipe()
+		through := make(chan uint64, 10)
+		done := make(chan error)
+		go func() {
+			_, err := h.Replay(t.Context(), func() (io.ReadCloser, error) { return r, nil }, func(p client.ReplayProgress) { through <- p.Through })
+			done <- err
+		}()
+		for i := range uint64(3) {
+			if _, err := io.WriteString(w, []string{started, custom(1), custom(2)}[i]+"\n"); err != nil {
+				t.Fatal(err)
+			}
+			if n := <-through; n != i+1 {
+				t.Fatalf("through %d after %d", n, i+1)
+			}
+		}
+		if _, err := h.Append(briefly(t), text("1")); !errors.Is(err, client.ErrUnavailable) {
+			t.Error(err)
+		}
+		w.Close()
+		if err := <-done; err != nil {
 			t.Fatal(err)
 		}
-		if n := <-through; n != i+1 {
-			t.Fatalf("through %d after %d", n, i+1)
+		if _, err := h.Append(t.Context(), text("2")); err != nil {
+			t.Fatal(err)
 		}
-	}
-	if _, err := h.Append(briefly(t), text("1")); !errors.Is(err, client.ErrUnavailable) {
-		t.Error(err)
-	}
-	w.Close()
-	if err := <-done; err != nil {
-		t.Fatal(err)
-	}
-	if _, err := h.Append(t.Context(), text("2")); err != nil {
-		t.Fatal(err)
-	}
-	want(t, f.writes(), "1/ ["+custom(1)+"]", "1/ ["+custom(2)+"]", "1/0 "+a2)
+		want(t, f.writes(), "1/ ["+custom(1)+"]", "1/ ["+custom(2)+"]", "1/0 "+a2)
+	})
 }

@@ -51,9 +51,6 @@ func (b *slowBody) Read(p []byte) (int, error) {
 // TestLargeEventOnSlowLink: the largest event can be sent and read, although this takes longer than the usual
 // limit of a call.
 func TestLargeEventOnSlowLink(t *testing.T) {
-	if testing.Short() {
-		t.Skip("waits in real time")
-	}
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		large := `{"type":"CUSTOM","name":"photo","value":"` + strings.Repeat("x", event.MaxEventBytes-100) + `"}`

@@ -4,21 +4,10 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
-	"net/http/httptest"
 	"testing"
 
 	"github.com/runlog/runlog/client"
 )
-
-func stepRecordsClient(t *testing.T, serve http.HandlerFunc) *client.Client {
-	server := httptest.NewServer(serve)
-	t.Cleanup(server.Close)
-	c, err := client.New(client.Config{Servers: []string{server.URL}})
-	if err != nil {
-		t.Fatal(err)
-	}
-	return c
-}
 
 func TestStepRecordsReadsPastAnEmptyPage(t *testing.T) {
 	t.Parallel()
@@ -27,7 +16,7 @@ func TestStepRecordsReadsPastAnEmptyPage(t *testing.T) {
 		"4": `{"records":[],"next":7,"tail":9}`,
 		"7": `{"records":[{"offset":8,"epoch":3,"event":{"n":2}}],"next":9,"tail":9}`,
 	}
-	c := stepRecordsClient(t, func(w http.ResponseWriter, r *http.Request) { fmt.Fprint(w, pages[r.URL.Query().Get("from")]) })
+	c := newClient(t, serve(t, func(w http.ResponseWriter, r *http.Request) { fmt.Fprint(w, pages[r.URL.Query().Get("from")]) }))
 	got, err := c.StepRecords(t.Context(), "r", client.Read{})
 	if err != nil || len(got) != 2 || got[0].Epoch != 2 || got[1].Offset != 8 || string(got[1].Raw) != `{"n":2}` {
 		t.Errorf("the step records are %+v, %v", got, err)
@@ -37,11 +26,11 @@ func TestStepRecordsReadsPastAnEmptyPage(t *testing.T) {
 func TestStepRecordsDuringAnUpgrade(t *testing.T) {
 	t.Parallel()
 	for code, status := range map[string]int{"upgrade_pending": 503, "not_found": 404} {
-		c := stepRecordsClient(t, func(w http.ResponseWriter, _ *http.Request) {
+		c := newClient(t, serve(t, func(w http.ResponseWriter, _ *http.Request) {
 			w.Header().Set("Content-Type", "application/problem+json")
 			w.WriteHeader(status)
 			fmt.Fprintf(w, `{"code":%q}`, code)
-		})
+		}))
 		if _, err := c.StepRecords(t.Context(), "r", client.Read{}); !errors.Is(err, client.ErrUpgradePending) {
 			t.Errorf("%s: %v", code, err)
 		}

@@ -59,7 +59,7 @@ func (s *stream) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 
 func offsets(t *testing.T, c *client.Client, from event.Offset) (got []event.Offset, err error) {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(context.Background(), 30*time.Second)
+	ctx, cancel := context.WithTimeout(context.Background(), patience)
 	defer cancel()
 	for rec, e := range c.Tail(ctx, "r", from) {
 		if e != nil {
@@ -196,44 +196,40 @@ func TestTailRefused(t *testing.T) {
 // TestTailGivesUp: without a working server the tail ends with ErrUnavailable. When its context ends, it
 // returns that error.
 func TestTailGivesUp(t *testing.T) {
-	if testing.Short() {
-		t.Skip("waits in real time")
-	}
-	t.Parallel()
-	if _, err := offsets(t, newClient(t, deadServer(t)), 0); !errors.Is(err, client.ErrUnavailable) {
-		t.Fatal(err)
-	}
-	c := newClient(t, serve(t, func(w http.ResponseWriter, r *http.Request) {
-		w.(http.Flusher).Flush()
-		<-r.Context().Done()
-	}))
-	ctx, cancel := context.WithCancelCause(context.Background())
-	why := errors.New("enough")
-	time.AfterFunc(10*time.Millisecond, func() { cancel(why) })
-	for _, err := range c.Tail(ctx, "r", 0) {
-		if !errors.Is(err, why) {
+	inBubble(t, func(t *testing.T, b *bubble) {
+		if _, err := offsets(t, b.client(b.deadServer()), 0); !errors.Is(err, client.ErrUnavailable) {
 			t.Fatal(err)
 		}
-	}
+		c := b.client(b.serve(func(w http.ResponseWriter, r *http.Request) {
+			w.(http.Flusher).Flush()
+			<-r.Context().Done()
+		}))
+		ctx, cancel := context.WithCancelCause(context.Background())
+		why := errors.New("enough")
+		time.AfterFunc(10*time.Millisecond, func() { cancel(why) })
+		for _, err := range c.Tail(ctx, "r", 0) {
+			if !errors.Is(err, why) {
+				t.Fatal(err)
+			}
+		}
+	})
 }
 
-// TestTailSilent: the client closes a connection on which nothing arrives, not even a heartbeat.
+// TestTailSilent: the client closes a connection on which nothing arrives, not even a heartbeat. Then it asks
+// the next server.
 func TestTailSilent(t *testing.T) {
-	t.Parallel()
-	s := &stream{n: 3, cut: 100}
-	silent := serve(t, func(w http.ResponseWriter, r *http.Request) {
-		w.(http.Flusher).Flush()
-		<-r.Context().Done()
+	inBubble(t, func(t *testing.T, b *bubble) {
+		s := &stream{n: 3, cut: 100}
+		silent := b.serve(func(w http.ResponseWriter, r *http.Request) {
+			w.(http.Flusher).Flush()
+			<-r.Context().Done()
+		})
+		got, err := offsets(t, b.client(silent, b.serve(s.ServeHTTP)), 0)
+		if err != nil {
+			t.Fatal(err)
+		}
+		wantDense(t, got, 0, 3)
 	})
-	c, err := client.New(client.Config{Servers: []string{silent, serve(t, s.ServeHTTP)}, IdleTimeout: 20 * time.Millisecond})
-	if err != nil {
-		t.Fatal(err)
-	}
-	got, err := offsets(t, c, 0)
-	if err != nil {
-		t.Fatal(err)
-	}
-	wantDense(t, got, 0, 3)
 }
 
 // TestTailLeft: leaving the loop closes the connection.
@@ -251,7 +247,7 @@ func TestTailLeft(t *testing.T) {
 	}
 	select {
 	case <-closed:
-	case <-time.After(10 * time.Second):
+	case <-time.After(patience):
 		t.Fatal("the connection stays open")
 	}
 }
