@@ -19,8 +19,9 @@ type Command struct {
 
 // Lease and takeover times of the demo's runs.
 const (
-	demoLease  = 1500 * time.Millisecond
-	demoWindow = 10 * time.Second
+	demoLease      = 1500 * time.Millisecond // of a host that is killed or paused: the demo waits for its end
+	finishingLease = 15 * time.Second        // of the other hosts
+	demoWindow     = 30 * time.Second
 	// intoStep is how long a step has been running when its host is killed or paused.
 	intoStep = 400 * time.Millisecond
 )
@@ -102,6 +103,7 @@ func (d *stage) succeed(ctx context.Context, r demoRun, first *demoHost, fate sy
 
 // untilStep starts a host, follows its run, and waits until a step has been running for intoStep.
 func (d *stage) untilStep(ctx context.Context, r demoRun, name, step string) (*demoHost, error) {
+	r.struckIn = step
 	a, err := d.host(ctx, name, r)
 	if err != nil {
 		return nil, err

@@ -5,6 +5,9 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"os"
+	"os/signal"
+	"syscall"
 	"time"
 
 	"github.com/runlog/runlog/client"
@@ -23,6 +26,7 @@ type HostCommand struct {
 	Journal    string         `help:"Has no effect. The run itself has all that the next host needs."`
 	TakeOver   bool           `help:"Take the run over from another host, and continue it."`
 	Next       bool           `help:"Answer the second question of the script."`
+	StaysIn    string         `help:"The step that does not end before SIGCONT: tool or answer. So the host is still in it when it is killed or paused."`
 	LeaseMs    int64          `default:"1500"`
 	TakeoverMs int64
 }
@@ -53,13 +57,16 @@ func (c *HostCommand) Run(ctx context.Context, t *cli.Terminal) error {
 		io.Copy(io.Discard, t.In) // the parent has the other end of the pipe; this goroutine ends with the process
 		cancel()
 	}()
+	woken := make(chan os.Signal, 1)
+	signal.Notify(woken, syscall.SIGCONT)
+	defer signal.Stop(woken)
 	h, err := c.acquire(ctx)
 	if err != nil {
 		return err
 	}
 	tell := func(n hostNews) { _ = cli.PrintJSONLine(t.Out, n) }
 	tell(hostNews{Did: didAcquire, Epoch: h.Epoch()})
-	err = steps.Run(ctx, h, agent{tell}.run)
+	err = steps.Run(ctx, h, agent{tell, c.StaysIn, woken}.run)
 	if fenced, ok := errors.AsType[*event.Fenced](err); ok {
 		tell(hostNews{Did: wasFenced, Text: fenced.Error()})
 		return cli.ErrReported

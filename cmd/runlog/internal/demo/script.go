@@ -3,6 +3,7 @@ package demo
 import (
 	"context"
 	"math/rand/v2"
+	"os"
 	"strings"
 	"time"
 
@@ -52,7 +53,9 @@ func (w wordings) choose(attempt int) string {
 
 // agent asks its model, runs the tool that the model calls, and asks the model again.
 type agent struct {
-	tell func(hostNews)
+	tell    func(hostNews)
+	staysIn string // see [HostCommand]
+	woken   <-chan os.Signal
 }
 
 func (a agent) run(ctx context.Context) error {
@@ -65,7 +68,10 @@ func (a agent) run(ctx context.Context) error {
 	}
 	_, err = steps.Tool(ctx, callID, func(ctx context.Context, s *steps.Step) (string, error) {
 		a.tell(hostNews{Did: didTool, Attempt: s.Attempt})
-		return toolResult, sleep.For(ctx, toolTime)
+		if err := sleep.For(ctx, toolTime); err != nil {
+			return "", err
+		}
+		return toolResult, a.leave(ctx, didTool)
 	})
 	if err != nil {
 		return err
@@ -86,5 +92,18 @@ func (a agent) say(ctx context.Context, s *steps.Step, did string, w wordings) e
 		}
 		s.Text(word)
 	}
-	return nil
+	return a.leave(ctx, did)
+}
+
+// leave returns when a step may end. On a busy machine, the signal of the demo can come later than the step's normal end.
+func (a agent) leave(ctx context.Context, step string) error {
+	if step != a.staysIn {
+		return nil
+	}
+	select {
+	case <-a.woken:
+		return nil
+	case <-ctx.Done():
+		return context.Cause(ctx)
+	}
 }

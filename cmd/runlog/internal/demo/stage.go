@@ -53,6 +53,7 @@ type demoRun struct {
 	window   time.Duration
 	next     bool
 	takeOver bool
+	struckIn string // the step in which the host is killed or paused; empty: it finishes the run
 }
 
 func (r demoRun) takenOver() demoRun {
@@ -102,9 +103,13 @@ func (d *stage) host(ctx context.Context, name string, r demoRun) (*demoHost, er
 	if err != nil {
 		return nil, err
 	}
+	lease := finishingLease
+	if r.struckIn != "" {
+		lease = demoLease
+	}
 	args := []string{
 		"demo-host", "--server", supervise.URLs(d.nodes, ","), "--run", string(r.id), "--thread", string(r.thread), "--holder", strings.ReplaceAll(name, " ", "-"),
-		fmt.Sprintf("--lease-ms=%d", demoLease.Milliseconds()), fmt.Sprintf("--takeover-ms=%d", r.window.Milliseconds()),
+		fmt.Sprintf("--lease-ms=%d", lease.Milliseconds()), fmt.Sprintf("--takeover-ms=%d", r.window.Milliseconds()), "--stays-in=" + r.struckIn,
 	}
 	if r.takeOver {
 		args = append(args, "--take-over")
