@@ -57,8 +57,10 @@ func TestManyAppendCalls(t *testing.T) {
 	for range writers {
 		all.Go(func() {
 			for range calls {
-				if code, said := appendTo(t, url, customEvent+customEvent, "--batch=1"); code != 0 {
-					t.Error(said)
+				// To parse a command line takes much longer than the call itself.
+				call := appendCmd{RunID: "r", File: "-", Connection: cli.Connection{Server: []string{url}}, Batch: 1}
+				if err := call.Run(t.Context(), &cli.Terminal{In: strings.NewReader(customEvent + customEvent)}); err != nil {
+					t.Error(err)
 					return
 				}
 			}

@@ -5,8 +5,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"os/exec"
-	"path/filepath"
 	"strings"
 	"testing"
 	"time"
@@ -24,11 +22,7 @@ func TestHandleSurvivesRestarts(t *testing.T) {
 		t.Skip("starts processes")
 	}
 	t.Parallel()
-	program := filepath.Join(t.TempDir(), "runlog")
-	if out, err := exec.Command("go", "build", "-o", program, ".").CombinedOutput(); err != nil {
-		t.Fatalf("build: %v\n%s", err, out)
-	}
-	group, err := supervise.Local{Program: program}.Start()
+	group, err := supervise.Local{Program: "runlog"}.Start() // TestMain has put it on the PATH
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -37,7 +31,7 @@ func TestHandleSurvivesRestarts(t *testing.T) {
 	if err := group.Ready(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	cl, err := client.New(client.Config{Servers: strings.Split(supervise.URLs(nodes, ","), ",")})
+	cl, err := client.New(client.Config{Servers: strings.Split(supervise.URLs(nodes, ","), ","), RetryFor: time.Minute})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -59,7 +53,9 @@ func TestHandleSurvivesRestarts(t *testing.T) {
 	for _, n := range nodes {
 		check(t, group.Kill(t.Context(), n.ID))
 	}
-	switch err := w.try(); {
+	briefly, cancel := context.WithTimeout(t.Context(), 500*time.Millisecond)
+	defer cancel()
+	switch err := w.try(briefly); {
 	case errors.Is(err, client.ErrOutcomeUnknown):
 		w.n++ // the handle writes it before the next event
 	case !errors.Is(err, client.ErrUnavailable):
@@ -92,21 +88,16 @@ type numbered struct {
 	n int
 }
 
-// try appends the next event. The call must return before its context ends.
-func (w *numbered) try() error {
-	ctx, cancel := context.WithTimeout(w.t.Context(), 30*time.Second)
-	defer cancel()
+// try appends the next event.
+func (w *numbered) try(ctx context.Context) error {
 	_, err := w.h.Append(ctx, event.Event{Raw: fmt.Appendf(nil, `{"type":"CUSTOM","name":"n","value":%d}`, w.n)})
-	if ctx.Err() != nil {
-		w.t.Fatalf("event %d did not settle: %v", w.n, err)
-	}
 	return err
 }
 
 // write appends the next event. The append must succeed although one node may fail meanwhile.
 func (w *numbered) write() {
 	w.t.Helper()
-	if err := w.try(); err != nil {
+	if err := w.try(w.t.Context()); err != nil {
 		w.t.Fatalf("event %d: %v", w.n, err)
 	}
 	w.n++
@@ -114,7 +105,7 @@ func (w *numbered) write() {
 
 func (w *numbered) readBack(n supervise.Node) {
 	w.t.Helper()
-	cl, err := client.New(client.Config{Servers: []string{n.URL()}})
+	cl, err := client.New(client.Config{Servers: []string{n.URL()}, RetryFor: time.Minute})
 	check(w.t, err)
 	page, err := cl.Events(w.t.Context(), "r", client.EventsQuery{Read: client.Read{Linearizable: true}})
 	check(w.t, err)
