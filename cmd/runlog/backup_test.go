@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"time"
 
 	"github.com/rogpeppe/go-internal/testscript"
 
@@ -13,7 +14,7 @@ import (
 func backedUp(ts *testscript.TestScript, neg bool, args []string) {
 	access, err := client.ReadAccess(ts.MkAbs(ts.Getenv("RUNLOG_ACCESS")))
 	ts.Check(err)
-	cl, err := client.New(client.Config{Servers: access.Servers, Access: access})
+	cl, err := client.New(client.Config{Servers: access.Servers, Access: access, RetryFor: time.Minute})
 	ts.Check(err)
 	poll(ts, "the archive stays behind", func() bool {
 		s, err := cl.Archive(context.Background())
