@@ -1,9 +1,7 @@
 package gateway
 
 import (
-	"io"
-	"net/http"
-	"net/http/httptrace"
+	"fmt"
 	"strings"
 	"testing"
 )
@@ -11,25 +9,12 @@ import (
 // Clients that cannot stream a request send many short ones. These must not need a new connection each.
 func TestShortAppendRequestsShareAConnection(t *testing.T) {
 	t.Parallel()
-	h := start(t)
-	for i, run := range []string{"a", "b", "c"} {
-		reused := false
-		ctx := httptrace.WithClientTrace(t.Context(), &httptrace.ClientTrace{GotConn: func(c httptrace.GotConnInfo) { reused = c.Reused }})
-		req, err := http.NewRequestWithContext(ctx, "POST", h.srv.URL+"/v1/append", strings.NewReader(appendLine("1", run, started())))
-		if err != nil {
-			t.Fatal(err)
-		}
-		resp, err := h.http.Do(req)
-		if err != nil {
-			t.Fatal(err)
-		}
-		answer, err := io.ReadAll(resp.Body)
-		resp.Body.Close()
-		if err != nil || !strings.HasPrefix(string(answer), `{"id":1,"firstOffset":0,"tail":1,`) {
-			t.Fatalf("run %s: %s, %v", run, answer, err)
-		}
-		if i > 0 && !reused {
-			t.Errorf("the request for run %s needed a new connection", run)
+	_, ask := start(t).raw()
+	for _, run := range []string{"a", "b", "c"} {
+		body := appendLine("1", run, started())
+		answer := ask(fmt.Sprintf("POST /v1/append HTTP/1.1\r\nHost: x\r\nContent-Length: %d\r\n\r\n%s", len(body), body))
+		if !strings.HasPrefix(answer, `200 {"id":1,"firstOffset":0,"tail":1,`) {
+			t.Fatalf("run %s: %s", run, answer)
 		}
 	}
 }

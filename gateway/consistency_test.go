@@ -3,6 +3,8 @@ package gateway
 import (
 	"testing"
 	"time"
+
+	"github.com/runlog/runlog/event"
 )
 
 // While a node has no leader, live readers wait and other clients are asked to try again. The node answers
@@ -37,9 +39,16 @@ func TestReadsWithoutALeader(t *testing.T) {
 			}
 		}
 	}
+	h.node.lag(func() { // before the election, because a reader that then finds nothing is refused
+		for run, body := range map[event.RunID]string{"r": list(custom(2), custom(3)), "soon": started()} {
+			events, err := event.ParseBody([]byte(body))
+			if err != nil {
+				t.Fatal(err)
+			}
+			h.node.commit(&event.Append{Batch: event.Batch{Run: run, Events: events}})
+		}
+	})
 	elect()
-	h.append("r", custom(2), custom(3))
-	h.run("soon")
 	if f := soon.event(); f.id != "0" {
 		t.Errorf("soon: %+v", f)
 	}

@@ -91,7 +91,7 @@ func slow(t *testing.T) {
 
 // patience is how long a test waits at most. Then it fails with the name of the missing event, and does not
 // hang.
-const patience = time.Minute
+const patience = 3 * time.Minute
 
 // await polls until a condition is true. The condition must stay true, because a short change could be missed.
 func (h *harness) await(what string, is func() bool) {

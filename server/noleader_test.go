@@ -9,6 +9,7 @@ import (
 	"testing"
 	"testing/synctest"
 
+	"github.com/runlog/runlog/internal/freeport"
 	"github.com/runlog/runlog/raftlog/datadir"
 )
 
@@ -34,12 +35,10 @@ func TestUnreachable(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer up.Close()
-	down, err := net.Listen("tcp", "127.0.0.1:0")
+	gone, err := freeport.Addr()
 	if err != nil {
 		t.Fatal(err)
 	}
-	gone := down.Addr().String()
-	down.Close()
 	got := unreachable(t.Context(), "n1", []datadir.Member{{ID: "n1", Raft: gone}, {ID: "n2", Raft: up.Addr().String()}, {ID: "n3", Raft: gone}})
 	if want := fmt.Sprintf("[n3 (%s)]", gone); fmt.Sprint(got) != want {
 		t.Errorf("%v, want %s", got, want)

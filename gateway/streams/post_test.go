@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/internal/freeport"
 )
 
 // fakeSubscriptions is a leader with one subscription, which has a wake.
@@ -37,10 +38,12 @@ func posting(url string, log *strings.Builder) (*Webhooks, *fakeSubscriptions) {
 // TestWebhookLogHoldsNoURL: a webhook's URL can contain a secret, so it is not logged.
 func TestWebhookLogHoldsNoURL(t *testing.T) {
 	t.Parallel()
-	srv := httptest.NewServer(http.NotFoundHandler())
-	srv.Close() // connections will be refused
+	down, err := freeport.Addr() // connections will be refused
+	if err != nil {
+		t.Fatal(err)
+	}
 	var log strings.Builder
-	w, f := posting(srv.URL+"/hook?secret=hunter2", &log)
+	w, f := posting("http://"+down+"/hook?secret=hunter2", &log)
 	f.woken.Failing = true // the failure is known already, so there is nothing to propose
 	for _, s := range w.due() {
 		w.post(context.Background(), s)
