@@ -34,7 +34,7 @@ func TestClientLearnsThatTheBucketHangs(t *testing.T) {
 				if err := read(); !errors.Is(err, event.ErrArchiveUnavailable) {
 					t.Errorf("%s with %d servers: %v", name, len(servers), err)
 				}
-				time.Sleep(20 * time.Second) // the nodes forget that the bucket hangs
+				pass(20 * time.Second) // the nodes forget that the bucket hangs
 			}
 		}
 	})

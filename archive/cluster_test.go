@@ -81,15 +81,22 @@ func must(t *testing.T, err error) {
 	}
 }
 
+// pass lets time pass, and then lets the nodes finish what is due. Their timers often end at the same moment as that of the
+// test, and the test's next step would race with their work.
+func pass(d time.Duration) {
+	time.Sleep(d)
+	synctest.Wait()
+}
+
 // await waits until holds returns true, and returns how long that took.
 func (c *cluster) await(what string, holds func() bool) time.Duration {
 	c.Helper()
 	began := time.Now()
-	for !holds() {
+	for synctest.Wait(); !holds(); {
 		if time.Since(began) > 3*time.Minute {
 			c.Fatalf("no %s; the status is %+v, and the bucket has %v", what, c.status(), c.keys(""))
 		}
-		time.Sleep(250 * time.Millisecond)
+		pass(250 * time.Millisecond)
 	}
 	return time.Since(began)
 }
@@ -123,7 +130,7 @@ func (c *cluster) leader() int {
 				return i
 			}
 		}
-		time.Sleep(100 * time.Millisecond)
+		pass(100 * time.Millisecond)
 	}
 }
 
@@ -149,6 +156,7 @@ func (c *cluster) status() event.ArchiveStatus {
 }
 
 func (c *cluster) trySet(change event.ArchiveChange) error {
+	defer synctest.Wait() // Set returns at the moment at which the leader begins to act
 	return c.Node(c.follower()).Archive.Set(c.Context(), change)
 }
 
@@ -209,8 +217,7 @@ func (c *cluster) delete(id string) {
 func (c *cluster) awaitDropped() {
 	c.Helper()
 	c.awaitPacked()
-	time.Sleep(2 * time.Second)
-	synctest.Wait()
+	pass(2 * time.Second)
 }
 
 // folder returns the beginning of the cluster's keys.

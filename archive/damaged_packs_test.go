@@ -19,7 +19,7 @@ func TestErasureInADamagedPack(t *testing.T) {
 		c := start(t, faultybucket.New(), round, nil)
 		for _, id := range []string{"deleted", "moved", "damaged"} {
 			c.end(id)
-			time.Sleep(time.Millisecond) // the order of the ends is the order in the pack
+			pass(time.Millisecond) // the order of the ends is the order in the pack
 		}
 		c.on(0)
 		c.awaitDropped()
@@ -41,7 +41,7 @@ func TestErasureInADamagedPack(t *testing.T) {
 		c.bucket.SetFault(failing(faultybucket.Put, key))
 		c.delete("deleted")
 		c.delete("missing-deleted")
-		time.Sleep(3 * round)
+		pass(3 * round)
 		if s := c.status(); s.OldestErasureAt == nil || s.DamagedPacks != 2 {
 			t.Errorf("%+v", s)
 		}
@@ -92,7 +92,7 @@ func TestWrongArchiveIsNoDamage(t *testing.T) {
 		if status != 503 || !strings.Contains(answer, event.CodeArchiveUnavailable) || !strings.Contains(answer, "--archive") || strings.Contains(answer, "memory://") {
 			t.Errorf("%d %s", status, answer)
 		}
-		time.Sleep(time.Second)
+		pass(time.Second)
 		if own, leaders := c.Node(odd).Archive.Local(), c.Node(c.leader()).Archive.Local(); own.Problem != event.CodeArchiveMismatch || leaders.Problem != "" {
 			t.Errorf("the node reports %+v, and the leader %+v", own, leaders)
 		}

@@ -18,7 +18,7 @@ func TestCleanStopCompletesTheBackup(t *testing.T) {
 		"leader has lost its majority": func(c *cluster, leader int) {
 			c.Stop((leader + 1) % 3)
 			c.Stop((leader + 2) % 3)
-			time.Sleep(5 * time.Second)
+			pass(5 * time.Second)
 		},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -39,7 +39,7 @@ func TestConflict(t *testing.T) {
 			if i == 0 {
 				c.restart(c.leader())
 			}
-			time.Sleep(2 * round)
+			pass(2 * round)
 			if s := c.status(); c.writes() > 0 || s.Problem != event.CodeArchiveConflict || s.WaitingRuns != 1 || s.BackupLagMs == 0 {
 				t.Errorf("owner %q: %d writes, and %+v", owner, c.writes(), s)
 			}

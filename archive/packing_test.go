@@ -16,7 +16,7 @@ func TestEndedRunsMove(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		c := start(t, faultybucket.New(), never, nil)
 		c.end("old")
-		time.Sleep(2 * packEvery)
+		pass(2 * packEvery)
 		if n := c.writes(); n != 0 {
 			t.Fatalf("%d writes while the archive is off", n)
 		}
@@ -30,7 +30,7 @@ func TestEndedRunsMove(t *testing.T) {
 		began := time.Now()
 		for i := range 30 {
 			c.end(fmt.Sprint("new", i))
-			time.Sleep(200 * time.Millisecond)
+			pass(200 * time.Millisecond)
 		}
 		c.awaitPacked()
 		took := time.Since(began)
@@ -46,7 +46,7 @@ func TestEndedRunsMove(t *testing.T) {
 		if n := c.bucket.Count(faultybucket.Get, "packs/"); n != 0 {
 			t.Errorf("%d reads of packs while the nodes keep their copies", n)
 		}
-		time.Sleep(keepLocal)
+		pass(keepLocal)
 		if n := c.bucket.Count(faultybucket.Get, "packs/"); n != 2*3 {
 			t.Errorf("%d reads of packs, want one check of each pack by each node", n)
 		}
@@ -57,7 +57,7 @@ func TestEndedRunsMove(t *testing.T) {
 		}
 
 		c.bucket.ResetCounts()
-		time.Sleep(3 * packEvery)
+		pass(3 * packEvery)
 		if requests := c.bucket.Requests(); len(requests) > 0 {
 			t.Errorf("an idle cluster sends %v", requests)
 		}
@@ -76,9 +76,9 @@ func TestOffPauses(t *testing.T) {
 		c.bucket.ResetCounts()
 		c.end("c")
 		c.delete("a")
-		time.Sleep(2 * round)
+		pass(2 * round)
 		c.restart(c.leader())
-		time.Sleep(2 * round)
+		pass(2 * round)
 		c.checkReads()
 		if s := c.status(); c.writes() != 0 || s.WaitingRuns != 1 || s.OldestErasureAt == nil || s.BackupLagMs != 0 || s.Problem != "" {
 			t.Errorf("%d writes while the archive is off: %+v", c.writes(), s)
@@ -96,7 +96,7 @@ func TestFullPackMovesAtOnce(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		c := start(t, faultybucket.New(), never, nil)
 		c.on(event.KeepLocalForever)
-		time.Sleep(time.Second)
+		pass(time.Second)
 		const writers = 100
 		var writing sync.WaitGroup
 		node := c.Node(c.leader())
@@ -116,7 +116,7 @@ func TestFullPackMovesAtOnce(t *testing.T) {
 			})
 		}
 		writing.Wait()
-		time.Sleep(2 * time.Second)
+		pass(2 * time.Second)
 		if s := c.status(); s.Packs != 1 || s.ArchivedRuns != event.MaxPackRuns || s.WaitingRuns != writers {
 			t.Errorf("%+v, want one full pack", s)
 		}
@@ -139,7 +139,7 @@ func TestPackHasOneDay(t *testing.T) {
 			cfg.WallClock = func() time.Time { return time.Now().Add(-10 * time.Second) }
 		})
 		c.end("before")
-		time.Sleep(10 * time.Second)
+		pass(10 * time.Second)
 		c.end("after")
 		c.on(0)
 		c.awaitTidy()

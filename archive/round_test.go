@@ -48,7 +48,7 @@ func TestErasureInIdleCluster(t *testing.T) {
 				c.delete("alone")
 				began := time.Now()
 				for c.status().OldestErasureAt != nil && time.Since(began) < 4*round {
-					if time.Sleep(round / 2); restarts {
+					if pass(round / 2); restarts {
 						c.restart(c.leader())
 					}
 				}
@@ -60,9 +60,9 @@ func TestErasureInIdleCluster(t *testing.T) {
 				c.checkReads()
 				c.verify()
 
-				time.Sleep(3 * round)
+				pass(3 * round)
 				c.bucket.ResetCounts()
-				if time.Sleep(2 * round); c.writes() > 0 {
+				if pass(2 * round); c.writes() > 0 {
 					t.Errorf("an idle cluster writes: %v", c.bucket.Requests())
 				}
 			})
@@ -85,7 +85,7 @@ func TestErasureContinuesAfterAnUnreadablePack(t *testing.T) {
 		c.bucket.SetFault(failing(faultybucket.Get, cold))
 		c.delete("cold-deleted")
 		c.delete("deleted")
-		time.Sleep(4 * round)
+		pass(4 * round)
 		c.checkGone(others)
 		if s := c.status(); s.OldestErasureAt == nil || s.Problem == "" {
 			t.Errorf("the status does not show the pack that stays: %+v", s)
@@ -251,7 +251,7 @@ func TestDamagedPack(t *testing.T) {
 			older := c.keys("packs/")
 			for _, id := range ids {
 				c.end(id)
-				time.Sleep(time.Millisecond) // the order of the ends is the order in the pack
+				pass(time.Millisecond) // the order of the ends is the order in the pack
 			}
 			c.on(keepLocalMs)
 			c.awaitDropped()

@@ -154,10 +154,17 @@ func (c *cluster) must(status int, r request) answer {
 	return a
 }
 
+// pass lets time pass, and then lets the nodes finish what is due. Their timers often end at the same moment as that of the
+// test, and the test's next step would race with their work.
+func pass(d time.Duration) {
+	time.Sleep(d)
+	synctest.Wait()
+}
+
 // await waits until a condition is true.
 func (c *cluster) await(what string, is func() bool) {
 	c.t.Helper()
-	for deadline := time.Now().Add(2 * time.Minute); !is(); time.Sleep(50 * time.Millisecond) {
+	for deadline := time.Now().Add(2 * time.Minute); !is(); pass(50 * time.Millisecond) {
 		if time.Now().After(deadline) {
 			c.t.Fatalf("still waiting until %s; the archive: %s", what, c.send(c.leader(), get(archivePath)))
 		}
@@ -195,5 +202,5 @@ func (c *cluster) moveAll() {
 		s := c.status()
 		return s.WaitingRuns == 0 && s.BackupLagMs == 0 && s.BaseAt != nil
 	})
-	time.Sleep(2 * time.Second) // more than all timers between a pack and its drop
+	pass(2 * time.Second) // more than all timers between a pack and its drop
 }

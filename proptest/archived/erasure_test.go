@@ -70,7 +70,7 @@ func TestErasure(t *testing.T) {
 		if c.status().OldestErasureAt == nil {
 			t.Error("the status shows no pending erasure")
 		}
-		time.Sleep(time.Second)
+		pass(time.Second)
 		c.bucket.SetFault(nil)
 		leader := c.leader()
 		c.Stop(leader)
@@ -92,7 +92,7 @@ func TestErasure(t *testing.T) {
 		}
 
 		c.must(204, request{"DELETE", "/v1/stream/fork", "", nil})
-		time.Sleep(4 * round)
+		pass(4 * round)
 		if got := secrets(c); len(got) != 1 || got["kept"] == "" {
 			t.Errorf("after the deletion of the fork, the bucket has: %v", got)
 		}

@@ -87,7 +87,7 @@ func TestBucketFails(t *testing.T) {
 				c.bucket.SetFault(fault)
 				var waiting sync.WaitGroup
 				waiting.Go(func() { c.requireProblem(slices.Repeat(needy, 2), 503, event.CodeArchiveUnavailable) })
-				time.Sleep(100 * time.Millisecond) // all of them now wait for the bucket
+				pass(100 * time.Millisecond) // all of them now wait for the bucket
 				for node, run := range []string{"r1", "r2", "r3"} {
 					c.requireWork(node, run)
 				}

@@ -62,7 +62,7 @@ func TestRequestsOfWrites(t *testing.T) {
 		began := time.Now()
 		for n := range 100 {
 			c.must(200, wholeRun(fmt.Sprint("r", n), "t", "hello"))
-			time.Sleep(50 * time.Millisecond)
+			pass(50 * time.Millisecond)
 		}
 		c.await("the runs are archived", func() bool { return c.status().ArchivedRuns == 100 })
 		seconds, packs := int(time.Since(began)/time.Second)+1, int(c.status().Packs)
@@ -70,9 +70,9 @@ func TestRequestsOfWrites(t *testing.T) {
 			t.Errorf("%d objects were written in %d s, for %d packs", n, seconds, packs)
 		}
 
-		time.Sleep(2 * round) // the last writes get their base
+		pass(2 * round) // the last writes get their base
 		c.bucket.ResetCounts()
-		time.Sleep(2 * round)
+		pass(2 * round)
 		if n := c.bucket.Count(faultybucket.Put, ""); n > 0 {
 			t.Errorf("an idle cluster has written %d objects: %v", n, c.bucket.Requests())
 		}
