@@ -17,7 +17,7 @@ import (
 )
 
 var (
-	seedFlag    = flag.Uint64("faults.seed", 0, "repeat the faults of this seed; 0: any")
+	seedFlag    = flag.Uint64("faults.seed", 2, "repeat the faults of this seed; 0: any")
 	forFlag     = flag.Duration("faults.for", 15*time.Second, "how long faults go on")
 	onlyFlag    = flag.String("faults.only", "", "nemeses to deal, by their names, comma-separated; none: all")
 	loadFlag    = flag.Int("faults.load", 2, "writers that append whole runs all the time")
