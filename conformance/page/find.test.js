@@ -5,14 +5,12 @@ import { execFileSync } from "node:child_process";
 import { renameSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { after, afterEach, test } from "node:test";
-import { accessible, api, applied, call, closePages, cluster, download, message, open, post, result, stop, until, Writer } from "./stage.js";
+import { accessible, api, applied, call, closePages, cluster, darkAndNarrow, download, message, open, post, result, stop, until, Writer } from "./stage.js";
 
 after(stop);
 afterEach(closePages);
 
 /** @typedef {import("playwright-core").Page} Page */
-
-const darkAndNarrow = /** @type {const} */ ({ colorScheme: "dark", viewport: { width: 390, height: 844 } });
 
 /** @param {string} content */
 const asking = (content) => ({ messages: [{ id: "question", role: "user", content }] });
@@ -40,9 +38,9 @@ await second.add(...call("c3", "open_ticket", "{}"), result("c3", "OPS-1"), ...c
   ...call("c5", "open_ticket", "{}"), result("c5", "OPS-3"), finished("small", 300, 20));
 await applied();
 
-for (const context of [undefined, darkAndNarrow]) {
-  test(`a search leads to its messages, ${context ? "dark and narrow" : "light and wide"}`, async () => {
-    const { page, errors } = await open("/ui/threads", { context });
+for (const prepare of [undefined, darkAndNarrow]) {
+  test(`a search leads to its messages, ${prepare ? "dark and narrow" : "light and wide"}`, async () => {
+    const { page, errors } = await open("/ui/threads", { prepare });
     await page.locator("main [data-thread-id]").first().waitFor();
     await accessible(page);
     await page.keyboard.press("/");
@@ -119,8 +117,7 @@ test("a thread shows its sums, leads to its charts, and is downloaded", async ()
   await tools.getByRole("button", { name: "Failed" }).click();
   await until("the other order", async () => (await names())[0] === "read_traces");
   await accessible(page);
-  await page.emulateMedia({ colorScheme: "dark" });
-  await page.setViewportSize(darkAndNarrow.viewport);
+  await darkAndNarrow(page);
   await accessible(page);
 
   await tools.getByRole("link", { name: "read_traces" }).click();
@@ -197,6 +194,7 @@ test("the page says what the archive has, and why it cannot be read", async () =
   await page.getByRole("alert").getByRole("heading", { name: "The archive is damaged" }).waitFor();
   await page.getByRole("link", { name: "The state of the archive" }).click();
   await page.getByRole("alert").getByText("archive_damaged").waitFor();
-  assert.equal(await page.locator('[data-figure="Archived runs"] dd').innerText(), String((await api("/v1/cluster/archive")).archivedRuns));
+  const archived = page.locator('[data-figure="Archived runs"] dd'); // the page reads this figure every two seconds
+  await until("the number of archived runs", async () => await archived.innerText() === String((await api("/v1/cluster/archive")).archivedRuns));
   await accessible(page);
 });

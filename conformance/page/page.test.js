@@ -5,7 +5,7 @@ import { execFileSync } from "node:child_process";
 import { readFileSync } from "node:fs";
 import { after, afterEach, test } from "node:test";
 import { startCluster } from "../../js/tests/stage.js";
-import { accessible, api, browser, call, closePages, cluster, download, message, open, post, result, same, stop, until, Writer } from "./stage.js";
+import { accessible, api, call, closePages, cluster, darkAndNarrow, download, message, open, post, result, same, session, stop, until, Writer } from "./stage.js";
 import { libraries } from "./vendor.js";
 
 after(stop);
@@ -33,6 +33,8 @@ test("the list shows new runs and what becomes of them", async () => {
 
 test("a live run is at each moment what the API returns, also when ids are used again and the leader is killed", async (t) => {
   const leader = await cluster.leader(), node = leader % 3; // not the leader
+  const ready = (/** @type {string} */ url) => until(`${url} is ready`, () => fetch(`${url}/readyz`).then(({ ok }) => ok, () => false));
+  t.after(() => Promise.all(cluster.urls.map(ready))); // the other tests need all nodes
   const run = await Writer.create("growing");
   const { page, errors } = await open("/ui/runs/growing", { node });
   await page.getByText("live", { exact: true }).waitFor();
@@ -43,8 +45,8 @@ test("a live run is at each moment what the API returns, also when ids are used 
       for (let word = 0; word < 8; word++) await run.add({ type: "TEXT_MESSAGE_CONTENT", messageId: id, delta: `${n}.${word} ` });
       await run.add({ type: "TEXT_MESSAGE_END", messageId: id }, ...call(`c${n % 4}`, "look", "{}"));
       await run.add(result(`c${n % 4}`, String(n)));
-      if (n === 4) cluster.kill(leader);
-      if (n === 9) cluster.kill(node + 1); // the node that serves the page
+      if (n === 4) await cluster.kill(leader);
+      if (n === 9) await cluster.kill(node + 1); // the node that serves the page
     }
     await run.add({ type: "RUN_FINISHED" });
   })();
@@ -56,7 +58,7 @@ test("a live run is at each moment what the API returns, also when ids are used 
   }
   await written;
   await page.locator("section[data-status=completed]").waitFor();
-  assert.equal(await same(page, "growing"), (await api("/v1/runs/growing")).tail);
+  assert.equal(await same(page, "growing"), (await api("/v1/runs/growing?consistency=linearizable")).tail);
   t.diagnostic(`compared ${compared} times`);
   assert.deepEqual(errors, []);
 });
@@ -98,12 +100,15 @@ test("the slider, the keys and the address show the run at any offset", async ()
   await until("k", async () => Number(await section.getAttribute("data-offset")) < tail - 1);
 
   const timeline = page.getByRole("img", { name: /^Timeline/ });
-  assert.deepEqual([await timeline.getAttribute("data-epochs"), await timeline.getAttribute("data-silences")], ["2", "1"]);
+  // A slow machine can add silences. A silence lasts at least 1.5 s, and 4 % of the run.
+  const times = /** @type {{time: number}[]} */ ((await api("/v1/runs/past/events")).events).map(({ time }) => time);
+  const silences = times.filter((time, i) => time - times[i - 1] >= Math.max(1500, 0.04 * (times[tail - 1] - times[0])));
+  assert.ok(silences.length > 0);
+  assert.deepEqual([await timeline.getAttribute("data-epochs"), await timeline.getAttribute("data-silences")], ["2", String(silences.length)]);
   await page.keyboard.press("End");
   const takeover = page.locator('[data-takeover-epoch="2"]');
-  await takeover.waitFor();
-  assert.match(await takeover.innerText(), /host-b took over at epoch 2 after .* of silence/);
-  await timeline.click({ position: { x: 3, y: 40 } });
+  await takeover.filter({ hasText: /host-b took over at epoch 2 after .* of silence/ }).waitFor();
+  await timeline.click({ position: { x: 0, y: 40 } }); // which event is at the next pixel depends on the speed of the writes
   await until("the beginning", async () => Number(await section.getAttribute("data-offset")) <= 1);
   assert.deepEqual(errors, []);
 });
@@ -124,6 +129,7 @@ test("a withdrawn answer leaves a mark, and is there before that moment", async 
   for (const { page, errors } of [live, await open("/ui/runs/withdrawn?tab=events")]) {
     const mark = page.locator('[data-withdrawn-id="m"]'), log = page.getByRole("log");
     await mark.waitFor();
+    await log.getByText("host-b").waitFor(); // the name is in no event, so it can come later
     assert.equal(await same(page, "withdrawn"), 11);
     assert.match(await log.innerText(), /order\?[^]*An answer was withdrawn[^]*host-b took over[^]*It arrives on Monday/);
     assert.equal(await page.locator(".timeline [data-withdrawn]").count(), 1);
@@ -176,9 +182,9 @@ test("a hidden tab keeps no connection open, and catches up", async () => {
     document.dispatchEvent(new Event("visibilitychange"));
   }, hidden);
   await page.getByText("live", { exact: true }).waitFor();
-  const before = await tails();
+  await until("the end of the connections of earlier tests", async () => await tails() === 1);
   await hide(true);
-  await until("the end of the connection", async () => await tails() === before - 1);
+  await until("the end of the connection", async () => await tails() === 0);
   await run.add(...message("m", "while nobody looked"));
   await hide(false);
   await page.getByText("while nobody looked").waitFor();
@@ -189,8 +195,8 @@ test("questions are answered once, and a run can be cancelled", async () => {
   await (await Writer.create("asks", { threadId: "pay" })).add(asks("i1"));
   const [first, second] = [await open("/ui/runs/asks"), await open("/ui/threads/pay")];
   for (const { page } of [first, second]) await page.getByText("Pay i1?").waitFor();
-  // The second page does not notice that the first one answers.
-  await second.page.route("**/v1/threads/**", (route) => route.abort());
+  // The second page does not notice that the first one answers, because its requests for the thread never end.
+  await second.page.route("**/v1/threads/**", () => {});
   await first.page.getByRole("button", { name: "Approve" }).click();
   await first.page.waitForURL(/\/ui\/runs\/(?!asks)/);
   await second.page.getByRole("button", { name: "Deny" }).click();
@@ -207,10 +213,10 @@ test("questions are answered once, and a run can be cancelled", async () => {
 
 test("the copied command prints what the page shows", async () => {
   await (await Writer.create("it's copied")).add(...message("m", "text"));
-  const { page, session } = await open("/ui/runs/it's%20copied?at=3&tab=transcript");
+  const { page } = await open("/ui/runs/it's%20copied?at=3&tab=transcript");
   await session.grantPermissions(["clipboard-read", "clipboard-write"]);
   await page.getByRole("button", { name: "Copy curl" }).click();
-  const command = await page.evaluate(() => navigator.clipboard.readText());
+  const command = await until("the copy", () => page.evaluate(() => navigator.clipboard.readText()));
   const printed = JSON.parse(execFileSync("sh", ["-c", command], { encoding: "utf8" }));
   assert.deepEqual(printed, await api("/v1/runs/it's%20copied/transcript?at=3"));
 });
@@ -218,7 +224,7 @@ test("the copied command prints what the page shows", async () => {
 test("a secure node gets the key or ticket that somebody enters", async (t) => {
   const secure = await startCluster({ secure: true, binary: cluster.binary }), url = secure.urls[0], key = secure.root;
   t.after(secure.stop);
-  const session = await browser.newContext({ ignoreHTTPSErrors: true }), page = await session.newPage();
+  const page = await session.newPage();
   const ask = async (/** @type {string} */ path, /** @type {object} */ data) => (await session.request.post(url + path, { data, headers: { authorization: `Bearer ${key}` } })).json();
   const signIn = async (/** @type {string} */ credential) => {
     await page.getByLabel("Key or ticket").fill(credential);
@@ -271,8 +277,8 @@ test("a run of 50,000 events opens with few requests, and any offset is near", a
   const { page, requests } = await open("/ui/runs/long");
   await page.getByText("the newest message").waitFor();
   await page.getByRole("img", { name: /^Timeline/ }).waitFor();
-  const asked = requests.filter((url) => url.includes("/v1/"));
-  assert.ok(asked.length < 15, asked.join("\n"));
+  const asked = requests.filter((url) => url.includes("/v1/") && !url.endsWith("/long")); // it reads the lease every three seconds
+  assert.ok(asked.length < 14, asked.join("\n"));
   const elements = await page.locator("*").count();
   assert.ok(elements < 5000, `${elements} elements`);
   await page.getByRole("slider", { name: "Offset" }).fill("25000");
@@ -293,13 +299,13 @@ test("what does not exist is named", async () => {
 test("every page is accessible, in light and dark, wide and narrow", async () => {
   await (await Writer.create("open", { threadId: "talk" })).add(...message("m", "# Title\n\n`code` and a [link](https://example.com/)\n\n| a | b |\n|---|---|\n| 1 | 2 |"), ...call("c", "search", "{}"));
   await post("/v1/runs", { runId: "other", threadId: "talk" });
-  for (const context of /** @type {const} */ ([{ colorScheme: "light" }, { colorScheme: "dark", viewport: { width: 390, height: 844 } }])) {
+  for (const prepare of [undefined, darkAndNarrow]) {
+    const { page, url } = await open("/ui/search", { prepare });
     for (const path of ["/ui/", "/ui/runs/open", "/ui/runs/open?at=3&tab=events", "/ui/threads", "/ui/threads/talk", "/ui/cluster"]) {
-      const { page, session } = await open(path, { context });
+      await page.goto(url + path);
       await page.locator("main h1:not(.empty)").waitFor();
       await page.locator(path.includes("runs/") ? "svg.timeline" : "main [data-run-id], main [data-thread-id], main [data-node]").first().waitFor();
       await accessible(page);
-      await session.close();
     }
   }
 });

@@ -5,14 +5,21 @@ import { readFileSync } from "node:fs";
 import axe from "axe-core";
 import { chromium } from "playwright-core";
 import { startCluster, until } from "../../js/tests/stage.js";
+import { launchOptions } from "../browser/chromium.mjs";
 
 export { until };
 export const cluster = await startCluster({ archive: true });
-export const browser = await chromium.launch({ executablePath: process.env.CHROMIUM ?? "/usr/bin/chromium", args: ["--headless", "--no-sandbox",
-  "--disable-gpu", "--disable-quic", "--disable-background-networking", "--disable-component-update", "--disable-sync", "--no-first-run"] });
+const browser = await chromium.launch(launchOptions);
+
+/**
+ * All pages share this session, so that they share its cache. It waits for three minutes, like `until`. It has no motion,
+ * because a colour that is changing has no defined contrast.
+ */
+export const session = await browser.newContext({ viewport: { width: 1280, height: 800 }, reducedMotion: "reduce", ignoreHTTPSErrors: true });
+session.setDefaultTimeout(180_000);
 
 /** Closes the pages of a test. */
-export const closePages = () => Promise.all(browser.contexts().map((session) => session.close()));
+export const closePages = () => Promise.all(session.pages().map((page) => page.close()));
 
 export async function stop() {
   await browser.close();
@@ -27,7 +34,8 @@ export const api = (path, init) => until(path, async () => {
   for (const url of cluster.urls) {
     const answer = await fetch(url + path, init).catch(() => null);
     if (!answer || answer.status >= 500 || answer.status === 429) continue;
-    const body = await answer.json();
+    const body = await answer.json().catch(() => null);
+    if (!body) continue; // the node was killed during its answer
     assert.ok(answer.ok, `${path}: ${JSON.stringify(body)}`);
     return body;
   }
@@ -39,6 +47,9 @@ export const post = (path, body, headers) => api(path, { method: "POST", body: J
 
 /** Waits until the first node has applied all writes. A page that does not follow changes shows only these. */
 export const applied = () => api("/v1/runs?limit=1&consistency=linearizable");
+
+/** The longest lease. No run may end by itself while the tests look at it. */
+const leaseMs = 600_000;
 
 /** A run that a test writes. Each batch has a number, so a repeated request writes nothing twice. */
 export class Writer {
@@ -52,7 +63,7 @@ export class Writer {
 
   /** @param {string} id @param {object} [options] */
   static async create(id, options) {
-    const run = await post("/v1/runs", { runId: id, holder: "host-a", leaseMs: 60_000, takeoverMs: 60_000, ...options }, { "Idempotency-Key": id });
+    const run = await post("/v1/runs", { runId: id, holder: "host-a", leaseMs, takeoverMs: leaseMs, ...options }, { "Idempotency-Key": id });
     return new Writer(id, run.epoch);
   }
 
@@ -63,7 +74,7 @@ export class Writer {
 
   /** Another host takes over. @param {string} holder */
   async takeOver(holder) {
-    const lease = await post(`${this.path}/lease`, { holder, leaseMs: 60_000, steal: true, ifEpoch: this.epoch }, { "Idempotency-Key": holder });
+    const lease = await post(`${this.path}/lease`, { holder, leaseMs, steal: true, ifEpoch: this.epoch }, { "Idempotency-Key": holder });
     this.epoch = lease.epoch;
     this.seq = 0;
   }
@@ -78,12 +89,17 @@ export const call = (id, name, args) => [{ type: "TOOL_CALL_START", toolCallId: 
 /** @param {string} id @param {string} content */
 export const result = (id, content) => ({ type: "TOOL_CALL_RESULT", toolCallId: id, messageId: "result-" + id, content });
 
+/** Gives a page the dark colours and the width of a phone. @param {import("playwright-core").Page} page */
+export async function darkAndNarrow(page) {
+  await page.emulateMedia({ colorScheme: "dark" });
+  await page.setViewportSize({ width: 390, height: 844 });
+}
+
 /**
  * Opens a page of a node. errors has what must not be there: errors of scripts, and requests to others.
- * @param {string} path @param {{node?: number, context?: import("playwright-core").BrowserContextOptions}} [options]
+ * @param {string} path @param {{node?: number, prepare?: (page: import("playwright-core").Page) => Promise<void>}} [options]
  */
-export async function open(path, { node = 0, context } = {}) {
-  const session = await browser.newContext({ viewport: { width: 1280, height: 800 }, ...context });
+export async function open(path, { node = 0, prepare } = {}) {
   const page = await session.newPage(), url = cluster.urls[node];
   /** @type {string[]} */
   const errors = [], requests = /** @type {string[]} */ ([]);
@@ -93,13 +109,14 @@ export async function open(path, { node = 0, context } = {}) {
     requests.push(r.url());
     if (!r.url().startsWith(url)) errors.push(`request to ${r.url()}`);
   });
+  await prepare?.(page);
   await page.goto(url + path);
-  return { page, session, url, errors, requests };
+  return { page, url, errors, requests };
 }
 
 /** Checks that axe finds nothing serious, and that the page does not scroll sideways. @param {import("playwright-core").Page} page */
 export async function accessible(page) {
-  await page.evaluate(axe.source);
+  if (await page.evaluate(() => !("axe" in globalThis))) await page.evaluate(axe.source);
   const { violations } = await page.evaluate(() => /** @type {any} */ (globalThis).axe.run({ resultTypes: ["violations"] }));
   const serious = violations.filter((/** @type {any} */ v) => /serious|critical/.test(v.impact));
   assert.deepEqual(serious.map((/** @type {any} */ v) => `${page.url()} ${v.id}: ${v.nodes[0].html} ${v.nodes[0].failureSummary}`), []);

@@ -1,0 +1,18 @@
+// How the tests start Chromium.
+
+/** The features that Playwright turns off. Chromium reads only the last --disable-features, so they are repeated. */
+const ofPlaywright = ["AvoidUnnecessaryBeforeUnloadCheckSync", "DestroyProfileOnBrowserClose", "HttpsUpgrades", "HttpsFirstBalancedModeAutoEnable",
+  "LensOverlay", "MediaRouter", "PaintHolding", "ThirdPartyStoragePartitioning", "AvoidCorsURLLoaderRestartOnRedirect", "OptimizationHints",
+  "NetworkTimeServiceQuerying", "AimEnabled", "PreconnectToSearch"];
+
+/** These features start hidden processes for each tab, which take about a second of CPU time. */
+const costly = ["WebUIOmniboxPopup", "WebUIOmniboxAimPopup", "WebUIOmniboxFullPopup", "SpareRendererForSitePerProcess"];
+
+/** The options of `chromium.launch`. The browser can reach only this machine. */
+export const launchOptions = {
+  executablePath: process.env.CHROMIUM ?? "/usr/bin/chromium",
+  args: ["--disable-gpu", "--disable-quic", "--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.0.0.1", `--disable-features=${[...ofPlaywright, ...costly]}`],
+};
+
+/** The options of a session that has little to draw. Without a GPU, each frame takes CPU time. */
+export const small = /** @type {const} */ ({ viewport: { width: 600, height: 500 }, reducedMotion: "reduce" });
