@@ -133,4 +133,5 @@ say.onsubmit = (event) => {
   say.reset();
   send();
 };
+say.querySelector("button").disabled = false; // before this, the browser would send the form itself and leave the conversation
 halt.onclick = () => running && post(`/v1/runs/${encodeURIComponent(running)}/cancel`, {});

@@ -19,7 +19,7 @@ async function newTicket() {
 function Chat() {
   const { messages, interrupts, sendMessage, stop, isLoading, isHydrating, error } = useChat({ threadId, connection, persistence: true });
   const free = !isLoading && !isHydrating && interrupts.length === 0;
-  const [waiting, say] = useOutbox(free, sendMessage);
+  const [waiting, say] = useOutbox(free, messages, sendMessage);
 
   function submit(event: FormEvent<HTMLFormElement>) {
     event.preventDefault();
@@ -32,7 +32,7 @@ function Chat() {
     <main>
       <ul>
         {messages.flatMap(({ id, role, parts }) => parts.map((part, i) => part.type === "text" && <li key={id + i} className={role}>{part.content}</li>))}
-        {waiting.map((text, i) => <li key={i} className="user waiting">{text}</li>)}
+        {waiting.map(({ id, content }) => <li key={id} className="user waiting">{content}</li>)}
       </ul>
       {interrupts.map((question) => question.kind === "server-tool-approval" && (
         <p key={question.id}>
@@ -51,17 +51,25 @@ function Chat() {
   );
 }
 
-/** Messages wait here until the agent has answered the one before. They survive a reload. */
-function useOutbox(free: boolean, send: (text: string) => Promise<void>) {
+type Said = { id: string; content: string };
+
+/** Messages wait here until the agent has answered the one before. They stay until their own answer, so they survive a reload. */
+function useOutbox(free: boolean, messages: readonly { id: string }[], send: (message: Said) => Promise<void>) {
   const key = `outbox ${threadId}`;
-  const [waiting, setWaiting] = useState<string[]>(() => JSON.parse(sessionStorage.getItem(key) ?? "[]"));
-  useEffect(() => sessionStorage.setItem(key, JSON.stringify(waiting)), [key, waiting]);
+  const [outbox, setOutbox] = useState<Said[]>(() => JSON.parse(sessionStorage.getItem(key) ?? "[]"));
+  const waiting = outbox.filter((said) => !messages.some(({ id }) => id === said.id));
+  const sent = outbox[0] !== waiting[0];
+  useEffect(() => sessionStorage.setItem(key, JSON.stringify(outbox)), [key, outbox]);
   useEffect(() => {
-    if (!free || waiting.length === 0) return;
-    setWaiting(waiting.slice(1));
-    void send(waiting[0]);
-  }, [free, waiting, send]);
-  return [waiting, (text: string) => setWaiting((before) => [...before, text])] as const;
+    if (!free || outbox.length === 0) return;
+    if (sent) setOutbox((before) => before.filter(({ id }) => id !== outbox[0].id));
+    else void send(outbox[0]);
+  }, [free, outbox, sent, send]);
+  const say = (content: string) => {
+    const said = { id: crypto.randomUUID(), content };
+    setOutbox((before) => [...before, said]);
+  };
+  return [waiting, say] as const;
 }
 
 createRoot(document.getElementById("root")!).render(<Chat />);
