@@ -12,7 +12,6 @@ import { readRecords } from "./strict.mjs";
 
 const answered = answer.join("");
 const whole = opening + answered;
-const leaseMs = 2000;
 let cluster;
 const hosts = [];
 
@@ -22,8 +21,9 @@ after(async () => {
   await cluster?.stop();
 });
 
-// startHost starts an application's host that writes through one node.
-async function startHost(holder, { node = 0, takeoverMs = 0 } = {}) {
+// startHost starts an application's host that writes through one node. A run without a takeover window ends with its
+// lease, so the default lease is longer than any pause of a busy machine.
+async function startHost(holder, { node = 0, leaseMs = 600_000, takeoverMs = 0 } = {}) {
   const process_ = spawn(process.execPath, ["host.mjs"], {
     cwd: import.meta.dirname,
     env: { ...process.env, RUNLOG: cluster.urls[node], HOLDER: holder, LEASE_MS: leaseMs, TAKEOVER_MS: takeoverMs },
@@ -47,6 +47,13 @@ async function startHost(holder, { node = 0, takeoverMs = 0 } = {}) {
 }
 
 const native = (node, path) => fetch(`${cluster.urls[node]}${path}?consistency=linearizable`).then((r) => r.json());
+
+// expire shortens the lease of a run to one second.
+async function expire(run) {
+  const r = await fetch(`${cluster.urls[0]}/v1/runs/${run}/lease`, { method: "PUT", headers: { "Run-Epoch": "1" }, body: '{"leaseMs":1000}' });
+  assert.equal(r.status, 200, await r.text());
+}
+
 const streamURL = (node, run) => `${cluster.urls[node]}/v1/stream/runs/${run}`;
 
 // tab opens a chat as a page does. chunks has what it has received so far, and text() returns what it shows.
@@ -136,6 +143,7 @@ test("a killed host's run is ended by the cluster", async () => {
   await host.post("/more?words=1");
   await page.shows(opening + "The ");
   await kill(host.process);
+  await expire("lost");
   await page.done; // only the cluster has closed the stream
   assert.equal(page.text(), opening + "The ");
   assert.deepEqual(types(page.chunks).slice(-2), ["TEXT_MESSAGE_END", "RUN_ERROR"]);
@@ -144,7 +152,7 @@ test("a killed host's run is ended by the cluster", async () => {
 });
 
 test("a killed host's run is taken over by another", async () => {
-  const window = { takeoverMs: 60_000 };
+  const window = { leaseMs: 1000, takeoverMs: 600_000 };
   const [first, next] = await Promise.all([startHost("first", window), startHost("next", { node: 1, ...window })]);
   await first.post("/api/chat?run=moved");
   const page = tab(2, "moved", { emitSnapshotOnSubscribe: false });
@@ -167,7 +175,7 @@ const delta = (s) => ({ type: "TEXT_MESSAGE_CONTENT", messageId: "m", delta: s }
 test("a host that comes back from the dead can neither append nor close", async () => {
   const url = (node) => `${cluster.urls[node]}/streams/runs%2Fzombie`;
   const as = (node, headers) => new DurableStream({ url: url(node), contentType: "application/json", headers });
-  const holder = (name) => ({ "Run-Holder": name, "Run-Lease-Ms": "1000", "Run-Takeover-Ms": "60000" });
+  const holder = (name) => ({ "Run-Holder": name, "Run-Lease-Ms": name === "a" ? "1000" : "600000", "Run-Takeover-Ms": "60000" });
   const zombie = as(0, holder("a"));
   await zombie.create();
   await append(zombie, record(1, { type: "RUN_STARTED" }), record(2, { type: "TEXT_MESSAGE_START", messageId: "m", role: "assistant" }));
@@ -201,10 +209,11 @@ test("a host that comes back from the dead can neither append nor close", async 
 
 test("the cluster's last words are records where the run's are, even if there is no other", async () => {
   const url = (node, run) => `${cluster.urls[node]}/streams/runs%2F${run}`;
-  const headers = { "Run-Holder": "short", "Run-Lease-Ms": "1000" };
+  const headers = { "Run-Holder": "short", "Run-Lease-Ms": "600000" };
   for (const run of ["silent", "cut"]) {
     const s = await DurableStream.create({ url: url(0, run), contentType: "application/json", headers });
     if (run === "cut") await append(s, record(7, { type: "RUN_STARTED" }), record(9, { type: "TOOL_CALL_START", toolCallId: "c", toolCallName: "t" }));
+    await expire(run);
   }
   const read = async (run) => {
     const all = [];
