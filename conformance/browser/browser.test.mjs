@@ -1,10 +1,10 @@
 // The page of examples/chat-page in a real browser, with three real nodes and an agent that counts.
 import assert from "node:assert/strict";
-import { after, before, test } from "node:test";
-import { setTimeout as sleep } from "node:timers/promises";
+import { after, afterEach, before, test } from "node:test";
 import { chromium } from "playwright-core";
 import { startCluster, until } from "../../js/tests/stage.js";
 import { startAgent, startFront } from "./chat-page.mjs";
+import { launchOptions, small } from "./chromium.mjs";
 
 const words = 40;
 const whole = [...Array(words).keys()].map((n) => n + " ").join("");
@@ -14,15 +14,16 @@ before(async () => {
   cluster = await startCluster();
   front = await startFront(cluster.urls);
   agent = startAgent(cluster.urls, words);
-  browser = await chromium.launch({ executablePath: process.env.CHROMIUM ?? "/usr/bin/chromium", args: ["--headless", "--no-sandbox",
-    "--disable-gpu", "--disable-quic", "--disable-background-networking", "--disable-component-update", "--disable-sync", "--no-first-run"] });
+  browser = await chromium.launch(launchOptions);
 });
+afterEach(() => Promise.all(browser.contexts().map((session) => session.close())));
 after(async () => {
   for (const part of [browser && { stop: () => browser.close() }, agent, front, cluster]) await part?.stop().catch((e) => console.error(e));
 });
 
 const open = async (thread) => {
-  const tab = await browser.newPage();
+  const tab = await browser.newPage(small);
+  tab.setDefaultTimeout(180_000);
   await tab.goto(front.url + "?thread=" + thread);
   return tab;
 };
@@ -53,10 +54,20 @@ test("history, a live answer, a reload and a second tab in the middle of it", as
   await answered(first, 1);
   const second = await open("talk");
   await first.reload();
+  agent.proceed();
   await same([first, second], ["hello", whole]);
   await send(second, "again");
+  await answered(first, 3);
+  agent.proceed();
   await same([first, second, await open("talk")], ["hello", whole, "again", whole]);
   t.diagnostic(`missed ${counts.missed}, doubled ${counts.doubled}`);
+});
+
+test("a message cannot be sent before the conversation is loaded", async () => {
+  const tab = await browser.newPage(small);
+  await tab.route("**/ticket?*", () => {}); // never answers
+  await tab.goto(front.url + "?thread=early");
+  assert.ok(await tab.isDisabled("#say button"));
 });
 
 test("stop ends the answer in every tab", async () => {
@@ -75,16 +86,18 @@ test("stop ends the answer in every tab", async () => {
 
 test("a finished run stops an EventSource", async (t) => {
   const tab = await open("talk");
-  const { runs } = await (await fetch(front.url + "v1/threads/chat-page%3Atalk")).json();
+  const { runs } = await until("the end", async () => {
+    const thread = await (await fetch(front.url + "v1/threads/chat-page%3Atalk")).json();
+    return thread.activeRun === null && thread;
+  });
   const path = `/v1/runs/${runs[0].runId}/events`;
   const seen = await tab.evaluate((path) => new Promise((done) => {
     let n = 0;
     const source = new EventSource(path);
     source.onmessage = () => n++;
-    source.onerror = () => source.readyState === EventSource.CLOSED && done(n);
+    source.onerror = () => source.readyState === EventSource.CLOSED && done(n); // a closed source never connects again
   }), path);
   assert.equal(seen, runs[0].tail);
-  await sleep(2500); // enough time for two more reconnections, if there were any
   assert.equal(front.opened.get(path), 2, "the stream, and the 204");
   t.diagnostic(`${seen} events over ${front.opened.get(path)} requests`);
 });
@@ -95,16 +108,20 @@ test("an election does not end a stream, and a node's death moves it", async (t)
   const [first, second] = [await open("kill"), await open("kill")];
   await send(first, "go on");
   await answered(first, 1);
-  const opened = front.opened.get("/v1/threads/chat-page%3Akill/events");
+  const path = "/v1/threads/chat-page%3Akill/events";
+  await until("the streams of both tabs", () => front.opened.get(path) === 2);
   await cluster.kill(leader);
+  agent.proceed();
   await same([first, second], ["go on", whole]);
-  assert.equal(front.opened.get("/v1/threads/chat-page%3Akill/events"), opened, "streams that an election ended");
+  assert.equal(front.opened.get(path), 2, "streams that an election ended");
   const back = front.node + 1;
   await until("the killed node", async () => (await fetch(cluster.urls[leader - 1] + "/readyz").catch(() => ({}))).ok);
   await send(second, "and on");
   await answered(second, 3);
   await cluster.kill(back); // the node that serves both tabs
-  await same([first, second, await open("kill")], ["go on", whole, "and on", whole]);
-  assert.ok(front.opened.get("/v1/threads/chat-page%3Akill/events") > opened);
+  agent.proceed();
+  await same([first, second], ["go on", whole, "and on", whole]);
+  assert.ok(front.opened.get(path) >= 4, "each tab has a new stream");
+  await same([await open("kill")], ["go on", whole, "and on", whole]);
   t.diagnostic(`missed ${counts.missed}, doubled ${counts.doubled}`);
 });

@@ -29,7 +29,7 @@ export async function startFront(urls) {
         answer.on("error", () => res.destroy());
       });
       up.on("error", () => {
-        if (res.headersSent || tries > 20) return res.destroy();
+        if (res.destroyed || res.headersSent || tries > 20) return res.destroy();
         front.node = (front.node + 1) % urls.length;
         setTimeout(() => hand(body, tries + 1), 50);
       });
@@ -43,45 +43,45 @@ export async function startFront(urls) {
   return front;
 }
 
-// startAgent follows the stream of changes. It answers each new run with the words "0 ", "1 " and so on, until
-// it must stop. In a thread whose name ends with "stop", it does not stop by itself. Each batch names its offset
-// in the log, so a retry is safe.
+// startAgent follows the stream of changes. It answers each new run with the words "0 ", "1 " and so on. After half of
+// the words it waits, until `proceed` is called or the run is cancelled. Each batch names its number, so a retry is safe.
 export function startAgent(urls, words) {
   const stopped = new AbortController();
   const say = async (path, init) => until(path, async () => {
     for (const url of urls) {
-      const r = await fetch(url + path, { ...init, signal: stopped.signal }).catch(() => null);
-      if (r && r.status < 500 && r.status !== 429) return r;
+      const body = await fetch(url + path, { ...init, signal: stopped.signal })
+        .then(async (r) => r.status < 500 && r.status !== 429 && r.json()).catch(() => null);
+      if (body) return body;
     }
     stopped.signal.throwIfAborted();
   });
-  const answer = async (run, words) => {
-    const id = "answer-" + run, path = "/v1/runs/" + encodeURIComponent(run);
-    const lease = await (await say(path + "/lease", { method: "POST", body: '{"holder":"agent","leaseMs":30000}', headers: { "Idempotency-Key": run } })).json();
+  let permits = 0;
+  const answer = async (run) => {
+    const id = "answer-" + run, path = "/v1/runs/" + encodeURIComponent(run), permitted = permits;
+    const lease = await say(path + "/lease", { method: "POST", body: '{"holder":"agent","leaseMs":600000}', headers: { "Idempotency-Key": run } });
     let seq = 0, cancelled = false;
-    const append = async (...events) => {
-      const r = await say(path + "/events", { method: "POST", body: JSON.stringify(events),
-        headers: { "Run-Epoch": lease.epoch, "Producer-Id": "agent", "Producer-Epoch": 0, "Producer-Seq": seq++ } });
-      if (r.ok) cancelled = (await r.json()).cancelRequested === true;
-    };
+    const append = (...events) => say(path + "/events", { method: "POST", body: JSON.stringify(events),
+      headers: { "Run-Epoch": lease.epoch, "Producer-Id": "agent", "Producer-Epoch": 0, "Producer-Seq": seq++ } });
     await append({ type: "TEXT_MESSAGE_START", messageId: id, role: "assistant" });
     for (let n = 0; n < words && !cancelled; n++) {
       await append({ type: "TEXT_MESSAGE_CONTENT", messageId: id, delta: n + " " });
-      await sleep(40);
+      if (n === words / 2) await until("the second half", async () => permits > permitted || (cancelled = (await say(path)).cancelRequested));
+      await sleep(20);
     }
     await append({ type: "TEXT_MESSAGE_END", messageId: id }, { type: "RUN_FINISHED", outcome: { type: cancelled ? "cancelled" : "success" } });
   };
   const at = { from: 0 }, answers = [];
   const watching = (async () => {
     while (!stopped.signal.aborted) {
-      const page = await (await say(`/v1/changes?from=${at.from}&waitMs=1000`)).json();
+      const page = await say(`/v1/changes?from=${at.from}&waitMs=1000`);
       for (const c of page.changes ?? []) {
         at.from = c.offset + 1;
-        if (c.change === "created") answers.push(answer(c.runId, c.threadId.endsWith("stop") ? Infinity : words).catch((e) => stopped.signal.aborted || Promise.reject(e)));
+        if (c.change === "created") answers.push(answer(c.runId).catch((e) => stopped.signal.aborted || Promise.reject(e)));
       }
     }
   })().catch((e) => stopped.signal.aborted || Promise.reject(e));
   return {
+    proceed: () => void permits++,
     async stop() {
       stopped.abort();
       await Promise.allSettled([...answers, watching]);

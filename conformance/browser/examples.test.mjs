@@ -1,19 +1,21 @@
 // The examples in a real browser, started as a user starts them, with three real nodes.
 import assert from "node:assert/strict";
-import { execFileSync, spawn } from "node:child_process";
+import { execFile, spawn } from "node:child_process";
 import { resolve } from "node:path";
-import { after, before, describe, test } from "node:test";
+import { after, afterEach, before, describe, test } from "node:test";
+import { promisify } from "node:util";
 import { chromium } from "playwright-core";
 import { freePorts, startCluster, until } from "../../js/tests/stage.js";
+import { launchOptions, small } from "./chromium.mjs";
 
 let cluster, secure, browser;
-const servers = new Set();
+const servers = new Set(), installed = new Set();
+const folderOf = (example) => resolve(import.meta.dirname, "../../examples", example);
 
 before(async () => {
   cluster = await startCluster();
   secure = await startCluster({ secure: true, binary: cluster.binary });
-  browser = await chromium.launch({ executablePath: process.env.CHROMIUM ?? "/usr/bin/chromium", args: ["--headless", "--no-sandbox",
-    "--disable-gpu", "--disable-quic", "--disable-background-networking", "--disable-component-update", "--disable-sync", "--no-first-run"] });
+  browser = await chromium.launch(launchOptions);
 });
 after(async () => {
   await browser?.close();
@@ -30,13 +32,14 @@ function exists(pid) {
   }
 }
 
-// start runs `npm start` in an example. kill ends the example like a power failure. With a key, the example uses the secure
-// cluster.
+// start runs `npm start` in an example. Only the first start installs the packages. kill ends the example like a power
+// failure. With a key, the example uses the secure cluster.
 async function start(example, port, key) {
-  const cwd = resolve(import.meta.dirname, "../../examples", example);
   const access = key && { RUNLOG: secure.urls.join(","), RUNLOG_KEY: key, NODE_EXTRA_CA_CERTS: secure.ca };
   const env = { ...process.env, RUNLOG: cluster.urls.join(","), PORT: port, ...access };
-  const npm = spawn("npm", ["start"], { cwd, env, stdio: ["ignore", "ignore", "inherit"], detached: true });
+  const command = installed.has(example) ? ["start", "--ignore-scripts"] : ["start"];
+  installed.add(example);
+  const npm = spawn("npm", command, { cwd: folderOf(example), env, stdio: ["ignore", "ignore", "inherit"], detached: true });
   const server = {
     url: `http://127.0.0.1:${port}`,
     async kill() {
@@ -52,30 +55,52 @@ async function start(example, port, key) {
   return server;
 }
 
-// lines returns the messages that a page shows. A page that is loading shows none.
-const lines = (tab) => tab.locator("li").allTextContents().catch(() => []);
+// lines returns the messages that a page shows.
+const lines = (tab) => tab.locator("li").allTextContents();
 const button = (tab, name) => tab.getByRole("button", { name });
 const whole = (text, words = 40) => `You said “${text}”. I count: ${[...Array(words).keys()].join(" ")}. Ask me for a pizza.`;
-const begins = (tab) => until("the answer begins", async () => (await lines(tab))[1]?.length > 30);
-const shows = (tab, wanted) => until("the messages", async () => JSON.stringify(await lines(tab)) === JSON.stringify(wanted))
-  .catch(async (error) => assert.deepEqual(await lines(tab), wanted, error.message));
+const begins = (tab, line = 1) => tab.locator("li").nth(line).filter({ hasText: /.{31}/ }).waitFor();
+const shows = (tab, wanted) => tab.waitForFunction((wanted) => JSON.stringify([...document.querySelectorAll("li")].map((li) => li.textContent)) === wanted,
+  JSON.stringify(wanted), { polling: 50 }).catch(async (error) => assert.deepEqual(await lines(tab), wanted, error.message));
 
 async function send(tab, text) {
   await tab.getByRole("textbox", { name: "Message" }).fill(text);
   await button(tab, "Send").click();
 }
 
-async function open(server, thread, prepare = () => {}) {
-  const tab = await browser.newPage();
-  tab.setDefaultTimeout(180_000);
-  await prepare(tab);
-  await tab.goto(`${server.url}/?thread=${thread}`);
-  await tab.getByRole("textbox", { name: "Message" }).waitFor();
-  return tab;
+// shortTickets gives each page that the tab loads a ticket that expires soon. The page gets the next one from the server,
+// so it continues even if the first one has expired before its first use. `renewed` collects the tabs that ask for it.
+async function shortTickets(tab, thread, renewed) {
+  let loaded = false;
+  tab.on("request", (request) => { loaded ||= request.isNavigationRequest(); });
+  await tab.route("**/ticket?*", (route) => {
+    if (!loaded) {
+      renewed.add(tab);
+      return route.continue();
+    }
+    loaded = false;
+    return route.fulfill({ body: secure.ticket("--thread", thread, "--may", "read,create", "--expires", "2s") });
+  });
 }
 
-for (const example of ["chat-page", "react-chat", "ag-ui-chat"]) {
-  describe(example, () => {
+// scenes has the tests of one example. They run one after the other, because they share its folder.
+function scenes(example) {
+  let session;
+  before(async () => {
+    session = await browser.newContext(small);
+    session.setDefaultTimeout(180_000);
+  });
+  afterEach(() => Promise.all(session.pages().map((tab) => tab.close())));
+
+  async function open(server, thread, prepare = () => {}) {
+    const tab = await session.newPage();
+    await prepare(tab);
+    await tab.goto(`${server.url}/?thread=${thread}`);
+    await tab.getByRole("textbox", { name: "Message" }).waitFor();
+    return tab;
+  }
+
+  describe("without access control", () => {
     let server;
     before(async () => { server = await start(example, await freePorts()); });
     after(() => server?.kill());
@@ -87,7 +112,7 @@ for (const example of ["chat-page", "react-chat", "ag-ui-chat"]) {
       const second = await open(server, "talk");
       await shows(second, ["hello", whole("hello")]);
       await send(second, "again");
-      await until("the second answer begins", async () => (await lines(second))[3]?.length > 30);
+      await begins(second, 3);
       await send(second, "and again");
       await second.reload();
       const all = ["hello", whole("hello"), "again", whole("again"), "and again", whole("and again")];
@@ -99,9 +124,14 @@ for (const example of ["chat-page", "react-chat", "ag-ui-chat"]) {
       await shows(first, all);
     });
 
-    test("an approval", async () => {
-      const first = await open(server, "pizza");
+    test("a reload before the message reaches the cluster, and an approval", async () => {
+      let reloaded = false, held = false;
+      const hold = (tab) => tab.route("**/v1/runs", (route) => reloaded ? route.continue() : (held = true));
+      const first = await open(server, "pizza", hold);
       await send(first, "A pizza, please");
+      await until("the request", () => held);
+      reloaded = true;
+      await first.reload();
       await button(first, "Approve").waitFor();
       const second = await open(server, "pizza");
       await button(second, "Approve").click();
@@ -135,25 +165,25 @@ for (const example of ["chat-page", "react-chat", "ag-ui-chat"]) {
     });
   });
 
-  describe(`${example} with access control`, () => {
+  describe("with access control", () => {
     test("a conversation, with tickets that expire during an answer, and a server that is killed", async (t) => {
       const key = secure.key("--tenant", example, "--may", "read,write,create");
       let server = await start(example, await freePorts(), key);
       t.after(() => server.kill());
-      let tickets = 0;
-      const shortTickets = (tab) => tab.route("**/ticket?*", (route) => {
-        tickets++;
-        return route.fulfill({ body: secure.ticket("--thread", `${example}:talk`, "--may", "read,create", "--expires", "1s") });
-      });
-      const first = await open(server, "talk", shortTickets);
+      const renewed = new Set();
+      const prepare = async (tab) => {
+        await shortTickets(tab, `${example}:talk`, renewed);
+        await tab.routeWebSocket(/./, () => {}); // or Vite reloads the page after its restart, possibly while the test types
+      };
+      const first = await open(server, "talk", prepare);
       await send(first, "Count to 100");
       await begins(first);
-      const second = await open(server, "talk", shortTickets);
+      const second = await open(server, "talk", prepare);
       await second.reload();
       await send(second, "again");
       const talk = ["Count to 100", whole("Count to 100", 100), "again", whole("again")];
-      await until("the second answer begins", async () => (await lines(second))[3]?.length > 30);
-      assert.ok(tickets > 3);
+      await begins(second, 3);
+      await until("new tickets in both tabs", () => renewed.size === 2);
       const { port } = new URL(server.url);
       await server.kill();
       server = await start(example, port, key);
@@ -163,7 +193,7 @@ for (const example of ["chat-page", "react-chat", "ag-ui-chat"]) {
       await button(second, "Approve").click();
       await shows(second, [...talk, "A pizza, please", "I can order one.", "The pizza is on its way."]);
       await send(second, "Count to 2000");
-      await until("the last answer begins", async () => (await lines(second))[8]?.length > 30);
+      await begins(second, 8);
       await button(second, "Stop").click();
       await until("the end", async () => {
         const answer = await secure.fetch(`${secure.urls[0]}/v1/threads/${example}%3Atalk`, { headers: { Authorization: `Bearer ${key}` } });
@@ -178,8 +208,14 @@ for (const example of ["chat-page", "react-chat", "ag-ui-chat"]) {
       await tab.getByRole("alert").filter({ hasText: "does not allow" }).waitFor();
     });
   });
+
+  if (example !== "chat-page") {
+    test("the page has correct types", () => promisify(execFile)("npm", ["run", "--silent", "check"], { cwd: folderOf(example) })
+      .catch((error) => assert.fail(error.message + error.stdout)));
+  }
 }
 
-test("the pages in TypeScript have correct types", () => {
-  for (const example of ["react-chat", "ag-ui-chat"]) execFileSync("npm", ["run", "--silent", "check"], { cwd: resolve(import.meta.dirname, "../../examples", example), stdio: "inherit" });
+// The tests mostly wait for answers and leases, so the examples run at the same time.
+describe("the examples", { concurrency: true }, () => {
+  for (const example of ["chat-page", "react-chat", "ag-ui-chat"]) describe(example, { concurrency: 1 }, () => scenes(example));
 });

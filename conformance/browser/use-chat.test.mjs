@@ -1,12 +1,14 @@
 // examples/use-chat in a real browser. It is copied out of the repository, and started as a user starts it.
 import assert from "node:assert/strict";
-import { execFileSync, spawn } from "node:child_process";
-import { cpSync } from "node:fs";
+import { execFile, spawn } from "node:child_process";
+import { cpSync, mkdtempSync, rmSync } from "node:fs";
 import { basename, dirname, join, resolve } from "node:path";
 import { createInterface } from "node:readline";
 import { after, afterEach, before, describe, test } from "node:test";
+import { promisify } from "node:util";
 import { chromium } from "playwright-core";
 import { freePorts, startCluster, until } from "../../js/tests/stage.js";
+import { launchOptions, small } from "./chromium.mjs";
 import { startProviders } from "./providers.mjs";
 
 /**
@@ -18,20 +20,10 @@ import { startProviders } from "./providers.mjs";
 let secure;
 /** @type {import("playwright-core").Browser} */
 let browser;
-let copy = "";
-/** Errors of the scripts of all tabs. @type {string[]} */
-const errors = [];
 
 before(async () => {
   secure = await startCluster({ secure: true });
-  copy = join(secure.dir, "my chat");
-  cpSync(resolve(import.meta.dirname, "../../examples/use-chat"), copy, { recursive: true, filter: (path) => !["node_modules", "runlog-data"].includes(basename(path)) });
-  browser = await chromium.launch({ executablePath: process.env.CHROMIUM ?? "/usr/bin/chromium", args: ["--headless", "--no-sandbox",
-    "--disable-gpu", "--disable-quic", "--disable-background-networking", "--disable-component-update", "--disable-sync", "--no-first-run"] });
-});
-afterEach(async () => {
-  await Promise.all(browser.contexts().map((context) => context.close()));
-  assert.deepEqual(errors.splice(0), []);
+  browser = await chromium.launch(launchOptions);
 });
 after(async () => {
   await browser?.close();
@@ -48,10 +40,12 @@ function exists(group) {
 }
 
 /**
- * start runs `npm start` in the copy. The test's own keys of providers do not reach it.
- * @param {Record<string, string>} [settings]
+ * start runs `npm start` in a copy. The test's own keys of providers do not reach it.
+ * @param {string} copy
+ * @param {Record<string, string>} settings
  */
-async function start(settings) {
+async function start(copy, settings) {
+  rmSync(join(copy, "runlog-data"), { recursive: true, force: true }); // an earlier cluster had other ports
   const [port, nodes] = [await freePorts(), await freePorts()];
   const inherited = Object.entries(process.env).filter(([name]) => !/^(ANTHROPIC|OPENAI|RUNLOG|MODEL|NODE_TEST)/.test(name));
   const env = { ...Object.fromEntries(inherited), PATH: `${dirname(secure.binary)}:${process.env.PATH}`, PORT: `${port}`, RUNLOG_HTTP_PORT: `${nodes}`, RUNLOG_RAFT_PORT: `${nodes + 3}`, ...settings };
@@ -67,7 +61,8 @@ async function start(settings) {
   return {
     url: `http://127.0.0.1:${port}`,
     printed,
-    killHost: () => process.kill(Number(printed("host ").at(-1)?.split(" ")[1]), "SIGKILL"),
+    /** @param {NodeJS.Signals} signal */
+    signalHost: (signal) => process.kill(Number(printed("host ").at(-1)?.split(" ")[1]), signal),
     /** stop presses Ctrl-C. */
     async stop() {
       process.kill(-group, "SIGINT");
@@ -78,19 +73,6 @@ async function start(settings) {
 
 /** The settings for the secure cluster. @param {string} tenant of the key */
 const withKey = (tenant) => ({ RUNLOG: secure.urls.join(","), RUNLOG_KEY: secure.key("--tenant", tenant, "--may", "read,write,create"), NODE_EXTRA_CA_CERTS: secure.ca });
-
-/**
- * @param {Example} example
- * @param {string} thread
- */
-async function open({ url }, thread) {
-  const tab = await browser.newPage();
-  tab.setDefaultTimeout(180_000);
-  tab.on("pageerror", (error) => errors.push(String(error)));
-  await tab.goto(`${url}/?thread=${thread}`);
-  await tab.getByRole("textbox", { name: "Message" }).waitFor();
-  return tab;
-}
 
 /** lines returns the texts and the tool calls that a tab shows. @param {Tab} tab */
 const lines = (tab) => tab.locator("article > *").allTextContents();
@@ -126,11 +108,15 @@ async function shows(tab, wanted) {
 const answer = /^[^:]*Tip \d{6}:[^:]* Anything else\?$/;
 const promise = /^[\w ]+\.$/;
 
-/** conversations has the tests for each kind of cluster. @param {() => Record<string, string>} settings */
-function conversations(settings) {
+/**
+ * conversations has the tests for each kind of cluster.
+ * @param {() => Promise<Example>} begin
+ * @param {(example: Example, thread: string) => Promise<Tab>} open
+ */
+function conversations(begin, open) {
   /** @type {Example} */
   let example;
-  before(async () => { example = await start(settings()); });
+  before(async () => { example = await begin(); });
   after(() => example?.stop());
 
   test("a reload during and after the answer, a second tab, and regenerate", async () => {
@@ -157,9 +143,9 @@ function conversations(settings) {
     const tab = await open(example, "killed");
     await send(tab, "Find a hotel in Porto");
     await until("the tool", () => example.printed("findHotels").length > 0);
-    example.killHost();
+    example.signalHost("SIGKILL");
     const half = await begun(tab, 3);
-    example.killHost();
+    example.signalHost("SIGKILL");
     const talk = await shows(tab, ["Find a hotel in Porto", promise, /^findHotels.*done.*Old Mill/s, answer]);
     assert.ok(!talk[3].startsWith(half), "the half answer is withdrawn");
     assert.deepEqual(example.printed("findHotels"), ["findHotels in Porto, attempt 1", "findHotels in Porto, attempt 2"]);
@@ -196,26 +182,67 @@ function conversations(settings) {
   });
 }
 
-describe("with the cluster that the example starts", () => conversations(() => ({})));
+/**
+ * inCopy has the tests that share a copy of the example. They run one after the other, because each start installs packages.
+ * @param {string} provider the beginning of the names of its variables
+ * @param {string} key what the provider gets for the key "secret"
+ * @param {() => Record<string, string>} settings that choose the cluster
+ * @returns {() => string} the folder of the copy
+ */
+function inCopy(provider, key, settings) {
+  /** @type {import("playwright-core").BrowserContext} */
+  let session;
+  let copy = "";
+  /** Errors of the scripts of all tabs. @type {string[]} */
+  const errors = [];
+  before(async () => {
+    copy = mkdtempSync(join(secure.dir, "my chat "));
+    cpSync(resolve(import.meta.dirname, "../../examples/use-chat"), copy, { recursive: true, filter: (path) => !["node_modules", "runlog-data"].includes(basename(path)) });
+    session = await browser.newContext(small);
+    session.setDefaultTimeout(180_000);
+    session.on("weberror", (thrown) => errors.push(String(thrown.error())));
+  });
+  afterEach(async () => {
+    await Promise.all(session.pages().map((tab) => tab.close()));
+    assert.deepEqual(errors.splice(0), []);
+  });
 
-describe("with a secure cluster", () => conversations(() => withKey("use-chat")));
+  /** @param {Example} example @param {string} thread */
+  async function open({ url }, thread) {
+    const tab = await session.newPage();
+    await tab.goto(`${url}/?thread=${thread}`);
+    await tab.getByRole("textbox", { name: "Message" }).waitFor();
+    return tab;
+  }
 
-for (const [provider, key] of [["ANTHROPIC", "secret"], ["OPENAI", "Bearer secret"]]) {
+  describe("conversations", () => conversations(() => start(copy, settings()), open));
+
   test(`with ${provider}_API_KEY, the next host asks the provider only for what is missing`, async (t) => {
     const providers = await startProviders();
     t.after(providers.stop);
-    const example = await start({ ...withKey("use-chat"), [`${provider}_API_KEY`]: "secret", [`${provider}_BASE_URL`]: providers.url });
+    const example = await start(copy, { ...settings(), [`${provider}_API_KEY`]: "secret", [`${provider}_BASE_URL`]: providers.url });
     t.after(example.stop);
     const tab = await open(example, provider);
     await press(tab, "Find a hotel in Lisbon");
+    await until("the tool", () => example.printed("findHotels").length > 0);
+    example.signalHost("SIGSTOP"); // the tool must not end before the button is pressed
     await tab.getByText("running").waitFor();
     await press(tab, "Kill the host");
     await shows(tab, ["Find a hotel in Lisbon", /^findHotels.*Porto.*done/s, /^Take the Garden House/]);
     await until("the second host", () => example.printed("host ").length === 2);
     assert.deepEqual(providers.keys, [key, key]);
   });
+  return () => copy;
 }
 
-test("the example has correct types, and passes its linter", () => {
-  execFileSync("npm", ["run", "--silent", "check"], { cwd: copy, stdio: "inherit" });
+// The tests mostly wait for answers, tools and leases, so two copies run at the same time. Each has its own cluster.
+describe("use-chat", { concurrency: true }, () => {
+  describe("with a secure cluster", { concurrency: 1 }, () => void inCopy("OPENAI", "Bearer secret", () => withKey("use-chat")));
+
+  describe("with the cluster that the example starts", { concurrency: 1 }, () => {
+    const copy = inCopy("ANTHROPIC", "secret", () => ({}));
+    test("the example has correct types, and passes its linter", async () => {
+      await promisify(execFile)("npm", ["run", "--silent", "check"], { cwd: copy() }).catch((error) => assert.fail(error.message + error.stdout));
+    });
+  });
 });
