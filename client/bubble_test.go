@@ -18,7 +18,7 @@ import (
 // Pipes replace the sockets, because virtual time does not pass while a goroutine waits for a socket.
 type bubble struct {
 	t       *testing.T
-	servers map[string]*pipes // by address; a test adds all of them before its first request
+	servers map[string]*pipes // by address; a test adds one only while no request is running
 }
 
 // inBubble runs a test in virtual time, in parallel with others.
