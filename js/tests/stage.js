@@ -26,19 +26,37 @@ export async function until(what, is) {
   throw new Error("still waiting: " + what);
 }
 
-/** @param {number} port */
-const isFree = (port) => new Promise((done) => {
-  const server = createServer().on("error", () => done(false)).listen(port, "127.0.0.1", () => server.close(() => done(true)));
+/**
+ * listen returns a server that does not keep the process alive, or nothing if the port is in use.
+ * @param {number} port
+ * @returns {Promise<import("node:net").Server | undefined>}
+ */
+const listen = (port) => new Promise((done) => {
+  const server = createServer().on("error", () => done(undefined)).listen(port, "127.0.0.1", () => done(server.unref()));
 });
 
-/** freePorts returns the first of six free ports. They are below the ports that the kernel gives to outgoing connections. */
-export async function freePorts() {
-  for (;;) {
-    const first = 20_000 + 6 * Math.floor(Math.random() * 1500);
-    const free = await Promise.all([0, 1, 2, 3, 4, 5].map((i) => isFree(first + i)));
-    if (free.every(Boolean)) return first;
-  }
+/** @param {number} port */
+async function isFree(port) {
+  const server = await listen(port);
+  return server !== undefined && new Promise((done) => server.close(() => done(true)));
 }
+
+/** The blocks are those of internal/freeport. The process that listens on the first port of a block owns it. */
+const portRanges = (async function* () {
+  for (let i = 0; i < 84; i++) {
+    const block = 10_240 + 256 * ((process.pid + i) % 84);
+    if (!await listen(block)) continue;
+    for (let first = block + 1; first + 6 <= block + 256; first += 6) {
+      if ((await Promise.all([0, 1, 2, 3, 4, 5].map((n) => isFree(first + n)))).every(Boolean)) yield first;
+    }
+  }
+})();
+
+/**
+ * freePorts returns the first of six free ports. No other test gets them while this process runs. They are below the ports
+ * that the kernel gives to outgoing connections.
+ */
+export const freePorts = async () => (await portRanges.next()).value ?? Promise.reject(new Error("other processes have all ports"));
 
 /** @param {Process} child */
 const runs = (child) => child.exitCode === null && child.signalCode === null;

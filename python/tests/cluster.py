@@ -2,12 +2,13 @@
 
 import json
 import os
-import random
 import signal
 import socket
 import ssl
 import subprocess
 import time
+from collections.abc import Iterator
+from contextlib import ExitStack, suppress
 from pathlib import Path
 from typing import Any
 
@@ -95,14 +96,24 @@ class Cluster:
 
 
 def free_ports(count: int) -> list[int]:
-    ports: list[int] = []
-    while len(ports) < count:
-        port = random.SystemRandom().randrange(10_000, 20_000)  # below the ports that the kernel gives out
-        with socket.socket() as probe:
-            try:
-                probe.bind(("127.0.0.1", port))
-            except OSError:
-                continue
-        if port not in ports:
-            ports.append(port)
-    return ports
+    """No other test gets these ports while this process runs. The kernel does not give them to outgoing connections."""
+    return [next(_PORTS) for _ in range(count)]
+
+
+def _reserved_ports() -> Iterator[int]:
+    """The blocks are those of internal/freeport. The process that listens on the first port of a block owns it."""
+    with ExitStack() as locks:
+        for i in range(84):
+            block = 10_240 + 256 * ((os.getpid() + i) % 84)
+            with suppress(OSError):
+                locks.enter_context(socket.create_server(("127.0.0.1", block)))
+                yield from filter(_is_free, range(block + 1, block + 256))
+
+
+def _is_free(port: int) -> bool:
+    with suppress(OSError), socket.create_server(("127.0.0.1", port)):
+        return True
+    return False
+
+
+_PORTS = _reserved_ports()
