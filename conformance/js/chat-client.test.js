@@ -25,6 +25,7 @@ const adapter = {
       await sleep(30);
       yield { type: "TEXT_MESSAGE_CONTENT", messageId, delta };
     }
+    while (threadId === "stop") yield await sleep(30, { type: "TEXT_MESSAGE_CONTENT", messageId, delta: "and on " });
     yield { type: "TEXT_MESSAGE_END", messageId };
     yield { type: "RUN_FINISHED", runId, threadId, finishReason: "stop" };
   },
@@ -64,16 +65,16 @@ it("a chat is there after a reload, during the answer and after it", async () =>
 });
 
 it("stop cancels the run", async () => {
-  const page = open("stop");
+  const store = runlogPersistence(cluster.urls), { log } = store;
+  const cancel = log.cancel.bind(log);
+  log.cancel = (runId, options) => cancel(runId, { withinMs: 600_000, ...options }); // the host must end the run, not this time limit
+  const page = open("stop", () => store);
   void page.sendMessage("Count.");
   await until("the answer begins", () => (texts(page)[1]?.[1].length ?? 0) > 10);
   page.stop();
-  const stopped = Date.now();
-  const { log } = runlogPersistence(cluster.urls);
   await until("the run has ended", async () => (await log.thread("stop")).activeRun === null);
   const [run] = /** @type {any[]} */ ((await log.thread("stop")).runs);
   assert.equal(run.status, "cancelled");
-  assert.ok(run.endedAt - stopped < 9000, "the host ends the run, not the time limit of the cancel");
 });
 
 it("with access control, a server needs only a key and its tenant", async () => {

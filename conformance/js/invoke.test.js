@@ -268,7 +268,7 @@ describe("the next run", () => {
   });
 });
 
-describe("approvals", () => {
+describe("approvals", { concurrency: true }, () => {
   /** A schema that adds a default, as those of zod do. */
   const withDefault = jsonSchema({ type: "object" }, { validate: (value) => ({ success: true, value: { unit: "EUR", .../** @type {object} */ (value) } }) });
   const settings = (/** @type {ReturnType<typeof scripted>} */ model) => ({
@@ -307,7 +307,7 @@ describe("approvals", () => {
           await new Promise(() => {});
         }, { needsApproval: true });
         const { interrupts: [asked] } = await invoked(threadId, { model, tools: { pay } });
-        const { results } = await invoked(threadId, { model, tools: { pay } }, { runId, ...answer(asked, { approved: true }) });
+        const { results } = await invoked(threadId, { model, tools: { pay } }, { runId, leaseMs: 2000, ...answer(asked, { approved: true }) });
         await until("the end", async () => (await log.run(runId))?.status === ending);
         const interrupted = JSON.stringify({ status: "interrupted", reason });
         if (ending === "cancelled") assert.deepEqual(results.map((/** @type {any} */ { content }) => content), [interrupted]);

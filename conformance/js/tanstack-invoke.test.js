@@ -39,7 +39,7 @@ async function outline(threadId) {
     [role, ...(role === "tool" ? [] : [content?.replace(/ [0-9a-f-]{36}/, "")]), ...toolCalls.map((/** @type {any} */ call) => call.function.name)].join(" | "));
 }
 
-describe("a host is killed", { concurrency: 2 }, () => {
+describe("a host is killed", { concurrency: 3 }, () => {
   const whole = ["user | #charge #email", "reasoning | thought", "assistant | plan ends. | charge | email", "tool", "tool", "reasoning | thought", "assistant | answer ends."];
 
   /**
@@ -108,7 +108,7 @@ describe("a host is killed", { concurrency: 2 }, () => {
   });
 });
 
-describe("invoke", () => {
+describe("invoke", { concurrency: 4 }, () => {
   /**
    * @param {Record<string, unknown>} input
    * @param {Partial<import("@runlog/client/tanstack").InvokeOptions>} options

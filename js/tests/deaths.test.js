@@ -52,7 +52,7 @@ async function checkConversation(runId, { status, result }) {
   assert.deepEqual([messages[1].content, ...results, messages[5].content], [plan, typeof charge === "string" ? charge : JSON.stringify(charge), email, answer]);
 }
 
-describe("a host with steps", { concurrency: 3 }, () => {
+describe("a host with steps", { concurrency: 4 }, () => {
   for (const [point, again] of Object.entries({
     plan: ["called", "plan", "between", "charge", "email", "answer", "last"],
     between: ["called", "between", "charge", "email", "answer", "last"],

@@ -54,7 +54,7 @@ async function host(options) {
 
 describe("faults", () => {
   it("each event is in the log once, whatever requests and answers get lost", async () => {
-    for (let seed = 1; seed <= 12; seed++) {
+    await Promise.all(Array.from({ length: 12 }, (_, i) => i + 1).map(async (seed) => {
       const next = random(seed);
       const faulty = runlog(cluster.urls, { fetch: failingFetch(() => (next() < 0.5 ? undefined : next() < 0.5 ? "before" : "after")) });
       const runId = `lost-${seed}`;
@@ -66,7 +66,7 @@ describe("faults", () => {
       }, { runId });
       assert.equal((await run.done).status, "completed", `seed ${seed}`);
       assert.deepEqual(joined(await eventsOf(runId)), expected(runId), `seed ${seed}`);
-    }
+    }));
   });
 
   it("a run that is taken over at any place is the undisturbed run", async () => {

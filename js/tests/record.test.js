@@ -247,7 +247,7 @@ describe("tail", () => {
 
   it("throws the reason of its signal", async () => {
     const stop = new AbortController();
-    const run = await log.record(({ signal }) => silent(signal));
+    const run = await log.record(({ signal }) => silent(signal), { leaseMs: 1000 }); // a renewal notices the cancel
     const reading = (async () => { for await (const { offset } of log.tail(run.runId, { signal: stop.signal })) if (offset === 1) stop.abort(new Error("enough")); })();
     await assert.rejects(reading, /enough/);
     await log.cancel(run.runId, { withinMs: 0 });

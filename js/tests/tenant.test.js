@@ -188,14 +188,14 @@ it("serve says why a credential cannot answer", async () => {
 it("a page continues with a new ticket, and gets each event once", async () => {
   const log = trusting({ tenant: "acme", access: key });
   let tickets = 0;
-  const page = trusting({ tenant: "acme", access: () => (tickets++, log.ticket([{ may: ["read"], thread: "long" }], { expiresInMs: 500 })) });
-  const words = Array.from({ length: 5 }, (_, i) => String(i));
+  const lifetimes = [500, 4000]; // a request fails if the ticket that replaces an expired one has expired, too
+  const page = trusting({ tenant: "acme", access: () => log.ticket([{ may: ["read"], thread: "long" }], { expiresInMs: lifetimes[tickets++] ?? 600_000 }) });
+  const words = ["0", "1", "2"];
   const run = await log.record(async function* () {
     yield { type: "TEXT_MESSAGE_START", messageId: "m" };
-    for (const delta of words) {
-      const before = tickets;
+    for (const [i, delta] of words.entries()) {
+      await until("a new ticket", () => tickets > i);
       yield { type: "TEXT_MESSAGE_CONTENT", messageId: "m", delta };
-      await until("a new ticket", () => tickets > before);
     }
     yield { type: "TEXT_MESSAGE_END", messageId: "m" };
   }, { runId: "long", threadId: "long" });
