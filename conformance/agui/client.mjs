@@ -72,12 +72,16 @@ export function known(messages) {
     : m));
 }
 
+// Most clients of one run end with the same messages, so arranged keeps its results.
+const arrangements = new Map();
+
 // arranged returns the messages in the order of a snapshot, with each result directly after its call. A client
 // that joins gets a snapshot. A client that was there from the start can still have a result at the position
 // where it arrived.
 export async function arranged(messages) {
-  const { row } = await whole([{ type: "MESSAGES_SNAPSHOT", messages }], { seed: { messages: structuredClone(messages), state: {} } });
-  return JSON.parse(row).messages;
+  const key = JSON.stringify(messages);
+  if (!arrangements.has(key)) arrangements.set(key, (await whole([{ type: "MESSAGES_SNAPSHOT", messages }], { seed: { messages, state: {} } })).row);
+  return JSON.parse(arrangements.get(key)).messages;
 }
 
 // connect calls the client's own connectAgent and returns the agent. Every application must provide the

@@ -1,13 +1,15 @@
 // runlog's projections as a function. The input is runs, and the output is the result of the folds after each
 // event.
 import { execFileSync } from "node:child_process";
-import { mkdtempSync } from "node:fs";
+import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 
 const here = fileURLToPath(new URL(".", import.meta.url));
-const binary = join(mkdtempSync(join(tmpdir(), "runlog-agui-")), "agui");
+const dir = mkdtempSync(join(tmpdir(), "runlog-agui-"));
+process.once("exit", () => rmSync(dir, { recursive: true }));
+const binary = join(dir, "agui");
 execFileSync("go", ["build", "-o", binary, "."], { cwd: here, stdio: "inherit" });
 
 // fold returns the output of the Go command in this folder for each run.
