@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"os"
 	"slices"
 	"sync"
 	"time"
@@ -15,15 +16,19 @@ import (
 
 // cluster is three nodes on this machine. Its methods can be called from any goroutine.
 type cluster struct {
+	dir   string
 	flags []string // additional flags for each node
 
 	mu    sync.Mutex // for starting and killing
 	nodes []*localnode.Node
 }
 
-// newCluster prepares a cluster in directories below dir.
+// newCluster prepares a cluster in the new directory dir.
 func newCluster(dir string, flags ...string) (*cluster, error) {
-	c := &cluster{flags: flags}
+	if err := os.Mkdir(dir, 0o755); err != nil {
+		return nil, err
+	}
+	c := &cluster{dir: dir, flags: flags}
 	for i := range 3 {
 		n, err := localnode.New(dir, fmt.Sprintf("n%d", i+1))
 		if err != nil {

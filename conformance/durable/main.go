@@ -2,6 +2,7 @@ package main
 
 import (
 	"bufio"
+	"cmp"
 	"context"
 	"errors"
 	"flag"
@@ -12,6 +13,7 @@ import (
 	"os/signal"
 	"path/filepath"
 	"strings"
+	"sync"
 	"syscall"
 	"time"
 
@@ -61,7 +63,48 @@ func run(ctx context.Context, o options) error {
 	if o.subscriptions {
 		flags = append(flags, "--webhook-allow", "127.0.0.0/8") // the suite receives webhooks on loopback
 	}
-	c, err := newCluster(temp, flags...)
+	return runParts(ctx, o, temp, flags)
+}
+
+// runParts runs the requested parts. It continues after a part that failed.
+//
+// The suite mostly waits, so its two runs are at the same time. Each has its own cluster, because the suite makes the
+// names of streams from the time. The tests of the client come afterwards: they keep the processors busy, and the suite's
+// tests of expiry allow a delay of only half a second.
+func runParts(ctx context.Context, o options, temp string, flags []string) error {
+	wanted := func(part string) bool { return (o.only == "" || o.only == part) && ctx.Err() == nil }
+	var suites sync.WaitGroup
+	var ofNode, ofBalancer, ofClient error
+	if wanted("node") {
+		suites.Go(func() {
+			ofNode = withCluster(ctx, filepath.Join(temp, "node"), flags, func(c *cluster, _ *balancer) error {
+				s := suiteRun{name: "one node of three", url: c.nodes[1].URL(), subscriptions: o.subscriptions, filter: o.filter}
+				return s.run(ctx, o.dir, c.dir)
+			})
+		})
+	}
+	if wanted("balancer") {
+		suites.Go(func() {
+			ofBalancer = withCluster(ctx, filepath.Join(temp, "balancer"), flags, func(c *cluster, b *balancer) error {
+				s := suiteRun{name: "a load balancer over three nodes", url: b.url(), anew: true, subscriptions: o.subscriptions, filter: o.filter}
+				err := s.run(ctx, o.dir, c.dir)
+				fmt.Printf("connections by node: %d\n", b.counts())
+				return err
+			})
+		})
+	}
+	suites.Wait()
+	if wanted("client") {
+		ofClient = withCluster(ctx, filepath.Join(temp, "client"), flags, func(c *cluster, b *balancer) error {
+			return runClient(ctx, o, c, b)
+		})
+	}
+	return cmp.Or(errors.Join(ofNode, ofBalancer, ofClient), context.Cause(ctx))
+}
+
+// withCluster calls use with a new cluster in dir, and with a load balancer over its nodes.
+func withCluster(ctx context.Context, dir string, flags []string, use func(*cluster, *balancer) error) error {
+	c, err := newCluster(dir, flags...)
 	if err != nil {
 		return err
 	}
@@ -78,29 +121,7 @@ func run(ctx context.Context, o options) error {
 		return err
 	}
 	defer b.close()
-	return runParts(ctx, o, temp, c, b)
-}
-
-// runParts runs the requested parts. It continues after a part that failed.
-func runParts(ctx context.Context, o options, temp string, c *cluster, b *balancer) error {
-	var failed error
-	wanted := func(part string) bool { return (o.only == "" || o.only == part) && ctx.Err() == nil }
-	if wanted("node") {
-		s := suiteRun{name: "one node of three", url: localnode.URLs(c.nodes)[1], subscriptions: o.subscriptions, filter: o.filter}
-		failed = errors.Join(failed, s.run(ctx, o.dir, temp))
-	}
-	if wanted("balancer") {
-		s := suiteRun{name: "a load balancer over three nodes", url: b.url(), anew: true, subscriptions: o.subscriptions, filter: o.filter}
-		failed = errors.Join(failed, s.run(ctx, o.dir, temp))
-		fmt.Printf("connections by node: %d\n", b.counts())
-	}
-	if wanted("client") {
-		failed = errors.Join(failed, runClient(ctx, o, c, b))
-	}
-	if failed == nil {
-		failed = context.Cause(ctx)
-	}
-	return failed
+	return use(c, b)
 }
 
 // runClient runs the tests that use the published client.
@@ -122,15 +143,15 @@ func runClient(ctx context.Context, o options, c *cluster, b *balancer) error {
 	for _, f := range files {
 		args = append(args, filepath.Join("client", filepath.Base(f)))
 	}
-	cmd := node(ctx, o.dir, "node", args...)
+	cmd := node(ctx, o.dir, args...)
 	cmd.Env = append(os.Environ(), "RUNLOG_NODES="+strings.Join(localnode.URLs(c.nodes), ","), "RUNLOG_BALANCER="+b.url(), "RUNLOG_CONTROL="+k.url(),
 		fmt.Sprintf("RUNLOG_KILLS=%d", o.kills))
 	return cmd.Run()
 }
 
 // node returns a command of Node.js that ends with ctx.
-func node(ctx context.Context, dir, name string, args ...string) *exec.Cmd {
-	cmd := exec.CommandContext(ctx, name, args...)
+func node(ctx context.Context, dir string, args ...string) *exec.Cmd {
+	cmd := exec.CommandContext(ctx, "node", args...)
 	cmd.Dir = dir
 	cmd.Stdout, cmd.Stderr = os.Stdout, os.Stderr
 	cmd.Cancel = func() error { return cmd.Process.Signal(syscall.SIGTERM) }
@@ -140,7 +161,7 @@ func node(ctx context.Context, dir, name string, args ...string) *exec.Cmd {
 
 // runReference runs the suite with the reference server. This shows that the test program works.
 func runReference(ctx context.Context, o options, temp string) error {
-	cmd := node(ctx, o.dir, "node", "reference.mjs", filepath.Join(temp, "reference"))
+	cmd := node(ctx, o.dir, "reference.mjs", filepath.Join(temp, "reference"))
 	cmd.Stdout = nil
 	in, err := cmd.StdinPipe()
 	if err != nil {

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"bytes"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -33,13 +34,12 @@ func (s suiteRun) run(ctx context.Context, dir, temp string) error {
 	if s.subscriptions {
 		want += subscriptionTests
 	}
-	fmt.Printf("\n== suite against %s, %s\n", s.name, s.url)
 	report := filepath.Join(temp, "suite.json")
-	args := []string{"vitest", "run", "--reporter=default", "--reporter=json", "--outputFile.json=" + report}
+	args := []string{"node_modules/vitest/vitest.mjs", "run", "--reporter=default", "--reporter=json", "--outputFile.json=" + report}
 	if s.filter != "" {
 		args = append(args, "-t", s.filter)
 	}
-	cmd := node(ctx, dir, "npx", args...)
+	cmd := node(ctx, dir, args...)
 	cmd.Env = append(os.Environ(), "CONFORMANCE_TEST_URL="+s.url, "CI=1", "NO_COLOR=1")
 	if s.subscriptions {
 		cmd.Env = append(cmd.Env, "CONFORMANCE_SUBSCRIPTIONS=1")
@@ -47,7 +47,10 @@ func (s suiteRun) run(ctx context.Context, dir, temp string) error {
 	if s.anew {
 		cmd.Env = append(cmd.Env, "CONFORMANCE_CONNECT_ANEW=1")
 	}
+	var output bytes.Buffer // another run may print at the same time
+	cmd.Stdout, cmd.Stderr = &output, &output
 	runErr := cmd.Run() // the counts show whether tests failed
+	fmt.Printf("\n== suite against %s, %s\n%s", s.name, s.url, &output)
 	b, err := os.ReadFile(report)
 	if err != nil {
 		return fmt.Errorf("the suite left no report: %w, %w", runErr, err)
