@@ -30,24 +30,21 @@ export class Client {
 
   /**
    * session makes a session whose updates are collected, and whose questions are answered with yes.
-   * @param {{ cwd?: string, answerAfter?: number }} [options]
+   * @param {{ cwd?: string }} [options]
    */
-  async session({ cwd = "/tmp", answerAfter = 0 } = {}) {
+  async session({ cwd = "/tmp" } = {}) {
     const s = await this.sdk.createSession({ agent: this.agent, cwd });
-    this.watch(s, answerAfter);
+    this.watch(s);
     return s;
   }
 
-  /**
-   * @param {Session} s
-   * @param {number} [answerAfter]
-   */
-  watch(s, answerAfter = 0) {
+  /** @param {Session} s */
+  watch(s) {
     s.onEvent((e) => {
       const update = /** @type {any} */ (e.payload)?.params?.update;
       if (update) this.updates.push(update);
     });
-    s.onPermissionRequest((q) => void setTimeout(() => void s.respondPermission(q.id, "once"), answerAfter));
+    s.onPermissionRequest((q) => void s.respondPermission(q.id, "once"));
   }
 
   /** said is the text of the answers so far. */

@@ -19,7 +19,8 @@ process.on("unhandledRejection", (e) => unhandled.push(e));
 const deaths = [
   ["the worker", (host) => host.killWorker()],
   ["the whole host", async (host) => { await host.kill(); await host.start(); }],
-  ["one node", async () => stage.killNodes(1 + Math.floor(Math.random() * 3))],
+  ["the leader", async () => stage.killNodes(await stage.cluster.leader())],
+  ["a follower", async () => stage.killNodes(1 + (await stage.cluster.leader()) % 3)],
   ["all nodes", async () => stage.killNodes(1, 2, 3)],
 ];
 

@@ -93,8 +93,8 @@ export class Stage {
   get(path) {
     return until(path, async () => {
       for (const url of this.urls) {
-        const r = await fetch(url + path, { signal: AbortSignal.timeout(5000) }).catch(() => null);
-        if (r?.ok) return r.json();
+        const answer = await fetch(url + path).then((r) => r.ok && r.json()).catch(() => null);
+        if (answer) return answer;
       }
       return null;
     });
