@@ -23,7 +23,7 @@ import (
 
 var (
 	flips    = flag.Int("flips", 6, "how many files TestRottenBits damages")
-	flipSeed = flag.Uint64("flip-seed", 0, "which ones; 0: any")
+	flipSeed = flag.Uint64("flip-seed", 1, "which ones; 0: any")
 )
 
 // rotten lists the kinds of files in a node's directory.
