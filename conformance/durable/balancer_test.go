@@ -4,6 +4,8 @@ import (
 	"io"
 	"net"
 	"testing"
+
+	"github.com/runlog/runlog/internal/freeport"
 )
 
 // echo starts a server that sends its name on each connection, and then everything that it receives.
@@ -32,12 +34,11 @@ func echo(t *testing.T, name string) string {
 // is skipped.
 func TestBalance(t *testing.T) {
 	t.Parallel()
-	down, err := net.Listen("tcp", "127.0.0.1:0")
+	down, err := freeport.Addr()
 	if err != nil {
 		t.Fatal(err)
 	}
-	down.Close()
-	b, err := balance([]string{echo(t, "a"), echo(t, "b"), down.Addr().String()})
+	b, err := balance([]string{echo(t, "a"), echo(t, "b"), down})
 	if err != nil {
 		t.Fatal(err)
 	}
