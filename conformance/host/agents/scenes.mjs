@@ -3,29 +3,26 @@
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
-import { after, before, test } from "node:test";
+import { after, before, describe, test } from "node:test";
 import { Stage, until } from "../stage.mjs";
 import { agents } from "./agents.mjs";
 import { Chat } from "./chat.mjs";
 import { tokens } from "./formats.mjs";
 import { Model } from "./model.mjs";
 
-const stage = new Stage(), model = new Model();
-before(() => Promise.all([stage.start(), model.start()]));
-after(async () => {
-  await stage.stop();
-  model.stop();
-});
+const stage = new Stage();
+before(() => stage.start());
+after(() => stage.stop());
 
-/** @param {RegExp} pattern */
-const modelGot = (pattern) => assert.ok(pattern.test(model.lastRequest), `the model did not get ${pattern}, but …${model.lastRequest.match(/request \d+ of the user(?!.*request \d+ of the user).{0,1500}/s)}`);
+/** @param {Chat} chat @param {RegExp} pattern */
+const modelGot = ({ model }, pattern) => assert.ok(pattern.test(model.lastRequest), `the model did not get ${pattern}, but …${model.lastRequest.match(/request \d+ of the user(?!.*request \d+ of the user).{0,1500}/s)}`);
 
 /** @param {Chat} chat */
 async function answersAgain(chat) {
   const text = `I know ${chat.request}`;
   assert.equal(await chat.prompt({ text }), "end_turn");
   assert.deepEqual((await chat.turn()).texts, [text]);
-  modelGot(/request 1 of the user/);
+  modelGot(chat, /request 1 of the user/);
 }
 
 /** Codex ends its turn when the user rejects a call. */
@@ -137,7 +134,7 @@ const scenes = [
       await chat.host.killWorker();
       assert.equal(await done, "end_turn");
       assert.equal((await chat.onlyCall("touch killed")).metadata?.interrupted, true);
-      modelGot(/may have taken effect: [^.]*touch killed/);
+      modelGot(chat, /may have taken effect: [^.]*touch killed/);
     },
   },
   {
@@ -145,7 +142,7 @@ const scenes = [
     long: true,
     async play(chat) {
       await answersAgain(chat);
-      const envelopes = () => model.lastRequest.split("runlog-envelope-begin").length;
+      const envelopes = () => chat.model.lastRequest.split("runlog-envelope-begin").length;
       const before = envelopes();
       await chat.host.killWorker();
       await answersAgain(chat);
@@ -161,7 +158,7 @@ const scenes = [
       await chat.host.killWorker();
       assert.equal(await done, "end_turn");
       assert.equal((await chat.turn()).texts.at(-1), "The rest.");
-      modelGot(new RegExp(chat.request));
+      modelGot(chat, new RegExp(chat.request));
     },
   },
   {
@@ -174,7 +171,7 @@ const scenes = [
       await chat.answer("once");
       assert.equal(await done, "end_turn");
       await chat.onlyCall("late.txt");
-      modelGot(/asked for permission about [^\n]{0,200}late\.txt.{0,500}That call has not run\. The answer is: [^.]*allow_once/);
+      modelGot(chat, /asked for permission about [^\n]{0,200}late\.txt.{0,500}That call has not run\. The answer is: [^.]*allow_once/);
       assert.ok(!chat.has("late.txt"));
     },
   },
@@ -188,7 +185,7 @@ const scenes = [
       await chat.answer("reject");
       assert.equal(await done, "end_turn");
       await chat.onlyCall("touch refused");
-      modelGot(/asked for permission about [^.]*touch refused.{0,300}The answer is: [^.]*reject_once/);
+      modelGot(chat, /asked for permission about [^.]*touch refused.{0,300}The answer is: [^.]*reject_once/);
       assert.ok(!chat.has("refused"));
     },
   },
@@ -197,12 +194,12 @@ const scenes = [
     long: true,
     async play(chat) {
       const { done } = await chat.slowCommand("both");
-      const requests = model.lastRequest;
+      const requests = chat.model.lastRequest;
       await chat.stop();
       await chat.host.killWorker();
       assert.equal(await done, "cancelled");
       assert.equal((await chat.onlyCall("touch both")).metadata?.interrupted, true);
-      assert.ok(model.lastRequest === requests, "the agent is not told to continue");
+      assert.ok(chat.model.lastRequest === requests, "the agent is not told to continue");
       await answersAgain(chat);
     },
   },
@@ -233,28 +230,31 @@ const scenes = [
       await chat.replaceHost();
       await until("the rest of the turn", async () => (await chat.turn()).texts.length > 0 && (await chat.turn()).idle);
       assert.equal((await chat.onlyCall("touch moved")).metadata?.interrupted, true);
-      modelGot(/may have taken effect: [^.]*touch moved/);
+      modelGot(chat, /may have taken effect: [^.]*touch moved/);
       await answersAgain(chat); // only now does the SDK open its stream again
       assert.equal(await done, "end_turn");
-      modelGot(/6042/);
+      modelGot(chat, /6042/);
     },
   },
 ];
 
 const long = process.env.FORM === "long";
-for (const name of process.env.AGENTS?.match(/\w+/g) ?? Object.keys(agents).filter((agent) => long || agent !== "qwen")) {
-  test(name, async (t) => {
-    const chat = await Chat.start(stage, model, name);
-    t.after(() => chat.end());
-    for (const scene of scenes) {
-      if ((scene.long && !long) || !(scene.only ?? [name]).includes(name)) continue;
-      if (scenes.indexOf(scene) > 1 && !scene.name.match(process.env.SCENES ?? "")) continue; // later scenes refer to the first two
-      let passed = false;
-      await t.test(scene.name, { timeout: 240_000 }, async () => {
-        await scene.play(chat);
-        passed = true;
-      });
-      if (!passed) return console.error(chat.host.log); // the later scenes need a session in order
-    }
-  });
-}
+describe("agents", { concurrency: 2 }, () => {
+  for (const name of process.env.AGENTS?.match(/\w+/g) ?? Object.keys(agents).filter((agent) => long || agent !== "qwen")) {
+    test(name, async (t) => {
+      const model = await new Model().start();
+      const chat = await Chat.start(stage, model, name);
+      t.after(() => chat.end().finally(() => model.stop()));
+      for (const scene of scenes) {
+        if ((scene.long && !long) || !(scene.only ?? [name]).includes(name)) continue;
+        if (scenes.indexOf(scene) > 1 && !scene.name.match(process.env.SCENES ?? "")) continue; // later scenes refer to the first two
+        let passed = false;
+        await t.test(scene.name, { timeout: 240_000 }, async () => {
+          await scene.play(chat);
+          passed = true;
+        });
+        if (!passed) return console.error(chat.host.log); // the later scenes need a session in order
+      }
+    });
+  }
+});
