@@ -50,7 +50,6 @@ func TestNamesOnDisk(t *testing.T) {
 		m.addHistory(t, from, from+500)
 		m.flushNow(t)
 	}
-	m.flushNow(t) // the flusher has also split the ranges
 	undecided := 0
 	for n := uint64(runs); undecided < 3; n++ {
 		if lacks, _ := m.names.Lacks(stored.NameKey(historyRun(n))); lacks {

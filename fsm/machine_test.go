@@ -58,11 +58,13 @@ func (m *machine) crash(t tb) {
 	m.close(t)
 }
 
+// flushNow also waits for the flusher's work after the flush, so that the test can use the machine's fields.
 func (m *machine) flushNow(t tb) {
 	t.Helper()
 	if err := m.Flush(context.Background()); err != nil {
 		t.Fatal(err)
 	}
+	m.settle()
 }
 
 func entryAt(index uint64, commands ...event.Command) *raft.Log {
