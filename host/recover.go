@@ -1,6 +1,7 @@
 package host
 
 import (
+	"cmp"
 	"errors"
 	"time"
 
@@ -32,9 +33,11 @@ const (
 )
 
 // recoverAgain regularly takes over the runs that still have no host. The cluster reports each lost host only once, and
-// the attempt that follows can fail. A host without a window looks, too: released runs and those of other hosts have their own.
+// the attempt that follows can fail.
 func (h *Host) recoverAgain() {
-	every := min(max(time.Duration(h.cfg.TakeoverMs)*time.Millisecond/attemptsInWindow, time.Second), maxAttemptPause)
+	// If the runs of this host do not wait, released runs and those of other hosts still do.
+	window := time.Duration(cmp.Or(h.cfg.TakeoverMs, event.DefaultReleaseWindowMs)) * time.Millisecond
+	every := min(max(window/attemptsInWindow, time.Second), maxAttemptPause)
 	for sleep.For(h.ctx, every) == nil {
 		for _, state := range []event.LeaseState{event.LeaseStateLapsed, event.LeaseStateReleased} {
 			for run, err := range h.cfg.Client.Runs(h.ctx, event.RunQuery{Status: event.StatusRunning, Lease: state, Prefix: h.cfg.Prefix}) {
