@@ -64,7 +64,7 @@ func (s *session) packFirst(ctx context.Context, runs []fsm.ArchiveRun) error {
 		return err
 	}
 	defer d.close()
-	limit := min(packBytes, d.spare)
+	limit := min(packBytes, d.spare/2) // a run can need more space in a pack than on the nodes
 	for _, run := range runs {
 		if dayOf(run.EndedAt) != dayOf(runs[0].EndedAt) || d.writer.Len() > 0 && d.writer.Size()+int64(run.Bytes) > limit {
 			break
