@@ -142,6 +142,21 @@ function scenes(example) {
       assert.equal(await button(first, "Approve").count(), 0);
     });
 
+    if (example === "react-chat") test("a message is not sent again while the conversation cannot be loaded", async () => {
+      let created = 0;
+      const tab = await open(server, "unloaded");
+      tab.on("request", (request) => { if (request.url().endsWith("/v1/runs")) created++; });
+      await send(tab, "Count to 100");
+      await begins(tab);
+      await tab.route("**/v1/threads/**", (route) => route.fulfill({ status: 403, json: { code: "forbidden", detail: "not now" } }));
+      await tab.reload();
+      await tab.getByRole("alert").waitFor();
+      await tab.unrouteAll();
+      await tab.reload();
+      await shows(tab, ["Count to 100", whole("Count to 100", 100)]);
+      assert.equal(created, 1);
+    });
+
     test("stop", async () => {
       const tab = await open(server, "stop");
       await send(tab, "Count to 2000.");

@@ -18,7 +18,8 @@ async function newTicket() {
 
 function Chat() {
   const { messages, interrupts, sendMessage, stop, isLoading, isHydrating, error } = useChat({ threadId, connection, persistence: true });
-  const free = !isLoading && !isHydrating && interrupts.length === 0;
+  const loaded = !isHydrating && !(error && messages.length === 0); // without the conversation, the outbox would repeat messages
+  const free = loaded && !isLoading && interrupts.length === 0;
   const [waiting, say] = useOutbox(free, messages, sendMessage);
 
   function submit(event: FormEvent<HTMLFormElement>) {
