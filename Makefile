@@ -1,5 +1,5 @@
 .DEFAULT_GOAL := help
-.PHONY: help build test race prop prop-archive fuzz faults bench bench-compare bench-peers bench-steps bench-archive bench-search lint cover cluster conformance agents release notices ci
+.PHONY: help build test race prop prop-archive prop-broken fuzz faults bench bench-compare bench-peers bench-steps bench-archive bench-search lint cover cluster conformance agents release notices ci
 
 help: ## list the targets
 	@grep -E '^[a-z-]+:.*## ' $(MAKEFILE_LIST) | sed 's/:.*## /\t/' | expand -t 14
@@ -18,6 +18,9 @@ prop: ## run the property tests with more cases
 
 prop-archive: ## compare clusters with and without an archive under more faults (SCHEDULES=50)
 	go test ./proptest/archived -run SameAnswers -schedules $(or $(SCHEDULES),50) -steps 200 -timeout 60m
+
+prop-broken: ## switch off one mechanism at a time, and check that a test fails
+	go test ./proptest -count 1 -run LawsCatch -broken-clusters -timeout 60m
 
 fuzz: ## fuzz each decoder for half a minute
 	./scripts/fuzz.sh 30s

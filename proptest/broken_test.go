@@ -2,12 +2,15 @@ package proptest
 
 import (
 	"encoding/json"
+	"flag"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
 )
+
+var brokenClusters = flag.Bool("broken-clusters", false, "TestLawsCatchWhatIsBroken also runs the laws of the packages with clusters")
 
 // TestLawsCatchWhatIsBroken switches off one mechanism at a time, in a copy of the source that only the
 // compiler sees (go test -overlay). The law for that mechanism must then fail, because a law that cannot fail
@@ -39,7 +42,11 @@ func TestLawsCatchWhatIsBroken(t *testing.T) {
 	} {
 		t.Run(c.mechanism, func(t *testing.T) {
 			t.Parallel()
-			out, err := runBroken(t, c.file, c.was, c.is, c.pkg, c.law)
+			overlay := breakSource(t, c.file, c.was, c.is)
+			if !*brokenClusters && (c.pkg == "./proptest" || c.pkg == "./raftlog") {
+				t.Skip("takes long; make prop-broken runs it")
+			}
+			out, err := runLaw(overlay, c.pkg, c.law)
 			if err == nil {
 				t.Fatalf("%s holds without %s", c.law, c.mechanism)
 			}
@@ -50,13 +57,13 @@ func TestLawsCatchWhatIsBroken(t *testing.T) {
 	}
 }
 
-func runBroken(t *testing.T, file, was, is, pkg, law string) (string, error) {
+// breakSource replaces a text in a copy of a file, and returns the path of the overlay for go test.
+func breakSource(t *testing.T, file, was, is string) string {
 	t.Helper()
-	root, err := filepath.Abs("..")
+	path, err := filepath.Abs(filepath.Join("..", filepath.FromSlash(file)))
 	if err != nil {
 		t.Fatal(err)
 	}
-	path := filepath.Join(root, filepath.FromSlash(file))
 	source, err := os.ReadFile(path)
 	if err != nil {
 		t.Fatal(err)
@@ -77,8 +84,13 @@ func runBroken(t *testing.T, file, was, is, pkg, law string) (string, error) {
 	if err := os.WriteFile(list, overlay, 0o644); err != nil {
 		t.Fatal(err)
 	}
+	return list
+}
+
+// runLaw runs one test with an overlay, and returns its output.
+func runLaw(overlay, pkg, law string) (string, error) {
 	// A seed does not decide the order of goroutines. So a law about elections can miss a fault in one attempt.
-	args := []string{"test", "-overlay", list, "-count=5", "-failfast", "-run", "^" + law + "$", pkg}
+	args := []string{"test", "-vet=off", "-overlay", overlay, "-count=5", "-failfast", "-run", "^" + law + "$", pkg}
 	if pkg != "./raftlog" { // its tests have their own seeds
 		args = append(args, "-rapid.checks=300", "-rapid.nofailfile", "-rapid.shrinktime=1s")
 	}
@@ -86,7 +98,7 @@ func runBroken(t *testing.T, file, was, is, pkg, law string) (string, error) {
 		args = append(args, "-schedules=3")
 	}
 	cmd := exec.Command("go", args...)
-	cmd.Dir = root
+	cmd.Dir = ".."
 	out, err := cmd.CombinedOutput()
 	return string(out), err
 }
