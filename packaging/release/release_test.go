@@ -147,7 +147,7 @@ func copySource(t *testing.T, from, to string) {
 			return err
 		}
 		if d.IsDir() {
-			if slices.Contains([]string{".git", "node_modules", "dist", "bin", "data", "runlog-data"}, d.Name()) {
+			if slices.Contains([]string{".git", "node_modules", "__pycache__", "dist", "bin", "data", "runlog-data"}, d.Name()) {
 				return filepath.SkipDir
 			}
 			return os.MkdirAll(filepath.Join(to, name), 0o755)
