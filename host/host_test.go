@@ -199,8 +199,10 @@ func TestStrangeCursor(t *testing.T) {
 		}
 		a.session = made.SessionID
 		want(t, "a prompt", a.ask("say one"), "end_turn")
+		a.mu.Lock()
 		if strings.Contains(a.last, "private") {
 			t.Errorf("the client stands at %s", a.last)
 		}
+		a.mu.Unlock()
 	}
 }

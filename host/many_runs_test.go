@@ -17,6 +17,7 @@ import (
 	"github.com/runlog/runlog/client"
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/host"
+	"github.com/runlog/runlog/host/jsonrpc"
 	"github.com/runlog/runlog/internal/test/testcluster"
 )
 
@@ -111,7 +112,7 @@ func TestManyRunsShareRequests(t *testing.T) {
 
 	var prompting sync.WaitGroup
 	for _, session := range sessions {
-		b := &actor{stage: s, id: "c", url: h.url, session: session, answers: a.answers}
+		b := &actor{stage: s, id: "c", url: h.url, session: session, answers: map[string]jsonrpc.Message{}}
 		prompting.Go(func() { b.promptAs(`"p"`, strings.Repeat("say x; sleep 150; ", words)+"say x") })
 	}
 	prompting.Wait()
