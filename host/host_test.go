@@ -91,9 +91,14 @@ func TestQuestions(t *testing.T) {
 	id := a.prompt("say a; ask twice; say b")
 	a.until("the first question", func() bool { return len(a.requests) == 1 })
 	want(t, "a prompt meanwhile", a.ask("say no"), "thread_busy")
-	a.answer("yes")
-	a.until("the second question", func() bool { return len(a.requests) == 1 })
-	a.answer("no")
+	for range 2 {
+		option := "no"
+		a.until("one question", func() bool { return len(a.requests) == 1 })
+		if strings.Contains(string(a.requests[0].Params), "ask-first") {
+			option = "yes"
+		}
+		a.answer(option)
+	}
 	want(t, "the prompt", a.response(id), "end_turn")
 	want(t, "the client gets", a.said(), `available_commands_update|a|{"outcome":{"outcome":"selected","optionId":"yes"}}|{"outcome":{"outcome":"selected","optionId":"no"}}|b`)
 

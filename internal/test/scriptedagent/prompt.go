@@ -183,16 +183,20 @@ func (t *turn) question(call map[string]any) string {
 }
 
 func (t *turn) ask(arg string) {
-	answers := make(chan string, 2)
-	ask := func(title string) {
-		answers <- t.question(map[string]any{"toolCallId": "ask-" + title, "title": title, "status": "pending"})
+	ask := func(title string) <-chan string {
+		answer := make(chan string, 1)
+		go func() {
+			answer <- t.question(map[string]any{"toolCallId": "ask-" + title, "title": title, "status": "pending"})
+		}()
+		return answer
 	}
-	go ask("first")
+	answers := []<-chan string{ask("first")}
 	if arg == "twice" {
-		go ask("second")
-		t.say("agent_message_chunk", <-answers)
+		answers = append(answers, ask("second"))
 	}
-	t.say("agent_message_chunk", <-answers)
+	for _, answer := range answers {
+		t.say("agent_message_chunk", <-answer)
+	}
 }
 
 // orphan starts a background job in its own session, and writes its process id to the journal.
