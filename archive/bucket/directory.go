@@ -28,7 +28,7 @@ const (
 )
 
 // directory is a store in the directory with this absolute path. Each object is a file. A system call cannot be
-// cancelled, so a file system that hangs also blocks the methods.
+// cancelled, so a file system that hangs also blocks the methods: see [abandoning].
 type directory string
 
 func openDirectory(name string, create bool) (Store, error) {
@@ -36,15 +36,17 @@ func openDirectory(name string, create bool) (Store, error) {
 	if err != nil {
 		return nil, err
 	}
-	if create {
-		if err := makeFolder(root, ""); err != nil {
-			return nil, fmt.Errorf("create the directory of the archive: %w", err)
+	return directory(root), checkAtStart(func() error {
+		if create {
+			if err := makeFolder(root, ""); err != nil {
+				return fmt.Errorf("create the directory of the archive: %w", err)
+			}
 		}
-	}
-	if info, err := os.Stat(root); err == nil && !info.IsDir() {
-		return nil, fmt.Errorf("the archive %s is a file, not a directory", root)
-	}
-	return directory(root), nil
+		if info, err := os.Stat(root); err == nil && !info.IsDir() {
+			return fmt.Errorf("the archive %s is a file, not a directory", root)
+		}
+		return nil
+	})
 }
 
 func (d directory) String() string { return string(d) }
@@ -85,7 +87,7 @@ func (d directory) write(ctx context.Context, key string, r io.Reader, allowed f
 	if err := errors.Join(err, f.Close()); err != nil {
 		return err
 	}
-	if err := errors.Join(ctx.Err(), allowed()); err != nil {
+	if err := errors.Join(allowed(), ctx.Err()); err != nil {
 		return err
 	}
 	if err := os.Rename(f.Name(), d.path(key)); err != nil {

@@ -23,8 +23,17 @@ type Config struct {
 }
 
 // Open returns the store that c describes. It checks c, but sends no request to the bucket: a node must start while
-// the bucket is down. A store needs no closing.
+// the bucket is down. The store's methods return when their context ends, even if the bucket hangs. A store needs no
+// closing.
 func Open(c Config) (Store, error) {
+	s, err := openStore(c)
+	if err != nil {
+		return nil, err
+	}
+	return newAbandoning(s), nil
+}
+
+func openStore(c Config) (Store, error) {
 	scheme, rest, isURL := strings.Cut(c.URL, "://")
 	switch {
 	case c.URL == "":

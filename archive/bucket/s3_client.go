@@ -101,8 +101,10 @@ func credentialsOf(source string) (*credentials.Credentials, error) {
 		return creds, nil
 	}
 	creds := credentials.New(&credentialsFile{credentials.FileAWSCredentials{Filename: source}})
-	_, err := creds.GetWithContext(nil)
-	return creds, err
+	return creds, checkAtStart(func() error {
+		_, err := creds.GetWithContext(nil)
+		return err
+	})
 }
 
 // credentialsFile is a file in the format of ~/.aws/credentials. The library reads it for each request, so a new key
