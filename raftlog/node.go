@@ -62,6 +62,8 @@ type Node struct {
 	leadership *leadership
 	handover   *handover
 	failover   *failover.Watch
+	contact    *failover.Contact
+	succession *failover.Succession
 	verified   *verifier
 	reads      *reads
 	committer  *committer

@@ -8,8 +8,13 @@ import (
 
 	"github.com/runlog/runlog/lease"
 	"github.com/runlog/runlog/raftlog/failover"
+	"github.com/runlog/runlog/raftlog/peer"
 	"github.com/runlog/runlog/raftlog/transport"
 )
+
+// leastContactPeriod is the shortest time between two calls with which a follower checks that it reaches its leader. Such a
+// call can wait behind a large group of commands.
+const leastContactPeriod = 500 * time.Millisecond
 
 // makeParts makes the parts of the node after Raft has started. It returns the loops to start when the node is open.
 // changes and ends already get the changes of leases.
@@ -20,8 +25,13 @@ func (n *Node) makeParts(changes *changes, ends *endReport) (loops []func(contex
 		self: n.id, raft: n.raft, transport: n.network.Raft(), survey: n.survey, early: n.early, pauses: pauses, timeout: cfg.ElectionTimeout,
 	}
 	n.failover = &failover.Watch{Self: n.id, Raft: n.raft, Dial: n.network.DialPeer, Questions: n.questions, Logger: n.logger}
+	n.contact = &failover.Contact{
+		Self: n.id, Raft: n.raft, Clients: []*peer.Client{n.proposals, n.questions}, Period: max(cfg.HeartbeatTimeout, leastContactPeriod),
+		Logger: n.logger,
+	}
+	n.succession = &failover.Succession{Contact: n.contact, Questions: n.questions, HandOver: n.handover.transferTo, Logger: n.logger}
 	if n.matching != nil {
-		n.failover.Hangups, n.failover.Campaign = n.network.Hangups(), n.matching.Campaign
+		n.failover.Hangups, n.failover.Campaign, n.succession.Campaign = n.network.Hangups(), n.matching.Campaign, n.matching.Campaign
 	}
 	n.leadership = &leadership{
 		self: n.id, raft: n.raft, announce: n.announce, state: n.state, level: n.greeter.firstLevel, wallClock: cfg.WallClock,
@@ -74,7 +84,8 @@ func (n *Node) makeParts(changes *changes, ends *endReport) (loops []func(contex
 		peers: &peerNote{dir: cfg.Dir, raft: n.raft, greeter: n.greeter, logger: n.logger},
 	}
 	return []func(context.Context){
-		n.leadership.run, n.failover.Run, n.lessor.run, expiry.run, n.space.run, compactor.run, n.comparison.run, scrubber.run, autopilot.run,
+		n.leadership.run, n.failover.Run, n.contact.Run, n.succession.Run, n.lessor.run, expiry.run, n.space.run, compactor.run,
+		n.comparison.run, scrubber.run, autopilot.run,
 		func(ctx context.Context) { every(ctx, healEvery, n.healTwins) },
 	}
 }

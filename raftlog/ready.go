@@ -6,6 +6,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/runlog/runlog/internal/diskspace"
+	"github.com/runlog/runlog/raftlog/failover"
 )
 
 // Check is one condition of readiness. Detail describes it, also if OK is true.
@@ -18,15 +19,23 @@ type Check struct {
 // readyLag is how many entries a node can be behind and still count as caught up.
 const readyLag = 1000
 
-// Ready reports whether clients should send requests to this node. For this, a leader must be known, the state must
-// have caught up with that leader's term, the disk must not be full, and the store must not have failed. Ready asks
-// no other node and does not wait.
+// Ready reports whether clients should send requests to this node. For this, a leader must be known and
+// reachable, the state must have caught up with that leader's term, the disk must not be full, and the store must not
+// have failed. Ready asks no other node and does not wait.
 func (n *Node) Ready() []Check {
 	following := n.matching == nil || n.matching.Progress.Following()
 	return []Check{
 		n.leadership.check(), caughtUpCheck(n.Status(), n.state.LeaderTerm(), following), diskCheck(&n.cfg),
-		n.failure.check(n.cfg.LogStore), memberCheck(n.raft, n.cfg.NodeID), n.comparison.check(),
+		n.failure.check(n.cfg.LogStore), memberCheck(n.raft, n.cfg.NodeID), n.comparison.check(), forwardingCheck(n.contact),
 	}
+}
+
+// forwardingCheck fails if this node hears its leader, but cannot send writes to it.
+func forwardingCheck(c *failover.Contact) Check {
+	if err := c.Err(); err != nil {
+		return Check{"forwarding", false, err.Error()}
+	}
+	return Check{"forwarding", true, "not cut off from a leader"}
 }
 
 // memberCheck fails if the node waits to be added to a cluster, or was removed from it.

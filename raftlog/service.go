@@ -77,6 +77,15 @@ func (s *service) LeaderGone(leader *failover.Leader, reply *failover.Finding) e
 	return nil
 }
 
+// Reach says whether this node is cut off from a leader, and whether it can replace that leader.
+func (s *service) Reach(leader *failover.Leader, reply *failover.Reach) error {
+	if err := s.n.started(); err != nil {
+		return err
+	}
+	*reply = s.n.succession.Reach(*leader)
+	return nil
+}
+
 // Transfer gives leadership to another node if this node is the leader.
 func (s *service) Transfer(_ *Empty, _ *Empty) error {
 	if s.tenure() == nil {

@@ -58,14 +58,15 @@ func everywhere(addr string) bool {
 
 // nextStep says what to do when a check of /readyz fails.
 var nextStep = map[string]string{
-	"leader":   "start a majority of the nodes, then run: runlog cluster status",
-	"caughtUp": "wait, then run: runlog cluster status",
-	"disk":     "df -h",
-	"store":    "journalctl -u runlog",
-	"member":   "start the node with --join, or stop it",
-	"state":    "runlog cluster status",
-	"serving":  "wait until the node has stopped or started",
-	"repair":   "wait, then run: runlog doctor",
+	"leader":     "start a majority of the nodes, then run: runlog cluster status",
+	"caughtUp":   "wait, then run: runlog cluster status",
+	"forwarding": "allow connections from this node to the Raft address of the leader, which \"runlog cluster status\" shows",
+	"disk":       "df -h",
+	"store":      "journalctl -u runlog",
+	"member":     "start the node with --join, or stop it",
+	"state":      "runlog cluster status",
+	"serving":    "wait until the node has stopped or started",
+	"repair":     "wait, then run: runlog doctor",
 }
 
 // clockLimit is the difference between two clocks that is reported. The Date header has seconds only.

@@ -1,8 +1,3 @@
-// Package failover starts an election without waiting for a timeout, when the leader's process has ended.
-//
-// The connections of such a process are closed, and its port refuses new ones. A node stands for election only if a
-// majority of the voters sees this, and only if none of them has a longer log. docs/adr/0065-replacing-a-dead-leader.md
-// has the argument.
 package failover
 
 import (
@@ -11,7 +6,6 @@ import (
 	"log/slog"
 	"net"
 	"slices"
-	"sync"
 	"syscall"
 	"time"
 
@@ -21,7 +15,10 @@ import (
 	"github.com/runlog/runlog/raftlog/peer"
 )
 
-// Watch watches the leader of one node.
+// Watch starts an election without waiting for a timeout, when the leader's process has ended.
+//
+// The connections of such a process are closed, and its port refuses new ones. A node stands for election only if a
+// majority of the voters sees this, and only if none of them has a longer log.
 type Watch struct {
 	Self raft.ServerID
 	Raft *raft.Raft
@@ -44,12 +41,6 @@ const (
 	// attemptTimeout limits one attempt.
 	attemptTimeout = 200 * time.Millisecond
 )
-
-// Leader names the leader that the asking node follows.
-type Leader struct {
-	ID   raft.ServerID
-	Term uint64
-}
 
 // Finding says whether the asked node follows the same leader and is refused by its port, too.
 type Finding struct {
@@ -78,25 +69,18 @@ func (w *Watch) Run(ctx context.Context) {
 func (w *Watch) try(ctx context.Context) (over bool) {
 	ctx, cancel := context.WithTimeout(ctx, attemptTimeout)
 	defer cancel()
-	_, id := w.Raft.LeaderWithID()
-	leader := Leader{id, w.Raft.CurrentTerm()}
-	voters := slices.DeleteFunc(slices.Clone(w.Raft.GetConfiguration().Configuration().Servers), func(s raft.Server) bool { return s.Suffrage != raft.Voter })
-	if !w.follows(leader) || !slices.ContainsFunc(voters, func(s raft.Server) bool { return s.ID == w.Self }) {
+	leader, _ := leaderOf(w.Raft)
+	voters := votersOf(w.Raft)
+	if !follows(w.Raft, leader) || !slices.ContainsFunc(voters, func(s raft.Server) bool { return s.ID == w.Self }) {
 		return true
 	}
 	mine := w.Look(ctx, leader)
-	if !mine.Gone || !w.succeeds(ctx, voters, leader, mine.LastIndex) || !w.follows(leader) {
+	if !mine.Gone || !w.succeeds(ctx, voters, leader, mine.LastIndex) || !follows(w.Raft, leader) {
 		return false
 	}
-	w.Logger.Info("the leader's process has ended: standing for election", "leader", string(id), "term", leader.Term)
+	w.Logger.Info("the leader's process has ended: standing for election", "leader", string(leader.ID), "term", leader.Term)
 	w.Campaign()
 	return true
-}
-
-// follows reports whether this node still follows that leader in that term.
-func (w *Watch) follows(leader Leader) bool {
-	_, id := w.Raft.LeaderWithID()
-	return id != "" && id == leader.ID && w.Raft.CurrentTerm() == leader.Term && w.Raft.State() == raft.Follower
 }
 
 // Look tries the leader's port. Only a refusal counts: silence may come from the network.
@@ -104,7 +88,7 @@ func (w *Watch) Look(ctx context.Context, leader Leader) Finding {
 	ctx, cancel := context.WithTimeout(ctx, attemptTimeout)
 	defer cancel()
 	addr, _ := w.Raft.LeaderWithID()
-	if !w.follows(leader) {
+	if !follows(w.Raft, leader) {
 		return Finding{}
 	}
 	c, err := w.Dial(ctx, addr)
@@ -117,17 +101,8 @@ func (w *Watch) Look(ctx context.Context, leader Leader) Finding {
 // succeeds asks the other voters. It reports whether a majority finds the leader gone, and this node has the longest log
 // among them. Of equal logs, the one with the lowest id counts. So they do not all stand for election.
 func (w *Watch) succeeds(ctx context.Context, voters []raft.Server, leader Leader, last uint64) bool {
-	replies := make([]Finding, len(voters))
-	var asking sync.WaitGroup
-	for i, s := range voters {
-		if s.ID != w.Self && s.ID != leader.ID {
-			// A node that does not answer, or has a version without this question, does not agree.
-			asking.Go(func() { _ = w.Questions.Ask(ctx, s.Address, "LeaderGone", &leader, &replies[i]) })
-		}
-	}
-	asking.Wait()
 	agreeing := 1
-	for i, r := range replies {
+	for i, r := range askVoters[Finding](ctx, w.Questions, "LeaderGone", w.Self, voters, leader) {
 		if !r.Gone {
 			continue
 		}

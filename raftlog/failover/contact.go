@@ -1,0 +1,133 @@
+package failover
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"github.com/runlog/runlog/raftlog/peer"
+)
+
+// The limits count periods and not time. So a pause of the follower's own process does not count against the leader.
+const (
+	// cutOffAfter is after how many periods without an answer a follower is cut off.
+	cutOffAfter = 6
+	// reconnectAfter is after how many periods a call without an answer ends with its connection.
+	reconnectAfter = 20
+)
+
+// Contact checks whether a follower reaches its leader. Raft does not know this, because it uses only the connections
+// that the leader has opened.
+type Contact struct {
+	Self raft.ServerID
+	Raft *raft.Raft
+	// Clients have the connections over which a follower calls its leader. All of them must work.
+	Clients []*peer.Client
+	// Period is the time between two calls.
+	Period time.Duration
+	Logger *slog.Logger
+
+	silence atomic.Pointer[silence] // nil: the last call was answered
+}
+
+// silence says for how long a leader has not answered.
+type silence struct {
+	leader  Leader
+	periods int
+	cause   error
+}
+
+var errNoAnswer = errors.New("no answer")
+
+// Err returns why this node is cut off from its present leader, or nil.
+func (c *Contact) Err() error {
+	leader, addr := leaderOf(c.Raft)
+	if s := c.silenceOf(leader); s.periods >= cutOffAfter {
+		return fmt.Errorf("the leader %s cannot be reached at %s: %w", leader.ID, addr, s.cause)
+	}
+	return nil
+}
+
+// silenceOf returns the silence of a leader. It has no periods if the leader answers, or was not called.
+func (c *Contact) silenceOf(leader Leader) silence {
+	if s := c.silence.Load(); s != nil && s.leader == leader {
+		return *s
+	}
+	return silence{leader: leader, cause: errNoAnswer}
+}
+
+// Run calls the leader once in each period, until ctx ends. A call that hangs in a write ends when its client is closed.
+func (c *Contact) Run(ctx context.Context) {
+	var calls sync.WaitGroup
+	defer calls.Wait()
+	tick := time.NewTicker(c.Period)
+	defer tick.Stop()
+	var called Leader
+	var answer chan error // nil: no call to that leader is running
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case err := <-answer:
+			answer = nil
+			c.noteAnswer(called, err)
+		case <-tick.C:
+			leader, addr := leaderOf(c.Raft)
+			if leader.ID == "" || leader.ID == c.Self {
+				continue
+			}
+			c.notePeriod(leader)
+			if answer == nil || leader != called {
+				result := make(chan error, 1)
+				called, answer = leader, result
+				calls.Go(func() { result <- c.call(ctx, leader, addr) })
+			}
+		}
+	}
+}
+
+func (c *Contact) notePeriod(leader Leader) {
+	s := c.silenceOf(leader)
+	s.periods++
+	c.silence.Store(&s)
+	if s.periods == cutOffAfter {
+		c.Logger.Warn("this node cannot forward writes: check firewalls and the leader's advertised address", "error", c.Err())
+	}
+}
+
+func (c *Contact) noteAnswer(leader Leader, err error) {
+	s := c.silenceOf(leader)
+	if s.cause = err; err != nil {
+		c.silence.Store(&s)
+		return
+	}
+	c.silence.Store(nil)
+	if s.periods >= cutOffAfter {
+		c.Logger.Info("this node reaches the leader again", "leader", string(leader.ID))
+	}
+}
+
+// call asks the leader for its status with each client. Nodes of all versions answer this.
+func (c *Contact) call(ctx context.Context, leader Leader, addr raft.ServerAddress) error {
+	for _, client := range c.Clients {
+		// A firewall that has forgotten a connection may never reset it. A node that is not ready gets no writes that would
+		// replace the connection.
+		reconnect := time.AfterFunc(reconnectAfter*c.Period, func() { client.Drop(addr) })
+		var status struct{ NodeID string }
+		err := client.Call(ctx, addr, "Status", &struct{ Unused bool }{}, &status)
+		reconnect.Stop()
+		if err != nil {
+			return err
+		}
+		if status.NodeID != string(leader.ID) {
+			return fmt.Errorf("node %s answers there", status.NodeID)
+		}
+	}
+	return nil
+}

@@ -1,0 +1,120 @@
+package failover
+
+import (
+	"context"
+	"log/slog"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"github.com/runlog/runlog/internal/sleep"
+	"github.com/runlog/runlog/raftlog/peer"
+)
+
+const (
+	// campaignAfter is for how many periods a candidate waits for the handover. The leader may have an older version, or
+	// may be unable to ask.
+	campaignAfter = 14
+	// askTimeout limits a question to the other voters.
+	askTimeout = time.Second
+)
+
+// Succession replaces a leader that still sends its log, but that a majority of the voters cannot reach.
+type Succession struct {
+	Contact *Contact
+	// Questions reaches the other nodes. Their method Reach must return [Succession.Reach].
+	Questions *peer.Client
+	// HandOver gives this node's leadership to one of the voters.
+	HandOver func(context.Context, []raft.Server) error
+	// Campaign makes Raft stand for election. nil: it cannot.
+	Campaign func()
+	Logger   *slog.Logger
+
+	mu       sync.Mutex
+	replaces Leader // the leader for which this node is a candidate. Zero: none
+}
+
+// Reach is what a node says about a leader.
+type Reach struct {
+	// CutOff says that the node follows the leader and cannot reach it.
+	CutOff bool
+	// Candidate says that the node also reaches enough voters that are cut off to be elected by them.
+	Candidate bool
+}
+
+// Reach answers another node.
+func (s *Succession) Reach(leader Leader) Reach {
+	cutOff := follows(s.Contact.Raft, leader) && s.Contact.silenceOf(leader).periods >= cutOffAfter
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return Reach{CutOff: cutOff, Candidate: cutOff && s.replaces == leader}
+}
+
+// Run does the leader's or the follower's part once in each period, until ctx ends.
+func (s *Succession) Run(ctx context.Context) {
+	waited := 0 // periods as a candidate
+	for sleep.For(ctx, s.Contact.Period) == nil {
+		leader, _ := leaderOf(s.Contact.Raft)
+		if leader.ID == s.Contact.Self {
+			s.yield(ctx, leader)
+		}
+		candidate, first := s.canvass(ctx, leader)
+		if waited++; !candidate {
+			waited = 0
+		}
+		if waited >= campaignAfter && first && s.Campaign != nil && s.Reach(leader).CutOff {
+			s.Logger.Warn("a majority cannot reach the leader: standing for election", "leader", string(leader.ID), "term", leader.Term)
+			waited = 0
+			s.Campaign()
+		}
+	}
+}
+
+// yield gives this node's leadership to a candidate, if there is one. Unlike an election, this makes no outcome of a write
+// unknown, and the candidate cannot lose because its log is short.
+func (s *Succession) yield(ctx context.Context, self Leader) {
+	voters := votersOf(s.Contact.Raft)
+	var candidates []raft.Server
+	for i, r := range s.ask(ctx, voters, self) {
+		if r.Candidate {
+			candidates = append(candidates, voters[i])
+		}
+	}
+	if len(candidates) == 0 {
+		return
+	}
+	s.Logger.Warn("a majority cannot reach this leader: transferring leadership. Check firewalls and this node's advertised address")
+	if err := s.HandOver(ctx, candidates); err != nil {
+		s.Logger.Warn("cannot transfer leadership", "error", err)
+	}
+}
+
+// canvass finds out whether this node is a candidate, and whether no candidate has a lower id.
+func (s *Succession) canvass(ctx context.Context, leader Leader) (candidate, first bool) {
+	self, voters := s.Contact.Self, votersOf(s.Contact.Raft)
+	if s.Reach(leader).CutOff && slices.ContainsFunc(voters, func(v raft.Server) bool { return v.ID == self }) {
+		cutOff := 1
+		first = true
+		for i, r := range s.ask(ctx, voters, leader) {
+			if r.CutOff {
+				cutOff++
+			}
+			first = first && !(r.Candidate && voters[i].ID < self)
+		}
+		candidate = cutOff > len(voters)/2
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.replaces = (Leader{}); candidate {
+		s.replaces = leader
+	}
+	return candidate, first
+}
+
+func (s *Succession) ask(ctx context.Context, voters []raft.Server, leader Leader) []Reach {
+	ctx, cancel := context.WithTimeout(ctx, askTimeout)
+	defer cancel()
+	return askVoters[Reach](ctx, s.Questions, "Reach", s.Contact.Self, voters, leader)
+}
