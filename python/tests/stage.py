@@ -62,6 +62,34 @@ class Stage:
         assert outcome.status == status
         return outcome
 
+    async def twice(self, agent: Any, status: str = "completed") -> Any:
+        """Runs an agent to its end on two hosts. Both must get the same result, and the second must store nothing."""
+        run_id, first = await self.ask(), asyncio.get_running_loop().create_future()
+
+        async def stays(run: runlog.Run) -> None:
+            first.set_result(await agent(run))
+            await asyncio.Event().wait()
+
+        recording = asyncio.create_task(self.log.record(stays, run_id=run_id))
+        await asyncio.wait([first, recording], return_when=asyncio.FIRST_COMPLETED)
+        assert first.done(), recording.result().error
+        recording.cancel()
+        await asyncio.wait([recording])
+        before = self.cluster.step_records(run_id)
+        outcome = await self.take(agent, run_id, status)
+        assert outcome.result == first.result()
+        assert self.cluster.step_records(run_id) == before
+        return outcome
+
+    async def release_at(self, agent: Any, run_id: str, point: str) -> None:
+        """Runs an agent in this process, and gives the run up when the agent has noted a point."""
+        before = ledger.entries().count(point)
+        recording = asyncio.create_task(self.log.record(agent, run_id=run_id, wait=60))
+        await until(lambda: ledger.entries().count(point) > before or recording.done())
+        assert not recording.done(), recording.result()
+        recording.cancel()
+        await asyncio.wait([recording])
+
     def spawn(self, agent: Any, run_id: str, **env: str) -> subprocess.Popen[str]:
         """Starts a host process for an agent, or for the path of a JavaScript host."""
         env = {**os.environ, "PYTHONPATH": os.pathsep.join(sys.path), "PREFIX": self.thread_id, **env}

@@ -13,10 +13,23 @@ from ._step import Step
 
 async def call(fn: Callable[[Step], Any], step: Step) -> Any:
     """Awaits a coroutine function, and runs any other function in a thread. An awaitable result is awaited."""
-    value = fn(step) if inspect.iscoroutinefunction(fn) else await _in_thread(fn, step)
-    while inspect.isawaitable(value):
-        value = await value
+    cancels = _cancels()
+    try:
+        value = fn(step) if inspect.iscoroutinefunction(fn) else await _in_thread(fn, step)
+        while inspect.isawaitable(value):
+            value = await value
+    except asyncio.CancelledError as error:
+        if cancels is None or cancels != _cancels():
+            raise
+        # Nobody has cancelled the step, so a new host must not wait for that.
+        raise RuntimeError("the function of the step raised CancelledError") from error
     return value
+
+
+def _cancels() -> int | None:
+    """Returns how often the current task was cancelled. Python 3.10 does not count this."""
+    cancelling = getattr(asyncio.current_task(), "cancelling", None)
+    return cancelling() if cancelling else None
 
 
 async def _in_thread(fn: Callable[[Step], Any], step: Step) -> Any:

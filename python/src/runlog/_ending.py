@@ -18,6 +18,8 @@ def error_event(error: Exception) -> Json:
     """Returns RUN_ERROR. Readers see it, so it does not contain the text of the agent's exception."""
     if isinstance(error, RunlogError) and error.code == "too_many_takeovers":
         return {"type": "RUN_ERROR", "message": "Too many hosts of this run were lost.", "code": error.code}
+    if isinstance(error, RunlogError) and error.code in ("steps_diverged", "context_lost"):
+        return {"type": "RUN_ERROR", "message": error.detail, "code": error.code}
     return {"type": "RUN_ERROR", "message": "The agent failed.", "code": "agent_failed"}
 
 

@@ -6,17 +6,19 @@ import itertools
 import json
 from collections import Counter
 from collections.abc import Callable, Iterator, Sequence
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from contextvars import ContextVar
 from dataclasses import dataclass
 from typing import Any
 
 from ._calling import call
+from ._entries import entries_of
 from ._errors import RunlogError, StepFailed, StepInterrupted, describe
 from ._events import INTERRUPTED, Json, result_event, step_record, to_text
 from ._journal import Journal, note_call
 from ._leases import Hold
 from ._nodes import Nodes
+from ._order import ByName, Order, Verdict
 from ._step import Attempt, Step, current_attempt
 from ._writer import Writer
 
@@ -42,6 +44,22 @@ def escape(name: str) -> str:
     return name.replace("%", "%25").replace("/", "%2F").replace("#", "%23")
 
 
+@dataclass(frozen=True)
+class _Task:
+    """One call of a step."""
+
+    name: str
+    fn: Callable[[Step], Any]
+    repeat: bool
+    call_id: str | None
+    order: ByName
+    called: Json
+    """When the code has called the step."""
+
+    def begin(self) -> Json:
+        return {"begin": self.name} | ({} if self.name in self.order.recorded else self.called)
+
+
 class Execution:
     """Performs steps, or returns what an earlier host has recorded for them."""
 
@@ -58,18 +76,16 @@ class Execution:
         self.integrations: dict[type, Any] = {}
         """What an integration keeps for the whole run."""
         self.over = False
+        self.verdict = Verdict()
+        self._order = self._new_order("")
+        self._framework_scopes: dict[str, ByName] = {}
         self._uses: Counter[str] = Counter()
         self._message_numbers = itertools.count(1)
         self._step_ended = asyncio.Event()
 
     def next_name(self, escaped: str) -> str:
         """Returns the name of the next step record with this name, such as `outer#1/inner#2`."""
-        outer = self._current_attempt()
-        name = f"{outer.name}/" if outer else ""
-        place = current_framework.get().place()
-        if place and not (outer and outer.place == place):
-            name += f"{escape(place)}#1/"
-        name += escaped
+        outer, name = self._current_attempt(), self._prefix() + escaped
         uses = outer.uses if outer else self._uses
         uses[name] += 1
         return f"{name}#{uses[name]}"
@@ -80,6 +96,8 @@ class Execution:
 
     def new_attempt(self, name: str) -> Attempt:
         """Returns the next attempt at a step. The caller stores its begin."""
+        if current_framework.get() is not _NO_FRAMEWORK:  # the host can have died before the first record of a graph
+            self._order.forget(name)
         self.journal.begun[name] += 1
         attempt = Attempt(self.writer, self.hold.run_id, name, self.journal.begun[name], self.next_message_id())
         attempt.outer, attempt.place = self._current_attempt(), current_framework.get().place()
@@ -88,16 +106,17 @@ class Execution:
     def note(self, note: Json) -> None:
         """Adds to RUN_FINISHED. A new host skips finished steps, so the enclosing steps record the note."""
         self.notes.append(note)
-        attempt = self._current_attempt()
-        while attempt:
+        for attempt in self._enclosing():
             attempt.notes.append(note)
-            attempt = attempt.outer
 
     async def commit(self, events: Sequence[Json], record: Json | None = None) -> None:
         """Stores events and a step record in one append."""
-        await self.writer.commit([*events, step_record(record)] if record else events)
-        for event in events:
-            note_call(self.calls, event)
+        try:
+            await self.writer.commit([*events, step_record(record)] if record else events)
+        except asyncio.CancelledError:  # the append goes on
+            self._note_calls(events)
+            raise
+        self._note_calls(events)
 
     @contextmanager
     def running(self) -> Iterator[None]:
@@ -113,8 +132,11 @@ class Execution:
             self.tasks.remove(task)
             self._step_ended.set()
 
-    async def finish(self) -> None:
-        """Waits for all steps, and then allows no more."""
+    async def finish(self, *, returned: bool) -> None:
+        """Waits for all steps, and then allows no more. An agent that has returned must repeat all recorded calls."""
+        if returned:
+            with suppress(RunlogError):  # it is the verdict
+                await self._order.caught_up()
         await asyncio.sleep(0)  # tasks that the agent has just created begin their steps
         while self.tasks:
             self._step_ended.clear()
@@ -126,21 +148,47 @@ class Execution:
         """Returns the result of the next step with an escaped name. With a `call_id`, the step is a tool."""
         if not callable(fn):
             raise TypeError(f"a step needs a function that takes the step, not {type(fn).__name__}")
-        name = self.next_name(name)
+        name, order = self.next_name(name), self.order()
         with self.running():
-            if record := self.journal.finished.get(name):
-                for note in record.get("notes") or ():
-                    self.note(note)
-                return _result_of(record, call_id)
-            if self.journal.begun[name] and not repeat:
-                record = {"step": name, "interrupted": True}
-                await self.store_failure([], record, call_id)
-                return _result_of(record, call_id)
-            attempt = self.new_attempt(name)
-            if call_id:
-                self.begun_calls.add(call_id)
-            await self.commit([], {"begin": name})
-            return await self._attempt(attempt, fn, call_id)
+            try:
+                return await self._perform(_Task(name, fn, repeat, call_id, order, order.call(name)))
+            except asyncio.CancelledError:
+                if record := order.cancel(name):
+                    self.writer.stream(step_record(record))  # dropped if the host stops, which also cancels steps
+                raise
+            except RunlogError as error:
+                if error is self.verdict.error:
+                    self.fail(error)
+                raise
+
+    async def changed(self, escaped: str) -> bool:
+        """Returns False if a host has passed this place in the caller's scope without this question."""
+        order, name = self.order(), f"%changed:{escaped}"
+        if name not in order.changes:
+            order.changes[name] = self.may_insert(name)
+            if order.changes[name]:
+                await self.perform(name, _true, True, None)
+        return order.changes[name]
+
+    def may_insert(self, escaped: str) -> bool:
+        """Returns whether steps with a name agree with what earlier hosts have done in the caller's scope."""
+        order = self.order()
+        return not order.behind or f"{self._prefix()}{escaped}#1" in order.recorded
+
+    def order(self) -> ByName:
+        """Returns the order of the caller's scope."""
+        outer, prefix = self._current_attempt(), self._prefix()
+        if current_framework.get() is _NO_FRAMEWORK and (order := outer.order if outer else self._order):
+            return order
+        if prefix not in self._framework_scopes:
+            self._framework_scopes[prefix] = ByName(entries_of(self.journal.scopes.get(prefix, ())))
+        return self._framework_scopes[prefix]
+
+    def fail(self, error: RunlogError) -> RunlogError:
+        """Makes the run fail, also if the agent catches the returned error. The enclosing steps get no result."""
+        for attempt in self._enclosing():
+            attempt.spoiled = True
+        return self.verdict.fail(error)
 
     async def store_failure(self, events: list[Json], record: Json, call_id: str | None) -> None:
         """Stores the record of a failed or interrupted step. A tool call gets a result, unless it has one."""
@@ -153,13 +201,52 @@ class Execution:
         attempt = current_attempt.get()
         return attempt if attempt and attempt.writer is self.writer else None  # it can belong to another run
 
-    async def _attempt(self, attempt: Attempt, fn: Callable[[Step], Any], call_id: str | None) -> Any:
+    def _enclosing(self) -> Iterator[Attempt]:
+        attempt = self._current_attempt()
+        while attempt:
+            yield attempt
+            attempt = attempt.outer
+
+    def _prefix(self) -> str:
+        outer, place = self._current_attempt(), current_framework.get().place()
+        prefix = f"{outer.name}/" if outer else ""
+        return f"{prefix}{escape(place)}#1/" if place and not (outer and outer.place == place) else prefix
+
+    def _new_order(self, prefix: str) -> Order:
+        return Order(entries_of(self.journal.scopes.get(prefix, ())), self.verdict)
+
+    def _note_calls(self, events: Sequence[Json]) -> None:
+        for event in events:
+            note_call(self.calls, event)
+
+    async def _perform(self, task: _Task) -> Any:
+        record, cause = self.journal.finished.get(task.name), None
+        await task.order.stored_result(task.name, finished=record is not None)
+        self.verdict.check()
+        if record:
+            for note in record.get("notes") or ():
+                self.note(note)
+            return _result_of(record, task.call_id)
+        if self.journal.begun[task.name] and not task.repeat:
+            record = {"step": task.name, "interrupted": True}
+            await self.store_failure([], record, task.call_id)
+        else:
+            record, cause = await self._attempt(task)
+        await task.order.new_result(task.name)
+        self.verdict.check()
+        if cause:
+            raise StepFailed(record["error"]) from cause
+        return _result_of(record, task.call_id)
+
+    async def _attempt(self, task: _Task) -> tuple[Json, Exception | None]:
+        """Runs the function of a step and stores its outcome. It returns the record, and the function's exception."""
+        attempt, call_id = self.new_attempt(task.name), task.call_id
+        if call_id:
+            self.begun_calls.add(call_id)
+        await self.commit([], task.begin())
         storing = False
         try:
-            if call_id and self.calls.get(call_id):  # the log would reject the result after the tool's effect
-                raise RunlogError("invalid_event", f"call {call_id} has a result. To try again, use step in the tool")
-            with attempt.as_current():
-                value = await call(fn, attempt.step)
+            value = await self._call(task, attempt)
             text = value if call_id is not None and isinstance(value, str) else to_text(value)
             events = attempt.success_events()
             if call_id is None:
@@ -170,17 +257,41 @@ class Execution:
             storing = True
             await self.commit(events, record)
         except BaseException as error:
-            if isinstance(error, Exception) and not isinstance(error, current_framework.get().pauses):
+            no_outcome = error is self.verdict.error or isinstance(error, current_framework.get().pauses)
+            if isinstance(error, Exception) and not no_outcome:
                 record = attempt.record(error=describe(error))
                 await self.store_failure(attempt.failure_events(), record, call_id)
-                raise StepFailed(record["error"]) from error
+                return record, error
             if not storing:  # otherwise the append goes on, and it ends the messages
                 attempt.abandon()
             raise
         record["content"] = text
         if attempt.outer:  # a framework can run the outer step again on this host
             self.journal.finished[attempt.name] = record
-        return _result_of(record, call_id)
+        return record, None
+
+    async def _call(self, task: _Task, attempt: Attempt) -> Any:
+        self.verdict.check()
+        if task.call_id and self.calls.get(task.call_id):  # the log would reject the result after the tool's effect
+            raise RunlogError("invalid_event", f"call {task.call_id} has a result. To try again, use step in the tool")
+        if isinstance(task.order, Order):
+            attempt.order = self._new_order(f"{task.name}/")
+        try:
+            with attempt.as_current():
+                value = await call(task.fn, attempt.step)
+        except Exception:
+            if attempt.spoiled:
+                self.verdict.check()
+            raise
+        if attempt.order:
+            await attempt.order.caught_up()
+        if attempt.spoiled:
+            self.verdict.check()
+        return value
+
+
+async def _true(_: Step) -> bool:
+    return True
 
 
 def _result_of(record: Json, call_id: str | None) -> Any:

@@ -56,8 +56,7 @@ class Hosting:
         """Returns when this host is done. If its task is cancelled, it releases the run."""
         work = asyncio.create_task(self._work(agent))
         try:
-            either: list[asyncio.Future[Any]] = [work, self._hold.stopped]
-            await asyncio.wait(either, return_when=asyncio.FIRST_COMPLETED)
+            await _WorkOrStop(work, self._hold)
             if self._ending:  # the answer to that append tells best how the run has ended
                 await asyncio.wait([work], timeout=_LEAVE_TIME)
             if work.done() and not work.cancelled():
@@ -79,12 +78,12 @@ class Hosting:
         except Exception as error:
             failure = error
         except asyncio.CancelledError as error:
-            await asyncio.sleep(0)  # if all tasks were cancelled at once, `run` now stops the hold
             failure = RuntimeError("the agent raised CancelledError")
             failure.__cause__ = error
         if self._execution:
             if not self._hold.stopped.done():
-                await self._execution.finish()
+                await self._execution.finish(returned=failure is None)
+            failure = self._execution.verdict.error or failure
         elif isinstance(failure, RunlogError) and failure.code in _NOT_THE_AGENTS_FAULT:
             self._hold.stop(failure)
         if self._hold.stopped.done():
@@ -120,7 +119,7 @@ class Hosting:
 
     async def _leave(self, work: asyncio.Task[Outcome]) -> Outcome:
         """Cancels the agent, and tells the cluster what it needs to know after the hold has stopped."""
-        self._hold.stop(RunlogError("released", "the caller gave the run up"))
+        _release(self._hold)
         tasks = {work, *(self._execution.tasks if self._execution else ())}
         for task in tasks:
             task.cancel()
@@ -152,6 +151,32 @@ class Hosting:
         while not (run := await self._nodes.read(run_path(self._hold.run_id)))["ended"]:
             await asyncio.sleep(0.02)
         return str(run["status"])
+
+
+class _WorkOrStop(asyncio.Future[None]):
+    """Is done when the work is done or the hold has stopped. A cancel of the task that awaits it stops the hold.
+
+    asyncio.run cancels all tasks at its end. The hold must stop before the first of them continues. Otherwise a step
+    would record that the agent has cancelled it.
+    """
+
+    def __init__(self, work: asyncio.Task[Outcome], hold: Hold) -> None:
+        super().__init__()
+        self._hold = hold
+        work.add_done_callback(self._end)
+        hold.stopped.add_done_callback(self._end)
+
+    def cancel(self, msg: Any | None = None) -> bool:
+        _release(self._hold)
+        return super().cancel(msg)
+
+    def _end(self, _: object) -> None:
+        if not self.done():
+            self.set_result(None)
+
+
+def _release(hold: Hold) -> None:
+    hold.stop(RunlogError("released", "the caller gave the run up"))
 
 
 async def _uninterrupted(work: Coroutine[Any, Any, Outcome]) -> Outcome:

@@ -1,8 +1,9 @@
 """What the earlier hosts of a run have stored."""
 
-from collections import Counter
+from collections import Counter, defaultdict
 from dataclasses import dataclass, field
 
+from ._entries import Timed, name_of, scope_of
 from ._events import WITHDRAWN, Json
 from ._nodes import Nodes, run_path
 from ._reading import members_of, read_events, read_step_records
@@ -16,8 +17,8 @@ class Journal:
 
     started: Json | None = None
     """The RUN_STARTED event."""
-    records: list[Json] = field(default_factory=list)
-    """The content of all step records, in their order."""
+    scopes: defaultdict[str, list[Timed]] = field(default_factory=lambda: defaultdict(list))
+    """The records of the steps in each scope, by the prefix of their names."""
     begun: Counter[str] = field(default_factory=Counter)
     """The number of attempts of each step."""
     finished: dict[str, Json] = field(default_factory=dict)
@@ -36,7 +37,8 @@ async def read_journal(nodes: Nodes, run_id: str, epoch: int) -> Journal:
     results: dict[int, Json] = {}  # the records of tools, by the offset of their TOOL_CALL_RESULT
     for stored in await read_step_records(nodes, run_id):
         record = members_of(stored)
-        journal.records.append(record)
+        if name := name_of(record):
+            journal.scopes[scope_of(name)].append(Timed(record, stored["epoch"], stored["time"]))
         if "step" in record:
             journal.finished[record["step"]] = record
             journal.takeovers = epoch - stored["epoch"]
@@ -46,6 +48,7 @@ async def read_journal(nodes: Nodes, run_id: str, epoch: int) -> Journal:
             journal.begun[record["begin"]] += 1
         elif record.get("released"):
             journal.takeovers -= 1
+    journal.scopes[""] = _without_graphs(journal.scopes[""])
 
     async for offset, event in read_events(nodes, run_id, 0, live=False):
         if event["type"] == "RUN_STARTED":
@@ -66,6 +69,16 @@ def note_call(calls: dict[str, bool], event: Json) -> None:
     """Notes that a tool call has started or has got its result."""
     if event.get("type") in ("TOOL_CALL_START", "TOOL_CALL_RESULT"):
         calls[str(event.get("toolCallId"))] = event["type"] == "TOOL_CALL_RESULT"
+
+
+def _without_graphs(records: list[Timed]) -> list[Timed]:
+    """LangGraph continues at its checkpoint, so no host calls the steps of its records and its tools again.
+
+    Its tools look like those of `Run.tool`. So these have no order either in a run with a graph.
+    """
+    if not any("graph" in record or name_of(record).startswith("%graph") for record, _, _ in records):
+        return records
+    return [timed for timed in records if not name_of(timed.record).startswith(("%graph", "tool:"))]
 
 
 def _note_open(withdrawals: dict[tuple[str, str], Json], event: Json) -> None:

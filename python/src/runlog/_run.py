@@ -36,9 +36,9 @@ class Run:
     async def step(self, name: str, fn: Callable[[Step], Any], *, repeat: bool = True) -> Any:
         """Calls `fn` and stores its result, which must be JSON. If the result is stored already, it only returns it.
 
-        A step is found by its name, and by how often the run has used that name. So steps that run at the same time
-        need different names. If `fn` raises, this raises StepFailed. With `repeat=False`, a step that was cut off does
-        not run again, and this raises StepInterrupted.
+        A step is found by its name, and by how often the run has used that name. A new host gets stored results in the
+        order of the log. If `fn` raises, this raises StepFailed. With `repeat=False`, a step that was cut off does not
+        run again, and this raises StepInterrupted.
         """
         return await self._execution.perform(escape(name), fn, repeat, None)
 
@@ -49,9 +49,22 @@ class Run:
         """
         return await self._execution.perform(f"tool:{escape(call_id)}", fn, repeat, call_id)
 
-    def interrupt(self, id: str, *, reason: str = "input_required", message: str | None = None) -> None:
-        """Asks a person. When the agent returns, the run ends as `waiting`. The next run's `input` has the answer."""
-        self._execution.note({"interrupt": {"id": id, "reason": reason} | ({"message": message} if message else {})})
+    async def changed(self, name: str) -> bool:
+        """Returns whether this run takes the new path at a place where the agent's steps have changed.
+
+        It is False if a host with the old code has passed this place. All later hosts get the same answer.
+        """
+        return await self._execution.changed(escape(name))
+
+    def interrupt(
+        self, id: str, *, reason: str = "input_required", message: str | None = None, tool_call_id: str | None = None
+    ) -> None:
+        """Asks a person. When the agent returns, the run ends as `waiting`. The next run's `input` has the answer.
+
+        `tool_call_id` names the call that the person is asked to approve.
+        """
+        details = {name: value for name, value in (("message", message), ("toolCallId", tool_call_id)) if value}
+        self._execution.note({"interrupt": {"id": id, "reason": reason, **details}})
 
 
 Agent = Callable[[Run], Awaitable[Any]]

@@ -10,6 +10,7 @@ from typing import Any
 
 from ._events import WITHDRAWN, Json, call_events, to_text
 from ._live_message import LiveMessage
+from ._order import ByName
 from ._writer import Writer
 
 
@@ -33,6 +34,10 @@ class Attempt:
         """The metadata of a tool's result."""
         self.uses: Counter[str] = Counter()
         """How often each name was used for a step inside this one."""
+        self.order: ByName | None = None
+        """The order of the steps inside this one."""
+        self.spoiled = False
+        """Whether a step inside this one has raised the error with which the run must fail."""
         self._reasoning: dict[int, LiveMessage] = {}
         digest = hashlib.sha256(f"{run_id}\0{name}".encode(errors="surrogatepass"))
         self.step = Step(self, digest.hexdigest()[:32], number)

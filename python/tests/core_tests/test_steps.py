@@ -12,26 +12,6 @@ import runlog
 from stage import Stage, answer, question, until
 
 
-async def twice(stage: Stage, agent: Callable[[runlog.Run], Awaitable[Any]], status: str = "completed") -> Any:
-    """Runs an agent to its end on two hosts. Both must get the same result, and the second one must store nothing."""
-    run_id, first = await stage.ask(), asyncio.get_running_loop().create_future()
-
-    async def stays(run: runlog.Run) -> None:
-        first.set_result(await agent(run))
-        await asyncio.Event().wait()
-
-    recording = asyncio.create_task(stage.log.record(stays, run_id=run_id))
-    await asyncio.wait([first, recording], return_when=asyncio.FIRST_COMPLETED)
-    assert first.done(), recording.result().error
-    recording.cancel()
-    await asyncio.wait([recording])
-    before = stage.cluster.step_records(run_id)
-    outcome = await stage.take(agent, run_id, status)
-    assert outcome.result == first.result()
-    assert stage.cluster.step_records(run_id) == before
-    return outcome
-
-
 async def failure_of(step: Awaitable[Any]) -> str:
     with pytest.raises(runlog.StepFailed) as raised:
         await step
@@ -48,7 +28,7 @@ async def test_stored_form(stage: Stage) -> None:
     async def agent(run: runlog.Run) -> list[Any]:
         return [await run.step("50%#", model), await run.tool("c/1", lambda _: {1: None})]
 
-    outcome = await twice(stage, agent)
+    outcome = await stage.twice(agent)
     assert outcome.result == [[1, 2], {"1": None}]
     assert stage.cluster.step_records(outcome.run_id)[:4] == [
         {"begin": "50%25%23#1"},
@@ -77,7 +57,7 @@ async def test_results_keep_their_type_and_text(stage: Stage) -> None:
         steps = [await run.step("value", lambda _, value=value: value) for value in values]
         return steps + [await run.tool(f"c{i}", lambda _, value=value: value) for i, value in enumerate(values)]
 
-    assert (await twice(stage, agent)).result == values * 2
+    assert (await stage.twice(agent)).result == values * 2
 
 
 async def test_names_count_only_inside_their_step(stage: Stage) -> None:
@@ -87,7 +67,7 @@ async def test_names_count_only_inside_their_step(stage: Stage) -> None:
 
         return [await run.step("outer", outer), await run.step("inner", lambda _: "top")]
 
-    outcome = await twice(stage, agent)
+    outcome = await stage.twice(agent)
     assert outcome.result == ["nested", "top"]
     names = [record["step"] for record in stage.cluster.step_records(outcome.run_id) if "step" in record]
     assert names == ["outer#1/inner#1", "outer#1", "inner#1"]
@@ -104,7 +84,7 @@ async def test_a_failure_is_the_record(stage: Stage) -> None:
         assert "has a result" in await failure_of(run.tool("c", lambda _: ledger.note("again")))
         return [*texts, await run.step("model", lambda _: "second try")]
 
-    outcome = await twice(stage, agent)
+    outcome = await stage.twice(agent)
     assert outcome.result == ["KeyError: 'no such city'", "KeyError: 'no such city'", "second try"]
     assert (await stage.roles(), ledger.entries()) == (["user", "tool"], [])
     assert (await stage.messages("tool"))[0]["metadata"] == {"failed": True}
@@ -130,7 +110,7 @@ async def test_a_step_that_cannot_be_stored_fails(stage: Stage, fn: Callable[[ru
         step.text("half")
         return fn(step)
 
-    assert text in (await twice(stage, lambda run: failure_of(run.step("bad", says_first)))).result
+    assert text in (await stage.twice(lambda run: failure_of(run.step("bad", says_first)))).result
     assert await stage.roles() == ["user"]
 
 
@@ -138,7 +118,7 @@ async def test_a_result_of_16_mib_is_stored_once(stage: Stage) -> None:
     async def agent(run: runlog.Run) -> int:
         return len(await run.tool("c", lambda _: "x" * (16 << 20)))
 
-    outcome = await twice(stage, agent)
+    outcome = await stage.twice(agent)
     assert outcome.result == 16 << 20
     assert stage.cluster.step_records(outcome.run_id)[1] == {"step": "tool:c#1", "result": "text"}
 
@@ -209,7 +189,7 @@ async def test_an_interrupt_inside_a_finished_step_survives_a_takeover(stage: St
     async def agent(run: runlog.Run) -> None:
         await run.step("outer", lambda _: run.step("inner", lambda _: run.interrupt("refund")))
 
-    await twice(stage, agent, "waiting")
+    await stage.twice(agent, "waiting")
     assert await stage.interrupts() == [{"id": "refund", "reason": "input_required"}]
 
 
