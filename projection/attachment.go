@@ -17,16 +17,16 @@ type attachments struct {
 // upgrade returns a binary part in the current form, or nil if the attachment is already there in that form. For other
 // parts, and for a part with neither data nor a URL, old is false.
 func (a *attachments) upgrade(part []byte) (upgraded []byte, old bool) {
-	if string(keyBytes(memberOf(part, "type"))) != "binary" {
+	if string(keyBytes(scan.Member(part, "type"))) != "binary" {
 		return nil, false
 	}
-	mime := memberOf(part, "mimeType")
-	from, value := "data", memberOf(part, "data")
+	mime := scan.Member(part, "mimeType")
+	from, value := "data", scan.Member(part, "data")
 	if !scan.IsString(mime) {
 		return nil, false
 	}
 	if !scan.IsString(value) || len(value) == 2 {
-		from, value = "url", memberOf(part, "url")
+		from, value = "url", scan.Member(part, "url")
 	}
 	if !scan.IsString(value) || len(value) == 2 {
 		return nil, false
@@ -35,7 +35,7 @@ func (a *attachments) upgrade(part []byte) (upgraded []byte, old bool) {
 	if family, _, _ := bytes.Cut(keyBytes(mime), []byte("/")); string(family) == "image" || string(family) == "audio" || string(family) == "video" {
 		kind = string(family)
 	}
-	file := memberOf(part, "filename")
+	file := scan.Member(part, "filename")
 	if !scan.IsString(file) || len(file) == 2 {
 		file = nil
 	}
@@ -57,11 +57,11 @@ func (a *attachments) has(key string) bool {
 		a.new = make(map[string]bool)
 		it := scan.Elements(a.list)
 		for v, ok := it.Next(); ok; v, ok = it.Next() {
-			source := memberOf(v, "source")
-			kind, from := string(keyBytes(memberOf(v, "type"))), string(keyBytes(memberOf(source, "type")))
-			value, mime := memberOf(source, "value"), memberOf(source, "mimeType")
+			source := scan.Member(v, "source")
+			kind, from := string(keyBytes(scan.Member(v, "type"))), string(keyBytes(scan.Member(source, "type")))
+			value, mime := scan.Member(source, "value"), scan.Member(source, "mimeType")
 			a.new[attachmentKey(kind, from, value, mime, nil)] = true
-			if file := memberOf(memberOf(v, "metadata"), "filename"); file != nil {
+			if file := scan.Member(scan.Member(v, "metadata"), "filename"); file != nil {
 				a.new[attachmentKey(kind, from, value, mime, file)] = true
 			}
 		}

@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/scan"
 )
 
 // Connect is [Prelude] for a client that may already have messages. known are their ids, in the client's order. The
@@ -61,7 +62,7 @@ func (t *transcriptFold) hasActivity() bool {
 // the last run.
 func ConnectEnd(run event.RunID, thread event.ThreadID, terminal []byte, pending []json.RawMessage) []byte {
 	_, outcome, _, _ := Terminal(terminal)
-	waits := string(keyBytes(memberOf(outcome, "type"))) == "interrupt"
+	waits := string(keyBytes(scan.Member(outcome, "type"))) == "interrupt"
 	if len(pending) == 0 && !waits {
 		return terminal
 	}

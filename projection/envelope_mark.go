@@ -88,7 +88,7 @@ func (m *message) blank() bool {
 	}
 	it := scan.Elements(m.text)
 	for v, ok := it.Next(); ok; v, ok = it.Next() {
-		text := memberOf(v, "text")
+		text := scan.Member(v, "text")
 		if !scan.IsString(text) || len(bytes.TrimSpace(keyBytes(text))) > 0 {
 			return false
 		}

@@ -170,7 +170,7 @@ func (j *Joined) identified(f *fields) []byte {
 func lacking(raw, object []byte, wanted [][2]string) []edit {
 	var added []byte
 	for _, m := range wanted {
-		if v := memberOf(object, m[0]); v == nil || scan.IsNull(v) {
+		if v := scan.Member(object, m[0]); v == nil || scan.IsNull(v) {
 			added = appendMember(added, m[0], m[1])
 		}
 	}
@@ -226,12 +226,12 @@ func (f *fields) reads(raw []byte) bool {
 // interruptsOf returns the outcome of a run that waits for answers. In older logs, interrupts can have no reason.
 func interruptsOf(outcome []byte) string {
 	var b []byte
-	it := scan.Elements(memberOf(outcome, "interrupts"))
+	it := scan.Elements(scan.Member(outcome, "interrupts"))
 	for v, ok := it.Next(); ok; v, ok = it.Next() {
 		if len(b) > 0 {
 			b = append(b, ',')
 		}
-		if !scan.IsString(memberOf(v, "reason")) {
+		if !scan.IsString(scan.Member(v, "reason")) {
 			v = without(v, "reason")
 			v = append(appendMember(v[:len(v)-1], "reason", `""`), '}')
 		}

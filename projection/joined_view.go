@@ -32,7 +32,7 @@ func (v *clientView) reset() {
 func (v *clientView) take(f *fields) []byte {
 	switch f.typ {
 	case event.TypeRunStarted:
-		v.learn(memberOf(f.get(fInput), "messages"), false)
+		v.learn(scan.Member(f.get(fInput), "messages"), false)
 	case event.TypeMessagesSnapshot:
 		v.learn(f.get(fMessages), true)
 	default:
@@ -146,8 +146,8 @@ var endTypes = [...]struct{ typ, member string }{
 func endOf(key spanKey, sp *span) []byte {
 	end, start := endTypes[key.kind], []byte(sp.start)
 	b := append([]byte(`{"type":"`), end.typ...)
-	b = appendMember(append(b, '"'), end.member, string(memberOf(start, end.member)))
-	return append(appendMember(b, "subagentRunId", string(memberOf(start, "subagentRunId"))), '}')
+	b = appendMember(append(b, '"'), end.member, string(scan.Member(start, end.member)))
+	return append(appendMember(b, "subagentRunId", string(scan.Member(start, "subagentRunId"))), '}')
 }
 
 // startOf returns an event that opens a message again, so that it can get more text.
@@ -279,17 +279,17 @@ func (v *clientView) learn(list []byte, replace bool) {
 	it := scan.Elements(list)
 	for m, ok := it.Next(); ok; m, ok = it.Next() {
 		kind := ownsMessage
-		switch string(keyBytes(memberOf(m, "role"))) {
+		switch string(keyBytes(scan.Member(m, "role"))) {
 		case "reasoning":
 			kind = ownsReasoning
 		case "activity":
 			kind = ownsActivity
 		}
-		owner := v.agent(memberOf(m, "subagentRunId"))
-		set(kind.of(keyBytes(memberOf(m, "id"))), owner)
-		calls := scan.Elements(memberOf(m, "toolCalls"))
+		owner := v.agent(scan.Member(m, "subagentRunId"))
+		set(kind.of(keyBytes(scan.Member(m, "id"))), owner)
+		calls := scan.Elements(scan.Member(m, "toolCalls"))
 		for c, ok := calls.Next(); ok; c, ok = calls.Next() {
-			set(ownsCall.of(keyBytes(memberOf(c, "id"))), owner)
+			set(ownsCall.of(keyBytes(scan.Member(c, "id"))), owner)
 		}
 	}
 }

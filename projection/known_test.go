@@ -13,7 +13,7 @@ import (
 func knownToClients(t testing.TB, raw []byte) []byte {
 	t.Helper()
 	if scan.IsObject(raw) {
-		return append(append(append([]byte(`{"messages":`), knownToClients(t, memberOf(raw, "messages"))...), `,"state":`...), append(memberOf(raw, "state"), '}')...)
+		return append(append(append([]byte(`{"messages":`), knownToClients(t, scan.Member(raw, "messages"))...), `,"state":`...), append(scan.Member(raw, "state"), '}')...)
 	}
 	out := []byte{'['}
 	for _, m := range elementsOf(raw) {
@@ -24,11 +24,11 @@ func knownToClients(t testing.TB, raw []byte) []byte {
 		if !slices.Contains(roleNames[:], head.Role) {
 			continue
 		}
-		if content := memberOf(m, "content"); scan.IsArray(content) {
+		if content := scan.Member(m, "content"); scan.IsArray(content) {
 			known := []byte{'['}
 			for _, part := range elementsOf(content) {
-				source := memberOf(part, "source")
-				if partMembers[goString(memberOf(part, "type"))] != nil && (source == nil || sourceMembers[goString(memberOf(source, "type"))] != nil) {
+				source := scan.Member(part, "source")
+				if partMembers[goString(scan.Member(part, "type"))] != nil && (source == nil || sourceMembers[goString(scan.Member(source, "type"))] != nil) {
 					known = appendElement(known, part)
 				}
 			}

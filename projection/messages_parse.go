@@ -19,7 +19,7 @@ func parseMessages(raw []byte) ([]*message, bool) {
 
 func parseMessage(raw []byte) *message {
 	m := &message{role: roleOther, activityType: `"unknown"`}
-	if r := memberOf(raw, "role"); scan.IsString(r) {
+	if r := scan.Member(raw, "role"); scan.IsString(r) {
 		if known := roleOf(r[1 : len(r)-1]); known != roleNone {
 			m.role, m.activityType = known, ""
 		} else {
@@ -146,10 +146,10 @@ func parseCall(raw []byte) *call {
 }
 
 func (c *call) setFunction(raw []byte) {
-	if name := memberOf(raw, "name"); scan.IsString(name) {
+	if name := scan.Member(raw, "name"); scan.IsString(name) {
 		c.name = string(name)
 	}
-	switch args := memberOf(raw, "arguments"); {
+	switch args := scan.Member(raw, "arguments"); {
 	case scan.IsString(args):
 		c.args = append([]byte(nil), args[1:len(args)-1]...)
 	case args != nil && !scan.IsNull(args):

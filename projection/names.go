@@ -42,7 +42,7 @@ func NameInterrupts(transcript Fold, interrupts []event.Interrupt) {
 	names := &transcript.(*transcriptFold).names
 	for i := range interrupts {
 		call, renamed := names.asked[interrupts[i].InterruptID]
-		about := memberOf(interrupts[i].Interrupt, "toolCallId")
+		about := scan.Member(interrupts[i].Interrupt, "toolCallId")
 		if !renamed || !scan.IsString(about) {
 			continue
 		}

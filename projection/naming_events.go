@@ -64,7 +64,7 @@ func (n *naming) edits(f *fields) []edit {
 			n.begin(n.run + 1)
 		}
 		if scan.IsObject(f.get(fInput)) {
-			r.list(memberOf(f.get(fInput), "messages"), false)
+			r.list(scan.Member(f.get(fInput), "messages"), false)
 		}
 	case event.TypeMessagesSnapshot:
 		r.list(f.get(fMessages), true)
@@ -182,15 +182,15 @@ func (r *renaming) outcome(f *fields) {
 	if len(r.again) == 0 || !scan.IsObject(outcome) {
 		return
 	}
-	pending := scan.Elements(memberOf(outcome, "pendingToolCallIds"))
+	pending := scan.Elements(scan.Member(outcome, "pendingToolCallIds"))
 	for v, ok := pending.Next(); ok; v, ok = pending.Next() {
 		if scan.IsString(v) {
 			r.set(v, r.naming.call(string(keyBytes(v))))
 		}
 	}
-	interrupts := scan.Elements(memberOf(outcome, "interrupts"))
+	interrupts := scan.Elements(scan.Member(outcome, "interrupts"))
 	for v, ok := interrupts.Next(); ok; v, ok = interrupts.Next() {
-		about, id := memberOf(v, "toolCallId"), memberOf(v, "id")
+		about, id := scan.Member(v, "toolCallId"), scan.Member(v, "id")
 		if !scan.IsString(about) {
 			continue
 		}

@@ -98,7 +98,7 @@ func readListed(v []byte) listed {
 		case "toolCallId":
 			answers = value
 		case "metadata":
-			if memberOf(value, envelopeMark) != nil {
+			if scan.Member(value, envelopeMark) != nil {
 				return listed{}
 			}
 		}
@@ -112,7 +112,7 @@ func readListed(v []byte) listed {
 	if m.role == roleAssistant {
 		each := scan.Elements(calls)
 		for c, ok := each.Next(); ok; c, ok = each.Next() {
-			if id := memberOf(c, "id"); scan.IsString(id) {
+			if id := scan.Member(c, "id"); scan.IsString(id) {
 				m.calls = append(m.calls, id)
 			}
 		}

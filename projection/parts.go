@@ -68,7 +68,7 @@ func cleanUnion(dst, raw []byte, kinds map[string]map[string]byte) ([]byte, verd
 	if !scan.IsObject(raw) {
 		return dst, fail
 	}
-	typ := memberOf(raw, "type")
+	typ := scan.Member(raw, "type")
 	if !scan.IsString(typ) {
 		return dst, drop
 	}
@@ -77,7 +77,7 @@ func cleanUnion(dst, raw []byte, kinds map[string]map[string]byte) ([]byte, verd
 		return dst, drop
 	}
 	for name, kind := range allowed { // the order does not matter, only which members are there
-		if (kind == 'S' || kind == 'O') && memberOf(raw, name) == nil {
+		if (kind == 'S' || kind == 'O') && scan.Member(raw, name) == nil {
 			return dst, fail
 		}
 	}

@@ -51,7 +51,7 @@ func prelude(run event.RunID, thread event.ThreadID, t *transcriptFold, state Fo
 		}
 		if args := t.argumentsSoFar(k.id); k.kind == spanCall && args != "" {
 			b := appendMember([]byte(`{"type":"TOOL_CALL_ARGS"`), "toolCallId", quote(k.id))
-			b = appendMember(appendMember(b, "subagentRunId", string(memberOf([]byte(sp.start), "subagentRunId"))), "delta", args)
+			b = appendMember(appendMember(b, "subagentRunId", string(scan.Member([]byte(sp.start), "subagentRunId"))), "delta", args)
 			out = append(out, append(b, '}'))
 		}
 	}

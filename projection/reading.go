@@ -219,7 +219,7 @@ func (m *message) appendContentTexts(texts [][]byte) [][]byte {
 	case contentJSON:
 		parts := scan.Elements(m.text)
 		for part, ok := parts.Next(); ok; part, ok = parts.Next() {
-			if text := memberOf(part, "text"); scan.IsString(text) {
+			if text := scan.Member(part, "text"); scan.IsString(text) {
 				texts = append(texts, keyBytes(text))
 			}
 		}

@@ -77,14 +77,14 @@ func (o *omissions) keeps(m *message) bool {
 // activityAuthority reads metadata["@ag-ui/client"].authoritativeActivityTypes. With null the snapshot owns all types,
 // with an array the types in it, and with any other value none. The client package defines this convention.
 func activityAuthority(meta []byte) (owned map[string]bool, all, declared bool) {
-	ns := memberOf(meta, "@ag-ui/client")
+	ns := scan.Member(meta, "@ag-ui/client")
 	if ns == nil {
 		return nil, false, false
 	}
 	if !scan.IsObject(ns) {
 		return nil, false, true
 	}
-	types := memberOf(ns, "authoritativeActivityTypes")
+	types := scan.Member(ns, "authoritativeActivityTypes")
 	if types == nil {
 		return nil, false, false
 	}
@@ -105,21 +105,6 @@ func activityAuthority(meta []byte) (owned map[string]bool, all, declared bool) 
 	}
 }
 
-// memberOf returns the value of an object's member, or nil. If the name appears more than once, it is the last value.
-func memberOf(obj []byte, want string) []byte {
-	var found []byte
-	it := scan.Members(obj)
-	for {
-		name, value, ok := it.Next()
-		if !ok {
-			return found
-		}
-		if string(scan.Text(name)) == want {
-			found = value
-		}
-	}
-}
-
 // runStarted appends the messages of the run's input that are not in the conversation yet. It ignores envelopes,
 // because they repeat what the log contains.
 func (t *transcriptFold) runStarted(f *fields) {
@@ -127,7 +112,7 @@ func (t *transcriptFold) runStarted(f *fields) {
 	if !scan.IsObject(f.get(fInput)) {
 		return
 	}
-	raw := memberOf(f.get(fInput), "messages")
+	raw := scan.Member(f.get(fInput), "messages")
 	if raw == nil {
 		return
 	}

@@ -139,14 +139,14 @@ func (t *Tallier) lateResult(f *fields) {
 	id := string(f.key(fToolCallID))
 	if call := t.tools.names.call(id); t.tools.byID[call] == nil && !t.tools.names.withdrawn[hashID(callIDs, call)] {
 		meta := f.get(fMetadata)
-		t.late = append(t.late, LateResult{callKey(id), event.MarksFailure(meta), string(memberOf(meta, "interrupted")) == "true"})
+		t.late = append(t.late, LateResult{callKey(id), event.MarksFailure(meta), string(scan.Member(meta, "interrupted")) == "true"})
 	}
 }
 
 // lateInput notes the results at the end of a run's input. The client has run these tools for the run before.
 func (t *Tallier) lateInput(f *fields) {
 	var results [][]byte
-	list := scan.Elements(memberOf(f.get(fInput), "messages"))
+	list := scan.Elements(scan.Member(f.get(fInput), "messages"))
 	for v, ok := list.Next(); ok; v, ok = list.Next() {
 		switch m := readListed(v); m.role {
 		case roleAssistant:
@@ -228,14 +228,14 @@ func usageOf(raw []byte) (usage []event.ModelUsage) {
 
 func modelUsage(raw []byte) event.ModelUsage {
 	tokens := func(name string) uint64 {
-		n, err := strconv.ParseFloat(string(memberOf(raw, name)), 64) // JSON also allows 1e3 and 12.0
+		n, err := strconv.ParseFloat(string(scan.Member(raw, name)), 64) // JSON also allows 1e3 and 12.0
 		if err != nil || n < 0 {
 			return 0
 		}
 		return uint64(math.Min(n, maxTokens))
 	}
 	return event.ModelUsage{
-		Provider: goString(memberOf(raw, "provider")), Model: goString(memberOf(raw, "model")),
+		Provider: goString(scan.Member(raw, "provider")), Model: goString(scan.Member(raw, "model")),
 		InputTokens: tokens("inputTokens"), OutputTokens: tokens("outputTokens"),
 	}
 }

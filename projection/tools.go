@@ -156,7 +156,7 @@ func (t *toolsFold) result(f *fields, now moment) {
 		return
 	}
 	t.answer(c, message, string(f.get(fContent)), now)
-	c.interrupted = string(memberOf(f.get(fMetadata), "interrupted")) == "true"
+	c.interrupted = string(scan.Member(f.get(fMetadata), "interrupted")) == "true"
 	c.failed, c.endStamp = event.MarksFailure(f.get(fMetadata)), f.stamp()
 	if c.interrupted && c.ended == nil {
 		c.ended = &now
@@ -174,7 +174,7 @@ func (t *toolsFold) inputResults(f *fields, now moment) {
 	if len(t.list) == 0 || !scan.IsObject(f.get(fInput)) {
 		return
 	}
-	msgs, _ := parseMessages(memberOf(f.get(fInput), "messages"))
+	msgs, _ := parseMessages(scan.Member(f.get(fInput), "messages"))
 	for _, m := range msgs {
 		if m.role != roleTool {
 			continue
@@ -202,15 +202,15 @@ func (t *toolsFold) leaveRun() {
 // calls that the outcome names. If it names none, they are the run's calls without a result. After an interrupt, they
 // are the calls that the interrupts name. After a cancel there are none.
 func (t *toolsFold) finish(outcome []byte) {
-	switch kind := memberOf(outcome, "type"); string(keyBytes(kind)) {
+	switch kind := scan.Member(outcome, "type"); string(keyBytes(kind)) {
 	case "cancelled":
 	case "interrupt":
-		it := scan.Elements(memberOf(outcome, "interrupts"))
+		it := scan.Elements(scan.Member(outcome, "interrupts"))
 		for v, ok := it.Next(); ok; v, ok = it.Next() {
-			t.owe(memberOf(v, "toolCallId"))
+			t.owe(scan.Member(v, "toolCallId"))
 		}
 	default:
-		named := scan.Elements(memberOf(outcome, "pendingToolCallIds"))
+		named := scan.Elements(scan.Member(outcome, "pendingToolCallIds"))
 		v, some := named.Next()
 		if !some || string(keyBytes(kind)) != "success" {
 			for _, c := range t.started {

@@ -4,13 +4,14 @@ import (
 	"slices"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/scan"
 )
 
 // withdraws reports whether the event withdraws its message or call; see [event.WithdrawnKey].
 func (f *fields) withdraws() bool {
 	switch f.typ {
 	case event.TypeTextMessageEnd, event.TypeReasoningMessageEnd, event.TypeToolCallEnd:
-		return f.has(fMetadata) && string(memberOf(f.get(fMetadata), event.WithdrawnKey)) == "true"
+		return f.has(fMetadata) && string(scan.Member(f.get(fMetadata), event.WithdrawnKey)) == "true"
 	}
 	return false
 }

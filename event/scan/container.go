@@ -86,3 +86,14 @@ func (a *Array) Next() (value []byte, ok bool) {
 	a.i = end
 	return a.b[i:end], true
 }
+
+// Member returns the value of an object's member, or nil. If the name appears more than once, it is the last value.
+func Member(object []byte, name string) (value []byte) {
+	members := Members(object)
+	for n, v, ok := members.Next(); ok; n, v, ok = members.Next() {
+		if string(Text(n)) == name {
+			value = v
+		}
+	}
+	return value
+}
