@@ -22,9 +22,25 @@ const codeUpgradePending = "upgrade_pending"
 // Until all nodes support step records, it returns [ErrUpgradePending] at once. A host must not append a step
 // record before a call has succeeded, because an old node shows step records to every reader.
 func (c *Client) StepRecords(ctx context.Context, id event.RunID, r Read) ([]event.Record, error) {
-	var all []event.Record
+	records, _, err := c.stepRecords(ctx, id, r, false)
+	return records, err
+}
+
+// StepRecordsWithEarlier is like [Client.StepRecords]. It also returns the steps that the run continues from earlier
+// runs, because a question has opened again. The credential needs the verb write for those runs, too. Call it after the
+// run's RUN_STARTED is written, because the steps depend on its answers.
+//
+// earlier is nil if the node is too old to know such steps. Otherwise it is not nil, and usually empty.
+func (c *Client) StepRecordsWithEarlier(ctx context.Context, id event.RunID, r Read) (records []event.Record, earlier []event.EarlierStep, err error) {
+	return c.stepRecords(ctx, id, r, true)
+}
+
+func (c *Client) stepRecords(ctx context.Context, id event.RunID, r Read, withEarlier bool) (all []event.Record, earlier []event.EarlierStep, _ error) {
 	for from := event.Offset(0); ; {
 		query := r.query()
+		if withEarlier && from == 0 {
+			query.Set("earlier", "true")
+		}
 		query.Set("from", from.String())
 		a, err := c.do(ctx, &call{method: http.MethodGet, path: runPath(id, "/records"), query: query, repeatable: true, finalCode: codeUpgradePending})
 		if p, ok := errors.AsType[*Problem](err); ok && (p.Code == codeUpgradePending || p.Code == "not_found") { // an old node has no such route
@@ -37,20 +53,24 @@ func (c *Client) StepRecords(ctx context.Context, id event.RunID, r Read) ([]eve
 				Time   event.Time      `json:"time"`
 				Event  json.RawMessage `json:"event"`
 			} `json:"records"`
-			Next event.Offset `json:"next"`
-			Tail event.Offset `json:"tail"`
+			Next    event.Offset        `json:"next"`
+			Tail    event.Offset        `json:"tail"`
+			Earlier []event.EarlierStep `json:"earlier"`
 		}
 		if err == nil {
 			err = decode(a, &page)
 		}
 		if err != nil {
-			return nil, fmt.Errorf("step records of run %s: %w", id, err)
+			return nil, nil, fmt.Errorf("step records of run %s: %w", id, err)
+		}
+		if from == 0 {
+			earlier = page.Earlier
 		}
 		for _, e := range page.Records {
 			all = append(all, event.Record{Offset: e.Offset, Epoch: e.Epoch, Time: e.Time, Raw: e.Event})
 		}
 		if from = page.Next; from >= page.Tail {
-			return all, nil
+			return all, earlier, nil
 		}
 	}
 }

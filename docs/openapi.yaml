@@ -212,6 +212,12 @@ paths:
         - {name: from, in: query, description: The offset at which the search begins., schema: {$ref: "#/components/schemas/Number"}}
         - {name: after, in: query, description: The search begins after this offset. Cannot be used together with from., schema: {$ref: "#/components/schemas/Number"}}
         - {name: limit, in: query, description: The highest number of step records., schema: {type: integer, minimum: 1, maximum: 10000, default: 1000}}
+        - name: earlier
+          in: query
+          description: >-
+            The page that begins at offset 0 also has the steps that the run continues from earlier runs. Needs write for
+            those runs, too.
+          schema: {type: boolean, default: false}
         - $ref: "#/components/parameters/MinToken"
         - $ref: "#/components/parameters/MinOffset"
         - $ref: "#/components/parameters/Consistency"
@@ -227,6 +233,7 @@ paths:
                   records: {type: array, items: {$ref: "#/components/schemas/Envelope"}}
                   next: {$ref: "#/components/schemas/Number"}
                   tail: {$ref: "#/components/schemas/Number"}
+                  earlier: {type: array, items: {$ref: "#/components/schemas/EarlierStep"}}
         default: {$ref: "#/components/responses/Problem"}
   /v1/runs/{runId}/transcript:
     parameters: &projection
@@ -1768,6 +1775,25 @@ components:
       description: An AG-UI event. Unknown types and members are kept.
       required: [type]
       properties: {type: {type: string, minLength: 1}}
+    EarlierStep:
+      description: A step that an earlier run has begun for a question that is open again.
+      type: object
+      required: [runId, name, answered, records]
+      properties:
+        toolCallId: {type: string, description: "Only for a tool: the id of its call in the transcript of the branch."}
+        originalId: {type: string, description: "The id of the call in events, if it differs."}
+        runId: {type: string, description: The run in which the step first began.}
+        name: {type: string, description: The name of the step in that run.}
+        answered: {type: boolean, description: The branch before this run has a result for the call.}
+        result: {type: object, description: The TOOL_CALL_RESULT of a tool that has an outcome and is not answered.}
+        records:
+          type: array
+          items:
+            type: object
+            required: [event]
+            properties:
+              event: {type: object, description: The content of a step record.}
+              events: {type: array, items: {type: object}, description: The events to which the record refers.}
     Envelope:
       type: object
       required: [offset, epoch, time, event]

@@ -29,5 +29,5 @@
 // read (a wrong checksum, a known run without its record), the node stops. It never answers "not found" in this case.
 //
 // Readers get step records without their content. The only exceptions are [RunReader.StepRecords],
-// [ThreadReader.ThreadStepRecords] and [RunReader.WholeRecords].
+// [ThreadReader.ThreadStepRecords], [ProjectionReader.EarlierSteps] and [RunReader.WholeRecords].
 package fsm

@@ -66,17 +66,24 @@ func chainTo(runs []*runRead, head event.RunID, branch bool) (chain []*runRead, 
 		}
 		delete(places, id)
 		chain = append(chain, runs[i])
-		switch parent := runs[i].run.Parent; {
-		case branch && parent == id:
-			id = ""
-		case branch && parent == "" && i > 0:
-			id = runs[i-1].run.ID
-		default:
-			id = parent
+		if id = runs[i].run.Parent; branch {
+			id = followed(runs, i)
 		}
 	}
 	slices.Reverse(chain)
 	return chain, missing
+}
+
+// followed returns the run that runs[i] follows on its branch. It is empty if the branch begins there.
+func followed(runs []*runRead, i int) event.RunID {
+	switch r := runs[i].run; {
+	case r.Parent == r.ID:
+		return ""
+	case r.Parent == "" && i > 0:
+		return runs[i-1].run.ID
+	default:
+		return r.Parent
+	}
 }
 
 func threadRuns(runs []*runRead) (out []projection.ThreadRun) {

@@ -131,9 +131,14 @@ func noteDialogue(tx *transaction, r *stored.Run, first event.Offset, events []e
 	return nil
 }
 
+// givesBackAnswers reports whether a run has answered interrupts and did not succeed.
+func givesBackAnswers(r *stored.Run) bool {
+	return r.Answers > 0 && (r.Status == event.StatusFailed || r.Status == event.StatusCancelled || r.Status == event.StatusLost)
+}
+
 // giveBackAnswers makes the interrupts that a run answered pending again, because the run did not succeed.
 func giveBackAnswers(tx *transaction, r *stored.Run) error {
-	if r.Answers == 0 || r.Status != event.StatusFailed && r.Status != event.StatusCancelled && r.Status != event.StatusLost {
+	if !givesBackAnswers(r) {
 		return nil
 	}
 	t, err := writableThread(tx, r.Thread)

@@ -2,6 +2,7 @@ package access
 
 import (
 	"context"
+	"errors"
 	"slices"
 	"strings"
 	"time"
@@ -109,6 +110,16 @@ func (c *Caller) Run(ctx context.Context, verb event.Verb, id event.RunID) error
 	_, err := c.find(ctx, id, func(thread event.ThreadID) bool {
 		return c.all(func(p permission) bool { return p.run(verb, id) || p.inThread(verb, thread) })
 	})
+	return err
+}
+
+// EarlierRun checks that the caller may read the step records of a run whose steps its own run continues. Unlike
+// [Caller.Run], it does not hide that the run exists: a host would take that for the loss of its own run.
+func (c *Caller) EarlierRun(ctx context.Context, id event.RunID) error {
+	err := c.Run(ctx, event.MayWrite, id)
+	if errors.Is(err, event.ErrRunNotFound) {
+		return lacksRun(event.MayWrite, id)
+	}
 	return err
 }
 

@@ -26,6 +26,8 @@ type Reader interface {
 	// StepRecords searches a run for step records, with the limits of Records. Only it returns their content. A page can
 	// be empty although more follow.
 	StepRecords(ctx context.Context, id event.RunID, from event.Offset, maxRecords, maxBytes int) (event.StepRecordPage, error)
+	// EarlierSteps returns the steps that a run continues from earlier runs, with the content of their records.
+	EarlierSteps(ctx context.Context, id event.RunID) (event.EarlierSteps, error)
 	// Roster returns the level that all members support.
 	Roster() *event.Roster
 	// Watch subscribes to changes of a run. The run need not exist yet.

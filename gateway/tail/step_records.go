@@ -7,9 +7,11 @@ import (
 	"github.com/gin-gonic/gin"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/gateway/access"
 	"github.com/runlog/runlog/gateway/replica"
 	"github.com/runlog/runlog/gateway/request"
 	"github.com/runlog/runlog/gateway/response"
+	"github.com/runlog/runlog/internal/rawjson"
 	"github.com/runlog/runlog/raftlog"
 )
 
@@ -21,6 +23,7 @@ func (api *API) getStepRecords(c *gin.Context) error {
 	}
 	q := request.NewQuery(c.Request)
 	from, limit, fresh := cursorOf(q), PageLimit(q), replica.FreshnessOf(q)
+	withEarlier := q.Flag("earlier", false) && from == 0
 	if q.Err != nil {
 		return q.Err
 	}
@@ -41,8 +44,28 @@ func (api *API) getStepRecords(c *gin.Context) error {
 			b = AppendEnvelope(b, &page.Records[i])
 		}
 		b = response.AppendOffset(append(b, `],"next":`...), page.Next)
-		return append(response.AppendOffset(append(b, `,"tail":`...), page.Tail), '}'), err
+		b = response.AppendOffset(append(b, `,"tail":`...), page.Tail)
+		if withEarlier && err == nil {
+			b, err = api.appendEarlierSteps(ctx, append(b, `,"earlier":`...), id)
+		}
+		return append(b, '}'), err
 	})
+}
+
+// appendEarlierSteps appends the steps that a run continues, as a JSON array. The caller must be a writer of all runs
+// from which they come. Without them its host would repeat effects, so they are never left out.
+func (api *API) appendEarlierSteps(ctx context.Context, b []byte, id event.RunID) ([]byte, error) {
+	found, err := api.Reader.EarlierSteps(ctx, id)
+	if err != nil || len(found.Steps) == 0 {
+		return append(b, "[]"...), err
+	}
+	for _, run := range found.Runs {
+		if err := access.Of(ctx).EarlierRun(ctx, run); err != nil {
+			return nil, err
+		}
+	}
+	steps, err := rawjson.Marshal(found.Steps)
+	return append(b, steps...), err
 }
 
 // AnswerStepRecords answers with the page of step records that build returns. The page should end after maxBytes. Hosts

@@ -47,7 +47,8 @@ var parts = map[string][]string{
 	"event/encoding":  {},
 	"event/scan":      {},
 
-	"projection/export": {"event", "event/scan"},
+	"projection/export":  {"event", "event/scan"},
+	"projection/earlier": {"event", "event/scan", "projection"},
 
 	"fsm/badgerdb": {},
 	"fsm/upkeep":   {"event", "fsm/badgerdb", "fsm/stored"},

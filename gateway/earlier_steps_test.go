@@ -1,0 +1,230 @@
+package gateway
+
+import (
+	"encoding/json"
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/runlog/runlog/event"
+)
+
+// play writes runs into a thread. Each line is one run: its id, then words.
+//
+//	<a            its parent is a
+//	ok=1, ok=no   it answers the question ok with a payload, or cancels it
+//	call:c:{}     it makes the call c, with these arguments
+//	+s =s !s ~s   the step s begins, returns, fails, is interrupted. @c is short for tool:c
+//	^s xs         the step copies an earlier value, is cancelled
+//	told:c        the call gets a result that says that it was interrupted
+//	ask:ok:c,…    it ends with the question ok about the call c. Other ends are fail, cancel and done
+//
+// The ids of runs get the thread's id as a prefix.
+func (h *harness) play(thread, script string, as ...string) {
+	h.t.Helper()
+	for line := range strings.Lines(strings.TrimSpace(script)) {
+		words := strings.Fields(line)
+		id, parent := thread+words[0], ""
+		var resume, events []string
+		for _, word := range words[1:] {
+			switch question, payload, _ := strings.Cut(word, "="); {
+			case word[0] == '<':
+				parent = fmt.Sprintf(`,"parentRunId":%q`, thread+word[1:])
+			case payload == "no":
+				resume = append(resume, fmt.Sprintf(`{"interruptId":%q,"status":"cancelled"}`, question))
+			case question != "" && payload != "":
+				resume = append(resume, fmt.Sprintf(`{"interruptId":%q,"status":"resolved","payload":%s}`, question, payload))
+			default:
+				events = append(events, eventsOfWord(word)...)
+			}
+		}
+		h.must(201, "POST", "/v1/runs", fmt.Sprintf(`{"runId":%q,"threadId":%q%s,"grammar":"lenient","input":{"resume":[%s]}}`, id, thread, parent, strings.Join(resume, ",")), as...)
+		if len(events) > 0 {
+			h.must(200, "POST", "/v1/runs/"+id+"/events", strings.Join(events, "\n"), as...)
+		}
+	}
+}
+
+func rawRecord(format string, args ...any) string {
+	return `{"type":"RAW","source":"runlog.record","event":` + fmt.Sprintf(format, args...) + "}"
+}
+
+func toolResult(call, content, mark string) string {
+	if mark != "" {
+		mark = fmt.Sprintf(`,"metadata":{%q:true}`, mark)
+	}
+	return fmt.Sprintf(`{"type":"TOOL_CALL_RESULT","messageId":"%s-result","toolCallId":%q,"content":%q%s}`, call, call, content, mark)
+}
+
+func eventsOfWord(word string) []string {
+	switch verb, rest, _ := strings.Cut(word, ":"); verb {
+	case "fail":
+		return []string{`{"type":"RUN_ERROR","message":"no"}`}
+	case "cancel":
+		return []string{`{"type":"RUN_FINISHED","outcome":{"type":"cancelled"}}`}
+	case "done":
+		return []string{finished()}
+	case "told":
+		return []string{toolResult(rest, "interrupted", "interrupted")}
+	case "call":
+		id, args, _ := strings.Cut(rest, ":")
+		return []string{
+			fmt.Sprintf(`{"type":"TOOL_CALL_START","toolCallId":%q,"toolCallName":"pay"}`, id),
+			fmt.Sprintf(`{"type":"TOOL_CALL_ARGS","toolCallId":%q,"delta":%q}`, id, args),
+			fmt.Sprintf(`{"type":"TOOL_CALL_END","toolCallId":%q}`, id),
+		}
+	case "ask":
+		var list []string
+		for q := range strings.SplitSeq(rest, ",") {
+			id, call, _ := strings.Cut(q, ":")
+			list = append(list, strings.Replace(fmt.Sprintf(`{"id":%q,"reason":"tool_call","toolCallId":%q}`, id, call), `,"toolCallId":""`, "", 1))
+		}
+		return []string{`{"type":"RUN_FINISHED","outcome":{"type":"interrupt","interrupts":[` + strings.Join(list, ",") + `]}}`}
+	}
+	parts := strings.Split(strings.ReplaceAll(word[1:], "@", "tool:"), "/")
+	for i := range parts {
+		if !strings.Contains(parts[i], "#") {
+			parts[i] += "#1"
+		}
+	}
+	name := strings.Join(parts, "/")
+	call, isTool := strings.CutPrefix(strings.Split(parts[len(parts)-1], "#")[0], "tool:")
+	switch {
+	case word[0] == '+':
+		return []string{rawRecord(`{"begin":%q}`, name)}
+	case word[0] == 'x':
+		return []string{rawRecord(`{"cancelled":%q,"seen":0}`, name)}
+	case word[0] == '~':
+		return []string{rawRecord(`{"step":%q,"interrupted":true}`, name)}
+	case word[0] == '=' && isTool:
+		return []string{toolResult(call, "paid", ""), rawRecord(`{"step":%q,"result":"text"}`, name)}
+	case word[0] == '!' && isTool:
+		return []string{toolResult(call, "declined", "failed"), rawRecord(`{"step":%q,"error":"declined"}`, name)}
+	case word[0] == '!':
+		return []string{rawRecord(`{"step":%q,"error":"declined"}`, name)}
+	case word[0] == '=', word[0] == '^':
+		return []string{rawRecord(`{"step":%q,"value":"copied"}`, name)}
+	}
+	panic("unknown word " + word)
+}
+
+func (h *harness) earlierSteps(run string, as ...string) []event.EarlierStep {
+	h.t.Helper()
+	r := h.must(200, "GET", "/v1/runs/"+run+"/records?earlier=true", "", as...)
+	steps := decodeReply[struct{ Earlier []event.EarlierStep }](h.t, r).Earlier
+	if steps == nil {
+		h.t.Fatalf("no array: %s", r)
+	}
+	return steps
+}
+
+// describeSteps writes steps with the words of play: "run call [answered] [result:content] records; …".
+func describeSteps(thread string, steps []event.EarlierStep) string {
+	var all []string
+	for _, s := range steps {
+		words := []string{strings.TrimPrefix(string(s.RunID), thread), strings.Trim(s.ToolCallID+"|"+s.OriginalID, "|")}
+		if s.Answered {
+			words = append(words, "answered")
+		}
+		if result := (struct{ Content string }{}); json.Unmarshal(s.Result, &result) == nil {
+			words = append(words, "result:"+result.Content)
+		}
+		for _, r := range s.Records {
+			var e struct {
+				Begin, Step, Cancelled, Error string
+				Interrupted                   bool
+			}
+			_ = json.Unmarshal(r.Event, &e) // then the comparison fails
+			sign := "="
+			switch {
+			case e.Begin != "":
+				sign = "+"
+			case e.Cancelled != "":
+				sign = "x"
+			case e.Error != "":
+				sign = "!"
+			case e.Interrupted:
+				sign = "~"
+			}
+			words = append(words, sign+strings.NewReplacer("tool:", "@", "#1", "").Replace(e.Begin+e.Step+e.Cancelled))
+		}
+		all = append(all, strings.Join(slices.DeleteFunc(words, func(w string) bool { return w == "" }), " "))
+	}
+	return strings.Join(all, "; ")
+}
+
+const (
+	askedToPay = "a call:c ask:ok:c\n"
+	hostLost   = `result:{"status":"interrupted","reason":"host_lost"}`
+)
+
+// earlierCases are threads, and the steps that their run r continues.
+var earlierCases = []struct{ name, script, want string }{
+	{"no question", "a call:c +@c fail\n r", ""},
+	{"first answer", askedToPay + "r ok=1", ""},
+	{"nothing had begun", askedToPay + "b ok=1 fail\n r ok=1", ""},
+	{"closed question", askedToPay + "b ok=1 +@c fail\n d ok=1 +@c =@c done\n r", ""},
+
+	{"finished", askedToPay + "b ok=1 +@c =@c fail\n r ok=1", "b c answered +@c =@c"},
+	{"finished beside the branch", askedToPay + "b <a ok=1 +@c =@c fail\n r <a ok=no", "b c result:paid +@c =@c"},
+	{"finished, and no answer", askedToPay + "b ok=1 +@c =@c cancel\n r <a", "b c result:paid +@c =@c"},
+	{"finished, on a new branch", askedToPay + "b ok=1 +@c =@c fail\n r <r ok=1", "b c result:paid +@c =@c"},
+	{"question of another branch", "z done\n" + askedToPay + "b ok=1 +@c =@c fail\n r <z", ""},
+
+	{"cut off", askedToPay + "b ok=1 +@c +@c/s =@c/s +@c/t fail\n r ok=1", "b c +@c +@c/s =@c/s +@c/t"},
+	{"cut off, then no", askedToPay + "b ok=1 +@c fail\n r ok=no", "b c " + hostLost + " +@c ~@c"},
+	{"cut off, then no answer", askedToPay + "b ok=1 +@c told:c cancel\n r", "b c answered +@c ~@c"},
+	{"equal payloads", askedToPay + `b ok={"a":1,"b":"x"} +@c fail` + "\n" + `r ok={"b":"\u0078","a":1.0}`, "b c +@c"},
+	{"large numbers differ", askedToPay + "b ok=12345678901234567890 +@c told:c fail\n r ok=12345678901234567891", "b c answered +@c ~@c"},
+	{"each call has its answer", "a call:c call:d ask:p:c,q:d\n b p=1 q=1 +@c +@d told:d fail\n r p=1 q=no", "b c +@c; b d answered +@d ~@d"},
+	{"no question names the call", "a call:c ask:p,q\n b p=1 q=1 +@c fail\n r q=1 p=1", "b c +@c"},
+	{"one of all answers differs", "a call:c ask:p,q\n b p=1 q=1 +@c told:c fail\n r p=1 q=2", "b c answered +@c ~@c"},
+	{"a call of the run itself", askedToPay + "b ok=1 call:d +@d +@d/s fail\n r ok=1", ""},
+
+	{"failure", askedToPay + "b ok=1 +@c +@c/s !@c/s !@c fail\n r ok=1", "b c answered +@c +@c/s"},
+	{"failure, then no", askedToPay + "b ok=1 +@c !@c fail\n r <a ok=no", "b c result:declined +@c !@c"},
+	{"failure that was acted on", askedToPay + "b ok=1 +@c +@c/s !@c/s !@c +m fail\n r ok=1", "b c answered +@c +@c/s !@c/s !@c; b +m"},
+	{"failure inside a success", askedToPay + "b ok=1 +@c +@c/s !@c/s =@c fail\n r ok=1", "b c answered +@c +@c/s !@c/s =@c"},
+	{"failure with its cancels", askedToPay + "b ok=1 +@c +@c/s +@c/t !@c/s x@c/t !@c fail\n r ok=1", "b c answered +@c +@c/s +@c/t"},
+	{"cancelled tool", askedToPay + "b ok=1 +@c +@c/s x@c/s x@c fail\n r ok=1", "b c +@c +@c/s"},
+	{"loser of a race", askedToPay + "b ok=1 +@c +@c/s +@c/t =@c/s x@c/t fail\n r ok=1", "b c +@c +@c/s +@c/t =@c/s x@c/t"},
+	{"second try in one run", askedToPay + "b ok=1 +@c !@c +@c#2 =@c#2 fail\n r ok=1", "b c answered +@c#2 =@c#2"},
+
+	{"three attempts", askedToPay + "b ok=1 +@c +@c/s fail\n d ok=1 +o/@c +o/@c/s =o/@c/s fail\n r ok=1", "b c +@c +@c/s +@c +@c/s =@c/s"},
+	{"a copy adds nothing", askedToPay + "b <a ok=1 +@c =@c fail\n d <a ok=1 +@c ^@c fail\n r <a ok=1", "b c result:paid +@c =@c"},
+	{"failure, cut off, no", askedToPay + "b ok=1 +@c !@c fail\n d ok=1 +@c fail\n r ok=no", "b c answered +@c +@c ~@c"},
+	{"failure, success", askedToPay + "b ok=1 +@c !@c +m fail\n d ok=1 +@c =@c fail\n r ok=no", "b c answered +@c +@c =@c"},
+	{"yes, no, yes", askedToPay + "b ok=1 +@c fail\n d ok=no told:c fail\n r ok=1", "b c answered +@c"},
+	{"a run without an answer finished it", askedToPay + "b ok=1 +@c fail\n d +@c =@c done\n r ok=1", "b c answered +@c +@c =@c"},
+	{"only a run without an answer", askedToPay + "d <a +@c =@c done\n r <a ok=1", "d c result:paid +@c =@c"},
+	{"a run without an answer was cut off", askedToPay + "d +@c fail\n r ok=1", "d c " + hostLost + " +@c ~@c"},
+	{"a tool that asks", askedToPay + "b ok=1 +@c fail\n d ok=1 +@c ask:sure:c\n r sure=1", ""},
+	{"one question is closed", "a call:c call:d ask:p:c,q:d\n b p=1 q=1 +@c +@d fail\n e p=1 +@c =@c ask:q:d\n r q=1", "b d +@d"},
+
+	{"renamed call", "z call:c +@c =@c done\n" + askedToPay + "b ok=1 +@c fail\n d ok=1 +@c--r2 fail\n r ok=1", "b c--r2|c +@c +@c"},
+	{"the failed run used the id again", askedToPay + "b ok=1 +@c =@c call:c +@c#2 fail\n r ok=1", "b c answered +@c =@c"},
+	{"a newer call has the id", askedToPay + "b ok=1 +@c =@c fail\n d call:c ask:again:c\n r again=1", ""},
+	{"both ids are used again", askedToPay + "b ok=1 +@c =@c +s fail\n d call:c ask:ok:c\n r ok=1", ""},
+	{"all ids in a second round", askedToPay + "b ok=1 +@c =@c call:c ask:ok:c\n d ok=1 +@c fail\n r ok=1", "d c--2|c +@c"},
+	{"asked again", askedToPay + "b ok=1 +@c fail\n d ask:ok:c\n r ok=1", "b c +@c"},
+	{"asked again with another id", "a call:c:{} ask:ok:c\n b ok=1 +@c fail\n d call:c:{} ask:again:c\n r again=1", "b c +@c"},
+	{"asked again about other arguments", "a call:c:1 ask:ok:c\n b ok=1 +@c fail\n d call:c:2 ask:ok:c\n r ok=1", ""},
+	{"asked again beside the branch", askedToPay + "b ok=1 +@c fail\n d <a ask:ok\n r <a ok=1", "b c +@c"},
+
+	{"other steps", "a ask:ok\n b ok=1 +s +s/t =s/t =s +u !u =graph fail\n r ok=1", "b +s =s; b +s/t =s/t; b +u"},
+	{"other steps, another answer", "a ask:ok\n b ok=1 +s =s fail\n r ok=2", ""},
+	{"other steps, yes, no, yes", "a ask:ok\n b ok=1 +s fail\n d ok=no +s =s fail\n r ok=1", "b +s"},
+}
+
+func TestEarlierSteps(t *testing.T) {
+	t.Parallel()
+	h := start(t)
+	for i, c := range earlierCases {
+		thread := fmt.Sprint("t", i)
+		h.play(thread, c.script)
+		if got := describeSteps(thread, h.earlierSteps(thread+"r")); got != c.want {
+			t.Errorf("%s:\n got %s\nwant %s", c.name, got, c.want)
+		}
+	}
+}

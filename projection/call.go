@@ -1,0 +1,43 @@
+package projection
+
+import (
+	"slices"
+
+	"github.com/runlog/runlog/event/scan"
+)
+
+// Call describes a tool call of a transcript.
+type Call struct {
+	ID         string // unique in the transcript
+	OriginalID string // as the producer wrote it
+	Name       string // of the tool
+	Arguments  string
+	Known      bool // the transcript has the call. Otherwise only the ids are set
+	Answered   bool // the transcript has a result for it
+	Reused     bool // a later call has the same OriginalID
+}
+
+// CallOfEvent returns the call to which the next event would refer with this id. transcript must come from [New] with
+// KindTranscript.
+func CallOfEvent(transcript Fold, id string) Call {
+	return CallWithID(transcript, transcript.(*transcriptFold).names.call(id))
+}
+
+// CallWithID returns the call that has this id in the transcript. transcript must come from [New] with KindTranscript.
+func CallWithID(transcript Fold, id string) Call {
+	t := transcript.(*transcriptFold)
+	c := Call{ID: id, OriginalID: id}
+	for key, uses := range t.names.again { // in any order: an id is given only once
+		if key.space == callIDs && slices.Contains(uses[1:], id) {
+			c.OriginalID = key.id
+		}
+	}
+	c.Reused = t.names.latest(callIDs, c.OriginalID) != id
+	if ref, ok := t.conv.calls[id]; ok {
+		c.Known, c.Name, c.Arguments = true, keyOf(ref.call.name), string(scan.Text(ref.call.args))
+	}
+	for e := t.conv.tail; e != nil && !c.Answered; e = e.prev {
+		c.Answered = e.msg.role == roleTool && keyOf(e.msg.toolCallID) == id
+	}
+	return c
+}

@@ -1,0 +1,11 @@
+// Package earlier finds the steps that a run continues from earlier runs of its thread.
+//
+// A run answers a question, begins to act on the answer, and then fails, is cancelled or is lost. The question opens
+// again. The effect belongs to the call and not to that run, so the next run must not repeat it. [Find] tells the host of
+// the next run what has begun, what has finished, and what may run again.
+//
+// The result depends only on what the log contained when the run started. So every host of the run gets the same one.
+//
+// questions.go decides which runs count, journal.go reads the records of one run, tools.go finds the calls to which
+// they belong, and step.go merges the records of several runs.
+package earlier

@@ -1,0 +1,98 @@
+package earlier
+
+import (
+	"slices"
+
+	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/projection"
+)
+
+// MaxBytes limits the JSON of the records and events in a result.
+const MaxBytes = 64 << 20
+
+// Run is a run of the thread.
+type Run struct {
+	ID event.RunID
+	// Follows is the run before this one on its branch, or nil; see [event.ScopeBranch].
+	Follows *Run
+	Status  event.Status
+	EndedAt event.Time
+	Tail    event.Offset
+	// Resumes says that the run has answered a question.
+	Resumes bool
+}
+
+// Log gives access to the events of a thread.
+type Log interface {
+	// Read calls f with the run's events, beginning at offset from, until f returns false. Step records have their
+	// content.
+	Read(r *Run, from event.Offset, f func(event.Record) bool) error
+	// Transcript returns the transcript of the branch that ends with the run.
+	Transcript(r *Run) (projection.Fold, error)
+}
+
+// Find returns the steps that the run present continues. runs are runs of its thread in order of creation, and include
+// present. They may begin after a completed run, if no question of an older run was open when present started.
+//
+// If the result would be larger than [MaxBytes], the error is an *[event.TooLarge].
+func Find(log Log, runs []*Run, present *Run) (event.EarlierSteps, error) {
+	d, err := readDialogue(log, runs, present)
+	if err != nil {
+		return event.EarlierSteps{}, err
+	}
+	var journals []*journal
+	for _, r := range d.runsSinceQuestions() {
+		j, err := readJournal(log, r)
+		if err != nil {
+			return event.EarlierSteps{}, err
+		}
+		journals = append(journals, j)
+	}
+	steps, err := findTools(log, d, journals)
+	if err != nil {
+		return event.EarlierSteps{}, err
+	}
+	return render(log, append(steps, findOtherSteps(d, journals)...))
+}
+
+// findOtherSteps returns the steps outside tools. They have no call that identifies them. So only runs with the same
+// answers count, because only there a name means the same step.
+func findOtherSteps(d *dialogue, journals []*journal) (steps []*step) {
+	byName := map[string]*step{}
+	for _, j := range journals {
+		if !d.wasReopened(j.run) || !d.sameAnswers(j.run) {
+			continue
+		}
+		own := map[string][]*record{}
+		for _, r := range j.records {
+			if r.kind == cancel || inTool(r.name) {
+				continue
+			}
+			if byName[r.name] == nil && r.kind == begin { // LangGraph stores its state in records without a begin
+				byName[r.name] = &step{}
+				steps = append(steps, byName[r.name])
+			}
+			own[r.name] = append(own[r.name], r)
+		}
+		for name, records := range own { // in any order: each name has its own step
+			if s := byName[name]; s != nil {
+				s.parts = append(s.parts, part{run: j.run, name: name, records: records, sameAnswer: true})
+			}
+		}
+	}
+	return steps
+}
+
+// failed reports whether the run has given its answers back.
+func (r *Run) failed() bool {
+	return slices.Contains([]event.Status{event.StatusFailed, event.StatusCancelled, event.StatusLost}, r.Status)
+}
+
+// branch returns the run and all runs that it follows.
+func (r *Run) branch() map[*Run]bool {
+	runs := map[*Run]bool{}
+	for ; r != nil && !runs[r]; r = r.Follows { // parents can form a circle
+		runs[r] = true
+	}
+	return runs
+}

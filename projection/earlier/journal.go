@@ -1,0 +1,167 @@
+package earlier
+
+import (
+	"net/url"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/scan"
+)
+
+// kind is what a step record says.
+type kind uint8
+
+const (
+	begin kind = iota
+	cancel
+	success
+	failure
+	interruption
+)
+
+func (k kind) isOutcome() bool { return k >= success }
+
+// nameMember returns the member of a record that has the step's name.
+func (k kind) nameMember() string {
+	switch k {
+	case begin:
+		return "begin"
+	case cancel:
+		return "cancelled"
+	}
+	return "step"
+}
+
+// record is a step record without its content, which can be large.
+type record struct {
+	kind   kind
+	name   string
+	offset event.Offset
+	refers event.Offset // to how many events directly before it
+	// result is the offset of the TOOL_CALL_RESULT that belongs to the outcome of a tool, or 0.
+	result event.Offset
+	// ownCall says that the run had made a call with the id of this tool before.
+	ownCall bool
+	// undone says that the record disappears if the present run has the same answer; see [journal.markUndone].
+	undone bool
+}
+
+// journal has the step records of one run.
+type journal struct {
+	run     *Run
+	records []*record
+}
+
+// readJournal reads the records of a run. Like the packages, it ignores records of unknown forms.
+func readJournal(log Log, run *Run) (*journal, error) {
+	j := &journal{run: run}
+	made, results := map[string]bool{}, map[string]event.Offset{}
+	err := log.Read(run, 0, func(e event.Record) bool {
+		if event.IsStepRecord(e.Raw) {
+			if r := parseRecord(scan.Member(e.Raw, "event"), e.Offset); r != nil {
+				if id, isTool := callOf(r.name); isTool {
+					r.ownCall, r.result = made[id], results[id]
+				}
+				j.records = append(j.records, r)
+			}
+			return true
+		}
+		switch textOf(e.Raw, "type") {
+		case "TOOL_CALL_START", "TOOL_CALL_CHUNK":
+			made[textOf(e.Raw, "toolCallId")] = true
+		case "TOOL_CALL_RESULT":
+			results[textOf(e.Raw, "toolCallId")] = e.Offset
+		}
+		return true
+	})
+	j.markUndone()
+	return j, err
+}
+
+// parseRecord returns nil if content has no known form.
+func parseRecord(content []byte, at event.Offset) *record {
+	for _, k := range []kind{begin, success, cancel} {
+		name := textOf(content, k.nameMember())
+		if name == "" {
+			continue
+		}
+		r := &record{kind: k, name: name, offset: at}
+		switch {
+		case k != success:
+		case string(scan.Member(content, "interrupted")) == "true":
+			r.kind = interruption
+		case scan.IsString(scan.Member(content, "error")):
+			r.kind = failure
+		case textOf(content, "result") != "":
+			r.refers = min(1, at)
+		default:
+			emitted, _ := strconv.ParseUint(string(scan.Member(content, "emitted")), 10, 64) // otherwise there are none
+			r.refers = min(event.Offset(emitted), at)
+		}
+		return r
+	}
+	return nil
+}
+
+// markUndone finds the failures on which nobody has acted: no step of their scope began later, and the steps around
+// them have no outcome that stays. It also finds the cancels that such a failure or a cancelled tool has caused. They
+// must disappear too, because a cancelled step never returns.
+func (j *journal) markUndone() {
+	wentOn, settled, last := map[string]bool{}, map[string]bool{}, map[*record]bool{}
+	cancelledTools := map[string]bool{}
+	for _, r := range slices.Backward(j.records) {
+		last[r] = !wentOn[scopeOf(r.name)] && !within(r.name, settled)
+		switch _, isTool := callOf(r.name); {
+		case r.kind == begin:
+			wentOn[scopeOf(r.name)] = true
+		case r.kind == cancel:
+			cancelledTools[r.name] = isTool
+		case r.kind == failure && last[r]:
+			r.undone = true
+		default:
+			settled[r.name] = true
+		}
+	}
+	failedScopes := map[string]bool{}
+	for _, r := range j.records {
+		switch {
+		case r.undone:
+			failedScopes[scopeOf(r.name)] = true
+		case r.kind == cancel && last[r]:
+			r.undone = failedScopes[scopeOf(r.name)] || within(r.name, failedScopes) || within(r.name, cancelledTools)
+		}
+	}
+}
+
+// scopeOf returns the name of the step around a step. It is empty at the top.
+func scopeOf(name string) string { return name[:max(0, strings.LastIndexByte(name, '/'))] }
+
+// within reports whether one of the steps around a step is in the set.
+func within(name string, set map[string]bool) bool {
+	for name = scopeOf(name); name != ""; name = scopeOf(name) {
+		if set[name] {
+			return true
+		}
+	}
+	return false
+}
+
+const toolPrefix = "tool:"
+
+// callOf returns the id of the call if the step is a tool.
+func callOf(name string) (id string, isTool bool) {
+	numbered, isTool := strings.CutPrefix(name[strings.LastIndexByte(name, '/')+1:], toolPrefix)
+	escaped, _, hasNumber := strings.Cut(numbered, "#")
+	if !isTool || !hasNumber {
+		return "", false
+	}
+	id, err := url.PathUnescape(escaped)
+	return id, err == nil && id != ""
+}
+
+// inTool reports whether a step is a tool or inside one.
+func inTool(name string) bool {
+	return strings.HasPrefix(name, toolPrefix) || strings.Contains(name, "/"+toolPrefix)
+}

@@ -1,0 +1,68 @@
+package earlier
+
+import (
+	"bytes"
+	"encoding/json"
+	"maps"
+	"math"
+	"slices"
+
+	"github.com/runlog/runlog/event/scan"
+)
+
+// textOf returns the text of a member. It is empty if the member is not a string.
+func textOf(object []byte, name string) string { return text(scan.Member(object, name)) }
+
+func text(value []byte) string {
+	if !scan.IsString(value) {
+		return ""
+	}
+	return string(scan.Text(value[1 : len(value)-1]))
+}
+
+func quote(s string) []byte {
+	b, _ := json.Marshal(s) // cannot fail for a string
+	return b
+}
+
+// equalJSON reports whether two texts are the same JSON value. An empty text is null. Invalid JSON equals only itself.
+func equalJSON(a, b []byte) bool {
+	if bytes.Equal(a, b) {
+		return true
+	}
+	x, okX := decode(a)
+	y, okY := decode(b)
+	return okX && okY && equalValues(x, y)
+}
+
+func decode(raw []byte) (v any, ok bool) {
+	if len(raw) == 0 {
+		return nil, true
+	}
+	d := json.NewDecoder(bytes.NewReader(raw))
+	d.UseNumber()
+	ok = json.Valid(raw) && d.Decode(&v) == nil
+	return v, ok
+}
+
+func equalValues(a, b any) bool {
+	switch a := a.(type) {
+	case map[string]any:
+		b, ok := b.(map[string]any)
+		return ok && maps.EqualFunc(a, b, equalValues)
+	case []any:
+		b, ok := b.([]any)
+		return ok && slices.EqualFunc(a, b, equalValues)
+	case json.Number:
+		b, ok := b.(json.Number)
+		return ok && equalNumbers(a, b)
+	}
+	return a == b
+}
+
+// equalNumbers takes 10 and 10.0 for equal. It compares large numbers as text, because a float64 rounds them.
+func equalNumbers(a, b json.Number) bool {
+	x, errX := a.Float64()
+	y, errY := b.Float64()
+	return a == b || errX == nil && errY == nil && x == y && math.Abs(x) < 1<<53
+}

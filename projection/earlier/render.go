@@ -1,0 +1,158 @@
+package earlier
+
+import (
+	"encoding/json"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/scan"
+)
+
+// render reads the content of the steps' records, and returns the steps as hosts get them.
+func render(log Log, steps []*step) (out event.EarlierSteps, err error) {
+	var x excerpt
+	entries, outcomes := make([][]entry, len(steps)), make([]*entry, len(steps))
+	for i, s := range steps {
+		entries[i], outcomes[i] = s.merge()
+		for _, e := range entries[i] {
+			for at := e.offset - e.refers; at <= e.offset; at++ {
+				x.want(e.part.run, at)
+			}
+		}
+		if e := outcomes[i]; e != nil && e.result != 0 && s.call != nil && !s.call.Answered {
+			x.want(e.part.run, e.result)
+		}
+	}
+	if err := x.read(log); err != nil {
+		return out, err
+	}
+	for i, s := range steps {
+		out.Steps = append(out.Steps, x.step(s, entries[i], outcomes[i]))
+	}
+	for _, r := range x.runs {
+		out.Runs = append(out.Runs, r.ID)
+	}
+	return out, nil
+}
+
+// excerpt has some events of some runs.
+type excerpt struct {
+	runs   []*Run
+	uses   map[*Run]map[event.Offset]int // how often the result contains each event
+	events map[place][]byte
+}
+
+type place struct {
+	run    *Run
+	offset event.Offset
+}
+
+func (x *excerpt) want(r *Run, at event.Offset) {
+	if x.uses == nil {
+		x.uses, x.events = map[*Run]map[event.Offset]int{}, map[place][]byte{}
+	}
+	if x.uses[r] == nil {
+		x.runs, x.uses[r] = append(x.runs, r), map[event.Offset]int{}
+	}
+	x.uses[r][at]++
+}
+
+// read reads the wanted events, with one pass over each run.
+func (x *excerpt) read(log Log) error {
+	size := 0
+	for _, r := range x.runs {
+		offsets := slices.Sorted(maps.Keys(x.uses[r]))
+		err := log.Read(r, offsets[0], func(e event.Record) bool {
+			if uses := x.uses[r][e.Offset]; uses > 0 {
+				size += uses * len(e.Raw)
+				x.events[place{r, e.Offset}] = slices.Clone(e.Raw) // otherwise it keeps its whole segment in memory
+			}
+			return e.Offset < offsets[len(offsets)-1] && size <= MaxBytes
+		})
+		if err != nil {
+			return err
+		}
+		if size > MaxBytes {
+			return &event.TooLarge{What: "bytes in the steps of earlier runs", Limit: MaxBytes}
+		}
+	}
+	return nil
+}
+
+func (x *excerpt) step(s *step, entries []entry, outcome *entry) event.EarlierStep {
+	out := event.EarlierStep{RunID: s.parts[0].run.ID, Name: s.parts[0].name, Records: []event.EarlierRecord{}}
+	for _, e := range entries {
+		r := event.EarlierRecord{Event: x.content(e)}
+		if e.part.name != out.Name {
+			r.Event = renamed(r.Event, e.kind.nameMember(), out.Name+e.inner())
+		}
+		for at := e.offset - e.refers; at < e.offset; at++ {
+			r.Events = append(r.Events, x.events[place{e.part.run, at}])
+		}
+		out.Records = append(out.Records, r)
+	}
+	if s.call == nil {
+		return out
+	}
+	out.ToolCallID, out.Answered = s.call.ID, s.call.Answered
+	if s.call.OriginalID != s.call.ID {
+		out.OriginalID = s.call.OriginalID
+	}
+	switch {
+	case outcome == nil && !s.mayContinue():
+		out.Records = append(out.Records, event.EarlierRecord{Event: fmt.Appendf(nil, `{"step":%s,"interrupted":true}`, quote(out.Name))})
+		if !out.Answered {
+			out.Result = interruptedResult(s.call.ID, s.parts[len(s.parts)-1].run)
+		}
+	case outcome != nil && !out.Answered:
+		out.Result = x.result(s.call.ID, *outcome)
+	}
+	return out
+}
+
+func (x *excerpt) content(e entry) []byte {
+	return scan.Member(x.events[place{e.part.run, e.offset}], "event")
+}
+
+// renamed returns the content of a record with another name, and keeps all other bytes.
+func renamed(content []byte, member, name string) []byte {
+	old := scan.Member(content, member)
+	at := scan.Offset(content, old)
+	return slices.Concat(content[:at], quote(name), content[at+len(old):])
+}
+
+// result returns the TOOL_CALL_RESULT for the outcome of a tool. If its run has none, it is made from the record.
+func (x *excerpt) result(callID string, e entry) json.RawMessage {
+	switch {
+	case e.result != 0:
+		return x.events[place{e.part.run, e.result}]
+	case e.kind == interruption:
+		return interruptedResult(callID, e.part.run)
+	case e.kind == failure:
+		return resultEvent(callID, scan.Member(x.content(e), "error"), `,"metadata":{"failed":true}`)
+	}
+	value := scan.Member(x.content(e), "value")
+	switch {
+	case value == nil:
+		value = quote("null")
+	case !scan.IsString(value):
+		value = quote(string(value))
+	}
+	return resultEvent(callID, value, "")
+}
+
+// interruptedResult returns the result that the cluster gives the open calls of a run that it ends.
+func interruptedResult(callID string, r *Run) json.RawMessage {
+	reason := event.CodeHostLost
+	if r.Status == event.StatusCancelled {
+		reason = "cancelled"
+	}
+	return resultEvent(callID, quote(`{"status":"interrupted","reason":"`+reason+`"}`), `,"metadata":{"interrupted":true}`)
+}
+
+func resultEvent(callID string, content []byte, more string) json.RawMessage {
+	return fmt.Appendf(nil, `{"type":"TOOL_CALL_RESULT","messageId":%s,"toolCallId":%s,"content":%s,"role":"tool"%s}`,
+		quote(callID+"-result"), quote(callID), content, more)
+}

@@ -1,0 +1,90 @@
+package earlier
+
+import (
+	"slices"
+
+	"github.com/runlog/runlog/projection"
+)
+
+// part is what one run has stored about a step.
+type part struct {
+	run        *Run
+	name       string // of the step in this run
+	records    []*record
+	sameAnswer bool // as the present run
+}
+
+// outcome returns the record with which the step itself has ended, or nil.
+func (p *part) outcome() *record {
+	for _, r := range slices.Backward(p.records) {
+		if r.name == p.name && r.kind.isOutcome() {
+			return r
+		}
+	}
+	return nil
+}
+
+// step is one step over all runs that have worked on it.
+type step struct {
+	call  *projection.Call // only of a tool
+	parts []part           // the oldest first
+}
+
+// add adds the part of a tool. If an agent has tried a failed call again within one run, the second tool has its own key
+// and its own records. It replaces all that was before.
+func (s *step) add(p part) {
+	if len(s.parts) == 0 || s.parts[len(s.parts)-1].run != p.run {
+		s.parts = append(s.parts, p)
+	} else if before := s.parts[len(s.parts)-1].outcome(); before != nil && before.kind != success {
+		s.parts = []part{p}
+	}
+}
+
+// entry is a record that the present run gets.
+type entry struct {
+	*record
+	part *part
+}
+
+// inner returns the record's name without that of the step. It is empty for the step's own records.
+func (e entry) inner() string { return e.name[len(e.part.name):] }
+
+// merge returns the records that count. Each name has at most one outcome: its first success, or else the last failure
+// that stays. outcome is that of the step itself, or nil.
+func (s *step) merge() (entries []entry, outcome *entry) {
+	outcomes := map[string]entry{}
+	for i := range s.parts {
+		p := &s.parts[i]
+		if e, ok := outcomes[""]; ok && e.kind == success {
+			break // later runs have only copied it
+		}
+		open := map[string]bool{}
+		for _, r := range p.records {
+			e := entry{r, p}
+			open[e.inner()] = !r.kind.isOutcome() && (r.kind == begin || open[e.inner()])
+			if r.undone && p.sameAnswer || r.kind == cancel && e.inner() == "" {
+				continue
+			}
+			entries = append(entries, e)
+			if old, ok := outcomes[e.inner()]; r.kind.isOutcome() && (!ok || old.kind != success) {
+				outcomes[e.inner()] = e
+			}
+		}
+		for name, isOpen := range open { // in any order
+			if old, ok := outcomes[name]; ok && isOpen && old.undone {
+				delete(outcomes, name) // this run has tried it again, and was cut off
+			}
+		}
+	}
+	entries = slices.DeleteFunc(entries, func(e entry) bool { return e.kind.isOutcome() && outcomes[e.inner()] != e })
+	if e, ok := outcomes[""]; ok {
+		outcome = &e
+	}
+	return entries, outcome
+}
+
+// mayContinue reports whether a step without an outcome may run again: all runs that have worked on it had the same
+// answer as the present run.
+func (s *step) mayContinue() bool {
+	return !slices.ContainsFunc(s.parts, func(p part) bool { return !p.sameAnswer })
+}

@@ -1,0 +1,170 @@
+package earlier
+
+import (
+	"slices"
+
+	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/projection"
+)
+
+// toolFinder decides to which call each tool belongs. An id alone does not say it, because models use ids again.
+type toolFinder struct {
+	*dialogue
+	log         Log
+	transcripts map[*Run]projection.Fold
+	err         error // of the first transcript that could not be read
+}
+
+// findTools returns the tools that earlier runs have begun for calls that they had not made themselves.
+func findTools(log Log, d *dialogue, journals []*journal) ([]*step, error) {
+	f := &toolFinder{dialogue: d, log: log, transcripts: map[*Run]projection.Fold{nil: projection.New(projection.KindTranscript)}}
+	tools := make([][]part, len(journals))
+	for i, j := range journals {
+		tools[i] = j.tools()
+	}
+	if !slices.ContainsFunc(tools, func(parts []part) bool { return len(parts) > 0 }) {
+		return nil, nil
+	}
+	calls := f.openCalls(slices.Concat(tools...))
+	var steps []*step
+	byCall := map[string]*step{}
+	for _, p := range slices.Concat(tools...) {
+		id, _ := callOf(p.name)
+		if !slices.ContainsFunc(calls, func(c projection.Call) bool { return c.ID == id || c.OriginalID == id }) {
+			continue // this saves reading a transcript
+		}
+		then := f.meant(p.run, id)
+		i := slices.IndexFunc(calls, func(c projection.Call) bool { return c.ID == then.ID })
+		if i < 0 || !f.sharesQuestion(p.run) && !sameCall(then, calls[i]) {
+			continue
+		}
+		if byCall[then.ID] == nil {
+			byCall[then.ID] = &step{call: &calls[i]}
+			steps = append(steps, byCall[then.ID])
+		}
+		p.sameAnswer = f.sameAnswer(p.run, then.ID)
+		byCall[then.ID].add(p)
+	}
+	return steps, f.err
+}
+
+// tools returns a part for each tool whose call the run had not made.
+func (j *journal) tools() (tools []part) {
+	places := map[string]int{} // in tools, or -1
+	for _, r := range j.records {
+		_, isTool := callOf(r.name)
+		if _, seen := places[r.name]; isTool && !seen && r.ownCall {
+			places[r.name] = -1
+		} else if isTool && !seen {
+			places[r.name], tools = len(tools), append(tools, part{run: j.run, name: r.name})
+		}
+		for name := r.name; name != ""; name = scopeOf(name) {
+			if i, ok := places[name]; ok && i >= 0 {
+				tools[i].records = append(tools[i].records, r)
+			}
+		}
+	}
+	// If a run ends with a question while a tool is open, that tool has asked it. It waits, and was not cut off.
+	return slices.DeleteFunc(tools, func(p part) bool {
+		return j.run.Status == event.StatusWaiting && !slices.ContainsFunc(p.records, func(r *record) bool { return r.name == p.name && r.kind != begin })
+	})
+}
+
+// openCalls returns the calls that the open questions name, and those that a run has begun after it had answered one.
+// It describes them as the branch before the present run has them.
+func (f *toolFinder) openCalls(tools []part) (calls []projection.Call) {
+	add := func(then projection.Call, answered bool) {
+		now := projection.CallWithID(f.transcript(f.present.Follows), then.ID)
+		now.OriginalID = then.OriginalID
+		// Without an answer, the present run means the newer call with this id.
+		if (answered || sameCall(then, now) && !now.Reused) && !slices.Contains(calls, now) {
+			calls = append(calls, now)
+		}
+	}
+	for _, q := range f.questions() {
+		if q.callID != "" {
+			add(f.about(q), f.isAnswered(q))
+		}
+	}
+	for _, p := range tools {
+		if id, _ := callOf(p.name); f.wasReopened(p.run) {
+			if call := f.meant(p.run, id); len(f.answersAbout(f.answers[p.run], call.ID)) == 0 {
+				add(call, f.sharesQuestion(p.run))
+			}
+		}
+	}
+	return calls
+}
+
+// sameCall reports whether a call has not changed. A transcript continues a call without a result if its id starts
+// again, also with other arguments. But for a tool, that is another call.
+func sameCall(a, b projection.Call) bool {
+	return a.Name == b.Name && equalJSON([]byte(a.Arguments), []byte(b.Arguments))
+}
+
+// meant returns the call that a run means with an id. The calls of the questions that it has answered come first.
+func (f *toolFinder) meant(r *Run, id string) projection.Call {
+	for _, a := range f.answers[r] {
+		if call := f.about(a.question); a.callID != "" && (a.callID == id || call.ID == id || call.OriginalID == id) {
+			return call
+		}
+	}
+	for _, a := range f.answers[r] {
+		if call := projection.CallOfEvent(f.transcript(a.asker), id); call.Known {
+			return call
+		}
+	}
+	return projection.CallOfEvent(f.transcript(r.Follows), id)
+}
+
+// about returns the call that a question names.
+func (f *toolFinder) about(q *question) projection.Call {
+	return projection.CallOfEvent(f.transcript(q.asker), q.callID)
+}
+
+func (f *toolFinder) answersAbout(answers []answer, callID string) []answer {
+	return slices.DeleteFunc(slices.Clone(answers), func(a answer) bool { return a.callID == "" || f.about(a.question).ID != callID })
+}
+
+// sharesQuestion reports whether the present run answers a question that r has answered.
+func (f *toolFinder) sharesQuestion(r *Run) bool {
+	return slices.ContainsFunc(f.answers[r], func(a answer) bool { return f.isAnswered(a.question) })
+}
+
+// sameAnswer reports whether the present run says the same about a call as r did. If r has answered no question that
+// names the call, all its answers count.
+func (f *toolFinder) sameAnswer(r *Run, callID string) bool {
+	then, now := f.reopened(r), f.answers[f.present]
+	if about := f.answersAbout(then, callID); len(about) > 0 {
+		return slices.EqualFunc(about, f.answersAbout(now, callID), answer.equals)
+	}
+	for _, a := range then {
+		if !slices.ContainsFunc(now, func(b answer) bool { return a.id == b.id && a.equals(b) }) {
+			return false
+		}
+	}
+	return len(then) > 0 && len(f.answersAbout(now, callID)) == 0
+}
+
+// maxTranscripts limits the transcripts in memory.
+const maxTranscripts = 8
+
+// transcript returns the transcript of the branch that ends with r. After an error it is empty.
+func (f *toolFinder) transcript(r *Run) projection.Fold {
+	if t := f.transcripts[r]; t != nil {
+		return t
+	}
+	empty := f.transcripts[nil]
+	if f.err != nil {
+		return empty
+	}
+	t, err := f.log.Transcript(r)
+	if f.err = err; err != nil {
+		return empty
+	}
+	if len(f.transcripts) > maxTranscripts {
+		f.transcripts = map[*Run]projection.Fold{nil: empty}
+	}
+	f.transcripts[r] = t
+	return t
+}
