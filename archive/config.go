@@ -55,7 +55,7 @@ type Log interface {
 // Node is the open node to which an archive belongs. All fields except Disk and Secure are required.
 type Node struct {
 	ID string
-	// Dir is a directory for temporary files.
+	// Dir is the node's data directory. It also takes temporary files.
 	Dir string
 	// Disk returns the free space of Dir. nil: not known.
 	Disk    func() diskspace.Reading

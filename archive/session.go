@@ -54,6 +54,7 @@ func (s *session) run(ctx context.Context) (owned bool) {
 		return false
 	}
 	work.Go(func() { s.backup.Run(ctx) })
+	work.Go(func() { s.noteOrigin(ctx) })
 	work.Go(func() { s.packEndedRuns(ctx) })
 	work.Go(func() { newRounds(s).run(ctx) })
 	s.stayOwner(ctx, setAt)

@@ -64,6 +64,17 @@ func (e *LossError) Unwrap() error { return e.Cause }
 // If the newest base is damaged, Replay uses an older one. It never accepts a loss by itself, but fails with a
 // [*LossError]. The cluster can be running. After an error, what was written to w must not be used.
 func Replay(ctx context.Context, src Source, until uint64, w io.Writer) (Replayed, error) {
+	return replay(ctx, src, w, func(downloads, listing) (uint64, error) { return until, nil })
+}
+
+// ReplayToTime is like [Replay], and rebuilds the state that the cluster had at a log time. If the backup ends before that
+// time, it rebuilds the newest state.
+func ReplayToTime(ctx context.Context, src Source, t event.Time, w io.Writer) (Replayed, error) {
+	return replay(ctx, src, w, func(objects downloads, l listing) (uint64, error) { return indexAt(ctx, objects, l, t) })
+}
+
+// replay replays up to the index that target finds in a listing.
+func replay(ctx context.Context, src Source, w io.Writer, target func(downloads, listing) (uint64, error)) (Replayed, error) {
 	objects, err := src.downloads()
 	if err != nil {
 		return Replayed{}, err
@@ -71,8 +82,11 @@ func Replay(ctx context.Context, src Source, until uint64, w io.Writer) (Replaye
 	defer os.RemoveAll(objects.dir)
 	var state *rebuilt
 	var how Replayed
+	var until uint64
 	err = withListing(ctx, objects.store, func(l listing) (err error) {
-		state, how, err = rebuild(ctx, objects, src.Cluster, l, until)
+		if until, err = target(objects, l); err == nil {
+			state, how, err = rebuild(ctx, objects, src.Cluster, l, until)
+		}
 		return err
 	})
 	if err != nil {

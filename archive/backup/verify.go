@@ -22,6 +22,8 @@ type Report struct {
 	Bases, LogObjects, Packs, Tables int
 	// Problems has one error for each missing or damaged object. If the restore failed, the first one says why.
 	Problems []error
+	// LostRuns has the runs of each missing or damaged pack, by the pack's key.
+	LostRuns map[string][]fsm.ArchiveRun
 	// Notes describe what is unusual, but loses no data.
 	Notes []string
 }
@@ -40,7 +42,7 @@ func Verify(ctx context.Context, src Source) (Report, error) {
 	defer os.RemoveAll(objects.dir)
 	v := &verifier{src: src, objects: objects, intactPacks: map[string]bool{}}
 	err = withListing(ctx, objects.store, func(l listing) error {
-		v.Report, v.tabled = Report{}, nil
+		v.Report, v.tabled = Report{LostRuns: map[string][]fsm.ArchiveRun{}}, nil
 		if err := v.backup(ctx, l); err != nil || len(v.Problems) == 0 {
 			return err
 		}

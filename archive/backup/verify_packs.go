@@ -25,6 +25,9 @@ func (v *verifier) packs(ctx context.Context, state *fsm.Machine) error {
 			}
 			if damage != nil {
 				v.problem(fmt.Errorf("%s: %w", key, damage))
+				if v.LostRuns[key], err = state.PackRuns(ctx, p.ID); err != nil {
+					return err
+				}
 				continue
 			}
 		}

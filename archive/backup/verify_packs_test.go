@@ -65,6 +65,9 @@ func TestPacksAndTables(t *testing.T) {
 		must(t, c.bucket.Delete(t.Context(), table))
 		must(t, c.bucket.Delete(t.Context(), pack))
 		c.reports(pack)
+		if r, err := Verify(t.Context(), c.source()); err != nil || len(r.LostRuns) != 1 || len(r.LostRuns[pack]) != 1 || r.LostRuns[pack][0].ID != "r1" {
+			t.Errorf("the lost runs are %+v: %v", r.LostRuns, err)
+		}
 	})
 }
 

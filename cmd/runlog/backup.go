@@ -7,10 +7,13 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"strconv"
 	"strings"
+	"time"
 
 	"github.com/runlog/runlog/archive/backup"
 	"github.com/runlog/runlog/cmd/runlog/internal/cli"
+	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/fsm/stored"
 )
 
@@ -19,10 +22,43 @@ type backupCmd struct {
 	cli.Connection
 	Output string `short:"o" env:"-" help:"The file to write. Default: standard output." default:"-" placeholder:"FILE"`
 
-	FromArchive *string `env:"-" help:"Replay the continuous backup in this archive instead of asking a node: s3://bucket/prefix or a directory." placeholder:"URL"`
-	Cluster     string  `env:"-" help:"The id of the cluster, if the archive has several." placeholder:"ID"`
-	Until       *uint64 `env:"-" help:"Replay up to this index, and accept the loss of all later writes." placeholder:"INDEX"`
+	FromArchive *string    `env:"-" help:"Replay the continuous backup in this archive instead of asking a node: s3://bucket/prefix or a directory." placeholder:"URL"`
+	Cluster     string     `env:"-" help:"The id of the cluster, if the archive has several." placeholder:"ID"`
+	Until       *untilFlag `env:"-" help:"Replay up to this index or time, and accept the loss of all later writes. A time is 2026-01-31T14:00:00Z, a local time without the Z, or an age such as 90m." placeholder:"INDEX|TIME"`
 	cli.ArchiveAccess
+}
+
+// untilFlag is the end of a replay: a log index, or a time if the index is 0.
+type untilFlag struct {
+	index uint64
+	time  cli.TimeFlag
+}
+
+// UnmarshalText reads a number as an index, and everything else as a time.
+func (u *untilFlag) UnmarshalText(text []byte) (err error) {
+	if u.index, err = strconv.ParseUint(string(text), 10, 64); err == nil && u.index == 0 {
+		return errors.New("the first index is 1")
+	}
+	if err != nil && u.time.UnmarshalText(text) != nil {
+		return errors.New("must be an index, a time such as 2026-01-31T14:00 or 2026-01-31T13:00:00Z, or an age such as 90m")
+	}
+	return nil
+}
+
+// replay replays a backup up to this end. If u is nil, it replays all of it.
+func (u *untilFlag) replay(ctx context.Context, src backup.Source, w, notes io.Writer) (backup.Replayed, error) {
+	switch {
+	case u == nil:
+		return backup.Replay(ctx, src, 0, w)
+	case u.index > 0:
+		return backup.Replay(ctx, src, u.index, w)
+	}
+	at, remark := event.Time(u.time), ""
+	if at > event.Time(time.Now().UnixMilli()) {
+		remark = ". This is in the future, so no write is left out: check the time zone"
+	}
+	fmt.Fprintf(notes, "--until is %s%s\n", cli.Moment(at), remark)
+	return backup.ReplayToTime(ctx, src, at, w)
 }
 
 // Run writes the backup.
@@ -30,8 +66,6 @@ func (c *backupCmd) Run(ctx context.Context, t *cli.Terminal) error {
 	switch {
 	case c.FromArchive == nil && (c.Cluster != "" || c.Until != nil):
 		return cli.UsageError("--cluster and --until need --from-archive")
-	case c.Until != nil && *c.Until == 0:
-		return cli.UsageError("--until: the first index is 1")
 	case c.FromArchive == nil:
 		return c.save(t, func(w io.Writer) error { return c.fromNode(ctx, w) })
 	}
@@ -99,16 +133,13 @@ func (c *backupCmd) fromArchive(ctx context.Context, w, notes io.Writer) (how ba
 		return how, err
 	}
 	if len(clusters) > 1 {
-		return how, fmt.Errorf("%s has several clusters. Choose one with --cluster:\n%s", archive, cli.ClusterList(clusters))
+		return how, fmt.Errorf("%s has several clusters. Choose one with --cluster:\n%s", archive, cli.ClusterList(ctx, archive, clusters))
 	}
-	src, until := backup.Source{Archive: archive, Cluster: clusters[0].ID}, uint64(0)
+	src := backup.Source{Archive: archive, Cluster: clusters[0].ID}
 	if c.Output != "-" {
 		src.Dir = filepath.Dir(c.Output) // the temporary directory is often too small for a state
 	}
-	if c.Until != nil {
-		until = *c.Until
-	}
-	how, err = backup.Replay(ctx, src, until, w)
+	how, err = c.Until.replay(ctx, src, w, notes)
 	if err != nil {
 		return how, withUntil(err)
 	}
@@ -131,10 +162,11 @@ func lostPacksError(lost []backup.LostPack) error {
 		}
 	}
 	if len(lost) > mostNamed {
-		list.WriteString("and more: \"runlog verify --archive\" names all\n")
+		list.WriteString("and more\n")
 	}
 	return fmt.Errorf("the backup is written, but the archive lacks the events of %s. These packs are missing or have a wrong size:\n%s"+
-		"You can restore the backup. These runs then answer archive_damaged until you put the packs back", cli.Plural(runs, "run"), &list)
+		"You can restore the backup. These runs then answer archive_damaged until you put the packs back. \"runlog verify --archive\" names the runs",
+		cli.Plural(runs, "run"), &list)
 }
 
 // withUntil adds to a loss how to accept it.

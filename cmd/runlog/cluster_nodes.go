@@ -87,6 +87,9 @@ func (c *clusterRecoverCmd) Run(ctx context.Context, t *cli.Terminal) error {
 	}
 	id := datadir.NewID()
 	last, err := offline.Recover(c.Data, c.ID, c.Raft, id)
+	if err == nil {
+		err = datadir.Origin{ClusterID: id, From: state.ClusterID, Index: last, Recovered: true}.Write(c.Data)
+	}
 	if err != nil {
 		return err
 	}

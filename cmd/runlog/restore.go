@@ -16,6 +16,7 @@ import (
 	"github.com/runlog/runlog/fsm"
 	"github.com/runlog/runlog/fsm/stored"
 	"github.com/runlog/runlog/raftlog"
+	"github.com/runlog/runlog/raftlog/datadir"
 	"github.com/runlog/runlog/raftlog/offline"
 	"github.com/runlog/runlog/server"
 )
@@ -58,6 +59,9 @@ func (c *restoreCmd) Run(ctx context.Context, t *cli.Terminal) error {
 	id := newClusterID(info.Digest, members, c.ForgetKeys)
 	err = offline.Seed(offline.SeedConfig{Dir: c.Data, NodeID: c.ID, LogStore: c.LogStore, Members: server.RaftMembers(members),
 		ClusterID: id, Index: info.Index, Term: info.Term, ForgetKeys: c.ForgetKeys})
+	if err == nil {
+		err = datadir.Origin{ClusterID: id, From: info.ClusterID, Index: info.Index, LogTime: info.LogTime}.Write(c.Data)
+	}
 	if err != nil {
 		return fmt.Errorf("restore: %w", err)
 	}

@@ -5,6 +5,8 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
+	"maps"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -172,6 +174,7 @@ func printArchiveReport(t *cli.Terminal, cluster string, r *backup.Report) {
 	intact := strings.Join([]string{count(r.Bases, "base"), count(r.LogObjects, "log object"), count(r.Packs, "pack"), count(r.Tables, "table file")}, ", ")
 	if len(r.Problems) > 0 {
 		fmt.Fprintf(t.Out, "FAILED cluster %s has %s. No problem in %s\n", cluster, count(len(r.Problems), "problem"), intact)
+		printLostRuns(t.Out, r.LostRuns)
 		return
 	}
 	fmt.Fprintf(t.Out, "backup %s\n", describeReplay(r.Replayed))
@@ -180,6 +183,19 @@ func printArchiveReport(t *cli.Terminal, cluster string, r *backup.Report) {
 		fmt.Fprintf(t.Out, "note   %s\n", cli.OneLine(note))
 	}
 	fmt.Fprintf(t.Out, "intact %s: a restore will work\n", intact)
+}
+
+// printLostRuns prints one line for each run of a missing or damaged pack.
+func printLostRuns(w io.Writer, byPack map[string][]fsm.ArchiveRun) {
+	for _, pack := range slices.Sorted(maps.Keys(byPack)) {
+		for _, run := range byPack[pack] {
+			name := "a deleted run that forks still read"
+			if !run.Deleted {
+				name = fmt.Sprintf("run %q of thread %q", run.ID, run.Thread)
+			}
+			fmt.Fprintf(w, "lost   %s, in %s\n", name, cli.OneLine(pack))
+		}
+	}
 }
 
 func printReport(t *cli.Terminal, r stored.Report) {

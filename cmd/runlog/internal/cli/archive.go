@@ -43,19 +43,46 @@ func (a *ArchiveAccess) OpenClusters(ctx context.Context, url, id string) (bucke
 			return archive, []backup.Cluster{c}, nil
 		}
 	}
-	return nil, nil, fmt.Errorf("%s has no cluster %s. It has:\n%s", archive, OneLine(id), ClusterList(clusters))
+	return nil, nil, fmt.Errorf("%s has no cluster %s. It has:\n%s", archive, OneLine(id), ClusterList(ctx, archive, clusters))
 }
 
 // ClusterList describes the clusters of an archive, one in each line.
-func ClusterList(clusters []backup.Cluster) string {
+func ClusterList(ctx context.Context, archive bucket.Store, clusters []backup.Cluster) string {
 	lines := make([]string, len(clusters))
 	for i, c := range clusters {
-		lines[i] = OneLine(c.ID) + "  its newest base is missing or damaged"
-		if c.BaseIndex > 0 {
-			lines[i] = fmt.Sprintf("%s  newest base: %s, index %d", OneLine(c.ID), Moment(c.BaseAt), c.BaseIndex)
+		s, err := backup.Summarize(ctx, backup.Source{Archive: archive, Cluster: c.ID})
+		facts := fmt.Sprintf("cannot be read: %v", err)
+		if err == nil {
+			facts = strings.Join(factsOf(c, s), ", ")
 		}
+		lines[i] = OneLine(c.ID) + "  " + OneLine(facts)
 	}
 	return strings.Join(lines, "\n")
+}
+
+// factsOf returns the last write of a cluster, its origin, and what is wrong with its backup.
+func factsOf(c backup.Cluster, s backup.Summary) []string {
+	write, origin := "last write "+Moment(s.LastWrite), "origin: new or not recorded"
+	if s.LastWrite == 0 {
+		write = "last write unknown"
+	} else if s.OrEarlier {
+		write += " or earlier"
+	}
+	if o := s.Origin; o != nil && o.Recovered {
+		origin = fmt.Sprintf("origin: recovered from %s at index %d", o.From, o.Index)
+	} else if o != nil {
+		origin = fmt.Sprintf("origin: restored from %s at index %d", o.From, o.Index)
+	}
+	facts := []string{write, fmt.Sprintf("last index %d", s.End), origin}
+	if c.BaseIndex == 0 {
+		facts = append(facts, "its newest base is missing or damaged")
+	} else if s.Reach < s.End {
+		facts = append(facts, fmt.Sprintf("its log has a gap after index %d", s.Reach))
+	}
+	if s.Damaged {
+		facts = append(facts, "a log object cannot be read")
+	}
+	return facts
 }
 
 // Moment returns a date and time in UTC, exact to the second.

@@ -1,0 +1,58 @@
+package backup
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"slices"
+
+	"github.com/runlog/runlog/archive/bucket"
+	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/raftlog/applied"
+	"github.com/runlog/runlog/raftlog/datadir"
+)
+
+// originKey is the object with the origin of a restored or recovered cluster. A restore does not need it.
+const originKey = "origin"
+
+// NoteOrigin writes the origin of the cluster to its folder, unless the folder has it. Call it after [Shipper.Resume].
+func (s *Shipper) NoteOrigin(ctx context.Context, origin datadir.Origin) error {
+	folder := s.cfg.Store
+	if found, err := readOrigin(ctx, folder, origin.ClusterID); err != nil || found != nil {
+		return err
+	}
+	last, _ := s.cfg.State.StateHash()
+	origin.UnusedUntil = unusedUntil(s.cfg.Log, origin.Index, last)
+	text, err := json.Marshal(origin)
+	if err != nil {
+		return err
+	}
+	return folder.Put(ctx, originKey, bytes.NewReader(append(text, '\n')))
+}
+
+var errUsed = errors.New("a client has written")
+
+// unusedUntil returns up to which index after origin the log shows that no client has written. No log object has these
+// first entries, because the backup begins with a base.
+func unusedUntil(log Log, origin, last uint64) (index uint64) {
+	_ = log.Read(origin+1, last, func(stored applied.Entry) error { // an error only ends the search
+		if len(stored.Data) > 0 {
+			if e, err := event.DecodeEntry(stored.Data); err != nil || slices.ContainsFunc(e.Commands, isWrite) {
+				return errUsed
+			}
+		}
+		index = stored.Index
+		return nil
+	})
+	return index
+}
+
+// readOrigin returns nil if the folder has no origin, or a damaged one.
+func readOrigin(ctx context.Context, folder bucket.Store, cluster string) (*datadir.Origin, error) {
+	text, err := bucket.Read(ctx, folder, originKey, 0, bucket.ToEnd)
+	if err != nil && !absent(err) {
+		return nil, err
+	}
+	return datadir.ParseOrigin(text, cluster), nil
+}

@@ -1,0 +1,113 @@
+package backup
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/raftlog/applied"
+)
+
+// searchedAtOnce is how many log objects the search for a time downloads together.
+const searchedAtOnce = 64
+
+// indexAt returns the last index whose log time is not after t. If objects are lost before an entry with a later time, it
+// returns a [*LossError], because these objects can have writes that belong to the result.
+//
+// It reads the log in order and does not bisect. The log time is the highest time so far, and the time of an entry can be lower.
+func indexAt(ctx context.Context, objects downloads, l listing, t event.Time) (uint64, error) {
+	index, err := baseAt(ctx, objects, l, t)
+	if err != nil {
+		return 0, err
+	}
+	decoder := newLogDecoder()
+	defer decoder.close()
+	var damage error // of an object that no other has replaced
+	logs := slices.DeleteFunc(slices.Clone(l.logs), func(o logName) bool { return o.last <= index })
+	for i, o := range logs {
+		if o.first > index+1 {
+			break
+		}
+		if i%searchedAtOnce == 0 {
+			if err := objects.fetch(ctx, keysOf(logs[i:min(i+searchedAtOnce, len(logs))])); err != nil {
+				return 0, err
+			}
+		}
+		if o.last <= index {
+			continue
+		}
+		later := false
+		damage = eachDecoded(decoder, objects, o, func(at uint64, e event.Entry) {
+			if later = later || e.Time > t; !later {
+				index = max(index, at)
+			}
+		})
+		if later {
+			return index, nil
+		}
+	}
+	if index == l.end() {
+		return index, nil
+	}
+	if damage == nil {
+		damage = &gapError{index + 1}
+	}
+	return 0, &LossError{LastGood: index, End: index + 1, Cause: damage}
+}
+
+// baseAt returns the index of the newest base whose log time is not after t.
+func baseAt(ctx context.Context, objects downloads, l listing, t event.Time) (uint64, error) {
+	var oldest event.Time
+	for _, base := range slices.Backward(l.bases) {
+		info, err := baseInfo(ctx, objects.store, base)
+		switch {
+		case err != nil:
+			return 0, err
+		case info.Index == 0: // it is damaged
+		case event.Time(info.LogTime) <= t:
+			return base.index, nil
+		default:
+			oldest = event.Time(info.LogTime)
+		}
+	}
+	if oldest == 0 {
+		return 0, &LossError{Cause: fmt.Errorf("%s/%s has no base with a valid header", objects.store, baseFolder)}
+	}
+	return 0, fmt.Errorf("the backup begins at %s, after %s", exactly(oldest), exactly(t))
+}
+
+func exactly(t event.Time) string { return time.UnixMilli(int64(t)).UTC().Format(time.RFC3339Nano) }
+
+func keysOf(logs []logName) []string {
+	keys := make([]string, len(logs))
+	for i, o := range logs {
+		keys[i] = o.key()
+	}
+	return keys
+}
+
+// eachDecoded checks a log object that was fetched, and calls f with its entries. An entry that changed the members has
+// neither a time nor commands.
+func eachDecoded(decoder *logDecoder, objects downloads, o logName, f func(index uint64, e event.Entry)) error {
+	if err := checkLogObject(objects, o); err != nil {
+		return err
+	}
+	file, err := objects.open(o.key())
+	if err != nil {
+		return err
+	}
+	defer file.Close()
+	_, err = decoder.entries(file, func(stored applied.Entry) (err error) {
+		var e event.Entry
+		if len(stored.Data) > 0 {
+			if e, err = event.DecodeEntry(stored.Data); err != nil {
+				return fmt.Errorf("entry %d of %s, which a newer version of runlog may have written: %w", stored.Index, o.key(), err)
+			}
+		}
+		f(stored.Index, e)
+		return nil
+	})
+	return err
+}

@@ -1,0 +1,25 @@
+package archive
+
+import (
+	"context"
+	"time"
+
+	"github.com/runlog/runlog/internal/sleep"
+	"github.com/runlog/runlog/raftlog/datadir"
+)
+
+// noteOrigin copies the origin of the cluster from this node's directory to the folder, until it succeeds or ctx ends. So an
+// operator can tell a restored copy from its original. A node that joined later does not know the origin.
+func (s *session) noteOrigin(ctx context.Context) {
+	origin := datadir.ReadOrigin(s.Dir, s.cluster)
+	if origin == nil {
+		return
+	}
+	for retry := (backoff{first: s.ShipEvery}); ctx.Err() == nil; {
+		err := s.backup.NoteOrigin(ctx, *origin)
+		if err == nil {
+			return
+		}
+		sleep.For(ctx, time.Until(retry.after(err))) // other requests report a bucket that does not work
+	}
+}
