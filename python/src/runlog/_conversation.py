@@ -8,6 +8,16 @@ NOT_ANSWERED = '{"status":"interrupted","reason":"not_answered"}'
 _KINDS = ("image", "audio", "video", "document")
 
 
+def without_untrusted(messages: list[Json]) -> list[Json]:
+    """Drops the system and developer messages that came from a ticket that may not write to the thread."""
+    return [message for message in messages if not _is_untrusted(message)]
+
+
+def _is_untrusted(message: Json) -> bool:
+    metadata = message.get("metadata")
+    return message["role"] in ("system", "developer") and isinstance(metadata, dict) and "runlog.untrusted" in metadata
+
+
 def source_of(part: Json) -> tuple[str, Json]:
     """Returns the kind and the `source` of an AG-UI content part that is not text."""
     kind, source = part.get("type"), part.get("source")

@@ -8,14 +8,15 @@ from collections import Counter
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager, suppress
 from contextvars import ContextVar
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from typing import Any
 
 from ._calling import call
+from ._earlier import EarlierStep, value_of
 from ._entries import entries_of
 from ._errors import RunlogError, StepFailed, StepInterrupted, describe
 from ._events import INTERRUPTED, Json, result_event, step_record, to_text
-from ._journal import Journal, note_call
+from ._journal import Journal
 from ._leases import Hold
 from ._nodes import Nodes
 from ._order import ByName, Order, Verdict
@@ -44,7 +45,7 @@ def escape(name: str) -> str:
     return name.replace("%", "%25").replace("/", "%2F").replace("#", "%23")
 
 
-@dataclass(frozen=True)
+@dataclass
 class _Task:
     """One call of a step."""
 
@@ -55,6 +56,9 @@ class _Task:
     order: ByName
     called: Json
     """When the code has called the step."""
+    recall: Callable[[Json], None]
+    members: Json = field(default_factory=dict)
+    """Those of its attempt."""
 
     def begin(self) -> Json:
         return {"begin": self.name} | ({} if self.name in self.order.recorded else self.called)
@@ -99,7 +103,8 @@ class Execution:
         if current_framework.get() is not _NO_FRAMEWORK:  # the host can have died before the first record of a graph
             self._order.forget(name)
         self.journal.begun[name] += 1
-        attempt = Attempt(self.writer, self.hold.run_id, name, self.journal.begun[name], self.next_message_id())
+        origin = self.journal.earlier.origin_of(name) or (self.hold.run_id, name)
+        attempt = Attempt(self.writer, name, origin, self.journal.begun[name], self.next_message_id())
         attempt.outer, attempt.place = self._current_attempt(), current_framework.get().place()
         return attempt
 
@@ -117,6 +122,13 @@ class Execution:
             self._note_calls(events)
             raise
         self._note_calls(events)
+
+    async def show_earlier_results(self) -> None:
+        """Gives readers and the agent the results that earlier runs have got for the calls of this branch."""
+        for tool in self.journal.earlier.tools:
+            if tool.result and tool.result["toolCallId"] not in self.calls:
+                await self.commit([tool.result])
+        self.journal.earlier.add_results(self.branch["messages"])
 
     @contextmanager
     def running(self) -> Iterator[None]:
@@ -144,17 +156,30 @@ class Execution:
             await asyncio.sleep(0)
         self.over = True
 
-    async def perform(self, name: str, fn: Callable[[Step], Any], repeat: bool, call_id: str | None) -> Any:
-        """Returns the result of the next step with an escaped name. With a `call_id`, the step is a tool."""
+    async def perform(
+        self,
+        name: str,
+        fn: Callable[[Step], Any],
+        repeat: bool,
+        call_id: str | None,
+        recall: Callable[[Json], None] = lambda _: None,
+    ) -> Any:
+        """Returns the result of the next step with an escaped name. With a `call_id`, the step is a tool.
+
+        `recall` gets the record with which the step has ended on another host, or in an earlier run.
+        """
         if not callable(fn):
             raise TypeError(f"a step needs a function that takes the step, not {type(fn).__name__}")
         name, order = self.next_name(name), self.order()
         with self.running():
+            task = _Task(name, fn, repeat, call_id, order, order.call(name), recall)
             try:
-                return await self._perform(_Task(name, fn, repeat, call_id, order, order.call(name)))
+                return await self._perform(task)
             except asyncio.CancelledError:
-                if record := order.cancel(name):
-                    self.writer.stream(step_record(record))  # dropped if the host stops, which also cancels steps
+                if record := order.cancel(name):  # the writer drops it if the host stops, which also cancels steps
+                    self.writer.stream(step_record(record | task.members))
+                elif name in self.journal.cancelled:
+                    recall(self.journal.cancelled[name])
                 raise
             except RunlogError as error:
                 if error is self.verdict.error:
@@ -165,15 +190,15 @@ class Execution:
         """Returns False if a host has passed this place in the caller's scope without this question."""
         order, name = self.order(), f"%changed:{escaped}"
         if name not in order.changes:
-            order.changes[name] = self.may_insert(name)
+            order.changes[name] = self.is_next(name)
             if order.changes[name]:
                 await self.perform(name, _true, True, None)
         return order.changes[name]
 
-    def may_insert(self, escaped: str) -> bool:
-        """Returns whether steps with a name agree with what earlier hosts have done in the caller's scope."""
-        order = self.order()
-        return not order.behind or f"{self._prefix()}{escaped}#1" in order.recorded
+    def is_next(self, escaped: str) -> bool:
+        """Returns whether a further step with a name agrees with what earlier hosts have done in the caller's scope."""
+        order, outer, name = self.order(), self._current_attempt(), self._prefix() + escaped
+        return not order.behind or f"{name}#{(outer.uses if outer else self._uses)[name] + 1}" in order.recorded
 
     def order(self) -> ByName:
         """Returns the order of the caller's scope."""
@@ -217,19 +242,23 @@ class Execution:
 
     def _note_calls(self, events: Sequence[Json]) -> None:
         for event in events:
-            note_call(self.calls, event)
+            self.journal.note_event(event)
 
     async def _perform(self, task: _Task) -> Any:
+        earlier = self._earlier_of(task)
         record, cause = self.journal.finished.get(task.name), None
         await task.order.stored_result(task.name, finished=record is not None)
         self.verdict.check()
         if record:
-            for note in record.get("notes") or ():
-                self.note(note)
-            return _result_of(record, task.call_id)
-        if self.journal.begun[task.name] and not task.repeat:
+            return self._recall(task, record)
+        if earlier and (record := earlier.copy_of_outcome(task.name)):
+            await self.commit([step_record(task.begin())], record)
+            await task.order.new_result(task.name)
+            return self._recall(task, record)
+        if not task.repeat and (earlier or self.journal.begun[task.name]):
             record = {"step": task.name, "interrupted": True}
-            await self.store_failure([], record, task.call_id)
+            begin = [step_record(task.begin())] if earlier else []
+            await self.store_failure(begin, record, None if earlier and earlier.answered else task.call_id)
         else:
             record, cause = await self._attempt(task)
         await task.order.new_result(task.name)
@@ -238,9 +267,22 @@ class Execution:
             raise StepFailed(record["error"]) from cause
         return _result_of(record, task.call_id)
 
+    def _earlier_of(self, task: _Task) -> EarlierStep | None:
+        """Returns the step of an earlier run whose outcome also counts for this one."""
+        if task.call_id is not None:
+            return self.journal.take_earlier(task.call_id, task.name)
+        return None if task.repeat else self.journal.earlier.others.get(task.name)
+
+    def _recall(self, task: _Task, record: Json) -> Any:
+        for note in record.get("notes") or ():
+            self.note(note)
+        task.recall(record)
+        return _result_of(record, task.call_id)
+
     async def _attempt(self, task: _Task) -> tuple[Json, Exception | None]:
         """Runs the function of a step and stores its outcome. It returns the record, and the function's exception."""
         attempt, call_id = self.new_attempt(task.name), task.call_id
+        attempt.members = task.members
         if call_id:
             self.begun_calls.add(call_id)
         await self.commit([], task.begin())
@@ -302,5 +344,5 @@ def _result_of(record: Json, call_id: str | None) -> Any:
             raise StepInterrupted(f"a host died during the step {record['step']}")
         return INTERRUPTED
     if "result" in record:
-        return json.loads(record["content"]) if record["result"] == "json" else record["content"]
+        return value_of(record)
     return copy.deepcopy(record.get("value"))

@@ -107,8 +107,10 @@ class Hosting:
         if journal.takeovers > self._max_takeovers:
             raise RunlogError("too_many_takeovers", f"{journal.takeovers} hosts in a row died without finishing a step")
         branch = await read_branch(self._nodes, hold.run_id)
-        self._execution = Execution(self._nodes, hold, self._writer, journal, branch)
-        return self._execution
+        execution = Execution(self._nodes, hold, self._writer, journal, branch)
+        await execution.show_earlier_results()
+        self._execution = execution
+        return execution
 
     async def _complete(self, result: Any) -> Outcome:
         assert self._execution is not None

@@ -1,8 +1,10 @@
 """What the earlier hosts of a run have stored."""
 
+import math
 from collections import Counter, defaultdict
 from dataclasses import dataclass, field
 
+from ._earlier import Earlier, EarlierStep
 from ._entries import Timed, name_of, scope_of
 from ._events import WITHDRAWN, Json
 from ._nodes import Nodes, run_path
@@ -23,52 +25,99 @@ class Journal:
     """The number of attempts of each step."""
     finished: dict[str, Json] = field(default_factory=dict)
     """The record of each finished step. That of a tool also has the `content` of its result."""
+    cancelled: dict[str, Json] = field(default_factory=dict)
+    """The record of each step that the agent has cancelled."""
+    earlier: Earlier = field(default_factory=Earlier)
     withdrawals: dict[tuple[str, str], Json] = field(default_factory=dict)
     """For each message and call that is still open, the event that withdraws it."""
     calls: dict[str, bool] = field(default_factory=dict)
     """For each tool call, whether it has a result."""
     takeovers: int = 0
     """The number of hosts in a row that died without finishing a step."""
+    _first_begins: dict[str, int] = field(default_factory=dict)  # the offset for each step
+    _first_starts: dict[str, float] = field(default_factory=dict)  # the offset for each tool call
+
+    def note_event(self, event: Json, offset: float = math.inf) -> None:
+        """Notes that a tool call has started or has got its result."""
+        kind, call_id = event.get("type"), str(event.get("toolCallId"))
+        if kind in ("TOOL_CALL_START", "TOOL_CALL_RESULT"):
+            self.calls[call_id] = kind == "TOOL_CALL_RESULT"
+        if kind == "TOOL_CALL_START":
+            self._first_starts.setdefault(call_id, offset)
+
+    def note_record(self, record: Json, offset: int | None = None) -> None:
+        """Notes the begin, the outcome or the cancel of a step. A record of an earlier run has no offset."""
+        name = name_of(record)
+        if "begin" in record:
+            self.begun[name] += 1
+            if offset is not None:
+                self._first_begins.setdefault(name, offset)
+        elif "cancelled" in record:
+            self.cancelled[name] = record
+        elif name:
+            self.finished[name] = record
+
+    def take_earlier(self, call_id: str, name: str) -> EarlierStep | None:
+        """Lets the step `name` continue the tool that an earlier run began for a call, and returns that tool.
+
+        The tool's attempts and inner steps then count as those of this run, and they keep their keys. The tool's own
+        outcome is left to the caller. It returns None for a new call: models use ids again.
+        """
+        if name in self.earlier.taken:
+            return self.earlier.taken[name]
+        start = self._first_starts.get(call_id)
+        made_here = start is not None and (name not in self._first_begins or start < self._first_begins[name])
+        if made_here or not (tool := self.earlier.tool(call_id)):
+            return None
+        self.earlier.taken[name] = tool
+        inner: defaultdict[str, list[Timed]] = defaultdict(list)
+        finished_here = {*self.finished}
+        for record in tool.records_under(name):
+            step = name_of(record)
+            if "begin" in record or (step != name and step not in finished_here):
+                self.note_record(record)
+                if step != name:
+                    inner[scope_of(step)].append(Timed(record))
+        for prefix, records in inner.items():
+            self.scopes[prefix][:0] = records
+        return tool
 
 
 async def read_journal(nodes: Nodes, run_id: str, epoch: int) -> Journal:
     """Reads a run that this host has acquired with an epoch."""
     journal = Journal(takeovers=epoch - 1)
-    results: dict[int, Json] = {}  # the records of tools, by the offset of their TOOL_CALL_RESULT
-    for stored in await read_step_records(nodes, run_id):
-        record = members_of(stored)
-        if name := name_of(record):
-            journal.scopes[scope_of(name)].append(Timed(record, stored["epoch"], stored["time"]))
-        if "step" in record:
-            journal.finished[record["step"]] = record
-            journal.takeovers = epoch - stored["epoch"]
-            if "result" in record:
-                results[stored["offset"] - 1] = record
-        elif "begin" in record:
-            journal.begun[record["begin"]] += 1
-        elif record.get("released"):
-            journal.takeovers -= 1
-    journal.scopes[""] = _without_graphs(journal.scopes[""])
-
+    contents: dict[int, str] = {}  # of the results of tools, by offset
     async for offset, event in read_events(nodes, run_id, 0, live=False):
         if event["type"] == "RUN_STARTED":
             journal.started = event
-        if offset in results:
-            results[offset]["content"] = event["content"]
-        note_call(journal.calls, event)
+        elif event["type"] == "TOOL_CALL_RESULT":
+            contents[offset] = event["content"]
+        journal.note_event(event, offset)
         _note_open(journal.withdrawals, event)
+
+    input = (journal.started or {}).get("input")
+    records, earlier = await read_step_records(
+        nodes, run_id, answers=isinstance(input, dict) and bool(input.get("resume"))
+    )
+    journal.earlier = Earlier(earlier)
+    for stored in records:
+        record = members_of(stored)
+        journal.note_record(record, stored["offset"])
+        if name := name_of(record):
+            journal.scopes[scope_of(name)].append(Timed(record, stored["epoch"], stored["time"]))
+        if "step" in record:
+            journal.takeovers = epoch - stored["epoch"]
+            if "result" in record and stored["offset"] - 1 in contents:
+                record["content"] = contents[stored["offset"] - 1]
+        elif record.get("released"):
+            journal.takeovers -= 1
+    journal.scopes[""] = _without_graphs(journal.scopes[""])
     return journal
 
 
 async def read_branch(nodes: Nodes, run_id: str) -> Json:
     """Returns the transcript of a run's branch, up to the run's question."""
     return await nodes.read(run_path(run_id, "/transcript"), at=1, scope="branch")
-
-
-def note_call(calls: dict[str, bool], event: Json) -> None:
-    """Notes that a tool call has started or has got its result."""
-    if event.get("type") in ("TOOL_CALL_START", "TOOL_CALL_RESULT"):
-        calls[str(event.get("toolCallId"))] = event["type"] == "TOOL_CALL_RESULT"
 
 
 def _without_graphs(records: list[Timed]) -> list[Timed]:

@@ -33,30 +33,35 @@ async def read_events(nodes: Nodes, run_id: str, offset: int, *, live: bool) -> 
             return
 
 
-async def read_step_records(nodes: Nodes, run_id: str) -> list[Json]:
-    """Returns the step records of a run, each with its offset and epoch.
+async def read_step_records(nodes: Nodes, run_id: str, *, answers: bool) -> tuple[list[Json], list[Json]]:
+    """Returns the step records of a run, each with its offset and epoch, and the steps of earlier runs.
 
-    It waits until all nodes have a version with step records. An older node would show their content to readers.
+    It waits until all nodes have a version with step records. An older node would show their content to readers. If
+    the run `answers` questions, it also waits for a node that knows what earlier runs have done with these.
     """
     found: list[Json] = []
+    earlier: list[Json] = []
     offset, warned = 0, False
     while True:
         url = nodes.current
         try:
-            page = await nodes.read(run_path(run_id, "/records"), from_=offset)
+            page = await nodes.read(run_path(run_id, "/records"), from_=offset, earlier=None if offset else "true")
+            if answers and not offset and "earlier" not in page:
+                raise RunlogError("upgrade_pending", f"{url} does not report the steps of earlier runs")
         except RunlogError as error:
             if error.code not in ("not_found", "upgrade_pending"):
                 raise
             if not warned:
-                logger.warning("run %s waits until all nodes have a version with steps: %s", run_id, error)
+                logger.warning("run %s waits until the nodes have a newer version: %s", run_id, error)
             warned = True
             nodes.leave(url)
             await asyncio.sleep(0.5)
             continue
         found += page["records"]
+        earlier += page.get("earlier") or ()
         offset = page["next"]
         if offset >= page["tail"]:
-            return found
+            return found, earlier
 
 
 async def read_thread_step_records(nodes: Nodes, thread_id: str) -> AsyncIterator[Json]:

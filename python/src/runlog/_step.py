@@ -17,7 +17,8 @@ from ._writer import Writer
 class Attempt:
     """What a step has produced so far. The integrations use more of it than `Step` offers."""
 
-    def __init__(self, writer: Writer, run_id: str, name: str, number: int, message_id: str) -> None:
+    def __init__(self, writer: Writer, name: str, origin: tuple[str, str], number: int, message_id: str) -> None:
+        """`origin` is the run and the name with which the step first began."""
         self.writer, self.name = writer, name
         self.outer: Attempt | None = None
         """The step inside which this one runs."""
@@ -38,8 +39,10 @@ class Attempt:
         """The order of the steps inside this one."""
         self.spoiled = False
         """Whether a step inside this one has raised the error with which the run must fail."""
+        self.members: Json = {}
+        """What an integration adds to the record with which the step ends."""
         self._reasoning: dict[int, LiveMessage] = {}
-        digest = hashlib.sha256(f"{run_id}\0{name}".encode(errors="surrogatepass"))
+        digest = hashlib.sha256("\0".join(origin).encode(errors="surrogatepass"))
         self.step = Step(self, digest.hexdigest()[:32], number)
 
     def reasoning(self, index: int) -> LiveMessage:
@@ -54,7 +57,7 @@ class Attempt:
 
     def record(self, **members: Any) -> Json:
         """Returns the content of the step's record."""
-        return {"step": self.name, **members} | ({"notes": self.notes} if self.notes else {})
+        return {"step": self.name, **members, **self.members} | ({"notes": self.notes} if self.notes else {})
 
     def success_events(self) -> list[Json]:
         """Ends the step's messages. It returns the events that stand before the record of a success."""
