@@ -30,9 +30,14 @@ func (c *Client) StepRecords(ctx context.Context, id event.RunID, r Read) ([]eve
 // runs, because a question has opened again. The credential needs the verb write for those runs, too. Call it after the
 // run's RUN_STARTED is written, because the steps depend on its answers.
 //
-// earlier is nil if the node is too old to know such steps. Otherwise it is not nil, and usually empty.
+// earlier is nil if the node is too old to know such steps. The next call then begins with another node. Otherwise
+// earlier is not nil, and usually empty.
 func (c *Client) StepRecordsWithEarlier(ctx context.Context, id event.RunID, r Read) (records []event.Record, earlier []event.EarlierStep, err error) {
-	return c.stepRecords(ctx, id, r, true)
+	records, earlier, err = c.stepRecords(ctx, id, r, true)
+	if err == nil && earlier == nil {
+		c.current.Store((c.current.Load() + 1) % uint32(len(c.all)))
+	}
+	return records, earlier, err
 }
 
 func (c *Client) stepRecords(ctx context.Context, id event.RunID, r Read, withEarlier bool) (all []event.Record, earlier []event.EarlierStep, _ error) {

@@ -5,7 +5,6 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
-	"maps"
 	"slices"
 
 	"github.com/runlog/runlog/client"
@@ -21,64 +20,90 @@ type Conversation struct {
 	Interrupts []event.Interrupt
 	// Input is the RunAgentInput with which the run was created. It is nil if there was none.
 	Input json.RawMessage
-	// CutOff has the ids of the calls without a result whose tools an earlier run has begun after an approval. That run
-	// was lost. Call [Tool] for each of them: it stores the result "interrupted", and does not run the tool.
+	// CutOff is empty, unless a host with an older version of this package has begun the run. Then it has the ids of
+	// the calls to which that host has given the result "interrupted". [Tool] returns this result again.
+	//
+	// New programs need not read it: Messages has a result for each call whose tool must not run again.
 	CutOff []string
 }
 
 // History reads the conversation for the agent that got ctx. It waits while the cluster cannot be reached. The
 // credential needs the verb read on the thread.
 //
-// If the run with an approval fails, is cancelled or is lost, the user is asked again. History then reads the step
-// records of that run, which needs the verb write on it. After that, [Tool] does not run the tools of that run again.
-// So call History outside of steps, where each host calls it.
+// If the run with an approval fails, is cancelled or is lost, the user is asked again. If the tool has finished in that
+// run, Messages has its result, whatever the new answer is. So run or deny only the calls that have no result.
 func History(ctx context.Context) (c Conversation, err error) {
 	s, err := scopeOf(ctx)
 	if err != nil {
 		return c, err
 	}
-	h := s.execution.handle
-	err = s.execution.writer.retry(func(ctx context.Context) error {
-		var runIDs []event.RunID
-		if c, runIDs, err = readConversation(ctx, h.Client(), h.Run()); err != nil {
-			return err
-		}
-		tools, err := readEarlierTools(ctx, h.Client(), h.Run(), runIDs, c)
-		if err != nil {
-			return err
-		}
-		s.execution.earlier.set(tools)
-		for _, callID := range slices.Sorted(maps.Keys(tools)) {
-			if !tools[callID].answered {
-				c.CutOff = append(c.CutOff, callID)
-			}
-		}
-		return nil
+	x := s.execution
+	err = x.writer.retry(func(ctx context.Context) (err error) {
+		c, err = readConversation(ctx, x.handle.Client(), x.handle.Run())
+		return err
 	})
-	return c, err
+	if err != nil {
+		return c, err
+	}
+	for _, o := range x.earlier.tools {
+		// Only older versions store this outcome without a begin. Their programs take the result from Tool.
+		own := x.journal.steps[toolPrefix+escape(o.ToolCallID)+"#1"]
+		if !o.Answered && own.begins == 0 && own.outcome != nil && own.outcome.Interrupted {
+			c.CutOff = append(c.CutOff, o.ToolCallID)
+		} else if o.Result != nil {
+			c.addResult(o)
+		}
+	}
+	slices.Sort(c.CutOff)
+	return c, nil
 }
 
-// readConversation also returns the runs of the branch, oldest first.
-func readConversation(ctx context.Context, c *client.Client, run event.Run) (Conversation, []event.RunID, error) {
+// addResult puts the result of an earlier tool behind its call, and behind the results that follow the call.
+func (c *Conversation) addResult(o *origin) {
+	var result struct {
+		MessageID         string
+		Content, Metadata json.RawMessage
+	}
+	_ = json.Unmarshal(o.Result, &result) // the node has made the event
+	m := members{"id": result.MessageID, "role": "tool", "toolCallId": o.ToolCallID, "content": result.Content}
+	if result.Metadata != nil {
+		m["metadata"] = result.Metadata
+	}
+	message := client.Message{ID: result.MessageID, Role: "tool", ToolCallID: o.ToolCallID, Content: result.Content, Raw: encode(m).Raw}
+	for at, m := range slices.Backward(c.Messages) {
+		if slices.ContainsFunc(m.ToolCalls, func(call client.MessageCall) bool { return call.ID == o.ToolCallID }) {
+			for at++; at < len(c.Messages) && c.Messages[at].Role == "tool"; at++ {
+			}
+			c.Messages = slices.Insert(c.Messages, at, message)
+			return
+		}
+	}
+}
+
+func readConversation(ctx context.Context, c *client.Client, run event.Run) (Conversation, error) {
 	fresh := client.Read{Linearizable: true}
 	branch, err := c.Branch(ctx, run.RunID, client.View{At: new(event.Offset(1)), Read: fresh})
 	if err != nil {
-		return Conversation{}, nil, err
+		return Conversation{}, err
 	}
 	thread, err := c.Thread(ctx, run.ThreadID, client.ThreadQuery{Limit: 1, Messages: new(0), Read: fresh})
 	if err != nil {
-		return Conversation{}, nil, err
+		return Conversation{}, err
 	}
-	page, err := c.Events(ctx, run.RunID, client.EventsQuery{Limit: 1, Read: fresh})
-	if err != nil {
-		return Conversation{}, nil, err
+	input, err := readInput(ctx, c, run.RunID)
+	asked := slices.DeleteFunc(thread.Interrupts, func(i event.Interrupt) bool { return !slices.Contains(branch.RunIDs, i.RunID) })
+	return Conversation{Messages: branch.Messages, Interrupts: asked, Input: input}, err
+}
+
+// readInput returns the RunAgentInput of a run, or nil.
+func readInput(ctx context.Context, c *client.Client, id event.RunID) (json.RawMessage, error) {
+	page, err := c.Events(ctx, id, client.EventsQuery{Limit: 1, Read: client.Read{Linearizable: true}})
+	if err != nil || len(page.Records) == 0 {
+		return nil, err
 	}
 	var started struct{ Input json.RawMessage }
-	if len(page.Records) > 0 {
-		err = json.Unmarshal(page.Records[0].Raw, &started)
-	}
-	asked := slices.DeleteFunc(thread.Interrupts, func(i event.Interrupt) bool { return !slices.Contains(branch.RunIDs, i.RunID) })
-	return Conversation{Messages: branch.Messages, Interrupts: asked, Input: started.Input}, branch.RunIDs, err
+	err = json.Unmarshal(page.Records[0].Raw, &started)
+	return started.Input, err
 }
 
 // Question is something that the agent asks the user: an interrupt of AG-UI.

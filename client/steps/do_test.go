@@ -152,6 +152,7 @@ func TestLargeResultIsStoredOnce(t *testing.T) {
 			return s.replace(ctx)
 		})
 		s.host(nil, func(ctx context.Context) error {
+			call(ctx, "a")
 			if got := must(steps.Tool(ctx, "a", returning("", nil))); got != large {
 				s.Errorf("the next host got %d bytes", len(got))
 			}

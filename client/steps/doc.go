@@ -9,7 +9,23 @@
 // results. Read the clock, random numbers and other services inside steps.
 //
 // The context says where a step belongs. Pass on the context that the agent or the function of a step gets, or one
-// that descends from it. Steps may run in several goroutines at once, if they have different names.
+// that descends from it.
+//
+// # The path of earlier hosts
+//
+// A new host starts no function of a step until the agent has called all steps that the earlier hosts have called. The
+// same holds for the steps inside a step. If such a call does not come, the run fails with [ErrDiverged]. So an agent
+// that takes a path with other names fails before it has a new effect. [Changed] lets new code take another path.
+//
+// # Goroutines
+//
+// Steps may run in several goroutines at once. Stored results return at once and in any order, so follow these rules:
+//
+//   - Give the steps of each goroutine their own names, or an outer step. Goroutines that share a name can get each
+//     other's results on a new host, and nothing detects this.
+//   - Put a race inside one step. A select between the results of steps can have another winner on a new host.
+//   - Take a lock or a semaphore inside the step, or before you start the goroutine. If goroutines compete for it
+//     around their steps, a new step can hold it while it waits for a recorded one, and the run fails.
 //
 // The packages for JavaScript and Python store the same records, so a host in one language can continue the run of
 // another.

@@ -2,110 +2,132 @@ package steps
 
 import (
 	"context"
-	"net/url"
+	"encoding/json"
+	"fmt"
 	"slices"
-	"strings"
 	"sync"
 
 	"github.com/runlog/runlog/client"
 	"github.com/runlog/runlog/event"
 )
 
-// earlierTool is a tool that an earlier run has begun. That run had the answer to an interrupt, and then failed, was
-// cancelled or was lost. So the cluster has opened the interrupt again, and a second approval can come.
-type earlierTool struct {
-	outcome  record // Interrupted, if the tool did not finish
-	answered bool   // the conversation has a result for its call
+// origin is a step that an earlier run has begun. That run had the answer to an interrupt, and then failed, was
+// cancelled or was lost. The node decides which steps these are, and what their records say.
+type origin struct {
+	event.EarlierStep
+	pasts pasts // the names begin with Name
 }
 
-// readEarlierTools returns the tools that this run must not run again, by the ids of their calls.
-func readEarlierTools(ctx context.Context, c *client.Client, run event.Run, runIDs []event.RunID, conv Conversation) (map[string]earlierTool, error) {
-	first := len(runIDs) - 1 // of the runs that can have had an answer. The last run is this one
-	for _, i := range conv.Interrupts {
-		if i.ByRunID == "" || i.ByRunID == run.RunID {
-			first = min(first, slices.Index(runIDs, i.RunID)+1)
-		}
+// isCall reports whether o is a tool for a call with this id.
+func (o *origin) isCall(id string) bool { return id == o.ToolCallID || id == o.OriginalID }
+
+// earlierRuns has the steps of earlier runs that count for this run.
+type earlierRuns struct {
+	tools []*origin
+	steps map[string]*origin // the steps outside tools, by their names
+
+	mu   sync.Mutex
+	used map[*origin]bool // the id of its call now means another call
+}
+
+// checkNoAnswers returns [client.ErrUpgradePending] if the run answers an interrupt. It is for a node that is too old to
+// tell what earlier runs have done after that answer.
+func checkNoAnswers(ctx context.Context, c *client.Client, id event.RunID) error {
+	raw, err := readInput(ctx, c, id)
+	var input struct{ Resume []json.RawMessage }
+	if json.Unmarshal(raw, &input) == nil && len(input.Resume) > 0 {
+		return client.ErrUpgradePending
 	}
-	tools := map[string]earlierTool{}
-	for at := len(runIDs) - 2; at >= first; at-- {
-		earlier, err := c.Run(ctx, runIDs[at], client.View{Read: client.Read{Linearizable: true}})
-		if err != nil {
-			return nil, err
-		}
-		if earlier.Status == event.StatusWaiting {
-			break // its calls can have the ids of older ones
-		}
-		if earlier.Status == event.StatusCompleted {
-			continue
-		}
-		j, err := readJournal(ctx, c, earlier)
-		if err != nil {
-			return nil, err
-		}
-		for name := range j.begins {
-			if callID, ok := callOf(name); ok {
-				outcome, finished := j.finished[name]
-				outcome.Interrupted = outcome.Interrupted || !finished
-				tools[callID] = earlierTool{outcome, hasResult(conv.Messages, callID)}
+	return err
+}
+
+func newEarlierRuns(steps []event.EarlierStep) (*earlierRuns, error) {
+	e := &earlierRuns{steps: map[string]*origin{}, used: map[*origin]bool{}}
+	for _, step := range steps {
+		o := &origin{step, newPasts()}
+		for _, stored := range step.Records {
+			r, err := parseRecord(stored.Event)
+			if err == nil && r.Result != "" && len(stored.Events) > 0 {
+				err = r.takeResult(stored.Events[len(stored.Events)-1])
+			}
+			if err != nil {
+				return nil, fmt.Errorf("the step %s of run %s: %w", step.Name, step.RunID, err)
+			}
+			if r.name() != "" {
+				o.pasts.add(r, 0, 0)
 			}
 		}
-	}
-	if len(tools) == 0 || run.Tail <= 1 {
-		return tools, nil
-	}
-	own := &journal{} // an earlier host of this run can have made a new call with an old id
-	err := own.readEvents(ctx, c, run.RunID, nil)
-	for _, callID := range own.calls {
-		delete(tools, callID)
-	}
-	return tools, err
-}
-
-// callOf returns the id of the call if name is that of the first tool for it.
-func callOf(name string) (string, bool) {
-	escaped, isTool := strings.CutPrefix(name[strings.LastIndex(name, "/")+1:], toolPrefix)
-	escaped, isFirst := strings.CutSuffix(escaped, "#1")
-	callID, err := url.PathUnescape(escaped)
-	return callID, isTool && isFirst && err == nil
-}
-
-// hasResult reports whether the last call with this id has a result.
-func hasResult(messages []client.Message, callID string) bool {
-	for _, m := range slices.Backward(messages) {
-		if m.ToolCallID == callID {
-			return true
-		}
-		if slices.ContainsFunc(m.ToolCalls, func(c client.MessageCall) bool { return c.ID == callID }) {
-			return false
+		if step.ToolCallID == "" {
+			e.steps[step.Name] = o
+		} else {
+			e.tools = append(e.tools, o)
 		}
 	}
-	return false
+	return e, nil
 }
 
-// earlierTools gives each earlier tool to the first step that asks for it. Some models use the id of a call again.
-type earlierTools struct {
-	mu    sync.Mutex
-	tools map[string]earlierTool
-	taken map[string]bool
+// results returns the results that the branch lacks, without those of the calls that this run has answered.
+func (e *earlierRuns) results(answered map[string]bool) (events []event.Event) {
+	for _, o := range e.tools {
+		// The node has made the event. If the tool has no result, the parser fails.
+		if result, err := event.ParseEvent(o.Result); err == nil && !answered[result.Header.ID] {
+			events = append(events, result)
+		}
+	}
+	return events
 }
 
-func (e *earlierTools) set(tools map[string]earlierTool) {
+// take returns the earlier tool of a call, or nil. Only the first step that asks for it gets it.
+func (e *earlierRuns) take(callID string) *origin {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	e.tools = tools
+	var found *origin
+	for _, o := range e.tools {
+		if o.isCall(callID) && !e.used[o] && (found == nil || o.ToolCallID == callID) {
+			found = o
+		}
+	}
+	if found != nil {
+		e.used[found] = true
+	}
+	return found
 }
 
-// take returns the earlier tool of a call. From then on, the id means another call.
-func (e *earlierTools) take(callID string) (earlierTool, bool) {
+// noteCalls notes the calls that a step has stored. They are new, also if an earlier run has used their ids.
+func (e *earlierRuns) noteCalls(events []event.Event) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	tool, ok := e.tools[callID]
-	if e.taken[callID] {
-		return earlierTool{}, false
+	for _, o := range e.tools {
+		e.used[o] = e.used[o] || slices.ContainsFunc(events, func(e event.Event) bool {
+			return e.Header.Type == event.TypeToolCallStart && o.isCall(e.Header.ID)
+		})
 	}
-	if e.taken == nil {
-		e.taken = map[string]bool{}
+}
+
+// inherit finds what earlier hosts and earlier runs know of a step.
+func (t *task) inherit() {
+	t.past, t.source = t.outer.past(t.local), t.outer.source.inner(t.local)
+	t.key = keyOf(t.source.runID, t.source.name)
+	if t.callID != "" {
+		t.inheritTool()
+	} else if o := t.outer.execution.earlier.steps[t.name()]; o != nil && !t.outer.inTool {
+		t.key = keyOf(o.RunID, o.Name)
+		if !t.repeat {
+			t.past.begins, t.earlierOutcome = max(t.past.begins, 1), o.pasts.steps[o.Name].outcome
+		}
 	}
-	e.taken[callID] = true
-	return tool, ok
+}
+
+// inheritTool lets a tool continue the one that an earlier run has begun for its call.
+func (t *task) inheritTool() {
+	x := t.outer.execution
+	own := x.journal.steps[t.name()]
+	o := x.earlier.take(t.callID)
+	if at, made := x.journal.calls[t.callID]; o == nil || made && (!own.called() || at < own.first) {
+		return // some models use the id of a call again
+	}
+	before := o.pasts.steps[o.Name]
+	t.source, t.answered, t.earlierOutcome = source{o.RunID, o.Name, o.pasts}, o.Answered, before.outcome
+	t.past, t.key = own, keyOf(o.RunID, o.Name)
+	t.past.begins += before.begins
 }

@@ -3,7 +3,8 @@ package steps_test
 import (
 	"context"
 	"errors"
-	"fmt"
+	"net/http"
+	"strings"
 	"testing"
 	"time"
 
@@ -12,65 +13,121 @@ import (
 	"github.com/runlog/runlog/event"
 )
 
-func TestApprovedToolDoesNotRunInASecondRun(t *testing.T) {
-	const (
-		id        = "pay/1"
-		approval  = `{"resume":[{"interruptId":"ok","status":"resolved","payload":true}]}`
-		lost      = `{"status":"interrupted","reason":"host_lost"}`
-		cancelled = `{"status":"interrupted","reason":"cancelled"}`
-	)
-	for _, c := range []struct {
-		ending         event.Status
-		result, cutOff string
-	}{
-		{event.StatusCancelled, cancelled, "[]"},
-		{event.StatusLost, lost, "[" + id + "]"},
-		{event.StatusFailed, "paid", "[]"},
-	} {
-		t.Run(fmt.Sprint(c.ending), func(t *testing.T) {
-			onStage(t, func(s *stage) {
-				start := func(run event.RunID, input string) *client.Handle {
-					s.run = run
-					return must(s.client.Start(s.Context(), client.NewRun{RunID: run, ThreadID: "t", Holder: "h", Input: []byte(input), TakeoverMs: new(int64(60_000))}))
-				}
-				_ = steps.Run(s.Context(), start("asks", "{}"), func(ctx context.Context) error {
-					call(ctx, id)
-					return steps.Interrupt(ctx, steps.Question{ID: "ok", ToolCallID: id})
-				})
-				h := start("pays", approval)
-				_ = steps.Run(s.Context(), h, func(ctx context.Context) error {
-					_, _ = steps.Tool(ctx, id, func(ctx context.Context, _ *steps.Step) (string, error) {
-						switch c.ending {
-						case event.StatusFailed:
-							return "paid", nil
-						case event.StatusCancelled:
-							must(s.client.Cancel(ctx, s.run, "", time.Minute))
-						default:
-							_ = h.Release(ctx, new(int64(0)))
-						}
-						<-ctx.Done()
-						return "", ctx.Err()
-					})
-					return errors.New("the model failed")
-				})
-				time.Sleep(5 * time.Second)
-				if status := s.state().Status; status != c.ending {
-					s.Fatalf("the run is %s", status)
-				}
+// conformance/steps has the rules for a question that opens again. These tests are about what only Go has.
 
+const (
+	payID    = "pay/1"
+	approval = `{"resume":[{"interruptId":"ok","status":"resolved","payload":true}]}`
+	lost     = `{"status":"interrupted","reason":"host_lost"}`
+)
+
+// start begins the next run of the thread.
+func (s *stage) start(run event.RunID, input string) *client.Handle {
+	s.run = run
+	return must(s.client.Start(s.Context(), client.NewRun{RunID: run, ThreadID: "t", Holder: "h", Input: []byte(input), TakeoverMs: new(int64(60_000))}))
+}
+
+// ask plays a run that calls a tool and asks for its approval.
+func (s *stage) ask() {
+	_ = steps.Run(s.Context(), s.start("asks", "{}"), func(ctx context.Context) error {
+		call(ctx, payID)
+		return steps.Interrupt(ctx, steps.Question{ID: "ok", ToolCallID: payID})
+	})
+}
+
+// loseInTool plays a run that is lost in the approved tool.
+func (s *stage) loseInTool() {
+	h := s.start("pays", approval)
+	_ = steps.Run(s.Context(), h, func(ctx context.Context) error {
+		return second(steps.Tool(ctx, payID, func(ctx context.Context, _ *steps.Step) (string, error) {
+			_ = h.Release(ctx, new(int64(0)))
+			<-ctx.Done()
+			return "", ctx.Err()
+		}))
+	})
+	time.Sleep(5 * time.Second)
+}
+
+// Older programs call Tool for each id in CutOff, with a function that must not run.
+func TestProgramsThatReadCutOff(t *testing.T) {
+	for _, c := range []struct {
+		name, input string
+		oldRecords  []string
+		want        string // the last message that the model gets
+	}{
+		{"after the same answer", approval, nil, "tool: paid"},
+		{"after another question", "{}", nil, "tool: " + lost},
+		{"in a run of the older package", approval, []string{`{"step":"tool:pay%2F1#1","interrupted":true}`}, "tool: " + lost},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			onStage(t, func(s *stage) {
+				s.ask()
+				s.loseInTool()
+				s.store(s.start("again", c.input), c.oldRecords...)
 				agent := func(ctx context.Context) {
-					if got := fmt.Sprint(must(steps.History(ctx)).CutOff); got != c.cutOff {
-						s.Errorf("CutOff is %s", got)
+					history := must(steps.History(ctx))
+					seen := lines(history.Messages)
+					for _, id := range history.CutOff {
+						_, err := steps.Tool[string](ctx, id, nil)
+						if !errors.Is(err, steps.ErrInterrupted) {
+							s.Fatal(err)
+						}
+						seen = append(seen, "tool: "+err.Error())
 					}
-					got, err := steps.Tool(ctx, id, returning("paid again", nil))
-					if c.ending == event.StatusFailed && got != "paid" || c.ending != event.StatusFailed && !errors.Is(err, steps.ErrInterrupted) {
-						s.Errorf("the tool returned %q, %v", got, err)
+					if len(seen) == 1 {
+						seen = append(seen, "tool: "+must(steps.Tool(ctx, payID, returning("paid", nil))))
 					}
+					s.wantLines(seen, "assistant:  → f({})", c.want)
 				}
-				_ = steps.Run(s.Context(), start("again", approval), func(ctx context.Context) error { agent(ctx); return s.replace(ctx) })
+				s.host(event.ErrFenced, func(ctx context.Context) error { agent(ctx); return s.replace(ctx) })
 				s.host(nil, func(ctx context.Context) error { agent(ctx); return nil })
-				s.wantLines(lines(must(s.client.Branch(s.Context(), s.run, fresh)).Messages), "assistant:  → f({})", "tool: "+c.result)
 			})
 		})
 	}
+}
+
+// The older package stored nothing for a tool that an earlier run had finished.
+func TestEarlierResultNeedsNoRecordAndNoHistory(t *testing.T) {
+	large := strings.Repeat("x", event.MaxEventBytes) // too large for a record
+	for _, result := range []string{"paid", large} {
+		onStage(t, func(s *stage) {
+			s.ask()
+			_ = steps.Run(s.Context(), s.start("pays", approval), func(ctx context.Context) error {
+				must(steps.Tool(ctx, payID, returning(result, nil)))
+				return errors.New("the model failed")
+			})
+			s.store(s.start("again", approval), `{"begin":"model#1"}`)
+			s.host(nil, func(ctx context.Context) error {
+				s.wantLines([]string{must(steps.Tool(ctx, payID, returning("paid again", nil)))}, result)
+				call(ctx)
+				return nil
+			})
+		})
+	}
+}
+
+func TestOnlyRunsWithAnAnswerWaitForANewNode(t *testing.T) {
+	onStage(t, func(s *stage) {
+		upgrade := time.Now().Add(time.Minute)
+		s.intercept.Store(new(func(r *http.Request, send sender) (*http.Response, error) {
+			if query := r.URL.Query(); query.Has("earlier") && time.Now().Before(upgrade) {
+				query.Del("earlier")
+				r = r.Clone(r.Context())
+				r.URL.RawQuery = query.Encode()
+			}
+			return send(r)
+		}))
+		if s.ask(); time.Now().After(upgrade) {
+			s.Error("the run without an answer has waited")
+		}
+		err := steps.Run(s.Context(), s.start("pays", approval), func(context.Context) error {
+			if time.Now().Before(upgrade) {
+				return errors.New("the run with an answer has not waited")
+			}
+			return nil
+		})
+		if err != nil {
+			s.Error(err)
+		}
+	})
 }

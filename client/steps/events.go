@@ -73,6 +73,10 @@ func resultEvent(callID string, content any, mark string) event.Event {
 	return e
 }
 
+func errorEvent(e event.RunError) event.Event {
+	return encode(members{"type": "RUN_ERROR", "message": e.Message, "code": e.Code})
+}
+
 // finishedEvent returns the RUN_FINISHED of a run. Of several interrupts with one id, the last counts.
 func finishedEvent(run event.Run, notes []note) event.Event {
 	var interrupts []json.RawMessage

@@ -18,7 +18,7 @@ type execution struct {
 	handle  *client.Handle
 	writer  *writer
 	journal *journal // nil until it is read. Then it does not change
-	earlier earlierTools
+	earlier *earlierRuns
 
 	mu       sync.Mutex
 	idle     sync.Cond // signalled when running becomes 0
@@ -34,7 +34,8 @@ func newExecution(ctx context.Context, h *client.Handle, stop context.CancelCaus
 	return x
 }
 
-// prepare reads what earlier hosts have stored, and withdraws what they have left open.
+// prepare reads what earlier hosts have stored, and withdraws what they have left open. It gives calls the results that
+// they have got in earlier runs beside this branch.
 func (x *execution) prepare() error {
 	run := x.handle.Run()
 	if run.Tail == 0 {
@@ -42,15 +43,19 @@ func (x *execution) prepare() error {
 			return err
 		}
 	}
+	var earlier []event.EarlierStep
 	err := x.writer.retry(func(ctx context.Context) (err error) {
-		x.journal, err = readJournal(ctx, x.handle.Client(), run)
+		x.journal, earlier, err = readJournal(ctx, x.handle.Client(), run)
 		return err
 	})
 	if err != nil {
 		return err
 	}
-	for _, e := range x.journal.open {
-		if err := x.writer.append(e.withdrawal()); err != nil && !isRejected(err) { // rejected: it is not open
+	if x.earlier, err = newEarlierRuns(earlier); err != nil {
+		return err
+	}
+	for _, e := range append(each(x.journal.open, span.withdrawal), x.earlier.results(x.journal.answered)...) {
+		if err := x.writer.append(e); err != nil && !isRejected(err) { // rejected: it is not open, or has a result
 			return err
 		}
 	}
@@ -124,19 +129,25 @@ func (x *execution) answerCalls(ctx context.Context) {
 
 // fail ends the run with RUN_ERROR and returns why. If the work was stopped before, it leaves the run.
 func (x *execution) fail(e event.RunError, why error) error {
-	if err := x.writer.append(encode(members{"type": "RUN_ERROR", "message": e.Message, "code": e.Code})); err != nil {
+	if err := x.writer.append(errorEvent(e)); err != nil {
 		return x.leave(err)
 	}
 	return why
 }
 
-// leave gives up a run that this host cannot end. It returns the result of Run.
+// leave ends the work on a run after it was stopped. It returns the result of Run.
 func (x *execution) leave(why error) error {
 	h := x.handle
 	if isLost(why) || errors.Is(why, client.ErrReleased) {
 		return why
 	}
 	ctx := context.WithoutCancel(x.writer.ctx) // the client limits the time of each call
+	if errors.Is(why, ErrDiverged) {
+		// If this fails, the next host finds the same.
+		if _, err := h.Append(ctx, errorEvent(event.RunError{Message: why.Error(), Code: "steps_diverged"})); err == nil {
+			return why
+		}
+	}
 	if errors.Is(why, client.ErrCancelRequested) {
 		x.answerCalls(ctx)
 		// Without a lease, the cluster ends the run at once and gives each open call a result. If the release fails, it

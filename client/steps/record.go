@@ -1,6 +1,7 @@
 package steps
 
 import (
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -39,8 +40,11 @@ const cancelledResult = `{"status":"interrupted","reason":"cancelled"}`
 
 // record is the content of a step record. docs/reference/events.md describes it. Its JSON must stay stable.
 type record struct {
-	Begin    string `json:"begin,omitempty"`
-	Released bool   `json:"released,omitempty"`
+	Begin string `json:"begin,omitempty"`
+	Ms    int64  `json:"ms,omitempty"` // how long a later host had been in the scope at the call, from 1000
+
+	Cancelled string `json:"cancelled,omitempty"` // only Python writes it
+	Released  bool   `json:"released,omitempty"`
 
 	Step        string          `json:"step,omitempty"`
 	Value       json.RawMessage `json:"value,omitempty"`
@@ -72,6 +76,34 @@ type recordEvent struct {
 }
 
 func (r record) event() event.Event { return encode(recordEvent{"RAW", event.StepRecordSource, r}) }
+
+// parseRecord reads the content of a step record. A record of an unknown kind can have any form.
+func parseRecord(content []byte) (*record, error) {
+	var r record
+	if err := json.Unmarshal(content, &r); err != nil && r.Step != "" {
+		return nil, err
+	}
+	return &r, nil
+}
+
+// name returns the name of the record's step. It is empty if the record is about something else.
+func (r record) name() string { return cmp.Or(r.Step, r.Begin, r.Cancelled) }
+
+// takeResult gives the record of a tool the value that its TOOL_CALL_RESULT has.
+func (r *record) takeResult(raw []byte) error {
+	var result struct{ Content json.RawMessage }
+	if err := json.Unmarshal(raw, &result); err != nil {
+		return err
+	}
+	r.Value = result.Content
+	if r.Result != jsonResult {
+		return nil
+	}
+	var text string
+	err := json.Unmarshal(result.Content, &text)
+	r.Value = json.RawMessage(text)
+	return err
+}
 
 // outcome returns the value of a finished step, or its *Error.
 func (r record) outcome(isTool bool) (json.RawMessage, error) {

@@ -35,7 +35,7 @@ func Run(ctx context.Context, h *client.Handle, agent func(context.Context) erro
 //
 //   - nil: it has finished, or it waits for the answer to an [Interrupt].
 //   - the agent's error: it has failed with the code agent_failed. Readers do not get the text of the error.
-//   - [ErrTooManyTakeovers]: it has failed.
+//   - [ErrTooManyTakeovers] or [ErrDiverged]: it has failed.
 //   - [client.ErrCancelRequested]: somebody has cancelled it.
 //   - [event.ErrFenced]: another host has it.
 //   - [event.ErrRunEnded] or [event.ErrRunDeleted]: the cluster has ended it.
@@ -57,8 +57,11 @@ func (c Config) Run(ctx context.Context, h *client.Handle, agent func(context.Co
 		text := fmt.Sprintf("The run was taken over %d times in a row, and no step finished.", n)
 		return x.fail(event.RunError{Message: text, Code: "too_many_takeovers"}, ErrTooManyTakeovers)
 	}
-	root := &scope{execution: x}
+	root := newScope(x, nil, "", source{runID: h.Run().RunID})
 	err := agent(root.enter(ctx))
+	if err == nil {
+		err = root.catchUp()
+	}
 	x.wait()
 	if err == nil {
 		if err = x.writer.append(finishedEvent(h.Run(), root.noted())); err == nil {

@@ -1,12 +1,16 @@
 package steps
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
 	"strconv"
 	"strings"
 	"sync"
+	"time"
+
+	"github.com/runlog/runlog/event"
 )
 
 var errNoScope = errors.New("steps: the context must descend from the one that Run gives to the agent")
@@ -16,10 +20,55 @@ type scope struct {
 	execution *execution
 	parent    *scope // nil for the agent
 	prefix    string // of the names
+	source    source
+	inTool    bool
+	began     time.Time
+	continued bool // earlier hosts have called steps in it
+	order     *order
 
-	mu    sync.Mutex
-	uses  map[string]int
-	notes []note
+	mu      sync.Mutex
+	uses    map[string]int
+	changes map[string]func() (bool, error)
+	notes   []note
+}
+
+// source is where a step first began. It is in an earlier run for a tool that this run continues, and for the steps in it.
+type source struct {
+	runID event.RunID
+	name  string // empty for the agent
+	pasts pasts  // of the earlier run
+}
+
+func (s source) inner(local string) source {
+	s.name = innerPrefix(s.name) + local
+	return s
+}
+
+// innerPrefix returns the beginning of the names inside a step.
+func innerPrefix(name string) string {
+	if name == "" {
+		return ""
+	}
+	return name + "/"
+}
+
+// newScope returns the scope of a step, or that of the agent if name is empty.
+func newScope(x *execution, parent *scope, name string, from source) *scope {
+	prefix := innerPrefix(name)
+	expected := append(from.pasts.expected(innerPrefix(from.name)), x.journal.expected(prefix)...)
+	return &scope{
+		execution: x, parent: parent, prefix: prefix, source: from, began: time.Now(), continued: len(expected) > 0,
+		order: newOrder(expected), uses: map[string]int{}, changes: map[string]func() (bool, error){},
+	}
+}
+
+// past returns what earlier hosts have stored about a step directly in this scope, in this run and in the source.
+func (s *scope) past(local string) past {
+	p, before := s.execution.journal.steps[s.prefix+local], s.source.pasts.steps[s.source.inner(local).name]
+	p.begins += before.begins
+	p.outcome = cmp.Or(p.outcome, before.outcome)
+	p.cancelled = p.cancelled || before.cancelled
+	return p
 }
 
 type scopeKey struct{}
@@ -37,16 +86,26 @@ func scopeOf(ctx context.Context) (*scope, error) {
 
 var escaper = strings.NewReplacer("%", "%25", "/", "%2F", "#", "%23")
 
-// number returns the name of the next step with a user's name, such as "outer#1/inner#2".
+func escape(name string) string { return escaper.Replace(validText(name)) }
+
+// number returns the name that the next step with a user's name has inside this scope, such as "model#2".
 func (s *scope) number(name string) string {
-	name = escaper.Replace(validText(name))
+	name = escape(name)
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.uses == nil {
-		s.uses = map[string]int{}
-	}
 	s.uses[name]++
-	return s.prefix + name + "#" + strconv.Itoa(s.uses[name])
+	return name + "#" + strconv.Itoa(s.uses[name])
+}
+
+// decide returns the answer of the first decision with this name.
+func (s *scope) decide(name string, decision func() (bool, error)) (bool, error) {
+	s.mu.Lock()
+	if s.changes[name] == nil {
+		s.changes[name] = sync.OnceValues(decision)
+	}
+	first := s.changes[name]
+	s.mu.Unlock()
+	return first()
 }
 
 // note adds notes to this scope and to those around it.

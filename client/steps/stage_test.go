@@ -146,3 +146,11 @@ func call(ctx context.Context, ids ...string) {
 		return nil, nil
 	}))
 }
+
+// store appends step records, as a host with another package does, and closes the handle.
+func (s *stage) store(h *client.Handle, records ...string) {
+	defer h.Close()
+	for _, r := range records {
+		must(h.Append(s.Context(), must(event.ParseEvent([]byte(`{"type":"RAW","source":"runlog.record","event":`+r+`}`)))))
+	}
+}

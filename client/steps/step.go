@@ -16,23 +16,28 @@ import (
 // Step is one attempt at a step. Any goroutine may call its methods. They have no effect after the step's function has
 // returned. If one of them gets something that cannot be stored, the step fails when its function returns.
 type Step struct {
-	// Key is the same in each attempt, and different for each step of each run. Use it as an idempotency key.
+	// Key is different for each step, and the same in each attempt. It also stays the same if a later run repeats the
+	// step after the same answer to an interrupt. Use it as an idempotency key.
 	Key string
 	// Attempt counts the attempts of all hosts, from 1.
 	Attempt int
 
 	messageID string
 	live      *liveText
-	earlier   *earlierTools
 
 	mu     sync.Mutex
 	events []event.Event // to be stored with the record
 	fault  error         // the first thing that cannot be stored
 }
 
-func newStep(x *execution, name string) *Step {
-	sum := sha256.Sum256([]byte(string(x.handle.Run().RunID) + "\x00" + name))
-	return &Step{Key: hex.EncodeToString(sum[:16]), Attempt: x.journal.begins[name] + 1, messageID: x.nextMessageID(), live: newLiveText(x.writer), earlier: &x.earlier}
+func newStep(x *execution, key string, attempt int) *Step {
+	return &Step{Key: key, Attempt: attempt, messageID: x.nextMessageID(), live: newLiveText(x.writer)}
+}
+
+// keyOf returns the key of the step that first began in this run under this name.
+func keyOf(run event.RunID, name string) string {
+	sum := sha256.Sum256([]byte(string(run) + "\x00" + name))
+	return hex.EncodeToString(sum[:16])
 }
 
 // Text streams a part of the step's assistant message to the readers. It waits only if much text has not been sent
@@ -62,12 +67,10 @@ func (s *Step) ToolCall(id, name string, arguments any) {
 		}
 		text = string(raw)
 	}
-	s.earlier.take(id) // this is a new call, even if an earlier run has used the id
 	call := span{callSpan, id}
-	s.add(nil,
-		call.event("START", members{"toolCallName": name, "parentMessageId": s.messageID}),
-		call.event("ARGS", members{"delta": cmp.Or(text, "{}")}),
-		call.end())
+	start := call.event("START", members{"toolCallName": name, "parentMessageId": s.messageID})
+	start.Header = event.Header{Type: event.TypeToolCallStart, ID: id} // for noteCalls
+	s.add(nil, start, call.event("ARGS", members{"delta": cmp.Or(text, "{}")}), call.end())
 }
 
 // Emit adds AG-UI events, such as a STATE_DELTA. They are stored with the step's result, or never.

@@ -1,0 +1,116 @@
+package steps
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"sync"
+	"time"
+)
+
+// ErrDiverged matches the error of a run whose agent does not call a step that an earlier host has called. The run
+// fails with the code steps_diverged, and the text of the error names the step. See [Changed].
+var ErrDiverged = errors.New("the agent has left the path of an earlier host")
+
+// divergence is the name of the step that this host does not call.
+type divergence string
+
+func (d divergence) Error() string {
+	return "An earlier host has called the step " + string(d) + ", and this host does not. If the code has changed, use steps.Changed."
+}
+
+func (divergence) Is(target error) bool { return target == ErrDiverged }
+
+// grace is how much longer than the earlier hosts the agent may need for a call that they have made.
+const grace = 10 * time.Second
+
+// expectedCall is a step that an earlier host has called.
+type expectedCall struct {
+	name  string        // inside its scope, such as "model#2"
+	after time.Duration // the longest time that a host has needed for this call
+}
+
+// order holds new work back until the code of a scope has repeated the calls of the earlier hosts. It does not order
+// stored results, because nothing tells when a goroutine has acted on one.
+type order struct {
+	mu       sync.Mutex
+	expected []expectedCall           // in the order of their records. The first ones may have been made
+	missing  map[string]chan struct{} // by name. The call closes the channel
+}
+
+func newOrder(expected []expectedCall) *order {
+	o := &order{expected: expected, missing: map[string]chan struct{}{}}
+	for _, c := range expected {
+		o.missing[c.name] = make(chan struct{})
+	}
+	return o
+}
+
+// call notes that this host has called a step.
+func (o *order) call(name string) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	if made, ok := o.missing[name]; ok {
+		close(made)
+		delete(o.missing, name)
+	}
+}
+
+// next returns the first call that this host has not made yet. made is nil if there is none.
+func (o *order) next() (c expectedCall, made <-chan struct{}) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	at := slices.IndexFunc(o.expected, func(c expectedCall) bool { return o.missing[c.name] != nil })
+	if at < 0 {
+		o.expected = nil
+		return c, nil
+	}
+	o.expected = o.expected[at:]
+	return o.expected[0], o.missing[o.expected[0].name]
+}
+
+// catchUp waits until the scope has made all calls of the earlier hosts. If one does not come, it stops the work. An
+// error means that the work has stopped.
+func (s *scope) catchUp() error {
+	w := s.execution.writer
+	for c, made := s.order.next(); made != nil && w.stopped() == nil; c, made = s.order.next() {
+		select {
+		case <-made:
+		case <-w.ctx.Done():
+		case <-time.After(grace + c.after):
+			w.stop(divergence(s.prefix + c.name))
+		}
+	}
+	return w.stopped()
+}
+
+// Changed lets new code add, remove or rename steps while runs of the old code are open. It returns false if an earlier
+// host has passed this point with the old code, and otherwise true. All hosts of a run get the same answer:
+//
+//	check, err := steps.Changed(ctx, "fraud-check")
+//	if err == nil && check {
+//		_, err = steps.Do(ctx, "check", checkFraud)
+//	}
+//
+// The name counts in the agent, or in the step whose context is ctx. The first call decides, and later calls get the
+// same answer. Call it before you start goroutines with steps: while another goroutine has not repeated its recorded
+// calls, the answer is false.
+func Changed(ctx context.Context, name string) (bool, error) {
+	if name == "" {
+		return false, errors.New("steps: a change needs a name")
+	}
+	s, err := scopeOf(ctx)
+	if err != nil {
+		return false, err
+	}
+	t := task{outer: s, local: changePrefix + escape(name) + "#1", repeat: true}
+	return s.decide(t.local, func() (bool, error) {
+		if _, made := s.order.next(); made != nil && !s.past(t.local).called() {
+			return false, nil
+		}
+		return perform(ctx, t, func(context.Context, *Step) (bool, error) { return true, nil })
+	})
+}
+
+// changePrefix is the beginning of the name of the step that [Changed] stores. No escaped name begins like this.
+const changePrefix = "%changed:"
