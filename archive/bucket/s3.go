@@ -12,20 +12,12 @@ import (
 	"slices"
 	"strings"
 	"sync"
-	"time"
 
 	"github.com/minio/minio-go/v7"
 )
 
-// partBytes is the size of the parts of a large object. Put holds one part in memory. S3 allows 10,000 parts, so an
-// object can have 625 GiB. Some servers need all parts to have the same size.
-const partBytes = 64 << 20
-
 // requestBytes is the most that Put sends in one request. S3 allows 5 GiB.
 const requestBytes = 1 << 30
-
-// abortTime limits the attempt to remove the parts of a failed upload.
-const abortTime = 2 * time.Second
 
 // s3 is a whole S3 bucket. It uses the requests of minio.Core, because these are one HTTP request each.
 type s3 struct {
@@ -70,10 +62,11 @@ func (s *s3) putAny(ctx context.Context, key string, r io.Reader) error {
 	var part bytes.Buffer
 	part.Grow(partBytes + bytes.MinRead) // growing in steps would need three times the memory
 	n, err := part.ReadFrom(io.LimitReader(r, partBytes))
-	if err != nil {
+	switch {
+	case errors.Is(err, errTrial): // r returns it again after the first part
+	case err != nil:
 		return err
-	}
-	if n < partBytes {
+	case n < partBytes:
 		return s.put(ctx, key, bytes.NewReader(part.Bytes()), putOptions())
 	}
 	return s.putParts(ctx, key, &part, r)
@@ -90,41 +83,21 @@ func (s *s3) put(ctx context.Context, key string, data section, options minio.Pu
 	if err == nil {
 		_, err = s.core.PutObject(ctx, s.bucket, key, io.NewSectionReader(data, from, size), size, sum, "", options)
 	}
+	if locked(responseOf(err)) && s.hasMD5(ctx, key, sum) {
+		return nil // an earlier attempt has written the object, and its answer was lost
+	}
 	return err
 }
 
-// putParts writes an object that consists of part and the rest of r.
-func (s *s3) putParts(ctx context.Context, key string, part *bytes.Buffer, r io.Reader) (err error) {
-	upload, err := s.core.NewMultipartUpload(ctx, s.bucket, key, putOptions())
+// hasMD5 reports whether an object can be read and has this checksum.
+func (s *s3) hasMD5(ctx context.Context, key, sum string) bool {
+	body, _, err := s.get(ctx, key, 0, ToEnd)
 	if err != nil {
-		return err
+		return false
 	}
-	s.uploads.Store(upload, nil)
-	defer func() {
-		s.uploads.Delete(upload)
-		if err != nil {
-			ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), abortTime)
-			defer cancel()
-			_ = s.core.AbortMultipartUpload(ctx, s.bucket, key, upload) // if this fails, DropUnfinished does it later
-		}
-	}()
-	var parts []minio.CompletePart
-	for part.Len() > 0 {
-		number, data := len(parts)+1, part.Bytes()
-		sum, _ := contentMD5(bytes.NewReader(data)) // reading from memory cannot fail
-		options := minio.PutObjectPartOptions{Md5Base64: sum, DisableContentSha256: true}
-		written, err := s.core.PutObjectPart(ctx, s.bucket, key, upload, number, bytes.NewReader(data), int64(len(data)), options)
-		if err != nil {
-			return err
-		}
-		parts = append(parts, minio.CompletePart{PartNumber: number, ETag: written.ETag})
-		part.Reset()
-		if _, err := part.ReadFrom(io.LimitReader(r, partBytes)); err != nil {
-			return err
-		}
-	}
-	_, err = s.core.CompleteMultipartUpload(ctx, s.bucket, key, upload, parts, putOptions())
-	return err
+	defer body.Close()
+	found, err := contentMD5(body)
+	return err == nil && found == sum
 }
 
 func (s *s3) Swap(ctx context.Context, key string, old, next []byte) error {
@@ -291,29 +264,4 @@ func (s *s3) Delete(ctx context.Context, key string) error {
 		return nil
 	}
 	return s.failed("delete", key, err)
-}
-
-func (s *s3) DropUnfinished(ctx context.Context, prefix string, before time.Time) error {
-	const action = "remove unfinished uploads in"
-	if err := checkPrefix(prefix); err != nil {
-		return s.failed(action, prefix, err)
-	}
-	for page := (minio.ListMultipartUploadsResult{IsTruncated: true}); page.IsTruncated; {
-		var err error
-		page, err = s.core.ListMultipartUploads(ctx, s.bucket, prefix, page.NextKeyMarker, page.NextUploadIDMarker, "", 1000)
-		if err != nil {
-			return s.failed(action, prefix, err)
-		}
-		for _, upload := range page.Uploads {
-			// SeaweedFS does not say when an upload began, so all its uploads look old.
-			if _, running := s.uploads.Load(upload.UploadID); running || !strings.HasPrefix(upload.Key, prefix) || !upload.Initiated.Before(before) {
-				continue
-			}
-			err := s.core.AbortMultipartUpload(ctx, s.bucket, upload.Key, upload.UploadID)
-			if err != nil && responseOf(err).Code != minio.NoSuchUpload {
-				return s.failed(action, prefix, err)
-			}
-		}
-	}
-	return nil
 }

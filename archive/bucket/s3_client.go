@@ -2,30 +2,21 @@ package bucket
 
 import (
 	"cmp"
-	"context"
 	"errors"
 	"fmt"
 	"io/fs"
-	"net"
 	"net/http"
 	"net/url"
 	"os"
 	"strings"
-	"time"
 
 	"github.com/minio/minio-go/v7"
 	"github.com/minio/minio-go/v7/pkg/credentials"
 	"github.com/minio/minio-go/v7/pkg/s3utils"
 )
 
-const (
-	// attempts is how often a request is sent before it fails. It is low, so that callers soon learn the cause.
-	attempts = 3
-	// stallTime is how long a connection can be without progress before its request fails.
-	stallTime = 20 * time.Second
-	// idleConnections is how many connections stay open for later requests. The runs of a thread are read in parallel.
-	idleConnections = 128
-)
+// attempts is how often a request is sent before it fails. It is low, so that callers soon learn the cause.
+const attempts = 3
 
 // openS3 opens the store at place, which is the URL after "s3://".
 func openS3(c Config, place string) (Store, error) {
@@ -39,7 +30,7 @@ func openS3(c Config, place string) (Store, error) {
 	if prefix != "" && CheckKey(prefix) != nil {
 		return nil, fmt.Errorf("the prefix %q of the archive is not valid: no name in it may be empty or begin with a dot", prefix)
 	}
-	client, err := newClient(c)
+	client, err := newClient(c, name)
 	if err != nil {
 		return nil, err
 	}
@@ -50,8 +41,9 @@ func openS3(c Config, place string) (Store, error) {
 	return Sub(whole, prefix), nil
 }
 
-func newClient(c Config) (*minio.Client, error) {
-	endpoint, err := parseEndpoint(cmp.Or(c.Endpoint, os.Getenv("AWS_ENDPOINT_URL_S3"), os.Getenv("AWS_ENDPOINT_URL"), "s3.amazonaws.com"))
+func newClient(c Config, bucket string) (*minio.Client, error) {
+	given := cmp.Or(c.Endpoint, os.Getenv("AWS_ENDPOINT_URL_S3"), os.Getenv("AWS_ENDPOINT_URL"))
+	endpoint, err := parseEndpoint(cmp.Or(given, "s3.amazonaws.com"))
 	if err != nil {
 		return nil, err
 	}
@@ -66,14 +58,27 @@ func newClient(c Config) (*minio.Client, error) {
 	if options.Creds, err = credentialsOf(c.Credentials); err != nil {
 		return nil, err
 	}
-	if options.Transport, err = newTransport(options.Secure, stallTime); err != nil {
+	if options.Transport, err = newTransport(options.Secure); err != nil {
 		return nil, err
 	}
 	client, err := minio.New(endpoint.Host, options)
 	if err != nil {
 		return nil, fmt.Errorf("the endpoint of the archive: %w", err)
 	}
+	if given != "" {
+		keepEndpoint(client, *endpoint, bucket)
+	}
 	return client, nil
+}
+
+// keepEndpoint makes the client use the host that an operator has given. The library replaces a host of Amazon by the
+// dual-stack host of the region, which VPC endpoints do not serve. For a region that it does not know, it takes us-east-1.
+func keepEndpoint(client *minio.Client, endpoint url.URL, bucket string) {
+	client.SetS3EnableDualstack(strings.Contains(endpoint.Host, "dualstack"))
+	// The library uses this host unchanged. But it then rejects buckets with a dot, and S3 Express needs several hosts.
+	if s3utils.GetRegionFromURL(endpoint) != "" && !strings.Contains(bucket, ".") && !strings.HasPrefix(endpoint.Host, "s3express-") {
+		client.SetS3TransferAccelerate(endpoint.Host)
+	}
 }
 
 // parseEndpoint accepts a URL, or a host, which then needs TLS.
@@ -122,40 +127,4 @@ func (f *credentialsFile) RetrieveWithCredContext(cc *credentials.CredContext) (
 			f.Filename, cmp.Or(os.Getenv("AWS_PROFILE"), "default"))
 	}
 	return value, nil
-}
-
-// newTransport returns a transport whose requests fail when they make no progress for the given time. A limit for
-// the whole request would not suit both small and very large objects.
-func newTransport(secure bool, stall time.Duration) (*http.Transport, error) {
-	transport, err := minio.DefaultTransport(secure)
-	if err != nil {
-		return nil, err
-	}
-	transport.MaxIdleConnsPerHost = idleConnections
-	transport.IdleConnTimeout = stall * 3 / 4
-	dialer := net.Dialer{Timeout: stall}
-	transport.DialContext = func(ctx context.Context, network, address string) (net.Conn, error) {
-		conn, err := dialer.DialContext(ctx, network, address)
-		if err != nil {
-			return nil, err
-		}
-		return watchedConn{conn, stall}, nil
-	}
-	return transport, nil
-}
-
-// watchedConn moves both deadlines with every read and write. So the wait for an answer begins with the last write.
-type watchedConn struct {
-	net.Conn
-	stall time.Duration
-}
-
-func (c watchedConn) Read(p []byte) (int, error) {
-	_ = c.SetDeadline(time.Now().Add(c.stall)) // it fails only on a closed connection, and then Read fails too
-	return c.Conn.Read(p)
-}
-
-func (c watchedConn) Write(p []byte) (int, error) {
-	_ = c.SetDeadline(time.Now().Add(c.stall))
-	return c.Conn.Write(p)
 }

@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"net/http"
 	"os"
+	"slices"
+	"strings"
 
 	"github.com/minio/minio-go/v7"
 )
@@ -19,6 +21,16 @@ func responseOf(err error) minio.ErrorResponse {
 // answeredByS3 reports whether a response had an S3 error as its body. The library also invents codes for other
 // bodies. But a 404 of a reverse proxy does not mean that an object is missing.
 func answeredByS3(response minio.ErrorResponse) bool { return response.XMLName.Local == "Error" }
+
+// locked reports whether a server has refused to change an object because of a retention policy, a hold or a lock. The codes
+// are those of Google Cloud Storage and R2. Other servers say it only in the message.
+func locked(r minio.ErrorResponse) bool {
+	text := strings.ToLower(r.Code + " " + r.Message)
+	has := func(part string) bool { return strings.Contains(text, part) }
+	return r.StatusCode/100 == 4 && slices.ContainsFunc([]string{
+		"retentionpolicynotmet", "objectunderactivehold", "objectlockedbybucketpolicy", "worm protected", "protected by object lock",
+	}, has)
+}
 
 // failed adds the action and the cause to an error, which may be nil.
 func (s *s3) failed(action, key string, err error) error {
@@ -40,14 +52,21 @@ func (s *s3) explain(err error) error {
 		return fmt.Errorf("%s answered %d %s, without an S3 error: check the endpoint and any proxy before it", server, r.StatusCode, http.StatusText(r.StatusCode))
 	case r.Code == minio.NoSuchBucket:
 		return fmt.Errorf("%w at %s: create it, or correct the URL", ErrNoBucket, server)
+	case locked(r):
+		return fmt.Errorf("%w: remove its retention policy or lock (%s answered %s: %s)", ErrLocked, server, r.Code, r.Message)
 	case r.Code == "RequestTimeTooSkewed":
-		return fmt.Errorf("the clocks of this machine and of %s differ too much (%s)", server, r.Code)
+		return refusal{fmt.Errorf("the clocks of this machine and of %s differ too much (%s)", server, r.Code)}
 	case r.Region != "" && (r.Code == "PermanentRedirect" || r.Code == minio.AuthorizationHeaderMalformed || r.Code == minio.InvalidRegion):
-		return fmt.Errorf("the bucket is in the region %s: give it with --archive-region (%s)", r.Region, r.Code)
+		return refusal{fmt.Errorf("the bucket is in the region %s: give it with --archive-region (%s)", r.Region, r.Code)}
 	case r.Code == "InvalidObjectState":
-		return fmt.Errorf("the object is in a storage class that cannot be read: restore it, and remove the lifecycle rule (%s)", r.Code)
+		return refusal{fmt.Errorf("the object is in a storage class that cannot be read: restore it, and remove the lifecycle rule (%s)", r.Code)}
 	case r.StatusCode == http.StatusForbidden, r.StatusCode == http.StatusUnauthorized, r.Code == "ExpiredToken", r.Code == "InvalidToken":
 		return fmt.Errorf("%w: check the credentials and their permissions (%s answered %s: %s)", ErrDenied, server, r.Code, r.Message)
 	}
-	return fmt.Errorf("%s answered %d %s: %s", server, r.StatusCode, r.Code, r.Message)
+	err = fmt.Errorf("%s answered %d %s: %s", server, r.StatusCode, r.Code, r.Message)
+	switch r.StatusCode {
+	case http.StatusMethodNotAllowed, http.StatusNotImplemented, http.StatusInsufficientStorage:
+		return refusal{err}
+	}
+	return err
 }

@@ -211,7 +211,7 @@ func TestSilentServer(t *testing.T) {
 		t.Errorf("with a deadline, the error is %v", err)
 	}
 
-	transport, err := newTransport(false, 20*time.Millisecond)
+	transport, err := newWatchedTransport(false, 20*time.Millisecond)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -222,45 +222,51 @@ func TestSilentServer(t *testing.T) {
 	}
 }
 
-func TestWarnings(t *testing.T) {
+// Signing a URL sends no request.
+func TestAmazonEndpointsAreUsedAsGiven(t *testing.T) {
 	setEnvironment(t)
-	const (
-		expire = "<Status>Enabled</Status><Expiration><Days>30</Days></Expiration>"
-		old    = "<Status>Enabled</Status><NoncurrentVersionExpiration><NoncurrentDays>7</NoncurrentDays></NoncurrentVersionExpiration>"
-	)
-	for _, c := range []struct{ rule, versioning, want string }{
-		{"", "", ""},
-		{expire, "", `rule "r" deletes`},
-		{expire + "<Prefix>p</Prefix>", "", "deletes"},
-		{expire + "<Filter><Prefix>p/cluster/log/</Prefix></Filter>", "", "deletes"},
-		{expire + "<Filter><And><Prefix>p/</Prefix><ObjectSizeGreaterThan>1</ObjectSizeGreaterThan></And></Filter>", "", "deletes"},
-		{expire + "<Filter><Prefix>p2/</Prefix></Filter>", "", ""},
-		{expire + "<Filter><Tag><Key>k</Key><Value>v</Value></Tag></Filter>", "", ""},
-		{strings.Replace(expire, "Enabled", "Disabled", 1), "", ""},
-		{"<Status>Enabled</Status><Expiration><ExpiredObjectDeleteMarker>true</ExpiredObjectDeleteMarker></Expiration>", "", ""},
-		{"<Status>Enabled</Status><Transition><Days>1</Days><StorageClass>STANDARD_IA</StorageClass></Transition>", "", "to STANDARD_IA"},
-		{"<Status>Enabled</Status><Transition><Days>1</Days><StorageClass>GLACIER</StorageClass></Transition>", "", "to GLACIER"},
-		{"", "Enabled", "for ever"},
-		{"", "Suspended", "for ever"},
-		{old, "Enabled", "for 7 more days"},
-		{old + "<Filter><Prefix>p/cluster/log/</Prefix></Filter>", "Enabled", "for ever"},
-		{"denied", "", "Allow s3:GetLifecycleConfiguration"},
+	for _, c := range []struct{ endpoint, region, bucket, want string }{
+		{"", "eu-central-1", "b-1", "b-1.s3.dualstack.eu-central-1.amazonaws.com/"},
+		{"s3.amazonaws.com", "eu-central-1", "b-1", "b-1.s3.eu-central-1.amazonaws.com/"},
+		{"https://s3.eu-central-1.amazonaws.com", "", "b-1", "b-1.s3.eu-central-1.amazonaws.com/"},
+		{"https://s3.eu-central-1.amazonaws.com:443/", "eu-central-1", "b-1", "b-1.s3.eu-central-1.amazonaws.com/"},
+		{"https://s3.eu-central-1.amazonaws.com", "", "b.1x", "s3.eu-central-1.amazonaws.com/b.1x/"},
+		{"s3.dualstack.eu-west-1.amazonaws.com", "", "b-1", "b-1.s3.dualstack.eu-west-1.amazonaws.com/"},
+		{"s3.xx-new-1.amazonaws.com", "", "b-1", "b-1.s3.xx-new-1.amazonaws.com/"},
+		{"s3.cn-north-1.amazonaws.com.cn", "", "b-1", "b-1.s3.cn-north-1.amazonaws.com.cn/"},
+		{"s3-fips.us-east-2.amazonaws.com", "", "b-1", "b-1.s3-fips.us-east-2.amazonaws.com/"},
+		{"bucket.vpce-1a2b-3c.s3.us-east-1.vpce.amazonaws.com", "", "b-1", "b-1.bucket.vpce-1a2b-3c.s3.us-east-1.vpce.amazonaws.com/"},
 	} {
+		client, err := newClient(Config{Endpoint: c.endpoint, Region: c.region}, c.bucket)
+		if err != nil {
+			t.Fatal(err)
+		}
+		ended, cancel := context.WithCancel(t.Context())
+		cancel() // in case that the library wants to ask for the region
+		if u, err := client.PresignedGetObject(ended, c.bucket, "x", time.Minute, nil); err != nil || u.Host+u.Path != c.want+"x" {
+			t.Errorf("%+v: the URL is %v, error %v", c, u, err)
+		}
+	}
+}
+
+func TestLockedObject(t *testing.T) {
+	setEnvironment(t)
+	for code, status := range map[string]int{"RetentionPolicyNotMet": 403, "ObjectLockedByBucketPolicy": 409} {
 		s := storeAt(t, "", func(w http.ResponseWriter, r *http.Request) {
-			switch {
-			case r.URL.Query().Has("versioning"):
-				fmt.Fprintf(w, "<VersioningConfiguration><Status>%s</Status></VersioningConfiguration>", c.versioning)
-			case c.rule == "":
-				sendError(w, 404, "NoSuchLifecycleConfiguration", "")
-			case c.rule == "denied":
-				sendError(w, 403, "AccessDenied", "")
-			default:
-				fmt.Fprintf(w, "<LifecycleConfiguration><Rule><ID>r</ID>%s</Rule></LifecycleConfiguration>", c.rule)
+			if r.Method == http.MethodGet {
+				sendObject(w, "old")
+			} else {
+				sendError(w, status, code, "")
 			}
 		})
-		got, err := s.Warnings(t.Context(), "")
-		if err != nil || len(got) != min(len(c.want), 1) || !strings.Contains(strings.Join(got, ""), c.want) {
-			t.Errorf("%+v: the warnings are %q, error %v", c, got, err)
+		ctx := t.Context()
+		for i, err := range []error{s.Put(ctx, "x", strings.NewReader("new")), s.Swap(ctx, "x", []byte("old"), []byte("new")), s.Delete(ctx, "x")} {
+			if !errors.Is(err, ErrLocked) || !Refused(err) {
+				t.Errorf("%s: call %d returns %v", code, i, err)
+			}
+		}
+		if err := s.Put(ctx, "x", strings.NewReader("old")); err != nil {
+			t.Errorf("%s: the retry of a write that has arrived returns %v", code, err)
 		}
 	}
 }

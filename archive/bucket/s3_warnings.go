@@ -3,71 +3,106 @@ package bucket
 import (
 	"cmp"
 	"context"
+	"encoding/xml"
+	"errors"
 	"fmt"
 	"net/http"
 	"strings"
 
 	"github.com/minio/minio-go/v7"
-	"github.com/minio/minio-go/v7/pkg/lifecycle"
 )
 
+// settings are those settings of a bucket that concern the archive.
+type settings struct {
+	rules       []rule
+	versioning  string // "", "Enabled" or "Suspended"
+	lockDays    int    // for which Object Lock keeps each new version
+	lockUnknown bool
+	// unread has a warning for each setting that the credentials may not read.
+	unread []string
+}
+
 func (s *s3) Warnings(ctx context.Context, prefix string) ([]string, error) {
-	var warnings []string
-	// check turns a setting that the credentials cannot read into a warning.
+	found, err := s.readSettings(ctx)
+	if err != nil {
+		return nil, err
+	}
+	return found.warnings(prefix), nil
+}
+
+func (s *s3) readSettings(ctx context.Context) (found settings, err error) {
+	// check returns nil for a setting that the bucket does not have, and for one that the credentials cannot read.
 	check := func(setting, permission string, err error) error {
+		_, otherDocument := errors.AsType[xml.UnmarshalError](err) // a server that ignores the query lists the bucket
 		switch r := responseOf(err); {
-		case r.Code == "NoSuchLifecycleConfiguration", r.StatusCode == http.StatusNotImplemented, r.StatusCode == http.StatusMethodNotAllowed:
+		case otherDocument, r.StatusCode == http.StatusNotFound && answeredByS3(r) && r.Code != minio.NoSuchBucket,
+			r.StatusCode == http.StatusNotImplemented, r.StatusCode == http.StatusMethodNotAllowed:
 			return nil
 		case r.Code == minio.AccessDenied:
-			warnings = append(warnings, fmt.Sprintf("The credentials may not read the bucket's %s. Allow %s, so that runlog can check this setting.", setting, permission))
+			found.unread = append(found.unread, fmt.Sprintf("The credentials may not read the bucket's %s. Allow %s, so that runlog can check this setting.", setting, permission))
 			return nil
 		}
 		return s.failed("read the "+setting+" of", "", err)
 	}
-	var rules []lifecycle.Rule
-	config, err := s.core.GetBucketLifecycle(ctx, s.bucket)
-	if err == nil {
-		rules = config.Rules
+	var document []byte
+	if _, err = s.core.GetBucketLifecycle(keepAnswer(ctx, &document), s.bucket); err == nil {
+		found.rules, err = parseRules(document)
 	}
 	if err := check("lifecycle configuration", "s3:GetLifecycleConfiguration", err); err != nil {
-		return nil, err
+		return found, err
 	}
 	versioning, err := s.core.GetBucketVersioning(ctx, s.bucket)
 	if err := check("versioning", "s3:GetBucketVersioning", err); err != nil {
-		return nil, err
+		return found, err
 	}
-	return append(warnings, warningsOf(rules, versioning.Status, prefix)...), nil
+	if found.versioning = versioning.Status; found.versioning == "" { // Object Lock needs versioning
+		return found, nil
+	}
+	_, _, period, unit, err := s.core.GetObjectLockConfig(ctx, s.bucket)
+	if period != nil {
+		if found.lockDays = int(*period); *unit == minio.Years {
+			found.lockDays *= 365
+		}
+	}
+	found.lockUnknown = responseOf(err).Code == minio.AccessDenied
+	if responseOf(err).StatusCode == http.StatusBadRequest { // the server does not know the request
+		return found, nil
+	}
+	return found, check("Object Lock configuration", "s3:GetBucketObjectLockConfiguration", err)
 }
 
-// warningsOf returns the warnings for the objects below prefix. versioning is "", "Enabled" or "Suspended".
-func warningsOf(rules []lifecycle.Rule, versioning, prefix string) []string {
-	var warnings []string
+// warnings returns the warnings for the objects below prefix.
+func (s settings) warnings(prefix string) []string {
+	warnings := s.unread
 	oldVersionDays := 0 // after which a rule removes all old versions
-	for _, rule := range rules {
-		filter := rule.RuleFilter
-		selected := cmp.Or(filter.Prefix, filter.And.Prefix, rule.Prefix)
-		all, some := strings.HasPrefix(prefix, selected), strings.HasPrefix(selected, prefix)
-		if rule.Status != "Enabled" || !all && !some || !filter.Tag.IsEmpty() || len(filter.And.Tags) > 0 { // our objects have no tags
+	for _, r := range s.rules {
+		all, some := r.selects(prefix)
+		if !some {
 			continue
 		}
-		if !rule.Expiration.IsDaysNull() || !rule.Expiration.IsDateNull() || !rule.AllVersionsExpiration.IsNull() {
-			warnings = append(warnings, fmt.Sprintf("The lifecycle rule %q deletes objects of the archive. This destroys archived runs and the backup. Remove the rule, and use runlog's retention instead.", rule.ID))
+		if r.deletes {
+			warnings = append(warnings, fmt.Sprintf("The lifecycle rule %s deletes objects of the archive. This destroys archived runs and the backup. Remove the rule, and use runlog's retention instead.", r.name))
 		}
-		// A rule can have several transitions, and the library keeps only one. So each class gets a warning.
-		if class := rule.Transition.StorageClass; class != "" {
-			warnings = append(warnings, fmt.Sprintf("The lifecycle rule %q moves objects of the archive to %s. Check that all storage classes of the rule can be read at once: runlog cannot read GLACIER or DEEP_ARCHIVE.", rule.ID, class))
+		if len(r.classes) > 0 {
+			warnings = append(warnings, fmt.Sprintf("The lifecycle rule %s moves objects of the archive to %s. Check that all storage classes of the rule can be read at once: runlog cannot read GLACIER or DEEP_ARCHIVE.", r.name, strings.Join(r.classes, " and ")))
 		}
-		anySize := filter.ObjectSizeLessThan+filter.ObjectSizeGreaterThan+filter.And.ObjectSizeLessThan+filter.And.ObjectSizeGreaterThan == 0
-		if old := rule.NoncurrentVersionExpiration; all && anySize && old.NoncurrentDays > 0 && old.NewerNoncurrentVersions == 0 {
-			oldVersionDays = min(int(old.NoncurrentDays), cmp.Or(oldVersionDays, int(old.NoncurrentDays)))
+		if all && r.oldVersionDays > 0 {
+			oldVersionDays = min(r.oldVersionDays, cmp.Or(oldVersionDays, r.oldVersionDays))
 		}
 	}
-	switch {
-	case versioning == "":
-	case oldVersionDays > 0:
-		warnings = append(warnings, fmt.Sprintf("The bucket has versioning, so the content of deleted runs stays in old versions for %d more days. If erasure must be faster, use a bucket without versioning.", oldVersionDays))
-	default:
-		warnings = append(warnings, fmt.Sprintf("The bucket has versioning (%s), so the content of deleted runs can stay in old versions for ever. Add a lifecycle rule that expires noncurrent versions, or use a bucket without versioning.", strings.ToLower(versioning)))
+	if s.versioning == "" {
+		return warnings
 	}
-	return warnings
+	has := fmt.Sprintf("versioning (%s)", strings.ToLower(s.versioning))
+	if s.lockDays > 0 {
+		has = fmt.Sprintf("versioning and an Object Lock of %d days", s.lockDays)
+	}
+	if oldVersionDays == 0 {
+		return append(warnings, fmt.Sprintf("The bucket has %s, so the content of deleted runs can stay in old versions for ever. Add a lifecycle rule that expires noncurrent versions, or use a bucket without versioning.", has))
+	}
+	stays := fmt.Sprintf("%d more days", max(oldVersionDays, s.lockDays))
+	if s.lockUnknown {
+		stays += ", or longer if it has an Object Lock"
+	}
+	return append(warnings, fmt.Sprintf("The bucket has %s, so the content of deleted runs can stay in old versions for %s. If erasure must be faster, use a bucket without versioning.", has, stays))
 }

@@ -24,6 +24,8 @@ var (
 	ErrNoDirectory = fmt.Errorf("%w: its directory is missing", ErrNoBucket)
 	// ErrDenied means that the credentials are wrong or do not allow the request.
 	ErrDenied = errors.New("access is denied")
+	// ErrLocked means that a retention policy or a lock of the bucket forbids replacing or deleting the object.
+	ErrLocked = errors.New("the bucket locks its objects")
 )
 
 // ToEnd is the length with which [Store.Get] reads to the end of an object.

@@ -30,6 +30,7 @@ func Run(t *testing.T, s bucket.Store) {
 		"names":              names,
 		"invalid-keys":       invalidKeys,
 		"cancelled":          cancelled,
+		"trial":              trial,
 		"concurrent-writers": concurrentWriters,
 	} {
 		t.Run(name, func(t *testing.T) { test(t, bucket.Sub(s, name)) })
@@ -60,6 +61,13 @@ func expectKeys(t *testing.T, s bucket.Store, prefix string, want ...string) {
 	if err != nil || !slices.Equal(got, want) {
 		t.Errorf("the keys that begin with %q are %q, error %v; want %q", prefix, got, err, want)
 	}
+}
+
+func trial(t *testing.T, s bucket.Store) {
+	if err := bucket.Try(t.Context(), s, "x"); err != nil {
+		t.Error(err)
+	}
+	expectKeys(t, s, "")
 }
 
 func readers(t *testing.T, s bucket.Store) {

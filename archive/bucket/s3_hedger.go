@@ -1,0 +1,118 @@
+package bucket
+
+import (
+	"bytes"
+	"context"
+	"io"
+	"net/http"
+	"sync"
+	"sync/atomic"
+	"time"
+)
+
+const (
+	// hedgeAfter is the time without an answer after which a request is sent once more. Each hedgeRate bytes of its body
+	// add a second. With maxCopies, two hanging requests in a row still keep the backup within its 5 s.
+	hedgeAfter = 1500 * time.Millisecond
+	hedgeRate  = 8 << 20
+	maxCopies  = 3
+	// hedgedBytes is the largest body that is sent more than once.
+	hedgedBytes = 16 << 20
+	// hedgeRest is how long no copies are sent after copies have not helped.
+	hedgeRest = 10 * time.Second
+)
+
+// hedger sends a copy of a request that gets no answer, and returns the first answer. A single request to S3 can hang while
+// all others are quick. The first request is not cancelled, so a server that is always slow loses no time.
+type hedger struct {
+	next      http.RoundTripper
+	restUntil atomic.Pointer[time.Time]
+}
+
+// reply is the result of one copy of a request.
+type reply struct {
+	number int // of the copy, from 0
+	resp   *http.Response
+	err    error
+}
+
+// RoundTrip implements [http.RoundTripper].
+func (h *hedger) RoundTrip(r *http.Request) (*http.Response, error) {
+	if rest := h.restUntil.Load(); rest != nil && time.Now().Before(*rest) {
+		return h.next.RoundTrip(r)
+	}
+	body, err := takeBody(r)
+	if err != nil {
+		return nil, err
+	}
+	var cancels []context.CancelFunc
+	var running sync.WaitGroup
+	replies := make(chan reply, maxCopies)
+	send := func() {
+		ctx, cancel := context.WithCancel(r.Context())
+		request, number := r.Clone(ctx), len(cancels)
+		if cancels = append(cancels, cancel); len(body) > 0 {
+			request.Body = io.NopCloser(bytes.NewReader(body))
+		}
+		running.Go(func() {
+			resp, err := h.next.RoundTrip(request)
+			replies <- reply{number, resp, err}
+		})
+	}
+	first := awaitFirst(replies, send, hedgeAfter+time.Duration(len(body))*time.Second/hedgeRate)
+	for number, cancel := range cancels {
+		if number != first.number || first.err != nil {
+			cancel()
+		}
+	}
+	running.Wait()
+	for close(replies); len(replies) > 0; {
+		if late := <-replies; late.err == nil {
+			late.resp.Body.Close()
+		}
+	}
+	if len(cancels) > 1 && first.number == 0 && first.err == nil { // the server is slow, and copies only add to its work
+		h.restUntil.Store(new(time.Now().Add(hedgeRest)))
+	}
+	if first.err == nil {
+		first.resp.Body = cancellingBody{first.resp.Body, cancels[first.number]}
+	}
+	return first.resp, first.err
+}
+
+// awaitFirst calls send now and after each pause, at most maxCopies times, until there is a reply.
+func awaitFirst(replies <-chan reply, send func(), pause time.Duration) reply {
+	ticker := time.NewTicker(pause)
+	defer ticker.Stop()
+	for range maxCopies {
+		send()
+		select {
+		case first := <-replies:
+			return first
+		case <-ticker.C:
+		}
+	}
+	return <-replies
+}
+
+// takeBody reads and closes the body of a request.
+func takeBody(r *http.Request) ([]byte, error) {
+	if r.Body == nil {
+		return nil, nil
+	}
+	defer r.Body.Close()
+	body := make([]byte, r.ContentLength)
+	_, err := io.ReadFull(r.Body, body)
+	return body, err
+}
+
+// cancellingBody ends the context of its request when it is closed.
+type cancellingBody struct {
+	io.ReadCloser
+	cancel context.CancelFunc
+}
+
+func (b cancellingBody) Close() error {
+	defer b.cancel()
+	return b.ReadCloser.Close()
+}

@@ -1,0 +1,152 @@
+package bucket
+
+import (
+	"cmp"
+	"encoding/xml"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+)
+
+// rule is what a lifecycle rule does to objects like those of the archive, which have no tags and no custom time.
+type rule struct {
+	name     string
+	prefixes []string // it selects the keys that begin with one of them
+	narrow   bool     // it also has a condition that only some of these objects meet
+
+	deletes        bool     // present objects
+	classes        []string // to which it moves present objects, and which may not be readable
+	oldVersionDays int      // after which it removes old versions. 0: never
+}
+
+// selects reports whether the rule selects all objects below prefix, and whether it can select some.
+func (r rule) selects(prefix string) (all, some bool) {
+	for _, selected := range r.prefixes {
+		all = all || strings.HasPrefix(prefix, selected)
+		some = some || all || strings.HasPrefix(selected, prefix)
+	}
+	return all && !r.narrow, some
+}
+
+// parseRules returns the rules of a lifecycle configuration that can concern the archive.
+func parseRules(document []byte) (rules []rule, err error) {
+	var config struct {
+		Rule []struct {
+			amazonRule
+			googleRule
+		}
+	}
+	if err := xml.Unmarshal(document, &config); err != nil {
+		return nil, fmt.Errorf("the answer is not understood: %w", err)
+	}
+	for i, written := range config.Rule {
+		r, applies := written.amazonRule.effect()
+		if written.Action != nil {
+			r, applies = written.googleRule.effect()
+		}
+		if r.name = strconv.Quote(written.ID); written.ID == "" {
+			r.name = fmt.Sprint("number ", i+1)
+		}
+		if applies {
+			rules = append(rules, r)
+		}
+	}
+	return rules, nil
+}
+
+// amazonRule is a rule as Amazon S3 and most other servers write it.
+type amazonRule struct {
+	ID, Status, Prefix string
+	Filter             struct {
+		amazonFilter
+		And amazonFilter
+	}
+	Expiration, AllVersionsExpiration struct {
+		Days int
+		Date string
+	}
+	Transition                  []struct{ StorageClass string }
+	NoncurrentVersionExpiration struct{ NoncurrentDays, NewerNoncurrentVersions int }
+}
+
+type amazonFilter struct {
+	Prefix                                    string
+	Tag                                       []struct{ Key string }
+	ObjectSizeLessThan, ObjectSizeGreaterThan int64
+}
+
+func (f amazonFilter) hasTag() bool {
+	return slices.ContainsFunc(f.Tag, func(tag struct{ Key string }) bool { return tag.Key != "" })
+}
+
+func (f amazonFilter) hasSize() bool { return f.ObjectSizeLessThan > 0 || f.ObjectSizeGreaterThan > 0 }
+
+func (a amazonRule) effect() (r rule, applies bool) {
+	filter := a.Filter
+	r = rule{
+		prefixes: []string{cmp.Or(filter.Prefix, filter.And.Prefix, a.Prefix)},
+		narrow:   filter.hasSize() || filter.And.hasSize(),
+		deletes:  a.Expiration.Days > 0 || a.Expiration.Date != "" || a.AllVersionsExpiration.Days > 0,
+	}
+	for _, transition := range a.Transition {
+		if transition.StorageClass != "" {
+			r.classes = append(r.classes, transition.StorageClass)
+		}
+	}
+	if old := a.NoncurrentVersionExpiration; old.NewerNoncurrentVersions == 0 {
+		r.oldVersionDays = old.NoncurrentDays
+	}
+	return r, a.Status == "Enabled" && !filter.hasTag() && !filter.And.hasTag()
+}
+
+// googleRule is a rule as Google Cloud Storage writes it. An object must meet all conditions. Each of its storage classes can
+// be read at once, so only deletions matter.
+type googleRule struct {
+	Action    *struct{ Delete *struct{} }
+	Condition struct {
+		Age, NumberOfNewerVersions                            int
+		DaysSinceNoncurrentTime, DaysSinceCustomTime          *int
+		IsLive                                                *bool
+		CreatedBefore, NoncurrentTimeBefore, CustomTimeBefore string
+		MatchesPrefix, MatchesSuffix, MatchesStorageClass     []googleValues
+	}
+}
+
+// googleValues is an element with one value, or with an element for each value.
+type googleValues struct {
+	Text     string   `xml:",chardata"`
+	Elements []string `xml:",any"`
+}
+
+func valuesOf(elements []googleValues) (values []string) {
+	for _, e := range elements {
+		if text := strings.TrimSpace(e.Text); text != "" {
+			values = append(values, text)
+		}
+		values = append(values, e.Elements...)
+	}
+	return values
+}
+
+func (g googleRule) effect() (r rule, applies bool) {
+	c := g.Condition
+	suffixes := valuesOf(c.MatchesSuffix)
+	if r.prefixes = valuesOf(c.MatchesPrefix); len(r.prefixes) == 0 {
+		r.prefixes = []string{""}
+	}
+	r.narrow = len(suffixes)+len(c.MatchesStorageClass) > 0 || c.CreatedBefore+c.NoncurrentTimeBefore != "" || c.NumberOfNewerVersions > 0
+	onlyOld := c.IsLive != nil && !*c.IsLive || c.NumberOfNewerVersions > 0 || c.DaysSinceNoncurrentTime != nil || c.NoncurrentTimeBefore != ""
+	r.deletes = !onlyOld
+	if c.IsLive == nil || !*c.IsLive {
+		r.oldVersionDays = max(c.Age, *cmp.Or(c.DaysSinceNoncurrentTime, new(0)), 1)
+	}
+	return r, g.Action.Delete != nil && c.DaysSinceCustomTime == nil && c.CustomTimeBefore == "" &&
+		(len(suffixes) == 0 || slices.ContainsFunc(suffixes, canEndKey))
+}
+
+// canEndKey reports whether a key of the archive can end with suffix. Keys end with a digit, ".parquet" or "owner".
+func canEndKey(suffix string) bool {
+	return strings.TrimRight(suffix, "0123456789") != suffix || strings.HasSuffix(suffix, ".parquet") ||
+		strings.HasSuffix(".parquet", suffix) || strings.HasSuffix(suffix, "owner")
+}

@@ -1,0 +1,105 @@
+package bucket
+
+import (
+	"bytes"
+	"context"
+	"io"
+	"net"
+	"net/http"
+	"time"
+
+	"github.com/minio/minio-go/v7"
+)
+
+const (
+	// stallTime is how long a connection can be without progress before its request fails.
+	stallTime = 20 * time.Second
+	// completionStallTime is the same for the request that completes an upload in parts. Ceph sends nothing while it works.
+	completionStallTime = 3 * time.Minute
+	// idleConnections is how many connections stay open for later requests. The runs of a thread are read in parallel.
+	idleConnections = 128
+	// xmlBytes limits an answer with settings of the bucket.
+	xmlBytes = 5 << 20
+)
+
+// transport sends each request of minio-go in the way that suits it.
+type transport struct {
+	usual, patient http.RoundTripper
+	hedged         *hedger
+}
+
+func newTransport(secure bool) (*transport, error) {
+	usual, err := newWatchedTransport(secure, stallTime)
+	if err != nil {
+		return nil, err
+	}
+	patient, err := newWatchedTransport(secure, completionStallTime)
+	if err != nil {
+		return nil, err
+	}
+	return &transport{usual: usual, patient: patient, hedged: &hedger{next: usual}}, nil
+}
+
+// RoundTrip implements [http.RoundTripper].
+func (t *transport) RoundTrip(r *http.Request) (resp *http.Response, err error) {
+	switch ofUpload := r.URL.Query().Has("uploadId"); {
+	case ofUpload && r.Method == http.MethodPost:
+		return t.patient.RoundTrip(r)
+	case ofUpload, r.Method == http.MethodPost, r.ContentLength < 0, r.ContentLength > hedgedBytes:
+		return t.usual.RoundTrip(r) // a late copy of a part could change its ETag
+	}
+	resp, err = t.hedged.RoundTrip(r)
+	if answer, ok := r.Context().Value(answerKey{}).(*[]byte); ok && err == nil {
+		defer resp.Body.Close()
+		if *answer, err = io.ReadAll(io.LimitReader(resp.Body, xmlBytes)); err != nil {
+			return nil, err
+		}
+		resp.Body = io.NopCloser(bytes.NewReader(*answer))
+	}
+	return resp, err
+}
+
+type answerKey struct{}
+
+// keepAnswer returns a context in which each request stores the body of its answer. minio-go drops the XML that it does
+// not know.
+func keepAnswer(ctx context.Context, body *[]byte) context.Context {
+	return context.WithValue(ctx, answerKey{}, body)
+}
+
+// newWatchedTransport returns a transport whose requests fail when they make no progress for the given time. A limit for
+// the whole request would not suit both small and very large objects.
+func newWatchedTransport(secure bool, stall time.Duration) (*http.Transport, error) {
+	transport, err := minio.DefaultTransport(secure)
+	if err != nil {
+		return nil, err
+	}
+	transport.MaxIdleConnsPerHost = idleConnections
+	transport.IdleConnTimeout = min(stall, stallTime) * 3 / 4
+	transport.ResponseHeaderTimeout = 0
+	dialer := net.Dialer{Timeout: min(stall, stallTime)}
+	transport.DialContext = func(ctx context.Context, network, address string) (net.Conn, error) {
+		conn, err := dialer.DialContext(ctx, network, address)
+		if err != nil {
+			return nil, err
+		}
+		return watchedConn{conn, stall}, nil
+	}
+	return transport, nil
+}
+
+// watchedConn moves both deadlines with every read and write. So the wait for an answer begins with the last write.
+type watchedConn struct {
+	net.Conn
+	stall time.Duration
+}
+
+func (c watchedConn) Read(p []byte) (int, error) {
+	_ = c.SetDeadline(time.Now().Add(c.stall)) // it fails only on a closed connection, and then Read fails too
+	return c.Conn.Read(p)
+}
+
+func (c watchedConn) Write(p []byte) (int, error) {
+	_ = c.SetDeadline(time.Now().Add(c.stall))
+	return c.Conn.Write(p)
+}

@@ -1,0 +1,85 @@
+package bucket
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/runlog/runlog/internal/sleep"
+)
+
+const (
+	// tryAttempts is how often [Try] makes a request that fails and is not refused.
+	tryAttempts = 3
+	// tryPause is the time between them. Google Cloud Storage and R2 accept one change of an object in a second.
+	tryPause = time.Second
+)
+
+// errTrial is the error of a reader that makes Put begin an upload in parts, which it then gives up.
+var errTrial = errors.New("the upload was only a trial")
+
+type trialReader struct{}
+
+func (trialReader) Read([]byte) (int, error) { return 0, errTrial }
+
+// Try creates, reads, lists, replaces and deletes a small object with the given key, and begins an upload in parts. It
+// returns an error that says which of these does not work.
+func Try(ctx context.Context, s Store, key string) (err error) {
+	first, second := []byte("runlog tries this bucket\n"), []byte("runlog has tried this bucket\n")
+	remove := func() error { return s.Delete(ctx, key) }
+	steps := []struct {
+		what string
+		do   func() error
+	}{
+		{"write objects", func() error { return s.Put(ctx, key, bytes.NewReader(first)) }},
+		{"read objects", func() error { return expectBytes(ctx, s, key, 1, first[1:]) }},
+		{"list objects", func() error { return expectListed(ctx, s, key, true) }},
+		{"replace objects", func() error {
+			if err := s.Swap(ctx, key, first, second); err != nil && !errors.Is(err, ErrChanged) { // an answer can get lost
+				return err
+			}
+			return expectBytes(ctx, s, key, 0, second)
+		}},
+		{"upload large objects in parts", func() error {
+			if err := s.Put(ctx, key, io.MultiReader(strings.NewReader("part"), trialReader{})); !errors.Is(err, errTrial) {
+				return err
+			}
+			return nil
+		}},
+		{"delete objects", remove},
+		{"delete objects", func() error { return expectListed(ctx, s, key, false) }},
+	}
+	for _, step := range steps {
+		for attempt := 1; ; attempt++ {
+			if err = step.do(); err == nil {
+				break
+			}
+			if Refused(err) || attempt == tryAttempts || sleep.For(ctx, tryPause) != nil {
+				_ = remove() // the next trial replaces an object that stays
+				return fmt.Errorf("the archive must be able to %s: %w", step.what, err)
+			}
+		}
+	}
+	return nil
+}
+
+func expectBytes(ctx context.Context, s Store, key string, offset int64, want []byte) error {
+	got, err := Read(ctx, s, key, offset, int64(len(want)))
+	if err == nil && !bytes.Equal(got, want) {
+		return fmt.Errorf("%s/%s does not have the content that was just written", s, key)
+	}
+	return err
+}
+
+func expectListed(ctx context.Context, s Store, key string, want bool) error {
+	objects, err := s.List(ctx, key)
+	if err == nil && slices.ContainsFunc(objects, func(o Object) bool { return o.Key == key }) != want {
+		return fmt.Errorf("a listing does not show the last change of %s/%s", s, key)
+	}
+	return err
+}
