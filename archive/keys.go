@@ -11,6 +11,7 @@ import (
 // Keys in the folder of a cluster.
 const (
 	ownerKey   = "owner"
+	trialKey   = "trial" // exists for a moment when the archive is switched on
 	packFolder = "packs/"
 )
 

@@ -37,6 +37,9 @@ type leader struct {
 	// lastBackup is the shipper of the session that owned the folder when run returned. nil: there was none.
 	lastBackup *backup.Shipper
 
+	// auditWanted is read while an audit is allowed and has no other reason. The value is closed after the audit.
+	auditWanted chan chan struct{}
+
 	// These fields are for the status.
 	problems      problems
 	shipper       atomic.Pointer[backup.Shipper] // of the last session
@@ -51,7 +54,7 @@ type leader struct {
 func newLeader(n *node, term uint64) *leader {
 	l := &leader{
 		node: n, term: term, cluster: n.State.ClusterID(), owner: owner{turn: newTurn()}, problems: problems{logger: n.logger},
-		damaged: make(map[event.PackID]struct{}), newDamage: make(chan struct{}, 1),
+		damaged: make(map[event.PackID]struct{}), newDamage: make(chan struct{}, 1), auditWanted: make(chan chan struct{}),
 	}
 	if n.Store != nil {
 		l.folder = bucket.Sub(n.Store, l.cluster)
@@ -101,12 +104,18 @@ func (l *leader) awaitFollowed(ctx context.Context, index uint64) {
 // readWarnings asks the bucket for dangerous settings: at once, after each change of the setting, and as often as there
 // are rounds. It also does this while the archive is off, because archived runs stay in danger.
 func (l *leader) readWarnings(ctx context.Context) {
-	for ctx.Err() == nil {
+	for retry, known := l.backoff(mostCleaningPause), false; ctx.Err() == nil; {
 		setAt := l.State.Archive().SetAt
-		if warnings, err := l.folder.Warnings(ctx, ""); err == nil { // other requests report a bucket that does not work
-			l.warnings.Store(&warnings)
+		warnings, err := l.folder.Warnings(ctx, "")
+		if err != nil {
+			warnings = []string{fmt.Sprintf("The settings of the bucket are not checked: %v", err)}
 		}
-		l.awaitUntil(ctx, time.Now().Add(l.RoundEvery), func(s *fsm.ArchiveState) bool { return s.SetAt != setAt })
+		if err == nil || !known {
+			l.warnings.Store(&warnings)
+			known = err == nil
+		}
+		next := earliest(retry.After(err), time.Now().Add(l.RoundEvery))
+		l.awaitUntil(ctx, next, func(s *fsm.ArchiveState) bool { return s.SetAt != setAt })
 	}
 }
 

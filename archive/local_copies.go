@@ -16,14 +16,14 @@ const checkDamagedEvery = 10 * time.Minute
 // dropLocalCopies removes this node's copies of archived runs when they are old enough, until ctx ends. The state machine
 // checks each pack first.
 func (n *node) dropLocalCopies(ctx context.Context) {
-	retry := backoff{first: n.ShipEvery}
+	retry := n.backoff(mostPackPause)
 	for n.await(ctx, drops) == nil {
 		before := n.State.Archive()
 		damaged, next, err := n.dropDue(ctx)
-		if err != nil && retry.last == 0 && ctx.Err() == nil {
+		if err != nil && !retry.Failing() && ctx.Err() == nil {
 			n.logger.Warn("the local copies of archived runs cannot be dropped yet", "error", err)
 		}
-		again := retry.after(err)
+		again := retry.After(err)
 		if !next.IsZero() {
 			again = earliest(again, time.Now().Add(next.Sub(n.Now())))
 		}

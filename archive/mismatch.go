@@ -13,7 +13,6 @@ import (
 	"github.com/runlog/runlog/archive/bucket"
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/fsm"
-	"github.com/runlog/runlog/internal/sleep"
 )
 
 // Nodes see the same bucket if they read the same owner object. Their URLs do not decide it: one path can name a different
@@ -59,7 +58,7 @@ func (n *node) findFolder(ctx context.Context) {
 	if n.await(ctx, hasOwnPacks) != nil {
 		return
 	}
-	for retry := (backoff{first: n.ShipEvery}); ctx.Err() == nil; {
+	for retry := n.backoff(mostCheckPause); ctx.Err() == nil; {
 		var problem error
 		switch v := n.look(ctx, n.State.ClusterID()); {
 		case v.Owner != nil:
@@ -69,13 +68,13 @@ func (n *node) findFolder(ctx context.Context) {
 		case v.Rejected:
 			problem = fmt.Errorf("%w: node %s: %s", event.ErrArchiveUnavailable, n.ID, v.Error)
 		default: // the leader reports a bucket that is down
-			sleep.For(ctx, n.ShipEvery)
+			n.pauseUntil(ctx, retry.After(event.ErrArchiveUnavailable))
 			continue
 		}
 		if n.misplaced.Swap(&problem) == nil {
 			n.logger.Error("this node cannot read archived runs: check its --archive", "error", problem)
 		}
-		sleep.For(ctx, time.Until(retry.after(problem)))
+		n.pauseUntil(ctx, retry.After(problem))
 	}
 }
 
@@ -83,7 +82,8 @@ func (n *node) findFolder(ctx context.Context) {
 func hasOwnPacks(s *fsm.ArchiveState) bool { return s.Packs > s.InheritedPacks }
 
 // checkMembers returns an error unless the bucket works and all members that answer see it. If the folder has no owner
-// object, it writes one. A member that is down checks each pack itself before it drops a copy.
+// object, it writes one. It also tries the requests that later work needs. A member that is down checks each pack itself
+// before it drops a copy.
 func (l *leader) checkMembers(ctx context.Context) error {
 	if l.Store == nil {
 		return &event.ArchiveMismatch{Node: l.ID, Reason: reasonNoStore}
@@ -99,13 +99,21 @@ func (l *leader) checkMembers(ctx context.Context) error {
 		if err == nil {
 			err = l.compareViews(found, l.views(ctx, peers))
 		}
-		if err != nil || found != nil || l.conflictWith(nil) != nil {
+		if err != nil || l.conflictWith(found) != nil {
 			return err
 		}
-		if err := l.replaceOwner(ctx, nil); err != nil {
+		if found == nil {
+			if err = l.replaceOwner(ctx, nil); err == nil {
+				err = l.compareViews(l.owner.object(), l.views(ctx, peers))
+			}
+		}
+		if err != nil || l.State.Archive().Enabled { // if it is on, the status shows what fails
 			return err
 		}
-		return l.compareViews(l.owner.object(), l.views(ctx, peers))
+		if err := bucket.Try(ctx, l.folder, trialKey); ctx.Err() == nil || bucket.Refused(err) {
+			return err
+		}
+		return nil // a bucket that is only slow can be used
 	})
 }
 

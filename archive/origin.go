@@ -15,11 +15,11 @@ func (s *session) noteOrigin(ctx context.Context) {
 	if origin == nil {
 		return
 	}
-	for retry := (backoff{first: s.ShipEvery}); ctx.Err() == nil; {
+	for retry := s.backoff(mostCleaningPause); ctx.Err() == nil; {
 		err := s.backup.NoteOrigin(ctx, *origin)
 		if err == nil {
 			return
 		}
-		sleep.For(ctx, time.Until(retry.after(err))) // other requests report a bucket that does not work
+		sleep.For(ctx, time.Until(retry.After(err))) // other requests report a bucket that does not work
 	}
 }

@@ -35,6 +35,9 @@ type owner struct {
 	// commit of the token, but writing the object can fail after that.
 	takenFrom  []byte
 	takingOver bool
+	// locked is the content of an owner object that an earlier leader has written, and that the bucket does not let this
+	// leader replace. nil: there is none.
+	locked atomic.Pointer[[]byte]
 }
 
 // object returns the content of the owner object while this leader is the owner, or nil before it has a token.
@@ -184,18 +187,38 @@ func (l *leader) replaceOwner(ctx context.Context, found []byte) error {
 		l.owner.token.Store(&claim.Token)
 	}
 	if mine := l.owner.object(); !bytes.Equal(found, mine) {
-		if err := l.folder.Swap(ctx, ownerKey, found, mine); err != nil {
+		err := l.folder.Swap(ctx, ownerKey, found, mine)
+		if errors.Is(err, bucket.ErrLocked) && l.State.Archive().Knows(tokenIn(found)) {
+			l.owner.locked.Store(&found) // the backup must not stop because somebody has locked the bucket
+			return nil
+		} else if err != nil {
 			return err
 		}
 	}
+	l.owner.locked.Store(nil)
 	l.owner.takingOver = false
 	return nil
 }
 
-// checkOwner returns errNotOwner unless the owner object has this leader's token.
+// replaceLockedOwner tries again to replace an owner object that was locked. It is called before anything is deleted. When the
+// lock ends, a second cluster with the same id is noticed before one of them can delete the other's objects.
+func (l *leader) replaceLockedOwner(ctx context.Context) error {
+	if l.owner.locked.Load() == nil {
+		return nil
+	}
+	return l.owner.turn.do(ctx, func() error {
+		if found := l.owner.locked.Load(); found != nil {
+			return l.replaceOwner(ctx, *found)
+		}
+		return nil
+	})
+}
+
+// checkOwner returns errNotOwner unless the owner object has this leader's token, or the one that is locked.
 func (l *leader) checkOwner(ctx context.Context) error {
+	locked := l.owner.locked.Load()
 	found, err := readOwner(ctx, l.folder)
-	if err == nil && !bytes.Equal(found, l.owner.object()) {
+	if err == nil && !bytes.Equal(found, l.owner.object()) && (locked == nil || !bytes.Equal(found, *locked)) {
 		return errNotOwner
 	}
 	return err

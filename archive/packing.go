@@ -16,7 +16,7 @@ const packBytes = 64 << 20
 // packEndedRuns moves ended runs to the bucket until ctx ends. A full pack is written at once. All other runs move when the
 // session begins, when an operator sends the setting, and at the latest after Config.PackEvery.
 func (s *session) packEndedRuns(ctx context.Context) {
-	retry := backoff{first: s.ShipEvery}
+	retry := s.backoff(mostPackPause)
 	var setAt uint64
 	var due time.Time // when all runs move. Zero: no run waits
 	for ctx.Err() == nil {
@@ -29,7 +29,7 @@ func (s *session) packEndedRuns(ctx context.Context) {
 			err = s.packUntil(ctx, 0)
 		}
 		s.problems.note(ctx, jobPacks, err)
-		if again := retry.after(err); err != nil {
+		if again := retry.After(err); err != nil {
 			due = again
 		} else if due.IsZero() && s.State.Archive().WaitingRuns > 0 {
 			due = time.Now().Add(s.PackEvery)

@@ -14,10 +14,11 @@ const (
 	jobOwner job = iota
 	jobPacks
 	jobRound
+	jobAudit
 	jobs
 )
 
-var jobNames = [jobs]string{"check the owner", "pack ended runs", "clean up"}
+var jobNames = [jobs]string{"check the owner", "pack ended runs", "clean up", "look for lost objects"}
 
 // problems has the result of the last attempt of each job.
 type problems struct {

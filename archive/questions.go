@@ -85,6 +85,7 @@ func (a *Archive) Answer(ctx context.Context, body []byte) ([]byte, error) {
 	case q.Damaged != nil:
 		l.noteDamaged(*q.Damaged)
 	default:
+		l.refresh(ctx)
 		status := a.Local()
 		reply.Status = &status
 	}

@@ -41,7 +41,7 @@ func newRounds(s *session) *rounds { return &rounds{session: s, next: time.Now()
 // run does a round every Config.RoundEvery, until ctx ends. At the beginning and when an operator sends the setting, it does
 // all steps except the base.
 func (r *rounds) run(ctx context.Context) {
-	retry := backoff{first: r.ShipEvery}
+	retry := r.backoff(mostCleaningPause)
 	r.wantAll()
 	for ctx.Err() == nil {
 		if reached(r.next) {
@@ -50,8 +50,8 @@ func (r *rounds) run(ctx context.Context) {
 		}
 		err := r.work(ctx)
 		r.problems.note(ctx, jobRound, err)
-		if again := retry.after(err); err != nil {
-			sleep.For(ctx, time.Until(again))
+		if again := retry.After(err); err != nil {
+			pause(ctx, again, r.retryRound)
 		}
 		if (err == nil && !r.base) || r.signalled() {
 			r.wait(ctx)

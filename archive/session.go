@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/runlog/runlog/archive/backup"
+	"github.com/runlog/runlog/archive/bucket"
 	"github.com/runlog/runlog/fsm"
 )
 
@@ -26,16 +27,22 @@ type session struct {
 
 	requested chan struct{} // capacity 1: an operator has sent the setting
 	leftovers chan struct{} // capacity 1: a pack may be uploaded and not committed, or committed without tables
+	// These end the pause after a failure. Their capacity is 1.
+	retryRound, retryAudit chan struct{}
 }
 
 func newSession(l *leader) *session {
-	shipper := backup.New(backup.Config{
-		Store: l.folder, Log: l.Entries, State: l.State, Secure: l.Secure, Dir: l.Dir, Interval: l.ShipEvery, Logger: l.logger,
-	})
-	l.shipper.Store(shipper)
-	return &session{
-		leader: l, backup: shipper, writing: newTurn(), requested: make(chan struct{}, 1), leftovers: make(chan struct{}, 1),
+	s := &session{
+		leader: l, writing: newTurn(),
+		requested: make(chan struct{}, 1), leftovers: make(chan struct{}, 1),
+		retryRound: make(chan struct{}, 1), retryAudit: make(chan struct{}, 1),
 	}
+	s.backup = backup.New(backup.Config{
+		Store: l.folder, CheckFolder: s.checkFolder, Log: l.Entries, State: l.State, Secure: l.Secure, Dir: l.Dir,
+		Interval: l.ShipEvery, Logger: l.logger,
+	})
+	l.shipper.Store(s.backup)
+	return s
 }
 
 // run returns when the session has ended and none of its requests is running. It reports whether the session has
@@ -57,13 +64,14 @@ func (s *session) run(ctx context.Context) (owned bool) {
 	work.Go(func() { s.noteOrigin(ctx) })
 	work.Go(func() { s.packEndedRuns(ctx) })
 	work.Go(func() { newRounds(s).run(ctx) })
+	work.Go(func() { s.auditLosses(ctx) })
 	s.stayOwner(ctx, setAt)
 	return true
 }
 
 // becomeOwner claims the folder until it succeeds or ctx ends. It returns the index of the setting at that time.
 func (s *session) becomeOwner(ctx context.Context) (setAt uint64, ok bool) {
-	retry := backoff{first: s.ShipEvery}
+	retry := s.backoff(mostCheckPause)
 	for ctx.Err() == nil {
 		setAt = s.State.Archive().SetAt
 		err := s.claim(ctx, s.backup)
@@ -72,7 +80,7 @@ func (s *session) becomeOwner(ctx context.Context) (setAt uint64, ok bool) {
 		if err == nil {
 			return setAt, true
 		}
-		s.awaitUntil(ctx, retry.after(err), func(now *fsm.ArchiveState) bool { return now.SetAt != setAt })
+		s.awaitUntil(ctx, retry.After(err), func(now *fsm.ArchiveState) bool { return now.SetAt != setAt })
 	}
 	return 0, false
 }
@@ -80,9 +88,13 @@ func (s *session) becomeOwner(ctx context.Context) (setAt uint64, ok bool) {
 // stayOwner checks the owner object after each change of the setting, and regularly while the cluster is not idle.
 func (s *session) stayOwner(ctx context.Context, setAt uint64) {
 	changed := func(now *fsm.ArchiveState) bool { return now.SetAt != setAt }
+	retry := bucket.Backoff{First: checkOwnerEvery * s.ShipEvery, Most: mostCheckPause * s.ShipEvery}
 	for err := error(nil); ctx.Err() == nil; {
-		applied := s.State.Applied()
-		s.awaitUntil(ctx, time.Now().Add(checkOwnerEvery*s.ShipEvery), changed)
+		applied, next := s.State.Applied(), time.Now().Add(retry.First)
+		if again := retry.After(err); bucket.Refused(err) {
+			next = again
+		}
+		s.awaitUntil(ctx, next, changed)
 		if err == nil {
 			s.awaitUntil(ctx, time.Time{}, func(now *fsm.ArchiveState) bool { return changed(now) || s.State.Applied() != applied })
 		}
@@ -94,6 +106,11 @@ func (s *session) stayOwner(ctx context.Context, setAt uint64) {
 			return
 		}
 		s.problems.note(ctx, jobOwner, err)
+		if err == nil && retry.Failing() || changed(now) { // the cause of other failures may be gone too
+			signal(s.retryRound)
+			signal(s.retryAudit)
+			s.backup.Retry()
+		}
 		if changed(now) {
 			setAt = now.SetAt
 			signal(s.requested)
@@ -102,13 +119,21 @@ func (s *session) stayOwner(ctx context.Context, setAt uint64) {
 	}
 }
 
-// mayWrite returns nil if this node is still the leader and the owner. If it is not the owner, the session ends.
-func (s *session) mayWrite(ctx context.Context) error {
+// checkFolder returns nil if the owner object still has this leader's token. If it has not, the session ends.
+func (s *session) checkFolder(ctx context.Context) error {
 	err := s.checkOwner(ctx)
 	if errors.Is(err, errNotOwner) {
 		s.end()
 	}
-	if err != nil {
+	return err
+}
+
+// mayWrite returns nil if this node is still the owner and the leader.
+func (s *session) mayWrite(ctx context.Context) error {
+	if err := s.checkFolder(ctx); err != nil {
+		return err
+	}
+	if err := s.replaceLockedOwner(ctx); err != nil {
 		return err
 	}
 	return s.confirmTerm(ctx)

@@ -4,11 +4,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/runlog/runlog/event"
 )
 
-// Status returns the leader's view of the archive. It never waits for the bucket.
+// Status returns the leader's view of the archive. It waits at most a second for the bucket, if an audit is due.
 func (a *Archive) Status(ctx context.Context) (event.ArchiveStatus, error) {
 	if a.State.Roster().Level < event.LevelArchive {
 		return a.Local(), nil // nothing is archived, and the leader may not know the question
@@ -57,11 +58,17 @@ func (n *node) ownProblem() error {
 	return nil
 }
 
+const lockWarning = "The bucket locks its objects. The backup continues, but deleted runs stay in the bucket, and a second " +
+	"cluster with the same id may not be noticed. Remove the bucket's retention policy or lock."
+
 // describe adds what only the leader knows.
 func (l *leader) describe(status *event.ArchiveStatus) {
 	status.WaitingRuns = max(status.WaitingRuns, l.withoutTables.Load())
 	if warnings := l.warnings.Load(); warnings != nil {
 		status.Warnings = *warnings
+	}
+	if l.owner.locked.Load() != nil {
+		status.Warnings = append(slices.Clip(status.Warnings), lockWarning)
 	}
 	addProblem(status, l.problems.first())
 	if shipper := l.shipper.Load(); shipper != nil {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"github.com/runlog/runlog/archive/bucket"
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/fsm"
 	"github.com/runlog/runlog/internal/sleep"
@@ -41,20 +42,33 @@ func (n *node) awaitUntil(ctx context.Context, deadline time.Time, holds func(*f
 // age returns how long ago a time of the log was.
 func (n *node) age(t event.Time) time.Duration { return n.Now().Sub(time.UnixMilli(int64(t))) }
 
-// mostPauses is the longest pause after an error, as a multiple of the first one.
-const mostPauses = 8
+// The longest pauses after a failure, as multiples of Config.ShipEvery. Sending the setting ends each of them.
+const (
+	mostCheckPause    = 60   // reading the owner object
+	mostPackPause     = 300  // writing or reading a pack
+	mostCleaningPause = 1800 // work that lists the folder or reads the bucket's settings
+)
 
-// backoff gives the pauses between attempts that fail.
-type backoff struct{ first, last time.Duration }
+// backoff returns the pauses for work that fails. most is one of the constants above.
+func (n *node) backoff(most time.Duration) *bucket.Backoff {
+	return &bucket.Backoff{First: n.ShipEvery, Most: most * n.ShipEvery}
+}
 
-// after returns when to try again after an attempt with the result err. It returns zero after a success.
-func (b *backoff) after(err error) time.Time {
-	if err == nil {
-		b.last = 0
-		return time.Time{}
+// pauseUntil waits until a time, or until an operator sends the setting.
+func (n *node) pauseUntil(ctx context.Context, t time.Time) {
+	setAt := n.State.Archive().SetAt
+	n.awaitUntil(ctx, t, func(s *fsm.ArchiveState) bool { return s.SetAt != setAt })
+}
+
+// pause waits until a time, or for a signal.
+func pause(ctx context.Context, until time.Time, end chan struct{}) {
+	timer := time.NewTimer(time.Until(until))
+	defer timer.Stop()
+	select {
+	case <-end:
+	case <-timer.C:
+	case <-ctx.Done():
 	}
-	b.last = min(max(2*b.last, b.first), mostPauses*b.first)
-	return time.Now().Add(b.last)
 }
 
 // earliest returns the earlier of two deadlines. Zero means none.

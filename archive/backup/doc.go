@@ -9,6 +9,9 @@
 // idle. A new leader finds the end of the backup in a listing. Log objects can overlap, so a late upload of an earlier
 // leader does no harm.
 //
+// The shipper does not trust the bucket to keep what it has acknowledged. If objects are lost, the status says so, and a
+// new base closes the gap (survey.go).
+//
 // [Replay] applies the log objects to a base and writes a backup file. [Verify] does the same, restores the file, and
 // checks all other objects.
 package backup

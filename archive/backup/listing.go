@@ -43,7 +43,10 @@ func (l logName) key() string {
 // listBases returns the bases, the newest one last. It ignores objects with other names.
 func listBases(ctx context.Context, store bucket.Store) ([]baseName, error) {
 	objects, err := store.List(ctx, baseFolder)
-	var bases []baseName
+	return basesAmong(objects), err
+}
+
+func basesAmong(objects []bucket.Object) (bases []baseName) {
 	for _, o := range objects {
 		b := baseName{copy: 1}
 		if n, _ := fmt.Sscanf(o.Key, baseFolder+"%d.%d", &b.index, &b.copy); n > 0 && b.key() == o.Key {
@@ -51,35 +54,44 @@ func listBases(ctx context.Context, store bucket.Store) ([]baseName, error) {
 		}
 	}
 	slices.SortFunc(bases, baseName.compare)
-	return bases, err
+	return bases
 }
 
 // listLogs returns the log objects whose keys begin with prefix, sorted by their first index. It ignores objects with
 // other names.
 func listLogs(ctx context.Context, store bucket.Store, prefix string) ([]logName, error) {
 	objects, err := store.List(ctx, prefix)
-	var logs []logName
+	return logsAmong(objects), err
+}
+
+func logsAmong(objects []bucket.Object) (logs []logName) {
 	for _, o := range objects {
 		var l logName
 		if _, err := fmt.Sscanf(o.Key, logFolder+"%d-%d", &l.first, &l.last); err == nil && l.key() == o.Key && 0 < l.first && l.first <= l.last {
 			logs = append(logs, l)
 		}
 	}
-	return logs, err
+	return logs
 }
 
 // listing contains the objects of a backup at about one moment.
 type listing struct {
-	bases []baseName // the newest one last
-	logs  []logName  // sorted by first
+	bases []baseName       // the newest one last
+	logs  []logName        // sorted by first
+	sizes map[string]int64 // by key
 }
 
 // list lists the bases last. If the leader deletes log objects meanwhile, the listing has the bases that replace them.
 func list(ctx context.Context, store bucket.Store) (l listing, err error) {
-	if l.logs, err = listLogs(ctx, store, logFolder); err != nil {
+	logs, err := store.List(ctx, logFolder)
+	if err != nil {
 		return l, err
 	}
-	l.bases, err = listBases(ctx, store)
+	bases, err := store.List(ctx, baseFolder)
+	l = listing{bases: basesAmong(bases), logs: logsAmong(logs), sizes: make(map[string]int64, len(logs)+len(bases))}
+	for _, o := range slices.Concat(logs, bases) {
+		l.sizes[o.Key] = o.Size
+	}
 	return l, err
 }
 

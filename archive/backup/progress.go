@@ -2,7 +2,8 @@ package backup
 
 import (
 	"cmp"
-	"slices"
+	"fmt"
+	"maps"
 	"sync"
 	"time"
 
@@ -26,7 +27,8 @@ type Status struct {
 	// Erased is an index. No base and no log object contains what was deleted up to this entry, or needs a pack that
 	// the state forgot up to this entry.
 	Erased uint64
-	// Err is the reason why the last log object or the last base that Run needed was not written.
+	// Err is the reason why the last log object or the last base that Run needed was not written. It matches
+	// [event.ErrArchiveDamaged] while the backup lacks entries that it once had.
 	Err error
 }
 
@@ -44,6 +46,11 @@ type progress struct {
 	shippedAt     time.Time
 	behindSince   time.Time // zero: the backup includes all applied entries
 
+	once   uint64           // the highest index that the backup is known to have had
+	end    object           // the last object that a restore needs
+	sizes  map[string]int64 // of the objects, when they were written or first listed
+	losses int              // how often the end was missing
+
 	listed bool
 	bases  []baseName // the newest one last
 	baseAt event.Time
@@ -53,7 +60,7 @@ type progress struct {
 }
 
 func newProgress(state State) *progress {
-	return &progress{state: state, gap: make(chan struct{}, 1), behindSince: time.Now()}
+	return &progress{state: state, gap: make(chan struct{}, 1), behindSince: time.Now(), sizes: make(map[string]int64)}
 }
 
 func (p *progress) status() Status {
@@ -62,6 +69,9 @@ func (p *progress) status() Status {
 	defer p.mu.Unlock()
 	s := Status{
 		Listed: p.listed, BackedUpIndex: p.backedUp(), BaseAt: p.baseAt, Erased: p.erased, Err: cmp.Or(p.logErr, p.baseErr),
+	}
+	if (p.listed || p.losses > 0) && s.BackedUpIndex < p.once {
+		s.Err = lostEntries{reach: s.BackedUpIndex, once: p.once, repair: p.baseErr}
 	}
 	if s.BackedUpIndex < applied {
 		s.Lag = max(time.Since(cmp.Or(p.behindSince, time.Now())), time.Millisecond)
@@ -72,6 +82,27 @@ func (p *progress) status() Status {
 	}
 	return s
 }
+
+// lostEntries means that the bucket has lost objects of the backup.
+type lostEntries struct {
+	reach, once uint64
+	repair      error // why the last attempt to close the gap has failed
+}
+
+func (e lostEntries) Error() string {
+	text := fmt.Sprintf("%v: objects of the backup are missing or were changed. It had the entries up to %d, and ", event.ErrArchiveDamaged, e.once)
+	if e.reach == 0 {
+		text += "now it may not be restorable"
+	} else {
+		text += fmt.Sprintf("a restore now ends at entry %d", e.reach)
+	}
+	if e.repair != nil {
+		return fmt.Sprintf("%s. The repair has failed: %v", text, e.repair)
+	}
+	return text + ". The leader writes a new base"
+}
+
+func (lostEntries) Unwrap() error { return event.ErrArchiveDamaged }
 
 // whole reports whether a restore includes all that the shipper has written. The caller holds mu.
 func (p *progress) whole() bool { return p.reach > 0 && p.reach+1 >= p.from }
@@ -122,54 +153,114 @@ func (p *progress) noteApplied() {
 	}
 }
 
+// noteFound notes that the backup of earlier leaders ends at index.
+func (p *progress) noteFound(index uint64) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.once = index
+}
+
 // noteLog notes a written log object. Its last entry was the newest one at the given time.
-func (p *progress) noteLog(l logName, newestAt time.Time) {
+func (p *progress) noteLog(o object, newestAt time.Time) {
 	applied, _ := p.state.StateHash()
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.shipped, p.shippedAt = l.last, newestAt
-	p.caughtUp(newestAt, applied)
-}
-
-// noteBase notes a written base. It was begun at the given time.
-func (p *progress) noteBase(b baseName, logTime event.Time, began time.Time) {
-	applied, _ := p.state.StateHash()
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	p.bases = append(p.bases, b)
-	p.baseAt, p.reach = logTime, max(p.reach, b.index)
-	p.caughtUp(began, applied)
-}
-
-// noteListing replaces what is known about the bucket. The listing began when next was the first entry to ship. baseAt
-// is the log time of its newest base, or 0 if that is not usable.
-func (p *progress) noteListing(l listing, baseAt event.Time, next uint64) {
-	applied, _ := p.state.StateHash()
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	p.listed, p.bases, p.baseAt = true, l.bases, baseAt
-	p.erased = min(l.start(), next-1)
-	p.from, p.reach = max(p.from, next), 0
-	if baseAt != 0 {
-		p.reach = l.reach(l.bases[len(l.bases)-1].index)
+	p.shipped, p.shippedAt, p.sizes[o.key] = o.last, newestAt, o.size
+	if o.last > p.end.last { // otherwise the end is a base, which stays longer
+		p.end = o
 	}
-	if !p.whole() {
-		p.signalGap()
-		if p.behindSince.IsZero() {
-			p.behindSince = time.Now()
+	p.caughtUp(applied)
+}
+
+func (p *progress) lastObject() object {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.end
+}
+
+// noteLoss notes that the last object is missing. Nothing counts until a survey shows what is left.
+func (p *progress) noteLoss() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.losses++
+	p.reach = 0
+	p.fallBehind()
+}
+
+// forget lets the backup continue without an object that is lost.
+func (p *progress) forget(o object) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.end == o {
+		p.end = object{}
+	}
+}
+
+// changed reports whether an object had another size before.
+func (p *progress) changed(o object) bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	size, known := p.sizes[o.key]
+	return known && size != o.size
+}
+
+func (p *progress) beginSurvey() findings {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return findings{next: p.shipped + 1, losses: p.losses}
+}
+
+// noteSurvey replaces what is known about the bucket, except the log objects that were written during the survey.
+func (p *progress) noteSurvey(f findings) {
+	applied, _ := p.state.StateHash()
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.listed, p.bases, p.baseAt = true, f.bases, f.baseAt
+	p.erased = min(f.start(), f.next-1)
+	p.from, p.reach = max(p.from, f.next), f.reach
+	if p.losses != f.losses { // the listing can be older than the loss
+		p.reach = 0
+	}
+	if p.shipped < f.next || f.end.last >= p.end.last {
+		p.end = f.end
+	}
+	sizes, written := maps.Clone(f.sizes), logName{first: f.next}.key()
+	for key, size := range p.sizes {
+		if _, listed := sizes[key]; listed || key > written {
+			sizes[key] = size
 		}
 	}
-	p.caughtUp(time.Time{}, applied)
+	p.sizes = sizes
+	if !p.whole() {
+		p.fallBehind()
+	}
+	p.caughtUp(applied)
 }
 
-// caughtUp updates the lag after the bucket got all that was applied at the given time. The caller holds mu.
-func (p *progress) caughtUp(at time.Time, applied uint64) {
+// fallBehind notes a gap. The caller holds mu.
+func (p *progress) fallBehind() {
+	p.signalGap()
+	if p.behindSince.IsZero() {
+		p.behindSince = time.Now()
+	}
+}
+
+// caughtUp updates the lag after the bucket got more entries. The caller holds mu.
+func (p *progress) caughtUp(applied uint64) {
+	p.once = max(p.once, p.backedUp())
 	switch {
 	case p.backedUp() >= applied:
 		p.behindSince = time.Time{}
 	case p.whole():
-		p.behindSince = slices.MaxFunc([]time.Time{p.behindSince, p.shippedAt, at}, time.Time.Compare)
+		p.behindSince = latest(p.behindSince, p.shippedAt)
 	}
+}
+
+func latest(a, b time.Time) time.Time {
+	if a.After(b) {
+		return a
+	}
+	return b
 }
 
 // nameBase returns an unused name for a base of the state at index.

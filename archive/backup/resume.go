@@ -44,6 +44,8 @@ func (s *Shipper) Resume(ctx context.Context) error {
 	}
 	if len(bases) == 0 { // the first base will include everything up to here
 		end = index
+	} else {
+		s.progress.noteFound(end)
 	}
 	s.cfg.Log.Keep(end + 1)
 	s.progress.continueAfter(end)

@@ -3,16 +3,13 @@ package backup
 import (
 	"bytes"
 	"context"
-	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"sync"
 	"time"
 
-	"github.com/runlog/runlog/archive/bucket"
-	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/fsm/stored"
-	"github.com/runlog/runlog/internal/sleep"
 )
 
 // WriteBase writes a base, unless [Status.Settled] is true.
@@ -20,49 +17,57 @@ func (s *Shipper) WriteBase(ctx context.Context) error {
 	return s.writeBaseIf(ctx, func() bool { return !s.Status().Settled })
 }
 
-// mostBasePause is the longest pause after a failed base, in intervals. Each attempt reads the beginning of the state.
-const mostBasePause = 8
+// freeRepairs is how many bases can close gaps in quick succession. After that, each one waits for mostPause. So a bucket
+// that loses objects all the time does not get one base after the other.
+const freeRepairs = 8
 
 // mendGaps writes a base whenever the backup needs one, until ctx ends.
 func (s *Shipper) mendGaps(ctx context.Context) {
-	for pause := time.Duration(1); ctx.Err() == nil; {
-		err := s.writeBaseIf(ctx, s.progress.needsBase)
+	every := mostPause * s.cfg.Interval
+	for allowed := (time.Time{}); ctx.Err() == nil; {
+		needed := false
+		err := s.writeBaseIf(ctx, func() bool { needed = s.progress.needsBase(); return needed })
 		report(ctx, s.cfg.Logger, s.progress, &s.progress.baseErr, "bases", err)
-		if err != nil {
-			sleep.For(ctx, pause*s.cfg.Interval)
-			pause = min(2*pause, mostBasePause)
+		if s.mendPause.after(ctx, err); err != nil {
 			continue
 		}
-		pause = 1
+		if needed {
+			allowed = latest(allowed, time.Now().Add(-freeRepairs*every)).Add(every)
+		}
 		select {
 		case <-s.progress.gap:
+			s.mendPause.until(ctx, allowed)
 		case <-ctx.Done():
 		}
 	}
 }
 
-// writeBaseIf writes a base if it is wanted after the bucket has been listed.
+// writeBaseIf writes a base if it is wanted. It lists the backup first, because an upload that has failed can have arrived.
+// The base counts only when another listing shows it.
 func (s *Shipper) writeBaseIf(ctx context.Context, wanted func() bool) error {
 	if err := s.basesTurn.take(ctx); err != nil {
 		return err
 	}
 	defer s.basesTurn.release()
-	if !s.Status().Listed {
-		if _, err := s.survey(ctx); err != nil {
-			return err
-		}
-	}
-	if !wanted() {
+	if s.Status().Listed && !wanted() {
 		return nil
 	}
-	if err := s.uploadBase(ctx); err != nil {
+	if _, err := s.survey(ctx); err != nil || !wanted() {
+		return err
+	}
+	name, err := s.uploadBase(ctx)
+	if err != nil {
 		return fmt.Errorf("write a base: %w", err)
 	}
-	return nil
+	l, err := s.survey(ctx)
+	if err == nil && !slices.Contains(l.bases, name) {
+		return fmt.Errorf("the bucket has accepted %s/%s, but does not list it", s.cfg.Store, name.key())
+	}
+	return err
 }
 
 // uploadBase sends the state to the bucket while it reads it. So a base needs no disk space.
-func (s *Shipper) uploadBase(ctx context.Context) error {
+func (s *Shipper) uploadBase(ctx context.Context) (baseName, error) {
 	began := time.Now()
 	var export sync.WaitGroup
 	defer export.Wait()
@@ -75,49 +80,12 @@ func (s *Shipper) uploadBase(ctx context.Context) error {
 	var header bytes.Buffer
 	info, err := stored.ReadBackupInfo(io.TeeReader(r, &header))
 	if err != nil {
-		return err
+		return baseName{}, err
 	}
 	name := s.progress.nameBase(info.Index)
 	if err := s.cfg.Store.Put(ctx, name.key(), io.MultiReader(&header, r)); err != nil {
-		return err
+		return name, err
 	}
-	s.progress.noteBase(name, event.Time(info.LogTime), began)
 	s.cfg.Logger.Info("base written", "index", info.Index, "took", time.Since(began).Round(time.Millisecond))
-	return nil
-}
-
-// survey lists the whole backup and updates the progress. The caller holds basesTurn.
-func (s *Shipper) survey(ctx context.Context) (listing, error) {
-	next := s.progress.next()
-	l, err := list(ctx, s.cfg.Store)
-	if err != nil {
-		return l, err
-	}
-	var newest stored.BackupInfo
-	if len(l.bases) > 0 {
-		if newest, err = baseInfo(ctx, s.cfg.Store, l.bases[len(l.bases)-1]); err != nil {
-			return l, err
-		}
-	}
-	s.progress.noteListing(l, event.Time(newest.LogTime), next)
-	return l, nil
-}
-
-// baseInfo reads the header of a base. It returns the zero value if the base is missing or its header is damaged.
-func baseInfo(ctx context.Context, store bucket.Store, name baseName) (stored.BackupInfo, error) {
-	var info stored.BackupInfo
-	r, err := store.Get(ctx, name.key(), 0, bucket.ToEnd)
-	if err == nil {
-		defer r.Close()
-		info, err = stored.ReadBackupInfo(r)
-	}
-	if absent(err) || errors.Is(err, stored.ErrDamaged) || err == nil && info.Index != name.index {
-		return stored.BackupInfo{}, nil
-	}
-	return info, err
-}
-
-// absent reports whether the store works, but does not have the requested bytes.
-func absent(err error) bool {
-	return errors.Is(err, bucket.ErrNotFound) || errors.Is(err, bucket.ErrTooShort)
+	return name, nil
 }

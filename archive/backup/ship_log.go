@@ -8,6 +8,8 @@ import (
 	"os"
 	"time"
 
+	"github.com/runlog/runlog/archive/bucket"
+	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/internal/nameless"
 	"github.com/runlog/runlog/internal/sleep"
 	"github.com/runlog/runlog/raftlog/applied"
@@ -20,6 +22,7 @@ import (
 type logShipper struct {
 	cfg      *Config
 	progress *progress
+	refusals pause
 
 	turn      turn // protects the fields below
 	encoder   *logEncoder
@@ -39,7 +42,11 @@ type pendingLog struct {
 func (s *logShipper) run(ctx context.Context) {
 	for s.cfg.State.WaitApplied(ctx, s.progress.next()) == nil && ctx.Err() == nil {
 		s.progress.noteApplied()
-		report(ctx, s.cfg.Logger, s.progress, &s.progress.logErr, "log objects", s.ship(ctx))
+		err := s.ship(ctx)
+		report(ctx, s.cfg.Logger, s.progress, &s.progress.logErr, "log objects", err)
+		if err == nil || bucket.Refused(err) { // other failures are repeated in each interval
+			s.refusals.after(ctx, err)
+		}
 	}
 	s.turn <- struct{}{}
 	defer s.turn.release()
@@ -73,12 +80,38 @@ func (s *logShipper) ship(ctx context.Context) error {
 	}
 	p := s.pending
 	s.notBefore = time.Now().Add(s.cfg.Interval)
+	if err := s.checkEnd(ctx); err != nil { // so that nothing is written to the wrong place
+		return err
+	}
 	if err := s.cfg.Store.Put(ctx, p.name.key(), io.NewSectionReader(p.file, 0, p.size)); err != nil {
 		return err
 	}
-	s.progress.noteLog(p.name, p.newestAt)
+	if err := s.checkEnd(ctx); err != nil { // so that the status does not pass a gap
+		return err
+	}
+	s.progress.noteLog(object{p.name.key(), p.size, p.name.last}, p.newestAt)
 	s.dropPending()
 	return nil
+}
+
+// checkEnd returns an error if the bucket no longer has the object at the end of the backup. If the bucket gives no quick
+// answer, it returns nil: a bucket that only accepts writes must get them, and the next survey reports the failure.
+func (s *logShipper) checkEnd(ctx context.Context) error {
+	end := s.progress.lastObject()
+	if end.key == "" {
+		return nil
+	}
+	reading, cancel := context.WithTimeout(ctx, s.cfg.Interval/2)
+	defer cancel()
+	if _, err := bucket.Read(reading, s.cfg.Store, end.key, end.size-1, 1); !absent(err) {
+		return nil
+	}
+	s.progress.noteLoss()
+	if err := s.cfg.CheckFolder(ctx); err != nil {
+		return err
+	}
+	s.progress.forget(end)
+	return fmt.Errorf("%w: %s/%s is missing or was changed", event.ErrArchiveDamaged, s.cfg.Store, end.key)
 }
 
 // prepare makes the entries that are not shipped yet the pending object.

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/runlog/runlog/archive/bucket"
+	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/raftlog/applied"
 )
 
@@ -36,6 +37,9 @@ type Config struct {
 	Store bucket.Store
 	Log   Log
 	State State
+	// CheckFolder returns an error unless Store still shows the cluster's folder. The shipper calls it before it believes
+	// that objects are missing, so it writes nothing into an empty mount point. nil: there is no such check.
+	CheckFolder func(context.Context) error
 	// Secure says whether every request to the node needs a credential. nil: not known.
 	Secure *bool
 	// Dir is the directory for the log object that is being uploaded. The file has no name. If Dir is empty, the
@@ -48,13 +52,18 @@ type Config struct {
 }
 
 // Shipper writes the backup during one term of a leader. Call [Shipper.Resume] until it succeeds, and then
-// [Shipper.Run]. [Shipper.WriteBase] and [Shipper.Prune] can be called while Run runs, and [Shipper.Status] at any time.
+// [Shipper.Run]. [Shipper.WriteBase], [Shipper.Prune] and [Shipper.Check] can be called while Run runs, and
+// [Shipper.Status] and [Shipper.Retry] at any time.
 type Shipper struct {
 	cfg      Config
 	progress *progress
 	logs     *logShipper
 	// basesTurn is held while a base is written, and while the whole backup is listed or pruned.
 	basesTurn turn
+	// readBase is the last base whose header was read, and readBaseAt its log time. basesTurn protects them.
+	readBase   object
+	readBaseAt event.Time
+	mendPause  pause
 }
 
 // New returns a shipper. It sends no request.
@@ -65,8 +74,11 @@ func New(cfg Config) *Shipper {
 	if cfg.Logger == nil {
 		cfg.Logger = slog.New(slog.DiscardHandler)
 	}
-	s := &Shipper{cfg: cfg, progress: newProgress(cfg.State), basesTurn: newTurn()}
-	s.logs = &logShipper{cfg: &s.cfg, progress: s.progress, turn: newTurn()}
+	if cfg.CheckFolder == nil {
+		cfg.CheckFolder = func(context.Context) error { return nil }
+	}
+	s := &Shipper{cfg: cfg, progress: newProgress(cfg.State), basesTurn: newTurn(), mendPause: newPause(cfg.Interval)}
+	s.logs = &logShipper{cfg: &s.cfg, progress: s.progress, turn: newTurn(), refusals: newPause(cfg.Interval)}
 	return s
 }
 
@@ -90,11 +102,17 @@ func (s *Shipper) Finish(ctx context.Context) error {
 	return nil
 }
 
+// Retry ends the pauses after failures. Call it when their cause may have been corrected.
+func (s *Shipper) Retry() {
+	s.logs.refusals.end()
+	s.mendPause.end()
+}
+
 // Status returns the progress. It does not wait.
 func (s *Shipper) Status() Status { return s.progress.status() }
 
 // report stores the result of an attempt in *last, which is a field of the progress. It logs only changes between
-// success and failure, because attempts are repeated every second.
+// success and failure, because attempts are repeated often.
 func report(ctx context.Context, log *slog.Logger, p *progress, last *error, what string, err error) {
 	if ctx.Err() != nil {
 		return
@@ -122,6 +140,15 @@ func (t turn) take(ctx context.Context) error {
 		return nil
 	case <-ctx.Done():
 		return ctx.Err()
+	}
+}
+
+func (t turn) tryTake() bool {
+	select {
+	case t <- struct{}{}:
+		return true
+	default:
+		return false
 	}
 }
 

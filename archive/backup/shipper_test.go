@@ -33,7 +33,7 @@ func TestOnePutASecondAndNoneWhileIdle(t *testing.T) {
 		}
 		pass(time.Second)
 		c.caughtUp()
-		if all := c.bucket.Requests(); len(all) != 6 || c.bucket.Count(faultybucket.Put, logFolder) != 6 {
+		if all := c.bucket.Requests(); len(all) != 18 || c.bucket.Count(faultybucket.Get, "") != 12 || c.bucket.Count(faultybucket.Put, logFolder) != 6 {
 			t.Errorf("requests in 6 s: %v", all)
 		}
 		c.bucket.ResetCounts()
@@ -112,7 +112,7 @@ func TestOutage(t *testing.T) {
 					}
 				}
 				c.bucket.SetFault(nil)
-				c.work(mostBasePause)
+				c.work(8)
 				c.caughtUp()
 				if got := c.keys(baseFolder); len(got) != bases {
 					t.Errorf("bases: %v", got)
@@ -240,7 +240,7 @@ func TestStatusIsTrue(t *testing.T) {
 						t.Fatalf("step %d at index %d: %+v, but the bucket has %d to %d", step, c.index, s, l.start(), reach)
 					}
 				}
-				pass(2 * mostBasePause * time.Second)
+				pass(mostPause * time.Second)
 				c.caughtUp()
 				c.replays(0, c.index)
 			})

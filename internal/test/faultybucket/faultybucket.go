@@ -131,6 +131,27 @@ func (b *Bucket) SetObject(key string, data []byte) {
 	}
 }
 
+// Replace exchanges all objects at once, as a mount or the restore of a copy does, and returns the earlier ones. It is not
+// a request.
+func (b *Bucket) Replace(objects map[string][]byte) (earlier map[string][]byte) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	earlier, b.objects = b.objects, make(map[string][]byte)
+	maps.Copy(b.objects, objects)
+	return earlier
+}
+
+// Locked is a fault that refuses to replace or delete an object of b, as a retention policy does.
+func (b *Bucket) Locked(_ context.Context, r Request, do func() error) error {
+	b.mu.Lock()
+	_, exists := b.objects[r.Key]
+	b.mu.Unlock()
+	if exists && (r.Op == Put || r.Op == Delete) {
+		return bucket.ErrLocked
+	}
+	return do()
+}
+
 // Requests returns the requests since the last ResetCounts, in the order of their start. Failed ones are included.
 func (b *Bucket) Requests() []Request {
 	b.mu.Lock()

@@ -1,0 +1,137 @@
+package archive
+
+import (
+	"context"
+	"errors"
+	"sync"
+	"time"
+
+	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/fsm"
+	"github.com/runlog/runlog/internal/sleep"
+)
+
+// An audit lists the backup and the packs, to find objects that the bucket has lost. It only reads. Other work repairs what
+// it finds. Listings cost as much as writes, so the pause after an audit grows with their length.
+
+const (
+	// These times are multiples of Config.ShipEvery. auditPause is the pause for each page of a listing. idleAuditEvery is
+	// the time between two audits of a cluster that gets neither writes nor questions for its status.
+	auditPause     = 5
+	idleAuditEvery = 900
+	// An audit has shortListings pages, and one more for each pageObjects objects.
+	shortListings = 3
+	pageObjects   = 1000
+	// auditWithin is how long a question for the status waits for an audit that it has caused.
+	auditWithin = time.Second
+)
+
+// auditLosses audits the folder until ctx ends.
+func (s *session) auditLosses(ctx context.Context) {
+	retry := s.backoff(mostCleaningPause)
+	sleep.For(ctx, auditPause*shortListings*s.ShipEvery) // the session begins with listings of its own
+	for applied := uint64(0); ; {
+		done := s.awaitAudit(ctx, applied)
+		if ctx.Err() != nil {
+			done()
+			return
+		}
+		applied = s.State.Applied()
+		listed, err := s.audit(ctx)
+		s.problems.note(ctx, jobAudit, err)
+		done()
+		if again := retry.After(err); err != nil {
+			pause(ctx, again, s.retryAudit)
+			applied = 0 // the next audit needs no other reason
+		} else {
+			sleep.For(ctx, time.Duration(auditPause*(shortListings+listed/pageObjects))*s.ShipEvery)
+		}
+	}
+}
+
+// awaitAudit waits for a reason to audit: an entry after the index applied, a question for the status, or the end of
+// idleAuditEvery. The caller calls done after the audit.
+func (s *session) awaitAudit(ctx context.Context, applied uint64) (done func()) {
+	var written sync.WaitGroup
+	defer written.Wait()
+	ctx, cancel := context.WithTimeout(ctx, idleAuditEvery*s.ShipEvery)
+	defer cancel()
+	written.Go(func() {
+		if s.State.WaitApplied(ctx, applied+1) == nil {
+			cancel()
+		}
+	})
+	select {
+	case asked := <-s.auditWanted:
+		return func() { close(asked) }
+	case <-ctx.Done():
+		return func() {}
+	}
+}
+
+// refresh causes an audit of an idle cluster, unless the last one is recent. It waits a short time for the result.
+func (l *leader) refresh(ctx context.Context) {
+	done := make(chan struct{})
+	select {
+	case l.auditWanted <- done:
+	default:
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, auditWithin)
+	defer cancel()
+	select {
+	case <-done:
+	case <-ctx.Done():
+	}
+}
+
+// audit returns the number of objects that it has listed.
+func (s *session) audit(ctx context.Context) (listed int, err error) {
+	listed, backupErr := s.backup.Check(ctx)
+	if errors.Is(backupErr, errNotOwner) {
+		return 0, backupErr
+	}
+	packs, err := s.auditPacks(ctx)
+	if backupErr != nil {
+		err = backupErr
+	}
+	return listed + packs, err
+}
+
+// auditPacks notes the cluster's own packs that a listing lacks. It reads the state first, because a pack is uploaded before
+// it is committed.
+func (s *session) auditPacks(ctx context.Context) (listed int, err error) {
+	missing := make(map[string]event.PackID)
+	sizes := make(map[string]int64)
+	err = s.State.EachPack(ctx, func(pack fsm.Pack) error {
+		if pack.RetiredAt == 0 && !s.inherited(&pack) && !s.isDamaged(pack.ID) {
+			key := packKey(pack.ID)
+			missing[key], sizes[key] = pack.ID, int64(pack.Size)
+		}
+		return nil
+	})
+	if err != nil || len(missing) == 0 {
+		return 0, err
+	}
+	objects, err := s.folder.List(ctx, packFolder)
+	if err != nil {
+		return 0, err
+	}
+	for _, o := range objects {
+		if sizes[o.Key] == o.Size {
+			delete(missing, o.Key)
+		}
+	}
+	if len(missing) == 0 {
+		return len(objects), nil
+	}
+	if err := s.checkFolder(ctx); err != nil { // an empty listing of the wrong place must not look like damage
+		return 0, err
+	}
+	for _, id := range missing {
+		if pack, _ := s.State.Pack(id); pack != nil && pack.RetiredAt == 0 { // it may have been replaced during the listing
+			s.noteDamaged(id)
+		}
+	}
+	return len(objects), nil
+}

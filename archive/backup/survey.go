@@ -1,0 +1,113 @@
+package backup
+
+import (
+	"context"
+	"errors"
+	"slices"
+
+	"github.com/runlog/runlog/archive/bucket"
+	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/fsm/stored"
+)
+
+// A bucket can lose objects that it has acknowledged: a directory is unmounted, an older copy replaces the folder, or another
+// program deletes objects. The shipper notices this in two ways. With each log object it reads a byte of the object before it,
+// which finds a lost end at once. A survey lists the whole backup, and finds all other losses.
+
+// Check lists the backup, and corrects the status if objects are missing or have another size. [Shipper.Run] then writes a
+// new base. Check returns the number of listed objects. It does nothing while a base is written or the backup is pruned,
+// because both end with a listing.
+func (s *Shipper) Check(ctx context.Context) (objects int, err error) {
+	if !s.basesTurn.tryTake() {
+		return 0, nil
+	}
+	defer s.basesTurn.release()
+	l, err := s.survey(ctx)
+	return len(l.sizes), err
+}
+
+// findings is the result of a survey.
+type findings struct {
+	listing
+	// next and losses are those of the progress when the listing began.
+	next   uint64
+	losses int
+	// reach is the last entry that a restore includes, and end the object that has it. reach is 0 without a usable base.
+	reach uint64
+	end   object
+	// baseAt is the log time of the newest base, or 0 if that is not usable.
+	baseAt event.Time
+}
+
+// survey lists the whole backup and updates the progress. The caller holds basesTurn.
+func (s *Shipper) survey(ctx context.Context) (listing, error) {
+	f := s.progress.beginSurvey()
+	var err error
+	if f.listing, err = list(ctx, s.cfg.Store); err != nil {
+		return f.listing, err
+	}
+	if n := len(f.bases); n > 0 {
+		if err := s.examine(ctx, &f, f.bases[n-1]); err != nil {
+			return f.listing, err
+		}
+	}
+	if err := s.cfg.CheckFolder(ctx); err != nil {
+		return f.listing, err
+	}
+	s.progress.noteSurvey(f)
+	return f.listing, nil
+}
+
+// examine finds how far a restore from the newest base gets.
+func (s *Shipper) examine(ctx context.Context, f *findings, newest baseName) error {
+	base := f.object(newest.key(), newest.index)
+	if s.progress.changed(base) {
+		return nil
+	}
+	if base != s.readBase { // a request for the header can make the server send much more
+		info, err := baseInfo(ctx, s.cfg.Store, newest)
+		if err != nil || info.LogTime == 0 {
+			return err
+		}
+		s.readBase, s.readBaseAt = base, event.Time(info.LogTime)
+	}
+	intact := listing{logs: slices.DeleteFunc(slices.Clone(f.logs), func(l logName) bool {
+		o := f.object(l.key(), l.last)
+		return o.size <= int64(logHeaderBytes) || s.progress.changed(o)
+	})}
+	f.baseAt, f.reach, f.end = s.readBaseAt, intact.reach(newest.index), base
+	for _, l := range intact.logs {
+		if l.last == f.reach && l.last > newest.index {
+			f.end = f.object(l.key(), l.last)
+		}
+	}
+	return nil
+}
+
+// object is a base or a log object in the bucket.
+type object struct {
+	key  string // empty: there is none
+	size int64
+	last uint64 // the last entry that it includes
+}
+
+func (l listing) object(key string, last uint64) object { return object{key, l.sizes[key], last} }
+
+// baseInfo reads the header of a base. It returns the zero value if the base is missing or its header is damaged.
+func baseInfo(ctx context.Context, store bucket.Store, name baseName) (stored.BackupInfo, error) {
+	var info stored.BackupInfo
+	r, err := store.Get(ctx, name.key(), 0, bucket.ToEnd)
+	if err == nil {
+		defer r.Close()
+		info, err = stored.ReadBackupInfo(r)
+	}
+	if absent(err) || errors.Is(err, stored.ErrDamaged) || err == nil && info.Index != name.index {
+		return stored.BackupInfo{}, nil
+	}
+	return info, err
+}
+
+// absent reports whether the store works, but does not have the requested bytes.
+func absent(err error) bool {
+	return errors.Is(err, bucket.ErrNotFound) || errors.Is(err, bucket.ErrTooShort)
+}
