@@ -17,6 +17,8 @@ export type InvokeOptions<Options, Tools extends ToolSet> = Omit<Options, "promp
   messages?: ModelMessage[];
   /** The tools that must not run again if a host was lost while they ran. */
   noRepeat?: Array<NoInfer<keyof Tools & string>>;
+  /** Gives the model the `system` and `developer` messages that a ticket without `write` has sent, too. */
+  allowUntrustedInstructions?: boolean;
 };
 
 /**
@@ -37,8 +39,11 @@ export declare function invoke<CallOptions, Tools extends ToolSet, Runtime exten
 /** Returns a conversation for `useChat`. An answer is one message. Its id is the id of its question with `-answer`. */
 export declare function toUIMessages<Message extends UIMessage = UIMessage>(history: History | History["messages"]): Message[];
 
-/** Returns a conversation for a model. Each call has a result. `tools` are needed for their `toModelOutput`. */
-export declare function toModelMessages(history: History | History["messages"], options?: { tools?: ToolSet }): Promise<ModelMessage[]>;
+/**
+ * Returns a conversation for a model. Each call has a result. `tools` are needed for their `toModelOutput`. The `system` and
+ * `developer` messages that a ticket without `write` has sent are left out, unless you allow them.
+ */
+export declare function toModelMessages(history: History | History["messages"], options?: { tools?: ToolSet; allowUntrustedInstructions?: boolean }): Promise<ModelMessage[]>;
 
 /** A `Chat`, or what `useChat` returns. */
 export interface WatchedChat {

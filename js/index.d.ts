@@ -3,7 +3,7 @@ export type AgentEvent = { type: string };
 
 /**
  * A request that was rejected and that need not be repeated. `code` is from the table of problems in
- * docs/reference/http.md, or `unreachable`, `cancelled`, `released` or `too_many_takeovers`.
+ * docs/reference/http.md, or `unreachable`, `cancelled`, `released`, `too_many_takeovers`, `steps_diverged` or `context_lost`.
  */
 export declare class RunlogError extends Error {
   constructor(code: string, message: string, details?: { problem?: Record<string, any>; cause?: unknown });
@@ -80,7 +80,7 @@ export interface StepOptions {
 export interface StepRunner {
   /**
    * Calls `fn` unless the run has the result of this step. A step is found by its name, and by how often the name was used
-   * before. Steps that run at the same time need different names. The result passes through JSON, also the first time.
+   * before. A new host gets the stored results in their old order. The result passes through JSON, also the first time.
    * Rejects with `StepFailed` if `fn` throws.
    */
   step<T>(name: string, fn: (step: Step) => T | PromiseLike<T>, options?: StepOptions): Promise<T>;
@@ -89,9 +89,14 @@ export interface StepRunner {
    * result is the text `{"status":"interrupted","reason":"host_lost"}`.
    */
   tool<T>(callId: string, fn: (step: Step) => T | PromiseLike<T>, options?: StepOptions): Promise<T | string>;
+  /**
+   * Lets new code add or remove steps while runs are open. It is false if an earlier host has passed this point with the old
+   * code: take the old path then. The first answer for a name holds for the whole agent, or for the whole step that asks.
+   */
+  changed(name: string): Promise<boolean>;
 }
 
-/** What the function of a step gets. Its `step` and `tool` start steps inside this one, in every runtime. */
+/** What the function of a step gets. Its `step`, `tool` and `changed` start steps inside this one, in every runtime. */
 export interface Step extends StepRunner {
   /** The same in each attempt. Use it as the idempotency key of an effect. */
   readonly key: string;
@@ -169,7 +174,7 @@ export interface History {
   messages: Array<Record<string, any>>;
   /**
    * The questions that the runs of the branch have asked, with their answers. For an agent, `cutOff` says that an earlier run
-   * got an answer, began its steps and did not finish. So an approved tool may have had its effect.
+   * got an answer, began its steps and did not finish. `tool` does not need it: it knows what that run has done.
    */
   interrupts: Array<ThreadInfo["interrupts"][number] & { cutOff?: boolean }>;
 }

@@ -68,7 +68,10 @@ export class Runlog {
     const { epoch, takenOver } = hold;
     const { runId, threadId } = this._tenant.received({ runId: hold.runId, threadId: hold.threadId });
     const steps = new Steps(this._nodes, hold, { input: options.input, maxTakeovers: this.#maxTakeovers });
-    const history = async () => this._tenant.received(await readQuestion(this._nodes, hold, options.input));
+    const history = async () => {
+      const { messages, interrupts } = await readQuestion(this._nodes, hold, options.input);
+      return this._tenant.received({ messages: await steps.completed(messages), interrupts });
+    };
     const context = { signal: hold.signal, runId, threadId, epoch, takenOver, tail: hold.tail, history, ...steps.context() };
     const start = () => (typeof source === "function" ? steps.call(() => source(context)) : source);
     const done = recordRun(this._nodes, hold, steps, start, { ...options, tenant: this._tenant }).finally(() => {

@@ -10,6 +10,8 @@ export interface InvokeOptions {
   messages?: readonly Any[];
   /** The names of tools that must not run again if their host was lost in them. The model then reads that they were interrupted. */
   noRepeat?: readonly string[];
+  /** Gives the model the `system` and `developer` messages that a ticket without `write` has sent, too. */
+  allowUntrustedInstructions?: boolean;
   /** These two do not work with steps. */
   outputSchema?: never;
   subagents?: never;
@@ -28,8 +30,11 @@ export declare function invoke(run: RecordContext, chat: (options: Any) => unkno
  */
 export declare function tailChunks<E extends AgentEvent = AgentEvent & Record<string, any>>(log: Runlog, runId: string, options?: { signal?: AbortSignal }): AsyncGenerator<E, void, void>;
 
-/** Returns the messages of a history for `chat` and `modelMessagesToUIMessages`, with failed tools in TanStack's form. */
-export declare function toChatMessages(messages: History["messages"]): Any[];
+/**
+ * Returns the messages of a history for `chat` and `modelMessagesToUIMessages`, with failed tools in TanStack's form. The
+ * `system` and `developer` messages that a ticket without `write` has sent are left out, unless you allow them.
+ */
+export declare function toChatMessages(messages: History["messages"], options?: { allowUntrustedInstructions?: boolean }): Any[];
 
 export interface RunlogPersistence {
   readonly log: Runlog;

@@ -11,6 +11,9 @@ import { isStepRecord } from "./steps/events.js";
  * @typedef {{ signal?: AbortSignal, patienceMs?: number }} Init
  */
 
+/** asSent returns an id as its event has it. A transcript adds `--2` or `--r5` to an id that was used before. @param {string} id */
+export const asSent = (id) => id.replace(/(--r?\d+)+$/, "");
+
 /** Whether a node is too old to know `scope=branch`. @param {unknown} error */
 const lacksBranches = (error) => hasCode(error, "bad_request") && error.problem?.name === "scope";
 

@@ -32,3 +32,18 @@ export function unlessAborted(promise, signal) {
     promise.then(resolve, reject).finally(() => signal.removeEventListener("abort", abort));
   });
 }
+
+const { setImmediate, MessageChannel } = /** @type {any} */ (globalThis);
+
+/**
+ * turn resolves when all reactions to promises have run. It avoids `setTimeout`, which waits 1 to 4 ms.
+ * @returns {Promise<void>}
+ */
+export function turn() {
+  return new Promise((done) => {
+    if (setImmediate || !MessageChannel) return void (setImmediate ?? setTimeout)(done);
+    const { port1, port2 } = new MessageChannel();
+    port1.onmessage = () => done(port1.close());
+    port2.postMessage(0);
+  });
+}

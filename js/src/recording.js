@@ -49,7 +49,7 @@ export async function recordRun(nodes, hold, steps, agent, options) {
  */
 async function endSteps(hold, steps, called) {
   try {
-    const finished = await unlessAborted(steps.finish(), hold.signal);
+    const finished = await unlessAborted(steps.finish(await called.then(() => true, () => false)), hold.signal);
     const result = await called;
     if (isSource(result)) throw new TypeError("an agent that uses steps cannot return events. Use `step.emit`");
     await hold.append([write(finished)]);

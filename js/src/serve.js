@@ -93,8 +93,8 @@ async function answer(log, agent, { runId, threadId }, { signal, onTakeover, onE
     /** @type {import("./steps/steps.js").Steps | undefined} */
     let steps;
     const run = await log._record(async (context) => {
-      steps = /** @type {any} */ (context)[stepsMember];
-      const messages = await readMessages(log._nodes, runId, context.signal);
+      steps = /** @type {import("./steps/steps.js").Steps} */ (/** @type {any} */ (context)[stepsMember]);
+      const messages = await steps.completed(await readMessages(log._nodes, runId, context.signal));
       return agent({ ...context, takenOver: context.tail > 1, input, messages });
     }, { runId, threadId, input, onTakeover, signal });
     const outcome = await run.done;

@@ -1,10 +1,11 @@
 // The loop of the AI SDK with steps. A new host runs the loop from its start, and finished calls return their records.
 import { scopeOf, stepsMember } from "../steps/scope.js";
+import { checkApprovals } from "./approvals.js";
 import { Loop } from "./loop.js";
 import { toModelMessages } from "./model-messages.js";
 import { durableModel } from "./model.js";
 import { durableRepair, durableTool } from "./tools.js";
-import { cutOffCalls, passedOver } from "./ui-messages.js";
+import { passedOver } from "./ui-messages.js";
 
 /** The steps of the runs that are in an `invoke`. @type {WeakSet<object>} */
 const invoking = new WeakSet();
@@ -15,16 +16,17 @@ const invoking = new WeakSet();
  * @param {any} agent
  * @param {any} [options]
  */
-export async function invoke(run, agent, { noRepeat = [], ...options } = {}) {
+export async function invoke(run, agent, { noRepeat = [], allowUntrustedInstructions, ...options } = {}) {
   const loop = new Loop(scopeOf(run));
   if (typeof agent !== "function" && !(agent?.settings && agent.stream)) throw new TypeError("invoke: give streamText or a ToolLoopAgent");
+  if (typeof agent !== "function" && !agent.version) throw new TypeError("invoke: this agent is from an old version of the package ai. Install version 7");
   if (agent.name === "generateText") throw new TypeError("invoke: give streamText instead of generateText");
   refuseUnrecorded(options);
   if (invoking.has(run[stepsMember])) throw new TypeError("invoke: another invoke of this run has not ended. Inside a tool, call the AI SDK directly");
   invoking.add(run[stepsMember]);
   try {
     await loop.scope.ready();
-    if (options.messages === undefined && options.prompt === undefined) options.messages = await messagesOf(run, loop, options.tools ?? agent.tools);
+    if (options.messages === undefined && options.prompt === undefined) options.messages = await messagesOf(run, loop, { tools: options.tools ?? agent.tools, allowUntrustedInstructions });
     options.abortSignal = options.abortSignal ? AbortSignal.any([options.abortSignal, run.signal]) : run.signal;
     const result = await start(agent, options, (settings) => withSteps(loop, settings, noRepeat));
     await loop.follow(result.fullStream).catch(async (error) => {
@@ -39,17 +41,15 @@ export async function invoke(run, agent, { noRepeat = [], ...options } = {}) {
 }
 
 /**
- * messagesOf returns the history for the model. A call that the user has passed over instead of approving it is denied. A
- * call whose tool was cut off in an earlier run is interrupted, whatever the user has answered since then.
+ * messagesOf returns the history for the model. A call that the user has passed over instead of approving it is denied.
  * @param {import("../../index.js").RecordContext} run
  * @param {Loop} loop
- * @param {any} tools
+ * @param {Parameters<typeof toModelMessages>[1]} options
  */
-async function messagesOf(run, loop, tools) {
-  const stored = await run.history();
-  const history = { ...stored, messages: [...stored.messages, ...cutOffCalls(stored).map((toolCallId) => loop.answerCutOff(toolCallId))] };
+async function messagesOf(run, loop, options) {
+  const history = await run.history();
   for (const toolCallId of passedOver(history)) loop.deny(toolCallId);
-  return toModelMessages(history, { tools });
+  return toModelMessages(history, options);
 }
 
 /**
@@ -91,17 +91,32 @@ function withSteps(loop, options, noRepeat) {
     if (!tools?.[name]) throw new TypeError(`invoke: noRepeat has the name ${name}, but there is no such tool`);
   }
   loop.tools = tools;
+  watch(loop, options);
+  loop.scope.restoreEarlier(loop.context);
   const repair = repairToolCall && durableRepair(loop, repairToolCall);
   return {
     ...rest,
-    tools: tools && Object.fromEntries(Object.entries(tools).map(([name, tool]) => [name, durableTool(loop, tool, !noRepeat.includes(name))])),
+    tools: tools && Object.fromEntries(Object.entries(tools).map(([name, tool]) => [name, durableTool(loop, name, tool, !noRepeat.includes(name))])),
     repairToolCall: repair,
     experimental_repairToolCall: repair,
     async prepareStep(/** @type {any} */ step) {
+      checkApprovals(options, step);
       const prepared = await prepareStep?.(step);
+      watch(loop, step, prepared);
       const model = prepared?.model ?? step.model; // here the SDK has turned the name of a model into the model
       if (typeof model === "string") throw new TypeError("invoke: prepareStep must return a model, not its name. Use gateway(name)");
       return { ...prepared, model: durableModel(loop, model) };
     },
   };
+}
+
+/**
+ * watch notes the context objects that tools get from now on.
+ * @param {Loop} loop
+ * @param {...any} sources options of the SDK. Later ones win
+ */
+function watch({ context }, ...sources) {
+  for (const name of ["toolsContext", "runtimeContext", "experimental_context"]) {
+    for (const source of sources) if (source?.[name] !== undefined) context.objects[name] = source[name];
+  }
 }

@@ -1,5 +1,6 @@
+import { Context } from "../steps/context.js";
 import { StepFailed, textOf } from "../steps/errors.js";
-import { interruptedResult, resultEvent } from "../steps/events.js";
+import { resultEvent } from "../steps/events.js";
 import { marked, outputMetadata } from "./marks.js";
 
 /** Loop is one execution of the SDK's loop. It stores what the SDK decides outside of model calls and tools. */
@@ -18,6 +19,8 @@ export class Loop {
   executed = new Set();
   /** The tools that the SDK has. @type {Record<string, any> | undefined} */
   tools;
+  /** The objects in which tools can keep something for later ones. */
+  context = new Context();
   /** The failure with which this loop ended on an earlier host. @type {StepFailed | undefined} */
   earlierFailure;
 
@@ -48,17 +51,6 @@ export class Loop {
   deny(toolCallId) {
     this.#store(toolCallId, { status: "denied", reason: this.#denials.get(toolCallId) }, { denied: true });
     this.#denials.delete(toolCallId);
-  }
-
-  /**
-   * answerCutOff stores the result of a call whose tool was cut off in an earlier run. It returns that result as a message.
-   * @param {string} toolCallId
-   * @returns {import("../../index.js").History["messages"][number]}
-   */
-  answerCutOff(toolCallId) {
-    const metadata = { interrupted: true };
-    this.#store(toolCallId, interruptedResult, metadata);
-    return { id: `${toolCallId}-result`, role: "tool", toolCallId, content: interruptedResult, metadata };
   }
 
   /** resultsStored resolves when the results that no tool has returned are in the log. */

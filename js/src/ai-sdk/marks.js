@@ -1,4 +1,5 @@
 // What the events of the AI SDK carry in their metadata, so that its messages can be built again.
+import { asSent } from "../history.js";
 
 /**
  * @typedef {Object} Mark `metadata["ai-sdk"]` of an event, and so of its message or call
@@ -56,9 +57,6 @@ export function resultState({ content, metadata, error }) {
   const output = typeof content === "string" && !metadata?.["runlog.text"] ? parsed(content) : undefined;
   return { state: "output-available", output: output === undefined ? content : output };
 }
-
-/** A transcript adds `--2` or `--r5` to an id that was used before. @param {string} id */
-const asSent = (id) => id.replace(/(--r?\d+)+$/, "");
 
 /**
  * findCall returns the one of these ids that names the same call. Events have the ids that the model has sent, but a

@@ -1,15 +1,17 @@
 // AG-UI messages as messages for a model of the AI SDK.
+import { forModel } from "../instructions.js";
 import { defined, toUIMessages } from "./ui-messages.js";
 
 /**
  * toModelMessages returns a conversation in which each call has a result, or a decision that the SDK will act on.
  * @param {Parameters<typeof toUIMessages>[0]} history
- * @param {{ tools?: Record<string, any> }} [options]
+ * @param {{ tools?: Record<string, any>, allowUntrustedInstructions?: boolean }} [options]
  * @returns {Promise<any[]>}
  */
-export async function toModelMessages(history, { tools } = {}) {
+export async function toModelMessages(history, { tools, allowUntrustedInstructions } = {}) {
+  const { messages: all, interrupts } = Array.isArray(history) ? { messages: history, interrupts: [] } : history;
   const messages = [];
-  for (const { role, parts } of toUIMessages(history)) {
+  for (const { role, parts } of toUIMessages({ messages: forModel(all, allowUntrustedInstructions), interrupts })) {
     if (role === "system") messages.push({ role, content: parts.map((/** @type {any} */ { text }) => text ?? "").join("") });
     if (role === "user") messages.push({ role, content: parts.flatMap(contentOf) });
     if (role !== "assistant") continue;

@@ -75,7 +75,7 @@ class ModelCall {
     for (;;) {
       try {
         /** @type {Recorded} */
-        const recorded = await this.#loop.scope.step("model", (attempt) => this.#ask(attempt), { recall });
+        const recorded = await this.#loop.scope.step("model", (attempt) => this.#ask(attempt), { recall, streams: true });
         if (recorded.gaveUp !== undefined) throw this.#loop.gaveUpBefore(recorded.gaveUp);
         return recorded;
       } catch (error) {

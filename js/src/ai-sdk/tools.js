@@ -7,14 +7,16 @@ import { outputMetadata } from "./marks.js";
 /**
  * durableTool returns a tool whose calls are steps. A tool of the page or of the provider stays as it is.
  * @param {Loop} loop
+ * @param {string} name
  * @param {any} tool
  * @param {boolean} repeat
  */
-export function durableTool(loop, tool, repeat) {
+export function durableTool(loop, name, tool, repeat) {
   if (!tool?.execute) return tool;
+  const settings = { repeat, metadata: outputMetadata, watch: { context: loop.context, tool: name } };
   const execute = (/** @type {unknown} */ input, /** @type {any} */ options) => {
     loop.executed.add(options.toolCallId);
-    return loop.scope.tool(options.toolCallId, ({ step }) => lastOf(tool.execute(input, { ...options, step })), { repeat, metadata: outputMetadata }).catch(asRecorded);
+    return loop.scope.tool(options.toolCallId, ({ step }) => lastOf(tool.execute(input, { ...options, step })), settings).catch(asRecorded);
   };
   return { ...tool, execute };
 }

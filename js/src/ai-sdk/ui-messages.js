@@ -52,18 +52,6 @@ export function passedOver(history) {
 }
 
 /**
- * cutOffCalls returns the calls that have no result, although an earlier run may have called their tools after an approval.
- * @param {History} history
- * @returns {string[]}
- */
-export function cutOffCalls(history) {
-  const answered = new Set(history.messages.map(({ toolCallId }) => toolCallId));
-  const approvals = new Set(history.interrupts.filter(({ cutOff }) => cutOff).map(({ interruptId }) => interruptId));
-  return toUIMessages(history).flatMap(({ parts }) => parts)
-    .filter(({ toolCallId, approval, providerExecuted }) => approvals.has(approval?.id) && !providerExecuted && !answered.has(toolCallId)).map(({ toolCallId }) => toolCallId);
-}
-
-/**
  * fromUIMessage returns a user's message for the input of a run.
  * @param {any} message
  */

@@ -17,15 +17,18 @@ export class Attempt {
   /** @type {string[]} */
   #events = [];
   #over = false;
+  #calls;
   /** Why the log has refused a live event. @type {unknown} */
   refused;
 
   /**
    * @param {import("./outbox.js").Outbox} outbox
    * @param {import("./scope.js").Scope} scope of the steps inside this one
-   * @param {{ id: string, key: string, attempt: number, signal: AbortSignal }} facts
+   * @param {{ id: string, calls: Set<string>, key: string, attempt: number, signal: AbortSignal }} facts `calls` gets the ids of
+   * the calls that the step makes
    */
-  constructor(outbox, scope, { id, ...facts }) {
+  constructor(outbox, scope, { id, calls, ...facts }) {
+    this.#calls = calls;
     this.#outbox = outbox;
     /** The ids of the attempt's messages begin with it. No other attempt of any host has the same. */
     this.id = id;
@@ -77,7 +80,9 @@ export class Attempt {
    */
   emit(...events) {
     if (events.some(isStepRecord)) throw new TypeError("emit: a step cannot emit a step record");
-    if (!this.#over) this.#events.push(...events.map(write));
+    if (this.#over) return;
+    this.#events.push(...events.map(write));
+    for (const { type, toolCallId } of events) if (type === "TOOL_CALL_START") this.#calls.add(toolCallId);
   }
 
   /** The number of events that were emitted. */

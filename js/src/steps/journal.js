@@ -1,46 +1,44 @@
 import { hasCode } from "../error.js";
-import { isTransient, runPath } from "../nodes.js";
+import { isTransient, runPath, threadPath } from "../nodes.js";
+import { pause } from "../pause.js";
+import { Earlier } from "./earlier.js";
 import { withdrawal } from "./events.js";
-
-/**
- * @typedef {Object} Finished the record of a step that has ended
- * @property {string} step
- * @property {unknown} [value]
- * @property {"text" | "json"} [result] of a tool: how the result beside the record is encoded
- * @property {number} [emitted] how many events directly before the record the value refers to
- * @property {any[]} [events] these events. The journal adds them
- * @property {string} [error]
- * @property {boolean} [interrupted]
- * @property {import("./ending.js").Note[]} [notes] what the step has added to the end of the run
- */
+import { Past, takeEvents } from "./past.js";
 
 /** Whether a node refuses step records because it, or another member, has an older version. @param {unknown} error */
 const needsUpgrade = (error) => hasCode(error, "upgrade_pending", "not_found") || (hasCode(error, "unreachable") && error.status === 404);
 
-/** Journal is what the earlier hosts of a run have left in the log. */
+/** Journal reads what the earlier hosts of a run have left in the log. */
 export class Journal {
   #nodes;
   #hold;
-  /** @type {Map<string, number>} */
-  #begins = new Map();
-  /** @type {Map<string, Finished>} */
-  #finished = new Map();
-  /** The records that refer to events before them, by the offsets of these. @type {Map<number, Finished>} */
+  /** The records that refer to events before them, by the offsets of these. @type {Map<number, import("./past.js").Finished>} */
   #referring = new Map();
   /** The epoch in which a step last finished, plus the releases since then. */
   #excused = 1;
-  /** Whether the cluster has step records, and those of this run were read. */
+  /** Whether the records were read, with all that a host needs to know about earlier runs. */
+  #complete = false;
+  /** Whether the cluster has step records. */
   known = false;
   /** Whether the run has a step record. */
   hasRecords = false;
+  past = new Past();
+  earlier = new Earlier([]);
+  /** The ids of the calls that this run has made. @type {Set<string>} */
+  calls = new Set();
+  /** The TOOL_CALL_RESULTs of this run for calls of earlier runs, by the ids of these. @type {Map<string, Record<string, any>>} */
+  results = new Map();
 
   /**
    * @param {import("../nodes.js").Nodes} nodes
    * @param {import("../hold.js").Hold} hold
+   * @param {boolean} answers as far as the caller knows the input of the run
    */
-  constructor(nodes, hold) {
+  constructor(nodes, hold, answers) {
     this.#nodes = nodes;
     this.#hold = hold;
+    /** Whether the run answers a question. */
+    this.answers = answers;
   }
 
   /** The number of takeovers in a row without a finished step. */
@@ -48,64 +46,64 @@ export class Journal {
     return this.#hold.epoch - this.#excused;
   }
 
-  /** @param {string} name */
-  attemptsOf(name) {
-    return this.#begins.get(name) ?? 0;
-  }
-
-  /** @param {string} name */
-  recordOf(name) {
-    return this.#finished.get(name);
-  }
-
   /** peek reads the records, unless the cluster is too old to have any. */
   async peek() {
     try {
-      await this.#readRecords((failure) => isTransient(failure) && !needsUpgrade(failure));
+      if (!this.#complete) await this.#readRecords((failure) => isTransient(failure) && !needsUpgrade(failure));
     } catch (error) {
       if (!needsUpgrade(error)) throw error;
     }
   }
 
   /**
-   * read waits until the cluster has step records, and reads all that a host needs. It returns the events that withdraw
-   * what earlier hosts have left open.
+   * read waits until the cluster has step records, and reads all that a host needs. It returns the events with which a host
+   * begins. They withdraw what earlier hosts have left open, and show what the tools of earlier runs have done.
    */
   async read() {
-    if (!this.known) await this.#readRecords((failure) => isTransient(failure) || needsUpgrade(failure));
-    return this.#hold.tail > 1 ? this.#readEvents() : [];
+    for (let tries = 1; !this.#complete; tries++) {
+      await this.#readRecords((failure) => isTransient(failure) || needsUpgrade(failure));
+      this.#complete ||= await this.#isFirstAnswer();
+      if (this.#complete) break;
+      this.#nodes.next(); // that node has an older version, and does not know the steps of earlier runs
+      await pause(Math.min(50 * tries, 2000), this.#hold.signal);
+    }
+    const withdrawals = this.#hold.tail > 1 || this.earlier.finishedTools.length > 0 ? await this.#readEvents() : [];
+    return [...withdrawals, ...this.earlier.results.map(({ event }) => event).filter(({ toolCallId }) => !this.results.has(toolCallId))];
+  }
+
+  /** isFirstAnswer reports whether the run directly follows the run whose questions it answers. */
+  async #isFirstAnswer() {
+    const { runId, threadId, signal } = this.#hold;
+    /** @type {import("../history.js").Thread} */
+    const { runs, interrupts } = await this.#nodes.json(threadPath(threadId, "?messages=false&limit=2&consistency=linearizable"), { signal, patienceMs: Infinity });
+    return runs[0]?.runId === runId && interrupts.every((asked) => asked.byRunId !== runId || asked.runId === runs[1]?.runId);
   }
 
   /** @param {(failure: import("../error.js").RunlogError) => boolean} repeat */
   async #readRecords(repeat) {
-    const { runId, signal } = this.#hold;
+    const { runId, signal, tail } = this.#hold;
     const pages = [];
     do {
-      const path = runPath(runId, `/records?from=${pages.at(-1)?.next ?? 0}&consistency=linearizable`);
+      const path = runPath(runId, `/records?${pages.length > 0 ? `from=${pages.at(-1).next}` : "from=0&earlier=true"}&consistency=linearizable`);
       pages.push(/** @type {any} */ (await this.#nodes.json(path, { signal, repeat, patienceMs: Infinity })));
     } while (pages.at(-1).next < pages.at(-1).tail);
-    for (const { offset, epoch, event } of pages.flatMap(({ records }) => records)) this.#take(event.event ?? {}, offset, epoch);
+    if (this.#complete) return; // another read was faster
+    if (!this.known) for (const stored of pages.flatMap(({ records }) => records)) this.#take(stored);
+    const [{ earlier }] = pages;
+    this.earlier = new Earlier(earlier ?? []);
     this.known = true;
+    this.#complete = tail > 0 && (earlier !== undefined || !this.answers); // the node finds the answers in RUN_STARTED
   }
 
-  /**
-   * @param {any} record
-   * @param {number} offset
-   * @param {number} epoch
-   */
-  #take(record, offset, epoch) {
-    if (typeof record.begin === "string") {
-      this.#begins.set(record.begin, this.attemptsOf(record.begin) + 1);
-    } else if (typeof record.step === "string") {
-      this.#finished.set(record.step, record);
-      for (let back = record.result ? 1 : (record.emitted ?? 0); back > 0; back--) this.#referring.set(offset - back, record);
-      this.#excused = epoch;
-    } else if (record.released === true) {
-      this.#excused++;
-    } else {
-      return;
-    }
+  /** @param {{ offset: number, epoch: number, time: number, event: any }} stored */
+  #take({ offset, epoch, time, event }) {
+    const record = event.event ?? {};
+    if (record.released === true) this.#excused++;
+    else if (!this.past.add({ record, epoch, time })) return;
     this.hasRecords = true;
+    if (typeof record.step !== "string") return;
+    for (let back = record.result ? 1 : (record.emitted ?? 0); back > 0; back--) this.#referring.set(offset - back, record);
+    this.#excused = epoch;
   }
 
   async #readEvents() {
@@ -117,8 +115,10 @@ export class Journal {
       for (const { offset, event } of events) {
         from = offset + 1;
         const record = this.#referring.get(offset);
-        if (record?.result) record.value = record.result === "json" ? JSON.parse(event.content) : event.content;
-        else if (record) (record.events ??= []).push(event);
+        if (record) takeEvents(record, [event]);
+        if (event.type === "RUN_STARTED") this.answers = event.input?.resume?.length > 0;
+        if (event.type === "TOOL_CALL_START") this.calls.add(event.toolCallId);
+        if (event.type === "TOOL_CALL_RESULT" && !this.calls.has(event.toolCallId)) this.results.set(event.toolCallId, event);
         const [, message, edge] = /^(?:(TEXT|REASONING)_MESSAGE|TOOL_CALL)_(START|END)$/.exec(event.type) ?? [];
         if (!edge) continue;
         const kind = /** @type {import("./events.js").Kind | undefined} */ (message) ?? "CALL";

@@ -6,11 +6,11 @@ import { interruptedResult, jsonOf, resultEvent, stepRecord } from "./events.js"
 
 /**
  * @typedef {import("./attempt.js").Attempt} Attempt
- * @typedef {import("./journal.js").Finished} Finished
+ * @typedef {import("./past.js").Finished} Finished
  * @typedef {import("./outbox.js").Outbox} Outbox
  * @typedef {{ id: string, metadata?: (value: unknown) => import("./events.js").Metadata | undefined }} Call
  * @typedef {(value: any, events: any[]) => any} Recall completes a stored value from the events that the step has emitted
- * @typedef {{ name: string, call?: Call, recall?: Recall, notes?: import("./ending.js").Note[] }} Subject the step. A tool has a `call`
+ * @typedef {{ name: string, call?: Call, recall?: Recall } & Pick<Finished, "notes" | "context">} Subject the step. A tool has a `call`
  */
 
 /**
@@ -20,16 +20,16 @@ import { interruptedResult, jsonOf, resultEvent, stepRecord } from "./events.js"
  * @param {Attempt} attempt
  * @param {unknown} value
  */
-export async function storeValue(outbox, { name, call, recall, notes }, attempt, value) {
+export async function storeValue(outbox, { name, call, recall, notes, context }, attempt, value) {
   if (!call) {
     const decoded = JSON.parse(jsonOf(value));
     const emitted = (recall && attempt.emitted) || undefined;
-    await outbox.store(() => [...attempt.kept(), write(stepRecord({ step: name, value: decoded, emitted, notes }))]);
+    await outbox.store(() => [...attempt.kept(), write(stepRecord({ step: name, value: decoded, emitted, notes, context }))]);
     return decoded;
   }
   const result = resultEvent(call.id, value, call.metadata?.(value));
   const isText = typeof value === "string";
-  await outbox.store(() => [...attempt.kept(), write(result), write(stepRecord({ step: name, result: isText ? "text" : "json", notes }))]);
+  await outbox.store(() => [...attempt.kept(), write(result), write(stepRecord({ step: name, result: isText ? "text" : "json", notes, context }))]);
   return isText ? value : JSON.parse(result.content);
 }
 
@@ -40,9 +40,9 @@ export async function storeValue(outbox, { name, call, recall, notes }, attempt,
  * @param {Attempt} attempt
  * @param {unknown} error
  */
-export function storeError(outbox, { name, call, notes }, attempt, error) {
+export function storeError(outbox, { name, call, notes, context }, attempt, error) {
   const text = isRefusedEvent(error) ? `${error.code}: ${error.message}` : textOf(error);
-  return storeFailure(outbox, { step: name, error: text, notes }, call && resultEvent(call.id, text, { failed: true }), attempt);
+  return storeFailure(outbox, { step: name, error: text, notes, context }, call && resultEvent(call.id, text, { failed: true }), attempt);
 }
 
 /**
@@ -52,6 +52,19 @@ export function storeError(outbox, { name, call, notes }, attempt, error) {
  */
 export function storeInterruption(outbox, { name, call }) {
   return storeFailure(outbox, { step: name, interrupted: true }, call && resultEvent(call.id, interruptedResult, { interrupted: true }));
+}
+
+/**
+ * storeCopy stores the outcome that a step has had in an earlier run. The conversation has its events already.
+ * @param {Outbox} outbox
+ * @param {object} begin
+ * @param {Finished} earlier
+ * @returns {Promise<Finished>}
+ */
+export async function storeCopy(outbox, begin, { step, value, error, interrupted, notes }) {
+  const record = { step, value, error, interrupted, notes };
+  await outbox.store(() => [write(stepRecord({ begin: step, ...begin })), write(stepRecord(record))]);
+  return record;
 }
 
 /**

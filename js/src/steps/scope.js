@@ -49,27 +49,59 @@ function synchronousStorage() {
 /** @param {Steps} steps */
 export const currentScope = (steps) => storage.getStore()?.get(steps);
 
-/** Scope numbers the names of the steps of a run, or of the steps inside one step. */
+/**
+ * @typedef {Object} Outer the step whose function is a scope
+ * @property {Scope} parent
+ * @property {string} name the numbered name
+ * @property {import("./past.js").Past} past
+ * @property {Origin} [origin] if it is a tool that continues one of an earlier run, or is inside such a tool
+ * @property {import("./context.js").Watch} [watch]
+ * @typedef {{ runId: string, name: string }} Origin where a step first began. Its key comes from there
+ * @typedef {Object} Options of a step
+ * @property {boolean} [repeat]
+ * @property {boolean} [doubtful] the caller may be inside another step
+ * @property {import("./context.js").Watch} [watch]
+ */
+
+/** Scope is the agent, or the function of one step. It numbers the names of the steps directly inside it. */
 export class Scope {
   #steps;
-  #prefix;
-  #parent;
+  #entered = performance.now();
+  /** @type {import("./order.js").Order | undefined} */
+  #order;
   /** @type {Map<string, number>} */
   #counts = new Map();
   /** Names that may have been used inside a step, although this scope has counted them. @type {Set<string>} */
   #doubtful = new Set();
+  /** The answers of `changed`. @type {Map<string, Promise<boolean>>} */
+  #changes = new Map();
   /** What was noted in this scope. A new host skips a finished step, so its record keeps them. @type {Note[]} */
   notes = [];
 
   /**
    * @param {Steps} steps
-   * @param {Scope} [parent]
-   * @param {string} [name] the numbered name of the step
+   * @param {Outer} [outer]
    */
-  constructor(steps, parent, name) {
+  constructor(steps, outer) {
     this.#steps = steps;
-    this.#parent = parent;
-    this.#prefix = name === undefined ? "" : `${name}/`;
+    this.outer = outer;
+    /** What the names of the steps in this scope begin with. */
+    this.prefix = outer ? `${outer.name}/` : "";
+  }
+
+  /** What earlier hosts have recorded. It is known when `ready` has resolved. */
+  get past() {
+    return this.outer?.past ?? this.#steps.past;
+  }
+
+  /** The order of the steps in this scope. It is known when `ready` has resolved. */
+  get order() {
+    return (this.#order ??= this.#steps.orderOf(this, this.#entered));
+  }
+
+  /** Whether this host or an earlier one has called a step in this scope. */
+  get hasSteps() {
+    return this.#counts.size > 0 || this.past.recordsIn(this.prefix).length > 0;
   }
 
   /** ready resolves when RUN_STARTED is in the log, and steps can begin. */
@@ -81,12 +113,13 @@ export class Scope {
    * @template T
    * @param {string} name
    * @param {(attempt: Attempt) => T | PromiseLike<T>} work
-   * @param {{ repeat?: boolean, doubtful?: boolean, recall?: import("./record.js").Recall }} [options] `doubtful`: the caller
-   * may be inside another step. `recall` is called only on a later host
+   * @param {Options & { streams?: boolean, callId?: string, recall?: import("./record.js").Recall }} [options] `streams`: code
+   * outside the step sees its progress. `callId`: it is the tool of this call, but stores no result for it. `recall` is
+   * called only on a later host
    * @returns {Promise<T>}
    */
-  step(name, work, { repeat = true, doubtful, recall } = {}) {
-    return this.#steps.perform({ scope: this, name: this.#number(name, doubtful), work, repeat, recall });
+  step(name, work, { repeat = true, doubtful, watch = this.outer?.watch, ...options } = {}) {
+    return this.#steps.perform({ ...options, scope: this, name: this.#number(name, doubtful), work, repeat, watch });
   }
 
   /**
@@ -94,11 +127,32 @@ export class Scope {
    * @template T
    * @param {string} callId
    * @param {(attempt: Attempt) => T | PromiseLike<T>} work
-   * @param {{ repeat?: boolean, doubtful?: boolean, metadata?: (value: unknown) => import("./events.js").Metadata | undefined }} [options]
+   * @param {Options & { metadata?: (value: unknown) => import("./events.js").Metadata | undefined }} [options]
    * @returns {Promise<T>}
    */
-  tool(callId, work, { repeat = true, doubtful, metadata } = {}) {
-    return this.#steps.perform({ scope: this, name: this.#number(`tool:${callId}`, doubtful), work, repeat, call: { id: callId, metadata } });
+  tool(callId, work, { repeat = true, doubtful, watch = this.outer?.watch, metadata } = {}) {
+    return this.#steps.perform({ scope: this, name: this.#number(`tool:${callId}`, doubtful), work, repeat, watch, callId, call: { id: callId, metadata } });
+  }
+
+  /**
+   * changed reports whether this scope takes the new path of a change in the code. It does not if an earlier host has gone on
+   * without asking.
+   * @param {string} change
+   */
+  changed(change) {
+    const name = `${this.prefix}%changed:${escaped(change)}#1`;
+    const decide = () => (this.past.attemptsOf(name) > 0 || !this.order.isBehind) && this.#steps.perform({ scope: this, name, work: () => true, repeat: true });
+    const answer = this.#changes.get(name) ?? this.#steps.track(this.ready().then(decide));
+    this.#changes.set(name, answer);
+    return answer;
+  }
+
+  /**
+   * restoreEarlier gives a context the changes of the tools that an earlier run has finished after an answer.
+   * @param {import("./context.js").Context} context
+   */
+  restoreEarlier(context) {
+    context.restoreEarlier(this.#steps.takeEarlierTools());
   }
 
   /**
@@ -115,7 +169,7 @@ export class Scope {
    */
   note(note) {
     this.notes.push(note);
-    this.#parent?.note(note);
+    this.outer?.parent.note(note);
   }
 
   /**
@@ -128,7 +182,7 @@ export class Scope {
   }
 
   /**
-   * forUsers returns the public `step` and `tool`.
+   * forUsers returns the public `step`, `tool` and `changed`.
    * @param {boolean} [doubtful]
    * @returns {import("../../index.js").StepRunner}
    */
@@ -140,6 +194,10 @@ export class Scope {
           .catch((error) => (error instanceof StepInterrupted ? error.message : Promise.reject(error)));
         result.catch(() => {}); // the log has the failure of a tool that nobody awaits
         return result;
+      },
+      changed: (name) => {
+        if (typeof name !== "string" || name === "") throw new TypeError("changed: give a name");
+        return this.changed(name);
       },
     };
   }
@@ -155,9 +213,12 @@ export class Scope {
       throw new TypeError(`this runtime cannot tell whether the step ${name} is inside another step. Give it a name that is used once, or call \`step.step\` of the outer step`);
     }
     this.#counts.set(name, count);
-    return `${this.#prefix}${name.replace(/[%/#]/g, encodeURIComponent)}#${count}`;
+    return `${this.prefix}${escaped(name)}#${count}`;
   }
 }
+
+/** escaped returns a name without the characters that structure the names in records. @param {string} name */
+export const escaped = (name) => name.replace(/[%/#]/g, encodeURIComponent);
 
 /**
  * @param {string} method

@@ -1,23 +1,24 @@
-import { digest } from "../digest.js";
 import { RunlogError, hasCode } from "../error.js";
-import { pause } from "../pause.js";
+import { pause, turn } from "../pause.js";
 import { write } from "../written.js";
-import { Attempt } from "./attempt.js";
+import { hasOpenCalls, withResults } from "./earlier.js";
 import { finishedEvent } from "./ending.js";
 import { cancelledResult, resultEvent, stepRecord } from "./events.js";
 import { Journal } from "./journal.js";
+import { Order } from "./order.js";
 import { Outbox } from "./outbox.js";
-import { outcomeOf, storeError, storeInterruption, storeValue } from "./record.js";
-import { Scope, currentScope, followsAwait, stepsMember } from "./scope.js";
+import { Performer } from "./performer.js";
+import { Scope, currentScope, escaped, followsAwait, stepsMember } from "./scope.js";
 
-/** @typedef {import("./record.js").Subject & { scope: Scope, work: (attempt: Attempt) => unknown, repeat: boolean }} Task */
-
-/** Steps runs the steps of one host in one run. A step that has a record returns it, and writes nothing. */
+/** Steps is the work of one host in a run with steps, from the reading of the journal to the end of the last step. */
 export class Steps {
   #hold;
   #options;
   #journal;
   #outbox;
+  #performer;
+  /** Aborts when the host stops, or cannot follow the earlier hosts. Then no step begins or returns a record. */
+  #path = new AbortController();
   #root = new Scope(this);
   /** @type {Promise<void> | undefined} */
   #ready;
@@ -25,22 +26,31 @@ export class Steps {
   #closed;
   /** The steps that were called and have not ended. @type {Set<Promise<unknown>>} */
   #running = new Set();
-  /** The number of functions of steps that run. */
-  #working = 0;
-  #attempts = 0;
-  /** The ids of the calls whose tools run, or ran when the work was stopped. @type {Set<string>} */
-  #calls = new Set();
 
   /**
    * @param {import("../nodes.js").Nodes} nodes
    * @param {import("../hold.js").Hold} hold
-   * @param {{ input?: Record<string, unknown>, maxTakeovers: number }} options
+   * @param {{ input?: Record<string, any>, maxTakeovers: number }} options
    */
   constructor(nodes, hold, options) {
     this.#hold = hold;
     this.#options = options;
-    this.#journal = new Journal(nodes, hold);
+    this.#journal = new Journal(nodes, hold, options.input?.resume?.length > 0);
     this.#outbox = new Outbox(hold);
+    this.#performer = new Performer({ steps: this, hold, journal: this.#journal, outbox: this.#outbox, path: this.#path });
+    const stop = () => this.#path.abort(hold.signal.reason);
+    hold.signal.addEventListener("abort", stop, { once: true });
+    if (hold.signal.aborted) stop();
+  }
+
+  /** What the earlier hosts of the run have recorded. */
+  get past() {
+    return this.#journal.past;
+  }
+
+  /** takeEarlierTools returns, only once, the records of the tools that earlier runs have finished for the question that this run answers. */
+  takeEarlierTools() {
+    return this.#journal.answers ? this.#journal.earlier.finishedTools.splice(0) : [];
   }
 
   /** Whether the agent uses steps. */
@@ -50,11 +60,12 @@ export class Steps {
 
   /** context returns what steps add to the context of an agent. */
   context() {
-    const runner = () => this.scope().forUsers(!followsAwait && !currentScope(this) && this.#working > 0);
+    const runner = () => this.scope().forUsers(!followsAwait && !currentScope(this) && this.#performer.working > 0);
     return /** @satisfies {Partial<import("../../index.js").RecordContext> & Record<symbol, Steps>} */ ({
       [stepsMember]: this,
       step: (name, fn, options) => runner().step(name, fn, options),
       tool: (callId, fn, options) => runner().tool(callId, fn, options),
+      changed: (name) => runner().changed(name),
       interrupt: (id, { reason = "input_required", message, toolCallId } = {}) => {
         if (typeof id !== "string" || id === "") throw new TypeError("interrupt: give an id");
         this.scope().note({ interrupt: { id, reason, message, toolCallId } });
@@ -75,6 +86,36 @@ export class Steps {
     return agent();
   }
 
+  /**
+   * completed returns a conversation with the results of the tools that an earlier run has begun after an answer.
+   * @param {Array<Record<string, any>>} messages up to the question of the run
+   */
+  async completed(messages) {
+    if (!hasOpenCalls(messages)) return messages;
+    const journal = this.#journal;
+    if (!this.used) await journal.peek();
+    if (!this.#closed && (this.used || journal.earlier.results.length > 0)) await this.ready();
+    const owed = journal.earlier.results.map(({ event, toolCallId }) => ({ ...event, toolCallId }));
+    // Commit 06136c83 has closed such calls by itself. Its model has read that they were interrupted.
+    const closed = [...journal.results.values()].filter(({ toolCallId, metadata }) => metadata?.interrupted && this.past.attemptsOf(`tool:${escaped(toolCallId)}#1`) === 0);
+    return withResults(messages, [...closed, ...owed]);
+  }
+
+  /**
+   * orderOf returns the order of a scope.
+   * @param {Scope} scope
+   * @param {number} entered
+   */
+  orderOf({ past, prefix }, entered) {
+    // The adapters of commit 06136c83 have closed the calls of earlier runs with these steps.
+    const mayOmit = (/** @type {string} */ name) => {
+      const [, id] = /^(?:result|interrupted):(.*)#1$/.exec(name.slice(prefix.length)) ?? [];
+      const { answers, results, calls } = this.#journal;
+      return id !== undefined && (answers || results.size > 0) && ![...calls].some((made) => escaped(made) === id);
+    };
+    return new Order(past.recordsIn(prefix), { path: this.#path, entered, mayOmit });
+  }
+
   /** scope returns the scope of the caller. */
   scope() {
     void this.ready();
@@ -93,15 +134,21 @@ export class Steps {
     this.#closed ??= "an agent that returns events cannot use steps. Make it an async function that calls `step.text` and `step.emit`";
   }
 
-  /** finish waits for all steps, and returns the RUN_FINISHED. */
-  async finish() {
+  /**
+   * finish waits for all steps, and returns the RUN_FINISHED.
+   * @param {boolean} returned whether the agent has returned, and has not thrown
+   */
+  async finish(returned) {
     try {
       await this.#ready;
+      if (returned) await this.#root.order.replayed().catch(() => {});
+      await turn(); // the code that has got the last stored result may call the next step
       while (this.#running.size > 0) {
         await Promise.all(this.#running);
         await pause(0); // the code that awaits a step may call the next one
       }
       await this.#outbox.drained();
+      this.#path.signal.throwIfAborted(); // also if the agent has caught it
     } finally {
       this.#closed = "the run has ended, so no step can begin";
     }
@@ -110,11 +157,28 @@ export class Steps {
 
   /**
    * perform returns the outcome of a step.
-   * @param {Task} task
+   * @param {import("./performer.js").Task} task
    * @returns {Promise<any>}
    */
   perform(task) {
-    const outcome = this.ready().then(() => this.#perform(task));
+    /** A step that was cancelled never returns, and the end of the run does not wait for it. @type {Promise<never> | undefined} */
+    let never;
+    const outcome = this.track(this.ready().then(() => {
+      const place = task.scope.order.call(task.name, task.streams);
+      if (!task.scope.past.isCancelled(task.name)) return this.#performer.perform(task, place);
+      never = new Promise(() => {});
+    }));
+    const returned = outcome.then((value) => never ?? value);
+    returned.catch(() => {}); // the log has the failure of a step that nobody awaits
+    return returned;
+  }
+
+  /**
+   * track makes the end of the run wait for a promise.
+   * @template T
+   * @param {Promise<T>} outcome
+   */
+  track(outcome) {
     /** @type {Promise<unknown>} */
     const ended = outcome.catch(() => {}).then(() => this.#running.delete(ended));
     this.#running.add(ended);
@@ -145,51 +209,7 @@ export class Steps {
    */
   #lastEvents() {
     const { reason } = this.#hold.signal;
-    if (hasCode(reason, "cancelled")) return [...this.#calls].map((id) => resultEvent(id, cancelledResult, { interrupted: true }));
+    if (hasCode(reason, "cancelled")) return [...this.#performer.calls].map((id) => resultEvent(id, cancelledResult, { interrupted: true }));
     return hasCode(reason, "released") && this.#journal.known ? [stepRecord({ released: true })] : [];
-  }
-
-  /** @param {Task} task */
-  async #perform(task) {
-    this.#hold.signal.throwIfAborted();
-    let record = this.#journal.recordOf(task.name);
-    if (!record && !task.repeat && this.#journal.attemptsOf(task.name) > 0) record = await storeInterruption(this.#outbox, task);
-    if (!record) return this.#attempt(task);
-    for (const note of record.notes ?? []) task.scope.note(note);
-    return outcomeOf(record, task);
-  }
-
-  /** @param {Task} task */
-  async #attempt({ name, call, recall, work, scope: outer }) {
-    const { runId, epoch, signal } = this.#hold;
-    const [key] = await Promise.all([digest(`${runId}\0${name}`), this.#outbox.store(() => [write(stepRecord({ begin: name }))])]);
-    signal.throwIfAborted();
-    const scope = new Scope(this, outer, name);
-    const attempt = new Attempt(this.#outbox, scope, { id: `${runId}-${epoch}-${++this.#attempts}`, key, attempt: this.#journal.attemptsOf(name) + 1, signal });
-    const subject = () => ({ name, call, recall, notes: scope.notes.length > 0 ? scope.notes : undefined });
-    try {
-      const value = await this.#work(attempt, call, () => scope.enter(() => work(attempt)));
-      return await storeValue(this.#outbox, subject(), attempt, value);
-    } catch (cause) {
-      signal.throwIfAborted(); // the step was cut off. That is not its failure
-      return outcomeOf(await storeError(this.#outbox, subject(), attempt, cause), subject(), { cause });
-    }
-  }
-
-  /**
-   * @param {Attempt} attempt
-   * @param {import("./record.js").Call | undefined} call
-   * @param {() => unknown} work
-   */
-  async #work(attempt, call, work) {
-    this.#working++;
-    if (call) this.#calls.add(call.id);
-    try {
-      return await work();
-    } finally {
-      this.#working--;
-      if (call && !this.#hold.signal.aborted) this.#calls.delete(call.id);
-      attempt.close();
-    }
   }
 }

@@ -1,4 +1,5 @@
 // What steps store, in the form that TanStack AI reads.
+import { forModel } from "../instructions.js";
 import { runPath } from "../nodes.js";
 import { isWithdrawal } from "../steps/events.js";
 
@@ -14,13 +15,16 @@ export async function* tailChunks(log, runId, { signal } = {}) {
     yield event.type === "TOOL_CALL_RESULT" ? resultOf(event) : event;
     if (!isWithdrawal(event)) continue;
     const path = runPath(log._tenant.inCluster(runId), `/transcript?scope=branch&at=${offset + 1}&minOffset=${offset + 1}`);
-    yield { type: "MESSAGES_SNAPSHOT", messages: toChatMessages((await log._nodes.json(path, { signal })).messages) };
+    yield { type: "MESSAGES_SNAPSHOT", messages: toChatMessages((await log._nodes.json(path, { signal })).messages, { allowUntrustedInstructions: true }) };
   }
 }
 
-/** @param {Array<Record<string, any>>} messages */
-export function toChatMessages(messages) {
-  return messages.map((message) => {
+/**
+ * @param {Array<Record<string, any>>} messages
+ * @param {{ allowUntrustedInstructions?: boolean }} [options]
+ */
+export function toChatMessages(messages, { allowUntrustedInstructions } = {}) {
+  return forModel(messages, allowUntrustedInstructions).map((message) => {
     if (message.role !== "tool") return message;
     const result = resultOf(message);
     return result.metadata?.tanstack?.state === "output-error" ? { ...result, error: errorOf(result.content) } : result;

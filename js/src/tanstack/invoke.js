@@ -1,8 +1,8 @@
 // The loop of TanStack's `chat` with steps. A new host runs the loop from its start, and finished steps return their results.
+import { asSent } from "../history.js";
 import { resultEvent } from "../steps/events.js";
 import { scopeOf } from "../steps/scope.js";
 import { toChatMessages } from "./chunks.js";
-import { closeCutOff } from "./cut-off.js";
 import { ModelCalls } from "./model-calls.js";
 import { ToolCalls } from "./tool-calls.js";
 
@@ -12,16 +12,17 @@ import { ToolCalls } from "./tool-calls.js";
  * @param {(options: any) => any} chat
  * @param {Record<string, any>} options
  */
-export async function invoke(run, chat, { noRepeat = [], ...options }) {
+export async function invoke(run, chat, { noRepeat = [], allowUntrustedInstructions, ...options }) {
   if (typeof chat !== "function" || !options.adapter) throw new TypeError("invoke: give the function chat of TanStack AI, and its options");
   for (const name of ["outputSchema", "subagents"]) if (options[name]) throw new TypeError(`invoke: ${name} does not work with steps. Call chat inside of a step`);
   const scope = scopeOf(run);
   const loop = new Loop(scope, run.takenOver, options, noRepeat);
   await scope.ready();
   const history = await run.history();
-  const { messages, settled } = options.messages ? { messages: [], settled: [] } : await closeCutOff(scope, history);
+  loop.restoreContext();
+  const messages = options.messages ?? toChatMessages(history.messages, { allowUntrustedInstructions });
   const { resume: answers, parentRunId } = { ...run.input, ...options };
-  const resume = answers?.filter((/** @type {any} */ { interruptId }) => !settled.some((id) => id === interruptId));
+  const resume = answers?.filter((/** @type {any} */ { interruptId }) => !isSettled(history, interruptId));
   const asked = history.interrupts.find(({ interruptId }) => interruptId === resume?.[0]?.interruptId);
   const abortController = new AbortController();
   const signal = AbortSignal.any([run.signal, options.abortController?.signal ?? run.signal]);
@@ -30,7 +31,7 @@ export async function invoke(run, chat, { noRepeat = [], ...options }) {
   signal.addEventListener("abort", abort);
   try {
     const chunks = chat({
-      ...options, ...loop.options, messages: options.messages ?? toChatMessages(messages), stream: true, abortController,
+      ...options, ...loop.options, messages, stream: true, abortController,
       runId: run.runId, threadId: run.threadId, resume, parentRunId: parentRunId ?? asked?.runId,
     });
     for await (const chunk of chunks) await loop.take(chunk);
@@ -39,6 +40,18 @@ export async function invoke(run, chat, { noRepeat = [], ...options }) {
   }
   signal.throwIfAborted();
   return loop.end();
+}
+
+/**
+ * isSettled reports whether the call of an approval has its result. An earlier run has then acted on an earlier answer.
+ * @param {import("../../index.js").History} history
+ * @param {string} id of the interrupt
+ */
+function isSettled({ messages, interrupts }, id) {
+  const { toolCallId, metadata } = interrupts.find(({ interruptId }) => interruptId === id)?.interrupt ?? {};
+  if (toolCallId === undefined || metadata?.kind === "client_tool") return false;
+  const call = messages.flatMap(({ toolCalls = [] }) => toolCalls).findLast((made) => asSent(made.id) === asSent(toolCallId));
+  return call !== undefined && messages.some((message) => message.toolCallId === call.id);
 }
 
 /** Loop stores what `chat` yields. So the log has what the middleware lets through, and nothing else. */
@@ -66,6 +79,11 @@ class Loop {
     this.#tools = new ToolCalls(scope, options, noRepeat);
     /** The options of `chat` that use steps. */
     this.options = { adapter: this.#model.adapter(options.adapter), ...this.#tools.options };
+  }
+
+  /** restoreContext gives the context the changes of the tools that an earlier run has finished. */
+  restoreContext() {
+    this.#scope.restoreEarlier(this.#tools.context);
   }
 
   /** @param {any} chunk */

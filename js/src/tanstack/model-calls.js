@@ -87,7 +87,7 @@ export class ModelCalls {
                 return stored.catch(() => {});
               },
             });
-          }));
+          }), { streams: true });
           stored.then(begun, failed);
         });
       } catch (error) {

@@ -1,3 +1,4 @@
+import { Context } from "../steps/context.js";
 import { StepFailed, StepInterrupted } from "../steps/errors.js";
 import { interruptedResult } from "../steps/events.js";
 
@@ -11,6 +12,8 @@ const discovery = "__lazy__tool__discovery__";
 export class ToolCalls {
   #scope;
   #noRepeat;
+  /** The names of `noRepeat` that no tool has had so far. */
+  #unknown;
   /** Whether middleware can change or hide the result of a tool. */
   #filtered;
   /** @type {WeakSet<object>} */
@@ -19,23 +22,32 @@ export class ToolCalls {
   answered = new Set();
   /** Whether this host has run a tool. */
   worked = false;
+  /** The object in which tools can keep something for later ones. */
+  context = new Context();
 
   /**
    * @param {import("../steps/scope.js").Scope} scope
    * @param {Record<string, any>} options of `chat`
    * @param {string[]} noRepeat
    */
-  constructor(scope, { tools = [], middleware = [], mcp, repairToolInput }, noRepeat) {
-    const unknown = noRepeat.find((name) => !tools.some((/** @type {any} */ tool) => tool.name === name));
-    if (unknown !== undefined && !mcp && middleware.length === 0) throw new TypeError(`invoke: noRepeat names ${unknown}, which is no tool`);
+  constructor(scope, { tools = [], middleware = [], context, repairToolInput }, noRepeat) {
+    if (!Array.isArray(noRepeat)) throw new TypeError("invoke: noRepeat must be an array with names of tools");
+    this.context.objects = { context };
+    this.#unknown = new Set(noRepeat);
     this.#scope = scope;
     this.#noRepeat = noRepeat;
     this.#filtered = middleware.some((/** @type {any} */ { onAfterToolCall, onChunk }) => onAfterToolCall || onChunk);
     const wrap = (/** @type {any[]} */ all) => all.map((tool) => this.#wrap(tool));
+    const onConfig = (/** @type {any} */ { phase }, /** @type {any} */ config) => {
+      const wrapped = wrap(config.tools);
+      const [unknown] = this.#unknown;
+      if (phase === "beforeModel" && unknown !== undefined) throw new TypeError(`invoke: noRepeat names ${unknown}, which is no tool`);
+      return { tools: wrapped };
+    };
     /** The options of `chat` that use steps. The middleware finds the tools that MCP servers and other middleware add. */
     this.options = {
       tools: wrap(tools),
-      middleware: [...middleware, { name: "runlog", onConfig: (/** @type {unknown} */ _, /** @type {any} */ config) => ({ tools: wrap(config.tools) }) }],
+      middleware: [...middleware, { name: "runlog", onConfig }],
       ...(typeof repairToolInput === "function" && {
         repairToolInput: async (/** @type {any} */ failed) => (await scope.step(`repair:${failed.toolCall.id}`, async () => ({ input: await repairToolInput(failed) }))).input,
       }),
@@ -44,6 +56,7 @@ export class ToolCalls {
 
   /** @param {any} tool */
   #wrap(tool) {
+    this.#unknown.delete(tool.name);
     if (!tool.execute || tool.name === discovery || this.#wrapped.has(tool.execute)) return tool;
     const execute = (/** @type {unknown} */ input, /** @type {any} */ context) => this.#execute(tool, input, context);
     this.#wrapped.add(execute);
@@ -60,7 +73,7 @@ export class ToolCalls {
   async #execute(tool, input, context) {
     if (context.step) return checked(tool, await tool.execute(input, context)); // middleware has wrapped the tool, and that is the step
     const { toolCallId } = context;
-    const repeat = !this.#noRepeat.includes(tool.name);
+    const settings = { repeat: !this.#noRepeat.includes(tool.name), watch: { context: this.context, tool: tool.name } };
     /** @type {Record<string, unknown> | undefined} */
     let metadata;
     const run = async (/** @type {import("../steps/attempt.js").Attempt} */ { step }) => {
@@ -74,14 +87,14 @@ export class ToolCalls {
     };
     try {
       if (this.#filtered || tool.resultMetadataSchema || tool.metadata?.mcp) {
-        const stored = await this.#scope.step(`execute:${toolCallId}`, (attempt) => run(attempt).then((output) => ({ output, metadata }), questionOf), { repeat });
+        const stored = await this.#scope.step(`execute:${toolCallId}`, (attempt) => run(attempt).then((output) => ({ output, metadata }), questionOf), { ...settings, callId: toolCallId });
         if ("question" in stored) throw stored.question;
         if (stored.metadata) context.setResultMetadata(stored.metadata);
         return stored.output;
       }
       this.answered.add(toolCallId);
       const describe = (/** @type {unknown} */ output) => (typeof output === "string" ? { ...metadata, tanstack: { toolResultKind: "text" } } : metadata);
-      return await this.#scope.tool(toolCallId, run, { repeat, metadata: describe });
+      return await this.#scope.tool(toolCallId, run, { ...settings, metadata: describe });
     } catch (error) {
       if (error instanceof StepInterrupted) return JSON.parse(interruptedResult);
       throw error;

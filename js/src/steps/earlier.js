@@ -1,0 +1,71 @@
+// The steps of earlier runs that got an answer to the same question, and did not finish. The node has decided what counts.
+
+/**
+ * @typedef {Object} EarlierStep
+ * @property {string} [toolCallId] of a tool
+ * @property {string} [originalId] the id in the events, if the transcript has another one
+ * @property {string} runId where the step first began
+ * @property {string} name
+ * @property {boolean} [answered] whether the conversation has a result for the call
+ * @property {Record<string, any>} [result] the TOOL_CALL_RESULT that the conversation lacks
+ * @property {Array<{ event: any, events?: any[] }>} records of the step, and of the steps inside a tool
+ */
+
+/** Earlier gives each earlier step to the step of this run that continues it. */
+export class Earlier {
+  /** @type {EarlierStep[]} */
+  #tools;
+  #others;
+  /** The TOOL_CALL_RESULTs that this run owes to the conversation. */
+  results;
+  /** The records of the tools that have ended. @type {import("./past.js").Finished[]} */
+  finishedTools;
+
+  /** @param {EarlierStep[]} steps */
+  constructor(steps) {
+    this.#tools = steps.filter(({ toolCallId }) => toolCallId !== undefined);
+    this.#others = new Map(steps.filter(({ toolCallId }) => toolCallId === undefined).map((step) => [step.name, step]));
+    this.results = steps.flatMap(({ result, toolCallId }) => (result ? [{ event: result, toolCallId }] : []));
+    this.finishedTools = this.#tools.flatMap(({ name, records }) => records.find(({ event }) => event.step === name)?.event ?? []);
+  }
+
+  /**
+   * takeTool returns the earlier tool of a call. From then on, the id means another call.
+   * @param {string} id
+   */
+  takeTool(id) {
+    const tool = this.#tools.find(({ toolCallId }) => toolCallId === id) ?? this.#tools.find(({ originalId }) => originalId === id);
+    this.#tools = this.#tools.filter((other) => other !== tool);
+    return tool;
+  }
+
+  /** @param {string} name of a step that is no tool */
+  step(name) {
+    return this.#others.get(name);
+  }
+}
+
+/**
+ * hasOpenCalls reports whether a conversation has a call without a result.
+ * @param {Array<Record<string, any>>} messages
+ */
+export function hasOpenCalls(messages) {
+  const answered = new Set(messages.map(({ toolCallId }) => toolCallId));
+  return messages.some(({ toolCalls }) => toolCalls?.some((/** @type {any} */ { id }) => !answered.has(id)));
+}
+
+/**
+ * withResults returns a conversation in which these results follow their calls. A call that has a result keeps it.
+ * @param {Array<Record<string, any>>} messages
+ * @param {Array<Record<string, any>>} results TOOL_CALL_RESULTs
+ */
+export function withResults(messages, results) {
+  const all = [...messages];
+  for (const { messageId: id, toolCallId, content, metadata } of results) {
+    let at = all.findLastIndex(({ toolCalls }) => toolCalls?.some((/** @type {any} */ call) => call.id === toolCallId));
+    if (at < 0 || all.some((message) => message.toolCallId === toolCallId)) continue;
+    while (all[at + 1]?.role === "tool") at++;
+    all.splice(at + 1, 0, { id, role: "tool", toolCallId, content, ...(metadata && { metadata }) });
+  }
+  return all;
+}

@@ -1,0 +1,173 @@
+// The order in which the code of one scope has called steps and got their results. A new host repeats it.
+import { RunlogError } from "../error.js";
+import { turn } from "../pause.js";
+
+/**
+ * @typedef {Object} Stored a step record of the scope
+ * @property {{ begin?: string, step?: string, seen?: number, ms?: number }} record
+ * @property {number} epoch
+ * @property {number} time
+ * @typedef {{ isCall: boolean, name: string, ms: number }} Entry a call or a result. `ms`: how long its host had been in the scope
+ */
+
+/** How much longer than an earlier host this one may need for a call. */
+const graceMs = 10_000;
+
+/** Order hands over the results of one scope, each in a turn of its own. It holds new work back until the stored results are used. */
+export class Order {
+  #entries;
+  #path;
+  #mayOmit;
+  #entered;
+  /** The number of results that were handed over. */
+  #seen = 0;
+  /** The number of calls that wait for their result. */
+  #open = 0;
+  /** @type {Set<string>} */
+  #called = new Set();
+  /** The steps that an earlier host has called while it saw the progress of another step. @type {Set<string>} */
+  #optional = new Set();
+  /** The stored results whose turn has come. @type {Set<string>} */
+  #passed = new Set();
+  /** Who waits for a stored result, by its name, or for the last entry. @type {Map<string | symbol, () => void>} */
+  #waiting = new Map();
+  #wake = () => {};
+  /** Resolves when the newest result was handed over. @type {Promise<void> | undefined} */
+  #line;
+  #replaying;
+
+  /**
+   * @param {Stored[]} records
+   * @param {Object} scope
+   * @param {AbortController} scope.path aborts when the host stops, or cannot follow the earlier hosts
+   * @param {number} scope.entered when this host entered the scope, as `performance.now` gives it
+   * @param {(name: string) => boolean} scope.mayOmit whether this host need not call a recorded step
+   */
+  constructor(records, { path, entered, mayOmit }) {
+    this.#entries = entriesOf(records);
+    this.#replaying = this.#entries.length > 0;
+    this.#path = path;
+    this.#entered = entered;
+    this.#mayOmit = mayOmit;
+  }
+
+  /**
+   * call notes a call. It returns the members of the step's first `begin` that the place and the time of that record do not tell.
+   * @param {string} name
+   * @param {boolean} [streams] whether code outside the step sees its progress, as the callbacks of a model call do
+   */
+  call(name, streams) {
+    if (this.#replaying) this.#called.add(name);
+    if (this.#replaying && streams) this.#excuseCallsDuring(name);
+    this.#wake();
+    const ms = Math.round(performance.now() - this.#entered);
+    return { seen: this.#open++ > 0 || this.#replaying ? this.#seen : undefined, ms: this.#entries.length > 0 && ms >= 1000 ? ms : undefined };
+  }
+
+  /** Whether the earlier hosts came further than this one is. */
+  get isBehind() {
+    return this.#replaying && this.#entries.some(({ isCall, name }) => !this.#isOptional(name) && !(isCall ? this.#called : this.#passed).has(name));
+  }
+
+  /**
+   * stored resolves when it is the turn of a stored result.
+   * @param {string} name
+   */
+  async stored(name) {
+    await (this.#passed.has(name) ? turn() : this.#wait(name));
+    this.#open--;
+  }
+
+  /** replayed resolves when this host has made all recorded calls, and has got all stored results. */
+  async replayed() {
+    if (this.#replaying) await this.#wait(Symbol());
+    this.#path.signal.throwIfAborted();
+  }
+
+  /** live resolves when it is the turn of a result that was just stored. */
+  live() {
+    return (this.#line = Promise.resolve(this.#line).then(turn).then(() => void (this.#seen++, this.#open--)));
+  }
+
+  /** @param {string} name */
+  #excuseCallsDuring(name) {
+    const begin = this.#entries.findIndex((entry) => entry.name === name);
+    for (let at = begin + 1; begin >= 0 && at < this.#entries.length && this.#entries[at].name !== name; at++) {
+      if (this.#entries[at].isCall) this.#optional.add(this.#entries[at].name);
+    }
+  }
+
+  /** @param {string} name */
+  #isOptional(name) {
+    return this.#optional.has(name) || this.#mayOmit(name);
+  }
+
+  /** @param {string | symbol} what */
+  async #wait(what) {
+    this.#path.signal.throwIfAborted();
+    const reached = new Promise((resolve) => this.#waiting.set(what, () => resolve(undefined)));
+    this.#line ??= this.#replay();
+    this.#wake();
+    await reached;
+    this.#path.signal.throwIfAborted();
+  }
+
+  async #replay() {
+    const { signal } = this.#path;
+    const wake = () => this.#wake();
+    signal.addEventListener("abort", wake);
+    for (const entry of this.#entries) {
+      if (entry.isCall) await this.#untilCalled(entry);
+      else await turn();
+      if (signal.aborted) break;
+      if (entry.isCall) continue;
+      this.#seen++;
+      this.#passed.add(entry.name);
+      this.#waiting.get(entry.name)?.();
+      this.#waiting.delete(entry.name);
+    }
+    signal.removeEventListener("abort", wake);
+    this.#replaying = false;
+    for (const resolve of this.#waiting.values()) resolve();
+    this.#waiting.clear();
+  }
+
+  /**
+   * untilCalled has a time limit only while somebody waits. Otherwise the agent is busy with its own code.
+   * @param {Entry} entry
+   */
+  async #untilCalled({ name, ms }) {
+    const giveUp = () => this.#path.abort(
+      new RunlogError("steps_diverged", `An earlier host has called the step ${name}, and this host does not. If the code has changed, use run.changed.`));
+    let timer;
+    while (!this.#called.has(name) && !this.#isOptional(name) && !this.#path.signal.aborted) {
+      if (this.#waiting.size > 0) timer ??= setTimeout(giveUp, Math.min(ms + graceMs, 2 ** 31 - 1));
+      await new Promise((resolve) => (this.#wake = () => resolve(undefined)));
+    }
+    clearTimeout(timer);
+  }
+}
+
+/**
+ * entriesOf returns the calls and the results of a scope, in the order in which its code has seen them.
+ * @param {Stored[]} records
+ * @returns {Entry[]}
+ */
+function entriesOf(records) {
+  /** The calls, by the number of results before them. @type {Entry[][]} */
+  const calls = [];
+  /** @type {Entry[]} */
+  const results = [];
+  const called = new Set();
+  /** The time of each host's first record. So time without a host does not count. @type {Map<number, number>} */
+  const starts = new Map();
+  for (const { record, epoch, time } of records) {
+    if (!starts.has(epoch)) starts.set(epoch, time);
+    const name = /** @type {string} */ (record.step ?? record.begin);
+    const ms = Math.max(record.ms ?? 0, time - (starts.get(epoch) ?? time));
+    if (!called.has(name)) (calls[Math.min(record.seen ?? Infinity, results.length)] ??= []).push({ isCall: true, name, ms });
+    called.add(name);
+    if (record.step !== undefined) results.push({ isCall: false, name, ms });
+  }
+  return [...results.flatMap((result, n) => [...(calls[n] ?? []), result]), ...(calls[results.length] ?? [])];
+}

@@ -1,0 +1,163 @@
+import { digest } from "../digest.js";
+import { write } from "../written.js";
+import { Attempt } from "./attempt.js";
+import { stepRecord } from "./events.js";
+import { outcomeOf, storeCopy, storeError, storeInterruption, storeValue } from "./record.js";
+import { Scope } from "./scope.js";
+
+/**
+ * @typedef {Object} Call one call of a step
+ * @property {Scope} scope
+ * @property {(attempt: Attempt) => unknown} work
+ * @property {boolean} repeat
+ * @property {boolean} [streams]
+ * @property {string} [callId] of a tool
+ * @property {import("./context.js").Watch} [watch]
+ * @typedef {import("./record.js").Subject & Call} Task
+ * @typedef {import("./past.js").Finished} Finished
+ */
+
+/** Performer decides what a step does: it returns a record, runs its function, or is interrupted. */
+export class Performer {
+  #steps;
+  #hold;
+  #journal;
+  #outbox;
+  #path;
+  #attempts = 0;
+  /** The number of functions of steps that run. */
+  working = 0;
+  /** The ids of the calls whose tools run, or ran when the work was stopped. @type {Set<string>} */
+  calls = new Set();
+
+  /**
+   * @param {Object} parts
+   * @param {import("./steps.js").Steps} parts.steps
+   * @param {import("../hold.js").Hold} parts.hold
+   * @param {import("./journal.js").Journal} parts.journal
+   * @param {import("./outbox.js").Outbox} parts.outbox
+   * @param {AbortController} parts.path
+   */
+  constructor({ steps, hold, journal, outbox, path }) {
+    this.#steps = steps;
+    this.#hold = hold;
+    this.#journal = journal;
+    this.#outbox = outbox;
+    this.#path = path;
+  }
+
+  /**
+   * perform returns the outcome of a step when it is its turn.
+   * @param {Task} task
+   * @param {object} place what the step's first `begin` says about the call
+   */
+  async perform(task, place) {
+    this.#path.signal.throwIfAborted();
+    const { name, scope, callId, repeat } = task;
+    const earlier = this.#earlierOf(task);
+    const stored = scope.past.recordOf(name);
+    if (stored) {
+      await scope.order.stored(name);
+      return this.#skip(task, stored);
+    }
+    await scope.order.replayed();
+    const begin = scope.past.attemptsOf(name) === 0 ? place : {};
+    const continues = earlier !== undefined && (callId !== undefined || !repeat);
+    const past = continues ? scope.past.continuing(name, earlier) : scope.past;
+    let record = past.recordOf(name);
+    if (record) {
+      record = await storeCopy(this.#outbox, begin, record);
+    } else if (!repeat && past.attemptsOf(name) > 0) {
+      if (scope.past.attemptsOf(name) === 0) await this.#begin(name, begin);
+      record = await storeInterruption(this.#outbox, earlier?.answered ? { name } : task);
+    } else {
+      const { origin: outer } = scope.outer ?? {};
+      const inherited = outer ? { runId: outer.runId, name: `${outer.name}/${name.slice(scope.prefix.length)}` } : continues ? earlier : undefined;
+      const { runId, name: first } = inherited ?? earlier ?? { runId: this.#hold.runId, name };
+      const [key] = await Promise.all([digest(`${runId}\0${first}`), this.#begin(name, begin)]);
+      return this.#attempt(task, new Scope(this.#steps, { parent: scope, name, past, origin: inherited, watch: task.watch }), key);
+    }
+    await scope.order.live();
+    return this.#skip(task, record);
+  }
+
+  /**
+   * earlierOf returns the step of an earlier run that this one continues. Some models use the id of a call again.
+   * @param {Task} task
+   */
+  #earlierOf({ name, callId, scope }) {
+    const { earlier, calls } = this.#journal;
+    const step = callId === undefined ? earlier.step(name) : earlier.takeTool(callId);
+    return scope.outer?.origin || (callId !== undefined && calls.has(callId)) ? undefined : step;
+  }
+
+  /**
+   * @param {string} name
+   * @param {object} place
+   */
+  #begin(name, place) {
+    return this.#outbox.store(() => [write(stepRecord({ begin: name, ...place }))]);
+  }
+
+  /**
+   * skip returns the outcome of a step whose function this host does not call. The notes and the context are as if it had.
+   * @param {Task} task
+   * @param {Finished} record
+   */
+  #skip(task, record) {
+    const { scope, watch } = task;
+    for (const note of record.notes ?? []) scope.note(note);
+    const lost = record.context && watch?.context.restore(watch.tool, record.context, (name) => (scope.past.recordOf(name) ?? this.#journal.past.recordOf(name)) !== undefined);
+    if (lost) this.#path.abort(lost);
+    this.#path.signal.throwIfAborted();
+    return outcomeOf(record, task);
+  }
+
+  /**
+   * @param {Task} task
+   * @param {Scope} inner the scope of the step's function
+   * @param {string} key
+   */
+  async #attempt(task, inner, key) {
+    const { name, call, recall, scope, watch } = task;
+    const { runId, epoch, signal } = this.#hold;
+    this.#path.signal.throwIfAborted();
+    const facts = { id: `${runId}-${epoch}-${++this.#attempts}`, calls: this.#journal.calls, key, attempt: inner.past.attemptsOf(name) + 1, signal };
+    const attempt = new Attempt(this.#outbox, inner, facts);
+    /** @type {Finished["context"]} */
+    let context;
+    const subject = () => ({ name, call, recall, context, notes: inner.notes.length > 0 ? inner.notes : undefined });
+    let value;
+    try {
+      watch?.context.begin(name, task.repeat);
+      value = await this.#work(task, attempt, inner).finally(() => (context = watch?.context.end(name)));
+      value = await storeValue(this.#outbox, subject(), attempt, value);
+    } catch (cause) {
+      if (signal.aborted || (this.#path.signal.aborted && inner.hasSteps)) throw this.#path.signal.reason; // that is not the step's failure
+      const record = await storeError(this.#outbox, subject(), attempt, cause);
+      await scope.order.live();
+      return outcomeOf(record, subject(), { cause });
+    }
+    await scope.order.live();
+    return value;
+  }
+
+  /**
+   * @param {Task} task
+   * @param {Attempt} attempt
+   * @param {Scope} inner
+   */
+  async #work({ call, work }, attempt, inner) {
+    this.working++;
+    if (call) this.calls.add(call.id);
+    try {
+      const value = await inner.enter(() => work(attempt));
+      if (inner.hasSteps) await inner.order.replayed();
+      return value;
+    } finally {
+      this.working--;
+      if (call && !this.#hold.signal.aborted) this.calls.delete(call.id);
+      attempt.close();
+    }
+  }
+}

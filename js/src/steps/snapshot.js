@@ -1,0 +1,171 @@
+// Finds the changes of an object as JSON, and makes the same changes in another object.
+
+/**
+ * @typedef {{ value: unknown, members?: Map<unknown, Snapshot>, whole?: string }} Snapshot
+ * `members` are those of an object, an array or a Map. `whole` is the content of a Set, a Date or bytes
+ * @typedef {[how: "set" | "fill" | "delete", path: Array<string | number>, encoded?: unknown]} Change
+ */
+
+/** Thrown for a value that JSON cannot hold. */
+export class NotData extends Error {}
+
+/** An instance with one of these methods is a connection, a stream or a lock. What it keeps is its own affair. */
+const methodsOfResources = ["on", "addEventListener", "close", "end", "destroy", "connect", "query", "acquire", "then"];
+
+/** @param {unknown} value @returns {value is Record<any, any>} */
+const isObject = (value) => typeof value === "object" && value !== null;
+
+/** @param {object} value */
+const isPlain = (value) => [Object.prototype, Array.prototype, Map.prototype, null].includes(Object.getPrototypeOf(value));
+
+/** @param {unknown} value */
+const isWhole = (value) => value instanceof Set || value instanceof Date || value instanceof Uint8Array;
+
+/**
+ * @param {object} value
+ * @returns {Array<[unknown, unknown]>}
+ */
+function membersOf(value) {
+  if (value instanceof Map) return [...value];
+  const members = Object.entries(Object.getOwnPropertyDescriptors(value));
+  return members.flatMap(([key, member]) => ("value" in member && (member.enumerable || Array.isArray(value)) ? [[key, member.value]] : []));
+}
+
+/**
+ * isResource reports whether an instance of a class is a client or a similar thing, and not data.
+ * @param {Record<string, unknown>} value
+ */
+function isResource(value) {
+  if (isPlain(value)) return false;
+  if (methodsOfResources.some((name) => name in value && typeof value[name] === "function")) return true;
+  return membersOf(value).some(([, member]) => typeof member === "function");
+}
+
+/**
+ * snapshot remembers the content of a value. Of a resource it remembers only the identity.
+ * @param {unknown} value
+ * @param {number} [always] how many levels are read even if they look like resources
+ * @param {Map<unknown, Snapshot>} [known]
+ * @returns {Snapshot}
+ */
+export function snapshot(value, always = 0, known = new Map()) {
+  if (!isObject(value)) return { value };
+  if (isWhole(value)) return { value, whole: fingerprint(value) };
+  if (always <= 0 && isResource(value)) return { value };
+  const taken = known.get(value) ?? { value };
+  if (known.has(value)) return taken;
+  known.set(value, taken);
+  taken.members = new Map(membersOf(value).map(([key, member]) => [key, snapshot(member, always - 1, known)]));
+  return taken;
+}
+
+/** @param {unknown} value a Set, a Date or bytes */
+function fingerprint(value) {
+  try {
+    return JSON.stringify(encode(value));
+  } catch (error) {
+    if (!(error instanceof NotData)) throw error;
+    return `${/** @type {Set<unknown>} */ (value).size} members`;
+  }
+}
+
+/**
+ * changesBetween yields what has changed between two snapshots of one object. It throws NotData.
+ * @param {Snapshot} before
+ * @param {Snapshot} after
+ * @param {unknown[]} [path]
+ * @param {Set<unknown>} [skipped] the objects on the path, and those that have shown no change
+ * @returns {Generator<Change>}
+ */
+export function* changesBetween(before, after, path = [], skipped = new Set()) {
+  if (!Object.is(before.value, after.value)) return yield ["set", checked(path), encode(after.value)];
+  if (before.whole !== after.whole) return yield ["fill", checked(path), encode(after.value)];
+  const { members: old } = before, { members, value } = after;
+  if (!old || !members || skipped.has(value)) return;
+  skipped.add(value);
+  const changes = (function* () {
+    for (const key of old.keys()) if (!members.has(key)) yield /** @type {Change} */ (["delete", checked([...path, key])]);
+    for (const [key, member] of members) yield* changesBetween(old.get(key) ?? { value: Symbol() }, member, [...path, key], skipped);
+  })();
+  let changed = false;
+  for (const change of changes) {
+    changed = true;
+    yield change;
+  }
+  if (changed) skipped.delete(value); // on a new host, another path may lead to a copy
+}
+
+/** @param {unknown[]} path */
+function checked(path) {
+  if (path.every((key) => typeof key === "string" || Number.isFinite(key))) return /** @type {Change[1]} */ (path);
+  throw new NotData();
+}
+
+/**
+ * apply makes a change. It throws NotData if the object lacks the place of the change.
+ * @param {unknown} root
+ * @param {Change} change
+ */
+export function apply(root, [how, path, encoded]) {
+  const key = /** @type {string | number} */ (path.at(-1));
+  const place = (how === "fill" ? path : path.slice(0, -1)).reduce(memberOf, root);
+  if (!isObject(place) || (how === "fill") !== isWhole(place)) throw new NotData();
+  if (how === "fill") return fill(place, decode(encoded));
+  if (place instanceof Map) return void (how === "set" ? place.set(key, decode(encoded)) : place.delete(key));
+  const member = { value: decode(encoded), ...(!Object.hasOwn(place, key) && { writable: true, enumerable: true, configurable: true }) };
+  if (!(how === "set" ? Reflect.defineProperty(place, key, member) : Reflect.deleteProperty(place, key))) throw new NotData();
+}
+
+/** @param {unknown} value @param {string | number} key */
+const memberOf = (value, key) => (value instanceof Map ? value.get(key) : isObject(value) && Object.hasOwn(value, key) ? value[key] : undefined);
+
+/** @param {any} place @param {any} content */
+function fill(place, content) {
+  if (place instanceof Date) return void place.setTime(content);
+  if (place instanceof Uint8Array) return place.set(content);
+  place.clear();
+  for (const member of content) place.add(member);
+}
+
+/**
+ * encode returns a value that JSON keeps. An array names a type and has its content.
+ * @param {unknown} value
+ * @param {unknown[]} [outer]
+ * @returns {unknown}
+ */
+function encode(value, outer = []) {
+  if (value === null || typeof value === "string" || typeof value === "boolean" || Number.isFinite(value)) return value;
+  if (value === undefined) return ["undefined"];
+  if (typeof value === "number" || typeof value === "bigint") return [typeof value, String(value)];
+  if (!isObject(value) || outer.includes(value)) throw new NotData();
+  const each = (/** @type {Iterable<unknown>} */ values) => Array.from(values, (member) => encode(member, [...outer, value]));
+  if (value instanceof Date) return ["date", encode(value.getTime())];
+  if (value instanceof Set) return ["set", each(value)];
+  if (value instanceof Uint8Array) return [value.constructor.name === "Buffer" ? "buffer" : "bytes", Array.from(value)];
+  if (!isPlain(value)) throw new NotData();
+  if (Array.isArray(value)) return ["array", each(value)];
+  return [value instanceof Map ? "map" : "object", membersOf(value).map(each)];
+}
+
+/**
+ * @param {any} encoded
+ * @returns {unknown}
+ */
+function decode(encoded) {
+  if (!Array.isArray(encoded)) return encoded;
+  const [type, content] = encoded;
+  const pairs = () => content.map((/** @type {unknown[]} */ pair) => pair.map(decode));
+  switch (type) {
+    case "undefined": return undefined;
+    case "number": return Number(content);
+    case "bigint": return BigInt(content);
+    case "date": return new Date(/** @type {number} */ (decode(content)));
+    case "set": return new Set(content.map(decode));
+    case "bytes": return Uint8Array.from(content);
+    case "buffer": return (/** @type {any} */ (globalThis).Buffer ?? Uint8Array).from(content);
+    case "array": return content.map(decode);
+    case "map": return new Map(pairs());
+    case "object": return Object.fromEntries(pairs());
+    default: throw new NotData();
+  }
+}
