@@ -57,6 +57,14 @@ class Journal:
         elif name:
             self.finished[name] = record
 
+    def has_ended(self, name: str, attempt: int) -> bool:
+        """Returns whether an attempt at a step has ended with a record, in this run or an earlier one."""
+        record, attempts = self.finished.get(name) or self.cancelled.get(name), self.begun[name]
+        for tool in self.earlier.tools:
+            if tool.name == name and tool.outcome:
+                record, attempts = tool.outcome, sum(one.get("begin") == name for one in tool.records)
+        return record is not None and not record.get("interrupted") and attempts == attempt
+
     def take_earlier(self, call_id: str, name: str) -> EarlierStep | None:
         """Lets the step `name` continue the tool that an earlier run began for a call, and returns that tool.
 

@@ -1,0 +1,139 @@
+"""The state of an object and of the data in it, at one moment."""
+
+import argparse
+import dataclasses
+import functools
+import sys
+import types
+from collections import deque
+from collections.abc import Iterator
+from typing import Any, Literal
+
+Key = tuple[Literal["item", "key", "member", "attribute", "slot"], Any]
+"""Where a part is: in a sequence, a dict or a set, or in the `__dict__` or a slot of an object."""
+
+_CONTAINERS = (object, list, tuple, set, frozenset, dict, bytearray, types.SimpleNamespace, *argparse.Namespace.__mro__)
+_HARMLESS_MODULES = ("abc", "collections", "contextlib", "typing")  # containers, and base classes without state
+_HEAP_TYPE = 1 << 9
+
+
+@dataclasses.dataclass(eq=False)
+class Node:
+    """A value, and the parts that it had."""
+
+    value: Any
+    parts: "dict[Key, Node] | None" = None
+    """None for a value that is not looked into: a number, a text, a client, a lock, a function."""
+
+
+def snapshot(root: object) -> Node:
+    """Returns the present state. An object that appears twice has one node."""
+    own_package = _package_of(type(root))
+    nodes: dict[int, Node] = {}
+    unread: list[Node] = []
+
+    def node_of(value: object) -> Node:
+        cls: type = type(value)
+        if not _has_parts(cls, own_package):
+            return Node(value)
+        if id(value) not in nodes:
+            nodes[id(value)] = Node(value)
+            unread.append(nodes[id(value)])
+        return nodes[id(value)]
+
+    top = node_of(root)
+    while unread:
+        node = unread.pop()
+        node.parts = {key: node_of(part) for key, part in _parts_of(node.value)}
+    return top
+
+
+def is_transparent(cls: type) -> bool:
+    """Returns whether the parts of an instance are all its state."""
+    return cls is not object and _package_of(cls) != "runlog" and all(map(_is_transparent_base, cls.__mro__))
+
+
+def get_part(holder: Any, key: Key) -> Any:
+    """Returns a part of an object."""
+    kind, name = key
+    if kind == "member":
+        return {member: member for member in holder}[name]
+    if kind == "slot":
+        return object.__getattribute__(holder, name)
+    return (vars(holder) if kind == "attribute" else holder)[name]
+
+
+def set_part(holder: Any, key: Key, value: Any) -> None:
+    """Sets a part. Properties and validators do not run: the value has passed them already."""
+    kind, name = key
+    if kind == "member":
+        holder.add(name)
+    elif kind == "slot":
+        object.__setattr__(holder, name, value)
+    elif kind == "item" and name == len(holder):
+        holder.append(value)
+    else:
+        (vars(holder) if kind == "attribute" else holder)[name] = value
+
+
+def remove_part(holder: Any, key: Key) -> None:
+    """Removes a part, if it exists. A sequence ends before it."""
+    kind, name = key
+    if kind == "member":
+        holder.discard(name)
+    elif kind == "item":
+        while len(holder) > name:
+            holder.pop()
+    elif kind != "slot":
+        (vars(holder) if kind == "attribute" else holder).pop(name, None)
+    elif hasattr(holder, name):
+        object.__delattr__(holder, name)
+
+
+def _parts_of(value: Any) -> Iterator[tuple[Key, Any]]:
+    # Each container is copied at once, because a tool in another thread may change it.
+    if isinstance(value, dict):
+        yield from ((("key", key), part) for key, part in list(value.items()))
+    elif isinstance(value, set | frozenset):
+        yield from ((("member", member), None) for member in list(value))
+    elif isinstance(value, list | tuple | deque | bytearray):
+        yield from ((("item", index), part) for index, part in enumerate(list(value)))
+    cls: type = type(value)
+    slots, caches = _layout_of(cls)
+    attributes = getattr(value, "__dict__", {}) if cls.__dictoffset__ else {}
+    yield from ((("attribute", name), part) for name, part in list(attributes.items()) if name not in caches)
+    for name in slots:
+        try:
+            yield ("slot", name), object.__getattribute__(value, name)
+        except AttributeError:
+            continue
+
+
+@functools.lru_cache(maxsize=1024)
+def _layout_of(cls: type) -> tuple[list[str], set[str]]:
+    """Returns the slots of a class, and the attributes that Python computes again if they are missing."""
+    members = [(name, member) for base in cls.__mro__ for name, member in vars(base).items()]
+    slots = [name for name, member in members if isinstance(member, types.MemberDescriptorType) and name != "__dict__"]
+    caches = {name for name, member in members if isinstance(member, functools.cached_property)}
+    return slots, {"__orig_class__", *caches}
+
+
+@functools.lru_cache(maxsize=1024)
+def _has_parts(cls: type, own_package: str) -> bool:
+    """The plain classes of libraries are mostly clients. Their state changes with each use, and it is not data."""
+    if dataclasses.is_dataclass(cls) or hasattr(cls, "__pydantic_validator__") or _package_of(cls) == own_package:
+        return is_transparent(cls)
+    file = getattr(sys.modules.get(cls.__module__), "__file__", None) or ""
+    installed = "site-packages" in file or "dist-packages" in file
+    return (not installed or issubclass(cls, dict | list | tuple | set)) and is_transparent(cls)
+
+
+def _is_transparent_base(base: type) -> bool:
+    if base in _CONTAINERS or _package_of(base) in _HARMLESS_MODULES:
+        return True
+    compiled = not base.__flags__ & _HEAP_TYPE or isinstance(vars(base).get("__new__"), types.BuiltinFunctionType)
+    return not compiled and _package_of(base) not in sys.stdlib_module_names
+
+
+def _package_of(cls: type) -> str:
+    return str(cls.__module__).partition(".")[0]

@@ -1,0 +1,196 @@
+"""Python's data as JSON. Unlike pickle, reading it imports no module and calls no function that the data names."""
+
+import base64
+import datetime
+import decimal
+import enum
+import fractions
+import functools
+import math
+import pathlib
+import sys
+import uuid
+import zoneinfo
+from collections import deque
+from collections.abc import Callable, Mapping
+from typing import Any
+
+from ._snapshot import Key, Node, get_part, is_transparent, set_part, snapshot
+
+Path = tuple[Key, ...]
+
+_MAX_DEPTH = 60  # an event may have 256 levels, and each level of data needs 3
+
+
+class Unstorable(Exception):
+    """A value is not data, or this process cannot make it again. The text has no content of the value."""
+
+
+def _datetime_text(value: datetime.datetime) -> str:
+    return f"{value.isoformat()} {getattr(value.tzinfo, 'key', None) or ''}".strip()
+
+
+def _datetime_of(text: str) -> datetime.datetime:
+    moment, _, zone = text.partition(" ")
+    value = datetime.datetime.fromisoformat(moment)
+    return value.astimezone(zoneinfo.ZoneInfo(zone)) if zone else value
+
+
+_TEXTS: dict[type, tuple[Callable[[Any], str], Callable[[str], Any]]] = {
+    bytes: (lambda value: base64.b64encode(value).decode(), base64.b64decode),
+    datetime.datetime: (_datetime_text, _datetime_of),
+    datetime.date: (str, datetime.date.fromisoformat),
+    datetime.time: (str, datetime.time.fromisoformat),
+    datetime.timedelta: (
+        lambda value: str(value // value.resolution),
+        lambda text: datetime.timedelta(0, 0, int(text)),
+    ),
+    zoneinfo.ZoneInfo: (str, zoneinfo.ZoneInfo),
+    **{cls: (str, cls) for cls in (float, complex, decimal.Decimal, fractions.Fraction, uuid.UUID)},
+    **{cls: (str, cls) for cls in (type(pathlib.Path()), pathlib.PurePosixPath, pathlib.PureWindowsPath)},
+}
+_READERS = {cls.__name__: read for cls, (_, read) in _TEXTS.items()}
+_JSON = (type(None), bool, int, str)
+
+
+def is_scalar(value: object) -> bool:
+    """Returns whether a value is data that cannot change and has no parts."""
+    return type(value) in _JSON or type(value) in _TEXTS or isinstance(value, enum.Enum)
+
+
+class Encoder:
+    """Encodes values that may share objects with each other, and with a root that the reader has, too."""
+
+    def __init__(self, places: Mapping[int, Path]) -> None:
+        """`places` has the path from that root to each object in it, by the object's id."""
+        self._places = places
+        self._numbers: dict[int, int] = {}
+
+    def value(self, node: Node, depth: int = 0) -> Any:
+        """Returns the JSON for a value, or raises Unstorable."""
+        value, cls = node.value, type(node.value)
+        if cls in _JSON or (cls is float and math.isfinite(value)):
+            return value
+        if cls in _TEXTS:
+            return {"type": cls.__name__, "text": _TEXTS[cls][0](value)}
+        if isinstance(value, enum.Enum):
+            return {"enum": _name_of(cls), "member": value.value if isinstance(value, enum.Flag) else value.name}
+        if isinstance(value, type):
+            return {"class": _name_of(value)}
+        if id(value) in self._places:
+            return {"at": encode_path(self._places[id(value)])}
+        if id(value) in self._numbers:
+            return {"same": self._numbers[id(value)]}
+        if node.parts is None:
+            raise Unstorable(f"a {cls.__name__} is not data")
+        if depth > _MAX_DEPTH:
+            raise Unstorable(f"the data has more than {_MAX_DEPTH} levels")
+        if not isinstance(value, tuple | frozenset):
+            self._numbers[id(value)] = len(self._numbers)
+        parts = [[*_encode_key(key), self.value(part, depth + 1)] for key, part in node.parts.items()]
+        return {"new": _name_of(cls), "parts": parts} | ({"maxlen": value.maxlen} if isinstance(value, deque) else {})
+
+
+class Decoder:
+    """Decodes the values of one Encoder, in the same order."""
+
+    def __init__(self, root: object) -> None:
+        self._root = root
+        self._made: list[Any] = []
+
+    def value(self, encoded: Any) -> Any:
+        """Returns a value. It can raise any exception if the classes or the root differ from those of the writer."""
+        match encoded:
+            case {"type": name, "text": text}:
+                return _READERS[name](text)
+            case {"enum": name, "member": member}:
+                return _enum_member(_class_of(name), member)
+            case {"class": name}:
+                return _class_of(name)
+            case {"at": path}:
+                return self.at(path)
+            case {"same": number}:
+                return self._made[number]
+            case {"new": name, "parts": parts}:
+                return self._new(_class_of(name), parts, encoded.get("maxlen"))
+        return encoded
+
+    def at(self, path: list[Any]) -> Any:
+        """Returns the object at an encoded path from the root."""
+        return functools.reduce(get_part, map(decode_key, path), self._root)
+
+    def _new(self, cls: Any, parts: list[Any], maxlen: int | None) -> Any:
+        if not is_transparent(cls):
+            raise Unstorable(f"a {cls.__name__} is not data")
+        if issubclass(cls, tuple):
+            made: Any = tuple.__new__(cls, [self.value(part[2]) for part in parts if part[0] == "item"])
+        elif issubclass(cls, frozenset):
+            made = frozenset.__new__(cls, [decode(part[1]) for part in parts if part[0] == "member"])
+        else:
+            made = cls.__new__(cls)
+            self._made.append(made)
+            if isinstance(made, deque):
+                deque.__init__(made, (), maxlen)
+        for kind, name, value in parts:
+            if kind not in ("item", "member") or not isinstance(made, tuple | frozenset):
+                set_part(made, decode_key([kind, name]), self.value(value))
+        return made
+
+
+def encode(value: object) -> Any:
+    """Returns the JSON for a value, or raises Unstorable."""
+    return Encoder({}).value(snapshot(value))
+
+
+def decode(encoded: Any) -> Any:
+    """Returns the value from which `encode` has made some JSON."""
+    return Decoder(None).value(encoded)
+
+
+def encode_path(path: Path) -> list[Any]:
+    """Returns the JSON for the way from a root to one of its parts."""
+    return [_encode_key(key) for key in path]
+
+
+def decode_key(encoded: list[Any]) -> Key:
+    """Returns one element of a path."""
+    return encoded[0], decode(encoded[1])
+
+
+def _encode_key(key: Key) -> list[Any]:
+    kind, name = key
+    if type(name) in _JSON:
+        return [kind, name]
+    if decode(encoded := encode(name)) != name:
+        raise Unstorable(f"a {type(name).__name__} is a key that no other process can find")
+    return [kind, encoded]
+
+
+def _enum_member(cls: Any, member: str | int) -> enum.Enum:
+    if not issubclass(cls, enum.Enum):
+        raise Unstorable(f"{cls.__name__} is not an enum")
+    found: enum.Enum = cls[member] if isinstance(member, str) else cls(member)
+    return found
+
+
+def _name_of(cls: type) -> str:
+    return f"{cls.__module__}:{cls.__qualname__}"
+
+
+def _class_of(name: str) -> type:
+    module, _, qualified = name.partition(":")
+    found: Any = sys.modules.get(module)
+    for part in qualified.split("."):
+        found = getattr(found, "__dict__", {}).get(part)
+    if isinstance(found, type):
+        return found
+    # A function has defined the class, maybe once for each of its calls. Python lists the newest subclass last.
+    classes: list[type] = [object]
+    known: set[int] = set()
+    for cls in classes:
+        classes += [sub for sub in type.__subclasses__(cls) if id(sub) not in known]
+        known.update(map(id, type.__subclasses__(cls)))
+    for cls in reversed(classes):
+        if cls.__qualname__ == qualified and cls.__module__ == module:
+            return cls
+    raise Unstorable(f"this process has not loaded the class {name}")
