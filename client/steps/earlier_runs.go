@@ -30,15 +30,24 @@ type earlierRuns struct {
 	used map[*origin]bool // the id of its call now means another call
 }
 
-// checkNoAnswers returns [client.ErrUpgradePending] if the run answers an interrupt. It is for a node that is too old to
-// tell what earlier runs have done after that answer.
-func checkNoAnswers(ctx context.Context, c *client.Client, id event.RunID) error {
-	raw, err := readInput(ctx, c, id)
+// checkNoEarlierRuns is for a node that is too old to tell what earlier runs have done. It returns
+// [client.ErrUpgradePending] if another run may have had an answer to an interrupt that this run answers.
+func checkNoEarlierRuns(ctx context.Context, c *client.Client, run event.Run) error {
+	raw, err := readInput(ctx, c, run.RunID)
 	var input struct{ Resume []json.RawMessage }
-	if json.Unmarshal(raw, &input) == nil && len(input.Resume) > 0 {
+	if err != nil || json.Unmarshal(raw, &input) != nil || len(input.Resume) == 0 {
+		return err
+	}
+	thread, err := c.Thread(ctx, run.ThreadID, client.ThreadQuery{Limit: 2, Messages: new(0), Read: client.Read{Linearizable: true}})
+	if err != nil {
+		return err
+	}
+	if len(thread.Runs) < 2 || thread.Runs[0].RunID != run.RunID || slices.ContainsFunc(thread.Interrupts, func(i event.Interrupt) bool {
+		return i.ByRunID == run.RunID && i.RunID != thread.Runs[1].RunID
+	}) {
 		return client.ErrUpgradePending
 	}
-	return err
+	return nil
 }
 
 func newEarlierRuns(steps []event.EarlierStep) (*earlierRuns, error) {

@@ -106,9 +106,9 @@ func TestEarlierResultNeedsNoRecordAndNoHistory(t *testing.T) {
 	}
 }
 
-func TestOnlyRunsWithAnAnswerWaitForANewNode(t *testing.T) {
+func TestOnlyASecondAnswerWaitsForANewNode(t *testing.T) {
 	onStage(t, func(s *stage) {
-		upgrade := time.Now().Add(time.Minute)
+		upgrade := time.Now().Add(15 * time.Second)
 		s.intercept.Store(new(func(r *http.Request, send sender) (*http.Response, error) {
 			if query := r.URL.Query(); query.Has("earlier") && time.Now().Before(upgrade) {
 				query.Del("earlier")
@@ -117,12 +117,13 @@ func TestOnlyRunsWithAnAnswerWaitForANewNode(t *testing.T) {
 			}
 			return send(r)
 		}))
-		if s.ask(); time.Now().After(upgrade) {
-			s.Error("the run without an answer has waited")
+		s.ask()
+		if s.loseInTool(); time.Now().After(upgrade) {
+			s.Error("the question or its first answer has waited")
 		}
-		err := steps.Run(s.Context(), s.start("pays", approval), func(context.Context) error {
+		err := steps.Run(s.Context(), s.start("again", approval), func(context.Context) error {
 			if time.Now().Before(upgrade) {
-				return errors.New("the run with an answer has not waited")
+				return errors.New("the second answer has not waited")
 			}
 			return nil
 		})

@@ -81,7 +81,7 @@ func (j *journal) takeovers(epoch event.Epoch) int { return int(epoch) - int(j.e
 func readJournal(ctx context.Context, c *client.Client, run event.Run) (*journal, []event.EarlierStep, error) {
 	stored, earlier, err := c.StepRecordsWithEarlier(ctx, run.RunID, client.Read{Linearizable: true})
 	if err == nil && earlier == nil {
-		err = checkNoAnswers(ctx, c, run.RunID)
+		err = checkNoEarlierRuns(ctx, c, run)
 	}
 	if err != nil {
 		return nil, nil, err

@@ -21,7 +21,7 @@ func TestTimeWithoutAHostDoesNotCountForTheLimit(t *testing.T) {
 			must(steps.Do(ctx, "a", returning(1, nil)))
 			return s.replace(ctx)
 		})
-		time.Sleep(time.Minute)
+		time.Sleep(10 * time.Second)
 		s.host(event.ErrFenced, func(ctx context.Context) error {
 			must(steps.Do(ctx, "a", returning(1, nil)))
 			time.Sleep(3 * time.Second)
@@ -91,7 +91,7 @@ func TestStepThatPythonHasCancelledEndsWithItsContext(t *testing.T) {
 	onStage(t, func(s *stage) {
 		s.store(s.acquire(), `{"begin":"a#1"}`, `{"step":"a#1","value":1}`, `{"cancelled":"a#1","seen":0}`)
 		s.host(nil, func(ctx context.Context) error {
-			ctx, cancel := context.WithTimeout(ctx, time.Minute)
+			ctx, cancel := context.WithTimeout(ctx, time.Second)
 			defer cancel()
 			if _, err := steps.Do(ctx, "a", returning(2, nil)); !errors.Is(err, context.DeadlineExceeded) {
 				s.Error(err)
