@@ -31,6 +31,9 @@ func (c *checkpoints) leave(s *runRead, kind projection.Kind, at event.Offset, f
 	}
 	sid, st := s.run.SID, s.Store
 	c.tasks.offer(st, func() error {
+		if gone, err := st.AnyDeleted([]stored.StreamID{sid}); gone || err != nil {
+			return err // the run's checkpoints may already have been removed
+		}
 		if dropped, err := st.Dropped(sid); dropped || err != nil {
 			return err
 		}

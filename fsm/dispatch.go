@@ -1,6 +1,7 @@
 package fsm
 
 import (
+	"errors"
 	"fmt"
 
 	"github.com/hashicorp/raft"
@@ -29,6 +30,9 @@ func applyEntry(tx *transaction, l *raft.Log, decoded event.Entry) []event.Resul
 		r.Index = l.Index
 		if r.Refusal != nil {
 			tx.effects.WriteString(r.Refusal.Code())
+			if errors.Is(r.Refusal, event.ErrRunDeleted) {
+				tx.state.deletions.Add(1) // the entry can have events of that run
+			}
 		}
 		results[i] = r
 	}

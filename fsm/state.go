@@ -37,6 +37,8 @@ type state struct {
 	judge      retentionJudge
 	roster     atomic.Pointer[event.Roster] // written under mu
 
+	deletions atomic.Uint64 // see [Machine.Deletions]; Apply never reads it
+
 	hashes    *pastHashes
 	appliedAt time.Time // when the last entry was applied, by this node's clock
 
@@ -71,6 +73,9 @@ func (s *state) adopt(st *stored.Store, res *stored.Resident, recentBytes int) {
 	s.hashes = new(pastHashes)
 	s.hashes.add(res.Meta.Index, res.Meta.StateHash)
 	s.appliedAt = time.Now()
+	if res.Meta.Index > 0 {
+		s.deletions.Add(1)
+	}
 }
 
 func (s *state) meta() stored.Meta {

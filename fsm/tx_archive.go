@@ -112,8 +112,10 @@ func leavePack(tx *transaction, id event.PackID) error {
 	})
 }
 
-// noteErasure records that the archive has content of something that is deleted, at least in its log and its bases.
+// noteErasure records that this node's files have content of something that is deleted. So has the archive, at least in its
+// log and its bases.
 func noteErasure(tx *transaction) {
+	tx.state.deletions.Add(1)
 	if tx.state.archive.Used {
 		writableArchive(tx).NoteErasure(tx.now, tx.index)
 	}
@@ -140,10 +142,10 @@ func archivedRunPatched(tx *transaction, r *stored.Run) error {
 
 // eraseRun removes a deleted run from the archive's state. If forks read the run, it keeps its pointer.
 func eraseRun(tx *transaction, r *stored.Run, forked bool) error {
+	noteErasure(tx)
 	if !tx.state.archive.Used {
 		return nil
 	}
-	noteErasure(tx)
 	p, err := findPointer(tx, r.SID)
 	if p == nil {
 		tx.changes.SetWaiting(r, false)

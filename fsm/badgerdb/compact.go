@@ -6,7 +6,6 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
-	"path/filepath"
 	"slices"
 	"time"
 
@@ -74,8 +73,20 @@ const (
 // [Options].Filler. Then it merges all levels into one. This shows which values in the value log are unused, and the
 // files with unused values are rewritten.
 func (db *DB) Compact(ctx context.Context) error {
+	if err := db.merge(ctx, db.fill); err != nil {
+		return err
+	}
+	return db.collect(ctx, anyShare)
+}
+
+// merge moves everything that was written before the call into the tables of one level. fill must fill the memtable.
+func (db *DB) merge(ctx context.Context, fill func(context.Context) error) error {
 	version := db.MaxVersion()
-	if err := db.fill(ctx); err != nil {
+	// The memtable must not end with removals. A merge can drop them, and then no table has their version.
+	if err := db.Put(db.fillerKeys(1)[0], nil); err != nil {
+		return err
+	}
+	if err := fill(ctx); err != nil {
 		return fmt.Errorf("fill the memtable: %w", err)
 	}
 	for !db.merged(version) {
@@ -83,10 +94,7 @@ func (db *DB) Compact(ctx context.Context) error {
 			return err
 		}
 	}
-	if err := db.Flatten(1); err != nil {
-		return err
-	}
-	return db.collect(ctx, anyShare)
+	return db.Flatten(1)
 }
 
 // anyShare is the smallest share of a file that Badger accepts.
@@ -116,17 +124,27 @@ func (db *DB) collect(ctx context.Context, share float64) error {
 // fill writes until Badger starts a new file of the value log and a new memtable. It uses small transactions with
 // pauses, because there are other writers.
 func (db *DB) fill(ctx context.Context) error {
-	keys := make([][]byte, fillerKeys)
-	for n := range keys {
-		keys[n] = binary.BigEndian.AppendUint16(slices.Clone(db.filler), uint16(n))
-	}
-	if err := db.fillUntilNew(ctx, "*.vlog", keys[:largeFillerKeys], make([]byte, largeFillerBytes)); err != nil {
+	if err := db.fillUntilNew(ctx, "*.vlog", db.fillerKeys(largeFillerKeys), make([]byte, largeFillerBytes)); err != nil {
 		return err
 	}
+	return db.fillMemTable(ctx)
+}
+
+// fillMemTable is fill for only the memtable.
+func (db *DB) fillMemTable(ctx context.Context) error {
+	keys := db.fillerKeys(fillerKeys)
 	if err := db.fillUntilNew(ctx, "*.mem", keys, make([]byte, fillerBytes)); err != nil {
 		return err
 	}
 	return db.Remove(keys)
+}
+
+func (db *DB) fillerKeys(count int) [][]byte {
+	keys := make([][]byte, count)
+	for n := range keys {
+		keys[n] = binary.BigEndian.AppendUint16(slices.Clone(db.filler), uint16(n))
+	}
+	return keys
 }
 
 // fillUntilNew writes the same keys again and again until there is a newer file.
@@ -153,7 +171,7 @@ func (db *DB) fillUntilNew(ctx context.Context, pattern string, keys [][]byte, v
 
 // newest returns the newest of Badger's files that match a pattern. The numbers in their names increase.
 func (db *DB) newest(pattern string) (string, error) {
-	paths, err := filepath.Glob(filepath.Join(db.dir, pattern))
+	paths, err := db.files(pattern)
 	if err != nil || len(paths) == 0 {
 		return "", err
 	}

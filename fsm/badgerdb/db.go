@@ -8,9 +8,9 @@ import (
 	"github.com/dgraph-io/badger/v4"
 )
 
-// DB is one Badger directory. All methods can be called from any goroutine, with four exceptions: [DB.NoteManifest],
-// [DB.StartCompact], [DB.StartCollect] and [DB.Compacted] belong to the goroutine that writes, and later to the one
-// that closes the database.
+// DB is one Badger directory. All methods can be called from any goroutine, with five exceptions: [DB.NoteManifest],
+// [DB.StartCompact], [DB.StartCollect], [DB.StartErase] and [DB.Compacted] belong to the goroutine that writes, and
+// later to the one that closes the database.
 type DB struct {
 	*badger.DB
 	log    *badgerLog

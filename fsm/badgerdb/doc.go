@@ -1,5 +1,5 @@
 // Package badgerdb is Badger as the state machine uses it: one directory of values with checksums. It knows which views
-// are open, frees disk space, and detects damage that Badger does not detect.
+// are open, frees disk space, erases removed values, and detects damage that Badger does not detect.
 //
 // # Damage that Badger does not detect
 //

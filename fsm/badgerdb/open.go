@@ -124,7 +124,9 @@ func openBadger(opt badger.Options) (db *badger.DB, err error) {
 			}
 		}
 	}()
-	db, err = badger.Open(opt)
+	if err = countOrphans(opt); err == nil {
+		db, err = badger.Open(opt)
+	}
 	if err != nil {
 		return nil, openError(err)
 	}

@@ -1,0 +1,68 @@
+package fsm
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/fsm/stored"
+	"github.com/runlog/runlog/internal/sleep"
+)
+
+// Deletions returns a number that changes whenever this node's files may have got deleted content: when an entry deletes
+// something, when an entry writes to a deleted run, and when the state is replaced. It is 0 if the machine was opened
+// empty and none of this has happened. It changes before [Machine.Applied] includes the entry.
+func (m *Machine) Deletions() uint64 { return m.deletions.Load() }
+
+// upkeepPoll is how often Erase looks whether Badger's other upkeep has ended.
+const upkeepPoll = 100 * time.Millisecond
+
+// Erase returns nil when no file of the state has the content of runs and streams that were deleted before the call.
+// Records that forks read stay: see [Machine.KeepingForks]. Erase rewrites all tables, and waits for running scrubs and
+// exports. So it can take long. The machine works meanwhile.
+func (m *Machine) Erase(ctx context.Context) error {
+	if err := m.erase(ctx); err != nil {
+		return fmt.Errorf("fsm: erase: %w", m.noteDamage(err))
+	}
+	return nil
+}
+
+func (m *Machine) erase(ctx context.Context) error {
+	var st *stored.Store
+	if err := m.viewFlushed(ctx, func(v *stored.View) error { st = v.Store; return nil }); err != nil {
+		return err
+	}
+	ended := make(chan error, 1)
+	for {
+		var started bool
+		err := m.flusher.tasks.await(ctx, st, func() error {
+			started = m.flusher.chores.StartErase(ctx, func(err error) { ended <- err })
+			return nil
+		})
+		if err != nil {
+			return err
+		}
+		if started {
+			break
+		}
+		if err := sleep.For(ctx, upkeepPoll); err != nil {
+			return err
+		}
+	}
+	select {
+	case err := <-ended:
+		return err
+	case <-ctx.Done(): // a merge cannot be interrupted. The store waits for it
+		return ctx.Err()
+	}
+}
+
+// KeepingForks returns the forks that keep the records of deleted runs, sorted by name.
+func (m *Machine) KeepingForks(ctx context.Context) (forks []event.KeepingFork, err error) {
+	err = m.viewFlushed(ctx, func(v *stored.View) (err error) {
+		forks, err = stored.KeepingForks(v.Txn)
+		return err
+	})
+	return forks, err
+}

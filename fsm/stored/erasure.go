@@ -1,0 +1,102 @@
+package stored
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"slices"
+
+	"github.com/dgraph-io/badger/v4"
+
+	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/fsm/badgerdb"
+)
+
+// contentKinds are the kinds of a log's keys whose values can contain what clients have written.
+var contentKinds = [...]byte{KeySegment, KeyMerged, KeyMetadata, KeyCheckpoint, KeySpan, KeyProducer}
+
+// EachDeletedContent calls f with every key whose value can have content of a deleted run or stream, except the records
+// that forks read. It reads all keys of these kinds and relies on no mark of the sweep. So it also finds keys that Badger
+// has brought back after their removal. f can keep the key.
+func EachDeletedContent(ctx context.Context, txn *badger.Txn, f func(key []byte) error) error {
+	logs := newLeftovers(txn)
+	defer logs.close()
+	for _, kind := range contentKinds {
+		if err := eachKeyIf(ctx, txn, kind, func(key []byte) (bool, error) { return logs.has(key, nil) }, f); err != nil {
+			return err
+		}
+	}
+	// The checkpoint of a thread contains the messages of earlier runs, and its key does not say of which.
+	threads := badgerdb.NewCursor(txn, keyThreadHead)
+	defer threads.Close()
+	return eachKeyIf(ctx, txn, KeyThreadFold, func(key []byte) (bool, error) {
+		value, found, err := threads.LookUp(ThreadHeadKey(Fingerprint(key[1:17])))
+		if !found {
+			return false, err
+		}
+		t, err := decodeThread(value)
+		return t.Live < uint64(t.Next), err
+	}, f)
+}
+
+// eachKeyIf calls f with a copy of each key of a kind that is wanted.
+func eachKeyIf(ctx context.Context, txn *badger.Txn, kind byte, wanted func(key []byte) (bool, error), f func(key []byte) error) error {
+	it := txn.NewIterator(badger.IteratorOptions{Prefix: []byte{kind}})
+	defer it.Close()
+	for it.Rewind(); it.Valid() && ctx.Err() == nil; it.Next() {
+		key := it.Item().Key()
+		take, err := wanted(key)
+		if take && err == nil {
+			err = f(bytes.Clone(key))
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return ctx.Err()
+}
+
+// KeepingForks returns the forks that are not deleted and read a deleted run, sorted by name.
+func KeepingForks(txn *badger.Txn) (keeping []event.KeepingFork, err error) {
+	deleted, err := deletedSources(txn)
+	if len(deleted) == 0 || err != nil {
+		return nil, err
+	}
+	forks := make(map[StreamID]*Stream)
+	err = badgerdb.Scan(txn, []byte{KeyStream}, func(_, value []byte) error {
+		if IsDeleted(value) {
+			return nil
+		}
+		s, err := DecodeStream(value)
+		if err == nil && s.Fork != nil {
+			forks[s.SID] = s
+		}
+		return err
+	})
+	for _, s := range forks {
+		root := s.Fork
+		for forks[root.SID] != nil {
+			root = forks[root.SID].Fork
+		}
+		if !s.Gone && root.OfRun && deleted[root.SID] {
+			keeping = append(keeping, event.KeepingFork{Stream: s.Name, RunID: event.RunID(root.Source)})
+		}
+	}
+	slices.SortFunc(keeping, func(a, b event.KeepingFork) int { return cmp.Compare(a.Stream, b.Stream) })
+	return keeping, err
+}
+
+// deletedSources returns the deleted runs that forks read.
+func deletedSources(txn *badger.Txn) (map[StreamID]bool, error) {
+	logs := newLeftovers(txn)
+	defer logs.close()
+	deleted := make(map[StreamID]bool)
+	err := badgerdb.Scan(txn, []byte{KeySource}, func(key, _ []byte) error {
+		err := logs.lookUp(LogOfKey(key))
+		if logs.deleted && logs.forked {
+			deleted[LogOfKey(key)] = true
+		}
+		return err
+	})
+	return deleted, err
+}

@@ -1,0 +1,44 @@
+package upkeep
+
+import (
+	"context"
+
+	"github.com/dgraph-io/badger/v4"
+
+	"github.com/runlog/runlog/fsm/stored"
+)
+
+// StartErase starts to remove the content of deleted runs and streams from all files of the store. This includes every
+// deletion that is flushed. The work runs in the background until it is done, ctx ends or [Chores.Stop] is called. Then
+// ended gets the result. StartErase returns false and does nothing while Badger does other upkeep.
+func (c *Chores) StartErase(ctx context.Context, ended func(error)) bool {
+	st := c.Store
+	if !st.Compacted(0) {
+		return false
+	}
+	ctx, cancel := context.WithCancel(ctx)
+	c.reclaimer.cancel = cancel
+	st.StartErase(ctx, func() error { return removeDeletedContent(ctx, st) }, func(err error) {
+		cancel()
+		ended(err)
+	})
+	return true
+}
+
+// removeDeletedContent removes what the sweep has not reached yet, and what it does not remove.
+func removeDeletedContent(ctx context.Context, st *stored.Store) error {
+	var keys [][]byte
+	err := st.ViewWhole(func(txn *badger.Txn) error {
+		return stored.EachDeletedContent(ctx, txn, func(key []byte) error {
+			if keys = append(keys, key); len(keys) < doomedKeys {
+				return nil
+			}
+			defer func() { keys = nil }()
+			return st.Remove(keys)
+		})
+	})
+	if err != nil {
+		return err
+	}
+	return st.Remove(keys)
+}
