@@ -58,6 +58,8 @@ func (s *noState) Applied() uint64    { return s.applied.Load() }
 func (s *noState) LeaderTerm() uint64 { return s.term.Load() }
 
 func (s *noState) Scrub(context.Context) error { return nil }
+func (s *noState) Deletions() uint64           { return 0 }
+func (s *noState) Erase(context.Context) error { return nil }
 
 func (s *noState) StateHashAt(uint64) (uint64, bool) { return 0, false }
 

@@ -79,6 +79,9 @@ type Config struct {
 	Disk func() diskspace.Reading
 	// ScrubInterval is how often everything on disk is read and checked. 0: never.
 	ScrubInterval time.Duration
+	// EraseAfter is how long after a deletion the node begins to remove the content from its files. It adds up to a sixth
+	// of this time. The default is 6 hours, with which the documented time limit holds; tests use less.
+	EraseAfter time.Duration
 
 	// Logger receives the logs of this package and of Raft. If it is nil, there are no logs.
 	Logger *slog.Logger
@@ -142,6 +145,7 @@ func (c Config) withDefaults() (Config, error) {
 	orDefault(&c.MaxPendingBytes, 64<<20)
 	orDefault(&c.SnapshotBytes, 64<<20)
 	orDefault(&c.TrailingBytes, 64<<20)
+	orDefault(&c.EraseAfter, 6*time.Hour)
 	orDefault(&c.Level, event.LevelCurrent)
 	if c.WallClock == nil {
 		c.WallClock = time.Now

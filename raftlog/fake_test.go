@@ -51,6 +51,7 @@ type fakeState struct {
 	// beforeApply is called with each entry, before it is applied.
 	beforeApply atomic.Pointer[func(event.Entry)]
 	restores    int
+	deletions   atomic.Uint64 // tests change it
 }
 
 func openFake(disk *fakeDisk) *fakeState {
@@ -263,6 +264,10 @@ func (s *fakeState) ClusterID() string {
 func (s *fakeState) KeysChanged() uint64 { return s.Applied() }
 
 func (s *fakeState) Scrub(context.Context) error { return nil }
+
+func (s *fakeState) Deletions() uint64 { return s.deletions.Load() }
+
+func (s *fakeState) Erase(context.Context) error { return nil }
 
 func (s *fakeState) StateHashAt(uint64) (uint64, bool) { return 0, false }
 

@@ -72,6 +72,7 @@ type Node struct {
 	membership *membership
 	space      *space
 	comparison *comparison
+	eraser     *eraser
 
 	failure *failure
 	opened  chan struct{} // closed when Open has finished. Other nodes can call before

@@ -2,6 +2,7 @@ package raftlog
 
 import (
 	"context"
+	"path/filepath"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -67,6 +68,13 @@ func (n *Node) makeParts(changes *changes, ends *endReport) (loops []func(contex
 		admission: admission{maxCommands: int64(cfg.MaxPending), maxBytes: int64(cfg.MaxPendingBytes)}, queue: queue, pauses: pauses,
 		announcer: transport.Announcer{Announce: n.announce},
 	}
+	n.eraser = &eraser{
+		state: n.state, path: filepath.Join(cfg.Dir, pendingFile), after: cfg.EraseAfter, logger: n.logger, requested: make(chan struct{}, 1),
+		log: &logEraser{
+			ending: n.ending, raft: n.raft, state: n.state, propose: n.committer.propose, files: n.stores.Log, log: n.log, snapshots: n.snapshots,
+			patience: cfg.EraseAfter / spreadShare,
+		},
+	}
 	n.membership = &membership{
 		ending: n.ending, self: n.id, address: n.network.Raft().LocalAddr(), tcp: cfg.Network == nil, raft: n.raft, state: n.state,
 		configured: &n.configured,
@@ -85,7 +93,7 @@ func (n *Node) makeParts(changes *changes, ends *endReport) (loops []func(contex
 	}
 	return []func(context.Context){
 		n.leadership.run, n.failover.Run, n.contact.Run, n.succession.Run, n.lessor.run, expiry.run, n.space.run, compactor.run,
-		n.comparison.run, scrubber.run, autopilot.run,
+		n.comparison.run, scrubber.run, autopilot.run, n.eraser.run,
 		func(ctx context.Context) { every(ctx, healEvery, n.healTwins) },
 	}
 }

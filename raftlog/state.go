@@ -58,6 +58,11 @@ type State interface {
 	OverdueWakes() []event.LapseWake
 	// Scrub slowly reads and checks everything that is stored. If it finds damage, the node stops, as always.
 	Scrub(ctx context.Context) error
+	// Deletions returns a number that changes whenever the node's files may have got deleted content, before Applied
+	// includes the entry. It is 0 only if they never had any.
+	Deletions() uint64
+	// Erase returns nil when no file of the state has content that was deleted before the call.
+	Erase(ctx context.Context) error
 	// Close releases the state. No other method can be called afterwards.
 	Close() error
 }

@@ -10,6 +10,7 @@
 //	vote.1, vote.2    term and vote
 //	wal/              the log in raft-wal, or
 //	log.db            the log in bbolt
+//	log.db.next       its copy, while the log is renewed
 //	log-mark          the last index written to the log
 //
 // The caller must not open a directory twice at the same time.

@@ -9,15 +9,13 @@ import (
 	"os"
 	"path/filepath"
 	"runtime/debug"
-	"time"
+	"sync/atomic"
 
 	"github.com/hashicorp/raft"
-	raftboltdb "github.com/hashicorp/raft-boltdb/v2"
 	wal "github.com/hashicorp/raft-wal"
 	walfs "github.com/hashicorp/raft-wal/fs"
 	"github.com/hashicorp/raft-wal/metadb"
 	"github.com/hashicorp/raft-wal/segment"
-	"go.etcd.io/bbolt"
 
 	"github.com/runlog/runlog/internal/durable"
 	"github.com/runlog/runlog/raftlog/damage"
@@ -81,7 +79,7 @@ const markFile = "log-mark"
 
 // RemoveLog removes the log in dir, of each kind, and its mark. Term and vote stay.
 func RemoveLog(dir string) error {
-	for _, name := range []string{"wal", "log.db", markFile} {
+	for _, name := range []string{"wal", boltFile, nextBoltFile, markFile} {
 		if err := os.RemoveAll(filepath.Join(dir, name)); err != nil {
 			return err
 		}
@@ -92,11 +90,12 @@ func RemoveLog(dir string) error {
 type closableLog interface {
 	raft.LogStore
 	io.Closer
+	renew() (finish func() error, err error) // see [Log.Renew]
 }
 
 func openLog(dir, kind string, logger *slog.Logger) (closableLog, error) {
 	if kind == Bolt {
-		return openBolt(filepath.Join(dir, "log.db"))
+		return openBoltLog(dir)
 	}
 	path := filepath.Join(dir, "wal")
 	if err := durable.MakeDir(path); err != nil {
@@ -111,17 +110,17 @@ func openWAL(path string, segmentBytes int, logger *slog.Logger) (*walLog, error
 		return nil, err
 	}
 	// If the WAL cannot be opened, it does not close its meta store. Then the directory would stay locked.
-	meta := &metadb.BoltMetaDB{}
+	meta, seal := &metadb.BoltMetaDB{}, new(atomic.Bool)
 	var w *wal.WAL
 	err := finishRotation(path, meta, logger)
 	if err == nil {
 		w, err = wal.Open(path, wal.WithLogger(telemetry.Logger(logger).Named("wal")), wal.WithMetaStore(meta),
-			wal.WithSegmentFiler(segment.NewFiler(path, segmentFS{walfs.New()})), wal.WithSegmentSize(segmentBytes))
+			wal.WithSegmentFiler(sealingFiler{segment.NewFiler(path, segmentFS{walfs.New()}), seal}), wal.WithSegmentSize(segmentBytes))
 	}
 	if err != nil {
 		return nil, errors.Join(fmt.Errorf("open log %s: %w", path, err), meta.Close())
 	}
-	return &walLog{w, meta}, nil
+	return &walLog{w, meta, path, seal}, nil
 }
 
 // checkSegments returns an error if the file that lists the segments is missing. Otherwise the WAL would delete them.
@@ -140,22 +139,12 @@ func checkSegments(path string) error {
 type walLog struct {
 	*wal.WAL
 	meta *metadb.BoltMetaDB
+	dir  string
+	seal *atomic.Bool // see [sealingFiler]
 }
 
 // Close closes the segments, then the meta store.
 func (w *walLog) Close() error { return errors.Join(w.WAL.Close(), w.meta.Close()) }
-
-// openBolt opens a bbolt store that keeps its free list only in memory. If the list were written with each commit, it
-// would grow with the file and take most of the time of a commit.
-func openBolt(path string) (*raftboltdb.BoltStore, error) {
-	s, err := raftboltdb.New(raftboltdb.Options{Path: path, BoltOptions: &bbolt.Options{
-		Timeout: time.Second, NoFreelistSync: true, FreelistType: bbolt.FreelistMapType,
-	}})
-	if err != nil {
-		return nil, fmt.Errorf("open %s: %w", path, err)
-	}
-	return s, nil
-}
 
 // Close closes the log.
 func (s *Stores) Close() error { return s.Log.Close() }

@@ -149,6 +149,14 @@ func (s *Store) Newest() (*Meta, error) {
 // Latest returns the last entry that both the newest snapshot and the state include. 0: there is none.
 func (s *Store) Latest() uint64 { return s.latest.Load() }
 
+// HasReceived reports whether a snapshot can contain a state: one that was received and not restored, or a damaged one.
+func (s *Store) HasReceived() (bool, error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	metas, damaged, err := s.list()
+	return len(damaged) > 0 || slices.ContainsFunc(metas, func(m *Meta) bool { return m.Kind == Received }), err
+}
+
 // Highest returns the highest index of any snapshot, damaged or not. 0: there is none.
 func (s *Store) Highest() (index uint64, err error) {
 	names, err := s.names()

@@ -47,17 +47,30 @@ func (l *Log) DeleteRange(lo, hi uint64) error {
 		return nil
 	}
 	if hi < last {
-		l.upTo = max(l.upTo, hi)
-		select {
-		case l.released <- struct{}{}:
-		default:
-		}
+		l.release(hi)
 		return nil
 	}
 	if lo <= first {
 		l.replaced.Store(last)
 	}
 	return l.LogStore.DeleteRange(lo, hi)
+}
+
+// Release lets [Log.Trim] remove the entries up to index, although Raft has not asked for that. A snapshot must include
+// them, and a later entry must be committed.
+func (l *Log) Release(index uint64) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.release(index)
+}
+
+// release is Release for a caller that holds mu.
+func (l *Log) release(index uint64) {
+	l.upTo = max(l.upTo, index)
+	select {
+	case l.released <- struct{}{}:
+	default:
+	}
 }
 
 // Released gets a signal when there is something for [Log.Trim].

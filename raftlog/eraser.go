@@ -1,0 +1,197 @@
+package raftlog
+
+import (
+	"context"
+	"errors"
+	"io/fs"
+	"log/slog"
+	"math/rand/v2"
+	"os"
+	"sync"
+	"time"
+
+	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/internal/durable"
+)
+
+// pendingFile exists in the data directory while the node's files can have deleted content. It contains the time since
+// when. So restarts do not delay an erasure.
+const pendingFile = "erasure-pending"
+
+const (
+	// looksPerDelay is how often the eraser looks for deletions within Config.EraseAfter: once a minute by default.
+	looksPerDelay = 360
+	// spreadShare is the part of Config.EraseAfter that a node adds at most, at random. So the nodes rarely erase at once.
+	spreadShare = 6
+	// The pauses after failed attempts double.
+	firstErasePause = 100 * time.Millisecond
+	mostErasePause  = time.Minute
+)
+
+// eraser removes deleted content from the node's files: first from the state, then from the log and the snapshots. It does
+// this Config.EraseAfter after a deletion, or at once on request. Each node has its own, and nothing of it is replicated.
+//
+// A node does not remember what an earlier process has erased, because that can have been another version. So it erases
+// once after each start.
+type eraser struct {
+	state interface {
+		Applied() uint64
+		Deletions() uint64
+		Erase(ctx context.Context) error
+	}
+	log       interface{ erase(context.Context) error }
+	path      string // of pendingFile
+	after     time.Duration
+	logger    *slog.Logger
+	requested chan struct{} // capacity 1
+
+	mu      sync.Mutex
+	erased  erasurePoint // where the last complete erasure began
+	wanted  uint64       // a request has asked for the deletions up to this index
+	step    string       // of the running erasure. Empty: none runs
+	failure error        // of that step, until it is repeated
+}
+
+// erasurePoint is a moment in the history of the state.
+type erasurePoint struct{ applied, deletions uint64 }
+
+// now returns the present point. Its deletions include those of all its applied entries.
+func (e *eraser) now() erasurePoint {
+	applied := e.state.Applied()
+	return erasurePoint{applied, e.state.Deletions()}
+}
+
+// includes reports whether the files have nothing that was deleted up to index. The caller holds mu.
+func (e *eraser) includes(index uint64) bool {
+	now := e.now()
+	return index <= e.erased.applied || index <= now.applied && now.deletions == e.erased.deletions
+}
+
+// progress says whether the deletions up to index have left the files. With start, the work begins at once.
+func (e *eraser) progress(index uint64, start bool) event.ErasureProgress {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	if e.includes(index) {
+		return event.ErasureProgress{State: event.ErasureDone}
+	}
+	if start && index > e.wanted {
+		e.wanted = index
+		select {
+		case e.requested <- struct{}{}:
+		default:
+		}
+	}
+	switch {
+	case e.failure != nil:
+		return event.ErasureProgress{State: event.ErasureFailing, Detail: e.step + ": " + e.failure.Error()}
+	case e.step != "":
+		return event.ErasureProgress{State: event.ErasureRunning, Detail: e.step}
+	case index > e.wanted:
+		return event.ErasureProgress{State: event.ErasurePending}
+	case index > e.state.Applied():
+		return event.ErasureProgress{State: event.ErasureRunning, Detail: "catching up"}
+	}
+	return event.ErasureProgress{State: event.ErasureRunning}
+}
+
+// run erases until ctx ends.
+func (e *eraser) run(ctx context.Context) {
+	since, delay := e.readPending(), e.after+rand.N(e.after/spreadShare+1)
+	for ctx.Err() == nil {
+		e.mu.Lock()
+		now, wanted := e.now(), e.wanted
+		pending, requested := now.deletions != e.erased.deletions, !e.includes(wanted)
+		e.mu.Unlock()
+		if pending && since.IsZero() {
+			since = e.writePending(time.Now())
+		}
+		if pending && (requested && wanted <= now.applied || time.Since(since) >= delay) {
+			began := time.Now()
+			if !e.erase(ctx, now) {
+				return
+			}
+			if e.state.Deletions() == now.deletions {
+				began = time.Time{}
+			}
+			since = e.writePending(began)
+			continue
+		}
+		pause := e.after / looksPerDelay
+		if requested { // the node is catching up
+			pause = min(pause, firstErasePause)
+		}
+		select {
+		case <-time.After(pause):
+		case <-e.requested:
+		case <-ctx.Done():
+		}
+	}
+}
+
+// erase removes what was deleted up to a point. It returns false if ctx ends before.
+func (e *eraser) erase(ctx context.Context, upTo erasurePoint) bool {
+	began := time.Now()
+	// The state takes longer. Meanwhile the followers and the continuous backup get the entries with the deletions.
+	if !e.insist(ctx, "rewriting the state", e.state.Erase) || !e.insist(ctx, "replacing the log", e.log.erase) {
+		return false
+	}
+	e.mu.Lock()
+	e.erased, e.step = upTo, ""
+	e.mu.Unlock()
+	e.logger.Info("deleted content has left the files", "index", upTo.applied, "took", time.Since(began).Round(time.Millisecond))
+	return true
+}
+
+// insist repeats a step until it succeeds. It returns false if ctx ends before.
+func (e *eraser) insist(ctx context.Context, step string, do func(context.Context) error) bool {
+	for pause := firstErasePause; ; pause = min(2*pause, mostErasePause) {
+		e.note(step, nil)
+		err := do(ctx)
+		if err == nil || ctx.Err() != nil {
+			return err == nil
+		}
+		e.note(step, err)
+		e.logger.Warn("cannot erase deleted content yet", "step", step, "error", err)
+		select {
+		case <-time.After(pause):
+		case <-e.requested:
+		case <-ctx.Done():
+			return false
+		}
+	}
+}
+
+func (e *eraser) note(step string, failure error) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	e.step, e.failure = step, failure
+}
+
+// readPending returns the time in pendingFile, or zero if there is no such file. If the time is unreadable or in the
+// future, the erasure is due now.
+func (e *eraser) readPending() time.Time {
+	text, err := os.ReadFile(e.path)
+	if errors.Is(err, fs.ErrNotExist) {
+		return time.Time{}
+	}
+	var since time.Time
+	if err != nil || since.UnmarshalText(text) != nil || since.After(time.Now()) {
+		return time.Now().Add(-e.after)
+	}
+	return since
+}
+
+// writePending stores since, or removes the file if since is zero. It returns since. After an error, only a restart can
+// delay the erasure.
+func (e *eraser) writePending(since time.Time) time.Time {
+	var err error
+	if since.IsZero() {
+		err = os.RemoveAll(e.path)
+	} else {
+		err = durable.WriteFile(e.path, since.UTC().AppendFormat(nil, time.RFC3339Nano))
+	}
+	if err != nil {
+		e.logger.Warn("cannot note since when an erasure is pending", "error", err)
+	}
+	return since
+}

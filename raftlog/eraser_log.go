@@ -1,0 +1,112 @@
+package raftlog
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/internal/sleep"
+	"github.com/runlog/runlog/raftlog/logstore"
+	"github.com/runlog/runlog/raftlog/snapshot"
+	"github.com/runlog/runlog/raftlog/trimming"
+)
+
+// logEraser removes all present entries from the files of the log, and all received snapshots.
+//
+// It uses the usual way: a snapshot, and then the compactor trims the log. So a leader keeps the entries that a member or
+// the continuous backup needs. The log never becomes empty, because Raft would then take snapshots again and again.
+type logEraser struct {
+	ending
+	raft  *raft.Raft
+	state interface {
+		Applied() uint64
+		WaitApplied(ctx context.Context, index uint64) error
+	}
+	propose   func(context.Context, event.Command) (event.Result, error)
+	files     *logstore.Log
+	log       *trimming.Log
+	snapshots *snapshot.Store
+	// patience is how long a leader waits for a member or the backup. After that, they need a snapshot or a base.
+	patience time.Duration
+}
+
+// emptyCommand changes nothing, because no run has the empty id. Nodes of all versions can apply it.
+var emptyCommand = event.DeleteRun{}
+
+// erase returns nil when no file has an entry that was stored before the call. It needs a leader.
+func (e *logEraser) erase(ctx context.Context) error {
+	finish, err := e.files.Renew()
+	if err != nil {
+		return err
+	}
+	if err := e.addEntry(ctx); err != nil {
+		return err
+	}
+	last := e.raft.LastIndex() // the old files end here or before
+	if err := e.applyAfter(ctx, last); err != nil {
+		return err
+	}
+	if err := e.snapshot(ctx, last); err != nil {
+		return fmt.Errorf("take a snapshot: %w", err)
+	}
+	if err := e.trim(ctx, last); err != nil {
+		return err
+	}
+	return finish()
+}
+
+// addEntry returns nil when this node has applied a new entry.
+func (e *logEraser) addEntry(ctx context.Context) error {
+	result, err := e.propose(ctx, emptyCommand)
+	if err == nil {
+		err = e.state.WaitApplied(ctx, result.Index)
+	}
+	if err != nil {
+		return fmt.Errorf("write to the log: %w", err)
+	}
+	return nil
+}
+
+// applyAfter returns nil when this node has applied an entry after index.
+func (e *logEraser) applyAfter(ctx context.Context, index uint64) error {
+	for e.state.Applied() <= index { // more than once only if a new leader has replaced entries
+		if err := e.addEntry(ctx); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// snapshot takes a snapshot that includes the entry at index. A received snapshot that was never restored still has its
+// content. Newer snapshots replace it.
+func (e *logEraser) snapshot(ctx context.Context, index uint64) error {
+	if err := e.await(ctx, e.raft.Snapshot()); err != nil {
+		return err
+	}
+	received, err := e.snapshots.HasReceived()
+	if err == nil && (received || e.snapshots.Latest() < index) {
+		err = errors.New("a snapshot of another node is still in use")
+	}
+	return err
+}
+
+// trim returns nil when the log has no entry up to index. A snapshot must include that entry.
+func (e *logEraser) trim(ctx context.Context, index uint64) error {
+	e.log.Release(index)
+	for began := time.Now(); ; {
+		first, err := e.log.FirstIndex()
+		if err != nil || first == 0 || first > index {
+			return err
+		}
+		if time.Since(began) > e.patience {
+			e.log.Trim(func() uint64 { return index + 1 })
+		}
+		if err := sleep.For(ctx, trimEvery/10); err != nil {
+			return err
+		}
+	}
+}
