@@ -12,7 +12,7 @@
 // While the archive is on, the leader runs a session (session.go). The session ships the log, packs runs, and does a
 // round every six hours (round.go). The round removes deleted content from the bucket and compares a listing with the
 // state (listing.go). It also saves what it can of damaged packs (damaged_packs.go). Between the rounds, an audit looks for
-// objects that the bucket has lost (audit.go).
+// objects that the bucket has lost (audit.go). An operator can ask for an erasure ahead of the rounds (erasure.go).
 //
 // A leader can die between any two steps. So it keeps nothing in memory that the next leader needs. An object is
 // uploaded before the state refers to it, and deleted before the state forgets it. Each session begins with a listing,

@@ -39,6 +39,9 @@ type leader struct {
 
 	// auditWanted is read while an audit is allowed and has no other reason. The value is closed after the audit.
 	auditWanted chan chan struct{}
+	// retryRound ends the pause after a failed round. Its capacity is 1.
+	retryRound chan struct{}
+	erasures   erasureRequests
 
 	// These fields are for the status.
 	problems      problems
@@ -55,6 +58,7 @@ func newLeader(n *node, term uint64) *leader {
 	l := &leader{
 		node: n, term: term, cluster: n.State.ClusterID(), owner: owner{turn: newTurn()}, problems: problems{logger: n.logger},
 		damaged: make(map[event.PackID]struct{}), newDamage: make(chan struct{}, 1), auditWanted: make(chan chan struct{}),
+		retryRound: make(chan struct{}, 1), erasures: erasureRequests{arrived: make(chan struct{}, 1)},
 	}
 	if n.Store != nil {
 		l.folder = bucket.Sub(n.Store, l.cluster)

@@ -23,12 +23,15 @@ type question struct {
 	Follow uint64 `json:"follow,omitempty"`
 	// Damaged tells the leader of a pack that a node could not read.
 	Damaged *event.PackID `json:"damaged,omitempty"`
+	// Erasure asks the leader about deleted content.
+	Erasure *erasureQuestion `json:"erasure,omitempty"`
 }
 
 // answer has the result of a question.
 type answer struct {
-	Status *event.ArchiveStatus `json:"status,omitempty"`
-	View   *view                `json:"view,omitempty"`
+	Status  *event.ArchiveStatus  `json:"status,omitempty"`
+	View    *view                 `json:"view,omitempty"`
+	Erasure *event.ArchiveErasure `json:"erasure,omitempty"`
 	// Failure is the reason why a check failed. Node is set if that node sees another bucket.
 	Failure string `json:"failure,omitempty"`
 	Node    string `json:"node,omitempty"`
@@ -84,6 +87,11 @@ func (a *Archive) Answer(ctx context.Context, body []byte) ([]byte, error) {
 		l.awaitFollowed(ctx, q.Follow)
 	case q.Damaged != nil:
 		l.noteDamaged(*q.Damaged)
+	case q.Erasure != nil:
+		var err error
+		if reply.Erasure, err = l.answerErasure(ctx, *q.Erasure); err != nil {
+			return nil, err
+		}
 	default:
 		l.refresh(ctx)
 		status := a.Local()

@@ -72,6 +72,7 @@ func (r *rounds) wait(ctx context.Context) {
 		r.compare = true
 	case <-r.newDamage:
 		r.repair = true
+	case <-r.erasures.arrived:
 	case <-timer.C:
 	case <-ctx.Done():
 	}
@@ -90,6 +91,9 @@ func (r *rounds) work(ctx context.Context) error {
 		return err
 	}
 	erased := step(ctx, &r.erase, r.eraseOld)
+	if erased == nil {
+		erased = r.erasures.serve(func() (uint64, error) { return r.eraseNow(ctx) })
+	}
 	return cmp.Or(erased, r.copyInherited(ctx, r.interrupted), unread.first, compared, repaired)
 }
 
@@ -97,7 +101,9 @@ func (r *rounds) work(ctx context.Context) error {
 func (r *rounds) interrupted() bool { return r.base || reached(r.next) || r.signalled() }
 
 // signalled reports whether [rounds.wait] would get a signal at once.
-func (r *rounds) signalled() bool { return len(r.requested)+len(r.leftovers)+len(r.newDamage) > 0 }
+func (r *rounds) signalled() bool {
+	return len(r.requested)+len(r.leftovers)+len(r.newDamage)+len(r.erasures.arrived) > 0
+}
 
 // step calls do if the flag is set, and clears the flag after a success.
 func step(ctx context.Context, wanted *bool, do func(context.Context) error) error {

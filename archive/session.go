@@ -25,17 +25,15 @@ type session struct {
 	// comparison never sees work in progress.
 	writing turn
 
-	requested chan struct{} // capacity 1: an operator has sent the setting
-	leftovers chan struct{} // capacity 1: a pack may be uploaded and not committed, or committed without tables
-	// These end the pause after a failure. Their capacity is 1.
-	retryRound, retryAudit chan struct{}
+	requested  chan struct{} // capacity 1: an operator has sent the setting
+	leftovers  chan struct{} // capacity 1: a pack may be uploaded and not committed, or committed without tables
+	retryAudit chan struct{} // capacity 1: ends the pause after a failed audit
 }
 
 func newSession(l *leader) *session {
 	s := &session{
 		leader: l, writing: newTurn(),
-		requested: make(chan struct{}, 1), leftovers: make(chan struct{}, 1),
-		retryRound: make(chan struct{}, 1), retryAudit: make(chan struct{}, 1),
+		requested: make(chan struct{}, 1), leftovers: make(chan struct{}, 1), retryAudit: make(chan struct{}, 1),
 	}
 	s.backup = backup.New(backup.Config{
 		Store: l.folder, CheckFolder: s.checkFolder, Log: l.Entries, State: l.State, Secure: l.Secure, Dir: l.Dir,

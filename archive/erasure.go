@@ -1,0 +1,197 @@
+package archive
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/fsm"
+)
+
+// erasureQuestion asks the leader whether the deletions up to Index have left the bucket. With Start, it erases them now.
+type erasureQuestion struct {
+	Index uint64 `json:"index"`
+	Start bool   `json:"start,omitempty"`
+}
+
+// Erasure says whether the content that was deleted up to an applied index has left the bucket. With start, the leader
+// erases it now. This also deletes the backup of all earlier states. Erasure does not wait for that work. It returns nil if
+// the cluster has never used its archive.
+func (a *Archive) Erasure(ctx context.Context, index uint64, start bool) (*event.ArchiveErasure, error) {
+	if !a.State.Archive().Used {
+		return nil, nil
+	}
+	reply, err := a.askLeader(ctx, question{Erasure: &erasureQuestion{index, start}})
+	if err == nil && reply.Erasure == nil { // it has taken the question for that of the status
+		return &event.ArchiveErasure{ErasureProgress: blocked("the leader's version cannot erase on request: upgrade the leader")}, nil
+	}
+	return reply.Erasure, err
+}
+
+func blocked(why string) event.ErasureProgress {
+	return event.ErasureProgress{State: event.ErasureBlocked, Detail: why}
+}
+
+// erasureRequests are the requests of one term for an erasure ahead of the rounds. The next leader gets them again, because
+// the asking client repeats them.
+type erasureRequests struct {
+	arrived chan struct{} // capacity 1
+
+	mu           sync.Mutex
+	wanted, done uint64    // log indexes
+	retried      time.Time // when a request last ended the pauses after failures
+}
+
+// serve calls erase if a request is not done yet. erase returns the index up to which the deletions have left the bucket.
+// After an error the requests are dropped, because each attempt writes bases. So it is repeated only while a client waits.
+func (e *erasureRequests) serve(erase func() (index uint64, err error)) error {
+	select {
+	case <-e.arrived:
+	default:
+	}
+	e.mu.Lock()
+	open := e.wanted > e.done
+	e.mu.Unlock()
+	if !open {
+		return nil
+	}
+	index, err := erase()
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	if err != nil {
+		e.wanted = e.done
+	} else {
+		e.done = index
+	}
+	return err
+}
+
+// ask returns how far the deletions of a question are, and takes it as a request if it says so.
+func (e *erasureRequests) ask(q erasureQuestion) event.ErasureState {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	switch {
+	case q.Index <= e.done:
+		return event.ErasureDone
+	case q.Index <= e.wanted:
+		return event.ErasureRunning
+	case !q.Start:
+		return event.ErasurePending
+	}
+	e.wanted = q.Index
+	signal(e.arrived)
+	return event.ErasureRunning
+}
+
+// mayRetry reports whether a request may end the pauses after failures. It allows this once in each interval.
+func (e *erasureRequests) mayRetry(interval time.Duration) bool {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	if time.Since(e.retried) < interval {
+		return false
+	}
+	e.retried = time.Now()
+	return true
+}
+
+// erasureRetryEvery is how often failed work is repeated while a client waits, as a multiple of Config.ShipEvery. Otherwise
+// the pauses grow to half an hour.
+const erasureRetryEvery = 10
+
+// answerErasure answers a question about erasure.
+func (l *leader) answerErasure(ctx context.Context, q erasureQuestion) (*event.ArchiveErasure, error) {
+	if err := l.State.WaitApplied(ctx, q.Index); err != nil {
+		return nil, err
+	}
+	state := l.State.Archive()
+	reply := &event.ArchiveErasure{ErasureProgress: l.erasureProgress(state, q)}
+	if warnings := l.warnings.Load(); warnings != nil {
+		reply.Warnings = slices.Clone(*warnings)
+	}
+	if state.InheritedPacks > 0 {
+		reply.Warnings = append(reply.Warnings, "This cluster was restored. The folder of the earlier cluster keeps its content until you delete it.")
+	}
+	return reply, nil
+}
+
+func (l *leader) erasureProgress(state *fsm.ArchiveState, q erasureQuestion) event.ErasureProgress {
+	switch _, pending := state.OldestErasure(); {
+	case !pending:
+		return event.ErasureProgress{State: event.ErasureDone}
+	case !state.Enabled:
+		return blocked("the archive is off: switch it on")
+	case l.Store == nil:
+		return blocked("the leader was started without --archive")
+	}
+	p := event.ErasureProgress{State: l.erasures.ask(q)}
+	problem := l.problems.first()
+	if problem == nil || p.State == event.ErasureDone {
+		return p
+	}
+	if q.Start && l.erasures.mayRetry(erasureRetryEvery*l.ShipEvery) {
+		signal(l.retryRound)
+		if shipper := l.shipper.Load(); shipper != nil {
+			shipper.Retry()
+		}
+	}
+	return event.ErasureProgress{State: event.ErasureFailing, Detail: problem.Error()}
+}
+
+// mostBases is how many bases one attempt of eraseNow writes. Two are enough, unless the log objects are behind.
+const mostBases = 3
+
+// eraseNow does the work of two rounds at once. It returns the index up to which the deletions have left the bucket. Under
+// load there are always newer deletions. So the state cannot say when the work is done, and eraseNow checks this itself.
+func (r *rounds) eraseNow(ctx context.Context) (uint64, error) {
+	index := r.State.Applied()
+	// This also waits for a pack that is being written. It can have a run that was deleted meanwhile.
+	if err := r.compareListing(ctx); err != nil {
+		return 0, err
+	}
+	deleted := r.State.LogTime()
+	r.rewrite = true
+	if err := r.rewriteStale(ctx); err != nil {
+		return 0, err
+	}
+	if err := r.replaceBackup(ctx); err != nil {
+		return 0, err
+	}
+	if err := step(ctx, &r.erase, r.eraseOld); err != nil {
+		return 0, err
+	}
+	return index, r.checkPacks(ctx, deleted)
+}
+
+// replaceBackup writes bases and deletes old objects, until the backup has nothing from before the present state.
+func (r *rounds) replaceBackup(ctx context.Context) error {
+	r.erase = true
+	for index, bases := r.State.Applied(), 0; r.backup.Status().Erased < index; bases++ {
+		if bases == mostBases {
+			return errors.New("the continuous backup is behind, so its old objects cannot be deleted yet")
+		}
+		if err := r.writeBase(ctx); err != nil {
+			return err
+		}
+		if err := r.backup.Prune(ctx); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// checkPacks returns an error if one of the cluster's own packs can have content that was deleted up to a log time.
+func (s *session) checkPacks(ctx context.Context, deleted event.Time) error {
+	if oldest, pending := s.State.Archive().OldestErasure(); !pending || oldest > deleted {
+		return nil // a damaged pack stays stale after the content was overwritten
+	}
+	return s.State.EachPack(ctx, func(pack fsm.Pack) error {
+		if pack.StaleSince != 0 && pack.StaleSince <= deleted && !s.inherited(&pack) {
+			return fmt.Errorf("%s can still have deleted content", packPath(pack.ID))
+		}
+		return nil
+	})
+}
