@@ -97,12 +97,13 @@ type ThreadListQuery struct {
 	Prefix  string // of the thread id
 	Summary bool   // add a summary to each thread
 	Limit   int    // threads in one request; 0: the server's default
+	Read
 }
 
 // ListThreads is [Client.Threads] with more options.
 func (c *threads) ListThreads(ctx context.Context, q ThreadListQuery) iter.Seq2[event.ThreadSummary, error] {
 	return func(yield func(event.ThreadSummary, error) bool) {
-		v := url.Values{}
+		v := q.Read.query()
 		setText(v, "prefix", q.Prefix)
 		if q.Limit > 0 {
 			v.Set("limit", strconv.Itoa(q.Limit))

@@ -1322,6 +1322,42 @@ paths:
             application/json:
               schema: {$ref: "#/components/schemas/ArchiveStatus"}
         default: {$ref: "#/components/responses/Problem"}
+  /v1/cluster/erasure:
+    get:
+      operationId: getErasure
+      tags: [cluster]
+      summary: Where deleted content still is.
+      parameters:
+        - name: index
+          in: query
+          description: Only the deletions up to this log entry. The default includes all that were acknowledged.
+          schema: {type: integer, minimum: 0}
+      responses:
+        "200":
+          description: Where the deleted content can still be.
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/Erasure"}
+        default: {$ref: "#/components/responses/Problem"}
+    post:
+      operationId: startErasure
+      tags: [cluster]
+      summary: Make the nodes and the archive erase deleted content now.
+      description: >-
+        The request does not wait for the work. Repeat it with the index of the first answer,
+        until each state is done. The archive loses the backup of all earlier states.
+      parameters:
+        - name: index
+          in: query
+          description: Only the deletions up to this log entry. The default includes all that were acknowledged.
+          schema: {type: integer, minimum: 0}
+      responses:
+        "200":
+          description: Where the deleted content can still be.
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/Erasure"}
+        default: {$ref: "#/components/responses/Problem"}
   /v1/backup:
     get:
       operationId: backup
@@ -1893,6 +1929,42 @@ components:
         maxAgeMs: {type: integer, nullable: true, minimum: 60000, maximum: 3153600000000, description: "How long a run is kept after its end. null: no limit."}
         maxRuns: {type: integer, nullable: true, minimum: 1, description: "How many ended runs are kept. The runs that ended last are kept. null: no limit."}
         suspended: {type: boolean, description: The cluster was restored from a backup or recovered. No run is purged until the retention is set again.}
+    ErasureState:
+      type: string
+      enum: [done, pending, running, failing, unreachable, blocked]
+      description: "pending: the work begins later. failing: it is repeated. blocked: an operator must act."
+    Erasure:
+      type: object
+      required: [index, nodes, archive, forks]
+      properties:
+        index: {type: integer, description: The answer is about the deletions up to this log entry.}
+        nodes:
+          type: array
+          items:
+            type: object
+            required: [id, state]
+            properties:
+              id: {type: string}
+              state: {$ref: "#/components/schemas/ErasureState"}
+              detail: {type: string, description: "The present step, or the cause of a problem."}
+        archive:
+          type: object
+          nullable: true
+          description: null if the archive was never on.
+          required: [state]
+          properties:
+            state: {$ref: "#/components/schemas/ErasureState"}
+            detail: {type: string}
+            warnings: {type: array, items: {type: string}, description: Sentences about copies that runlog cannot delete.}
+        forks:
+          type: array
+          description: The forks that keep the events of deleted runs.
+          items:
+            type: object
+            required: [stream, runId]
+            properties:
+              stream: {type: string}
+              runId: {type: string}
     ArchiveStatus:
       type: object
       required: [enabled, keepLocalMs, url, backedUpIndex, backupLagMs, baseAt, archivedRuns, waitingRuns, packs, bytes,

@@ -263,6 +263,8 @@ func checks(s *secure, acme, globex string) {
 		{"PUT", "/v1/cluster/retention", `{"maxAgeMs":null,"maxRuns":null}`, [3]string{"403", "403", "403"}, nil},
 		{"PUT", "/v1/cluster/archive", `{"enabled":false}`, [3]string{"403", "403", "403"}, nil},
 		{"GET", "/v1/cluster/archive", "", [3]string{"403", "403", "403"}, nil},
+		{"GET", "/v1/cluster/erasure", "", [3]string{"403", "403", "403"}, nil},
+		{"POST", "/v1/cluster/erasure", "", [3]string{"403", "403", "403"}, nil},
 		{"POST", "/v1/keys", `{"grants":[{"may":["observe"]}]}`, [3]string{"403", "403", "403"}, nil},
 		{"POST", runs + job + "/events", custom(1), [3]string{"403", "200", "200"}, epoch},
 		{"POST", "/v1/stream/runs/" + job, "[" + custom(2) + "]", [3]string{"403", "2", "2"}, append([]string{"Content-Type", "application/json"}, epoch...)},

@@ -311,6 +311,11 @@ func (n *testNode) Members(context.Context) (Members, error) {
 	}}, nil
 }
 
+func (n *testNode) Erasure(_ context.Context, index uint64, _ bool) (event.Erasure, error) {
+	done := event.ErasureProgress{State: event.ErasureDone}
+	return event.Erasure{Index: index, Nodes: []event.NodeErasure{{ID: "n1", ErasureProgress: done}}}, nil
+}
+
 func (n *testNode) TransferLeadership(context.Context) error {
 	n.transfers.Add(1)
 	return n.failure()

@@ -176,6 +176,8 @@ func (c *conformance) service() {
 	c.check(400, "PUT", "/v1/cluster/retention", `{"maxAgeMs":30,"maxRuns":null}`)
 	c.check(200, "PUT", "/v1/cluster/archive", `{"enabled":true,"keepLocalMs":-1}`)
 	c.check(200, "GET", "/v1/cluster/archive", "")
+	c.check(200, "GET", "/v1/cluster/erasure", "")
+	c.check(200, "POST", "/v1/cluster/erasure?index=1", "")
 	c.check(200, "GET", "/v1/backup", "", "Accept", "application/octet-stream")
 }
 

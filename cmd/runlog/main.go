@@ -50,6 +50,7 @@ type commandLine struct {
 	Lease      leaseCmd      `cmd:"" help:"Acquire, renew and release the leases of runs."`
 	Cancel     cancelCmd     `cmd:"" help:"Request the end of a run. If its host does not end it, the cluster does."`
 	Retain     retainCmd     `cmd:"" help:"Set how long one run is kept after its end."`
+	Erase      eraseCmd      `cmd:"" help:"Delete the threads of a user, and erase their content from all nodes and the archive."`
 	Doctor     doctorCmd     `cmd:"" help:"Find out what is wrong with this machine, a node or the cluster."`
 	Ready      readyCmd      `cmd:"" help:"Ask whether a node can serve requests, for health checks and scripts."`
 	Cluster    clusterCmd    `cmd:"" help:"Show and change the cluster: nodes, leader, retention."`

@@ -44,6 +44,8 @@ func (api *API) Routes(route request.Router) {
 	route(http.MethodPost, "/v1/cluster/transfer-leadership", access.Whole(event.MayOperate), api.transferLeadership)
 	route(http.MethodGet, "/v1/cluster/retention", access.Whole(event.MayObserve), api.getRetention)
 	route(http.MethodPut, "/v1/cluster/retention", access.Whole(event.MayOperate), api.setRetention)
+	route(http.MethodGet, "/v1/cluster/erasure", access.Whole(event.MayObserve), api.getErasure)
+	route(http.MethodPost, "/v1/cluster/erasure", access.Whole(event.MayOperate), api.startErasure)
 	if api.Archive != nil {
 		route(http.MethodGet, "/v1/cluster/archive", access.Whole(event.MayObserve), api.getArchive)
 		route(http.MethodPut, "/v1/cluster/archive", access.Whole(event.MayOperate), api.setArchive)

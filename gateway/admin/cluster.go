@@ -27,6 +27,9 @@ type Cluster interface {
 	Backup(ctx context.Context, w io.Writer) error
 	// Retention returns how long ended runs are kept, according to this node's state.
 	Retention() event.Retention
+	// Erasure says where the content can still be that was deleted up to a log index. 0 means the last one that this node
+	// has applied, and a later one is [ErrFutureIndex]. With start, the nodes and the archive erase that content now.
+	Erasure(ctx context.Context, index uint64, start bool) (event.Erasure, error)
 	// Ready returns the readiness checks of this node and their results.
 	Ready() []Check
 }

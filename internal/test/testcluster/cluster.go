@@ -80,7 +80,7 @@ func (c *Cluster) Open(i int) {
 	c.t.Helper()
 	pipes := &listener{conns: make(chan net.Conn), closed: make(chan struct{})}
 	cfg := server.Config{
-		ID: id(i), Dir: filepath.Join(c.dir, id(i)), HTTPAddr: id(i) + ".http", RaftAddr: id(i),
+		ID: id(i), Dir: c.Dir(i), HTTPAddr: id(i) + ".http", RaftAddr: id(i),
 		Security: server.Security{Insecure: true}, Network: c.Fabric.Join(addr(i)), Listener: pipes, AdjustAPI: c.api,
 		AdjustLog: func(cfg *raftlog.Config) {
 			cfg.Fatal = func(err error) { c.t.Errorf("%s: fatal: %v", id(i), err) }
@@ -103,6 +103,9 @@ func (c *Cluster) Open(i int) {
 	defer c.mu.Unlock()
 	c.nodes[i] = &Node{Node: n.Log(), State: n.State(), Archive: n.Archive(), server: n, pipes: pipes}
 }
+
+// Dir returns the data directory of node i.
+func (c *Cluster) Dir(i int) string { return filepath.Join(c.dir, id(i)) }
 
 // Node returns node i, or nil while it is stopped.
 func (c *Cluster) Node(i int) *Node {

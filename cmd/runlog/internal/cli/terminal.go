@@ -1,11 +1,15 @@
 package cli
 
 import (
+	"bufio"
 	"bytes"
+	"context"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"io"
 	"os"
+	"strings"
 
 	"github.com/mattn/go-isatty"
 
@@ -24,6 +28,28 @@ type Terminal struct {
 func IsScreen(w io.Writer) bool {
 	f, ok := w.(*os.File)
 	return ok && isatty.IsTerminal(f.Fd())
+}
+
+// IsKeyboard reports whether r is a terminal device, so that a person can answer a question.
+func IsKeyboard(r io.Reader) bool {
+	f, ok := r.(*os.File)
+	return ok && isatty.IsTerminal(f.Fd())
+}
+
+// Confirm asks a question, and reports whether the answer is yes.
+func (t *Terminal) Confirm(ctx context.Context, question string) (bool, error) {
+	fmt.Fprintf(t.Err, "%s [y/N] ", OneLine(question))
+	answer := make(chan string, 1)
+	go func() { // a read of the terminal cannot be interrupted. It ends with the process
+		line, _ := bufio.NewReader(t.In).ReadString('\n') // no answer means no
+		answer <- strings.ToLower(strings.TrimSpace(line))
+	}()
+	select {
+	case word := <-answer:
+		return word == "y" || word == "yes", nil
+	case <-ctx.Done():
+		return false, ctx.Err()
+	}
 }
 
 // ErrReported means that the command has already printed its error.

@@ -1,0 +1,270 @@
+package erase
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"net/http"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/klauspost/compress/zstd"
+
+	"github.com/runlog/runlog/archive"
+	"github.com/runlog/runlog/client"
+	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/internal/test/faultybucket"
+	"github.com/runlog/runlog/internal/test/testcluster"
+	"github.com/runlog/runlog/raftlog"
+	"github.com/runlog/runlog/server"
+)
+
+// cluster is three nodes with real files and a bucket, in virtual time.
+type cluster struct {
+	*testing.T
+	*testcluster.Cluster
+	bucket *faultybucket.Bucket
+	http   *http.Client
+}
+
+// inCluster runs a test with a cluster whose nodes erase by themselves after a time.
+func inCluster(t *testing.T, eraseAfter time.Duration, test func(*cluster)) {
+	if testing.Short() {
+		t.Skip("starts a cluster")
+	}
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		c := &cluster{T: t, bucket: faultybucket.New()}
+		c.Cluster = testcluster.StartServers(t, func(i int, cfg *server.Config) {
+			cfg.Archive = archive.Config{Store: c.bucket}
+			cfg.LogStore = []string{"wal", "bolt", "wal"}[i]
+			adjust := cfg.AdjustLog
+			cfg.AdjustLog = func(log *raftlog.Config) { adjust(log); log.EraseAfter = eraseAfter }
+		})
+		defer c.Close()
+		c.http = &http.Client{Transport: &http.Transport{DialContext: c.Dial, DisableKeepAlives: true}}
+		c.await("the newest level", func() bool { return c.Node(0).State.Roster().Level == event.LevelCurrent })
+		test(c)
+	})
+}
+
+func (c *cluster) await(what string, holds func() bool) {
+	c.Helper()
+	for began := time.Now(); !holds(); time.Sleep(250 * time.Millisecond) {
+		if time.Since(began) > 3*time.Minute {
+			c.Fatalf("waited in vain for %s", what)
+		}
+	}
+}
+
+// do sends a request to the first node, and returns the answer, which must have that status.
+func (c *cluster) do(status int, method, path, body string, header ...string) string {
+	c.Helper()
+	req, _ := http.NewRequest(method, c.URLs()[0]+path, strings.NewReader(body))
+	for h := range slices.Chunk(header, 2) {
+		req.Header.Set(h[0], h[1])
+	}
+	resp, err := c.http.Do(req)
+	if err != nil {
+		c.Fatal(err)
+	}
+	defer resp.Body.Close()
+	answer, err := io.ReadAll(resp.Body)
+	if err != nil || resp.StatusCode != status {
+		c.Fatalf("%s %s: %d %s, %v", method, path, resp.StatusCode, answer, err)
+	}
+	return string(answer)
+}
+
+// begin writes an open run with a text.
+func (c *cluster) begin(run, thread, text string) {
+	c.Helper()
+	c.do(201, "POST", "/v1/runs", fmt.Sprintf(`{"runId":%q,"threadId":%q}`, run, thread))
+	c.do(200, "POST", "/v1/runs/"+run+"/events", fmt.Sprintf(`[{"type":"TEXT_MESSAGE_START","messageId":%q,"role":"user"},
+		{"type":"TEXT_MESSAGE_CONTENT","messageId":%[1]q,"delta":%q},{"type":"TEXT_MESSAGE_END","messageId":%[1]q}]`, run, text))
+}
+
+// write writes an ended run with a text.
+func (c *cluster) write(run, thread, text string) {
+	c.Helper()
+	c.begin(run, thread, text)
+	c.do(200, "POST", "/v1/runs/"+run+"/events", `{"type":"RUN_FINISHED"}`)
+}
+
+func (c *cluster) archiveAll() {
+	c.Helper()
+	c.do(200, "PUT", "/v1/cluster/archive", `{"enabled":true}`)
+	c.await("the archive", func() bool {
+		s, err := c.Node(0).Archive.Status(c.Context())
+		return err == nil && s.WaitingRuns == 0 && s.BackupLagMs == 0 && s.BaseAt != nil
+	})
+}
+
+func (c *cluster) job(prefix string, wait bool) *Job {
+	cl, err := client.New(client.Config{Servers: c.URLs()[:1], HTTPClient: c.http})
+	if err != nil {
+		c.Fatal(err)
+	}
+	return &Job{Client: cl, Prefix: prefix, Wait: wait, Patience: 5 * time.Second, Progress: io.Discard}
+}
+
+func (c *cluster) erase(prefix string, wait bool) *Report {
+	c.Helper()
+	report, err := c.job(prefix, wait).Run(c.Context())
+	if err != nil {
+		c.Fatal(err)
+	}
+	return report
+}
+
+// find returns the objects of the bucket and the files of the nodes that have a text.
+func (c *cluster) find(text string, nodes ...int) (found []string) {
+	c.Helper()
+	synctest.Wait()
+	for key, content := range c.bucket.Objects() {
+		if contains(content, text) {
+			found = append(found, key)
+		}
+	}
+	for _, i := range nodes {
+		err := filepath.WalkDir(c.Dir(i), func(path string, d fs.DirEntry, err error) error {
+			if err != nil || d.IsDir() {
+				return err
+			}
+			content, err := os.ReadFile(path)
+			if contains(content, text) {
+				found = append(found, path)
+			}
+			return err
+		})
+		if err != nil {
+			c.Fatal(err)
+		}
+	}
+	return found
+}
+
+// contains searches the raw bytes, and all zstd frames in them.
+func contains(content []byte, text string) bool {
+	if bytes.Contains(content, []byte(text)) {
+		return true
+	}
+	magic := []byte{0x28, 0xb5, 0x2f, 0xfd}
+	decoder, _ := zstd.NewReader(nil, zstd.WithDecoderConcurrency(1))
+	defer decoder.Close()
+	for at := bytes.Index(content, magic); at >= 0; at = bytes.Index(content, magic) {
+		plain, _ := decoder.DecodeAll(content[at:], nil) // it fails at the bytes after the frame
+		if len(plain) > 0 && contains(plain, text) {
+			return true
+		}
+		content = content[at+len(magic):]
+	}
+	return false
+}
+
+const (
+	secret = "SECRET-7f3a9c51e08b"
+	never  = 1000 * time.Hour
+)
+
+// long is enough for a checkpoint of its thread.
+var long = strings.Repeat(secret+" and more ", 4000)
+
+func TestWaitErasesNodesAndBucket(t *testing.T) {
+	inCluster(t, never, func(c *cluster) {
+		c.write("other", "anabel:chat", "KEPT-51e08b7f3a9c")
+		c.write("archived", "ana:chat", long)
+		c.write("forked", "ana:forked", "only the fork keeps this")
+		c.do(200, "PATCH", "/v1/runs/forked", `{"metadata":{"title":"`+secret+`"}}`)
+		c.do(201, "PUT", "/v1/stream/copy", "", "Stream-Forked-From", "/v1/stream/runs/forked")
+		c.do(201, "PUT", "/v1/stream/copy-of-copy", "", "Stream-Forked-From", "/v1/stream/copy")
+		c.do(204, "DELETE", "/v1/stream/copy", "")
+		c.archiveAll()
+		c.write("waiting", "ana:chat", secret)
+		c.begin("open", "ana:open", secret)
+		if found := strings.Join(c.find(secret, 0), " "); !strings.Contains(found, "packs/") || !strings.Contains(found, ".wal") {
+			c.Fatalf("before the erasure, the text is only in %s", found)
+		}
+
+		declined := c.job("ana:", true)
+		declined.Confirm = func(string) (bool, error) { return false, nil }
+		if _, err := declined.Run(c.Context()); !errors.Is(err, ErrDeclined) {
+			c.Fatal(err)
+		}
+		r := c.erase("ana:", true)
+		want := []string{"the fork copy-of-copy keeps the events of run forked: delete the fork"}
+		if r.Threads != 3 || len(r.Clean) != 4 || r.Erased || r.ErasedBy != nil || !slices.Equal(r.NotReached, want) {
+			c.Errorf("report: %+v", r)
+		}
+		if found := c.find(secret, 0, 1, 2); len(found) > 0 {
+			c.Errorf("the text is in %v", found)
+		}
+		if !strings.Contains(c.do(200, "GET", "/v1/stream/copy-of-copy", ""), "only the fork keeps this") ||
+			!strings.Contains(c.do(200, "GET", "/v1/threads/anabel:chat", ""), "KEPT") {
+			c.Error("other content was erased")
+		}
+		c.archiveAll() // the backup continues
+		c.do(400, "GET", "/v1/cluster/erasure?index=1000000", "")
+	})
+}
+
+func TestNamesWhatItCannotReach(t *testing.T) {
+	inCluster(t, never, func(c *cluster) {
+		c.write("r", "ana:chat", secret)
+		c.archiveAll()
+		c.Stop(2)
+		c.do(200, "GET", "/v1/runs/r?consistency=linearizable", "")
+		c.bucket.SetFault(func(_ context.Context, r faultybucket.Request, do func() error) error {
+			if r.Op == faultybucket.Delete {
+				return faultybucket.ErrInjected
+			}
+			return do()
+		})
+		r := c.erase("ana:", true)
+		if r.Erased || len(r.NotReached) != 2 || !strings.HasPrefix(r.NotReached[0], "node n3: unreachable") || !strings.HasPrefix(r.NotReached[1], "archive: failing") {
+			c.Errorf("report: %+v", r)
+		}
+		c.bucket.SetFault(nil)
+		c.Open(2)
+		if r = c.erase("ana:", true); !r.Erased || r.Threads != 0 {
+			c.Errorf("second report: %+v", r)
+		}
+		if found := c.find(secret, 0, 1, 2); len(found) > 0 {
+			c.Errorf("the text is in %v", found)
+		}
+	})
+}
+
+func TestQuietNodesEraseByThemselves(t *testing.T) {
+	const after = 20 * time.Second
+	inCluster(t, after, func(c *cluster) {
+		c.write("purged", "bob:chat", long)
+		c.write("kept", "bob:chat", "the checkpoint of this run has the messages of the first one "+strings.Repeat("x", 80_000))
+		c.do(200, "GET", "/v1/threads/bob:chat", "")
+		c.write("deleted", "ana:chat", secret)
+		c.do(201, "PUT", "/v1/stream/plain", secret, "Content-Type", "text/plain")
+		time.Sleep(time.Second)
+
+		c.do(200, "PATCH", "/v1/runs/purged", `{"retainMs":0}`)
+		c.do(204, "DELETE", "/v1/stream/plain", "")
+		if r := c.erase("ana:", false); r.Threads != 1 || r.Erased || r.ErasedBy == nil || int64(*r.ErasedBy) < time.Now().Add(23*time.Hour).UnixMilli() {
+			c.Errorf("report: %+v", r)
+		}
+		time.Sleep(after / 2)
+		c.do(410, "POST", "/v1/runs/deleted/events", `{"type":"CUSTOM","name":"late","value":"`+secret+`"}`)
+		c.Stop(1)
+		c.Open(1)
+		c.await("the erasure", func() bool { return strings.Count(c.do(200, "GET", "/v1/cluster/erasure", ""), `"done"`) == 3 })
+		if found := c.find(secret, 0, 1, 2); len(found) > 0 {
+			c.Errorf("the text is in %v", found)
+		}
+	})
+}

@@ -1,0 +1,99 @@
+package erase
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/runlog/runlog/client"
+	"github.com/runlog/runlog/cmd/runlog/internal/cli"
+	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/internal/sleep"
+)
+
+// The pause between two questions grows, because a large store can take hours.
+const (
+	firstPause = 250 * time.Millisecond
+	mostPause  = time.Second
+)
+
+// follow returns where the deleted content is. With Job.Wait, it starts the erasure, and returns when no place works on
+// it any more.
+func (j *Job) follow(ctx context.Context) (event.Erasure, error) {
+	watches := make(map[string]*watch)
+	for index, pause := uint64(0), firstPause; ; pause = min(pause+firstPause, mostPause) {
+		erasure, err := j.ask(ctx, index, j.Wait)
+		if err != nil || !j.Wait {
+			return erasure, err
+		}
+		index = erasure.Index
+		working := false
+		for _, p := range placesOf(&erasure) {
+			if watches[p.name] == nil {
+				watches[p.name] = new(watch)
+			}
+			w := watches[p.name]
+			if w.last != p.ErasureProgress && p.State != event.ErasureDone {
+				fmt.Fprintln(j.Progress, cli.OneLine(p.String()))
+			}
+			working = w.worthWaiting(p.ErasureProgress, time.Now(), j.Patience) || working
+		}
+		if !working {
+			return erasure, nil
+		}
+		if err := sleep.For(ctx, pause); err != nil {
+			return erasure, err
+		}
+	}
+}
+
+// ask sends one request about the erasure. During an upgrade, it looks for a node that knows the request.
+func (j *Job) ask(ctx context.Context, index uint64, start bool) (event.Erasure, error) {
+	send := (*client.Client).Erasure
+	if start {
+		send = (*client.Client).StartErasure
+	}
+	erasure, err := send(j.Client, ctx, index)
+	if isOldNode(err) {
+		for _, node := range j.Nodes {
+			if erasure, err := send(node, ctx, index); err == nil {
+				return erasure, nil
+			}
+		}
+	}
+	return erasure, err
+}
+
+// isOldNode reports whether a node does not have the route of a request.
+func isOldNode(err error) bool {
+	p, ok := errors.AsType[*client.Problem](err)
+	return ok && p.Code == "not_found"
+}
+
+// watch is what the job remembers of a place.
+type watch struct {
+	last event.ErasureProgress
+	// The first and the last time of the present series of problems. A place can run between two failed attempts.
+	firstProblem, lastProblem time.Time
+}
+
+// worthWaiting takes the present state of the place. It returns false if the place is done, if it needs an operator, or
+// if it has had problems for longer than patience.
+func (w *watch) worthWaiting(p event.ErasureProgress, now time.Time, patience time.Duration) bool {
+	w.last = p
+	switch p.State {
+	case event.ErasureDone, event.ErasureBlocked:
+		return false
+	case event.ErasurePending, event.ErasureRunning:
+		return true
+	}
+	if now.Sub(w.lastProblem) > problemsApart*patience {
+		w.firstProblem = now
+	}
+	w.lastProblem = now
+	return now.Sub(w.firstProblem) < patience
+}
+
+// problemsApart is after how many times the patience a problem begins a new series.
+const problemsApart = 10

@@ -1,0 +1,98 @@
+package erase
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"time"
+
+	"github.com/runlog/runlog/client"
+	"github.com/runlog/runlog/cmd/runlog/internal/cli"
+	"github.com/runlog/runlog/event"
+)
+
+// Job is one erasure. Client, Patience and Progress are required.
+type Job struct {
+	Client *client.Client
+	// Nodes has one client for each server of Client. They are used if Client meets a node of an older version.
+	Nodes []*client.Client
+	// Prefix selects the threads to delete. If it is empty, none are deleted.
+	Prefix string
+	// Wait erases all deleted content now, and waits for that.
+	Wait bool
+	// Patience is how long the job waits for a run to end, and for a node or an archive that has a problem.
+	Patience time.Duration
+	// Confirm asks a person. nil: nobody is asked.
+	Confirm func(question string) (bool, error)
+	// Progress gets a line whenever the work moves on.
+	Progress io.Writer
+}
+
+// ErrDeclined means that the person did not confirm the job.
+var ErrDeclined = errors.New("not confirmed; nothing was deleted")
+
+// Run does the job. After an error, some threads can be deleted. The job can always be repeated.
+func (j *Job) Run(ctx context.Context) (*Report, error) {
+	threads, err := j.prepare(ctx)
+	if err != nil {
+		return nil, err
+	}
+	// Deleted runs have no thread any more. So the job knows its forks by their absence from this answer.
+	before, _ := j.ask(ctx, 0, false) // the next request reports an error
+	report := &Report{NotReached: []string{}}
+	if err := j.deleteAll(ctx, threads, report); err != nil {
+		return nil, err
+	}
+	deletedAt := time.Now()
+	erasure, err := j.follow(ctx)
+	switch problem, _ := errors.AsType[*client.Problem](err); {
+	case ctx.Err() != nil:
+		return nil, ctx.Err()
+	case err == nil:
+		report.addPlaces(&erasure, j.Wait)
+		report.addForks(erasure.Forks, before.Forks, j.Prefix)
+	case isOldNode(err):
+		report.miss("the nodes at --server have a version that cannot erase: upgrade all nodes")
+	case problem == nil || problem.Status != http.StatusForbidden:
+		report.miss("the cluster did not say where the content still is: %v", err)
+	case j.Wait:
+		report.miss("--wait needs a key that may operate the cluster")
+	default:
+		report.Warnings = append(report.Warnings, "This key may not observe the cluster, so nodes, archive and forks were not checked.")
+	}
+	report.setDate(deletedAt)
+	return report, nil
+}
+
+// prepare returns the threads to delete, after a person has agreed.
+func (j *Job) prepare(ctx context.Context) (threads []event.ThreadSummary, err error) {
+	question := "Erase all deleted content now?"
+	if j.Prefix != "" {
+		if err := j.checkGrants(ctx); err != nil {
+			return nil, err
+		}
+		if threads, err = j.list(ctx); err != nil {
+			return nil, err
+		}
+		var runs, open uint64
+		for _, t := range threads {
+			runs, open = runs+t.Runs, open+uint64(len(t.ActiveRuns))
+		}
+		question = fmt.Sprintf("Delete %s with %s (%d open) whose id begins with %q, for ever?",
+			cli.Plural(uint64(len(threads)), "thread"), cli.Plural(runs, "run"), open, j.Prefix)
+	}
+	if j.Confirm == nil || len(threads) == 0 && !j.Wait {
+		return threads, nil
+	}
+	if j.Wait {
+		question += " An archive loses the backup of earlier states."
+	}
+	if yes, err := j.Confirm(question); err != nil {
+		return nil, err
+	} else if !yes {
+		return nil, ErrDeclined
+	}
+	return threads, nil
+}

@@ -1,0 +1,121 @@
+package erase
+
+import (
+	"fmt"
+	"io"
+	"strings"
+	"time"
+
+	"github.com/runlog/runlog/cmd/runlog/internal/cli"
+	"github.com/runlog/runlog/event"
+)
+
+// within is how long deleted content can stay on running nodes and in the archive.
+const within = 24 * time.Hour
+
+// Report is the result of a job. Its JSON is the output of the command.
+type Report struct {
+	// Threads is the number of deleted threads.
+	Threads int `json:"threads"`
+	// Erased says that the content has left all nodes and the archive.
+	Erased bool `json:"erased"`
+	// ErasedBy is the time by which that is true. It is nil if something was not reached.
+	ErasedBy *event.Time `json:"erasedBy"`
+	// Clean names the places that do not have the content any more.
+	Clean []string `json:"clean,omitempty"`
+	// NotReached names what can keep the content, and why.
+	NotReached []string `json:"notReached"`
+	Warnings   []string `json:"warnings,omitempty"`
+}
+
+// miss notes something that can keep the content.
+func (r *Report) miss(format string, values ...any) {
+	r.NotReached = append(r.NotReached, cli.OneLine(fmt.Sprintf(format, values...)))
+}
+
+// place is a node or the archive.
+type place struct {
+	name string
+	event.ErasureProgress
+}
+
+// String describes the state of the place.
+func (p place) String() string {
+	if p.Detail == "" {
+		return fmt.Sprintf("%s: %s", p.name, p.State)
+	}
+	return fmt.Sprintf("%s: %s (%s)", p.name, p.State, p.Detail)
+}
+
+func placesOf(e *event.Erasure) (places []place) {
+	for _, n := range e.Nodes {
+		places = append(places, place{"node " + n.ID, n.ErasureProgress})
+	}
+	if e.Archive != nil {
+		places = append(places, place{"archive", e.Archive.ErasureProgress})
+	}
+	return places
+}
+
+// addPlaces adds the state of nodes and archive. If the job has not waited, a problem can still end in time.
+func (r *Report) addPlaces(e *event.Erasure, waited bool) {
+	places := placesOf(e)
+	for _, p := range places {
+		switch {
+		case p.State == event.ErasureDone:
+			r.Clean = append(r.Clean, p.name)
+		case waited || p.State == event.ErasureBlocked:
+			r.miss("%s", p)
+		case p.State != event.ErasurePending && p.State != event.ErasureRunning:
+			r.Warnings = append(r.Warnings, p.String()+". It keeps the content until it works again.")
+		}
+	}
+	r.Erased = len(r.Clean) == len(places)
+	if e.Archive != nil {
+		r.Warnings = append(r.Warnings, e.Archive.Warnings...)
+	}
+}
+
+// addForks adds the forks that keep deleted runs. Those from before the job are only warnings, unless an id has the prefix.
+func (r *Report) addForks(forks, before []event.KeepingFork, prefix string) {
+	earlier := make(map[event.KeepingFork]bool)
+	for _, f := range before {
+		earlier[f] = true
+	}
+	for _, f := range forks {
+		if !earlier[f] || strings.HasPrefix(string(f.RunID), prefix) || strings.HasPrefix(string(f.Stream), prefix) {
+			r.miss("the fork %s keeps the events of run %s: delete the fork", f.Stream, f.RunID)
+		} else {
+			r.Warnings = append(r.Warnings, fmt.Sprintf("The fork %s keeps the events of run %s, which was deleted earlier.", f.Stream, f.RunID))
+		}
+	}
+}
+
+// setDate sets when the content is gone.
+func (r *Report) setDate(deletedAt time.Time) {
+	switch {
+	case len(r.NotReached) > 0:
+		r.Erased = false
+	case r.Erased:
+		r.ErasedBy = new(event.Time(time.Now().UnixMilli()))
+	default:
+		r.ErasedBy = new(event.Time(deletedAt.Add(within).UnixMilli()))
+	}
+}
+
+// Print writes the report for people, without NotReached.
+func (r *Report) Print(w io.Writer) {
+	fmt.Fprintf(w, "deleted %s\n", cli.Plural(uint64(r.Threads), "thread"))
+	if len(r.Clean) > 0 {
+		fmt.Fprintf(w, "clean: %s\n", cli.OneLine(strings.Join(r.Clean, ", ")))
+	}
+	for _, warning := range r.Warnings {
+		fmt.Fprintf(w, "warning: %s\n", cli.OneLine(warning))
+	}
+	switch {
+	case r.Erased:
+		fmt.Fprintf(w, "erased at %s\n", cli.Moment(*r.ErasedBy))
+	case r.ErasedBy != nil:
+		fmt.Fprintf(w, "the content leaves all running nodes and the archive by %s\n", cli.Moment(*r.ErasedBy))
+	}
+}

@@ -1,0 +1,26 @@
+package server
+
+import (
+	"cmp"
+	"context"
+
+	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/gateway/admin"
+)
+
+// Erasure collects the answers of the members, the archive and the state.
+func (c cluster) Erasure(ctx context.Context, index uint64, start bool) (e event.Erasure, err error) {
+	applied := c.state.Applied()
+	if index > applied {
+		return e, admin.ErrFutureIndex
+	}
+	e.Index = cmp.Or(index, applied)
+	if e.Nodes, err = c.Node.Erasure(ctx, e.Index, start); err != nil {
+		return e, err
+	}
+	if e.Archive, err = c.archive.Erasure(ctx, e.Index, start); err != nil {
+		return e, err
+	}
+	e.Forks, err = c.state.KeepingForks(ctx)
+	return e, err
+}
