@@ -99,7 +99,7 @@ class Hosting:
 
     async def _prepare(self) -> Execution:
         hold = self._hold
-        journal = await read_journal(self._nodes, hold.run_id, hold.epoch)
+        journal = await read_journal(self._nodes, hold.run_id, hold.thread_id, hold.epoch)
         if journal.started is None:  # the earlier host died before its first event
             await self._writer.commit([{"type": "RUN_STARTED", "threadId": hold.thread_id, "runId": hold.run_id}])
         for withdrawal in journal.withdrawals.values():

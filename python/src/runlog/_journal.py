@@ -91,7 +91,7 @@ class Journal:
         return tool
 
 
-async def read_journal(nodes: Nodes, run_id: str, epoch: int) -> Journal:
+async def read_journal(nodes: Nodes, run_id: str, thread_id: str, epoch: int) -> Journal:
     """Reads a run that this host has acquired with an epoch."""
     journal = Journal(takeovers=epoch - 1)
     contents: dict[int, str] = {}  # of the results of tools, by offset
@@ -104,9 +104,8 @@ async def read_journal(nodes: Nodes, run_id: str, epoch: int) -> Journal:
         _note_open(journal.withdrawals, event)
 
     input = (journal.started or {}).get("input")
-    records, earlier = await read_step_records(
-        nodes, run_id, answers=isinstance(input, dict) and bool(input.get("resume"))
-    )
+    answers = isinstance(input, dict) and bool(input.get("resume"))
+    records, earlier = await read_step_records(nodes, run_id, thread_id, answers=answers)
     journal.earlier = Earlier(earlier)
     for stored in records:
         record = members_of(stored)

@@ -33,11 +33,13 @@ async def read_events(nodes: Nodes, run_id: str, offset: int, *, live: bool) -> 
             return
 
 
-async def read_step_records(nodes: Nodes, run_id: str, *, answers: bool) -> tuple[list[Json], list[Json]]:
+async def read_step_records(
+    nodes: Nodes, run_id: str, thread_id: str, *, answers: bool
+) -> tuple[list[Json], list[Json]]:
     """Returns the step records of a run, each with its offset and epoch, and the steps of earlier runs.
 
     It waits until all nodes have a version with step records. An older node would show their content to readers. If
-    the run `answers` questions, it also waits for a node that knows what earlier runs have done with these.
+    the run `answers` questions that an earlier run may have answered, it also waits for a node that reports its steps.
     """
     found: list[Json] = []
     earlier: list[Json] = []
@@ -46,7 +48,12 @@ async def read_step_records(nodes: Nodes, run_id: str, *, answers: bool) -> tupl
         url = nodes.current
         try:
             page = await nodes.read(run_path(run_id, "/records"), from_=offset, earlier=None if offset else "true")
-            if answers and not offset and "earlier" not in page:
+            if (
+                answers
+                and not offset
+                and "earlier" not in page
+                and not await _is_first_answer(nodes, run_id, thread_id)
+            ):
                 raise RunlogError("upgrade_pending", f"{url} does not report the steps of earlier runs")
         except RunlogError as error:
             if error.code not in ("not_found", "upgrade_pending"):
@@ -62,6 +69,15 @@ async def read_step_records(nodes: Nodes, run_id: str, *, answers: bool) -> tupl
         offset = page["next"]
         if offset >= page["tail"]:
             return found, earlier
+
+
+async def _is_first_answer(nodes: Nodes, run_id: str, thread_id: str) -> bool:
+    """Returns whether a run directly follows the run that has asked its questions."""
+    thread = await nodes.read(thread_path(thread_id), messages="false", limit=2)
+    newest, *before = [run["runId"] for run in thread["runs"]]
+    return newest == run_id and all(
+        one["runId"] in before for one in thread["interrupts"] if one.get("byRunId") == run_id
+    )
 
 
 async def read_thread_step_records(nodes: Nodes, thread_id: str) -> AsyncIterator[Json]:
