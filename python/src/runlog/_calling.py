@@ -5,10 +5,12 @@ import contextlib
 import contextvars
 import inspect
 import threading
-from collections.abc import Callable
-from typing import Any
+from collections.abc import Callable, Coroutine
+from typing import Any, TypeVar
 
 from ._step import Step
+
+T = TypeVar("T")
 
 
 async def call(fn: Callable[[Step], Any], step: Step) -> Any:
@@ -24,6 +26,13 @@ async def call(fn: Callable[[Step], Any], step: Step) -> Any:
         # Nobody has cancelled the step, so a new host must not wait for that.
         raise RuntimeError("the function of the step raised CancelledError") from error
     return value
+
+
+async def in_loop(loop: asyncio.AbstractEventLoop, work: Coroutine[Any, Any, T]) -> T:
+    """Awaits a coroutine in an event loop, which can be that of another thread. It gets the caller's context."""
+    if asyncio.get_running_loop() is loop:
+        return await work
+    return await asyncio.wrap_future(asyncio.run_coroutine_threadsafe(work, loop))
 
 
 def _cancels() -> int | None:

@@ -52,16 +52,21 @@ class Keeper:
         self._restored[record.get("step", "")] = stored
 
     def _describe(self, attempt: Attempt, olds: list[Node], now: Node) -> Json:
+        others = {other: states for other, states in self._running.items() if not _is_inside(attempt, other)}
         try:
-            changes = changes_between(olds, now)
+            if not (changes := changes_between(olds, now)):
+                return {}
+            if others:  # the change can build on what they had done before this tool began. No record has that yet
+                states = dict.fromkeys(state for states in (olds, *others.values()) for state in states)
+                changes = changes_between([*states], now)
             if len(to_bytes(changes)) > _MAX_BYTES:
                 raise Unstorable(f"it has more than {_MAX_BYTES} bytes")
-        except Exception as error:  # the tool has had its effect, so this host goes on
-            return {
-                "lost": str(error) if isinstance(error, Unstorable) else f"storing it raised {type(error).__name__}"
-            }
-        beside = {other.name: other.step.attempt for other in self._running if not _is_inside(attempt, other)}
-        return {"changes": changes} | ({"beside": beside} if beside else {}) if changes else {}
+        except Unstorable as error:  # the tool has had its effect, so this host goes on
+            return {"lost": str(error)}
+        except Exception as error:
+            return {"lost": f"storing it raised {type(error).__name__}"}
+        beside = {other.name: other.step.attempt for other in others}
+        return {"changes": changes} | ({"beside": beside} if beside else {})
 
     def _apply(self, stored: Json) -> None:
         if "changes" not in stored:

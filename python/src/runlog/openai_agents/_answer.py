@@ -4,9 +4,9 @@ from collections import defaultdict
 from collections.abc import Sequence
 from typing import Any
 
-from agents import Usage
-from agents.items import TResponseOutputItem
-from openai.types.responses import Response
+from agents import ModelResponse, Usage
+from agents.items import TResponseOutputItem, TResponseStreamEvent
+from openai.types.responses import Response, ResponseCompletedEvent, ResponseOutputItemDoneEvent, ResponseUsage
 from openai.types.responses.response_usage import InputTokensDetails, OutputTokensDetails
 
 from .._events import Json
@@ -16,6 +16,7 @@ from .._step import Attempt
 METADATA = "openai-agents"
 """The member of an event's metadata with what the provider needs to get the item back in a later run."""
 
+_USAGE = ("input_tokens", "input_tokens_details", "output_tokens", "output_tokens_details", "total_tokens")
 _TEXT_DELTAS = ("response.output_text.delta", "response.refusal.delta")
 _REASONING_DELTAS = ("response.reasoning_summary_text.delta", "response.reasoning_text.delta")
 
@@ -44,7 +45,8 @@ class Answer:
 
     def finish(self, id: str | None, model: str, output: Sequence[TResponseOutputItem], usage: Any) -> Json:
         """Adds the events of the complete answer to the step, and returns the step's value."""
-        items = [{**item.model_dump(mode="json", exclude_unset=True), "type": item.type} for item in output]
+        value = answer_value(id, model, output, usage)
+        items = value["output"]
         # A provider rejects reasoning without the item after it, and the transcript has no calls of hosted tools.
         whole = all(item["type"] in ("reasoning", "message", "function_call") for item in items)
         for index, item in enumerate(item for item in items if item["type"] == "reasoning"):
@@ -57,7 +59,7 @@ class Answer:
             if item["type"] == "function_call":
                 metadata = _metadata(item, "id", "namespace", "provider_data")
                 self._attempt.call(item["call_id"], item["name"], item["arguments"], metadata)
-        return {"id": id, "model": model, "output": items, "usage": _tokens_of(usage)}
+        return value
 
     def _finish_reasoning(self, message: LiveMessage, item: Json, whole: bool) -> None:
         parts = item.get("summary") or item.get("content") or ()
@@ -78,13 +80,37 @@ class Answer:
             message.write(text)
 
 
-def restore_item(item: Json) -> TResponseOutputItem:
+def answer_value(id: str | None, model: str, output: Sequence[TResponseOutputItem], usage: Any) -> Json:
+    """Returns the value of a model call's step."""
+    items = [{**item.model_dump(mode="json", exclude_unset=True), "type": item.type} for item in output]
+    return {"id": id, "model": model, "output": items, "usage": _tokens_of(usage)}
+
+
+def response_of(value: Json) -> ModelResponse:
+    """Returns the answer in the value of a step."""
+    output = [_restore_item(item) for item in value["output"]]
+    return ModelResponse(output=output, usage=_usage_of(value["usage"]), response_id=value["id"])
+
+
+def last_events(value: Json) -> list[TResponseStreamEvent]:
+    """Returns the events with which the stream of a stored answer has ended."""
+    answer = response_of(value)
+    usage = ResponseUsage.construct(**{name: getattr(answer.usage, name) for name in _USAGE})
+    response = Response.construct(id=value["id"], model=value["model"], output=answer.output, usage=usage)
+    done = [
+        ResponseOutputItemDoneEvent.construct(type="response.output_item.done", item=item, output_index=index)
+        for index, item in enumerate(answer.output)
+    ]
+    return [*done, ResponseCompletedEvent.construct(type="response.completed", response=response)]
+
+
+def _restore_item(item: Json) -> TResponseOutputItem:
     """Returns the object of a recorded item. Like the OpenAI client, it accepts members that it does not know."""
     output: Any = [item]
     return Response.construct(output=output).output[0]
 
 
-def usage_of(tokens: Json) -> Usage:
+def _usage_of(tokens: Json) -> Usage:
     """Converts recorded tokens to the usage of one request."""
     cached: Any = {"cached_tokens": tokens.get("cachedInputTokens", 0)}
     return Usage(

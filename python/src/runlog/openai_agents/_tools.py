@@ -1,8 +1,11 @@
 """Calls of function tools as steps."""
 
+import asyncio
 import copy
 import json
-from collections.abc import Iterable
+from collections.abc import Awaitable, Callable, Iterable
+from contextvars import ContextVar
+from dataclasses import dataclass
 from typing import Any
 
 from agents import FunctionTool, ToolOutputFileContent, ToolOutputImage, ToolOutputText
@@ -16,33 +19,84 @@ from agents.tool import (
 from agents.tool_context import ToolContext
 from pydantic_core import to_jsonable_python
 
+from .._calling import in_loop
+from .._context import keeper_of
 from .._errors import StepFailed
 from .._events import result_event, to_text
-from .._run import Run
+from .._execution import Execution, escape
 from .._step import Step, current_attempt
 from ._answer import METADATA
 
 _PARTS = (ToolOutputText, ToolOutputImage, ToolOutputFileContent)
 
 
-def durable_tool(run: Run, tool: FunctionTool, *, repeat: bool) -> FunctionTool:
-    """Returns a copy of a tool whose calls are steps."""
+@dataclass
+class RunningTool:
+    """What the agents need that a tool runs."""
 
-    async def on_invoke_tool(context: ToolContext[Any], arguments: str) -> Any:
-        async def call(_: Step) -> Any:
-            marking = _marking_failures(tool)
-            output = await invoke_function_tool(function_tool=marking, context=context, arguments=arguments)
-            return _storable(tool, output)
+    execution: Execution
+    no_repeat: frozenset[str]
+    ended: bool = False
+    """An agent in a task can outlive its tool, and even the run. It then has no more steps."""
 
-        try:
-            return await run.tool(context.tool_call_id, call, repeat=repeat)
-        except StepFailed as failure:
-            raise failure.__cause__ or failure from None
 
+current_tool: ContextVar[RunningTool | None] = ContextVar("runlog_openai_tool", default=None)
+
+
+def durable_tool(execution: Execution, no_repeat: frozenset[str], tool: FunctionTool) -> FunctionTool:
+    """Returns a copy of a tool whose calls are steps, and whose results readers see."""
+
+    async def invoke(context: ToolContext[Any], arguments: str) -> Any:
+        id = context.tool_call_id
+        name, store = f"tool:{escape(id)}", lambda output: storable(tool, output)
+        return await tool_step(execution, no_repeat, name, id, tool, context, arguments, store)
+
+    return with_invoker(tool, invoke)
+
+
+def with_invoker(tool: FunctionTool, invoke: Callable[[ToolContext[Any], str], Awaitable[Any]]) -> FunctionTool:
+    """Returns a copy of a tool with a function that calls `tool_step`."""
     durable = copy.copy(tool)
-    durable.on_invoke_tool = on_invoke_tool
+    durable.on_invoke_tool = invoke
     durable.timeout_seconds = None  # the limit applies inside the step, so that a timeout is its recorded result
     return durable
+
+
+async def tool_step(
+    execution: Execution,
+    no_repeat: frozenset[str],
+    name: str,
+    call_id: str | None,
+    tool: FunctionTool,
+    context: ToolContext[Any],
+    arguments: str,
+    store: Callable[[Any], Any],
+) -> Any:
+    """Returns the stored value of a call, or calls the tool and makes the value with `store`.
+
+    The caller can have an event loop of its own: a tool in a thread may run an agent.
+    """
+    caller, keeper = asyncio.get_running_loop(), keeper_of(execution, context.context)
+
+    async def call(step: Step) -> Any:
+        running, marking = RunningTool(execution, no_repeat), _marking_failures(tool)
+        token, cancelled = current_tool.set(running), False
+        try:
+            with keeper.watching(step._work, tool.name):
+                invoking = invoke_function_tool(function_tool=marking, context=context, arguments=arguments)
+                return store(await in_loop(caller, invoking))
+        except asyncio.CancelledError:
+            cancelled = True  # a thread goes on. Its agent must keep its steps, which stop it if the run has stopped
+            raise
+        finally:
+            running.ended = not cancelled
+            current_tool.reset(token)
+
+    try:
+        performing = execution.perform(name, call, tool.name not in no_repeat, call_id, keeper.restore)
+        return await in_loop(execution.hold.loop, performing)
+    except StepFailed as failure:
+        raise failure.__cause__ or failure from None
 
 
 def _marking_failures(tool: FunctionTool) -> FunctionTool:
@@ -67,12 +121,11 @@ def _marking_failures(tool: FunctionTool) -> FunctionTool:
     return copied
 
 
-async def show_missing_results(run: Run, items: Iterable[Any]) -> None:
+async def show_missing_results(execution: Execution, items: Iterable[Any]) -> None:
     """Stores the results that the SDK has made without calling the tool, for example after a guardrail.
 
     Such a call has not done its work, so it counts as failed.
     """
-    execution = run._execution
     results: dict[str, Any] = {}
     for item in items:
         if isinstance(item, dict) and item.get("type") == "function_call":
@@ -85,7 +138,7 @@ async def show_missing_results(run: Run, items: Iterable[Any]) -> None:
             await execution.commit([result_event(call_id, content, {"failed": True})])
 
 
-def _storable(tool: FunctionTool, output: Any) -> Any:
+def storable(tool: FunctionTool, output: Any) -> Any:
     """Returns JSON from which the SDK makes the same input for the model as from the output itself."""
     parts = list(output) if isinstance(output, list | tuple) else [output]
     if parts and all(isinstance(part, _PARTS) for part in parts):

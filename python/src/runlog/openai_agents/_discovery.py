@@ -1,0 +1,84 @@
+"""Finds the agents that the tools of an agent can run, before any of them runs."""
+
+import contextlib
+import functools
+import types
+from collections.abc import Iterator
+from typing import Any
+
+from agents import Agent, FunctionTool, Handoff
+
+
+def agents_in(agent: Agent[Any]) -> list[Agent[Any]]:
+    """Returns an agent, and all agents to which its tools and handoffs refer."""
+    return [found for found in _reachable(agent) if isinstance(found, Agent)]
+
+
+def tool_names_in(agent: Agent[Any]) -> set[str]:
+    """Returns the names of the tools of these agents, and of the other tools to which their functions refer."""
+    found = _reachable(agent)
+    hosted = {tool.name for one in found if isinstance(one, Agent) for tool in one.tools}
+    return hosted | {one.name for one in found if isinstance(one, FunctionTool)}
+
+
+def agents_as_tools(agent: Agent[Any]) -> list[Agent[Any]]:
+    """Returns the agents that an agent uses through `as_tool`, at any depth."""
+    found = [agent]
+    for one in found:
+        inner = (getattr(tool, "_agent_instance", None) for tool in one.tools)
+        found += [new for new in inner if new is not None and all(new is not old for old in found)]
+    return found[1:]
+
+
+def _reachable(agent: Agent[Any]) -> list[object]:
+    found: list[object] = [agent]
+    known = {id(agent)}
+    for one in found:
+        for reference in _references_of(one):
+            if id(reference) not in known:
+                known.add(id(reference))
+                found.append(reference)
+    return found
+
+
+def _references_of(value: object) -> Iterator[object]:
+    if isinstance(value, Agent):
+        yield from (*value.tools, *value.handoffs)
+    elif isinstance(value, FunctionTool):
+        yield getattr(value.on_invoke_tool, "_invoke_tool_impl", value.on_invoke_tool)
+    elif isinstance(value, Handoff):
+        yield value.on_invoke_handoff
+    elif isinstance(value, types.FunctionType):
+        yield from _used_by(value)
+    elif isinstance(value, types.MethodType):
+        yield value.__func__
+        yield from _members(value.__self__, _names_in(getattr(value.__func__, "__code__", None)))
+    elif isinstance(value, functools.partial):
+        yield from (value.func, *value.args, *value.keywords.values())
+    elif isinstance(value, list | tuple | dict):
+        parts = value.values() if isinstance(value, dict) else value
+        yield from (part for part in list(parts) if isinstance(part, Agent | FunctionTool | types.FunctionType))
+
+
+def _used_by(function: types.FunctionType) -> Iterator[object]:
+    names = _names_in(function.__code__)
+    used: list[object] = [*(function.__defaults__ or ())]
+    for cell in function.__closure__ or ():
+        with contextlib.suppress(ValueError):  # the variable has no value yet
+            used.append(cell.cell_contents)
+    if str(function.__module__).partition(".")[0] not in ("agents", "runlog"):
+        used += [function.__globals__[name] for name in names if name in function.__globals__]
+    for value in used:
+        yield value
+        yield from _members(value, names)  # as in `team.clerk`
+
+
+def _members(holder: object, names: set[str]) -> list[object]:
+    members = getattr(holder, "__dict__", {})
+    return [members[name] for name in names if name in members]
+
+
+def _names_in(code: object) -> set[str]:
+    if not isinstance(code, types.CodeType):
+        return set()
+    return set(code.co_names).union(*map(_names_in, code.co_consts))

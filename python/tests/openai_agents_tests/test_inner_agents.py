@@ -1,0 +1,230 @@
+"""Agents that run inside tools, and the context that tools share."""
+
+import asyncio
+import contextlib
+import dataclasses
+import json
+import threading
+from typing import Any
+
+import pytest
+from agents import Agent, OpenAIProvider, RunConfig, RunContextWrapper, Runner, SQLiteSession, function_tool
+from assistant import assistant, client, requests, weather
+
+import ledger
+import runlog
+from runlog.openai_agents import invoke
+from stage import INTERRUPTED, Stage, until
+
+
+async def stall(run: runlog.Run, point: str) -> None:
+    """Notes a point. The first host stays there."""
+    ledger.note(point)
+    if not run.taken_over:
+        await asyncio.Event().wait()
+
+
+async def two_hosts(stage: Stage, agent: Any, text: str, point: str, status: str = "completed") -> runlog.Outcome:
+    run_id = await stage.ask(text)
+    await stage.release_at(agent, run_id, point)
+    return await stage.take(agent, run_id, status)
+
+
+def results(stage: Stage, run: runlog.Run) -> int:
+    return sum(":tool:" in record.get("step", "") for record in stage.cluster.step_records(run.run_id))
+
+
+def as_tool(clerk: Agent[Any], text: str, **options: Any) -> Any:
+    return clerk.as_tool("expert", "Knows more.", input_builder=lambda _: text, **options)
+
+
+def in_a_function(clerk: Agent[Any], text: str) -> Any:
+    @function_tool
+    async def expert() -> str:
+        return (await Runner.run(clerk, text)).final_output
+
+    return expert
+
+
+def in_a_thread(clerk: Agent[Any], text: str) -> Any:
+    @function_tool
+    def expert() -> str:
+        with contextlib.closing(asyncio.new_event_loop()) as loop:
+            asyncio.set_event_loop(loop)  # the SDK would leave a loop of its own open
+            return Runner.run_sync(clerk, text).final_output
+
+    return expert
+
+
+WAYS = {
+    "as_tool": as_tool,
+    "streamed": lambda clerk, text: as_tool(clerk, text, on_stream=lambda _: None),
+    "function": in_a_function,
+    "thread": in_a_thread,
+    "nested": lambda clerk, text: as_tool(assistant(tools=[in_a_function(clerk, text)]), "!expert"),
+}
+
+
+@pytest.mark.parametrize("way", WAYS)
+async def test_finished_work_of_an_inner_agent_does_not_run_again(stage: Stage, way: str) -> None:
+    async def agent(run: runlog.Run) -> Any:
+        @function_tool
+        async def charge() -> None:
+            await until(lambda: results(stage, run) == 1)
+            await stall(run, "charge")
+
+        clerk = assistant(tools=[weather, charge])
+        return await invoke(run, assistant(tools=[WAYS[way](clerk, "!weather !charge")]), no_repeat=["charge"])
+
+    outcome = await two_hosts(stage, agent, "!expert", "charge")
+    calls = 6 if way == "nested" else 4
+    assert (ledger.entries("weather"), ledger.entries("charge"), len(requests())) == (["weather"], ["charge"], calls)
+    assert [item["output"] for item in requests()[calls // 2]["input"][-2:]] == ["{'celsius': 21}", INTERRUPTED]
+    assert await stage.roles() == ["user", "reasoning", "assistant", "tool", "reasoning", "assistant"]
+    assert (await stage.log.run(outcome.run_id))["usage"][0]["totalTokens"] == 15 * calls
+
+
+async def test_parallel_runs_of_one_agent_get_their_own_answers(stage: Stage) -> None:
+    async def agent(run: runlog.Run) -> None:
+        async def ask(patient: str, late: bool) -> None:
+            await asyncio.sleep(0.05 * late)
+            ledger.note(f"{patient} {(await Runner.run(assistant(), patient)).final_output}")
+
+        @function_tool
+        async def expert() -> None:
+            await asyncio.gather(ask("Ana", run.taken_over), ask("Ben", not run.taken_over))
+            await stall(run, "asked")
+
+        await invoke(run, assistant(tools=[expert]))
+
+    await two_hosts(stage, agent, "!expert", "asked")
+    assert [len(set(ledger.entries(patient))) for patient in ("Ana", "Ben")] == [1, 1]
+
+
+async def test_an_inner_agent_inherits_the_provider_and_stays_unseen(stage: Stage) -> None:
+    config = RunConfig(model_provider=OpenAIProvider(openai_client=client()))
+    boss = assistant(tools=[assistant(model="m").as_tool("expert", "Knows more.")])
+    await stage.turn(lambda run: invoke(run, boss, run_config=config), "!expert")
+    assert (await stage.contents("tool"))[0].startswith("model 1")
+    assert len(await stage.messages("assistant")) == 2
+
+
+async def test_a_tool_that_an_earlier_version_began_continues(stage: Stage) -> None:
+    async def agent(run: runlog.Run) -> None:
+        @function_tool
+        async def expert() -> None:
+            if run.taken_over:  # an earlier version has stored nothing here
+                await Runner.run(assistant(), "Hello")
+            await run.step("send", lambda _: ledger.note("send"))
+            await stall(run, "sent")
+
+        await invoke(run, assistant(tools=[expert]))
+
+    await two_hosts(stage, agent, "!expert", "sent")
+    assert ledger.entries("send") == ["send"]
+
+
+@function_tool(needs_approval=True)
+def refund() -> None:
+    pass
+
+
+@pytest.mark.parametrize(
+    ("clerk", "no_repeat", "text"),
+    [
+        (assistant(tools=[refund]), [], "refund of the inner agent assistant needs approval"),
+        (assistant(tools=[], handoffs=[assistant()]), ["pay"], "cannot protect pay"),
+        (assistant(), ["refund"], "does not have: refund"),
+    ],
+)
+async def test_a_protection_that_cannot_work_is_an_error(stage: Stage, clerk: Any, no_repeat: Any, text: str) -> None:
+    boss = assistant(tools=[as_tool(clerk, "Hello")])
+    assert text in str((await stage.turn(lambda run: invoke(run, boss, no_repeat=no_repeat), status="failed")).error)
+    assert requests() == []
+
+
+@pytest.mark.parametrize("no_repeat", [[], [weather]])
+async def test_an_inner_agent_with_a_session_is_one_step(stage: Stage, no_repeat: Any) -> None:
+    boss = assistant(tools=[as_tool(assistant(), "!weather", session=SQLiteSession("s"))])
+    outcome = await stage.turn(lambda run: invoke(run, boss, no_repeat=no_repeat), "!expert")
+    assert ("cannot protect weather" if no_repeat else "model 2") in (await stage.contents("tool"))[0]
+    assert len(ledger.entries("weather")) == 1 - len(no_repeat)
+    assert "%agent" not in json.dumps(stage.cluster.step_records(outcome.run_id))
+
+
+@dataclasses.dataclass
+class Cart:
+    run: runlog.Run
+    items: list[Any] = dataclasses.field(default_factory=list)
+
+
+@function_tool
+async def lamp(context: RunContextWrapper[Cart]) -> None:
+    context.context.items.append("lamp")
+    await until(lambda: "desk" in context.context.items)
+    context.context.items.append("bulb")
+
+
+@function_tool
+def desk(context: RunContextWrapper[Cart]) -> None:
+    context.context.items.append("desk")
+    raise ValueError("the desk is scratched")
+
+
+@function_tool
+async def lock(context: RunContextWrapper[Cart]) -> None:
+    context.context.items.append(threading.Lock())
+
+
+def shopping(*tools: Any) -> Any:
+    async def agent(run: runlog.Run) -> None:
+        cart = Cart(run)
+        await invoke(run, assistant(tools=list(tools)), context=cart)
+        ledger.note(f"items {cart.items}")
+        await run.step("order", lambda _: stall(run, "order"))
+
+    return agent
+
+
+@pytest.mark.parametrize("inner", [False, True])
+async def test_a_new_host_gets_the_context_of_finished_tools(stage: Stage, inner: bool) -> None:
+    tools = [as_tool(assistant(tools=[lamp, desk]), "!lamp !desk")] if inner else [lamp, desk]
+    await two_hosts(stage, shopping(*tools), "!expert" if inner else "!lamp !desk", "order")
+    first, second = ledger.entries("items")
+    assert (second, first.count(",")) == (first, 2)
+
+
+async def test_the_context_of_an_inner_agent_that_was_cut_off(stage: Stage) -> None:
+    @function_tool
+    async def expert(context: RunContextWrapper[Cart]) -> None:
+        context.context.items.append("list")
+        await Runner.run(assistant(tools=[lamp, desk]), "!lamp !desk", context=context.context)
+        await stall(context.context.run, "shopped")
+
+    await two_hosts(stage, shopping(expert), "!expert", "shopped")
+    assert ledger.entries("items") in (
+        ["items ['list', 'lamp', 'desk', 'bulb']"],
+        ["items ['list', 'desk', 'lamp', 'bulb']"],
+    )
+
+
+@pytest.mark.parametrize(("text", "point", "tool"), [("!lock", "order", "lock"), ("!desk !slow", "slow", "desk")])
+async def test_a_lost_change_fails_the_run_before_an_effect(stage: Stage, text: str, point: str, tool: str) -> None:
+    began = asyncio.Event()
+
+    @function_tool(name_override="desk")
+    async def late_desk(context: RunContextWrapper[Cart]) -> None:
+        await began.wait()
+        context.context.items.append("desk")
+
+    @function_tool
+    async def slow(context: RunContextWrapper[Cart]) -> None:
+        context.context.items.append("half")
+        began.set()
+        await until(lambda: stage.messages("tool"))
+        await stall(context.context.run, "slow")
+
+    outcome = await two_hosts(stage, shopping(lock, late_desk, slow), text, point, "failed")
+    [error] = await stage.events(outcome.run_id, "RUN_ERROR")
+    assert (error["code"], f"The tool {tool} " in error["message"]) == ("context_lost", True)
+    assert ledger.entries(point) == [point]
