@@ -36,3 +36,20 @@ func TestStepRecordsDuringAnUpgrade(t *testing.T) {
 		}
 	}
 }
+
+func TestStepRecordsWithEarlier(t *testing.T) {
+	t.Parallel()
+	for member, want := range map[string]int{``: -1, `,"earlier":[]`: 0, `,"earlier":[{"runId":"b","name":"s#1"}]`: 1} {
+		c := newClient(t, serve(t, func(w http.ResponseWriter, r *http.Request) {
+			if r.URL.Query().Get("earlier") == "true" {
+				fmt.Fprintf(w, `{"records":[],"next":4,"tail":9%s}`, member)
+			} else {
+				fmt.Fprint(w, `{"records":[{"offset":8,"event":{}}],"next":9,"tail":9}`)
+			}
+		}))
+		records, earlier, err := c.StepRecordsWithEarlier(t.Context(), "r", client.Read{})
+		if err != nil || len(records) != 1 || len(earlier) != max(0, want) || (earlier == nil) != (want < 0) {
+			t.Errorf("with %s: %+v, %+v, %v", member, records, earlier, err)
+		}
+	}
+}

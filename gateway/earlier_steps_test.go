@@ -3,6 +3,7 @@ package gateway
 import (
 	"encoding/json"
 	"fmt"
+	"math/rand/v2"
 	"slices"
 	"strings"
 	"testing"
@@ -212,6 +213,11 @@ var earlierCases = []struct{ name, script, want string }{
 	{"asked again about other arguments", "a call:c:1 ask:ok:c\n b ok=1 +@c fail\n d call:c:2 ask:ok:c\n r ok=1", ""},
 	{"asked again beside the branch", askedToPay + "b ok=1 +@c fail\n d <a ask:ok\n r <a ok=1", "b c +@c"},
 
+	{"hidden output", askedToPay + "b ok=1 +execute:c =execute:c fail\n r ok=1", "b c +execute:c =execute:c"},
+	{"hidden output, then no", askedToPay + "b ok=1 +execute:c =execute:c fail\n r ok=no", "b c " + hostLost + " +execute:c =execute:c"},
+	{"hidden output, cut off, no", askedToPay + "b ok=1 +execute:c fail\n r ok=no", "b c " + hostLost + " +execute:c ~execute:c"},
+	{"a step that looks like a tool", askedToPay + "b ok=1 +execute:plan =execute:plan fail\n r ok=1", "b +execute:plan =execute:plan"},
+
 	{"other steps", "a ask:ok\n b ok=1 +s +s/t =s/t =s +u !u =graph fail\n r ok=1", "b +s =s; b +s/t =s/t; b +u"},
 	{"other steps, another answer", "a ask:ok\n b ok=1 +s =s fail\n r ok=2", ""},
 	{"other steps, yes, no, yes", "a ask:ok\n b ok=1 +s fail\n d ok=no +s =s fail\n r ok=1", "b +s"},
@@ -225,6 +231,124 @@ func TestEarlierSteps(t *testing.T) {
 		h.play(thread, c.script)
 		if got := describeSteps(thread, h.earlierSteps(thread+"r")); got != c.want {
 			t.Errorf("%s:\n got %s\nwant %s", c.name, got, c.want)
+		}
+	}
+}
+
+// What happens in the thread after a run has started does not change what its hosts get.
+func TestEarlierStepsAreTheSameForEveryHost(t *testing.T) {
+	t.Parallel()
+	h := start(t)
+	for i, c := range earlierCases {
+		thread := fmt.Sprint("t", i)
+		h.play(thread, c.script)
+		h.append(thread+"r", slices.Concat(eventsOfWord("+@c"), eventsOfWord("call:c"), eventsOfWord("=@c"))...)
+		h.play(thread, "x <a +@c =@c done\n y ask:ok:c,p,q\n w ok=1 +@c fail\n v ok=1 p=1 q=1 done")
+		if got := describeSteps(thread, h.earlierSteps(thread+"r")); got != c.want {
+			t.Errorf("%s:\n got %s\nwant %s", c.name, got, c.want)
+		}
+	}
+}
+
+// A run can be created before the run that fails. Its answers come with its RUN_STARTED.
+func TestEarlierStepsBeforeRunStarted(t *testing.T) {
+	t.Parallel()
+	h := start(t)
+	h.play("t", askedToPay)
+	h.must(201, "POST", "/v1/runs", `{"runId":"tr","threadId":"t","started":false}`)
+	h.play("t", "b <a ok=1 +@c fail")
+	if got := describeSteps("t", h.earlierSteps("tr")); got != "b c "+hostLost+" +@c ~@c" {
+		t.Errorf("without answers: %s", got)
+	}
+	h.append("tr", `{"type":"RUN_STARTED","input":{"resume":[{"interruptId":"ok","status":"resolved","payload":1}]}}`)
+	if got := describeSteps("t", h.earlierSteps("tr")); got != "b c +@c" {
+		t.Errorf("with the answer: %s", got)
+	}
+}
+
+func TestEarlierStepsOnTheWire(t *testing.T) {
+	t.Parallel()
+	h := start(t)
+	const value = `["\ud83d",12345678901234567890,"<&` + "\u2028" + `"]`
+	h.play("t", "a call:c/1 ask:ok:c/1\n b <a ok=1")
+	h.append("tb", rawRecord(`{"begin":"tool:c%%2F1#1","graph":"state"}`), rawRecord(`{"begin":"tool:c%%2F1#1/model#1"}`),
+		rawRecord(`null`), rawRecord(`[1]`), rawRecord(`{"step":7}`), rawRecord(`{"released":true}`), rawRecord(`{"begin":"tool:%%zz"}`),
+		`{"type":"RUN_ERROR","message":"no"}`)
+	h.play("t", "d <a ok=1")
+	h.append("td", rawRecord(`{"begin":"x#1/tool:c%%2F1#1"}`), custom(1), custom(2), rawRecord(`{"emitted":2,"st\u0065p":"x#1/tool:c%%2F1#1/model#1","value":%s}`, value),
+		rawRecord(`{"step":"x#1/tool:c%%2F1#1","value":%s}`, value), `{"type":"RUN_ERROR","message":"no"}`)
+	h.play("t", "r <a ok=no")
+
+	want := `{"records":[],"next":1,"tail":1,"earlier":[{"toolCallId":"c/1","runId":"tb","name":"tool:c%2F1#1","answered":false,` +
+		`"result":{"type":"TOOL_CALL_RESULT","messageId":"c/1-result","toolCallId":"c/1","content":"[\"\\ud83d\",12345678901234567890,\"\u003c\u0026\u2028\"]","role":"tool"},` +
+		`"records":[{"event":{"begin":"tool:c%2F1#1","graph":"state"}},{"event":{"begin":"tool:c%2F1#1/model#1"}},{"event":{"begin":"tool:c%2F1#1"}},` +
+		`{"event":{"emitted":2,"st\u0065p":"tool:c%2F1#1/model#1","value":` + value + `},"events":[` + custom(1) + `,` + custom(2) + `]},` +
+		`{"event":{"step":"tool:c%2F1#1","value":` + value + `}}]}]}`
+	if got := strings.TrimSpace(string(h.must(200, "GET", "/v1/runs/tr/records?earlier=true", "").body)); got != want {
+		t.Errorf(" got %s\nwant %s", got, want)
+	}
+	for _, query := range []string{"", "earlier=false", "earlier=true&from=1"} {
+		if r := h.must(200, "GET", "/v1/runs/tr/records?"+query, ""); strings.Contains(string(r.body), "earlier") {
+			t.Errorf("%s: %s", query, r)
+		}
+	}
+}
+
+func TestEarlierStepsNeedWrite(t *testing.T) {
+	t.Parallel()
+	root := event.NewAccessKey()
+	h := start(t, secured(root))
+	h.play("t", askedToPay+"b ok=1 +@c =@c fail\n r ok=1", bearer(root.Text())...)
+	for grants, status := range map[string]int{
+		`[{"may":["write"],"thread":"t"}]`:                                    200,
+		`[{"may":["write"],"run":"tr"},{"may":["write"],"run":"tb"}]`:         200,
+		`[{"may":["write"],"run":"tr"},{"may":["read"],"thread":"t"}]`:        403,
+		`[{"may":["write"],"run":"tr"},{"may":["write"],"thread":"another"}]`: 403,
+	} {
+		h.must(status, "GET", "/v1/runs/tr/records?earlier=true", "", bearer(ticketOf(t, root, grants))...)
+	}
+	h.earlierSteps("tb", bearer(ticketOf(t, root, `[{"may":["write"],"run":"tb"}]`))...) // it continues nothing
+}
+
+// Hosts that follow the node's answer pay at most once and with one key, whatever the user answers and wherever runs fail.
+func TestEarlierStepsPayOnce(t *testing.T) {
+	t.Parallel()
+	h := start(t)
+	for seed := range uint64(60) {
+		random, thread := rand.New(rand.NewPCG(seed, 0)), fmt.Sprintf("s%d-", seed)
+		pick := func(words ...string) string { return words[random.IntN(len(words))] }
+		script := pick("", "z call:c +@c =@c done\n") + askedToPay
+		h.play(thread, script)
+		var first event.RunID // the run that has begun the tool
+		var firstAnswer string
+		var paid bool
+		for n := range 6 {
+			id, answer := fmt.Sprint("r", n), pick("ok=1", "ok=1", "ok=2", "ok=no", "")
+			line := id + " " + pick("", "<a") + " " + answer
+			h.play(thread, line)
+			steps, words := h.earlierSteps(thread+id), "+@c "+pick("", "", "!@c", "=@c")
+			found := describeSteps(thread, steps)
+			finished := strings.ContainsAny(found[strings.Index(found, "+")+1:], "=!~")
+			switch {
+			case first != "" && (len(steps) != 1 || steps[0].RunID != first), first == "" && len(steps) > 0:
+				t.Fatalf("wrong key: %s\n%s", found, script+line)
+			case paid != strings.Contains(found, "=@c"), first != "" && !finished && answer != firstAnswer:
+				t.Fatalf("wrong outcome: %s\n%s", found, script+line)
+			case answer == "" || answer == "ok=no":
+				words = ""
+			case paid:
+				words = "+@c ^@c"
+			case finished:
+				words = "+@c ~@c"
+			case first == "":
+				first, firstAnswer = event.RunID(thread+id), answer
+			}
+			paid = paid || strings.Contains(words, "=")
+			words += " " + pick("fail", "cancel")
+			for word := range strings.FieldsSeq(words) {
+				h.append(thread+id, eventsOfWord(word)...)
+			}
+			script += line + " " + words + "\n"
 		}
 	}
 }

@@ -65,7 +65,7 @@ func findOtherSteps(d *dialogue, journals []*journal) (steps []*step) {
 		}
 		own := map[string][]*record{}
 		for _, r := range j.records {
-			if r.kind == cancel || inTool(r.name) {
+			if r.kind == cancel || j.inTool(r.name) {
 				continue
 			}
 			if byName[r.name] == nil && r.kind == begin { // LangGraph stores its state in records without a begin

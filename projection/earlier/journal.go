@@ -52,11 +52,12 @@ type record struct {
 type journal struct {
 	run     *Run
 	records []*record
+	noTools map[string]bool // steps whose names only look like those of tools
 }
 
 // readJournal reads the records of a run. Like the packages, it ignores records of unknown forms.
 func readJournal(log Log, run *Run) (*journal, error) {
-	j := &journal{run: run}
+	j := &journal{run: run, noTools: map[string]bool{}}
 	made, results := map[string]bool{}, map[string]event.Offset{}
 	err := log.Read(run, 0, func(e event.Record) bool {
 		if event.IsStepRecord(e.Raw) {
@@ -148,11 +149,23 @@ func within(name string, set map[string]bool) bool {
 	return false
 }
 
-const toolPrefix = "tool:"
+// The beginnings of the names of tools. The TanStack AI adapter uses the second one if middleware can still change or hide
+// the tool's output. Readers must never see the value of such a step.
+const (
+	toolPrefix   = "tool:"
+	hiddenPrefix = "execute:"
+)
 
-// callOf returns the id of the call if the step is a tool.
+func lastPart(name string) string { return name[strings.LastIndexByte(name, '/')+1:] }
+
+func hidesOutput(name string) bool { return strings.HasPrefix(lastPart(name), hiddenPrefix) }
+
+// callOf returns the id of the call if the step has the name of a tool.
 func callOf(name string) (id string, isTool bool) {
-	numbered, isTool := strings.CutPrefix(name[strings.LastIndexByte(name, '/')+1:], toolPrefix)
+	numbered, isTool := strings.CutPrefix(lastPart(name), toolPrefix)
+	if !isTool {
+		numbered, isTool = strings.CutPrefix(numbered, hiddenPrefix)
+	}
 	escaped, _, hasNumber := strings.Cut(numbered, "#")
 	if !isTool || !hasNumber {
 		return "", false
@@ -162,6 +175,11 @@ func callOf(name string) (id string, isTool bool) {
 }
 
 // inTool reports whether a step is a tool or inside one.
-func inTool(name string) bool {
-	return strings.HasPrefix(name, toolPrefix) || strings.Contains(name, "/"+toolPrefix)
+func (j *journal) inTool(name string) bool {
+	for ; name != ""; name = scopeOf(name) {
+		if _, isTool := callOf(name); isTool && !j.noTools[name] {
+			return true
+		}
+	}
+	return false
 }

@@ -10,13 +10,22 @@ import (
 	"github.com/runlog/runlog/event/scan"
 )
 
+var errTooLarge = &event.TooLarge{What: "bytes in the steps of earlier runs", Limit: MaxBytes}
+
+// maxReferredEvents is more events than fit into MaxBytes. It ends the work before they are read.
+const maxReferredEvents = MaxBytes / event.Offset(len(`{"type":"X"}`))
+
 // render reads the content of the steps' records, and returns the steps as hosts get them.
 func render(log Log, steps []*step) (out event.EarlierSteps, err error) {
 	var x excerpt
+	referred := event.Offset(0)
 	entries, outcomes := make([][]entry, len(steps)), make([]*entry, len(steps))
 	for i, s := range steps {
 		entries[i], outcomes[i] = s.merge()
 		for _, e := range entries[i] {
+			if referred += e.refers; referred > maxReferredEvents {
+				return out, errTooLarge
+			}
 			for at := e.offset - e.refers; at <= e.offset; at++ {
 				x.want(e.part.run, at)
 			}
@@ -75,7 +84,7 @@ func (x *excerpt) read(log Log) error {
 			return err
 		}
 		if size > MaxBytes {
-			return &event.TooLarge{What: "bytes in the steps of earlier runs", Limit: MaxBytes}
+			return errTooLarge
 		}
 	}
 	return nil
@@ -100,13 +109,15 @@ func (x *excerpt) step(s *step, entries []entry, outcome *entry) event.EarlierSt
 	if s.call.OriginalID != s.call.ID {
 		out.OriginalID = s.call.OriginalID
 	}
-	switch {
-	case outcome == nil && !s.mayContinue():
+	stopped := outcome == nil && !s.mayContinue()
+	if stopped {
 		out.Records = append(out.Records, event.EarlierRecord{Event: fmt.Appendf(nil, `{"step":%s,"interrupted":true}`, quote(out.Name))})
-		if !out.Answered {
-			out.Result = interruptedResult(s.call.ID, s.parts[len(s.parts)-1].run)
-		}
-	case outcome != nil && !out.Answered:
+	}
+	switch hidden := outcome != nil && hidesOutput(outcome.name); {
+	case out.Answered:
+	case stopped, hidden && !outcome.part.sameAnswer: // with the same answer, the adapter makes the result
+		out.Result = interruptedResult(s.call.ID, s.parts[len(s.parts)-1].run)
+	case outcome != nil && !hidden:
 		out.Result = x.result(s.call.ID, *outcome)
 	}
 	return out

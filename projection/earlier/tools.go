@@ -18,17 +18,23 @@ type toolFinder struct {
 // findTools returns the tools that earlier runs have begun for calls that they had not made themselves.
 func findTools(log Log, d *dialogue, journals []*journal) ([]*step, error) {
 	f := &toolFinder{dialogue: d, log: log, transcripts: map[*Run]projection.Fold{nil: projection.New(projection.KindTranscript)}}
-	tools := make([][]part, len(journals))
-	for i, j := range journals {
-		tools[i] = j.tools()
+	var tools []part
+	for _, j := range journals {
+		for _, p := range j.tools() {
+			if id, _ := callOf(p.name); hidesOutput(p.name) && f.wasReopened(j.run) && !f.meant(j.run, id).Known {
+				j.noTools[p.name] = true // an agent can call its own step "execute:plan"
+			} else {
+				tools = append(tools, p)
+			}
+		}
 	}
-	if !slices.ContainsFunc(tools, func(parts []part) bool { return len(parts) > 0 }) {
-		return nil, nil
+	if len(tools) == 0 {
+		return nil, f.err
 	}
-	calls := f.openCalls(slices.Concat(tools...))
+	calls := f.openCalls(tools)
 	var steps []*step
 	byCall := map[string]*step{}
-	for _, p := range slices.Concat(tools...) {
+	for _, p := range tools {
 		id, _ := callOf(p.name)
 		if !slices.ContainsFunc(calls, func(c projection.Call) bool { return c.ID == id || c.OriginalID == id }) {
 			continue // this saves reading a transcript
