@@ -18,7 +18,7 @@ func History(transcript Fold) []json.RawMessage {
 
 // AppendHistory appends [History] to dst as one JSON array.
 func AppendHistory(dst []byte, transcript Fold) []byte {
-	return appendHistory(dst, transcript.(*transcriptFold).history())
+	return appendMessages(dst, transcript.(*transcriptFold).history())
 }
 
 // AppendNewestHistory appends the newest n messages of [History] to dst as one JSON array, and returns how many messages it left
@@ -26,18 +26,7 @@ func AppendHistory(dst []byte, transcript Fold) []byte {
 func AppendNewestHistory(dst []byte, transcript Fold, n int) (b []byte, omitted int) {
 	all := transcript.(*transcriptFold).history()
 	omitted = max(0, len(all)-n)
-	return appendHistory(dst, all[omitted:]), omitted
-}
-
-func appendHistory(dst []byte, list []*message) []byte {
-	dst = append(dst, '[')
-	for i, m := range list {
-		if i > 0 {
-			dst = append(dst, ',')
-		}
-		dst = m.appendJSON(dst)
-	}
-	return append(dst, ']')
+	return appendMessages(dst, all[omitted:]), omitted
 }
 
 // history returns the messages in History's order.
@@ -45,8 +34,7 @@ func (t *transcriptFold) history() []*message {
 	late := make(map[*message][]*message) // results at other places, by the message that made their call
 	stay := make([]*message, 0, t.conv.len)
 	var home *message // the last message that is not a tool message
-	for e := t.conv.head; e != nil; e = e.next {
-		m := e.msg
+	for _, m := range t.shown() {
 		if m.role != roleTool {
 			home = m
 		} else if ref, ok := t.conv.calls[keyOf(m.toolCallID)]; ok && ref.owner.msg != home {

@@ -5,13 +5,9 @@ import "unicode/utf8"
 // AppendNewest appends the newest messages of a transcript as an array, at most n of them. It also returns how many older
 // ones it left out.
 func AppendNewest(dst []byte, transcript Fold, n int) ([]byte, int) {
-	conv := &transcript.(*transcriptFold).conv
-	omitted := max(0, conv.len-n)
-	first := conv.head
-	for range omitted {
-		first = first.next
-	}
-	return appendMessages(dst, first), omitted
+	all := transcript.(*transcriptFold).shown()
+	omitted := max(0, len(all)-n)
+	return appendMessages(dst, all[omitted:]), omitted
 }
 
 // briefArguments is how many bytes of a call's arguments [AppendBrief] keeps.

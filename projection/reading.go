@@ -128,7 +128,7 @@ func (m *PlainMessage) Hash() uint64 {
 // Messages returns the messages in the order of the transcript. Activities are left out, because they are not text.
 func (r *Reading) Messages() iter.Seq[PlainMessage] {
 	return func(yield func(PlainMessage) bool) {
-		turn := r.turn()
+		turn, replaced := r.turn(), r.transcript.replacedResults()
 		source := SourceHistory
 		var texts [][]byte
 		for e := r.transcript.conv.head; e != nil; e = e.next {
@@ -136,7 +136,7 @@ func (r *Reading) Messages() iter.Seq[PlainMessage] {
 				source = SourceTurn
 			}
 			m := e.msg
-			if m.role == roleActivity {
+			if m.role == roleActivity || replaced[m] {
 				continue
 			}
 			texts = m.appendTexts(texts[:0])

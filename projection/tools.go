@@ -149,10 +149,15 @@ func (t *toolsFold) end(key []byte, now moment) {
 	}
 }
 
-// result adds the result of a call. Only the first result counts, but a repeated message can correct it.
+// result adds the result of a call. Only the first result counts, but a repeated message can correct it. If the
+// call has failed or was interrupted, a later run can also replace its result.
 func (t *toolsFold) result(f *fields, now moment) {
 	c, message := t.byID[string(f.key(fToolCallID))], string(f.get(fMessageID))
-	if c == nil || c.resulted != nil && (message == "" || message != c.resultMessageID) {
+	if c == nil {
+		return
+	}
+	corrects, replaces := message != "" && message == c.resultMessageID, (c.failed || c.interrupted) && c.resultRun != t.run
+	if c.resulted != nil && !corrects && !replaces {
 		return
 	}
 	t.answer(c, message, string(f.get(fContent)), now)

@@ -214,6 +214,7 @@ func (t *transcriptFold) callResult(f *fields) {
 		if m.setContent(f.get(fContent)) {
 			m.sub = string(f.get(fSubagent))
 			m.meta = m.meta.clone()
+			t.forgetSetback(&m)
 			m.meta.merge(f.get(fMetadata))
 			t.bytes += m.size() - e.msg.size()
 			e.msg = &m
@@ -253,16 +254,15 @@ func (t *transcriptFold) encryptedValue(f *fields) {
 }
 
 // AppendJSON appends the messages array.
-func (t *transcriptFold) AppendJSON(dst []byte) []byte { return appendMessages(dst, t.conv.head) }
+func (t *transcriptFold) AppendJSON(dst []byte) []byte { return appendMessages(dst, t.shown()) }
 
-// appendMessages appends the message at first and those after it.
-func appendMessages(dst []byte, first *entry) []byte {
+func appendMessages(dst []byte, list []*message) []byte {
 	dst = append(dst, '[')
-	for e := first; e != nil; e = e.next {
-		if e != first {
+	for i, m := range list {
+		if i > 0 {
 			dst = append(dst, ',')
 		}
-		dst = e.msg.appendJSON(dst)
+		dst = m.appendJSON(dst)
 	}
 	return append(dst, ']')
 }
