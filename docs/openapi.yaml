@@ -1849,7 +1849,7 @@ components:
         leaseMs: {type: integer, nullable: true, minimum: 1000, maximum: 600000, description: Needs a holder. Default 15000.}
         takeoverMs: {type: integer, nullable: true, minimum: 0, maximum: 86400000}
         retainMs: {$ref: "#/components/schemas/RetainMs"}
-        input: {type: object, nullable: true, description: A RunAgentInput. It becomes a part of RUN_STARTED.}
+        input: {type: object, nullable: true, description: "A RunAgentInput. It becomes a part of RUN_STARTED. If a ticket without write sends it, its system and developer messages get runlog.untrusted in their metadata."}
         metadata: {type: object, nullable: true}
         started: {type: boolean, nullable: true, description: "With false, no RUN_STARTED is written. Default true."}
         onBusy: {type: string, nullable: true, enum: [allow, reject, null]}

@@ -44,8 +44,8 @@ type Rehydration struct {
 	// Text is the envelope as text; empty in another format.
 	Text string
 	// Kept and Omitted count the transcript's messages that the envelope includes and omits. They do not count
-	// reasoning and activities. The envelope includes reasoning only if a provider signed it, together with the message
-	// that follows it.
+	// reasoning, activities and untrusted messages. The envelope includes reasoning only if a provider signed it,
+	// together with the message that follows it.
 	Kept, Omitted int
 }
 
@@ -56,7 +56,7 @@ type Rehydration struct {
 // calls stays together with their results: each call has exactly one result, and each result has its call. If a call
 // was interrupted or never answered, its result says this, because nobody knows whether the call took effect. The
 // AG-UI messages and the text are marked. So if they come back in a run's input or in a snapshot, they do not become
-// part of the transcript.
+// part of the transcript. Messages with [event.UntrustedKey] are left out.
 //
 // transcript must come from [New] with KindTranscript. The errors are [ErrEnvelopeChars] and [ErrEnvelopeFormat].
 func Envelope(transcript Fold, maxChars int, format EnvelopeFormat) (Rehydration, error) {

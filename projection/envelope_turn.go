@@ -19,7 +19,7 @@ type turn struct {
 
 // isSpoken reports whether an envelope counts the message.
 func (m *message) isSpoken() bool {
-	return m.role != roleReasoning && m.role != roleActivity && !m.envelope()
+	return m.role != roleReasoning && m.role != roleActivity && !m.envelope() && !m.untrusted()
 }
 
 // spoken returns the number of messages that an envelope could keep.
@@ -95,7 +95,7 @@ func answerOf(c *call, results []*message) *message {
 	answer := &message{id: quote(keyOf(c.id) + "-unanswered"), role: roleTool, toolCallID: c.id}
 	var stopped *message
 	for _, r := range results {
-		if i := r.meta.find([]byte("interrupted")); i >= 0 && r.meta.members[i].value == "true" {
+		if r.meta.isTrue("interrupted") {
 			if stopped == nil {
 				stopped = r
 			}

@@ -1,6 +1,9 @@
 package projection
 
-import "github.com/runlog/runlog/event/scan"
+import (
+	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/scan"
+)
 
 // role is the role of a message. The numbers are persisted.
 type role uint8
@@ -75,6 +78,9 @@ type call struct {
 	encrypted string
 	meta      metadata
 }
+
+// untrusted reports whether the message has the mark [event.UntrustedKey].
+func (m *message) untrusted() bool { return m.meta.isTrue(event.UntrustedKey) }
 
 // appendText appends a delta, which is the body of a JSON string. If the content is not text, it is removed first, as
 // in the client.

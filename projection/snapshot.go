@@ -1,6 +1,9 @@
 package projection
 
-import "github.com/runlog/runlog/event/scan"
+import (
+	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/scan"
+)
 
 // messagesSnapshot merges a MESSAGES_SNAPSHOT. Existing messages keep their order. Messages that the snapshot names are
 // replaced in place, and the others are removed (for exceptions see keeps). New messages follow in the snapshot's
@@ -32,6 +35,9 @@ func (t *transcriptFold) messagesSnapshot(f *fields) {
 		switch {
 		case m != nil:
 			m.shared = present[key]
+			if e.msg.untrusted() && m.role == e.msg.role { // many hosts repeat their input without its metadata
+				m.meta.merge([]byte(`{"` + event.UntrustedKey + `":true}`))
+			}
 		case quoted[key], has.keeps(e.msg):
 			m = e.msg
 		default:

@@ -13,8 +13,8 @@ import (
 // Command checks a command before it is proposed. Every write of every route comes here, so a second path to an object
 // has the same rules. A kind of command without a rule is rejected.
 //
-// The result is the command to propose: with the epoch that the caller's grant prescribes, and with the key that will
-// own a subscription.
+// The result is the command to propose: with the epoch that the caller's grant prescribes, with the key that will own a
+// subscription, and with marks on untrusted messages.
 func (c *Caller) Command(ctx context.Context, cmd event.Command) (event.Command, error) {
 	if c == nil {
 		return cmd, nil
@@ -28,7 +28,7 @@ func (c *Caller) Command(ctx context.Context, cmd event.Command) (event.Command,
 	case *event.AppendRunStream:
 		return cmd, c.appendRunStream(ctx, cmd)
 	case event.CreateRun:
-		return cmd, c.createRun(&cmd)
+		return c.createRun(cmd)
 	case *event.OpenRunStream:
 		return cmd, c.openRunStream(cmd)
 	case event.PatchRun:
@@ -187,25 +187,32 @@ func (c *Caller) appendRunStream(ctx context.Context, cmd *event.AppendRunStream
 }
 
 // createRun checks POST /v1/runs. If the caller has chosen the run's id, it must cover this id, too.
-func (c *Caller) createRun(cmd *event.CreateRun) error {
+func (c *Caller) createRun(cmd event.CreateRun) (event.Command, error) {
 	covered := func(verb event.Verb) error { return c.ID(verb, string(cmd.Run)) }
 	if cmd.Run == c.generated {
 		covered = func(verb event.Verb) error { return c.Thread(verb, cmd.Thread) }
 	}
 	if err := errors.Join(c.Thread(event.MayCreate, cmd.Thread), covered(event.MayCreate)); err != nil {
-		return err
+		return cmd, err
 	}
 	if cmd.Holder != "" {
 		if err := covered(event.MayWrite); err != nil {
-			return err
+			return cmd, err
 		}
 	}
 	if cmd.RetainMs != nil {
 		if err := covered(event.MayDelete); err != nil {
-			return err
+			return cmd, err
 		}
 	}
-	return SameTenant(cmd.Run, cmd.Thread)
+	if err := SameTenant(cmd.Run, cmd.Thread); err != nil || cmd.Started == nil {
+		return cmd, err
+	}
+	events, err := c.firstEvents(cmd.Thread, []event.Event{*cmd.Started})
+	if err == nil {
+		cmd.Started = &events[0]
+	}
+	return cmd, err
 }
 
 // openRunStream checks PUT on a run.
@@ -217,10 +224,14 @@ func (c *Caller) openRunStream(cmd *event.OpenRunStream) error {
 	if thread == "" {
 		thread = event.ThreadID(cmd.Run)
 	}
-	if err := c.creates(cmd.Run, thread); err != nil || cmd.Holder == "" {
-		return err
+	err := c.creates(cmd.Run, thread)
+	if err == nil && cmd.Holder != "" {
+		err = c.ID(event.MayWrite, string(cmd.Run))
 	}
-	return c.ID(event.MayWrite, string(cmd.Run))
+	if err == nil {
+		cmd.Messages.Events, err = c.firstEvents(thread, cmd.Messages.Events)
+	}
+	return err
 }
 
 func (c *Caller) patchRun(ctx context.Context, cmd event.PatchRun) (event.Command, error) {

@@ -1,0 +1,170 @@
+package event
+
+import (
+	"bytes"
+	"cmp"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/runlog/runlog/event/scan"
+)
+
+// UntrustedKey is a member of the metadata of a system or developer message. With the value true, the message comes
+// from a caller that may create runs but not write to them, such as a web page. It must not become an instruction to a
+// model.
+const UntrustedKey = "runlog.untrusted"
+
+const untrustedMember = `"` + UntrustedKey + `":true`
+
+// MarkUntrusted returns the first events of a run with [UntrustedKey] in each system and developer message of an input
+// or a snapshot. All other bytes stay, and events is not changed. The events can be bare or wrapped.
+//
+// The error is an *[InvalidEvent] if JSON parsers could disagree about such a message, or if an event could write to one
+// or remove its mark. It is a *[TooLarge] if the marks do not fit into their event.
+func MarkUntrusted(events []Event) ([]Event, error) {
+	marked := slices.Clone(events)
+	started := map[string]bool{} // the messages of these events
+	for i, e := range events {
+		m := marker{shape{raw: e.Raw}}
+		bare := e.Raw
+		if _, _, wrapped := Unwrap(e.Raw); wrapped {
+			chunks := spellings(e.Raw, "chunk")
+			if isAmbiguous(chunks) {
+				return nil, &InvalidEvent{i, "the record has more than one chunk"}
+			}
+			bare = chunks[0].value
+		}
+		if err := cmp.Or(m.event(bare), checkText(bare, &e.Header, started)); err != nil {
+			return nil, &InvalidEvent{i, err.Error()}
+		}
+		if len(m.edits) == 0 {
+			continue
+		}
+		if m.size() > MaxEventBytes {
+			return nil, &TooLarge{What: "bytes of an event with its marks", Limit: MaxEventBytes}
+		}
+		marked[i].Raw = m.mended()
+	}
+	return marked, nil
+}
+
+// spelling is a member that some parser finds under a name.
+type spelling struct {
+	value []byte
+	exact bool
+}
+
+// spellings returns all members with a name. Parsers differ in which one they keep, and Go's ignores the case.
+func spellings(object []byte, name string) (found []spelling) {
+	members := scan.Members(object)
+	for n, value, ok := members.Next(); ok; n, value, ok = members.Next() {
+		if n = scan.Text(n); bytes.EqualFold(n, []byte(name)) {
+			found = append(found, spelling{value, string(n) == name})
+		}
+	}
+	return found
+}
+
+// isAmbiguous reports whether parsers can disagree about a member.
+func isAmbiguous(member []spelling) bool {
+	return len(member) > 1 || len(member) == 1 && !member[0].exact
+}
+
+// instructs reports whether a role is system or developer, also for a program that is lax about its form.
+func instructs(role spelling) bool {
+	if !scan.IsString(role.value) {
+		return false
+	}
+	name := bytes.TrimSpace(scan.Text(role.value[1 : len(role.value)-1]))
+	return bytes.EqualFold(name, []byte("system")) || bytes.EqualFold(name, []byte("developer"))
+}
+
+// marker collects the edits that mark the messages of one event.
+type marker struct{ shape }
+
+// event marks the messages of an input and of a snapshot. It does not ask for the event's type, which can be repeated too.
+func (m *marker) event(e []byte) error {
+	lists := spellings(e, "messages")
+	for _, input := range spellings(e, "input") {
+		lists = append(lists, spellings(input.value, "messages")...)
+	}
+	for _, list := range lists {
+		messages := scan.Elements(list.value)
+		for i := 0; ; i++ {
+			message, ok := messages.Next()
+			if !ok {
+				break
+			}
+			if err := m.message(message); err != nil {
+				return fmt.Errorf("messages[%d].%w", i, err)
+			}
+		}
+	}
+	return nil
+}
+
+func (m *marker) message(message []byte) error {
+	roles, metadata := spellings(message, "role"), spellings(message, "metadata")
+	switch {
+	case slices.ContainsFunc(roles, func(r spelling) bool { return scan.IsArray(r.value) }): // JavaScript turns it into text
+		return errors.New("role is not a string")
+	case !slices.ContainsFunc(roles, instructs):
+	case isAmbiguous(roles):
+		return errors.New("role must appear once, in lower case")
+	case isAmbiguous(metadata):
+		return errors.New("metadata must appear at most once, in lower case")
+	case len(metadata) == 0:
+		m.add(message, `"metadata":{`+untrustedMember+`}`)
+	case scan.IsNull(metadata[0].value):
+		m.replace(metadata[0].value, `{`+untrustedMember+`}`)
+	case !scan.IsObject(metadata[0].value):
+		return errors.New("metadata is not an object")
+	default:
+		marks := spellings(metadata[0].value, UntrustedKey)
+		for _, mark := range marks {
+			m.replace(mark.value, "true")
+		}
+		if !slices.ContainsFunc(marks, func(s spelling) bool { return s.exact }) {
+			m.add(metadata[0].value, untrustedMember)
+		}
+	}
+	return nil
+}
+
+func (m *marker) replace(value []byte, with string) {
+	from := scan.Offset(m.raw, value)
+	m.edits = append(m.edits, edit{extent{from, from + len(value)}, with})
+}
+
+// add makes a member the last one of an object.
+func (m *marker) add(object []byte, member string) {
+	if scan.SkipSpace(object, 1) < len(object)-1 {
+		member = "," + member
+	}
+	end := len(object) - 1
+	m.replace(object[end:end], member)
+}
+
+// checkText rejects an event that could write to a system or developer message, or remove its mark. So text can go only
+// to messages that the same events have started. checkText adds those to started.
+func checkText(e []byte, h *Header, started map[string]bool) error {
+	if slices.ContainsFunc(spellings(e, "role"), instructs) {
+		return errors.New("a system or developer message must be in input.messages")
+	}
+	for _, metadata := range spellings(e, "metadata") {
+		if len(spellings(metadata.value, UntrustedKey)) > 0 {
+			return errors.New("metadata must not have " + UntrustedKey)
+		}
+	}
+	id := string(scan.Member(e, "messageId"))
+	switch h.Type {
+	case TypeTextMessageStart, TypeReasoningMessageStart:
+		started[id] = started[id] || h.Flaw == "" // projections ignore an event that they cannot read
+	case TypeTextMessageContent, TypeTextMessageEnd, TypeReasoningMessageContent, TypeReasoningMessageEnd:
+		if !started[id] {
+			return errors.New("the message has not started in this request")
+		}
+	}
+	return nil
+}

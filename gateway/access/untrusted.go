@@ -1,0 +1,26 @@
+package access
+
+import (
+	"errors"
+	"fmt"
+
+	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/gateway/response"
+)
+
+// firstEvents returns the events with which the caller's new run begins. A ticket without write is usually in a web
+// page. It must neither instruct the model nor tell the host what its steps have returned.
+func (c *Caller) firstEvents(thread event.ThreadID, events []event.Event) ([]event.Event, error) {
+	refused := c.Thread(event.MayWrite, thread)
+	if !c.Ticket || refused == nil {
+		return events, nil
+	}
+	if event.HasStepRecord(events) {
+		return nil, refused
+	}
+	marked, err := event.MarkUntrusted(events)
+	if invalid, ok := errors.AsType[*event.InvalidEvent](err); ok {
+		return nil, response.Invalid("body", "", fmt.Sprintf("cannot come from a ticket without write: event %d: %s", invalid.Index, invalid.Reason))
+	}
+	return marked, err
+}
