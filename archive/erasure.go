@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/runlog/runlog/event"
@@ -40,6 +41,7 @@ func blocked(why string) event.ErasureProgress {
 // the asking client repeats them.
 type erasureRequests struct {
 	arrived chan struct{} // capacity 1
+	serving atomic.Bool   // an attempt is running
 
 	mu           sync.Mutex
 	wanted, done uint64    // log indexes
@@ -59,6 +61,8 @@ func (e *erasureRequests) serve(erase func() (index uint64, err error)) error {
 	if !open {
 		return nil
 	}
+	e.serving.Store(true)
+	defer e.serving.Store(false)
 	index, err := erase()
 	e.mu.Lock()
 	defer e.mu.Unlock()
@@ -129,7 +133,7 @@ func (l *leader) erasureProgress(state *fsm.ArchiveState, q erasureQuestion) eve
 	}
 	p := event.ErasureProgress{State: l.erasures.ask(q)}
 	problem := l.problems.first()
-	if problem == nil || p.State == event.ErasureDone {
+	if problem == nil || p.State == event.ErasureDone || l.erasures.serving.Load() {
 		return p
 	}
 	if q.Start && l.erasures.mayRetry(erasureRetryEvery*l.ShipEvery) {
