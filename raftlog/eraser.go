@@ -10,6 +10,8 @@ import (
 	"sync"
 	"time"
 
+	"github.com/prometheus/client_golang/prometheus"
+
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/internal/durable"
 )
@@ -39,11 +41,12 @@ type eraser struct {
 		Deletions() uint64
 		Erase(ctx context.Context) error
 	}
-	log       interface{ erase(context.Context) error }
-	path      string // of pendingFile
-	after     time.Duration
-	logger    *slog.Logger
-	requested chan struct{} // capacity 1
+	log          interface{ erase(context.Context) error }
+	path         string // of pendingFile
+	after        time.Duration
+	pendingSince prometheus.Gauge
+	logger       *slog.Logger
+	requested    chan struct{} // capacity 1
 
 	mu      sync.Mutex
 	erased  erasurePoint // where the last complete erasure began
@@ -105,6 +108,7 @@ func (e *eraser) run(ctx context.Context) {
 		if pending && since.IsZero() {
 			since = e.writePending(time.Now())
 		}
+		e.pendingSince.Set(float64(max(0, since.Unix()))) // the zero time is negative
 		if pending && (requested && wanted <= now.applied || time.Since(since) >= delay) {
 			began := time.Now()
 			if !e.erase(ctx, now) {

@@ -1,6 +1,9 @@
 package raftlog
 
 import (
+	"errors"
+	"io/fs"
+	"os"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -55,6 +58,10 @@ func TestRestartsDoNotDelayAnErasure(t *testing.T) {
 			if time.Since(began) < after && c.firstEntry(i) != 1 {
 				t.Fatal("the log was erased early")
 			}
+		}
+		time.Sleep(time.Second)
+		if _, err := os.Stat(c.nodes[i].eraser.path); !errors.Is(err, fs.ErrNotExist) {
+			t.Errorf("the erasure is still pending: %v", err)
 		}
 		c.stop(i)
 		c.start(i)

@@ -25,6 +25,7 @@ type metrics struct {
 	purged      prometheus.Counter
 	leaseGap    prometheus.Counter
 	scrubbed    prometheus.Gauge
+	unerased    prometheus.Gauge
 
 	all []prometheus.Collector
 	reg prometheus.Registerer
@@ -78,11 +79,15 @@ func newMetrics() *metrics {
 	m.leaseGap = prometheus.NewCounter(prometheus.CounterOpts{
 		Name: metricsPrefix + "lease_gap_seconds_total", Help: "Time that does not count for leases, because renewals could be delayed.",
 	})
+	m.unerased = prometheus.NewGauge(prometheus.GaugeOpts{
+		Name: "runlog_erasure_pending_timestamp_seconds", Help: "Since when this node's files can have deleted content. 0: they have none.",
+	})
 	m.scrubbed = prometheus.NewGauge(prometheus.GaugeOpts{
 		Name: "runlog_scrubbed_timestamp_seconds", Help: "When this node last checked its whole disk without an error. 0: not since its start.",
 	})
 	m.all = []prometheus.Collector{
 		proposals, m.groupSize, m.commit, m.storeLogs, m.pending, m.forwarded, m.held, m.leaderships, ended, m.unreadable, m.purged, m.leaseGap, m.scrubbed,
+		m.unerased,
 	}
 	return m
 }

@@ -69,7 +69,8 @@ func (n *Node) makeParts(changes *changes, ends *endReport) (loops []func(contex
 		announcer: transport.Announcer{Announce: n.announce},
 	}
 	n.eraser = &eraser{
-		state: n.state, path: filepath.Join(cfg.Dir, pendingFile), after: cfg.EraseAfter, logger: n.logger, requested: make(chan struct{}, 1),
+		state: n.state, path: filepath.Join(cfg.Dir, pendingFile), after: cfg.EraseAfter, pendingSince: n.metrics.unerased,
+		logger: n.logger, requested: make(chan struct{}, 1),
 		log: &logEraser{
 			ending: n.ending, raft: n.raft, state: n.state, propose: n.committer.propose, files: n.stores.Log, log: n.log, snapshots: n.snapshots,
 			patience: cfg.EraseAfter / spreadShare,

@@ -120,10 +120,10 @@ groups:
           summary: "Packs in the archive are missing or were changed"
           runbook_url: http://{{ with query "up{job='runlog'} == 1" }}{{ . | first | label "instance" | reReplaceAll ":9437$" ":4437" }}{{ end }}/docs/howto/alarms/archive-damaged.md
       - alert: RunlogErasureOverdue
-        expr: time() - min(runlog_archive_oldest_erasure_timestamp_seconds > 0) > 18 * 3600
+        expr: time() - (min(runlog_archive_oldest_erasure_timestamp_seconds > 0) or (runlog_erasure_pending_timestamp_seconds > 0)) > 18 * 3600
         labels: {severity: warning}
         annotations:
-          summary: "The archive may still have content that was deleted {{ $value | humanizeDuration }} ago"
+          summary: "{{ or $labels.instance `The archive` }} may still have content that was deleted {{ $value | humanizeDuration }} ago"
           runbook_url: http://{{ with query "up{job='runlog'} == 1" }}{{ . | first | label "instance" | reReplaceAll ":9437$" ":4437" }}{{ end }}/docs/howto/alarms/erasure-overdue.md
       - alert: RunlogCertificateExpires
         expr: runlog_certificate_expires_timestamp_seconds - time() < 30 * 86400
