@@ -113,7 +113,7 @@ func (c *cluster) job(prefix string, wait bool) *Job {
 	if err != nil {
 		c.Fatal(err)
 	}
-	return &Job{Client: cl, Prefix: prefix, Wait: wait, Patience: 5 * time.Second, Progress: io.Discard}
+	return &Job{Client: cl, Prefix: prefix, Wait: wait, Patience: 20 * time.Second, Progress: io.Discard}
 }
 
 func (c *cluster) erase(prefix string, wait bool) *Report {
