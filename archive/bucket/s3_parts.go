@@ -125,22 +125,31 @@ func (s *s3) DropUnfinished(ctx context.Context, prefix string, before time.Time
 	if err := checkPrefix(prefix); err != nil {
 		return s.failed(action, prefix, err)
 	}
-	for page := (minio.ListMultipartUploadsResult{IsTruncated: true}); page.IsTruncated; {
-		var err error
-		page, err = s.core.ListMultipartUploads(ctx, s.bucket, prefix, page.NextKeyMarker, page.NextUploadIDMarker, "", 1000)
-		if err != nil {
-			return s.failed(action, prefix, err)
+	uploads, err := s.listUploads(ctx, prefix)
+	if err == nil && len(uploads) == 0 {
+		uploads, _ = s.listUploads(ctx, "") // MinIO takes a prefix as a whole key. Other servers may refuse this request
+	}
+	if err != nil {
+		return s.failed(action, prefix, err)
+	}
+	for _, upload := range uploads {
+		// SeaweedFS does not say when an upload began, so all its uploads look old.
+		if _, running := s.uploads.Load(upload.UploadID); running || !strings.HasPrefix(upload.Key, prefix) || !upload.Initiated.Before(before) {
+			continue
 		}
-		for _, upload := range page.Uploads {
-			// SeaweedFS does not say when an upload began, so all its uploads look old.
-			if _, running := s.uploads.Load(upload.UploadID); running || !strings.HasPrefix(upload.Key, prefix) || !upload.Initiated.Before(before) {
-				continue
-			}
-			err := s.core.AbortMultipartUpload(ctx, s.bucket, upload.Key, upload.UploadID)
-			if err != nil && responseOf(err).Code != minio.NoSuchUpload {
-				return s.failed(action, prefix, err)
-			}
+		err := s.core.AbortMultipartUpload(ctx, s.bucket, upload.Key, upload.UploadID)
+		if err != nil && responseOf(err).Code != minio.NoSuchUpload {
+			return s.failed(action, prefix, err)
 		}
 	}
 	return nil
+}
+
+func (s *s3) listUploads(ctx context.Context, prefix string) (uploads []minio.ObjectMultipartInfo, err error) {
+	for page := (minio.ListMultipartUploadsResult{IsTruncated: true}); page.IsTruncated; uploads = append(uploads, page.Uploads...) {
+		if page, err = s.core.ListMultipartUploads(ctx, s.bucket, prefix, page.NextKeyMarker, page.NextUploadIDMarker, "", 1000); err != nil {
+			return nil, err
+		}
+	}
+	return uploads, nil
 }

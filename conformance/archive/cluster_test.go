@@ -85,11 +85,11 @@ func (c *cluster) archiveAll(runs int) {
 	})
 }
 
-// awaitDropped waits until no node has its own copy of a run. Reads of runs are the only requests with a range.
+// awaitDropped waits until no node has its own copy of a run. Reads of runs are the only requests for a range of a pack.
 func (c *cluster) awaitDropped(b *testBucket, id event.RunID) {
 	c.t.Helper()
 	b.intercept.Store(new(func(w http.ResponseWriter, r *http.Request) bool {
-		if r.Header.Get("Range") != "" {
+		if r.Header.Get("Range") != "" && strings.Contains(r.URL.Path, "/packs/") {
 			w.WriteHeader(http.StatusTeapot)
 			return true
 		}

@@ -1,6 +1,7 @@
 package archive
 
 import (
+	"errors"
 	"flag"
 	"fmt"
 	"os"
@@ -11,7 +12,7 @@ import (
 	"github.com/runlog/runlog/internal/test/localnode"
 )
 
-var programs = flag.String("programs", "", "the folder with the programs weed and duckdb")
+var programs = flag.String("programs", "", "the folder with the programs weed, minio and duckdb")
 
 func TestMain(m *testing.M) {
 	// No test and no node may use the AWS settings of this machine.
@@ -23,7 +24,7 @@ func TestMain(m *testing.M) {
 	os.Setenv("AWS_ACCESS_KEY_ID", accessKey)
 	os.Setenv("AWS_SECRET_ACCESS_KEY", secretKey)
 	code := m.Run()
-	if err := stopSeaweed(); err != nil {
+	if err := errors.Join(stopSeaweed(), stopMinIO()); err != nil {
 		fmt.Fprintln(os.Stderr, err)
 		code = 1
 	}
@@ -35,7 +36,7 @@ func TestMain(m *testing.M) {
 func program(t *testing.T, name string) string {
 	t.Helper()
 	if *programs == "" {
-		t.Skip("needs SeaweedFS and DuckDB: use conformance/run archive")
+		t.Skip("needs SeaweedFS, MinIO and DuckDB: use conformance/run archive")
 	}
 	return filepath.Join(*programs, name)
 }

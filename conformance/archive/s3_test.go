@@ -17,9 +17,9 @@ import (
 )
 
 // TestWholeWay moves runs to S3, destroys all nodes, and restores the cluster from the bucket.
-func TestWholeWay(t *testing.T) {
-	t.Parallel()
-	b := newBucket(t)
+func TestWholeWay(t *testing.T) { withEachServer(t, testWholeWay) }
+
+func testWholeWay(t *testing.T, b *testBucket) {
 	old := newCluster(t, 3, b.flags()...).restart()
 	oldID := must(old.Cluster(t.Context()))(t).ClusterID
 	ids := old.writeAll("archived", generated(20)...)
@@ -88,7 +88,7 @@ func (c *cluster) expectNoLoss(b *testBucket, runs int, answers map[string]strin
 
 func TestWrongCredentials(t *testing.T) {
 	t.Parallel()
-	b, file := newBucket(t), filepath.Join(t.TempDir(), "credentials")
+	b, file := seaweedServer(t).newBucket(t), filepath.Join(t.TempDir(), "credentials")
 	writeCredentials(t, file, accessKey, secretKey)
 	c, id, answers := onlyInBucket(t, b, "--archive-credentials", file)
 
@@ -103,7 +103,7 @@ func TestWrongCredentials(t *testing.T) {
 
 func TestMissingBucket(t *testing.T) {
 	t.Parallel()
-	b := missingBucket(t)
+	b := seaweedServer(t).missingBucket(t)
 	c := newCluster(t, 1, b.flags()...)
 	n := c.nodes[0]
 	const cause = "the bucket does not exist"
@@ -117,7 +117,7 @@ func TestMissingBucket(t *testing.T) {
 
 func TestSlowBucket(t *testing.T) {
 	t.Parallel()
-	b := newBucket(t)
+	b := seaweedServer(t).newBucket(t)
 	c, id, answers := onlyInBucket(t, b)
 
 	recovered := make(chan struct{})
@@ -139,7 +139,7 @@ func TestSlowBucket(t *testing.T) {
 
 func TestChangedPack(t *testing.T) {
 	t.Parallel()
-	ctx, b := t.Context(), newBucket(t)
+	ctx, b := t.Context(), seaweedServer(t).newBucket(t)
 	c, id, answers := onlyInBucket(t, b)
 	store := bucket.Sub(b.store(t), must(c.Cluster(ctx))(t).ClusterID)
 	key := must(store.List(ctx, "packs/"))(t)[0].Key
@@ -163,14 +163,15 @@ func TestChangedPack(t *testing.T) {
 	c.expectNoLoss(b, 1, answers)
 }
 
-func TestDoctorWarnsAboutTheBucket(t *testing.T) {
-	t.Parallel()
-	ctx, b := t.Context(), newBucket(t)
+func TestDoctorWarnsAboutTheBucket(t *testing.T) { withEachServer(t, testDoctorWarnsAboutTheBucket) }
+
+func testDoctorWarnsAboutTheBucket(t *testing.T, b *testBucket) {
+	ctx := t.Context()
 	if warnings := must(b.store(t).Warnings(ctx, ""))(t); len(warnings) > 0 {
 		t.Errorf("a new bucket has the warnings %q", warnings)
 	}
-	check(t, seaweed.admin.EnableVersioning(ctx, b.name))
-	check(t, seaweed.admin.SetBucketLifecycle(ctx, b.name, &lifecycle.Configuration{Rules: []lifecycle.Rule{
+	check(t, b.admin.EnableVersioning(ctx, b.name))
+	check(t, b.admin.SetBucketLifecycle(ctx, b.name, &lifecycle.Configuration{Rules: []lifecycle.Rule{
 		{ID: "tidy-up", Status: "Enabled", RuleFilter: lifecycle.Filter{Prefix: "some/"}, Expiration: lifecycle.Expiration{Days: 30}},
 	}}))
 	c := newCluster(t, 1, b.flags()...).restart()

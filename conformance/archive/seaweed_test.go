@@ -3,34 +3,26 @@ package archive
 import (
 	"context"
 	"fmt"
-	"io"
-	"log"
 	"net/http"
-	"net/http/httptest"
-	"net/http/httputil"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"strings"
 	"sync"
-	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/minio/minio-go/v7"
 	"github.com/minio/minio-go/v7/pkg/credentials"
 
-	"github.com/runlog/runlog/archive/bucket"
 	"github.com/runlog/runlog/internal/freeport"
 	"github.com/runlog/runlog/internal/sleep"
 	"github.com/runlog/runlog/internal/test/localnode"
 )
 
-const accessKey, secretKey = "test", "test-secret"
-
 var services = []string{"s3", "master", "volume", "filer"}
 
-// seaweed is the S3 server of all tests. It listens only on loopback.
+// seaweed is the S3 server of most tests. It listens only on loopback.
 var seaweed struct {
 	once  sync.Once
 	err   error
@@ -38,8 +30,6 @@ var seaweed struct {
 	port  int // the first of two ports for each of the services
 	cmd   *exec.Cmd
 	admin *minio.Client
-
-	buckets atomic.Int32 // how many names were given
 }
 
 func startSeaweed(weed string) (err error) {
@@ -120,61 +110,11 @@ func stopSeaweed() error {
 	return os.RemoveAll(seaweed.dir)
 }
 
-// testBucket is a bucket of SeaweedFS. Nodes reach it through a reverse proxy, with which a test can disturb them.
-type testBucket struct {
-	name     string
-	endpoint string // of the proxy
-	// intercept sees each request first, and returns true if it has handled it.
-	intercept atomic.Pointer[func(http.ResponseWriter, *http.Request) bool]
-}
-
-// missingBucket returns a bucket that does not exist yet.
-func missingBucket(t *testing.T) *testBucket {
+// seaweedServer returns SeaweedFS, and starts it at the first call.
+func seaweedServer(t *testing.T) s3Server {
 	t.Helper()
 	weed := program(t, "weed")
 	seaweed.once.Do(func() { seaweed.err = startSeaweed(weed) })
 	check(t, seaweed.err)
-	b := &testBucket{name: fmt.Sprint("bucket-", seaweed.buckets.Add(1))}
-	proxy := httputil.NewSingleHostReverseProxy(seaweed.admin.EndpointURL())
-	proxy.ErrorLog = log.New(io.Discard, "", 0) // killed nodes leave requests behind
-	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if intercept := b.intercept.Load(); intercept == nil || !(*intercept)(w, r) {
-			proxy.ServeHTTP(w, r)
-		}
-	}))
-	t.Cleanup(server.Close)
-	b.endpoint = server.URL
-	return b
-}
-
-func newBucket(t *testing.T) *testBucket {
-	t.Helper()
-	b := missingBucket(t)
-	b.create(t)
-	return b
-}
-
-func (b *testBucket) create(t *testing.T) {
-	t.Helper()
-	check(t, createBucket(t.Context(), b.name))
-}
-
-func (b *testBucket) url() string { return "s3://" + b.name + "/some/prefix" }
-
-// flags returns the flags of serve and verify for the bucket.
-func (b *testBucket) flags() []string {
-	return []string{"--archive", b.url(), "--archive-endpoint", b.endpoint}
-}
-
-// store opens the bucket without the proxy.
-func (b *testBucket) store(t *testing.T) bucket.Store {
-	t.Helper()
-	return must(bucket.Open(bucket.Config{URL: b.url(), Endpoint: seaweed.admin.EndpointURL().String()}))(t)
-}
-
-// writeCredentials replaces a file of credentials.
-func writeCredentials(t *testing.T, path, id, secret string) {
-	t.Helper()
-	check(t, os.WriteFile(path+".new", fmt.Appendf(nil, "[default]\naws_access_key_id = %s\naws_secret_access_key = %s\n", id, secret), 0o600))
-	check(t, os.Rename(path+".new", path))
+	return s3Server{seaweed.admin, createBucket}
 }

@@ -20,14 +20,15 @@ import (
 	"github.com/runlog/runlog/internal/test/storesuite"
 )
 
-func TestStore(t *testing.T) {
-	t.Parallel()
-	storesuite.Run(t, newBucket(t).store(t))
+func TestStore(t *testing.T) { withEachServer(t, testStore) }
+
+func testStore(t *testing.T, b *testBucket) {
+	storesuite.Run(t, b.store(t))
 }
 
 func unfinishedUploads(t *testing.T, b *testBucket) (keys []string) {
 	t.Helper()
-	for upload := range seaweed.admin.ListIncompleteUploads(t.Context(), b.name, "", true) {
+	for upload := range b.admin.ListIncompleteUploads(t.Context(), b.name, "", true) {
 		check(t, upload.Err)
 		keys = append(keys, upload.Key)
 	}
@@ -42,10 +43,11 @@ func (f atEnd) Read([]byte) (int, error) {
 	return 0, io.EOF
 }
 
-func TestObjectInParts(t *testing.T) {
-	t.Parallel()
+func TestObjectInParts(t *testing.T) { withEachServer(t, testObjectInParts) }
+
+func testObjectInParts(t *testing.T, b *testBucket) {
 	const size = 64<<20 + 1000 // two parts
-	ctx, b := t.Context(), newBucket(t)
+	ctx := t.Context()
 	s := b.store(t)
 	noise := func() io.Reader { return io.LimitReader(rand.NewChaCha8([32]byte{}), size) }
 	written, read := sha256.New(), sha256.New()
@@ -69,11 +71,12 @@ func TestObjectInParts(t *testing.T) {
 	}
 }
 
-func TestUnfinishedUploads(t *testing.T) {
-	t.Parallel()
-	ctx, b := t.Context(), newBucket(t)
+func TestUnfinishedUploads(t *testing.T) { withEachServer(t, testUnfinishedUploads) }
+
+func testUnfinishedUploads(t *testing.T, b *testBucket) {
+	ctx := t.Context()
 	for _, key := range []string{"some/prefix/mine/base/1", "some/prefix/other/base/1"} {
-		must(minio.Core{Client: seaweed.admin}.NewMultipartUpload(ctx, b.name, key, minio.PutObjectOptions{}))(t)
+		must(minio.Core{Client: b.admin}.NewMultipartUpload(ctx, b.name, key, minio.PutObjectOptions{}))(t)
 	}
 	mine := bucket.Sub(b.store(t), "mine")
 	check(t, mine.DropUnfinished(ctx, "", time.Now().Add(time.Hour)))
@@ -82,10 +85,11 @@ func TestUnfinishedUploads(t *testing.T) {
 	}
 }
 
-func TestListingOfSeveralPages(t *testing.T) {
-	t.Parallel()
+func TestListingOfSeveralPages(t *testing.T) { withEachServer(t, testListingOfSeveralPages) }
+
+func testListingOfSeveralPages(t *testing.T, b *testBucket) {
 	const count = 1010 // a page has 1,000
-	s := newBucket(t).store(t)
+	s := b.store(t)
 	key := func(i int) string { return fmt.Sprintf("c/%s/%04d", []string{"log", "packs"}[i/1005], i) }
 	var writers errgroup.Group
 	writers.SetLimit(4)
@@ -105,9 +109,10 @@ func TestListingOfSeveralPages(t *testing.T) {
 }
 
 // A mistake in the settings must not look like an empty bucket or a missing object.
-func TestErrorsOfTheServer(t *testing.T) {
-	t.Parallel()
-	ctx, b, dir := t.Context(), newBucket(t), t.TempDir()
+func TestErrorsOfTheServer(t *testing.T) { withEachServer(t, testErrorsOfTheServer) }
+
+func testErrorsOfTheServer(t *testing.T, b *testBucket) {
+	ctx, dir := t.Context(), t.TempDir()
 	unknown, wrong := filepath.Join(dir, "unknown"), filepath.Join(dir, "wrong")
 	writeCredentials(t, unknown, "nobody", secretKey)
 	writeCredentials(t, wrong, accessKey, "wrong")
@@ -128,7 +133,7 @@ func TestErrorsOfTheServer(t *testing.T) {
 			}
 		}
 		// SeaweedFS takes a write to a missing bucket as a request to create it, and denies that.
-		if err := s.Put(ctx, "x", strings.NewReader("x")); !errors.Is(err, bucket.ErrDenied) {
+		if err := s.Put(ctx, "x", strings.NewReader("x")); !errors.Is(err, want) && !errors.Is(err, bucket.ErrDenied) {
 			t.Errorf("%+v: Put returns %v", c, err)
 		}
 	}
