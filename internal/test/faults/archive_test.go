@@ -3,7 +3,10 @@ package faults
 import (
 	"context"
 	"fmt"
+	"path/filepath"
+	"strconv"
 	"strings"
+	"time"
 
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/internal/test/crash"
@@ -43,9 +46,32 @@ func (c *cluster) awaitArchive(what string, holds func(event.ArchiveStatus) bool
 // checkArchive waits until the archive has caught up, and proves that the cluster can be restored from it.
 func (c *cluster) checkArchive() {
 	c.t.Helper()
+	time.Sleep(time.Until(c.lostAt.Add(noticesWithin))) // the time that the leader is allowed
 	c.archiveNow()
+	var backedUp uint64
 	c.awaitArchive("the archive catches up", func(s event.ArchiveStatus) bool {
+		backedUp = s.BackedUpIndex
 		return s.Problem == "" && s.BackedUpIndex > 0 && s.BackupLagMs == 0 && s.WaitingRuns == 0
 	})
 	c.t.Log(c.run("verify", "--archive", c.archive))
+	if c.lostAt.IsZero() {
+		return
+	}
+	if _, index := c.replayArchive(); index < backedUp {
+		c.t.Errorf("the status has shown a backup up to index %d, but it ends at %d", backedUp, index)
+	}
+}
+
+// replayArchive makes a backup file from the archive, and returns it with its index.
+func (c *cluster) replayArchive() (file string, index uint64) {
+	c.t.Helper()
+	file = filepath.Join(c.t.TempDir(), "runs.backup")
+	out := c.run("backup", "--from-archive", c.archive, "-o", file)
+	c.t.Log(out)
+	m := described.FindStringSubmatch(out)
+	if m == nil {
+		c.t.Fatalf("no index in %q", out)
+	}
+	index, _ = strconv.ParseUint(m[1], 10, 64) // the pattern accepts only digits
+	return file, index
 }

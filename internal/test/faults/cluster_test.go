@@ -29,6 +29,7 @@ type cluster struct {
 	// archive is the directory that the nodes share as their archive. Empty: they have none.
 	archive    string
 	roundEvery time.Duration // the time between two bases
+	lostAt     time.Time     // when the archive last lost an object
 }
 
 // member is a node, and what was done to it.
@@ -51,7 +52,7 @@ const clientIP = "127.0.1.1"
 func found(t *testing.T, rnd *rand.Rand, dir string, withArchive bool) *cluster {
 	c := &cluster{t: t, rnd: rnd, dir: dir}
 	if withArchive {
-		c.archive, c.roundEvery = filepath.Join(dir, "archive"), 10*time.Second
+		c.layArchive(10 * time.Second)
 	}
 	for i := range 3 {
 		c.nodes = append(c.nodes, c.lay(i+1))

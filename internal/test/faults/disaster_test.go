@@ -32,7 +32,7 @@ func TestLossOfAllDisks(t *testing.T) {
 		t.Skip("runs real nodes")
 	}
 	c := &cluster{t: t, rnd: rand.New(rand.NewPCG(*seedFlag, 0)), dir: t.TempDir()}
-	c.archive, c.roundEvery = filepath.Join(c.dir, "archive"), time.Hour
+	c.layArchive(time.Hour)
 	for i := range 3 {
 		c.nodes = append(c.nodes, c.lay(i+1))
 	}
@@ -51,6 +51,14 @@ func TestLossOfAllDisks(t *testing.T) {
 	leader := c.leader()
 	leader.Kill()
 	c.mend(leader)
+	// No round writes a base here, so the leader must notice these faults itself.
+	for _, fault := range []func(*cluster) func(){unmountedArchive, olderBackup} {
+		heal := fault(c)
+		time.Sleep(time.Second) // duration of the fault
+		heal()
+		after := l.nextIndex(c)
+		c.awaitArchive("the backup continues after a fault", func(s event.ArchiveStatus) bool { return s.BackedUpIndex >= after })
+	}
 	afterChange := l.nextIndex(c)
 	var backedUp uint64
 	c.awaitArchive("the new leader continues the backup", func(s event.ArchiveStatus) bool {
@@ -79,24 +87,18 @@ func TestLossOfAllDisks(t *testing.T) {
 		t.Fatal(err)
 	}
 	l.check(c, index, lostAt)
+	c.lostAt = time.Time{} // those objects belonged to the old cluster
 	c.checkArchive()
 }
 
 // restoreFromArchive starts a new cluster on the empty disks, as an operator does. It returns the restored index.
 func (c *cluster) restoreFromArchive() (index uint64) {
 	c.t.Helper()
-	file := filepath.Join(c.dir, "runs.backup")
-	out := c.run("backup", "--from-archive", c.archive, "-o", file)
-	c.t.Log(out)
-	m := described.FindStringSubmatch(out)
-	if m == nil {
-		c.t.Fatalf("no index in %q", out)
-	}
+	file, index := c.replayArchive()
 	for _, n := range c.nodes {
 		c.run("restore", file, "--id", n.ID, "--data", n.Dir, "--bootstrap", localnode.Members(c.nodes))
 	}
 	c.bootstrap()
-	index, _ = strconv.ParseUint(m[1], 10, 64) // the pattern accepts only digits
 	return index
 }
 

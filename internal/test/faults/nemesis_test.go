@@ -19,6 +19,8 @@ type nemesis struct {
 	wire bool
 	// disk: the fault needs a disk that can be filled.
 	disk bool
+	// bucket: the fault needs an archive. A process can fail at the same time.
+	bucket bool
 }
 
 // nemeses are all kinds of faults. The first three affect only processes.
@@ -50,12 +52,15 @@ var nemeses = []nemesis{
 	{name: "full disk", disk: true, begin: fullDisk},
 	{name: "flipped bit", begin: func(c *cluster) func() { return c.harm(flip) }},
 	{name: "truncated file", begin: func(c *cluster) func() { return c.harm(truncate) }},
+	{name: "unmounted archive", bucket: true, begin: unmountedArchive},
+	{name: "older backup", bucket: true, begin: olderBackup},
+	{name: "lost object", bucket: true, begin: lostObject},
 }
 
 // available returns the nemeses that are possible on this machine.
 func available(c *cluster) (all []nemesis) {
 	for _, n := range nemeses {
-		if !(n.wire && shared != "") && !(n.disk && c.nodes[2].disk == nil) {
+		if !(n.wire && shared != "") && !(n.disk && c.nodes[2].disk == nil) && !(n.bucket && c.archive == "") {
 			all = append(all, n)
 		}
 	}
@@ -173,11 +178,11 @@ func (d *deck) deal() nemesis {
 	return n
 }
 
-// strike applies a nemesis for a while. If that one affects only links, it sometimes applies a second one at
-// the same time. Then it waits until all nodes work again. It returns the names of the nemeses.
+// strike applies a nemesis for a while. If that one affects only links or the bucket, it sometimes applies a second
+// one at the same time. Then it waits until all nodes work again. It returns the names of the nemeses.
 func (c *cluster) strike(n nemesis) (names []string) {
 	heals, names := []func(){n.begin(c)}, []string{n.name}
-	if n.wire && c.rnd.IntN(3) == 0 {
+	if (n.wire || n.bucket) && c.rnd.IntN(3) == 0 {
 		second := nemeses[c.rnd.IntN(3)] // one that affects processes
 		heals = append(heals, second.begin(c))
 		names = append(names, second.name)
