@@ -102,7 +102,7 @@ var losses = map[string]func(*cluster){
 		c.bucket.SetObject(c.newest("log/", 1), nil)
 		c.restart(c.leader())
 	},
-	"upload into the mount point": func(c *cluster) {
+	"pack that is acknowledged and not stored": func(c *cluster) {
 		var once sync.Once
 		c.bucket.SetFault(func(_ context.Context, r faultybucket.Request, do func() error) error {
 			if r.Op == faultybucket.Put && strings.Contains(r.Key, "packs/") {
@@ -199,6 +199,26 @@ func TestGapIsReportedUntilItIsRepaired(t *testing.T) {
 	}
 }
 
+func TestPackInTheMountPointIsNotCommitted(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		c := busy(t)
+		var once sync.Once
+		mounted := make(chan map[string][]byte, 1)
+		c.bucket.SetFault(func(_ context.Context, r faultybucket.Request, do func() error) error {
+			if r.Op == faultybucket.Put && strings.Contains(r.Key, "packs/") {
+				once.Do(func() { mounted <- c.bucket.Replace(nil) })
+			}
+			return do()
+		})
+		c.on(0)
+		pass(3 * time.Second) // the nodes would drop their copies
+		c.bucket.Replace(<-mounted)
+		c.awaitDropped()
+		c.awaitRepaired()
+		c.checkReads()
+	})
+}
+
 func TestIdleClusterFindsALoss(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		c := start(t, faultybucket.New(), never, func(_ int, cfg *server.Config) { cfg.Archive.ShipEvery = 50 * time.Millisecond })
@@ -212,6 +232,23 @@ func TestIdleClusterFindsALoss(t *testing.T) {
 		}
 		if pass(4 * time.Second); len(c.keys("base/")) != 1 {
 			t.Errorf("the bucket has %v", c.keys(""))
+		}
+	})
+}
+
+// The documentation has these numbers, and their price.
+func TestRequestsOfAMinute(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		c := start(t, faultybucket.New(), never, func(_ int, cfg *server.Config) { cfg.Archive.PackEvery = never })
+		c.work(1)
+		c.on(event.KeepLocalForever)
+		c.work(5)
+		c.bucket.ResetCounts()
+		c.work(60)
+		for op, most := range map[faultybucket.Op]int{faultybucket.Put: 61, faultybucket.List: 12, faultybucket.Get: 133, faultybucket.Delete: 0} {
+			if t.Log(op, c.bucket.Count(op, "")); c.bucket.Count(op, "") > most {
+				t.Errorf("more than %d requests of the kind %s", most, op)
+			}
 		}
 	})
 }

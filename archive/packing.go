@@ -116,6 +116,10 @@ func (s *session) publish(ctx context.Context, d *draft, replaced *fsm.Pack) (er
 	if err := s.folder.Put(ctx, packKey(id), content); err != nil {
 		return err
 	}
+	// If a directory was unmounted meanwhile, the pack is in the mount point. Nodes could drop their copies because of it.
+	if err := s.checkFolder(ctx); err != nil {
+		return err
+	}
 	if replaced != nil {
 		cmd.LastEnd = cmp.Or(cmd.LastEnd, replaced.LastEnd) // runs that only forks keep have no end any more
 		if err := s.deleteTables(ctx, replaced); err != nil {

@@ -54,7 +54,11 @@ func (s *Shipper) survey(ctx context.Context) (listing, error) {
 	if err := s.cfg.CheckFolder(ctx); err != nil {
 		return f.listing, err
 	}
+	_, known := errors.AsType[lostEntries](s.Status().Err)
 	s.progress.noteSurvey(f)
+	if lost, found := errors.AsType[lostEntries](s.Status().Err); found && !known {
+		s.cfg.Logger.Error("the continuous backup has a gap", "error", lost)
+	}
 	return f.listing, nil
 }
 
