@@ -1973,7 +1973,7 @@ components:
         enabled: {type: boolean}
         keepLocalMs: {type: integer, description: "How long a node keeps its copy of an archived run. -1: for ever."}
         url: {type: string, description: The place of the archive. Empty without --archive.}
-        backedUpIndex: {type: integer, description: The last log entry that the archive has.}
+        backedUpIndex: {type: integer, description: The last log entry that a restore reaches.}
         backupLagMs: {type: integer, description: The age of the oldest write that the archive does not have.}
         baseAt: {type: integer, nullable: true, description: When the newest complete copy of the state was written.}
         archivedRuns: {type: integer}

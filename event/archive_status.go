@@ -44,7 +44,7 @@ type ArchiveStatus struct {
 	ArchiveSetting
 	// URL is the place of the archive. It is empty if the node was started without one.
 	URL string `json:"url"`
-	// BackedUpIndex is the last log entry that the archive has.
+	// BackedUpIndex is the last log entry that a restore reaches. It falls if the bucket loses objects.
 	BackedUpIndex uint64 `json:"backedUpIndex"`
 	// BackupLagMs is the age of the oldest write that the archive does not have. It is 0 if there is none.
 	BackupLagMs int64 `json:"backupLagMs"`

@@ -114,10 +114,10 @@ groups:
           summary: "The backup lacks the writes of the last {{ $value | humanizeDuration }}"
           runbook_url: http://{{ with query "up{job='runlog'} == 1" }}{{ . | first | label "instance" | reReplaceAll ":9437$" ":4437" }}{{ end }}/docs/howto/alarms/backup-behind.md
       - alert: RunlogArchiveDamaged
-        expr: max(runlog_archive_damaged_packs) > 0 or sum(increase(runlog_gateway_problems_total{code="archive_damaged"}[10m])) > 0
+        expr: max(runlog_archive_damaged_packs) > 0 or max(runlog_archive_problem{code="archive_damaged"}) > 0 or sum(increase(runlog_gateway_problems_total{code="archive_damaged"}[10m])) > 0
         labels: {severity: critical}
         annotations:
-          summary: "Packs in the archive are missing or were changed"
+          summary: "Objects in the archive are missing or were changed"
           runbook_url: http://{{ with query "up{job='runlog'} == 1" }}{{ . | first | label "instance" | reReplaceAll ":9437$" ":4437" }}{{ end }}/docs/howto/alarms/archive-damaged.md
       - alert: RunlogErasureOverdue
         expr: time() - (min(runlog_archive_oldest_erasure_timestamp_seconds > 0) or (runlog_erasure_pending_timestamp_seconds > 0)) > 18 * 3600
