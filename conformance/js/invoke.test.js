@@ -295,7 +295,7 @@ describe("approvals", { concurrency: true }, () => {
   });
 
   for (const [ending, reason] of [["cancelled", "cancelled"], ["lost", "host_lost"]]) {
-    for (const next of ["question", "approval"]) {
+    for (const next of ending === "lost" ? ["question"] : ["question", "approval"]) { // adapters.test.js has the approval after a loss
       it(`whose tool is ${ending} give the model an interrupted call after the next ${next}`, async () => {
         const threadId = `${ending}-${next}`, runId = `${threadId}-pays`;
         const model = inTurn([call("pay")], text("unsure"), text("next"));

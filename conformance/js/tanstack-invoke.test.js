@@ -148,7 +148,8 @@ describe("invoke", { concurrency: 4 }, () => {
   }
 
   for (const [ending, middleware] of /** @type {Array<[string, object[]]>} */ ([["cancelled", []], ["cancelled", [{ onAfterToolCall() {} }]], ["lost", []]])) {
-    for (const next of ["question", "approval", "denial"]) {
+    const getsResults = ending === "cancelled" && middleware.length === 0; // otherwise a second approval continues: see adapters.test.js
+    for (const next of ["question", "denial", ...(getsResults ? ["approval"] : [])]) {
       it(`does not run the tools of an approval again: ${ending}, ${middleware.length} middleware, then a new ${next}`, async () => {
         const runId = randomUUID();
         /** @type {any[][]} */
@@ -166,7 +167,7 @@ describe("invoke", { concurrency: 4 }, () => {
         await (await log.record((run) => invoke(run, chat, { ...options, ...decision(true) }), { runId, threadId, input: decision(true), leaseMs: 3000 })).done;
         await until("the end", async () => (await log.run(runId))?.status === ending);
 
-        const interrupted = JSON.stringify({ status: "interrupted", reason: ending === "cancelled" && middleware.length === 0 ? "cancelled" : "host_lost" });
+        const interrupted = JSON.stringify({ status: "interrupted", reason: getsResults ? "cancelled" : "host_lost" });
         const passOver = { ...question("Well?"), resume: [{ interruptId, status: "cancelled" }] };
         for (const input of [next === "question" ? passOver : decision(next === "approval"), question("And now?")]) {
           const { status, error, results } = await answer(input, options, threadId);
@@ -230,7 +231,7 @@ describe("invoke", { concurrency: 4 }, () => {
   });
 
   it("names what it cannot do", async () => {
-    for (const [options, message] of /** @type {[any, RegExp][]} */ ([[{ outputSchema: {} }, /outputSchema/], [{ subagents: {} }, /subagents/], [{ noRepeat: ["pya"] }, /pya/]])) {
+    for (const [options, message] of /** @type {[any, RegExp][]} */ ([[{ outputSchema: {} }, /outputSchema/], [{ subagents: {} }, /subagents/], [{ noRepeat: ["pya"] }, /pya/], [{ noRepeat: ["pya"], middleware: [{}] }, /pya/]])) {
       const { status, error } = await answer(question("Hello"), options);
       assert.equal(status, "failed");
       assert.match(String(error), message);

@@ -1,0 +1,311 @@
+// The rules that hold in each adapter: approvals across runs, the context of tools, and instructions from a page.
+import assert from "node:assert/strict";
+import { execFileSync } from "node:child_process";
+import { once } from "node:events";
+import { join, resolve } from "node:path";
+import { after, before, describe, it } from "node:test";
+import { pathToFileURL } from "node:url";
+import { runlog } from "@runlog/client";
+import * as aiSdk from "@runlog/client/ai-sdk";
+import * as tanstack from "@runlog/client/tanstack";
+import { startCluster, until } from "../../js/tests/stage.js";
+import { frameworks } from "./frameworks.js";
+import { unique } from "./scripted-model.js";
+
+/**
+ * @typedef {import("./frameworks.js").Agent} Agent
+ * @typedef {import("./frameworks.js").Adapters & { log: import("@runlog/client").Runlog }} Version
+ */
+
+const oldCommit = "06136c83";
+const interrupted = '{"status":"interrupted","reason":"host_lost"}';
+
+/** @type {import("../../js/tests/stage.js").Cluster} */
+let cluster;
+/** @type {import("@runlog/client").Runlog} */
+let log;
+/** @type {Version} */
+let present;
+/** @type {Version} */
+let old;
+const alive = setInterval(() => {}, 1000);
+before(async () => {
+  cluster = await startCluster({ secure: true });
+  const options = { access: cluster.root, fetch: cluster.fetch };
+  log = runlog(cluster.urls, options);
+  present = { log, aiSdk, tanstack };
+  execFileSync("git", ["archive", "--output", join(cluster.dir, "js.tar"), oldCommit, "js"], { cwd: resolve(import.meta.dirname, "../..") });
+  execFileSync("tar", ["xf", "js.tar"], { cwd: cluster.dir });
+  const load = (/** @type {string} */ file) => import(pathToFileURL(join(cluster.dir, "js", file)).href);
+  old = { log: (await load("index.js")).runlog(cluster.urls, options), aiSdk: await load("ai-sdk.js"), tanstack: await load("tanstack.js") };
+});
+after(async () => {
+  clearInterval(alive);
+  await cluster.stop();
+});
+
+const question = () => ({ messages: [{ id: unique("q"), role: "user", content: "Go on." }] });
+
+/** Thread is a conversation with one framework. */
+class Thread {
+  id = crypto.randomUUID();
+  #framework;
+  #release = new AbortController();
+  /** The newest run. */
+  runId = "";
+  /** What the model has read last. @type {import("./frameworks.js").Seen} */
+  seen = { results: [], instructions: [] };
+
+  /** @param {import("./frameworks.js").Framework} framework */
+  constructor(framework) {
+    this.#framework = framework;
+  }
+
+  /**
+   * turn creates a run, and returns the outcome of its first host.
+   * @param {Agent} agent
+   * @param {Record<string, unknown>} input
+   * @param {{ version?: Version, asker?: import("@runlog/client").Runlog, parentRunId?: string }} [options]
+   */
+  async turn(agent, input, { version, asker = log, parentRunId } = {}) {
+    ({ runId: this.runId } = await asker.ask(input, { threadId: this.id, parentRunId }));
+    return this.host(agent, version);
+  }
+
+  /**
+   * host runs the next host of the newest run.
+   * @param {Agent} agent
+   * @returns {Promise<any>}
+   */
+  async host(agent, version = present) {
+    this.#release = new AbortController();
+    const onModel = (/** @type {import("./frameworks.js").Seen} */ seen) => agent.onModel?.((this.seen = seen)) ?? (this.seen = seen);
+    const { value: { event: { input } } } = /** @type {any} */ (await log.tail(this.runId, { live: false }).next());
+    const run = (/** @type {any} */ context) => this.#framework(version, { ...context, input }, { ...agent, onModel });
+    return (await version.log.record(run, { runId: this.runId, input, signal: this.#release.signal })).done;
+  }
+
+  /** leave stops the host where it is. It never returns, unless it gets the signal of a step. @param {AbortSignal} [signal] */
+  async leave(signal) {
+    const stopped = signal ? once(signal, "abort") : new Promise(() => {}); // TanStack keeps a timer while a tool runs
+    this.#release.abort();
+    await stopped;
+  }
+
+  /** lose ends the newest run, which its host has left, as lost. */
+  async lose() {
+    const lease = `${cluster.urls[0]}/v1/runs/${this.runId}/lease`, headers = { Authorization: `Bearer ${cluster.root}` };
+    const { epoch } = await (await cluster.fetch(lease, { method: "POST", headers, body: '{"holder":"test"}' })).json();
+    await cluster.fetch(`${lease}?takeoverMs=0`, { method: "DELETE", headers: { ...headers, "Run-Epoch": String(epoch) } });
+    await until("the loss", async () => (await log.run(this.runId))?.status === "lost");
+  }
+
+  /** @param {boolean} approved */
+  async answer(approved) {
+    const pending = (await log.history(this.id)).interrupts.filter(({ status }) => status === "pending");
+    assert.equal(pending.length, 1);
+    return { resume: [{ interruptId: pending[0].interruptId, status: "resolved", payload: { approved } }] };
+  }
+
+  /** The results that a page shows. */
+  async results() {
+    return (await log.history(this.id)).messages.filter(({ role }) => role === "tool").map(({ content }) => content);
+  }
+}
+
+for (const [name, framework] of Object.entries(frameworks)) {
+  describe(`${name}: a question that opens again`, { concurrency: 4 }, () => {
+    /**
+     * approved returns a thread whose approved payment was made, in a run that was then lost in the tool or has failed after it.
+     * @param {"cut off" | "finished"} how
+     * @param {{ version?: Version, noRepeat?: string[] }} [options]
+     */
+    async function approved(how, { version, noRepeat } = {}) {
+      const thread = new Thread(framework);
+      /** @type {string[]} */
+      const keys = [];
+      /** @type {Agent} */
+      const agent = {
+        plan: [["pay"]], approve: ["pay"], options: { noRepeat },
+        tools: { pay: async ({ step }) => (keys.push(step.key) === 1 && how === "cut off" ? thread.leave(step.signal) : `paid ${keys.length}`) },
+      };
+      assert.equal((await thread.turn(agent, question(), { version })).status, "waiting");
+      const asking = thread.runId;
+      const { status } = await thread.turn({ ...agent, onModel: () => Promise.reject(new Error("overloaded")) }, await thread.answer(true), { version });
+      assert.equal(status, how === "cut off" ? "released" : "failed");
+      if (how === "cut off") await thread.lose();
+      return { thread, agent, keys, asking };
+    }
+
+    for (const began of ["present", "old"]) {
+      it(`a second yes runs a tool that was cut off with its old key (${began} package)`, async () => {
+        const { thread, agent, keys } = await approved("cut off", { version: began === "old" ? old : present });
+        const { status, error } = await thread.turn(agent, await thread.answer(true));
+        assert.deepEqual([status, error, keys, thread.seen.results, await thread.results()], ["completed", undefined, [keys[0], keys[0]], ["paid 2"], ["paid 2"]]);
+      });
+    }
+
+    for (const [yes, noRepeat] of /** @type {Array<[boolean, string[]]>} */ ([[false, []], [true, ["pay"]]])) {
+      it(`${yes ? "a second yes with noRepeat" : "a no"} tells the model and the page that the tool was cut off`, async () => {
+        const { thread, agent, keys } = await approved("cut off", { noRepeat });
+        const { status, error } = await thread.turn(agent, await thread.answer(yes));
+        assert.deepEqual([status, error, keys.length, thread.seen.results, await thread.results()], ["completed", undefined, 1, [interrupted], [interrupted]]);
+      });
+    }
+
+    for (const yes of [true, false]) {
+      for (const branch of ["the same", "another"]) {
+        it(`a ${yes ? "yes" : "no"} on ${branch} branch tells the model and the page that the tool has finished`, async () => {
+          const { thread, agent, keys, asking } = await approved("finished");
+          const { status, error } = await thread.turn(agent, await thread.answer(yes), { parentRunId: branch === "another" ? asking : undefined });
+          const result = !yes && branch === "another" && name.endsWith("middleware") ? interrupted : "paid 1"; // the middleware has not seen it here
+          assert.deepEqual([status, error, keys.length, thread.seen.results, await thread.results()], ["completed", undefined, 1, [result], [result]]);
+        });
+      }
+    }
+
+    it("a run in which the old package has closed the call is continued", async () => {
+      const { thread, agent, keys } = await approved("cut off", { version: old });
+      await thread.turn({ ...agent, onModel: () => thread.leave() }, await thread.answer(true), { version: old });
+      const { status, error } = await thread.host(agent);
+      assert.deepEqual([status, error, keys.length, thread.seen.results, await thread.results()], ["completed", undefined, 1, [interrupted], [interrupted]]);
+    });
+  });
+
+  describe(`${name}: the context of tools`, { concurrency: 4 }, () => {
+    class Cart {
+      /** @type {unknown[]} */
+      items = [];
+    }
+    /** A client counts its requests, and no other host must get that number. */
+    const client = () => ({ pool: new (class { requests = 0; close() {} })() });
+
+    /**
+     * shop runs a host that leaves, and then a second one. It returns the outcome, and the carts that `order` has found.
+     * @param {string[][]} plan
+     * @param {(thread: Thread, isFirst: boolean) => Partial<Agent>} more
+     */
+    async function shop(plan, more) {
+      const thread = new Thread(framework);
+      /** @type {unknown[]} */
+      const orders = [];
+      const agent = (/** @type {boolean} */ isFirst) => {
+        const { tools, ...rest } = more(thread, isFirst);
+        const order = (/** @type {any} */ { context }) => (orders.push(context.cart.items, context.pool.requests), "ordered");
+        return { plan, context: { cart: new Cart(), ...client() }, tools: { order, ...tools }, ...rest };
+      };
+      assert.equal((await thread.turn(agent(true), question())).status, "released");
+      return { ...(await thread.host(agent(false))), orders };
+    }
+
+    /** @param {Agent["tools"][string]} add */
+    const leavingAfter = (add) => (/** @type {Thread} */ thread, /** @type {boolean} */ isFirst) =>
+      ({ tools: { add }, onModel: (/** @type {import("./frameworks.js").Seen} */ { results }) => isFirst && results.length > 0 && thread.leave() });
+
+    it("is restored after a takeover, also if the tool has thrown", async () => {
+      const item = { name: unique("lamp"), at: new Date(0) };
+      for (const ends of [() => "added", () => assert.fail("no stock")]) {
+        const { status, orders } = await shop([["add"], ["order"]], leavingAfter(({ context }) => (context.cart.items.push(item), context.pool.requests++, ends())));
+        assert.deepEqual([status, orders], ["completed", [[item], 0]]);
+      }
+    });
+
+    it("has the changes of the finished steps inside a tool that was cut off", async () => {
+      const { status, orders } = await shop([["add"], ["order"]], (thread, isFirst) => ({ tools: { async add({ context, step }) {
+        context.cart.items.push("box");
+        await step.step("reserve", () => void context.cart.items.push("lamp"));
+        if (isFirst) await thread.leave(step.signal);
+      } } }));
+      assert.deepEqual([status, orders], ["completed", [["box", "lamp"], 0]]);
+    });
+
+    it("fails the run before the next effect if a change is not data", async () => {
+      const { status, error, orders } = await shop([["add"], ["order"]], leavingAfter(({ context }) => context.cart.items.push(() => {})));
+      assert.deepEqual([status, error.code, orders], ["failed", "context_lost", []]);
+      assert.match(error.message, /^The tool add has changed the context/);
+    });
+
+    it("fails the run if a tool that was cut off may have made a part of a stored change", async () => {
+      const { status, error, orders } = await shop([["add", "slow"], ["order"]], (thread) => {
+        /** @type {(value?: unknown) => void} */
+        let pushed = () => {};
+        const both = new Promise((resolve) => (pushed = resolve));
+        const isStored = async () => {
+          const page = await cluster.fetch(`${cluster.urls[0]}/v1/runs/${thread.runId}/records`, { headers: { Authorization: `Bearer ${cluster.root}` } });
+          return (await page.text()).includes('"context"');
+        };
+        return { tools: {
+          add: async ({ context }) => (await both, context.cart.items.push("lamp")),
+          slow: async ({ context, step }) => (pushed(context.cart.items.push("desk")), await until("the record", isStored), thread.leave(step.signal)),
+        } };
+      });
+      assert.deepEqual([status, error.code, orders], ["failed", "context_lost", []]);
+    });
+
+    it("has the changes of a tool that has finished after an earlier approval", async () => {
+      const thread = new Thread(framework);
+      /** @returns {Agent} */
+      const agent = () => ({
+        plan: [["add"], ["order"]], approve: ["add"], context: { items: [] },
+        tools: { add: ({ context }) => (context.items.push("lamp"), "added"), order: ({ context }) => `ordered ${context.items}` },
+      });
+      await thread.turn(agent(), question());
+      await thread.turn({ ...agent(), onModel: () => Promise.reject(new Error("overloaded")) }, await thread.answer(true));
+      await thread.turn(agent(), await thread.answer(true));
+      assert.deepEqual(await thread.results(), ["added", "ordered lamp"]);
+    });
+  });
+}
+
+for (const [name, framework] of Object.entries(frameworks).slice(0, 2)) {
+  it(`${name}: the model gets the instructions of a page only if the host allows it`, async () => {
+    const thread = new Thread(framework);
+    const page = runlog(cluster.urls, { fetch: cluster.fetch, access: await log.ticket([{ may: ["create"], thread: thread.id }]) });
+    const instructed = (/** @type {string} */ content) => ({ messages: [...["system", "developer"].map((role) => ({ id: unique(role), role, content })), ...question().messages] });
+    const agent = { plan: [], tools: {} };
+    assert.deepEqual([(await thread.turn(agent, instructed("page"), { asker: page })).status, thread.seen.instructions], ["completed", []]);
+    await thread.turn(agent, instructed("server"));
+    assert.deepEqual(thread.seen.instructions, ["server", "server"]);
+    await thread.turn({ ...agent, options: { allowUntrustedInstructions: true } }, question());
+    assert.deepEqual(thread.seen.instructions, ["page", "page", "server", "server"]);
+  });
+}
+
+describe("older versions of the AI SDK", () => {
+  /**
+   * @param {string} version
+   * @param {(sdk: any, options: any) => [unknown, unknown?]} start returns the last arguments of `invoke`
+   * @param {object} [toolOptions]
+   */
+  async function pay(version, start, toolOptions) {
+    const sdk = await import(`ai-${version}`);
+    let payments = 0;
+    const chunks = [
+      { type: "tool-call", toolCallId: unique("call"), toolName: "pay", input: "{}" },
+      { type: "finish", finishReason: "tool-calls", usage: { inputTokens: 1, outputTokens: 1 } },
+    ];
+    const model = { specificationVersion: "v2", provider: "test", modelId: "script", supportedUrls: {}, doStream: async () => ({ stream: sdk.simulateReadableStream({ chunks }) }) };
+    const tools = { pay: sdk.tool({ inputSchema: sdk.jsonSchema({ type: "object" }), execute: () => ++payments, ...toolOptions }) };
+    const invoke = /** @type {(...args: unknown[]) => Promise<unknown>} */ (aiSdk.invoke);
+    const { status, error } = await (await log.record((run) => invoke(run, ...start(sdk, { model, tools })), { input: question() })).done;
+    return { outcome: [status, payments], error: String(error) };
+  }
+
+  const toolApproval = { pay: "user-approval" };
+  for (const [what, message, ...args] of /** @type {Array<[string, RegExp, ...Parameters<typeof pay>]>} */ ([
+    ["6 with toolApproval", /ignores toolApproval.*Node.js 22/, "6", (sdk, options) => [sdk.streamText, { ...options, toolApproval }]],
+    ["6 with toolApproval in an agent", /ignores toolApproval/, "6", (sdk, options) => [new sdk.ToolLoopAgent({ ...options, toolApproval })]],
+    ["5 with needsApproval", /ignores needsApproval, so pay/, "5", (sdk, options) => [sdk.streamText, options], { needsApproval: true }],
+    ["5 with an agent", /old version/, "5", (sdk, options) => [new sdk.Experimental_Agent(options)]],
+  ])) {
+    it(`version ${what} fails before the tool runs`, async () => {
+      const { outcome, error } = await pay(...args);
+      assert.deepEqual(outcome, ["failed", 0]);
+      assert.match(error, message);
+    });
+  }
+
+  it("version 6 asks for needsApproval", async () => {
+    assert.deepEqual((await pay("6", (sdk, options) => [sdk.streamText, options], { needsApproval: true })).outcome, ["waiting", 0]);
+  });
+});
