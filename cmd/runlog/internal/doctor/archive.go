@@ -113,7 +113,7 @@ func archiveProblem(r *Report, s *event.ArchiveStatus) {
 var archiveStep = map[string]string{
 	event.CodeArchiveUnavailable: "correct the cause. The cluster then continues by itself",
 	event.CodeArchiveMismatch:    "restart that node with the same --archive as the others",
-	event.CodeArchiveConflict:    "stop the other cluster, then run: runlog cluster archive on --take-over",
+	event.CodeArchiveConflict:    "if owner is missing, mount the directory or correct --archive. Otherwise stop the other cluster, then run: runlog cluster archive on --take-over",
 }
 
 // Archive checks the status of the archive. It reports nothing for a cluster without one.
