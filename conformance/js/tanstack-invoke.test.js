@@ -167,7 +167,7 @@ describe("invoke", { concurrency: 4 }, () => {
         await (await log.record((run) => invoke(run, chat, { ...options, ...decision(true) }), { runId, threadId, input: decision(true), leaseMs: 3000 })).done;
         await until("the end", async () => (await log.run(runId))?.status === ending);
 
-        const interrupted = JSON.stringify({ status: "interrupted", reason: getsResults ? "cancelled" : "host_lost" });
+        const interrupted = JSON.stringify({ status: "interrupted", reason: ending === "cancelled" ? "cancelled" : "host_lost" });
         const passOver = { ...question("Well?"), resume: [{ interruptId, status: "cancelled" }] };
         for (const input of [next === "question" ? passOver : decision(next === "approval"), question("And now?")]) {
           const { status, error, results } = await answer(input, options, threadId);
