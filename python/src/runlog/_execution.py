@@ -1,26 +1,24 @@
 """The steps that one host performs in one run."""
 
 import asyncio
-import copy
 import itertools
-import json
 from collections import Counter
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager, suppress
 from contextvars import ContextVar
-from dataclasses import dataclass, field
+from dataclasses import dataclass
 from typing import Any
 
-from ._calling import call
-from ._earlier import EarlierStep, value_of
+from ._earlier import EarlierStep
 from ._entries import entries_of
-from ._errors import RunlogError, StepFailed, StepInterrupted, describe
-from ._events import INTERRUPTED, Json, result_event, step_record, to_text
+from ._errors import RunlogError
+from ._events import INTERRUPTED, Json, result_event, step_record
 from ._journal import Journal
 from ._leases import Hold
 from ._nodes import Nodes
 from ._order import ByName, Order, Verdict
 from ._step import Attempt, Step, current_attempt
+from ._task import Task
 from ._writer import Writer
 
 
@@ -45,25 +43,6 @@ def escape(name: str) -> str:
     return name.replace("%", "%25").replace("/", "%2F").replace("#", "%23")
 
 
-@dataclass
-class _Task:
-    """One call of a step."""
-
-    name: str
-    fn: Callable[[Step], Any]
-    repeat: bool
-    call_id: str | None
-    order: ByName
-    called: Json
-    """When the code has called the step."""
-    recall: Callable[[Json], None]
-    members: Json = field(default_factory=dict)
-    """Those of its attempt."""
-
-    def begin(self) -> Json:
-        return {"begin": self.name} | ({} if self.name in self.order.recorded else self.called)
-
-
 class Execution:
     """Performs steps, or returns what an earlier host has recorded for them."""
 
@@ -81,7 +60,7 @@ class Execution:
         """What an integration keeps for the whole run."""
         self.over = False
         self.verdict = Verdict()
-        self._order = self._new_order("")
+        self._order = self.new_order("")
         self._framework_scopes: dict[str, ByName] = {}
         self._uses: Counter[str] = Counter()
         self._message_numbers = itertools.count(1)
@@ -118,8 +97,9 @@ class Execution:
         """Stores events and a step record in one append."""
         try:
             await self.writer.commit([*events, step_record(record)] if record else events)
-        except asyncio.CancelledError:  # the append goes on
-            self._note_calls(events)
+        except asyncio.CancelledError:
+            if not self.hold.stopped.done():  # the append goes on
+                self._note_calls(events)
             raise
         self._note_calls(events)
 
@@ -172,15 +152,8 @@ class Execution:
             raise TypeError(f"a step needs a function that takes the step, not {type(fn).__name__}")
         name, order = self.next_name(name), self.order()
         with self.running():
-            task = _Task(name, fn, repeat, call_id, order, order.call(name), recall)
             try:
-                return await self._perform(task)
-            except asyncio.CancelledError:
-                if record := order.cancel(name):  # the writer drops it if the host stops, which also cancels steps
-                    self.writer.stream(step_record(record | task.members))
-                elif name in self.journal.cancelled:
-                    recall(self.journal.cancelled[name])
-                raise
+                return await Task(self, name, fn, repeat, call_id, order, recall, current_framework.get().pauses).run()
             except RunlogError as error:
                 if error is self.verdict.error:
                     self.fail(error)
@@ -208,6 +181,16 @@ class Execution:
         if prefix not in self._framework_scopes:
             self._framework_scopes[prefix] = ByName(entries_of(self.journal.scopes.get(prefix, ())))
         return self._framework_scopes[prefix]
+
+    def earlier_step(self, name: str, call_id: str | None, *, repeat: bool) -> EarlierStep | None:
+        """Returns the step of an earlier run whose outcome also counts for a step of this run."""
+        if call_id is not None:
+            return self.journal.take_earlier(call_id, name)
+        return None if repeat else self.journal.earlier.others.get(name)
+
+    def new_order(self, prefix: str) -> Order:
+        """Returns the order for a scope that this host enters."""
+        return Order(entries_of(self.journal.scopes.get(prefix, ())), self.verdict)
 
     def fail(self, error: RunlogError) -> RunlogError:
         """Makes the run fail, also if the agent catches the returned error. The enclosing steps get no result."""
@@ -237,112 +220,10 @@ class Execution:
         prefix = f"{outer.name}/" if outer else ""
         return f"{prefix}{escape(place)}#1/" if place and not (outer and outer.place == place) else prefix
 
-    def _new_order(self, prefix: str) -> Order:
-        return Order(entries_of(self.journal.scopes.get(prefix, ())), self.verdict)
-
     def _note_calls(self, events: Sequence[Json]) -> None:
         for event in events:
             self.journal.note_event(event)
 
-    async def _perform(self, task: _Task) -> Any:
-        earlier = self._earlier_of(task)
-        record, cause = self.journal.finished.get(task.name), None
-        await task.order.stored_result(task.name, finished=record is not None)
-        self.verdict.check()
-        if record:
-            return self._recall(task, record)
-        if earlier and (record := earlier.copy_of_outcome(task.name)):
-            await self.commit([step_record(task.begin())], record)
-            await task.order.new_result(task.name)
-            return self._recall(task, record)
-        if not task.repeat and (earlier or self.journal.begun[task.name]):
-            record = {"step": task.name, "interrupted": True}
-            begin = [step_record(task.begin())] if earlier else []
-            await self.store_failure(begin, record, None if earlier and earlier.answered else task.call_id)
-        else:
-            record, cause = await self._attempt(task)
-        await task.order.new_result(task.name)
-        self.verdict.check()
-        if cause:
-            raise StepFailed(record["error"]) from cause
-        return _result_of(record, task.call_id)
-
-    def _earlier_of(self, task: _Task) -> EarlierStep | None:
-        """Returns the step of an earlier run whose outcome also counts for this one."""
-        if task.call_id is not None:
-            return self.journal.take_earlier(task.call_id, task.name)
-        return None if task.repeat else self.journal.earlier.others.get(task.name)
-
-    def _recall(self, task: _Task, record: Json) -> Any:
-        for note in record.get("notes") or ():
-            self.note(note)
-        task.recall(record)
-        return _result_of(record, task.call_id)
-
-    async def _attempt(self, task: _Task) -> tuple[Json, Exception | None]:
-        """Runs the function of a step and stores its outcome. It returns the record, and the function's exception."""
-        attempt, call_id = self.new_attempt(task.name), task.call_id
-        attempt.members = task.members
-        if call_id:
-            self.begun_calls.add(call_id)
-        await self.commit([], task.begin())
-        storing = False
-        try:
-            value = await self._call(task, attempt)
-            text = value if call_id is not None and isinstance(value, str) else to_text(value)
-            events = attempt.success_events()
-            if call_id is None:
-                record = attempt.record(value=json.loads(text))
-            else:
-                record = attempt.record(result="text" if isinstance(value, str) else "json")
-                events.append(result_event(call_id, text, attempt.result_metadata))
-            storing = True
-            await self.commit(events, record)
-        except BaseException as error:
-            no_outcome = error is self.verdict.error or isinstance(error, current_framework.get().pauses)
-            if isinstance(error, Exception) and not no_outcome:
-                record = attempt.record(error=describe(error))
-                await self.store_failure(attempt.failure_events(), record, call_id)
-                return record, error
-            if not storing:  # otherwise the append goes on, and it ends the messages
-                attempt.abandon()
-            raise
-        record["content"] = text
-        if attempt.outer:  # a framework can run the outer step again on this host
-            self.journal.finished[attempt.name] = record
-        return record, None
-
-    async def _call(self, task: _Task, attempt: Attempt) -> Any:
-        self.verdict.check()
-        if task.call_id and self.calls.get(task.call_id):  # the log would reject the result after the tool's effect
-            raise RunlogError("invalid_event", f"call {task.call_id} has a result. To try again, use step in the tool")
-        if isinstance(task.order, Order):
-            attempt.order = self._new_order(f"{task.name}/")
-        try:
-            with attempt.as_current():
-                value = await call(task.fn, attempt.step)
-        except Exception:
-            if attempt.spoiled:
-                self.verdict.check()
-            raise
-        if attempt.order:
-            await attempt.order.caught_up()
-        if attempt.spoiled:
-            self.verdict.check()
-        return value
-
 
 async def _true(_: Step) -> bool:
     return True
-
-
-def _result_of(record: Json, call_id: str | None) -> Any:
-    if "error" in record:
-        raise StepFailed(record["error"])
-    if record.get("interrupted"):
-        if call_id is None:
-            raise StepInterrupted(f"a host died during the step {record['step']}")
-        return INTERRUPTED
-    if "result" in record:
-        return value_of(record)
-    return copy.deepcopy(record.get("value"))

@@ -31,7 +31,8 @@ async def two_hosts(stage: Stage, agent: Any, text: str, point: str, status: str
 
 
 def results(stage: Stage, run: runlog.Run) -> int:
-    return sum(":tool:" in record.get("step", "") for record in stage.cluster.step_records(run.run_id))
+    names = [record.get("step", "").rpartition("/")[2] for record in stage.cluster.step_records(run.run_id)]
+    return sum(":tool:" in name for name in names)
 
 
 def as_tool(clerk: Agent[Any], text: str, **options: Any) -> Any:
