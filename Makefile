@@ -1,5 +1,5 @@
 .DEFAULT_GOAL := help
-.PHONY: help build test race prop prop-archive prop-broken fuzz faults bench bench-compare bench-peers bench-steps bench-archive bench-search lint cover cluster conformance agents release notices ci
+.PHONY: help build test race prop prop-archive prop-broken fuzz faults bench bench-compare bench-peers bench-steps bench-archive bench-search lint cover cluster conformance steps agents release notices ci
 
 help: ## list the targets
 	@grep -E '^[a-z-]+:.*## ' $(MAKEFILE_LIST) | sed 's/:.*## /\t/' | expand -t 14
@@ -59,6 +59,9 @@ cluster: build ## three nodes on this machine, until Ctrl-C
 
 conformance: ## test runlog with published clients, suites and agents (needs Node and micromamba)
 	./conformance/run
+
+steps: ## test the rules of steps with all pairs of languages and more random programs (SEEDS=300)
+	STEPS_PAIRS=all STEPS_SEEDS=$(or $(SEEDS),300) ./conformance/run steps
 
 agents: ## kill the hosts of Claude Code, Codex, Gemini CLI, opencode and Qwen Code in each situation (AGENTS="claude codex")
 	AGENTS="$(AGENTS)" ./conformance/host/agents/run long

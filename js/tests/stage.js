@@ -78,14 +78,15 @@ export async function kill(child, signal = "SIGKILL") {
  * @param {object} [options]
  * @param {boolean} [options.secure] with HTTPS and access control
  * @param {boolean} [options.archive] with the folder "archive" in `dir` as its archive. It is off at first
+ * @param {boolean} [options.single] only one node
  * @param {string} [options.binary] the runlog program. The default is RUNLOG_BINARY. Without both, the program is built
  */
-export async function startCluster({ secure = false, archive = false, binary: given = process.env.RUNLOG_BINARY } = {}) {
+export async function startCluster({ secure = false, archive = false, single = false, binary: given = process.env.RUNLOG_BINARY } = {}) {
   const dir = mkdtempSync(join(tmpdir(), "runlog-js-"));
   const binary = given ?? join(dir, "runlog");
   if (!given) execFileSync("go", ["build", "-o", binary, "./cmd/runlog"], { cwd: resolve(import.meta.dirname, "../.."), stdio: "inherit" });
   const port = await freePorts();
-  const members = [0, 1, 2].map((i) => ({ id: `n${i + 1}`, http: `127.0.0.1:${port + i}`, raft: `127.0.0.1:${port + 3 + i}` }));
+  const members = (single ? [0] : [0, 1, 2]).map((i) => ({ id: `n${i + 1}`, http: `127.0.0.1:${port + i}`, raft: `127.0.0.1:${port + 3 + i}` }));
   const urls = members.map(({ http }) => `${secure ? "https" : "http"}://${http}`);
   const pki = join(dir, "pki"), ca = join(pki, "n1", "ca.crt"), operator = join(pki, "operator.json");
   const run = (/** @type {string[]} */ command, env = process.env) => execFileSync(binary, command, { env, encoding: "utf8", stdio: "pipe" }).trim();

@@ -1,0 +1,165 @@
+package main
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"sync"
+	"time"
+
+	"github.com/runlog/runlog/client/steps"
+	"github.com/runlog/runlog/event"
+)
+
+type instruction struct {
+	Op, Label, Name                         string
+	Inner                                   []instruction
+	Branches                                [][]instruction
+	Calls                                   []string
+	Ms                                      time.Duration
+	Once, Fails, JSON, Speaks, Thinks, Asks bool
+}
+
+// changed is steps.Changed.
+var changed func(context.Context, string) (bool, error)
+
+func (j job) perform(ctx context.Context, program []instruction) error {
+	for _, it := range program {
+		if err := j.do(ctx, it); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (j job) do(ctx context.Context, it instruction) (err error) {
+	switch it.Op {
+	case "step", "tool":
+		return j.step(ctx, it)
+	case "pause":
+		_, err = j.ask(ctx, "gate", details{"label": it.Label})
+	case "sleep":
+		time.Sleep(it.Ms * time.Millisecond)
+	case "parallel":
+		errs := make([]error, len(it.Branches))
+		var all sync.WaitGroup
+		for i, branch := range it.Branches {
+			all.Go(func() { errs[i] = j.perform(ctx, branch) })
+		}
+		all.Wait()
+		return errors.Join(errs...)
+	case "race":
+		return j.race(ctx, it)
+	case "changed":
+		return j.change(ctx, it)
+	case "ignore":
+		_ = j.perform(ctx, it.Inner)
+	case "history":
+		return j.history(ctx)
+	case "fail":
+		return errors.New("the program fails")
+	}
+	return err
+}
+
+func (j job) step(ctx context.Context, it instruction) error {
+	call := steps.Do[any]
+	if it.Op == "tool" {
+		call = steps.Tool[any]
+	}
+	var options []steps.Option
+	if it.Once {
+		options = append(options, steps.NoRepeat)
+	}
+	value, err := call(ctx, it.Name, func(ctx context.Context, s *steps.Step) (any, error) { return j.work(ctx, it, s) }, options...)
+	switch failed, ok := errors.AsType[*steps.Error](err); {
+	case errors.Is(err, steps.ErrInterrupted):
+		j.tell("got", details{"label": it.Label, "interrupted": true})
+	case ok:
+		j.tell("got", details{"label": it.Label, "error": failed.Text})
+	case err == nil:
+		j.tell("got", details{"label": it.Label, "value": value})
+	default:
+		return err
+	}
+	return nil
+}
+
+func (j job) work(ctx context.Context, it instruction, s *steps.Step) (any, error) {
+	word, err := j.ask(ctx, "began", details{"label": it.Label, "key": s.Key, "attempt": s.Attempt})
+	if err != nil {
+		return nil, err
+	}
+	if it.Thinks {
+		s.Reasoning(word)
+	}
+	if it.Speaks {
+		s.Text(word)
+	}
+	for _, id := range it.Calls {
+		s.ToolCall(id, "f", details{"word": word})
+	}
+	s.Emit(event.Event{Raw: encode(details{"type": "CUSTOM", "name": it.Label, "value": word})})
+	if it.Asks {
+		err = steps.Interrupt(ctx, steps.Question{ID: it.Label, Message: word})
+	}
+	if err := errors.Join(err, j.perform(ctx, it.Inner)); err != nil {
+		return nil, err
+	}
+	if _, err := j.ask(ctx, "gate", details{"label": it.Label}); err != nil {
+		return nil, err
+	}
+	if it.Speaks {
+		s.Text(".")
+	}
+	switch {
+	case it.Fails:
+		return nil, errors.New("Error: " + word) // as the other packages write it
+	case it.JSON:
+		return details{"word": word}, nil
+	}
+	return word, nil
+}
+
+// race does not cancel its losers: in Go, a step whose context ends has failed. They end with the run.
+func (j job) race(ctx context.Context, it instruction) error {
+	errs, ended := make([]error, len(it.Branches)), make(chan int, len(it.Branches))
+	for i, branch := range it.Branches {
+		go func() {
+			errs[i] = j.do(ctx, branch[0])
+			ended <- i
+		}()
+	}
+	winner := <-ended
+	if errs[winner] != nil {
+		return errs[winner]
+	}
+	j.tell("chose", details{"label": it.Label, "branch": winner})
+	return j.perform(ctx, it.Branches[winner][1:])
+}
+
+func (j job) change(ctx context.Context, it instruction) error {
+	isNew, err := changed(ctx, it.Name)
+	if err != nil {
+		return err
+	}
+	branch := 1
+	if isNew {
+		branch = 0
+	}
+	j.tell("chose", details{"label": it.Label, "branch": branch})
+	return j.perform(ctx, it.Branches[branch])
+}
+
+func (j job) history(ctx context.Context) error {
+	c, err := steps.History(ctx)
+	if err != nil {
+		return err
+	}
+	var messages []json.RawMessage
+	for _, m := range c.Messages {
+		messages = append(messages, m.Raw)
+	}
+	j.tell("history", details{"messages": messages})
+	return nil
+}

@@ -1,0 +1,122 @@
+package main
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"log"
+	"os"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/runlog/runlog/client"
+	"github.com/runlog/runlog/client/steps"
+	"github.com/runlog/runlog/event"
+)
+
+// message is an assignment, a release, or the answer to a question.
+type message struct {
+	Job          int
+	RunID        event.RunID
+	Program      []instruction
+	LeaseMs      int64
+	MaxTakeovers int
+	Release      bool
+	ID           int64
+	Word         string
+}
+
+func main() {
+	c, err := client.New(client.Config{Servers: os.Args[1:], RetryFor: time.Minute})
+	if err != nil {
+		log.Fatal(err)
+	}
+	releases := map[int]context.CancelFunc{}
+	for input := json.NewDecoder(os.Stdin); ; {
+		var m message
+		if input.Decode(&m) != nil {
+			return
+		}
+		switch {
+		case m.Program != nil:
+			ctx, release := context.WithCancel(context.Background())
+			releases[m.Job] = release
+			go job(m.Job).record(ctx, c, m)
+		case m.Release:
+			releases[m.Job]()
+		default:
+			if answer, ok := questions.LoadAndDelete(m.ID); ok {
+				answer.(chan string) <- m.Word
+			}
+		}
+	}
+}
+
+// job is the work of this host on one run.
+type job int
+
+type details map[string]any
+
+var (
+	questions   sync.Map // a channel for the answer, by the id of the question
+	questionIDs atomic.Int64
+	output      = log.New(os.Stdout, "", 0)
+)
+
+func (j job) tell(kind string, d details) {
+	d["job"], d["kind"] = j, kind
+	output.Printf("%s", encode(d))
+}
+
+func (j job) ask(ctx context.Context, kind string, d details) (string, error) {
+	id, answer := questionIDs.Add(1), make(chan string, 1)
+	questions.Store(id, answer)
+	d["id"] = id
+	j.tell(kind, d)
+	select {
+	case word := <-answer:
+		return word, nil
+	case <-ctx.Done():
+		j.tell("stopped", d)
+		return "", context.Cause(ctx)
+	}
+}
+
+func encode(d details) []byte {
+	text, err := json.Marshal(d)
+	if err != nil {
+		log.Fatal(err)
+	}
+	return text
+}
+
+func (j job) record(ctx context.Context, c *client.Client, m message) {
+	holder := event.HolderID(fmt.Sprint("go-", j))
+	h, err := c.Takeover(context.WithoutCancel(ctx), m.RunID, client.Takeover{Holder: holder, LeaseMs: m.LeaseMs, Wait: time.Minute})
+	if err == nil {
+		err = steps.Config{MaxTakeovers: m.MaxTakeovers}.Run(ctx, h, func(ctx context.Context) error {
+			j.tell("called", details{"epoch": h.Epoch()})
+			return j.perform(ctx, m.Program)
+		})
+	}
+	j.tell("done", details{"status": statusOf(err), "error": fmt.Sprint(err)})
+}
+
+// statusOf says in the words of the other packages how Run has ended. Run does not tell "waiting" from "completed".
+func statusOf(err error) string {
+	switch {
+	case err == nil:
+		return "completed"
+	case errors.Is(err, client.ErrReleased):
+		return "released"
+	case errors.Is(err, client.ErrCancelRequested):
+		return "cancelled"
+	case errors.Is(err, event.ErrFenced):
+		return "fenced"
+	case errors.Is(err, event.ErrRunEnded):
+		return "ended"
+	}
+	return "failed"
+}

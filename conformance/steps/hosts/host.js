@@ -1,0 +1,119 @@
+// The JavaScript host. ../processes.js describes its messages, and ../program.js its instructions.
+//
+//     node host.js PACKAGE SERVER...
+import { createInterface } from "node:readline";
+import { setTimeout as sleep } from "node:timers/promises";
+
+/** @import { Instruction, Program, Race, Step } from "../program.js" */
+
+/** @type {typeof import("../../../js/index.js")} */
+const { runlog, StepFailed, StepInterrupted } = await import(process.argv[2]);
+
+/** @type {Map<number, (word: string) => void>} */
+const questions = new Map();
+/** @type {Map<number, AbortController>} */
+const releases = new Map();
+/** By their option maxTakeovers. @type {Record<number, import("../../../js/index.js").Runlog>} */
+const clients = {};
+
+/** @param {number} job @param {string} kind @param {object} details */
+const tell = (job, kind, details) => console.log(JSON.stringify({ job, kind, ...details }));
+
+class Agent {
+  /** @param {number} job @param {import("../../../js/index.js").RecordContext} run */
+  constructor(job, run) {
+    this.job = job;
+    this.run = run;
+  }
+
+  /** @param {string} kind @param {{ label: string, key?: string, attempt?: number }} details @returns {Promise<string>} */
+  ask(kind, details) {
+    const { signal } = this.run;
+    return new Promise((resolve, reject) => {
+      const stop = () => (tell(this.job, "stopped", details), reject(signal.reason));
+      if (signal.aborted) return stop();
+      const id = questions.size + 1;
+      signal.addEventListener("abort", stop);
+      questions.set(id, (word) => (signal.removeEventListener("abort", stop), resolve(word)));
+      tell(this.job, kind, { id, ...details });
+    });
+  }
+
+  /** @param {Program} program */
+  async perform(program = []) {
+    for (const it of program) await this.#do(it);
+  }
+
+  /** @param {Instruction} it */
+  async #do(it) {
+    switch (it.op) {
+      case "step":
+      case "tool": return tell(this.job, "got", { label: it.label, ...await this.#step(it) });
+      case "pause": return this.ask("gate", { label: it.label });
+      case "sleep": return sleep(it.ms);
+      case "parallel": return Promise.all(it.branches.map((branch) => this.perform(branch)));
+      case "race": return this.#race(it);
+      case "changed": return this.#follow(it, await this.run.changed(it.name) ? 0 : 1, 0);
+      case "ignore": return this.perform(it.inner).catch(() => {});
+      case "history": return tell(this.job, "history", { messages: (await this.run.history()).messages });
+      case "fail": throw new Error("the program fails");
+    }
+  }
+
+  /** @param {Step} it */
+  async #step(it) {
+    try {
+      return { value: await this.run[it.op](it.name, (step) => this.#work(it, step), { repeat: !it.once }) };
+    } catch (error) {
+      if (!(error instanceof StepFailed)) throw error;
+      return error instanceof StepInterrupted ? { interrupted: true } : { error: error.message };
+    }
+  }
+
+  /** @param {Step} it @param {import("../../../js/index.js").Step} step */
+  async #work({ label, ...it }, step) {
+    const word = await this.ask("began", { label, key: step.key, attempt: step.attempt });
+    if (it.thinks) step.reasoning(word);
+    if (it.speaks) step.text(word);
+    for (const id of it.calls ?? []) step.toolCall(id, "f", { word });
+    step.emit({ type: "CUSTOM", name: label, value: word });
+    if (it.asks) this.run.interrupt(label, { message: word });
+    await this.perform(it.inner);
+    await this.ask("gate", { label });
+    if (it.speaks) step.text(".");
+    if (it.fails) throw new Error(word);
+    return it.json ? { word } : word;
+  }
+
+  /** @param {Race} it */
+  async #race(it) {
+    await this.#follow(it, await Promise.race(it.branches.map(([first], branch) => this.#do(first).then(() => branch))), 1);
+  }
+
+  /** @param {{ label: string, branches: Program[] }} it @param {number} branch @param {number} from */
+  #follow({ label, branches }, branch, from) {
+    tell(this.job, "chose", { label, branch });
+    return this.perform(branches[branch].slice(from));
+  }
+}
+
+/** @param {import("../processes.js").Assignment & { job: number }} assignment */
+async function record({ job, runId, program, leaseMs, maxTakeovers }) {
+  const release = new AbortController();
+  releases.set(job, release);
+  const log = (clients[maxTakeovers] ??= runlog(process.argv.slice(3), { maxTakeovers }));
+  const recording = await log.record((run) => {
+    tell(job, "called", { epoch: run.epoch });
+    return new Agent(job, run).perform(program);
+  }, { runId, leaseMs, waitMs: 60_000, signal: release.signal });
+  const { status, error } = await recording.done;
+  tell(job, "done", { status, error: error && String(error) });
+}
+
+for await (const line of createInterface(process.stdin)) {
+  const message = JSON.parse(line);
+  if (message.program) void record(message);
+  else if (message.release) releases.get(message.job)?.abort();
+  else questions.get(message.id)?.(message.word);
+}
+process.exit();

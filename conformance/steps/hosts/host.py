@@ -1,0 +1,163 @@
+"""The Python host. ../processes.js describes its messages, and ../program.js its instructions.
+
+python host.py SERVER...
+"""
+
+import asyncio
+import contextlib
+import functools
+import itertools
+import json
+import os
+import sys
+from typing import Any
+
+import runlog
+
+Json = dict[str, Any]
+
+questions: dict[int, asyncio.Future[str]] = {}
+question_ids = itertools.count(1)
+
+
+def tell(job: int, kind: str, **details: Any) -> None:
+    """Sends a message to the test."""
+    print(json.dumps({"job": job, "kind": kind, **details}), flush=True)
+
+
+class Agent:
+    """Performs a program in one run."""
+
+    def __init__(self, job: int, run: runlog.Run) -> None:
+        self._job, self._run = job, run
+        self._racers: list[asyncio.Task[None]] = []  # the event loop keeps only weak references
+
+    async def perform(self, program: list[Json]) -> None:
+        """Performs instructions one after the other."""
+        for it in program:
+            await self._do(it)
+
+    async def _ask(self, kind: str, **details: Any) -> str:
+        number = next(question_ids)
+        questions[number] = asyncio.get_running_loop().create_future()
+        tell(self._job, kind, id=number, **details)
+        try:
+            return await questions[number]
+        except asyncio.CancelledError:
+            tell(self._job, "stopped", **details)
+            raise
+
+    async def _do(self, it: Json) -> None:
+        match it["op"]:
+            case "step" | "tool":
+                tell(self._job, "got", label=it["label"], **await self._step(it))
+            case "pause":
+                await self._ask("gate", label=it["label"])
+            case "sleep":
+                await asyncio.sleep(it["ms"] / 1000)
+            case "parallel":
+                await self._parallel(it["branches"])
+            case "race":
+                await self._follow(it, await self._race(it), 1)
+            case "changed":
+                await self._follow(it, 0 if await self._run.changed(it["name"]) else 1, 0)
+            case "ignore":
+                with contextlib.suppress(Exception):
+                    await self.perform(it["inner"])
+            case "history":
+                tell(self._job, "history", messages=self._run.messages)
+            case "fail":
+                raise RuntimeError("the program fails")
+
+    async def _step(self, it: Json) -> Json:
+        call = self._run.tool if it["op"] == "tool" else self._run.step
+        try:
+            return {"value": await call(it["name"], functools.partial(self._work, it), repeat=not it.get("once"))}
+        except runlog.StepInterrupted:
+            return {"interrupted": True}
+        except runlog.StepFailed as error:
+            return {"error": str(error)}
+
+    async def _work(self, it: Json, step: runlog.Step) -> Json | str:
+        word = await self._ask("began", label=it["label"], key=step.key, attempt=step.attempt)
+        if it.get("speaks"):
+            step.text(word)
+        for call_id in it.get("calls", ()):
+            step.tool_call(call_id, "f", {"word": word})
+        step.emit({"type": "CUSTOM", "name": it["label"], "value": word})
+        if it.get("asks"):
+            self._run.interrupt(it["label"], message=word)
+        await self.perform(it.get("inner", []))
+        await self._ask("gate", label=it["label"])
+        if it.get("speaks"):
+            step.text(".")
+        if it.get("fails"):
+            raise RuntimeError(word)
+        return {"word": word} if it.get("json") else word
+
+    async def _parallel(self, branches: list[list[Json]]) -> None:
+        tasks = [asyncio.create_task(self.perform(branch)) for branch in branches]
+        try:
+            await asyncio.gather(*tasks)
+        finally:  # as TaskGroup does, which Python 3.10 lacks
+            for task in tasks:
+                task.cancel()
+
+    async def _race(self, it: Json) -> int:
+        racers = [asyncio.create_task(self._do(branch[0])) for branch in it["branches"]]
+        self._racers += racers
+        done, losers = await asyncio.wait(racers, return_when=asyncio.FIRST_COMPLETED)
+        if it["cancels"] and losers:
+            for loser in losers:
+                loser.cancel()
+            await asyncio.wait(losers)
+        winner = min(map(racers.index, done))
+        racers[winner].result()
+        return winner
+
+    async def _follow(self, it: Json, branch: int, start: int) -> None:
+        tell(self._job, "chose", label=it["label"], branch=branch)
+        await self.perform(it["branches"][branch][start:])
+
+
+@functools.cache
+def client(lease_ms: int, max_takeovers: int) -> runlog.Client:
+    """Returns the client that all runs with these options share."""
+    return runlog.Client(sys.argv[1:], lease=lease_ms / 1000, max_takeovers=max_takeovers)
+
+
+async def record(assignment: Json) -> None:
+    """Hosts one run."""
+    job = assignment["job"]
+
+    async def agent(run: runlog.Run) -> None:
+        tell(job, "called", epoch=run.epoch)
+        await Agent(job, run).perform(assignment["program"])
+
+    log = client(assignment["leaseMs"], assignment["maxTakeovers"])
+    try:
+        outcome = await log.record(agent, run_id=assignment["runId"], wait=60)
+        tell(job, "done", status=outcome.status, error=outcome.error and repr(outcome.error))
+    except asyncio.CancelledError:
+        tell(job, "done", status="released")
+    except Exception as error:
+        tell(job, "done", status="broken", error=repr(error))
+
+
+async def main() -> None:
+    """Follows the messages of the test until its input ends."""
+    lines = asyncio.StreamReader(limit=1 << 24)
+    await asyncio.get_running_loop().connect_read_pipe(lambda: asyncio.StreamReaderProtocol(lines), sys.stdin)
+    jobs: dict[int, asyncio.Task[None]] = {}
+    async for line in lines:
+        message = json.loads(line)
+        if "program" in message:
+            jobs[message["job"]] = asyncio.create_task(record(message))
+        elif "release" in message:
+            jobs[message["job"]].cancel()
+        elif not (answer := questions.pop(message["id"])).done():
+            answer.set_result(message["word"])
+    os._exit(0)
+
+
+asyncio.run(main())

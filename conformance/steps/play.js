@@ -1,0 +1,195 @@
+// One thread with its runs and their hosts, as a test directs it.
+import assert from "node:assert/strict";
+import { createHash, randomUUID } from "node:crypto";
+import { once } from "node:events";
+import { Agent, request } from "node:http";
+import { text } from "node:stream/consumers";
+import { stepsOf } from "./program.js";
+
+/**
+ * @import { Host } from "./hosts.js"
+ * @import { Fate, Job, Processes } from "./processes.js"
+ * @import { Program } from "./program.js"
+ * @typedef {{ urls: string[], processes: Processes }} Stage
+ * @typedef {{ epoch: number, begin?: string, step?: string, cancelled?: string, [member: string]: unknown }} StepRecord
+ */
+
+/** A host learns of a cancel when it renews its lease. If the lease has expired, the cluster ends the run without it. */
+export const shortLeaseMs = 8000;
+
+/** The suite sends many thousands of requests, and `fetch` needs several times as long for each. */
+const agent = new Agent({ keepAlive: true });
+
+/** @param {string} runId @param {string} name */
+export const keyOf = (runId, name) => createHash("sha256").update(`${runId}\0${name}`).digest("hex").slice(0, 32);
+
+/**
+ * play calls a test with a new thread. If the test fails, its error tells what each host has done.
+ * @param {Stage} stage
+ * @param {(thread: Thread) => Promise<void>} test
+ */
+export async function play(stage, test) {
+  const thread = new Thread(stage);
+  try {
+    await test(thread);
+  } catch (error) {
+    const story = await Promise.all(thread.runs.map((run) => run.describe()));
+    throw new Error(`${/** @type {Error} */ (error).message}\n${story.join("\n")}`, { cause: error });
+  } finally {
+    await Promise.all(thread.runs.flatMap(({ mortal }) => mortal.map((job) => job.process.kill(job)))); // other tests wait for this
+  }
+}
+
+export class Thread {
+  id = randomUUID();
+  /** @type {Run[]} */
+  runs = [];
+  /** @type {Map<string, number>} */
+  #calls = new Map();
+
+  /** @param {Stage} stage */
+  constructor(stage) {
+    this.stage = stage;
+  }
+
+  /** nextWord returns the result of a step's function. It is different in each call: "pay 1", "pay 2". @param {string} label */
+  nextWord = (label) => {
+    this.#calls.set(label, (this.#calls.get(label) ?? 0) + 1);
+    return `${label} ${this.#calls.get(label)}`;
+  };
+
+  /** ask creates a run without a host. @param {{ resume?: object[], parentRunId?: string }} [options] */
+  async ask({ resume, parentRunId } = {}) {
+    const run = new Run(this, `${this.id}-${this.runs.length}`);
+    const input = { messages: resume ? [] : [{ id: `${run.id}-question`, role: "user", content: "Hello" }], resume };
+    await this.send("POST", "/v1/runs", { runId: run.id, threadId: this.id, takeoverMs: 600_000, input, parentRunId });
+    this.runs.push(run);
+    return run;
+  }
+
+  /** @param {string} method @param {string} path @param {unknown} [body] @param {Record<string, string>} [headers] @returns {Promise<any>} */
+  async send(method, path, body, headers) {
+    const [answer] = await once(request(this.stage.urls[0] + path, { method, headers, agent }).end(JSON.stringify(body)), "response");
+    const content = await text(answer);
+    assert.ok(answer.statusCode < 300, `${method} ${path}: ${content}`);
+    return content && JSON.parse(content);
+  }
+}
+
+export class Run {
+  /** @type {Job[]} */
+  jobs = [];
+  /** The jobs whose processes must be killed. @type {Job[]} */
+  mortal = [];
+  /** The steps of all programs of the run, by their labels. @type {Map<string, import("./program.js").Step>} */
+  steps = new Map();
+
+  /** @param {Thread} thread @param {string} id */
+  constructor(thread, id) {
+    this.thread = thread;
+    this.id = id;
+  }
+
+  /** @param {string} [below] @param {string} [query] */
+  read(below = "", query = "") {
+    return this.thread.send("GET", `/v1/runs/${this.id}${below}?consistency=linearizable${query}`);
+  }
+
+  /** @returns {Promise<any[]>} */
+  async messages(scope = "run") {
+    return (await this.read("/transcript", `&scope=${scope}`)).messages;
+  }
+
+  /** @returns {Promise<any[]>} */
+  async events() {
+    return (await this.read("/events", "&limit=10000")).events.map((/** @type {any} */ { event }) => event);
+  }
+
+  /** @returns {Promise<StepRecord[]>} */
+  async records() {
+    return (await this.read("/records")).records.map((/** @type {any} */ { epoch, event }) => ({ ...event.event, epoch }));
+  }
+
+  /**
+   * start gives the run to a host. Its gates are closed.
+   * @param {Host} host
+   * @param {Fate} fate
+   * @param {Program} program
+   * @param {{ leaseMs?: number, maxTakeovers?: number }} [options]
+   */
+  start(host, fate, program, { leaseMs = 600_000, maxTakeovers = 100 } = {}) {
+    const job = this.thread.stage.processes.assign(host, fate, { runId: this.id, program, leaseMs, maxTakeovers }, this.thread.nextWord);
+    for (const step of stepsOf(program)) this.steps.set(step.label, step);
+    this.jobs.push(job);
+    if (fate !== "lives") this.mortal.push(job);
+    return job;
+  }
+
+  /** reach waits until a host is at a gate, and readers have the live text of that step. @param {Job} job @param {string} label */
+  async reach(job, label) {
+    await job.message("gate", label);
+    if (!this.steps.get(label)?.speaks) return;
+    const { word } = job.all("began", label)[0];
+    await this.#untilEvent(`the text ${word}`, ({ type, delta }) => type === "TEXT_MESSAGE_CONTENT" && delta === word);
+  }
+
+  /** @param {string} what @param {(event: any) => boolean} is */
+  async #untilEvent(what, is) {
+    for (let from = 0; ; ) {
+      const { events } = await this.thread.send("GET", `/v1/runs/${this.id}/events?from=${from}&waitMs=60000`);
+      assert.ok(events.length > 0, `still waiting for ${what}`);
+      if (events.some((/** @type {any} */ { event }) => is(event))) return;
+      from += events.length;
+    }
+  }
+
+  /** kill ends a host with SIGKILL. The next host need not wait for the end of its lease. @param {Job} job */
+  async kill(job, takeoverMs = 600_000) {
+    await job.process.kill(job);
+    await this.free(job.epoch, takeoverMs);
+  }
+
+  /** free ends a lease, and stores nothing in the run. @param {number} epoch */
+  async free(epoch, takeoverMs = 600_000) {
+    await this.thread.send("DELETE", `/v1/runs/${this.id}/lease?takeoverMs=${takeoverMs}`, undefined, { "Run-Epoch": String(epoch) });
+  }
+
+  /**
+   * killAt lets a host work until it is at a gate, and kills it.
+   * @param {Host} host @param {Program} program @param {string} label @param {{ maxTakeovers?: number }} [options]
+   */
+  async killAt(host, program, label, options) {
+    const job = this.start(host, "dies", program, options).openAll(label);
+    await this.reach(job, label);
+    await this.kill(job);
+    return job;
+  }
+
+  cancel() {
+    return this.thread.send("POST", `/v1/runs/${this.id}/cancel`, { withinMs: 60_000 });
+  }
+
+  /** ended waits for the end of the run, and checks its status. @param {string} status */
+  async ended(status) {
+    let state = await this.read();
+    if (!state.ended) {
+      await this.#untilEvent("the end of the run", ({ type }) => type === "RUN_FINISHED" || type === "RUN_ERROR");
+      state = await this.read();
+    }
+    assert.equal(state.status, status);
+    return state;
+  }
+
+  /** done waits for the end of a job that ends the run. @param {Job} job */
+  async done(job, status = "completed") {
+    const told = status === "waiting" && job.process.host.endsWith("Go") ? "completed" : status;
+    assert.equal((await job.message("done")).status, told);
+    return this.ended(status);
+  }
+
+  async describe() {
+    const told = this.jobs.map(({ process, messages }) => `  ${process.host}: ${messages.map((message) => Object.entries(message)
+      .flatMap(([name, value]) => (["id", "key", "messages"].includes(name) ? [] : [typeof value === "string" ? value : JSON.stringify(value)])).join(" ")).join("; ")}`);
+    return [`run ${this.thread.runs.indexOf(this)}`, ...told, `  records: ${JSON.stringify(await this.records())}`].join("\n");
+  }
+}

@@ -1,0 +1,200 @@
+// The processes of hosts, and their jobs. A job is the work of one host on one run.
+//
+// The test and a process exchange lines of JSON. The test sends an Assignment with the number of its `job`,
+// `{ job, release: true }`, or `{ id, word }` as the answer to a message with an `id`. The process sends Messages.
+//
+// Starting a process costs more than a job. So jobs share processes, and one SIGKILL ends all jobs of a process.
+import { spawn } from "node:child_process";
+import { EventEmitter, once } from "node:events";
+import { createInterface } from "node:readline";
+import { kill } from "../../js/tests/stage.js";
+
+/**
+ * @import { Command, Host } from "./hosts.js"
+ * @typedef {{ runId: string, program: import("./program.js").Program, leaseMs: number, maxTakeovers: number }} Assignment
+ *
+ * @typedef {object} Message
+ * @property {"called" | "began" | "gate" | "stopped" | "got" | "chose" | "history" | "done"} kind
+ * @property {string} label of the instruction
+ * @property {number} id began, gate: the host waits for an answer
+ * @property {number} epoch called: the agent was called
+ * @property {string} key began: the function of a step was called
+ * @property {number} attempt began
+ * @property {string} word began: what the test has answered
+ * @property {unknown} [value] got: a step has returned
+ * @property {string} [error] got, done
+ * @property {boolean} [interrupted] got
+ * @property {number} branch chose: of a race or of `changed`
+ * @property {any[]} messages history
+ * @property {string} status done
+ */
+
+/** How long a test waits for the next message. */
+const patienceMs = 120_000;
+
+/** Job is what the test knows of the work of one host on one run. */
+export class Job {
+  /** @type {Message[]} */
+  messages = [];
+  /** The gates at which the host waits. @type {Map<string, Message>} */
+  held = new Map();
+  #changes = new EventEmitter().setMaxListeners(0);
+  /** @type {(label: string) => boolean} */
+  #opens = () => false;
+  #nextWord;
+
+  /**
+   * @param {number} number
+   * @param {HostProcess} process
+   * @param {(label: string) => string} nextWord
+   */
+  constructor(number, process, nextWord) {
+    this.number = number;
+    this.process = process;
+    this.#nextWord = nextWord;
+  }
+
+  /** It is not known if the agent was not called. */
+  get epoch() {
+    return this.all("called")[0]?.epoch;
+  }
+
+  /** @param {Message} message */
+  receive(message) {
+    this.messages.push(message);
+    if (message.kind === "began") this.process.send({ id: message.id, word: (message.word = this.#nextWord(message.label)) });
+    if (message.kind === "gate") this.held.set(message.label, message);
+    if (message.kind === "gate" && this.#opens(message.label)) this.open(message.label);
+    this.#changes.emit("message");
+  }
+
+  /** @param {Message["kind"]} kind @param {string} [label] */
+  all(kind, label) {
+    return this.messages.filter((message) => message.kind === kind && (label === undefined || message.label === label));
+  }
+
+  /**
+   * until waits for a condition. It fails if the job ends before.
+   * @template T
+   * @param {string} what
+   * @param {() => T} is
+   * @returns {Promise<NonNullable<T>>}
+   */
+  async until(what, is) {
+    for (let silent = false; ; ) {
+      const value = is();
+      if (value) return value;
+      if (silent || this.all("done").length > 0) throw new Error(`${this.process.host} did not get to ${what}`);
+      silent = await once(this.#changes, "message", { signal: AbortSignal.timeout(patienceMs) }).then(() => false, () => true);
+    }
+  }
+
+  /** @param {Message["kind"]} kind @param {string} [label] */
+  message(kind, label) {
+    return this.until(`${kind} ${label ?? ""}`, () => this.all(kind, label)[0]);
+  }
+
+  /** @param {string} label of a gate at which the host waits */
+  open(label) {
+    this.process.send({ id: this.held.get(label)?.id, word: "" });
+    this.held.delete(label);
+  }
+
+  /** pass opens one gate, and waits until the agent has the result of that step. @param {string} label */
+  async pass(label) {
+    await this.message("gate", label);
+    this.open(label);
+    if (this.all("began", label).length > 0) await this.message("got", label);
+  }
+
+  /** openAll opens the gates from now on. @param {string[]} except */
+  openAll(...except) {
+    this.#opens = (label) => !except.includes(label);
+    for (const label of [...this.held.keys()].filter(this.#opens)) this.open(label);
+    return this;
+  }
+
+  release() {
+    this.process.send({ job: this.number, release: true });
+  }
+}
+
+/** HostProcess is one process of a host. */
+class HostProcess {
+  /** @type {Map<number, Job>} */
+  jobs = new Map();
+  /** The jobs that are not ready for the kill. @type {Set<Job>} */
+  living = new Set();
+
+  /** @param {Host} host @param {Command} command @param {string[]} urls */
+  constructor(host, { program, args, env }, urls) {
+    this.host = host;
+    this.child = spawn(program, [...args, ...urls], { stdio: ["pipe", "pipe", "inherit"], env: { ...process.env, ...env } });
+    this.child.stdin.on("error", () => {}); // an answer can cross the kill
+    createInterface(this.child.stdout).on("line", (line) => {
+      const { job, ...message } = JSON.parse(line);
+      this.jobs.get(job)?.receive(message);
+    });
+    this.closed = once(this.child, "close").then(([code, signal]) => {
+      for (const job of this.living) job.receive(/** @type {Message} */ ({ kind: "done", status: `the process has ended with ${code ?? signal}` }));
+    });
+  }
+
+  /** @param {object} message */
+  send(message) {
+    this.child.stdin.write(`${JSON.stringify(message)}\n`);
+  }
+
+  /** kill resolves when the process is dead. That happens when all its jobs have asked for it. @param {Job} job */
+  kill(job) {
+    this.living.delete(job);
+    if (this.living.size === 0) this.child.kill("SIGKILL");
+    return this.closed;
+  }
+}
+
+/**
+ * Fate says which process a job gets. `lives`: one that is never killed. `dies`: one that is killed soon. `alone`: its own.
+ * @typedef {"lives" | "dies" | "alone"} Fate
+ */
+
+/** Processes starts the processes of hosts when jobs need them. */
+export class Processes {
+  #commands;
+  #urls;
+  /** @type {HostProcess[]} */
+  #all = [];
+  /** The processes that take jobs, by host and fate. @type {Map<string, HostProcess>} */
+  #taking = new Map();
+  #jobs = 0;
+
+  /** @param {Record<string, Command>} commands @param {string[]} urls */
+  constructor(commands, urls) {
+    this.#commands = commands;
+    this.#urls = urls;
+  }
+
+  /**
+   * @param {Host} host
+   * @param {Fate} fate
+   * @param {Assignment} assignment
+   * @param {(label: string) => string} nextWord
+   */
+  assign(host, fate, assignment, nextWord) {
+    let process = this.#taking.get(`${host} ${fate}`);
+    if (!process || process.child.killed || process.child.exitCode !== null || fate === "alone") {
+      process = new HostProcess(host, this.#commands[host], this.#urls);
+      this.#all.push(process);
+      this.#taking.set(`${host} ${fate}`, process);
+    }
+    const job = new Job(++this.#jobs, process, nextWord);
+    process.jobs.set(job.number, job);
+    process.living.add(job);
+    process.send({ job: job.number, ...assignment });
+    return job;
+  }
+
+  stop() {
+    return Promise.all(this.#all.map(({ child }) => kill(child)));
+  }
+}

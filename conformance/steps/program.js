@@ -1,0 +1,81 @@
+// Agents as data. Each host in ./hosts has an interpreter for these instructions.
+
+/**
+ * @typedef {Instruction[]} Program
+ * @typedef {Step | Pause | Sleep | Parallel | Race | Changed | Ignore | { op: "history" | "fail" }} Instruction
+ *
+ * @typedef {object} Step Its function gets a new word from the test, performs `inner`, waits at its gate and returns the word.
+ * @property {"step" | "tool"} op
+ * @property {string} label names the instruction and its gate. No other instruction of the program has it
+ * @property {string} name of the step, or the id of the tool's call
+ * @property {Program} [inner]
+ * @property {boolean} [once] `repeat: false`
+ * @property {boolean} [fails] throws the word
+ * @property {boolean} [json] returns `{ word }`
+ * @property {boolean} [speaks] streams the word before its gate, and a full stop after it
+ * @property {boolean} [thinks] streams the word as reasoning. Python has no method for that
+ * @property {string[]} [calls] the ids of the tool calls that it makes
+ * @property {boolean} [asks] interrupts the run with the word
+ *
+ * @typedef {{ op: "pause", label: string }} Pause
+ * @typedef {{ op: "sleep", ms: number }} Sleep
+ * @typedef {{ op: "parallel", branches: Program[] }} Parallel
+ * @typedef {{ op: "race", label: string, branches: Program[], cancels: boolean }} Race
+ * @typedef {{ op: "changed", label: string, name: string, branches: [Program, Program] }} Changed
+ * @typedef {{ op: "ignore", inner: Program }} Ignore
+ */
+
+/** @type {(label: string, options?: Partial<Step>) => Step} */
+export const step = (label, options) => ({ op: "step", label, name: label, ...options });
+
+/** @type {(label: string, options?: Partial<Step>) => Step} */
+export const tool = (label, options) => ({ op: "tool", label, name: label, ...options });
+
+/** A step with the name "model" and live text. @type {(label: string, ...calls: string[]) => Step} */
+export const model = (label, ...calls) => step(label, { name: "model", speaks: true, calls });
+
+/** A gate outside steps. @type {(label: string) => Pause} */
+export const pause = (label) => ({ op: "pause", label });
+
+/** A timer outside steps. @type {(ms: number) => Sleep} */
+export const sleep = (ms) => ({ op: "sleep", ms });
+
+/** @type {(...branches: Program[]) => Parallel} */
+export const parallel = (...branches) => ({ op: "parallel", branches });
+
+/**
+ * Starts the first instruction of each branch, and goes on with the branch whose instruction ends first.
+ * @type {(label: string, ...branches: Program[]) => Race}
+ */
+export const race = (label, ...branches) => ({ op: "race", label, branches, cancels: false });
+
+/** A race that cancels its losers, as `asyncio.wait_for` does. JavaScript cannot cancel. @type {typeof race} */
+export const timeout = (label, ...branches) => ({ ...race(label, ...branches), cancels: true });
+
+/** @type {(label: string, now: Program, before: Program, name?: string) => Changed} */
+export const changed = (label, now, before, name = label) => ({ op: "changed", label, name, branches: [now, before] });
+
+/** Catches every error. @type {(...inner: Program) => Ignore} */
+export const ignore = (...inner) => ({ op: "ignore", inner });
+
+/** Reports the conversation that the agent gets. @type {Instruction} */
+export const history = { op: "history" };
+
+/** Makes the agent throw. @type {Instruction} */
+export const fail = { op: "fail" };
+
+/**
+ * instructionsOf lists all instructions, each after those inside it.
+ * @param {Program} program
+ * @returns {Instruction[]}
+ */
+export const instructionsOf = (program) => program.flatMap((it) => [
+  ...instructionsOf("branches" in it ? it.branches.flat() : "inner" in it ? (it.inner ?? []) : []),
+  it,
+]);
+
+/** @param {Program} program */
+export const stepsOf = (program) => instructionsOf(program).filter((it) => it.op === "step" || it.op === "tool").map((it) => /** @type {Step} */ (it));
+
+/** gatesOf returns the labels of the gates, in an order in which they can be opened. @param {Program} program */
+export const gatesOf = (program) => instructionsOf(program).flatMap((it) => (it.op === "step" || it.op === "tool" || it.op === "pause" ? [it.label] : []));

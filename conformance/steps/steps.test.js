@@ -1,0 +1,89 @@
+// The rules of steps, checked with real hosts in Go, JavaScript and Python.
+//
+//   STEPS_LANGUAGES=Go,Python  only these languages
+//   STEPS_SEEDS=500            more random programs for each group of languages
+//   STEPS_PAIRS=all            all scenarios for all pairs of languages
+//   STEPS_LATER=old            the old packages continue the runs. This must fail
+import { after, before, describe, it } from "node:test";
+import { startCluster } from "../../js/tests/stage.js";
+import { approvals, playApproval } from "./approvals.js";
+import { deploys, playDeploy } from "./deploys.js";
+import { allLanguages, buildHosts } from "./hosts.js";
+import { play } from "./play.js";
+import { Processes } from "./processes.js";
+import { playRandom } from "./random.js";
+import { stops } from "./stops.js";
+import { orderOf, playTakeover, takeovers } from "./takeovers.js";
+
+/** @import { Host, Language } from "./hosts.js" */
+
+const { STEPS_LANGUAGES, STEPS_SEEDS = "20", STEPS_PAIRS, STEPS_LATER } = process.env;
+const languages = allLanguages.filter((language) => STEPS_LANGUAGES?.includes(language) ?? true);
+
+/** @type {(language: Language) => Host} */
+const old = (language) => `old ${language}`;
+/** @type {(language: Language) => Host} */
+const later = STEPS_LATER === "old" ? old : (language) => language;
+
+/** The first and the later host of a run. @type {[Host, Host][]} */
+const pairs = languages.flatMap((first, n) => {
+  const all = STEPS_PAIRS === "all";
+  const next = all ? languages : [...new Set([first, languages[(n + 1) % languages.length]])];
+  return /** @type {[Host, Host][]} */ ([...next.map((it) => [first, later(it)]), ...(all ? languages : [first]).map((it) => [old(first), later(it)])]);
+});
+
+/** @type {import("../../js/tests/stage.js").Cluster} */
+let cluster;
+/** @type {import("./play.js").Stage} */
+let stage;
+before(async () => {
+  cluster = await startCluster({ single: true });
+  stage = { urls: cluster.urls, processes: new Processes(buildHosts(cluster.dir, languages), cluster.urls) };
+});
+after(async () => {
+  await stage?.processes.stop();
+  await cluster.stop();
+});
+
+/** @param {import("./deploys.js").Deploy} scenario */
+const waits = ({ missing, slow }) => missing !== undefined || slow;
+
+/** Whether a pair also gets the scenarios in which the first language hardly matters. @param {Host} first @param {Host} next */
+const inFull = (first, next) => first === next.replace("old ", "") || STEPS_PAIRS === "all";
+
+describe("steps", { concurrency: true }, () => {
+  // These hosts have no work for ten seconds, so the other tests run meanwhile.
+  describe("with long waits", { concurrency: 24 }, () => {
+    for (const [first, next] of pairs) {
+      for (const [name, scenario] of Object.entries(deploys).filter(([, scenario]) => waits(scenario))) {
+        if (inFull(first, next) || name === "a step is renamed") it(`${first}, then ${next}: ${name}`, () => playDeploy(stage, scenario, first, next));
+      }
+    }
+  });
+
+  describe("without long waits", { concurrency: 1 }, () => {
+    for (const [first, next] of pairs) {
+      describe(`${first}, then ${next}`, { concurrency: 24 }, () => {
+        for (const [name, scenario] of Object.entries(takeovers)) {
+          if (!(scenario.first?.test(first) ?? true) || !(scenario.later?.test(next) ?? true)) continue;
+          for (const gate of orderOf(scenario)) it(`${name}: killed at ${gate}`, () => playTakeover(stage, scenario, gate, first, next));
+        }
+        for (const [name, scenario] of Object.entries(deploys).filter(([, scenario]) => !waits(scenario))) it(name, () => playDeploy(stage, scenario, first, next));
+        for (const [name, scenario] of Object.entries(approvals)) {
+          it(name, () => playApproval(stage, scenario, first, next, false));
+          if (inFull(first, next)) it(`${name}, on another branch`, () => playApproval(stage, scenario, first, next, true));
+        }
+        for (const [name, test] of Object.entries(stops)) {
+          if (!first.startsWith("old") && (inFull(first, next) || name.includes("takeover"))) it(name, () => play(stage, (thread) => test(thread, first, next)));
+        }
+      });
+    }
+
+    for (const [n, group] of /** @type {Language[][]} */ ([["Go"], ["JavaScript"], ["Python"], ["JavaScript", "Python"], allLanguages]).entries()) {
+      if (!group.every((language) => languages.includes(language))) continue;
+      describe(`random programs in ${group.join(", ")}`, { concurrency: 24 }, () => {
+        for (let seed = n * 1e6; seed < n * 1e6 + Number(STEPS_SEEDS); seed++) it(`seed ${seed}`, () => playRandom(stage, seed, group.map(later)));
+      });
+    }
+  });
+});
