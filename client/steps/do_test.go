@@ -72,39 +72,6 @@ func TestTwoAppendsForEachStep(t *testing.T) {
 	})
 }
 
-func TestCutOffSteps(t *testing.T) {
-	onStage(t, func(s *stage) {
-		var seen []string
-		agent := func(ctx context.Context) error {
-			call(ctx, "mail")
-			_, err := steps.Tool(ctx, "mail", func(ctx context.Context, step *steps.Step) (int, error) {
-				step.Text("Sending")
-				return 0, s.replace(ctx)
-			}, steps.NoRepeat)
-			if !errors.Is(err, steps.ErrInterrupted) {
-				return err
-			}
-			_, err = steps.Do(ctx, "model", func(ctx context.Context, step *steps.Step) (int, error) {
-				seen = append(seen, fmt.Sprint(step.Key, " ", step.Attempt))
-				step.Reasoning(fmt.Sprint("thought ", step.Attempt))
-				step.Text(fmt.Sprint("answer ", step.Attempt))
-				if step.Attempt == 1 {
-					step.ToolCall("never", "f", nil)
-					return 0, s.replace(ctx)
-				}
-				return 0, nil
-			})
-			return err
-		}
-		s.host(event.ErrFenced, agent)
-		s.host(event.ErrFenced, agent)
-		s.host(nil, agent)
-		const key = "a4c1eb248c7e0f82318cde7d7c529e21" // printf 'r\0model#2' | sha256sum
-		s.wantLines(seen, key+" 1", key+" 2")
-		s.wantTranscript("assistant:  → f({})", `tool: {"status":"interrupted","reason":"host_lost"}`, "reasoning: thought 2", "assistant: answer 2")
-	})
-}
-
 func TestWhatCannotBeStoredFailsTheStep(t *testing.T) {
 	emit := func(raw string, n int) func(*steps.Step) any {
 		return func(s *steps.Step) any {

@@ -73,30 +73,6 @@ func TestTakeoversAreCountedAndReleasesAreNot(t *testing.T) {
 	})
 }
 
-func TestCancelKeepsTheTextAndAnswersTheCalls(t *testing.T) {
-	onStage(t, func(s *stage) {
-		s.host(client.ErrCancelRequested, func(ctx context.Context) error {
-			call(ctx, "a")
-			_, err := steps.Tool(ctx, "a", func(ctx context.Context, step *steps.Step) (int, error) {
-				step.Text("Half")
-				time.Sleep(time.Second)
-				must(s.client.Cancel(ctx, s.run, "", time.Minute))
-				<-ctx.Done()
-				return 0, ctx.Err()
-			})
-			return err
-		})
-		time.Sleep(100 * time.Millisecond) // the leader ends the run after the release
-		if status := s.state().Status; status != event.StatusCancelled {
-			s.Errorf("the run is %s", status)
-		}
-		got := strings.Join(lines(must(s.client.Transcript(s.Context(), s.run, fresh)).Messages), "\n")
-		if !strings.Contains(got, "assistant: Half") || !strings.Contains(got, "tool: ") {
-			s.Error(got)
-		}
-	})
-}
-
 func TestLostAnswersWriteNothingTwice(t *testing.T) {
 	onStage(t, func(s *stage) {
 		var deafUntil time.Time // longer than the retries of one call

@@ -1,5 +1,5 @@
 // A host with steps. Its model never says the same twice.
-import { gate, host, options } from "./gate.js";
+import { gate, host } from "./gate.js";
 
 /**
  * @param {string} name
@@ -15,19 +15,16 @@ async function model(name, step) {
 }
 
 await host(async (run) => {
-  await gate("called");
   const plan = await run.step("model", async (step) => {
     const text = await model("plan", step);
     const ids = ["charge", "email"].map((name) => `${name}-${crypto.randomUUID()}`);
     for (const id of ids) step.toolCall(id, id.split("-")[0], { id });
     return { text, ids };
   });
-  await gate("between");
   const results = await Promise.all([
-    run.tool(plan.ids[0], async ({ key, attempt }) => (await gate("charge", { key, attempt }), { charged: crypto.randomUUID() }), { repeat: options.repeat }),
-    run.tool(plan.ids[1], async () => (await gate("email"), `"sent ${crypto.randomUUID()}"`)),
+    run.tool(plan.ids[0], () => ({ charged: crypto.randomUUID() })),
+    run.tool(plan.ids[1], () => `"sent ${crypto.randomUUID()}"`),
   ]);
   const answer = await run.step("model", (step) => model("answer", step));
-  await gate("last");
   return [plan.text, ...results, answer];
 });

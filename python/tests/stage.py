@@ -91,12 +91,9 @@ class Stage:
         await asyncio.wait([recording])
 
     def spawn(self, agent: Any, run_id: str, **env: str) -> subprocess.Popen[str]:
-        """Starts a host process for an agent, or for the path of a JavaScript host."""
+        """Starts a host process for an agent."""
         env = {**os.environ, "PYTHONPATH": os.pathsep.join(sys.path), "PREFIX": self.thread_id, **env}
-        if isinstance(agent, Path):
-            command = ["node", str(agent), run_id]
-        else:
-            command = [sys.executable, str(TESTS / "host.py"), agent.__module__, agent.__name__, run_id]
+        command = [sys.executable, str(TESTS / "host.py"), agent.__module__, agent.__name__, run_id]
         self.processes.append(subprocess.Popen(command + self.cluster.urls, env=env, stdout=subprocess.PIPE, text=True))
         return self.processes[-1]
 
@@ -115,13 +112,6 @@ class Stage:
 
     @asynccontextmanager
     async def _hanging(self, agent: Any, run_id: str, point: str, env: dict[str, str]) -> AsyncIterator[None]:
-        if isinstance(agent, Path):
-            with await self.hang(agent, run_id, point, **env) as script:
-                try:
-                    yield
-                finally:
-                    script.kill()
-            return
         # A framework takes seconds to import, so these hosts are forks of a process that has imported it.
         forks = multiprocessing.get_context("forkserver")
         forks.set_forkserver_preload(["agents", "langgraph.prebuilt", "httpx"])

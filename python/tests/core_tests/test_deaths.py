@@ -1,7 +1,6 @@
-"""What happens to a run when its host is killed, paused, stopped or cancelled."""
+"""What happens to a run when its host is stopped or cancelled. conformance/steps has the rules of all languages."""
 
 import asyncio
-import hashlib
 import signal
 import time
 
@@ -10,7 +9,7 @@ import travel
 
 import ledger
 import runlog
-from stage import INTERRUPTED, Stage, question, until
+from stage import Stage, question, until
 
 
 async def assert_one_conversation(stage: Stage, outcome: runlog.Outcome) -> None:
@@ -19,49 +18,6 @@ async def assert_one_conversation(stage: Stage, outcome: runlog.Outcome) -> None
     assert await stage.roles() == ["user", "assistant", "tool", "tool", "assistant"]
     assert await stage.contents("assistant") == [first, second]
     assert set(await stage.contents("tool")) == {'{"celsius":21}', booking}
-
-
-@pytest.mark.parametrize(
-    ("point", "shown", "twice"),
-    [
-        ("model 1", "answer1", "model 1"),
-        ("between", "", None),
-        ("book", "celsius", "book"),
-        ("model 2", "answer2", "model 2"),
-        ("after", "", None),
-    ],
-)
-async def test_only_the_step_that_was_cut_off_runs_again(stage: Stage, point: str, shown: str, twice: str) -> None:
-    run_id = await stage.ask()
-    await stage.kill_at(travel.agent, run_id, point, shown=shown)
-    await assert_one_conversation(stage, await stage.take(travel.agent, run_id))
-    for work in ("model 1", "weather", "book", "model 2"):
-        assert ledger.entries().count(work) == (2 if work == twice else 1)
-    key = hashlib.sha256(f"{run_id}\0tool:book#1".encode()).hexdigest()[:32]
-    assert ledger.entries("key") == [f"key {key} 1", f"key {key} 2"][: 2 if twice == "book" else 1]
-
-
-async def test_a_tool_without_repeat_does_not_run_again(stage: Stage) -> None:
-    run_id = await stage.ask("only once")
-    await stage.kill_at(travel.agent, run_id, "book", shown="celsius")
-    await stage.kill_at(travel.agent, run_id, "model 2")
-    outcome = await stage.take(travel.agent, run_id)
-    await assert_one_conversation(stage, outcome)
-    assert outcome.result[2] == INTERRUPTED
-    assert ledger.entries("book") == ["book"]
-    assert (await stage.events(run_id, "TOOL_CALL_RESULT"))[-1]["metadata"] == {"interrupted": True}
-
-
-async def pays_once(run: runlog.Run) -> None:
-    await run.step("pay", lambda _: ledger.reach("pay"), repeat=False)
-
-
-async def test_a_step_without_repeat_raises(stage: Stage) -> None:
-    run_id = await stage.ask()
-    await stage.kill_at(pays_once, run_id, "pay")
-    assert isinstance((await stage.take(pays_once, run_id, "failed")).error, runlog.StepInterrupted)
-    assert ledger.entries() == ["pay"]
-    assert stage.cluster.step_records(run_id) == [{"begin": "pay#1"}, {"step": "pay#1", "interrupted": True}]
 
 
 async def test_a_paused_host_is_fenced_and_stores_nothing(stage: Stage) -> None:
@@ -164,17 +120,6 @@ async def test_a_cancel_stops_the_agent_and_closes_its_calls(stage: Stage) -> No
     await stage.log.cancel(run_id)
 
 
-async def test_a_cancel_closes_the_call_of_an_earlier_run(stage: Stage) -> None:
-    async def cancels(run: runlog.Run, step: runlog.Step) -> None:
-        await stage.log.cancel(run.run_id)
-        step.text("an append tells the host of the cancel")
-        await asyncio.Event().wait()
-
-    await stage.turn(lambda run: run.step("model", lambda step: step.tool_call("c", "pay", "")))
-    await stage.turn(lambda run: run.tool("c", lambda step: cancels(run, step)), status="cancelled")
-    assert await stage.contents("tool") == ['{"status":"interrupted","reason":"cancelled"}']
-
-
 async def test_a_cancelled_run_keeps_its_half_text(stage: Stage) -> None:
     run_id = await stage.ask()
     async with runlog.Client(stage.cluster.urls, lease=2) as log:
@@ -186,35 +131,11 @@ async def test_a_cancelled_run_keeps_its_half_text(stage: Stage) -> None:
     assert await stage.contents("assistant") == ["half"]
 
 
-async def test_after_a_lost_run_each_call_has_a_result(stage: Stage) -> None:
-    run_id = await stage.ask()
-    await stage.kill_at(travel.agent, run_id, "book", shown="celsius")
-    await stage.lose(run_id)
-
-    async def agent(run: runlog.Run) -> list[str]:
-        return [message["content"] for message in run.messages if message["role"] == "tool"]
-
-    assert (await stage.turn(agent)).result == ['{"celsius":21}', INTERRUPTED]
-
-
 async def test_a_run_that_ends_without_its_host(stage: Stage) -> None:
     async def agent(run: runlog.Run) -> None:
         await stage.lose(run.run_id)
 
     assert (await stage.turn(agent, status="ended")).error.code == "run_ended"
-
-
-@pytest.mark.parametrize(("points", "status"), [(("model 1",) * 2, "failed"), (("model 1", "model 2"), "completed")])
-async def test_takeovers_count_until_a_step_finishes(stage: Stage, points: tuple[str, str], status: str) -> None:
-    run_id = await stage.ask()
-    for point in points:
-        await stage.kill_at(travel.agent, run_id, point, shown="answer")
-    async with runlog.Client(stage.cluster.urls, max_takeovers=1) as log:
-        assert (await log.record(travel.agent, run_id=run_id, wait=60)).status == status
-    if status == "failed":
-        assert ledger.entries() == ["model 1", "model 1"]
-        assert (await stage.log.run(run_id))["error"]["code"] == "too_many_takeovers"
-        assert await stage.roles() == ["user"]
 
 
 async def test_serve_continues_the_run_of_a_dead_server(stage: Stage) -> None:

@@ -24,7 +24,6 @@ async def weather(step: runlog.Step) -> dict[str, int]:
 
 
 def book(step: runlog.Step) -> str:
-    ledger.note(f"key {step.key} {step.attempt}")
     ledger.reach_blocking("book")
     return "booked"
 
@@ -32,8 +31,6 @@ def book(step: runlog.Step) -> str:
 async def agent(run: runlog.Run) -> list[object]:
     first = await run.step("model", lambda step: model(step, 1, ("weather", "book")))
     await ledger.reach("between")
-    repeat = run.messages[-1]["content"] != "only once"
-    results = await asyncio.gather(run.tool("weather", weather), run.tool("book", book, repeat=repeat))
+    results = await asyncio.gather(run.tool("weather", weather), run.tool("book", book))
     second = await run.step("model", lambda step: model(step, 2, ()))
-    await ledger.reach("after")
     return [first, *results, second]
