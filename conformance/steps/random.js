@@ -11,10 +11,10 @@ import { checkPromises } from "./promises.js";
 
 /**
  * @param {(n: number) => number} below returns a random number from 0 to n - 1
- * @param {boolean} ordered whether the program may have races, and parallel branches that share names
+ * @param {{ races: boolean, sharedNames: boolean }} allowed
  * @returns {Program}
  */
-function randomProgram(below, ordered) {
+function randomProgram(below, { races, sharedNames }) {
   let labels = 0;
   /** @type {string[]} */
   const calls = [];
@@ -30,9 +30,9 @@ function randomProgram(below, ordered) {
 
   /** @param {number} depth @param {string} branch @returns {Instruction} */
   const instruction = (depth, branch) => {
-    const kind = depth === 0 || labels > 14 ? "step" : ["step", "parallel", ordered ? "race" : "step"][below(3)];
+    const kind = depth === 0 || labels > 14 ? "step" : ["step", "parallel", races ? "race" : "step"][below(3)];
     if (kind === "step") return randomStep(depth, branch);
-    const branches = Array.from({ length: 2 + below(2) }, (_, n) => (ordered ? "" : `${branch}${n}`));
+    const branches = Array.from({ length: 2 + below(2) }, (_, n) => (sharedNames ? "" : `${branch}${n}`));
     if (kind === "parallel") return parallel(...branches.map((name) => sequence(depth - 1, name)));
     return race(`r${++labels}`, ...branches.map((name) => [randomStep(0, name), ...sequence(depth - 1, name)]));
   };
@@ -54,7 +54,9 @@ function randomProgram(below, ordered) {
 export function playRandom(stage, seed, hosts) {
   const next = random(seed);
   const below = (/** @type {number} */ n) => Math.floor(next() * n);
-  const program = randomProgram(below, !hosts.some((host) => host.endsWith("Go")));
+  const races = !hosts.some((host) => host.endsWith("Go"));
+  // JavaScript starts nested branches depth first, and Python level by level. So they would count a shared name differently.
+  const program = randomProgram(below, { races, sharedNames: races && hosts.length === 1 });
   return play(stage, async (thread) => {
     const run = await thread.ask();
     for (let n = 0; n < 3; n++) {
