@@ -16,7 +16,7 @@ type instruction struct {
 	Inner                                   []instruction
 	Branches                                [][]instruction
 	Calls                                   []string
-	Ms                                      time.Duration
+	Ms                                      int64
 	Once, Fails, JSON, Speaks, Thinks, Asks bool
 }
 
@@ -39,7 +39,7 @@ func (j job) do(ctx context.Context, it instruction) (err error) {
 	case "pause":
 		_, err = j.ask(ctx, "gate", details{"label": it.Label})
 	case "sleep":
-		time.Sleep(it.Ms * time.Millisecond)
+		time.Sleep(time.Duration(it.Ms) * time.Millisecond)
 	case "parallel":
 		errs := make([]error, len(it.Branches))
 		var all sync.WaitGroup
