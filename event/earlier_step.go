@@ -12,7 +12,7 @@ type EarlierStep struct {
 	// RunID and Name say where the step first began. Its key is computed from them.
 	RunID RunID  `json:"runId"`
 	Name  string `json:"name"`
-	// Answered says that the branch before the present run has a result for the call.
+	// Answered says that the branch before the present run has a result for the call. A denial does not count.
 	Answered bool `json:"answered"`
 	// Result is the TOOL_CALL_RESULT of a tool that has an outcome and is not answered.
 	Result json.RawMessage `json:"result,omitempty"`

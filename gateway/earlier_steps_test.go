@@ -19,6 +19,7 @@ import (
 //	+s =s !s ~s   the step s begins, returns, fails, is interrupted. @c is short for tool:c
 //	^s xs         the step copies an earlier value, is cancelled
 //	told:c        the call gets a result that says that it was interrupted
+//	deny:c        the call gets a result that says that it was denied
 //	ask:ok:c,…    it ends with the question ok about the call c. Other ends are fail, cancel and done
 //
 // The ids of runs get the thread's id as a prefix.
@@ -68,6 +69,8 @@ func eventsOfWord(word string) []string {
 		return []string{finished()}
 	case "told":
 		return []string{toolResult(rest, "interrupted", "interrupted")}
+	case "deny":
+		return []string{toolResult(rest, "denied", "denied")}
 	case "call":
 		id, args, _ := strings.Cut(rest, ":")
 		return []string{
@@ -196,6 +199,8 @@ var earlierCases = []struct{ name, script, want string }{
 	{"a copy adds nothing", askedToPay + "b <a ok=1 +@c =@c fail\n d <a ok=1 +@c ^@c fail\n r <a ok=1", "b c result:paid +@c =@c"},
 	{"failure, cut off, no", askedToPay + "b ok=1 +@c !@c fail\n d ok=1 +@c fail\n r ok=no", "b c answered +@c +@c ~@c"},
 	{"failure, success", askedToPay + "b ok=1 +@c !@c +m fail\n d ok=1 +@c =@c fail\n r ok=no", "b c answered +@c +@c =@c"},
+	{"no, yes, no", askedToPay + "b ok=no deny:c fail\n d ok=1 +@c fail\n r ok=no", "d c " + hostLost + " +@c ~@c"},
+	{"no, yes and finished, no", askedToPay + "b ok=no deny:c fail\n d ok=1 +@c =@c fail\n r ok=no", "d c answered +@c =@c"},
 	{"yes, no, yes", askedToPay + "b ok=1 +@c fail\n d ok=no told:c fail\n r ok=1", "b c answered +@c"},
 	{"a run without an answer finished it", askedToPay + "b ok=1 +@c fail\n d +@c =@c done\n r ok=1", "b c answered +@c +@c =@c"},
 	{"only a run without an answer", askedToPay + "d <a +@c =@c done\n r <a ok=1", "d c result:paid +@c =@c"},

@@ -10,8 +10,11 @@ import (
 func TestLaterRunReplacesAFailedResult(t *testing.T) {
 	t.Parallel()
 	h := start(t)
-	for _, mark := range []string{"failed", "interrupted"} {
+	for _, mark := range []string{"failed", "interrupted", "denied"} {
 		for _, id := range []string{"c-result", "other"} {
+			if mark == "denied" && id == "other" {
+				continue // the tool history does not know denials
+			}
 			thread := mark + "-" + id
 			h.play(thread, askedToPay+"b ok=1")
 			h.append(thread+"b", toolResult("c", "OLD", mark), `{"type":"RUN_ERROR","message":"no"}`)

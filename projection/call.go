@@ -13,7 +13,7 @@ type Call struct {
 	Name       string // of the tool
 	Arguments  string
 	Known      bool // the transcript has the call. Otherwise only the ids are set
-	Answered   bool // the transcript has a result for it
+	Answered   bool // the transcript has a result for it, and the newest one is no denial
 	Reused     bool // a later call has the same OriginalID
 }
 
@@ -36,8 +36,11 @@ func CallWithID(transcript Fold, id string) Call {
 	if ref, ok := t.conv.calls[id]; ok {
 		c.Known, c.Name, c.Arguments = true, keyOf(ref.call.name), string(scan.Text(ref.call.args))
 	}
-	for e := t.conv.tail; e != nil && !c.Answered; e = e.prev {
-		c.Answered = e.msg.role == roleTool && keyOf(e.msg.toolCallID) == id
+	for e := t.conv.tail; e != nil; e = e.prev {
+		if e.msg.role == roleTool && keyOf(e.msg.toolCallID) == id {
+			c.Answered = !e.msg.meta.isTrue("denied") // a denial does not tell what a tool has done after a later approval
+			break
+		}
 	}
 	return c
 }

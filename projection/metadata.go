@@ -1,10 +1,6 @@
 package projection
 
-import (
-	"slices"
-
-	"github.com/runlog/runlog/event/scan"
-)
+import "github.com/runlog/runlog/event/scan"
 
 // metadata is what events have attached to a message or a tool call. It is an object that is merged key by key. The
 // last value of a key replaces the earlier ones, and nested objects are not merged (npm @ag-ui/core 1.0.0,
@@ -85,17 +81,6 @@ func (m *metadata) find(key []byte) int {
 func (m *metadata) isTrue(key string) bool {
 	i := m.find([]byte(key))
 	return i >= 0 && m.members[i].value == "true"
-}
-
-// without returns a copy that lacks some members. If none is left, the copy is absent.
-func (m *metadata) without(keys []string) (rest metadata) {
-	for _, mb := range m.members {
-		if !slices.Contains(keys, mb.key) {
-			rest.set = true
-			rest.add(mb)
-		}
-	}
-	return rest
 }
 
 func (m *metadata) appendJSON(dst []byte) []byte {

@@ -2,11 +2,11 @@ package projection
 
 import "slices"
 
-// A tool can run again in a later run, after it has failed or was interrupted. Its call then gets a second result. Models
-// accept only one, and the first one is no longer true.
+// A tool can run again in a later run, after it has failed, was interrupted or was denied. Its call then gets a second
+// result. Models accept only one, and the first one is no longer true.
 
 // setbacks are the members of a result's metadata that say that the tool has not succeeded.
-var setbacks = []string{"failed", "interrupted"}
+var setbacks = []string{"failed", "interrupted", "denied"}
 
 func (m *message) isSetback() bool {
 	return m.role == roleTool && slices.ContainsFunc(setbacks, m.meta.isTrue)
@@ -53,6 +53,6 @@ func (t *transcriptFold) shown() []*message {
 // new content.
 func (t *transcriptFold) forgetSetback(m *message) {
 	if run := t.runOf(m); m.isSetback() && run > 0 && run < t.names.run {
-		m.meta = m.meta.without(setbacks)
+		m.meta = metadata{} // frameworks have their own marks beside those of runlog
 	}
 }
