@@ -1,8 +1,9 @@
 // Finds the changes of an object as JSON, and makes the same changes in another object.
 
 /**
- * @typedef {{ value: unknown, members?: Map<unknown, Snapshot>, whole?: string }} Snapshot
- * `members` are those of an object, an array or a Map. `whole` is the content of a Set, a Date or bytes
+ * @typedef {{ value: unknown, members?: Map<unknown, Snapshot>, whole?: string, hidden?: string }} Snapshot
+ * `members` are those of an object, an array or a Map. `whole` is the content of a Set, a Date or bytes. `hidden` is what
+ * getters show of private fields
  * @typedef {[how: "set" | "fill" | "delete", path: Array<string | number>, encoded?: unknown]} Change
  */
 
@@ -55,17 +56,37 @@ export function snapshot(value, always = 0, known = new Map()) {
   const taken = known.get(value) ?? { value };
   if (known.has(value)) return taken;
   known.set(value, taken);
+  if (!isPlain(value)) taken.hidden = privateFields(value).map(fingerprint).join();
   taken.members = new Map(membersOf(value).map(([key, member]) => [key, snapshot(member, always - 1, known)]));
   return taken;
 }
 
-/** @param {unknown} value a Set, a Date or bytes */
+/**
+ * privateFields returns what the getters of an instance show of its private fields. It leaves out a getter that calls or assigns
+ * something, because that can have an effect.
+ * @param {object} instance
+ */
+function privateFields(instance) {
+  const shown = [];
+  for (let type = Object.getPrototypeOf(instance); type && type !== Object.prototype; type = Object.getPrototypeOf(type)) {
+    for (const { get } of Object.values(Object.getOwnPropertyDescriptors(type))) {
+      try {
+        if (get && /^[^{]*\{[^(=]*this\.#[^(=]*$/.test(String(get))) shown.push(get.call(instance));
+      } catch {
+        shown.push(undefined); // for example, a proxy has no private fields
+      }
+    }
+  }
+  return shown;
+}
+
+/** @param {any} value */
 function fingerprint(value) {
   try {
     return JSON.stringify(encode(value));
   } catch (error) {
     if (!(error instanceof NotData)) throw error;
-    return `${/** @type {Set<unknown>} */ (value).size} members`;
+    return `${value.size ?? value.length} members`;
   }
 }
 
@@ -80,6 +101,7 @@ function fingerprint(value) {
 export function* changesBetween(before, after, path = [], skipped = new Set()) {
   if (!Object.is(before.value, after.value)) return yield ["set", checked(path), encode(after.value)];
   if (before.whole !== after.whole) return yield ["fill", checked(path), encode(after.value)];
+  if (before.hidden !== after.hidden) throw new NotData();
   const { members: old } = before, { members, value } = after;
   if (!old || !members || skipped.has(value)) return;
   skipped.add(value);
