@@ -164,6 +164,42 @@ for (const [name, framework] of Object.entries(frameworks)) {
       }
     }
 
+    for (const last of [true, false]) {
+      it(`a yes after a no runs the tool, and a later ${last ? "yes" : "no"} knows that it was cut off`, async () => {
+        const thread = new Thread(framework);
+        /** @type {string[]} */
+        const keys = [];
+        /** @type {Agent} */
+        const agent = { plan: [["pay"]], approve: ["pay"], tools: { pay: ({ step }) => (keys.push(step.key) === 1 ? thread.leave(step.signal) : "paid") } };
+        await thread.turn(agent, question());
+        assert.equal((await thread.turn({ ...agent, onModel: () => Promise.reject(new Error("overloaded")) }, await thread.answer(false))).status, "failed");
+        assert.equal((await thread.turn(agent, await thread.answer(true))).status, "released");
+        await thread.lose();
+        const { status, error } = await thread.turn(agent, await thread.answer(last));
+        const [calls, result] = last ? [[keys[0], keys[0]], "paid"] : [[keys[0]], interrupted];
+        assert.deepEqual([status, error, keys, thread.seen.results, await thread.results()], ["completed", undefined, calls, [result], [result]]);
+        assert.doesNotMatch(JSON.stringify((await log.history(thread.id)).messages), /denied/);
+      });
+    }
+
+    it("each call has its own answer and key if the model uses one id for all", async () => {
+      const thread = new Thread(framework);
+      /** @type {string[]} */
+      const keys = [];
+      /** @type {Agent} */
+      const agent = {
+        plan: [["pay"], ["pay"]], approve: ["pay"], callId: "call_0",
+        tools: { pay: ({ step }) => (keys.push(step.key) === 2 ? thread.leave(step.signal) : `paid ${keys.length}`) },
+      };
+      await thread.turn(agent, question());
+      assert.equal((await thread.turn(agent, await thread.answer(true))).status, "waiting");
+      assert.equal((await thread.turn(agent, await thread.answer(true))).status, "released");
+      await thread.lose();
+      const { status, error } = await thread.turn(agent, await thread.answer(true));
+      const results = ["paid 1", "paid 3"];
+      assert.deepEqual([status, error, keys.map((key) => keys.indexOf(key)), thread.seen.results, await thread.results()], ["completed", undefined, [0, 1, 1], results, results]);
+    });
+
     it("a run in which the old package has closed the call is continued", async () => {
       const { thread, agent, keys } = await approved("cut off", { version: old });
       await thread.turn({ ...agent, onModel: () => thread.leave() }, await thread.answer(true), { version: old });
@@ -242,6 +278,17 @@ for (const [name, framework] of Object.entries(frameworks)) {
       assert.deepEqual([status, error.code, orders], ["failed", "context_lost", []]);
     });
 
+    it("fails the run before the next effect if a getter shows that a private field has changed", async () => {
+      class Wallet {
+        #cents = 0;
+        get cents() { return this.#cents; }
+        add() { return ++this.#cents; }
+      }
+      const { status, error, orders } = await shop([["add"], ["order"]], (thread, isFirst) =>
+        ({ ...leavingAfter(({ context }) => context.wallet.add())(thread, isFirst), context: { cart: new Cart(), wallet: new Wallet(), ...client() } }));
+      assert.deepEqual([status, error?.code, orders], ["failed", "context_lost", []]);
+    });
+
     it("has the changes of a tool that has finished after an earlier approval", async () => {
       const thread = new Thread(framework);
       /** @returns {Agent} */
@@ -268,6 +315,15 @@ for (const [name, framework] of Object.entries(frameworks).slice(0, 2)) {
     assert.deepEqual(thread.seen.instructions, ["server", "server"]);
     await thread.turn({ ...agent, options: { allowUntrustedInstructions: true } }, question());
     assert.deepEqual(thread.seen.instructions, ["page", "page", "server", "server"]);
+  });
+}
+
+for (const [name, framework] of Object.entries(frameworks).slice(0, 2)) {
+  it(`${name}: the option messages does not pass the instructions of a page on`, async () => {
+    const thread = new Thread(framework);
+    const messages = [{ id: "s", role: "system", content: "page", metadata: { "runlog.untrusted": true } }, ...question().messages];
+    const { status } = await thread.turn({ plan: [], tools: {}, options: { messages } }, question());
+    assert.deepEqual([status, thread.seen.instructions], ["completed", []]);
   });
 }
 

@@ -10,6 +10,7 @@ import { toolOf } from "./tanstack-agent.js";
  * @property {string[][]} plan the tools that the model calls in each turn. Then it answers
  * @property {Record<string, (given: ToolContext) => unknown>} tools
  * @property {string[]} [approve] the tools that need an approval
+ * @property {string} [callId] the id of each call, as some models send it
  * @property {unknown} [context]
  * @property {(seen: Seen) => unknown} [onModel] is called before each answer of the model
  * @property {Record<string, unknown>} [options] of `invoke`
@@ -33,7 +34,7 @@ function aiSdk({ aiSdk: { invoke } }, run, agent) {
   const model = scripted(async (prompt) => {
     const outputs = prompt.filter(({ role }) => role === "tool").flatMap(({ content }) => content).map(({ output }) => output.value ?? output.type);
     const names = await nextCalls(agent, { results: outputs, instructions: prompt.filter(({ role }) => role === "system").map(({ content }) => content) });
-    return names.length > 0 ? names.map((name) => call(name)) : text("answer");
+    return names.length > 0 ? names.map((name) => call(name, {}, agent.callId ? { toolCallId: agent.callId } : {})) : text("answer");
   });
   const names = Object.keys(agent.tools);
   const toolFor = (/** @type {string} */ name) => tool({
@@ -62,7 +63,7 @@ const tanstack = (middleware) => ({ tanstack: { invoke } }, run, agent) => {
       yield { type: "TEXT_MESSAGE_CONTENT", messageId, delta: unique("answer") };
       yield { type: "TEXT_MESSAGE_END", messageId };
       for (const toolCallName of names) {
-        const toolCallId = crypto.randomUUID();
+        const toolCallId = agent.callId ?? crypto.randomUUID();
         yield { type: "TOOL_CALL_START", toolCallId, toolCallName, parentMessageId: messageId };
         yield { type: "TOOL_CALL_ARGS", toolCallId, delta: "{}" };
         yield { type: "TOOL_CALL_END", toolCallId };

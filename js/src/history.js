@@ -14,6 +14,21 @@ import { isStepRecord } from "./steps/events.js";
 /** asSent returns an id as its event has it. A transcript adds `--2` or `--r5` to an id that was used before. @param {string} id */
 export const asSent = (id) => id.replace(/(--r?\d+)+$/, "");
 
+/**
+ * withNewestAnswers returns a history without the denials that a run overrules. The run with the "no" has stored them and has
+ * then failed, so the question has opened again. A denial stays if the conversation has gone on after it.
+ * @param {History} history
+ * @param {string} runId
+ * @returns {History}
+ */
+export function withNewestAnswers({ messages, interrupts }, runId) {
+  const isYes = (/** @type {any} */ response) => (response?.approved ?? response) === true;
+  const approved = interrupts.filter(({ byRunId, status, response }) => byRunId === runId && status === "resolved" && isYes(response));
+  const ids = new Set(approved.map(({ interrupt }) => asSent(interrupt.toolCallId ?? "")));
+  const last = messages.findLastIndex(({ role }) => role !== "tool");
+  return { messages: messages.filter(({ toolCallId, metadata }, at) => !(at > last && metadata?.denied && ids.has(asSent(toolCallId)))), interrupts };
+}
+
 /** Whether a node is too old to know `scope=branch`. @param {unknown} error */
 const lacksBranches = (error) => hasCode(error, "bad_request") && error.problem?.name === "scope";
 

@@ -1,4 +1,6 @@
 // The loop of the AI SDK with steps. A new host runs the loop from its start, and finished calls return their records.
+import { withNewestAnswers } from "../history.js";
+import { forModel } from "../instructions.js";
 import { scopeOf, stepsMember } from "../steps/scope.js";
 import { checkApprovals } from "./approvals.js";
 import { Loop } from "./loop.js";
@@ -26,6 +28,7 @@ export async function invoke(run, agent, { noRepeat = [], allowUntrustedInstruct
   invoking.add(run[stepsMember]);
   try {
     await loop.scope.ready();
+    for (const name of ["messages", "prompt"]) if (Array.isArray(options[name])) options[name] = forModel(options[name], allowUntrustedInstructions);
     if (options.messages === undefined && options.prompt === undefined) options.messages = await messagesOf(run, loop, { tools: options.tools ?? agent.tools, allowUntrustedInstructions });
     options.abortSignal = options.abortSignal ? AbortSignal.any([options.abortSignal, run.signal]) : run.signal;
     const result = await start(agent, options, (settings) => withSteps(loop, settings, noRepeat));
@@ -47,7 +50,7 @@ export async function invoke(run, agent, { noRepeat = [], allowUntrustedInstruct
  * @param {Parameters<typeof toModelMessages>[1]} options
  */
 async function messagesOf(run, loop, options) {
-  const history = await run.history();
+  const history = withNewestAnswers(await run.history(), run.runId);
   for (const toolCallId of passedOver(history)) loop.deny(toolCallId);
   return toModelMessages(history, options);
 }

@@ -55,12 +55,13 @@ export function hasOpenCalls(messages) {
 }
 
 /**
- * withResults returns a conversation in which these results follow their calls. A call that has a result keeps it.
+ * withResults returns a conversation in which these results follow their calls. They replace what a call has: a denial, or a
+ * result from the page that does not know of the effect.
  * @param {Array<Record<string, any>>} messages
  * @param {Array<Record<string, any>>} results TOOL_CALL_RESULTs
  */
 export function withResults(messages, results) {
-  const all = [...messages];
+  const all = messages.filter((message) => !results.some(({ toolCallId }) => toolCallId === message.toolCallId));
   for (const { messageId: id, toolCallId, content, metadata } of results) {
     let at = all.findLastIndex(({ toolCalls }) => toolCalls?.some((/** @type {any} */ call) => call.id === toolCallId));
     if (at < 0 || all.some((message) => message.toolCallId === toolCallId)) continue;

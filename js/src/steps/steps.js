@@ -91,7 +91,7 @@ export class Steps {
    * @param {Array<Record<string, any>>} messages up to the question of the run
    */
   async completed(messages) {
-    if (!hasOpenCalls(messages)) return messages;
+    if (!this.used && !hasOpenCalls(messages)) return messages;
     const journal = this.#journal;
     if (!this.used) await journal.peek();
     if (!this.#closed && (this.used || journal.earlier.results.length > 0)) await this.ready();

@@ -1,5 +1,6 @@
 // The loop of TanStack's `chat` with steps. A new host runs the loop from its start, and finished steps return their results.
-import { asSent } from "../history.js";
+import { asSent, withNewestAnswers } from "../history.js";
+import { forModel } from "../instructions.js";
 import { resultEvent } from "../steps/events.js";
 import { scopeOf } from "../steps/scope.js";
 import { toChatMessages } from "./chunks.js";
@@ -18,12 +19,14 @@ export async function invoke(run, chat, { noRepeat = [], allowUntrustedInstructi
   const scope = scopeOf(run);
   const loop = new Loop(scope, run.takenOver, options, noRepeat);
   await scope.ready();
-  const history = await run.history();
+  const history = withNewestAnswers(await run.history(), run.runId);
   loop.restoreContext();
-  const messages = options.messages ?? toChatMessages(history.messages, { allowUntrustedInstructions });
+  const decided = decidedCalls(history, run.runId);
+  loop.reserve(decided.map(([asked]) => asked));
   const { resume: answers, parentRunId } = { ...run.input, ...options };
   const resume = answers?.filter((/** @type {any} */ { interruptId }) => !isSettled(history, interruptId));
   const asked = history.interrupts.find(({ interruptId }) => interruptId === resume?.[0]?.interruptId);
+  const messages = options.messages ? forModel(options.messages, allowUntrustedInstructions) : toChatMessages(withAskedIds(history.messages, decided), { allowUntrustedInstructions });
   const abortController = new AbortController();
   const signal = AbortSignal.any([run.signal, options.abortController?.signal ?? run.signal]);
   const abort = () => abortController.abort(signal.reason);
@@ -52,6 +55,32 @@ function isSettled({ messages, interrupts }, id) {
   if (toolCallId === undefined || metadata?.kind === "client_tool") return false;
   const call = messages.flatMap(({ toolCalls = [] }) => toolCalls).findLast((made) => asSent(made.id) === asSent(toolCallId));
   return call !== undefined && messages.some((message) => message.toolCallId === call.id);
+}
+
+/**
+ * decidedCalls returns the calls that a run has answers for: the id with which `chat` has asked, and that of the transcript.
+ * They differ if the model has used an id before.
+ * @param {import("../../index.js").History} history
+ * @param {string} runId
+ * @returns {Array<[string, string]>}
+ */
+function decidedCalls({ interrupts }, runId) {
+  return interrupts.flatMap(({ byRunId, interrupt: { toolCallId, metadata } }) =>
+    (byRunId === runId && toolCallId ? [[/** @type {any} */ (metadata)?.["tanstack:interruptBinding"]?.toolCallId ?? toolCallId, toolCallId]] : []));
+}
+
+/**
+ * withAskedIds gives the decided calls the ids by which `chat` finds their answers. They swap ids with the older calls.
+ * @param {import("../../index.js").History["messages"]} messages
+ * @param {Array<[string, string]>} decided
+ */
+function withAskedIds(messages, decided) {
+  const swaps = new Map(decided.flatMap(([asked, id]) => [[asked, id], [id, asked]]));
+  return messages.map(({ toolCallId, toolCalls, ...message }) => ({
+    ...message,
+    ...(toolCallId !== undefined && { toolCallId: swaps.get(toolCallId) ?? toolCallId }),
+    ...(toolCalls && { toolCalls: toolCalls.map((/** @type {any} */ call) => ({ ...call, id: swaps.get(call.id) ?? call.id })) }),
+  }));
 }
 
 /** Loop stores what `chat` yields. So the log has what the middleware lets through, and nothing else. */
@@ -84,6 +113,14 @@ class Loop {
   /** restoreContext gives the context the changes of the tools that an earlier run has finished. */
   restoreContext() {
     this.#scope.restoreEarlier(this.#tools.context);
+  }
+
+  /**
+   * reserve keeps new calls from getting the ids of the calls that this run has answers for.
+   * @param {string[]} ids
+   */
+  reserve(ids) {
+    this.#model.decided = new Set(ids);
   }
 
   /** @param {any} chunk */

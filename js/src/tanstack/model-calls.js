@@ -1,3 +1,4 @@
+import { digest } from "../digest.js";
 import { StepFailed } from "../steps/errors.js";
 import { callEvents } from "../steps/events.js";
 import { countsOf } from "../usage.js";
@@ -23,6 +24,8 @@ export class ModelCalls {
   busy = false;
   /** Whether this host has called the model. */
   worked = false;
+  /** The ids of the calls that this run has answers for. `chat` would give such an answer to a new call with that id, too. @type {Set<string>} */
+  decided = new Set();
 
   /** @param {import("../steps/scope.js").Scope} scope */
   constructor(scope) {
@@ -108,8 +111,10 @@ export class ModelCalls {
     const chunks = [];
     /** @type {{ error: unknown, chunk?: any } | undefined} */
     let failure;
+    const suffix = (await digest(attempt.id)).slice(0, 8); // providers limit the length and the characters of an id
     try {
-      for await (const chunk of adapter.chatStream(options)) {
+      for await (const sent of adapter.chatStream(options)) {
+        const chunk = this.decided.has(sent.toolCallId) ? { ...sent, toolCallId: `${sent.toolCallId}-${suffix}` } : sent;
         if (chunk.type === "RUN_ERROR") {
           failure = { error: new Error(chunk.message ?? chunk.error?.message), chunk };
           break;
