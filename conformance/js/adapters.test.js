@@ -246,6 +246,16 @@ for (const [name, framework] of Object.entries(frameworks)) {
       }
     });
 
+    it("is restored if it is an instance that looks like a client", async () => {
+      class Session {
+        cart = new Cart();
+        pool = client().pool;
+        add = () => this.cart.items.push("lamp");
+      }
+      const { status, orders } = await shop([["add"], ["order"]], (thread, isFirst) => ({ ...leavingAfter(({ context }) => context.add())(thread, isFirst), context: new Session() }));
+      assert.deepEqual([status, orders], ["completed", [["lamp"], 0]]);
+    });
+
     it("has the changes of the finished steps inside a tool that was cut off", async () => {
       const { status, orders } = await shop([["add"], ["order"]], (thread, isFirst) => ({ tools: { async add({ context, step }) {
         context.cart.items.push("box");

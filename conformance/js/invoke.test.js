@@ -196,6 +196,17 @@ describe("tools", () => {
     assert.deepEqual((await result.toolResults).map((/** @type {any} */ { output }) => output), Array(2).fill("1970-01-01T00:00:00.000Z"));
     assert.deepEqual((await recordsOf(cluster.urls[0], "inner")).flatMap(({ step }) => (step?.includes("/") ? step : [])).sort(), ["tool:a#1/inner#1", "tool:b#1/inner#1"]);
   });
+
+  it("a new host gets fewer deltas, so it need not call the steps of an onChunk that has fallen behind the model", async () => {
+    const has = async (/** @type {string} */ kind, /** @type {string} */ name) => (await recordsOf(cluster.urls[0], "behind")).some((/** @type {any} */ record) => record[kind] === name);
+    const model = inTurn(text("slow", () => until("the first callback", () => has("begin", "progress#1"))));
+    const agent = (/** @type {Run} */ run) => invoke(run, streamText, {
+      model, onChunk: async ({ chunk }) => void (chunk.type === "text-delta" && await run.step("progress", () => until("the answer", () => has("step", "model#1")))),
+    });
+    await hosted("behind", (run, leave) => agent(run).then(leave), { runId: "behind" });
+    assert.ok(await has("step", "progress#2"));
+    assert.equal((await hosted("behind", agent, { runId: "behind" })).status, "completed");
+  });
 });
 
 describe("the next run", () => {

@@ -119,7 +119,8 @@ function withSteps(loop, options, noRepeat) {
  * @param {...any} sources options of the SDK. Later ones win
  */
 function watch({ context }, ...sources) {
-  for (const name of ["toolsContext", "runtimeContext", "experimental_context"]) {
-    for (const source of sources) if (source?.[name] !== undefined) context.objects[name] = source[name];
+  for (const source of sources) {
+    for (const [tool, object] of Object.entries(source?.toolsContext ?? {})) context.objects[`toolsContext.${tool}`] = object;
+    for (const name of ["runtimeContext", "experimental_context"]) if (source?.[name] !== undefined) context.objects[name] = source[name];
   }
 }

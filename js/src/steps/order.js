@@ -13,6 +13,9 @@ import { turn } from "../pause.js";
 /** How much longer than an earlier host this one may need for a call. */
 const graceMs = 10_000;
 
+/** @param {string} name */
+const withoutNumber = (name) => name.slice(0, name.lastIndexOf("#"));
+
 /** Order hands over the results of one scope, each in a turn of its own. It holds new work back until the stored results are used. */
 export class Order {
   #entries;
@@ -89,11 +92,23 @@ export class Order {
     return (this.#line = Promise.resolve(this.#line).then(turn).then(() => void (this.#seen++, this.#open--)));
   }
 
-  /** @param {string} name */
+  /**
+   * excuseCallsDuring makes the calls optional that the progress of a step may have caused. A callback that awaits its steps falls
+   * behind the stream. So its names stay optional after the result, until the next step of that kind.
+   * @param {string} name
+   */
   #excuseCallsDuring(name) {
     const begin = this.#entries.findIndex((entry) => entry.name === name);
-    for (let at = begin + 1; begin >= 0 && at < this.#entries.length && this.#entries[at].name !== name; at++) {
-      if (this.#entries[at].isCall) this.#optional.add(this.#entries[at].name);
+    if (begin < 0) return;
+    const names = new Set();
+    let ended = false;
+    for (let at = begin + 1; at < this.#entries.length; at++) {
+      const { isCall, name: other } = this.#entries[at];
+      ended ||= other === name;
+      if (!isCall) continue;
+      if (ended && withoutNumber(other) === withoutNumber(name)) return;
+      if (!ended) names.add(withoutNumber(other));
+      if (names.has(withoutNumber(other))) this.#optional.add(other);
     }
   }
 
