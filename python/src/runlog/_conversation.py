@@ -1,5 +1,7 @@
 """What the integrations need to give a conversation of the log to a model."""
 
+from typing import Any
+
 from ._events import Json
 
 NOT_ANSWERED = '{"status":"interrupted","reason":"not_answered"}'
@@ -8,14 +10,15 @@ NOT_ANSWERED = '{"status":"interrupted","reason":"not_answered"}'
 _KINDS = ("image", "audio", "video", "document")
 
 
-def without_untrusted(messages: list[Json]) -> list[Json]:
+def without_untrusted(messages: list[Any]) -> list[Any]:
     """Drops the system and developer messages that came from a ticket that may not write to the thread."""
     return [message for message in messages if not _is_untrusted(message)]
 
 
-def _is_untrusted(message: Json) -> bool:
-    metadata = message.get("metadata")
-    return message["role"] in ("system", "developer") and isinstance(metadata, dict) and "runlog.untrusted" in metadata
+def _is_untrusted(message: object) -> bool:
+    if not isinstance(message, dict) or message.get("role") not in ("system", "developer"):
+        return False
+    return isinstance(metadata := message.get("metadata"), dict) and "runlog.untrusted" in metadata
 
 
 def source_of(part: Json) -> tuple[str, Json]:

@@ -128,6 +128,8 @@ async def test_untrusted_instructions_do_not_reach_the_model(stage: Stage, allow
     ]
     await stage.turn(runs(options={"allow_untrusted_instructions": allow}), {"messages": messages})
     assert [item["role"] for item in requests()[0]["input"]] == ["system", *["developer"] * allow, "user"]
+    await stage.turn(runs(options={"allow_untrusted_instructions": allow, "input": messages}), "Hello")
+    assert [item["role"] for item in requests()[1]["input"]] == ["system", *["developer"] * allow, "user"]
 
 
 @tool_input_guardrail

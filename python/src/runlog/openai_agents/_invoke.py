@@ -38,6 +38,8 @@ async def invoke(
     names = _names_of(no_repeat, agent)
     messages = run.messages if allow_untrusted_instructions else without_untrusted(run.messages)
     input = options.pop("input") if "input" in options else input_items(messages)
+    if isinstance(input, list) and not allow_untrusted_instructions:  # the host can pass `run.messages` on
+        input = without_untrusted(input)
 
     execution, outer = run._execution, current_step()
     agent, config = wrapped(
