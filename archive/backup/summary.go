@@ -122,8 +122,10 @@ func timesOf(decoder *logDecoder, objects downloads, o logName) (first, write ev
 // isWrite reports whether a command is a client's change of runs, threads or streams.
 func isWrite(c event.Command) bool {
 	switch c.Kind() {
+	case event.KindDeleteRun:
+		return c != event.DeleteRun{} // nodes write the empty command when they erase their files
 	case event.KindAppend, event.KindCreateRun, event.KindCreateRetainedRun, event.KindPatchRun, event.KindPatchRetainedRun,
-		event.KindCancelRun, event.KindDeleteRun, event.KindDeleteThread,
+		event.KindCancelRun, event.KindDeleteThread,
 		event.KindCreateStream, event.KindAppendStream, event.KindDeleteStream, event.KindOpenRunStream, event.KindAppendRunStream:
 		return true
 	}

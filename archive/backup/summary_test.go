@@ -5,6 +5,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hashicorp/raft"
+
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/raftlog/datadir"
 )
@@ -29,6 +31,8 @@ func (c *cluster) idle() {
 	pass(time.Hour)
 	c.elect()
 	c.start()
+	erasing := event.Entry{Time: event.Time(time.Now().UnixMilli()), Commands: []event.Command{event.DeleteRun{}}}
+	c.add(raft.LogCommand, event.AppendEntry(nil, erasing))
 	pass(2 * time.Second)
 }
 
