@@ -29,6 +29,10 @@ func (m *Machine) Erase(ctx context.Context) error {
 }
 
 func (m *Machine) erase(ctx context.Context) error {
+	// Deletions can already count an entry that Applied does not include yet. The flush must have that entry, too.
+	if err := m.WaitApplied(ctx, m.meta().Index); err != nil {
+		return err
+	}
 	var st *stored.Store
 	if err := m.viewFlushed(ctx, func(v *stored.View) error { st = v.Store; return nil }); err != nil {
 		return err
