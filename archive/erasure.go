@@ -133,7 +133,9 @@ func (l *leader) erasureProgress(state *fsm.ArchiveState, q erasureQuestion) eve
 	}
 	p := event.ErasureProgress{State: l.erasures.ask(q)}
 	problem := l.problems.first()
-	if problem == nil || p.State == event.ErasureDone || l.erasures.serving.Load() {
+	// A running attempt may have passed the problem. But in a directory that hangs, the attempt never ends.
+	hangs := errors.Is(problem, errNoAnswer)
+	if problem == nil || p.State == event.ErasureDone || l.erasures.serving.Load() && !hangs {
 		return p
 	}
 	if q.Start && l.erasures.mayRetry(erasureRetryEvery*l.ShipEvery) {
@@ -151,7 +153,7 @@ const mostBases = 3
 // eraseNow does the work of two rounds at once. It returns the index up to which the deletions have left the bucket. Under
 // load there are always newer deletions. So the state cannot say when the work is done, and eraseNow checks this itself.
 func (r *rounds) eraseNow(ctx context.Context) (uint64, error) {
-	index := r.State.Applied()
+	index, began := r.State.Applied(), time.Now()
 	// This also waits for a pack that is being written. It can have a run that was deleted meanwhile.
 	if err := r.compareListing(ctx); err != nil {
 		return 0, err
@@ -164,6 +166,12 @@ func (r *rounds) eraseNow(ctx context.Context) (uint64, error) {
 	if err := r.replaceBackup(ctx); err != nil {
 		return 0, err
 	}
+	// A leader that was killed a moment ago can have left a part of an object. This leader's own writes from before began have
+	// ended: the steps above have waited for them.
+	if err := r.mayWrite(ctx); err != nil {
+		return 0, err
+	}
+	r.dropUnfinished(ctx, began)
 	if err := step(ctx, &r.erase, r.eraseOld); err != nil {
 		return 0, err
 	}

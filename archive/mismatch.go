@@ -99,7 +99,7 @@ func (l *leader) checkMembers(ctx context.Context) error {
 		if err == nil {
 			err = l.compareViews(found, l.views(ctx, peers))
 		}
-		if err != nil || l.conflictWith(found) != nil {
+		if err != nil || l.conflictWith(ctx, found) != nil {
 			return err
 		}
 		if found == nil {

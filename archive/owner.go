@@ -14,6 +14,7 @@ import (
 	"github.com/runlog/runlog/archive/backup"
 	"github.com/runlog/runlog/archive/bucket"
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/fsm"
 )
 
 // Two clusters have the same id if one was started from copies of the other's disks. Each would delete the other's objects.
@@ -25,6 +26,8 @@ var (
 	errConflict = errors.New("nothing is written or deleted")
 	// errNotOwner means that the owner object no longer has this leader's token.
 	errNotOwner = errors.New("the owner object was replaced")
+	// errNoAnswer means that a read of the owner object hangs.
+	errNoAnswer = errors.New("did not answer")
 )
 
 // owner is what a leader has done to own the folder.
@@ -60,7 +63,7 @@ func readOwner(ctx context.Context, folder bucket.Store) ([]byte, error) {
 	case errors.Is(err, bucket.ErrNotFound):
 		return nil, nil
 	case err != nil && reading.Err() != nil && ctx.Err() == nil:
-		return nil, fmt.Errorf("%s did not answer within %s", folder, lookWithin)
+		return nil, fmt.Errorf("%s %w within %s", folder, errNoAnswer, lookWithin)
 	}
 	return object, err
 }
@@ -78,7 +81,7 @@ func (l *leader) claim(ctx context.Context, shipper *backup.Shipper) error {
 		if err != nil {
 			return err
 		}
-		if err = l.conflictWith(found); err == nil {
+		if err = l.conflictWith(ctx, found); err == nil {
 			err = l.resume(ctx, shipper)
 		}
 		if errors.Is(err, errConflict) && l.mayTakeOver(found) {
@@ -92,15 +95,25 @@ func (l *leader) claim(ctx context.Context, shipper *backup.Shipper) error {
 }
 
 // conflictWith returns errConflict unless this cluster has left the owner object as it was found.
-func (l *leader) conflictWith(found []byte) error {
+func (l *leader) conflictWith(ctx context.Context, found []byte) error {
 	s := l.State.Archive()
 	switch {
 	case found != nil && !s.Knows(tokenIn(found)):
 		return fmt.Errorf("%w, because another cluster with the same id has written to %s", errConflict, l.folder)
-	case found == nil && hasOwnPacks(s):
-		return fmt.Errorf("%w, because %s/%s is missing: --archive may name the wrong place", errConflict, l.folder, ownerKey)
+	case found != nil:
+		return nil
 	}
-	return nil
+	missing := fmt.Errorf("%w, because %s/%s is missing: --archive may name the wrong place", errConflict, l.folder, ownerKey)
+	if hasOwnPacks(s) {
+		return missing
+	}
+	// Packs whose runs are all deleted count too. In an empty mount point, their erasure would seem to succeed.
+	return l.State.EachPack(ctx, func(pack fsm.Pack) error {
+		if l.inherited(&pack) {
+			return nil
+		}
+		return missing
+	})
 }
 
 // resume is [backup.Shipper.Resume]. It finds a copy of the cluster that was made during a term, which knows the token.

@@ -154,10 +154,15 @@ func (r *rounds) eraseOld(ctx context.Context) error {
 	}
 	r.plan()
 	// Prune has waited for a base that was being written. So old uploads belong to leaders that have died.
-	if err := r.folder.DropUnfinished(ctx, "", time.Now().Add(-abandonedAfter)); err != nil && ctx.Err() == nil {
+	r.dropUnfinished(ctx, time.Now().Add(-abandonedAfter))
+	return unerased
+}
+
+// dropUnfinished removes the uploads that began before a time and have not finished.
+func (r *rounds) dropUnfinished(ctx context.Context, before time.Time) {
+	if err := r.folder.DropUnfinished(ctx, "", before); err != nil && ctx.Err() == nil {
 		r.logger.Warn("unfinished uploads to the archive cannot be removed", "error", err)
 	}
-	return unerased
 }
 
 // plan sets the time of the next round from the age of the newest base, so that changes of the leader do not delay it.

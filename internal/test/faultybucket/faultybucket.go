@@ -88,6 +88,7 @@ type Bucket struct {
 	objects  map[string][]byte // the values are never changed in place
 	fault    Fault
 	warnings []string
+	dropped  time.Time // see DroppedBefore
 	requests []Request
 	trips    int // the length of the longest chain of finished requests
 }
@@ -297,8 +298,20 @@ func (b *Bucket) Delete(ctx context.Context, key string) error {
 }
 
 // DropUnfinished implements [bucket.Store]. A Put leaves nothing behind in this store.
-func (b *Bucket) DropUnfinished(ctx context.Context, prefix string, _ time.Time) error {
-	return b.serve(ctx, Request{Other, prefix}, func() error { return nil })
+func (b *Bucket) DropUnfinished(ctx context.Context, prefix string, before time.Time) error {
+	return b.serve(ctx, Request{Other, prefix}, func() error {
+		if before.After(b.dropped) {
+			b.dropped = before
+		}
+		return nil
+	})
+}
+
+// DroppedBefore returns the latest time that DropUnfinished has got.
+func (b *Bucket) DroppedBefore() time.Time {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.dropped
 }
 
 // Warnings implements [bucket.Store].

@@ -199,7 +199,11 @@ func TestWaitErasesNodesAndBucket(t *testing.T) {
 		if _, err := declined.Run(c.Context()); !errors.Is(err, ErrDeclined) {
 			c.Fatal(err)
 		}
+		began := time.Now()
 		r := c.erase("ana:", true)
+		if dropped := c.bucket.DroppedBefore(); dropped.Before(began) {
+			c.Errorf("the unfinished uploads of the last %s stay", began.Sub(dropped))
+		}
 		want := []string{"the fork copy-of-copy keeps the events of run forked: delete the fork"}
 		if r.Threads != 3 || len(r.Clean) != 4 || r.Erased || r.ErasedBy != nil || !slices.Equal(r.NotReached, want) {
 			c.Errorf("report: %+v", r)
@@ -241,6 +245,48 @@ func TestNamesWhatItCannotReach(t *testing.T) {
 			c.Errorf("the text is in %v", found)
 		}
 	})
+}
+
+// TestArchiveThatIsNotReached: the archive is never called clean while its objects are out of reach.
+func TestArchiveThatIsNotReached(t *testing.T) {
+	for name, lose := range map[string]func(*faultybucket.Bucket) (mend func()){
+		"empty mount point": func(b *faultybucket.Bucket) func() {
+			mounted := b.Replace(nil)
+			return func() { b.Replace(mounted) }
+		},
+		"directory that hangs": func(b *faultybucket.Bucket) func() {
+			mended := make(chan struct{})
+			b.SetFault(func(ctx context.Context, _ faultybucket.Request, do func() error) error {
+				select {
+				case <-mended:
+				case <-ctx.Done():
+				}
+				return do()
+			})
+			return func() { close(mended) }
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			inCluster(t, never, func(c *cluster) {
+				c.write("r", "ana:chat", secret) // the only run, so no pack has runs after the deletion
+				c.archiveAll()
+				mend := lose(c.bucket)
+				ctx, cancel := context.WithTimeout(c.Context(), 2*time.Minute)
+				defer cancel()
+				r, err := c.job("ana:", true).Run(ctx)
+				if err != nil || len(r.NotReached) != 1 || !strings.HasPrefix(r.NotReached[0], "archive: failing") {
+					c.Errorf("report: %+v, %v", r, err)
+				}
+				mend()
+				if r = c.erase("ana:", true); !r.Erased {
+					c.Errorf("second report: %+v", r)
+				}
+				if found := c.find(secret); len(found) > 0 {
+					c.Errorf("the text is in %v", found)
+				}
+			})
+		})
+	}
 }
 
 func TestQuietNodesEraseByThemselves(t *testing.T) {
