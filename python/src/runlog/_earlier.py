@@ -34,6 +34,11 @@ class EarlierStep:
         """The record with which the step has ended, or None if it was cut off."""
         return next((record for record in reversed(self.records) if record.get("step") == self.name), None)
 
+    @property
+    def is_of_graph(self) -> bool:
+        """Whether the integration with LangGraph has stored the step."""
+        return any("call" in record or "graph" in record for record in self.records)
+
     def copy_of_outcome(self, name: str) -> Json | None:
         """Returns a record with the step's outcome that refers to no other event."""
         if (outcome := self.outcome) is None:

@@ -105,9 +105,10 @@ class Execution:
 
     async def show_earlier_results(self) -> None:
         """Gives readers and the agent the results that earlier runs have got for the calls of this branch."""
-        for tool in self.journal.earlier.tools:
-            if tool.result and tool.result["toolCallId"] not in self.calls:
-                await self.commit([tool.result])
+        input = (self.journal.started or {}).get("input")
+        answers = isinstance(input, dict) and bool(input.get("resume"))
+        # A call has one result in a run. A graph may run its tool again after a new answer, so its results wait.
+        await self._show_results([tool for tool in self.journal.earlier.tools if not (answers and tool.is_of_graph)])
         self.journal.earlier.add_results(self.branch["messages"])
 
     @contextmanager
@@ -135,6 +136,7 @@ class Execution:
             await self._step_ended.wait()
             await asyncio.sleep(0)
         self.over = True
+        await self._show_results([tool for tool in self.journal.earlier.tools if tool.original_id not in self.calls])
 
     async def perform(
         self,
@@ -204,6 +206,11 @@ class Execution:
             content, mark = (record["error"], "failed") if "error" in record else (INTERRUPTED, "interrupted")
             events = [*events, result_event(call_id, content, {mark: True})]
         await self.commit(events, record)
+
+    async def _show_results(self, tools: Sequence[EarlierStep]) -> None:
+        for tool in tools:
+            if tool.result and tool.result["toolCallId"] not in self.calls:
+                await self.commit([tool.result])
 
     def _current_attempt(self) -> Attempt | None:
         attempt = current_attempt.get()

@@ -77,6 +77,11 @@ class Journal:
         made_here = start is not None and (name not in self._first_begins or start < self._first_begins[name])
         if made_here or not (tool := self.earlier.tool(call_id)):
             return None
+        self.continue_tool(name, tool)
+        return tool
+
+    def continue_tool(self, name: str, tool: EarlierStep) -> None:
+        """Makes the attempts and the inner steps of an earlier tool those of the step `name`."""
         self.earlier.taken[name] = tool
         inner: defaultdict[str, list[Timed]] = defaultdict(list)
         finished_here = {*self.finished}
@@ -88,7 +93,6 @@ class Journal:
                     inner[scope_of(step)].append(Timed(record))
         for prefix, records in inner.items():
             self.scopes[prefix][:0] = records
-        return tool
 
 
 async def read_journal(nodes: Nodes, run_id: str, thread_id: str, epoch: int) -> Journal:

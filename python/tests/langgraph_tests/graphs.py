@@ -29,6 +29,9 @@ class Model(BaseChatModel):
     def _llm_type(self) -> str:
         return "scripted"
 
+    def bind_tools(self, *_: Any, **__: Any) -> "Model":
+        return self
+
     def _generate(self, *_: Any, **__: Any) -> ChatResult:
         raise AssertionError("the model must stream")
 
@@ -109,7 +112,8 @@ def chat(model: Model | None = None, tools: Any = None, **node_options: Any) -> 
 
 
 def tool_node(tools: list[Any], **options: Any) -> ToolNode:
-    return ToolNode(tools, awrap_tool_call=durable_tools(no_repeat=["pay", "refund"]), **options)
+    no_repeat = {"pay", "refund"} & {one.name for one in tools}
+    return ToolNode(tools, awrap_tool_call=durable_tools(no_repeat=no_repeat), **options)
 
 
 def sequence(*nodes: Any, state: Any = MessagesState) -> Any:

@@ -13,7 +13,7 @@ from langgraph.constants import START, TAG_NOSTREAM
 from langgraph.errors import ParentCommand
 from langgraph.types import Overwrite
 
-from .._events import Json, call_events, result_event, to_text
+from .._events import CANCELLED, INTERRUPTED, Json, call_events, result_event, to_text
 from .._execution import Execution
 from .._live_message import LiveMessage
 
@@ -37,6 +37,8 @@ class Display(BaseCallbackHandler):
     run_inline = True
 
     def __init__(self, execution: Execution) -> None:
+        self.hidden: set[str | None] = set()
+        """The ids of results that readers have from an earlier run."""
         self._execution = execution
         self._lock = threading.Lock()
         self._answers: dict[uuid.UUID, _Answer] = {}
@@ -88,6 +90,10 @@ class Display(BaseCallbackHandler):
         for _ in self._new_messages(channel, value, convert=False):
             pass
 
+    def knows(self, message: Any) -> bool:
+        """Reports whether a message was shown, or was in the state before."""
+        return (message.id if isinstance(message, BaseMessage) else id(message)) in self._known
+
     def events_of(self, writes: Sequence[tuple[str, Any]], task_id: str, task_path: str) -> list[Json]:
         """Returns the events that belong to the writes of a node."""
         if any(channel in ("__error__", "__interrupt__") for channel, _ in writes):
@@ -108,9 +114,11 @@ class Display(BaseCallbackHandler):
         """Returns the event with a tool's result, unless the call has one. `before` are events of the same append."""
         call_id = message.tool_call_id
         starts_again = any(event["type"] == "TOOL_CALL_START" and event["toolCallId"] == call_id for event in before)
-        if self._execution.calls.get(call_id) and not starts_again:
+        if message.id in self.hidden or (self._execution.calls.get(call_id) and not starts_again):
             return []
-        return [result_event(call_id, content_of(message), {"failed": True} if message.status == "error" else None)]
+        content = content_of(message)
+        mark = "interrupted" if content in (INTERRUPTED, CANCELLED) else "failed"
+        return [result_event(call_id, content, {mark: True} if message.status == "error" else None)]
 
     def _answer_events(self, message: AIMessage, answers: list[_Answer]) -> list[Json]:
         text = str(message.text)

@@ -27,20 +27,29 @@ def owed_results(state: Sequence[Any], conversation: Sequence[Json]) -> list[Too
         if isinstance(message, ToolMessage):
             answered.add(message.tool_call_id)
         elif isinstance(message, AIMessage):
-            return [_result(call["id"], conversation) for call in message.tool_calls if call["id"] not in answered]
+            owed = [call["id"] for call in message.tool_calls if call["id"] not in answered]
+            return [result_for(call_id, conversation, NOT_ANSWERED) for call_id in owed]
         else:
             break
     return []
 
 
-def _result(call_id: str | None, conversation: Sequence[Json]) -> ToolMessage:
+def result_for(call_id: str | None, conversation: Sequence[Json], otherwise: str) -> ToolMessage:
+    """Returns the result that the conversation has for the newest call with an id, or else an error with a text."""
     for message in reversed(conversation):
         if message["role"] == "tool" and _is_call(message["toolCallId"], call_id):
             content = message["content"]
             return ToolMessage(content if isinstance(content, str) else to_text(content), tool_call_id=call_id)
         if any(_is_call(call["id"], call_id) for call in message.get("toolCalls", ())):
             break
-    return ToolMessage(NOT_ANSWERED, tool_call_id=call_id, status="error")
+    return ToolMessage(otherwise, tool_call_id=call_id, status="error")
+
+
+def has_result(conversation: Sequence[Json], call_id: str, content: str) -> bool:
+    """Reports whether the newest call with an id has a result, and one of the calls with this id has a content."""
+    results = [one for one in conversation if one["role"] == "tool" and _is_call(one["toolCallId"], call_id)]
+    is_answered = result_for(call_id, conversation, NOT_ANSWERED).content != NOT_ANSWERED
+    return is_answered and any(result["content"] == content for result in results)
 
 
 def _is_call(id_in_transcript: str, call_id: str | None) -> bool:

@@ -2,8 +2,8 @@
 
 LangGraph gives the n-th `interrupt()` of a node the n-th answer, and the n-th subgraph the n-th checkpoint. This works
 only if the whole node runs again. But finished calls do not run again, so a call would get the approval or the subgraph
-of another one. LangGraph has no documented way to change the numbering. This module is the only one that uses its
-internals.
+of another one. LangGraph has no documented way to change the numbering. This module is the only one that uses the
+private members of its configs.
 """
 
 import dataclasses
@@ -30,6 +30,16 @@ def isolate(config: RunnableConfig, call: str, answers: list[Any]) -> None:
     except (KeyError, AttributeError, TypeError) as error:
         raise RuntimeError("durable_tools does not work with this version of LangGraph") from error
     config["configurable"] = {**config["configurable"], _SCRATCHPAD: own}
+
+
+def checkpointer_of(config: RunnableConfig) -> object:
+    """Returns the checkpointer of the graph in which a node runs, or of the graphs around it."""
+    return config.get("configurable", {}).get("__pregel_checkpointer")
+
+
+def context_of(config: RunnableConfig) -> object:
+    """Returns the runtime context of the graph that reads its checkpoint with a config."""
+    return getattr(config["configurable"].get("__pregel_runtime"), "context", None)
 
 
 def interrupt_id(call: str) -> str:

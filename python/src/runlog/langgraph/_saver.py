@@ -1,9 +1,8 @@
 """The checkpointer."""
 
-import asyncio
 import itertools
-from collections.abc import AsyncIterator, Coroutine, Iterator, Sequence
-from typing import Any, TypeVar
+from collections.abc import AsyncIterator, Iterator, Sequence
+from typing import Any
 
 from langchain_core.runnables import RunnableConfig
 from langgraph.checkpoint.base import (
@@ -13,16 +12,19 @@ from langgraph.checkpoint.base import (
     Checkpoint,
     CheckpointMetadata,
     CheckpointTuple,
+    PendingWrite,
     get_checkpoint_id,
     get_checkpoint_metadata,
 )
 from langgraph.checkpoint.serde.base import SerializerProtocol
 
+from ._contexts import Contexts
 from ._display import Display
+from ._effects import insert_untold, told_by
 from ._format import Operation, Stored, Value
+from ._isolation import context_of
 from ._store import Store
-
-T = TypeVar("T")
+from ._threads import wait_for
 
 
 class Saver(BaseCheckpointSaver[int]):
@@ -31,6 +33,9 @@ class Saver(BaseCheckpointSaver[int]):
     def __init__(self, store: Store, display: Display | None = None, serde: SerializerProtocol | None = None) -> None:
         super().__init__(serde=serde)
         self.store, self._display = store, display
+        self.contexts: Contexts | None = None
+        self.opened: set[str] = set()
+        """The namespaces of the graphs that have begun or continued with this checkpointer."""
 
     def dump(self, value: Any) -> Value:
         """Serializes a value for an operation."""
@@ -42,11 +47,15 @@ class Saver(BaseCheckpointSaver[int]):
 
     async def aget_tuple(self, config: RunnableConfig) -> CheckpointTuple | None:
         thread, namespace = _place_of(config)
+        self.opened.add(namespace)
+        if self.contexts:
+            self.contexts.restore(namespace, context_of(config))
         id = get_checkpoint_id(config) or self.store.state.newest_checkpoint(thread, namespace)
         if id is None or id not in self.store.state.checkpoints[thread, namespace]:
             return None
         found = self._tuple(thread, namespace, id)
         if self._display:
+            found = found._replace(pending_writes=[*self._without_new_answers(id, found.pending_writes or [])])
             written = [(channel, value) for _, channel, value in found.pending_writes or ()]
             for channel, value in [*found.checkpoint["channel_values"].items(), *written]:
                 self._display.note(channel, value)
@@ -77,16 +86,18 @@ class Saver(BaseCheckpointSaver[int]):
         thread, namespace = _place_of(config)
         parent_id = get_checkpoint_id(config)
         parent = self.store.state.checkpoints[thread, namespace].get(parent_id or "")
+        told = self._tell(namespace, checkpoint) if self._display else []
         values: dict[str, Stored | Value] = {}
         for channel, value in checkpoint["channel_values"].items():
-            if parent and channel in parent.values and channel not in new_versions:
+            if parent and channel in parent.values and channel not in new_versions and channel not in told:
                 values[channel] = parent.values[channel]
                 continue
             if self._display:
                 self._display.note(channel, value)
             values[channel] = self.dump(value)
         body = self.dump([{**checkpoint, "channel_values": {}}, get_checkpoint_metadata(config, metadata)])
-        await self.store.commit([["checkpoint", thread, namespace, checkpoint["id"], parent_id, body, values]])
+        operation = ["checkpoint", thread, namespace, checkpoint["id"], parent_id, body, values]
+        await self.store.commit([operation, *(["told", namespace, channel] for channel in told)])
         return _config(thread, namespace, checkpoint["id"])
 
     async def aput_writes(
@@ -101,6 +112,8 @@ class Saver(BaseCheckpointSaver[int]):
         for channel, value in writes:
             if channel == "__interrupt__" and isinstance(value, list | tuple):
                 operations.append(["ask", [interrupt.id for interrupt in value if hasattr(interrupt, "id")]])
+        operations += told_by(writes, self.store.state.effects)
+        operations += self.contexts.end_node(task_id, writes) if self.contexts else []
         await self.store.commit(operations, events)
 
     async def adelete_thread(self, thread_id: str) -> None:
@@ -110,7 +123,7 @@ class Saver(BaseCheckpointSaver[int]):
     # A synchronous node that invokes a subgraph uses the following methods, from its thread.
 
     def get_tuple(self, config: RunnableConfig) -> CheckpointTuple | None:
-        return self._from_thread(self.aget_tuple(config))
+        return wait_for(self.store.execution.hold.loop, lambda: self.aget_tuple(config))
 
     def put(
         self,
@@ -119,23 +132,31 @@ class Saver(BaseCheckpointSaver[int]):
         metadata: CheckpointMetadata,
         new_versions: ChannelVersions,
     ) -> RunnableConfig:
-        return self._from_thread(self.aput(config, checkpoint, metadata, new_versions))
+        return wait_for(self.store.execution.hold.loop, lambda: self.aput(config, checkpoint, metadata, new_versions))
 
     def put_writes(
         self, config: RunnableConfig, writes: Sequence[tuple[str, Any]], task_id: str, task_path: str = ""
     ) -> None:
-        self._from_thread(self.aput_writes(config, writes, task_id, task_path))
+        wait_for(self.store.execution.hold.loop, lambda: self.aput_writes(config, writes, task_id, task_path))
 
-    def _from_thread(self, work: Coroutine[Any, Any, T]) -> T:
-        loop = self.store.execution.hold.loop
-        try:
-            blocks_loop = asyncio.get_running_loop() is loop
-        except RuntimeError:
-            blocks_loop = False
-        if blocks_loop:
-            work.close()
-            raise RuntimeError("async code must use the async methods of a graph, such as ainvoke and aget_state")
-        return asyncio.run_coroutine_threadsafe(work, loop).result()
+    def _without_new_answers(self, checkpoint_id: str, writes: list[PendingWrite]) -> Iterator[PendingWrite]:
+        """A node that fails keeps its newest answer. It gets that answer again, and would use it for two questions."""
+        answers = self.store.state.node_answers
+        for task_id, channel, value in writes:
+            if channel != "__resume__" or (checkpoint_id, task_id) not in answers:
+                yield task_id, channel, value
+            elif stored := answers[checkpoint_id, task_id]:
+                yield task_id, channel, self.load(stored)
+
+    def _tell(self, namespace: str, checkpoint: Checkpoint) -> list[str]:
+        """Adds the messages that were taken back, and returns the changed channels. They use the checkpoint's lists."""
+        return [
+            channel
+            for (place, channel), (last_id, untold) in self.store.state.untold.items()
+            if place == namespace
+            and isinstance(messages := checkpoint["channel_values"].get(channel), list)
+            and insert_untold(messages, last_id, self.load(untold))
+        ]
 
     def _places(self, wanted: dict[str, Any], before: str | None) -> Iterator[tuple[str, str, str]]:
         for (thread, namespace), checkpoints in [*self.store.state.checkpoints.items()]:

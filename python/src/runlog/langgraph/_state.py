@@ -4,6 +4,7 @@ from collections import defaultdict
 from dataclasses import dataclass
 
 from .._errors import RunlogError
+from .._events import Json
 from ._format import Operation, Stored
 
 
@@ -36,6 +37,19 @@ class GraphState:
         """For each call that has paused, the answers that its earlier interrupts got."""
         self.tools_in_progress: set[str] = set()
         """The calls that must not run again if they were cut off."""
+        self.tool_questions: dict[str, list[str]] = {}
+        """For each call that has paused, the ids of its last interrupts."""
+        self.node_answers: dict[tuple[str, str], Stored | None] = {}
+        """By checkpoint and task: the answers that a node had used when it paused for the last time."""
+        self.effects: dict[str, Json] = {}
+        """By the id of the call: the members of a `BegunCall` that was taken back, until the model has been told."""
+        self.untold: dict[tuple[str, str], tuple[str, Stored]] = {}
+        """By namespace and channel: the id of the last message at the question, and the messages taken back."""
+        self.shown_in: defaultdict[int, set[str]] = defaultdict(set)
+        """By the index of a change in the history: the runs of other branches that have shown its messages again."""
+        self.context_changes: defaultdict[tuple[str, str, str], list[Stored]] = defaultdict(list)
+        """By run, invocation and the namespace of the graph that has got the context."""
+        self._paused_call: str | None = None  # `ask` follows its `tool_pause`
 
     def newest_checkpoint(self, thread_id: str, namespace: str = "") -> str | None:
         """Returns the id of the checkpoint that was stored last."""
@@ -43,6 +57,7 @@ class GraphState:
 
     def apply(self, operation: Operation, run_id: str) -> None:
         """Applies an operation that is stored in a run. These forms must stay readable for ever."""
+        paused_call, self._paused_call = self._paused_call, None
         match operation:
             case ["checkpoint", thread, namespace, id, parent_id, body, values]:
                 self.checkpoints[thread, namespace][id] = SavedCheckpoint(parent_id, body, values)
@@ -51,6 +66,11 @@ class GraphState:
                 for index, channel, value in writes:
                     if index < 0 or (task_id, index) not in saved:  # errors and interrupts replace earlier ones
                         saved[task_id, index] = channel, value
+                if any(channel == "__interrupt__" for _, channel, _ in writes):
+                    answers = next((value for _, channel, value in writes if channel == "__resume__"), None)
+                    self.node_answers[checkpoint_id, task_id] = answers or self.node_answers.get(
+                        (checkpoint_id, task_id)
+                    )
             case ["delete_thread", thread]:
                 for key in [key for key in self.checkpoints if key[0] == thread]:
                     del self.checkpoints[key]
@@ -61,13 +81,27 @@ class GraphState:
                 self.given_messages.update(message_ids)
             case ["ask", interrupt_ids]:
                 self.asked_in.update(dict.fromkeys(interrupt_ids, run_id))
+                if paused_call:
+                    self.tool_questions[paused_call] = interrupt_ids
             case ["tool_begin", call]:
                 self.tools_in_progress.add(call)
             case ["tool_pause", call, answers]:
                 self.tools_in_progress.discard(call)
-                self.tool_answers[call] = answers
+                self.tool_answers[call], self._paused_call = answers, call
             case ["tool_result", call, result]:
                 self.tools_in_progress.discard(call)
                 self.tool_results[call] = result
+            case ["effects", effects]:
+                self.effects = {**effects}
+            case ["settle", call_id]:
+                self.effects.pop(call_id, None)
+            case ["untold", namespace, channel, last_id, messages]:
+                self.untold[namespace, channel] = last_id, messages
+            case ["told", namespace, channel]:
+                self.untold.pop((namespace, channel), None)
+            case ["shown", index]:
+                self.shown_in[index].add(run_id)
+            case ["context", invocation, namespace, _call_id, change]:
+                self.context_changes[run_id, invocation, namespace].append(change)
             case _:
                 raise RunlogError("upgrade_pending", f"a newer version of this package wrote the graph in run {run_id}")

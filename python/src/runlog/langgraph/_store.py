@@ -1,53 +1,86 @@
 """Reads the state of a graph from the step records of a branch, and adds to it."""
 
 import asyncio
-from collections import defaultdict
 from collections.abc import Sequence
-from typing import Any
+from typing import Any, NamedTuple
 
-from .._errors import RunlogError
 from .._events import Json
 from .._execution import Execution
-from .._reading import members_of, read_thread_step_records
+from ._answers import Answers, answers_in
+from ._chain import NAME, Chain, Chains, text_of
 from ._format import Format, Operation
 from ._state import GraphState
 
-_NAME = "%graph"  # no name of a user's step begins like this, because `%` is escaped
+
+class Change(NamedTuple):
+    """A record of a graph or of a tool, and the operations in it."""
+
+    run_id: str
+    record: Json
+    operations: list[Operation]
 
 
 class Store:
     """The graph's state in one run.
 
-    A text of `Format` is the `value` of a step record of its own, or the member `graph` of a tool's record. The first
-    such record of a run has `after`: the run on which it builds, and the number of texts of that run. So a missing run
-    is noticed, and has a name.
+    A text of `Format` is the `value` of a step record of its own, or the member `graph` of a tool's record.
     """
 
     def __init__(self, execution: Execution) -> None:
         self.execution = execution
         self.state = GraphState()
+        self.history: list[Change] = []
+        """What the state is made of. The operation `take_back` removes the changes after a run."""
+        self.taken_back: dict[str, list[Change]] = {}
+        """Each history before a `take_back`, by its last run. The operation `bring_back` returns to it."""
         self.format = Format()
         self.with_next: list[Operation] = []
         """Operations that are stored together with the next ones."""
         self.invoking = False
+        self.run_ids: list[str] = []
+        """The runs on which the state builds."""
+        self._chains: Chains | None = None
         self._lock = asyncio.Lock()
-        self._loaded = False
         self._after: list[Any] | None = None
         self._count = 0  # of the texts in this run
 
     async def load(self) -> None:
-        """Reads the branch, if this has not happened yet."""
+        """Reads the branch, if this has not happened yet.
+
+        A run that answers a question again builds on the run with the last answer, also if that is beside its branch.
+        """
         async with self._lock:
-            if self._loaded:
+            if self._chains:
                 return
-            for run_id, texts in await self._read_chain():
-                for text in texts:
-                    self._apply(text, run_id)
-                if run_id == self.execution.hold.run_id:
-                    self._count = len(texts)
-                else:
-                    self._after = [run_id, len(texts)]
-            self._loaded = True
+            chains = await Chains.read(self.execution)
+            self._build(chain := chains.of_branch())
+            if self._count == 0 and self.answers() and (other := await chains.beside(chain, self.state.asked_in)):
+                self._build(other)
+            self._chains = chains
+
+    def answers(self) -> Answers:
+        """Returns the answers that this run brings for the graph."""
+        answers = answers_in((self.execution.journal.started or {}).get("input"))
+        return {id: answer for id, answer in answers.items() if id in self.state.asked_in}
+
+    async def failed_runs(self) -> dict[str, Answers]:
+        """Returns the answers of the runs since the last question. They have all failed, or were cancelled or lost."""
+        assert self._chains is not None
+        run_ids = dict.fromkeys(change.run_id for change in self.history)
+        return await self._chains.failed_at_end(run_ids, self.state.asked_in)
+
+    async def failed_answers(self, run_id: str) -> Answers:
+        """Returns the answers that a failed run has brought for the graph."""
+        assert self._chains is not None
+        return await self._chains.failed_answers(run_id, self.state.asked_in)
+
+    def state_before(self, index: int) -> GraphState:
+        """Returns the state before a change of the history."""
+        state = GraphState()
+        for change in self.history[:index]:
+            for operation in change.operations:
+                state.apply(operation, change.run_id)
+        return state
 
     async def commit(
         self, operations: list[Operation], events: Sequence[Json] = (), record: Json | None = None
@@ -68,43 +101,37 @@ class Store:
 
     async def _append(self, operations: list[Operation], events: Sequence[Json], record: Json | None) -> None:
         text = self.format.encode(operations)
-        record = {**record, "graph": text} if record else {"step": f"{_NAME}#{self._count + 1}", "value": text}
+        record = {**record, "graph": text} if record else {"step": f"{NAME}#{self._count + 1}", "value": text}
         if self._count == 0 and self._after:
             record["after"] = self._after
         await self.execution.commit(events, record)
         self._count += 1
-        self._apply(text, self.execution.hold.run_id)
+        self._apply(record, self.execution.hold.run_id)
 
-    def _apply(self, text: str, run_id: str) -> None:
-        for operation in self.format.decode(text):
+    def _build(self, chain: Chain) -> None:
+        self.state, self.format, self.run_ids = GraphState(), Format(), [*chain]
+        self.history, self.taken_back = [], {}
+        for run_id, records in chain.items():
+            for record in records:
+                self._apply(record, run_id)
+            count = sum(1 for record in records if text_of(record))
+            if run_id == self.execution.hold.run_id:
+                self._count = count
+            else:
+                self._after = [run_id, count]
+
+    def _apply(self, record: Json, run_id: str) -> None:
+        operations = self.format.decode(text) if (text := text_of(record)) else []
+        match operations:
+            case [["take_back", last_run], *operations]:
+                end = max(index for index, change in enumerate(self.history) if change.run_id == last_run) + 1
+                self._replace_history(self.history[:end])
+            case [["bring_back", last_run], *operations]:
+                self._replace_history(self.taken_back.pop(last_run))
+        self.history.append(Change(run_id, record, operations))
+        for operation in operations:
             self.state.apply(operation, run_id)
 
-    async def _read_chain(self) -> list[tuple[str, list[str]]]:
-        """Returns the texts on which this run builds, by run, the oldest first."""
-        execution = self.execution
-        branch: list[str] = execution.branch["runIds"]
-        records: defaultdict[str, list[Json]] = defaultdict(list)
-        async for stored in read_thread_step_records(execution.nodes, execution.hold.thread_id):
-            if _text_of(record := members_of(stored)):
-                records[stored["runId"]].append(record)
-
-        newest = next((run_id for run_id in reversed(branch) if run_id in records), None)
-        if newest is None and (missing := execution.branch.get("missingRunId")):
-            raise _missing(missing)
-        chain: list[tuple[str, list[str]]] = []
-        link: list[Any] | None = [newest, len(records[newest])] if newest else None
-        while link:
-            run_id, count = link
-            if len(found := records.pop(run_id, [])) < count:
-                raise _missing(run_id)
-            chain.append((run_id, [_text_of(record) for record in found[:count]]))
-            link = found[0].get("after")
-        return chain[::-1]
-
-
-def _text_of(record: Json) -> str:
-    return str(record["value"] if record.get("step", "").startswith(f"{_NAME}#") else record.get("graph", ""))
-
-
-def _missing(run_id: str) -> RunlogError:
-    return RunlogError("run_deleted", f"the graph's state needs run {run_id}, which was deleted or purged")
+    def _replace_history(self, history: list[Change]) -> None:
+        self.taken_back[self.history[-1].run_id], self.history = self.history, history
+        self.state = self.state_before(len(history))

@@ -10,45 +10,34 @@ import json
 import uuid
 import zlib
 from collections import Counter, defaultdict
-from collections.abc import Awaitable, Callable, Collection, Iterator
+from collections.abc import Awaitable, Callable, Iterator, Sequence
+from contextlib import contextmanager
 from contextvars import ContextVar
 from typing import Any
 
 from langchain_core.callbacks import BaseCallbackHandler
 from langchain_core.messages import ToolMessage
+from langchain_core.runnables import RunnableConfig
+from langgraph.config import get_config
 from langgraph.errors import GraphBubbleUp, GraphInterrupt
 from langgraph.prebuilt.tool_node import ToolCallRequest
 from langgraph.types import Command, Interrupt
 
 from .._errors import describe
-from .._events import INTERRUPTED, Json, result_event
-from .._execution import escape
+from .._events import INTERRUPTED, Json
+from .._execution import Framework, current_framework, escape
 from .._step import Attempt
+from ._answers import Answers
+from ._contexts import Contexts
 from ._display import Display, node_namespace
-from ._isolation import interrupt_id, isolate, own_interrupt
+from ._earlier_calls import EarlierCalls
+from ._format import Operation
+from ._isolation import checkpointer_of, interrupt_id, isolate, own_interrupt
+from ._messages import results_in
 from ._saver import Saver
 
 Result = ToolMessage | Command[Any]
 Execute = Callable[[ToolCallRequest], Awaitable[Result]]
-
-
-def durable_tools(*, no_repeat: Collection[str] = ()) -> Callable[[ToolCallRequest, Execute], Awaitable[Result]]:
-    """Returns the `awrap_tool_call` of a ToolNode. It makes each tool call a step while `invoke` runs the graph.
-
-    `no_repeat` names the tools that do not run again if a host dies during their call. A subgraph with tools needs
-    `ainvoke`, because LangGraph's synchronous `invoke` ignores `awrap_tool_call`.
-    """
-    if isinstance(no_repeat, str):
-        raise TypeError("no_repeat takes a list of names")
-    names = frozenset(no_repeat)
-
-    async def wrap(request: ToolCallRequest, execute: Execute) -> Result:
-        calls = current_calls.get()
-        if calls is None:
-            return await execute(request)
-        return await calls.perform(request, execute, repeat=request.tool_call["name"] not in names)
-
-    return wrap
 
 
 class ToolCalls(BaseCallbackHandler):
@@ -57,29 +46,72 @@ class ToolCalls(BaseCallbackHandler):
     run_inline = True
     raise_error = True
 
-    def __init__(self, saver: Saver, display: Display, answers: dict[str, Any]) -> None:
+    def __init__(
+        self, saver: Saver, display: Display, contexts: Contexts, earlier: EarlierCalls, answers: Answers
+    ) -> None:
         self.asking: dict[str, str] = {}
         """The id of the tool call for each interrupt."""
         self._saver, self._display, self._answers = saver, display, answers
         self._store, self._execution = saver.store, saver.store.execution
+        self._contexts, self._earlier = contexts, earlier
+        self.loop = self._execution.hold.loop
+        self._framework = Framework(self._place, pauses=(GraphBubbleUp,))
+        self._fatal: Exception | None = None
         self._locks: defaultdict[str, defaultdict[str, asyncio.Lock]] = defaultdict(lambda: defaultdict(asyncio.Lock))
         self._interrupts: defaultdict[str, dict[str, Interrupt]] = defaultdict(dict)
         self._uses: defaultdict[str, Counter[str]] = defaultdict(Counter)
         self._failures: dict[str, tuple[str, Json]] = {}
         self._nodes: dict[uuid.UUID, str] = {}
 
+    @contextmanager
+    def as_current(self) -> Iterator[None]:
+        """Makes tools and steps belong to this invocation."""
+        calls_before, framework_before = _current_calls.set(self), current_framework.set(self._framework)
+        try:
+            yield
+        finally:
+            current_framework.reset(framework_before)
+            _current_calls.reset(calls_before)
+
+    @contextmanager
+    def fatal(self) -> Iterator[None]:
+        """Makes an exception end the invocation, also if a ToolNode or a tool catches it."""
+        self.check()
+        try:
+            yield
+        except Exception as error:
+            self._fatal = error
+            raise
+
+    def check(self) -> None:
+        """Raises the exception that ends the invocation, if there is one."""
+        self._execution.verdict.check()
+        if self._fatal:
+            raise self._fatal
+
+    def questions(self, namespace: str) -> GraphInterrupt | None:
+        """Returns the interrupts of all calls of a node. A person gets them together."""
+        interrupts = self._interrupts.get(namespace)
+        return GraphInterrupt(tuple(interrupts.values())) if interrupts else None
+
     async def perform(self, request: ToolCallRequest, execute: Execute, *, repeat: bool) -> Result:
         """Returns the stored result of a call, or performs the call."""
         namespace, call_id = request.runtime.config["configurable"]["checkpoint_ns"], request.tool_call["id"] or ""
+        with self.fatal():
+            if not repeat and not _unrepeatable.get() and not self._has_checkpoints(request.runtime.config):
+                raise ValueError(
+                    f"no_repeat cannot protect the tool {request.tool_call['name']}, because its graph does not use "
+                    "the run's checkpointer. Remove checkpointer=False, and give the graph no `configurable` of its own"
+                )
         call = self._identify(request, namespace)
         try:
-            with self._execution.running():
+            with self._execution.running(), self.as_current():
                 async with self._locks[namespace][call_id]:  # a retry of the node waits for a call that still runs
                     result = await self._result(request, execute, namespace, call, repeat)
-        except GraphInterrupt:
-            await self._wait(namespace)  # a person gets the questions of all calls of the node together
-            raise GraphInterrupt(tuple(self._interrupts[namespace].values())) from None
-        for message in _messages_of(result):
+        except GraphInterrupt as own:
+            await self._wait(namespace)
+            raise self.questions(namespace) or own from None
+        for message in results_in(result):
             self._display.note("messages", message)
         return result
 
@@ -92,14 +124,31 @@ class ToolCalls(BaseCallbackHandler):
 
     def on_chain_start(self, serialized: Any, inputs: Any, *, run_id: uuid.UUID, **details: Any) -> None:
         if namespace := node_namespace(details):
+            self.check()
             self._nodes[run_id] = namespace
             self._interrupts.pop(namespace, None)
             self._uses.pop(namespace, None)
 
     def on_chain_end(self, outputs: Any, *, run_id: uuid.UUID, **_: Any) -> None:
         """With `handle_tool_errors=True`, a ToolNode takes an interrupt from its wrapper for an error of the tool."""
-        if interrupts := self._interrupts.get(self._nodes.pop(run_id, "")):
-            raise GraphInterrupt(tuple(interrupts.values()))
+        if namespace := self._nodes.pop(run_id, None):
+            self.check()
+            if questions := self.questions(namespace):
+                raise questions
+            self._earlier.replace_refusals(outputs)
+
+    def _place(self) -> str:
+        """A new host skips finished nodes, so the names of steps count only inside their node."""
+        try:
+            return str(get_config()["configurable"]["checkpoint_ns"])
+        except RuntimeError:  # in Python 3.10, LangGraph does not know in which async node it is
+            return self._store.state.newest_checkpoint(self._execution.hold.thread_id) or ""
+
+    def _has_checkpoints(self, config: RunnableConfig) -> bool:
+        """Without checkpoints, a new host would ask the model again, and would get a call with another id."""
+        is_task = config.get("metadata", {}).get("langgraph_path", [None])[-1] is True  # of the functional API
+        graph = config["configurable"]["checkpoint_ns"].rpartition("|")[0]
+        return isinstance(checkpointer_of(config), Saver) and (is_task or graph in self._saver.opened)
 
     def _identify(self, request: ToolCallRequest, namespace: str) -> str:
         """Returns what a call is known by in all runs. A node can use an id twice, or for other arguments next time."""
@@ -121,28 +170,57 @@ class ToolCalls(BaseCallbackHandler):
         if call in state.tool_results:
             stored: Result = self._saver.load(state.tool_results[call])
             return stored
+        if (outcome := self._earlier.outcome(call_id, call, repeat=repeat)) is not None:
+            result: Result = outcome
+            await self._store_result(call, result, self._result_events(call_id, result), None)
+            return result
         name = self._step_name(call_id)
         raised_here = self._failures.pop(call, None)
         if not repeat and call in state.tools_in_progress and not raised_here:
-            result: Result = ToolMessage(
-                INTERRUPTED, tool_call_id=call_id, name=request.tool_call["name"], status="error"
-            )
-            events = [] if self._execution.calls.get(call_id) else [result_event(call_id, INTERRUPTED, _CUT_OFF)]
-            await self._store_result(call, result, events, {"step": name, "interrupted": True})
+            result = ToolMessage(INTERRUPTED, tool_call_id=call_id, name=request.tool_call["name"], status="error")
+            self._earlier.forget(call_id)
+            record = {"step": name, "interrupted": True}
+            await self._store_result(call, result, self._result_events(call_id, result), record)
             return result
 
+        return await self._attempt(await self._begin(name, call_id, call, repeat), request, execute, call, repeat)
+
+    async def _attempt(
+        self, attempt: Attempt, request: ToolCallRequest, execute: Execute, call: str, repeat: bool
+    ) -> Result:
+        namespace, call_id = request.runtime.config["configurable"]["checkpoint_ns"], request.tool_call["id"] or ""
+        changes: list[Operation] = []
+        unrepeatable_before = _unrepeatable.set(_unrepeatable.get() or not repeat)
+        try:
+            with self._contexts.tool(request.tool_call["name"], call_id, namespace) as changes:
+                result = await self._execute(attempt, request, execute, namespace, call)
+        except Exception:
+            if changes:
+                await self._store.commit(changes)
+            raise
+        finally:
+            _unrepeatable.reset(unrepeatable_before)
+        shown = self._result_events(call_id, result)
+        outcome: Json = {"result": "text"} if shown else {"value": None}
+        if self._earlier.is_refused(call, repeat=repeat):  # the node takes a success for final
+            outcome = {"error": "a person has refused the call"}
+        record = {"step": attempt.name, **outcome}
+        await self._store_result(call, result, [*attempt.success_events(), *shown], record, changes)
+        return result
+
+    async def _begin(self, name: str, call_id: str, call: str, repeat: bool) -> Attempt:
+        self._earlier.continue_as(name, call_id)
         attempt = self._execution.new_attempt(name)
         self._execution.begun_calls.add(call_id)
-        if repeat:
-            await self._execution.commit([], {"begin": name})
-        else:
-            await self._store.commit([["tool_begin", call]], record={"begin": name})
-        result = await self._execute(attempt, request, execute, namespace, call)
-        own = [message for message in _messages_of(result) if message.tool_call_id == call_id]
-        shown = self._display.result_events(own[0]) if own else []
-        record: Json = {"step": name, "result": "text"} if shown else {"step": name, "value": None}
-        await self._store_result(call, result, [*attempt.success_events(), *shown], record)
-        return result
+        record = {"begin": name} | ({"call": call} if self._store.answers() else {})
+        operations = [] if repeat else [["tool_begin", call]]
+        operations += [["settle", call_id]] if call_id in self._store.state.effects else []
+        await (self._store.commit(operations, record=record) if operations else self._execution.commit([], record))
+        return attempt
+
+    def _result_events(self, call_id: str, result: Result) -> list[Json]:
+        own = [message for message in results_in(result) if message.tool_call_id == call_id]
+        return self._display.result_events(own[0]) if own else []
 
     async def _execute(
         self, attempt: Attempt, request: ToolCallRequest, execute: Execute, namespace: str, call: str
@@ -170,11 +248,14 @@ class ToolCalls(BaseCallbackHandler):
                 self._failures[call] = call_id, {"step": attempt.name, "error": describe(error)}
             raise
 
-    async def _store_result(self, call: str, result: Result, events: list[Json], record: Json) -> None:
-        for message in _messages_of(result):
+    async def _store_result(
+        self, call: str, result: Result, events: list[Json], record: Json | None, changes: Sequence[Operation] = ()
+    ) -> None:
+        for message in results_in(result):
             message.id = message.id or str(uuid.uuid4())
-        await self._store.commit([["tool_result", call, self._saver.dump(result)]], events, record)
-        self._execution.journal.finished[record["step"]] = record
+        await self._store.commit([["tool_result", call, self._saver.dump(result)], *changes], events, record)
+        if record:
+            self._execution.journal.finished[record["step"]] = record
 
     def _step_name(self, call_id: str) -> str:
         """A new host does not pass through finished nodes, so it cannot count how often they have used this id."""
@@ -182,15 +263,12 @@ class ToolCalls(BaseCallbackHandler):
         return next(name for name in names if name not in self._execution.journal.finished)
 
 
-_CUT_OFF = {"interrupted": True}
-current_calls: ContextVar[ToolCalls | None] = ContextVar("runlog_tool_calls", default=None)
+_current_calls: ContextVar[ToolCalls | None] = ContextVar("runlog_tool_calls", default=None)
+_unrepeatable: ContextVar[bool] = ContextVar("runlog_unrepeatable", default=False)
+"""Whether the caller is inside a tool of `no_repeat`."""
 
 
-def _messages_of(result: Any) -> Iterator[ToolMessage]:
-    if isinstance(result, ToolMessage):
-        yield result
-    elif isinstance(result, Command):
-        yield from _messages_of(result.update)
-    elif isinstance(result, list | dict):
-        for item in result.values() if isinstance(result, dict) else result:
-            yield from _messages_of(item)
+def calls_of(config: RunnableConfig) -> ToolCalls | None:
+    """Returns the invocation to which a node belongs. A thread of the user has the config, but not the context."""
+    handlers = getattr(config.get("callbacks"), "handlers", ())
+    return _current_calls.get() or next((one for one in handlers if isinstance(one, ToolCalls)), None)

@@ -1,0 +1,35 @@
+"""Finds messages in the values of a graph."""
+
+from collections.abc import Iterator
+from typing import Any
+
+from langchain_core.messages import BaseMessage, ToolMessage
+from langgraph.types import Command, Overwrite
+
+
+def messages_in(value: Any) -> Iterator[BaseMessage | dict[str, Any]]:
+    """Yields the messages in a state, an update or a result. A node may write a message as a dictionary."""
+    if isinstance(value, BaseMessage) or (isinstance(value, dict) and "role" in value):
+        yield value
+    elif isinstance(value, Command):
+        yield from messages_in(value.update)
+    elif isinstance(value, Overwrite):
+        yield from messages_in(value.value)
+    elif isinstance(value, list | tuple | dict):
+        for item in value.values() if isinstance(value, dict) else value:
+            yield from messages_in(item)
+
+
+def results_in(value: Any) -> list[ToolMessage]:
+    """Returns the results of tools in a value."""
+    return [message for message in messages_in(value) if isinstance(message, ToolMessage)]
+
+
+def member_of(message: object, name: str) -> Any:
+    """Returns a member of a message in either form, or None."""
+    return message.get(name) if isinstance(message, dict) else getattr(message, name, None)
+
+
+def calls_in(message: object) -> list[str]:
+    """Returns the ids of a message's tool calls."""
+    return [member_of(call, "id") for call in member_of(message, "tool_calls") or ()]

@@ -1,0 +1,161 @@
+"""A question that is open again, because the run with its answer has failed, was cancelled or was lost.
+
+With the same answers, the graph continues where that run has stopped. With other answers, it goes back to the question.
+What tools have done since then cannot be taken back. The state keeps it as `effects` until the model has been told.
+"""
+
+from collections.abc import Iterator
+from typing import Any
+
+from langchain_core.messages import BaseMessage, ToolMessage
+
+from .._events import INTERRUPTED, Json
+from ._answers import Answers, are_equal
+from ._begun import BegunCall, BegunCalls
+from ._display import Display
+from ._format import Operation
+from ._input import result_for
+from ._messages import calls_in, results_in
+from ._saver import Saver
+from ._state import GraphState
+
+
+class Reopening:
+    """Compares the answers of this run with those of the failed runs before it."""
+
+    def __init__(self, saver: Saver, failed: dict[str, Answers]) -> None:
+        self._saver, self._store, self._failed = saver, saver.store, failed
+        self._execution = saver.store.execution
+        self._answers = {**failed, self._execution.hold.run_id: self._store.answers()}
+        self.run_ids = [*self._answers]
+        """The runs since the question, up to this one."""
+        history = self._store.history
+        self._start = next((n for n, change in enumerate(history) if change.run_id in self._answers), len(history))
+        self._asked = self._store.state_before(self._start)
+
+    @classmethod
+    async def read(cls, saver: Saver) -> "Reopening":
+        """Asks the node for the failed runs. Usually there are none."""
+        return cls(saver, await saver.store.failed_runs())
+
+    async def prepare(self, display: Display) -> "Reopening":
+        """Stores what the state and the readers need before the graph continues. It returns the new comparison."""
+        store = self._store
+        if self._is_changed() and (run_id := await self._earlier_try()):
+            await store.commit([["bring_back", run_id]])
+            return await (await Reopening.read(self._saver))._continue_or_take_back(display)
+        return await self._continue_or_take_back(display)
+
+    def calls(self) -> BegunCalls:
+        """Returns the calls that have begun since the question."""
+        known = (self._saver.load(value) for _, values in self._paused(self._asked) for value in values.values())
+        calls = BegunCalls(self._asked.effects, known, self._saver.load)
+        for change in self._store.history[self._start :]:
+            calls.read(change, self._answers[change.run_id], own=change.run_id == self._execution.hold.run_id)
+        return calls
+
+    def _is_changed(self) -> bool:
+        return not all(are_equal(answers, self._store.answers()) for answers in self._failed.values())
+
+    async def _earlier_try(self) -> str | None:
+        """Returns a run with the answers of this one that was taken back, unless a tool has begun since then.
+
+        Nodes get new ids after the graph has gone back. Only in that run's state do their steps have the same names.
+        """
+        later, question = self._store.history, self._store.history[self._start - 1]
+        for run_id, history in reversed([*self._store.taken_back.items()]):
+            has_tools = any("begin" in change.record for change in later[self._start :])
+            if has_tools or len(history) <= self._start or history[self._start - 1] is not question:
+                break
+            if are_equal(await self._store.failed_answers(run_id), self._store.answers()):
+                return run_id
+            later = history
+        return None
+
+    async def _continue_or_take_back(self, display: Display) -> "Reopening":
+        store = self._store
+        is_new = not store.state.invocations.get(self._execution.hold.run_id)
+        unrecorded = dict(self._unrecorded()) if is_new else {}
+        if self._is_changed():
+            effects = unrecorded | {call_id: begun.as_json() for call_id, begun in self.calls().asked.items()}
+            asker = store.history[self._start - 1].run_id
+            await store.commit([["take_back", asker], ["effects", effects], *self._untold()])
+            return Reopening(self._saver, {})
+        if unrecorded:
+            await store.commit([["effects", unrecorded | store.state.effects]])
+        await self._show_changes_beside(display)
+        return self
+
+    def _paused(self, state: GraphState) -> Iterator[tuple[str, Json]]:
+        """Yields the namespace and the values of each graph that waits for an answer."""
+        for (thread, namespace), checkpoints in state.checkpoints.items():
+            if thread == self._execution.hold.thread_id and (newest := state.newest_checkpoint(thread, namespace)):
+                writes = state.writes.get((thread, namespace, newest), {})
+                if any(channel == "__interrupt__" for channel, _ in writes.values()):
+                    yield namespace, checkpoints[newest].values
+
+    def _unrecorded(self) -> Iterator[tuple[str, Json]]:
+        """Yields the effects of runs that are not part of the state. Older versions have left such runs."""
+        for step in self._execution.journal.earlier.tools:
+            if step.run_id not in self._store.run_ids and (outcome := step.outcome):
+                call_id, effect = step.original_id or step.call_id or "", BegunCall(step.run_id, step.name).as_json()
+                if "content" in outcome:
+                    effect["result"] = self._saver.dump(ToolMessage(outcome["content"], tool_call_id=call_id))
+                yield call_id, effect | {"error": outcome.get("error")}
+
+    def _untold(self) -> Iterator[Operation]:
+        """Keeps the messages that readers have got since the question. They can tell of further effects."""
+        state, thread = self._store.state, self._execution.hold.thread_id
+        if [*self._failed][-1] not in self._execution.branch["runIds"]:
+            return
+        for namespace, values in self._paused(self._asked):
+            newest = state.checkpoints[thread, namespace].get(state.newest_checkpoint(thread, namespace) or "")
+            for channel in values.keys() & (newest.values if newest else {}):
+                before = self._saver.load(values[channel])
+                if newest and _is_conversation(before) and before[-1].id:
+                    waiting = state.untold.get((namespace, channel))
+                    messages = [*(self._saver.load(waiting[1]) if waiting else ())]
+                    messages += self._added(before, self._saver.load(newest.values[channel]))
+                    if messages:
+                        yield ["untold", namespace, channel, before[-1].id, self._saver.dump(messages)]
+
+    def _added(self, before: list[BaseMessage], after: Any) -> list[BaseMessage]:
+        """Returns the model's new messages, each with the results of its calls."""
+        known, added = {message.id for message in before}, list[BaseMessage]()
+        for index, message in enumerate(after if _is_conversation(after) else ()):
+            if message.type == "ai" and message.id not in known:
+                results = {result.tool_call_id: result for result in reversed(results_in(after[index:]))}
+                conversation = self._execution.branch["messages"]
+                added += [
+                    message,
+                    *(results.get(id) or result_for(id, conversation, INTERRUPTED) for id in calls_in(message)),
+                ]
+        return added
+
+    async def _show_changes_beside(self, display: Display) -> None:
+        """Shows the messages that the state has from runs beside the branch."""
+        branch, shown = set(self._execution.branch["runIds"]), self._store.state.shown_in
+        if branch.issuperset(self._failed):
+            return
+        for _, values in self._paused(self._asked):
+            for channel, value in values.items():
+                display.note(channel, self._saver.load(value))
+        for index, change in [*enumerate(self._store.history)][self._start :]:
+            is_shown = not branch.isdisjoint({change.run_id, *shown.get(index, ())})
+            for operation in change.operations:
+                match operation:
+                    case ["writes", *_, task_id, writes]:
+                        written = [(channel, self._saver.load(value)) for _, channel, value in writes]
+                    case ["tool_result", _, result]:
+                        task_id, written = "", [("messages", results_in(self._saver.load(result)))]
+                    case _:
+                        continue
+                if is_shown:
+                    for channel, value in written:
+                        display.note(channel, value)
+                elif events := display.events_of(written, task_id, ""):
+                    await self._store.commit([["shown", index]], events)
+
+
+def _is_conversation(value: Any) -> bool:
+    return isinstance(value, list) and bool(value) and all(isinstance(item, BaseMessage) for item in value)

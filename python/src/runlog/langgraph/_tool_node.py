@@ -1,0 +1,153 @@
+"""`durable_tools`, and its connection to the ToolNodes that get it.
+
+A ToolNode does not tell its wrapper which tools it has, and its synchronous `invoke` does not call an async wrapper.
+LangGraph has no hook for either. So this module extends the constructor of ToolNode. It changes only nodes that have
+`durable_tools`, and they behave as before outside a run.
+"""
+
+import functools
+import types
+from collections.abc import Awaitable, Callable, Collection, Iterator
+from typing import Any
+
+from langchain_core.runnables import RunnableConfig
+from langchain_core.tools import BaseTool
+from langgraph.errors import GraphInterrupt
+from langgraph.prebuilt import ToolNode
+from langgraph.prebuilt.tool_node import ToolCallRequest
+from langgraph.pregel import Pregel
+
+from ._isolation import checkpointer_of
+from ._saver import Saver
+from ._threads import require_thread, wait_around
+from ._tools import Execute, Result, calls_of
+
+_SEARCH_DEPTH = 100  # create_agent adds a few closures for each middleware
+_PROTECTIONS = "_runlog_protections"
+
+
+def durable_tools(
+    *, no_repeat: Collection[str | BaseTool] = ()
+) -> Callable[[ToolCallRequest, Execute], Awaitable[Result]]:
+    """Returns the `awrap_tool_call` of a ToolNode. It makes each tool call a step while `invoke` runs the graph.
+
+    `no_repeat` has the tools, or their names, that do not run again if a host dies during their call. A name that no
+    ToolNode with this wrapper has makes the run fail.
+    """
+    protection = _Protection(no_repeat)
+
+    async def wrap(request: ToolCallRequest, execute: Execute) -> Result:
+        config, name = request.runtime.config, request.tool_call["name"]
+        repeat = name not in protection.no_repeat
+        if (calls := calls_of(config)) is None:
+            if not repeat and isinstance(checkpointer_of(config), Saver):
+                raise ValueError(f"no_repeat protects the tool {name} only if runlog.langgraph.invoke runs the graph")
+            return await execute(request)
+        with calls.fatal():
+            protection.check()
+        return await calls.perform(request, execute, repeat=repeat)
+
+    return wrap
+
+
+def check_names(graph: Pregel[Any, Any, Any, Any]) -> None:
+    """Raises ValueError if the `no_repeat` of one of the graph's ToolNodes has an unknown name."""
+    for node in graph.nodes.values():
+        for protection in getattr(node.bound, _PROTECTIONS, ()):
+            protection.check()
+
+
+class _Protection:
+    """The options of one `durable_tools`. Several ToolNodes can share it."""
+
+    def __init__(self, no_repeat: Collection[str | BaseTool]) -> None:
+        if isinstance(no_repeat, str | BaseTool) or not all(isinstance(tool, str | BaseTool) for tool in no_repeat):
+            raise TypeError("no_repeat takes a list of names or tools")
+        self.no_repeat = {tool if isinstance(tool, str) else tool.name for tool in no_repeat}
+        self._unknown = {tool for tool in no_repeat if isinstance(tool, str)}
+        self._tools: set[str] | None = None
+
+    def add_tools(self, names: Collection[str]) -> None:
+        self._tools = {*(self._tools or ()), *names}
+
+    def check(self) -> None:
+        if self._tools is not None and (unknown := self._unknown - self._tools):
+            raise ValueError(f"no_repeat has the unknown names {sorted(unknown)}. The tools are {sorted(self._tools)}")
+
+
+def _connect(node: Any) -> None:
+    """Makes a new ToolNode use `durable_tools` in synchronous calls, too."""
+    protections = [*_protections_in(getattr(node, "_awrap_tool_call", None))]
+    if not protections:
+        return
+    for protection in protections:
+        protection.add_tools(node.tools_by_name)
+    wrap_blocking, wrap_async = node._wrap_tool_call, node._awrap_tool_call
+    # create_agent has each middleware in both wrappers. A user's synchronous wrapper is in no other place.
+    is_repeated = str(getattr(wrap_blocking, "__module__", "")).startswith("langchain.agents.")
+
+    def wrap(request: ToolCallRequest, execute: Callable[[ToolCallRequest], Result]) -> Result:
+        wrapped = (lambda passed: wrap_blocking(passed, execute)) if wrap_blocking else execute
+        if (calls := calls_of(request.runtime.config)) is None:
+            return wrapped(request)
+        return wait_around(calls.loop, wrap_async, request, execute if is_repeated else wrapped)
+
+    # LangGraph searches the closure of a node's function for subgraphs. It would find this node again and again.
+    node.func, node._wrap_tool_call = functools.partial(_run_blocking, node.func), wrap
+    setattr(node, _PROTECTIONS, protections)
+
+
+def _run_blocking(run: Callable[..., Any], input: Any, config: RunnableConfig, **arguments: Any) -> Any:
+    if (calls := calls_of(config)) is None:
+        return run(input, config, **arguments)
+    require_thread(calls.loop)
+    try:
+        return run(input, config, **arguments)
+    except GraphInterrupt as first:  # the thread of another call may have asked later
+        raise calls.questions(config["configurable"].get("checkpoint_ns", "")) or first from None
+
+
+def _protections_in(wrapper: object) -> Iterator[_Protection]:
+    """Finds `durable_tools` in a wrapper. Middleware and functions of the user can be around it."""
+    seen: dict[int, object] = {}
+    level = [wrapper]
+    for _ in range(_SEARCH_DEPTH):
+        level = [seen.setdefault(id(value), value) for value in level if id(value) not in seen]
+        yield from (value for value in level if isinstance(value, _Protection))
+        level = [inner for value in level for inner in _used_by(value) if _may_wrap(inner)]
+
+
+def _may_wrap(value: object) -> bool:
+    kinds = _Protection, types.FunctionType, types.MethodType, functools.partial
+    return issubclass(type(value), kinds)  # isinstance would wake up proxies of the user
+
+
+def _used_by(value: object) -> Iterator[object]:
+    if isinstance(value, types.FunctionType):
+        for cell in value.__closure__ or ():
+            try:
+                yield cell.cell_contents
+            except ValueError:  # the variable has no value yet
+                continue
+        if not str(value.__module__).startswith(("langchain", "langgraph.", "langsmith", "runlog.")):
+            yield from (value.__globals__.get(name) for name in value.__code__.co_names)
+    elif isinstance(value, types.MethodType):
+        yield from (value.__func__, *getattr(value.__self__, "__dict__", {}).values())
+    elif isinstance(value, functools.partial):
+        yield from (value.func, *value.args, *value.keywords.values())
+    elif callable(value):
+        yield from (type(value).__call__, *getattr(value, "__dict__", {}).values())
+
+
+def _extend_constructor() -> None:
+    construct = ToolNode.__init__
+
+    @functools.wraps(construct)
+    def construct_and_connect(node: ToolNode, *arguments: Any, **options: Any) -> None:
+        construct(node, *arguments, **options)
+        _connect(node)
+
+    ToolNode.__init__ = construct_and_connect  # type: ignore[method-assign, assignment]
+
+
+_extend_constructor()
