@@ -12,7 +12,7 @@ from langgraph.pregel import Pregel
 from langgraph.types import Command, Interrupt
 from pydantic import BaseModel
 
-from .._conversation import NOT_ANSWERED
+from .._conversation import NOT_ANSWERED, without_untrusted
 from .._events import CANCELLED, INTERRUPTED, result_event
 from .._reading import find_run
 from .._run import Run
@@ -39,19 +39,28 @@ async def checkpointer(run: Run) -> BaseCheckpointSaver[int]:
 
 
 async def invoke(
-    run: Run, graph: Graph, input: Any = None, config: RunnableConfig | None = None, *, context: Any = None
+    run: Run,
+    graph: Graph,
+    input: Any = None,
+    config: RunnableConfig | None = None,
+    *,
+    context: Any = None,
+    allow_untrusted_instructions: bool = False,
 ) -> dict[str, Any]:
     """Runs a compiled graph, shows its messages to the readers of the run, and returns its final state.
 
     A new host continues at the last checkpoint. The state lasts from run to run of a branch. The default input is
     `{"messages": the user's new messages}`. `interrupt()` ends the run as `waiting`, and the `resume` of the next run
-    answers it. `context` is the graph's runtime context.
+    answers it. `context` is the graph's runtime context. An input loses the system and developer messages that a page
+    has sent, unless `allow_untrusted_instructions` is set.
     """
     if not isinstance(graph, Pregel):
         raise TypeError(f"invoke needs a compiled graph, not {type(graph).__name__}")
     for one in [graph, *(subgraph for _, subgraph in graph.get_subgraphs(recurse=True))]:
         if isinstance(one, Pregel):
             _check(one)
+    if isinstance(input, dict) and isinstance(input.get("messages"), list) and not allow_untrusted_instructions:
+        input = {**input, "messages": without_untrusted(input["messages"])}  # the host can pass `run.messages` on
     name = run._execution.next_name("%invoke")
     store = await _store_of(run)
     if store.invoking:

@@ -90,7 +90,8 @@ def _connect(node: Any) -> None:
         wrapped = (lambda passed: wrap_blocking(passed, execute)) if wrap_blocking else execute
         if (calls := calls_of(request.runtime.config)) is None:
             return wrapped(request)
-        return wait_around(calls.loop, wrap_async, request, execute if is_repeated else wrapped)
+        result: Result = wait_around(calls.loop, wrap_async, request, execute if is_repeated else wrapped)
+        return result
 
     # LangGraph searches the closure of a node's function for subgraphs. It would find this node again and again.
     node.func, node._wrap_tool_call = functools.partial(_run_blocking, node.func), wrap
