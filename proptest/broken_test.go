@@ -27,7 +27,7 @@ func TestLawsCatchWhatIsBroken(t *testing.T) {
 		{"the expiry's re-check of the tail", "fsm/apply_lease.go", "r.Epoch != epoch || r.Tail != tail || r.Ended()", "r.Epoch != epoch || r.Ended()", "./proptest", "TestMachineAgreesWithModel", ""},
 		{"the expiry's re-check of the epoch", "fsm/apply_lease.go", "r.Epoch != epoch || r.Tail != tail || r.Ended()", "r.Tail != tail || r.Ended()", "./proptest", "TestMachineAgreesWithModel", ""},
 		{"the fence, over nodes and real clients", "fsm/apply_append.go", "case epoch != nil && *epoch != r.Epoch:", "case epoch != nil && *epoch > r.Epoch:", "./proptest", "TestTakeoverUnseen", "and got <nil>"},
-		{"the step records", "client/steps/do.go", "\tcase finished:", "\tcase finished && false:", "./proptest", "TestStepsContinueUnseen", "ran again after it had finished"},
+		{"the step records", "client/steps/task.go", "\tcase t.past.outcome != nil:", "\tcase false:", "./proptest", "TestStepsContinueUnseen", "ran again after it had finished"},
 		{"the fence, for steps", "fsm/apply_append.go", "case epoch != nil && *epoch != r.Epoch:", "case epoch != nil && *epoch > r.Epoch:", "./proptest", "TestStepsContinueUnseen", "a replaced host has written"},
 		{"the withdrawal", "client/steps/events.go", "event.WithdrawnKey: true", "event.WithdrawnKey: false", "./proptest", "TestStepsContinueUnseen", "differs from the uninterrupted run"},
 		{"the alignment", "event/alignment/place.go", "\tcase it.class == classLive:", "\tcase true:\nreturn a.append(it)\ncase it.class == classLive:", "./proptest", "TestTakeoverUnseen", "expected the tail at"},
