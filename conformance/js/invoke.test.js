@@ -106,7 +106,8 @@ describe("failures of the model", () => {
     });
   }
 
-  it("a timeout of the SDK fails the run, also if the provider does not listen", async () => {
+  it("a timeout of the SDK fails the run, also if the provider does not listen", async (t) => {
+    t.mock.method(AbortSignal, "timeout"); // the mock keeps the signals. Node.js 20 collects one that only AbortSignal.any has, and it never aborts
     const never = () => /** @type {Promise<never>} */ (new Promise(() => {}));
     for (const settings of [{ model: inTurn(text("half", never)), timeout: { chunkMs: 50 } }, { model: scripted(never), timeout: { totalMs: 500 } }]) {
       const { status, texts } = await invoked("timeout", settings);
