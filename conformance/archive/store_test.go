@@ -30,7 +30,12 @@ func unfinishedUploads(t *testing.T, b *testBucket) (keys []string) {
 	t.Helper()
 	for upload := range b.admin.ListIncompleteUploads(t.Context(), b.name, "", true) {
 		check(t, upload.Err)
-		keys = append(keys, upload.Key)
+		// MinIO also lists the uploads of other buckets. This bucket does not have their parts.
+		_, err := minio.Core{Client: b.admin}.ListObjectParts(t.Context(), b.name, upload.Key, upload.UploadID, 0, 1)
+		if minio.ToErrorResponse(err).Code != minio.NoSuchUpload {
+			check(t, err)
+			keys = append(keys, upload.Key)
+		}
 	}
 	return keys
 }
