@@ -1,0 +1,6 @@
+//go:build soak
+
+package tier
+
+// Soak is true in make soak.
+const Soak = true

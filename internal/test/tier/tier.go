@@ -1,0 +1,35 @@
+package tier
+
+import (
+	"math/rand/v2"
+	"os"
+	"strconv"
+)
+
+// Pick returns soak in make soak, and usual in the other tiers.
+func Pick[T any](usual, soak T) T {
+	if Soak {
+		return soak
+	}
+	return usual
+}
+
+// Seeds returns the seeds 0 to usual-1. In make soak it adds fresh seeds until there are soak of them. Put the seed into
+// the name of the subtest: if RUNLOG_SEED is set, Seeds returns only that seed, so a failure can be repeated.
+func Seeds(usual, soak int) []uint64 {
+	if s := os.Getenv("RUNLOG_SEED"); s != "" {
+		seed, err := strconv.ParseUint(s, 10, 64)
+		if err != nil {
+			panic("RUNLOG_SEED: " + err.Error())
+		}
+		return []uint64{seed}
+	}
+	seeds := make([]uint64, Pick(usual, soak))
+	for i := range seeds {
+		seeds[i] = uint64(i)
+		if i >= usual {
+			seeds[i] = uint64(rand.Uint32())
+		}
+	}
+	return seeds
+}
