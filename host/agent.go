@@ -6,8 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"os"
-	"os/exec"
 	"sync"
 	"time"
 
@@ -39,8 +37,8 @@ type process struct {
 	loggedIn bool   // it has got the login; guarded by agent.mu
 	leave    func() // closes its input, which asks it to end
 	kill     func()
-	over     chan struct{}    // closed when the process and everything that it started have ended
-	exit     *os.ProcessState // set before over is closed
+	over     chan struct{} // closed when the process and everything that it started have ended
+	exit     string        // how it has ended; set before over is closed
 }
 
 // initializeParams tells the agent to use its own files: the host offers neither fs nor terminal.
@@ -124,52 +122,13 @@ func (a *agent) running() *process {
 func (a *agent) start() (*process, error) {
 	ctx, done := context.WithTimeoutCause(a.ctx, startPatience, fmt.Errorf("it did not answer within %s", startPatience))
 	defer done()
-	cmd := exec.Command(a.cfg.Command[0], a.cfg.Command[1:]...)
-	cmd.Env, cmd.Stderr = a.cfg.Env, a.cfg.AgentLog
-	cmd.WaitDelay = slowExit // processes that it started may keep its standard error open
-	in, err := cmd.StdinPipe()
+	started, err := a.cfg.Launch()
 	if err != nil {
 		return nil, err
 	}
-	// The host creates the pipe itself. So the agent counts as ended when its process has ended, even if
-	// another process still has the other end open.
-	out, theirs, err := os.Pipe()
-	if err != nil {
-		return nil, err
-	}
-	cmd.Stdout = theirs
-	start := a.cfg.Start
-	if start == nil {
-		start = (*exec.Cmd).Start
-	}
-	err = start(cmd)
-	theirs.Close()
-	if err != nil {
-		out.Close()
-		return nil, err
-	}
-	p := &process{Conn: jsonrpc.New(a.handler, in, out, a.cfg.AgentLog), over: make(chan struct{})}
-	p.leave = func() { in.Close() }
-	p.kill = func() {
-		p.leave()
-		_ = cmd.Process.Kill() // it may have ended already
-	}
-	go func() {
-		defer close(p.over)
-		go func() { // an agent that closes its output cannot send anything any more
-			<-p.Done()
-			time.AfterFunc(slowExit, p.kill)
-		}()
-		err := cmd.Wait()
-		p.exit = cmd.ProcessState
-		a.cfg.Sweep()
-		_ = out.SetReadDeadline(time.Now().Add(slowExit)) // its last messages are still read
-		<-p.Done()
-		out.Close()
-		a.log.Info("the agent ended", "pid", cmd.Process.Pid, "exit", cmd.ProcessState, "error", err)
-	}()
+	p := a.attach(started)
 	silent := time.AfterFunc(slowStart, func() {
-		a.log.Warn("the agent does not answer yet. Does its command speak ACP over its standard input and output?", "pid", cmd.Process.Pid)
+		a.log.Warn("the agent does not answer yet. Does its command speak ACP over its standard input and output?", "pid", started.PID)
 	})
 	initialized, err := p.Call(ctx, "initialize", initializeParams, nil)
 	silent.Stop()
@@ -186,8 +145,36 @@ func (a *agent) start() (*process, error) {
 		}
 		return nil, err
 	}
-	a.log.Info("the agent runs", "pid", cmd.Process.Pid)
+	a.log.Info("the agent runs", "pid", started.PID)
 	return p, nil
+}
+
+// attach connects to an agent that has started, and watches for its end.
+func (a *agent) attach(started Instance) *process {
+	p := &process{Conn: jsonrpc.New(a.handler, started.Input, started.Output, a.cfg.AgentLog), over: make(chan struct{})}
+	p.leave = func() { started.Input.Close() }
+	p.kill = func() {
+		started.Kill()
+		p.leave()
+	}
+	go func() { // an agent that closes its output cannot send anything any more
+		<-p.Done()
+		time.AfterFunc(slowExit, p.kill)
+	}()
+	go func() {
+		defer close(p.over)
+		exit, err := started.Wait()
+		p.exit = exit
+		a.cfg.Sweep()
+		select { // its last messages are still read
+		case <-p.Done():
+		case <-time.After(slowExit):
+		}
+		started.Output.Close()
+		<-p.Done()
+		a.log.Info("the agent ended", "pid", started.PID, "exit", exit, "error", err)
+	}()
+	return p
 }
 
 // close stops the agent. It is not started again. An idle agent has time to save its sessions. One that works on a prompt is

@@ -1,6 +1,7 @@
 package host
 
 import (
+	"io"
 	"log/slog"
 	"os"
 	"path/filepath"
@@ -11,11 +12,9 @@ import (
 
 // TestAgentThatIsNone: if a command ends before it answers, the error says how it ended, and the log has what it printed.
 func TestAgentThatIsNone(t *testing.T) {
-	startsProcess(t)
+	t.Parallel()
 	text := make(printed, 10)
-	a := newAgent(t.Context(), &Config{
-		Command: []string{"/bin/sh", "-c", "echo please log in; exit 3"}, AgentLog: text, Sweep: func() {}, Logger: slog.New(slog.DiscardHandler),
-	}, nil)
+	a := scriptAgent(t, "echo please log in; exit 3", text, func() {})
 	defer a.close(true)
 	_, err := a.up(t.Context())
 	if err == nil || !strings.Contains(err.Error(), "exit status 3") {
@@ -30,14 +29,18 @@ func TestAgentThatIsNone(t *testing.T) {
 // shellAgent answers initialize with a member, and then runs a script. sweep is called when it has ended.
 func shellAgent(t *testing.T, sweep func(), answer, then string) *agent {
 	script := `read -r request; id=${request#*'"id":'}; echo '{"jsonrpc":"2.0","id":'"${id%%[,\}]*}"',` + answer + `}'; ` + then
-	return newAgent(t.Context(), &Config{
-		Command: []string{"/bin/sh", "-c", script}, AgentLog: t.Output(), Sweep: sweep, Logger: slog.New(slog.DiscardHandler),
-	}, nil)
+	return scriptAgent(t, script, t.Output(), sweep)
+}
+
+func scriptAgent(t *testing.T, script string, log io.Writer, sweep func()) *agent {
+	cfg := &Config{Command: []string{"/bin/sh", "-c", script}, AgentLog: log, Sweep: sweep, Logger: slog.New(slog.DiscardHandler)}
+	cfg.Launch = cfg.launchCommand
+	return newAgent(t.Context(), cfg, nil)
 }
 
 // TestAgentSaves: an agent that has nothing to do can save its sessions before it ends.
 func TestAgentSaves(t *testing.T) {
-	startsProcess(t)
+	t.Parallel()
 	file := filepath.Join(t.TempDir(), "saved")
 	a := shellAgent(t, func() {}, `"result":{}`, "while read -r request; do :; done; echo all >'"+file+"'")
 	if _, err := a.up(t.Context()); err != nil {
@@ -51,7 +54,7 @@ func TestAgentSaves(t *testing.T) {
 
 // TestFailedStart: when a start has failed, nothing of that process is left that could end the next one.
 func TestFailedStart(t *testing.T) {
-	startsProcess(t)
+	t.Parallel()
 	var swept atomic.Bool
 	a := shellAgent(t, func() { swept.Store(true) }, `"error":{"code":-32000,"message":"the token has expired"}`, "cat >/dev/null")
 	defer a.close(true)
@@ -69,11 +72,4 @@ type printed chan string
 func (p printed) Write(b []byte) (int, error) {
 	p <- string(b)
 	return len(b), nil
-}
-
-func startsProcess(t *testing.T) {
-	if testing.Short() {
-		t.Skip("starts a process")
-	}
-	t.Parallel()
 }

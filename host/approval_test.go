@@ -9,6 +9,7 @@ import (
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/host"
 	"github.com/runlog/runlog/host/jsonrpc"
+	"github.com/runlog/runlog/internal/test/await"
 )
 
 const (
@@ -28,7 +29,7 @@ func (a *actor) approved(steps string) (prompt, interrupt string) {
 	a.t.Helper()
 	prompt, interrupt = a.prompt(steps+"approve pay 4711"), a.question()
 	a.answer("yes")
-	a.eventually("the command", func() bool { return a.lastOf("call") == "pay 4711" })
+	await.Until(a.t, "the command runs", func() bool { return a.lastOf("call") == "pay 4711" })
 	return prompt, interrupt
 }
 
@@ -38,35 +39,37 @@ func approval(interrupt string) string {
 
 // The call is in the run before the question, and the host dies in the run after it.
 func TestHostDiesDuringAnApprovedCommand(t *testing.T) {
-	s := newStage(t)
-	h := s.host()
-	a := s.actor("c1", h)
-	id, _ := a.approved("")
-	a.restart(h, ownRunsOnly)
-	want(t, "the prompt", a.response(id), "end_turn")
-	contains(t, "the agent got", s.lastOf("prompt"), payCutOff)
-	want(t, "the transcript", a.transcript(), "approve pay 4711|"+payCall+`|{"status":"interrupted","reason":"host_restarted"}|ok`)
+	onStage(t, func(t *testing.T, s *stage) {
+		h := s.host()
+		a := s.actor("c1", h)
+		id, _ := a.approved("")
+		a.restart(h, ownRunsOnly)
+		want(t, "the prompt", a.response(id), "end_turn")
+		contains(t, "the agent got", s.lastOf("prompt"), payCutOff)
+		want(t, "the transcript", a.transcript(), "approve pay 4711|"+payCall+`|{"status":"interrupted","reason":"host_restarted"}|ok`)
+	})
 }
 
 func TestHostDiesBeforeTheApproval(t *testing.T) {
-	s := newStage(t)
-	h := s.host()
-	a := s.actor("c1", h)
-	id := a.prompt(`send {"sessionUpdate":"tool_call","toolCallId":"other","title":"deploy","status":"in_progress"}; approve pay 4711`)
-	a.question()
-	a.restart(h)
-	a.answer("yes")
-	want(t, "the prompt", a.response(id), "end_turn")
-	want(t, "the agent got", s.lastOf("prompt"), `You asked for permission about Bash({"command":"pay 4711"}), and were restarted before the answer came. `+
-		`That call has not run. The answer is: Yes (allow_once). These calls were cut off, and may have taken effect: deploy. Continue with the request.`)
-	contains(t, "the transcript", a.transcript(), payCall+`|{"status":"interrupted"`)
+	onStage(t, func(t *testing.T, s *stage) {
+		h := s.host()
+		a := s.actor("c1", h)
+		id := a.prompt(`send {"sessionUpdate":"tool_call","toolCallId":"other","title":"deploy","status":"in_progress"}; approve pay 4711`)
+		a.question()
+		a.restart(h)
+		a.answer("yes")
+		want(t, "the prompt", a.response(id), "end_turn")
+		want(t, "the agent got", s.lastOf("prompt"), `You asked for permission about Bash({"command":"pay 4711"}), and were restarted before the answer came. `+
+			`That call has not run. The answer is: Yes (allow_once). These calls were cut off, and may have taken effect: deploy. Continue with the request.`)
+		contains(t, "the transcript", a.transcript(), payCall+`|{"status":"interrupted"`)
+	})
 }
 
 // If the turn does not continue, the agent learns of the command with the next prompt.
 func TestApprovedCommandOfAnEndedTurn(t *testing.T) {
 	for name, end := range map[string]func(*actor, *theatre){
 		"the agent dies": func(a *actor, _ *theatre) { a.signal("now") },
-		"the host fails": func(a *actor, h *theatre) { a.restart(h, func(c *host.Config) { c.Interrupted = host.Fail }) },
+		"the host fails": func(a *actor, h *theatre) { a.restart(h, func(c *setup) { c.Interrupted = host.Fail }) },
 		"no host comes": func(a *actor, h *theatre) {
 			run := a.thread().ActiveRun
 			h.stop()
@@ -79,25 +82,26 @@ func TestApprovedCommandOfAnEndedTurn(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			s := newStage(t)
-			h := s.host()
-			a := s.actor("c1", h)
-			id, _ := a.approved("when now die; ")
-			end(a, h)
-			if got := a.response(id); got != "agent_failed" && got != "host_lost" {
-				t.Fatalf("the prompt ends with %s", got)
-			}
-			want(t, "the next prompt", a.ask("say next"), "end_turn")
-			prompts := s.journal(s.disk, "prompt")
-			contains(t, "the agent got", prompts[len(prompts)-2], payCutOff)
-			if got := a.transcript(); strings.Count(got, `"interrupted"`) != 1 || !strings.Contains(got, payCall+`|{"status":"interrupted"`) {
-				t.Errorf("the transcript is %s", got)
-			}
-			a.nothingPending()
-			want(t, "another prompt", a.ask("say more"), "end_turn")
-			if more := s.journal(s.disk, "prompt"); len(more) != len(prompts)+1 {
-				t.Errorf("the agent hears of the command again: %q", more)
-			}
+			onStage(t, func(t *testing.T, s *stage) {
+				h := s.host()
+				a := s.actor("c1", h)
+				id, _ := a.approved("when now die; ")
+				end(a, h)
+				if got := a.response(id); got != "agent_failed" && got != "host_lost" {
+					t.Fatalf("the prompt ends with %s", got)
+				}
+				want(t, "the next prompt", a.ask("say next"), "end_turn")
+				prompts := s.journal(s.disk, "prompt")
+				contains(t, "the agent got", prompts[len(prompts)-2], payCutOff)
+				if got := a.transcript(); strings.Count(got, `"interrupted"`) != 1 || !strings.Contains(got, payCall+`|{"status":"interrupted"`) {
+					t.Errorf("the transcript is %s", got)
+				}
+				a.nothingPending()
+				want(t, "another prompt", a.ask("say more"), "end_turn")
+				if more := s.journal(s.disk, "prompt"); len(more) != len(prompts)+1 {
+					t.Errorf("the agent hears of the command again: %q", more)
+				}
+			})
 		})
 	}
 }
@@ -113,123 +117,130 @@ func (a *actor) nothingPending() {
 
 // However the agent answers a stop, the turn is cancelled, and its approval cannot be given again.
 func TestStopDuringAnApprovedCommand(t *testing.T) {
-	s := newStage(t)
-	a := s.actor("c1", s.host())
-	for _, says := range []string{"cancelled", "end_turn", "error"} {
-		calls := len(s.journal(s.disk, "call"))
-		id, interrupt := a.approved("oncancel " + says + "; ")
-		s.eventually("the command", func() bool { return len(s.journal(s.disk, "call")) > calls })
-		a.stop()
-		want(t, "the prompt", a.response(id), "cancelled")
-		a.nothingPending()
-		thread := a.thread()
-		want(t, "the newest run", string(thread.Runs[0].Status), "cancelled")
-		want(t, "the last message", thread.Messages[len(thread.Messages)-1].Text(), `{"status":"interrupted","reason":"cancelled"}`)
-		if _, err := s.CreateRun(s.ctx, client.NewRun{ThreadID: a.session, Input: json.RawMessage(approval(interrupt))}); err == nil {
-			t.Error("the question can be answered again")
+	onStage(t, func(t *testing.T, s *stage) {
+		a := s.actor("c1", s.host())
+		for _, says := range []string{"cancelled", "end_turn", "error"} {
+			calls := len(s.journal(s.disk, "call"))
+			id, interrupt := a.approved("oncancel " + says + "; ")
+			await.Until(t, "the command runs", func() bool { return len(s.journal(s.disk, "call")) > calls })
+			a.stop()
+			want(t, "the prompt", a.response(id), "cancelled")
+			a.nothingPending()
+			thread := a.thread()
+			want(t, "the newest run", string(thread.Runs[0].Status), "cancelled")
+			want(t, "the last message", thread.Messages[len(thread.Messages)-1].Text(), `{"status":"interrupted","reason":"cancelled"}`)
+			if _, err := s.CreateRun(s.ctx, client.NewRun{ThreadID: a.session, Input: json.RawMessage(approval(interrupt))}); err == nil {
+				t.Error("the question can be answered again")
+			}
 		}
-	}
-	want(t, "the next prompt", a.ask("say next"), "end_turn")
-	if len(a.answers) != 4 {
-		t.Errorf("the responses are %v", a.answers)
-	}
+		want(t, "the next prompt", a.ask("say next"), "end_turn")
+		if len(a.answers) != 4 {
+			t.Errorf("the responses are %v", a.answers)
+		}
+	})
 }
 
 func TestStopWithTwoQuestions(t *testing.T) {
-	s := newStage(t)
-	a := s.actor("c1", s.host())
-	id := a.prompt("ask twice")
-	a.question()
-	a.stop()
-	want(t, "the prompt", a.response(id), "cancelled")
-	const cancelled = `{"outcome":{"outcome":"cancelled"}}`
-	want(t, "the agent got", strings.Join(s.journal(s.disk, "answer"), ""), cancelled+cancelled)
-	a.nothingPending()
-	a.answer("yes")
-	want(t, "the next prompt", a.ask("say next"), "end_turn")
-	if prompts := s.journal(s.disk, "prompt"); len(prompts) != 2 || len(a.requests) != 0 {
-		t.Errorf("the agent got %q, and the client %v", prompts, a.requests)
-	}
+	onStage(t, func(t *testing.T, s *stage) {
+		a := s.actor("c1", s.host())
+		id := a.prompt("ask twice")
+		a.question()
+		a.stop()
+		want(t, "the prompt", a.response(id), "cancelled")
+		const cancelled = `{"outcome":{"outcome":"cancelled"}}`
+		want(t, "the agent got", strings.Join(s.journal(s.disk, "answer"), ""), cancelled+cancelled)
+		a.nothingPending()
+		a.answer("yes")
+		want(t, "the next prompt", a.ask("say next"), "end_turn")
+		if prompts := s.journal(s.disk, "prompt"); len(prompts) != 2 || len(a.requests) != 0 {
+			t.Errorf("the agent got %q, and the client %v", prompts, a.requests)
+		}
+	})
 }
 
 // A stop does not need the process that asked, and the next process is not told to continue.
 func TestStopAfterARestart(t *testing.T) {
-	s := newStage(t)
-	h := s.host()
-	a := s.actor("c1", h)
-	id := a.prompt("approve pay 4711")
-	a.question()
-	a.restart(h)
-	a.stop()
-	want(t, "the prompt", a.response(id), "cancelled")
-	a.nothingPending()
-	want(t, "the agent got", strings.Join(s.journal(s.disk, "prompt"), "|"), "approve pay 4711")
+	onStage(t, func(t *testing.T, s *stage) {
+		h := s.host()
+		a := s.actor("c1", h)
+		id := a.prompt("approve pay 4711")
+		a.question()
+		a.restart(h)
+		a.stop()
+		want(t, "the prompt", a.response(id), "cancelled")
+		a.nothingPending()
+		want(t, "the agent got", strings.Join(s.journal(s.disk, "prompt"), "|"), "approve pay 4711")
+	})
 }
 
 // Without a host, the cluster ends a stopped run, and its question is pending again. An approval then has no effect.
 func TestApprovalAfterAStopWithoutAHost(t *testing.T) {
-	s := newStage(t)
-	h := s.host()
-	a := s.actor("c1", h)
-	_, interrupt := a.approved("")
-	run := a.thread().ActiveRun.RunID
-	h.stop()
-	if _, err := s.Cancel(s.ctx, run, "", 0); err != nil {
-		t.Fatal(err)
-	}
-	s.ended(run)
-	again := a.foreignRun(client.NewRun{}, approval(interrupt))
-	next := s.host()
-	want(t, "the run with the approval", string(s.ended(again).Status), "cancelled")
-	s.eventually("the question is closed", func() bool { return a.thread().Interrupts[0].Status != event.InterruptPending })
-	want(t, "the agent got", strings.Join(s.journal(s.disk, "prompt"), "|"), "approve pay 4711")
-	want(t, "the transcript", a.transcript(), "approve pay 4711|"+payCall+`|{"status":"interrupted","reason":"cancelled"}`)
-	a.visit(next)
-	want(t, "the next prompt", a.ask("say next"), "end_turn")
-	contains(t, "the agent got", s.journal(s.disk, "prompt")[1], payCutOff)
+	onStage(t, func(t *testing.T, s *stage) {
+		h := s.host()
+		a := s.actor("c1", h)
+		_, interrupt := a.approved("")
+		run := a.thread().ActiveRun.RunID
+		h.stop()
+		if _, err := s.Cancel(s.ctx, run, "", 0); err != nil {
+			t.Fatal(err)
+		}
+		s.ended(run)
+		again := a.foreignRun(client.NewRun{}, approval(interrupt))
+		next := s.host()
+		want(t, "the run with the approval", string(s.ended(again).Status), "cancelled")
+		await.Until(t, "the question is closed", func() bool { return a.thread().Interrupts[0].Status != event.InterruptPending })
+		want(t, "the agent got", strings.Join(s.journal(s.disk, "prompt"), "|"), "approve pay 4711")
+		want(t, "the transcript", a.transcript(), "approve pay 4711|"+payCall+`|{"status":"interrupted","reason":"cancelled"}`)
+		a.visit(next)
+		want(t, "the next prompt", a.ask("say next"), "end_turn")
+		contains(t, "the agent got", s.journal(s.disk, "prompt")[1], payCutOff)
+	})
 }
 
 // The host that has asked frees its agent when the answer goes to another host.
 func TestAnswerOnAnotherHost(t *testing.T) {
-	s := newStage(t)
-	first := s.host()
-	a := s.actor("c1", first)
-	id := a.prompt("ask")
-	a.question()
-	a.visit(s.host(s.emptyDisk("b")))
-	a.answer("yes")
-	want(t, "the prompt", a.response(id), "end_turn")
-	s.eventually("the first agent is stopped", func() bool { return strings.Contains(s.lastOf("answer"), "cancelled") })
-	a.visit(first)
-	want(t, "the next prompt", a.ask("say next"), "end_turn")
+	onStage(t, func(t *testing.T, s *stage) {
+		first := s.host()
+		a := s.actor("c1", first)
+		id := a.prompt("ask")
+		a.question()
+		a.visit(s.host(s.emptyDisk("b")))
+		a.answer("yes")
+		want(t, "the prompt", a.response(id), "end_turn")
+		await.Until(t, "the first agent is stopped", func() bool { return strings.Contains(s.lastOf("answer"), "cancelled") })
+		a.visit(first)
+		want(t, "the next prompt", a.ask("say next"), "end_turn")
+	})
 }
 
 func TestAgentWithdrawsItsQuestion(t *testing.T) {
-	s := newStage(t)
-	a := s.actor("c1", s.host())
-	id := a.prompt("when now withdraw; ask; say more")
-	a.question()
-	s.signal("now")
-	want(t, "the prompt", a.response(id), "end_turn")
-	contains(t, "the client gets", a.said(), "|more")
-	a.nothingPending()
+	onStage(t, func(t *testing.T, s *stage) {
+		a := s.actor("c1", s.host())
+		id := a.prompt("when now withdraw; ask; say more")
+		a.question()
+		s.signal("now")
+		want(t, "the prompt", a.response(id), "end_turn")
+		contains(t, "the client gets", a.said(), "|more")
+		a.nothingPending()
+	})
 }
 
 func TestCancelRequest(t *testing.T) {
-	s := newStage(t)
-	h := s.host()
-	a, b := s.actor("c1", h), s.actor("c2", h)
-	mine, theirs := a.prompt("stuck x"), b.prompt("ask")
-	b.question()
-	cancel := func(id string) {
-		a.post(jsonrpc.Message{Method: jsonrpc.MethodCancel, Params: json.RawMessage(`{"requestId":` + id + `}`)})
-	}
-	cancel("4")
-	if run := a.thread().ActiveRun; run == nil || run.CancelRequested {
-		t.Errorf("another id has cancelled the prompt: %+v", run)
-	}
-	cancel(mine)
-	want(t, "the cancelled prompt", a.response(mine), "cancelled")
-	b.answer("yes")
-	want(t, "the other client's prompt with the same id", b.response(theirs), "end_turn")
+	onStage(t, func(t *testing.T, s *stage) {
+		h := s.host()
+		a, b := s.actor("c1", h), s.actor("c2", h)
+		mine, theirs := a.prompt("stuck x"), b.prompt("ask")
+		b.question()
+		cancel := func(id string) {
+			a.post(jsonrpc.Message{Method: jsonrpc.MethodCancel, Params: json.RawMessage(`{"requestId":` + id + `}`)})
+		}
+		cancel("4")
+		if run := a.thread().ActiveRun; run == nil || run.CancelRequested {
+			t.Errorf("another id has cancelled the prompt: %+v", run)
+		}
+		cancel(mine)
+		want(t, "the cancelled prompt", a.response(mine), "cancelled")
+		b.answer("yes")
+		want(t, "the other client's prompt with the same id", b.response(theirs), "end_turn")
+	})
 }

@@ -39,6 +39,8 @@ type Config struct {
 	Env []string
 	// Start starts the agent's process, for a caller that must know its id. nil means [exec.Cmd.Start].
 	Start func(*exec.Cmd) error
+	// Launch starts an agent that is no child process. nil means that the host uses Command, Env and Start.
+	Launch func() (Instance, error)
 	// Interrupted is what happens to runs whose host has died. The default is Continue.
 	Interrupted Interrupted
 	// LeaseMs is the lease time of the runs, and TakeoverMs is how long a run waits for another host.
@@ -67,8 +69,11 @@ func CheckAgent(name string) error {
 }
 
 func (c *Config) complete() error {
-	if c.Client == nil || c.Name == "" || len(c.Command) == 0 {
+	if c.Client == nil || c.Name == "" || len(c.Command) == 0 && c.Launch == nil {
 		return errors.New("host: a client, a name and a command are required")
+	}
+	if c.Launch == nil {
+		c.Launch = c.launchCommand
 	}
 	if c.Interrupted == "" {
 		c.Interrupted = Continue

@@ -6,22 +6,17 @@ import (
 	"fmt"
 	"io"
 	"net/http"
-	"net/http/httptest"
-	"net/http/httputil"
-	"net/url"
 	"regexp"
 	"strings"
 	"sync"
 	"testing"
 
-	"github.com/runlog/runlog/client"
 	"github.com/runlog/runlog/event"
-	"github.com/runlog/runlog/host"
 	"github.com/runlog/runlog/host/jsonrpc"
-	"github.com/runlog/runlog/internal/test/testcluster"
+	"github.com/runlog/runlog/internal/test/tier"
 )
 
-// traffic is what a proxy has seen.
+// traffic is what the host has sent to the cluster.
 type traffic struct {
 	mu       sync.Mutex
 	requests map[string]int // by method and path, without ids
@@ -43,7 +38,10 @@ func (tr *traffic) count(r *http.Request) {
 	tr.requests[r.Method+" "+pathID.ReplaceAllString(r.URL.Path, "$1/*")]++
 	tr.renewed += bytes.Count(body, []byte(`"runId"`))
 	if r.URL.Path == "/v1/append" {
-		r.Body = io.NopCloser(io.TeeReader(r.Body, tr))
+		r.Body = struct {
+			io.Reader
+			io.Closer
+		}{io.TeeReader(r.Body, tr), r.Body}
 	}
 }
 
@@ -55,47 +53,17 @@ func (tr *traffic) Write(part []byte) (int, error) {
 	return len(part), nil
 }
 
-// countingStage returns a stage whose client reaches the cluster through a proxy.
-func countingStage(t *testing.T) (*stage, *traffic) {
-	cluster := testcluster.Start(t, nil)
-	node, err := url.Parse(cluster.URLs()[0])
-	if err != nil {
-		t.Fatal(err)
-	}
-	transport := &http.Transport{DialContext: cluster.Dial, MaxIdleConnsPerHost: 1000}
-	forward := httputil.NewSingleHostReverseProxy(node)
-	forward.Transport, forward.FlushInterval = transport, -1
-	seen := &traffic{requests: map[string]int{}}
-	proxy := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if err := http.NewResponseController(w).EnableFullDuplex(); err != nil {
-			t.Error(err)
-		}
-		seen.count(r)
-		forward.ServeHTTP(w, r)
-	}))
-	t.Cleanup(func() {
-		proxy.CloseClientConnections()
-		proxy.Close()
-		transport.CloseIdleConnections()
-		for i := range 3 {
-			cluster.Stop(i)
-		}
-	})
-	c, err := client.New(client.Config{Servers: []string{proxy.URL}, RetryFor: patience, AttemptTimeout: patience})
-	if err != nil {
-		t.Fatal(err)
-	}
-	return &stage{Client: c, t: t, ctx: t.Context(), disk: t.TempDir()}, seen
-}
-
 // The appends of all runs of a host share a request, and so do the renewals of their leases.
 func TestManyRunsShareRequests(t *testing.T) {
-	if testing.Short() {
-		t.Skip("starts an agent and 400 runs")
-	}
-	const runs, words = 400, 20
-	s, seen := countingStage(t)
-	h := s.host(func(c *host.Config) { c.LeaseMs = 6000 })
+	onStage(t, manyRunsShareRequests)
+}
+
+func manyRunsShareRequests(t *testing.T, s *stage) {
+	const words = 20
+	runs := tier.Pick(100, 400)
+	seen := &traffic{requests: map[string]int{}}
+	s.observe = seen.count
+	h := s.host(func(c *setup) { c.LeaseMs = 6000 })
 	var sessions []event.ThreadID
 	a := s.visitor("c", h)
 	a.stopped() // nobody reads, so all traffic is that of the runs

@@ -19,7 +19,7 @@ type session struct {
 	// idle holds a token while no turn is running. A turn lasts from a prompt to the agent's response.
 	idle chan struct{}
 	// gate is held from a look at the thread to the run that this look leads to.
-	gate sync.Mutex
+	gate requestLock
 	// stirred signals that the agent has sent something, or that somebody wants to use the session.
 	stirred chan struct{}
 	stored  storedRecord
@@ -47,6 +47,7 @@ type session struct {
 
 func newSession(id event.ThreadID) *session {
 	s := &session{id: id, idle: make(chan struct{}, 1), stirred: make(chan struct{}, 1)}
+	s.gate, s.stored.mu = newRequestLock(), newRequestLock()
 	s.idle <- struct{}{}
 	return s
 }

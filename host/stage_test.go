@@ -1,48 +1,33 @@
 package host_test
 
 import (
-	"bufio"
-	"bytes"
 	"context"
-	"encoding/json"
 	"fmt"
 	"log/slog"
+	"net"
 	"net/http"
 	"net/http/httptest"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
-	"time"
+	"testing/synctest"
 
 	"github.com/runlog/runlog/client"
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/host"
-	"github.com/runlog/runlog/host/jsonrpc"
-	"github.com/runlog/runlog/internal/rawjson"
+	"github.com/runlog/runlog/internal/test/await"
+	"github.com/runlog/runlog/internal/test/pipes"
 	"github.com/runlog/runlog/internal/test/scriptedagent"
 	"github.com/runlog/runlog/internal/test/testcluster"
 )
 
-// TestMain also runs the scripted agent, because the hosts start this test program as their agent.
-func TestMain(m *testing.M) {
-	if os.Getenv(scriptedagent.DirVariable) != "" {
-		scriptedagent.Main()
-		return
-	}
-	os.Exit(m.Run())
-}
-
-// patience is the time limit for each wait in a test.
-const patience = time.Minute
-
-// leaseMs is short, so that tests need not wait long after a host has died.
+// leaseMs is short, so that little time must pass after a host has died.
 const leaseMs = 1000
 
-// stage has a cluster, the disk of an agent, and hosts that start and end.
+// stage has a cluster, the disk of an agent, and hosts that start and end. All connections are pipes.
 type stage struct {
 	*client.Client
 	t    *testing.T
@@ -52,17 +37,57 @@ type stage struct {
 	oldNodes atomic.Bool
 	// refuseTakeover makes the next request for a lease fail.
 	refuseTakeover atomic.Bool
-	transport      http.RoundTripper
+	// observe sees each request to the cluster. Set it before the first host starts.
+	observe func(*http.Request)
+
+	toNodes   http.RoundTripper
+	toHosts   *http.Client
+	listeners sync.Map // of the hosts, by address
+	started   int      // number of hosts
 }
 
+// onStage runs a test in virtual time.
+func onStage(t *testing.T, test func(*testing.T, *stage)) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		cluster := testcluster.Start(t, nil)
+		t.Cleanup(cluster.Close)
+		test(t, newStage(t, cluster))
+	})
+}
+
+func newStage(t *testing.T, cluster *testcluster.Cluster) *stage {
+	s := &stage{t: t, disk: t.TempDir(), observe: func(*http.Request) {}}
+	toNodes, toHosts := &http.Transport{DialContext: cluster.Dial}, &http.Transport{DialContext: s.dialHost}
+	t.Cleanup(toNodes.CloseIdleConnections)
+	t.Cleanup(toHosts.CloseIdleConnections)
+	s.toNodes, s.toHosts = toNodes, &http.Client{Transport: toHosts}
+	c, err := client.New(client.Config{Servers: cluster.URLs(), HTTPClient: &http.Client{Transport: s}, RetryFor: await.Limit})
+	if err != nil {
+		t.Fatal(err)
+	}
+	ctx, done := context.WithTimeout(t.Context(), await.Limit)
+	t.Cleanup(done)
+	s.Client, s.ctx = c, ctx
+	return s
+}
+
+func (s *stage) dialHost(ctx context.Context, _, addr string) (net.Conn, error) {
+	l, _ := s.listeners.Load(addr)
+	return l.(*pipes.Listener).Dial(ctx)
+}
+
+// RoundTrip sends a request to the cluster.
 func (s *stage) RoundTrip(r *http.Request) (*http.Response, error) {
+	r = r.Clone(r.Context()) // observe may replace its body
+	s.observe(r)
 	if r.Method == http.MethodPost && strings.HasSuffix(r.URL.Path, "/lease") && s.refuseTakeover.Swap(false) {
 		return problemAnswer(http.StatusForbidden, "forbidden"), nil
 	}
-	if !s.oldNodes.Load() || !strings.HasSuffix(r.URL.Path, "/records") {
-		return s.transport.RoundTrip(r)
+	if s.oldNodes.Load() && strings.HasSuffix(r.URL.Path, "/records") {
+		return problemAnswer(http.StatusServiceUnavailable, "upgrade_pending"), nil
 	}
-	return problemAnswer(http.StatusServiceUnavailable, "upgrade_pending"), nil
+	return s.toNodes.RoundTrip(r)
 }
 
 func problemAnswer(status int, code string) *http.Response {
@@ -73,30 +98,6 @@ func problemAnswer(status int, code string) *http.Response {
 	return w.Result()
 }
 
-func newStage(t *testing.T) *stage {
-	if testing.Short() {
-		t.Skip("starts a cluster and processes")
-	}
-	t.Parallel()
-	cluster := testcluster.Start(t, nil)
-	t.Cleanup(func() {
-		for i := range 3 {
-			cluster.Stop(i)
-		}
-	})
-	transport := &http.Transport{DialContext: cluster.Dial}
-	t.Cleanup(transport.CloseIdleConnections)
-	s := &stage{t: t, disk: t.TempDir(), transport: transport}
-	c, err := client.New(client.Config{Servers: cluster.URLs(), HTTPClient: &http.Client{Transport: s}, RetryFor: patience})
-	if err != nil {
-		t.Fatal(err)
-	}
-	ctx, done := context.WithTimeout(t.Context(), 2*patience)
-	t.Cleanup(done)
-	s.Client, s.ctx = c, ctx
-	return s
-}
-
 // theatre is a host with its HTTP server.
 type theatre struct {
 	*host.Host
@@ -104,50 +105,62 @@ type theatre struct {
 	stop func() // like a death: nothing is released
 }
 
+// setup is the configuration of a host and of its scripted agent.
+type setup struct {
+	host.Config
+	disk, traits string
+}
+
+func (c *setup) launch() (host.Instance, error) {
+	a := scriptedagent.Start(c.disk, c.traits)
+	return host.Instance{PID: a.PID, Input: a.Input, Output: a.Output, Kill: a.Kill, Wait: a.Wait}, nil
+}
+
 // host starts a host. adjust changes the configuration first.
-func (s *stage) host(adjust ...func(*host.Config)) *theatre {
+func (s *stage) host(adjust ...func(*setup)) *theatre {
 	s.t.Helper()
-	self, err := os.Executable()
-	if err != nil {
-		s.t.Fatal(err)
-	}
-	cfg := host.Config{
-		Client: s.Client, Name: "a", Agent: "mock", LeaseMs: leaseMs, TakeoverMs: 60_000, AcceptRuns: true,
-		Command: []string{"/usr/bin/env", scriptedagent.DirVariable + "=" + s.disk, scriptedagent.CanVariable + "=load", self},
-		Logger:  slog.New(slog.NewTextHandler(s.t.Output(), nil)), AgentLog: s.t.Output(),
+	cfg := &setup{disk: s.disk, traits: "load"}
+	cfg.Config = host.Config{
+		Client: s.Client, Name: "a", Agent: "mock", LeaseMs: leaseMs, TakeoverMs: 60_000, AcceptRuns: true, Launch: cfg.launch,
+		Logger: slog.New(slog.NewTextHandler(s.t.Output(), nil)), AgentLog: s.t.Output(),
 	}
 	for _, change := range adjust {
-		change(&cfg)
+		change(cfg)
 	}
-	h, err := host.New(cfg)
+	h, err := host.New(cfg.Config)
 	if err != nil {
 		s.t.Fatal(err)
 	}
-	server := httptest.NewServer(h.Handler())
-	var once sync.Once
-	stop := func() {
-		once.Do(func() {
-			h.Close()
-			server.CloseClientConnections()
-			server.Close()
-		})
-	}
+	s.started++
+	addr := fmt.Sprintf("host%d.http:80", s.started)
+	listener, server := pipes.Listen(addr), &http.Server{Handler: h.Handler()}
+	s.listeners.Store(addr, listener)
+	var serving sync.WaitGroup
+	serving.Go(func() { _ = server.Serve(listener) }) // it ends only when it is closed
+	stop := sync.OnceFunc(func() {
+		h.Close()
+		server.Close()
+		serving.Wait()
+	})
 	s.t.Cleanup(stop)
-	return &theatre{h, server.URL, stop}
+	return &theatre{h, "http://" + addr, stop}
 }
 
 // emptyDisk gives the host another name, and its agent an empty disk.
-func (s *stage) emptyDisk(name event.HolderID) func(*host.Config) {
+func (s *stage) emptyDisk(name event.HolderID) func(*setup) {
 	dir := filepath.Join(s.disk, string(name))
 	if err := os.Mkdir(dir, 0o700); err != nil {
 		s.t.Fatal(err)
 	}
-	return func(c *host.Config) {
-		c.Name = name
-		c.Command = slices.Clone(c.Command)
-		c.Command[1] = scriptedagent.DirVariable + "=" + dir
-	}
+	return func(c *setup) { c.Name, c.disk = name, dir }
 }
+
+// traits sets the traits of the scripted agent.
+func traits(list string) func(*setup) {
+	return func(c *setup) { c.traits = list }
+}
+
+func ownRunsOnly(c *setup) { c.AcceptRuns = false }
 
 // journal returns the requests of one kind that the agents on a disk have received.
 func (s *stage) journal(dir, kind string) []string {
@@ -165,340 +178,11 @@ func (s *stage) journal(dir, kind string) []string {
 	return of
 }
 
-// eventually waits until a condition is true.
-func (s *stage) eventually(what string, so func() bool) {
-	s.t.Helper()
-	for !so() {
-		select {
-		case <-s.ctx.Done():
-			s.t.Fatalf("%s: not within %s", what, 2*patience)
-		case <-time.After(5 * time.Millisecond):
-		}
-	}
-}
-
-// actor is an ACP client with one connection. Its stream can continue on another host.
-type actor struct {
-	*stage
-	id      string
-	session event.ThreadID
-	next    int
-
-	mu       sync.Mutex
-	changed  chan struct{}
-	url      string
-	stopped  context.CancelFunc // ends the current stream
-	last     string             // Last-Event-ID
-	updates  []json.RawMessage
-	requests []jsonrpc.Message
-	answers  map[string]jsonrpc.Message
-}
-
-// actor connects a client to a host and creates a session.
-func (s *stage) actor(id string, at *theatre) *actor {
-	s.t.Helper()
-	return s.visitor(id, at).create(`{"cwd":"/tmp","mcpServers":[]}`)
-}
-
-// create creates the client's session, and waits for the agent's list of commands, which comes without a prompt.
-func (a *actor) create(params string) *actor {
-	s := a.stage
-	s.t.Helper()
-	answer := a.call("session/new", params)
-	var made struct{ SessionID event.ThreadID }
-	if err := json.Unmarshal(answer.Result, &made); err != nil || made.SessionID == "" {
-		s.t.Fatalf("session/new: %+v, %v", answer, err)
-	}
-	a.session = made.SessionID
-	a.until("the commands", func() bool { return len(a.updates) > 0 })
-	return a
-}
-
-// visitor connects a client that has no session yet.
-func (s *stage) visitor(id string, at *theatre) *actor {
-	a := &actor{stage: s, id: id, changed: make(chan struct{}), answers: map[string]jsonrpc.Message{}}
-	a.visit(at)
-	a.call("initialize", `{"protocolVersion":1}`)
-	return a
-}
-
-// visit continues the stream on another host, as package front does after a worker was replaced.
-func (a *actor) visit(at *theatre) {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	if a.stopped != nil {
-		a.stopped()
-	}
-	a.url = at.url
-	ctx, stop := context.WithCancel(a.ctx)
-	a.stopped = stop
-	go a.listen(ctx, at.url)
-}
-
-func (a *actor) listen(ctx context.Context, url string) {
-	for ; ctx.Err() == nil; time.Sleep(5 * time.Millisecond) {
-		r, err := http.NewRequestWithContext(ctx, http.MethodGet, url+"/v1/acp/"+a.id, nil)
-		if err != nil {
-			panic(err)
-		}
-		a.mu.Lock()
-		r.Header.Set("Last-Event-ID", a.last)
-		a.mu.Unlock()
-		resp, err := http.DefaultClient.Do(r)
-		if err != nil {
-			continue
-		}
-		id, data, lines := "", "", bufio.NewScanner(resp.Body)
-		lines.Buffer(nil, 4<<20)
-		for lines.Scan() {
-			if v, ok := strings.CutPrefix(lines.Text(), "id: "); ok {
-				id = v
-			}
-			if v, ok := strings.CutPrefix(lines.Text(), "data: "); ok {
-				data = v
-			}
-			if lines.Text() == "" && data != "" { // without this line, the connection was cut inside the event
-				a.hear(ctx, id, []byte(data))
-				data = ""
-			}
-		}
-		resp.Body.Close()
-	}
-}
-
-func (a *actor) hear(ctx context.Context, id string, data []byte) {
-	var m jsonrpc.Message
-	if err := json.Unmarshal(data, &m); err != nil {
-		panic(err)
-	}
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	if ctx.Err() != nil {
-		return // the client has moved to another host
-	}
-	a.last = id
-	switch {
-	case m.IsRequest():
-		a.requests = append(a.requests, m)
-	case m.IsResponse():
-		a.answers[string(m.ID)] = m
-	case m.Method != "":
-		var p struct{ Update json.RawMessage }
-		if err := json.Unmarshal(m.Params, &p); err != nil {
-			panic(err)
-		}
-		a.updates = append(a.updates, p.Update)
-	}
-	close(a.changed)
-	a.changed = make(chan struct{})
-}
-
-// post sends a message and returns the response in its body, if there is one.
-func (a *actor) post(m jsonrpc.Message) *jsonrpc.Message {
-	a.t.Helper()
-	body, err := m.MarshalJSON()
-	if err != nil {
-		a.t.Fatal(err)
-	}
-	a.mu.Lock()
-	url := a.url
-	a.mu.Unlock()
-	r, err := http.NewRequestWithContext(a.ctx, http.MethodPost, url+"/v1/acp/"+a.id+"?agent=mock", bytes.NewReader(body))
-	if err != nil {
-		a.t.Fatal(err)
-	}
-	resp, err := http.DefaultClient.Do(r)
-	if err != nil {
-		a.t.Fatal(err)
-	}
-	defer resp.Body.Close()
-	if resp.StatusCode == http.StatusAccepted {
-		return nil
-	}
-	var answer jsonrpc.Message
-	if err := json.NewDecoder(resp.Body).Decode(&answer); err != nil || resp.StatusCode != http.StatusOK {
-		a.t.Fatalf("%s: status %d, %v", m.Method, resp.StatusCode, err)
-	}
-	return &answer
-}
-
-// call sends a request whose response is in the body.
-func (a *actor) call(method, params string) jsonrpc.Message {
-	a.t.Helper()
-	a.next++
-	answer := a.post(jsonrpc.Message{ID: fmt.Appendf(nil, "%d", a.next), Method: method, Params: json.RawMessage(params)})
-	if answer == nil {
-		a.t.Fatalf("%s has no response", method)
-	}
-	return *answer
-}
-
-// prompt sends a prompt and returns its id.
-func (a *actor) prompt(text string) string {
-	a.t.Helper()
-	a.next++
-	id := fmt.Sprint(a.next)
-	a.promptAs(id, text)
-	return id
-}
-
-func (a *actor) promptAs(id, text string) {
-	a.t.Helper()
-	params, err := rawjson.Marshal(map[string]any{"sessionId": a.session, "prompt": []any{map[string]string{"type": "text", "text": text}}})
-	if err != nil {
-		a.t.Fatal(err)
-	}
-	if refused := a.post(jsonrpc.Message{ID: json.RawMessage(id), Method: "session/prompt", Params: params}); refused != nil {
-		a.mu.Lock()
-		defer a.mu.Unlock()
-		a.answers[id] = *refused
-	}
-}
-
-// until waits until the stream has made a condition true.
-func (a *actor) until(what string, so func() bool) {
-	a.t.Helper()
-	for {
-		a.mu.Lock()
-		done, changed := so(), a.changed
-		a.mu.Unlock()
-		if done {
-			return
-		}
-		select {
-		case <-changed:
-		case <-a.ctx.Done():
-			a.t.Fatalf("%s: not within %s; heard %s", what, 2*patience, a.updates)
-		}
-	}
-}
-
-// response waits for the response to a prompt. It returns the stop reason, or the code of the error.
-func (a *actor) response(id string) string {
-	a.t.Helper()
-	var m jsonrpc.Message
-	a.until("the response to "+id, func() bool {
-		_, ok := a.answers[id]
-		m = a.answers[id]
-		return ok
-	})
-	if m.Error != nil {
-		var data struct{ Code string }
-		if err := json.Unmarshal(m.Error.Data, &data); err != nil || !strings.Contains(m.Error.Message, data.Code) {
-			a.t.Errorf("the error %+v does not say its code", m.Error)
-		}
-		a.t.Log(m.Error)
-		return data.Code
-	}
-	var r struct{ StopReason string }
-	if err := json.Unmarshal(m.Result, &r); err != nil {
-		a.t.Fatal(err)
-	}
-	return r.StopReason
-}
-
-// ask sends a prompt and waits for its response.
-func (a *actor) ask(text string) string {
-	a.t.Helper()
-	return a.response(a.prompt(text))
-}
-
-// said returns the texts of the answers since the last call.
-func (a *actor) said() string {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	var all []string
-	for _, u := range a.updates {
-		all = append(all, inShort(u))
-	}
-	a.updates = nil
-	return strings.Join(all, "|")
-}
-
-// inShort returns the text of an update, or its kind with the status of the call.
-func inShort(update json.RawMessage) string {
-	var u struct {
-		SessionUpdate string
-		Status        string
-		Content       json.RawMessage
-	}
-	if err := json.Unmarshal(update, &u); err != nil {
-		panic(err)
-	}
-	var text struct{ Text string }
-	if json.Unmarshal(u.Content, &text) == nil && text.Text != "" {
-		return text.Text
-	}
-	return strings.TrimSpace(u.SessionUpdate + " " + u.Status)
-}
-
-// traits sets the traits of the scripted agent.
-func traits(list string) func(*host.Config) {
-	return func(c *host.Config) {
-		c.Command = slices.Clone(c.Command)
-		c.Command[2] = scriptedagent.CanVariable + "=" + list
-	}
-}
-
-func ownRunsOnly(c *host.Config) { c.AcceptRuns = false }
-
-// restart kills a host and starts the next one.
-func (a *actor) restart(dead *theatre, adjust ...func(*host.Config)) *theatre {
-	dead.stop()
-	next := a.host(adjust...)
-	a.visit(next)
-	return next
-}
-
 // signal lets the agent do its step "when NAME".
 func (s *stage) signal(name string) {
 	if err := os.WriteFile(filepath.Join(s.disk, name), nil, 0o600); err != nil {
 		s.t.Fatal(err)
 	}
-}
-
-// request calls a method for the client's session. more has further members of the parameters.
-func (a *actor) request(method, more string) jsonrpc.Message {
-	a.t.Helper()
-	if more != "" {
-		more = "," + more
-	}
-	return a.call(method, `{"sessionId":"`+string(a.session)+`"`+more+`}`)
-}
-
-func (a *actor) stop() {
-	a.post(jsonrpc.Message{Method: "session/cancel", Params: json.RawMessage(`{"sessionId":"` + string(a.session) + `"}`)})
-}
-
-// question waits for the next question and returns the id of its interrupt.
-func (a *actor) question() (interrupt string) {
-	a.t.Helper()
-	a.until("a question", func() bool {
-		return len(a.requests) > 0 && json.Unmarshal(a.requests[0].ID, &interrupt) == nil
-	})
-	return interrupt
-}
-
-func (a *actor) thread() client.Thread {
-	a.t.Helper()
-	thread, err := a.Thread(a.ctx, a.session, client.ThreadQuery{Read: client.Read{Linearizable: true}})
-	if err != nil {
-		a.t.Fatal(err)
-	}
-	return thread
-}
-
-// transcript returns the session's messages in short.
-func (a *actor) transcript() string {
-	var all []string
-	for _, m := range a.thread().Messages {
-		text := m.Text()
-		for _, c := range m.ToolCalls {
-			text += c.Function.Name + c.Function.Arguments
-		}
-		all = append(all, text)
-	}
-	return strings.Join(all, "|")
 }
 
 // lastOf returns the newest line of one kind in the agent's journal.
@@ -509,23 +193,12 @@ func (s *stage) lastOf(kind string) string {
 	return ""
 }
 
-// foreignRun creates a run in the session as another client, and returns its id.
-func (a *actor) foreignRun(n client.NewRun, input string) event.RunID {
-	a.t.Helper()
-	n.ThreadID, n.Input = a.session, json.RawMessage(input)
-	run, err := a.CreateRun(a.ctx, n)
-	if err != nil {
-		a.t.Fatal(err)
-	}
-	return run.RunID
-}
-
 // ended waits for the end of a run.
-func (s *stage) ended(id event.RunID) (run event.Run) {
+func (s *stage) ended(id event.RunID) event.Run {
 	s.t.Helper()
-	s.eventually("the end of "+string(id), func() bool {
-		run, _ = s.Run(s.ctx, id, client.View{})
-		return run.Ended
-	})
-	return run
+	read := func() event.Run {
+		run, _ := s.Run(s.ctx, id, client.View{Read: client.Read{Linearizable: true}}) // the next attempt may succeed
+		return run
+	}
+	return await.Value(s.t, string(id)+" has ended", read, func(run event.Run) bool { return run.Ended })
 }

@@ -236,9 +236,6 @@ func TestError(t *testing.T) {
 }
 
 func TestFit(t *testing.T) {
-	if testing.Short() {
-		t.Skip("encodes several MiB")
-	}
 	long := make([]byte, event.MaxBatchBytes)
 	for i := range long {
 		long[i] = "ab\n"[i%3]

@@ -6,7 +6,6 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
-	"io"
 	"os"
 	"path/filepath"
 	"slices"
@@ -18,16 +17,15 @@ import (
 	"github.com/runlog/runlog/internal/rawjson"
 )
 
-// The environment of the agent.
-const (
-	DirVariable = "SCRIPTED_AGENT_DIR" // directory for its sessions and its journal
-	CanVariable = "SCRIPTED_AGENT_CAN" // its traits, separated by commas; see the package comment
-)
-
 type agent struct {
 	dir    string
 	traits []string
 	conn   *jsonrpc.Conn
+	pid    int
+	exit   func(status int) // ends the agent
+
+	disk   sync.Mutex // held while a file is written
+	killed bool       // no file is written any more
 
 	mu       sync.Mutex
 	sessions map[string]*session
@@ -42,22 +40,6 @@ type session struct {
 	ID     string   `json:"id"`
 	Texts  []string `json:"texts"`
 	cancel context.CancelFunc
-}
-
-// Main runs the agent until its input ends.
-func Main() {
-	a := &agent{dir: os.Getenv(DirVariable), traits: strings.Split(os.Getenv(CanVariable), ","), sessions: map[string]*session{}}
-	ready := make(chan struct{})
-	in, out := io.Pipe()
-	go func() { // the connection is known before the first message is handled
-		<-ready
-		_, _ = io.Copy(out, os.Stdin)
-		out.Close()
-	}()
-	a.conn = jsonrpc.New(a, os.Stdout, in, io.Discard)
-	close(ready)
-	a.note("start", fmt.Sprint(os.Getpid()))
-	<-a.conn.Done()
 }
 
 // Journal returns the lines that the agents in a directory have written. They show what the agents were asked
@@ -84,12 +66,22 @@ func (a *agent) note(what, text string) {
 	if err != nil {
 		panic(err)
 	}
-	f, err := os.OpenFile(filepath.Join(a.dir, "journal"), os.O_APPEND|os.O_CREATE|os.O_WRONLY, 0o600)
+	a.write("journal", os.O_APPEND, append(line, '\n'))
+}
+
+// write writes to a file in the agent's directory, unless the agent is dead.
+func (a *agent) write(name string, flag int, data []byte) {
+	a.disk.Lock()
+	defer a.disk.Unlock()
+	if a.killed {
+		return
+	}
+	f, err := os.OpenFile(filepath.Join(a.dir, name), flag|os.O_CREATE|os.O_WRONLY, 0o600)
 	if err != nil {
 		panic(err)
 	}
 	defer f.Close()
-	if _, err := f.Write(append(line, '\n')); err != nil {
+	if _, err := f.Write(data); err != nil {
 		panic(err)
 	}
 }
@@ -160,7 +152,7 @@ var modes = map[string]any{"currentModeId": "ask", "availableModes": []any{}}
 func (a *agent) create(params json.RawMessage) any {
 	a.mu.Lock()
 	a.made++
-	s := &session{ID: fmt.Sprintf("native-%d-%d", os.Getpid(), a.made)}
+	s := &session{ID: fmt.Sprintf("native-%d-%d", a.pid, a.made)}
 	a.mu.Unlock()
 	a.keep(s)
 	a.note("new", s.ID)
@@ -201,9 +193,7 @@ func (a *agent) keep(s *session) {
 	if err != nil {
 		panic(err)
 	}
-	if err := os.WriteFile(filepath.Join(a.dir, s.ID+".json"), raw, 0o600); err != nil {
-		panic(err)
-	}
+	a.write(s.ID+".json", os.O_TRUNC, raw)
 }
 
 func (a *agent) load(method string, params json.RawMessage) (any, *jsonrpc.Error) {

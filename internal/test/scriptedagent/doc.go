@@ -1,5 +1,5 @@
-// Package scriptedagent is an agent for tests that speaks ACP over its standard input and output. It does what a prompt says, step by
-// step, and keeps its sessions in files, as real agents do.
+// Package scriptedagent is an agent for tests that speaks ACP. It does what a prompt says, step by step, and keeps its sessions
+// in files, as real agents do. [Main] runs it as a process, and [Start] in the process of the test.
 //
 // The steps of a prompt are in its last text, separated by semicolons:
 //

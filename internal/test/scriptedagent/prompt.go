@@ -120,7 +120,7 @@ func (t *turn) step(what, arg string) *jsonrpc.Error {
 	case "fail":
 		return &jsonrpc.Error{Code: -32000, Message: "please log in", Data: json.RawMessage(`{"where":"here"}`)}
 	case "die":
-		os.Exit(3)
+		t.agent.exit(3)
 	default:
 		t.say("agent_message_chunk", "ok")
 	}
@@ -149,7 +149,11 @@ func (t *turn) call(name string) string {
 func (t *turn) when(arg string) {
 	file, step, _ := strings.Cut(arg, " ")
 	for os.Remove(filepath.Join(t.agent.dir, file)) != nil {
-		time.Sleep(5 * time.Millisecond)
+		select {
+		case <-time.After(5 * time.Millisecond):
+		case <-t.agent.conn.Done():
+			return
+		}
 	}
 	what, arg, _ := strings.Cut(step, " ")
 	t.step(what, arg)
