@@ -203,13 +203,23 @@ export interface AskOptions {
   /** The default is a new id. */
   runId?: string;
   threadId?: string;
-  /** `reject`: fail with `thread_busy` if another run of the thread is open. */
-  onBusy?: "allow" | "reject";
+  /**
+   * What happens if another run of the thread is open. `allow` (the default): both go on. `reject`: fail with `thread_busy`.
+   * `enqueue`: wait until all older runs have ended, or fail with `queue_full` if 100 runs wait. `interrupt`: the same, and
+   * cancel the older runs.
+   */
+  onBusy?: "allow" | "reject" | "enqueue" | "interrupt";
+  /** Only a `serve` with this `agent` gets the run. */
+  agent?: string;
+  /** The run waits until this time, at most 400 days. A number is in milliseconds since 1970. */
+  startAt?: Date | number;
+  /** The run waits while `max` runs with this key have a host. The key belongs to the tenant of the thread. */
+  limit?: { key: string; max: number };
   parentRunId?: string;
   /** The run follows no other run of its thread. */
   newBranch?: boolean;
   metadata?: Record<string, unknown>;
-  /** How long the run waits for a host, before the cluster ends it. */
+  /** How long the run may be ready while no host for it is alive, before the cluster ends it. */
   takeoverMs?: number;
   signal?: AbortSignal;
 }
@@ -272,6 +282,13 @@ export interface RunInfo {
   /** The number of events in the log. */
   tail: number;
   lease?: { holder: string; state: "held" | "lapsed" | "released"; leaseMs: number; expiresInMs?: number };
+  agent?: string;
+  startAt?: number;
+  limit?: { key: string; max: number };
+  /** Why an open run has no host. `host`: it is ready. `until` is in milliseconds since 1970. */
+  wait?: { for: "thread" | "time" | "limit" | "host"; until?: number };
+  /** The run was cancelled before its turn, so no history has its messages. */
+  skipped?: boolean;
   metadata?: Record<string, any>;
   [member: string]: unknown;
 }
@@ -280,6 +297,8 @@ export interface ThreadInfo {
   threadId: string;
   messages: Array<Record<string, any>>;
   activeRun: RunInfo | null;
+  /** The runs that wait for the thread, oldest first. Their messages are not yet in `messages`. An older node does not send it. */
+  queued?: Array<RunInfo & { messages: Array<Record<string, any>> }>;
   interrupts: Array<{ interruptId: string; runId: string; status: "pending" | "resolved" | "cancelled"; interrupt: Record<string, any>; [member: string]: unknown }>;
   /** Where `GET /v1/threads/{threadId}/events` continues. */
   cursor: string;
@@ -313,6 +332,7 @@ export declare class Runlog {
   /**
    * Creates a run without a host, for example from a web page. A process that calls `serve` answers it. `input` is an
    * AG-UI RunAgentInput: `{ messages }` is what the user said, and `{ resume }` answers questions of the agent.
+   * `agent`, `startAt`, `limit`, `enqueue` and `interrupt` reject with `upgrade_pending` while the cluster has an older node.
    */
   ask(input: Record<string, unknown>, options?: AskOptions): Promise<{ runId: string; threadId: string }>;
   /**

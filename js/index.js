@@ -1,8 +1,10 @@
 // runlog for JavaScript: record the steps or the events of an agent, follow a run, take over a run whose host died.
+import { ask } from "./src/ask.js";
 import { RunlogError, hasCode } from "./src/error.js";
 import { filterQuery } from "./src/filter.js";
 import { readBranch, readQuestion, readThread } from "./src/history.js";
 import { Leases, drop } from "./src/leases.js";
+import { Level } from "./src/level.js";
 import { Nodes, runPath, threadPath } from "./src/nodes.js";
 import { recordRun } from "./src/recording.js";
 import { serve } from "./src/serve.js";
@@ -40,6 +42,7 @@ export class Runlog {
     /** The parts that the other modules of this package use. */
     this._nodes = new Nodes(urls, connection);
     this._tenant = new Tenant(this._nodes, tenant);
+    this._level = new Level(this._nodes);
     this._leases = new Leases(this._nodes, { holder, leaseMs, takeoverMs });
   }
 
@@ -85,13 +88,8 @@ export class Runlog {
    * @param {Record<string, unknown>} input
    * @param {import("./index.js").AskOptions} [options]
    */
-  async ask(input, { key = crypto.randomUUID(), takeoverMs = this.#takeoverMs, signal, ...options } = {}) {
-    const named = this._tenant.sent(options);
-    named.runId ??= await this._tenant.newRun(options.threadId, key, signal);
-    const { runId, threadId } = await this._nodes.json("/v1/runs", {
-      method: "POST", headers: { "Idempotency-Key": key }, json: { takeoverMs, input, ...named }, signal,
-    });
-    return this._tenant.received({ runId, threadId });
+  async ask(input, { takeoverMs = this.#takeoverMs, ...options } = {}) {
+    return ask(/** @type {any} */ (this), input, { ...options, takeoverMs });
   }
 
   /**

@@ -1,5 +1,6 @@
 import type { Runlog } from "../index.js";
 import type { Leases } from "./leases.js";
+import type { Level } from "./level.js";
 import type { Nodes } from "./nodes.js";
 import type { Tenant } from "./tenant.js";
 
@@ -7,6 +8,7 @@ import type { Tenant } from "./tenant.js";
 export interface Client extends Runlog {
   readonly _nodes: Nodes;
   readonly _tenant: Tenant;
+  readonly _level: Level;
   /** `record` with the ids of the cluster. */
   _record: Runlog["record"];
   readonly _leases: Leases;

@@ -2,7 +2,7 @@ import { grantsOf } from "./access.js";
 
 /** The members that name a run or a thread, and the members of a thread that have such members themselves. */
 const ids = ["runId", "threadId", "parentRunId", "byRunId"];
-const nested = ["activeRun", "runs", "interrupts"];
+const nested = ["activeRun", "runs", "queued", "interrupts"];
 /** The members of a grant that say what it applies to. */
 const objects = ["prefix", "thread", "run", "stream"];
 
@@ -22,6 +22,7 @@ function translate(object, members, change) {
 }
 
 const isAboutRun = (/** @type {any} */ event) => typeof event?.type === "string" && event.type.startsWith("RUN_");
+const isAboutQueue = (/** @type {any} */ event) => event?.type === "CUSTOM" && event.name === "runlog.queued" && Array.isArray(event.value?.runIds);
 
 /**
  * Tenant translates between the ids of a program and those of the cluster. With the tenant `acme`, the program's `chat-1`
@@ -102,6 +103,7 @@ export class Tenant {
 
   /** @param {any} event */
   receivedEvent(event) {
+    if (isAboutQueue(event)) return { ...event, value: { ...event.value, runIds: event.value.runIds.map((/** @type {string} */ id) => this.inProgram(id)) } };
     return isAboutRun(event) ? this.received(event) : event;
   }
 

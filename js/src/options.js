@@ -1,0 +1,39 @@
+// Checks of options. JSON turns NaN and an invalid Date into null, so the cluster would not see these mistakes.
+
+/**
+ * checkName throws unless an option is absent, or is a text that is not empty.
+ * @param {string} option
+ * @param {unknown} value
+ */
+export function checkName(option, value) {
+  if (value !== undefined && (typeof value !== "string" || value === "")) throw wrong(option, "a string that is not empty", value);
+}
+
+/**
+ * checkCount throws unless an option is a whole number from 1 on.
+ * @param {string} option
+ * @param {unknown} value
+ */
+export function checkCount(option, value) {
+  if (!Number.isSafeInteger(value) || Number(value) < 1) throw wrong(option, "a whole number that is 1 or more", value);
+}
+
+/**
+ * checkDuration throws unless an option is a number of milliseconds. Infinity is one.
+ * @param {string} option
+ * @param {unknown} value
+ */
+export function checkDuration(option, value) {
+  if (typeof value !== "number" || !(value >= 0)) throw wrong(option, "a number of milliseconds that is 0 or more", value);
+}
+
+/**
+ * wrong returns the error for an option.
+ * @param {string} option
+ * @param {string} expected
+ * @param {unknown} value
+ */
+export function wrong(option, expected, value) {
+  const shown = typeof value === "string" || value?.constructor === Object ? JSON.stringify(value) : String(value);
+  return new TypeError(`runlog: ${option} must be ${expected}, not ${shown}`);
+}
