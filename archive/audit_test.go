@@ -16,6 +16,7 @@ import (
 	"github.com/runlog/runlog/archive/backup"
 	"github.com/runlog/runlog/archive/bucket"
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/internal/test/await"
 	"github.com/runlog/runlog/internal/test/faultybucket"
 	"github.com/runlog/runlog/server"
 )
@@ -27,7 +28,7 @@ const auditTime = 17 * time.Second
 func (c *cluster) work(seconds int) {
 	for range seconds {
 		c.end(fmt.Sprint("run", len(c.transcripts)))
-		pass(time.Second)
+		await.Pass(time.Second)
 	}
 }
 
@@ -76,7 +77,7 @@ var losses = map[string]func(*cluster){
 	},
 	"a new leader in the mount point": func(c *cluster) {
 		mounted := c.bucket.Replace(nil)
-		c.restart(c.leader())
+		c.Restart(c.Leader())
 		c.work(2)
 		c.bucket.Replace(mounted)
 	},
@@ -89,7 +90,7 @@ var losses = map[string]func(*cluster){
 	},
 	"copy from an earlier leader": func(c *cluster) {
 		older := c.bucket.Objects()
-		c.restart(c.leader())
+		c.Restart(c.Leader())
 		c.work(3)
 		c.bucket.Replace(older)
 	},
@@ -100,7 +101,7 @@ var losses = map[string]func(*cluster){
 	"log object and leader": func(c *cluster) {
 		c.work(2)
 		c.bucket.SetObject(c.newest("log/", 1), nil)
-		c.restart(c.leader())
+		c.Restart(c.Leader())
 	},
 	"pack that is acknowledged and not stored": func(c *cluster) {
 		var once sync.Once
@@ -132,7 +133,7 @@ func TestLossIsRepaired(t *testing.T) {
 			bubble(t, func(t *testing.T) {
 				c := busy(t)
 				lose(c)
-				pass(auditTime)
+				await.Pass(auditTime)
 				c.checkRestore()
 				c.awaitRepaired()
 				c.checkReads()
@@ -154,7 +155,7 @@ func TestSequencesOfLosses(t *testing.T) {
 						losses[name](c)
 						c.work(rnd.IntN(3))
 					}
-					pass(auditTime)
+					await.Pass(auditTime)
 					c.checkRestore()
 				}
 				c.awaitRepaired()
@@ -188,7 +189,7 @@ func TestGapIsReportedUntilItIsRepaired(t *testing.T) {
 						t.Fatalf("the status is %+v", s)
 					}
 					if name != "cut off" { // only the leader that wrote an object knows its size
-						c.restart(c.leader())
+						c.Restart(c.Leader())
 					}
 					c.work(2)
 				}
@@ -211,7 +212,7 @@ func TestPackInTheMountPointIsNotCommitted(t *testing.T) {
 			return do()
 		})
 		c.on(0)
-		pass(3 * time.Second) // the nodes would drop their copies
+		await.Pass(3 * time.Second) // the nodes would drop their copies
 		c.bucket.Replace(<-mounted)
 		c.awaitDropped()
 		c.awaitRepaired()
@@ -224,13 +225,13 @@ func TestIdleClusterFindsALoss(t *testing.T) {
 		c := start(t, faultybucket.New(), never, func(_ int, cfg *server.Config) { cfg.Archive.ShipEvery = 50 * time.Millisecond })
 		const idleAudit = 45 * time.Second
 		c.on(0)
-		pass(2 * time.Second)
+		await.Pass(2 * time.Second)
 		c.bucket.ResetCounts()
 		c.bucket.SetObject(c.newest("base/", 0), nil)
-		if pass(idleAudit - 3*time.Second); len(c.bucket.Requests()) > 0 {
+		if await.Pass(idleAudit - 3*time.Second); len(c.bucket.Requests()) > 0 {
 			t.Errorf("an idle cluster sends %v", c.bucket.Requests())
 		}
-		if pass(4 * time.Second); len(c.keys("base/")) != 1 {
+		if await.Pass(4 * time.Second); len(c.keys("base/")) != 1 {
 			t.Errorf("the bucket has %v", c.keys(""))
 		}
 	})
@@ -279,7 +280,7 @@ func TestBucketIsLockedLater(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		c := busy(t)
 		c.bucket.SetFault(c.bucket.Locked)
-		c.restart(c.leader())
+		c.Restart(c.Leader())
 		c.work(2)
 		c.awaitRepaired()
 		if s := c.status(); len(s.Warnings) != 1 || !strings.Contains(s.Warnings[0], "locks its objects") {
@@ -296,15 +297,15 @@ func TestRefusalIsRepeatedRarely(t *testing.T) {
 		c := busy(t)
 		c.bucket.SetFault(func(context.Context, faultybucket.Request, func() error) error { return bucket.ErrDenied })
 		c.work(1)
-		pass(100 * time.Second)
+		await.Pass(100 * time.Second)
 		c.bucket.ResetCounts()
-		pass(time.Minute)
+		await.Pass(time.Minute)
 		if requests := c.bucket.Requests(); len(requests) > 8 {
 			t.Errorf("the requests of a minute are %v", requests)
 		}
 		c.bucket.SetFault(nil)
 		c.on(event.KeepLocalForever)
-		if pass(2 * time.Second); c.status().Problem != "" || c.status().BackupLagMs > 0 {
+		if await.Pass(2 * time.Second); c.status().Problem != "" || c.status().BackupLagMs > 0 {
 			t.Errorf("the setting has not ended the pauses: %+v", c.status())
 		}
 	})

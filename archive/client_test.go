@@ -7,6 +7,7 @@ import (
 
 	"github.com/runlog/runlog/client"
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/internal/test/await"
 	"github.com/runlog/runlog/internal/test/faultybucket"
 )
 
@@ -19,7 +20,7 @@ func TestClientLearnsThatTheBucketHangs(t *testing.T) {
 		c.awaitDropped()
 		c.bucket.SetFault(faultybucket.Hang)
 		for _, servers := range [][]string{c.URLs(), c.URLs()[:1]} {
-			cl, err := client.New(client.Config{Servers: servers, HTTPClient: c.http})
+			cl, err := client.New(client.Config{Servers: servers, HTTPClient: c.HTTP})
 			must(t, err)
 			for name, read := range map[string]func() error{
 				"run":    func() error { _, err := cl.Run(t.Context(), "a", client.View{}); return err },
@@ -34,7 +35,7 @@ func TestClientLearnsThatTheBucketHangs(t *testing.T) {
 				if err := read(); !errors.Is(err, event.ErrArchiveUnavailable) {
 					t.Errorf("%s with %d servers: %v", name, len(servers), err)
 				}
-				pass(20 * time.Second) // the nodes forget that the bucket hangs
+				await.Pass(20 * time.Second) // the nodes forget that the bucket hangs
 			}
 		}
 	})

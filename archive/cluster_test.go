@@ -4,9 +4,7 @@ import (
 	"bytes"
 	"context"
 	"fmt"
-	"io"
 	"maps"
-	"net/http"
 	"slices"
 	"strings"
 	"testing"
@@ -21,9 +19,9 @@ import (
 	"github.com/runlog/runlog/archive/tables"
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/fsm"
+	"github.com/runlog/runlog/internal/test/await"
 	"github.com/runlog/runlog/internal/test/faultybucket"
 	"github.com/runlog/runlog/internal/test/testcluster"
-	"github.com/runlog/runlog/raftlog"
 	"github.com/runlog/runlog/server"
 )
 
@@ -38,7 +36,6 @@ type cluster struct {
 	*testing.T
 	*testcluster.Cluster
 	bucket *faultybucket.Bucket
-	http   *http.Client
 	// transcripts has what each run that is not deleted must answer.
 	transcripts map[string]string
 }
@@ -46,32 +43,16 @@ type cluster struct {
 // bubble runs a test in virtual time.
 func bubble(t *testing.T, f func(*testing.T)) {
 	t.Helper()
-	if testing.Short() {
-		t.Skip("starts a cluster")
-	}
 	t.Parallel()
 	synctest.Test(t, f)
 }
 
 // start starts a cluster whose archive is off. adjust can be nil.
-func start(t *testing.T, b *faultybucket.Bucket, roundEvery time.Duration, adjust func(int, *server.Config)) *cluster {
-	c := open(t, b, roundEvery, adjust)
-	c.await("the level of the archive", func() bool { return c.Node(c.leader()).State.Roster().Level >= event.LevelArchive })
-	return c
-}
-
-// open is like start, but does not wait.
-func open(t *testing.T, b *faultybucket.Bucket, roundEvery time.Duration, adjust func(int, *server.Config)) *cluster {
-	c := &cluster{T: t, bucket: b, transcripts: make(map[string]string)}
-	c.Cluster = testcluster.StartServers(t, func(i int, cfg *server.Config) {
+func start(t *testing.T, b *faultybucket.Bucket, roundEvery time.Duration, adjust testcluster.Option) *cluster {
+	nodes := testcluster.Start(t, func(_ int, cfg *server.Config) {
 		cfg.Archive = archive.Config{Store: b, PackEvery: packEvery, RoundEvery: roundEvery}
-		if adjust != nil {
-			adjust(i, cfg)
-		}
-	})
-	c.http = &http.Client{Transport: &http.Transport{DialContext: c.Dial, DisableKeepAlives: true}}
-	t.Cleanup(c.Close)
-	return c
+	}, adjust)
+	return &cluster{T: t, Cluster: nodes, bucket: b, transcripts: make(map[string]string)}
 }
 
 func must(t *testing.T, err error) {
@@ -81,30 +62,12 @@ func must(t *testing.T, err error) {
 	}
 }
 
-// pass lets time pass, and then lets the nodes finish what is due. Their timers often end at the same moment as that of the
-// test, and the test's next step would race with their work.
-func pass(d time.Duration) {
-	time.Sleep(d)
-	synctest.Wait()
-}
-
-// await waits until holds returns true, and returns how long that took.
-func (c *cluster) await(what string, holds func() bool) time.Duration {
-	c.Helper()
-	began := time.Now()
-	for synctest.Wait(); !holds(); {
-		if time.Since(began) > 3*time.Minute {
-			c.Fatalf("no %s; the status is %+v, and the bucket has %v", what, c.status(), c.keys(""))
-		}
-		pass(250 * time.Millisecond)
-	}
-	return time.Since(began)
-}
-
-// awaitStatus waits until holds is true of the status.
+// awaitStatus waits until holds is true of the status, and returns how long that took.
 func (c *cluster) awaitStatus(what string, holds func(event.ArchiveStatus) bool) time.Duration {
 	c.Helper()
-	return c.await(what, func() bool { return holds(c.status()) })
+	began := time.Now()
+	await.Value(c, "the status shows: "+what, c.status, holds)
+	return time.Since(began)
 }
 
 func (c *cluster) awaitProblem(code string) {
@@ -122,42 +85,16 @@ func (c *cluster) awaitErased() time.Duration {
 	return c.awaitStatus("erasure", func(s event.ArchiveStatus) bool { return s.OldestErasureAt == nil })
 }
 
-// leader waits for a leader, and returns its place.
-func (c *cluster) leader() int {
-	for {
-		for i := range 3 {
-			if n := c.Node(i); n != nil && n.Status().Role == raftlog.RoleLeader {
-				return i
-			}
-		}
-		pass(100 * time.Millisecond)
-	}
-}
-
-// follower returns a running node that is not the leader. Tests use it, so that their requests must be passed on.
-func (c *cluster) follower() int {
-	i := (c.leader() + 1) % 3
-	if c.Node(i) == nil {
-		return (i + 1) % 3
-	}
-	return i
-}
-
-func (c *cluster) restart(i int) {
-	c.Stop(i)
-	c.Open(i)
-}
-
 func (c *cluster) status() event.ArchiveStatus {
 	c.Helper()
-	s, err := c.Node(c.follower()).Archive.Status(c.Context())
+	s, err := c.Node(c.Follower()).Archive.Status(c.Context())
 	must(c.T, err)
 	return s
 }
 
 func (c *cluster) trySet(change event.ArchiveChange) error {
 	defer synctest.Wait() // Set returns at the moment at which the leader begins to act
-	return c.Node(c.follower()).Archive.Set(c.Context(), change)
+	return c.Node(c.Follower()).Archive.Set(c.Context(), change)
 }
 
 func (c *cluster) on(keepLocalMs int64) {
@@ -170,46 +107,22 @@ func (c *cluster) off() {
 	must(c.T, c.trySet(event.ArchiveChange{Enabled: new(false)}))
 }
 
-// request sends a request to node i.
-func (c *cluster) request(i int, method, path, body string) (status int, answer string) {
-	c.Helper()
-	req, err := http.NewRequestWithContext(c.Context(), method, c.URLs()[i]+path, strings.NewReader(body))
-	must(c.T, err)
-	req.Header.Set("Content-Type", "application/json")
-	resp, err := c.http.Do(req)
-	must(c.T, err)
-	defer resp.Body.Close()
-	data, err := io.ReadAll(resp.Body)
-	must(c.T, err)
-	return resp.StatusCode, string(data)
-}
-
-// do sends a request that must succeed.
-func (c *cluster) do(i int, method, path, body string) string {
-	c.Helper()
-	status, answer := c.request(i, method, path, body)
-	if status >= 300 {
-		c.Fatalf("%s %s: %d %s", method, path, status, answer)
-	}
-	return answer
-}
-
 // end creates runs with one message each, and ends them.
 func (c *cluster) end(ids ...string) {
 	c.Helper()
-	i := c.leader()
+	i := c.Leader()
 	for _, id := range ids {
-		c.do(i, "POST", "/v1/runs", fmt.Sprintf(`{"runId":%q,"threadId":%[1]q}`, id))
-		c.do(i, "POST", "/v1/runs/"+id+"/events", fmt.Sprintf(`[{"type":"TEXT_MESSAGE_START","messageId":"m","role":"assistant"},
+		c.Must(201, i, "POST", "/v1/runs", fmt.Sprintf(`{"runId":%q,"threadId":%[1]q}`, id))
+		c.Must(200, i, "POST", "/v1/runs/"+id+"/events", fmt.Sprintf(`[{"type":"TEXT_MESSAGE_START","messageId":"m","role":"assistant"},
 			{"type":"TEXT_MESSAGE_CONTENT","messageId":"m","delta":%[1]q},{"type":"TEXT_MESSAGE_END","messageId":"m"},
 			{"type":"RUN_FINISHED","runId":%[1]q,"threadId":%[1]q}]`, id))
-		c.transcripts[id] = c.do(i, "GET", "/v1/runs/"+id+"/transcript", "")
+		c.transcripts[id] = c.Must(200, i, "GET", "/v1/runs/"+id+"/transcript", "")
 	}
 }
 
 func (c *cluster) delete(id string) {
 	c.Helper()
-	c.do(c.leader(), "DELETE", "/v1/runs/"+id, "")
+	c.Must(204, c.Leader(), "DELETE", "/v1/runs/"+id, "")
 	delete(c.transcripts, id)
 }
 
@@ -217,11 +130,11 @@ func (c *cluster) delete(id string) {
 func (c *cluster) awaitDropped() {
 	c.Helper()
 	c.awaitPacked()
-	pass(2 * time.Second)
+	await.Pass(2 * time.Second)
 }
 
 // folder returns the beginning of the cluster's keys.
-func (c *cluster) folder() string { return c.Node(c.leader()).State.ClusterID() + "/" }
+func (c *cluster) folder() string { return c.Node(c.Leader()).State.ClusterID() + "/" }
 
 // keys returns the sorted keys in the cluster's folder that begin with prefix.
 func (c *cluster) keys(prefix string) []string {
@@ -271,10 +184,10 @@ func rowsIn(t *testing.T, objects map[string][]byte, folder string) (ids []strin
 // checkReads checks that each node answers as before the runs moved.
 func (c *cluster) checkReads() {
 	c.Helper()
-	must(c.T, c.Settle(c.Context()))
+	c.Settle()
 	for id, want := range c.transcripts {
 		for i := range 3 {
-			if got := c.do(i, "GET", "/v1/runs/"+id+"/transcript", ""); got != want {
+			if got := c.Must(200, i, "GET", "/v1/runs/"+id+"/transcript", ""); got != want {
 				c.Errorf("node %d answers %s, want %s", i, got, want)
 			}
 		}
@@ -284,10 +197,10 @@ func (c *cluster) checkReads() {
 // awaitTidy waits until the bucket has exactly the packs of the state with their tables, and one row for each run.
 func (c *cluster) awaitTidy() {
 	c.Helper()
-	c.await("tidy bucket", func() bool {
+	await.Until(c, "the bucket is tidy", func() bool {
 		var want []string
 		folder := c.folder()
-		must(c.T, c.Node(c.leader()).State.EachPack(c.Context(), func(p fsm.Pack) error {
+		must(c.T, c.Node(c.Leader()).State.EachPack(c.Context(), func(p fsm.Pack) error {
 			if p.ID.Cluster+"/" != folder {
 				return nil
 			}

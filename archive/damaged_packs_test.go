@@ -9,6 +9,7 @@ import (
 
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/fsm"
+	"github.com/runlog/runlog/internal/test/await"
 	"github.com/runlog/runlog/internal/test/faultybucket"
 	"github.com/runlog/runlog/server"
 )
@@ -19,13 +20,13 @@ func TestErasureInADamagedPack(t *testing.T) {
 		c := start(t, faultybucket.New(), round, nil)
 		for _, id := range []string{"deleted", "moved", "damaged"} {
 			c.end(id)
-			pass(time.Millisecond) // the order of the ends is the order in the pack
+			await.Pass(time.Millisecond) // the order of the ends is the order in the pack
 		}
 		c.on(0)
 		c.awaitDropped()
 		key := c.keys("packs/")[0]
 		var blocks []fsm.Block
-		state := c.Node(c.leader()).State
+		state := c.Node(c.Leader()).State
 		must(t, state.EachPack(t.Context(), func(p fsm.Pack) (err error) { blocks, err = state.PackBlocks(t.Context(), p.ID); return err }))
 		c.end("missing", "missing-deleted")
 		c.on(0)
@@ -41,7 +42,7 @@ func TestErasureInADamagedPack(t *testing.T) {
 		c.bucket.SetFault(failing(faultybucket.Put, key))
 		c.delete("deleted")
 		c.delete("missing-deleted")
-		pass(3 * round)
+		await.Pass(3 * round)
 		if s := c.status(); s.OldestErasureAt == nil || s.DamagedPacks != 2 {
 			t.Errorf("%+v", s)
 		}
@@ -55,8 +56,8 @@ func TestErasureInADamagedPack(t *testing.T) {
 		if rows := rowsIn(t, c.bucket.Objects(), c.folder()); !slices.Equal(rows, []string{"moved"}) {
 			t.Errorf("the tables have %v", rows)
 		}
-		if status, answer := c.request(c.follower(), "GET", "/v1/runs/damaged/transcript", ""); status != 500 || c.status().DamagedPacks != 2 {
-			t.Errorf("the damaged run: %d %s, %+v", status, answer, c.status())
+		if a := c.Send(c.Follower(), "GET", "/v1/runs/damaged/transcript", ""); a.Status != 500 || c.status().DamagedPacks != 2 {
+			t.Errorf("the damaged run: %d %s, %+v", a.Status, a.Body, c.status())
 		}
 
 		t.Log("the original objects still bring the other runs back")
@@ -67,7 +68,7 @@ func TestErasureInADamagedPack(t *testing.T) {
 		c.bucket.SetFault(nil)
 		c.awaitProblem("")
 		c.checkReads()
-		c.await("removal of the old packs", func() bool {
+		await.Until(c, "the old packs are removed", func() bool {
 			return !slices.Contains(c.keys("packs/"), key) && !slices.Contains(c.keys("packs/"), missing)
 		})
 		c.awaitTidy()
@@ -85,15 +86,15 @@ func TestWrongArchiveIsNoDamage(t *testing.T) {
 		c.end("a")
 		c.on(0)
 		c.awaitDropped()
-		odd = c.follower()
-		c.restart(odd)
-		must(t, c.Settle(t.Context()))
-		status, answer := c.request(odd, "GET", "/v1/runs/a/transcript", "")
-		if status != 503 || !strings.Contains(answer, event.CodeArchiveUnavailable) || !strings.Contains(answer, "--archive") || strings.Contains(answer, "memory://") {
-			t.Errorf("%d %s", status, answer)
+		odd = c.Follower()
+		c.Restart(odd)
+		c.Settle()
+		a := c.Send(odd, "GET", "/v1/runs/a/transcript", "")
+		if a.Status != 503 || !strings.Contains(a.Body, event.CodeArchiveUnavailable) || !strings.Contains(a.Body, "--archive") || strings.Contains(a.Body, "memory://") {
+			t.Errorf("%d %s", a.Status, a.Body)
 		}
-		pass(time.Second)
-		if own, leaders := c.Node(odd).Archive.Local(), c.Node(c.leader()).Archive.Local(); own.Problem != event.CodeArchiveMismatch || leaders.Problem != "" {
+		await.Pass(time.Second)
+		if own, leaders := c.Node(odd).Archive.Local(), c.Node(c.Leader()).Archive.Local(); own.Problem != event.CodeArchiveMismatch || leaders.Problem != "" {
 			t.Errorf("the node reports %+v, and the leader %+v", own, leaders)
 		}
 	})

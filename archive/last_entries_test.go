@@ -8,6 +8,7 @@ import (
 	"github.com/runlog/runlog/archive/backup"
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/fsm/stored"
+	"github.com/runlog/runlog/internal/test/await"
 	"github.com/runlog/runlog/internal/test/faultybucket"
 	"github.com/runlog/runlog/server"
 )
@@ -18,7 +19,7 @@ func TestCleanStopCompletesTheBackup(t *testing.T) {
 		"leader has lost its majority": func(c *cluster, leader int) {
 			c.Stop((leader + 1) % 3)
 			c.Stop((leader + 2) % 3)
-			pass(5 * time.Second)
+			await.Pass(5 * time.Second)
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -27,7 +28,7 @@ func TestCleanStopCompletesTheBackup(t *testing.T) {
 				c.on(event.KeepLocalForever)
 				c.awaitStatus("base", func(s event.ArchiveStatus) bool { return s.BaseAt != nil })
 				c.end("a", "b")
-				source, leader := c.source(), c.leader()
+				source, leader := c.source(), c.Leader()
 				written := c.Node(leader).State.Applied()
 				if s := c.status(); s.BackedUpIndex >= written {
 					t.Fatalf("the backup is complete before the stop: %+v", s)
@@ -56,7 +57,7 @@ func TestHangingBucketDoesNotPreventAStop(t *testing.T) {
 		c.bucket.SetFault(faultybucket.Hang)
 		c.end("a")
 		for range 2 { // the second leader has not claimed the folder
-			leader, began := c.leader(), time.Now()
+			leader, began := c.Leader(), time.Now()
 			c.Stop(leader)
 			if took := time.Since(began); took > 6*time.Second {
 				t.Errorf("the stop took %v of virtual time", took)
@@ -75,7 +76,7 @@ func TestStopWritesNothingToTheFolderOfAnotherCluster(t *testing.T) {
 		c.end("a")
 		c.bucket.SetObject(c.folder()+"owner", []byte("another token\n"))
 		c.bucket.ResetCounts()
-		leader := c.leader()
+		leader := c.Leader()
 		for i := range 3 {
 			c.Stop((leader + i) % 3)
 		}

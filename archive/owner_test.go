@@ -11,6 +11,7 @@ import (
 	"github.com/runlog/runlog/archive"
 	"github.com/runlog/runlog/archive/bucket"
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/internal/test/await"
 	"github.com/runlog/runlog/internal/test/faultybucket"
 	"github.com/runlog/runlog/raftlog"
 	"github.com/runlog/runlog/server"
@@ -37,9 +38,9 @@ func TestConflict(t *testing.T) {
 			c.bucket.ResetCounts()
 			c.on(0)
 			if i == 0 {
-				c.restart(c.leader())
+				c.Restart(c.Leader())
 			}
-			pass(2 * round)
+			await.Pass(2 * round)
 			if s := c.status(); c.writes() > 0 || s.Problem != event.CodeArchiveConflict || s.WaitingRuns != 1 || s.BackupLagMs == 0 {
 				t.Errorf("owner %q: %d writes, and %+v", owner, c.writes(), s)
 			}
@@ -66,12 +67,12 @@ func TestTokenOfEarlierLeaderIsNoConflict(t *testing.T) {
 		c.on(0)
 		key := c.folder() + "owner"
 		earlier := c.bucket.Objects()[key]
-		c.restart(c.leader())
+		c.Restart(c.Leader())
 		replaced := func() bool { return string(c.bucket.Objects()[key]) != string(earlier) }
-		c.await("new token", replaced)
+		await.Until(c, "the token is replaced", replaced)
 		c.bucket.SetObject(key, earlier) // a request of the earlier leader arrives late
 		c.end("a")
-		c.await("new token", replaced)
+		await.Until(c, "the token is replaced", replaced)
 		c.awaitTidy()
 	})
 }
@@ -106,14 +107,14 @@ func TestMismatch(t *testing.T) {
 					}
 				})
 				on := event.ArchiveChange{Enabled: new(true)}
-				odd = c.follower()
-				c.restart(odd)
-				must(t, c.Settle(t.Context()))
+				odd = c.Follower()
+				c.Restart(odd)
+				c.Settle()
 				checkMismatch(t, c.trySet(on), odd, test.reason)
 				if test.leads {
-					for c.leader() != odd {
-						c.restart(c.leader())
-						must(t, c.Settle(t.Context()))
+					for c.Leader() != odd {
+						c.Restart(c.Leader())
+						c.Settle()
 					}
 					checkMismatch(t, c.trySet(on), odd, test.reason)
 				}
@@ -125,9 +126,9 @@ func TestMismatch(t *testing.T) {
 				must(t, c.trySet(on))
 				c.Open(odd)
 				id := fmt.Sprint("n", odd+1)
-				status, answer := c.request(c.leader(), "POST", "/v1/cluster/nodes", fmt.Sprintf(`{"id":%q,"raft":%[1]q,"http":"%[1]s.http:80"}`, id))
-				if status != 409 || !strings.Contains(answer, event.CodeArchiveMismatch) || !strings.Contains(answer, id) {
-					t.Errorf("joining: %d %s", status, answer)
+				a := c.Send(c.Leader(), "POST", "/v1/cluster/nodes", fmt.Sprintf(`{"id":%q,"raft":%[1]q,"http":"%[1]s.http:80"}`, id))
+				if a.Status != 409 || !strings.Contains(a.Body, event.CodeArchiveMismatch) || !strings.Contains(a.Body, id) {
+					t.Errorf("joining: %d %s", a.Status, a.Body)
 				}
 			})
 		})
@@ -146,17 +147,17 @@ func TestFollowerRestartsWithWrongArchive(t *testing.T) {
 		c.end("a")
 		c.on(event.KeepLocalForever)
 		c.awaitPacked()
-		odd = c.follower()
-		c.restart(odd)
+		odd = c.Follower()
+		c.Restart(odd)
 		reports := func(code string) func() bool {
 			return func() bool { return c.Node(odd).Archive.Local().Problem == code }
 		}
-		c.await("mismatch", reports(event.CodeArchiveMismatch))
+		await.Until(c, "the node reports a mismatch", reports(event.CodeArchiveMismatch))
 		other.SetFault(failing(faultybucket.Get, ""))
-		c.await("denied access", reports(event.CodeArchiveUnavailable))
+		await.Until(c, "the node reports denied access", reports(event.CodeArchiveUnavailable))
 		other.SetFault(nil)
 		other.SetObject(c.folder()+"owner", c.bucket.Objects()[c.folder()+"owner"]) // the directory is mounted late
-		c.await("no problem", reports(""))
+		await.Until(c, "the node reports no problem", reports(""))
 	})
 }
 
@@ -190,8 +191,8 @@ func TestBucketIsDownForTheOperator(t *testing.T) {
 		c.awaitStatus("warning", func(s event.ArchiveStatus) bool { return len(s.Warnings) == 1 })
 
 		c.bucket.SetFault(faultybucket.Hang)
-		id := fmt.Sprint("n", c.follower()+1)
-		if err := c.Node(c.leader()).Archive.Admit(t.Context(), id, id); err != nil {
+		id := fmt.Sprint("n", c.Follower()+1)
+		if err := c.Node(c.Leader()).Archive.Admit(t.Context(), id, id); err != nil {
 			t.Errorf("a node with the same URL cannot join: %v", err)
 		}
 		c.off()
@@ -200,7 +201,7 @@ func TestBucketIsDownForTheOperator(t *testing.T) {
 
 func TestOnNeedsTheLevel(t *testing.T) {
 	bubble(t, func(t *testing.T) {
-		c := open(t, faultybucket.New(), never, func(_ int, cfg *server.Config) { cfg.Level = event.LevelArchive - 1 })
+		c := start(t, faultybucket.New(), never, func(_ int, cfg *server.Config) { cfg.Level = event.LevelArchive - 1 })
 		if err := c.trySet(event.ArchiveChange{Enabled: new(true)}); !errors.Is(err, raftlog.ErrUpgrading) || c.status().Enabled || c.writes() > 0 {
 			t.Errorf("got %v and %d writes", err, c.writes())
 		}
@@ -216,7 +217,7 @@ func TestNodeNeedsItsArchive(t *testing.T) {
 			cfg.Archive, cfg.Listener, cfg.Network = archive.Config{}, noListener{}, c.Fabric.Join(cfg.Network.Raft().LocalAddr())
 			return server.Open(t.Context(), cfg)
 		}
-		i := c.follower()
+		i := c.Follower()
 		c.Stop(i)
 		c.end("a")
 		c.on(0)

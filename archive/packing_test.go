@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/internal/test/await"
 	"github.com/runlog/runlog/internal/test/faultybucket"
 	"github.com/runlog/runlog/server"
 )
@@ -16,7 +17,7 @@ func TestEndedRunsMove(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		c := start(t, faultybucket.New(), never, nil)
 		c.end("old")
-		pass(2 * packEvery)
+		await.Pass(2 * packEvery)
 		if n := c.writes(); n != 0 {
 			t.Fatalf("%d writes while the archive is off", n)
 		}
@@ -30,7 +31,7 @@ func TestEndedRunsMove(t *testing.T) {
 		began := time.Now()
 		for i := range 30 {
 			c.end(fmt.Sprint("new", i))
-			pass(200 * time.Millisecond)
+			await.Pass(200 * time.Millisecond)
 		}
 		c.awaitPacked()
 		took := time.Since(began)
@@ -46,7 +47,7 @@ func TestEndedRunsMove(t *testing.T) {
 		if n := c.bucket.Count(faultybucket.Get, "packs/"); n != 0 {
 			t.Errorf("%d reads of packs while the nodes keep their copies", n)
 		}
-		pass(keepLocal)
+		await.Pass(keepLocal)
 		if n := c.bucket.Count(faultybucket.Get, "packs/"); n != 2*3 {
 			t.Errorf("%d reads of packs, want one check of each pack by each node", n)
 		}
@@ -57,7 +58,7 @@ func TestEndedRunsMove(t *testing.T) {
 		}
 
 		c.bucket.ResetCounts()
-		pass(3 * packEvery)
+		await.Pass(3 * packEvery)
 		if requests := c.bucket.Requests(); len(requests) > 0 {
 			t.Errorf("an idle cluster sends %v", requests)
 		}
@@ -76,9 +77,9 @@ func TestOffPauses(t *testing.T) {
 		c.bucket.ResetCounts()
 		c.end("c")
 		c.delete("a")
-		pass(2 * round)
-		c.restart(c.leader())
-		pass(2 * round)
+		await.Pass(2 * round)
+		c.Restart(c.Leader())
+		await.Pass(2 * round)
 		c.checkReads()
 		if s := c.status(); c.writes() != 0 || s.WaitingRuns != 1 || s.OldestErasureAt == nil || s.BackupLagMs != 0 || s.Problem != "" {
 			t.Errorf("%d writes while the archive is off: %+v", c.writes(), s)
@@ -96,10 +97,10 @@ func TestFullPackMovesAtOnce(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		c := start(t, faultybucket.New(), never, nil)
 		c.on(event.KeepLocalForever)
-		pass(time.Second)
+		await.Pass(time.Second)
 		const writers = 100
 		var writing sync.WaitGroup
-		node := c.Node(c.leader())
+		node := c.Node(c.Leader())
 		for w := range writers {
 			writing.Go(func() {
 				for i := range event.MaxPackRuns/writers + 1 {
@@ -116,7 +117,7 @@ func TestFullPackMovesAtOnce(t *testing.T) {
 			})
 		}
 		writing.Wait()
-		pass(2 * time.Second)
+		await.Pass(2 * time.Second)
 		if s := c.status(); s.Packs != 1 || s.ArchivedRuns != event.MaxPackRuns || s.WaitingRuns != writers {
 			t.Errorf("%+v, want one full pack", s)
 		}
@@ -139,7 +140,7 @@ func TestPackHasOneDay(t *testing.T) {
 			cfg.WallClock = func() time.Time { return time.Now().Add(-10 * time.Second) }
 		})
 		c.end("before")
-		pass(10 * time.Second)
+		await.Pass(10 * time.Second)
 		c.end("after")
 		c.on(0)
 		c.awaitTidy()
@@ -164,9 +165,9 @@ func TestBucketFails(t *testing.T) {
 			c.awaitProblem(event.CodeArchiveUnavailable)
 			if i < 2 {
 				began := time.Now()
-				status, answer := c.request(0, "GET", "/v1/runs/archived/transcript", "")
-				if status != 503 || !strings.Contains(answer, event.CodeArchiveUnavailable) || time.Since(began) > 10*time.Second {
-					t.Errorf("fault %d: %d %s after %s", i, status, answer, time.Since(began))
+				a := c.Send(0, "GET", "/v1/runs/archived/transcript", "")
+				if a.Status != 503 || !strings.Contains(a.Body, event.CodeArchiveUnavailable) || time.Since(began) > 10*time.Second {
+					t.Errorf("fault %d: %d %s after %s", i, a.Status, a.Body, time.Since(began))
 				}
 				if s := c.status(); s.BackupLagMs == 0 {
 					t.Errorf("fault %d: %+v, want a lag", i, s)

@@ -15,6 +15,7 @@ import (
 	"github.com/runlog/runlog/archive/backup"
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/fsm"
+	"github.com/runlog/runlog/internal/test/await"
 	"github.com/runlog/runlog/internal/test/faultybucket"
 	"github.com/runlog/runlog/raftlog/offline"
 	"github.com/runlog/runlog/server"
@@ -48,8 +49,8 @@ func TestErasureInIdleCluster(t *testing.T) {
 				c.delete("alone")
 				began := time.Now()
 				for c.status().OldestErasureAt != nil && time.Since(began) < 4*round {
-					if pass(round / 2); restarts {
-						c.restart(c.leader())
+					if await.Pass(round / 2); restarts {
+						c.Restart(c.Leader())
 					}
 				}
 				if took := time.Since(began); took > 3*round {
@@ -60,9 +61,9 @@ func TestErasureInIdleCluster(t *testing.T) {
 				c.checkReads()
 				c.verify()
 
-				pass(3 * round)
+				await.Pass(3 * round)
 				c.bucket.ResetCounts()
-				if pass(2 * round); c.writes() > 0 {
+				if await.Pass(2 * round); c.writes() > 0 {
 					t.Errorf("an idle cluster writes: %v", c.bucket.Requests())
 				}
 			})
@@ -85,7 +86,7 @@ func TestErasureContinuesAfterAnUnreadablePack(t *testing.T) {
 		c.bucket.SetFault(failing(faultybucket.Get, cold))
 		c.delete("cold-deleted")
 		c.delete("deleted")
-		pass(4 * round)
+		await.Pass(4 * round)
 		c.checkGone(others)
 		if s := c.status(); s.OldestErasureAt == nil || s.Problem == "" {
 			t.Errorf("the status does not show the pack that stays: %+v", s)
@@ -188,7 +189,7 @@ func TestLeaderDiesAtEachStep(t *testing.T) {
 					died = true
 				default:
 				}
-				s, err := c.Node(c.follower()).Archive.Status(t.Context())
+				s, err := c.Node(c.Follower()).Archive.Status(t.Context())
 				return err == nil && holds(s) && len(d.dies) == 0
 			}
 		}
@@ -197,14 +198,14 @@ func TestLeaderDiesAtEachStep(t *testing.T) {
 			stays, deleted := fmt.Sprint("stays", step), fmt.Sprint("deleted", step)
 			older := c.keys("packs/")
 			c.end(stays, deleted)
-			leader = c.leader()
+			leader = c.Leader()
 			d.set(step)
-			c.await("pack", reached(func(s event.ArchiveStatus) bool { return s.WaitingRuns == 0 }))
+			await.Until(c, "the runs are packed", reached(func(s event.ArchiveStatus) bool { return s.WaitingRuns == 0 }))
 			before := slices.Concat(c.keys("base/"), c.keys("log/"), slices.DeleteFunc(c.keys("packs/"), func(key string) bool {
 				return slices.Contains(older, key)
 			}))
 			c.delete(deleted)
-			c.await("erasure", reached(func(s event.ArchiveStatus) bool { return s.OldestErasureAt == nil }))
+			await.Until(c, "the run is erased", reached(func(s event.ArchiveStatus) bool { return s.OldestErasureAt == nil }))
 			d.set(0)
 			c.checkGone(before)
 			c.awaitTidy()
@@ -230,7 +231,7 @@ func TestListingSparesWhatItDoesNotKnow(t *testing.T) {
 		c.bucket.SetObject(lost, nil)
 		c.bucket.ResetCounts()
 		c.on(0)
-		c.await("table", func() bool { return c.bucket.Objects()[lost] != nil })
+		await.Until(c, "the table is back", func() bool { return c.bucket.Objects()[lost] != nil })
 		c.checkGone(orphans)
 		if puts, deletes := c.bucket.Count(faultybucket.Put, "tables/"), c.bucket.Count(faultybucket.Delete, "packs/"); puts != 1 || deletes != 1 {
 			t.Errorf("requests: %v", c.bucket.Requests())
@@ -251,7 +252,7 @@ func TestDamagedPack(t *testing.T) {
 			older := c.keys("packs/")
 			for _, id := range ids {
 				c.end(id)
-				pass(time.Millisecond) // the order of the ends is the order in the pack
+				await.Pass(time.Millisecond) // the order of the ends is the order in the pack
 			}
 			c.on(keepLocalMs)
 			c.awaitDropped()
@@ -267,8 +268,8 @@ func TestDamagedPack(t *testing.T) {
 		}
 		checkDamaged := func(id string) {
 			t.Helper()
-			if status, answer := c.request(c.follower(), "GET", "/v1/runs/"+id+"/transcript", ""); status != 500 || !strings.Contains(answer, event.CodeArchiveDamaged) {
-				t.Errorf("%s: %d %s", id, status, answer)
+			if a := c.Send(c.Follower(), "GET", "/v1/runs/"+id+"/transcript", ""); a.Status != 500 || !strings.Contains(a.Body, event.CodeArchiveDamaged) {
+				t.Errorf("%s: %d %s", id, a.Status, a.Body)
 			}
 			c.awaitStatus("damage", func(s event.ArchiveStatus) bool {
 				return s.DamagedPacks == 1 && s.Problem == event.CodeArchiveDamaged
@@ -278,13 +279,13 @@ func TestDamagedPack(t *testing.T) {
 		t.Log("a round finds a missing pack, and the leader has copies")
 		key, _ := newPack(event.KeepLocalForever, "a")
 		c.bucket.SetObject(key, nil)
-		c.await("new pack", replaced(key))
+		await.Until(c, "the pack is replaced", replaced(key))
 
 		t.Log("the nodes find a changed pack before they drop their copies")
 		key, content := newPack(event.KeepLocalForever, "b")
 		c.bucket.SetObject(key, changeEnd(content))
 		c.on(0)
-		c.await("new pack", replaced(key))
+		await.Until(c, "the pack is replaced", replaced(key))
 		c.awaitDropped()
 		c.checkReads()
 
@@ -302,7 +303,7 @@ func TestDamagedPack(t *testing.T) {
 		c.bucket.SetObject(key, changeEnd(content))
 		checkDamaged("lost")
 		delete(c.transcripts, "lost")
-		c.await("rows of the saved run", func() bool {
+		await.Until(c, "the tables have the saved run", func() bool {
 			return slices.Equal(rowsIn(t, c.bucket.Objects(), c.folder()), []string{"a", "b", "c", "saved"})
 		})
 		c.bucket.SetObject(key, nil)
@@ -324,7 +325,7 @@ func TestRestoredClusterCopiesPacks(t *testing.T) {
 			old.awaitDropped()
 		}
 		var first event.PackID // the first to be copied
-		must(t, old.Node(old.leader()).State.EachPack(t.Context(), func(p fsm.Pack) error { first = cmp.Or(first, p.ID); return nil }))
+		must(t, old.Node(old.Leader()).State.EachPack(t.Context(), func(p fsm.Pack) error { first = cmp.Or(first, p.ID); return nil }))
 		old.delete("deleted")
 		old.awaitStatus("backup", func(s event.ArchiveStatus) bool { return s.BackupLagMs == 0 })
 		oldFolder, oldKeys := old.folder(), old.keys("")

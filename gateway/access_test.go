@@ -55,35 +55,19 @@ func secured(t *testing.T, f func(*secure)) {
 // securedWith is like secured. adjust changes the configuration of each node.
 func securedWith(t *testing.T, adjust func(*raftlog.Config), f func(*secure)) {
 	t.Helper()
-	if testing.Short() {
-		t.Skip("starts a cluster")
-	}
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		s := &secure{T: t, root: event.NewAccessKey(), log: new(bytes.Buffer)}
 		logger := slog.New(slog.NewTextHandler(s.log, nil))
-		s.cluster = testcluster.StartAPI(t, adjust, func(cfg *gateway.Config) {
+		s.cluster = testcluster.Start(t, testcluster.Log(adjust), testcluster.API(func(cfg *gateway.Config) {
 			cfg.Access, cfg.Logger = access.New(access.Config{Roots: rootKey{s.root}, Logger: logger}), logger
-		})
-		defer s.cluster.Close()
-		s.http = &http.Client{Transport: &http.Transport{DialContext: s.cluster.Dial}}
-		defer s.http.CloseIdleConnections()
-		for s.do(s.root.Text(), "POST", "/v1/keys", `{"grants":[{"may":["observe"]}]}`).status != 201 {
-			time.Sleep(100 * time.Millisecond) // until the cluster has a leader, and the level that knows keys
+		}))
+		s.http = &http.Client{Transport: s.cluster.Transport()}
+		if a := s.do(s.root.Text(), "POST", "/v1/keys", `{"grants":[{"may":["observe"]}]}`); a.status != 201 {
+			t.Fatalf("the first key: %+v", a)
 		}
 		f(s)
 	})
-}
-
-// leader returns the leader's place, and that of a follower.
-func (s *secure) leader() (leader, follower int) {
-	for i := range 3 {
-		if s.cluster.Node(i).Status().Role == raftlog.RoleLeader {
-			return i, (i + 1) % 3
-		}
-	}
-	s.Fatal("no leader")
-	return 0, 0
 }
 
 type answer struct {
@@ -186,7 +170,7 @@ type row struct {
 // TestChecks goes through the table of checks at a leader and at a follower.
 func TestChecks(t *testing.T) {
 	secured(t, func(s *secure) {
-		leader, follower := s.leader()
+		leader, follower := s.cluster.Leader(), s.cluster.Follower()
 		for i, node := range []int{leader, follower} {
 			s.node = node
 			checks(s, fmt.Sprint("acme:", i, "-"), fmt.Sprint("globex:", i, "-"))
@@ -717,7 +701,7 @@ func TestFollowerThatAppliesSlowly(t *testing.T) {
 		s.must("POST", "/v1/runs", `{"runId":"acme:r"}`)
 		id, revoked := s.key(tenantGrants)
 		_, other := s.key(tenantGrants)
-		leader, follower := s.leader()
+		leader, follower := s.cluster.Leader(), s.cluster.Follower()
 		s.node = follower
 		read := func(credential string) int { s.Helper(); return s.do(credential, "GET", "/v1/runs/acme:r", "").status }
 		if a, b := read(revoked), read(other); a != 200 || b != 200 {
@@ -771,7 +755,7 @@ func TestWritesOfANodeThatWasCutOff(t *testing.T) {
 	secured(t, func(s *secure) {
 		s.must("POST", "/v1/runs", `{"runId":"acme:r"}`)
 		id, key := s.key(tenantGrants)
-		leader, follower := s.leader()
+		leader, follower := s.cluster.Leader(), s.cluster.Follower()
 		s.node = follower
 		write := func() *http.Request {
 			return s.request(key, "POST", "/v1/runs/acme:r/events", `{"type":"CUSTOM","name":"n","value":1}`)

@@ -29,13 +29,7 @@ func TestAgentAsAChildProcess(t *testing.T) {
 		c.Launch, c.Command, c.LeaseMs = nil, []string{self}, await.Limit.Milliseconds()
 		c.Env = append(os.Environ(), scriptedagent.DirVariable+"="+c.disk, scriptedagent.CanVariable+"="+c.traits)
 	}
-	cluster := testcluster.Start(t, nil)
-	t.Cleanup(func() {
-		for i := range 3 {
-			cluster.Stop(i)
-		}
-	})
-	s := newStage(t, cluster)
+	s := newStage(t, testcluster.Start(t))
 	h := s.host(child)
 	a := s.actor("c1", h)
 	want(t, "the prompt", a.ask("say one; die"), "agent_failed")

@@ -13,7 +13,6 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
-	"testing/synctest"
 
 	"github.com/runlog/runlog/client"
 	"github.com/runlog/runlog/event"
@@ -48,12 +47,7 @@ type stage struct {
 
 // onStage runs a test in virtual time.
 func onStage(t *testing.T, test func(*testing.T, *stage)) {
-	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
-		cluster := testcluster.Start(t, nil)
-		t.Cleanup(cluster.Close)
-		test(t, newStage(t, cluster))
-	})
+	testcluster.Run(t, func(t *testing.T, c *testcluster.Cluster) { test(t, newStage(t, c)) })
 }
 
 func newStage(t *testing.T, cluster *testcluster.Cluster) *stage {

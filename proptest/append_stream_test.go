@@ -88,15 +88,11 @@ func (c *counting) RoundTrip(r *http.Request) (*http.Response, error) {
 // TestAppendStreams: many writers share a client, and so its stream of appends. Its connections break at random places, and
 // leaders change. At the end, each run has exactly the acknowledged events, once, in order and at the acknowledged offsets.
 func TestAppendStreams(t *testing.T) {
-	if testing.Short() {
-		t.Skip("runs whole clusters")
-	}
 	streams := int64(0) // in all schedules: in a single one, early failures can keep the client at single requests
 	for seed := range uint64(*schedules) {
 		t.Run(fmt.Sprintf("seed=%d", seed), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				c := testcluster.Start(t, nil)
-				defer c.Close()
+				c := testcluster.Start(t)
 				r := rand.New(rand.NewPCG(seed, 11))
 				transport := &http.Transport{DialContext: (&brittle{c: c, r: rand.New(rand.NewPCG(seed, 12))}).dial, MaxIdleConnsPerHost: 64}
 				defer transport.CloseIdleConnections()
@@ -124,9 +120,7 @@ func TestAppendStreams(t *testing.T) {
 				}
 				stop()
 				writing.Wait()
-				if err := c.Settle(t.Context()); err != nil {
-					t.Fatal(err)
-				}
+				c.Settle()
 				for w, want := range acked {
 					if got := stored(t, c, 0, runOf(w)); !slices.Equal(got, want) {
 						t.Errorf("run %d has %d events, %d were acknowledged:\n%q\n%q", w, len(got), len(want), got, want)

@@ -12,7 +12,6 @@ import (
 
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/internal/test/testcluster"
-	"github.com/runlog/runlog/raftlog"
 )
 
 var schedules = flag.Int("schedules", 8, "how many fault schedules each cluster law goes through")
@@ -21,16 +20,10 @@ var schedules = flag.Int("schedules", 8, "how many fault schedules each cluster 
 // die and return. Promise 5: an acknowledged event exists once, and any other event at most once. Promise 2: a
 // reader of any node gets every event once and in order. At the end, all nodes must have the same state.
 func TestClusterKeepsItsPromises(t *testing.T) {
-	if testing.Short() {
-		t.Skip("runs whole clusters")
-	}
 	for seed := range uint64(*schedules) {
 		t.Run(fmt.Sprintf("seed=%d", seed), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				c := testcluster.Start(t, func(cfg *raftlog.Config) {
-					cfg.SnapshotBytes, cfg.TrailingBytes = 20<<10, 1 // so that a node that was away needs a snapshot
-				})
-				defer c.Close()
+				c := testcluster.Start(t, testcluster.ShortLog)
 				runSchedule(t, c, rand.New(rand.NewPCG(seed, 7)))
 			})
 		})
@@ -223,9 +216,7 @@ func stored(t *testing.T, c *testcluster.Cluster, i int, run event.RunID) (raws 
 
 func checkWritten(t *testing.T, c *testcluster.Cluster, run event.RunID, log writeLog) {
 	t.Helper()
-	if err := c.Settle(t.Context()); err != nil {
-		t.Fatal(err)
-	}
+	c.Settle()
 	for i := range 3 {
 		if got := stored(t, c, i, run); fmt.Sprint(got) != fmt.Sprint(log.acked) {
 			t.Errorf("n%d holds of %s:\n%v\nacknowledged:\n%v", i+1, run, got, log.acked)
@@ -240,9 +231,7 @@ func checkSameState(t *testing.T, c *testcluster.Cluster) {
 	type sums struct{ index, hash, digest uint64 }
 	var all [3]sums
 	for range 60 {
-		if err := c.Settle(t.Context()); err != nil {
-			t.Fatal(err)
-		}
+		c.Settle()
 		indexes := map[uint64]bool{}
 		for i := range all {
 			s := c.Node(i).State

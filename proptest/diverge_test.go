@@ -45,9 +45,6 @@ func (m *mutant) ApplyBatch(logs []*raft.Log) []any {
 // TestDivergenceIsCaught makes a small change to the state of one node, the leader or a follower. That node
 // must stop and report the reason. The other nodes must continue.
 func TestDivergenceIsCaught(t *testing.T) {
-	if testing.Short() {
-		t.Skip("runs whole clusters")
-	}
 	for name, alter := range map[string]func(*event.Entry){
 		"a byte of an event": func(e *event.Entry) {
 			for _, c := range e.Commands {
@@ -77,7 +74,7 @@ func TestDivergenceIsCaught(t *testing.T) {
 func diverge(t *testing.T, leads bool, alter func(*event.Entry)) {
 	states := map[string]*mutant{}
 	failed := make(chan string, 3)
-	c := testcluster.Start(t, func(cfg *raftlog.Config) {
+	c := testcluster.Start(t, testcluster.Log(func(cfg *raftlog.Config) {
 		m := &mutant{Machine: cfg.State.(*fsm.Machine), alter: alter}
 		states[cfg.NodeID], cfg.State = m, m
 		cfg.Fatal = func(err error) {
@@ -86,10 +83,12 @@ func diverge(t *testing.T, leads bool, alter func(*event.Entry)) {
 			}
 			failed <- cfg.NodeID
 		}
-	})
-	defer c.Close()
+	}))
 	appendTo(t, c.Node(0), `{"type":"RUN_STARTED"}`)
-	odd := oddNode(t, c, leads)
+	odd := c.Follower()
+	if leads {
+		odd = c.Leader()
+	}
 	states[fmt.Sprintf("n%d", odd+1)].armed.Store(true)
 	_, _ = c.Node(odd).Propose(t.Context(), oneEvent(t, `{"type":"CUSTOM","name":"marked","value":1}`)) // the answer of the diverged node does not matter
 	select {
@@ -115,18 +114,6 @@ func diverge(t *testing.T, leads bool, alter func(*event.Entry)) {
 			}
 		}
 	}
-}
-
-// oddNode returns the leader or a follower.
-func oddNode(t *testing.T, c *testcluster.Cluster, leads bool) int {
-	t.Helper()
-	for i := range 3 {
-		if (c.Node(i).Status().Role == raftlog.RoleLeader) == leads {
-			return i
-		}
-	}
-	t.Fatal("there is no such node")
-	return 0
 }
 
 func appendTo(t *testing.T, n *testcluster.Node, raw string) {

@@ -4,24 +4,17 @@ import (
 	"context"
 	"fmt"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/internal/test/await"
 	"github.com/runlog/runlog/internal/test/testcluster"
-	"github.com/runlog/runlog/raftlog"
 )
 
 // TestPurgeThroughLeaderChanges: one leader dies and the next one is disconnected while runs are purged. At
 // the end, exactly the requested runs remain, on every node. No open run was deleted.
 func TestPurgeThroughLeaderChanges(t *testing.T) {
-	if testing.Short() {
-		t.Skip("runs whole clusters")
-	}
-	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
-		c := testcluster.Start(t, nil)
-		defer c.Close()
+	testcluster.Run(t, func(t *testing.T, c *testcluster.Cluster) {
 		const runs, kept = 900, 7
 		for i := 0; i < runs; i += 100 {
 			proposeAll(t, c, func(k int) event.Command {
@@ -46,34 +39,16 @@ func TestPurgeThroughLeaderChanges(t *testing.T) {
 			}
 			return len(page)
 		}
-		wait := func(what string, so func() bool) {
-			for deadline := time.Now().Add(time.Hour); !so(); time.Sleep(20 * time.Millisecond) { // virtual time
-				if time.Now().After(deadline) {
-					t.Fatalf("not within an hour: %s", what)
-				}
-			}
-		}
-		leader := -1
-		find := func() bool {
-			for i := range 3 {
-				if n := c.Node(i); n != nil && n.Status().Role == raftlog.RoleLeader {
-					leader = i
-					return true
-				}
-			}
-			return false
-		}
-		wait("a leader", find)
-		wait("the purge begins", func() bool { return left(leader) < runs })
-		c.Stop(leader)
-		dead := leader
-		wait("another leader", find)
+		dead := c.Leader()
+		await.Value(t, "the purge begins", func() int { return left(dead) }, func(n int) bool { return n < runs })
+		c.Stop(dead)
+		leader := c.Leader()
 		c.Isolate(leader)
 		time.Sleep(3 * time.Second)
 		c.Heal(leader)
 		c.Open(dead)
 		for i := range 3 {
-			wait(fmt.Sprintf("n%d has purged", i+1), func() bool { return left(i) == kept+1 })
+			await.Equal(t, fmt.Sprint("the number of runs on n", i+1), kept+1, func() int { return left(i) })
 		}
 		time.Sleep(2 * time.Second) // nothing more may be purged in this time
 		for i := range 3 {

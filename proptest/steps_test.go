@@ -32,9 +32,6 @@ var stepCounts struct{ runs, killed, paused, released, repeated, interrupted ato
 // finished answers, apart from message ids, offsets, times and the order of parallel steps. No finished step runs again,
 // and a replaced host writes nothing.
 func TestStepsContinueUnseen(t *testing.T) {
-	if testing.Short() {
-		t.Skip("runs whole clusters")
-	}
 	for seed := range uint64(*schedules+3) / 4 { // each has many runs
 		t.Run(fmt.Sprintf("seed=%d", seed), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) { stepSchedule(t, seed) })
@@ -48,9 +45,8 @@ func TestStepsContinueUnseen(t *testing.T) {
 func stepSchedule(t *testing.T, seed uint64) {
 	rnd := rand.New(rand.NewPCG(seed, 13))
 	w := newWeather()
-	c := testcluster.Start(t, w.adjust)
+	c := testcluster.Start(t, testcluster.Log(w.adjust))
 	w.c = c
-	defer c.Close()
 	newRun := func(id string) *stepRun {
 		return &stepRun{t: t, c: c, id: event.RunID(id), rnd: rand.New(rand.NewPCG(rnd.Uint64(), 5)), world: &world{seed: seed, attempts: map[string][]reply{}}}
 	}

@@ -32,9 +32,6 @@ var takeovers struct{ runs, continued, replayed, open, writing, stolen, fenced, 
 // run without its host can be taken over, or ends exactly once when its lease has expired. Neither happens to
 // a run whose host lives.
 func TestTakeoverUnseen(t *testing.T) {
-	if testing.Short() {
-		t.Skip("runs whole clusters")
-	}
 	for seed := range uint64(*schedules) {
 		t.Run(fmt.Sprintf("seed=%d", seed), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) { takeoverSchedule(t, seed) })
@@ -48,9 +45,8 @@ func TestTakeoverUnseen(t *testing.T) {
 func takeoverSchedule(t *testing.T, seed uint64) {
 	rnd := rand.New(rand.NewPCG(seed, 11))
 	w := newWeather()
-	c := testcluster.Start(t, w.adjust)
+	c := testcluster.Start(t, testcluster.Log(w.adjust))
 	w.c = c
-	defer c.Close()
 	var wg sync.WaitGroup
 	for k := range 6 {
 		s := &story{t: t, c: c, weather: w, id: event.RunID(fmt.Sprint("run-", k)), rnd: rand.New(rand.NewPCG(rnd.Uint64(), 3))}

@@ -192,7 +192,6 @@ func TestMisuseIsNamed(t *testing.T) {
 }
 
 func TestFailedToolIsMarked(t *testing.T) {
-	t.Parallel()
 	onStage(t, func(s *stage) {
 		s.host(nil, func(ctx context.Context) error {
 			call(ctx, "works", "fails")

@@ -9,7 +9,6 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/runlog/runlog/client"
@@ -34,18 +33,9 @@ type stage struct {
 type sender = func(*http.Request) (*http.Response, error)
 
 func onStage(t *testing.T, test func(*stage)) {
-	if testing.Short() {
-		t.Skip("runs a whole cluster")
-	}
-	synctest.Test(t, func(t *testing.T) {
-		s := &stage{T: t, cluster: testcluster.Start(t, nil), run: "r"}
-		defer s.cluster.Close()
-		s.transport = &http.Transport{DialContext: s.cluster.Dial}
-		defer s.transport.CloseIdleConnections()
-		s.client = must(client.New(client.Config{Servers: s.cluster.URLs(), HTTPClient: &http.Client{Transport: s}}))
-		if err := s.cluster.Settle(t.Context()); err != nil {
-			t.Fatal(err)
-		}
+	testcluster.Run(t, func(t *testing.T, c *testcluster.Cluster) {
+		s := &stage{T: t, cluster: c, run: "r", transport: c.Transport()}
+		s.client = c.Client(client.Config{HTTPClient: &http.Client{Transport: s}})
 		test(s)
 	})
 }

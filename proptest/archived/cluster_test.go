@@ -1,37 +1,25 @@
 package archived
 
 import (
-	"context"
 	"encoding/json"
 	"fmt"
-	"io"
-	"net/http"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/runlog/runlog/archive"
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/internal/test/await"
 	"github.com/runlog/runlog/internal/test/faultybucket"
 	"github.com/runlog/runlog/internal/test/testcluster"
 	"github.com/runlog/runlog/raftlog"
 	"github.com/runlog/runlog/server"
 )
 
-// inBubble runs a test in virtual time. There, work takes no time, and only timers and the bucket's delays do.
-func inBubble(t *testing.T, test func(*testing.T)) {
-	if testing.Short() {
-		t.Skip("runs whole clusters")
-	}
-	synctest.Test(t, test)
-}
-
 // cluster is three nodes and a client of their HTTP API.
 type cluster struct {
 	*testcluster.Cluster
 	t      *testing.T
-	http   *http.Client
 	bucket *faultybucket.Bucket // nil: the nodes have no archive
 }
 
@@ -41,21 +29,12 @@ func start(t *testing.T, settings func(node int) archive.Config) *cluster {
 	if settings != nil {
 		c.bucket = faultybucket.New()
 	}
-	c.Cluster = testcluster.StartServers(t, func(i int, cfg *server.Config) {
+	c.Cluster = testcluster.Start(t, func(i int, cfg *server.Config) {
 		if settings != nil {
 			cfg.Archive = settings(i)
 			cfg.Archive.Store = c.bucket
 		}
-		adjust := cfg.AdjustLog
-		cfg.AdjustLog = func(log *raftlog.Config) {
-			adjust(log)
-			log.WallClock = onMillisecond
-			log.SnapshotBytes, log.TrailingBytes = 20<<10, 1 // so that a node that was away needs a snapshot
-		}
-	})
-	c.http = &http.Client{Transport: &http.Transport{DialContext: c.Dial, DisableKeepAlives: true, DisableCompression: true}}
-	t.Cleanup(c.Close)
-	c.await("the cluster has its level", func() bool { return c.Node(0).State.Roster().Level == event.LevelCurrent })
+	}, testcluster.ShortLog, testcluster.Log(func(log *raftlog.Config) { log.WallClock = onMillisecond }))
 	if settings != nil {
 		c.must(200, request{"PUT", archivePath, `{"enabled":true,"keepLocalMs":0}`, nil})
 	}
@@ -117,29 +96,15 @@ var contentHeaders = []string{
 func (c *cluster) send(node int, r request) (a answer) {
 	began := time.Now()
 	defer func() { a.took = time.Since(began) }()
-	ctx, cancel := context.WithTimeout(c.t.Context(), time.Minute)
-	defer cancel()
-	req, err := http.NewRequestWithContext(ctx, r.method, c.URLs()[node]+r.path, strings.NewReader(r.body))
-	if err != nil {
-		panic(err)
-	}
-	for i := 0; i < len(r.header); i += 2 {
-		req.Header.Set(r.header[i], r.header[i+1])
-	}
-	resp, err := c.http.Do(req)
-	if err != nil {
-		return answer{cut: true}
-	}
-	defer resp.Body.Close()
-	body, err := io.ReadAll(resp.Body)
-	a = answer{status: resp.StatusCode, body: string(body), cut: err != nil}
+	got := c.Send(node, r.method, r.path, r.body, r.header...)
+	a = answer{status: got.Status, body: got.Body, cut: got.Err != nil}
 	for _, name := range contentHeaders {
-		if value := resp.Header.Get(name); value != "" {
+		if value := got.Header.Get(name); value != "" {
 			a.header += name + ": " + value + "; "
 		}
 	}
 	if strings.Contains(r.path, "/runs/") { // that of a plain stream is random
-		a.header += resp.Header.Get("ETag")
+		a.header += got.Header.Get("ETag")
 	}
 	return a
 }
@@ -154,36 +119,11 @@ func (c *cluster) must(status int, r request) answer {
 	return a
 }
 
-// pass lets time pass, and then lets the nodes finish what is due. Their timers often end at the same moment as that of the
-// test, and the test's next step would race with their work.
-func pass(d time.Duration) {
-	time.Sleep(d)
-	synctest.Wait()
-}
-
-// await waits until a condition is true.
-func (c *cluster) await(what string, is func() bool) {
-	c.t.Helper()
-	for deadline := time.Now().Add(2 * time.Minute); !is(); pass(50 * time.Millisecond) {
-		if time.Now().After(deadline) {
-			c.t.Fatalf("still waiting until %s; the archive: %s", what, c.send(c.leader(), get(archivePath)))
-		}
-	}
-}
-
 // leader waits until there is a leader and all running nodes have its state.
 func (c *cluster) leader() int {
 	c.t.Helper()
-	for range 1000 {
-		for i := range 3 {
-			if n := c.Node(i); n != nil && n.Status().Role == raftlog.RoleLeader && c.Settle(c.t.Context()) == nil {
-				return i
-			}
-		}
-		time.Sleep(50 * time.Millisecond)
-	}
-	c.t.Fatal("there is no leader")
-	return 0
+	c.Settle()
+	return c.Leader()
 }
 
 func (c *cluster) status() (s event.ArchiveStatus) {
@@ -198,9 +138,8 @@ func (c *cluster) status() (s event.ArchiveStatus) {
 func (c *cluster) moveAll() {
 	c.t.Helper()
 	c.must(200, request{"PUT", archivePath, `{"enabled":true,"keepLocalMs":0}`, nil})
-	c.await("all ended runs are archived", func() bool {
-		s := c.status()
+	await.Value(c.t, "all ended runs are archived", c.status, func(s event.ArchiveStatus) bool {
 		return s.WaitingRuns == 0 && s.BackupLagMs == 0 && s.BaseAt != nil
 	})
-	pass(2 * time.Second) // more than all timers between a pack and its drop
+	await.Pass(2 * time.Second) // more than all timers between a pack and its drop
 }

@@ -10,12 +10,15 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/klauspost/compress/zstd"
 	"github.com/parquet-go/parquet-go"
 
 	"github.com/runlog/runlog/archive"
+	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/internal/test/await"
 	"github.com/runlog/runlog/internal/test/faultybucket"
 )
 
@@ -37,7 +40,7 @@ func (c *cluster) secretRun(run, thread string) {
 func TestErasure(t *testing.T) {
 	t.Parallel()
 	secrets := searcher(t)
-	inBubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		const round = 10 * time.Second
 		c := start(t, func(int) archive.Config { return archive.Config{RoundEvery: round} })
 		for _, run := range []string{"kept", "deleted", "purged", "forked", "unforked", "outage"} {
@@ -52,11 +55,11 @@ func TestErasure(t *testing.T) {
 		c.secretRun("alone", "thread") // the only run of its pack
 		c.moveAll()
 		c.secretRun("unpacked", "unpacked")
-		c.await("the backup has everything", func() bool { return c.status().BackupLagMs == 0 })
+		await.Value(c.t, "the backup has everything", c.status, func(s event.ArchiveStatus) bool { return s.BackupLagMs == 0 })
 		if got := secrets(c); got["deleted"] != "log packs tables" && got["deleted"] != "base log packs tables" || !strings.Contains(got["unpacked"], "log") {
 			t.Fatalf("this test does not find the content in all objects: %v", got)
 		}
-		c.await("a base has the metadata", func() bool { return strings.Contains(secrets(c)["deleted"], "base") })
+		await.Until(c.t, "a base has the metadata", func() bool { return strings.Contains(secrets(c)["deleted"], "base") })
 
 		c.secretRun("fresh", "fresh")
 		for _, path := range []string{"runs/deleted", "runs/forked", "runs/unforked", "runs/unpacked", "runs/fresh", "threads/thread", "stream/unfork", "stream/plain"} {
@@ -70,14 +73,14 @@ func TestErasure(t *testing.T) {
 		if c.status().OldestErasureAt == nil {
 			t.Error("the status shows no pending erasure")
 		}
-		pass(time.Second)
+		await.Pass(time.Second)
 		c.bucket.SetFault(nil)
 		leader := c.leader()
 		c.Stop(leader)
 		c.Open(leader)
 
 		// The status must not say too early that the content is gone.
-		c.await("no erasure is pending", func() bool { return c.status().OldestErasureAt == nil })
+		await.Value(c.t, "no erasure is pending", c.status, func(s event.ArchiveStatus) bool { return s.OldestErasureAt == nil })
 		got := secrets(c)
 		if !slices.Equal(slices.Sorted(maps.Keys(got)), []string{"forked", "kept"}) || time.Now().After(deadline) {
 			t.Errorf("%s before the limit, the bucket has: %v", time.Until(deadline), got)
@@ -92,7 +95,7 @@ func TestErasure(t *testing.T) {
 		}
 
 		c.must(204, request{"DELETE", "/v1/stream/fork", "", nil})
-		pass(4 * round)
+		await.Pass(4 * round)
 		if got := secrets(c); len(got) != 1 || got["kept"] == "" {
 			t.Errorf("after the deletion of the fork, the bucket has: %v", got)
 		}

@@ -8,9 +8,11 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/internal/test/await"
 	"github.com/runlog/runlog/internal/test/faultybucket"
 )
 
@@ -82,24 +84,23 @@ func TestBucketFails(t *testing.T) {
 	for name, fault := range map[string]faultybucket.Fault{"down": faultybucket.Down, "hangs": faultybucket.Hang} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			inBubble(t, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
 				c, needy := startWithOldRun(t)
 				c.bucket.SetFault(fault)
 				var waiting sync.WaitGroup
 				waiting.Go(func() { c.requireProblem(slices.Repeat(needy, 2), 503, event.CodeArchiveUnavailable) })
-				pass(100 * time.Millisecond) // all of them now wait for the bucket
+				await.Pass(100 * time.Millisecond) // all of them now wait for the bucket
 				for node, run := range []string{"r1", "r2", "r3"} {
 					c.requireWork(node, run)
 				}
 				waiting.Wait()
-				c.await("the status shows the fault", func() bool {
-					s := c.status()
+				await.Value(c.t, "the status shows the fault", c.status, func(s event.ArchiveStatus) bool {
 					return s.Problem == event.CodeArchiveUnavailable && s.BackupLagMs > 1000
 				})
 
 				c.bucket.SetFault(nil)
 				c.Stop(c.leader()) // in this bucket, a request that hangs ends only with its node
-				c.await("the backup has caught up", func() bool { return c.status().BackupLagMs == 0 })
+				await.Value(c.t, "the backup has caught up", c.status, func(s event.ArchiveStatus) bool { return s.BackupLagMs == 0 })
 				if a := c.must(200, get("/v1/runs/old")); strings.Contains(a.body, "patched") {
 					t.Errorf("a PATCH that got 503 has written: %s", a)
 				}
@@ -117,7 +118,7 @@ func TestPackDamaged(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			inBubble(t, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
 				c, needy := startWithOldRun(t)
 				for key, data := range c.bucket.Objects() {
 					if strings.Contains(key, "/packs/") {
@@ -126,8 +127,7 @@ func TestPackDamaged(t *testing.T) {
 				}
 				c.requireProblem(needy, 500, event.CodeArchiveDamaged)
 				c.requireWork(0, "r")
-				c.await("the status shows the damage", func() bool {
-					s := c.status()
+				await.Value(c.t, "the status shows the damage", c.status, func(s event.ArchiveStatus) bool {
 					return s.Problem == event.CodeArchiveDamaged && s.DamagedPacks == 1
 				})
 				c.must(204, request{"DELETE", "/v1/runs/old", "", nil})
@@ -141,7 +141,7 @@ func TestPackDamaged(t *testing.T) {
 // If the bucket fails after an answer has begun, the answer does not look complete.
 func TestBegunAnswersAreCutOff(t *testing.T) {
 	t.Parallel()
-	inBubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		c := start(t, noCache)
 		rnd := rand.New(rand.NewPCG(1, 1))
 		c.must(200, wholeRun("long", "t", noise(rnd, 1100<<10), noise(rnd, 300<<10)))

@@ -5,16 +5,19 @@ import (
 	"math/rand/v2"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/runlog/runlog/archive"
+	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/internal/test/await"
 	"github.com/runlog/runlog/internal/test/faultybucket"
 )
 
 // Each read of the bucket costs money and tens of milliseconds. The runs of this test are in ten packs.
 func TestRequestsOfReads(t *testing.T) {
 	t.Parallel()
-	inBubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		c := start(t, func(int) archive.Config { return archive.Config{} })
 		rnd := rand.New(rand.NewPCG(1, 1))
 		// Each read has its own thread, so that no cache has its runs.
@@ -29,7 +32,7 @@ func TestRequestsOfReads(t *testing.T) {
 			}
 			if n%10 == 9 {
 				c.must(200, request{"PUT", archivePath, `{"enabled":true}`, nil})
-				c.await("the runs are archived", func() bool { return c.status().WaitingRuns == 0 })
+				await.Value(c.t, "the runs are archived", c.status, func(s event.ArchiveStatus) bool { return s.WaitingRuns == 0 })
 			}
 		}
 		c.must(200, wholeRun("long", "long", strings.Split(noise(rnd, 900), "")...))
@@ -54,7 +57,7 @@ func TestRequestsOfReads(t *testing.T) {
 // A busy cluster writes at most one object a second, and four for each pack. An idle cluster writes nothing.
 func TestRequestsOfWrites(t *testing.T) {
 	t.Parallel()
-	inBubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		const round = 20 * time.Second
 		c := start(t, func(int) archive.Config { return archive.Config{PackEvery: 2 * time.Second, RoundEvery: round} })
 		c.moveAll()
@@ -62,17 +65,17 @@ func TestRequestsOfWrites(t *testing.T) {
 		began := time.Now()
 		for n := range 100 {
 			c.must(200, wholeRun(fmt.Sprint("r", n), "t", "hello"))
-			pass(50 * time.Millisecond)
+			await.Pass(50 * time.Millisecond)
 		}
-		c.await("the runs are archived", func() bool { return c.status().ArchivedRuns == 100 })
+		await.Value(c.t, "the runs are archived", c.status, func(s event.ArchiveStatus) bool { return s.ArchivedRuns == 100 })
 		seconds, packs := int(time.Since(began)/time.Second)+1, int(c.status().Packs)
 		if n := c.bucket.Count(faultybucket.Put, "") - c.bucket.Count(faultybucket.Put, "base/"); n > seconds+4*packs || packs > seconds/2+1 {
 			t.Errorf("%d objects were written in %d s, for %d packs", n, seconds, packs)
 		}
 
-		pass(2 * round) // the last writes get their base
+		await.Pass(2 * round) // the last writes get their base
 		c.bucket.ResetCounts()
-		pass(2 * round)
+		await.Pass(2 * round)
 		if n := c.bucket.Count(faultybucket.Put, ""); n > 0 {
 			t.Errorf("an idle cluster has written %d objects: %v", n, c.bucket.Requests())
 		}

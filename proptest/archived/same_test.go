@@ -9,6 +9,7 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/runlog/runlog/archive"
@@ -30,7 +31,7 @@ func TestSameAnswers(t *testing.T) {
 	for seed := range uint64(*schedules) {
 		t.Run(fmt.Sprintf("seed=%d", seed), func(t *testing.T) {
 			t.Parallel()
-			inBubble(t, func(t *testing.T) { newPair(t, seed).run() })
+			synctest.Test(t, func(t *testing.T) { newPair(t, seed).run() })
 		})
 	}
 }

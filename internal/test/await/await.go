@@ -6,6 +6,7 @@ package await
 
 import (
 	"fmt"
+	"testing/synctest"
 	"time"
 )
 
@@ -89,4 +90,11 @@ func poll(limit time.Duration, holds func() bool) (waited time.Duration, ok bool
 		}
 		time.Sleep(min(max(waited/10, time.Millisecond), 250*time.Millisecond, limit-waited))
 	}
+}
+
+// Pass lets the time of a bubble pass, and then lets its goroutines finish what is due. Their timers often end at the same
+// moment as that of the test, and the test's next step would race with their work.
+func Pass(d time.Duration) {
+	time.Sleep(d)
+	synctest.Wait()
 }

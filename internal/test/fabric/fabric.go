@@ -6,17 +6,18 @@ import (
 	"log/slog"
 	"net"
 	"sync"
-	"syscall"
+	"time"
 
 	"github.com/hashicorp/raft"
 
+	"github.com/runlog/runlog/internal/test/pipes"
 	"github.com/runlog/runlog/raftlog/transport"
 )
 
 // Fabric is a set of nodes and the links between them. The zero value is not usable; see [New].
 type Fabric struct {
 	mu    sync.Mutex
-	nodes map[raft.ServerAddress]*listener
+	nodes map[raft.ServerAddress]*pipes.Listener
 	cut   map[link]bool
 	conns map[link][]net.Conn // one end of each connection since the link was last cut
 }
@@ -28,12 +29,12 @@ func between(a, b raft.ServerAddress) link { return link{min(a, b), max(a, b)} }
 
 // New returns a fabric without nodes. All links work.
 func New() *Fabric {
-	return &Fabric{nodes: map[raft.ServerAddress]*listener{}, cut: map[link]bool{}, conns: map[link][]net.Conn{}}
+	return &Fabric{nodes: map[raft.ServerAddress]*pipes.Listener{}, cut: map[link]bool{}, conns: map[link][]net.Conn{}}
 }
 
 // Join adds a node, and returns its network. It replaces an earlier node with the same address.
 func (f *Fabric) Join(addr raft.ServerAddress) *transport.TCP {
-	l := newListener(string(addr))
+	l := pipes.Listen(string(addr))
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.nodes[addr] = l
@@ -49,25 +50,29 @@ type trusting struct{}
 func (trusting) Open(net.Conn) error   { return nil }
 func (trusting) Accept(net.Conn) error { return nil }
 
+var errNoRoute = errors.New("no route")
+
 // connect opens a connection between two nodes.
 func (f *Fabric) connect(ctx context.Context, from, to raft.ServerAddress) (net.Conn, error) {
 	f.mu.Lock()
 	l, over := f.nodes[to], between(from, to)
-	if l == nil || f.cut[over] {
-		f.mu.Unlock()
-		return nil, errors.New("no route")
-	}
-	here, there := net.Pipe()
-	f.conns[over] = append(f.conns[over], here)
+	cut := f.cut[over]
 	f.mu.Unlock()
-	select {
-	case l.conns <- there:
-		return here, nil
-	case <-l.closed:
-		return nil, syscall.ECONNREFUSED
-	case <-ctx.Done():
-		return nil, ctx.Err()
+	if l == nil || cut {
+		return nil, errNoRoute
 	}
+	conn, err := l.Dial(ctx)
+	if err != nil {
+		return nil, err
+	}
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if f.cut[over] { // it was cut meanwhile
+		conn.Close()
+		return nil, errNoRoute
+	}
+	f.conns[over] = append(f.conns[over], conn)
+	return conn, nil
 }
 
 // Cut cuts the link between two nodes, and closes its connections. [Fabric.Heal] of one of them restores it.
@@ -116,35 +121,10 @@ func (f *Fabric) Isolated(addr raft.ServerAddress) bool {
 	return true
 }
 
-// listener accepts the connections that other nodes open.
-type listener struct {
-	addr   memAddr
-	conns  chan net.Conn
-	closed chan struct{}
-	once   sync.Once
-}
-
-func newListener(addr string) *listener {
-	return &listener{addr: memAddr(addr), conns: make(chan net.Conn), closed: make(chan struct{})}
-}
-
-func (l *listener) Accept() (net.Conn, error) {
-	select {
-	case c := <-l.conns:
-		return c, nil
-	case <-l.closed:
-		return nil, net.ErrClosed
+// Drain waits for the goroutines that Raft leaves when the nodes have closed. They end with the timeouts of their messages,
+// and a testing/synctest bubble must not end before them. In real time, Drain returns at once.
+func (f *Fabric) Drain() {
+	if time.Now().Year() == 2000 { // the clock of a bubble begins in this year
+		time.Sleep(time.Minute)
 	}
 }
-
-func (l *listener) Close() error {
-	l.once.Do(func() { close(l.closed) })
-	return nil
-}
-
-func (l *listener) Addr() net.Addr { return l.addr }
-
-type memAddr string
-
-func (memAddr) Network() string  { return "mem" }
-func (a memAddr) String() string { return string(a) }

@@ -3,18 +3,18 @@ package testcluster
 import (
 	"context"
 	"fmt"
-	"net"
+	"net/http"
 	"path/filepath"
 	"sync"
 	"testing"
-	"time"
+	"testing/synctest"
 
 	"github.com/hashicorp/raft"
 
 	"github.com/runlog/runlog/archive"
 	"github.com/runlog/runlog/fsm"
-	"github.com/runlog/runlog/gateway"
 	"github.com/runlog/runlog/internal/test/fabric"
+	"github.com/runlog/runlog/internal/test/pipes"
 	"github.com/runlog/runlog/raftlog"
 	"github.com/runlog/runlog/server"
 )
@@ -26,49 +26,40 @@ type Node struct {
 	Archive *archive.Archive
 
 	server *server.Node
-	pipes  *listener
+	port   *pipes.Listener
 }
 
-// Cluster is three nodes n1, n2, n3. Its methods may be called from any goroutine.
+// Cluster is the nodes 0, 1 and 2, with the ids n1, n2 and n3. Its methods may be called from any goroutine.
 type Cluster struct {
-	Fabric *fabric.Fabric
+	Fabric *fabric.Fabric // the links between the nodes
+	HTTP   *http.Client   // reaches [Cluster.URLs]. Each request has its own connection, so a restart breaks no later request
 
-	t      testing.TB
-	dir    string
-	adjust func(*raftlog.Config)
-	api    func(*gateway.Config)
-	server func(i int, cfg *server.Config)
+	t       testing.TB
+	dir     string
+	options []Option
 
 	mu    sync.Mutex
 	nodes [3]*Node // nil while stopped
 }
 
-// Start opens three nodes on fresh directories. adjust, if not nil, changes each node's
-// configuration before it opens. The caller closes the cluster.
-func Start(t testing.TB, adjust func(*raftlog.Config)) *Cluster {
+// Run runs a test with a new cluster in a bubble, in parallel with other tests.
+func Run(t *testing.T, test func(*testing.T, *Cluster), options ...Option) {
 	t.Helper()
-	return StartAPI(t, adjust, nil)
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) { test(t, Start(t, options...)) })
 }
 
-// StartAPI is like Start. api, if not nil, changes the configuration of each node's HTTP API.
-func StartAPI(t testing.TB, adjust func(*raftlog.Config), api func(*gateway.Config)) *Cluster {
+// Start opens three nodes on new directories. It returns when they have a leader and accept all commands. They stop when
+// the test ends.
+func Start(t testing.TB, options ...Option) *Cluster {
 	t.Helper()
-	return start(&Cluster{t: t, adjust: adjust, api: api})
-}
-
-// StartServers is like Start. adjust changes the whole configuration of node i each time before it opens, for example to give
-// it an archive.
-func StartServers(t testing.TB, adjust func(i int, cfg *server.Config)) *Cluster {
-	t.Helper()
-	return start(&Cluster{t: t, server: adjust})
-}
-
-func start(c *Cluster) *Cluster {
-	c.t.Helper()
-	c.Fabric, c.dir = fabric.New(), c.t.TempDir()
+	c := &Cluster{Fabric: fabric.New(), t: t, dir: t.TempDir(), options: options}
+	c.HTTP = &http.Client{Transport: &http.Transport{DialContext: c.Dial, DisableKeepAlives: true, DisableCompression: true}}
+	t.Cleanup(c.close)
 	for i := range c.nodes {
 		c.Open(i)
 	}
+	c.awaitLevel()
 	return c
 }
 
@@ -78,22 +69,21 @@ func addr(i int) raft.ServerAddress { return raft.ServerAddress(id(i)) }
 // Open opens node i on its existing data.
 func (c *Cluster) Open(i int) {
 	c.t.Helper()
-	pipes := &listener{conns: make(chan net.Conn), closed: make(chan struct{})}
+	port := pipes.Listen(id(i) + ".http")
 	cfg := server.Config{
 		ID: id(i), Dir: c.Dir(i), HTTPAddr: id(i) + ".http", RaftAddr: id(i),
-		Security: server.Security{Insecure: true}, Network: c.Fabric.Join(addr(i)), Listener: pipes, AdjustAPI: c.api,
+		Security: server.Security{Insecure: true}, Network: c.Fabric.Join(addr(i)), Listener: port,
 		AdjustLog: func(cfg *raftlog.Config) {
 			cfg.Fatal = func(err error) { c.t.Errorf("%s: fatal: %v", id(i), err) }
-			if c.adjust != nil {
-				c.adjust(cfg)
-			}
 		},
 	}
 	for k := range c.nodes {
 		cfg.Bootstrap = append(cfg.Bootstrap, server.Member{ID: id(k), Raft: id(k), HTTP: id(k) + ".http"})
 	}
-	if c.server != nil {
-		c.server(i, &cfg)
+	for _, option := range c.options {
+		if option != nil {
+			option(i, &cfg)
+		}
 	}
 	n, err := server.Open(context.Background(), cfg)
 	if err != nil {
@@ -101,7 +91,7 @@ func (c *Cluster) Open(i int) {
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.nodes[i] = &Node{Node: n.Log(), State: n.State(), Archive: n.Archive(), server: n, pipes: pipes}
+	c.nodes[i] = &Node{Node: n.Log(), State: n.State(), Archive: n.Archive(), server: n, port: port}
 }
 
 // Dir returns the data directory of node i.
@@ -137,29 +127,23 @@ func (c *Cluster) Stop(i int) {
 	c.Fabric.Heal(addr(i))
 }
 
+// Restart stops node i and opens it again.
+func (c *Cluster) Restart(i int) {
+	c.t.Helper()
+	c.Stop(i)
+	c.Open(i)
+}
+
 // Isolate cuts node i off from the others; Heal undoes it.
 func (c *Cluster) Isolate(i int) { c.Fabric.Isolate(addr(i)) }
 
 // Heal restores node i's links.
 func (c *Cluster) Heal(i int) { c.Fabric.Heal(addr(i)) }
 
-// Settle waits until each running node has applied everything that was committed before.
-func (c *Cluster) Settle(ctx context.Context) error {
-	for i := range c.nodes {
-		if n := c.Node(i); n != nil {
-			if err := n.ReadIndex(ctx); err != nil {
-				return fmt.Errorf("%s: %w", id(i), err)
-			}
-		}
-	}
-	return nil
-}
-
-// Close stops all nodes. In a bubble it then waits for a minute, because some goroutines of the Raft library
-// end only after the timeouts of their messages.
-func (c *Cluster) Close() {
+// close stops all nodes.
+func (c *Cluster) close() {
 	for i := range c.nodes {
 		c.Stop(i)
 	}
-	time.Sleep(time.Minute)
+	c.Fabric.Drain()
 }

@@ -3,9 +3,14 @@ package testcluster
 import (
 	"context"
 	"fmt"
+	"io"
 	"net"
+	"net/http"
+	"slices"
 	"strings"
-	"sync"
+
+	"github.com/runlog/runlog/client"
+	"github.com/runlog/runlog/internal/test/await"
 )
 
 // URLs returns the nodes' base URLs. The client's transport must use [Cluster.Dial].
@@ -29,45 +34,69 @@ func (c *Cluster) Dial(ctx context.Context, _, addr string) (net.Conn, error) {
 		if n == nil {
 			return nil, fmt.Errorf("dial %s: it is not running", addr)
 		}
-		return n.pipes.dial(ctx)
+		return n.port.Dial(ctx)
 	}
 	return nil, fmt.Errorf("dial %s: no such node", addr)
 }
 
-// listener accepts pipes instead of sockets.
-type listener struct {
-	conns  chan net.Conn
-	closed chan struct{}
-	once   sync.Once
-}
-
-func (l *listener) dial(ctx context.Context) (net.Conn, error) {
-	near, far := net.Pipe()
-	select {
-	case l.conns <- far:
-		return near, nil
-	case <-l.closed:
-		return nil, net.ErrClosed
-	case <-ctx.Done():
-		return nil, ctx.Err()
+// Client returns a client of the cluster. Servers and HTTPClient have defaults. The default keeps its connections, as a
+// real client does.
+func (c *Cluster) Client(cfg client.Config) *client.Client {
+	c.t.Helper()
+	if cfg.Servers == nil {
+		cfg.Servers = c.URLs()
 	}
-}
-
-// Accept implements net.Listener.
-func (l *listener) Accept() (net.Conn, error) {
-	select {
-	case c := <-l.conns:
-		return c, nil
-	case <-l.closed:
-		return nil, net.ErrClosed
+	if cfg.HTTPClient == nil {
+		cfg.HTTPClient = &http.Client{Transport: c.Transport()}
 	}
+	cl, err := client.New(cfg)
+	if err != nil {
+		c.t.Fatal(err)
+	}
+	return cl
 }
 
-// Close implements net.Listener.
-func (l *listener) Close() error {
-	l.once.Do(func() { close(l.closed) })
-	return nil
+// Transport returns a new transport to the nodes that keeps its connections until the test ends.
+func (c *Cluster) Transport() *http.Transport {
+	transport := &http.Transport{DialContext: c.Dial}
+	c.t.Cleanup(transport.CloseIdleConnections)
+	return transport
 }
 
-// Addr implements net.Listener.
-func (l *listener) Addr() net.Addr { return &net.UnixAddr{Name: "pipe", Net: "pipe"} }
+// Answer is the answer to an HTTP request.
+type Answer struct {
+	Status int // 0 if there was no answer
+	Header http.Header
+	Body   string
+	Err    error // why the answer is missing or not complete
+}
+
+// Send sends a request to node i and reads the whole answer. header has pairs of name and value.
+func (c *Cluster) Send(i int, method, path, body string, header ...string) Answer {
+	ctx, cancel := context.WithTimeout(context.Background(), await.Limit)
+	defer cancel()
+	req, err := http.NewRequestWithContext(ctx, method, c.URLs()[i]+path, strings.NewReader(body))
+	if err != nil {
+		return Answer{Err: err}
+	}
+	for pair := range slices.Chunk(header, 2) {
+		req.Header.Add(pair[0], pair[1])
+	}
+	resp, err := c.HTTP.Do(req)
+	if err != nil {
+		return Answer{Err: err}
+	}
+	defer resp.Body.Close()
+	data, err := io.ReadAll(resp.Body)
+	return Answer{Status: resp.StatusCode, Header: resp.Header, Body: string(data), Err: err}
+}
+
+// Must is like [Cluster.Send], but requires a complete answer with a status. It returns the body.
+func (c *Cluster) Must(status, i int, method, path, body string, header ...string) string {
+	c.t.Helper()
+	a := c.Send(i, method, path, body, header...)
+	if a.Status != status || a.Err != nil {
+		c.t.Fatalf("%s %s on %s: want %d, got %d %s, error %v", method, path, id(i), status, a.Status, a.Body, a.Err)
+	}
+	return a.Body
+}

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
-	"net/http"
 	"os"
 	"path/filepath"
 	"slices"
@@ -20,7 +19,7 @@ import (
 
 	"github.com/runlog/runlog/archive"
 	"github.com/runlog/runlog/client"
-	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/internal/test/await"
 	"github.com/runlog/runlog/internal/test/faultybucket"
 	"github.com/runlog/runlog/internal/test/testcluster"
 	"github.com/runlog/runlog/raftlog"
@@ -32,56 +31,25 @@ type cluster struct {
 	*testing.T
 	*testcluster.Cluster
 	bucket *faultybucket.Bucket
-	http   *http.Client
 }
 
 // inCluster runs a test with a cluster whose nodes erase by themselves after a time.
 func inCluster(t *testing.T, eraseAfter time.Duration, test func(*cluster)) {
-	if testing.Short() {
-		t.Skip("starts a cluster")
-	}
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := &cluster{T: t, bucket: faultybucket.New()}
-		c.Cluster = testcluster.StartServers(t, func(i int, cfg *server.Config) {
+		c.Cluster = testcluster.Start(t, func(i int, cfg *server.Config) {
 			cfg.Archive = archive.Config{Store: c.bucket}
 			cfg.LogStore = []string{"wal", "bolt", "wal"}[i]
-			adjust := cfg.AdjustLog
-			cfg.AdjustLog = func(log *raftlog.Config) { adjust(log); log.EraseAfter = eraseAfter }
-		})
-		defer c.Close()
-		c.http = &http.Client{Transport: &http.Transport{DialContext: c.Dial, DisableKeepAlives: true}}
-		c.await("the newest level", func() bool { return c.Node(0).State.Roster().Level == event.LevelCurrent })
+		}, testcluster.Log(func(log *raftlog.Config) { log.EraseAfter = eraseAfter }))
 		test(c)
 	})
-}
-
-func (c *cluster) await(what string, holds func() bool) {
-	c.Helper()
-	for began := time.Now(); !holds(); time.Sleep(250 * time.Millisecond) {
-		if time.Since(began) > 3*time.Minute {
-			c.Fatalf("waited in vain for %s", what)
-		}
-	}
 }
 
 // do sends a request to the first node, and returns the answer, which must have that status.
 func (c *cluster) do(status int, method, path, body string, header ...string) string {
 	c.Helper()
-	req, _ := http.NewRequest(method, c.URLs()[0]+path, strings.NewReader(body))
-	for h := range slices.Chunk(header, 2) {
-		req.Header.Set(h[0], h[1])
-	}
-	resp, err := c.http.Do(req)
-	if err != nil {
-		c.Fatal(err)
-	}
-	defer resp.Body.Close()
-	answer, err := io.ReadAll(resp.Body)
-	if err != nil || resp.StatusCode != status {
-		c.Fatalf("%s %s: %d %s, %v", method, path, resp.StatusCode, answer, err)
-	}
-	return string(answer)
+	return c.Must(status, 0, method, path, body, header...)
 }
 
 // begin writes an open run with a text.
@@ -102,14 +70,14 @@ func (c *cluster) write(run, thread, text string) {
 func (c *cluster) archiveAll() {
 	c.Helper()
 	c.do(200, "PUT", "/v1/cluster/archive", `{"enabled":true}`)
-	c.await("the archive", func() bool {
+	await.Until(c, "the runs are archived", func() bool {
 		s, err := c.Node(0).Archive.Status(c.Context())
 		return err == nil && s.WaitingRuns == 0 && s.BackupLagMs == 0 && s.BaseAt != nil
 	})
 }
 
 func (c *cluster) job(prefix string, wait bool) *Job {
-	cl, err := client.New(client.Config{Servers: c.URLs()[:1], HTTPClient: c.http})
+	cl, err := client.New(client.Config{Servers: c.URLs()[:1], HTTPClient: c.HTTP})
 	if err != nil {
 		c.Fatal(err)
 	}
@@ -308,7 +276,7 @@ func TestQuietNodesEraseByThemselves(t *testing.T) {
 		c.do(410, "POST", "/v1/runs/deleted/events", `{"type":"CUSTOM","name":"late","value":"`+secret+`"}`)
 		c.Stop(1)
 		c.Open(1)
-		c.await("the erasure", func() bool { return strings.Count(c.do(200, "GET", "/v1/cluster/erasure", ""), `"done"`) == 3 })
+		await.Until(c, "all nodes have erased", func() bool { return strings.Count(c.do(200, "GET", "/v1/cluster/erasure", ""), `"done"`) == 3 })
 		if found := c.find(secret, 0, 1, 2); len(found) > 0 {
 			c.Errorf("the text is in %v", found)
 		}

@@ -36,14 +36,9 @@ type stage struct {
 func staged(t *testing.T, test func(*stage)) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		cluster := testcluster.Start(t, nil)
-		defer cluster.Close()
-		s := &stage{T: t, dir: t.TempDir(), transport: &http.Transport{DialContext: cluster.Dial}}
-		defer s.transport.CloseIdleConnections()
+		cluster := testcluster.Start(t)
+		s := &stage{T: t, dir: t.TempDir(), transport: cluster.Transport()}
 		s.cl = must(client.New(client.Config{Servers: cluster.URLs(), HTTPClient: &http.Client{Transport: s}, RetryFor: time.Second}))
-		if err := cluster.Settle(t.Context()); err != nil {
-			t.Fatal(err)
-		}
 		test(s)
 	})
 }

@@ -1,0 +1,35 @@
+package testcluster
+
+import (
+	"github.com/runlog/runlog/gateway"
+	"github.com/runlog/runlog/raftlog"
+	"github.com/runlog/runlog/server"
+)
+
+// An Option changes the configuration of node i, each time before the node opens. A nil Option changes nothing.
+type Option func(i int, cfg *server.Config)
+
+// Log returns an option that changes the configuration of each node's replicated log.
+func Log(adjust func(*raftlog.Config)) Option {
+	return func(_ int, cfg *server.Config) { cfg.AdjustLog = both(cfg.AdjustLog, adjust) }
+}
+
+// API returns an option that changes the configuration of each node's HTTP API.
+func API(adjust func(*gateway.Config)) Option {
+	return func(_ int, cfg *server.Config) { cfg.AdjustAPI = both(cfg.AdjustAPI, adjust) }
+}
+
+// ShortLog is an option with which a node that was away needs a snapshot.
+var ShortLog = Log(func(cfg *raftlog.Config) { cfg.SnapshotBytes, cfg.TrailingBytes = 20<<10, 1 })
+
+// both returns a function that calls two functions. Each of them can be nil.
+func both[C any](first, second func(*C)) func(*C) {
+	return func(cfg *C) {
+		if first != nil {
+			first(cfg)
+		}
+		if second != nil {
+			second(cfg)
+		}
+	}
+}
