@@ -1,12 +1,11 @@
 package event
 
 import (
-	"bufio"
 	"encoding/json"
-	"os"
-	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/runlog/runlog/internal/test/corpus"
 )
 
 // walk takes events given as JSON, one a line, and returns where it stopped and why.
@@ -192,45 +191,14 @@ func TestCorpus(t *testing.T) {
 	twice := map[string]bool{
 		"12 duplicate result for a call, different messageId": true, "13 duplicate result, same messageId": true,
 	}
-	for _, name := range []string{"ag-ui-golden.ndjson", "real-runs.ndjson"} {
-		f, err := os.Open(filepath.Join("..", "..", "shared", "corpus", name))
-		if err != nil {
-			t.Skipf("the corpus is not here: %v", err)
+	for _, run := range corpus.All(t) {
+		at, reason := corpusWalk(t, run.Events)
+		if run.Verified() && reason != "" && !twice[run.Name] {
+			t.Errorf("%s: event %d: %s", run.Name, at, reason)
 		}
-		defer f.Close()
-		lines := bufio.NewScanner(f)
-		lines.Buffer(nil, 64<<20)
-		runs, refused := 0, 0
-		for lines.Scan() {
-			var line struct {
-				Name        string
-				Events      []json.RawMessage
-				VerifyError *string
-				Verify      *struct{ Error *string }
-			}
-			if err := json.Unmarshal(lines.Bytes(), &line); err != nil {
-				t.Fatal(err)
-			}
-			runs++
-			legal := line.VerifyError == nil
-			if line.Verify != nil {
-				legal = line.Verify.Error == nil
-			}
-			at, reason := corpusWalk(t, line.Events)
-			if reason != "" {
-				refused++
-			}
-			if legal && reason != "" && !twice[line.Name] {
-				t.Errorf("%s: event %d: %s", line.Name, at, reason)
-			}
-			if twice[line.Name] && reason == "" {
-				t.Errorf("%s is accepted; take it off the list", line.Name)
-			}
+		if twice[run.Name] && reason == "" {
+			t.Errorf("%s is accepted; take it off the list", run.Name)
 		}
-		if lines.Err() != nil || runs == 0 {
-			t.Fatalf("%s: %d runs, %v", name, runs, lines.Err())
-		}
-		t.Logf("%s: %d runs, %d refused", name, runs, refused)
 	}
 }
 

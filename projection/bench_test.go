@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/internal/test/corpus"
 )
 
 // BenchmarkFold measures one delta event for a transcript that already has many messages. The cost must not depend on
@@ -30,11 +31,15 @@ func BenchmarkFold(b *testing.B) {
 	}
 }
 
-// BenchmarkFoldRun processes complete recorded runs. The metric is per event.
+// BenchmarkFoldRun processes complete runs: the recorded ones, or without them the generated ones. The metric is per event.
 func BenchmarkFoldRun(b *testing.B) {
 	var runs [][]event.Record
 	events := 0
-	for _, r := range readCorpus(b, "real-runs.ndjson") {
+	all := corpus.Recorded(b)
+	if all == nil {
+		all = corpus.Generated(b)
+	}
+	for _, r := range all {
 		runs = append(runs, records(r.Events))
 		events += len(r.Events)
 	}

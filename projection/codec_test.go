@@ -8,6 +8,8 @@ import (
 
 	"github.com/runlog/runlog/event"
 	"pgregory.net/rapid"
+
+	"github.com/runlog/runlog/internal/test/corpus"
 )
 
 var kinds = []Kind{KindTranscript, KindTools, KindState, KindOutline}
@@ -27,7 +29,7 @@ func TestCheckpointAnywhere(t *testing.T) {
 
 func TestCheckpointAnywhereInTheCorpus(t *testing.T) {
 	t.Parallel()
-	for _, r := range readCorpus(t, "real-runs.ndjson") {
+	for _, r := range corpus.OfAgents(t) {
 		run := records(r.Events)
 		for _, kind := range kinds {
 			for _, cut := range []int{0, 1, len(run) / 3, len(run) / 2, len(run) - 1} {

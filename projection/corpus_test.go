@@ -1,11 +1,8 @@
 package projection
 
 import (
-	"bufio"
 	"bytes"
 	"encoding/json"
-	"errors"
-	"io/fs"
 	"os"
 	"path/filepath"
 	"slices"
@@ -14,48 +11,8 @@ import (
 
 	"github.com/rogpeppe/go-internal/txtar"
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/internal/test/corpus"
 )
-
-// corpusDirs contain runs of other programs. The runs in testdata were written for these tests. The other directory has
-// recorded runs and is outside the repository, so a new clone does not have it.
-var corpusDirs = []string{"testdata", "../../shared/corpus"}
-
-type recordedRun struct {
-	Name   string
-	Events []json.RawMessage
-}
-
-func readCorpus(t testing.TB, name string) []recordedRun {
-	t.Helper()
-	var f *os.File
-	err := fs.ErrNotExist
-	for _, dir := range corpusDirs {
-		if errors.Is(err, fs.ErrNotExist) {
-			f, err = os.Open(filepath.Join(dir, name))
-		}
-	}
-	if errors.Is(err, fs.ErrNotExist) {
-		t.Skipf("no recorded runs beside the repository: %v", err)
-	}
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer f.Close()
-	var runs []recordedRun
-	lines := bufio.NewScanner(f)
-	lines.Buffer(nil, 16<<20)
-	for lines.Scan() {
-		var r recordedRun
-		if err := json.Unmarshal(lines.Bytes(), &r); err != nil {
-			t.Fatal(err)
-		}
-		runs = append(runs, r)
-	}
-	if err := lines.Err(); err != nil {
-		t.Fatal(err)
-	}
-	return runs
-}
 
 func records(events []json.RawMessage) []event.Record {
 	rs := make([]event.Record, len(events))
@@ -73,15 +30,22 @@ func foldAll(kind Kind, rs []event.Record) Fold {
 	return f
 }
 
-func TestHandMadeRuns(t *testing.T) { compareCorpus(t, "ag-ui-golden.ndjson", 50) }
-func TestRecordedRuns(t *testing.T) { compareCorpus(t, "real-runs.ndjson", 207) }
+func TestHandMadeRuns(t *testing.T) { compareCorpus(t, corpus.HandMade(t), 50) }
+
+func TestRunsOfAgents(t *testing.T) {
+	want := 18
+	if corpus.Recorded(t) != nil {
+		want += 207
+	}
+	compareCorpus(t, corpus.OfAgents(t), want)
+}
 
 // With the same unique ids, the folds give the same messages as the published client at the end of each run. For the
-// runs written by hand, this is the client with its enforcement. For the recorded runs, it is the client without it,
-// because most of them lack fields that the enforcement requires. The runs are not verified, so all events count, also
+// runs written by hand, this is the client with its enforcement. For the other runs, it is the client without it,
+// because most recorded runs lack fields that the enforcement requires. The runs are not verified, so all events count, also
 // those after a first terminal event, which the log itself would refuse. Where the client fails, the fold ignores only
 // the event that caused it.
-func compareCorpus(t *testing.T, file string, lines int) {
+func compareCorpus(t *testing.T, runs []corpus.Run, want int) {
 	t.Parallel()
 	golden, err := os.ReadFile("testdata/corpus-runs.ndjson")
 	if err != nil {
@@ -95,9 +59,8 @@ func compareCorpus(t *testing.T, file string, lines int) {
 		}
 		ends[run.Name] = run.End
 	}
-	runs := readCorpus(t, file)
-	if len(runs) != lines {
-		t.Errorf("%s holds %d runs, want %d", file, len(runs), lines)
+	if len(runs) != want {
+		t.Errorf("the corpus has %d runs, want %d", len(runs), want)
 	}
 	for _, r := range runs {
 		got := foldAll(KindTranscript, records(r.Events)).AppendJSON(nil)
@@ -110,7 +73,7 @@ func compareCorpus(t *testing.T, file string, lines int) {
 // The log of a single run ends at its first terminal event. Events that were recorded after it change no message.
 func TestCorpusUpToTheFirstTerminal(t *testing.T) {
 	t.Parallel()
-	for _, r := range readCorpus(t, "real-runs.ndjson") {
+	for _, r := range corpus.OfAgents(t) {
 		f := New(KindTranscript)
 		for _, rec := range records(r.Events) {
 			f.Apply(rec)

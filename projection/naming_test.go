@@ -10,6 +10,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/internal/test/corpus"
 )
 
 // reusingThread draws the runs of a thread whose producers use ids again: call ids start again with every turn, or all
@@ -157,7 +158,7 @@ func TestNamesFollowAnySnapshot(t *testing.T) {
 			}
 		}
 	})
-	for _, r := range readCorpus(t, "real-runs.ndjson") {
+	for _, r := range corpus.OfAgents(t) {
 		names := NamesOf(New(KindTranscript))
 		for _, e := range r.Events {
 			if got := names.Event(e); !bytes.Equal(got, e) {

@@ -6,6 +6,8 @@ import (
 
 	"github.com/runlog/runlog/event"
 	"pgregory.net/rapid"
+
+	"github.com/runlog/runlog/internal/test/corpus"
 )
 
 // arranged returns the transcript as it is after a snapshot of it: each result directly after its call. A client that
@@ -59,7 +61,7 @@ func checkPrelude(t fataler, run []event.Record, cut int) {
 
 func TestPreludeAnywhereInTheCorpus(t *testing.T) {
 	t.Parallel()
-	for _, r := range readCorpus(t, "real-runs.ndjson") {
+	for _, r := range corpus.OfAgents(t) {
 		run := records(r.Events)
 		for cut := range run {
 			// In lenient runs, no client can distinguish messages without ids.

@@ -8,42 +8,40 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/internal/test/corpus"
 )
 
 // A reading has the messages of the transcript, and each has the offset at which the transcript first shows it.
 func TestReadingOfTheCorpus(t *testing.T) {
-	for _, file := range []string{"ag-ui-golden.ndjson", "real-runs.ndjson"} {
-		t.Run(file, func(t *testing.T) {
-			for _, run := range readCorpus(t, file) {
-				reading, transcript := NewReading(1), New(KindTranscript)
-				first := map[string]int{} // by id
-				var want, got []string
-				for i, raw := range run.Events {
-					r := event.Record{Offset: event.Offset(i), Raw: raw}
-					reading.Apply(r)
-					transcript.Apply(r)
-					want = want[:0]
-					for n, m := range gjson.ParseBytes(transcript.AppendJSON(nil)).Array() {
-						key := m.Get("id").Raw
-						if key == "" {
-							key = fmt.Sprint(m.Get("role"), m.Get("toolCallId"), n)
-						}
-						if _, ok := first[key]; !ok {
-							first[key] = i
-						}
-						if m.Get("role").Str != "activity" {
-							want = append(want, fmt.Sprintln(m.Get("id"), m.Get("role"), first[key]))
-						}
-					}
+	t.Parallel()
+	for _, run := range corpus.All(t) {
+		reading, transcript := NewReading(1), New(KindTranscript)
+		first := map[string]int{} // by id
+		var want, got []string
+		for i, raw := range run.Events {
+			r := event.Record{Offset: event.Offset(i), Raw: raw}
+			reading.Apply(r)
+			transcript.Apply(r)
+			want = want[:0]
+			for n, m := range gjson.ParseBytes(transcript.AppendJSON(nil)).Array() {
+				key := m.Get("id").Raw
+				if key == "" {
+					key = fmt.Sprint(m.Get("role"), m.Get("toolCallId"), n)
 				}
-				for m := range reading.Messages() {
-					got = append(got, fmt.Sprintln(m.ID, m.Role, m.Offset))
+				if _, ok := first[key]; !ok {
+					first[key] = i
 				}
-				if fmt.Sprint(got) != fmt.Sprint(want) {
-					t.Errorf("%s: %q, want %q", run.Name, got, want)
+				if m.Get("role").Str != "activity" {
+					want = append(want, fmt.Sprintln(m.Get("id"), m.Get("role"), first[key]))
 				}
 			}
-		})
+		}
+		for m := range reading.Messages() {
+			got = append(got, fmt.Sprintln(m.ID, m.Role, m.Offset))
+		}
+		if fmt.Sprint(got) != fmt.Sprint(want) {
+			t.Errorf("%s: %q, want %q", run.Name, got, want)
+		}
 	}
 }
 

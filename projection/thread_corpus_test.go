@@ -16,15 +16,16 @@ import (
 	"testing"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/internal/test/corpus"
 )
 
-// Recorded runs of one agent framework, three in a row as one thread. At the end of each run, the folds give the same
+// Runs of one agent, three in a row as one thread. At the end of each run, the folds give the same
 // result as the client. testdata/corpus-threads.ndjson has hashes of these results, which conformance/agui writes ("npm
 // run golden").
 func TestThreadsOfTheCorpus(t *testing.T) {
 	t.Parallel()
 	byName := map[string][]event.Record{}
-	for _, r := range readCorpus(t, "real-runs.ndjson") {
+	for _, r := range corpus.OfAgents(t) {
 		rs := records(r.Events)
 		for i, rec := range rs {
 			if bytes.Contains(rec.Raw, []byte(`"RUN_FINISHED"`)) || bytes.Contains(rec.Raw, []byte(`"RUN_ERROR"`)) {
@@ -38,11 +39,17 @@ func TestThreadsOfTheCorpus(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	compared := 0
+	compared, least, recorded := 0, 20, corpus.Recorded(t) != nil
+	if recorded {
+		least += 400
+	}
 	for _, line := range bytes.Split(bytes.TrimSpace(golden), []byte("\n")) {
 		var thread struct{ Runs, Ends []string }
 		if err := json.Unmarshal(line, &thread); err != nil {
 			t.Fatal(err)
+		}
+		if !recorded && !corpus.IsGenerated(thread.Runs[0]) {
+			continue
 		}
 		transcript, state := New(KindTranscript), New(KindState)
 		for i, want := range thread.Ends {
@@ -63,7 +70,7 @@ func TestThreadsOfTheCorpus(t *testing.T) {
 			compared++
 		}
 	}
-	if compared < 400 {
+	if compared < least {
 		t.Errorf("only %d ends of runs were compared", compared)
 	}
 }

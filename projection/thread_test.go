@@ -13,6 +13,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/internal/test/corpus"
 )
 
 // foldThread processes the events of a thread. Each RUN_STARTED begins a run, and its offsets start at 0.
@@ -174,7 +175,7 @@ func TestHistoryPairsRepeatedCalls(t *testing.T) {
 
 func TestHistoryOfTheCorpus(t *testing.T) {
 	t.Parallel()
-	for _, r := range readCorpus(t, "real-runs.ndjson") {
+	for _, r := range corpus.OfAgents(t) {
 		checkHistory(t, records(r.Events))
 	}
 }

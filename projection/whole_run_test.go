@@ -9,6 +9,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/internal/test/corpus"
 )
 
 // compareWholeRun compares a [WholeRun] with separate folds.
@@ -49,9 +50,9 @@ func TestWholeRunEqualsSeparateFolds(t *testing.T) {
 	})
 }
 
-func TestWholeRecordedRuns(t *testing.T) {
+func TestWholeRunsOfTheCorpus(t *testing.T) {
 	t.Parallel()
-	for _, run := range readCorpus(t, "real-runs.ndjson") {
+	for _, run := range corpus.OfAgents(t) {
 		compareWholeRun(t, records(run.Events), 7, math.MaxInt)
 	}
 }

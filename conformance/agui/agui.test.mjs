@@ -100,12 +100,12 @@ function split({ name, events }) {
   return { name, runs };
 }
 
-const recorded = corpus().map((r) => ({ name: r.name, events: withIds(r.events) }));
+const ofCorpus = corpus().map((r) => ({ name: r.name, events: withIds(r.events) }));
 const numbered = (count, make) => Array.from({ length: count }, (_, i) => ({ name: `seed ${i}`, events: make(i) }));
 const seeds = Number(process.env.AGUI_SEEDS ?? 100);
 
-test("every prefix of the corpus", { skip: recorded.length === 0 && "no corpus beside the repository" }, async (t) => {
-  t.diagnostic(`${await comparePrefixes(recorded)} prefixes of ${recorded.length} runs`);
+test("every prefix of the corpus", async (t) => {
+  t.diagnostic(`${await comparePrefixes(ofCorpus)} prefixes of ${ofCorpus.length} runs`);
 });
 test("every prefix of our own runs", async (t) => {
   t.diagnostic(`${await comparePrefixes(own())} prefixes`);
@@ -113,8 +113,8 @@ test("every prefix of our own runs", async (t) => {
 test("every prefix of random runs", async (t) => {
   t.diagnostic(`${await comparePrefixes(numbered(seeds, (i) => generate(i, 60)))} prefixes of ${seeds} runs`);
 });
-test("joining the corpus anywhere", { skip: recorded.length === 0 && "no corpus beside the repository" }, async (t) => {
-  t.diagnostic(`${await comparePreludes(recorded)}`);
+test("joining the corpus anywhere", async (t) => {
+  t.diagnostic(`${await comparePreludes(ofCorpus)}`);
 });
 test("joining our own runs anywhere", async (t) => {
   t.diagnostic(`${await comparePreludes(own())}`);
@@ -122,7 +122,7 @@ test("joining our own runs anywhere", async (t) => {
 test("joining random legal runs anywhere", async (t) => {
   t.diagnostic(`${await comparePreludes(numbered(Math.ceil(seeds / 2), generateLegal))}`);
 });
-test("joining recorded threads", { skip: recorded.length === 0 && "no corpus beside the repository" }, async (t) => {
+test("joining threads of the corpus", async (t) => {
   t.diagnostic(await compareThreads(threads(), Number(process.env.AGUI_EVERY ?? 5)));
 });
 test("joining our own threads anywhere", async (t) => {

@@ -2,12 +2,43 @@
 // content after each event (with unique ids), as one JSON object per line. "=" means no change, and "error"
 // means that the client failed. The Go tests compare with it and so need no Node. Recorded runs are not copied
 // into the project. For them, and for threads that are made of them, it writes only digests of the client's
-// content at the end.
+// content at the end. It also writes the generated runs of the corpus, and their digests.
 import { writeFileSync } from "node:fs";
 import { prefixes, whole } from "./client.mjs";
 import { digest } from "./digest.mjs";
 import { unique } from "./folds.mjs";
-import { corpus, corpusDigests, digests, own, threads, writeOwn } from "./runs.mjs";
+import { generateLegal } from "./generate.mjs";
+import { corpus, corpusDigests, digests, generatedRuns, own, readLines, recordedRuns, threads, writeOwn } from "./runs.mjs";
+
+const writeLines = (file, lines) => writeFileSync(file, lines.map((line) => JSON.stringify(line) + "\n").join(""));
+
+// writeDigests keeps the old digests of the recorded runs, if these runs are not here.
+function writeDigests(file, lines) {
+  const isRecorded = (name) => name.includes("/") && !name.startsWith("generated-");
+  const kept = recordedRuns.length > 0 ? [] : readLines(file).filter((line) => isRecorded(line.name ?? line.runs[0]));
+  writeLines(file, [...lines, ...kept]);
+}
+
+// plain makes a random run look like that of a real agent. The parent of a call is an assistant's message, and each
+// call gets one result.
+function plain(events) {
+  const assistants = new Set();
+  return events.flatMap((e) => {
+    if (e.type === "TEXT_MESSAGE_START" && e.role === "assistant") assistants.add(e.messageId);
+    if (e.type === "TOOL_CALL_RESULT") return [];
+    if (e.type === "TOOL_CALL_END") return [e, { type: "TOOL_CALL_RESULT", messageId: `result-${e.toolCallId}`, toolCallId: e.toolCallId, content: "r" }];
+    return assistants.has(e.parentMessageId) ? [e] : [{ ...e, parentMessageId: undefined }];
+  });
+}
+
+// Three agents with six runs each.
+const generated = [];
+for (let seed = 0; seed < 18; seed++) {
+  const events = plain(generateLegal(1000 + seed));
+  const { error } = await whole(events, { verify: true });
+  generated.push({ name: `generated-${Math.floor(seed / 6)}/${seed}`, events, verifyError: error });
+}
+writeLines(generatedRuns, generated);
 
 for (const run of unique(own())) {
   const { rows, error } = await prefixes(run.events);
@@ -21,9 +52,9 @@ for (const run of unique(own())) {
 const runs = [];
 for (const run of unique(corpus())) {
   const { rows } = await prefixes(run.events, { enforce: !run.name.includes("/") }); // up to the event at which it fails
-  runs.push(JSON.stringify({ name: run.name, end: digest(JSON.parse(rows.at(-1)).messages) }) + "\n");
+  runs.push({ name: run.name, end: digest(JSON.parse(rows.at(-1)).messages) });
 }
-if (runs.length > 0) writeFileSync(corpusDigests, runs.join(""));
+writeDigests(corpusDigests, runs);
 
 const lines = [];
 for (const thread of unique(threads().map((t) => ({ ...t, events: t.runs.flat() })))) {
@@ -33,6 +64,6 @@ for (const thread of unique(threads().map((t) => ({ ...t, events: t.runs.flat() 
     if (error !== null) break;
     ends.push(digest(JSON.parse(row)));
   }
-  lines.push(JSON.stringify({ runs: thread.names, ends }) + "\n");
+  lines.push({ runs: thread.names, ends });
 }
-if (lines.length > 0) writeFileSync(digests, lines.join(""));
+writeDigests(digests, lines);

@@ -52,7 +52,7 @@ async function survive(runs, ...flags) {
   return `${clients} clients of ${runs.length} runs, ${strict} of them strict`;
 }
 
-test("clients join recorded runs", { skip: corpus().length === 0 && "no corpus beside the repository" }, async (t) => {
+test("clients join runs of the corpus", async (t) => {
   t.diagnostic(await survive(corpus().map(firstRun)));
 });
 test("clients join our own runs", async (t) => t.diagnostic(await survive(own().map(firstRun))));

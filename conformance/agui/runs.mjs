@@ -1,17 +1,20 @@
-// The runs that both sides process: the recorded corpus next to the repository, if it exists, and the
-// project's own runs in projection/testdata. The latter are single runs, and threads with several runs.
-import { existsSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
+// The runs that both sides process: the corpus (see internal/test/corpus), and the project's own runs in
+// projection/testdata. The latter are single runs, and threads with several runs.
+import { readdirSync, readFileSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 
 const here = (path) => fileURLToPath(new URL(path, import.meta.url));
 const testdata = ["runs", "threads"].map((n) => here(`../../projection/testdata/${n}/`));
 export const digests = here("../../projection/testdata/corpus-threads.ndjson");
 export const corpusDigests = here("../../projection/testdata/corpus-runs.ndjson");
-export const corpusFiles = ["ag-ui-golden", "real-runs"].map((n) => here(`../../../shared/corpus/${n}.ndjson`));
+export const generatedRuns = here("../../internal/test/corpus/generated-runs.ndjson");
+export const recordedRuns = process.env.RUNLOG_CORPUS ? [join(process.env.RUNLOG_CORPUS, "real-runs.ndjson")] : [];
+
+export const readLines = (file) => readFileSync(file, "utf8").trim().split("\n").map((line) => JSON.parse(line));
 
 export function corpus() {
-  return corpusFiles.filter(existsSync).flatMap((file) =>
-    readFileSync(file, "utf8").trim().split("\n").map((line) => JSON.parse(line)));
+  return [here("../../internal/test/corpus/ag-ui-golden.ndjson"), generatedRuns, ...recordedRuns].flatMap(readLines);
 }
 
 // withIds adds the fields that enforcement requires to runs without them. Otherwise the client would fail at
@@ -22,7 +25,7 @@ export const withIds = (events) => events.map((e) => {
   return e;
 });
 
-// threads joins recorded runs of the same agent stack to threads of three runs. Each run ends with its first
+// threads joins runs of the same agent stack to threads of three runs. Each run ends with its first
 // terminal event, as in a log. The ids are unchanged: some stacks use the same ids in every run.
 export function threads() {
   const recorded = corpus().filter((r) => r.name.includes("/"));

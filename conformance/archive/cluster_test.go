@@ -143,7 +143,7 @@ func (c *cluster) writeAll(name string, runs ...[]event.Event) (ids []event.RunI
 	return ids
 }
 
-// corpus returns the project's sample runs, and the recorded runs of real agents if they are next to the project.
+// corpus returns the runs of internal/test/corpus, in the order of their names.
 func corpus(t *testing.T) (runs [][]event.Event) {
 	named := agentrun.Corpus(t)
 	for _, name := range slices.Sorted(maps.Keys(named)) {

@@ -2,7 +2,7 @@
 // with the reference parser of CommonMark.
 import assert from "node:assert/strict";
 import { execFileSync, spawnSync } from "node:child_process";
-import { existsSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { after, before, test } from "node:test";
 import { Parser } from "commonmark";
@@ -14,13 +14,13 @@ const overlapping = "39 RUN_STARTED twice"; // the import rejects this stream
 const lines = (/** @type {string} */ text) => text.trim().split("\n").map((line) => JSON.parse(line));
 
 /**
- * recordings returns the events of the project's own runs, and of the recorded runs next to the repository.
+ * recordings returns the events of the corpus (see internal/test/corpus), and of the cases for the export.
  * @returns {unknown[][]}
  */
 function recordings() {
-  const recorded = process.env.RECORDED_RUNS ?? join(root, "../shared/corpus/real-runs.ndjson");
-  if (!existsSync(recorded)) console.log(`without the recorded runs: ${recorded} does not exist`);
-  const runs = [join(root, "projection/testdata/ag-ui-golden.ndjson"), recorded].filter(existsSync).flatMap((file) => lines(readFileSync(file, "utf8")));
+  const recorded = process.env.RUNLOG_CORPUS ? [join(process.env.RUNLOG_CORPUS, "real-runs.ndjson")] : [];
+  const own = ["ag-ui-golden", "generated-runs"].map((name) => join(root, `internal/test/corpus/${name}.ndjson`));
+  const runs = [...own, ...recorded].flatMap((file) => lines(readFileSync(file, "utf8")));
   const cases = join(root, "projection/testdata/export");
   const conversations = readdirSync(cases).map((name) => lines(readFileSync(join(cases, name), "utf8").split(/^-- .* --$/m)[1]));
   return [

@@ -1,18 +1,15 @@
 package agentrun
 
 import (
-	"bufio"
 	"encoding/json"
-	"errors"
 	"fmt"
-	"io/fs"
 	"math/rand/v2"
-	"os"
 	"strconv"
 	"strings"
 	"testing"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/internal/test/corpus"
 )
 
 // Snippets are bodies of JSON strings that are difficult to compare: escapes, characters outside the BMP as
@@ -171,42 +168,15 @@ func IsStrict(events []event.Event) bool {
 	return true
 }
 
-// Corpus returns the hand-made runs, for a test in event/alignment, cut at their first terminal event. It adds the recorded runs if they exist
-// next to the project.
+// Corpus returns the runs of package corpus by their names, as a lenient log would store them.
 func Corpus(t *testing.T) map[string][]event.Event {
 	runs := map[string][]event.Event{}
-	for name, file := range map[string]string{
-		"ag-ui-golden": "../../projection/testdata/ag-ui-golden.ndjson",
-		"real-runs":    "../../../shared/corpus/real-runs.ndjson",
-	} {
-		f, err := os.Open(file)
-		if errors.Is(err, fs.ErrNotExist) && name == "real-runs" {
-			t.Log("without the recorded runs: ", err)
-			continue
+	for _, run := range corpus.All(t) {
+		var lines []string
+		for _, e := range run.Events {
+			lines = append(lines, string(e))
 		}
-		if err != nil {
-			t.Fatal(err)
-		}
-		defer f.Close()
-		s := bufio.NewScanner(f)
-		s.Buffer(nil, 16<<20)
-		for s.Scan() {
-			var line struct {
-				Name   string
-				Events []json.RawMessage
-			}
-			if err := json.Unmarshal(s.Bytes(), &line); err != nil {
-				t.Fatal(err)
-			}
-			var lines []string
-			for _, e := range line.Events {
-				lines = append(lines, string(e))
-			}
-			runs[name+"/"+line.Name] = Legal(lines, false)
-		}
-		if s.Err() != nil {
-			t.Fatal(s.Err())
-		}
+		runs[run.Name] = Legal(lines, false)
 	}
 	return runs
 }
