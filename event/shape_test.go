@@ -44,7 +44,6 @@ func TestMended(t *testing.T) {
 }
 
 func TestFlaws(t *testing.T) {
-	slow(t)
 	t.Parallel()
 	for raw, want := range map[string]string{
 		`{"type":"TEXT_MESSAGE_START","messageId":"m","role":"agent"}`: `role is none of "developer", "system", "assistant", "user"`,

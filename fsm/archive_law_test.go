@@ -32,7 +32,6 @@ type archiveLaw struct {
 // TestArchiveChangesNoAnswer: whatever is archived, dropped, rewritten or restored, all commands and all reads have the
 // same results as without an archive, and the nodes have the same state.
 func TestArchiveChangesNoAnswer(t *testing.T) {
-	slow(t)
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
 		packs := newPacksInMemory()

@@ -425,7 +425,6 @@ func TestThreadNeedsFewRoundTrips(t *testing.T) {
 
 // A run of several blocks is read from each offset, and only the blocks that are needed are requested.
 func TestLargeArchivedRun(t *testing.T) {
-	slow(t)
 	t.Parallel()
 	m, packs := archiving(t)
 	noise, random := make([]byte, 200<<10), rand.NewChaCha8([32]byte{})
@@ -691,7 +690,6 @@ func TestOwnerTokenIsKept(t *testing.T) {
 
 // TestBackupsOfArchivedRuns restores both kinds of backups to disk, which also verifies the whole state.
 func TestBackupsOfArchivedRuns(t *testing.T) {
-	slow(t)
 	t.Parallel()
 	m, packs := archiving(t)
 	m.addTurn(t, "dropped", "one")

@@ -159,7 +159,6 @@ func TestHungFlushStopsTheMachine(t *testing.T) {
 // TestFailureIsToldWhoeverWaits: a reader can hold the state's lock while it waits for the hanging disk. The owner must
 // still be notified.
 func TestFailureIsToldWhoeverWaits(t *testing.T) {
-	slow(t)
 	t.Parallel()
 	fatal := make(chan error, 1)
 	m, err := Open(Config{InMemory: true, FlushInterval: time.Hour, Fatal: func(err error) { fatal <- err }})

@@ -17,7 +17,6 @@ import (
 // TestStateIsTheSameWheneverFlushed applies commands of all kinds to two nodes, and only one of them sometimes flushes.
 // The results and the state hashes must be the same.
 func TestStateIsTheSameWheneverFlushed(t *testing.T) {
-	slow(t)
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
 		m, flushing := open(t, ""), open(t, "")
@@ -43,7 +42,6 @@ func TestStateIsTheSameWheneverFlushed(t *testing.T) {
 // TestHalfAFlushIsNotSeen applies commands of all kinds to two nodes. One never flushes. The other writes its flushes a
 // few keys at a time, and always clears its cache. Both must give the same results and the same answers to reads.
 func TestHalfAFlushIsNotSeen(t *testing.T) {
-	slow(t)
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
 		m, half := open(t, ""), open(t, "")

@@ -34,7 +34,6 @@ func (m *machine) appendToRuns(t *testing.T, n int, raw string) {
 // TestFlushesOfManyRuns: changes of many runs wait longer for their flush, so that it has several events of each run.
 // But they do not wait without a limit.
 func TestFlushesOfManyRuns(t *testing.T) {
-	slow(t)
 	t.Parallel()
 	for runs, wait := range map[int]time.Duration{100: 500 * time.Millisecond, 2000: 2 * time.Second, 2900: 3 * time.Second} {
 		synctest.Test(t, func(t *testing.T) {
@@ -64,7 +63,6 @@ func TestFlushesOfManyRuns(t *testing.T) {
 
 // TestManyRunsInParts: a flush of many runs is complete, also if it needs more than one transaction.
 func TestManyRunsInParts(t *testing.T) {
-	slow(t)
 	t.Parallel()
 	const runs = 2900
 	dir := t.TempDir()

@@ -73,7 +73,6 @@ func TestShortManifest(t *testing.T) {
 
 // If a process is killed while Badger creates or removes a log, the log can be empty. This is not damage.
 func TestEmptyLogs(t *testing.T) {
-	slow(t)
 	t.Parallel()
 	for _, name := range []string{"00000.mem", "00099.mem", "000000.vlog", "000099.vlog"} { // removed, created
 		dir := t.TempDir()

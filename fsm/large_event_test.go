@@ -30,7 +30,6 @@ func largestEvent() string {
 // TestLargestEvent: an event of the maximum size can be flushed, read, used in a projection with a checkpoint, backed
 // up and restored.
 func TestLargestEvent(t *testing.T) {
-	slow(t)
 	t.Parallel()
 	m := open(t, t.TempDir())
 	large := largestEvent()
@@ -97,7 +96,6 @@ func (m *machine) keepsCheckpoint(t *testing.T, state []byte) {
 // TestLargeCheckpoint: every checkpoint that is written can be read. A checkpoint that would be too large to read is
 // not written.
 func TestLargeCheckpoint(t *testing.T) {
-	slow(t)
 	t.Parallel()
 	m := open(t, t.TempDir())
 	defer m.close(t)

@@ -15,7 +15,6 @@ import (
 // TestDeleteLargeThread: one request deletes a thread that is too large for one Badger transaction, and the node
 // continues to work.
 func TestDeleteLargeThread(t *testing.T) {
-	slow(t)
 	t.Parallel()
 	m := open(t, t.TempDir())
 	m.converse(t, 15_000)
@@ -55,7 +54,6 @@ func (m *machine) converse(t tb, n int) {
 // TestLargeFlushInterrupted interrupts a large flush after each of its steps. After the next start, all its changes are
 // there.
 func TestLargeFlushInterrupted(t *testing.T) {
-	slow(t)
 	t.Parallel()
 	sums := map[uint64]bool{}
 	for step, whole := 1, false; !whole; step++ {
@@ -97,7 +95,6 @@ func TestLargeFlushInterrupted(t *testing.T) {
 // TestVerifyAmidLargeFlush: the check of a stopped node's state first finishes a flush that was interrupted when the
 // node was killed.
 func TestVerifyAmidLargeFlush(t *testing.T) {
-	slow(t)
 	t.Parallel()
 	m := open(t, t.TempDir())
 	m.converse(t, 20)

@@ -123,7 +123,6 @@ func (m *machine) raws(t tb, id event.RunID, from event.Offset) (all []string) {
 // TestReadsWhereverRecordsAre appends, flushes, merges and restarts, and reads from every offset each time. The records
 // are then in the active or the frozen overlay, in the cache, in segments or in merged segments.
 func TestReadsWhereverRecordsAre(t *testing.T) {
-	slow(t)
 	t.Parallel()
 	dir := t.TempDir()
 	m := open(t, dir)
@@ -321,7 +320,6 @@ func reference(t *rapid.T, logs []*raft.Log) sums {
 
 // TestReplayAfterCrash applies a part of the log, crashes, and replays the whole log. The state must be the same.
 func TestReplayAfterCrash(t *testing.T) {
-	slow(t)
 	t.Parallel()
 	dirs := tempDirs(t)
 	rapid.Check(t, func(t *rapid.T) {
@@ -345,7 +343,6 @@ func TestReplayAfterCrash(t *testing.T) {
 // TestSnapshotAnywhere exports after a part of the log, restores on another machine, and applies the rest. The state
 // must be the same.
 func TestSnapshotAnywhere(t *testing.T) {
-	slow(t)
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
 		logs := genEntries(t)
@@ -387,7 +384,6 @@ func TestSnapshotAnywhere(t *testing.T) {
 
 // TestDamagedExport: if any byte of an export is changed or missing, a restore fails and the old state stays.
 func TestDamagedExport(t *testing.T) {
-	slow(t)
 	t.Parallel()
 	m := open(t, "")
 	defer m.close(t)

@@ -63,7 +63,6 @@ func turnOf(i, size int, end bool) []string {
 // Whatever was created, appended, deleted, flushed and read before, the projection of a thread is the same as that of
 // all its records. This holds for the whole thread and for a chain of parents.
 func TestThreadFoldIsTheFoldOfItsRuns(t *testing.T) {
-	slow(t)
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
 		m := open(t, "")
@@ -163,7 +162,6 @@ func checkTranscript(t *rapid.T, m *machine) {
 // If a thread was read before, a new read does not start at its beginning. It processes only the new events, and at
 // most the events between two checkpoints.
 func TestThreadIsNotFoldedAgain(t *testing.T) {
-	slow(t)
 	t.Parallel()
 	m := open(t, t.TempDir())
 	defer m.close(t)

@@ -16,7 +16,6 @@ import (
 // TestSoundStateIsProvedBesideEverything checks the state again and again while runs and streams are created, written,
 // ended, merged, forked and deleted. A scrub that wrongly reports damage would stop a node.
 func TestSoundStateIsProvedBesideEverything(t *testing.T) {
-	slow(t)
 	t.Parallel()
 	m, err := Open(Config{Dir: t.TempDir(), FlushInterval: time.Millisecond, Fatal: func(err error) { t.Error(err) }})
 	if err != nil {
@@ -64,7 +63,6 @@ func TestSoundStateIsProvedBesideEverything(t *testing.T) {
 
 // TestScrubEndsWithItsState: a restore or a close does not wait until a running scrub has finished.
 func TestScrubEndsWithItsState(t *testing.T) {
-	slow(t)
 	t.Parallel()
 	m := open(t, t.TempDir())
 	for i := range 40 {

@@ -72,7 +72,6 @@ func TestChanges(t *testing.T) {
 // TestChangesAreForgotten: changes are removed by whole hours when they are a day old. A node that replayed the log and
 // a node that was restored remove the same ones. Offsets do not change.
 func TestChangesAreForgotten(t *testing.T) {
-	slow(t)
 	t.Parallel()
 	m := open(t, t.TempDir())
 	defer m.close(t)

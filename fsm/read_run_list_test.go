@@ -12,7 +12,6 @@ import (
 
 // TestListings: for every filter, the pages contain the same runs as a check of all runs.
 func TestListings(t *testing.T) {
-	slow(t)
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
 		m := open(t, "")

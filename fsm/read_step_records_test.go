@@ -34,7 +34,6 @@ func allStepRecords(t testing.TB, m *machine) (records, pages int) {
 }
 
 func TestSearchForStepRecordsEndsAfterMuchText(t *testing.T) {
-	slow(t)
 	t.Parallel()
 	m := open(t, t.TempDir())
 	defer m.close(t)

@@ -56,7 +56,6 @@ func diffThreads(t tb, what string, got, want []event.ThreadSummary) {
 // TestThreadsWithPrefix: a list with a prefix has the same threads, in the same order, as the list of all threads. This
 // is so for both ways to find them, and while the index of thread ids is incomplete.
 func TestThreadsWithPrefix(t *testing.T) {
-	slow(t)
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
 		m := open(t, "")
@@ -112,7 +111,6 @@ func (m *machine) indexThreads(t tb, most int) (did bool) {
 
 // The threads of one tenant are complete among many of another, in memory, after a flush, and after a restart.
 func TestPrefixAmongManyThreads(t *testing.T) {
-	slow(t)
 	t.Parallel()
 	const tenants = 2 * (maxSkippedThreads + 100)
 	everywhere(t, func(m *machine) {

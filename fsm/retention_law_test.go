@@ -208,7 +208,6 @@ func (m *machine) indexAll(t tb) {
 // TestRetentionLaw: for random histories, every node keeps the same runs as a simple model. It does not matter what was
 // flushed, restored or proposed twice.
 func TestRetentionLaw(t *testing.T) {
-	slow(t)
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
 		l := &retentionLaw{leader: open(t, ""), other: open(t, ""), now: 1_700_000_000_000, model: keeper{pending: map[string]bool{}}}

@@ -86,7 +86,6 @@ func TestRetentionIsAsked(t *testing.T) {
 
 // TestRetentionSurvives: after a restart, a restore, and the loss of the index, the same runs must be purged as before.
 func TestRetentionSurvives(t *testing.T) {
-	slow(t)
 	t.Parallel()
 	dir := t.TempDir()
 	m := open(t, dir)
@@ -258,7 +257,6 @@ func TestDamagedRunBlocksNoPurge(t *testing.T) {
 
 // TestCompactGivesSpaceBack: after the levels are merged, deleted runs need no disk space.
 func TestCompactGivesSpaceBack(t *testing.T) {
-	slow(t)
 	t.Parallel()
 	m := open(t, t.TempDir())
 	defer m.close(t)

@@ -15,7 +15,6 @@ import (
 
 // The roster, and the new id of a restored cluster, survive a restart, an export and a backup.
 func TestRoster(t *testing.T) {
-	slow(t)
 	t.Parallel()
 	dir := t.TempDir()
 	open := func(dir string) *Machine {

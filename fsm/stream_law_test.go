@@ -222,7 +222,6 @@ func (m *model) append(c *event.AppendStream) (duplicate bool, err error) {
 // TestStreamsKeepToTheProtocol: for any operations on a few streams, in any order and with any flushes, the machine
 // gives the same answers and has the same messages as the model. This also holds for a restored copy.
 func TestStreamsKeepToTheProtocol(t *testing.T) {
-	slow(t)
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
 		m := open(t, "")
@@ -409,7 +408,6 @@ func TestDeletedRunThatForksRead(t *testing.T) {
 // TestOverdueAmongTouchedStreams: streams whose time is over are found even after many streams that were used again,
 // more than are checked under one lock.
 func TestOverdueAmongTouchedStreams(t *testing.T) {
-	slow(t)
 	t.Parallel()
 	m := open(t, "")
 	defer m.close(t)

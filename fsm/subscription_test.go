@@ -174,7 +174,6 @@ func TestMatchSegmentsOfAnyPattern(t *testing.T) {
 // TestEntryFitsTheFlush: if [event.Cost] allows commands in one entry, their changes fit into one flush transaction,
 // for any subscriptions.
 func TestEntryFitsTheFlush(t *testing.T) {
-	slow(t)
 	t.Parallel()
 	m := open(t, t.TempDir())
 	defer m.close(t)

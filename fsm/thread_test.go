@@ -135,7 +135,6 @@ func TestThreadOrder(t *testing.T) {
 
 // TestInterrupts: an interrupt can be answered only once. If the answering run fails, the interrupt is pending again.
 func TestInterrupts(t *testing.T) {
-	slow(t)
 	t.Parallel()
 	status := func(m *machine, where string, want ...string) {
 		t.Helper()

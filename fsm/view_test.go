@@ -95,7 +95,6 @@ func (m *machine) readers(ctx context.Context) map[string]func() error {
 // TestAppendsDoNotWaitForTheDisk: while the disk hangs in the middle of a flush, appends are still applied. This
 // includes runs that are not in memory, and readers of every kind can run at the same time.
 func TestAppendsDoNotWaitForTheDisk(t *testing.T) {
-	slow(t)
 	t.Parallel()
 	disk := newHangingDisk()
 	m := coldState(t, slog.New(disk))
@@ -219,7 +218,6 @@ func TestDeletedWhileRead(t *testing.T) {
 // TestReadDuringDeletion reads streams again and again while they are deleted and created again. A reader gets all
 // messages, or the answer that there is no stream.
 func TestReadDuringDeletion(t *testing.T) {
-	slow(t)
 	t.Parallel()
 	fatal := make(chan error, 1)
 	m, err := Open(Config{Dir: t.TempDir(), FlushInterval: time.Millisecond, TailCacheBytes: 1, Fatal: func(err error) { fatal <- err }})

@@ -14,7 +14,6 @@ import (
 // A client that has the messages of an earlier part of the thread and connects again gets all messages of the thread in
 // the right order.
 func TestConnectHoldingMessages(t *testing.T) {
-	slow(t)
 	t.Parallel()
 	cleared := 0
 	for _, r := range ownRuns(t) {

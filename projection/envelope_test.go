@@ -39,7 +39,6 @@ func mustEnvelope(t fataler, f Fold, chars int, format EnvelopeFormat) Rehydrati
 // For any runs and any limit, an envelope is not larger than the limit, contains the newest messages, has exactly
 // one result directly after each call, and is marked.
 func TestEnvelope(t *testing.T) {
-	slow(t)
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
 		run := anyRun(t)

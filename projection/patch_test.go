@@ -95,7 +95,6 @@ func TestPatch(t *testing.T) {
 
 // A document cannot grow above its limits.
 func TestPatchBounds(t *testing.T) {
-	slow(t)
 	t.Parallel()
 	d := newDocument([]byte(`{"a":"` + strings.Repeat("x", 1<<20) + `"}`))
 	double, _ := parsePatch([]byte(`[{"op":"copy","from":"","path":"/b"}]`))

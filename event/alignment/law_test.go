@@ -182,9 +182,6 @@ func source(seed uint64) *rand.Rand { return rand.New(rand.NewPCG(seed, 1)) }
 // TestAlignmentLaw: after a replay, the log is that of one host, for every cut of a generated run and every way to
 // replay it. proptest.TestLawsCatchWhatIsBroken shows that the laws of this file can fail.
 func TestAlignmentLaw(t *testing.T) {
-	if testing.Short() {
-		t.Skip("replays each run at every cut")
-	}
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
 		seed := rapid.Uint64().Draw(t, "seed")
@@ -214,9 +211,6 @@ func lines(run []event.Event, cut int) string {
 
 // TestAlignmentOfCorpus: the same for recorded runs.
 func TestAlignmentOfCorpus(t *testing.T) {
-	if testing.Short() {
-		t.Skip("replays every recorded run")
-	}
 	t.Parallel()
 	for name, run := range agentrun.Corpus(t) {
 		t.Run(name, func(t *testing.T) {

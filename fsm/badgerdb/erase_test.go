@@ -25,7 +25,6 @@ func removeNothing() error { return nil }
 
 // A value and its removal reach the last level together while a view is open. No later write has a key near them.
 func TestEraseRewritesTheLastLevel(t *testing.T) {
-	slow(t)
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		db := openIn(t, t.TempDir())
@@ -64,7 +63,6 @@ func TestEraseRewritesTheLastLevel(t *testing.T) {
 
 // A process is killed after Badger has written a value, and before it has written the key.
 func TestEraseFindsOrphans(t *testing.T) {
-	slow(t)
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		dir, killed := t.TempDir(), t.TempDir()

@@ -38,7 +38,6 @@ func noise(seed, n int) []byte {
 
 // TestValuesAreWrittenOnce: the tables are merged again and again, so they contain almost nothing of large values.
 func TestValuesAreWrittenOnce(t *testing.T) {
-	slow(t)
 	t.Parallel()
 	db := openIn(t, t.TempDir())
 	const values, size = 4000, 4 << 10
@@ -99,7 +98,6 @@ func TestBoundedMemory(t *testing.T) {
 
 // TestLargerMemTables: a directory can be opened if an earlier version left a larger memtable.
 func TestLargerMemTables(t *testing.T) {
-	slow(t)
 	t.Parallel()
 	dir, log := t.TempDir(), &badgerLog{log: slog.New(slog.DiscardHandler)}
 	old, err := badger.Open(settings(Options{Dir: dir}, log, largestMemTable).WithValueThreshold(1 << 20))
@@ -164,7 +162,6 @@ func TestUnsyncedValues(t *testing.T) {
 // TestCompactErases: removed data is in no file any more. Kept data moves to other files in the meantime. A reader that
 // looked it up before can still read it.
 func TestCompactErases(t *testing.T) {
-	slow(t)
 	t.Parallel()
 	db := openIn(t, t.TempDir())
 	defer db.Close()

@@ -4,7 +4,6 @@ import "testing"
 
 // TestOverlayLimits: only logs with earlier records make an overlay larger, and its size has an upper limit.
 func TestOverlayLimits(t *testing.T) {
-	slow(t)
 	t.Parallel()
 	for name, c := range map[string]struct {
 		logs      int

@@ -79,7 +79,7 @@ func readOperator(t *testing.T, dir string) (o operator) {
 	return o
 }
 
-// The files of the contract exist, and only their owner can read the secret ones.
+// All files exist, and only their owner can read the secret ones.
 func TestFilesAndModes(t *testing.T) {
 	t.Parallel()
 	dir := filepath.Join(t.TempDir(), "pki")
