@@ -105,8 +105,10 @@ func settings(o Options, log badger.Logger, memTable int64) badger.Options {
 		WithValueLogFileSize(valueLogBytes).
 		WithCompactL0OnClose(false)
 	opt.TableSizeMultiplier = 1 // a merge builds up to 13 tables at once, and each takes twice its size of memory
-	if o.Dir == "" {            // there is no value log, so memtables and transactions also contain the values; 1 MiB is the maximum
-		opt = opt.WithMemTableSize(largestMemTable).WithValueThreshold(1 << 20)
+	if o.Dir == "" {
+		// There is no value log, so a value has at most 1 MiB and counts in its transaction. This memtable allows
+		// transactions of 2.4 MiB, which is enough for o.TxnBytes and one such value.
+		opt = opt.WithMemTableSize(mostMemTable).WithValueThreshold(1 << 20)
 	}
 	return opt
 }
