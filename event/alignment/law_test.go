@@ -4,7 +4,6 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
-	"flag"
 	"fmt"
 	"maps"
 	"math/rand/v2"
@@ -17,9 +16,8 @@ import (
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/event/alignment"
 	"github.com/runlog/runlog/internal/test/agentrun"
+	"github.com/runlog/runlog/internal/test/tier"
 )
-
-var allCuts = flag.Bool("allcuts", false, "align every recorded run at every cut, not at a sample of them")
 
 // world is a log and a replay. The replay is aligned with the log and appended as the gateway does it, with conflicts
 // and unknown outcomes in between.
@@ -209,15 +207,12 @@ func lines(run []event.Event, cut int) string {
 	return b.String()
 }
 
-// TestAlignmentOfCorpus: the same for recorded runs.
+// TestAlignmentOfCorpus: the same for the runs of the corpus, at a sample of their cuts. make soak tries all cuts.
 func TestAlignmentOfCorpus(t *testing.T) {
 	t.Parallel()
 	for name, run := range agentrun.Corpus(t) {
 		t.Run(name, func(t *testing.T) {
-			step := 1
-			if !*allCuts {
-				step = 1 + len(run)/8
-			}
+			step := tier.Pick(1+len(run)/8, 1)
 			whole, strict := agentrun.Folds(run), agentrun.IsStrict(run)
 			for cut := 0; cut <= len(run); cut += step {
 				for _, wy := range ways {
