@@ -1,3 +1,5 @@
+//go:build e2e
+
 package archive
 
 import (
@@ -15,51 +17,39 @@ import (
 	"github.com/runlog/runlog/client"
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/internal/test/agentrun"
-	"github.com/runlog/runlog/internal/test/crash"
+	"github.com/runlog/runlog/internal/test/await"
 	"github.com/runlog/runlog/internal/test/localnode"
 )
 
-// cluster consists of processes of the real binary.
+// cluster is a cluster of processes with the writes and checks that the tests of this package share.
 type cluster struct {
-	*client.Client
-	t     *testing.T
-	nodes []*crash.Node
-	flags []string // of serve
+	*localnode.Cluster
+	t *testing.T
 }
 
 // newCluster prepares nodes, and does not start them.
 func newCluster(t *testing.T, size int, flags ...string) *cluster {
-	c, dir := &cluster{t: t}, t.TempDir()
-	for i := range size {
-		c.nodes = append(c.nodes, crash.NewNode(t, dir, fmt.Sprintf("n%d", i+1)))
-	}
-	c.flags = append(flags, "--bootstrap", localnode.Members(c.nodes))
-	c.Client = must(client.New(client.Config{Servers: localnode.URLs(c.nodes), RetryFor: time.Minute, AttemptTimeout: 20 * time.Second}))(t)
+	c := &cluster{localnode.NewCluster(t, t.TempDir(), size, flags...), t}
+	c.Client = must(client.New(client.Config{Servers: c.URLs(), RetryFor: await.Limit, AttemptTimeout: 20 * time.Second}))(t)
 	return c
 }
 
 // restart starts all nodes, which also empties their caches.
 func (c *cluster) restart() *cluster {
 	c.t.Helper()
-	for _, n := range c.nodes {
-		n.Kill()
-		n.Serve(c.flags...)
-	}
-	for _, n := range c.nodes {
-		n.WaitReady()
-	}
+	c.Start()
 	return c
 }
 
 // command runs a command that asks the cluster, and checks whether it succeeds and what it prints.
 func (c *cluster) command(succeeds bool, line string, want ...string) {
 	c.t.Helper()
-	runlog(c.t, succeeds, append(strings.Fields(line), "--server", strings.Join(localnode.URLs(c.nodes), ",")), want...)
+	runlog(c.t, succeeds, append(strings.Fields(line), "--server", c.Servers()), want...)
 }
 
 func runlog(t *testing.T, succeeds bool, args []string, want ...string) {
 	t.Helper()
-	out, err := crash.Command(t, args...)
+	out, err := localnode.Command(t, args...)
 	t.Logf("runlog %s\n%s", strings.Join(args, " "), out)
 	if (err == nil) != succeeds {
 		t.Fatalf("the command ended with error %v", err)
@@ -70,8 +60,8 @@ func runlog(t *testing.T, succeeds bool, args []string, want ...string) {
 // await waits for a status of the archive.
 func (c *cluster) await(what string, holds func(event.ArchiveStatus) bool) {
 	c.t.Helper()
-	c.nodes[0].Eventually(what, func() bool {
-		s, err := c.Archive(c.t.Context())
+	await.Until(c.t, what, func() bool {
+		s, err := c.Client.Archive(c.t.Context())
 		return err == nil && holds(s)
 	})
 }
@@ -79,7 +69,7 @@ func (c *cluster) await(what string, holds func(event.ArchiveStatus) bool) {
 // archiveAll switches the archive on, and waits until it has a backup and this number of runs.
 func (c *cluster) archiveAll(runs int) {
 	c.t.Helper()
-	must(c.SetArchive(c.t.Context(), event.ArchiveChange{Enabled: new(true), KeepLocalMs: new(int64(0))}))(c.t)
+	must(c.Client.SetArchive(c.t.Context(), event.ArchiveChange{Enabled: new(true), KeepLocalMs: new(int64(0))}))(c.t)
 	c.await(fmt.Sprintf("the archive has %d runs", runs), func(s event.ArchiveStatus) bool {
 		return s.ArchivedRuns == int64(runs) && s.WaitingRuns == 0 && s.BaseAt != nil && s.BackupLagMs == 0 && s.Problem == ""
 	})
@@ -96,8 +86,8 @@ func (c *cluster) awaitDropped(b *testBucket, id event.RunID) {
 		return false
 	}))
 	defer b.intercept.Store(nil)
-	for _, n := range c.nodes {
-		n.Eventually("it has dropped its copy", func() bool { return strings.Contains(get(c.t, n, eventsOf(id)), "archive_unavailable") })
+	for _, n := range c.Nodes {
+		await.Until(c.t, "it has dropped its copy", func() bool { return strings.Contains(get(c.t, n, eventsOf(id)), "archive_unavailable") })
 	}
 }
 
@@ -106,12 +96,12 @@ func (c *cluster) write(run client.NewRun, events ...string) event.RunID {
 	c.t.Helper()
 	run.Grammar = event.GrammarLenient
 	run.Started = new(!strings.Contains(events[0], "RUN_STARTED"))
-	must(c.CreateRun(c.t.Context(), run))(c.t)
+	must(c.Client.CreateRun(c.t.Context(), run))(c.t)
 	batch := event.Batch{Run: run.RunID, Producer: &event.Producer{ID: "test"}}
 	for _, e := range agentrun.Legal(append(events, `{"type":"RUN_FINISHED"}`), false) {
 		batch.Events = append(batch.Events, withoutIDs(e))
 	}
-	must(c.Append(c.t.Context(), batch))(c.t)
+	must(c.Client.Append(c.t.Context(), batch))(c.t)
 	return run.RunID
 }
 
@@ -164,7 +154,7 @@ func generated(n int) (runs [][]event.Event) {
 func eventsOf(id event.RunID) string { return "/v1/runs/" + string(id) + "/events" }
 
 // get returns the status and the body of an answer.
-func get(t *testing.T, n *crash.Node, path string) string {
+func get(t *testing.T, n *localnode.Node, path string) string {
 	t.Helper()
 	resp := must(http.DefaultClient.Do(must(http.NewRequestWithContext(t.Context(), http.MethodGet, n.URL()+path, nil))(t)))(t)
 	defer resp.Body.Close()
@@ -174,12 +164,12 @@ func get(t *testing.T, n *crash.Node, path string) string {
 // answers returns the answers of the routes that read these runs and their threads, by path.
 func (c *cluster) answers(ids ...event.RunID) map[string]string {
 	c.t.Helper()
-	get(c.t, c.nodes[0], "/v1/runs?consistency=linearizable") // the node may not have applied the last write
+	get(c.t, c.Nodes[0], "/v1/runs?consistency=linearizable") // the node may not have applied the last write
 	answers := map[string]string{}
 	for _, id := range ids {
-		run, thread := "/v1/runs/"+string(id), "/v1/threads/"+string(must(c.Run(c.t.Context(), id, client.View{}))(c.t).ThreadID)
+		run, thread := "/v1/runs/"+string(id), "/v1/threads/"+string(must(c.Client.Run(c.t.Context(), id, client.View{}))(c.t).ThreadID)
 		for _, path := range []string{run, eventsOf(id), run + "/transcript", run + "/tools", run + "/state", thread} {
-			if answers[path] = get(c.t, c.nodes[0], path); !strings.HasPrefix(answers[path], "200 ") {
+			if answers[path] = get(c.t, c.Nodes[0], path); !strings.HasPrefix(answers[path], "200 ") {
 				c.t.Fatalf("%s: %s", path, answers[path])
 			}
 		}
@@ -190,7 +180,7 @@ func (c *cluster) answers(ids ...event.RunID) map[string]string {
 // expectAnswers checks that every node gives these answers.
 func (c *cluster) expectAnswers(answers map[string]string) {
 	c.t.Helper()
-	for _, n := range c.nodes {
+	for _, n := range c.Nodes {
 		for path, want := range answers {
 			if got := get(c.t, n, path); got != want {
 				c.t.Fatalf("%s answers %s with\n%.2000s\nwant\n%.2000s", n.ID, path, got, want)

@@ -1,3 +1,5 @@
+//go:build e2e
+
 package archive
 
 import (
@@ -13,7 +15,6 @@ import (
 
 	"github.com/runlog/runlog/archive/bucket"
 	"github.com/runlog/runlog/event"
-	"github.com/runlog/runlog/internal/test/localnode"
 )
 
 // TestWholeWay moves runs to S3, destroys all nodes, and restores the cluster from the bucket.
@@ -21,7 +22,7 @@ func TestWholeWay(t *testing.T) { withEachServer(t, testWholeWay) }
 
 func testWholeWay(t *testing.T, b *testBucket) {
 	old := newCluster(t, 3, b.flags()...).restart()
-	oldID := must(old.Cluster(t.Context()))(t).ClusterID
+	oldID := must(old.Client.Cluster(t.Context()))(t).ClusterID
 	ids := old.writeAll("archived", generated(20)...)
 	answers := old.answers(ids...)
 	old.archiveAll(len(ids))
@@ -32,7 +33,7 @@ func testWholeWay(t *testing.T, b *testBucket) {
 	// These runs are only in the log objects of the backup.
 	maps.Copy(answers, old.answers(old.writeAll("recent", generated(3)...)...))
 	old.await("the backup is complete", func(s event.ArchiveStatus) bool { return s.BackupLagMs == 0 })
-	for _, n := range old.nodes {
+	for _, n := range old.Nodes {
 		n.Kill()
 		n.Wipe()
 	}
@@ -41,8 +42,8 @@ func testWholeWay(t *testing.T, b *testBucket) {
 	file := filepath.Join(t.TempDir(), "backup")
 	runlog(t, true, []string{"backup", "--from-archive", b.url(), "--archive-endpoint", b.endpoint, "-o", file})
 	restored := newCluster(t, 1, b.flags()...)
-	n := restored.nodes[0]
-	runlog(t, true, []string{"restore", file, "--id", n.ID, "--data", n.Dir, "--bootstrap", localnode.Members(restored.nodes)})
+	n := restored.Nodes[0]
+	runlog(t, true, []string{"restore", file, "--id", n.ID, "--data", n.Dir, "--bootstrap", restored.Members()})
 	restored.restart().expectAnswers(answers)
 
 	restored.archiveAll(len(ids) + 3)
@@ -70,7 +71,7 @@ func onlyInBucket(t *testing.T, b *testBucket, flags ...string) (*cluster, event
 func (c *cluster) expectOutage(archived event.RunID, cause string, answers map[string]string) {
 	c.t.Helper()
 	maps.Copy(answers, c.answers(c.writeAll("during-outage", generated(1)...)...))
-	expectText(c.t, "the answer", get(c.t, c.nodes[0], eventsOf(archived)), "503 ", "archive_unavailable")
+	expectText(c.t, "the answer", get(c.t, c.Nodes[0], eventsOf(archived)), "503 ", "archive_unavailable")
 	c.await("the status names the cause: "+cause, func(s event.ArchiveStatus) bool {
 		return s.Problem == event.CodeArchiveUnavailable && strings.Contains(s.ProblemDetail, cause) && s.BackupLagMs > 0
 	})
@@ -105,9 +106,9 @@ func TestMissingBucket(t *testing.T) {
 	t.Parallel()
 	b := seaweedServer(t).missingBucket(t)
 	c := newCluster(t, 1, b.flags()...)
-	n := c.nodes[0]
+	n := c.Nodes[0]
 	const cause = "the bucket does not exist"
-	runlog(t, false, append([]string{"serve", "--check", "--id", n.ID, "--data", n.Dir, "--http", n.HTTP, "--raft", n.Raft}, c.flags...), b.url(), cause)
+	runlog(t, false, append([]string{"serve", "--check", "--id", n.ID, "--data", n.Dir, "--http", n.HTTP, "--raft", n.Raft, "--bootstrap", c.Members()}, c.Flags...), b.url(), cause)
 
 	answers := c.restart().answers(c.writeAll("early", generated(1)...)...)
 	c.command(false, "cluster archive on", b.url(), cause)
@@ -141,7 +142,7 @@ func TestChangedPack(t *testing.T) {
 	t.Parallel()
 	ctx, b := t.Context(), seaweedServer(t).newBucket(t)
 	c, id, answers := onlyInBucket(t, b)
-	store := bucket.Sub(b.store(t), must(c.Cluster(ctx))(t).ClusterID)
+	store := bucket.Sub(b.store(t), must(c.Client.Cluster(ctx))(t).ClusterID)
 	key := must(store.List(ctx, "packs/"))(t)[0].Key
 	pack := must(bucket.Read(ctx, store, key, 0, bucket.ToEnd))(t)
 	changed := bytes.Clone(pack)
@@ -153,7 +154,7 @@ func TestChangedPack(t *testing.T) {
 		} else {
 			check(t, store.Put(ctx, key, bytes.NewReader(content)))
 		}
-		expectText(t, "the answer", get(t, c.nodes[0], eventsOf(id)), "500 ", "archive_damaged")
+		expectText(t, "the answer", get(t, c.Nodes[0], eventsOf(id)), "500 ", "archive_damaged")
 		runlog(t, false, append([]string{"verify"}, b.flags()...), key)
 	}
 	c.await("the pack is known as damaged", func(s event.ArchiveStatus) bool { return s.DamagedPacks == 1 })

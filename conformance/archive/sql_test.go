@@ -1,3 +1,5 @@
+//go:build e2e
+
 package archive
 
 import (
@@ -18,6 +20,7 @@ import (
 
 	"github.com/runlog/runlog/client"
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/internal/test/await"
 )
 
 // apiRun is what the HTTP API says about a run.
@@ -38,7 +41,7 @@ func TestQueries(t *testing.T) {
 	if len(blocks) != 1+len(queries) {
 		t.Fatalf("the page has %d blocks of SQL", len(blocks))
 	}
-	db := database{duckdb, filepath.Join(dir, must(c.Cluster(ctx))(t).ClusterID), blocks[0][1]}
+	db := database{duckdb, filepath.Join(dir, must(c.Client.Cluster(ctx))(t).ClusterID), blocks[0][1]}
 
 	// The first pack has no messages and no calls. Its empty files must not break a query.
 	ids := []event.RunID{c.write(client.NewRun{RunID: "empty", ThreadID: "empty"}, `{"type":"RUN_FINISHED"}`)}
@@ -51,8 +54,8 @@ func TestQueries(t *testing.T) {
 	var runs []apiRun
 	ordinals := map[event.ThreadID]int{}
 	for _, id := range ids {
-		run := must(c.Run(ctx, id, client.View{}))(t)
-		runs = append(runs, apiRun{run, ordinals[run.ThreadID], must(c.Transcript(ctx, id, client.View{}))(t).Messages, must(c.Tools(ctx, id, client.View{}))(t).ToolCalls})
+		run := must(c.Client.Run(ctx, id, client.View{}))(t)
+		runs = append(runs, apiRun{run, ordinals[run.ThreadID], must(c.Client.Transcript(ctx, id, client.View{}))(t).Messages, must(c.Client.Tools(ctx, id, client.View{}))(t).ToolCalls})
 		ordinals[run.ThreadID]++
 	}
 	slices.SortFunc(runs, func(a, b apiRun) int { return cmp.Compare(a.RunID, b.RunID) })
@@ -68,12 +71,12 @@ func TestQueries(t *testing.T) {
 	db.expect(t, `SELECT arguments->>'name' a, result->>'name' b FROM tool_calls WHERE name = 'halves'`, [][]any{{"\ufffd", "\ufffd"}})
 
 	// A deletion and a change of metadata replace the files. All other rows stay, once each.
-	check(t, c.DeleteRun(ctx, "shop-2"))
-	patched := must(c.PatchRun(ctx, "shop-1", []byte(`{"customer":"b"}`)))(t)
+	check(t, c.Client.DeleteRun(ctx, "shop-2"))
+	patched := must(c.Client.PatchRun(ctx, "shop-1", []byte(`{"customer":"b"}`)))(t)
 	runs = runs[:len(runs)-1] // the runs of the shop are the last ones
 	runs[len(runs)-1].Metadata = patched.Metadata
 	c.archiveAll(len(runs))
-	c.nodes[0].Eventually("the files are replaced", func() bool {
+	await.Until(c.t, "the files are replaced", func() bool {
 		out, _ := db.query(ctx, `SELECT DISTINCT run_id, metadata->>'customer' c FROM runs JOIN messages USING (run_id) JOIN tool_calls USING (run_id)
 			WHERE run_id LIKE 'shop%'`) // it can fail while files are replaced
 		return strings.TrimSpace(string(out)) == `{"run_id":"shop-1","c":"b"}`

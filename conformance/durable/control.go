@@ -5,7 +5,11 @@ import (
 	"fmt"
 	"net"
 	"net/http"
+	"slices"
 	"strconv"
+	"sync"
+
+	"github.com/runlog/runlog/internal/test/localnode"
 )
 
 // control lets tests in other processes kill and start nodes:
@@ -14,12 +18,13 @@ import (
 //	POST /kill/{node}     kill -9; answers once it is gone
 //	POST /start/{node}    answers once it is ready
 type control struct {
-	c *cluster
-	s *http.Server
-	l net.Listener
+	mu sync.Mutex // for starting and killing
+	c  *localnode.Cluster
+	s  *http.Server
+	l  net.Listener
 }
 
-func serveControl(c *cluster) (*control, error) {
+func serveControl(c *localnode.Cluster) (*control, error) {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		return nil, err
@@ -27,22 +32,18 @@ func serveControl(c *cluster) (*control, error) {
 	k := &control{c: c, l: l}
 	mux := http.NewServeMux()
 	mux.HandleFunc("GET /leader", func(w http.ResponseWriter, r *http.Request) {
-		i, err := c.leader(r.Context())
-		if err != nil {
-			http.Error(w, err.Error(), http.StatusServiceUnavailable)
-			return
-		}
-		fmt.Fprint(w, i)
+		fmt.Fprint(w, slices.Index(c.Nodes, c.Leader()))
 	})
-	mux.HandleFunc("POST /kill/{node}", k.onNode(func(_ *http.Request, i int) error {
-		c.kill(i)
+	mux.HandleFunc("POST /kill/{node}", k.onNode(func(n *localnode.Node) error {
+		n.Kill()
 		return nil
 	}))
-	mux.HandleFunc("POST /start/{node}", k.onNode(func(r *http.Request, i int) error {
-		if err := c.start(i); err != nil {
-			return err
+	mux.HandleFunc("POST /start/{node}", k.onNode(func(n *localnode.Node) error {
+		if n.Process() != nil {
+			return fmt.Errorf("%s was started and not killed", n.ID)
 		}
-		return c.ready(r.Context(), i)
+		c.Restart(n)
+		return nil
 	}))
 	k.s = &http.Server{Handler: mux}
 	go k.s.Serve(l)
@@ -53,14 +54,16 @@ func (k *control) url() string { return "http://" + k.l.Addr().String() }
 
 func (k *control) close() { k.s.Close() }
 
-func (k *control) onNode(f func(*http.Request, int) error) http.HandlerFunc {
+func (k *control) onNode(f func(*localnode.Node) error) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		i, err := strconv.Atoi(r.PathValue("node"))
-		if err == nil && (i < 0 || i >= len(k.c.nodes)) {
+		if err == nil && (i < 0 || i >= len(k.c.Nodes)) {
 			err = errors.New("there is no such node")
 		}
 		if err == nil {
-			err = f(r, i)
+			k.mu.Lock()
+			defer k.mu.Unlock()
+			err = f(k.c.Nodes[i])
 		}
 		if err != nil {
 			http.Error(w, err.Error(), http.StatusInternalServerError)

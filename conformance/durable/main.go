@@ -42,6 +42,7 @@ func main() {
 	flag.Parse()
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
+	context.AfterFunc(ctx, stop) // a second signal ends the program at once
 	if err := run(ctx, o); err != nil {
 		fmt.Fprintln(os.Stderr, "durable:", err)
 		os.Exit(1)
@@ -77,17 +78,17 @@ func runParts(ctx context.Context, o options, temp string, flags []string) error
 	var ofNode, ofBalancer, ofClient error
 	if wanted("node") {
 		suites.Go(func() {
-			ofNode = withCluster(ctx, filepath.Join(temp, "node"), flags, func(c *cluster, _ *balancer) error {
-				s := suiteRun{name: "one node of three", url: c.nodes[1].URL(), subscriptions: o.subscriptions, filter: o.filter}
-				return s.run(ctx, o.dir, c.dir)
+			ofNode = withCluster(filepath.Join(temp, "node"), flags, func(c *localnode.Cluster, _ *balancer) error {
+				s := suiteRun{name: "one node of three", url: c.Nodes[1].URL(), subscriptions: o.subscriptions, filter: o.filter}
+				return s.run(ctx, o.dir, c.Dir)
 			})
 		})
 	}
 	if wanted("balancer") {
 		suites.Go(func() {
-			ofBalancer = withCluster(ctx, filepath.Join(temp, "balancer"), flags, func(c *cluster, b *balancer) error {
+			ofBalancer = withCluster(filepath.Join(temp, "balancer"), flags, func(c *localnode.Cluster, b *balancer) error {
 				s := suiteRun{name: "a load balancer over three nodes", url: b.url(), anew: true, subscriptions: o.subscriptions, filter: o.filter}
-				err := s.run(ctx, o.dir, c.dir)
+				err := s.run(ctx, o.dir, c.Dir)
 				fmt.Printf("connections by node: %d\n", b.counts())
 				return err
 			})
@@ -95,37 +96,15 @@ func runParts(ctx context.Context, o options, temp string, flags []string) error
 	}
 	suites.Wait()
 	if wanted("client") {
-		ofClient = withCluster(ctx, filepath.Join(temp, "client"), flags, func(c *cluster, b *balancer) error {
+		ofClient = withCluster(filepath.Join(temp, "client"), flags, func(c *localnode.Cluster, b *balancer) error {
 			return runClient(ctx, o, c, b)
 		})
 	}
 	return cmp.Or(errors.Join(ofNode, ofBalancer, ofClient), context.Cause(ctx))
 }
 
-// withCluster calls use with a new cluster in dir, and with a load balancer over its nodes.
-func withCluster(ctx context.Context, dir string, flags []string, use func(*cluster, *balancer) error) error {
-	c, err := newCluster(dir, flags...)
-	if err != nil {
-		return err
-	}
-	defer c.killAll()
-	if err := c.startAll(ctx); err != nil {
-		return err
-	}
-	var backends []string
-	for _, n := range c.nodes {
-		backends = append(backends, n.HTTP)
-	}
-	b, err := balance(backends)
-	if err != nil {
-		return err
-	}
-	defer b.close()
-	return use(c, b)
-}
-
 // runClient runs the tests that use the published client.
-func runClient(ctx context.Context, o options, c *cluster, b *balancer) error {
+func runClient(ctx context.Context, o options, c *localnode.Cluster, b *balancer) error {
 	fmt.Printf("\n== the published client\n")
 	k, err := serveControl(c)
 	if err != nil {
@@ -144,7 +123,7 @@ func runClient(ctx context.Context, o options, c *cluster, b *balancer) error {
 		args = append(args, filepath.Join("client", filepath.Base(f)))
 	}
 	cmd := node(ctx, o.dir, args...)
-	cmd.Env = append(os.Environ(), "RUNLOG_NODES="+strings.Join(localnode.URLs(c.nodes), ","), "RUNLOG_BALANCER="+b.url(), "RUNLOG_CONTROL="+k.url(),
+	cmd.Env = append(os.Environ(), "RUNLOG_NODES="+c.Servers(), "RUNLOG_BALANCER="+b.url(), "RUNLOG_CONTROL="+k.url(),
 		fmt.Sprintf("RUNLOG_KILLS=%d", o.kills))
 	return cmd.Run()
 }

@@ -12,28 +12,19 @@ import { startCluster, until } from "./stage.js";
 const oldCommit = "9ba5a33";
 const repository = resolve(import.meta.dirname, "../..");
 
-/**
- * build returns the program of a source tree.
- * @param {string} source
- * @param {string} binary
- */
-function build(source, binary) {
-  execFileSync("go", ["build", "-o", binary, "./cmd/runlog"], { cwd: source, stdio: "inherit" });
+/** @param {string} binary where the present program is built */
+function build(binary) {
+  execFileSync("go", ["build", "-o", binary, "./cmd/runlog"], { cwd: repository, stdio: "inherit" });
   return binary;
 }
 
-/** @param {string} dir */
-function buildOld(dir) {
-  execFileSync("git", ["archive", "--prefix=source/", "--output", join(dir, "source.tar"), oldCommit], { cwd: repository });
-  execFileSync("tar", ["xf", "source.tar"], { cwd: dir });
-  return build(join(dir, "source"), join(dir, "old"));
-}
+const oldBinary = () => execFileSync(join(repository, "scripts/old-binary.sh"), [oldCommit], { encoding: "utf8" }).trim();
 
 it("steps wait for the end of a rolling upgrade, and agents with events do not", async (t) => {
   const dir = mkdtempSync(join(tmpdir(), "runlog-upgrade-"));
   const binary = join(dir, "runlog"); // a node that is killed starts again with the program that this link names
-  const upgraded = process.env.RUNLOG_BINARY ?? build(repository, join(dir, "new"));
-  symlinkSync(resolve(process.env.RUNLOG_OLD_BINARY ?? buildOld(dir)), binary);
+  const upgraded = process.env.RUNLOG_BINARY ?? build(join(dir, "new"));
+  symlinkSync(resolve(process.env.RUNLOG_OLD_BINARY ?? oldBinary()), binary);
   const cluster = await startCluster({ binary });
   /** @type {Set<string>} */
   const refusals = new Set();

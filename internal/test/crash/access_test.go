@@ -1,3 +1,5 @@
+//go:build e2e
+
 package crash
 
 import (
@@ -18,25 +20,23 @@ import (
 
 	"github.com/runlog/runlog/client"
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/internal/test/localnode"
 )
 
 // newSecureGroup creates a secure cluster of n nodes.
 func newSecureGroup(t *testing.T, n int) (*group, *pki) {
 	t.Helper()
-	g := &group{t: t, dir: t.TempDir()}
-	for i := range n {
-		g.nodes = append(g.nodes, NewNode(t, g.dir, fmt.Sprintf("n%d", i+1)))
-	}
-	p := newPKI(t, g.dir, g.nodes...)
-	for _, n := range g.nodes {
+	g := prepareGroup(t, t.TempDir(), n)
+	p := newPKI(t, g.Dir, g.Nodes...)
+	for _, n := range g.Nodes {
 		n.HTTPS = p.https
-		n.Serve(append(p.flags(n), "--bootstrap", g.bootstrap())...)
+		n.Serve(append(p.flags(n), "--bootstrap", g.Members())...)
 	}
-	for _, n := range g.nodes {
+	for _, n := range g.Nodes {
 		n.WaitReady()
 	}
 	var err error
-	if g.cl, err = client.New(client.Config{Access: p.access, RetryFor: time.Minute}); err != nil {
+	if g.Client, err = client.New(client.Config{Access: p.access, RetryFor: time.Minute}); err != nil {
 		t.Fatal(err)
 	}
 	return g, p
@@ -132,15 +132,15 @@ func (v *visitor) must(credential, request, body, member string, headers ...stri
 func TestEachRouteChecksGrants(t *testing.T) {
 	t.Parallel()
 	g, p := newSecureGroup(t, 3)
-	cluster, err := g.cl.Cluster(t.Context())
+	cluster, err := g.Client.Cluster(t.Context())
 	if err != nil {
 		t.Fatal(err)
 	}
-	leader := slices.IndexFunc(g.nodes, func(n *Node) bool { return n.ID == cluster.Leader })
+	leader := slices.IndexFunc(g.Nodes, func(n *localnode.Node) bool { return n.ID == cluster.Leader })
 	if leader < 0 {
 		t.Fatalf("leader %q", cluster.Leader)
 	}
-	for name, n := range map[string]*Node{"leader": g.nodes[leader], "follower": g.nodes[(leader+1)%3]} {
+	for name, n := range map[string]*localnode.Node{"leader": g.Nodes[leader], "follower": g.Nodes[(leader+1)%3]} {
 		t.Run(name, func(t *testing.T) { checkTable(t, &visitor{t, n.URL(), p.https}, p.access.Key, name) })
 	}
 }

@@ -1,3 +1,5 @@
+//go:build e2e
+
 package crash
 
 import (
@@ -8,8 +10,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
-	"time"
 
+	"github.com/runlog/runlog/internal/test/await"
 	"github.com/runlog/runlog/internal/test/localnode"
 )
 
@@ -32,7 +34,7 @@ func TestAddressesChange(t *testing.T) {
 		t.Skip("network namespaces need iproute2")
 	}
 	t.Parallel()
-	binary, dir, prefix := build(t), t.TempDir(), fmt.Sprintf("runlog%d", os.Getpid())
+	binary, dir, prefix := localnode.Binary(t), t.TempDir(), fmt.Sprintf("runlog%d", os.Getpid())
 	network := &machine{T: t, space: prefix + "-net"}
 	network.create()
 	network.inside("ip", "link", "add", "bridge", "type", "bridge")
@@ -133,19 +135,13 @@ func (m *machine) stop() {
 // append writes an event through this machine's node.
 func (m *machine) append(run string) {
 	m.Helper()
-	ctx, cancel := context.WithTimeout(m.Context(), time.Minute)
-	defer cancel()
-	for {
-		c := m.command(ctx, "append", run+"-"+m.name, "--server", "http://127.0.0.1:4437")
+	await.NoError(m, "an append through "+m.name+" succeeds", func() error {
+		c := m.command(m.Context(), "append", run+"-"+m.name, "--server", "http://127.0.0.1:4437")
 		c.Stdin = strings.NewReader(`{"type":"RUN_STARTED"}`)
-		out, err := c.CombinedOutput()
-		if err == nil {
-			return
-		}
-		if ctx.Err() != nil {
+		if out, err := c.CombinedOutput(); err != nil {
 			log, _ := os.ReadFile(filepath.Join(m.dir, m.name+".log"))
-			m.Fatalf("append through %s: %v: %s\nits log:\n%s", m.name, err, out, log[max(0, len(log)-4000):])
+			return fmt.Errorf("%w: %s\nits log:\n%s", err, out, log[max(0, len(log)-4000):])
 		}
-		time.Sleep(100 * time.Millisecond) // poll: the node may not serve yet
-	}
+		return nil
+	})
 }

@@ -1,3 +1,5 @@
+//go:build e2e
+
 package crash
 
 import (
@@ -19,12 +21,14 @@ import (
 
 	"github.com/runlog/runlog/client"
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/internal/test/localnode"
+	"github.com/runlog/runlog/internal/test/tier"
 )
 
 var (
-	burst    = flag.Int("burst", 40, "how many clients of TestBurst append a mebibyte at a time")
-	stalled  = flag.Int("stalled", 40, "how many more stop in the middle of a request")
-	burstFor = flag.Duration("burst-for", 3*time.Second, "for how long")
+	burst    = flag.Int("burst", tier.Pick(40, 300), "how many clients of TestBurst append a mebibyte at a time")
+	stalled  = flag.Int("stalled", tier.Pick(40, 3000), "how many more stop in the middle of a request")
+	burstFor = flag.Duration("burst-for", tier.Pick(3*time.Second, time.Minute), "for how long")
 )
 
 // maxBurstMiB limits a node's memory during a burst, without mapped files. The reference explains how it is
@@ -32,7 +36,7 @@ var (
 const maxBurstMiB = 1024
 
 // anonMiB returns the anonymous memory of the node's process, or 0 if the system does not report it.
-func (n *Node) anonMiB() int {
+func anonMiB(n *localnode.Node) int {
 	b, _ := os.ReadFile(fmt.Sprintf("/proc/%d/status", n.Process().Pid))
 	_, rest, _ := strings.Cut(string(b), "RssAnon:")
 	kib, _ := strconv.Atoi(strings.TrimSpace(strings.SplitN(rest, "kB", 2)[0]))
@@ -46,18 +50,18 @@ func TestBurst(t *testing.T) {
 	end := time.Now().Add(*burstFor)
 	var clients sync.WaitGroup
 	for i := range *stalled {
-		clients.Go(func() { stall(t, g.nodes[i%3], end) })
+		clients.Go(func() { stall(t, g.Nodes[i%3], end) })
 	}
 	var refused, unknown atomic.Int64
 	written := make([][]event.Offset, *burst)
 	for i := range written {
 		run := event.RunID(fmt.Sprintf("burst-%d", i))
-		clients.Go(func() { written[i] = hammer(t, g.nodes[i%3], run, end, &refused, &unknown) })
+		clients.Go(func() { written[i] = hammer(t, g.Nodes[i%3], run, end, &refused, &unknown) })
 	}
 	peak := make([]int, 3)
 	for time.Now().Before(end) {
-		for i, n := range g.nodes {
-			peak[i] = max(peak[i], n.anonMiB())
+		for i, n := range g.Nodes {
+			peak[i] = max(peak[i], anonMiB(n))
 		}
 		time.Sleep(50 * time.Millisecond) // sample
 	}
@@ -66,7 +70,7 @@ func TestBurst(t *testing.T) {
 	for i, offsets := range written {
 		acked += len(offsets)
 		for k, at := range offsets {
-			page, err := g.cl.Events(t.Context(), event.RunID(fmt.Sprintf("burst-%d", i)), client.EventsQuery{From: at, Limit: 1, Read: client.Read{Linearizable: true}})
+			page, err := g.Client.Events(t.Context(), event.RunID(fmt.Sprintf("burst-%d", i)), client.EventsQuery{From: at, Limit: 1, Read: client.Read{Linearizable: true}})
 			if err != nil || len(page.Records) == 0 || !bytes.Contains(page.Records[0].Raw, fmt.Appendf(nil, `"value":%d}`, k)) {
 				t.Errorf("append %d of client %d, acknowledged at %d, is not there: %v", k, i, at, err)
 			}
@@ -84,7 +88,7 @@ func TestBurst(t *testing.T) {
 }
 
 // stall sends half of a request and then nothing.
-func stall(t *testing.T, n *Node, end time.Time) {
+func stall(t *testing.T, n *localnode.Node, end time.Time) {
 	c, err := net.Dial("tcp", n.HTTP)
 	if err != nil {
 		t.Error(err)
@@ -99,7 +103,7 @@ func stall(t *testing.T, n *Node, end time.Time) {
 
 // hammer appends until end and returns the offsets of its acknowledged appends. The first event of append k
 // contains k.
-func hammer(t *testing.T, n *Node, run event.RunID, end time.Time, refused, unknown *atomic.Int64) (written []event.Offset) {
+func hammer(t *testing.T, n *localnode.Node, run event.RunID, end time.Time, refused, unknown *atomic.Int64) (written []event.Offset) {
 	filler := noise(rand.New(rand.NewPCG(1, 2)), event.MaxBatchBytes*9/10)
 	web := http.Client{Timeout: 30 * time.Second}
 	defer web.CloseIdleConnections()

@@ -1,3 +1,5 @@
+//go:build e2e
+
 package crash
 
 import (
@@ -17,10 +19,13 @@ import (
 
 	"github.com/runlog/runlog/client"
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/internal/test/await"
 	"github.com/runlog/runlog/internal/test/diskfault"
+	"github.com/runlog/runlog/internal/test/localnode"
+	"github.com/runlog/runlog/internal/test/tier"
 )
 
-var hangs = flag.Int("hangs", 1, "how many times TestHungDisk freezes a leader's disk")
+var hangs = flag.Int("hangs", tier.Pick(1, 10), "how many times TestHungDisk freezes a leader's disk")
 
 // Marks of the small disks of these tests, in MiB.
 const lowMiB, fullMiB = 96, 48
@@ -43,7 +48,7 @@ func disks[D any](t *testing.T, dir string, mount func(testing.TB, string, uint6
 }
 
 // get returns the status and body of a node's answer. Without an answer the status is empty.
-func get(n *Node, path string) (status int, body string) {
+func get(n *localnode.Node, path string) (status int, body string) {
 	web := http.Client{Timeout: 5 * time.Second}
 	resp, err := web.Get(n.URL() + path)
 	if err != nil {
@@ -54,7 +59,7 @@ func get(n *Node, path string) (status int, body string) {
 	return resp.StatusCode, string(b)
 }
 
-func suspended(n *Node) func() bool {
+func suspended(n *localnode.Node) func() bool {
 	return func() bool {
 		_, body := get(n, "/healthz")
 		return strings.Contains(body, "suspended")
@@ -77,9 +82,9 @@ func (g *group) drive() *traffic {
 	reading, hangUp := context.WithCancel(g.t.Context())
 	tr.stop, tr.hangUp = stop, hangUp
 	for i := range tr.acked {
-		appendOne(g.t, g.cl, tr.run(i), 0, `{"type":"RUN_STARTED"}`)
-		tr.writers.Go(func() { tr.acked[i] = writeUntil(writing, g.t, g.cl, tr.run(i)) })
-		tr.tails.Go(func() { tr.seen[i] = tail(reading, g.t, g.cl, tr.run(i)) })
+		appendOne(g.t, g.Client, tr.run(i), 0, `{"type":"RUN_STARTED"}`)
+		tr.writers.Go(func() { tr.acked[i] = writeUntil(writing, g.t, g.Client, tr.run(i)) })
+		tr.tails.Go(func() { tr.seen[i] = tail(reading, g.t, g.Client, tr.run(i)) })
 	}
 	return tr
 }
@@ -97,7 +102,7 @@ func (tr *traffic) end() {
 		if !slices.Equal(tr.seen[i], tr.acked[i]) {
 			tr.g.t.Errorf("a tail saw %d events, %d were acknowledged", len(tr.seen[i]), len(tr.acked[i]))
 		}
-		for _, n := range tr.g.nodes {
+		for _, n := range tr.g.Nodes {
 			if got := readAll(tr.g.t, n.URL(), tr.run(i)); !slices.Equal(got, tr.acked[i]) {
 				tr.g.t.Errorf("%s has %d events, %d were acknowledged", n.ID, len(got), len(tr.acked[i]))
 			}
@@ -106,52 +111,35 @@ func (tr *traffic) end() {
 	tr.g.t.Logf("%d events", len(tr.acked[0])+len(tr.acked[1])+len(tr.acked[2]))
 }
 
-// leader returns the leader.
-func (g *group) leader() *Node {
-	g.t.Helper()
-	var leads *Node
-	g.nodes[0].Eventually("somebody leads", func() bool {
-		c, err := g.cl.Cluster(g.t.Context())
-		if err != nil {
-			return false
-		}
-		i := slices.IndexFunc(g.nodes, func(n *Node) bool { return n.ID == c.Leader })
-		if i >= 0 {
-			leads = g.nodes[i]
-		}
-		return i >= 0
-	})
-	return leads
-}
-
 // TestFullDiskOfOneNode fills the leader's disk during writes and tails. The other nodes continue. The node
 // waits, also after a restart, and catches up by itself when there is space.
 func TestFullDiskOfOneNode(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	disks := disks(t, dir, diskfault.NewFillable, 400, "n1", "n2", "n3")
-	g := newGroupIn(t, dir, 3, marks...)
+	g := prepareGroup(t, dir, 3, marks...)
+	g.Start()
 	tr := g.drive()
-	n := g.leader()
+	n := g.Leader()
 	disks[n.ID].Fill(fullMiB / 2 << 20)
-	n.Eventually("is suspended", suspended(n))
+	await.Until(t, "the node is suspended", suspended(n))
 	if status, body := get(n, "/readyz"); status != 503 || !strings.Contains(body, `"disk"`) {
 		t.Errorf("readyz of a suspended node: %d %s", status, body)
 	}
 	if status, body := get(n, "/v1/runs"); status != 503 || !strings.Contains(body, `"no_space"`) {
 		t.Errorf("a request to a suspended node: %d %s", status, body)
 	}
-	appendOne(t, g.cl, "meanwhile", 0, `{"type":"RUN_STARTED"}`)
+	appendOne(t, g.Client, "meanwhile", 0, `{"type":"RUN_STARTED"}`)
 	n.Kill()
-	n.Serve(append(marks, "--bootstrap", g.bootstrap())...)
-	n.Eventually("is suspended after its start", suspended(n))
+	n.Serve(append(marks, "--bootstrap", g.Members())...)
+	await.Until(t, "the node is suspended after its start", suspended(n))
 	disks[n.ID].Empty()
 	n.WaitReady()
 	tr.end()
 }
 
 // post appends to a run without retries.
-func post(t *testing.T, n *Node, run, body string) (status int, code string, retryAfter string) {
+func post(t *testing.T, n *localnode.Node, run, body string) (status int, code string, retryAfter string) {
 	t.Helper()
 	resp, err := http.Post(n.URL()+"/v1/runs/"+run+"/events", "application/json", strings.NewReader(body))
 	if err != nil {
@@ -179,18 +167,19 @@ func TestFullDisksOfAllNodes(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	disks := disks(t, dir, diskfault.NewFillable, 400, "n1", "n2", "n3")
-	g := newGroupIn(t, dir, 3, marks...)
-	appendOne(t, g.cl, "old", 0, `{"type":"RUN_STARTED"}`)
-	appendOne(t, g.cl, "old", 1, `{"type":"RUN_FINISHED"}`)
+	g := prepareGroup(t, dir, 3, marks...)
+	g.Start()
+	appendOne(t, g.Client, "old", 0, `{"type":"RUN_STARTED"}`)
+	appendOne(t, g.Client, "old", 1, `{"type":"RUN_FINISHED"}`)
 	for _, d := range disks {
 		d.Fill((lowMiB + 8) << 20)
 	}
 	rnd := rand.New(rand.NewPCG(1, 2))
 	acked := []string{`{"type":"RUN_STARTED"}`}
-	appendOne(t, g.cl, "r", 0, acked[0])
+	appendOne(t, g.Client, "r", 0, acked[0])
 	for {
 		raw := noise(rnd, 200<<10)
-		status, code, retry := post(t, g.nodes[len(acked)%3], "r", raw)
+		status, code, retry := post(t, g.Nodes[len(acked)%3], "r", raw)
 		if status == 503 && code == "no_space" && retry != "" {
 			break
 		}
@@ -199,7 +188,7 @@ func TestFullDisksOfAllNodes(t *testing.T) {
 		}
 		acked = append(acked, raw)
 	}
-	for _, n := range g.nodes {
+	for _, n := range g.Nodes {
 		if status, body := get(n, "/readyz"); status != 200 {
 			t.Errorf("%s serves reads and is not ready: %s", n.ID, body)
 		}
@@ -207,17 +196,17 @@ func TestFullDisksOfAllNodes(t *testing.T) {
 			t.Errorf("%s has %d events, %d were acknowledged", n.ID, len(got), len(acked))
 		}
 	}
-	if status, code, _ := post(t, g.nodes[0], "r", `{"type":"RUN_FINISHED"}`); status != 200 {
+	if status, code, _ := post(t, g.Nodes[0], "r", `{"type":"RUN_FINISHED"}`); status != 200 {
 		t.Errorf("the run's end: %d %s", status, code)
 	}
-	if err := g.cl.DeleteRun(t.Context(), "old"); err != nil {
+	if err := g.Client.DeleteRun(t.Context(), "old"); err != nil {
 		t.Errorf("a deletion: %v", err)
 	}
 	for _, d := range disks {
 		d.Empty()
 	}
-	appendOne(t, g.cl, "new", 0, `{"type":"RUN_STARTED"}`)
-	for _, n := range g.nodes {
+	appendOne(t, g.Client, "new", 0, `{"type":"RUN_STARTED"}`)
+	for _, n := range g.Nodes {
 		if strings.Contains(n.Log(), "suspended") {
 			t.Errorf("%s was suspended:\n%s", n.ID, n.Log())
 		}
@@ -234,25 +223,25 @@ func TestHungDisk(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	disks := disks(t, dir, diskfault.NewFreezable, 1000, "n1", "n2", "n3")
-	g := &group{t: t, dir: dir}
+	g := prepareGroup(t, dir, 0)
 	for id := range disks {
-		n := NewNode(t, dir, id)
+		n := localnode.New(t, dir, id)
 		n.LogFile = filepath.Join(n.Dir, "node.log")
-		g.nodes = append(g.nodes, n)
+		g.Nodes = append(g.Nodes, n)
 	}
-	serve := func(n *Node) { n.Serve(append(marks, "--bootstrap", g.bootstrap())...) }
-	for _, n := range g.nodes {
+	serve := func(n *localnode.Node) { n.Serve(append(marks, "--bootstrap", g.Members())...) }
+	for _, n := range g.Nodes {
 		serve(n)
 	}
-	for _, n := range g.nodes {
+	for _, n := range g.Nodes {
 		n.WaitReady()
 	}
-	g.connect()
+	g.Connect()
 	tr := g.drive()
 	var stalls []time.Duration
 	for range *hangs {
-		n := g.leader()
-		others, err := client.New(client.Config{Servers: slices.DeleteFunc(strings.Split(g.urls(), ","), func(u string) bool { return u == n.URL() }), RetryFor: time.Minute})
+		n := g.Leader()
+		others, err := client.New(client.Config{Servers: slices.DeleteFunc(strings.Split(g.Servers(), ","), func(u string) bool { return u == n.URL() }), RetryFor: time.Minute})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -260,7 +249,7 @@ func TestHungDisk(t *testing.T) {
 		began := time.Now()
 		appendOne(t, others, event.RunID(fmt.Sprintf("after-%d", len(stalls))), 0, `{"type":"RUN_STARTED"}`)
 		stalls = append(stalls, time.Since(began))
-		n.Eventually("lets go of its clients", func() bool {
+		await.Until(t, "the node closes the connections of its clients", func() bool {
 			began := time.Now()
 			status, _ := get(n, "/healthz")
 			return status == 0 && time.Since(began) < time.Second
@@ -285,12 +274,13 @@ func TestStartWithoutSpace(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	disk := disks(t, dir, diskfault.NewFillable, 400, "n1")["n1"]
-	n := NewNode(t, dir, "n1")
-	g := &group{t: t, dir: dir, nodes: []*Node{n}}
-	args := []string{"--bootstrap", g.bootstrap(), "--disk-low", "1", "--disk-full", "0"}
+	n := localnode.New(t, dir, "n1")
+	g := prepareGroup(t, dir, 0)
+	g.Nodes = append(g.Nodes, n)
+	args := []string{"--bootstrap", g.Members(), "--disk-low", "1", "--disk-full", "0"}
 	n.Serve(args...)
 	n.WaitReady()
-	g.connect()
+	g.Connect()
 	g.fill("r", 10)
 	n.Stop()
 	disk.Fill(0)
@@ -299,7 +289,7 @@ func TestStartWithoutSpace(t *testing.T) {
 			disk.Grow(4 << 10)
 		}
 		n.Serve(args...)
-		n.Eventually("ends or starts", func() bool { return !n.Running() || n.Ready() })
+		await.Until(t, "the node ends or starts", func() bool { return !n.Running() || n.Ready() })
 		n.Kill()
 		if strings.Contains(n.Log(), "damage") {
 			t.Fatalf("with space for %d pages:\n%s", pages, n.Log())

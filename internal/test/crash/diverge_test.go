@@ -1,3 +1,5 @@
+//go:build e2e
+
 package crash
 
 import (
@@ -10,6 +12,7 @@ import (
 
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/fsm"
+	"github.com/runlog/runlog/internal/test/await"
 )
 
 // TestDivergedNodeRepairsItself gives a node an older state of its own to which the next entry was applied
@@ -18,14 +21,14 @@ import (
 func TestDivergedNodeRepairsItself(t *testing.T) {
 	t.Parallel()
 	g := newGroup(t, 3)
-	odd := g.nodes[2]
+	odd := g.Nodes[2]
 	g.fill("before", 10)
 	odd.Stop()
-	state, old := filepath.Join(odd.Dir, "state"), filepath.Join(g.dir, "old")
+	state, old := filepath.Join(odd.Dir, "state"), filepath.Join(g.Dir, "old")
 	if err := os.CopyFS(old, os.DirFS(state)); err != nil {
 		t.Fatal(err)
 	}
-	odd.Serve("--bootstrap", g.bootstrap())
+	odd.Serve("--bootstrap", g.Members())
 	odd.WaitReady()
 	g.fill("after", 10)
 	g.holds(odd, "after", 10)
@@ -39,11 +42,11 @@ func TestDivergedNodeRepairsItself(t *testing.T) {
 	}
 	applyWrongly(t, state)
 
-	s := Supervise(odd, "--bootstrap", g.bootstrap())
-	odd.Eventually("the state is replaced", func() bool { return strings.Contains(string(s.logSince(t, 0)), "repairing this node") })
+	s := Supervise(t, odd, "--bootstrap", g.Members())
+	await.Until(t, "the state is replaced", func() bool { return strings.Contains(string(s.logSince(t, 0)), "repairing this node") })
 	odd.WaitReady()
-	odd.Eventually("all nodes hold the same", func() bool {
-		c, err := g.cl.Cluster(t.Context())
+	await.Until(t, "all nodes hold the same", func() bool {
+		c, err := g.Client.Cluster(t.Context())
 		return err == nil && len(c.Nodes) == 3 && c.Nodes[0].StateHash != "" &&
 			c.Nodes[0].StateHash == c.Nodes[1].StateHash && c.Nodes[1].StateHash == c.Nodes[2].StateHash
 	})

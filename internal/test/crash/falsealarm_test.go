@@ -1,3 +1,5 @@
+//go:build e2e
+
 package crash
 
 import (
@@ -7,7 +9,9 @@ import (
 	"testing"
 
 	"github.com/runlog/runlog/fsm/stored"
+	"github.com/runlog/runlog/internal/test/await"
 	"github.com/runlog/runlog/internal/test/diskfault"
+	"github.com/runlog/runlog/internal/test/localnode"
 	"github.com/runlog/runlog/raftlog/damage"
 )
 
@@ -18,22 +22,22 @@ func TestFalseAlarm(t *testing.T) {
 	t.Parallel()
 	old := newGroup(t, 1)
 	old.fill("r", 500)
-	backup := filepath.Join(old.dir, "backup")
-	old.run("backup", "-o", backup, "--server", old.urls())
+	backup := filepath.Join(old.Dir, "backup")
+	old.Run("backup", "-o", backup, "--server", old.Servers())
 
 	// condemned creates a cluster whose logs begin after the state of a backup, stops it, and marks its states
 	// as damaged.
 	condemned := func(t *testing.T, why ...error) *group {
-		g := &group{t: t, dir: t.TempDir()}
+		g := prepareGroup(t, t.TempDir(), 0)
 		for i := range why {
-			g.nodes = append(g.nodes, NewNode(t, g.dir, fmt.Sprintf("m%d", i+1)))
+			g.Nodes = append(g.Nodes, localnode.New(t, g.Dir, fmt.Sprintf("m%d", i+1)))
 		}
-		for _, n := range g.nodes {
-			g.run("restore", backup, "--id", n.ID, "--data", n.Dir, "--bootstrap", g.bootstrap())
+		for _, n := range g.Nodes {
+			g.Run("restore", backup, "--id", n.ID, "--data", n.Dir, "--bootstrap", g.Members())
 		}
-		g.restart(g.nodes...)
-		g.connect()
-		for i, n := range g.nodes {
+		g.Restart(g.Nodes...)
+		g.Connect()
+		for i, n := range g.Nodes {
 			n.Stop()
 			if part, err := damage.Condemn(n.Dir, why[i]); part != damage.State || err != nil {
 				t.Fatalf("condemned the %s, %v", part, err)
@@ -48,9 +52,9 @@ func TestFalseAlarm(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			g := condemned(t, why...)
-			g.restart(g.nodes...)
+			g.Restart(g.Nodes...)
 			g.fill("new", 5)
-			for _, n := range g.nodes {
+			for _, n := range g.Nodes {
 				g.holds(n, "r", 500)
 				g.holds(n, "new", 5)
 			}
@@ -59,13 +63,13 @@ func TestFalseAlarm(t *testing.T) {
 	t.Run("not a false alarm", func(t *testing.T) {
 		t.Parallel()
 		g := condemned(t, stored.ErrDamaged, damage.ErrDiverged, stored.ErrDamaged)
-		damaged, diverged := g.nodes[0], g.nodes[1] // the third node stays down
+		damaged, diverged := g.Nodes[0], g.Nodes[1] // the third node stays down
 		flipTables(t, damaged)
-		for _, n := range []*Node{damaged, diverged} {
-			n.Serve("--bootstrap", g.bootstrap())
+		for _, n := range []*localnode.Node{damaged, diverged} {
+			n.Serve("--bootstrap", g.Members())
 		}
-		for _, n := range []*Node{damaged, diverged} {
-			n.Eventually("goes on waiting", func() bool { return strings.Contains(n.Log(), " in=8s ") })
+		for _, n := range []*localnode.Node{damaged, diverged} {
+			await.Until(t, "the node goes on waiting", func() bool { return strings.Contains(n.Log(), " in=8s ") })
 			if d, err := damage.Noted(n.Dir); d == nil || err != nil || n.Ready() {
 				t.Errorf("%s uses its state: %+v, %v\n%s", n.ID, d, err, n.Log())
 			}
@@ -80,7 +84,7 @@ func TestFalseAlarm(t *testing.T) {
 }
 
 // flipTables damages every table in the state of a stopped node.
-func flipTables(t *testing.T, n *Node) {
+func flipTables(t *testing.T, n *localnode.Node) {
 	t.Helper()
 	tables, err := filepath.Glob(filepath.Join(n.Dir, "state", "db-*", "*.sst"))
 	if err != nil || len(tables) == 0 {

@@ -1,6 +1,9 @@
+//go:build e2e
+
 package crash
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"flag"
@@ -18,12 +21,14 @@ import (
 
 	"github.com/runlog/runlog/client"
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/internal/test/await"
 	"github.com/runlog/runlog/internal/test/diskfault"
+	"github.com/runlog/runlog/internal/test/tier"
 )
 
 var (
-	flips    = flag.Int("flips", 6, "how many files TestRottenBits damages")
-	flipSeed = flag.Uint64("flip-seed", 1, "which ones; 0: any")
+	flips    = flag.Int("flips", tier.Pick(6, 200), "how many files TestRottenBits damages")
+	flipSeed = flag.Uint64("flip-seed", tier.Pick[uint64](1, 0), "which ones; 0: any")
 )
 
 // rotten lists the kinds of files in a node's directory.
@@ -88,17 +93,14 @@ type flipper struct {
 }
 
 func newFlipper(t *testing.T, rnd *rand.Rand) *flipper {
-	f := &flipper{group: &group{t: t, dir: t.TempDir()}, t: t, rnd: rnd, runs: map[event.RunID][]string{}}
-	for i := range 3 {
-		f.nodes = append(f.nodes, NewNode(t, f.dir, fmt.Sprintf("n%d", i+1)))
+	f := &flipper{group: prepareGroup(t, t.TempDir(), 3), t: t, rnd: rnd, runs: map[event.RunID][]string{}}
+	for _, n := range f.Nodes {
+		f.sups = append(f.sups, Supervise(t, n, "--bootstrap", f.Members()))
 	}
-	for _, n := range f.nodes {
-		f.sups = append(f.sups, Supervise(n, "--bootstrap", f.bootstrap()))
-	}
-	for _, n := range f.nodes {
+	for _, n := range f.Nodes {
 		n.WaitReady()
 	}
-	f.connect()
+	f.Connect()
 	for i := range 5 {
 		f.write(event.RunID(fmt.Sprintf("ended-%d", i)), 200, true)
 	}
@@ -128,7 +130,7 @@ func (f *flipper) write(run event.RunID, n int, end bool) {
 	for _, raw := range raws {
 		b.Events = append(b.Events, event.Event{Raw: []byte(raw)})
 	}
-	if _, err := f.cl.Append(f.t.Context(), b); err != nil {
+	if _, err := f.Client.Append(f.t.Context(), b); err != nil {
 		f.t.Fatal(err)
 	}
 	f.runs[run] = append(f.runs[run], raws...)
@@ -145,8 +147,8 @@ func (f *flipper) grow() {
 // stream writes to the plain stream through any node that accepts it.
 func (f *flipper) stream(method, text string) {
 	f.t.Helper()
-	f.nodes[0].Eventually("a plain stream takes "+method, func() bool {
-		for _, n := range f.nodes {
+	await.Until(f.t, "a plain stream takes "+method, func() bool {
+		for _, n := range f.Nodes {
 			req, err := http.NewRequest(method, n.URL()+"/v1/stream/plain", strings.NewReader(text))
 			if err != nil {
 				f.t.Fatal(err)
@@ -256,29 +258,29 @@ func (f *flipper) harm(path string, live bool) string {
 }
 
 // see reads everything from the node until one pass without errors, and returns the outcome.
-func (f *flipper) see(s *Supervised, logged int, before string, live bool) string {
+func (f *flipper) see(s *Supervised, logged int, before string, live bool) (outcome string) {
 	f.t.Helper()
-	ctx, cancel := context.WithTimeout(f.t.Context(), 2*time.Minute)
-	defer cancel()
-	for whole := 0; ; {
-		err := f.readAll(ctx, s)
+	whole := 0
+	await.NoError(f.t, s.ID+" is whole", func() error {
+		err := f.readAll(f.t.Context(), s)
 		if err == nil {
 			whole++
 		}
 		switch {
 		case f.t.Failed():
-			f.t.Fatalf("%s gave a wrong answer; its log ends:\n%s", s.ID, s.Log())
+			f.t.Fatalf("%s gave a wrong answer", s.ID)
 		case strings.Contains(string(s.logSince(f.t, logged)), "runlog cluster remove"):
-			return advised
+			outcome = advised
 		case err == nil && f.repairs(s) != before:
-			return repaired
+			outcome = repaired
 		case err == nil && (!live || whole == 3):
-			return harmless
-		case ctx.Err() != nil:
-			f.t.Fatalf("%s is not whole after two minutes: %v; its log ends:\n%s", s.ID, err, s.Log())
+			outcome = harmless
+		default:
+			return cmp.Or(err, errors.New("too few passes without errors"))
 		}
-		time.Sleep(20 * time.Millisecond) // poll
-	}
+		return nil
+	})
+	return outcome
 }
 
 func (f *flipper) repairs(s *Supervised) string {
@@ -344,9 +346,9 @@ func (f *flipper) readStream(ctx context.Context, s *Supervised) error {
 func (f *flipper) replace(s *Supervised) {
 	f.t.Helper()
 	s.Down(false)
-	f.run("cluster", "remove", s.ID, "--server", f.urls())
+	f.Run("cluster", "remove", s.ID, "--server", f.Servers())
 	s.Wipe()
-	s.args = []string{"--join", f.urls()}
+	s.args = []string{"--join", f.Servers()}
 	s.Up()
 	s.WaitReady()
 }

@@ -1,3 +1,5 @@
+//go:build e2e
+
 package crash
 
 import (
@@ -7,6 +9,8 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+
+	"github.com/runlog/runlog/internal/test/await"
 )
 
 // TestStopWhileTheArchiveHangs replaces the owner object by a named pipe. Opening it blocks, as on a network file system whose
@@ -15,9 +19,10 @@ func TestStopWhileTheArchiveHangs(t *testing.T) {
 	t.Parallel()
 	bucket := t.TempDir()
 	flags := []string{"--archive", bucket, "--archive-pack-every", "100ms"}
-	g := newGroupIn(t, t.TempDir(), 1, flags...)
-	n := g.nodes[0]
-	answers(n, 200, "PUT", "/v1/cluster/archive", `{"enabled":true}`)
+	g := prepareGroup(t, t.TempDir(), 1, flags...)
+	g.Start()
+	n := g.Nodes[0]
+	answers(t, n, 200, "PUT", "/v1/cluster/archive", `{"enabled":true}`)
 	owners, err := filepath.Glob(filepath.Join(bucket, "*", "owner"))
 	if err != nil || len(owners) != 1 {
 		t.Fatalf("the owner objects are %v: %v", owners, err)
@@ -26,14 +31,14 @@ func TestStopWhileTheArchiveHangs(t *testing.T) {
 	if err := errors.Join(syscall.Mkfifo(pipe, 0o600), os.Rename(pipe, owners[0])); err != nil {
 		t.Fatal(err)
 	}
-	answers(n, 200, "POST", "/v1/runs/r/events", `[{"type":"RUN_STARTED"},{"type":"RUN_FINISHED"}]`)
-	n.Eventually("the node reports the archive", func() bool {
-		_, status := send(n, "GET", "/v1/cluster/archive", "")
+	answers(t, n, 200, "POST", "/v1/runs/r/events", `[{"type":"RUN_STARTED"},{"type":"RUN_FINISHED"}]`)
+	await.Until(t, "the node reports the archive", func() bool {
+		_, status := send(t, n, "GET", "/v1/cluster/archive", "")
 		return strings.Contains(status, "did not answer")
 	})
 	n.Stop()
 
-	n.Serve(append(flags, "--bootstrap", g.bootstrap())...)
+	n.Serve(append(flags, "--bootstrap", g.Members())...)
 	n.WaitReady()
 	n.Stop()
 }

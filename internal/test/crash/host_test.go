@@ -1,3 +1,5 @@
+//go:build e2e
+
 package crash
 
 import (
@@ -14,10 +16,12 @@ import (
 
 	"github.com/runlog/runlog/client"
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/internal/test/await"
 	"github.com/runlog/runlog/internal/test/localnode"
+	"github.com/runlog/runlog/internal/test/tier"
 )
 
-var hosts = flag.Int("hosts", 20, "how many hosts TestHostKilled kills")
+var hosts = flag.Int("hosts", tier.Pick(20, 220), "how many hosts TestHostKilled kills")
 
 const (
 	hostLease = 1500 * time.Millisecond
@@ -72,7 +76,7 @@ func TestHostKilled(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	cl, err := client.New(client.Config{Servers: localnode.URLs(g.nodes), RetryFor: 30 * time.Second})
+	cl, err := client.New(client.Config{Servers: g.URLs(), RetryFor: 30 * time.Second})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -84,7 +88,7 @@ func TestHostKilled(t *testing.T) {
 		slots <- struct{}{}
 		wg.Go(func() {
 			defer func() { <-slots }()
-			d := killHost(t, cl, self, fmt.Sprintf("run-%d %s", k, g.urls()))
+			d := killHost(t, cl, self, fmt.Sprintf("run-%d %s", k, g.Servers()))
 			mu.Lock()
 			defer mu.Unlock()
 			took = append(took, d)
@@ -106,15 +110,10 @@ func killHost(t *testing.T, cl *client.Client, self, spec string) time.Duration 
 	}
 	name, _, _ := strings.Cut(spec, " ")
 	run := event.RunID(name)
-	for deadline := time.Now().Add(30 * time.Second); ; time.Sleep(5 * time.Millisecond) { // poll
-		if r, err := cl.Run(context.Background(), run, client.View{}); err == nil && r.Tail > 3 {
-			break
-		}
-		if time.Now().After(deadline) {
-			t.Errorf("%s never began", run)
-			break
-		}
-	}
+	await.Until(t, name+" has begun", func() bool {
+		r, err := cl.Run(context.Background(), run, client.View{})
+		return err == nil && r.Tail > 3
+	})
 	killAfter := 3 + rand.IntN(30)
 	var killed time.Time
 	var raws []string

@@ -1,3 +1,5 @@
+//go:build e2e
+
 package crash
 
 import (
@@ -11,10 +13,10 @@ import (
 
 	"github.com/runlog/runlog/client"
 	"github.com/runlog/runlog/event"
-	"github.com/runlog/runlog/internal/test/localnode"
+	"github.com/runlog/runlog/internal/test/tier"
 )
 
-var kills = flag.Int("kills", 12, "how many nodes TestKill kills")
+var kills = flag.Int("kills", tier.Pick(12, 200), "how many nodes TestKill kills")
 
 const writers = 6
 
@@ -30,17 +32,17 @@ func TestKill(t *testing.T) {
 	seen := make([][]string, writers)
 	for w := range writers {
 		run := event.RunID(fmt.Sprintf("run-%d", w))
-		appendOne(t, g.cl, run, 0, `{"type":"RUN_STARTED"}`)
-		wg.Go(func() { acked[w] = writeUntil(ctx, t, g.cl, run) })
-		tails.Go(func() { seen[w] = tail(t.Context(), t, g.cl, run) })
+		appendOne(t, g.Client, run, 0, `{"type":"RUN_STARTED"}`)
+		wg.Go(func() { acked[w] = writeUntil(ctx, t, g.Client, run) })
+		tails.Go(func() { seen[w] = tail(t.Context(), t, g.Client, run) })
 	}
 	rnd := rand.New(rand.NewPCG(uint64(time.Now().UnixNano()), 0))
 	for k := range *kills {
 		if k%6 == 5 { // all nodes
-			g.restart(g.nodes...)
+			g.Restart(g.Nodes...)
 			continue
 		}
-		g.restart(g.nodes[rnd.IntN(3)])
+		g.Restart(g.Nodes[rnd.IntN(3)])
 	}
 	stop()
 	wg.Wait()
@@ -52,7 +54,7 @@ func TestKill(t *testing.T) {
 		if got := fmt.Sprint(seen[w]); got != fmt.Sprint(acked[w]) {
 			t.Errorf("%s: a tail saw\n%s\nacknowledged were\n%s", run, got, fmt.Sprint(acked[w]))
 		}
-		for _, url := range localnode.URLs(g.nodes) {
+		for _, url := range g.URLs() {
 			if got := readAll(t, url, run); fmt.Sprint(got) != fmt.Sprint(acked[w]) {
 				t.Errorf("%s on %s: %d events, acknowledged %d", run, url, len(got), len(acked[w]))
 			}

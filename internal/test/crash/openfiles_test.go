@@ -1,3 +1,5 @@
+//go:build e2e
+
 package crash
 
 import (
@@ -16,8 +18,9 @@ import (
 // can still append.
 func TestManyReadersFewFiles(t *testing.T) {
 	t.Parallel()
-	n := NewNode(t, t.TempDir(), "n1")
-	cmd := exec.Command("sh", "-c", `ulimit -n 200 && exec "$0" "$@"`, build(t),
+	g := prepareGroup(t, t.TempDir(), 1)
+	n := g.Nodes[0]
+	cmd := exec.Command("sh", "-c", `ulimit -n 200 && exec "$0" "$@"`, localnode.Binary(t),
 		"serve", "--id", n.ID, "--data", n.Dir, "--http", n.HTTP, "--raft", n.Raft, "--bootstrap", n.Member())
 	cmd.SysProcAttr = localnode.DieWithParent()
 	log := &strings.Builder{}
@@ -33,10 +36,8 @@ func TestManyReadersFewFiles(t *testing.T) {
 		}
 	}()
 	n.WaitReady()
-	g := &group{t: t, nodes: []*Node{n}}
-	g.connect()
-	appendOne(t, g.cl, "watched", 0, `{"type":"RUN_STARTED"}`)
-	appendOne(t, g.cl, onceRun(n.URL()), 0, `{"type":"RUN_STARTED"}`)
+	appendOne(t, g.Client, "watched", 0, `{"type":"RUN_STARTED"}`)
+	appendOne(t, g.Client, onceRun(n.URL()), 0, `{"type":"RUN_STARTED"}`)
 
 	answers := make(chan int, 300)
 	var readers sync.WaitGroup
@@ -79,5 +80,5 @@ func TestManyReadersFewFiles(t *testing.T) {
 	if status, err := appendPlainly(t.Context(), n.URL()); err != nil || status != http.StatusOK {
 		t.Errorf("an append with all readers there: %d, %v", status, err)
 	}
-	appendOne(t, g.cl, event.RunID("another"), 0, `{"type":"RUN_STARTED"}`)
+	appendOne(t, g.Client, event.RunID("another"), 0, `{"type":"RUN_STARTED"}`)
 }

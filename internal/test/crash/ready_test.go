@@ -1,3 +1,5 @@
+//go:build e2e
+
 package crash
 
 import (
@@ -9,9 +11,11 @@ import (
 	"time"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/internal/test/localnode"
+	"github.com/runlog/runlog/internal/test/tier"
 )
 
-var storedEvents = flag.Int("stored", 8_000, "how many events the nodes of TestReadyAfterKill hold")
+var storedEvents = flag.Int("stored", tier.Pick(8_000, 1_000_000), "how many events the nodes of TestReadyAfterKill hold")
 
 // TestReadyAfterKill measures how long one node, and all nodes, need to be ready after they were killed with
 // much data.
@@ -32,22 +36,22 @@ func TestReadyAfterKill(t *testing.T) {
 				for range batch {
 					events = append(events, event.Event{Raw: []byte(noise(rnd, 200))})
 				}
-				if _, err := g.cl.Append(t.Context(), event.Batch{Run: run, Events: events, Producer: &event.Producer{ID: "w", Seq: uint64(n % 1000 / batch)}}); err != nil {
+				if _, err := g.Client.Append(t.Context(), event.Batch{Run: run, Events: events, Producer: &event.Producer{ID: "w", Seq: uint64(n % 1000 / batch)}}); err != nil {
 					t.Errorf("%s: %v", run, err)
 				}
 			}
 		})
 	}
 	writing.Wait()
-	start := func(nodes ...*Node) time.Duration {
+	start := func(nodes ...*localnode.Node) time.Duration {
 		for _, n := range nodes {
 			n.Kill()
 		}
 		began := time.Now()
-		g.restart(nodes...)
+		g.Restart(nodes...)
 		return time.Since(began)
 	}
-	one, all := start(g.leader()), start(g.nodes...)
+	one, all := start(g.Leader()), start(g.Nodes...)
 	t.Logf("%d events: the killed leader was ready after %s, all nodes after %s", *storedEvents, one.Round(time.Millisecond), all.Round(time.Millisecond))
 	if one > 30*time.Second || all > 30*time.Second {
 		t.Error("that is too long")

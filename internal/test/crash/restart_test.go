@@ -1,3 +1,5 @@
+//go:build e2e
+
 package crash
 
 import (
@@ -6,13 +8,14 @@ import (
 	"fmt"
 	"net/http"
 	"runtime"
+	"slices"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/runlog/runlog/client"
 	"github.com/runlog/runlog/event"
-	"github.com/runlog/runlog/internal/test/localnode"
+	"github.com/runlog/runlog/internal/test/await"
 )
 
 // settles is the longest time for a call to return its result or a named error, whichever nodes are down.
@@ -25,7 +28,7 @@ func TestRestarts(t *testing.T) {
 	http.DefaultClient.CloseIdleConnections()
 	before := runtime.NumGoroutine()
 	web := &http.Client{Transport: &http.Transport{}}
-	cl, err := client.New(client.Config{Servers: localnode.URLs(g.nodes), HTTPClient: web})
+	cl, err := client.New(client.Config{Servers: g.URLs(), HTTPClient: web})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -39,8 +42,8 @@ func TestRestarts(t *testing.T) {
 		run  func(*testing.T)
 	}{
 		{"the handle works", s.write},
-		{"a node is restarted", func(t *testing.T) { s.restart(t, (s.leader(t)+1)%3) }},
-		{"the leader is restarted", func(t *testing.T) { s.restart(t, s.leader(t)) }},
+		{"a node is restarted", func(t *testing.T) { s.restart(t, (s.leader()+1)%3) }},
+		{"the leader is restarted", func(t *testing.T) { s.restart(t, s.leader()) }},
 		{"all nodes are restarted", s.restartAll},
 		{"nothing succeeds on a dead binding", s.superseded},
 		{"everything is there, in pages", s.readBack},
@@ -92,40 +95,25 @@ func (s *restarts) write(t *testing.T) {
 	}
 }
 
-func (s *restarts) leader(t *testing.T) int {
-	t.Helper()
-	for range 100 {
-		cluster, err := s.cl.Cluster(t.Context())
-		if err == nil {
-			for i := range 3 {
-				if cluster.Leader == fmt.Sprintf("n%d", i+1) {
-					return i
-				}
-			}
-		}
-		time.Sleep(50 * time.Millisecond) // poll
-	}
-	t.Fatal("no leader")
-	return 0
-}
+func (s *restarts) leader() int { return slices.Index(s.g.Nodes, s.g.Leader()) }
 
 func (s *restarts) restart(t *testing.T, i int) {
-	s.g.nodes[i].Kill()
+	s.g.Nodes[i].Kill()
 	s.write(t) // through the other nodes
-	s.g.restart(s.g.nodes[i])
+	s.g.Restart(s.g.Nodes[i])
 	s.write(t)
 }
 
 // restartAll: while all nodes are down, an append returns an error that says what is known. After the restart
 // the same handle works, although all its connections were closed.
 func (s *restarts) restartAll(t *testing.T) {
-	for _, n := range s.g.nodes {
+	for _, n := range s.g.Nodes {
 		n.Kill()
 	}
 	if err := s.append(t); !errors.Is(err, client.ErrUnavailable) && !errors.Is(err, client.ErrOutcomeUnknown) {
 		t.Fatalf("without any node: %v", err)
 	}
-	s.g.restart(s.g.nodes...)
+	s.g.Restart(s.g.Nodes...)
 	s.write(t)
 }
 
@@ -153,7 +141,7 @@ func (s *restarts) superseded(t *testing.T) {
 }
 
 func (s *restarts) readBack(t *testing.T) {
-	for _, url := range localnode.URLs(s.g.nodes) {
+	for _, url := range s.g.URLs() {
 		one, err := client.New(client.Config{Servers: []string{url}, HTTPClient: s.web})
 		if err != nil {
 			t.Fatal(err)
@@ -218,12 +206,11 @@ func (s *restarts) leftOver(t *testing.T, before int) {
 	s.h.Close()
 	s.web.CloseIdleConnections()
 	http.DefaultClient.CloseIdleConnections() // connections from waiting for the nodes
-	for range 100 {
-		if runtime.NumGoroutine() <= before+1 { // the goroutine of this phase
-			return
+	await.NoError(t, "the goroutines have ended", func() error {
+		if n := runtime.NumGoroutine(); n > before+1 { // one is the goroutine of this phase
+			buf := make([]byte, 1<<20)
+			return fmt.Errorf("%d goroutines, %d at first:\n%s", n, before, buf[:runtime.Stack(buf, true)])
 		}
-		time.Sleep(50 * time.Millisecond) // poll
-	}
-	buf := make([]byte, 1<<20)
-	t.Errorf("%d goroutines, %d at first:\n%s", runtime.NumGoroutine(), before, buf[:runtime.Stack(buf, true)])
+		return nil
+	})
 }

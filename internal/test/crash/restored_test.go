@@ -1,8 +1,12 @@
+//go:build e2e
+
 package crash
 
 import (
 	"path/filepath"
 	"testing"
+
+	"github.com/runlog/runlog/internal/test/localnode"
 )
 
 // TestRestoreUnderTheSameIDs restores a backup to a new cluster whose nodes have the ids of the old ones. One
@@ -11,22 +15,22 @@ func TestRestoreUnderTheSameIDs(t *testing.T) {
 	t.Parallel()
 	old := newGroup(t, 3)
 	old.fill("r", 50)
-	old.settled("n1", "n2", "n3")
-	backup := filepath.Join(old.dir, "backup")
-	old.run("backup", "-o", backup, "--server", old.urls())
+	old.Settle("n1", "n2", "n3")
+	backup := filepath.Join(old.Dir, "backup")
+	old.Run("backup", "-o", backup, "--server", old.Servers())
 
-	g := &group{t: t, dir: t.TempDir()}
-	for _, n := range old.nodes {
+	g := prepareGroup(t, t.TempDir(), 0)
+	for _, n := range old.Nodes {
 		n.Kill()
-		g.nodes = append(g.nodes, NewNode(t, g.dir, n.ID))
+		g.Nodes = append(g.Nodes, localnode.New(t, g.Dir, n.ID))
 	}
-	for _, n := range g.nodes {
-		g.run("restore", backup, "--id", n.ID, "--data", n.Dir, "--bootstrap", g.bootstrap())
+	for _, n := range g.Nodes {
+		g.Run("restore", backup, "--id", n.ID, "--data", n.Dir, "--bootstrap", g.Members())
 	}
-	g.restart(g.nodes[:2]...)
-	g.connect()
+	g.Restart(g.Nodes[:2]...)
+	g.Connect()
 	g.fill("new", 5)
-	g.restart(g.nodes[2])
-	g.holds(g.nodes[2], "r", 50)
-	g.holds(g.nodes[2], "new", 5)
+	g.Restart(g.Nodes[2])
+	g.holds(g.Nodes[2], "r", 50)
+	g.holds(g.Nodes[2], "new", 5)
 }

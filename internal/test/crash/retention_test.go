@@ -1,3 +1,5 @@
+//go:build e2e
+
 package crash
 
 import (
@@ -9,7 +11,7 @@ import (
 	"io/fs"
 	"math/rand/v2"
 	"path/filepath"
-	"slices"
+	"sort"
 	"sync"
 	"syscall"
 	"testing"
@@ -17,27 +19,27 @@ import (
 
 	"github.com/runlog/runlog/client"
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/internal/test/tier"
 )
 
 var (
-	purgeMiB   = flag.Int("purge", 0, "how many MiB of runs TestPurgeGivesDiskBack writes and purges; 0 skips it")
-	threadRuns = flag.Int("thread-runs", 0, "how many runs the thread has that TestDeleteLongThread deletes; 0 skips it")
-	purgeRuns  = flag.Int("purge-runs", 0, "how many small runs TestPurgeOfManyRuns writes and purges; 0 skips it")
+	purgeMiB   = flag.Int("purge", tier.Pick(100, 300), "how many MiB of runs TestPurgeGivesDiskBack writes and purges, at least 100")
+	threadRuns = flag.Int("thread-runs", tier.Pick(2_000, 20_000), "how many runs the thread has that TestDeleteLongThread deletes")
+	purgeRuns  = flag.Int("purge-runs", tier.Pick(2_000, 100_000), "how many small runs TestPurgeOfManyRuns writes and purges")
+	unpurged   = flag.Duration("before-purge", tier.Pick(time.Second, 20*time.Second), "how long appends are measured before a purge")
 )
 
 // TestPurgeGivesDiskBack writes, ends and purges runs, and waits until the disks of all nodes have free space
 // again. It measures how long this takes and how much it slows other appends.
 func TestPurgeGivesDiskBack(t *testing.T) {
-	if *purgeMiB == 0 {
-		t.Skip("a measurement of minutes: -purge 300 writes and purges 300 MiB")
-	}
+	t.Parallel()
 	g := newGroup(t, 3)
 	empty := g.usage()
-	writeRuns(t, g.cl, *purgeMiB)
+	writeRuns(t, g.Client, *purgeMiB)
 	full := g.usage()
 	t.Logf("%d MiB of events written; MiB on disk (state + log): before %s, after %s", *purgeMiB, empty, full)
 
-	set, report := purgeBeside(t, g.cl)
+	set, report := purgeBeside(t, g.Client)
 	for last := time.Now(); ; time.Sleep(time.Second) { // interval of the measurement
 		now := g.usage()
 		if time.Since(last) > 10*time.Second {
@@ -58,15 +60,13 @@ func TestPurgeGivesDiskBack(t *testing.T) {
 
 // TestPurgeOfManyRuns purges many small runs during other appends.
 func TestPurgeOfManyRuns(t *testing.T) {
-	if *purgeRuns == 0 {
-		t.Skip("a measurement of minutes: -purge-runs 100000 writes and purges so many")
-	}
+	t.Parallel()
 	g := newGroup(t, 3)
 	g.endedRuns(*purgeRuns, "")
-	set, report := purgeBeside(t, g.cl)
+	set, report := purgeBeside(t, g.Client)
 	for ; ; time.Sleep(100 * time.Millisecond) { // interval of the measurement
 		n := 0
-		for range g.cl.Runs(t.Context(), event.RunQuery{Prefix: "old-", Limit: 10}) {
+		for range g.Client.Runs(t.Context(), event.RunQuery{Prefix: "old-", Limit: 10}) {
 			if n++; n > 1 {
 				break
 			}
@@ -93,7 +93,7 @@ func (g *group) endedRuns(n int, thread event.ThreadID) {
 	for w := range writers {
 		wg.Go(func() {
 			for r := w; r < n && !g.t.Failed(); r += writers {
-				_, err := g.cl.Append(context.Background(), event.Batch{Run: event.RunID(fmt.Sprintf("old-%d", r)), Producer: &event.Producer{ID: "writer"},
+				_, err := g.Client.Append(context.Background(), event.Batch{Run: event.RunID(fmt.Sprintf("old-%d", r)), Producer: &event.Producer{ID: "writer"},
 					Events: []event.Event{{Raw: started}, {Raw: []byte(`{"type":"RUN_FINISHED"}`)}}})
 				if err != nil {
 					g.t.Error(err)
@@ -107,27 +107,25 @@ func (g *group) endedRuns(n int, thread event.ThreadID) {
 // TestDeleteLongThread deletes a thread that is too large for one transaction of the store, during other
 // appends. Then it restarts all nodes.
 func TestDeleteLongThread(t *testing.T) {
-	if *threadRuns == 0 {
-		t.Skip("a measurement: -thread-runs 20000 writes a thread of so many runs and deletes it")
-	}
+	t.Parallel()
 	g := newGroup(t, 3)
 	g.endedRuns(*threadRuns, "t")
 	ctx, stop := context.WithCancel(t.Context())
 	var appends []timed
 	var other sync.WaitGroup
-	other.Go(func() { appends = appendSteadily(ctx, t, g.cl) })
+	other.Go(func() { appends = appendSteadily(ctx, t, g.Client) })
 	start := time.Now()
-	if err := g.cl.DeleteThread(t.Context(), "t"); err != nil {
+	if err := g.Client.DeleteThread(t.Context(), "t"); err != nil {
 		t.Error(err)
 	}
 	t.Logf("%d runs deleted in %v", *threadRuns, time.Since(start).Round(time.Millisecond))
 	time.Sleep(3 * time.Second) // give the nodes time to write the state
-	g.settled("n1", "n2", "n3")
+	g.Settle("n1", "n2", "n3")
 	stop()
 	other.Wait()
 	t.Logf("appends of somebody else meanwhile: %s", spread(appends))
-	g.restart(g.nodes...)
-	for range g.cl.Runs(t.Context(), event.RunQuery{Prefix: "old-"}) {
+	g.Restart(g.Nodes...)
+	for range g.Client.Runs(t.Context(), event.RunQuery{Prefix: "old-"}) {
 		t.Fatal("a run is still there")
 	}
 }
@@ -139,15 +137,15 @@ func purgeBeside(t *testing.T, cl *client.Client) (set time.Time, report func())
 	var appends []timed
 	var other sync.WaitGroup
 	other.Go(func() { appends = appendSteadily(ctx, t, cl) })
-	time.Sleep(20 * time.Second) // measure appends without a purge
+	time.Sleep(*unpurged) // measure appends without a purge
 	set = time.Now()
-	if err := cl.SetRetention(t.Context(), event.Retention{MaxRuns: ptr(int64(1))}); err != nil {
+	if err := cl.SetRetention(t.Context(), event.Retention{MaxRuns: new(int64(1))}); err != nil {
 		t.Error(err)
 	}
 	return set, func() {
 		stop()
 		other.Wait()
-		since := slices.IndexFunc(appends, func(a timed) bool { return a.at.After(set) })
+		since := sort.Search(len(appends), func(i int) bool { return appends[i].at.After(set) })
 		t.Logf("appends of somebody else: before %s; meanwhile %s", spread(appends[:since]), spread(appends[since:]))
 	}
 }
@@ -159,14 +157,15 @@ type timed struct {
 }
 
 func spread(appends []timed) string {
+	if len(appends) == 0 {
+		return "none"
+	}
 	var took []time.Duration
 	for _, a := range appends {
 		took = append(took, a.took)
 	}
 	return fmt.Sprintf("%d, %s", len(took), quantiles(took))
 }
-
-func ptr[T any](v T) *T { return &v }
 
 // usage is the disk space that the nodes use, in MiB.
 type usage [3]struct{ state, log int64 }
@@ -204,7 +203,7 @@ func (g *group) usage() (u usage) {
 		return sum >> 20
 	}
 	for i := range u {
-		dir := g.nodes[i].Dir
+		dir := g.Nodes[i].Dir
 		u[i].state, u[i].log = size(filepath.Join(dir, "state")), size(filepath.Join(dir, "raft"))
 	}
 	return u

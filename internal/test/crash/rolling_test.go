@@ -1,3 +1,5 @@
+//go:build e2e
+
 package crash
 
 import (
@@ -16,6 +18,8 @@ import (
 
 	"github.com/runlog/runlog/client"
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/internal/test/await"
+	"github.com/runlog/runlog/internal/test/localnode"
 )
 
 // TestRollingRestart restarts each node in turn, like a supervisor, during writes and tails through all nodes.
@@ -30,7 +34,7 @@ func TestRollingRestart(t *testing.T) {
 	acked, seen := make([][]string, writers), make([][]string, writers)
 	for w := range writers {
 		run := event.RunID(fmt.Sprintf("run-%d", w))
-		urls := strings.Split(g.urls(), ",")
+		urls := strings.Split(g.Servers(), ",")
 		cl, err := client.New(client.Config{Servers: slices.Concat(urls[w%3:], urls[:w%3]), RetryFor: time.Minute})
 		if err != nil {
 			t.Fatal(err)
@@ -40,9 +44,9 @@ func TestRollingRestart(t *testing.T) {
 		tailing.Go(func() { seen[w] = tail(t.Context(), t, cl, run) })
 	}
 	var tries, refused, broken, failed atomic.Int64
-	g.connect()
-	for _, n := range g.nodes {
-		appendOne(t, g.cl, onceRun(n.URL()), 0, `{"type":"RUN_STARTED"}`)
+	g.Connect()
+	for _, n := range g.Nodes {
+		appendOne(t, g.Client, onceRun(n.URL()), 0, `{"type":"RUN_STARTED"}`)
 		once.Go(func() {
 			for ctx.Err() == nil {
 				tries.Add(1)
@@ -60,9 +64,9 @@ func TestRollingRestart(t *testing.T) {
 		})
 	}
 	for range 2 {
-		for _, n := range g.nodes {
+		for _, n := range g.Nodes {
 			n.Stop()
-			n.Serve("--bootstrap", g.bootstrap())
+			n.Serve("--bootstrap", g.Members())
 			n.WaitReady()
 		}
 	}
@@ -76,7 +80,7 @@ func TestRollingRestart(t *testing.T) {
 		if got := fmt.Sprint(seen[w]); got != fmt.Sprint(acked[w]) {
 			t.Errorf("run-%d: a tail saw %d events, acknowledged were %d", w, len(seen[w]), len(acked[w]))
 		}
-		for _, n := range g.nodes {
+		for _, n := range g.Nodes {
 			g.holds(n, event.RunID(fmt.Sprintf("run-%d", w)), len(acked[w]))
 		}
 	}
@@ -116,46 +120,43 @@ func appendPlainly(ctx context.Context, url string) (status int, err error) {
 // newer ones until this node is upgraded. After that an old build can no longer join.
 func TestRollingUpgrade(t *testing.T) {
 	t.Parallel()
-	g := &group{t: t, dir: t.TempDir()}
-	for i := range 3 {
-		g.nodes = append(g.nodes, NewNode(t, g.dir, fmt.Sprintf("n%d", i+1)))
-	}
-	old := []string{"--bootstrap", g.bootstrap(), "--level", "1"}
-	for _, n := range g.nodes {
+	g := prepareGroup(t, t.TempDir(), 3)
+	old := []string{"--bootstrap", g.Members(), "--level", "1"}
+	for _, n := range g.Nodes {
 		n.Serve(old...)
 	}
-	for _, n := range g.nodes {
+	for _, n := range g.Nodes {
 		n.WaitReady()
 	}
-	g.connect()
+	g.Connect()
 	level := func() uint64 {
-		c, err := g.cl.Cluster(t.Context())
+		c, err := g.Client.Cluster(t.Context())
 		if err != nil {
 			t.Fatal(err)
 		}
 		return c.Level
 	}
-	for i, n := range g.nodes {
+	for i, n := range g.Nodes {
 		if got := level(); got != 1 {
 			t.Errorf("with %d nodes upgraded the level is %d", i, got)
 		}
 		var p *client.Problem
-		if _, err := g.cl.AddNode(t.Context(), client.NewNode{ID: "n4", Raft: "127.0.0.1:1"}); !errors.As(err, &p) || !strings.Contains(p.Detail, "upgrade all members first") {
+		if _, err := g.Client.AddNode(t.Context(), client.NewNode{ID: "n4", Raft: "127.0.0.1:1"}); !errors.As(err, &p) || !strings.Contains(p.Detail, "upgrade all members first") {
 			t.Errorf("with %d nodes upgraded a node is added: %v", i, err)
 		}
 		g.fill(event.RunID(fmt.Sprintf("r%d", i)), 10)
 		n.Stop()
-		n.Serve("--bootstrap", g.bootstrap())
+		n.Serve("--bootstrap", g.Members())
 		n.WaitReady()
 	}
 	const newest = uint64(event.LevelCurrent)
-	g.nodes[0].Eventually("the level is the newest", func() bool { return level() == newest })
-	for i := range g.nodes {
-		g.holds(g.nodes[0], event.RunID(fmt.Sprintf("r%d", i)), 10)
+	await.Until(t, "the level is the newest", func() bool { return level() == newest })
+	for i := range g.Nodes {
+		g.holds(g.Nodes[0], event.RunID(fmt.Sprintf("r%d", i)), 10)
 	}
-	n := g.nodes[2]
-	n.Eventually("n3 has the level", func() bool {
-		c, err := Command(t, "cluster", "status", "--server", n.URL(), "-o", "json")
+	n := g.Nodes[2]
+	await.Until(t, "n3 has the level", func() bool {
+		c, err := localnode.Command(t, "cluster", "status", "--server", n.URL(), "-o", "json")
 		return err == nil && strings.Contains(c, fmt.Sprintf(`"level": %d`, newest))
 	})
 	n.Stop()

@@ -1,3 +1,5 @@
+//go:build e2e
+
 package crash
 
 import (
@@ -21,14 +23,14 @@ type pki struct {
 }
 
 // newPKI creates folders for the nodes, or adds nodes to those of an earlier call.
-func newPKI(t *testing.T, dir string, nodes ...*Node) *pki {
+func newPKI(t *testing.T, dir string, nodes ...*localnode.Node) *pki {
 	t.Helper()
 	p := &pki{dir: filepath.Join(dir, "pki")}
 	args := []string{"secure", "pki", "--out", p.dir}
 	for _, n := range nodes {
 		args = append(args, "--node", n.ID+"="+n.HTTP)
 	}
-	if out, err := Command(t, args...); err != nil {
+	if out, err := localnode.Command(t, args...); err != nil {
 		t.Fatal(err, out)
 	}
 	var err error
@@ -45,15 +47,17 @@ func newPKI(t *testing.T, dir string, nodes ...*Node) *pki {
 }
 
 // flags returns the flags of a secure node.
-func (p *pki) flags(n *Node) []string { return []string{"--secure", filepath.Join(p.dir, n.ID)} }
+func (p *pki) flags(n *localnode.Node) []string {
+	return []string{"--secure", filepath.Join(p.dir, n.ID)}
+}
 
 // TestRollingTransition makes a cluster secure and open again, with a restart of one node after the other in each step. Clients
 // write all the time, and the client reports no failure.
 func TestRollingTransition(t *testing.T) {
 	t.Parallel()
 	g := newGroup(t, 3)
-	p := newPKI(t, g.dir, g.nodes...)
-	open := client.Config{Servers: localnode.URLs(g.nodes), RetryFor: time.Minute}
+	p := newPKI(t, g.Dir, g.Nodes...)
+	open := client.Config{Servers: g.URLs(), RetryFor: time.Minute}
 	secured := client.Config{Access: p.access, RetryFor: time.Minute}
 	written := map[event.RunID]int{}
 	for _, step := range []struct {
@@ -75,8 +79,8 @@ func TestRollingTransition(t *testing.T) {
 		ctx, stop := context.WithCancel(t.Context())
 		var writing sync.WaitGroup
 		writing.Go(func() { written[step.name] = len(writeUntil(ctx, t, cl, step.name)) })
-		for _, n := range g.nodes {
-			flags := append([]string{"--bootstrap", g.bootstrap()}, step.more...)
+		for _, n := range g.Nodes {
+			flags := append([]string{"--bootstrap", g.Members()}, step.more...)
 			n.Stop()
 			n.HTTPS = nil
 			if step.secure {
@@ -102,7 +106,7 @@ func TestRollingTransition(t *testing.T) {
 		}
 	}
 	for run, n := range written {
-		for _, node := range g.nodes {
+		for _, node := range g.Nodes {
 			g.holds(node, run, n)
 		}
 	}
@@ -112,7 +116,8 @@ func TestRollingTransition(t *testing.T) {
 func TestJoinWithCertificate(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
-	first, second := NewNode(t, dir, "n1"), NewNode(t, dir, "n2")
+	g := prepareGroup(t, dir, 2)
+	first, second := g.Nodes[0], g.Nodes[1]
 	p := newPKI(t, dir, first)
 	first.HTTPS, second.HTTPS = p.https, p.https
 	first.Serve(append(p.flags(first), "--bootstrap", first.Member())...)
@@ -120,9 +125,9 @@ func TestJoinWithCertificate(t *testing.T) {
 	newPKI(t, dir, second)
 	second.Serve(append(p.flags(second), "--join", first.URL())...)
 	second.WaitReady()
-	cl, err := client.New(client.Config{Access: p.access, RetryFor: time.Minute})
-	if err != nil {
+	var err error
+	if g.Client, err = client.New(client.Config{Access: p.access, RetryFor: time.Minute}); err != nil {
 		t.Fatal(err)
 	}
-	second.Eventually("both are voters", func() bool { return Settled(t.Context(), cl, "n1", "n2") })
+	g.Settle()
 }

@@ -1,3 +1,5 @@
+//go:build e2e
+
 package crash
 
 import (
@@ -12,11 +14,12 @@ import (
 
 	"github.com/runlog/runlog/client"
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/internal/test/tier"
 )
 
 var (
-	stalls    = flag.Int("stalls", 3, "how many leaders TestWriteStall kills")
-	transfers = flag.Int("transfers", 5, "how often TestTransferUnseen hands leadership over")
+	stalls    = flag.Int("stalls", tier.Pick(3, 15), "how many leaders TestWriteStall kills")
+	transfers = flag.Int("transfers", tier.Pick(5, 15), "how often TestTransferUnseen hands leadership over")
 )
 
 // quantiles formats the quantiles of some durations.
@@ -47,21 +50,21 @@ func (a *appender) append(ctx context.Context) error {
 // gets an append acknowledged.
 func TestWriteStall(t *testing.T) {
 	g := newGroup(t, 3)
-	a := &appender{cl: g.cl, run: "r"}
+	a := &appender{cl: g.Client, run: "r"}
 	var took []time.Duration
 	for range *stalls {
-		g.settled("n1", "n2", "n3")
+		g.Settle("n1", "n2", "n3")
 		if err := a.append(t.Context()); err != nil {
 			t.Fatal(err)
 		}
-		leader := g.leader()
+		leader := g.Leader()
 		began := time.Now()
 		leader.Kill()
 		if err := a.append(t.Context()); err != nil {
 			t.Fatal(err)
 		}
 		took = append(took, time.Since(began))
-		g.restart(leader)
+		g.Restart(leader)
 	}
 	t.Logf("%d leaders killed; from the kill to the next acknowledged append: %s", len(took), quantiles(took))
 	if worst := slices.Max(took); worst > 15*time.Second {
@@ -73,12 +76,12 @@ func TestWriteStall(t *testing.T) {
 // not retry.
 func TestTransferUnseen(t *testing.T) {
 	g := newGroup(t, 3)
-	g.settled("n1", "n2", "n3")
+	g.Settle("n1", "n2", "n3")
 	ctx, stop := context.WithCancel(t.Context())
 	var wg sync.WaitGroup
 	var tries, failed atomic.Int64
-	for _, n := range g.nodes {
-		appendOne(t, g.cl, onceRun(n.URL()), 0, `{"type":"RUN_STARTED"}`)
+	for _, n := range g.Nodes {
+		appendOne(t, g.Client, onceRun(n.URL()), 0, `{"type":"RUN_STARTED"}`)
 		wg.Go(func() {
 			for ctx.Err() == nil {
 				tries.Add(1)
@@ -89,23 +92,23 @@ func TestTransferUnseen(t *testing.T) {
 			}
 		})
 	}
-	a := &appender{cl: g.cl, run: "r"}
+	a := &appender{cl: g.Client, run: "r"}
 	if err := a.append(t.Context()); err != nil {
 		t.Fatal(err)
 	}
 	var took []time.Duration
 	for range *transfers {
-		before := g.leader()
+		before := g.Leader()
 		began := time.Now()
-		if err := g.cl.TransferLeadership(t.Context()); err != nil {
+		if err := g.Client.TransferLeadership(t.Context()); err != nil {
 			t.Errorf("hand over: %v", err)
 		}
 		if err := a.append(t.Context()); err != nil {
 			t.Errorf("after a transfer: %v", err)
 		}
 		took = append(took, time.Since(began))
-		g.settled("n1", "n2", "n3")
-		if g.leader() == before {
+		g.Settle("n1", "n2", "n3")
+		if g.Leader() == before {
 			t.Errorf("%s still leads", before.ID)
 		}
 	}

@@ -1,3 +1,5 @@
+//go:build e2e && soak
+
 package crash
 
 import (
@@ -19,7 +21,7 @@ import (
 	"github.com/runlog/runlog/event"
 )
 
-var storm = flag.Duration("storm", 0, "for how long TestStorm kills nodes; 0 skips it")
+var storm = flag.Duration("storm", 5*time.Minute, "for how long TestStorm kills nodes")
 
 // falseAlarm is the log text of a node that took valid data for damaged. This is allowed only after a node was
 // killed three times in a row while it was opening its state.
@@ -32,21 +34,15 @@ var (
 // forked, ended, purged and deleted, and all files are read again and again. No event is lost. Since no disk
 // fails, no node may report damage.
 func TestStorm(t *testing.T) {
-	if *storm == 0 {
-		t.Skip("a search of minutes: -storm 5m kills nodes for so long")
-	}
-	g := &group{t: t, dir: t.TempDir()}
-	for i := range 3 {
-		g.nodes = append(g.nodes, NewNode(t, g.dir, fmt.Sprintf("n%d", i+1)))
-	}
+	g := prepareGroup(t, t.TempDir(), 3)
 	var sups []*Supervised
-	for _, n := range g.nodes {
-		sups = append(sups, Supervise(n, "--bootstrap", g.bootstrap(), "--scrub-interval", "1s"))
+	for _, n := range g.Nodes {
+		sups = append(sups, Supervise(t, n, "--bootstrap", g.Members(), "--scrub-interval", "1s"))
 	}
-	for _, n := range g.nodes {
+	for _, n := range g.Nodes {
 		n.WaitReady()
 	}
-	g.connect()
+	g.Connect()
 	ctx, stop := context.WithTimeout(t.Context(), *storm)
 	defer stop()
 	var writing sync.WaitGroup
@@ -83,7 +79,7 @@ func TestStorm(t *testing.T) {
 		}
 	}
 	writing.Wait()
-	for _, n := range g.nodes {
+	for _, n := range g.Nodes {
 		n.WaitReady()
 		for _, runs := range kept {
 			for run, want := range runs {
@@ -121,7 +117,7 @@ func (g *group) write(run event.RunID) (n int) {
 		if last {
 			b.Events = append(b.Events, event.Event{Raw: []byte(`{"type":"RUN_FINISHED"}`)})
 		}
-		if _, err := g.cl.Append(g.t.Context(), b); err != nil {
+		if _, err := g.Client.Append(g.t.Context(), b); err != nil {
 			g.t.Errorf("%s, append at %d: %v", run, n, err)
 			return n
 		}
@@ -132,7 +128,7 @@ func (g *group) write(run event.RunID) (n int) {
 
 // fork creates a stream with the content of the run, if the asked node is running.
 func (g *group) fork(run event.RunID) bool {
-	req, err := http.NewRequest(http.MethodPut, g.nodes[0].URL()+"/v1/stream/fork-of-"+string(run), nil)
+	req, err := http.NewRequest(http.MethodPut, g.Nodes[0].URL()+"/v1/stream/fork-of-"+string(run), nil)
 	if err != nil {
 		g.t.Error(err)
 		return false
@@ -153,9 +149,9 @@ func (g *group) fork(run event.RunID) bool {
 func (g *group) discard(run event.RunID) {
 	var err error
 	if now := int64(0); rand.IntN(2) == 0 {
-		err = g.cl.DeleteRun(g.t.Context(), run)
+		err = g.Client.DeleteRun(g.t.Context(), run)
 	} else {
-		_, err = g.cl.Retain(g.t.Context(), run, &now)
+		_, err = g.Client.Retain(g.t.Context(), run, &now)
 	}
 	if err != nil && !errors.Is(err, event.ErrRunDeleted) && !errors.Is(err, client.ErrOutcomeUnknown) {
 		g.t.Errorf("discard %s: %v", run, err)

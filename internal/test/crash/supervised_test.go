@@ -1,3 +1,5 @@
+//go:build e2e
+
 package crash
 
 import (
@@ -8,12 +10,15 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"github.com/runlog/runlog/internal/test/localnode"
 )
 
 // Supervised is a node that is restarted whenever it ends, as by systemd with Restart=always. Use Up and Down
 // instead of the Node's methods Serve, Kill and Stop.
 type Supervised struct {
-	*Node
+	*localnode.Node
+	t    *testing.T
 	args []string
 
 	mu      sync.Mutex
@@ -26,11 +31,10 @@ type Supervised struct {
 const restartPause = 200 * time.Millisecond
 
 // Supervise starts the node and restarts it until Down. args are added to its command line.
-func Supervise(n *Node, args ...string) *Supervised {
-	build(n.t) // build first, so that its time does not count for the node
-	s := &Supervised{Node: n, args: args}
+func Supervise(t *testing.T, n *localnode.Node, args ...string) *Supervised {
+	s := &Supervised{Node: n, t: t, args: args}
 	s.Up()
-	n.t.Cleanup(func() { s.Down(false) })
+	t.Cleanup(func() { s.Down(false) })
 	return s
 }
 

@@ -1,3 +1,5 @@
+//go:build e2e
+
 package crash
 
 import (
@@ -21,10 +23,12 @@ import (
 	"github.com/runlog/runlog/client"
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/internal/test/agentrun"
+	"github.com/runlog/runlog/internal/test/await"
 	"github.com/runlog/runlog/internal/test/localnode"
+	"github.com/runlog/runlog/internal/test/tier"
 )
 
-var takeoverRuns = flag.Int("takeovers", 8, "how many runs TestTakeoverUnseen takes through the deaths of their hosts")
+var takeoverRuns = flag.Int("takeovers", tier.Pick(8, 150), "how many runs TestTakeoverUnseen takes through the deaths of their hosts")
 
 // history counts what happened in TestTakeoverUnseen.
 type history struct {
@@ -53,7 +57,7 @@ func TestTakeoverUnseen(t *testing.T) {
 		slots <- struct{}{}
 		wg.Go(func() {
 			defer func() { <-slots }()
-			r := &taken{t: t, c: g.cl, self: self, h: &h, agent: agent{Run: event.RunID(fmt.Sprint("run-", k)), Seed: seed + uint64(k), Servers: localnode.URLs(g.nodes)}}
+			r := &taken{t: t, c: g.Client, self: self, h: &h, agent: agent{Run: event.RunID(fmt.Sprint("run-", k)), Seed: seed + uint64(k), Servers: g.URLs()}}
 			r.play()
 		})
 	}
@@ -73,7 +77,7 @@ func disturb(ctx context.Context, g *group, h *history) {
 			return
 		case <-time.After(time.Duration(rand.IntN(2500)) * time.Millisecond):
 		}
-		n := g.nodes[rand.IntN(3)]
+		n := g.Nodes[rand.IntN(3)]
 		if rand.IntN(3) == 0 {
 			n.Signal(syscall.SIGSTOP)
 			time.Sleep(time.Duration(200+rand.IntN(1500)) * time.Millisecond) // duration of the pause
@@ -81,7 +85,7 @@ func disturb(ctx context.Context, g *group, h *history) {
 			h.nodesPaused.Add(1)
 			continue
 		}
-		g.restart(n)
+		g.Restart(n)
 		h.nodesKilled.Add(1)
 	}
 }
@@ -224,15 +228,10 @@ func (r *taken) play() {
 // read follows the run from before its creation until its end.
 func (r *taken) read() {
 	defer r.saw("")
-	for deadline := time.Now().Add(time.Minute); ; time.Sleep(5 * time.Millisecond) { // poll
-		if _, err := r.c.Run(context.Background(), r.Run, client.View{}); err == nil {
-			break
-		}
-		if time.Now().After(deadline) {
-			r.t.Errorf("%s never began", r.Run)
-			return
-		}
-	}
+	await.NoError(r.t, string(r.Run)+" has begun", func() error {
+		_, err := r.c.Run(context.Background(), r.Run, client.View{})
+		return err
+	})
 	for rec, err := range r.c.Tail(context.Background(), r.Run, 0) {
 		if err != nil {
 			r.t.Errorf("%s: reader: %v", r.Run, err)
@@ -257,17 +256,13 @@ func (r *taken) saw(raw string) {
 
 // holds waits until a host has the lease. false means that the run has ended.
 func (r *taken) holds(k int) bool {
-	for deadline := time.Now().Add(time.Minute); time.Now().Before(deadline); time.Sleep(5 * time.Millisecond) { // poll
+	var ended bool
+	await.Until(r.t, fmt.Sprintf("host %d has the lease of %s", k, r.Run), func() bool {
 		run, err := r.c.Run(context.Background(), r.Run, client.View{Read: client.Read{Linearizable: true}})
-		switch {
-		case err == nil && run.Ended:
-			return false
-		case err == nil && run.Lease.Holder == holder(k, r.Run):
-			return true
-		}
-	}
-	r.t.Errorf("%s: host %d does not get the lease", r.Run, k)
-	return false
+		ended = err == nil && run.Ended
+		return ended || err == nil && run.Lease.Holder == holder(k, r.Run)
+	})
+	return !ended
 }
 
 // reach waits until the reader has seen some more of the run's n events. false means that the run has ended.

@@ -1,3 +1,5 @@
+//go:build e2e
+
 package faults
 
 import (
@@ -5,28 +7,16 @@ import (
 	"fmt"
 	"path/filepath"
 	"strconv"
-	"strings"
 	"time"
 
 	"github.com/runlog/runlog/event"
-	"github.com/runlog/runlog/internal/test/crash"
 )
-
-// run runs a command that must succeed, and returns its output.
-func (c *cluster) run(args ...string) string {
-	c.t.Helper()
-	out, err := crash.Command(c.t, args...)
-	if err != nil {
-		c.t.Fatalf("runlog %s: %v: %s", strings.Join(args, " "), err, out)
-	}
-	return out
-}
 
 // archiveNow switches the archive on, and moves all ended runs there. The nodes keep no copies.
 func (c *cluster) archiveNow() {
 	c.t.Helper()
 	c.persist("switch the archive on", func(ctx context.Context) error {
-		_, err := c.admin.SetArchive(ctx, event.ArchiveChange{Enabled: new(true), KeepLocalMs: new(int64(0))})
+		_, err := c.Client.SetArchive(ctx, event.ArchiveChange{Enabled: new(true), KeepLocalMs: new(int64(0))})
 		return err
 	})
 }
@@ -35,7 +25,7 @@ func (c *cluster) archiveNow() {
 func (c *cluster) awaitArchive(what string, holds func(event.ArchiveStatus) bool) {
 	c.t.Helper()
 	c.persist(what, func(ctx context.Context) error {
-		s, err := c.admin.Archive(ctx)
+		s, err := c.Client.Archive(ctx)
 		if err == nil && !holds(s) {
 			err = fmt.Errorf("the status is %+v", s)
 		}
@@ -53,7 +43,7 @@ func (c *cluster) checkArchive() {
 		backedUp = s.BackedUpIndex
 		return s.Problem == "" && s.BackedUpIndex > 0 && s.BackupLagMs == 0 && s.WaitingRuns == 0
 	})
-	c.t.Log(c.run("verify", "--archive", c.archive))
+	c.t.Log(c.Run("verify", "--archive", c.archive))
 	if c.lostAt.IsZero() {
 		return
 	}
@@ -66,7 +56,7 @@ func (c *cluster) checkArchive() {
 func (c *cluster) replayArchive() (file string, index uint64) {
 	c.t.Helper()
 	file = filepath.Join(c.t.TempDir(), "runs.backup")
-	out := c.run("backup", "--from-archive", c.archive, "-o", file)
+	out := c.Run("backup", "--from-archive", c.archive, "-o", file)
 	c.t.Log(out)
 	m := described.FindStringSubmatch(out)
 	if m == nil {

@@ -1,3 +1,5 @@
+//go:build e2e
+
 package faults
 
 import (
@@ -17,14 +19,14 @@ const noticesWithin = 20 * time.Second
 
 // layArchive creates the directory of the archive. Its path is a symbolic link, so that it can be unmounted in one step.
 func (c *cluster) layArchive(roundEvery time.Duration) {
-	c.archive, c.roundEvery = filepath.Join(c.dir, "archive"), roundEvery
+	c.archive, c.roundEvery = filepath.Join(c.Dir, "archive"), roundEvery
 	c.mount("volume")
 }
 
 // mount makes the path of the archive show a directory of the test.
 func (c *cluster) mount(name string) {
 	c.t.Helper()
-	dir, link := filepath.Join(c.dir, name), c.archive+".new"
+	dir, link := filepath.Join(c.Dir, name), c.archive+".new"
 	if err := errors.Join(os.MkdirAll(dir, 0o700), os.Symlink(dir, link), os.Rename(link, c.archive)); err != nil {
 		c.t.Fatal(err)
 	}

@@ -1,3 +1,5 @@
+//go:build e2e
+
 package faults
 
 import (
@@ -15,11 +17,11 @@ import (
 
 	"github.com/runlog/runlog/client"
 	"github.com/runlog/runlog/event"
-	"github.com/runlog/runlog/internal/test/crash"
-	"github.com/runlog/runlog/internal/test/localnode"
+	"github.com/runlog/runlog/internal/test/await"
+	"github.com/runlog/runlog/internal/test/tier"
 )
 
-var stateFlag = flag.Int("faults.state", 0, "megabytes of events that a new node must copy, at least 200; 0: skip that test")
+var stateFlag = flag.Int("faults.state", tier.Pick(200, 2000), "megabytes of events that a new node must copy, at least 200; 0: skip that test")
 
 const (
 	// bulkBytes is the size of each event of [bulk].
@@ -32,14 +34,11 @@ const (
 // must not be ready while it is far behind.
 func TestCatchUp(t *testing.T) {
 	if *stateFlag == 0 {
-		t.Skip("writes gigabytes; `make faults` runs it")
+		t.Skip("-faults.state is 0")
 	}
-	c := &cluster{t: t, rnd: mathrand.New(mathrand.NewPCG(*seedFlag, 0)), dir: t.TempDir()}
-	for i := range 3 {
-		c.nodes = append(c.nodes, c.lay(i+1))
-	}
+	c := prepare(t, mathrand.New(mathrand.NewPCG(seeds()[0], 0)), t.TempDir())
 	c.bootstrap()
-	b := &bulk{t: t, client: newClient(t, client.Config{Servers: localnode.URLs(c.nodes), RetryFor: settles})}
+	b := &bulk{t: t, client: newClient(t, client.Config{Servers: c.URLs(), RetryFor: settles})}
 	b.write(func() bool { return b.runs.Load()*bulkBytes < int64(*stateFlag)*1e6 })
 
 	ctx, stop := context.WithCancel(t.Context())
@@ -54,12 +53,13 @@ func TestCatchUp(t *testing.T) {
 	n.args = []string{"--join", c.nodes[0].URL()}
 	c.start(n)
 	snapshots := func() int { return strings.Count(n.Log(), "Installed remote snapshot") }
-	for limit := settles + time.Duration(*stateFlag)*time.Second/2; !n.Ready(); time.Sleep(100 * time.Millisecond) { // poll
-		if snapshots() > 1 || time.Since(began) > limit {
+	await.Within(t, settles+time.Duration(*stateFlag)*time.Second/2, "the new node is ready", func() bool {
+		if snapshots() > 1 {
 			t.Fatalf("after %v and %d snapshots, the new node is not ready", time.Since(began), snapshots())
 		}
-	}
-	status, err := c.admin.Cluster(ctx)
+		return n.Ready()
+	})
+	status, err := c.Client.Cluster(ctx)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -68,7 +68,7 @@ func TestCatchUp(t *testing.T) {
 			t.Errorf("the new node is ready, and %d entries behind", m.Lag)
 		}
 	}
-	n.Eventually("the new node votes", func() bool { return crash.Settled(ctx, c.admin, "n1", "n2", "n3", "n4") })
+	c.Settle("n1", "n2", "n3", "n4")
 	if got := snapshots(); got != 1 {
 		t.Errorf("the new node got %d snapshots", got)
 	}

@@ -1,8 +1,9 @@
+//go:build e2e
+
 package faults
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"math/rand/v2"
 	"net"
@@ -14,18 +15,17 @@ import (
 	"time"
 
 	"github.com/runlog/runlog/client"
-	"github.com/runlog/runlog/internal/test/crash"
+	"github.com/runlog/runlog/internal/test/await"
 	"github.com/runlog/runlog/internal/test/diskfault"
 	"github.com/runlog/runlog/internal/test/localnode"
 )
 
 // cluster is three nodes on which the nemeses cause faults. Only the test's goroutine uses it.
 type cluster struct {
+	*localnode.Cluster
 	t     *testing.T
 	rnd   *rand.Rand // created from the seed
-	dir   string
-	nodes []*member
-	admin *client.Client
+	nodes []*member  // the nodes of Cluster
 	// archive is the directory that the nodes share as their archive. Empty: they have none.
 	archive    string
 	roundEvery time.Duration // the time between two bases
@@ -34,7 +34,7 @@ type cluster struct {
 
 // member is a node, and what was done to it.
 type member struct {
-	*crash.Node
+	*localnode.Node
 	ip   netip.Addr          // the node's own address, if links can be cut
 	args []string            // how it joined the cluster
 	disk *diskfault.Fillable // the disk with its data, if that disk can be filled
@@ -49,13 +49,21 @@ const settles = 2 * time.Minute
 // clientIP is the address of the clients. Cuts between nodes do not affect it.
 const clientIP = "127.0.1.1"
 
+// prepare prepares three nodes below dir, and does not start them.
+func prepare(t *testing.T, rnd *rand.Rand, dir string) *cluster {
+	c := &cluster{Cluster: localnode.NewCluster(t, dir, 0), t: t, rnd: rnd}
+	for k := range 3 {
+		n := c.lay(k + 1)
+		c.nodes, c.Nodes = append(c.nodes, n), append(c.Nodes, n.Node)
+	}
+	c.Client = newClient(t, client.Config{Servers: c.URLs()})
+	return c
+}
+
 func found(t *testing.T, rnd *rand.Rand, dir string, withArchive bool) *cluster {
-	c := &cluster{t: t, rnd: rnd, dir: dir}
+	c := prepare(t, rnd, dir)
 	if withArchive {
 		c.layArchive(10 * time.Second)
-	}
-	for i := range 3 {
-		c.nodes = append(c.nodes, c.lay(i+1))
 	}
 	if shared == "" {
 		n := c.nodes[2]
@@ -77,18 +85,17 @@ func found(t *testing.T, rnd *rand.Rand, dir string, withArchive bool) *cluster 
 // bootstrap starts the nodes as a new cluster, and waits until they are ready.
 func (c *cluster) bootstrap() {
 	for _, n := range c.nodes {
-		n.args = []string{"--bootstrap", localnode.Members(c.nodes)}
+		n.args = []string{"--bootstrap", c.Members()}
 		c.start(n)
 	}
 	for _, n := range c.nodes {
 		n.WaitReady()
 	}
-	c.admin = newClient(c.t, client.Config{Servers: localnode.URLs(c.nodes)})
 }
 
 // lay creates the directory of node k. The node gets its own address if that is possible.
 func (c *cluster) lay(k int) *member {
-	n := &member{Node: crash.NewNode(c.t, c.dir, fmt.Sprint("n", k))}
+	n := &member{Node: localnode.New(c.t, c.Dir, fmt.Sprint("n", k))}
 	if shared == "" {
 		n.ip = netip.AddrFrom4([4]byte{127, 0, 0, byte(k)})
 		n.HTTP, n.Raft = n.ip.String()+":4437", n.ip.String()+":5437"
@@ -111,7 +118,7 @@ func (c *cluster) start(n *member) {
 func (c *cluster) mend(n *member) {
 	c.t.Helper()
 	starts, began := 0, time.Now()
-	for ; !n.Ready(); time.Sleep(50 * time.Millisecond) { // poll
+	for ; !n.Ready(); time.Sleep(50 * time.Millisecond) { // the supervisor's pause
 		switch took := time.Since(began); {
 		case n.harmed && (took > settles/4 || starts == 3 && !n.Running()):
 			c.t.Logf("%s does not come back and gets an empty disk: %s", n.ID, n.lastWord())
@@ -133,17 +140,10 @@ func (c *cluster) mend(n *member) {
 // next node that fails.
 func (c *cluster) settle() {
 	c.t.Helper()
-	var ids []string
 	for _, n := range c.nodes {
 		c.mend(n)
-		ids = append(ids, n.ID)
 	}
-	c.persist("settle", func(ctx context.Context) error {
-		if !crash.Settled(ctx, c.admin, ids...) {
-			return errors.New("not all nodes vote and have caught up")
-		}
-		return nil
-	})
+	c.persist("all nodes vote and have caught up", func(context.Context) error { return c.Settled() })
 }
 
 // lastWord returns the last line in a node's log that reports a problem.
@@ -177,7 +177,7 @@ func (c *cluster) replace(n *member) {
 // remove removes a node. It repeats the request, because the other nodes may first have to elect a leader.
 func (c *cluster) remove(n *member) {
 	c.t.Helper()
-	c.persist("remove "+n.ID, func(ctx context.Context) error { return c.admin.RemoveNode(ctx, n.ID) })
+	c.persist("remove "+n.ID, func(ctx context.Context) error { return c.Client.RemoveNode(ctx, n.ID) })
 }
 
 // persist repeats a request that fails only until the cluster works again.
@@ -185,24 +185,20 @@ func (c *cluster) persist(what string, do func(context.Context) error) {
 	c.t.Helper()
 	ctx, cancel := context.WithTimeout(context.Background(), settles)
 	defer cancel()
-	for {
+	await.NoError(c.t, what, func() error {
 		err := do(ctx)
-		if err == nil {
-			return
-		}
-		select {
-		case <-ctx.Done():
+		if err != nil && ctx.Err() != nil {
 			c.t.Fatalf("%s: not within %v: %v", what, settles, err)
-		case <-time.After(100 * time.Millisecond): // poll
 		}
-	}
+		return err
+	})
 }
 
-// leader returns the leading node, or any node if no leader is known.
+// leader returns the leading node, or any node if no leader is known. Unlike Leader, it does not wait for an election.
 func (c *cluster) leader() *member {
 	ctx, cancel := context.WithTimeout(context.Background(), 2*time.Second)
 	defer cancel()
-	if cl, err := c.admin.Cluster(ctx); err == nil {
+	if cl, err := c.Client.Cluster(ctx); err == nil {
 		for _, n := range c.nodes {
 			if n.ID == cl.Leader {
 				return n

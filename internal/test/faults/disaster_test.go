@@ -1,3 +1,5 @@
+//go:build e2e
+
 package faults
 
 import (
@@ -17,10 +19,10 @@ import (
 
 	"github.com/runlog/runlog/client"
 	"github.com/runlog/runlog/event"
-	"github.com/runlog/runlog/internal/test/localnode"
+	"github.com/runlog/runlog/internal/test/tier"
 )
 
-var disasterFlag = flag.Duration("faults.disaster", 0, "how much longer clients write before all disks are lost. If set, the loss must be at most 5 s")
+var disasterFlag = flag.Duration("faults.disaster", tier.Pick(0, time.Minute), "how much longer clients write before all disks are lost. If set, the loss must be at most 5 s")
 
 // mostLoss is the promise of the continuous backup. It holds only on a machine that is not overloaded.
 const mostLoss = 5 * time.Second
@@ -28,26 +30,20 @@ const mostLoss = 5 * time.Second
 // TestLossOfAllDisks destroys all three disks while clients write, and restores the cluster from its archive. The
 // restored cluster must have exactly the writes up to one index, and at least those that the status has shown as backed up.
 func TestLossOfAllDisks(t *testing.T) {
-	if testing.Short() {
-		t.Skip("runs real nodes")
-	}
-	c := &cluster{t: t, rnd: rand.New(rand.NewPCG(*seedFlag, 0)), dir: t.TempDir()}
+	c := prepare(t, rand.New(rand.NewPCG(seeds()[0], 0)), t.TempDir())
 	c.layArchive(time.Hour)
-	for i := range 3 {
-		c.nodes = append(c.nodes, c.lay(i+1))
-	}
 	c.bootstrap()
 	c.archiveNow()
-	old, err := c.admin.Cluster(t.Context())
+	old, err := c.Client.Cluster(t.Context())
 	if err != nil {
 		t.Fatal(err)
 	}
-	l := startLedger(t, localnode.URLs(c.nodes))
+	l := startLedger(t, c.URLs())
 	defer l.stop()
 
 	// At the loss, some runs are only in packs, and the log objects come from two leaders.
 	c.awaitArchive("runs are in packs", func(s event.ArchiveStatus) bool { return s.ArchivedRuns > 0 && s.BaseAt != nil })
-	c.run("verify", "--archive", c.archive)
+	c.Run("verify", "--archive", c.archive)
 	leader := c.leader()
 	leader.Kill()
 	c.mend(leader)
@@ -96,7 +92,7 @@ func (c *cluster) restoreFromArchive() (index uint64) {
 	c.t.Helper()
 	file, index := c.replayArchive()
 	for _, n := range c.nodes {
-		c.run("restore", file, "--id", n.ID, "--data", n.Dir, "--bootstrap", localnode.Members(c.nodes))
+		c.Run("restore", file, "--id", n.ID, "--data", n.Dir, "--bootstrap", c.Members())
 	}
 	c.bootstrap()
 	return index
@@ -163,7 +159,7 @@ func (l *ledger) nextIndex(c *cluster) (index uint64) {
 // check compares the restored cluster with the receipts.
 func (l *ledger) check(c *cluster, restored uint64, lostAt time.Time) {
 	t, present := c.t, map[event.RunID]bool{}
-	for run, err := range c.admin.Runs(t.Context(), event.RunQuery{}) {
+	for run, err := range c.Client.Runs(t.Context(), event.RunQuery{}) {
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -1,6 +1,9 @@
+//go:build e2e
+
 package faults
 
 import (
+	"cmp"
 	"context"
 	"flag"
 	"fmt"
@@ -13,32 +16,45 @@ import (
 	"time"
 
 	"github.com/runlog/runlog/event"
-	"github.com/runlog/runlog/internal/test/localnode"
+	"github.com/runlog/runlog/internal/test/tier"
 )
 
 var (
-	seedFlag    = flag.Uint64("faults.seed", 2, "repeat the faults of this seed; 0: any")
-	forFlag     = flag.Duration("faults.for", 15*time.Second, "how long faults go on")
+	seedFlag    = flag.Uint64("faults.seed", 0, "repeat the faults of this seed")
+	forFlag     = flag.Duration("faults.for", 0, "how long faults go on for each seed; 0: as the tier says")
 	onlyFlag    = flag.String("faults.only", "", "nemeses to deal, by their names, comma-separated; none: all")
 	loadFlag    = flag.Int("faults.load", 2, "writers that append whole runs all the time")
 	partiesFlag = flag.Int("faults.parties", 5, "how many runs are used at a time")
 )
 
+// seeds returns an even and an odd seed, or the one of -faults.seed.
+func seeds() []uint64 {
+	if *seedFlag != 0 {
+		return []uint64{*seedFlag}
+	}
+	fresh := 2 + 2*uint64(rand.Uint32())
+	return tier.Pick([]uint64{2, 7}, []uint64{fresh, fresh + 1})
+}
+
 // TestFaults lets clients use one run after the other while nemeses cause faults. Then it ends all faults, and
 // compares what the clients saw with the content of the nodes. With an odd seed, the cluster has an archive.
 func TestFaults(t *testing.T) {
-	if testing.Short() {
-		t.Skip("runs real nodes")
+	for _, seed := range seeds() {
+		usual := 15 * time.Second
+		if seed%2 == 1 { // an archive adds kinds of faults
+			usual = 40 * time.Second
+		}
+		lasts := cmp.Or(*forFlag, tier.Pick(usual, 5*time.Minute))
+		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) { testFaults(t, seed, lasts) })
 	}
-	seed := *seedFlag
-	if seed == 0 {
-		seed = rand.Uint64()
-	}
+}
+
+func testFaults(t *testing.T, seed uint64, lasts time.Duration) {
 	dir, err := os.MkdirTemp("", "runlog-faults-")
 	if err != nil {
 		t.Fatal(err)
 	}
-	t.Logf("seed %d; again with: go test ./internal/test/faults -run TestFaults -faults.seed %d -faults.for %v", seed, seed, *forFlag)
+	t.Logf("seed %d; again with: go test -tags e2e ./internal/test/faults -run TestFaults -faults.seed %d -faults.for %v", seed, seed, lasts)
 	t.Cleanup(func() {
 		if t.Failed() {
 			t.Logf("seed %d; logs of the nodes are in %s", seed, dir)
@@ -58,7 +74,7 @@ func TestFaults(t *testing.T) {
 	if len(all) == 0 {
 		t.Fatalf("no nemesis is called %q here", *onlyFlag)
 	}
-	g := &gathering{t: t, servers: localnode.URLs(c.nodes), seed: seed, began: time.Now()}
+	g := &gathering{t: t, servers: c.URLs(), seed: seed, began: time.Now()}
 	ctx, cancel := context.WithCancel(t.Context())
 	more, enough := context.WithCancel(ctx)
 	g.begin(ctx, more)
@@ -67,7 +83,7 @@ func TestFaults(t *testing.T) {
 	defer load.wait.Wait()
 	defer cancel()
 	struck := map[string]int{}
-	for d := (&deck{rnd: rnd, all: all}); time.Since(g.began) < *forFlag && !t.Failed(); {
+	for d := (&deck{rnd: rnd, all: all}); time.Since(g.began) < lasts && !t.Failed(); {
 		for _, name := range c.strike(d.deal()) {
 			struck[name]++
 		}

@@ -1,3 +1,5 @@
+//go:build e2e
+
 package faults
 
 import (
@@ -14,8 +16,8 @@ import (
 
 	"github.com/runlog/runlog/client"
 	"github.com/runlog/runlog/event"
-	"github.com/runlog/runlog/internal/test/crash"
 	"github.com/runlog/runlog/internal/test/history"
+	"github.com/runlog/runlog/internal/test/localnode"
 )
 
 // judge reads every run from every node and checks all histories. It writes the histories of wrong runs to
@@ -104,7 +106,7 @@ func (c *cluster) states() (states []history.State) {
 	c.persist("compare states at one index", func(context.Context) error {
 		states = nil
 		for _, n := range c.nodes {
-			out, err := crash.Command(c.t, "backup", "-o", filepath.Join(c.t.TempDir(), n.ID), "--server", n.URL())
+			out, err := localnode.Command(c.t, "backup", "-o", filepath.Join(c.t.TempDir(), n.ID), "--server", n.URL())
 			m := described.FindStringSubmatch(out)
 			if err != nil || m == nil {
 				return fmt.Errorf("backup of %s: %v: %s", n.ID, err, out)

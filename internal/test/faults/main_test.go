@@ -1,3 +1,5 @@
+//go:build e2e
+
 package faults
 
 import (
@@ -17,16 +19,13 @@ var shared string
 
 func TestMain(m *testing.M) {
 	flag.Parse()
-	if testing.Short() { // every test needs real nodes
-		os.Exit(m.Run())
-	}
 	if os.Getenv(insideEnv) != "" {
 		if err := furnish(); err != nil {
 			shared = err.Error()
 		}
 		os.Exit(m.Run())
 	}
-	if _, err := localnode.Binary(); err != nil { // now, because modules can be downloaded only while there is a network
+	if err := localnode.Build(); err != nil { // now, because modules can be downloaded only while there is a network
 		fmt.Fprintln(os.Stderr, err)
 		os.Exit(1)
 	}

@@ -1,3 +1,5 @@
+//go:build e2e
+
 package faults
 
 import (
@@ -5,8 +7,6 @@ import (
 	"slices"
 	"syscall"
 	"time"
-
-	"github.com/runlog/runlog/internal/test/localnode"
 )
 
 // nemesis is a kind of fault. begin causes the fault and returns a function that ends it. After that, every
@@ -131,7 +131,7 @@ func clockStep(c *cluster) func() {
 	c.start(n)
 	c.mend(n)
 	for range 2 {
-		c.persist("hand over", c.admin.TransferLeadership)
+		c.persist("hand over", c.Client.TransferLeadership)
 	}
 	return nothing
 }
@@ -139,7 +139,7 @@ func clockStep(c *cluster) func() {
 func fourthNode(c *cluster) func() {
 	n := c.lay(4)
 	n.Wipe() // the disk of an earlier fourth node
-	for _, url := range localnode.URLs(c.nodes) {
+	for _, url := range c.URLs() {
 		n.args = append(n.args, "--join", url)
 	}
 	c.start(n)

@@ -1,47 +1,73 @@
 package localnode
 
 import (
+	"bytes"
 	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"strings"
 	"sync"
 )
 
-// binaryEnv is the variable with the path of a binary that is already built, for child processes.
-const binaryEnv = "RUNLOG_LOCALNODE_BINARY"
+// binaryEnv names a binary that is already built. make e2e sets it, so that all tests share one binary.
+const binaryEnv = "RUNLOG_BINARY"
 
-var built struct {
-	once sync.Once
-	path string
-	dir  string // directory of the binary, if this process built it
-	err  error
-}
+// builtIn is the directory of the binary, if this process has built it.
+var builtIn string
 
-// Binary builds the binary once per process and returns its path. Child processes with the same environment use
-// the same binary.
-func Binary() (string, error) {
-	built.once.Do(func() {
-		if built.path = os.Getenv(binaryEnv); built.path != "" {
-			return
-		}
-		if built.dir, built.err = os.MkdirTemp("", "runlog-localnode-"); built.err != nil {
-			return
-		}
-		built.path = filepath.Join(built.dir, "runlog")
-		out, err := exec.Command("go", "build", "-o", built.path, "github.com/runlog/runlog/cmd/runlog").CombinedOutput()
-		if err != nil {
-			built.err = fmt.Errorf("%w: %s", err, out)
-			return
-		}
-		built.err = os.Setenv(binaryEnv, built.path)
-	})
-	return built.path, built.err
-}
-
-// Discard removes the binary, if this process built it. Call it last.
-func Discard() {
-	if built.dir != "" {
-		_ = os.RemoveAll(built.dir)
+var build = sync.OnceValues(func() (path string, err error) {
+	if path = os.Getenv(binaryEnv); path != "" {
+		return path, nil
 	}
+	if builtIn, err = os.MkdirTemp("", "runlog-localnode-"); err != nil {
+		return "", err
+	}
+	path = filepath.Join(builtIn, "runlog")
+	if out, err := exec.Command("go", "build", "-o", path, "github.com/runlog/runlog/cmd/runlog").CombinedOutput(); err != nil {
+		return "", fmt.Errorf("build runlog: %w: %s", err, out)
+	}
+	return path, os.Setenv(binaryEnv, path)
+})
+
+// Build builds the binary, unless RUNLOG_BINARY names one. Child processes then use the same binary. Only a TestMain that
+// needs the binary before its tests has to call Build.
+func Build() error {
+	_, err := build()
+	return err
+}
+
+// Discard removes the binary, if this process has built it. Call it at the end of TestMain.
+func Discard() {
+	if builtIn != "" {
+		_ = os.RemoveAll(builtIn)
+	}
+}
+
+// Binary returns the path of the binary. It calls [Build].
+func Binary(t T) string {
+	t.Helper()
+	path, err := build()
+	check(t, err)
+	return path
+}
+
+// BinaryAt returns the path of the binary of an earlier commit. scripts/old-binary.sh builds it once for each machine.
+func BinaryAt(t T, commit string) string {
+	t.Helper()
+	cmd := exec.Command("sh", "-c", `exec "$(git rev-parse --show-toplevel)/scripts/old-binary.sh" "$0"`, commit)
+	var problems bytes.Buffer
+	cmd.Stderr = &problems
+	path, err := cmd.Output()
+	if err != nil {
+		t.Fatalf("build commit %s: %v: %s", commit, err, &problems)
+	}
+	return strings.TrimSpace(string(path))
+}
+
+// Command runs the binary to its end, and returns what it has printed.
+func Command(t T, args ...string) (output string, err error) {
+	t.Helper()
+	b, err := exec.Command(Binary(t), args...).CombinedOutput()
+	return strings.TrimSpace(string(b)), err
 }

@@ -3,41 +3,70 @@ package localnode
 import (
 	"cmp"
 	"context"
-	"fmt"
+	"errors"
 	"net/http"
 	"os"
 	"os/exec"
 	"path/filepath"
-	"strings"
+	"syscall"
 	"time"
 
 	"github.com/runlog/runlog/internal/freeport"
+	"github.com/runlog/runlog/internal/test/await"
 )
 
-// Node is a node with its own data directory and addresses, and its process while it is running. Ready, Await
+// T is the part of [testing.TB] that this package uses.
+type T interface {
+	await.T
+	Errorf(format string, args ...any)
+	Logf(format string, args ...any)
+	Failed() bool
+	Cleanup(func())
+}
+
+func check(t T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatalf("%v", err)
+	}
+}
+
+// Node is a node with its own data directory and addresses, and its process while it is running. Ready, WaitReady
 // and Log may be called from any goroutine, the other methods only from one at a time.
 type Node struct {
 	ID, Dir, HTTP, Raft string
 	LogFile             string       // the output of all its processes
 	HTTPS               *http.Client // a client that trusts the node's certificate; nil: the node serves plain HTTP
-	Binary              string       // the binary of its next process; empty: the one that [Binary] builds
+	Binary              string       // the binary of its next process; empty: the one of [Binary]
 
-	cmd  *exec.Cmd     // nil while the node is down
-	gone chan struct{} // closed when the process has ended
+	t       T
+	current string        // the result of [Binary]
+	cmd     *exec.Cmd     // nil while the node is down
+	gone    chan struct{} // closed when the process has ended
 }
 
 // New prepares a node below dir with free addresses.
-func New(dir, id string) (*Node, error) {
-	n := &Node{ID: id, Dir: filepath.Join(dir, id), LogFile: filepath.Join(dir, id+".log")}
-	return n, n.Move()
+func New(t T, dir, id string) *Node {
+	t.Helper()
+	n := &Node{ID: id, Dir: filepath.Join(dir, id), LogFile: filepath.Join(dir, id+".log"), t: t, current: Binary(t)}
+	n.Move()
+	t.Cleanup(func() {
+		n.Kill()
+		if t.Failed() {
+			t.Logf("the log of %s ends:\n%s", n.ID, n.Log())
+		}
+	})
+	return n
 }
 
 // Move gives the node new addresses. The node must be down.
-func (n *Node) Move() (err error) {
-	if n.HTTP, err = freeport.Addr(); err == nil {
-		n.Raft, err = freeport.Addr()
+func (n *Node) Move() {
+	n.t.Helper()
+	for _, address := range []*string{&n.HTTP, &n.Raft} {
+		var err error
+		*address, err = freeport.Addr()
+		check(n.t, err)
 	}
-	return err
 }
 
 // URL returns the node's base URL.
@@ -51,33 +80,27 @@ func (n *Node) URL() string {
 // Member returns the node in the form that --bootstrap uses.
 func (n *Node) Member() string { return n.ID + "=" + n.Raft + "@" + n.HTTP }
 
-// Start starts the node on its existing data. args are added to its command line.
-func (n *Node) Start(args ...string) error {
+// Serve starts the node on its existing data. args are added to its command line.
+func (n *Node) Serve(args ...string) {
+	n.t.Helper()
 	cmd, err := n.Spawn(args...)
-	if err != nil {
-		return err
-	}
+	check(n.t, err)
 	gone := make(chan struct{})
 	n.cmd, n.gone = cmd, gone
 	go func() {
 		_ = cmd.Wait() // ProcessState has the result
 		close(gone)
 	}()
-	return nil
 }
 
-// Spawn is like Start, but the caller must manage the process. The node does not record it.
+// Spawn is like Serve, but the caller must manage the process. The node does not record it.
 func (n *Node) Spawn(args ...string) (*exec.Cmd, error) {
-	binary, err := Binary()
-	if err != nil {
-		return nil, err
-	}
 	log, err := os.OpenFile(n.LogFile, os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o644)
 	if err != nil {
 		return nil, err
 	}
 	defer log.Close()
-	cmd := exec.Command(cmp.Or(n.Binary, binary), append([]string{"serve", "--id", n.ID, "--data", n.Dir, "--http", n.HTTP, "--raft", n.Raft}, args...)...)
+	cmd := exec.Command(cmp.Or(n.Binary, n.current), append([]string{"serve", "--id", n.ID, "--data", n.Dir, "--http", n.HTTP, "--raft", n.Raft}, args...)...)
 	cmd.Stdout, cmd.Stderr = log, log
 	cmd.SysProcAttr = DieWithParent()
 	return cmd, cmd.Start()
@@ -98,6 +121,34 @@ func (n *Node) Kill() {
 		<-n.gone
 		n.cmd = nil
 	}
+}
+
+// Signal sends a signal to the node, if it is running.
+func (n *Node) Signal(sig syscall.Signal) {
+	n.t.Helper()
+	if p := n.Process(); p != nil {
+		if err := p.Signal(sig); err != nil && !errors.Is(err, os.ErrProcessDone) {
+			n.t.Errorf("signal %s: %v", n.ID, err)
+		}
+	}
+}
+
+// Stop ends the node with SIGTERM and waits for it. If it does not end within a minute, it writes its
+// goroutines to its log.
+func (n *Node) Stop() {
+	n.t.Helper()
+	n.Signal(syscall.SIGTERM)
+	hangs := time.AfterFunc(time.Minute, func() { n.Signal(syscall.SIGQUIT) })
+	defer hangs.Stop()
+	if code := n.Exited(); code != 0 {
+		n.t.Errorf("%s stopped with exit code %d\n%s", n.ID, code, n.Log())
+	}
+}
+
+// Wipe deletes the node's data.
+func (n *Node) Wipe() {
+	n.t.Helper()
+	check(n.t, os.RemoveAll(n.Dir))
 }
 
 // Exited waits until the node has ended by itself and returns its exit code.
@@ -141,16 +192,10 @@ func (n *Node) Ready() bool {
 	return resp.StatusCode == http.StatusOK
 }
 
-// Await polls until holds returns true. If ctx is done first, the error contains the end of the node's log.
-func (n *Node) Await(ctx context.Context, holds func() bool) error {
-	for !holds() {
-		select {
-		case <-ctx.Done():
-			return fmt.Errorf("%s: %w; its log ends:\n%s", n.ID, context.Cause(ctx), n.Log())
-		case <-time.After(20 * time.Millisecond): // poll
-		}
-	}
-	return nil
+// WaitReady waits until the node is ready.
+func (n *Node) WaitReady() {
+	n.t.Helper()
+	await.Until(n.t, n.ID+" is ready", n.Ready)
 }
 
 // Log returns the last 4,000 bytes of the node's log.
@@ -160,22 +205,4 @@ func (n *Node) Log() string {
 		return err.Error()
 	}
 	return string(b[max(0, len(b)-4000):])
-}
-
-// Members returns the nodes as a list for --bootstrap.
-func Members[N interface{ Member() string }](nodes []N) string {
-	var members []string
-	for _, n := range nodes {
-		members = append(members, n.Member())
-	}
-	return strings.Join(members, ",")
-}
-
-// URLs returns the nodes' base URLs.
-func URLs[N interface{ URL() string }](nodes []N) []string {
-	var urls []string
-	for _, n := range nodes {
-		urls = append(urls, n.URL())
-	}
-	return urls
 }
