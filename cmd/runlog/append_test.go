@@ -26,9 +26,6 @@ func appendTo(t *testing.T, url, lines string, args ...string) (code int, said s
 
 // startNode runs a cluster of one node in this process until the test ends.
 func startNode(t *testing.T) (url string, cl *client.Client) {
-	if testing.Short() {
-		t.Skip("waits for an election")
-	}
 	t.Parallel()
 	me := server.Member{ID: "n1"}
 	var err error

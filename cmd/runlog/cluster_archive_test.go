@@ -1,39 +1,11 @@
 package main
 
 import (
-	"context"
-	"strconv"
 	"strings"
 	"testing"
 
-	"github.com/rogpeppe/go-internal/testscript"
-
-	"github.com/runlog/runlog/client"
 	"github.com/runlog/runlog/event"
 )
-
-// awaitArchive waits until the status of the archive at N1 fulfils a condition.
-func awaitArchive(ts *testscript.TestScript, failure string, holds func(event.ArchiveStatus) bool) {
-	cl, err := client.New(client.Config{Servers: []string{ts.Getenv("N1")}})
-	ts.Check(err)
-	poll(ts, failure, func() bool {
-		s, err := cl.Archive(context.Background())
-		return err == nil && holds(s)
-	})
-}
-
-// archived waits until the archive has a number of runs and a complete backup, and no run waits.
-func archived(ts *testscript.TestScript, neg bool, args []string) {
-	awaitArchive(ts, "the runs are not archived", func(s event.ArchiveStatus) bool {
-		backedUp := s.BaseAt != nil && s.BackupLagMs == 0 && s.Problem == ""
-		return backedUp && s.WaitingRuns == 0 && strconv.FormatInt(s.ArchivedRuns, 10) == args[0]
-	})
-}
-
-// conflict waits until the leader has found that another cluster owns its folder.
-func conflict(ts *testscript.TestScript, neg bool, args []string) {
-	awaitArchive(ts, "there is no conflict", func(s event.ArchiveStatus) bool { return s.Problem == event.CodeArchiveConflict })
-}
 
 func TestPrintArchiveWithProblems(t *testing.T) {
 	t.Parallel()

@@ -43,9 +43,6 @@ func mainThatCrashes() {
 // TestCrashIsNoUsageError: a node that crashes ends with SIGABRT and writes no core file. Exit code 2 would keep systemd
 // from restarting it.
 func TestCrashIsNoUsageError(t *testing.T) {
-	if testing.Short() {
-		t.Skip("starts processes")
-	}
 	t.Parallel()
 	for name := range crashes {
 		t.Run(name, func(t *testing.T) {

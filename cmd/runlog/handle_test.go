@@ -14,13 +14,11 @@ import (
 	"github.com/runlog/runlog/event"
 )
 
-// TestHandleSurvivesRestarts: a handle keeps working after a restart of any node or of all
+// TestHandleSurvivesRestarts is the first tier's test with real processes: this test binary is each of three nodes.
+// A handle keeps working after a restart of any node or of all
 // nodes. Calls during a restart return their result or a named error. All written events can be read on every
 // node, once and in order.
 func TestHandleSurvivesRestarts(t *testing.T) {
-	if testing.Short() {
-		t.Skip("starts processes")
-	}
 	t.Parallel()
 	group, err := supervise.Local{Program: "runlog"}.Start() // TestMain has put it on the PATH
 	if err != nil {

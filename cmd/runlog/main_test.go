@@ -15,6 +15,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/rogpeppe/go-internal/testscript"
+
 	"github.com/runlog/runlog/cmd/runlog/internal/cli"
 )
 
@@ -23,6 +25,11 @@ func runlog(args ...string) (code int, out, err string) {
 	var o, e bytes.Buffer
 	code = run(context.Background(), args, &cli.Terminal{In: strings.NewReader(""), Out: &o, Err: &e})
 	return code, o.String(), e.String()
+}
+
+// TestMain lets this test binary act as the runlog binary on the PATH.
+func TestMain(m *testing.M) {
+	testscript.Main(m, map[string]func(){"runlog": main, "runlog-that-crashes": mainThatCrashes})
 }
 
 // TestFullOutput: a result that cannot be written is a failure, also if the command itself ignores the error.
@@ -116,9 +123,6 @@ func TestExitCodes(t *testing.T) {
 		"cluster status --server http://127.0.0.1:1":                  {1, "no server accepted the request"},
 	} {
 		t.Run(args, func(t *testing.T) {
-			if testing.Short() && strings.HasPrefix(args, "cluster status") {
-				t.Skip("retries for some seconds")
-			}
 			t.Parallel()
 			code, out, err := runlog(strings.Fields(args)...)
 			if code != want.code || !strings.Contains(err, want.err) {

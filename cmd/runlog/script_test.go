@@ -1,9 +1,12 @@
+//go:build e2e
+
 package main
 
 import (
 	"encoding/json"
 	"encoding/pem"
 	"fmt"
+	"io"
 	"net/http"
 	"net/http/httptest"
 	"net/http/httputil"
@@ -14,24 +17,16 @@ import (
 	"strings"
 	"syscall"
 	"testing"
-	"time"
 
 	"github.com/rogpeppe/go-internal/testscript"
 
 	"github.com/runlog/runlog/client"
 	"github.com/runlog/runlog/internal/freeport"
+	"github.com/runlog/runlog/internal/test/await"
 )
-
-// TestMain lets this test binary act as the runlog binary that the scripts run.
-func TestMain(m *testing.M) {
-	testscript.Main(m, map[string]func(){"runlog": main, "runlog-that-crashes": mainThatCrashes})
-}
 
 // TestScript runs the scripts in testdata/script with real processes, disks and sockets.
 func TestScript(t *testing.T) {
-	if testing.Short() {
-		t.Skip("starts processes")
-	}
 	// Under nohup the processes of the scripts would also ignore SIGHUP. They do not if this process handles
 	// it.
 	signal.Notify(make(chan os.Signal, 1), syscall.SIGHUP)
@@ -110,7 +105,7 @@ func writeConfig(ts *testscript.TestScript, neg bool, args []string) {
 // waitReady waits until each URL answers /readyz with 200.
 func waitReady(ts *testscript.TestScript, neg bool, urls []string) {
 	for _, url := range urls {
-		poll(ts, url+" is not ready", func() bool {
+		await.Until(waiter{ts}, url+" is ready", func() bool {
 			resp, err := http.Get(url + "/readyz")
 			if err != nil {
 				return false
@@ -144,7 +139,7 @@ func gone(ts *testscript.TestScript, neg bool, files []string) {
 }
 
 func waitGone(ts *testscript.TestScript, pid int) {
-	poll(ts, fmt.Sprintf("process %d does not die", pid), func() bool {
+	await.Until(waiter{ts}, fmt.Sprintf("process %d has ended", pid), func() bool {
 		stat, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid))
 		threads, _ := os.ReadDir(fmt.Sprintf("/proc/%d/task", pid)) // the first thread may have ended while others still use the ports
 		zombie := err == nil && strings.Contains(string(stat), ") Z ") && len(threads) <= 1
@@ -160,22 +155,30 @@ func readPID(ts *testscript.TestScript, file string) int {
 
 // appears waits until a text appears in a file.
 func appears(ts *testscript.TestScript, neg bool, args []string) {
-	poll(ts, args[1]+" does not appear in "+args[0], func() bool {
+	await.Until(waiter{ts}, args[1]+" appears in "+args[0], func() bool {
 		b, err := os.ReadFile(ts.MkAbs(args[0]))
 		return err == nil && strings.Contains(string(b), args[1])
 	})
 }
 
-// poll calls done again and again until it returns true, for at most one minute.
-func poll(ts *testscript.TestScript, failure string, done func() bool) {
-	deadline := time.After(time.Minute)
-	tick := time.NewTicker(10 * time.Millisecond)
-	defer tick.Stop()
-	for !done() {
-		select {
-		case <-tick.C:
-		case <-deadline:
-			ts.Fatalf("%s", failure)
+// purged waits until every node reports that the runs were purged by the retention.
+func purged(ts *testscript.TestScript, neg bool, runs []string) {
+	for _, node := range []string{"N1", "N2", "N3"} {
+		for _, run := range runs {
+			await.Until(waiter{ts}, run+" is purged on "+node, func() bool {
+				resp, err := http.Get(ts.Getenv(node) + "/v1/runs/" + run)
+				if err != nil {
+					return false
+				}
+				defer resp.Body.Close()
+				body, err := io.ReadAll(resp.Body)
+				return err == nil && resp.StatusCode == http.StatusGone && strings.Contains(string(body), `"purged":true`)
+			})
 		}
 	}
 }
+
+// waiter lets package await end a script.
+type waiter struct{ *testscript.TestScript }
+
+func (waiter) Helper() {}

@@ -17,9 +17,6 @@ import (
 
 // TestSameBytes: two builds of the same source in different folders give the same files.
 func TestSameBytes(t *testing.T) {
-	if testing.Short() {
-		t.Skip("runs the Go tool")
-	}
 	elsewhere := filepath.Join(t.TempDir(), "a", "copy")
 	copySource(t, filepath.Join("..", ".."), elsewhere)
 	var lists []string
@@ -46,9 +43,6 @@ func TestSameBytes(t *testing.T) {
 
 // TestStatic: the binary needs no library of its machine, says its version, and has no unused MessagePack code.
 func TestStatic(t *testing.T) {
-	if testing.Short() {
-		t.Skip("runs the Go tool")
-	}
 	r := release{Source: filepath.Join("..", ".."), Version: "v1.2.3"}
 	b, err := r.compile(t.Context(), platforms[0])
 	if err != nil {
@@ -114,9 +108,6 @@ func TestDependencies(t *testing.T) {
 
 // TestNotices: NOTICES.txt in the repository names every library. To correct it, run: make notices
 func TestNotices(t *testing.T) {
-	if testing.Short() {
-		t.Skip("runs the Go tool")
-	}
 	r := release{Source: filepath.Join("..", "..")}
 	now, err := r.notices(t.Context(), platforms)
 	if err != nil {

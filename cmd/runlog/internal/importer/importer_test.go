@@ -237,9 +237,6 @@ func TestPipe(t *testing.T) {
 }
 
 func TestLargeRunsAreNotInMemoryTogether(t *testing.T) {
-	if testing.Short() {
-		t.Skip("reads large files")
-	}
 	staged(t, func(s *stage) {
 		large := `{"type":"CUSTOM","name":"n","value":"` + strings.Repeat("x", inFlightBytes/4) + `"}`
 		files := []string{s.file("a", large, large, finished), s.file("b", large, large, finished)}

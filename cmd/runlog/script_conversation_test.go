@@ -1,3 +1,5 @@
+//go:build e2e
+
 package main
 
 import (
@@ -17,9 +19,11 @@ import (
 
 	"github.com/runlog/runlog/client"
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/internal/test/await"
+	"github.com/runlog/runlog/internal/test/tier"
 )
 
-var conversationRuns = flag.Int("conversation.runs", 6, "runs of the conversation that two tabs follow while nodes are killed")
+var conversationRuns = flag.Int("conversation.runs", tier.Pick(6, 30), "runs of the conversation that two tabs follow while nodes are killed")
 
 // wordsPerRun is the number of words in each run.
 const wordsPerRun = 60
@@ -28,7 +32,7 @@ const wordsPerRun = 60
 // run after run. Two tabs read the thread, follow it from the cursor and sometimes reload. At the end it counts
 // the words that a tab is missing or has twice. Arguments: the directory of the nodes, then their URLs.
 func conversation(ts *testscript.TestScript, neg bool, args []string) {
-	ctx, cancel := context.WithTimeout(context.Background(), 2*time.Minute)
+	ctx, cancel := context.WithTimeout(context.Background(), await.Limit)
 	defer cancel()
 	runs := *conversationRuns
 	var tabs [2]*tab
