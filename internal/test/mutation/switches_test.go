@@ -1,0 +1,82 @@
+package mutation
+
+import (
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+)
+
+const root = "../../.."
+
+// switches replace a text of the product. The new text behaves like the old one, unless off returns true.
+var switches = []struct{ file, was, is string }{
+	{"fsm/apply_append.go", "case epoch != nil && *epoch != r.Epoch:", `case epoch != nil && (*epoch > r.Epoch || *epoch < r.Epoch && !off("fence")):`},
+	{"fsm/tx_producer.go", "p.ref.Seq <= p.known.LastSeq", `p.ref.Seq <= p.known.LastSeq && !off("duplicate check")`},
+	{"fsm/apply_lease.go", "r.Epoch != epoch || r.Tail != tail ||", `r.Epoch != epoch && !off("expiry checks the epoch") || r.Tail != tail && !off("expiry checks the tail") ||`},
+	{"fsm/apply.go", "if l.Index <= m.applied.get() {", `if l.Index <= m.applied.get() && !off("applied entries are skipped") {`},
+	{"client/steps/task.go", "\tcase t.past.outcome != nil:", `case t.past.outcome != nil && !off("step records"):`},
+	{"client/steps/events.go", "event.WithdrawnKey: true", `event.WithdrawnKey: !off("withdrawal")`},
+	{"event/alignment/place.go", "\tcase it.class == classLive:", `case off("alignment"): return a.append(it); case it.class == classLive:`},
+	{"event/alignment/place.go", "if read == nil {\n\t\t\treturn a.append(it)", `if read == nil { if off("alignment cuts a delta") { it.done = 0 }; return a.append(it)`},
+	{"event/alignment/place.go", "a.own); differs {", `a.own); differs && !off("alignment compares fields") {`},
+	{"event/alignment/place.go", "if !bytes.Equal(left[:n], seg.text[:n]) {", `if !bytes.Equal(left[:n], seg.text[:n]) && !off("alignment compares texts") {`},
+	{"event/alignment/place.go", "within(bound, it *item) error {", `within(bound, it *item) error { if off("alignment checks the end of a text") { return nil }`},
+	{"raftlog/transport/heartbeats.go", "func(raft.RPC)) { h.Matching.SetHeartbeatHandler(h.answer) }", `f func(raft.RPC)) { if !off("own heartbeat handler") { f = h.answer }; h.Matching.SetHeartbeatHandler(f) }`},
+	{"lease/lessor.go", "if sound && elapsed > 0 {", `if (sound || off("lessor ignores gaps")) && elapsed > 0 {`},
+}
+
+// mutations name the test that must fail without a mechanism. With nodes and real clients, other things can fail too. So
+// there the test must also say the expected reason.
+var mutations = []struct{ mechanism, pkg, test, says string }{
+	{"fence", "proptest", "TestMachineAgreesWithModel", ""},
+	{"fence", "proptest", "TestTakeoverUnseen", "and got <nil>"},
+	{"fence", "proptest", "TestStepsContinueUnseen", "a replaced host has written"},
+	{"duplicate check", "proptest", "TestMachineAgreesWithModel", ""},
+	{"expiry checks the tail", "proptest", "TestMachineAgreesWithModel", ""},
+	{"expiry checks the epoch", "proptest", "TestMachineAgreesWithModel", ""},
+	{"applied entries are skipped", "fsm", "TestReplayAfterCrash", ""},
+	{"step records", "proptest", "TestStepsContinueUnseen", "ran again after it had finished"},
+	{"withdrawal", "proptest", "TestStepsContinueUnseen", "differs from the uninterrupted run"},
+	{"alignment", "proptest", "TestTakeoverUnseen", "expected the tail at"},
+	{"alignment cuts a delta", "event/alignment", "TestAlignmentLaw", ""},
+	{"alignment compares fields", "event/alignment", "TestDifferenceIsFound", "with another"},
+	{"alignment compares texts", "event/alignment", "TestDifferenceIsFound", "with another delta"},
+	{"alignment checks the end of a text", "event/alignment", "TestDifferenceIsFound", "cut short"},
+	{"own heartbeat handler", "raftlog", "TestNothingIsLostInElections", "the term goes down"},
+	{"own heartbeat handler", "raftlog", "TestHeartbeatDuringVote", "an acknowledged append is lost"},
+	{"lessor ignores gaps", "lease", "TestLessorAgainstModel", ""},
+}
+
+// withSwitches returns the changed source files by their names.
+func withSwitches(t *testing.T) map[string]string {
+	t.Helper()
+	sources := map[string]string{}
+	for _, s := range switches {
+		if sources[s.file] == "" {
+			source, err := os.ReadFile(filepath.Join(root, s.file))
+			if err != nil {
+				t.Fatal(err)
+			}
+			sources[s.file] = string(source)
+		}
+		if strings.Count(sources[s.file], s.was) != 1 {
+			t.Fatalf("%s no longer contains %q once: change the switch in internal/test/mutation", s.file, s.was)
+		}
+		sources[s.file] = strings.Replace(sources[s.file], s.was, s.is, 1)
+	}
+	return sources
+}
+
+// TestSwitchesFitTheSource needs no compiler, so the first tier notices when the code of a mechanism has moved.
+func TestSwitchesFitTheSource(t *testing.T) {
+	var all strings.Builder
+	for _, source := range withSwitches(t) {
+		all.WriteString(source)
+	}
+	for _, m := range mutations {
+		if !strings.Contains(all.String(), `off("`+m.mechanism+`")`) {
+			t.Errorf("there is no switch for %q", m.mechanism)
+		}
+	}
+}
