@@ -1,5 +1,5 @@
 .DEFAULT_GOAL := help
-.PHONY: help build test race prop prop-archive prop-broken fuzz faults bench bench-compare bench-peers bench-steps bench-archive bench-search lint cover cluster conformance steps agents release notices ci
+.PHONY: help build test e2e soak race fuzz faults bench bench-compare bench-peers bench-steps bench-archive bench-search lint cover cluster conformance steps agents release notices ci
 
 help: ## list the targets
 	@grep -E '^[a-z-]+:.*## ' $(MAKEFILE_LIST) | sed 's/:.*## /\t/' | expand -t 14
@@ -7,26 +7,23 @@ help: ## list the targets
 build: ## build bin/runlog
 	go build -tags nomsgpack -o bin/runlog ./cmd/runlog
 
-test: ## run every test
+test: ## the first tier: the quick tests
 	go test ./...
 
-race: ## run every test under the race detector
-	./scripts/race.sh ./...
+e2e: ## the second tier: real processes, faults, earlier versions, published clients (PARTS="go mutations conformance python")
+	./scripts/e2e.sh $(PARTS)
 
-prop: ## run the property tests with more cases
-	go test $$(grep -rl '"pgregory.net/rapid"$$' --include='*_test.go' . | xargs -n1 dirname | sort -u) -rapid.checks=2000 -timeout 60m
+soak: build ## the third tier: the Go tests of both tiers with fresh seeds and long loads (PACKAGES=./proptest/...)
+	RUNLOG_BINARY=$(CURDIR)/bin/runlog RAPID_CHECKS=2000 go test -tags e2e,soak -count 1 -p 1 -timeout 0 $(or $(PACKAGES),./...)
 
-prop-archive: ## compare clusters with and without an archive under more faults (SCHEDULES=50)
-	go test ./proptest/archived -run SameAnswers -schedules $(or $(SCHEDULES),50) -steps 200 -timeout 60m
-
-prop-broken: ## switch off one mechanism at a time, and check that a test fails
-	go test ./proptest -count 1 -run LawsCatch -broken-clusters -timeout 60m
+race: ## run the Go tests of the first two tiers under the race detector
+	./scripts/race.sh -tags e2e -timeout 0 ./...
 
 fuzz: ## fuzz each decoder for half a minute
 	./scripts/fuzz.sh 30s
 
 faults: ## cause faults in real nodes while clients use them (FOR=5m SEED=0 STATE=2000)
-	go test ./internal/test/faults -count 1 -v -timeout 0 -faults.state $(or $(STATE),2000) -faults.disaster 1m -faults.for $(or $(FOR),5m) -faults.seed $(or $(SEED),0)
+	go test -tags e2e,soak ./internal/test/faults -count 1 -v -timeout 0 -faults.state $(or $(STATE),2000) -faults.for $(or $(FOR),5m) -faults.seed $(or $(SEED),0)
 
 bench: ## run the Go benchmarks ten times, for benchstat
 	go test -run '^$$' -bench . -count 10 ./...
@@ -47,8 +44,8 @@ bench-search: build ## measure searches in recorded runs (RECORDED=runs.ndjson R
 	bin/runlog bench search $(RECORDED) --runs $(or $(RUNS),20000)
 
 lint: ## vet, staticcheck, gofmt
-	go vet ./...
-	go tool staticcheck ./...
+	go vet -tags e2e,soak ./...
+	go tool staticcheck -tags e2e,soak ./...
 	@test -z "$$(gofmt -l .)" || { gofmt -l .; exit 1; }
 
 cover: ## test coverage by package
