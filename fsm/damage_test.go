@@ -16,6 +16,7 @@ import (
 
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/fsm/stored"
+	"github.com/runlog/runlog/internal/test/await"
 )
 
 // TestDamageIsNotAnAnswer removes or changes one stored value of each kind, and reads the run in every way. No answer
@@ -67,7 +68,7 @@ func TestDamageIsNotAnAnswer(t *testing.T) {
 				}
 				m.close(t)
 				fatal := make(chan error, 1)
-				again, err := Open(Config{Dir: dir, FlushInterval: time.Hour, Fatal: func(err error) { fatal <- err }})
+				again, err := Open(Config{Dir: dir, FlushInterval: time.Hour, FlushTimeout: await.Limit, Fatal: func(err error) { fatal <- err }})
 				if errors.Is(err, stored.ErrDamaged) {
 					return // noticed at open
 				}
@@ -169,11 +170,7 @@ func TestFailureIsToldWhoeverWaits(t *testing.T) {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
 	m.fatal(errors.New("the disk hangs"))
-	select {
-	case <-fatal:
-	case <-time.After(time.Minute):
-		t.Fatal("the owner was not told")
-	}
+	_ = await.Receive(t, "the owner is told", fatal)
 }
 
 // TestFailedSwitchStopsTheMachine: if a restore cannot switch to the new state, the machine writes nothing more to
@@ -181,7 +178,7 @@ func TestFailureIsToldWhoeverWaits(t *testing.T) {
 func TestFailedSwitchStopsTheMachine(t *testing.T) {
 	t.Parallel()
 	fatal := make(chan error, 1)
-	cfg := Config{Dir: t.TempDir(), FlushInterval: time.Hour, Fatal: func(err error) { fatal <- err }}
+	cfg := Config{Dir: t.TempDir(), FlushInterval: time.Hour, FlushTimeout: await.Limit, Fatal: func(err error) { fatal <- err }}
 	m, err := Open(cfg)
 	if err != nil {
 		t.Fatal(err)
@@ -198,11 +195,7 @@ func TestFailedSwitchStopsTheMachine(t *testing.T) {
 	if err := m.Restore(io.NopCloser(&export)); err == nil {
 		t.Fatal("restored")
 	}
-	select {
-	case <-fatal:
-	case <-time.After(time.Minute):
-		t.Fatal("the owner was not told")
-	}
+	_ = await.Receive(t, "the owner is told", fatal)
 }
 
 func TestBrokenEntryPanics(t *testing.T) {

@@ -12,6 +12,7 @@ import (
 	"github.com/dgraph-io/badger/v4"
 
 	"github.com/runlog/runlog/fsm/stored"
+	"github.com/runlog/runlog/internal/test/await"
 )
 
 // If one of the last flushes is missing, this is noticed, whatever other data exists.
@@ -115,7 +116,7 @@ func TestManifestNoteThatCannotBeWritten(t *testing.T) {
 		t.Fatal(err)
 	}
 	fatal, logged := make(chan error, 1), make(chan error, 1)
-	own, err := Open(Config{Dir: dir, FlushInterval: time.Millisecond, Fatal: func(err error) { fatal <- err },
+	own, err := Open(Config{Dir: dir, FlushInterval: time.Millisecond, FlushTimeout: await.Limit, Fatal: func(err error) { fatal <- err },
 		Logger: slog.New(slog.NewTextHandler(firstWrite(logged), nil))})
 	if err != nil {
 		t.Fatal(err)
@@ -128,7 +129,7 @@ func TestManifestNoteThatCannotBeWritten(t *testing.T) {
 		if !strings.Contains(err.Error(), "manifest-size") {
 			t.Error(err)
 		}
-	case <-time.After(time.Minute):
+	case <-time.After(await.Limit):
 		t.Error("nothing is said")
 	}
 }

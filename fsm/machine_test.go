@@ -30,11 +30,11 @@ type machine struct {
 }
 
 // open opens a machine whose flusher works only when the test tells it to. So the test decides where the cuts are.
-// Without a directory, the machine is in memory.
+// Without a directory, the machine is in memory. A slow disk does not stop it.
 func open(t tb, dir string) *machine {
 	t.Helper()
 	cfg := Config{Dir: dir, InMemory: dir == "", FlushInterval: time.Hour, CheckpointBytes: 2000, TailCacheBytes: 4 << 10,
-		ScanTime: time.Hour, Fatal: func(err error) { panic(err) }}
+		ScanTime: time.Hour, FlushTimeout: time.Hour, Fatal: func(err error) { panic(err) }}
 	m, err := Open(cfg)
 	if err != nil {
 		t.Fatal(err)

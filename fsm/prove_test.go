@@ -5,19 +5,22 @@ import (
 	"errors"
 	"fmt"
 	"sync"
+	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	dto "github.com/prometheus/client_model/go"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/internal/test/await"
 )
 
 // TestSoundStateIsProvedBesideEverything checks the state again and again while runs and streams are created, written,
 // ended, merged, forked and deleted. A scrub that wrongly reports damage would stop a node.
 func TestSoundStateIsProvedBesideEverything(t *testing.T) {
 	t.Parallel()
-	m, err := Open(Config{Dir: t.TempDir(), FlushInterval: time.Millisecond, Fatal: func(err error) { t.Error(err) }})
+	m, err := Open(Config{Dir: t.TempDir(), FlushInterval: time.Millisecond, FlushTimeout: await.Limit, Fatal: func(err error) { t.Error(err) }})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -25,14 +28,14 @@ func TestSoundStateIsProvedBesideEverything(t *testing.T) {
 	defer all.close(t)
 	ctx, stop := context.WithCancel(t.Context())
 	var proving sync.WaitGroup
-	proofs := 0
+	var proofs atomic.Int64
 	proving.Go(func() {
 		for ctx.Err() == nil {
 			if err := m.Scrub(ctx); err != nil && ctx.Err() == nil {
 				t.Error(err)
 				return
 			}
-			proofs++
+			proofs.Add(1)
 		}
 	})
 	for i := range 600 {
@@ -43,6 +46,9 @@ func TestSoundStateIsProvedBesideEverything(t *testing.T) {
 			&event.CreateStream{Name: name, ContentType: "text/plain", Messages: message("one")})
 		all.do(t, batch(t, run, asks(fmt.Sprint("i", i))), &event.CreateStream{Name: name + "-fork", Fork: &event.Fork{Source: name}},
 			&event.CreateStream{Name: name + "-run", Fork: &event.Fork{Source: event.StreamName(run), OfRun: true}})
+		if i == 300 {
+			await.Until(t, "a scrub has ended meanwhile", func() bool { return proofs.Load() > 0 || t.Failed() })
+		}
 		if i%3 > 0 {
 			all.do(t, event.DeleteRun{Run: run}, event.DeleteStream{Name: name})
 		}
@@ -52,9 +58,6 @@ func TestSoundStateIsProvedBesideEverything(t *testing.T) {
 	}
 	stop()
 	proving.Wait()
-	if proofs == 0 {
-		t.Error("nothing was proved meanwhile")
-	}
 	all.flushNow(t)
 	if r, err := m.store.Prove(func(int) error { return nil }); err != nil || r.Runs != 200 {
 		t.Errorf("at the end: %d runs, %v", r.Runs, err)
@@ -64,6 +67,10 @@ func TestSoundStateIsProvedBesideEverything(t *testing.T) {
 // TestScrubEndsWithItsState: a restore or a close does not wait until a running scrub has finished.
 func TestScrubEndsWithItsState(t *testing.T) {
 	t.Parallel()
+	synctest.Test(t, scrubEndsWithItsState) // the scrub is slow only in virtual time, so it cannot finish before the close
+}
+
+func scrubEndsWithItsState(t *testing.T) {
 	m := open(t, t.TempDir())
 	for i := range 40 {
 		m.do(t, batch(t, event.RunID(fmt.Sprint("r", i)), started, fmt.Sprintf(`{"type":"CUSTOM","name":"n","value":"%01000000d"}`, i)))
@@ -71,9 +78,7 @@ func TestScrubEndsWithItsState(t *testing.T) {
 	m.flushNow(t)
 	ended := make(chan error)
 	go func() { ended <- m.Scrub(t.Context()) }()
-	for m.metrics.readSoFar(t) == 0 {
-		time.Sleep(time.Millisecond) // poll
-	}
+	await.Until(t, "the scrub has begun", func() bool { return m.metrics.readSoFar(t) > 0 })
 	m.close(t)
 	if err := <-ended; !errors.Is(err, errReplaced) {
 		t.Fatalf("the scrub ended with %v", err)

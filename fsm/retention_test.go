@@ -15,6 +15,7 @@ import (
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/fsm/badgerdb"
 	"github.com/runlog/runlog/fsm/stored"
+	"github.com/runlog/runlog/internal/test/await"
 )
 
 // endedRuns creates the ended runs r0 to r<n-1> in one thread.
@@ -240,7 +241,7 @@ func TestDamagedRunBlocksNoPurge(t *testing.T) {
 	}
 	m.close(t)
 	fatal := make(chan error, 1)
-	again, err := Open(Config{Dir: dir, FlushInterval: time.Hour, Fatal: func(err error) { fatal <- err }})
+	again, err := Open(Config{Dir: dir, FlushInterval: time.Hour, FlushTimeout: await.Limit, Fatal: func(err error) { fatal <- err }})
 	if err != nil {
 		t.Fatal(err)
 	}

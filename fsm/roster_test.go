@@ -11,6 +11,7 @@ import (
 
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/fsm/stored"
+	"github.com/runlog/runlog/internal/test/await"
 )
 
 // The roster, and the new id of a restored cluster, survive a restart, an export and a backup.
@@ -18,7 +19,7 @@ func TestRoster(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	open := func(dir string) *Machine {
-		m, err := Open(Config{Dir: dir, Fatal: func(err error) { t.Error(err) }})
+		m, err := Open(Config{Dir: dir, FlushTimeout: await.Limit, Fatal: func(err error) { t.Error(err) }})
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -14,6 +14,7 @@ import (
 
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/fsm/stored"
+	"github.com/runlog/runlog/internal/test/await"
 )
 
 // hangingDisk is a log to which Badger writes during a commit. It can hang there, as a disk does.
@@ -57,7 +58,7 @@ func coldState(t *testing.T, log *slog.Logger) *machine {
 	}
 	m.close(t)
 	cfg := m.cfg
-	cfg.Logger, cfg.FlushTimeout = log, time.Hour
+	cfg.Logger = log
 	again, err := Open(cfg)
 	if err != nil {
 		t.Fatal(err)
@@ -124,7 +125,7 @@ func TestAppendsDoNotWaitForTheDisk(t *testing.T) {
 	for what := range readers {
 		left = append(left, what)
 	}
-	late := time.After(20 * time.Second)
+	late := time.After(await.Limit)
 	for len(left) > 0 {
 		select {
 		case what := <-done:
@@ -220,7 +221,7 @@ func TestDeletedWhileRead(t *testing.T) {
 func TestReadDuringDeletion(t *testing.T) {
 	t.Parallel()
 	fatal := make(chan error, 1)
-	m, err := Open(Config{Dir: t.TempDir(), FlushInterval: time.Millisecond, TailCacheBytes: 1, Fatal: func(err error) { fatal <- err }})
+	m, err := Open(Config{Dir: t.TempDir(), FlushInterval: time.Millisecond, FlushTimeout: await.Limit, TailCacheBytes: 1, Fatal: func(err error) { fatal <- err }})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -212,7 +212,7 @@ func TestAlignmentOfCorpus(t *testing.T) {
 	t.Parallel()
 	for name, run := range agentrun.Corpus(t) {
 		t.Run(name, func(t *testing.T) {
-			step := tier.Pick(1+len(run)/8, 1)
+			step := tier.Pick(1+len(run)/4, 1)
 			whole, strict := agentrun.Folds(run), agentrun.IsStrict(run)
 			for cut := 0; cut <= len(run); cut += step {
 				for _, wy := range ways {

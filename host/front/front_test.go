@@ -12,7 +12,8 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
-	"time"
+
+	"github.com/runlog/runlog/internal/test/await"
 )
 
 func TestGuard(t *testing.T) {
@@ -138,7 +139,7 @@ func TestStreamOutlivesWorkers(t *testing.T) {
 		served.Add(1)
 		<-r.Context().Done()
 	}
-	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
+	ctx, cancel := context.WithTimeout(t.Context(), await.Limit)
 	defer cancel()
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, server.URL+"/v1/acp/c", nil)
 	if err != nil {

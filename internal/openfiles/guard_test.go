@@ -10,9 +10,10 @@ import (
 	"sync"
 	"syscall"
 	"testing"
-	"time"
 
 	"pgregory.net/rapid"
+
+	"github.com/runlog/runlog/internal/test/await"
 )
 
 // With any limit, each party gets some descriptors, and together they get no more than the limit.
@@ -86,7 +87,7 @@ func TestGuardMakesRoom(t *testing.T) {
 
 	get := func(path string) io.ReadCloser {
 		// A separate transport, so that this client keeps its connection.
-		client := &http.Client{Transport: &http.Transport{}, Timeout: 20 * time.Second}
+		client := &http.Client{Transport: &http.Transport{}, Timeout: await.Limit}
 		r, err := client.Get("http://" + l.Addr().String() + path)
 		if err != nil {
 			t.Errorf("get %s: %v", path, err)
@@ -111,11 +112,7 @@ func TestGuardMakesRoom(t *testing.T) {
 	readers = append(readers, get("/wait")) // now no connection is idle
 	answered := make(chan io.ReadCloser, 1)
 	go func() { answered <- get("/") }()
-	for began := time.Now(); !log.holds("clients hold all connections"); time.Sleep(time.Millisecond) {
-		if time.Since(began) > 20*time.Second {
-			t.Fatal("the log does not say why a client waits")
-		}
-	}
+	await.Until(t, "the log says why a client waits", func() bool { return log.holds("clients hold all connections") })
 	close(release)
 	(<-answered).Close()
 	for _, r := range readers {
