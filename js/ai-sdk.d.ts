@@ -52,13 +52,26 @@ export interface WatchedChat {
   resumeStream(): Promise<void>;
 }
 
+/** A message of the chat that waits for its turn. `log.cancel(runId)` removes it. */
+export interface QueuedMessage {
+  messageId: string;
+  runId: string;
+}
+
+export interface WatchOptions {
+  /** Gets the errors that belong to no request of the chat. The default is `console.error`. */
+  onError?: (error: unknown) => void;
+  /** Gets the queue of the thread, oldest first, at the start and after each change. */
+  onQueue?: (queued: QueuedMessage[]) => void;
+}
+
 export interface RunlogTransport {
   /**
-   * Loads the history of a chat, joins the answers that other tabs have begun, and sets the messages of the log after each
-   * run. While a chat is watched, `stop()` cancels its run. Returns a function that ends this. `onError` gets the errors
-   * that belong to no request of the chat. The default is `console.error`.
+   * Loads the history of a chat, joins the answers that other tabs have begun, and sets the messages of the log before and
+   * after each run. Queued messages come last. While a chat is watched, `stop()` cancels the answer in progress. Returns a
+   * function that ends this.
    */
-  watch(chat: WatchedChat, options?: { onError?: (error: unknown) => void }): () => void;
+  watch(chat: WatchedChat, options?: WatchOptions): () => void;
 }
 
 /** Returns the transport for `useChat`. The id of a chat is the id of its thread. A host answers with `serve`. */

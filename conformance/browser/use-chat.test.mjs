@@ -175,9 +175,9 @@ function conversations(begin, open) {
     await press(tab, "Stop");
     await until("the cancel", () => example.printed("run ").some((line) => line.includes("is cancelled")));
     await send(tab, "Book the Old Mill");
-    const talk = await shows(tab, ["Plan a long trip", /^Tip [^?]*$/, "Book the Old Mill", promise, /needs your approval/]);
+    // The host can write more until it learns of the cancel. A new tab has only the text of the log.
+    const talk = await shows(await open(example, "stop"), ["Plan a long trip", /^Tip [^?]*$/, "Book the Old Mill", promise, /needs your approval/]);
     assert.ok(talk[1].startsWith(half));
-    await tab.reload();
     await shows(tab, talk);
   });
 }

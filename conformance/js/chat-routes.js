@@ -29,7 +29,8 @@ export function routes(store, adapter) {
     async GET(/** @type {Request} */ request) {
       const threadId = new URL(request.url).searchParams.get("threadId");
       if (!threadId) return resumeServerSentEventsResponse({ adapter: store.durability(request) });
-      const [messages, activeRun] = await Promise.all([threads.loadThread(threadId), runs.findActiveRun(threadId)]);
+      const activeRun = await runs.findActiveRun(threadId); // first, because a run saves its messages before it ends
+      const messages = await threads.loadThread(threadId);
       return Response.json({ messages: modelMessagesToUIMessages(messages), activeRun });
     },
     async cancel(/** @type {Request} */ request) {

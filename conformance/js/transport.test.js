@@ -190,6 +190,22 @@ describe("a chat", () => {
     assert.deepEqual([await runsOf("stop"), heard(model)], [["cancelled", "completed"], "Hi,half,More"]);
   });
 
+  it("shows what the host has written between stop() and the cancel, before the next answer", async () => {
+    const [more, written] = [gate(), gate()];
+    const client = runlog(cluster.urls, { fetch: async (url, init) => (String(url).endsWith("/cancel") && (await written()), fetch(url, init)) });
+    const delta = (/** @type {string} */ delta) => ({ type: "text-delta", id: "0", delta });
+    serve("late-stop", { model: inTurn([{ type: "text-start", id: "0" }, delta("half"), more, delta("way"), gate()], text("next", gate())) });
+    const chat = tab("late-stop", { client });
+    void chat.sendMessage({ text: "Hi" });
+    await shows(chat, "Hi|half", "streaming");
+    await chat.stop();
+    void chat.sendMessage({ text: "More" });
+    more.open();
+    await until("more text", async () => (await log.history("late-stop")).messages[1].content === "halfway");
+    written.open();
+    await shows(chat, "Hi|halfway|More|next", "streaming");
+  });
+
   it("cancels a run that is stopped before it exists", async () => {
     const chat = tab("early");
     const sent = chat.sendMessage({ parts: [{ type: "text", text: "Hi" }] });

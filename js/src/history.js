@@ -7,6 +7,7 @@ import { isStepRecord } from "./steps/events.js";
  * @typedef {import("./nodes.js").Nodes} Nodes
  * @typedef {import("../index.js").History} History
  * @typedef {import("../index.js").ThreadInfo & { runs: import("../index.js").RunInfo[] }} Thread `runs` has the newest run
+ *   that has had its turn
  * @typedef {History & { runIds: string[] }} Branch `runIds` begins with the oldest run
  * @typedef {{ signal?: AbortSignal, patienceMs?: number }} Init
  */
@@ -33,13 +34,20 @@ export function withNewestAnswers({ messages, interrupts }, runId) {
 const lacksBranches = (error) => hasCode(error, "bad_request") && error.problem?.name === "scope";
 
 /**
- * readThread returns the newest run and the interrupts of a thread.
+ * readThread returns the newest run, the queue and the interrupts of a thread. It passes over queued and skipped runs.
  * @param {Nodes} nodes
  * @param {string} threadId
  * @param {Init} [init]
  * @returns {Promise<Thread>}
  */
-export const readThread = (nodes, threadId, init) => nodes.json(threadPath(threadId, "?messages=false&limit=1&consistency=linearizable"), init);
+export async function readThread(nodes, threadId, init) {
+  const read = (/** @type {string} */ query) => nodes.json(threadPath(threadId, `?messages=false&consistency=linearizable&${query}`), init);
+  const thread = await read("limit=1");
+  for (let page = thread; ; page = await read(`limit=100&before=${encodeURIComponent(page.nextCursor)}`)) {
+    const run = page.runs.find((/** @type {import("../index.js").RunInfo} */ { skipped, wait }) => !skipped && wait?.for !== "thread") ?? thread.activeRun;
+    if (run || !page.nextCursor) return { ...thread, runs: run ? [run] : [] };
+  }
+}
 
 /**
  * readBranch returns the branch of a run, by default of the newest one.

@@ -4,12 +4,14 @@ import { hasCode } from "../error.js";
 import { readBranch, readThread } from "../history.js";
 import { runPath } from "../nodes.js";
 import { resultEvent } from "../steps/events.js";
+import { tail } from "../tail.js";
 import { outputMetadata } from "./marks.js";
 import { answerId, fromUIMessage, sameCall, toUIMessages } from "./ui-messages.js";
 
 /**
  * @typedef {import("../client.js").Client} Client
  * @typedef {import("../history.js").Branch} Branch
+ * @typedef {{ chatId: string, messages: any[], body?: object }} ChatRequest
  * @typedef {Object} Reply the answer that a request of a chat streams
  * @property {string} messageId
  * @property {any[]} parts what earlier runs have added to it
@@ -19,29 +21,86 @@ import { answerId, fromUIMessage, sameCall, toUIMessages } from "./ui-messages.j
 /**
  * send creates the run for the last messages of a chat.
  * @param {Client} log
- * @param {{ chatId: string, messages: any[], body?: object }} request
+ * @param {ChatRequest} request
+ * @param {Set<string>} delivered the ids of questions that have reached the log
  * @returns {Promise<Reply>}
  */
-export async function send(log, { chatId, messages, body }) {
-  const last = messages.at(-1);
+export async function send(log, request, delivered) {
+  const last = request.messages.at(-1);
   if (!last) throw new TypeError("the chat has no message to send");
-  const thread = await readThread(log._nodes, log._tenant.inCluster(chatId));
-  const branch = await readBranch(log._nodes, thread);
-  const ask = async (/** @type {object} */ input, /** @type {import("../../index.js").AskOptions} */ options) => {
-    const { runId } = await log.ask({ ...input, forwardedProps: body }, { threadId: chatId, onBusy: "reject", ...options });
-    return log._tenant.inCluster(runId);
-  };
-  if (last.role !== "assistant") {
-    const runId = await ask({ messages: newMessages(messages, branch).map(fromUIMessage), resume: resumeOf(branch, []) }, await parentOf(log, branch, last.id));
-    return { runId, messageId: answerId(last.id), parts: [] };
+  if (last.role === "assistant") return sendDecisions(log, request);
+  for (let retries = 3; ; retries--) {
+    try {
+      return { runId: await sendQuestion(log, request, delivered), messageId: answerId(last.id), parts: [] };
+    } catch (error) {
+      if (retries === 0 || !hasCode(error, "interrupt_not_pending")) throw error; // another tab was faster
+    }
   }
-  const reply = { messageId: last.id, parts: last.parts };
+}
+
+/**
+ * cancel resolves when a run has ended.
+ * @param {Client} log
+ * @param {string} runId
+ */
+export async function cancel(log, runId) {
+  await log.cancel(runId);
+  for await (const _ of tail(log._nodes, runId, {}));
+}
+
+/**
+ * @param {Client} log
+ * @param {ChatRequest} request
+ * @param {object} input
+ * @param {import("../../index.js").AskOptions} options
+ */
+async function ask(log, { chatId, body }, input, options) {
+  const { runId } = await log.ask({ ...input, forwardedProps: body }, { threadId: chatId, onBusy: "reject", ...options });
+  return log._tenant.inCluster(runId);
+}
+
+/**
+ * sendQuestion returns the run that answers the last message. A new question joins the queue of the thread.
+ * @param {Client} log
+ * @param {ChatRequest} request
+ * @param {Set<string>} delivered
+ * @returns {Promise<string>}
+ */
+async function sendQuestion(log, request, delivered) {
+  const { chatId, messages } = request;
+  const last = messages.at(-1);
+  const [thread, canQueue] = await Promise.all([readThread(log._nodes, log._tenant.inCluster(chatId)), log._level.hasClaims()]);
+  const { queued = [] } = thread;
+  const waiting = queued.find((run) => run.messages.some(({ id }) => id === last.id));
+  if (waiting) {
+    const logged = waiting.messages.find(({ id }) => id === last.id);
+    if (JSON.stringify(logged?.content) === JSON.stringify(fromUIMessage(last).content)) return waiting.runId;
+    await cancel(log, waiting.runId); // the user has edited the question before its turn
+    return sendQuestion(log, request, delivered);
+  }
+  const branch = await readBranch(log._nodes, thread);
+  const known = new Set([...delivered, ...[branch, ...queued].flatMap((holder) => holder.messages.map(({ id }) => id))]);
+  const input = { messages: newMessages(messages, known).map(fromUIMessage), resume: resumeOf(branch, []) };
+  const appended = canQueue ? { onBusy: /** @type {const} */ ("enqueue") } : { parentRunId: branch.runIds.at(-1) };
+  return ask(log, request, input, (await replacing(log, branch, last.id)) ?? appended);
+}
+
+/**
+ * sendDecisions continues the last answer.
+ * @param {Client} log
+ * @param {ChatRequest} request
+ * @returns {Promise<Reply>}
+ */
+async function sendDecisions(log, request) {
+  const answer = request.messages.at(-1);
+  const reply = { messageId: answer.id, parts: answer.parts };
+  const thread = await readThread(log._nodes, log._tenant.inCluster(request.chatId));
   const [run] = thread.runs;
-  const input = run?.ended && (await continuation(log, run, branch, last));
+  const input = run?.ended && (await continuation(log, run, await readBranch(log._nodes, thread), answer));
   if (!input) return reply;
   try {
     const { runId: parentRunId } = run;
-    return { ...reply, runId: await ask(input, { parentRunId, key: await digest(`after\0${parentRunId}`) }) }; // all tabs have this key
+    return { ...reply, runId: await ask(log, request, input, { parentRunId, key: await digest(`after\0${parentRunId}`) }) }; // all tabs have this key
   } catch (error) {
     if (hasCode(error, "interrupt_not_pending", "thread_busy")) return reply;
     throw error;
@@ -51,30 +110,27 @@ export async function send(log, { chatId, messages, body }) {
 /**
  * newMessages returns the question, and the questions directly before it that have not reached the log.
  * @param {any[]} messages
- * @param {Branch} branch
+ * @param {Set<string>} known
  */
-function newMessages(messages, branch) {
-  const known = new Set(branch.messages.map(({ id }) => id));
-  const before = messages.slice(0, -1);
-  return messages.slice(before.findLastIndex(({ id, role }) => role !== "user" || known.has(id)) + 1);
+function newMessages(messages, known) {
+  return messages.slice(messages.slice(0, -1).findLastIndex(({ id, role }) => role !== "user" || known.has(id)) + 1);
 }
 
 /**
- * parentOf says which run a question follows. If the branch has the question already, the user has edited it or wants
- * another answer. The new run then replaces the run that has asked it.
+ * replacing returns nothing for a new question. If the branch has the question already, the user has edited it or wants
+ * another answer. The new run then takes the place of the run that has asked it.
  * @param {Client} log
  * @param {Branch} branch
  * @param {string} questionId
  */
-async function parentOf(log, { messages, runIds }, questionId) {
-  if (messages.some(({ id }) => id === questionId)) {
-    for (let i = runIds.length - 1; i >= 0; i--) {
-      const started = await eventAt(log, runIds[i], 0);
-      if (!started?.input?.messages?.some((/** @type {any} */ { id }) => id === questionId)) continue;
-      return i > 0 ? { parentRunId: runIds[i - 1] } : { newBranch: true };
-    }
+async function replacing(log, { messages, runIds }, questionId) {
+  if (!messages.some(({ id }) => id === questionId)) return undefined;
+  for (let i = runIds.length - 1; i >= 0; i--) {
+    const started = await eventAt(log, runIds[i], 0);
+    if (!started?.input?.messages?.some((/** @type {any} */ { id }) => id === questionId)) continue;
+    return i > 0 ? { parentRunId: runIds[i - 1] } : { newBranch: true };
   }
-  return { parentRunId: runIds.at(-1) };
+  return undefined;
 }
 
 /**

@@ -1,14 +1,26 @@
 import { readBranch, readThread } from "../history.js";
+import { runPath } from "../nodes.js";
 import { follow } from "../tail.js";
 import { replyOf } from "./request.js";
 import { sameCall, toUIMessages } from "./ui-messages.js";
 
-/** Watcher keeps a chat equal to its thread: it loads the history, and joins the answers that other tabs have begun. */
+/**
+ * @typedef {import("../history.js").Thread} Thread
+ * @typedef {import("./request.js").Reply} Reply
+ * @typedef {() => void} Update changes the chat. It is called only if no request has changed since the thread was read
+ */
+
+/** Watcher keeps a chat equal to its thread: it loads the history and the queue, and joins the answers that other tabs have begun. */
 export class Watcher {
   #nodes;
+  #tenant;
   #conversation;
   #chat;
+  #onQueue;
+  /** The ids of the runs that `onQueue` has got last. @type {string | undefined} */
+  #reported;
   #stop = new AbortController();
+  #init = { signal: this.#stop.signal, patienceMs: Infinity };
   /** @type {Promise<unknown>} */
   #loading;
   #loadWaits = false;
@@ -17,12 +29,14 @@ export class Watcher {
 
   /**
    * @param {import("../client.js").Client} log
-   * @param {import("./transport.js").Conversation} conversation
+   * @param {import("./conversation.js").Conversation} conversation
    * @param {any} chat a Chat, or what `useChat` returns. Only its functions are up to date
-   * @param {(error: unknown) => void} onError
+   * @param {import("../../ai-sdk.js").WatchOptions} options
    */
-  constructor(log, conversation, chat, onError) {
+  constructor(log, conversation, chat, { onError = console.error, onQueue }) {
     this.#nodes = log._nodes;
+    this.#tenant = log._tenant;
+    this.#onQueue = onQueue;
     this.#conversation = conversation;
     this.#chat = chat;
     this.onError = (/** @type {unknown} */ error) => void (this.#stop.signal.aborted || onError(error));
@@ -39,18 +53,18 @@ export class Watcher {
 
   /** refresh loads the thread again, after the load in progress. */
   refresh() {
-    if (this.#loadWaits) return;
+    if (this.#loadWaits) return this.#loading;
     this.#loadWaits = true;
-    this.#loading = this.#loading.then(() => {
+    return (this.#loading = this.#loading.then(() => {
       this.#loadWaits = false;
-      return this.#conversation.busy ? undefined : this.#load(false); // the end of the request refreshes again
-    }).catch(this.onError);
+      return this.#load(false);
+    }).catch(this.onError));
   }
 
   /** @param {string} after */
   async #follow(after) {
     for await (const { event } of follow(this.#nodes, this.#conversation.threadId, { after, signal: this.#stop.signal })) {
-      if (event.type.startsWith("RUN_")) this.refresh();
+      if (event.type.startsWith("RUN_") || (event.type === "CUSTOM" && event.name === "runlog.queued")) void this.refresh();
     }
   }
 
@@ -60,25 +74,78 @@ export class Watcher {
    */
   async #load(isFirst) {
     const conversation = this.#conversation;
-    const init = { signal: this.#stop.signal, patienceMs: Infinity };
-    const { version } = conversation;
-    await conversation.stopped;
-    const thread = await readThread(this.#nodes, conversation.threadId, init);
-    const [run] = thread.runs;
-    if (isFirst && run?.ended) this.streamed.add(run.runId);
-    const joins = run?.tail > 0 && !this.streamed.has(run.runId);
-    if (run && !run.ended && !joins) return thread.cursor; // the end of the run refreshes again
-    const messages = toUIMessages(await readBranch(this.#nodes, thread, { ...init, at: joins ? 1 : undefined }));
-    if (init.signal.aborted || conversation.busy || conversation.version !== version) return thread.cursor;
-    if (joins) {
-      this.#show(() => messages);
-      this.#join(replyOf(run.runId, messages));
-    } else {
-      const waits = run?.status === "waiting" || run?.status === "completed";
-      const unsent = conversation.unsent.filter(({ id }) => !messages.some((message) => message.id === id));
-      this.#show((shown) => [...(waits ? withDecisions(messages, shown) : messages), ...unsent]);
+    for (; ; isFirst = false) {
+      const { version } = conversation;
+      await conversation.stopped;
+      const thread = await readThread(this.#nodes, conversation.threadId, this.#init);
+      const [run] = thread.runs;
+      if (isFirst && run?.ended) this.streamed.add(run.runId);
+      const [request] = conversation.requests;
+      const update = await (request ? this.#around(request, thread) : this.#whole(thread));
+      if (this.#stop.signal.aborted) return thread.cursor;
+      if (conversation.version !== version) continue;
+      this.#report(thread);
+      update?.();
+      return thread.cursor;
     }
-    return thread.cursor;
+  }
+
+  /**
+   * whole shows a thread in a chat that has no open request.
+   * @param {Thread} thread
+   * @returns {Promise<Update | undefined>}
+   */
+  async #whole(thread) {
+    const [run] = thread.runs;
+    const joins = run?.tail > 0 && !this.streamed.has(run.runId);
+    if (run && !run.ended && !joins) return undefined; // the end of the run refreshes again
+    const messages = toUIMessages(await readBranch(this.#nodes, thread, { ...this.#init, at: joins ? 1 : undefined }));
+    const waits = run?.status === "waiting" || run?.status === "completed";
+    if (!joins) return () => this.#show((shown) => this.#withQueue(waits ? withDecisions(messages, shown) : messages, thread));
+    return () => {
+      const reply = replyOf(run.runId, messages);
+      this.#show(() => this.#withQueue(withAnswer(messages, reply), thread));
+      this.#join(reply);
+    };
+  }
+
+  /**
+   * around shows the messages around the answer of the oldest request. The end of the request refreshes again.
+   * @param {import("./conversation.js").Request} request
+   * @param {Thread} thread
+   * @returns {Promise<Update | undefined>}
+   */
+  async #around({ reply, streams, over }, thread) {
+    if (!reply?.runId) return undefined;
+    const { runId, messageId } = reply;
+    const isNewest = runId === thread.runs[0]?.runId;
+    const answerIn = (/** @type {any[]} */ shown) => shown.findLastIndex(({ id }) => id === messageId);
+    if (streams) return () => isNewest && this.#show((shown) => (answerIn(shown) < 0 ? shown : this.#withQueue(shown.slice(0, answerIn(shown) + 1), thread)));
+    // The SDK can stop only its newest request. So this one must end, before the chat joins the answer to another tab.
+    if (thread.queued?.some((run) => run.runId === runId)) return () => over.abort();
+    if (!isNewest && (await this.#nodes.json(runPath(runId, "?consistency=linearizable"), this.#init)).skipped) return () => over.abort();
+    const messages = withAnswer(toUIMessages(await readBranch(this.#nodes, thread, { ...this.#init, runId, at: 1 })), reply);
+    if (isNewest) return () => this.#show(() => this.#withQueue(messages, thread));
+    return () => this.#show((shown) => joined(messages, shown.slice(shown.findLastIndex(({ role }) => role === "assistant") + 1)));
+  }
+
+  /**
+   * withQueue adds the questions that wait for their turn, and those that have not reached the log.
+   * @param {any[]} messages
+   * @param {Thread} thread
+   */
+  #withQueue(messages, { queued = [] }) {
+    return joined(messages, [...queued.flatMap(questionsOf), ...this.#conversation.unsent]);
+  }
+
+  /** @param {Thread} thread */
+  #report({ queued = [] }) {
+    const runIds = JSON.stringify(queued.map(({ runId }) => runId));
+    if (runIds === this.#reported) return;
+    this.#reported = runIds;
+    const questions = queued.flatMap((run) => questionsOf(run).map(({ id }) => ({ messageId: id, runId: this.#tenant.inProgram(run.runId) })));
+    for (const { messageId } of questions) this.#conversation.delivered.add(messageId);
+    this.#onQueue?.(questions);
   }
 
   /** @param {(shown: any[]) => any[]} change */
@@ -87,13 +154,33 @@ export class Watcher {
     else this.#chat.messages = change(this.#chat.messages);
   }
 
-  /** @param {import("./request.js").Reply} reply */
+  /** @param {Reply} reply */
   #join(reply) {
     this.#conversation.joining = reply;
     Promise.resolve(this.#chat.resumeStream()).catch(this.onError);
     this.#conversation.joining = undefined;
   }
 }
+
+/** @param {{ messages: Array<Record<string, any>> }} run */
+const questionsOf = ({ messages }) => toUIMessages(messages.filter(({ role }) => role === "user"));
+
+/**
+ * joined returns two lists of messages as one, with each id once.
+ * @param {any[]} messages
+ * @param {any[]} later
+ */
+function joined(messages, later) {
+  const ids = new Set(messages.map(({ id }) => id));
+  return [...messages, ...later.filter(({ id }) => !ids.has(id) && ids.add(id))];
+}
+
+/**
+ * withAnswer gives an answer its place. Without it, the SDK would put the answer behind the queued questions.
+ * @param {any[]} messages
+ * @param {Reply} reply
+ */
+const withAnswer = (messages, { messageId, parts }) => joined(messages, [{ id: messageId, role: "assistant", parts }]);
 
 /**
  * withDecisions returns the messages of the log, with the approvals and tool outputs that the page has not sent yet.

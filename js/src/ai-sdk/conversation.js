@@ -1,0 +1,216 @@
+// The requests of one chat. The SDK starts a request for each message at once, and `stop()` aborts only the newest one.
+// So the requests take turns here, and an abort ends all of them.
+import { readBranch, readThread } from "../history.js";
+import { pause, unlessAborted } from "../pause.js";
+import { tail } from "../tail.js";
+import { Chunks, earlierChunks } from "./chunks.js";
+import { cancel, replyOf, send } from "./request.js";
+import { toUIMessages } from "./ui-messages.js";
+
+/**
+ * @typedef {import("./request.js").Reply} Reply
+ * @typedef {Object} Request
+ * @property {Promise<Reply | undefined>} begun resolves when the run exists
+ * @property {Reply} [reply] the result of `begun`
+ * @property {boolean} streams whether the SDK writes the answer into the messages of the chat
+ * @property {AbortController} over ends the request
+ */
+
+/** The end of an answer sets the status `ready`, although the next request is open. Only a new part changes it again. */
+const showsWork = [{ type: "text-start", id: "work" }, { type: "reset-step" }];
+
+/** Conversation has the requests of one chat. Only the oldest one streams. */
+export class Conversation {
+  #log;
+  #resumes = 0;
+  /** Runs are created in the order of their messages. @type {Promise<unknown>} */
+  #sending = Promise.resolve();
+  /** The open requests, oldest first. @type {Request[]} */
+  requests = [];
+  /** @type {Set<import("./watcher.js").Watcher>} */
+  watchers = new Set();
+  /** Goes up with each change of a request. A history that was read before that may be out of date. */
+  version = 0;
+  /** Resolves when the run that the user has stopped has ended. @type {Promise<void>} */
+  stopped = Promise.resolve();
+  /** What a watcher wants the next `resume` to stream. @type {Reply | undefined} */
+  joining;
+  /** The ids of questions that have reached the log, even if no history has them. @type {Set<string>} */
+  delivered = new Set();
+  /** The questions at the end of the last request. @type {any[]} */
+  #questions = [];
+
+  /**
+   * @param {import("../client.js").Client} log
+   * @param {string} chatId
+   */
+  constructor(log, chatId) {
+    this.#log = log;
+    this.threadId = log._tenant.inCluster(chatId);
+  }
+
+  /** The questions that have not reached the log. They stay on the page, so that the user can send them again. */
+  get unsent() {
+    return this.#questions.filter(({ id }) => !this.delivered.has(id));
+  }
+
+  /** @param {any} request of the SDK */
+  send({ messages: [...messages], abortSignal, ...request }) {
+    abortSignal?.throwIfAborted();
+    const questions = messages.slice(messages.findLastIndex((/** @type {any} */ { role }) => role !== "user") + 1);
+    this.#questions = questions;
+    const begun = Promise.all([this.#sending, this.stopped]).then(async () => {
+      const reply = await send(this.#log, { ...request, messages }, this.delivered);
+      for (const { id } of questions) this.delivered.add(id);
+      return reply;
+    });
+    this.#sending = begun.catch(() => {});
+    return this.#request(begun, abortSignal, { earlier: [...this.requests] });
+  }
+
+  /** @param {AbortSignal | undefined} signal */
+  resume(signal) {
+    signal?.throwIfAborted();
+    const { joining } = this;
+    this.#resumes++;
+    const begun = this.stopped.then(async () => {
+      if (joining) return joining;
+      const thread = await readThread(this.#log._nodes, this.threadId);
+      const [run] = thread.runs;
+      if (!run || run.ended) return undefined;
+      return replyOf(run.runId, toUIMessages(await readBranch(this.#log._nodes, thread, { at: Math.min(run.tail, 1) })));
+    });
+    return this.#request(begun, signal, { replays: true, isShown: joining !== undefined });
+  }
+
+  /**
+   * @param {Promise<Reply | undefined>} begun
+   * @param {AbortSignal | undefined} signal
+   * @param {object} options
+   * @param {Request[]} [options.earlier] they must end first. Their answers would also hide an error of this request
+   * @param {boolean} [options.replays] whether the chat builds the answer from its start
+   * @param {boolean} [options.isShown] whether the chat has the history before the answer
+   */
+  async #request(begun, signal, { earlier = [], replays = false, isShown = false }) {
+    const request = this.#open(begun);
+    const { over } = request;
+    const unlessOver = (/** @type {Promise<any>} */ promise) => unlessAborted(promise, over.signal);
+    signal?.addEventListener("abort", () => this.#abort(), { signal: over.signal });
+    try {
+      await unlessOver(Promise.all(earlier.map(endOf)));
+      const reply = await unlessOver(begun);
+      if (reply?.runId && !isShown) await unlessOver(this.#refresh());
+      over.signal.throwIfAborted();
+      if (reply) {
+        request.streams = true;
+        this.version++;
+        const first = replays ? [...earlierChunks(reply.parts)] : earlier.length > 0 && reply.parts.length === 0 ? showsWork : [];
+        return streamOf(this.#chunks(reply, first, over.signal), over);
+      }
+    } catch (error) {
+      if (over.signal.aborted) begun.catch((failure) => [...this.watchers][0]?.onError(failure)); // the SDK no longer listens
+      over.abort();
+      throw error;
+    }
+    over.abort();
+    return null;
+  }
+
+  /**
+   * open counts a request as open until it is over.
+   * @param {Promise<Reply | undefined>} begun
+   */
+  #open(begun) {
+    /** @type {Request} */
+    const request = { begun, streams: false, over: new AbortController() };
+    this.requests.push(request);
+    this.version++;
+    begun.then((reply) => {
+      request.reply = reply;
+      this.version++;
+      if (this.requests[0] !== request) void this.#refresh();
+    }, () => {});
+    request.over.signal.addEventListener("abort", () => {
+      this.requests = this.requests.filter((open) => open !== request);
+      this.version++;
+      if (request.streams) this.#seen(request);
+      void this.#refresh();
+    });
+    return request;
+  }
+
+  #refresh() {
+    return Promise.all([...this.watchers].map((watcher) => watcher.refresh()));
+  }
+
+  /**
+   * seen keeps the watchers from joining the run of a request.
+   * @param {Request} request
+   */
+  #seen({ begun }) {
+    for (const watcher of this.watchers) begun.then((reply) => reply?.runId && watcher.streamed.add(reply.runId), () => {});
+  }
+
+  /** abort ends all requests. The runs behind the oldest one stay in the queue, and a watcher joins them at their turn. */
+  #abort() {
+    const [oldest] = this.requests;
+    this.#seen(oldest);
+    this.stopped = Promise.all([this.stopped, this.#cancel(oldest)]).then(() => {});
+    for (const { over } of this.requests) over.abort();
+  }
+
+  /**
+   * cancel ends the run of an aborted request, if the user has stopped it. The SDK also aborts when it resumes a second time,
+   * and when React unmounts the chat. An unmount ends `watch` directly after the abort.
+   * @param {Request} request
+   */
+  async #cancel({ begun }) {
+    const before = [...this.watchers];
+    const resumes = this.#resumes;
+    await pause(0);
+    const watcher = before.find((watcher) => this.watchers.has(watcher));
+    if (!watcher || resumes !== this.#resumes) return;
+    const runId = (await begun.catch(() => undefined))?.runId;
+    if (runId) await cancel(this.#log, runId).catch(watcher.onError);
+  }
+
+  /**
+   * @param {Reply} reply
+   * @param {any[]} first the chunks before those of the run
+   * @param {AbortSignal} signal
+   * @returns {AsyncGenerator<any, void, void>}
+   */
+  async *#chunks({ runId, messageId, parts }, first, signal) {
+    yield { type: "start", messageId };
+    if (!runId) return yield { type: "finish", finishReason: "interrupted" }; // or `sendAutomaticallyWhen` would send it again
+    const chunks = new Chunks(parts);
+    for await (const { offset, event } of tail(this.#log._nodes, runId, { signal })) {
+      if (offset === 0) yield* first;
+      yield* chunks.of(event);
+    }
+  }
+}
+
+/** @param {Request} request */
+const endOf = ({ over: { signal } }) => signal.aborted || new Promise((done) => signal.addEventListener("abort", done));
+
+/**
+ * streamOf returns the stream of a request, and ends the request with it. If the request ends first, the SDK sees an abort.
+ * @param {AsyncGenerator<any, void, void>} chunks
+ * @param {AbortController} over
+ */
+function streamOf(chunks, over) {
+  return new ReadableStream({
+    async pull(controller) {
+      const { done, value } = await unlessAborted(chunks.next(), over.signal).catch((error) => {
+        over.abort();
+        throw error;
+      });
+      if (!done) controller.enqueue(value);
+      if (!done && value.type !== "error") return;
+      over.abort();
+      controller.close();
+    },
+    cancel: () => void setTimeout(() => over.abort()), // the abort of the request may follow, and must still count
+  }, { highWaterMark: 0 });
+}
