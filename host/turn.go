@@ -4,7 +4,6 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
-	"sync"
 	"sync/atomic"
 	"time"
 
@@ -24,7 +23,7 @@ type turn struct {
 	over   context.Context // ends with the turn
 	close  context.CancelFunc
 
-	mu      sync.Mutex
+	mu      requestLock
 	run     *heldRun  // the newest run
 	asking  *question // the question that the client sees; nil: none
 	stopped bool      // the agent was asked to end the turn
@@ -118,7 +117,7 @@ func (h *Host) prompt(agent *process, run *heldRun, prompt json.RawMessage) erro
 
 // newTurn begins a turn with its first run. The caller has the session's token, and must end the turn.
 func (h *Host) newTurn(agent *process, run *heldRun) *turn {
-	t := &turn{h: h, s: run.session, agent: agent, native: run.session.nativeID(), resumed: make(chan struct{}, 1)}
+	t := &turn{h: h, s: run.session, agent: agent, native: run.session.nativeID(), mu: newRequestLock(), resumed: make(chan struct{}, 1)}
 	t.over, t.close = context.WithCancel(h.ctx)
 	h.working.Add(1)
 	t.mu.Lock()
