@@ -7,7 +7,6 @@ import (
 	"net/http"
 	"sync/atomic"
 	"testing"
-	"time"
 
 	"github.com/runlog/runlog/client"
 	"github.com/runlog/runlog/event"
@@ -158,17 +157,18 @@ func TestAppendFencedAfterUnknown(t *testing.T) {
 
 // TestAppendGivesUp: if no server answers, the error says that nothing was written.
 func TestAppendGivesUp(t *testing.T) {
-	t.Parallel()
-	c := connect(t, client.Config{Servers: []string{deadServer(t), deadServer(t)}, RetryFor: 100 * time.Millisecond})
-	_, err := c.Append(context.Background(), batch(1))
-	if !errors.Is(err, client.ErrUnavailable) || errors.Is(err, client.ErrOutcomeUnknown) {
-		t.Fatal(err)
-	}
-	ctx, cancel := context.WithCancel(context.Background())
-	cancel()
-	if _, err := c.Append(ctx, batch(1)); !errors.Is(err, context.Canceled) {
-		t.Fatal(err)
-	}
+	inBubble(t, func(t *testing.T, b *bubble) {
+		c := b.client(b.deadServer(), "http://also-dead:80")
+		_, err := c.Append(context.Background(), batch(1))
+		if !errors.Is(err, client.ErrUnavailable) || errors.Is(err, client.ErrOutcomeUnknown) {
+			t.Fatal(err)
+		}
+		ctx, cancel := context.WithCancel(context.Background())
+		cancel()
+		if _, err := c.Append(ctx, batch(1)); !errors.Is(err, context.Canceled) {
+			t.Fatal(err)
+		}
+	})
 }
 
 // TestAppendHungServer: a server that hangs costs only one attempt if the append can be retried.

@@ -5,27 +5,27 @@ import (
 	"fmt"
 	"net"
 	"net/http"
-	"sync"
 	"syscall"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"github.com/runlog/runlog/client"
+	"github.com/runlog/runlog/internal/test/pipes"
 )
 
 // bubble has servers and clients in virtual time. It is for tests in which a time limit must pass, and no other one may.
 // Pipes replace the sockets, because virtual time does not pass while a goroutine waits for a socket.
 type bubble struct {
 	t       *testing.T
-	servers map[string]*pipes // by address; a test adds one only while no request is running
+	servers map[string]*pipes.Listener // by address; a test adds one only while no request is running
 }
 
 // inBubble runs a test in virtual time, in parallel with others.
 func inBubble(t *testing.T, test func(*testing.T, *bubble)) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		test(t, &bubble{t, map[string]*pipes{}})
+		test(t, &bubble{t, map[string]*pipes.Listener{}})
 		time.Sleep(time.Minute) // a client ends its stream of appends by itself, and the bubble must not end before
 	})
 }
@@ -33,7 +33,7 @@ func inBubble(t *testing.T, test func(*testing.T, *bubble)) {
 // serve starts a server with the test's handler and returns its URL.
 func (b *bubble) serve(h http.HandlerFunc) string {
 	addr := fmt.Sprintf("n%d:80", len(b.servers))
-	l := &pipes{conns: make(chan net.Conn), closed: make(chan struct{})}
+	l := pipes.Listen(addr)
 	b.servers[addr] = l
 	s := &http.Server{Handler: h}
 	go s.Serve(l)
@@ -52,39 +52,10 @@ func (b *bubble) client(servers ...string) *client.Client {
 	return connect(b.t, client.Config{Servers: servers, HTTPClient: &http.Client{Transport: transport}})
 }
 
-func (b *bubble) dial(_ context.Context, _, addr string) (net.Conn, error) {
+func (b *bubble) dial(ctx context.Context, _, addr string) (net.Conn, error) {
 	l := b.servers[addr]
 	if l == nil {
 		return nil, syscall.ECONNREFUSED
 	}
-	near, far := net.Pipe()
-	select {
-	case l.conns <- far:
-		return near, nil
-	case <-l.closed:
-		return nil, syscall.ECONNREFUSED
-	}
+	return l.Dial(ctx)
 }
-
-// pipes is a listener that accepts pipes.
-type pipes struct {
-	conns  chan net.Conn
-	closed chan struct{}
-	once   sync.Once
-}
-
-func (l *pipes) Accept() (net.Conn, error) {
-	select {
-	case c := <-l.conns:
-		return c, nil
-	case <-l.closed:
-		return nil, net.ErrClosed
-	}
-}
-
-func (l *pipes) Close() error {
-	l.once.Do(func() { close(l.closed) })
-	return nil
-}
-
-func (l *pipes) Addr() net.Addr { return &net.UnixAddr{Name: "pipe", Net: "pipe"} }

@@ -12,6 +12,7 @@ import (
 
 	"github.com/runlog/runlog/client"
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/internal/test/await"
 )
 
 // fakeRun is a server with one leased run. It records all requests. If a fault is set, the fault answers
@@ -118,13 +119,8 @@ func (f *fakeRun) writes() []string {
 func (f *fakeRun) await(t *testing.T, prefix string) string {
 	t.Helper()
 	for {
-		select {
-		case s := <-f.answered:
-			if strings.HasPrefix(s, prefix) {
-				return s
-			}
-		case <-t.Context().Done():
-			t.Fatalf("the server is not asked for %q", prefix)
+		if s := await.Receive(t, "the server is asked for "+prefix, f.answered); strings.HasPrefix(s, prefix) {
+			return s
 		}
 	}
 }

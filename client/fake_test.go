@@ -12,6 +12,7 @@ import (
 	"github.com/runlog/runlog/client"
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/internal/freeport"
+	"github.com/runlog/runlog/internal/test/await"
 )
 
 // serve starts a server with the test's handler and returns its URL.
@@ -74,13 +75,10 @@ func appended(first, tail int, duplicate bool) http.HandlerFunc {
 	return reply(http.StatusOK, map[string]any{"firstOffset": first, "tail": tail, "duplicate": duplicate})
 }
 
-// patience is a time limit that no test reaches, also on a slow machine.
-const patience = time.Minute
-
 // newClient returns a client whose time limits do not pass. A test that needs one to pass runs in a [bubble].
 func newClient(t *testing.T, servers ...string) *client.Client {
 	t.Helper()
-	return connect(t, client.Config{Servers: servers, RetryFor: patience, AttemptTimeout: patience})
+	return connect(t, client.Config{Servers: servers, RetryFor: await.Limit, AttemptTimeout: time.Minute})
 }
 
 func connect(t *testing.T, cfg client.Config) *client.Client {

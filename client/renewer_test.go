@@ -12,6 +12,7 @@ import (
 
 	"github.com/runlog/runlog/client"
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/internal/test/await"
 )
 
 // fleet is a server that grants and renews every lease, except for runs that the test has marked as lost.
@@ -20,11 +21,10 @@ type fleet struct {
 	lost    map[event.RunID]bool
 	largest int                 // most runs in one request
 	renewed map[event.RunID]int // runs that were renewed in a request with others
-	asked   chan struct{}       // gets a token after each renewal
 }
 
 func newFleet() *fleet {
-	return &fleet{lost: map[event.RunID]bool{}, renewed: map[event.RunID]int{}, asked: make(chan struct{}, 1)}
+	return &fleet{lost: map[event.RunID]bool{}, renewed: map[event.RunID]int{}}
 }
 
 func (f *fleet) ServeHTTP(w http.ResponseWriter, r *http.Request) {
@@ -58,29 +58,17 @@ func (f *fleet) renewAll(w http.ResponseWriter, r *http.Request) {
 		f.renewed[h.RunID]++
 	}
 	f.largest = max(f.largest, len(asked.Runs))
-	select {
-	case f.asked <- struct{}{}:
-	default:
-	}
 	reply(http.StatusOK, map[string]any{"runs": answer})(w, r)
 }
 
 // until waits until the renewals satisfy a condition.
 func (f *fleet) until(t *testing.T, is func() bool) {
 	t.Helper()
-	for {
+	await.Until(t, "the leases are renewed", func() bool {
 		f.mu.Lock()
-		done := is()
-		f.mu.Unlock()
-		if done {
-			return
-		}
-		select {
-		case <-f.asked:
-		case <-t.Context().Done():
-			t.Fatal("it does not come to that")
-		}
-	}
+		defer f.mu.Unlock()
+		return is()
+	})
 }
 
 // TestHandlesAreRenewedTogether: the handles of one holder share requests of limited size. A handle that lost
@@ -166,10 +154,6 @@ func TestHoldersAreRenewedApart(t *testing.T) {
 				}
 				f.mu.Unlock()
 				w.WriteHeader(http.StatusServiceUnavailable) // a failed renewal does not end the handle
-				select {
-				case f.asked <- struct{}{}:
-				default:
-				}
 				return
 			}
 			f.ServeHTTP(w, r)

@@ -13,6 +13,7 @@ import (
 
 	"github.com/runlog/runlog/client"
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/internal/test/await"
 )
 
 // stream answers like a node with a run of n events, of which the last is terminal. It breaks each connection
@@ -59,7 +60,7 @@ func (s *stream) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 
 func offsets(t *testing.T, c *client.Client, from event.Offset) (got []event.Offset, err error) {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	ctx, cancel := context.WithTimeout(context.Background(), await.Limit)
 	defer cancel()
 	for rec, e := range c.Tail(ctx, "r", from) {
 		if e != nil {
@@ -245,9 +246,5 @@ func TestTailLeft(t *testing.T) {
 	for range c.Tail(context.Background(), "r", 0) {
 		break
 	}
-	select {
-	case <-closed:
-	case <-time.After(patience):
-		t.Fatal("the connection stays open")
-	}
+	await.Receive(t, "the connection is closed", closed)
 }
