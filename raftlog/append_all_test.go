@@ -59,6 +59,7 @@ func checkNumbered(t *testing.T, c *cluster, n int) {
 
 // Appends that are sent together are written in their order, also through a follower.
 func TestAppendAll(t *testing.T) {
+	t.Parallel()
 	inBubble(t, nil, func(t *testing.T, c *cluster) {
 		all := numbered(300, func(a *event.Append, _ int) *event.Append { return a })
 		for i, part := range [][]*event.Append{all[:150], all[150:]} {
@@ -75,7 +76,7 @@ func TestAppendAll(t *testing.T) {
 
 // Without a leader, appends wait. The next leader gets them in their order.
 func TestAppendAllIsHeldThroughAnElection(t *testing.T) {
-	skipIfShort(t)
+	t.Parallel()
 	inBubble(t, nil, func(t *testing.T, c *cluster) {
 		f := c.follower()
 		c.kill(c.leader())
@@ -90,7 +91,7 @@ func TestAppendAllIsHeldThroughAnElection(t *testing.T) {
 // While an answer waits for a slow client, its appends do not count as pending. Otherwise a few such clients would stop
 // all writes of the node.
 func TestAppendAllAnswersWithoutAdmission(t *testing.T) {
-	skipIfShort(t)
+	t.Parallel()
 	inBubble(t, func(_ string, c *Config) { c.MaxPending = 3 }, func(t *testing.T, c *cluster) {
 		node := c.nodes[c.leader()]
 		called := 0
@@ -114,7 +115,7 @@ func TestAppendAllAnswersWithoutAdmission(t *testing.T) {
 // If the leader is lost after it has committed, numbered appends are repeated and found to be written. For others the
 // outcome is unknown. In both cases nothing is written twice.
 func TestAppendAllWithoutAnswer(t *testing.T) {
-	skipIfShort(t)
+	t.Parallel()
 	for _, produced := range []bool{true, false} {
 		t.Run(fmt.Sprint("produced=", produced), func(t *testing.T) {
 			inBubble(t, nil, func(t *testing.T, c *cluster) {

@@ -9,9 +9,7 @@ import (
 )
 
 func TestLeaderKeepsEntriesForTheBackup(t *testing.T) {
-	if testing.Short() {
-		t.Skip("writes hundreds of entries")
-	}
+	t.Parallel()
 	inBubble(t, func(_ string, c *Config) { shortLog(c) }, func(t *testing.T, c *cluster) {
 		u := &catchingUp{cluster: c, t: t, leader: c.nodes[c.leader()]}
 		log, first := u.leader.AppliedLog(), u.leader.Status().Applied

@@ -5,17 +5,18 @@ import (
 	"encoding/binary"
 	"fmt"
 	"io"
-	"net"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
-	"time"
 
 	"github.com/hashicorp/raft"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/internal/freeport"
+	"github.com/runlog/runlog/internal/test/await"
 	"github.com/runlog/runlog/raftlog/logstore"
 )
 
@@ -64,12 +65,11 @@ func (s *noState) Erase(context.Context) error { return nil }
 func (s *noState) StateHashAt(uint64) (uint64, bool) { return 0, false }
 
 func freeAddr(t testing.TB) string {
-	l, err := net.Listen("tcp", "127.0.0.1:0")
+	addr, err := freeport.Addr()
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer l.Close()
-	return l.Addr().String()
+	return addr
 }
 
 // tcpCluster opens three nodes over loopback TCP and returns them, the leader first.
@@ -82,7 +82,7 @@ func tcpCluster(t testing.TB, store string, state func() State) []*Node {
 	for _, m := range members {
 		n, err := Open(Config{
 			NodeID: m.ID, Dir: filepath.Join(t.TempDir(), m.ID), RaftAddr: m.Raft, Bootstrap: members, LogStore: store,
-			State: state(), Fatal: func(err error) { t.Error(err) },
+			State: state(), HoldFor: await.Limit, Fatal: func(err error) { t.Error(err) },
 		})
 		if err != nil {
 			t.Fatal(err)
@@ -90,16 +90,11 @@ func tcpCluster(t testing.TB, store string, state func() State) []*Node {
 		nodes = append(nodes, n)
 		t.Cleanup(func() { n.Close() })
 	}
-	for deadline := time.Now().Add(20 * time.Second); time.Now().Before(deadline); time.Sleep(5 * time.Millisecond) {
-		for i, n := range nodes {
-			if n.leadership.tenure.Load() != nil {
-				nodes[0], nodes[i] = nodes[i], nodes[0]
-				return nodes
-			}
-		}
-	}
-	t.Fatal("no leader")
-	return nil
+	leader := await.Value(t, "a node leads", func() int {
+		return slices.IndexFunc(nodes, func(n *Node) bool { return n.leadership.tenure.Load() != nil })
+	}, func(i int) bool { return i >= 0 })
+	nodes[0], nodes[leader] = nodes[leader], nodes[0]
+	return nodes
 }
 
 // BenchmarkPropose measures acknowledged proposals of one 256-byte event. Three nodes run in one process over

@@ -45,9 +45,6 @@ type catchingUp struct {
 }
 
 func whileCatchingUp(t *testing.T, f func(*catchingUp)) {
-	if testing.Short() {
-		t.Skip("writes hundreds of entries")
-	}
 	var restoring atomic.Bool
 	low := map[string]*atomic.Bool{"n1": {}, "n2": {}, "n3": {}}
 	inBubble(t, func(id string, c *Config) {
@@ -112,6 +109,7 @@ func ready(n *Node) bool {
 }
 
 func TestOneSnapshotIsEnoughUnderLoad(t *testing.T) {
+	t.Parallel()
 	whileCatchingUp(t, func(u *catchingUp) {
 		follower := u.nodes[u.follower]
 		for range 2 * restoreTime / time.Second {
@@ -130,6 +128,7 @@ func TestOneSnapshotIsEnoughUnderLoad(t *testing.T) {
 
 // The leader stops keeping entries by itself, also if nothing is written any more.
 func TestLogIsKeptOnlyWhileItHelps(t *testing.T) {
+	t.Parallel()
 	for when, change := range map[string]func(*catchingUp){
 		"after the follower is lost":      func(u *catchingUp) { u.fabric.Isolate(u.nodes[u.follower].server().Address) },
 		"when the follower's disk is low": func(u *catchingUp) { u.low[u.nodes[u.follower].id].Store(true) },
@@ -154,7 +153,7 @@ func TestLogIsKeptOnlyWhileItHelps(t *testing.T) {
 
 // A follower that gets only heartbeats does not know how far the log is. It is not ready.
 func TestNotReadyWithoutTheLog(t *testing.T) {
-	skipIfShort(t)
+	t.Parallel()
 	var messages filter
 	inBubble(t, messages.adjust, func(t *testing.T, c *cluster) {
 		time.Sleep(5 * time.Second)
@@ -173,7 +172,7 @@ func TestNotReadyWithoutTheLog(t *testing.T) {
 
 // A follower that has stored little of a long log says how far it is behind the leader.
 func TestLagCountsFromTheLeader(t *testing.T) {
-	skipIfShort(t)
+	t.Parallel()
 	var slow atomic.Bool
 	inBubble(t, func(id string, c *Config) {
 		if id == "n3" {
@@ -196,9 +195,7 @@ func TestLagCountsFromTheLeader(t *testing.T) {
 // A former leader has more entries than the snapshot that it gets, and none of them was committed. It follows the log
 // after this one snapshot, and keeps none of its own entries.
 func TestSnapshotReplacesALongerLog(t *testing.T) {
-	if testing.Short() {
-		t.Skip("writes hundreds of entries")
-	}
+	t.Parallel()
 	bothStores(t, func(t *testing.T, store string) {
 		inBubble(t, func(_ string, c *Config) {
 			shortLog(c)

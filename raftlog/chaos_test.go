@@ -13,6 +13,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/internal/test/tier"
 	"github.com/runlog/runlog/raftlog/logstore"
 )
 
@@ -27,8 +28,8 @@ type history struct {
 // outcome at most once, and a rejected one never. All nodes must have the same content. A linearizable read must see
 // everything that was acknowledged before it.
 func TestNothingIsLostOrDoubled(t *testing.T) {
-	skipIfShort(t)
-	for seed := range uint64(4) {
+	t.Parallel()
+	for _, seed := range tier.Seeds(2, 30) {
 		t.Run(fmt.Sprintf("seed=%d", seed), func(t *testing.T) {
 			store := []string{logstore.WAL, logstore.Bolt}[seed%2]
 			inBubble(t, func(_ string, c *Config) {
@@ -41,10 +42,8 @@ func TestNothingIsLostOrDoubled(t *testing.T) {
 
 // The same holds while one election follows the other, single links fail, and the disks need time for each new term.
 func TestNothingIsLostInElections(t *testing.T) {
-	if testing.Short() {
-		t.Skip("holds hundreds of elections")
-	}
-	for seed := range uint64(4) {
+	t.Parallel()
+	for _, seed := range tier.Seeds(4, 30) {
 		t.Run(fmt.Sprintf("seed=%d", seed), func(t *testing.T) {
 			var mu sync.Mutex
 			disks := rand.New(rand.NewPCG(seed, 3))

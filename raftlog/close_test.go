@@ -10,20 +10,20 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/internal/test/await"
 	"github.com/runlog/runlog/internal/test/fabric"
 )
 
 // A node can close if it is elected while it still replays its log. Raft then drops the start of the term without an
 // answer. The test uses the real clock, because the part of Raft that waits for this answer waits for ever.
 func TestCloseBeforeTheTermHasStarted(t *testing.T) {
-	skipIfShort(t)
 	t.Parallel()
 	f, dir, disk := fabric.New(), t.TempDir(), &fakeDisk{}
 	open := func(beforeApply func(event.Entry)) *Node {
 		fake := openFake(disk)
 		fake.beforeApply.Store(&beforeApply)
 		n, err := Open(Config{
-			NodeID: "n1", Dir: dir, State: fake, Network: f.Join("n1"), HeartbeatTimeout: 50 * time.Millisecond,
+			NodeID: "n1", Dir: dir, State: fake, Network: f.Join("n1"), HeartbeatTimeout: 50 * time.Millisecond, HoldFor: await.Limit,
 			Bootstrap: []Member{{ID: "n1", Raft: "n1"}}, Fatal: func(err error) { t.Error(err) }, Logger: slog.New(slog.DiscardHandler),
 		})
 		if err != nil {
@@ -46,27 +46,12 @@ func TestCloseBeforeTheTermHasStarted(t *testing.T) {
 	replay := make(chan struct{})
 	n = open(func(event.Entry) { <-replay })
 	// The first entry of the leader is Raft's own. The second one starts the term.
-	eventually(t, "the start of the term is committed", func() bool { return n.raft.CommitIndex() >= last+2 })
+	await.Until(t, "the start of the term is committed", func() bool { return n.raft.CommitIndex() >= last+2 })
 	closed := make(chan error, 1)
 	go func() { closed <- n.Close() }()
-	eventually(t, "raft shuts down", func() bool { return n.raft.State() == raft.Shutdown })
+	await.Until(t, "raft shuts down", func() bool { return n.raft.State() == raft.Shutdown })
 	close(replay)
-	select {
-	case err := <-closed:
-		if err != nil {
-			t.Error(err)
-		}
-	case <-time.After(20 * time.Second):
-		t.Error("the node does not close")
-	}
-}
-
-// eventually polls until a condition is true, for at most 20 seconds of the real clock.
-func eventually(t *testing.T, what string, holds func() bool) {
-	t.Helper()
-	for began := time.Now(); !holds(); time.Sleep(time.Millisecond) {
-		if time.Since(began) > 20*time.Second {
-			t.Fatalf("not in time: %s", what)
-		}
+	if err := await.Receive(t, "the node closes", closed); err != nil {
+		t.Error(err)
 	}
 }

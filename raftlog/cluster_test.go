@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
+	"slices"
 	"sync"
 	"testing"
 	"time"
@@ -14,15 +15,9 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/internal/test/await"
 	"github.com/runlog/runlog/internal/test/fabric"
 )
-
-// skipIfShort skips a slow test with -short.
-func skipIfShort(t *testing.T) {
-	if testing.Short() {
-		t.Skip("slow")
-	}
-}
 
 // testNode is a node that can be restarted on its data.
 type testNode struct {
@@ -33,7 +28,8 @@ type testNode struct {
 	fatal chan error // contains the argument of Fatal
 }
 
-// cluster is three nodes in one process.
+// cluster is three nodes in virtual time, with a fake state. The tests of this package look into the nodes, so they cannot
+// use testcluster, which imports this package.
 type cluster struct {
 	t      testing.TB
 	fabric *fabric.Fabric
@@ -123,24 +119,19 @@ func (c *cluster) close() {
 	for i := range c.nodes {
 		c.stop(i)
 	}
-	// Raft leaves goroutines that end with the timeouts of their messages. The bubble must not end before them. The
-	// time is virtual.
-	time.Sleep(time.Minute)
+	c.fabric.Drain()
 }
 
 // leader waits for a node whose tenure has begun and returns it.
-func (c *cluster) leader() int {
+func (c *cluster) leader() (leader int) {
 	c.t.Helper()
-	for range 1000 {
-		for i, n := range c.nodes {
-			if n.Node != nil && n.leadership.tenure.Load() != nil && !c.fabric.Isolated(raft.ServerAddress(n.id)) {
-				return i
-			}
-		}
-		time.Sleep(10 * time.Millisecond)
-	}
-	c.t.Fatal("no leader within 10 s")
-	return -1
+	await.Within(c.t, 10*time.Second, "a node leads", func() bool {
+		leader = slices.IndexFunc(c.nodes[:], func(n *testNode) bool {
+			return n.Node != nil && n.leadership.tenure.Load() != nil && !c.fabric.Isolated(raft.ServerAddress(n.id))
+		})
+		return leader >= 0
+	})
+	return leader
 }
 
 // follower returns a running node that is not the leader.

@@ -9,7 +9,7 @@ import (
 // A follower can acknowledge an entry that the leader still writes. If it then loses its log, its repair must include
 // this entry.
 func TestLogEndIncludesEntriesThatWereSent(t *testing.T) {
-	skipIfShort(t)
+	t.Parallel()
 	withFaultyLogs(t, func(t *testing.T, c *cluster, logs [3]*faultyLog) {
 		leader := c.nodes[c.leader()].Node
 		logs[0].hanging.Store(true)
@@ -29,7 +29,7 @@ func TestLogEndIncludesEntriesThatWereSent(t *testing.T) {
 
 // The leader's write fails while both followers still write the entry. The one that has it first takes over.
 func TestSuccessorHasTheFailedEntry(t *testing.T) {
-	skipIfShort(t)
+	t.Parallel()
 	for _, fast := range []int{1, 2} {
 		t.Run(fmt.Sprint(fast), func(t *testing.T) {
 			withFaultyLogs(t, func(t *testing.T, c *cluster, logs [3]*faultyLog) {

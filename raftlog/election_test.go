@@ -137,6 +137,7 @@ func (c *cluster) handOver(t *testing.T, to int) {
 // A node stores the term of a new leader for which it votes. Meanwhile it gets a heartbeat of the old leader. It must not
 // help the old leader to commit. The new leader would not have that entry.
 func TestHeartbeatDuringVote(t *testing.T) {
+	t.Parallel()
 	for name, loseOldLeader := range map[string]func(*cluster){
 		"then the old leader is lost": func(c *cluster) { c.kill(0) },
 		"then the power fails": func(c *cluster) {
@@ -224,7 +225,7 @@ func heartbeatDuringVote(t *testing.T, loseOldLeader func(*cluster)) {
 
 // Followers that need two seconds for each write still answer heartbeats. So there is no election.
 func TestSlowDisksCauseNoElection(t *testing.T) {
-	skipIfShort(t)
+	t.Parallel()
 	var slow atomic.Bool
 	inBubble(t, func(_ string, c *Config) {
 		c.WrapLogStore = func(inner raft.LogStore) raft.LogStore { return busyLog{inner, &slow} }
@@ -262,7 +263,7 @@ func (l busyLog) StoreLogs(logs []*raft.Log) error {
 // Two transfers time out because the followers are slow, and then the node loses leadership. When it leads again, it
 // accepts writes.
 func TestLeaderWritesAfterFailedTransfers(t *testing.T) {
-	skipIfShort(t)
+	t.Parallel()
 	var messages filter
 	inBubble(t, messages.adjust, func(t *testing.T, c *cluster) {
 		time.Sleep(5 * time.Second)
@@ -300,7 +301,7 @@ func TestLeaderWritesAfterFailedTransfers(t *testing.T) {
 
 // A transfer chooses the voter that is up, whichever it is.
 func TestTransferWithAVoterDown(t *testing.T) {
-	skipIfShort(t)
+	t.Parallel()
 	for down := 1; down <= 2; down++ {
 		inBubble(t, nil, func(t *testing.T, c *cluster) {
 			time.Sleep(5 * time.Second)

@@ -12,7 +12,7 @@ import (
 
 // If a cancel is due at once, it does not wait for the lessor's next tick, whether there are other leases or not.
 func TestCancelWithoutALiveLeaseIsPrompt(t *testing.T) {
-	skipIfShort(t)
+	t.Parallel()
 	for name, prepare := range map[string]func(l *leasing){
 		"lapsed": func(l *leasing) {
 			l.create("r", 1000, 60_000)
@@ -56,6 +56,7 @@ func TestCancelWithoutALiveLeaseIsPrompt(t *testing.T) {
 // The leader changes while a run ends: the next leader commits an end, and the node that proposed it gets no answer. The
 // end is still counted once.
 func TestEndThroughALeaderChangeIsCountedOnce(t *testing.T) {
+	t.Parallel()
 	withLeases(t, func(t *testing.T, l *leasing) {
 		l.create("r", 600_000, 0)
 		l.must(event.CancelRun{Run: "r", WithinMs: 600_000})
@@ -93,7 +94,7 @@ func TestEndThroughALeaderChangeIsCountedOnce(t *testing.T) {
 // The cluster rejects appends for a long time. Hosts that keep trying keep their runs, on every node. The runs of
 // lost hosts end.
 func TestOverloadEndsTheDeadAlone(t *testing.T) {
-	skipIfShort(t)
+	t.Parallel()
 	withLeases(t, func(t *testing.T, l *leasing) {
 		lead, follower := l.lead(), l.nodes[l.follower()]
 		l.create("dead", 1500, 0)
@@ -127,7 +128,7 @@ func TestOverloadEndsTheDeadAlone(t *testing.T) {
 
 // Time without leases is not a gap, whoever asks first when there is a lease.
 func TestQuietTimeIsNoGap(t *testing.T) {
-	skipIfShort(t)
+	t.Parallel()
 	withLeases(t, func(t *testing.T, l *leasing) {
 		n := l.lead()
 		time.Sleep(time.Minute)

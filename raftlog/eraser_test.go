@@ -36,7 +36,6 @@ func (c *cluster) writeEntries(n int) (index uint64) {
 }
 
 func TestRestartsDoNotDelayAnErasure(t *testing.T) {
-	skipIfShort(t)
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		const after = 30 * time.Second
@@ -71,7 +70,6 @@ func TestRestartsDoNotDelayAnErasure(t *testing.T) {
 }
 
 func TestErasureWaitsForASlowFollower(t *testing.T) {
-	skipIfShort(t)
 	t.Parallel()
 	for name, recovers := range map[string]bool{"it catches up": true, "it is stuck": false} {
 		t.Run(name, func(t *testing.T) {

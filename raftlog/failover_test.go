@@ -19,7 +19,7 @@ func (n *testNode) die() { _ = n.network.Close() }
 
 // The followers elect a leader long before a timeout, in one election. The follower with the longer log wins.
 func TestDeadLeaderIsReplacedAtOnce(t *testing.T) {
-	skipIfShort(t)
+	t.Parallel()
 	for _, behind := range []raft.ServerID{"", "n2", "n3"} {
 		var messages filter
 		inBubble(t, messages.adjust, func(t *testing.T, c *cluster) {
@@ -66,6 +66,7 @@ func (r rejecting) DialPeer(ctx context.Context, addr raft.ServerAddress) (net.C
 
 // Connections break again and again, and one follower is refused by the leader's port. The leader stays.
 func TestLivingLeaderIsNotReplaced(t *testing.T) {
+	t.Parallel()
 	var firewall atomic.Bool
 	inBubble(t, func(id string, c *Config) {
 		if id == "n2" {
@@ -96,6 +97,7 @@ func TestLivingLeaderIsNotReplaced(t *testing.T) {
 
 // A single write is applied on the followers when it is acknowledged, without a timer. So is the last one of many.
 func TestFollowersLearnOfACommitAtOnce(t *testing.T) {
+	t.Parallel()
 	inBubble(t, func(_ string, c *Config) { c.CommitTimeout = 3 * time.Second }, func(t *testing.T, c *cluster) {
 		time.Sleep(10 * time.Second)
 		written := 0
@@ -110,7 +112,7 @@ func TestFollowersLearnOfACommitAtOnce(t *testing.T) {
 
 // A follower that fell behind under load catches up quickly when the load has ended, although the timer is slow.
 func TestLaggingFollowerCatchesUpWhenIdle(t *testing.T) {
-	skipIfShort(t)
+	t.Parallel()
 	withFaultyLogs(t, func(t *testing.T, c *cluster, logs [3]*faultyLog) {
 		time.Sleep(5 * time.Second)
 		logs[1].hanging.Store(true)
@@ -146,6 +148,7 @@ func (c countingPipeline) AppendEntries(a *raft.AppendEntriesRequest, r *raft.Ap
 
 // Busy writers cause no announcements, also if the leader waits long for the last of them.
 func TestBusyWritersCauseNoAnnouncements(t *testing.T) {
+	t.Parallel()
 	var empty atomic.Int64
 	inBubble(t, func(_ string, c *Config) {
 		c.Network = filteredNetwork{c.Network, countingTransport{c.Network.Raft().(transport.Full), &empty}}

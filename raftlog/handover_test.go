@@ -7,15 +7,17 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"github.com/runlog/runlog/internal/test/tier"
 )
 
 // TestPlannedStopLeavesNothingUnknown stops one leader after the other in the normal way. Meanwhile, the other nodes
 // get appends that cannot be repeated safely. Each append is either done or certainly not written. So a client that
 // tries only once gets no 504.
 func TestPlannedStopLeavesNothingUnknown(t *testing.T) {
-	skipIfShort(t)
+	t.Parallel()
 	inBubble(t, nil, func(t *testing.T, c *cluster) {
-		for round := range 6 {
+		for round := range tier.Pick(2, 12) {
 			leader := c.leader()
 			ctx, stop := context.WithCancel(t.Context())
 			var writing sync.WaitGroup

@@ -6,9 +6,9 @@ import (
 	"fmt"
 	"sync"
 	"testing"
-	"time"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/internal/test/await"
 	"github.com/runlog/runlog/raftlog/logstore"
 )
 
@@ -21,18 +21,12 @@ func largeEvent() []byte {
 // The largest events pass through every node while others write. Like hosts, the writers repeat an append without an
 // answer, because the leader can change on a busy machine.
 func TestLargeEvents(t *testing.T) {
-	skipIfShort(t)
 	t.Parallel()
 	nodes := tcpCluster(t, logstore.WAL, func() State { return openFake(&fakeDisk{}) })
-	ctx, cancel := context.WithTimeout(t.Context(), 3*time.Minute)
+	ctx, cancel := context.WithTimeout(t.Context(), await.Limit)
 	defer cancel()
 	for _, n := range nodes { // until all members have reported their level
-		for n.state.Roster().Level < event.LevelAgentStreams {
-			if ctx.Err() != nil {
-				t.Fatalf("the cluster stays at level %d", n.state.Roster().Level)
-			}
-			time.Sleep(time.Millisecond)
-		}
+		await.Equal(t, "the level", event.LevelCurrent, func() event.Level { return n.state.Roster().Level })
 	}
 	write := func(n *Node, run event.RunID, producer string, seq uint64, raw string) {
 		for {
@@ -69,8 +63,7 @@ func TestLargeEvents(t *testing.T) {
 	close(written)
 	others.Wait()
 	for _, n := range nodes {
-		for n.ReadIndex(ctx) != nil && ctx.Err() == nil { // there can be an election
-		}
+		await.NoError(t, "the node has applied the log", func() error { return n.ReadIndex(ctx) }) // there can be an election
 		state := n.state.(*fakeState)
 		if got := state.raws("large"); len(got) != len(nodes) || got[0] != large {
 			t.Errorf("%s holds %d large events", n.id, len(got))

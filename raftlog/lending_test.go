@@ -42,7 +42,6 @@ func (l *lateTransport) AppendEntriesPipeline(raft.ServerID, raft.ServerAddress)
 // as the leader. Otherwise it would give a wrong end of the log to a node without a log, and a linearizable read
 // would miss acknowledged events.
 func TestAPausedLeaderKnowsNothing(t *testing.T) {
-	skipIfShort(t)
 	for name, ask := range map[string]func(*service) (uint64, error){
 		"log end": func(s *service) (uint64, error) {
 			var r LogEndReply

@@ -18,6 +18,8 @@ import (
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/fsm"
 	"github.com/runlog/runlog/fsm/stored"
+	"github.com/runlog/runlog/internal/test/await"
+	"github.com/runlog/runlog/internal/test/tier"
 	"github.com/runlog/runlog/raftlog/logstore"
 )
 
@@ -136,15 +138,7 @@ func (l *leasing) run(id event.RunID) event.Run {
 // until waits until the condition is true for the run, and returns how long this took.
 func (l *leasing) until(id event.RunID, bound time.Duration, is func(event.Run) bool) time.Duration {
 	l.t.Helper()
-	began := time.Now()
-	for time.Since(began) < bound {
-		if is(l.run(id)) {
-			return time.Since(began)
-		}
-		time.Sleep(5 * time.Millisecond)
-	}
-	l.t.Fatalf("run %s is still %+v after %v", id, l.run(id), bound)
-	return 0
+	return await.Within(l.t, bound, fmt.Sprintf("run %s has changed from %+v", id, l.run(id)), func() bool { return is(l.run(id)) })
 }
 
 func ended(r event.Run) bool { return r.Ended }
@@ -202,15 +196,16 @@ func (l *leasing) endedBy(reason string) (n float64) {
 // The run of a lost host ends within lease + window + 1 s. It ends once, with one log line and one
 // count.
 func TestLostHostsRunEnds(t *testing.T) {
-	skipIfShort(t)
+	t.Parallel()
 	for _, c := range []struct{ lease, window int64 }{{1500, 0}, {1000, 0}, {1500, 3000}, {10_000, 0}} {
 		t.Run(fmt.Sprintf("lease=%d,window=%d", c.lease, c.window), func(t *testing.T) {
 			withLeases(t, func(t *testing.T, l *leasing) {
 				l.create("r", c.lease, c.window)
 				stop := l.host("r", c.lease)
-				time.Sleep(time.Minute)
+				long := tier.Pick(25*time.Second, time.Minute) // more than twice the longest lease
+				time.Sleep(long)
 				if r := l.run("r"); r.Ended || r.Lease.State != event.LeaseStateHeld || r.Tail != 1 {
-					t.Fatalf("renewed for a minute: %+v", r)
+					t.Fatalf("renewed for %s: %+v", long, r)
 				}
 				stop()
 				if _, err := l.renewOne(l.nodes[0], Renewal{Run: "r", Epoch: 1}); err != nil {
@@ -224,7 +219,7 @@ func TestLostHostsRunEnds(t *testing.T) {
 				if r := l.run("r"); r.Status != event.StatusLost || r.Error.Code != event.CodeHostLost || r.Tail != 2 {
 					t.Errorf("%+v", r)
 				}
-				time.Sleep(time.Minute)
+				time.Sleep(long)
 				if r := l.run("r"); r.Tail != 2 || l.endedBy(endedLost) != 1 {
 					t.Errorf("tail %d, %v ends", r.Tail, l.endedBy(endedLost))
 				}
@@ -240,7 +235,7 @@ func TestLostHostsRunEnds(t *testing.T) {
 
 // A renewed run does not end because of a new leader, planned or after a crash.
 func TestLeaderChangesEndNoRenewedRun(t *testing.T) {
-	skipIfShort(t)
+	t.Parallel()
 	withLeases(t, func(t *testing.T, l *leasing) {
 		l.create("r", 1500, 0)
 		stop := l.host("r", 1500)
@@ -275,7 +270,7 @@ func TestLeaderChangesEndNoRenewedRun(t *testing.T) {
 
 // After a restart of all nodes, every lease gets its full time, and at least 2 s.
 func TestRestartOfAllNodesGivesAFullTerm(t *testing.T) {
-	skipIfShort(t)
+	t.Parallel()
 	withLeases(t, func(t *testing.T, l *leasing) {
 		l.create("r", 1000, 0)
 		for i := range l.nodes {
@@ -297,7 +292,7 @@ func TestRestartOfAllNodesGivesAFullTerm(t *testing.T) {
 
 // A slow disk, a late loop or rejected proposals do not prove that a host is dead.
 func TestStallsEndNoRun(t *testing.T) {
-	skipIfShort(t)
+	t.Parallel()
 	for name, stall := range map[string]func(l *leasing){
 		"the leader's disk hangs": func(l *leasing) {
 			f := l.faults[l.lead().id]
@@ -360,6 +355,7 @@ func TestStallsEndNoRun(t *testing.T) {
 
 // A leader without a network confirms no renewals and ends no runs. The decisions of the majority stay.
 func TestDeposedLeaderConfirmsNothing(t *testing.T) {
+	t.Parallel()
 	withLeases(t, func(t *testing.T, l *leasing) {
 		l.create("r", 1500, 60_000)
 		old := l.lead()
@@ -392,7 +388,7 @@ func TestDeposedLeaderConfirmsNothing(t *testing.T) {
 }
 
 func TestTakeoverAndStealFence(t *testing.T) {
-	skipIfShort(t)
+	t.Parallel()
 	withLeases(t, func(t *testing.T, l *leasing) {
 		l.create("r", 1500, 5000)
 		if r := l.propose(event.AcquireLease{Run: "r", Holder: "g", LeaseMs: 1500}); !errors.Is(r.Refusal, event.ErrLeaseHeld) {
@@ -431,7 +427,7 @@ func TestTakeoverAndStealFence(t *testing.T) {
 // A renewal makes an expired lease live again. If a renewal asks for a longer time than the log says, the next leader
 // knows it.
 func TestRenewalsThatAreWritten(t *testing.T) {
-	skipIfShort(t)
+	t.Parallel()
 	withLeases(t, func(t *testing.T, l *leasing) {
 		l.create("r", 1000, 5000)
 		l.until("r", 3*time.Second, inState(event.LeaseStateLapsed))
@@ -469,6 +465,7 @@ func TestRenewalsThatAreWritten(t *testing.T) {
 }
 
 func TestRefusedRenewals(t *testing.T) {
+	t.Parallel()
 	withLeases(t, func(t *testing.T, l *leasing) {
 		l.create("ended", 1000, 0)
 		l.until("ended", 5*time.Second, ended)
@@ -498,7 +495,7 @@ func TestRefusedRenewals(t *testing.T) {
 
 // The holder learns of a cancel. If it does not react, the cluster ends the run, even if the host continues to write.
 func TestCancelIsSeenAndEnforced(t *testing.T) {
-	skipIfShort(t)
+	t.Parallel()
 	withLeases(t, func(t *testing.T, l *leasing) {
 		l.create("r", 1500, 0)
 		stop := l.host("r", 1500)
@@ -524,6 +521,7 @@ func TestCancelIsSeenAndEnforced(t *testing.T) {
 }
 
 func TestCancelWithoutALiveLeaseEndsAtOnce(t *testing.T) {
+	t.Parallel()
 	withLeases(t, func(t *testing.T, l *leasing) {
 		l.create("r", 1000, 60_000)
 		l.until("r", 3*time.Second, inState(event.LeaseStateLapsed))
@@ -536,7 +534,7 @@ func TestCancelWithoutALiveLeaseEndsAtOnce(t *testing.T) {
 
 // A run that cannot be read does not stop others from ending.
 func TestUnreadableRunBlocksNoOther(t *testing.T) {
-	skipIfShort(t)
+	t.Parallel()
 	withLeases(t, func(t *testing.T, l *leasing) {
 		bad := event.RunID("bad")
 		l.bad.Store(&bad)
@@ -554,6 +552,7 @@ func TestUnreadableRunBlocksNoOther(t *testing.T) {
 }
 
 func TestLocksLapse(t *testing.T) {
+	t.Parallel()
 	withLeases(t, func(t *testing.T, l *leasing) {
 		first := l.must(event.AcquireLock{Name: "k", Holder: "h", LeaseMs: 1000})
 		for range 10 {
@@ -579,7 +578,7 @@ func TestLocksLapse(t *testing.T) {
 
 // Many hosts die at once. All their leases end, and meanwhile no time of the leader is a gap.
 func TestFleetDies(t *testing.T) {
-	skipIfShort(t)
+	t.Parallel()
 	withLeases(t, func(t *testing.T, l *leasing) {
 		const n = 1000
 		var wg sync.WaitGroup

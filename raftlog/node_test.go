@@ -11,6 +11,7 @@ import (
 )
 
 func TestProposeThroughEveryNode(t *testing.T) {
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, nil)
 		defer c.close()
@@ -47,6 +48,7 @@ func TestProposeThroughEveryNode(t *testing.T) {
 }
 
 func TestStatusAndReady(t *testing.T) {
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, nil)
 		defer c.close()

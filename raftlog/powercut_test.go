@@ -47,7 +47,7 @@ func (h *haltingLog) IsMonotonic() bool { return true }
 // The three nodes write an entry at the same time. The power fails with each of them at each step. Then each pair of nodes
 // continues without the third one, which returns later.
 func TestPowerCutAtEachStep(t *testing.T) {
-	skipIfShort(t)
+	t.Parallel()
 	all := []writeStep{stepLost, stepOnDisk, stepReturned}
 	for _, leader := range all {
 		for i, first := range all {

@@ -38,6 +38,7 @@ func producing(a *event.Append, id event.ProducerID, seq uint64) *event.Append {
 }
 
 func TestProposalIsHeldThroughAnElection(t *testing.T) {
+	t.Parallel()
 	inBubble(t, nil, func(t *testing.T, c *cluster) {
 		f := c.follower()
 		c.kill(c.leader())
@@ -71,7 +72,7 @@ func stopAnswers(c *cluster, mark string) (release func()) {
 }
 
 func TestLeaderLostBetweenCommitAndAnswer(t *testing.T) {
-	skipIfShort(t)
+	t.Parallel()
 	const mark = `{"mark":1}`
 	for _, via := range []string{"follower", "leader"} {
 		for name, c := range map[string]struct {
@@ -122,6 +123,7 @@ func TestLeaderLostBetweenCommitAndAnswer(t *testing.T) {
 }
 
 func TestRefusalOfARepeatIsOursOnlyIfTheEventsAre(t *testing.T) {
+	t.Parallel()
 	inBubble(t, nil, func(t *testing.T, c *cluster) {
 		n := c.nodes[0].Node
 		for _, raw := range []string{`{"a":1}`, `{"b":2}`} {
@@ -178,6 +180,7 @@ func TestSettle(t *testing.T) {
 }
 
 func TestNoLeader(t *testing.T) {
+	t.Parallel()
 	inBubble(t, nil, func(t *testing.T, c *cluster) {
 		l, f := c.leader(), c.follower()
 		for i, n := range c.nodes {
@@ -214,6 +217,7 @@ func TestNoLeader(t *testing.T) {
 }
 
 func TestReadIndex(t *testing.T) {
+	t.Parallel()
 	inBubble(t, nil, func(t *testing.T, c *cluster) {
 		l, f := c.leader(), c.follower()
 		for i := range 20 {
@@ -258,6 +262,7 @@ func TestReadIndex(t *testing.T) {
 }
 
 func TestOverload(t *testing.T) {
+	t.Parallel()
 	inBubble(t, func(_ string, c *Config) { c.MaxPending = 8 }, func(t *testing.T, c *cluster) {
 		l := c.leader()
 		gate := make(chan struct{})
@@ -291,6 +296,7 @@ func TestOverload(t *testing.T) {
 }
 
 func TestCancelledBeforeItIsSent(t *testing.T) {
+	t.Parallel()
 	inBubble(t, nil, func(t *testing.T, c *cluster) {
 		n := c.nodes[c.leader()]
 		gate := make(chan struct{})
@@ -327,6 +333,7 @@ func TestCancelledBeforeItIsSent(t *testing.T) {
 }
 
 func TestCloseAnswersWhatWaits(t *testing.T) {
+	t.Parallel()
 	inBubble(t, nil, func(t *testing.T, c *cluster) {
 		for _, n := range c.nodes {
 			c.fabric.Isolate(raft.ServerAddress(n.id))
@@ -362,7 +369,7 @@ func TestCloseAnswersWhatWaits(t *testing.T) {
 }
 
 func TestTransferLosesNothing(t *testing.T) {
-	skipIfShort(t)
+	t.Parallel()
 	inBubble(t, nil, func(t *testing.T, c *cluster) {
 		ctx, cancel := context.WithCancel(t.Context())
 		var wg sync.WaitGroup

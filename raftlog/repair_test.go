@@ -49,7 +49,7 @@ func compacting(_ string, c *Config) { c.SnapshotBytes, c.TrailingBytes = 80<<10
 
 // A condemned state is replaced with another node's. Log and vote stay.
 func TestRepairState(t *testing.T) {
-	skipIfShort(t)
+	t.Parallel()
 	inBubble(t, compacting, func(t *testing.T, c *cluster) {
 		c.proposeBig(t, 0, 0, 200)
 		c.settle()
@@ -79,6 +79,7 @@ func TestRepairState(t *testing.T) {
 
 // If the log has all entries from the first one, the repair needs no other node.
 func TestRepairStateFromTheLog(t *testing.T) {
+	t.Parallel()
 	inBubble(t, nil, func(t *testing.T, c *cluster) {
 		c.proposeBig(t, 0, 0, 50)
 		c.settle()
@@ -104,7 +105,7 @@ func TestRepairStateFromTheLog(t *testing.T) {
 // Another node is also down, so there is no majority. The state is still replaced, and the node returns with it. The
 // log is not replaced, because entries that this node has acknowledged may exist only on the node that is down.
 func TestRepairWithoutAQuorum(t *testing.T) {
-	skipIfShort(t)
+	t.Parallel()
 	inBubble(t, compacting, func(t *testing.T, c *cluster) {
 		c.proposeBig(t, 0, 0, 200)
 		c.settle()
@@ -136,7 +137,7 @@ func TestRepairWithoutAQuorum(t *testing.T) {
 
 // A node that lost its log returns with everything that it had acknowledged.
 func TestRepairLog(t *testing.T) {
-	skipIfShort(t)
+	t.Parallel()
 	bothStores(t, func(t *testing.T, store string) {
 		inBubble(t, func(id string, c *Config) { c.LogStore = store }, func(t *testing.T, c *cluster) {
 			c.proposeBig(t, 0, 0, 50)
@@ -186,6 +187,7 @@ func TestRepairLog(t *testing.T) {
 
 // No other node knows this node's vote.
 func TestLostVoteIsNotRepaired(t *testing.T) {
+	t.Parallel()
 	inBubble(t, nil, func(t *testing.T, c *cluster) {
 		c.proposeBig(t, 0, 0, 5)
 		c.settle()

@@ -53,7 +53,7 @@ func bothStores(t *testing.T, f func(t *testing.T, store string)) {
 
 // Nothing was flushed, so everything comes back from the log.
 func TestRestartFromTheLog(t *testing.T) {
-	skipIfShort(t)
+	t.Parallel()
 	bothStores(t, func(t *testing.T, store string) {
 		inBubble(t, func(_ string, c *Config) { c.LogStore = store }, func(t *testing.T, c *cluster) {
 			c.proposeBig(t, 0, 0, 50)
@@ -77,7 +77,7 @@ func TestRestartFromTheLog(t *testing.T) {
 
 // Snapshots depend on the size of the log and compact it. A node restarts with the state that it flushed.
 func TestSnapshotAndRestart(t *testing.T) {
-	skipIfShort(t)
+	t.Parallel()
 	bothStores(t, func(t *testing.T, store string) {
 		inBubble(t, func(_ string, c *Config) {
 			c.LogStore, c.SnapshotBytes, c.TrailingBytes = store, 80<<10, 1
@@ -135,7 +135,7 @@ func (c compactedLog) IsMonotonic() bool {
 // A follower was away for too long, and the log does not have its next entry any more. It gets the state and keeps
 // it.
 func TestSnapshotInstall(t *testing.T) {
-	skipIfShort(t)
+	t.Parallel()
 	bothStores(t, func(t *testing.T, store string) {
 		inBubble(t, func(_ string, c *Config) {
 			c.LogStore, c.SnapshotBytes, c.TrailingBytes = store, 80<<10, 1
@@ -177,6 +177,7 @@ func TestSnapshotInstall(t *testing.T) {
 
 // The process dies after it received the state and before the restore was recorded.
 func TestCrashBeforeRestoreIsRecorded(t *testing.T) {
+	t.Parallel()
 	inBubble(t, nil, func(t *testing.T, c *cluster) {
 		c.proposeBig(t, 0, 0, 30)
 		c.settle()
@@ -211,6 +212,7 @@ func TestCrashBeforeRestoreIsRecorded(t *testing.T) {
 }
 
 func TestRefusesToStartOnARolledBackLog(t *testing.T) {
+	t.Parallel()
 	inBubble(t, nil, func(t *testing.T, c *cluster) {
 		c.proposeBig(t, 0, 0, 30)
 		c.settle()
@@ -240,6 +242,7 @@ func TestRefusesToStartOnARolledBackLog(t *testing.T) {
 
 // If a store fails or hangs, its node stops and the others continue.
 func TestFailStop(t *testing.T) {
+	t.Parallel()
 	for _, hang := range []bool{false, true} {
 		t.Run(fmt.Sprintf("hang=%v", hang), func(t *testing.T) {
 			faults := map[string]*faultyLog{}
@@ -295,6 +298,7 @@ func TestFailStop(t *testing.T) {
 
 // A store can fail before the node has all its parts. Here, the first write of the log hangs for a while.
 func TestFailStopWhileOpening(t *testing.T) {
+	t.Parallel()
 	inBubble(t, func(id string, c *Config) {
 		if id == "n3" {
 			c.WrapLogStore = func(inner raft.LogStore) raft.LogStore { return &slowLog{LogStore: inner, first: 5 * time.Second} }
@@ -311,6 +315,7 @@ func TestFailStopWhileOpening(t *testing.T) {
 
 // Within a term, the log time follows the leader's monotonic clock. It never goes back.
 func TestLogTime(t *testing.T) {
+	t.Parallel()
 	inBubble(t, nil, func(t *testing.T, c *cluster) {
 		var last event.Time
 		for i := range 5 {
@@ -335,7 +340,7 @@ func TestLogTime(t *testing.T) {
 // The clocks of the nodes can differ by minutes. After a change of leader, the log time continues from its last value
 // or jumps ahead once. It never goes back.
 func TestClocksApart(t *testing.T) {
-	skipIfShort(t)
+	t.Parallel()
 	off := map[string]time.Duration{"n1": -10 * time.Minute, "n2": 10 * time.Minute, "n3": 0}
 	adjust := func(id string, c *Config) {
 		c.WallClock = func() time.Time { return time.Now().Add(off[id]) }

@@ -11,6 +11,7 @@ import (
 // TestScrubFindsARottenEntry: an entry that nobody reads any more is damaged on the disk of one node. The next scrub
 // of that node stops it. The others find nothing.
 func TestScrubFindsARottenEntry(t *testing.T) {
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		disks := map[string]*faultyLog{}
 		c := newCluster(t, func(id string, cfg *Config) {

@@ -51,6 +51,7 @@ func (d disks) adjust(id string, c *Config) {
 // TestLowDisksRefuseAppends: while no majority has enough space, every node rejects commands that make the log grow.
 // It accepts commands that end or delete something. Appends are accepted again when there is enough space.
 func TestLowDisksRefuseAppends(t *testing.T) {
+	t.Parallel()
 	d := newDisks()
 	inBubble(t, d.adjust, func(t *testing.T, c *cluster) {
 		propose := func(i int, cmd event.Command) error {
@@ -87,7 +88,7 @@ func TestLowDisksRefuseAppends(t *testing.T) {
 
 // TestLowLeaderHandsOver: a leader with a low disk transfers leadership only to a member that has enough space.
 func TestLowLeaderHandsOver(t *testing.T) {
-	skipIfShort(t)
+	t.Parallel()
 	d := newDisks()
 	inBubble(t, d.adjust, func(t *testing.T, c *cluster) {
 		first := c.nodes[c.leader()].id
@@ -110,7 +111,7 @@ func TestLowLeaderHandsOver(t *testing.T) {
 
 // TestLowDiskShrinksTheLog: when disk space is low, the log that was kept for followers is removed.
 func TestLowDiskShrinksTheLog(t *testing.T) {
-	skipIfShort(t)
+	t.Parallel()
 	d := newDisks()
 	inBubble(t, d.adjust, func(t *testing.T, c *cluster) {
 		for i := range 2 * minTrailing {

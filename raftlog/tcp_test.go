@@ -14,18 +14,18 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/internal/test/await"
 	"github.com/runlog/runlog/raftlog/logstore"
 )
 
 func TestOverTCP(t *testing.T) {
-	skipIfShort(t)
 	t.Parallel()
 	fakes := []*fakeState{}
 	nodes := tcpCluster(t, logstore.WAL, func() State {
 		fakes = append(fakes, openFake(&fakeDisk{}))
 		return fakes[len(fakes)-1]
 	})
-	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	ctx, cancel := context.WithTimeout(t.Context(), await.Limit)
 	defer cancel()
 	var wg sync.WaitGroup
 	for i, n := range nodes {
@@ -41,9 +41,7 @@ func TestOverTCP(t *testing.T) {
 	}
 	wg.Wait()
 	for _, n := range nodes {
-		if err := n.ReadIndex(ctx); err != nil {
-			t.Error(err)
-		}
+		await.NoError(t, "the node has applied the log", func() error { return n.ReadIndex(ctx) }) // there can be an election
 	}
 	for i, f := range fakes {
 		if got := len(f.raws("r")); got != 90 {
@@ -65,7 +63,6 @@ func TestOverTCP(t *testing.T) {
 }
 
 func TestSingleNodeAndItsMetrics(t *testing.T) {
-	skipIfShort(t)
 	t.Parallel()
 	reg := prometheus.NewRegistry()
 	addr := freeAddr(t)
@@ -73,7 +70,7 @@ func TestSingleNodeAndItsMetrics(t *testing.T) {
 		s := openFake(&fakeDisk{})
 		n, err := Open(Config{
 			NodeID: "one", Dir: filepath.Join(t.TempDir(), "one"), RaftAddr: addr, State: s, Registerer: reg,
-			Bootstrap: []Member{{ID: "one", Raft: addr}}, Fatal: func(err error) { t.Error(err) },
+			Bootstrap: []Member{{ID: "one", Raft: addr}}, HoldFor: await.Limit, Fatal: func(err error) { t.Error(err) },
 		})
 		if err != nil {
 			t.Fatal(err)

@@ -18,9 +18,6 @@ import (
 // Prometheus sees an increase only between two samples. So each counter that an alarm watches must exist on a node on
 // which nothing has gone wrong yet.
 func TestCountersOfAlarmsExistFromTheStart(t *testing.T) {
-	if testing.Short() {
-		t.Skip("waits for an election")
-	}
 	t.Parallel()
 	rules, err := docs.Pages.ReadFile("howto/alarms/rules.yml")
 	if err != nil {

@@ -14,9 +14,6 @@ import (
 // TestRun: a node with only the required fields serves clients, stops without an error, and has its data at the next
 // start in the same process.
 func TestRun(t *testing.T) {
-	if testing.Short() {
-		t.Skip("waits for elections")
-	}
 	t.Parallel()
 	me := server.Member{ID: "n1"}
 	for _, addr := range []*string{&me.HTTP, &me.Raft} {

@@ -14,9 +14,6 @@ import (
 
 // raft-wal and raft-boltdb return the same results as a map, even if they are closed and opened again at any time.
 func TestLogStoresAgree(t *testing.T) {
-	if testing.Short() {
-		t.Skip("slow")
-	}
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
 		dir, err := os.MkdirTemp("", "raftlog")

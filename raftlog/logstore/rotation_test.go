@@ -20,6 +20,8 @@ import (
 	"github.com/hashicorp/raft-wal/metadb"
 	"github.com/hashicorp/raft-wal/segment"
 	"github.com/hashicorp/raft-wal/types"
+
+	"github.com/runlog/runlog/internal/test/tier"
 )
 
 // smallSegment is the size of a segment that a few entries fill.
@@ -82,9 +84,6 @@ func sealedUnrecorded(t *testing.T, dir string) (last uint64) {
 
 // If the last segment was sealed but not recorded, the log is complete and continues in the next segment.
 func TestSealedSegmentIsRecorded(t *testing.T) {
-	if testing.Short() {
-		t.Skip("slow")
-	}
 	t.Parallel()
 	dir := t.TempDir()
 	last := sealedUnrecorded(t, dir)
@@ -106,9 +105,6 @@ func TestSealedSegmentIsRecorded(t *testing.T) {
 
 // The write that seals a segment can be cut short at any point. The earlier writes stay, and the log continues.
 func TestSealingWriteCutShort(t *testing.T) {
-	if testing.Short() {
-		t.Skip("slow")
-	}
 	t.Parallel()
 	whole := t.TempDir()
 	last := sealedUnrecorded(t, whole)
@@ -172,9 +168,6 @@ const (
 // TestCrashingWriter is not a test. It is the process that TestKilledAfterSealing kills. It opens the log and writes
 // entries that each fill a segment. It kills itself a moment after the last one was stored.
 func TestCrashingWriter(t *testing.T) {
-	if testing.Short() {
-		t.Skip("slow")
-	}
 	dir := os.Getenv(crashDir)
 	if dir == "" {
 		t.Skip("only as a child of TestKilledAfterSealing")
@@ -206,14 +199,11 @@ func TestCrashingWriter(t *testing.T) {
 
 // If a process is killed between the write that fills a segment and the record of it, the log can continue.
 func TestKilledAfterSealing(t *testing.T) {
-	if testing.Short() {
-		t.Skip("slow")
-	}
 	t.Parallel()
-	const kills = 40
+	kills := tier.Pick[uint64](12, 200)
 	dir := t.TempDir()
 	random := rand.New(rand.NewPCG(1, 2))
-	for i := range uint64(kills) {
+	for i := range kills {
 		wait := time.Duration(0) // usually, the record has not started yet
 		if i%2 == 1 {
 			wait = time.Duration(random.IntN(int(4 * time.Millisecond)))

@@ -18,9 +18,6 @@ import (
 // TestSegmentFilesReadAlike: a segment has the same content and size as one that raft-wal's own file system wrote,
 // whatever is appended and whenever the file is opened again.
 func TestSegmentFilesReadAlike(t *testing.T) {
-	if testing.Short() {
-		t.Skip("slow")
-	}
 	t.Parallel()
 	root := t.TempDir()
 	n := 0

@@ -1,6 +1,8 @@
 package transport
 
 import (
+	"context"
+	"fmt"
 	"log/slog"
 	"net"
 	"testing"
@@ -8,55 +10,57 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/runlog/runlog/internal/test/pipes"
 )
 
 // Raft stops reading the answers of a pipeline when a follower rejects entries or has a newer term. A message that it
 // sends after that must not wait for ever.
 func TestPipelineNobodyReads(t *testing.T) {
-	if testing.Short() {
-		t.Skip("slow")
-	}
 	t.Parallel()
-	leader, follower := listenFor(t), listenFor(t)
-	ended := make(chan struct{})
-	defer func() { <-ended }()
-	stop := make(chan struct{})
-	defer close(stop)
-	go func() {
-		defer close(ended)
-		for {
-			select {
-			case rpc := <-follower.Raft().Consumer():
-				rpc.Respond(&raft.AppendEntriesResponse{Term: 2}, nil)
-			case <-stop:
-				return
+	synctest.Test(t, func(t *testing.T) {
+		nodes := overPipes(t, 2)
+		leader, follower := nodes[0], nodes[1]
+		ended := make(chan struct{})
+		defer func() { <-ended }()
+		stop := make(chan struct{})
+		defer close(stop)
+		go func() {
+			defer close(ended)
+			for {
+				select {
+				case rpc := <-follower.Raft().Consumer():
+					rpc.Respond(&raft.AppendEntriesResponse{Term: 2}, nil)
+				case <-stop:
+					return
+				}
 			}
+		}()
+		p, err := leader.Raft().AppendEntriesPipeline("f", follower.Raft().LocalAddr())
+		if err != nil {
+			t.Fatal(err)
 		}
-	}()
-	p, err := leader.Raft().AppendEntriesPipeline("f", follower.Raft().LocalAddr())
-	if err != nil {
-		t.Fatal(err)
-	}
-	sent := make(chan error, 1)
-	go func() {
-		for {
-			// With an entry, it is not a heartbeat and goes to the consumer.
-			if _, err := p.AppendEntries(&raft.AppendEntriesRequest{Term: 1, Entries: []*raft.Log{{Index: 1, Term: 1}}}, &raft.AppendEntriesResponse{}); err != nil {
-				sent <- err
-				return
+		sent := make(chan error, 1)
+		go func() {
+			for {
+				// With an entry, it is not a heartbeat and goes to the consumer.
+				if _, err := p.AppendEntries(&raft.AppendEntriesRequest{Term: 1, Entries: []*raft.Log{{Index: 1, Term: 1}}}, &raft.AppendEntriesResponse{}); err != nil {
+					sent <- err
+					return
+				}
 			}
+		}()
+		select {
+		case <-sent:
+		case <-time.After(10 * pipelineStall):
+			t.Error("a message that nobody reads the answers before waits for ever")
+			_ = p.Close()
+			<-sent
 		}
-	}()
-	select {
-	case <-sent:
-	case <-time.After(10 * pipelineStall):
-		t.Error("a message that nobody reads the answers before waits for ever")
-		_ = p.Close()
-		<-sent
-	}
-	if err := p.Close(); err != nil {
-		t.Errorf("closed again: %v", err)
-	}
+		if err := p.Close(); err != nil {
+			t.Errorf("closed again: %v", err)
+		}
+	})
 }
 
 // recorder keeps the messages that reach the connection.
@@ -114,12 +118,17 @@ type willing struct{}
 func (willing) Open(net.Conn) error   { return nil }
 func (willing) Accept(net.Conn) error { return nil }
 
-func listenFor(t *testing.T) *TCP {
-	t.Helper()
-	n, err := Listen("127.0.0.1:0", "", willing{}, Security{}, slog.New(slog.DiscardHandler))
-	if err != nil {
-		t.Fatal(err)
+// overPipes returns n transports that reach each other in a bubble.
+func overPipes(t *testing.T, n int) (nodes []*TCP) {
+	ports := map[string]*pipes.Listener{}
+	connect := func(ctx context.Context, addr string) (net.Conn, error) { return ports[addr].Dial(ctx) }
+	t.Cleanup(func() { time.Sleep(time.Minute) }) // goroutines of Raft end with the timeouts of their messages
+	for i := range n {
+		port := pipes.Listen(fmt.Sprint("n", i))
+		ports[port.Addr().String()] = port
+		node := Over(port, connect, willing{}, slog.New(slog.DiscardHandler))
+		t.Cleanup(func() { _ = node.Close() })
+		nodes = append(nodes, node)
 	}
-	t.Cleanup(func() { _ = n.Close() })
-	return n
+	return nodes
 }

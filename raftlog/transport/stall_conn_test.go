@@ -73,54 +73,55 @@ func (s *stalling) Read(p []byte) (int, error) {
 
 // A node votes soon after the sender of a snapshot has stopped in the middle.
 func TestVoteWhileASnapshotStandsStill(t *testing.T) {
-	if testing.Short() {
-		t.Skip("slow")
-	}
 	t.Parallel()
-	follower, leader, candidate := listenFor(t), listenFor(t), listenFor(t)
-	conf := raft.Configuration{}
-	for id, n := range map[raft.ServerID]*TCP{"f": follower, "l": leader, "c": candidate} {
-		conf.Servers = append(conf.Servers, raft.Server{ID: id, Address: n.Raft().LocalAddr()})
-	}
-	rc := raft.DefaultConfig()
-	rc.LocalID, rc.LogOutput = "f", io.Discard
-	rc.HeartbeatTimeout, rc.ElectionTimeout = time.Hour, time.Hour // this node itself does not stand for election
-	store, snapshots := raft.NewInmemStore(), raft.NewInmemSnapshotStore()
-	if err := raft.BootstrapCluster(rc, store, store, snapshots, follower.Raft(), conf); err != nil {
-		t.Fatal(err)
-	}
-	r, err := raft.NewRaft(rc, still{}, store, store, snapshots, follower.Raft())
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer func() {
-		if err := r.Shutdown().Error(); err != nil {
-			t.Error(err)
+	synctest.Test(t, func(t *testing.T) {
+		nodes := overPipes(t, 3)
+		follower, leader, candidate := nodes[0], nodes[1], nodes[2]
+		conf := raft.Configuration{}
+		for id, n := range map[raft.ServerID]*TCP{"f": follower, "l": leader, "c": candidate} {
+			conf.Servers = append(conf.Servers, raft.Server{ID: id, Address: n.Raft().LocalAddr()})
 		}
-	}()
-	header := func(id string, n *TCP) raft.RPCHeader {
-		return raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(id), Addr: []byte(n.Raft().LocalAddr())}
-	}
-	state := &stalling{left: 1 << 20, paused: make(chan struct{}), resume: make(chan struct{})}
-	sent := make(chan struct{})
-	go func() {
-		defer close(sent)
-		err := leader.Raft().InstallSnapshot("f", follower.Raft().LocalAddr(), &raft.InstallSnapshotRequest{
-			RPCHeader: header("l", leader), SnapshotVersion: raft.SnapshotVersionMax, Term: 6,
-			LastLogIndex: 50, LastLogTerm: 5, Size: 512 << 20, Configuration: raft.EncodeConfiguration(conf),
-		}, &raft.InstallSnapshotResponse{}, state)
-		if err == nil {
-			t.Error("half a snapshot was installed")
+		rc := raft.DefaultConfig()
+		rc.LocalID, rc.LogOutput = "f", io.Discard
+		rc.HeartbeatTimeout, rc.ElectionTimeout = time.Hour, time.Hour // this node itself does not stand for election
+		store, snapshots := raft.NewInmemStore(), raft.NewInmemSnapshotStore()
+		if err := raft.BootstrapCluster(rc, store, store, snapshots, follower.Raft(), conf); err != nil {
+			t.Fatal(err)
 		}
-	}()
-	<-state.paused
-	var answer raft.RequestVoteResponse
-	err = candidate.Raft().RequestVote("f", follower.Raft().LocalAddr(), &raft.RequestVoteRequest{
-		RPCHeader: header("c", candidate), Term: 7, LastLogIndex: 99, LastLogTerm: 9, LeadershipTransfer: true,
-	}, &answer)
-	if err != nil || !answer.Granted {
-		t.Errorf("granted: %t, %v", answer.Granted, err)
-	}
-	close(state.resume)
-	<-sent
+		r, err := raft.NewRaft(rc, still{}, store, store, snapshots, follower.Raft())
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer func() {
+			if err := r.Shutdown().Error(); err != nil {
+				t.Error(err)
+			}
+		}()
+		header := func(id string, n *TCP) raft.RPCHeader {
+			return raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(id), Addr: []byte(n.Raft().LocalAddr())}
+		}
+		state := &stalling{left: 1 << 20, paused: make(chan struct{}), resume: make(chan struct{})}
+		sent := make(chan struct{})
+		go func() {
+			defer close(sent)
+			err := leader.Raft().InstallSnapshot("f", follower.Raft().LocalAddr(), &raft.InstallSnapshotRequest{
+				RPCHeader: header("l", leader), SnapshotVersion: raft.SnapshotVersionMax, Term: 6,
+				LastLogIndex: 50, LastLogTerm: 5, Size: 512 << 20, Configuration: raft.EncodeConfiguration(conf),
+			}, &raft.InstallSnapshotResponse{}, state)
+			if err == nil {
+				t.Error("half a snapshot was installed")
+			}
+		}()
+		<-state.paused
+		synctest.Wait() // the follower waits for the rest of the snapshot
+		var answer raft.RequestVoteResponse
+		err = candidate.Raft().RequestVote("f", follower.Raft().LocalAddr(), &raft.RequestVoteRequest{
+			RPCHeader: header("c", candidate), Term: 7, LastLogIndex: 99, LastLogTerm: 9, LeadershipTransfer: true,
+		}, &answer)
+		if err != nil || !answer.Granted {
+			t.Errorf("granted: %t, %v", answer.Granted, err)
+		}
+		close(state.resume)
+		<-sent
+	})
 }

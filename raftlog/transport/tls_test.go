@@ -144,9 +144,6 @@ func TestOnlyNodeCertificatesConnect(t *testing.T) {
 
 // TestConnectionsWithoutCertificateAreLimited: at most 1,000 connections can wait without a certificate, each for 5 s.
 func TestConnectionsWithoutCertificateAreLimited(t *testing.T) {
-	if testing.Short() {
-		t.Skip("slow")
-	}
 	t.Parallel()
 	dir := t.TempDir()
 	synctest.Test(t, func(t *testing.T) {
