@@ -14,6 +14,8 @@ import (
 	"testing"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/internal/test/await"
+	"github.com/runlog/runlog/internal/test/tier"
 	"github.com/runlog/runlog/raftlog"
 )
 
@@ -32,7 +34,7 @@ func (h *harness) appendStream(headers ...string) *appendStream {
 
 func openAppends(t testing.TB, client *http.Client, url string, headers ...string) *appendStream {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	ctx, cancel := context.WithTimeout(context.Background(), await.Limit)
 	t.Cleanup(cancel)
 	r, w := io.Pipe()
 	req, err := http.NewRequestWithContext(ctx, "POST", url+"/v1/append", r)
@@ -225,7 +227,6 @@ func TestAppendStreamBadLines(t *testing.T) {
 
 // Lines may arrive in any pieces, with any line breaks, and be as large as single appends.
 func TestAppendStreamPieces(t *testing.T) {
-	slow(t)
 	t.Parallel()
 	h := start(t)
 	h.run("r")
@@ -262,7 +263,6 @@ func TestAppendStreamPieces(t *testing.T) {
 
 // A line beyond the limit is rejected while it arrives, and the next one is read.
 func TestAppendStreamLineTooLarge(t *testing.T) {
-	slow(t)
 	t.Parallel()
 	h := start(t)
 	h.run("r")
@@ -365,9 +365,9 @@ func (l *gatedLog) AppendAll(ctx context.Context, appends []*event.Append, answe
 
 // A node reads only as many lines as its limits allow. When there are answers, the rest follows.
 func TestAppendStreamBackPressure(t *testing.T) {
-	slow(t)
 	t.Parallel()
-	const limit, lines = 1000, 20_000
+	const limit = 1000
+	lines := tier.Pick(6*limit, 20*limit)
 	log := &gatedLog{gate: limit, open: make(chan struct{})}
 	h := start(t, func(c *Config) {
 		log.oneByOne = oneByOne{c.Log}

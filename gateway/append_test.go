@@ -122,7 +122,6 @@ func TestAppendBadInput(t *testing.T) {
 
 // A body of 100 MB is rejected, with and without a Content-Length.
 func TestAppendTooLarge(t *testing.T) {
-	slow(t)
 	t.Parallel()
 	h := start(t)
 	h.run("r")
@@ -165,7 +164,6 @@ func TestAppendTooLarge(t *testing.T) {
 
 // A client that sends the whole body before it reads the answer gets that answer, and keeps its connection.
 func TestTooLargeAnswered(t *testing.T) {
-	slow(t)
 	t.Parallel()
 	h := start(t)
 	conn, err := net.Dial("tcp", h.srv.Listener.Addr().String())

@@ -9,7 +9,6 @@ import (
 
 // TestLargeBodiesAreBounded does not run in parallel, because it uses the budget of the whole process.
 func TestLargeBodiesAreBounded(t *testing.T) {
-	slow(t)
 	h := start(t)
 	h.append("r", started())
 	large := `[` + strings.Repeat(custom(1)+",", 900) + custom(1) + `]`

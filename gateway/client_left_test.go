@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/internal/test/await"
 )
 
 // leaderless is a log whose appends wait for a leader that never comes.
@@ -40,7 +41,7 @@ func (h *harness) raw() (conn net.Conn, ask func(request string) string) {
 	answers := bufio.NewReader(conn)
 	return conn, func(request string) string {
 		h.t.Helper()
-		if err := conn.SetDeadline(time.Now().Add(patience)); err != nil {
+		if err := conn.SetDeadline(time.Now().Add(await.Limit)); err != nil {
 			h.t.Fatal(err)
 		}
 		if _, err := io.WriteString(conn, request); err != nil {

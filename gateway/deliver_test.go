@@ -18,6 +18,7 @@ import (
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/gateway/flow"
 	"github.com/runlog/runlog/gateway/tail"
+	"github.com/runlog/runlog/internal/test/await"
 	"github.com/runlog/runlog/secure"
 	"github.com/runlog/runlog/secure/pki"
 )
@@ -65,7 +66,7 @@ func (h *harness) dial() (conn net.Conn) {
 
 func (h *harness) awaitReceivers(run event.RunID, n int) {
 	h.t.Helper()
-	h.await(fmt.Sprint(n, " readers wait for events"), func() bool {
+	await.Until(h.t, fmt.Sprint(n, " readers wait for events"), func() bool {
 		_, receiving := resourceOf[*tail.API](h.gw).Waiting(run)
 		return receiving == n
 	})
@@ -78,7 +79,7 @@ func (h *harness) receivers(run event.RunID, open ...func(path string) *stream) 
 	for _, f := range open {
 		all = append(all, f("/v1/runs/"+string(run)+"/events"))
 	}
-	h.await("the readers are at the end", func() bool {
+	await.Until(h.t, "the readers are at the end", func() bool {
 		atEnd, _ := resourceOf[*tail.API](h.gw).Waiting(run)
 		return atEnd == len(all)
 	})
@@ -90,7 +91,6 @@ func (h *harness) receivers(run event.RunID, open ...func(path string) *stream) 
 // Readers that wait get every event in their form, and the regular end. They get small events together and a large one
 // by themselves.
 func TestDeliver(t *testing.T) {
-	slow(t)
 	t.Parallel()
 	plainAndTLS(t, testDeliver)
 }
@@ -180,9 +180,8 @@ func testDeliverHeartbeats(t *testing.T, h *harness) {
 // A reader that does not read does not delay the others. It continues when it reads again, and its connection can be
 // used for other requests after the run's end.
 func TestDeliverToASlowReader(t *testing.T) {
-	slow(t)
 	t.Parallel()
-	plainAndTLS(t, testDeliverToASlowReader, func(c *Config) { c.FlushTimeout = 2 * patience })
+	plainAndTLS(t, testDeliverToASlowReader, func(c *Config) { c.FlushTimeout = 2 * await.Limit })
 }
 
 func testDeliverToASlowReader(t *testing.T, h *harness) {
@@ -211,14 +210,13 @@ func testDeliverToASlowReader(t *testing.T, h *harness) {
 
 // A reader that stays slow is disconnected. It must not take the end of its connection for the end of the run.
 func TestDeliverCutsOff(t *testing.T) {
-	slow(t)
 	t.Parallel()
 	plainAndTLS(t, testDeliverCutsOff, func(c *Config) { c.FlushTimeout = time.Second })
 }
 
 func testDeliverCutsOff(t *testing.T, h *harness) {
 	slow, _, _ := h.slowReceiver()
-	h.await("the reader is counted as slow", func() bool {
+	await.Until(h.t, "the reader is counted as slow", func() bool {
 		return strings.Contains(string(h.get("/metrics").body), "\nrunlog_gateway_slow_tails_total 1\n")
 	})
 	resp, err := http.ReadResponse(bufio.NewReader(slow), nil)

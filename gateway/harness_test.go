@@ -8,17 +8,20 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
+	"net"
 	"net/http"
 	"net/http/httptest"
 	"strings"
 	"testing"
-	"time"
+	"testing/synctest"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/internal/test/await"
+	"github.com/runlog/runlog/internal/test/pipes"
 	"github.com/runlog/runlog/secure"
 )
 
-// harness is a gateway with a [testNode]. It listens on a real socket and has the settings of the real server.
+// harness is a gateway with a [testNode]. It listens on a real socket and has the settings of the real HTTP server.
 type harness struct {
 	t    testing.TB
 	node *testNode
@@ -40,7 +43,29 @@ func serve(t testing.TB, n *testNode, change ...func(*Config)) *harness {
 // serveOver is like serve. With a folder, all connections use TLS and HTTP/1.1.
 func serveOver(t testing.TB, folder *secure.Folder, n *testNode, change ...func(*Config)) *harness {
 	t.Helper()
+	port, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	return serveAt(t, port, folder, n, change...)
+}
+
+// inBubble runs a test with a harness in virtual time, in parallel with others. It is for tests in which a short time limit
+// must pass, and must not pass too early. Pipes replace the sockets.
+func inBubble(t *testing.T, change func(*Config), test func(*testing.T, *harness)) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		port := pipes.Listen("127.0.0.1:80")
+		h := serveAt(t, port, nil, newNode(t, event.LevelCurrent), change)
+		h.http.Transport.(*http.Transport).DialContext = func(ctx context.Context, _, _ string) (net.Conn, error) { return port.Dial(ctx) }
+		test(t, h)
+	})
+}
+
+func serveAt(t testing.TB, port net.Listener, folder *secure.Folder, n *testNode, change ...func(*Config)) *harness {
+	t.Helper()
 	cfg := n.config()
+	cfg.FlushTimeout, cfg.ReadWait, cfg.LongPoll = await.Limit, await.Limit, await.Limit // a busy machine must not reach them
 	for _, f := range change {
 		f(&cfg)
 	}
@@ -48,8 +73,7 @@ func serveOver(t testing.TB, folder *secure.Folder, n *testNode, change ...func(
 	if err != nil {
 		t.Fatal(err)
 	}
-	srv := httptest.NewUnstartedServer(gw)
-	srv.Config = NewServer(gw, nil)
+	srv := &httptest.Server{Listener: port, Config: NewServer(gw, nil)}
 	if folder != nil {
 		srv.Listener = folder.Listen(srv.Listener, false, 256)
 	}
@@ -81,33 +105,6 @@ func resourceOf[T resource](g *Gateway) T {
 	panic("the gateway does not serve it")
 }
 
-// slow marks a test that waits for real time or moves many megabytes. It does not run with -short.
-func slow(t *testing.T) {
-	t.Helper()
-	if testing.Short() {
-		t.Skip("slow")
-	}
-}
-
-// patience is how long a test waits at most. Then it fails with the name of the missing event, and does not
-// hang.
-const patience = 3 * time.Minute
-
-// await polls until a condition is true. The condition must stay true, because a short change could be missed.
-func (h *harness) await(what string, is func() bool) {
-	h.t.Helper()
-	deadline := time.After(patience)
-	tick := time.NewTicker(time.Millisecond)
-	defer tick.Stop()
-	for !is() {
-		select {
-		case <-tick.C:
-		case <-deadline:
-			h.t.Fatalf("still waiting: %s", what)
-		}
-	}
-}
-
 // reply is a complete answer.
 type reply struct {
 	status int
@@ -130,7 +127,7 @@ func (r reply) json(t testing.TB, name string) any {
 // do sends a request. The headers are pairs of name and value.
 func (h *harness) do(method, path, body string, headers ...string) reply {
 	h.t.Helper()
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	ctx, cancel := context.WithTimeout(context.Background(), await.Limit)
 	defer cancel()
 	req, err := http.NewRequestWithContext(ctx, method, h.srv.URL+path, strings.NewReader(body))
 	if err != nil {
@@ -208,7 +205,7 @@ type stream struct {
 
 func (h *harness) open(path string, headers ...string) *stream {
 	h.t.Helper()
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	ctx, cancel := context.WithTimeout(context.Background(), await.Limit)
 	req, err := http.NewRequestWithContext(ctx, "GET", h.srv.URL+path, nil)
 	if err != nil {
 		h.t.Fatal(err)

@@ -14,6 +14,7 @@ import (
 
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/fsm"
+	"github.com/runlog/runlog/internal/test/await"
 	"github.com/runlog/runlog/raftlog"
 )
 
@@ -53,7 +54,7 @@ func newNode(t testing.TB, level event.Level) *testNode {
 
 func openMachine(t testing.TB) *fsm.Machine {
 	t.Helper()
-	m, err := fsm.Open(fsm.Config{InMemory: true, Fatal: func(err error) { t.Error(err) }})
+	m, err := fsm.Open(fsm.Config{InMemory: true, FlushTimeout: await.Limit, ScanTime: await.Limit, Fatal: func(err error) { t.Error(err) }})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -132,7 +132,6 @@ func (c *conformance) check(status int, method, path, body string, headers ...st
 
 // In every operation, the running gateway does what the document says.
 func TestOpenAPIConformance(t *testing.T) {
-	slow(t)
 	for _, ct := range []string{"application/x-ndjson", "text/event-stream", "application/octet-stream", "application/gzip", "text/html", "text/markdown"} {
 		openapi3filter.RegisterBodyDecoder(ct, openapi3filter.PlainBodyDecoder)
 	}

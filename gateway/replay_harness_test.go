@@ -8,10 +8,10 @@ import (
 	"net/http"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/gateway/replay"
+	"github.com/runlog/runlog/internal/test/await"
 )
 
 // replayTest is a gateway for replays of the run r in thread t.
@@ -65,7 +65,7 @@ func (t *replayTest) tail() int { return int(t.node.run("r").Tail) }
 // open starts a request with the given body. The headers are pairs of name and value.
 func (t *replayTest) open(body io.Reader, headers ...string) *http.Response {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
+	ctx, cancel := context.WithTimeout(context.Background(), await.Limit)
 	t.Cleanup(cancel)
 	req, err := http.NewRequestWithContext(ctx, "POST", t.h.srv.URL+"/v1/runs/r/replay", body)
 	if err != nil {

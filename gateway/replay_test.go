@@ -49,7 +49,6 @@ func (t *replayTest) want(a replayAnswered, matched, appended int) {
 // TestReplayEveryCut: no matter where the log stops, a replay from the first event appends the
 // rest.
 func TestReplayEveryCut(t *testing.T) {
-	slow(t)
 	t.Parallel()
 	for cut := range len(takenOver) + 1 {
 		for form, body := range map[string]string{"ndjson": whole(), "array": " [" + strings.Join(takenOver, " ,\n") + "] "} {
@@ -127,7 +126,6 @@ func TestReplayToken(t *testing.T) {
 
 // TestReplayDisturbed: appends have conflicts, unknown outcomes of both kinds, and times without a leader.
 func TestReplayDisturbed(t *testing.T) {
-	slow(t)
 	t.Parallel()
 	n := 0
 	rt := newReplayTest(t, takenOver[:2]...)
@@ -199,7 +197,6 @@ func (t *replayTest) wantLogWithout(line string) {
 }
 
 func TestReplayGivesUp(t *testing.T) {
-	slow(t)
 	t.Parallel()
 	rt := newReplayTest(t, takenOver[:2]...)
 	resourceOf[*replay.API](rt.h.gw).Patience = 100 * time.Millisecond
@@ -396,7 +393,6 @@ func (l forgetfulLog) Propose(ctx context.Context, c event.Command) (event.Resul
 
 // TestReplayMemoryIsBounded: a replay uses much less memory than the size of its body.
 func TestReplayMemoryIsBounded(t *testing.T) {
-	slow(t)
 	var before, now runtime.MemStats
 	most, batches := uint64(0), 0
 	h := start(t, func(c *Config) {

@@ -101,7 +101,6 @@ func TestCreateRunRepeated(t *testing.T) {
 }
 
 func TestCreateRunBadInput(t *testing.T) {
-	slow(t)
 	t.Parallel()
 	h := start(t)
 	for _, c := range []struct {

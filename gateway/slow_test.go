@@ -12,6 +12,7 @@ import (
 
 	"github.com/runlog/runlog/gateway/flow"
 	"github.com/runlog/runlog/gateway/tail"
+	"github.com/runlog/runlog/internal/test/await"
 )
 
 // large fills a run with mib MiB of events.
@@ -42,13 +43,12 @@ func (h *harness) stuck(path string) net.Conn {
 
 // A reader that does not read is disconnected, and can continue from its cursor.
 func TestSlowReaderIsCutOff(t *testing.T) {
-	slow(t)
 	t.Parallel()
 	h := start(t, func(c *Config) { c.FlushTimeout = 50 * time.Millisecond })
 	h.large("r", 24)
 	h.stuck("/v1/runs/r/events")
 	// The open tail itself cannot be checked, because it may be gone before the test sees it.
-	h.await("the reader is counted as slow", func() bool {
+	await.Until(h.t, "the reader is counted as slow", func() bool {
 		return strings.Contains(string(h.get("/metrics").body), "\nrunlog_gateway_slow_tails_total 1\n")
 	})
 	h.awaitWatchers("r", 0)
@@ -57,8 +57,7 @@ func TestSlowReaderIsCutOff(t *testing.T) {
 // The memory for 200 readers is limited, even if half of them do not read. The slow readers do not delay the
 // others.
 func TestManyReaders(t *testing.T) {
-	slow(t)
-	h := start(t, func(c *Config) { c.FlushTimeout = patience }) // the slow readers stay connected
+	h := start(t)
 	h.large("r", 12)
 	h.append("r", finished())
 	tail := h.get("/v1/runs/r").json(t, "tail")
@@ -100,9 +99,8 @@ func TestManyReaders(t *testing.T) {
 // The memory for all answers together is limited. Over the limit, a request for a projection gets 429 and no
 // part of the result. It succeeds again when the slow readers are gone.
 func TestAnswersHaveABudget(t *testing.T) {
-	slow(t)
 	t.Parallel()
-	h := start(t, func(c *Config) { c.FlushTimeout = patience })
+	h := start(t)
 	const size = 12 << 20 // more than the buffers of the sockets
 	resourceOf[*tail.API](h.gw).Folds.Answers = flow.NewBudget(2*size + size/2)
 	h.run("r")
@@ -112,7 +110,7 @@ func TestAnswersHaveABudget(t *testing.T) {
 		h.append("r", fmt.Sprintf(`{"type":"TEXT_MESSAGE_CONTENT","messageId":"m","delta":%q}`, pad))
 	}
 	stuck := []net.Conn{h.stuck("/v1/runs/r/transcript"), h.stuck("/v1/runs/r/events?join=snapshot")}
-	h.await("two answers are held", func() bool { return resourceOf[*tail.API](h.gw).Folds.Answers.Bytes() >= 2*size })
+	await.Until(h.t, "two answers are held", func() bool { return resourceOf[*tail.API](h.gw).Folds.Answers.Bytes() >= 2*size })
 	for _, path := range []string{"/v1/runs/r/transcript", "/v1/runs/r/events?join=snapshot"} {
 		r := h.problem(429, "overloaded", "GET", path, "", "Accept", "text/event-stream")
 		if r.header.Get("Retry-After") == "" || r.header.Get("ETag") != "" {
@@ -123,7 +121,7 @@ func TestAnswersHaveABudget(t *testing.T) {
 	for _, c := range stuck {
 		c.Close()
 	}
-	h.await("no answer is held", func() bool { return resourceOf[*tail.API](h.gw).Folds.Answers.Bytes() == 0 })
+	await.Until(h.t, "no answer is held", func() bool { return resourceOf[*tail.API](h.gw).Folds.Answers.Bytes() == 0 })
 	h.must(200, "GET", "/v1/runs/r/transcript", "")
 	resourceOf[*tail.API](h.gw).Folds.Answers = flow.NewBudget(size / 2)
 	h.must(200, "GET", "/v1/runs/r/transcript", "") // larger than the whole budget, but no other answer uses it
@@ -132,9 +130,8 @@ func TestAnswersHaveABudget(t *testing.T) {
 // Tails with slow readers share a budget too. A tail that gets nothing from the budget continues with small
 // parts.
 func TestTailsShareABudget(t *testing.T) {
-	slow(t)
 	t.Parallel()
-	h := start(t, func(c *Config) { c.FlushTimeout = patience })
+	h := start(t)
 	resourceOf[*tail.API](h.gw).Live.Pieces = flow.NewBudget(flow.ChunkBytes)
 	h.large("r", 12)
 	h.append("r", finished())

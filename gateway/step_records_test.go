@@ -69,7 +69,6 @@ func writeSecrets(h *harness, as []string) []string {
 // A caller that may do everything with runs except write them gets no content of a step record, from any route of the
 // OpenAPI document. So this test also covers routes that are added later.
 func TestNoRouteShowsStepRecords(t *testing.T) {
-	slow(t)
 	t.Parallel()
 	root := event.NewAccessKey()
 	h := start(t, secured(root))
@@ -269,7 +268,6 @@ func TestStepRecordsWaitForTheLevel(t *testing.T) {
 }
 
 func TestLargestToolResultWithItsRecord(t *testing.T) {
-	slow(t)
 	t.Parallel()
 	h := start(t)
 	id := strings.Repeat("c", 1000)

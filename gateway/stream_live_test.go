@@ -196,7 +196,6 @@ func TestStreamHeartbeats(t *testing.T) {
 // A message that is appended together with the close reaches every waiting reader before the end of the
 // stream.
 func TestStreamLastMessageReachesParkedReaders(t *testing.T) {
-	slow(t)
 	t.Parallel()
 	h := start(t)
 	for i := range 100 {
@@ -220,19 +219,19 @@ func TestStreamLastMessageReachesParkedReaders(t *testing.T) {
 }
 
 func TestStreamLongPoll(t *testing.T) {
-	t.Parallel()
-	h := start(t, func(c *Config) { c.LongPoll = 10 * time.Millisecond })
-	h.must(201, "PUT", chat, "a", asText...)
-	r := h.must(204, "GET", chat+"?offset=now&live=long-poll", "")
-	r.want(t, "Stream-Next-Offset", at(1), "Stream-Up-To-Date", "true", "Stream-Closed", "", "Cache-Control", "no-store")
-	cursor := r.header.Get("Stream-Cursor")
-	r = h.must(200, "GET", chat+"?offset=-1&live=long-poll&cursor="+cursor, "")
-	r.want(t, "Stream-Next-Offset", at(1))
-	if n, _ := request.ParseNumber(r.header.Get("Stream-Cursor")); strconv.FormatUint(n, 10) <= cursor {
-		t.Errorf("cursor %d after %s", n, cursor)
-	}
-	h.must(204, "POST", chat, "", "Stream-Closed", "true")
-	h.must(204, "GET", chat+"?offset=now&live=long-poll", "").want(t, "Stream-Closed", "true")
+	inBubble(t, func(c *Config) { c.LongPoll = 10 * time.Millisecond }, func(t *testing.T, h *harness) {
+		h.must(201, "PUT", chat, "a", asText...)
+		r := h.must(204, "GET", chat+"?offset=now&live=long-poll", "")
+		r.want(t, "Stream-Next-Offset", at(1), "Stream-Up-To-Date", "true", "Stream-Closed", "", "Cache-Control", "no-store")
+		cursor := r.header.Get("Stream-Cursor")
+		r = h.must(200, "GET", chat+"?offset=-1&live=long-poll&cursor="+cursor, "")
+		r.want(t, "Stream-Next-Offset", at(1))
+		if n, _ := request.ParseNumber(r.header.Get("Stream-Cursor")); strconv.FormatUint(n, 10) <= cursor {
+			t.Errorf("cursor %d after %s", n, cursor)
+		}
+		h.must(204, "POST", chat, "", "Stream-Closed", "true")
+		h.must(204, "GET", chat+"?offset=now&live=long-poll", "").want(t, "Stream-Closed", "true")
+	})
 }
 
 // If a stream is deleted and created again, its readers never get messages of the other stream.

@@ -6,7 +6,6 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
-	"net"
 	"net/http"
 	"strconv"
 	"strings"
@@ -15,16 +14,17 @@ import (
 	"time"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/internal/test/await"
+	"github.com/runlog/runlog/internal/test/tier"
 )
 
 // Every reader gets every event once and in order, in every form and from every start, while writers append.
 // After a reconnect it continues where it stopped.
 func TestTailsDuringAppends(t *testing.T) {
-	slow(t)
 	t.Parallel()
 	h := start(t)
 	h.run("r")
-	const events = 400
+	events := tier.Pick(120, 400)
 	var readers sync.WaitGroup
 	check := func(name string, from int, got []string) {
 		for i, g := range got {
@@ -279,7 +279,7 @@ func TestLongPoll(t *testing.T) {
 // awaitWatchers waits until n readers have subscribed to a run.
 func (h *harness) awaitWatchers(id event.RunID, n int) {
 	h.t.Helper()
-	h.await("readers of the run", func() bool { return h.node.watchers(id, 0) == n })
+	await.Equal(h.t, "the number of readers", n, func() int { return h.node.watchers(id, 0) })
 }
 
 // Draining ends tails between two events. They continue on another node without a gap.
@@ -307,27 +307,26 @@ func TestDrain(t *testing.T) {
 
 // After a tail or a long poll, the connection can be used for other requests. No time limit is left on it.
 func TestConnectionIsReusedAfterATail(t *testing.T) {
-	slow(t)
-	t.Parallel()
-	h := start(t, func(c *Config) { c.FlushTimeout = time.Second })
-	h.run("r", finished())
-	conn, err := net.Dial("tcp", h.srv.Listener.Addr().String())
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer conn.Close()
-	r := bufio.NewReader(conn)
-	for _, accept := range []string{"text/event-stream", "application/json"} {
-		fmt.Fprintf(conn, "GET /v1/runs/r/events HTTP/1.1\r\nHost: x\r\nAccept: %s\r\n\r\n", accept)
-		resp, err := http.ReadResponse(r, nil)
+	inBubble(t, func(c *Config) { c.FlushTimeout = time.Second }, func(t *testing.T, h *harness) {
+		h.run("r", finished())
+		conn, err := h.http.Transport.(*http.Transport).DialContext(t.Context(), "tcp", "")
 		if err != nil {
 			t.Fatal(err)
 		}
-		if _, err := io.Copy(io.Discard, resp.Body); err != nil {
-			t.Fatal(err)
+		defer conn.Close()
+		r := bufio.NewReader(conn)
+		for _, accept := range []string{"text/event-stream", "application/json"} {
+			fmt.Fprintf(conn, "GET /v1/runs/r/events HTTP/1.1\r\nHost: x\r\nAccept: %s\r\n\r\n", accept)
+			resp, err := http.ReadResponse(r, nil)
+			if err != nil {
+				t.Fatal(err)
+			}
+			if _, err := io.Copy(io.Discard, resp.Body); err != nil {
+				t.Fatal(err)
+			}
+			time.Sleep(1100 * time.Millisecond) // the write deadline of the tail passes and must have no effect
 		}
-		<-time.After(1100 * time.Millisecond) // the write deadline of the tail passes and must have no effect
-	}
+	})
 }
 
 func TestTailOfADeletedRun(t *testing.T) {
@@ -342,7 +341,6 @@ func TestTailOfADeletedRun(t *testing.T) {
 
 // A large run can be read completely in pages of limited size.
 func TestPagesAreBounded(t *testing.T) {
-	slow(t)
 	t.Parallel()
 	h := start(t)
 	h.large("r", 9)

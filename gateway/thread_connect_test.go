@@ -7,12 +7,14 @@ import (
 	"net/http"
 	"strings"
 	"testing"
+
+	"github.com/runlog/runlog/internal/test/await"
 )
 
 // connect sends a POST with a RunAgentInput.
 func (h *harness) connect(thread, body string) *stream {
 	h.t.Helper()
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	ctx, cancel := context.WithTimeout(context.Background(), await.Limit)
 	req, err := http.NewRequestWithContext(ctx, "POST", h.srv.URL+"/v1/threads/"+thread+"/connect", strings.NewReader(body))
 	if err != nil {
 		h.t.Fatal(err)

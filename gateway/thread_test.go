@@ -10,6 +10,7 @@ import (
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/gateway/response"
 	"github.com/runlog/runlog/gateway/tail"
+	"github.com/runlog/runlog/internal/test/await"
 )
 
 // startIn returns the event that starts a run in a thread.
@@ -208,7 +209,7 @@ func TestThreadEventsThroughAnElection(t *testing.T) {
 	if f, err := s.next(); err != nil || f.retry == "" {
 		t.Fatal(f, err)
 	}
-	resourceOf[*tail.API](h.gw).State.Wait = patience
+	resourceOf[*tail.API](h.gw).State.Wait = await.Limit
 	elect()
 	h.append("a", custom(2))
 	h.must(200, "GET", "/v1/threads/t?consistency=linearizable", "")
