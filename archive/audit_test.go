@@ -18,6 +18,7 @@ import (
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/internal/test/await"
 	"github.com/runlog/runlog/internal/test/faultybucket"
+	"github.com/runlog/runlog/internal/test/tier"
 	"github.com/runlog/runlog/server"
 )
 
@@ -144,7 +145,7 @@ func TestLossIsRepaired(t *testing.T) {
 
 func TestSequencesOfLosses(t *testing.T) {
 	names := slices.Sorted(maps.Keys(losses))
-	for seed := range uint64(4) {
+	for _, seed := range tier.Seeds(1, 20) {
 		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
 			bubble(t, func(t *testing.T) {
 				c, rnd := busy(t), rand.New(rand.NewPCG(seed, 0))

@@ -11,7 +11,6 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/runlog/runlog/client"
@@ -88,51 +87,54 @@ func (c *counting) RoundTrip(r *http.Request) (*http.Response, error) {
 // TestAppendStreams: many writers share a client, and so its stream of appends. Its connections break at random places, and
 // leaders change. At the end, each run has exactly the acknowledged events, once, in order and at the acknowledged offsets.
 func TestAppendStreams(t *testing.T) {
-	streams := int64(0) // in all schedules: in a single one, early failures can keep the client at single requests
-	for seed := range uint64(*schedules) {
-		t.Run(fmt.Sprintf("seed=%d", seed), func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
-				c := testcluster.Start(t)
-				r := rand.New(rand.NewPCG(seed, 11))
-				transport := &http.Transport{DialContext: (&brittle{c: c, r: rand.New(rand.NewPCG(seed, 12))}).dial, MaxIdleConnsPerHost: 64}
-				defer transport.CloseIdleConnections()
-				trips := &counting{RoundTripper: transport}
-				cl, err := client.New(client.Config{Servers: c.URLs(), HTTPClient: &http.Client{Transport: trips}, RetryFor: time.Minute})
-				if err != nil {
-					t.Fatal(err)
-				}
-				ctx, stop := context.WithCancel(t.Context())
-				acked := make([][]string, 24)
-				var writing sync.WaitGroup
-				for w := range acked {
-					writing.Go(func() { acked[w] = writeNumbered(ctx, t, cl, runOf(w)) })
-				}
-				for range 6 {
-					time.Sleep(time.Duration(r.IntN(1500)) * time.Millisecond)
-					switch i := r.IntN(3); r.IntN(3) {
-					case 0:
-						_ = c.Node(i).TransferLeadership(ctx)
-					case 1:
-						c.Stop(i)
-						time.Sleep(time.Duration(r.IntN(2000)) * time.Millisecond)
-						c.Open(i)
-					}
-				}
-				stop()
-				writing.Wait()
-				c.Settle()
-				for w, want := range acked {
-					if got := stored(t, c, 0, runOf(w)); !slices.Equal(got, want) {
-						t.Errorf("run %d has %d events, %d were acknowledged:\n%q\n%q", w, len(got), len(want), got, want)
-					}
-				}
-				streams += trips.streams.Load()
-			})
-		})
+	t.Parallel()
+	var streams int64
+	play := func(t *testing.T, seed uint64) { streams += streamSchedule(t, seed) }
+	for _, seed := range seeds(2, 25) {
+		schedule(t, seed, play)
+	}
+	for seed := uint64(2); streams == 0 && seed < 8; seed++ { // early failures can keep the client at single requests
+		schedule(t, seed, play)
 	}
 	if streams == 0 {
 		t.Error("no stream was opened")
 	}
+}
+
+// streamSchedule returns how many streams the client has opened.
+func streamSchedule(t *testing.T, seed uint64) int64 {
+	c := testcluster.Start(t)
+	r := rand.New(rand.NewPCG(seed, 11))
+	transport := &http.Transport{DialContext: (&brittle{c: c, r: rand.New(rand.NewPCG(seed, 12))}).dial, MaxIdleConnsPerHost: 64}
+	defer transport.CloseIdleConnections()
+	trips := &counting{RoundTripper: transport}
+	cl := c.Client(client.Config{HTTPClient: &http.Client{Transport: trips}, RetryFor: time.Minute})
+	ctx, stop := context.WithCancel(t.Context())
+	acked := make([][]string, 24)
+	var writing sync.WaitGroup
+	for w := range acked {
+		writing.Go(func() { acked[w] = writeNumbered(ctx, t, cl, runOf(w)) })
+	}
+	for range 6 {
+		time.Sleep(time.Duration(r.IntN(1500)) * time.Millisecond)
+		switch i := r.IntN(3); r.IntN(3) {
+		case 0:
+			_ = c.Node(i).TransferLeadership(ctx)
+		case 1:
+			c.Stop(i)
+			time.Sleep(time.Duration(r.IntN(2000)) * time.Millisecond)
+			c.Open(i)
+		}
+	}
+	stop()
+	writing.Wait()
+	c.Settle()
+	for w, want := range acked {
+		if got := stored(t, c, 0, runOf(w)); !slices.Equal(got, want) {
+			t.Errorf("run %d has %d events, %d were acknowledged:\n%q\n%q", w, len(got), len(want), got, want)
+		}
+	}
+	return trips.streams.Load()
 }
 
 // beat is when all writers send their next append, so that many are in progress at the same time.

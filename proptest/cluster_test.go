@@ -2,37 +2,32 @@ package proptest
 
 import (
 	"context"
-	"flag"
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"sync"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/internal/test/await"
 	"github.com/runlog/runlog/internal/test/testcluster"
 )
 
-var schedules = flag.Int("schedules", 8, "how many fault schedules each cluster law goes through")
-
-// TestClusterKeepsItsPromises runs three complete nodes with disks, in virtual time. Nodes are disconnected,
-// die and return. Promise 5: an acknowledged event exists once, and any other event at most once. Promise 2: a
-// reader of any node gets every event once and in order. At the end, all nodes must have the same state.
+// TestClusterKeepsItsPromises runs three complete nodes with disks, in virtual time. Nodes are disconnected, die and return.
+// An acknowledged event exists once, and any other event at most once. A reader of any node gets every event once and in
+// order. At the end, all nodes must have the same state.
 func TestClusterKeepsItsPromises(t *testing.T) {
-	for seed := range uint64(*schedules) {
-		t.Run(fmt.Sprintf("seed=%d", seed), func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
-				c := testcluster.Start(t, testcluster.ShortLog)
-				runSchedule(t, c, rand.New(rand.NewPCG(seed, 7)))
-			})
-		})
+	t.Parallel()
+	for _, seed := range seeds(2, 25) {
+		schedule(t, seed, clusterSchedule)
 	}
 }
 
 const writers = 4
 
-func runSchedule(t *testing.T, c *testcluster.Cluster, rnd *rand.Rand) {
+func clusterSchedule(t *testing.T, seed uint64) {
+	c, rnd := testcluster.Start(t, testcluster.ShortLog), rand.New(rand.NewPCG(seed, 7))
 	ctx, stop := context.WithCancel(t.Context())
 	var wg sync.WaitGroup
 	logs := make([]writeLog, writers)
@@ -228,27 +223,23 @@ func checkWritten(t *testing.T, c *testcluster.Cluster, run event.RunID, log wri
 // so the comparison is repeated if an entry arrives meanwhile.
 func checkSameState(t *testing.T, c *testcluster.Cluster) {
 	t.Helper()
-	type sums struct{ index, hash, digest uint64 }
-	var all [3]sums
-	for range 60 {
+	type sums struct{ before, index, hash, digest uint64 }
+	all := await.Value(t, "all nodes are at one index", func() (all [3]sums) {
 		c.Settle()
-		indexes := map[uint64]bool{}
 		for i := range all {
 			s := c.Node(i).State
-			indexes[s.Applied()] = true
+			all[i].before = s.Applied()
 			digest, err := s.Digest(t.Context())
 			if err != nil {
 				t.Fatal(err)
 			}
 			all[i].index, all[i].hash = s.StateHash()
 			all[i].digest = digest
-			indexes[all[i].index] = true
 		}
-		if len(indexes) == 1 {
-			break
-		}
-		time.Sleep(time.Second)
-	}
+		return all
+	}, func(all [3]sums) bool {
+		return !slices.ContainsFunc(all[:], func(s sums) bool { return s.before != all[0].index || s.index != all[0].index })
+	})
 	if all[0] != all[1] || all[1] != all[2] {
 		t.Errorf("the nodes differ: %x", all)
 	}

@@ -45,6 +45,7 @@ func (m *mutant) ApplyBatch(logs []*raft.Log) []any {
 // TestDivergenceIsCaught makes a small change to the state of one node, the leader or a follower. That node
 // must stop and report the reason. The other nodes must continue.
 func TestDivergenceIsCaught(t *testing.T) {
+	t.Parallel()
 	for name, alter := range map[string]func(*event.Entry){
 		"a byte of an event": func(e *event.Entry) {
 			for _, c := range e.Commands {

@@ -10,7 +10,6 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/runlog/runlog/client"
@@ -32,10 +31,10 @@ var stepCounts struct{ runs, killed, paused, released, repeated, interrupted ato
 // finished answers, apart from message ids, offsets, times and the order of parallel steps. No finished step runs again,
 // and a replaced host writes nothing.
 func TestStepsContinueUnseen(t *testing.T) {
-	for seed := range uint64(*schedules+3) / 4 { // each has many runs
-		t.Run(fmt.Sprintf("seed=%d", seed), func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) { stepSchedule(t, seed) })
-		})
+	t.Parallel()
+	all := seeds(1, 40)
+	for _, seed := range all[:(len(all)+3)/4] { // each schedule has many runs
+		schedule(t, seed, stepSchedule)
 	}
 	n := &stepCounts
 	t.Logf("%d runs: %d hosts killed, %d paused, %d stopped; %d cut-off steps ran again, %d were interrupted",

@@ -8,7 +8,6 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/runlog/runlog/client"
@@ -27,19 +26,22 @@ var takeovers struct{ runs, continued, replayed, open, writing, stolen, fenced, 
 // TestTakeoverUnseen runs three complete nodes in virtual time. The hosts use the real client and the real
 // gateway. Hosts die or pause at any event and in the middle of any request, release their run, or lose it to
 // another host. Sometimes another host takes over, and sometimes none does. Nodes are disconnected, die, stall
-// and change the leader. Promise 1: a run's projections are the same as with a single host. Promise 2: a
-// reader who is there all the time sees the log once. Promise 3: a fenced host writes nothing. Promise 4: a
-// run without its host can be taken over, or ends exactly once when its lease has expired. Neither happens to
-// a run whose host lives.
+// and change the leader. These laws must hold:
+//
+//   - A run's projections are the same as with a single host.
+//   - A reader who is there all the time sees the log once.
+//   - A fenced host writes nothing.
+//   - A run without its host can be taken over, or ends exactly once when its lease has expired. Neither happens to a run
+//     whose host lives.
 func TestTakeoverUnseen(t *testing.T) {
-	for seed := range uint64(*schedules) {
-		t.Run(fmt.Sprintf("seed=%d", seed), func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) { takeoverSchedule(t, seed) })
-		})
+	t.Parallel()
+	all := seeds(3, 50)
+	for _, seed := range all {
+		schedule(t, seed, takeoverSchedule)
 	}
 	n := &takeovers
 	t.Logf("%d schedules, %d runs: %d takeovers continued, %d replayed, %d of them open at the next takeover; %d hosts gone amid an append, %d robbed; %d zombies fenced, %d runs ended by the cluster",
-		*schedules, n.runs.Load(), n.continued.Load(), n.replayed.Load(), n.open.Load(), n.writing.Load(), n.stolen.Load(), n.fenced.Load(), n.lost.Load())
+		len(all), n.runs.Load(), n.continued.Load(), n.replayed.Load(), n.open.Load(), n.writing.Load(), n.stolen.Load(), n.fenced.Load(), n.lost.Load())
 }
 
 func takeoverSchedule(t *testing.T, seed uint64) {

@@ -1,6 +1,7 @@
 package archived
 
 import (
+	"cmp"
 	"context"
 	"flag"
 	"fmt"
@@ -15,11 +16,12 @@ import (
 	"github.com/runlog/runlog/archive"
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/internal/test/faultybucket"
+	"github.com/runlog/runlog/internal/test/tier"
 )
 
 var (
-	schedules = flag.Int("schedules", 2, "how many random schedules the two clusters go through")
-	steps     = flag.Int("steps", 60, "the length of a schedule")
+	schedules = flag.Int("schedules", 0, "how many random schedules the two clusters go through; 0: the tier decides")
+	steps     = flag.Int("steps", tier.Pick(60, 200), "the length of a schedule")
 )
 
 // TestSameAnswers sends the same random writes to a cluster with an archive and to one without. Only the first one
@@ -28,7 +30,8 @@ var (
 //
 // Both clusters get each write at the same moment of virtual time, so even the times in the answers are the same.
 func TestSameAnswers(t *testing.T) {
-	for seed := range uint64(*schedules) {
+	t.Parallel()
+	for _, seed := range tier.Seeds(cmp.Or(*schedules, 1), cmp.Or(*schedules, 10)) {
 		t.Run(fmt.Sprintf("seed=%d", seed), func(t *testing.T) {
 			t.Parallel()
 			synctest.Test(t, func(t *testing.T) { newPair(t, seed).run() })
