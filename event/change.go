@@ -6,6 +6,7 @@ type ChangeKind string
 // The kinds of changes. The renewal of a lease is not one of them.
 const (
 	ChangeCreated         ChangeKind = "created"
+	ChangeReady           ChangeKind = "ready" // it waits only for a host now
 	ChangeAcquired        ChangeKind = "acquired"
 	ChangeLapsed          ChangeKind = "lapsed"
 	ChangeReleased        ChangeKind = "released"

@@ -10,7 +10,7 @@ const CodeHostLost = "host_lost"
 // last. The result depends only on the arguments. It must stay stable, because a replayed log must give the same bytes.
 //
 // With StatusLost, the terminal event is RUN_ERROR with [CodeHostLost]. With StatusCancelled, it is RUN_FINISHED with
-// outcome cancelled.
+// outcome cancelled. With StatusFailed, it is RUN_ERROR with [CodeTooManyTakeovers].
 func Closers(p *Progress, run RunID, thread ThreadID, status Status) []Event {
 	c := closers{}
 	if !p.Started {
@@ -20,11 +20,15 @@ func Closers(p *Progress, run RunID, thread ThreadID, status Status) []Event {
 	c.messages(p)
 	c.calls(p, status)
 	c.steps(p)
-	if status == StatusCancelled {
+	switch status {
+	case StatusCancelled:
 		c.subagents(p)
 		c.add(Header{Type: TypeRunFinished, RunID: run, ThreadID: thread, Outcome: OutcomeCancelled},
 			`"threadId":`, quote(string(thread)), `,"runId":`, quote(string(run)), `,"outcome":{"type":"cancelled"}`)
-	} else {
+	case StatusFailed:
+		c.add(Header{Type: TypeRunError},
+			`"message":"Too many hosts in a row died with this run, and it made no progress.","code":"`+CodeTooManyTakeovers+`"`)
+	default:
 		c.add(Header{Type: TypeRunError},
 			`"message":"The host of this run was lost, and no other took it over in time.","code":"`+CodeHostLost+`"`)
 	}

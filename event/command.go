@@ -37,6 +37,18 @@ type CreateRun struct {
 	// RetainMs is how long a new run is kept after its end, or [RetainForever]. If it is nil, the cluster's retention
 	// applies.
 	RetainMs *int64
+
+	// The members below are for a run that a claim will get. They need Started, and no Holder.
+
+	// Agent is the name of the claims that can get the run.
+	Agent AgentName
+	// Enqueue lets the run wait until all older runs of its thread have ended. Interrupt does the same, and cancels those
+	// runs.
+	Enqueue, Interrupt bool
+	// StartAt lets the run wait until that time.
+	StartAt Time
+	// Limit lets the run wait while too many others have a host. Without a key there is none.
+	Limit Limit
 }
 
 // IdempotencyKey is a hash of an Idempotency-Key and of the operation that it was used for. Zero means no key.
@@ -63,6 +75,9 @@ func (*Append) Kind() Kind { return KindAppend }
 
 // Kind returns the command's number.
 func (c CreateRun) Kind() Kind {
+	if c.Agent != "" || c.Enqueue || c.Interrupt || c.StartAt != 0 || c.Limit != (Limit{}) {
+		return KindCreateWaitingRun
+	}
 	if c.RetainMs != nil {
 		return KindCreateRetainedRun
 	}
@@ -104,6 +119,8 @@ type Result struct {
 	// Run is the run directly after a CreateRun or PatchRun. Its Error, Outcome, Usage and Result are not set, because
 	// they are read from the terminal event.
 	Run *Run
+	// Claimed answers a ClaimRuns.
+	Claimed []Claimed
 	// LockEpoch answers an AcquireLock.
 	LockEpoch Epoch
 	// Stream answers a command about a plain stream.

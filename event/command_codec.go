@@ -131,6 +131,9 @@ func (c CreateRun) encode(dst []byte) []byte {
 	dst = encoding.AppendFlag(dst, c.RejectBusy)
 	dst = encoding.AppendBytes(dst, c.Metadata)
 	dst = append(dst, c.Key[:]...)
+	if c.Kind() == KindCreateWaitingRun {
+		return c.appendWaiting(dst)
+	}
 	if c.RetainMs != nil {
 		dst = binary.AppendVarint(dst, *c.RetainMs)
 	}

@@ -38,6 +38,28 @@ func closingCost(_ int, decode func() Command) int {
 	return MaxEntryCost
 }
 
+// MaxClosingAtOnce is how many bytes of closing events a cancel writes itself. If a run needs more, the lessor ends it.
+const MaxClosingAtOnce = 4 << 10
+
+// cancelCost is the additional cost of a cancel. It can end the run, and give the next one its turn.
+func cancelCost(int, func() Command) int { return MaxClosingAtOnce + costFixed }
+
+// interruptCost is the additional cost of a creation that cancels the queue of its thread.
+func interruptCost(_ int, decode func() Command) int {
+	if c, _ := decode().(CreateRun); c.Interrupt {
+		return MaxClosingAtOnce + MaxQueuedRuns*costFixed
+	}
+	return 0
+}
+
+// claimCost is the additional cost of a claim, which writes the head of each run.
+func claimCost(_ int, decode func() Command) int {
+	if c, ok := decode().(*ClaimRuns); ok {
+		return len(c.Picks) * costFixed
+	}
+	return MaxEntryCost
+}
+
 const (
 	// linkCost is what Apply writes for one stream of a subscription, in addition to the stream's name.
 	linkCost = 128

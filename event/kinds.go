@@ -68,6 +68,12 @@ const (
 	KindClaimArchive Kind = 81
 	KindArchiveRuns  Kind = 82
 	KindForgetPacks  Kind = 83
+
+	KindClaimRuns Kind = 90
+	KindStartRun  Kind = 91
+	// CreateRun and AcquireLease have a further kind, which is used if they say which hosts get the run, or when.
+	KindCreateWaitingRun  Kind = 92
+	KindAcquireNamedLease Kind = 93
 )
 
 // kind describes a kind of command, except how to apply it. To add a command, add its number above, its row here, its
@@ -106,7 +112,7 @@ var kinds = [...]kind{
 	KindReleaseLease:  {name: "ReleaseLease", level: LevelRuns, decode: decodeReleaseLease, repeatable: always},
 	KindLapseLease:    {name: "LapseLease", level: LevelRuns, decode: decodeLapseLease},
 	KindExpireRun:     {name: "ExpireRun", level: LevelRuns, decode: decodeExpireRun, cost: closingCost},
-	KindCancelRun:     {name: "CancelRun", level: LevelRuns, decode: decodeCancelRun, repeatable: always},
+	KindCancelRun:     {name: "CancelRun", level: LevelRuns, decode: decodeCancelRun, cost: cancelCost, repeatable: always},
 	KindEnforceCancel: {name: "EnforceCancel", level: LevelRuns, decode: decodeEnforceCancel, cost: closingCost},
 
 	KindAcquireLock: {name: "AcquireLock", level: LevelRuns, decode: decodeAcquireLock, repeatable: keyedLock},
@@ -149,6 +155,11 @@ var kinds = [...]kind{
 	KindClaimArchive: {name: "ClaimArchive", level: LevelArchive, decode: decodeClaimArchive, cost: archiveCost},
 	KindArchiveRuns:  {name: "ArchiveRuns", level: LevelArchive, decode: decodeArchiveRuns, cost: archiveCost},
 	KindForgetPacks:  {name: "ForgetPacks", level: LevelArchive, decode: decodeForgetPacks, cost: archiveCost, repeatable: always},
+
+	KindClaimRuns:         {name: "ClaimRuns", level: LevelClaims, decode: decodeClaimRuns, cost: claimCost, repeatable: always},
+	KindStartRun:          {name: "StartRun", level: LevelClaims, decode: decodeStartRun},
+	KindCreateWaitingRun:  {name: "CreateWaitingRun", level: LevelClaims, decode: decodeCreateWaitingRun, grows: true, cost: interruptCost, repeatable: keyedCreation},
+	KindAcquireNamedLease: {name: "AcquireNamedLease", level: LevelClaims, decode: decodeAcquireNamedLease, repeatable: keyedLease},
 }
 
 // known returns the row of a kind, or nil if this build does not know it.

@@ -13,6 +13,9 @@ func (c AcquireLease) encode(dst []byte) []byte {
 	dst = appendOptional(dst, (*uint64)(c.IfEpoch))
 	dst = encoding.AppendFlag(dst, c.Steal)
 	dst = append(dst, c.Key[:]...)
+	if c.Agent != "" {
+		dst = encoding.AppendBytes(dst, c.Agent)
+	}
 	return dst
 }
 

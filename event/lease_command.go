@@ -15,6 +15,8 @@ type AcquireLease struct {
 	Steal bool
 	// Key identifies a repeated request. It gets the same epoch as the first one. Zero means no key.
 	Key IdempotencyKey
+	// Agent must be the name of the run's agent. Otherwise the command is refused (NotReady).
+	Agent AgentName
 }
 
 // ReviveLease makes a lapsed lease live again, because its holder renewed it before another host acquired the run. It
@@ -55,12 +57,16 @@ type ExpireRun struct {
 }
 
 // CancelRun is a request to end a run. The holder sees it in the answers to its next requests. The lessor enforces it
-// if the holder has not ended the run after WithinMs, or if no lease is live.
+// if the holder has not ended the run after WithinMs, or if no lease is live. From [LevelClaims] on, the command itself
+// ends a run that waits.
 type CancelRun struct {
 	Run      RunID
 	Reason   string
 	WithinMs int64
 }
+
+// DefaultCancelWithinMs is how long a holder has to follow a cancel, if the request does not say it.
+const DefaultCancelWithinMs = 10_000
 
 // EnforceCancel is the lessor's verdict that the holder did not follow a cancel. The cluster closes what is open and
 // ends the run with RUN_FINISHED, outcome cancelled. Apply refuses it in the same cases as [ExpireRun], except for a
@@ -94,7 +100,12 @@ type LapseLock struct {
 }
 
 // Kind returns the command's number.
-func (AcquireLease) Kind() Kind { return KindAcquireLease }
+func (c AcquireLease) Kind() Kind {
+	if c.Agent != "" {
+		return KindAcquireNamedLease
+	}
+	return KindAcquireLease
+}
 
 // Kind returns the command's number.
 func (ReviveLease) Kind() Kind { return KindReviveLease }
@@ -143,7 +154,14 @@ type LeaseView struct {
 	// CancelRequested and CancelWithinMs describe a pending cancel.
 	CancelRequested bool
 	CancelWithinMs  int64
-	// EndedBy is set only in the change by which the cluster ended the run. It is the run's new status: [StatusLost] or
-	// [StatusCancelled].
+	// EndedBy is set only in the change by which the cluster ended the run. It is the run's new status: [StatusLost],
+	// [StatusCancelled] or [StatusFailed].
 	EndedBy Status
+	// Offer is set for a run that claims can get, now or later.
+	Offer Offer
+}
+
+// Judged reports whether the lessor may have to act on the run or lock.
+func (v *LeaseView) Judged() bool {
+	return !v.Ended && (v.State != "" || v.TakeoverMs != nil || v.CancelRequested || v.Offer.Order != 0)
 }

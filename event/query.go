@@ -44,6 +44,8 @@ type RunQuery struct {
 	ExpiresWithinMs *int64
 	ThreadID        ThreadID
 	ParentRunID     RunID
+	Wait            WaitReason
+	Agent           AgentName
 	Prefix          string // of the run id
 	Ascending       bool   // oldest first
 	Limit           int    // 0: DefaultRunLimit; at most MaxRunLimit

@@ -305,6 +305,8 @@ var refusals = map[string]func() Refusal{
 	CodeInterruptNotPending: func() Refusal { return new(InterruptNotPending) },
 	CodeThreadPurged:        func() Refusal { return new(ThreadPurged) },
 	CodeKeyNotFound:         func() Refusal { return new(KeyNotFound) },
+	CodeNotReady:            func() Refusal { return new(NotReady) },
+	CodeQueueFull:           func() Refusal { return new(QueueFull) },
 }
 
 // ErrUnknownCode is returned by [DecodeRefusal] for a code that this build does not know.

@@ -5,8 +5,8 @@ package event
 //
 //   - an append with producer headers: the state machine answers a repeated sequence number as it answered the first;
 //   - an append with an expected offset and events: at most one of the two is written;
-//   - a creation, a subscription, or the acquisition of a lease or lock with an idempotency key, likewise. A creation
-//     without a key and without a holder changes nothing the second time;
+//   - a creation, a subscription, a claim, or the acquisition of a lease or lock with an idempotency key, likewise. A
+//     creation without a key and without a holder changes nothing the second time;
 //   - a deletion, a revocation, a revival, a release, a cancel, a close, a touch: the second one changes nothing;
 //   - the cluster's retention and the setting of its archive, whose values are replaced.
 //

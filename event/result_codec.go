@@ -26,6 +26,7 @@ const (
 const (
 	resultStream       = 1
 	resultSubscription = 2
+	resultClaimed      = 3
 )
 
 // AppendResult appends the encoding of r to dst.
@@ -66,6 +67,8 @@ func AppendResult(dst []byte, r Result) []byte {
 	case r.Subscription != nil:
 		dst = encoding.AppendFlag(append(dst, resultSubscription), r.NextWake)
 		dst = encoding.AppendBytes(dst, mustJSON(r.Subscription))
+	case len(r.Claimed) > 0:
+		dst = appendClaimed(append(dst, resultClaimed), r.Claimed)
 	}
 	return dst
 }
@@ -114,6 +117,8 @@ func DecodeResult(b []byte) (Result, error) {
 					return Result{}, fmt.Errorf("result's subscription: %w", err)
 				}
 			}
+		case resultClaimed:
+			r.Claimed = w.claimed()
 		default:
 			w.Fail()
 		}

@@ -23,8 +23,11 @@ const (
 	LevelSteps Level = 6
 	// LevelArchive adds the kinds from 80 on: ended runs move to a bucket.
 	LevelArchive Level = 7
+	// LevelClaims adds the kinds from 90 on: runs wait until they are ready, and hosts claim them. From this level on, a
+	// cancel ends a waiting run at once.
+	LevelClaims Level = 8
 	// LevelCurrent is the highest level that this build can apply.
-	LevelCurrent = LevelArchive
+	LevelCurrent = LevelClaims
 )
 
 // ClusterMember is what the cluster stores about one node, in addition to its Raft configuration.

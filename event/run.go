@@ -35,6 +35,9 @@ const (
 	LeaseStateReleased LeaseState = "released"
 )
 
+// Placed reports whether a run with this lease counts in its [Limit]. An expired lease does, because its host may still work.
+func (s LeaseState) Placed() bool { return s == LeaseStateHeld || s == LeaseStateLapsed }
+
 // Lease is the right to write to a run, as readers see it.
 type Lease struct {
 	Holder  HolderID   `json:"holder"`
@@ -91,6 +94,14 @@ type Run struct {
 	RetainMs *int64 `json:"retainMs,omitempty"`
 	// EarlierHolders are the holders before the present one, oldest first. Only the last eight are known.
 	EarlierHolders []EpochHolder `json:"earlierHolders,omitempty"`
+	// Agent, StartAt and Limit say which hosts may get the run, and when: see [CreateRun].
+	Agent   AgentName `json:"agent,omitempty"`
+	StartAt Time      `json:"startAt,omitempty"`
+	Limit   *Limit    `json:"limit,omitempty"`
+	// Wait is set while the run was created for a host to answer, and has none.
+	Wait *Wait `json:"wait,omitempty"`
+	// Skipped says that the run was cancelled before its turn. Its messages are in no history.
+	Skipped bool `json:"skipped,omitempty"`
 	// Summary is set only in a list that was requested with summaries.
 	Summary *Summary `json:"summary,omitempty"`
 }

@@ -14,8 +14,9 @@ type ThreadQuery struct {
 type ThreadView struct {
 	ThreadID   ThreadID
 	Cursor     ThreadCursor
-	ActiveRun  *Run  // the newest open run, or nil
-	Runs       []Run // the newest first, without their open messages and calls
+	ActiveRun  *Run        // the newest open run that is not queued, or nil
+	Queued     []QueuedRun // the oldest first
+	Runs       []Run       // the newest first, without their open messages and calls
 	Interrupts []Interrupt
 	NextCursor string // of older runs; empty on the last page
 }

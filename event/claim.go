@@ -1,0 +1,97 @@
+package event
+
+import (
+	"slices"
+	"strings"
+)
+
+// MaxClaimedRuns is the number of runs that one claim can get.
+const MaxClaimedRuns = 1000
+
+// Claim is the request of a host for ready runs. The leader answers it with picks, and [ClaimRuns] acquires those.
+type Claim struct {
+	Holder HolderID
+	Agent  AgentName
+	// Reach lists the runs that the host wants and may write.
+	Reach []Reach
+	// Max is the number of runs that the host can take. With 0, the claim only shows that the host is alive.
+	Max     int
+	LeaseMs int64
+	// Key identifies the claim and its repetitions. It is never zero.
+	Key IdempotencyKey
+}
+
+// Covers reports whether a run is within the reach of the claim.
+func (c *Claim) Covers(thread ThreadID, run RunID) bool {
+	return slices.ContainsFunc(c.Reach, func(r Reach) bool { return r.Covers(thread, run) })
+}
+
+// Reach is a set of runs.
+type Reach struct {
+	// Threads is the beginning of the ids of their threads, or the whole id if OneThread is set.
+	Threads   string
+	OneThread bool
+	// Runs is the beginning of their own ids.
+	Runs string
+}
+
+// Covers reports whether a run is in the set.
+func (r Reach) Covers(thread ThreadID, run RunID) bool {
+	return strings.HasPrefix(string(thread), r.Threads) && (!r.OneThread || len(thread) == len(r.Threads)) && strings.HasPrefix(string(run), r.Runs)
+}
+
+// Pick is a run that the leader has chosen for a claim.
+type Pick struct {
+	Run   RunID
+	Epoch Epoch // before the claim
+	// Company is set if the run's host has died: see [Suspicion.AfterDeath].
+	Company int
+}
+
+// ClaimRuns gives runs to a holder, each with a new lease. Apply passes over a run that has changed since it was picked, or
+// whose limit is reached. Result.Claimed lists the others. A repetition with the same key gets the same leases.
+type ClaimRuns struct {
+	Holder  HolderID
+	Agent   AgentName
+	LeaseMs int64
+	// TakeoverMs is the takeover window of runs that have none.
+	TakeoverMs int64
+	// MaxTakeovers is how many deaths can count against a run. At the next one the run fails, and is not in the result.
+	MaxTakeovers int
+	Key          IdempotencyKey
+	Picks        []Pick
+}
+
+// Claimed is a run that a claim has got. Its JSON is part of the API.
+type Claimed struct {
+	RunID      RunID     `json:"runId"`
+	ThreadID   ThreadID  `json:"threadId"`
+	Agent      AgentName `json:"agent,omitempty"`
+	Epoch      Epoch     `json:"epoch"`
+	Tail       Offset    `json:"tail"`
+	TakeoverMs int64     `json:"takeoverMs"`
+	// Takeovers is the number of deaths that count against the run.
+	Takeovers int `json:"takeovers"`
+}
+
+// StartRun is the lessor's verdict that the start time of a run has come. Apply refuses it (StaleVerdict) if the log's
+// time is earlier.
+type StartRun struct{ Run RunID }
+
+// Kind returns the command's number.
+func (*ClaimRuns) Kind() Kind { return KindClaimRuns }
+
+// Kind returns the command's number.
+func (StartRun) Kind() Kind { return KindStartRun }
+
+// Offer is what the lessor must know about a run that claims can get.
+type Offer struct {
+	Thread ThreadID
+	// Order is higher for runs that were created later. It is 0 if no claim can get the run.
+	Order uint64
+	// Since is the time of the run's last change.
+	Since Time
+	// Key is that of the request that got the present epoch.
+	Key      IdempotencyKey
+	Dispatch *Dispatch
+}

@@ -1,0 +1,84 @@
+package event
+
+import (
+	"encoding/binary"
+
+	"github.com/runlog/runlog/event/encoding"
+)
+
+func (c *ClaimRuns) encode(dst []byte) []byte {
+	w := encoding.Writer{B: dst}
+	w.Text(string(c.Holder))
+	w.Text(string(c.Agent))
+	w.Varint(c.LeaseMs)
+	w.Varint(c.TakeoverMs)
+	w.Varint(int64(c.MaxTakeovers))
+	w.Raw(c.Key[:])
+	w.Uvarint(uint64(len(c.Picks)))
+	for _, p := range c.Picks {
+		w.B = appendVerdict(w.B, p.Run, p.Epoch, uint64(p.Company))
+	}
+	return w.B
+}
+
+func decodeClaimRuns(w *wire) Command {
+	c := &ClaimRuns{Holder: HolderID(w.Text()), Agent: AgentName(w.Text()), LeaseMs: w.Varint(), TakeoverMs: w.Varint(), MaxTakeovers: int(w.Varint())}
+	copy(c.Key[:], w.Take(16))
+	c.Picks = make([]Pick, w.Count(3))
+	for i := range c.Picks {
+		c.Picks[i] = Pick{Run: RunID(w.Text()), Epoch: Epoch(w.Uvarint()), Company: int(w.Uvarint())}
+	}
+	return c
+}
+
+func (c StartRun) encode(dst []byte) []byte { return encoding.AppendBytes(dst, c.Run) }
+func decodeStartRun(w *wire) Command        { return StartRun{Run: RunID(w.Text())} }
+
+// appendWaiting appends the members that only [KindCreateWaitingRun] has.
+func (c *CreateRun) appendWaiting(dst []byte) []byte {
+	dst = appendOptionalMs(dst, c.RetainMs)
+	dst = encoding.AppendBytes(dst, c.Agent)
+	dst = encoding.AppendFlag(encoding.AppendFlag(dst, c.Enqueue), c.Interrupt)
+	dst = binary.AppendVarint(dst, int64(c.StartAt))
+	return binary.AppendVarint(encoding.AppendBytes(dst, c.Limit.Key), int64(c.Limit.Max))
+}
+
+func decodeCreateWaitingRun(w *wire) Command {
+	c := w.createRun()
+	c.RetainMs = w.optionalMs()
+	c.Agent, c.Enqueue, c.Interrupt = AgentName(w.Text()), w.Flag(), w.Flag()
+	c.StartAt, c.Limit = Time(w.Varint()), Limit{Key: w.Text(), Max: int(w.Varint())}
+	return c
+}
+
+func decodeAcquireNamedLease(w *wire) Command {
+	c := decodeAcquireLease(w).(AcquireLease)
+	c.Agent = AgentName(w.Text())
+	return c
+}
+
+func appendClaimed(dst []byte, runs []Claimed) []byte {
+	w := encoding.Writer{B: dst}
+	w.Uvarint(uint64(len(runs)))
+	for _, r := range runs {
+		w.Text(string(r.RunID))
+		w.Text(string(r.ThreadID))
+		w.Text(string(r.Agent))
+		w.Uvarint(uint64(r.Epoch))
+		w.Uvarint(uint64(r.Tail))
+		w.Varint(r.TakeoverMs)
+		w.Varint(int64(r.Takeovers))
+	}
+	return w.B
+}
+
+func (w *wire) claimed() []Claimed {
+	runs := make([]Claimed, w.Count(7))
+	for i := range runs {
+		runs[i] = Claimed{
+			RunID: RunID(w.Text()), ThreadID: ThreadID(w.Text()), Agent: AgentName(w.Text()),
+			Epoch: Epoch(w.Uvarint()), Tail: Offset(w.Uvarint()), TakeoverMs: w.Varint(), Takeovers: int(w.Varint()),
+		}
+	}
+	return runs
+}

@@ -1,0 +1,113 @@
+package event
+
+import "encoding/json"
+
+// AgentName says which hosts may get a run. It has the same form as a [RunID].
+type AgentName string
+
+// Limit bounds how many runs have a host at the same time. Its JSON is part of the API.
+type Limit struct {
+	// Key names the runs that count. It has the same form as a [RunID], and belongs to the tenant of the run's thread.
+	Key string `json:"key"`
+	// Max is the number of such runs with a host at which this run waits.
+	Max int `json:"max"`
+}
+
+// LimitKey is the key of a [Limit] in its tenant.
+type LimitKey struct{ Tenant, Key string }
+
+// In returns the key of the limit for a run of that thread.
+func (l Limit) In(thread ThreadID) LimitKey { return LimitKey{Tenant(thread), l.Key} }
+
+// Limits for runs that wait.
+const (
+	MaxQueuedRuns = 100                       // of one thread
+	MaxStartMs    = 400 * 24 * 60 * 60 * 1000 // how far ahead a run can start
+	MaxLimit      = 1_000_000                 // the highest [Limit.Max]
+)
+
+// WaitReason is what a run without a host waits for.
+type WaitReason string
+
+// The reasons, in the order in which a run passes them.
+const (
+	WaitThread WaitReason = "thread" // older runs of its thread are open
+	WaitTime   WaitReason = "time"   // its start time has not come
+	WaitLimit  WaitReason = "limit"  // its limit is reached
+	WaitHost   WaitReason = "host"   // it is ready, and a claim can get it
+)
+
+// Wait says why a run has no host. Its JSON is part of the API.
+type Wait struct {
+	For   WaitReason `json:"for"`
+	Until Time       `json:"until,omitempty"` // only with WaitTime
+}
+
+// Turn is the place of a run in the queue of its thread. The numbers are stored.
+type Turn uint8
+
+// The places.
+const (
+	TurnCome    Turn = 0 // the run has had its turn, or was never queued
+	TurnQueued  Turn = 1 // it waits for older runs
+	TurnSkipped Turn = 2 // it was cancelled before its turn
+)
+
+// Dispatch is what the cluster keeps about a run to decide which host gets it, and when. Most runs have the zero value,
+// and then a nil pointer stands for it. A value is shared, so it is never changed in place.
+type Dispatch struct {
+	Agent   AgentName
+	Limit   Limit // without a key: none
+	StartAt Time
+	// Sleeps says that StartAt has not come.
+	Sleeps bool
+	Turn   Turn
+	// NewestAsker is set while the run is queued. It is the stream id of the newest run whose question was open when this
+	// run was created.
+	NewestAsker [16]byte
+	// Hosted says that a host has written the run's first event under a lease that came after the creation. Such a run is
+	// the host's own, and no claim gets it.
+	Hosted bool
+	// TakenOver says that a claim has got the run after the death of a host. From then on, Apply looks for progress in its
+	// events. HasSteps says that it has seen a step record there.
+	TakenOver, HasSteps bool
+	Suspicion
+}
+
+// OrZero returns the value that d stands for.
+func (d *Dispatch) OrZero() Dispatch {
+	if d == nil {
+		return Dispatch{}
+	}
+	return *d
+}
+
+// Limited reports whether the run has a limit.
+func (d *Dispatch) Limited() bool { return d != nil && d.Limit.Key != "" }
+
+// Deferred reports whether the run waits for its thread or for a time.
+func (d *Dispatch) Deferred() bool { return d != nil && (d.Turn == TurnQueued || d.Sleeps) }
+
+// Unheard reports whether the run is queued or was skipped. Then its messages are in no history.
+func (d *Dispatch) Unheard() bool { return d != nil && d.Turn != TurnCome }
+
+// Wait returns what an open run without a host waits for. It does not know whether the run's limit is reached.
+func (d *Dispatch) Wait() Wait {
+	switch {
+	case !d.Deferred():
+		return Wait{For: WaitHost}
+	case d.Turn == TurnQueued:
+		return Wait{For: WaitThread}
+	}
+	return Wait{For: WaitTime, Until: d.StartAt}
+}
+
+// QueuedRun is a run that waits for its thread, with the messages of its input. Its JSON is part of the API.
+type QueuedRun struct {
+	Run
+	Messages json.RawMessage `json:"messages"`
+}
+
+// QueuedEventName is the name of the CUSTOM event with which the stream of a thread tells that its queue has changed.
+// The event is not in the log. Its value is {"runIds": […]}, and it repeats the cursor of the event before it.
+const QueuedEventName = "runlog.queued"

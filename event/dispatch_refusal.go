@@ -1,0 +1,56 @@
+package event
+
+import "fmt"
+
+// The codes of [NotReady] and [QueueFull].
+const (
+	CodeNotReady  = "not_ready"
+	CodeQueueFull = "queue_full"
+)
+
+// Values of the refusals about runs that wait, for errors.Is.
+var (
+	ErrNotReady  error = &NotReady{}
+	ErrQueueFull error = &QueueFull{}
+)
+
+// NotReady: the run still waits, or it is for another agent than the request has named.
+type NotReady struct {
+	// Wait is nil if the agent is the reason.
+	Wait *Wait `json:"wait,omitempty"`
+	// Agent is the name of the run's agent.
+	Agent AgentName `json:"agent,omitempty"`
+}
+
+// QueueFull: the thread has the maximum number of queued runs.
+type QueueFull struct {
+	Limit int `json:"limit"`
+}
+
+// Code is not_ready.
+func (*NotReady) Code() string { return CodeNotReady }
+
+// Code is queue_full.
+func (*QueueFull) Code() string { return CodeQueueFull }
+
+// Error says what the run waits for.
+func (e *NotReady) Error() string {
+	switch {
+	case e.Wait != nil:
+		return fmt.Sprintf("the run waits for its %s", e.Wait.For)
+	case e.Agent == "":
+		return "the run has no agent name; acquire it without one"
+	}
+	return "the run has an agent name; claim it, or acquire its lease with that name"
+}
+
+// Error names the limit.
+func (e *QueueFull) Error() string {
+	return fmt.Sprintf("the thread has %d queued runs, which is the limit", e.Limit)
+}
+
+// Is matches any [NotReady].
+func (e *NotReady) Is(t error) bool { return sameCode(e, t) }
+
+// Is matches any [QueueFull].
+func (e *QueueFull) Is(t error) bool { return sameCode(e, t) }
