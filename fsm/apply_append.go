@@ -7,8 +7,8 @@ import (
 	"github.com/runlog/runlog/fsm/stored"
 )
 
-// applyAppend decides about one batch. The checks have a fixed order: unknown run, epoch, duplicate, ended, expected
-// offset, producer gap, grammar. It changes nothing before all checks have passed.
+// applyAppend decides about one batch. The checks have a fixed order: unknown run, epoch, duplicate, ended, waiting,
+// expected offset, producer gap, grammar. It changes nothing before all checks have passed.
 func applyAppend(tx *transaction, position int, b *event.Batch) (event.Result, error) {
 	r, err := findRun(tx, b.Run)
 	switch {
@@ -31,6 +31,9 @@ func applyAppend(tx *transaction, position int, b *event.Batch) (event.Result, e
 	}
 	if r.Ended() {
 		return refuse(&event.RunEnded{TerminalOffset: r.Terminal}), nil
+	}
+	if refusal := checkDeferred(r); refusal != nil {
+		return refuse(refusal), nil
 	}
 	if b.Expect != nil && *b.Expect != r.Tail {
 		return refuse(&event.OffsetConflict{Expected: *b.Expect, Tail: r.Tail}), nil
@@ -115,6 +118,9 @@ func appendFirst(tx *transaction, position int, b *event.Batch) (event.Result, e
 	walk, refusal, err := checkEvents(tx, r, b.Events)
 	if refusal != nil || err != nil {
 		return event.Result{Refusal: refusal}, err
+	}
+	if err := planRun(tx, r, &event.CreateRun{}, b.Events); err != nil {
+		return event.Result{}, err
 	}
 	if err := addRun(tx, r); err != nil {
 		return event.Result{}, err

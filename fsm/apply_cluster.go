@@ -1,6 +1,7 @@
 package fsm
 
 import (
+	"context"
 	"fmt"
 	"slices"
 	"strings"
@@ -41,8 +42,43 @@ func raiseLevel(tx *transaction, c *event.RaiseLevel) (event.Result, error) {
 		return event.Result{}, fmt.Errorf("the cluster has reached level %d and this build knows levels up to %d: run a newer build", c.Level, event.LevelCurrent)
 	}
 	r := *tx.state.roster.Load()
+	if r.Level < event.LevelClaims && c.Level >= event.LevelClaims {
+		tx.level = c.Level
+		if err := markOlderHosted(tx); err != nil {
+			return event.Result{}, err
+		}
+	}
 	r.Level = max(r.Level, c.Level)
 	return keepRoster(tx, &r), nil
+}
+
+// markOlderHosted sets [event.Dispatch.Hosted] for the open runs from before [event.LevelClaims]. Their heads do not say
+// who wrote their first event, so it reads that event.
+func markOlderHosted(tx *transaction) error {
+	for _, o := range tx.state.openRuns.Order {
+		if o.Gone {
+			continue
+		}
+		r, err := tx.state.runLookup.findRun(o.SID)
+		if err != nil {
+			return err
+		}
+		if r.Epoch == 0 || !r.Offered() {
+			continue
+		}
+		read := tx.state.openRun(r)
+		first, err := read.record(context.Background(), 0)
+		read.release()
+		if err != nil {
+			return err
+		}
+		if first.Epoch > 0 {
+			r = writableRun(tx, r)
+			markHosted(tx, r)
+			tx.noteLease(r, false)
+		}
+	}
+	return nil
 }
 
 // refound gives a new cluster id to a state that came from a backup.

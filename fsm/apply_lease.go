@@ -16,26 +16,29 @@ func acquireLease(tx *transaction, c *event.AcquireLease) (event.Result, error) 
 	if c.IfEpoch != nil && *c.IfEpoch != r.Epoch && !again {
 		return refuse(&event.Fenced{Epoch: *c.IfEpoch, CurrentEpoch: r.Epoch}), nil
 	}
-	if c.Steal && !again && !r.Ended() {
-		return takeLease(tx, r, c.Holder, c.LeaseMs, c.Key), nil
-	}
-	return grantLease(tx, r, c.Holder, c.LeaseMs, c.Key)
+	return grantLease(tx, r, c)
 }
 
-// grantLease gives a run's lease to holder with a new epoch, unless another holder's lease is live. A repeated request
-// gets the same epoch as the first time. So an epoch is never given to two requests, and a request never gets two
-// epochs.
-func grantLease(tx *transaction, r *stored.Run, holder event.HolderID, leaseMs int64, key event.IdempotencyKey) (event.Result, error) {
-	if epoch, ok := r.AcquiredBy(key); ok {
+// grantLease gives a run's lease to a holder with a new epoch, unless another holder's lease is live or the run is not
+// ready. A repeated request gets the same epoch as the first time. So an epoch is never given to two requests, and a
+// request never gets two epochs.
+func grantLease(tx *transaction, r *stored.Run, c *event.AcquireLease) (event.Result, error) {
+	if epoch, ok := r.AcquiredBy(c.Key); ok {
 		return repeated(r, epoch), nil
 	}
 	switch {
 	case r.Ended():
 		return refuse(&event.RunEnded{TerminalOffset: r.Terminal}), nil
-	case r.Lease == event.LeaseStateHeld && r.Holder != holder:
+	case r.Lease == event.LeaseStateHeld && r.Holder != c.Holder && !c.Steal:
 		return refuse(&event.LeaseHeld{Holder: r.Holder}), nil
 	}
-	return takeLease(tx, r, holder, leaseMs, key), nil
+	if refusal := checkReady(tx, r, c.Agent); refusal != nil {
+		return refuse(refusal), nil
+	}
+	r = writableRun(tx, r)
+	holdRun(tx, r, c.Holder, c.LeaseMs, c.Key)
+	leaseChanged(tx, r, true)
+	return event.Result{Run: r.View()}, nil
 }
 
 // repeated answers a repeated request that already got an epoch. If another host has acquired the run since then, the
@@ -44,14 +47,6 @@ func repeated(r *stored.Run, epoch event.Epoch) event.Result {
 	if epoch != 0 && epoch != r.Epoch {
 		return refuse(&event.Fenced{Epoch: epoch, CurrentEpoch: r.Epoch})
 	}
-	return event.Result{Run: r.View()}
-}
-
-// takeLease gives the lease to holder, even if another holder has it.
-func takeLease(tx *transaction, r *stored.Run, holder event.HolderID, leaseMs int64, key event.IdempotencyKey) event.Result {
-	r = writableRun(tx, r)
-	holdRun(tx, r, holder, leaseMs, key)
-	leaseChanged(tx, r, true)
 	return event.Result{Run: r.View()}
 }
 
@@ -117,20 +112,22 @@ func releaseLease(tx *transaction, c *event.ReleaseLease) (event.Result, error) 
 	}
 	r = writableRun(tx, r)
 	r.UpdatedAt = tx.now
-	releaseRun(tx, r, c.TakeoverMs)
+	err = releaseRun(tx, r, c.TakeoverMs)
 	leaseChanged(tx, r, false)
-	return event.Result{Run: r.View()}, nil
+	return event.Result{Run: r.View()}, err
 }
 
 // releaseRun leaves the run to a successor. The takeover window is takeoverMs or, if that is nil, at least a default
 // time. r must be the active overlay's copy.
-func releaseRun(tx *transaction, r *stored.Run, takeoverMs *int64) {
+func releaseRun(tx *transaction, r *stored.Run, takeoverMs *int64) error {
 	window := max(stored.OrZero(r.TakeoverMs), event.DefaultReleaseWindowMs)
 	if takeoverMs != nil {
 		window = *takeoverMs
 	}
 	r.Lease, r.WindowMs = event.LeaseStateReleased, &window
 	tx.announce(event.ChangeReleased, r)
+	tx.state.openRuns.Change(r)
+	return passPlaceOn(tx, r)
 }
 
 // lapseLease lets other hosts acquire a run, because its holder did not renew the lease in time.
@@ -173,14 +170,35 @@ func cancelRun(tx *transaction, c *event.CancelRun) (event.Result, error) {
 		return event.Result{Refusal: refusal}, err
 	case r.Ended():
 		return refuse(&event.RunEnded{TerminalOffset: r.Terminal}), nil
-	case !r.CancelRequested:
-		r = writableRun(tx, r)
-		r.CancelRequested, r.CancelWithinMs = true, c.WithinMs
-		r.UpdatedAt = tx.now
-		tx.announce(event.ChangeCancelRequested, r)
-		leaseChanged(tx, r, false)
+	}
+	if r, err = requestCancel(tx, r, c.WithinMs); err != nil {
+		return event.Result{}, err
 	}
 	return event.Result{Run: r.View()}, nil
+}
+
+// requestCancel cancels an open run, and returns it. A run that waits has no host to ask, so it ends at once.
+func requestCancel(tx *transaction, r *stored.Run, withinMs int64) (*stored.Run, error) {
+	if r.CancelRequested {
+		return r, nil
+	}
+	r = writableRun(tx, r)
+	r.CancelRequested, r.CancelWithinMs = true, withinMs
+	r.UpdatedAt = tx.now
+	if r.Dispatch.Unheard() {
+		d := *r.Dispatch
+		d.Turn, d.NewestAsker = event.TurnSkipped, stored.StreamID{}
+		r.SetDispatch(d) // openRuns does not learn this before the end, so the run never joins its limit
+	} else {
+		leaseChanged(tx, r, false)
+	}
+	tx.announce(event.ChangeCancelRequested, r)
+	tx.touch(watchedHolder(r.Holder))
+	if tx.level < event.LevelClaims || !r.Waits() {
+		return r, nil
+	}
+	_, err := endByCluster(tx, r, event.StatusCancelled, event.MaxClosingAtOnce)
+	return r, err
 }
 
 // enforceCancel ends a run whose holder did not follow a cancel. Events that were written after the verdict do not stop
@@ -218,7 +236,7 @@ func endByCluster(tx *transaction, r *stored.Run, status event.Status, maxBytes 
 		return event.Result{}, err
 	}
 	leaseChanged(tx, r, false)
-	if n := len(tx.leaseViews); n > 0 { // the lessor knows every run that the cluster ends
+	if n := len(tx.leaseViews); n > 0 { // the lessor learns of every run that the cluster ends
 		tx.leaseViews[n-1].EndedBy = status
 	}
 	return event.Result{Appended: event.Appended{FirstOffset: first, Tail: r.Tail}, Run: r.View()}, nil

@@ -33,7 +33,7 @@ func createRun(tx *transaction, position int, c *event.CreateRun) (event.Result,
 		return event.Result{Run: r.View()}, nil
 	}
 	_, again := r.AcquiredBy(c.Key)
-	result, err := grantLease(tx, r, c.Holder, c.LeaseMs, c.Key)
+	result, err := grantLease(tx, r, &event.AcquireLease{Holder: c.Holder, LeaseMs: c.LeaseMs, Key: c.Key})
 	if again || c.TakeoverMs == nil || result.Refusal != nil || err != nil {
 		return result, err
 	}
@@ -52,6 +52,9 @@ func createNewRun(tx *transaction, position int, c *event.CreateRun) (event.Resu
 			return refuse(&event.ThreadBusy{ActiveRunID: busy}), nil
 		}
 	}
+	if refusal := checkQueue(tx, c); refusal != nil {
+		return refuse(refusal), nil
+	}
 	if len(c.Metadata) > event.MaxMetadataBytes {
 		return refuse(&event.TooLarge{What: "metadata bytes", Limit: event.MaxMetadataBytes}), nil
 	}
@@ -65,6 +68,9 @@ func createNewRun(tx *transaction, position int, c *event.CreateRun) (event.Resu
 		if walk, refusal, err = checkEvents(tx, r, events); refusal != nil || err != nil {
 			return event.Result{Refusal: refusal}, err
 		}
+	}
+	if err := planRun(tx, r, c, events); err != nil {
+		return event.Result{}, err
 	}
 	if err := addRun(tx, r); err != nil {
 		return event.Result{}, err
@@ -84,6 +90,14 @@ func createNewRun(tx *transaction, position int, c *event.CreateRun) (event.Resu
 		}
 	}
 	leaseChanged(tx, r, true)
+	if c.Kind() == event.KindCreateWaitingRun && checkReady(tx, r, r.Agent()) == nil {
+		tx.announce(event.ChangeReady, r)
+	}
+	if c.Interrupt {
+		if err := interruptThread(tx, r); err != nil {
+			return event.Result{}, err
+		}
+	}
 	return event.Result{Created: true, Run: r.View()}, nil
 }
 

@@ -34,7 +34,7 @@ func openRunStream(tx *transaction, position int, c *event.OpenRunStream) (event
 	case c.Holder == "" || r.Ended():
 		return event.Result{Run: r.View()}, nil
 	}
-	result, err := grantLease(tx, r, c.Holder, c.LeaseMs, c.Key)
+	result, err := grantLease(tx, r, &event.AcquireLease{Holder: c.Holder, LeaseMs: c.LeaseMs, Key: c.Key})
 	own := tx.changes.Runs[r.SID]
 	if again || result.Refusal != nil || err != nil || own == nil {
 		return result, err
@@ -75,6 +75,9 @@ func openNewRunStream(tx *transaction, position int, c *event.OpenRunStream) (ev
 	if refusal, err := checkAnswers(tx, r.Thread, c.Messages.Events); refusal != nil || err != nil {
 		return event.Result{Refusal: refusal}, err
 	}
+	if err := planRun(tx, r, &event.CreateRun{Holder: c.Holder}, c.Messages.Events); err != nil {
+		return event.Result{}, err
+	}
 	if err := addRun(tx, r); err != nil {
 		return event.Result{}, err
 	}
@@ -95,7 +98,7 @@ func openNewRunStream(tx *transaction, position int, c *event.OpenRunStream) (ev
 }
 
 // appendRunStream decides about one append or close. The checks have a fixed order: unknown run, epoch, holder,
-// outdated producer, duplicate, ended, the producer's sequence, Stream-Seq, framing, grammar. It changes nothing before
+// outdated producer, duplicate, ended, waiting, the producer's sequence, Stream-Seq, framing, grammar. It changes nothing before
 // all checks have passed.
 func appendRunStream(tx *transaction, c *event.AppendRunStream) (event.Result, error) {
 	r, refusal, err := existingRun(tx, c.Run)
@@ -117,6 +120,9 @@ func appendRunStream(tx *transaction, c *event.AppendRunStream) (event.Result, e
 			return event.Result{Run: r.View(), Stream: p.streamResult()}, nil
 		}
 		return refuse(&event.StreamClosed{Tail: r.Tail}), nil
+	}
+	if refusal := checkDeferred(r); refusal != nil {
+		return refuse(refusal), nil
 	}
 	if refusal := p.outOfTurn(); refusal != nil {
 		return event.Result{Refusal: refusal}, nil
@@ -201,8 +207,10 @@ func writeMessages(tx *transaction, r *stored.Run, c *event.AppendRunStream, p *
 	if c.Seq != "" {
 		r.Framing.StreamSeq = c.Seq
 	}
-	if c.Close && !r.Ended() && (r.Lease == event.LeaseStateHeld || r.Lease == event.LeaseStateLapsed) {
-		releaseRun(tx, r, nil)
+	if c.Close && !r.Ended() && r.Lease.Placed() {
+		if err := releaseRun(tx, r, nil); err != nil {
+			return event.Result{}, err
+		}
 	} else {
 		reviveRun(tx, r)
 	}

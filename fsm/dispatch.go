@@ -28,6 +28,7 @@ func applyEntry(tx *transaction, l *raft.Log, decoded event.Entry) []event.Resul
 			panic(fmt.Errorf("fsm: command %d of index %d, term %d: %w", i, l.Index, l.Term, err))
 		}
 		r.Index = l.Index
+		tx.state.openRuns.ShowLimit(r.Run)
 		if r.Refusal != nil {
 			tx.effects.WriteString(r.Refusal.Code())
 			if errors.Is(r.Refusal, event.ErrRunDeleted) {
@@ -92,6 +93,12 @@ func applyCommand(tx *transaction, position int, c event.Command) (event.Result,
 		return cancelRun(tx, &c)
 	case event.EnforceCancel:
 		return enforceCancel(tx, &c)
+
+	// Runs that wait.
+	case *event.ClaimRuns:
+		return claimRuns(tx, c)
+	case event.StartRun:
+		return startRun(tx, &c)
 
 	case event.AcquireLock:
 		return acquireLock(tx, &c), nil

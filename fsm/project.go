@@ -66,7 +66,7 @@ func (rd *ProjectionReader) foldOnce(ctx context.Context, id event.RunID, kind p
 		return nil, 0, err
 	}
 	defer releaseAll(before)
-	runs := append(before, s)
+	runs := append(heard(before, ""), s)
 	pauseTogether(runs...)
 	fold, err := rd.foldRuns(ctx, runs, kind, to)
 	return fold, to, err

@@ -34,7 +34,7 @@ func (rd *ProjectionReader) foldBranchOnce(ctx context.Context, id event.RunID, 
 	}
 	defer releaseAll(all)
 	runs, missing := chainTo(all, id, true)
-	if len(runs) == 0 {
+	if runs = heard(runs, id); len(runs) == 0 {
 		return out, errThreadChanged // the run was deleted a moment ago
 	}
 	to := runs[len(runs)-1].run.Tail

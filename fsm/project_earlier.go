@@ -39,6 +39,7 @@ func (rd *ProjectionReader) earlierStepsOnce(ctx context.Context, id event.RunID
 		return out, err
 	}
 	defer releaseAll(all)
+	all = heard(all, id)
 	at := slices.IndexFunc(all, func(s *runRead) bool { return s.run.SID == present.SID })
 	if at < 0 {
 		return out, errThreadChanged // the run was deleted a moment ago

@@ -189,6 +189,12 @@ func (rd *ProjectionReader) foldThreadToOnce(ctx context.Context, id event.Threa
 	case to > last.Tail:
 		return nil, false, &event.OffsetOutOfRange{Offset: to, Tail: last.Tail}
 	}
+	if runs = heard(runs, ""); len(runs) == 0 {
+		return projection.New(projection.KindTranscript), begun, nil
+	}
+	if last.Dispatch.Unheard() {
+		to = runs[len(runs)-1].run.Tail
+	}
 	fold, err = rd.foldRuns(ctx, runs, projection.KindTranscript, to)
 	return fold, begun, err
 }
@@ -226,6 +232,10 @@ func (rd *ProjectionReader) advance(ctx context.Context, id event.ThreadID, t *t
 func (t *threadTranscript) take(ctx context.Context, s *runRead, to event.Offset) error {
 	if to > s.run.Tail {
 		return &event.OffsetOutOfRange{Offset: to, Tail: s.run.Tail}
+	}
+	if s.run.Dispatch.Unheard() { // it was skipped, because no cursor comes after a queued run
+		t.at.Offset = to
+		return nil
 	}
 	if !t.begun {
 		projection.BeginRun(t.fold, s.run.ID)

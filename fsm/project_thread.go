@@ -44,6 +44,7 @@ func (rd *ProjectionReader) foldThreadOnce(ctx context.Context, thread event.Thr
 			return projection.ThreadFold{}, rd.headError(head)
 		}
 	}
+	runs = heard(runs, head)
 	for _, kind := range kinds {
 		fold := projection.New(kind)
 		if len(runs) > 0 {
@@ -121,6 +122,12 @@ func (rd *ProjectionReader) threadBefore(ctx context.Context, s *runRead) ([]*ru
 	}
 	releaseAll(runs[n:])
 	return runs[:n:n], nil
+}
+
+// heard returns the runs whose messages belong to a history: all but those that are queued or were skipped. The run that
+// a reader has named stays. The caller still releases all runs.
+func heard(runs []*runRead, named event.RunID) []*runRead {
+	return slices.DeleteFunc(slices.Clone(runs), func(s *runRead) bool { return s.run.Dispatch.Unheard() && s.run.ID != named })
 }
 
 func releaseAll(runs []*runRead) {

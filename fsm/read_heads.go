@@ -14,7 +14,7 @@ func (rd *RunReader) RunHead(_ context.Context, id event.RunID) (event.Run, erro
 		return event.Run{}, err
 	}
 	defer s.release()
-	return *s.run.View(), nil
+	return *rd.state.viewOf(s.run), nil
 }
 
 // ThreadEnd returns the cursor of [ThreadReader.Thread]. It reads no event, so it never waits for the archive.

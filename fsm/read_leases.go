@@ -18,6 +18,12 @@ func leaseView(r *stored.Run) event.LeaseView {
 	if r.WindowMs != nil && r.Lease == event.LeaseStateReleased {
 		v.TakeoverMs = r.WindowMs
 	}
+	switch {
+	case r.Dispatch.Unheard():
+		v.TakeoverMs = nil // there is nothing to decide before its turn
+	case r.Offered():
+		v.Offer = event.Offer{Thread: r.Thread, Order: r.SID.Order(), Since: r.UpdatedAt, Key: r.LeaseKey(), Dispatch: r.Dispatch}
+	}
 	return v
 }
 
@@ -47,7 +53,7 @@ func (rd *LeaseReader) Leases() (views []event.LeaseView, unreadable []error) {
 			return views, unreadable
 		case err != nil:
 			unreadable = append(unreadable, fmt.Errorf("run %s: %w", o.ID, err))
-		case v.State != "" || v.TakeoverMs != nil || v.CancelRequested:
+		case v.Judged():
 			views = append(views, v)
 		}
 	}
@@ -97,10 +103,24 @@ func (rd *LeaseReader) WatchLock(name event.LockName) *Watch {
 }
 
 // HolderRuns returns the open runs of a holder whose leases were not released.
-func (rd *LeaseReader) HolderRuns(holder event.HolderID) (runs []event.LeaseView, err error) {
+func (rd *LeaseReader) HolderRuns(holder event.HolderID) ([]event.LeaseView, error) {
+	return rd.holderRuns(holder, func(o *stored.OpenRuns) []*stored.OpenRun { return o.Matching(&event.RunQuery{Holder: holder}) })
+}
+
+// CancelledRuns is [LeaseReader.HolderRuns] for the runs with a requested cancel.
+func (rd *LeaseReader) CancelledRuns(holder event.HolderID) ([]event.LeaseView, error) {
+	return rd.holderRuns(holder, func(o *stored.OpenRuns) []*stored.OpenRun { return o.Cancelled(holder) })
+}
+
+// WatchCancels returns a watch that wakes when the cancel of a holder's run is requested.
+func (rd *LeaseReader) WatchCancels(holder event.HolderID) *Watch {
+	return rd.watches.watch(watchedHolder(holder))
+}
+
+func (rd *LeaseReader) holderRuns(holder event.HolderID, find func(*stored.OpenRuns) []*stored.OpenRun) (runs []event.LeaseView, err error) {
 	var open []*stored.OpenRun
 	err = rd.state.look(func() error {
-		open = rd.state.openRuns.Matching(&event.RunQuery{Holder: holder})
+		open = find(&rd.state.openRuns)
 		return nil
 	})
 	for _, o := range open {
@@ -108,7 +128,7 @@ func (rd *LeaseReader) HolderRuns(holder event.HolderID) (runs []event.LeaseView
 		if err != nil {
 			return runs, rd.state.noteDamage(fmt.Errorf("run %s: %w", o.ID, err))
 		}
-		if v.Holder == holder && (v.State == event.LeaseStateHeld || v.State == event.LeaseStateLapsed) {
+		if v.Holder == holder && v.State.Placed() {
 			runs = append(runs, v)
 		}
 	}

@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/fsm/stored"
 	"github.com/runlog/runlog/projection"
 )
 
@@ -21,8 +22,19 @@ func (rd *RunReader) Run(ctx context.Context, id event.RunID) (event.Run, error)
 		return event.Run{}, err
 	}
 	defer s.release()
-	v := s.run.View()
+	v := rd.state.viewOf(s.run)
 	return *v, rd.state.noteDamage(s.addTerminal(ctx, v))
+}
+
+// viewOf is [stored.Run.View] with the state of the run's limit. The caller must not hold the lock.
+func (s *state) viewOf(r *stored.Run) *event.Run {
+	v := r.View()
+	if stored.MayBeLimited(v) {
+		s.mu.RLock()
+		defer s.mu.RUnlock()
+		s.openRuns.ShowLimit(v)
+	}
+	return v
 }
 
 // Watch returns a watch for the run with that id. The run does not have to exist yet.

@@ -84,7 +84,9 @@ func (f *runFold) view() *event.Run {
 	if p.Ended() {
 		now.Status, now.EndedAt = f.run.Status, st.Ended
 	}
-	return now.View()
+	v := now.View()
+	v.Wait = nil // it is known only for the present
+	return v
 }
 
 // AppendJSON appends the run's JSON.

@@ -59,11 +59,14 @@ func (rd *RunReader) list(ctx context.Context, q event.RunQuery, among map[event
 		if !matches(r, &q) || among != nil && among[r.ID] != r.Epoch {
 			return true
 		}
+		v := rd.state.viewOf(r)
+		if q.Wait != "" && v.Wait.For != q.Wait {
+			return true
+		}
 		if len(runs) == limit {
 			next = last.String()
 			return false
 		}
-		v := r.View()
 		v.Open = nil
 		runs = append(runs, *v)
 		last = r.SID
@@ -81,6 +84,8 @@ func matches(r *stored.Run, q *event.RunQuery) bool {
 		q.ParentRunID != "" && r.Parent != q.ParentRunID,
 		!strings.HasPrefix(string(r.ID), q.Prefix),
 		!stored.MatchesLease(r.Lease, q.Lease),
+		q.Agent != "" && r.Agent() != q.Agent,
+		q.Wait != "" && !r.Waits(),
 		q.ExpiresWithinMs != nil:
 		return false
 	}
@@ -89,7 +94,7 @@ func matches(r *stored.Run, q *event.RunQuery) bool {
 
 // openOnly reports whether a query can match only open runs.
 func openOnly(q *event.RunQuery) bool {
-	return q.Status == event.StatusRunning || q.Status == "" && (q.Holder != "" || q.Lease != "")
+	return q.Status == event.StatusRunning || q.Status == "" && (q.Holder != "" || q.Lease != "" || q.Wait != "")
 }
 
 // lister iterates over the runs that can match a query, in the query's order. It shows one moment: copies from the

@@ -25,6 +25,13 @@ func (rd *ThreadReader) WatchThread(id event.ThreadID) *Watch {
 	return rd.watches.watch(watchedThread(id))
 }
 
+// ThreadQueue returns the runs that wait for the thread, the oldest first.
+func (rd *ThreadReader) ThreadQueue(id event.ThreadID) []event.RunID {
+	rd.state.mu.RLock()
+	defer rd.state.mu.RUnlock()
+	return rd.state.openRuns.Queued(id)
+}
+
 // ThreadRuns returns the thread's runs in order of creation.
 func (rd *ThreadReader) ThreadRuns(ctx context.Context, thread event.ThreadID) ([]event.RunID, error) {
 	var ids []event.RunID
@@ -77,10 +84,17 @@ func (rd *ThreadReader) viewThread(ctx context.Context, id event.ThreadID, q eve
 	if v.Cursor, err = t.cursor(); err != nil {
 		return v, err
 	}
-	if n := len(t.open); n > 0 {
-		if v.ActiveRun, err = t.active(t.open[n-1].SID); err != nil {
-			return v, err
+	for _, o := range slices.Backward(t.open) {
+		if !slices.Contains(t.queued, o.SID) {
+			v.ActiveRun, err = t.active(o.SID)
+			break
 		}
+	}
+	if err == nil {
+		v.Queued, err = t.viewQueue(ctx)
+	}
+	if err != nil {
+		return v, err
 	}
 	page, chain, err := t.page(ctx, &q, before)
 	if err != nil {
@@ -138,12 +152,35 @@ func (t *threadRead) viewRuns(ctx context.Context, runs []*stored.Run) (views []
 	views = slices.Grow(views, len(runs))[:len(runs)]
 	for i, r := range runs {
 		v := &views[i]
-		*v = *r.View()
+		*v = *t.state.viewOf(r)
 		v.Open = nil
 		if v.Ended {
 			if err := t.want(ctx, r.SID, r.Terminal, func(raw []byte) { fillTerminal(v, raw) }); err != nil {
 				return nil, err
 			}
+		}
+	}
+	return views, nil
+}
+
+// viewQueue returns the runs that wait for the thread.
+func (t *threadRead) viewQueue(ctx context.Context) (views []event.QueuedRun, err error) {
+	views = slices.Grow(views, len(t.queued))[:len(t.queued)]
+	for i, sid := range t.queued {
+		r, err := t.run(sid)
+		if err != nil {
+			return nil, err
+		}
+		v := &views[i]
+		v.Run, v.Messages = *r.View(), []byte("[]")
+		v.Open = nil
+		err = t.want(ctx, sid, 0, func(raw []byte) {
+			if messages := gjson.GetBytes(raw, "input.messages"); messages.IsArray() {
+				v.Messages = []byte(messages.Raw)
+			}
+		})
+		if err != nil {
+			return nil, err
 		}
 	}
 	return views, nil
@@ -184,7 +221,9 @@ func (t *threadRead) viewInterrupt(ctx context.Context, i *stored.Interrupt, v *
 	if err != nil || i.Status == event.InterruptPending {
 		return err
 	}
-	v.ByRunID = i.Answerer
+	if v.ByRunID = i.Answerer; i.Answered == (stored.StreamID{}) {
+		return nil // the cluster has cancelled it
+	}
 	if _, err := t.named(i.Answerer); errors.Is(err, event.ErrRunDeleted) {
 		return nil // the answer was deleted with its run
 	} else if err != nil && !errors.Is(err, event.ErrRunNotFound) { // the run must exist, so want reports that as damage

@@ -11,7 +11,7 @@ import (
 // ThreadRecords reads a thread's events after a cursor: the rest of that run, then the next run, and so on. It returns
 // at most maxRecords, and stops when maxBytes of raw JSON are reached. But if there is an event, it returns at least
 // one. It stops at the tail of an open run, because the events of later runs come after the end of this run. Runs that
-// were deleted by a request are skipped. If the cursor is after the last event, the page is empty.
+// were deleted by a request, or cancelled before their turn, are passed over. If the cursor is after the last event, the page is empty.
 //
 // If retention has purged the next events, the error is an [event.ThreadPurged], which says where to continue. At the
 // thread's beginning (the zero cursor), purged events are skipped instead, because that reader has not started to
@@ -42,7 +42,11 @@ func (rd *ThreadReader) ThreadRecords(ctx context.Context, id event.ThreadID, af
 			page.Next = at
 			continue
 		}
-		if err = ahead.before(ctx, s, at.Offset); err == nil && at.Offset < s.run.Tail {
+		if s.run.Dispatch.Unheard() { // it was skipped, because a queued run comes after an open one
+			if compareCursors(page.Next, event.ThreadCursor{Ordinal: at.Ordinal, Offset: s.run.Tail}) < 0 && s.run.Ended() {
+				page.Next = event.ThreadCursor{Ordinal: at.Ordinal, Offset: s.run.Tail}
+			}
+		} else if err = ahead.before(ctx, s, at.Offset); err == nil && at.Offset < s.run.Tail {
 			err = s.each(ctx, at.Offset, func(r event.Record) bool {
 				page.Next = event.ThreadCursor{Ordinal: at.Ordinal, Offset: r.Offset + 1}
 				page.Records = append(page.Records, event.ThreadRecord{Run: s.run.ID, Cursor: page.Next, Record: r})

@@ -62,6 +62,9 @@ func (f *Finder) threadSummary(ctx context.Context, id event.ThreadID) (sum proj
 
 // withRun adds a run to the summary of its thread. For again, see [tallyUse].
 func (f *Finder) withRun(ctx context.Context, sum projection.ThreadSummary, r listedRun, again bool) (projection.ThreadSummary, error) {
+	if r.Dispatch.Unheard() {
+		return sum, nil
+	}
 	read, err := r.open(f.state)
 	if err != nil || read == nil {
 		return sum, err

@@ -23,6 +23,7 @@ type threadRead struct {
 	places     map[event.Ordinal]stored.Placed
 	interrupts map[stored.Fingerprint]*stored.Interrupt
 	open       []*stored.OpenRun // in order of creation
+	queued     []stored.StreamID // those of them that wait for the thread
 	archive    archiveAccess
 	wanted     *wantedEvents // events that are read after the view is closed
 	*stored.View
@@ -45,6 +46,11 @@ func newThreadRead(s *state, id event.ThreadID) (*threadRead, error) {
 			}
 		}
 		t.open = slices.Clone(s.openRuns.InThread(id))
+		for _, o := range t.open {
+			if o.Queued() {
+				t.queued = append(t.queued, o.SID)
+			}
+		}
 		t.View, t.archive = s.view(), s.archiveAccess()
 		return nil
 	})
@@ -206,7 +212,7 @@ func (t *threadRead) active(s stored.StreamID) (*event.Run, error) {
 			return nil, err
 		}
 	}
-	return r.View(), nil
+	return t.state.viewOf(r), nil
 }
 
 // want passes one event of a run of the thread to use, unless the run was deleted. If the run is only in the archive,

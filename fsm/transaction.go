@@ -77,10 +77,20 @@ func (tx *transaction) announce(kind event.ChangeKind, r *stored.Run) {
 // noteLease notifies the lessor of a change, if the lessor may have to act on the run. renewed says that the lease time
 // begins again.
 func (tx *transaction) noteLease(r *stored.Run, renewed bool) {
-	if !tx.lessor || r.Lease == "" && r.TakeoverMs == nil && !r.CancelRequested {
-		return
+	if concernsLessor(r) {
+		tx.tellLessor(r, renewed)
 	}
-	v := leaseView(r)
-	v.Renewed = renewed
-	tx.leaseViews = append(tx.leaseViews, v)
+}
+
+func concernsLessor(r *stored.Run) bool {
+	return r.Lease != "" || r.TakeoverMs != nil || r.CancelRequested || r.Offered()
+}
+
+// tellLessor notifies the lessor of a change, whatever the run is like.
+func (tx *transaction) tellLessor(r *stored.Run, renewed bool) {
+	if tx.lessor {
+		v := leaseView(r)
+		v.Renewed = renewed
+		tx.leaseViews = append(tx.leaseViews, v)
+	}
 }

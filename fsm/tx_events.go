@@ -71,6 +71,7 @@ func concludeEvents(tx *transaction, r *stored.Run, first event.Offset, events [
 	if err := noteDialogue(tx, r, first, events); err != nil {
 		return err
 	}
+	noteWriter(tx, r, first, events)
 	return advanceRun(tx, r, walk)
 }
 
@@ -132,7 +133,7 @@ func diffSpans(tx *transaction, s stored.StreamID, old, now []event.Span) {
 	}
 }
 
-// noteEnd does what follows from a run's end for its thread and for the readers of the stream of changes.
+// noteEnd does what follows from a run's end for its thread, for its limit and for the readers of the stream of changes.
 func noteEnd(tx *transaction, r *stored.Run) error {
 	t, err := writableThread(tx, r.Thread)
 	if err != nil {
@@ -144,5 +145,11 @@ func noteEnd(tx *transaction, r *stored.Run) error {
 	} else {
 		tx.announce(event.ChangeEnded, r)
 	}
-	return giveBackAnswers(tx, r)
+	if err := giveBackAnswers(tx, r); err != nil {
+		return err
+	}
+	if err := passPlaceOn(tx, r); err != nil {
+		return err
+	}
+	return passTurnOn(tx, r.Thread)
 }

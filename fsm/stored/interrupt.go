@@ -21,7 +21,7 @@ type Interrupt struct {
 
 	Status   event.InterruptStatus
 	Answerer event.RunID // while it is not pending
-	Answered StreamID
+	Answered StreamID    // zero if no event has the answer: the cluster has cancelled the question for a queued run
 	AnswerAt event.Offset
 }
 

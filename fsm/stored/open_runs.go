@@ -20,6 +20,9 @@ type OpenRuns struct {
 	BySID    map[StreamID]*OpenRun
 	Order    []*OpenRun // of creation; those that have ended are taken out now and then
 	Recent   *list.List // of byThread, the latest activity first
+
+	limits    limits
+	cancelled map[*OpenRun]struct{} // the runs with a requested cancel
 }
 
 // OpenThread is a thread with open runs.
@@ -32,16 +35,24 @@ type OpenThread struct {
 
 // OpenRun is what listings ask of an open run.
 type OpenRun struct {
-	SID    StreamID // sid and id never change
-	ID     event.RunID
-	holder event.HolderID
-	lease  event.LeaseState
-	Gone   bool
-	thread *OpenThread
+	SID      StreamID // sid and id never change
+	ID       event.RunID
+	holder   event.HolderID
+	lease    event.LeaseState
+	Gone     bool
+	waits    bool
+	thread   *OpenThread
+	dispatch *event.Dispatch
 }
 
+// Queued reports whether the run waits for its thread.
+func (e *OpenRun) Queued() bool { return e.dispatch != nil && e.dispatch.Turn == event.TurnQueued }
+
 func newOpenRuns() OpenRuns {
-	return OpenRuns{ByThread: make(map[event.ThreadID]*OpenThread), BySID: make(map[StreamID]*OpenRun), Recent: list.New()}
+	return OpenRuns{
+		ByThread: make(map[event.ThreadID]*OpenThread), BySID: make(map[StreamID]*OpenRun), Recent: list.New(),
+		limits: make(limits), cancelled: make(map[*OpenRun]struct{}),
+	}
 }
 
 // Add takes in a run, which was created after all others.
@@ -52,11 +63,11 @@ func (o *OpenRuns) Add(r *Run) {
 		t.recent = o.Recent.PushFront(t)
 		o.ByThread[r.Thread] = t
 	}
-	e := &OpenRun{SID: r.SID, ID: r.ID, holder: r.Holder, lease: r.Lease, thread: t}
+	e := &OpenRun{SID: r.SID, ID: r.ID, thread: t}
 	t.Runs = append(t.Runs, e)
 	o.BySID[r.SID] = e
 	o.Order = append(o.Order, e)
-	o.active(t, r.UpdatedAt)
+	o.update(e, r)
 }
 
 // active notes a thread's latest activity. Log time never goes back, so nothing was active later.
@@ -78,9 +89,21 @@ func (o *OpenRuns) sort() {
 // Change takes note of an open run that was written to, or whose lease changed.
 func (o *OpenRuns) Change(r *Run) {
 	if e := o.BySID[r.SID]; e != nil {
-		e.holder, e.lease = r.Holder, r.Lease
-		o.active(e.thread, r.UpdatedAt)
+		o.update(e, r)
 	}
+}
+
+func (o *OpenRuns) update(e *OpenRun, r *Run) {
+	if e.lease != r.Lease || e.dispatch != r.Dispatch {
+		o.limits.remove(e)
+		e.lease, e.dispatch = r.Lease, r.Dispatch
+		o.limits.add(e)
+	}
+	if r.CancelRequested {
+		o.cancelled[e] = struct{}{}
+	}
+	e.holder, e.waits = r.Holder, r.Waits()
+	o.active(e.thread, r.UpdatedAt)
 }
 
 // Remove takes out a run that has ended.
@@ -90,6 +113,8 @@ func (o *OpenRuns) Remove(r *Run) {
 		return
 	}
 	delete(o.BySID, r.SID)
+	delete(o.cancelled, e)
+	o.limits.remove(e)
 	t := e.thread
 	i := slices.Index(t.Runs, e)
 	t.Runs = append(t.Runs[:i:i], t.Runs[i+1:]...)
@@ -110,23 +135,56 @@ func (o *OpenRuns) InThread(id event.ThreadID) []*OpenRun {
 	return nil
 }
 
-// Newest returns the thread's open run that was created last.
+// Newest returns the thread's open run that was created last, and is not queued.
 func (o *OpenRuns) Newest(thread event.ThreadID) (event.RunID, bool) {
-	runs := o.InThread(thread)
-	if len(runs) == 0 {
-		return "", false
+	for _, e := range slices.Backward(o.InThread(thread)) {
+		if !e.Queued() {
+			return e.ID, true
+		}
 	}
-	return runs[len(runs)-1].ID, true
+	return "", false
+}
+
+// Queued returns the runs that wait for the thread, in order of creation.
+func (o *OpenRuns) Queued(thread event.ThreadID) (queued []event.RunID) {
+	for _, e := range o.InThread(thread) {
+		if e.Queued() {
+			queued = append(queued, e.ID)
+		}
+	}
+	return queued
+}
+
+// Cancelled returns the open runs of a holder whose cancel was requested, in order of creation.
+func (o *OpenRuns) Cancelled(holder event.HolderID) (runs []*OpenRun) {
+	for e := range o.cancelled {
+		if e.holder == holder {
+			runs = append(runs, e)
+		}
+	}
+	slices.SortFunc(runs, bySID)
+	return runs
 }
 
 // Matching returns the open runs, in order of creation, that may match the query.
 func (o *OpenRuns) Matching(q *event.RunQuery) (runs []*OpenRun) {
 	for _, e := range o.Order {
-		if !e.Gone && strings.HasPrefix(string(e.ID), q.Prefix) && (q.Holder == "" || e.holder == q.Holder) && MatchesLease(e.lease, q.Lease) {
+		switch {
+		case e.Gone, !strings.HasPrefix(string(e.ID), q.Prefix), q.Holder != "" && e.holder != q.Holder, !MatchesLease(e.lease, q.Lease):
+		case q.Wait != "" && (!e.waits || o.waitOf(e) != q.Wait), q.Agent != "" && e.dispatch.OrZero().Agent != q.Agent:
+		default:
 			runs = append(runs, e)
 		}
 	}
 	return runs
+}
+
+func (o *OpenRuns) waitOf(e *OpenRun) event.WaitReason {
+	d := e.dispatch
+	if d.Limited() && !d.Deferred() && !e.lease.Placed() && o.Reached(e.thread.ID, d.Limit) {
+		return event.WaitLimit
+	}
+	return d.Wait().For
 }
 
 // ActiveAt is where a thread stands in the listing.

@@ -64,6 +64,9 @@ type Head struct {
 
 	// Earlier has the holders of the epochs before the present one, oldest first. It is never changed in place.
 	Earlier []event.EpochHolder
+
+	// Dispatch is nil for most runs. It is never changed in place.
+	Dispatch *event.Dispatch
 }
 
 // MaxEarlier is how many earlier holders a run remembers.
@@ -84,6 +87,7 @@ const (
 
 	headVersionRetained = 4 // of a run with a retention of its own: only clusters of event.LevelRetention have it
 	headVersionTaken    = 5 // of a run with earlier holders: only clusters of event.LevelAccess have it
+	headVersionWaiting  = 6 // of a run with a dispatch: only clusters of event.LevelClaims have it
 )
 
 // Statuses are the numbers under which statuses are stored. Add only at the end.
@@ -99,6 +103,8 @@ func IsDeleted(value []byte) bool { return len(value) == 1 && value[0] == headDe
 func (h *Head) encode() []byte {
 	e := Encoder{encoding.Writer{B: make([]byte, 0, 256)}}
 	switch {
+	case h.Dispatch != nil:
+		e.Byte(headVersionWaiting)
 	case len(h.Earlier) > 0:
 		e.Byte(headVersionTaken)
 	case h.RetainMs != nil:
@@ -149,7 +155,7 @@ func (h *Head) encode() []byte {
 	e.Uvarint(uint64(h.Ordinal))
 	e.Uvarint(h.Answers)
 	h.Framing.encode(&e)
-	if len(h.Earlier) > 0 {
+	if len(h.Earlier) > 0 || h.Dispatch != nil {
 		e.optIv(h.RetainMs)
 		e.Uvarint(uint64(len(h.Earlier)))
 		for _, held := range h.Earlier {
@@ -159,6 +165,9 @@ func (h *Head) encode() []byte {
 	} else if h.RetainMs != nil {
 		e.Varint(*h.RetainMs)
 	}
+	if h.Dispatch != nil {
+		encodeDispatch(&e, h.Dispatch)
+	}
 	return e.B
 }
 
@@ -166,8 +175,8 @@ func (h *Head) encode() []byte {
 func DecodeHead(b []byte) (Head, error) {
 	d := Decoder{encoding.Read(b)}
 	v := d.Byte()
-	if v < HeadVersion || v > headVersionTaken {
-		return Head{}, unknownVersion("a run", v, headVersionTaken)
+	if v < HeadVersion || v > headVersionWaiting {
+		return Head{}, unknownVersion("a run", v, headVersionWaiting)
 	}
 	var h Head
 	h.ID = event.RunID(d.Text())
@@ -224,16 +233,19 @@ func DecodeHead(b []byte) (Head, error) {
 	case headVersionRetained:
 		ms := d.Varint()
 		h.RetainMs = &ms
-	case headVersionTaken:
+	case headVersionTaken, headVersionWaiting:
 		h.RetainMs = d.optIv()
 		n := d.Uvarint()
-		if n == 0 || n > MaxEarlier {
+		if n == 0 && v == headVersionTaken || n > MaxEarlier {
 			d.Fail()
 			break
 		}
 		for range n {
 			h.Earlier = append(h.Earlier, event.EpochHolder{Epoch: event.Epoch(d.Uvarint()), Holder: event.HolderID(d.Text())})
 		}
+	}
+	if v == headVersionWaiting {
+		h.Dispatch = decodeDispatch(&d)
 	}
 	return h, d.done("head")
 }
@@ -297,6 +309,7 @@ func (r *Run) View() *event.Run {
 		endedAt, terminal := r.EndedAt, r.Terminal
 		v.EndedAt, v.TerminalOffset = &endedAt, &terminal
 	}
+	r.showDispatch(v)
 	return v
 }
 
@@ -326,6 +339,14 @@ func (r *Run) Opened(c *event.OpenRunStream) {
 	if r.Tail == 0 {
 		r.Framing.Records = c.Records
 	}
+}
+
+// LeaseKey returns the key of the request that got the present epoch, or zero.
+func (r *Run) LeaseKey() event.IdempotencyKey {
+	if n := len(r.Acquired); n > 0 && r.Acquired[n-1].Epoch == r.Epoch {
+		return r.Acquired[n-1].Key
+	}
+	return event.IdempotencyKey{}
 }
 
 // AcquiredBy returns the epoch that a request with that key was granted.

@@ -1,0 +1,149 @@
+package fsm
+
+import (
+	"math"
+
+	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/fsm/stored"
+)
+
+// claimRuns gives the runs that the leader has picked to a holder.
+func claimRuns(tx *transaction, c *event.ClaimRuns) (result event.Result, err error) {
+	for _, p := range c.Picks {
+		r, refusal, err := existingRun(tx, p.Run)
+		if refusal == nil && err == nil {
+			r, err = claimRun(tx, r, c, p)
+		}
+		if err != nil {
+			return event.Result{}, err
+		}
+		if r != nil {
+			result.Claimed = append(result.Claimed, event.Claimed{
+				RunID: r.ID, ThreadID: r.Thread, Agent: r.Agent(), Epoch: r.Epoch, Tail: r.Tail,
+				TakeoverMs: stored.OrZero(r.TakeoverMs), Takeovers: r.Dispatch.OrZero().Strikes,
+			})
+		}
+	}
+	return result, nil
+}
+
+// claimRun returns the run with its lease, or nil if the claim does not get it.
+func claimRun(tx *transaction, r *stored.Run, c *event.ClaimRuns, p event.Pick) (*stored.Run, error) {
+	again := !r.Ended() && r.Lease.Placed() && r.Holder == c.Holder && r.LeaseKey() == c.Key
+	if !again && (r.Epoch != p.Epoch || !r.Waits() || r.CancelRequested || checkReady(tx, r, c.Agent) != nil) {
+		return nil, nil
+	}
+	r = writableRun(tx, r)
+	if again {
+		r.Lease = event.LeaseStateHeld
+		leaseChanged(tx, r, true)
+		return r, nil
+	}
+	if r.Lease == event.LeaseStateLapsed {
+		d := r.Dispatch.OrZero()
+		d.TakenOver, d.Suspicion = true, d.AfterDeath(p.Company)
+		if r.SetDispatch(d); d.Strikes > c.MaxTakeovers {
+			_, err := endByCluster(tx, r, event.StatusFailed, math.MaxUint64)
+			return nil, err
+		}
+	}
+	if r.TakeoverMs == nil {
+		r.TakeoverMs = new(c.TakeoverMs)
+	}
+	holdRun(tx, r, c.Holder, c.LeaseMs, c.Key)
+	leaseChanged(tx, r, true)
+	return r, nil
+}
+
+// checkReady refuses to give a run to a host for that agent, if the run is for another one or still waits.
+func checkReady(tx *transaction, r *stored.Run, agent event.AgentName) event.Refusal {
+	if refusal := checkDeferred(r); refusal != nil {
+		return refusal
+	}
+	switch d := r.Dispatch; {
+	case agent != r.Agent():
+		return &event.NotReady{Agent: r.Agent()}
+	case d.Limited() && !r.Lease.Placed() && tx.state.openRuns.Reached(r.Thread, d.Limit):
+		return &event.NotReady{Wait: &event.Wait{For: event.WaitLimit}, Agent: d.Agent}
+	}
+	return nil
+}
+
+// checkDeferred refuses to work on a run that waits for its thread or for a time.
+func checkDeferred(r *stored.Run) event.Refusal {
+	if !r.Dispatch.Deferred() {
+		return nil
+	}
+	return &event.NotReady{Wait: new(r.Dispatch.Wait()), Agent: r.Dispatch.Agent}
+}
+
+// startRun ends the wait of a run for its start time.
+func startRun(tx *transaction, c *event.StartRun) (event.Result, error) {
+	r, refusal, err := existingRun(tx, c.Run)
+	if refusal != nil || err != nil || r.Ended() || !r.Dispatch.Deferred() || r.Dispatch.Turn != event.TurnCome || r.Dispatch.StartAt > tx.now {
+		return refuse(event.ErrStaleVerdict), err
+	}
+	d := *r.Dispatch
+	d.Sleeps = false
+	moveOn(tx, writableRun(tx, r), d)
+	return event.Result{}, nil
+}
+
+// moveOn stores that one reason of a run to wait is gone. r must be the active overlay's copy.
+func moveOn(tx *transaction, r *stored.Run, d event.Dispatch) {
+	r.SetDispatch(d)
+	r.UpdatedAt = tx.now
+	leaseChanged(tx, r, false)
+	if checkReady(tx, r, d.Agent) == nil {
+		announceReady(tx, r)
+	}
+}
+
+// announceReady tells the readers of changes that a run has become ready. Hosts from before claims follow only the change
+// released, and they know no names.
+func announceReady(tx *transaction, r *stored.Run) {
+	tx.announce(event.ChangeReady, r)
+	if r.Agent() == "" {
+		tx.announce(event.ChangeReleased, r)
+	}
+}
+
+// passPlaceOn is called after a run has ended or was released. If it had a limit, one more run can fit. All runs that wait
+// for this limit are ready now, but only that one is announced, because there can be very many.
+func passPlaceOn(tx *transaction, r *stored.Run) error {
+	if !r.Dispatch.Limited() || r.Dispatch.Deferred() || r.Dispatch.Unheard() {
+		return nil
+	}
+	fits := tx.state.openRuns.LastFitting(r.Dispatch.Limit.In(r.Thread))
+	if fits == nil || fits.SID == r.SID {
+		return nil
+	}
+	next, err := tx.state.runLookup.findRun(fits.SID)
+	if err == nil {
+		announceReady(tx, next)
+	}
+	return err
+}
+
+// noteWriter updates a run's dispatch after events were added, beginning at offset first. r must be the active overlay's
+// copy.
+func noteWriter(tx *transaction, r *stored.Run, first event.Offset, events []event.Event) {
+	switch d := r.Dispatch; {
+	case first == 0 && r.Epoch > 0 && r.CreateEpoch == 0 && tx.level >= event.LevelClaims:
+		markHosted(tx, r)
+	case first == 1 && !concernsLessor(r):
+		tx.tellLessor(r, false) // the run was offered until now
+	case d != nil && d.TakenOver && (d.Deaths > 0 || !d.HasSteps):
+		if after := d.AfterEvents(events); after != *d {
+			r.SetDispatch(after)
+			runChanged(tx, r)
+		}
+	}
+}
+
+func markHosted(tx *transaction, r *stored.Run) {
+	d := r.Dispatch.OrZero()
+	d.Hosted = true
+	r.SetDispatch(d)
+	runChanged(tx, r)
+}

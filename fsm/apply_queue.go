@@ -1,0 +1,152 @@
+package fsm
+
+import (
+	"bytes"
+	"slices"
+
+	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/fsm/stored"
+)
+
+// The queue of a thread consists of its open runs with [event.TurnQueued]. The oldest open run is never queued: the command
+// that ends the run before it also gives it its turn.
+
+// checkQueue refuses a run for which the queue of its thread has no room.
+func checkQueue(tx *transaction, c *event.CreateRun) event.Refusal {
+	if c.Enqueue && !c.Interrupt && len(tx.state.openRuns.Queued(c.Thread)) >= event.MaxQueuedRuns {
+		return &event.QueueFull{Limit: event.MaxQueuedRuns}
+	}
+	return nil
+}
+
+// planRun decides which hosts can get a new run, and what it waits for. The run must not be in the state yet. checkEvents has
+// accepted its first events.
+func planRun(tx *transaction, r *stored.Run, c *event.CreateRun, events []event.Event) error {
+	if tx.level < event.LevelClaims || c.Holder != "" || len(events) != 1 {
+		return nil
+	}
+	d := event.Dispatch{Agent: c.Agent, Limit: c.Limit, StartAt: c.StartAt, Sleeps: c.StartAt > tx.now}
+	if err := inheritDispatch(tx, &d, r.Thread, events[0].Header.Dialogue); err != nil {
+		return err
+	}
+	if (c.Enqueue || c.Interrupt) && len(tx.state.openRuns.InThread(r.Thread)) > 0 {
+		pending, err := pendingInterrupts(tx, r.Thread)
+		if err != nil {
+			return err
+		}
+		d.Turn = event.TurnQueued
+		for _, i := range pending {
+			if bytes.Compare(i.AskedBy[:], d.NewestAsker[:]) > 0 && !answers(&events[0], i.ID) {
+				d.NewestAsker = i.AskedBy
+			}
+		}
+	}
+	r.SetDispatch(d)
+	return nil
+}
+
+func answers(e *event.Event, interrupt string) bool {
+	return e.Header.Dialogue != nil && slices.ContainsFunc(e.Header.Dialogue.Answers, func(a event.Answer) bool { return a.InterruptID == interrupt })
+}
+
+// inheritDispatch gives a run that answers a question the agent and the limit of the run that asked, unless it has its own.
+func inheritDispatch(tx *transaction, d *event.Dispatch, thread event.ThreadID, said *event.Dialogue) error {
+	if said == nil || len(said.Answers) == 0 {
+		return nil
+	}
+	pending, err := pendingInterrupts(tx, thread)
+	if err != nil {
+		return err
+	}
+	asker, err := tx.state.runLookup.findRun(pending[stored.FingerprintOf(said.Answers[0].InterruptID)].AskedBy)
+	if err != nil || asker.Dispatch == nil {
+		return err
+	}
+	if d.Agent == "" {
+		d.Agent = asker.Dispatch.Agent
+	}
+	if !d.Limited() {
+		d.Limit = asker.Dispatch.Limit
+	}
+	return nil
+}
+
+// pendingInterrupts returns the open questions of a thread by the hash of their ids.
+func pendingInterrupts(tx *transaction, thread event.ThreadID) (map[stored.Fingerprint]*stored.Interrupt, error) {
+	t, err := tx.state.threadLookup.findThread(thread)
+	if err != nil || t.Interrupts == 0 {
+		return nil, err
+	}
+	all, err := tx.state.threadLookup.interruptsOf(&t, thread)
+	pending := make(map[stored.Fingerprint]*stored.Interrupt)
+	for id, i := range all {
+		if i.Status == event.InterruptPending {
+			pending[id] = i
+		}
+	}
+	return pending, err
+}
+
+// interruptThread cancels the open runs of a thread that are older than r. It begins with the newest, so that none of them
+// gets its turn meanwhile.
+func interruptThread(tx *transaction, r *stored.Run) error {
+	open := tx.state.openRuns.InThread(r.Thread)
+	for _, o := range slices.Backward(slices.Clone(open[:len(open)-1])) {
+		older, err := tx.state.runLookup.findRun(o.SID)
+		if err == nil {
+			_, err = requestCancel(tx, older, event.DefaultCancelWithinMs)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// passTurnOn is called after a run of the thread has ended. It gives the oldest open run its turn, if that run is queued.
+func passTurnOn(tx *transaction, thread event.ThreadID) error {
+	open := tx.state.openRuns.InThread(thread)
+	if len(open) == 0 || !open[0].Queued() {
+		return nil
+	}
+	r, err := tx.state.runLookup.findRun(open[0].SID)
+	if err == nil {
+		err = dismissQuestions(tx, r)
+	}
+	if err != nil {
+		return err
+	}
+	d := *r.Dispatch
+	d.Turn, d.NewestAsker, d.Sleeps = event.TurnCome, stored.StreamID{}, d.StartAt > tx.now
+	moveOn(tx, writableRun(tx, r), d)
+	return nil
+}
+
+// dismissQuestions cancels the questions that were asked, or have opened again, since a queued run was created. The user has
+// said something else instead. No event has these answers, so they stay if the run fails.
+func dismissQuestions(tx *transaction, r *stored.Run) error {
+	pending, err := pendingInterrupts(tx, r.Thread)
+	if err != nil || len(pending) == 0 {
+		return err
+	}
+	t, err := writableThread(tx, r.Thread)
+	if err != nil {
+		return err
+	}
+	all, err := tx.state.threadLookup.interruptsOf(&t.ThreadHead, r.Thread)
+	if err != nil {
+		return err
+	}
+	for _, id := range stored.SortedKeys(pending) {
+		i := *pending[id]
+		asker, err := tx.state.runLookup.findRun(i.AskedBy)
+		if err != nil {
+			return err
+		}
+		if bytes.Compare(i.AskedBy[:], r.Dispatch.NewestAsker[:]) > 0 || asker.EndedAt > r.StartedAt {
+			i.Status, i.Answerer = event.InterruptCancelled, r.ID
+			setInterrupt(tx, t, r.Thread, all, i)
+		}
+	}
+	return nil
+}

@@ -1,0 +1,87 @@
+package stored
+
+import (
+	"encoding/binary"
+
+	"github.com/runlog/runlog/event"
+)
+
+func encodeDispatch(e *Encoder, d *event.Dispatch) {
+	e.Text(string(d.Agent))
+	e.Text(d.Limit.Key)
+	e.Uvarint(uint64(d.Limit.Max))
+	e.Varint(int64(d.StartAt))
+	e.Flag(d.Sleeps)
+	e.Byte(byte(d.Turn))
+	if d.Turn == event.TurnQueued {
+		e.Raw(d.NewestAsker[:])
+	}
+	e.Flag(d.Hosted)
+	e.Flag(d.TakenOver)
+	e.Flag(d.HasSteps)
+	e.Uvarint(uint64(d.Deaths))
+	e.Uvarint(uint64(d.Strikes))
+	e.Uvarint(uint64(d.AtOnce))
+}
+
+func decodeDispatch(d *Decoder) *event.Dispatch {
+	v := &event.Dispatch{
+		Agent: event.AgentName(d.Text()), Limit: event.Limit{Key: d.Text(), Max: int(d.Uvarint())},
+		StartAt: event.Time(d.Varint()), Sleeps: d.Flag(), Turn: event.Turn(d.Byte()),
+	}
+	switch v.Turn {
+	case event.TurnQueued:
+		copy(v.NewestAsker[:], d.Take(16))
+	case event.TurnCome, event.TurnSkipped:
+	default:
+		d.Fail()
+	}
+	v.Hosted, v.TakenOver, v.HasSteps = d.Flag(), d.Flag(), d.Flag()
+	v.Suspicion = event.Suspicion{Deaths: int(d.Uvarint()), Strikes: int(d.Uvarint()), AtOnce: int(d.Uvarint())}
+	return v
+}
+
+// SetDispatch replaces the run's dispatch.
+func (h *Head) SetDispatch(d event.Dispatch) {
+	if h.Dispatch = nil; d != (event.Dispatch{}) {
+		h.Dispatch = &d
+	}
+}
+
+// Agent returns the name of the run's agent, which can be empty.
+func (h *Head) Agent() event.AgentName {
+	if h.Dispatch == nil {
+		return ""
+	}
+	return h.Dispatch.Agent
+}
+
+// Offered reports whether the run was created for a host to answer: its first event was written without a lease. If more
+// events follow without a lease, and the run has no takeover window, its writer is a host that uses no leases.
+func (h *Head) Offered() bool {
+	hosted := h.CreateEpoch > 0 || h.Dispatch != nil && h.Dispatch.Hosted
+	return !hosted && (h.Tail == 1 || h.Tail > 1 && h.TakeoverMs != nil)
+}
+
+// Waits reports whether the run waits for a host, or for something else before that.
+func (h *Head) Waits() bool {
+	return h.Status == event.StatusRunning && h.Lease != event.LeaseStateHeld && h.Offered()
+}
+
+// showDispatch adds to a view which hosts may get the run, and what it waits for. [OpenRuns.ShowLimit] completes this.
+func (h *Head) showDispatch(v *event.Run) {
+	if h.Waits() {
+		v.Wait = new(h.Dispatch.Wait())
+	}
+	if d := h.Dispatch; d != nil {
+		v.Agent, v.StartAt, v.Skipped = d.Agent, d.StartAt, d.Turn == event.TurnSkipped
+		if d.Limited() {
+			v.Limit = new(d.Limit)
+		}
+	}
+}
+
+// Order returns a number above 0 that sorts as the stream id does.
+func (s StreamID) Order() uint64 {
+	return binary.BigEndian.Uint64(s[:8])*event.MaxEntryCommands + binary.BigEndian.Uint64(s[8:])
+}
