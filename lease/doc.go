@@ -1,4 +1,4 @@
-// Package lease decides which leases are live and which runs the cluster must end.
+// Package lease decides which leases are live, which host gets a ready run, and which runs the cluster must end.
 //
 // Only the leader has a [Lessor]. For each open run and each lock it knows when the lease expires and when the
 // takeover window ends. When one of these times has passed, the Lessor returns a verdict: a command with the
@@ -14,4 +14,9 @@
 //
 // Renewals are kept only in memory. The log has the holder, the epoch and the duration of each lease. A new
 // leader reads them and gives every lease its full time again ([Lessor.Restart]).
+//
+// The Lessor also has a board of the runs that claims can get (board.go, ready.go). [Claims] deals them to the
+// waiting claims in turn, and keeps runs apart that may crash their hosts (holders.go). A takeover window does not
+// count while a host for the run is alive, or while its limit is full (excuse.go). None of this is in the log: a new
+// leader builds it from the runs, and the claims come again.
 package lease

@@ -17,6 +17,7 @@ type item struct {
 	windowMs *int64
 	cancel   bool
 	withinMs int64
+	offer    *offer // nil: no claim can get it
 
 	leaseEnd  time.Duration // valid while the lease is held
 	windowEnd time.Duration // valid while the lease is not held and windowMs is not nil
@@ -103,8 +104,10 @@ func (it *item) heard(now time.Duration) {
 func (it *item) judge() (verdict event.Kind, at time.Duration, ok bool) {
 	held := it.state == event.LeaseStateHeld
 	switch {
-	case it.pending:
+	case it.pending, it.offer != nil && it.offer.parked != nil:
 		return 0, 0, false
+	case it.sleeps():
+		return event.KindStartRun, ms(int64(it.offer.dispatch.StartAt)), true
 	case it.lock:
 		return event.KindLapseLock, it.leaseEnd, held
 	case it.cancel && held:
@@ -132,6 +135,8 @@ func (it *item) command(verdict event.Kind) event.Command {
 		return event.EnforceCancel{Run: it.id, Epoch: it.epoch, Tail: it.tail}
 	case event.KindExpireRun:
 		return event.ExpireRun{Run: it.id, Epoch: it.epoch, Tail: it.tail}
+	case event.KindStartRun:
+		return event.StartRun{Run: it.id}
 	}
 	panic(fmt.Sprintf("lease: kind %d is not a verdict", verdict))
 }
@@ -146,6 +151,8 @@ func nameOf(verdict event.Command) name {
 	case event.EnforceCancel:
 		return name{id: c.Run}
 	case event.ExpireRun:
+		return name{id: c.Run}
+	case event.StartRun:
 		return name{id: c.Run}
 	}
 	panic(fmt.Sprintf("lease: %T is not a verdict", verdict))

@@ -19,10 +19,16 @@ var ErrJudged = errors.New("the cluster is just deciding about this lease")
 // Lessor keeps the leases during one leader's tenure. Its methods never block. It is not safe for concurrent
 // use.
 type Lessor struct {
-	now   time.Duration // only grows, and only by sound time; see Advance
-	ahead time.Duration // time that has passed since Advance and is not counted yet
-	items map[name]*item
-	queue queue
+	now       time.Duration // only grows, and only by sound time; see Advance
+	ahead     time.Duration // time that has passed since Advance and is not counted yet
+	items     map[name]*item
+	queue     queue
+	sleepers  queue // the runs that wait for their start time; their keys are log times
+	undecided int   // verdicts without an answer
+
+	board   *board
+	excuses *excuses
+	claims  *Claims
 }
 
 // name identifies a run or a lock.
@@ -32,22 +38,27 @@ type name struct {
 }
 
 // New returns an empty Lessor. Call Restart before using it.
-func New() *Lessor { return &Lessor{items: make(map[name]*item)} }
+func New() *Lessor {
+	l := new(Lessor)
+	l.Restart(nil)
+	return l
+}
 
-// Restart starts a tenure. views has all runs and locks with a lease, a window or a requested cancel. Each of
+// Restart starts a tenure. views has all runs and locks that are [event.LeaseView.Judged]. Each of
 // them gets its full time from now on, at least two seconds, because the new leader does not know how much time
-// has already passed.
+// has already passed. The claims of the last tenure are forgotten.
 func (l *Lessor) Restart(views []event.LeaseView) {
-	clear(l.items)
-	l.queue = l.queue[:0]
-	l.ahead = 0
+	*l = Lessor{now: l.now, items: make(map[name]*item, len(views)), excuses: newExcuses(l.start)}
+	l.board = newBoard(l.excuses)
+	l.claims = newClaims(l.board, l.excuses)
 	for i := range views {
 		v := &views[i]
-		if v.Ended {
+		if !v.Judged() {
 			continue
 		}
 		it := newItem(v, l.start(), minTerm)
 		l.items[it.name] = it
+		l.offer(it, v, 0)
 		l.schedule(it)
 	}
 }
@@ -60,6 +71,9 @@ func (l *Lessor) Advance(elapsed time.Duration, sound bool) {
 	if sound && elapsed > 0 {
 		l.now += elapsed
 	}
+	l.excuses.expire(l.now, func(o *offer) { l.schedule(o.item) })
+	l.claims.expire(l.now)
+	l.claims.deal()
 }
 
 // Passed tells the Lessor how much time has passed since the last Advance or Restart. This time is not counted
@@ -73,24 +87,39 @@ func (l *Lessor) start() time.Duration { return l.now + l.ahead }
 // enough.
 func (l *Lessor) Changed(views []event.LeaseView) {
 	for i := range views {
-		v := &views[i]
-		n := name{v.Run, v.Lock}
-		it := l.items[n]
-		switch {
-		case v.Ended && it != nil:
-			l.unschedule(it)
-			delete(l.items, n)
-			continue
-		case v.Ended:
-			continue
-		case it == nil:
-			it = newItem(v, l.start(), 0)
-			l.items[n] = it
-		default:
-			it.change(v, l.start())
-		}
-		l.schedule(it)
+		l.change(&views[i])
 	}
+	if len(l.board.stirred) > 0 {
+		l.claims.deal()
+	}
+}
+
+func (l *Lessor) change(v *event.LeaseView) {
+	n := name{v.Run, v.Lock}
+	it := l.items[n]
+	switch {
+	case !v.Judged() && it != nil:
+		l.retract(it, v)
+		l.unschedule(it)
+		delete(l.items, n)
+		return
+	case !v.Judged():
+		return
+	case it == nil:
+		it = newItem(v, l.start(), 0)
+		l.items[n] = it
+		l.offer(it, v, 0)
+	case it.describes(v):
+		it.change(v, l.start())
+	default:
+		slept := it.sleeps()
+		company := l.retract(it, v)
+		if it.change(v, l.start()); slept && it.windowMs != nil {
+			it.windowEnd = l.start() + ms(*it.windowMs)
+		}
+		l.offer(it, v, company)
+	}
+	l.schedule(it)
 }
 
 // Renewal is the result of a renewal.
@@ -183,18 +212,24 @@ func (l *Lessor) due(limit int, now time.Duration) []event.Command {
 		case at > now: // the lease was renewed after it was queued
 			it.key = at
 			heap.Fix(&l.queue, 0)
+		case verdict == event.KindExpireRun && l.postpone(it): // the item stays first, and is judged again
 		default:
+			if verdict == event.KindExpireRun && it.state == event.LeaseStateHeld && l.awaited(it) {
+				verdict = event.KindLapseLease // even without a window
+			}
 			heap.Pop(&l.queue)
 			it.pending = true
 			due = append(due, it.command(verdict))
 		}
 	}
+	l.undecided += len(due)
 	return due
 }
 
 // Answered says that a verdict has been applied or has failed. Call Changed with its changes first. If nothing
 // has changed, the verdict is due again after the given time.
 func (l *Lessor) Answered(verdict event.Command, again time.Duration) {
+	l.undecided = max(0, l.undecided-1)
 	it := l.items[nameOf(verdict)]
 	if it == nil || !it.pending {
 		return
@@ -205,6 +240,11 @@ func (l *Lessor) Answered(verdict event.Command, again time.Duration) {
 	}
 	it.changed = false
 	l.schedule(it)
+}
+
+// Idle reports whether time has no effect until something changes, except for [Lessor.NextStart].
+func (l *Lessor) Idle() bool {
+	return len(l.queue) == 0 && l.undecided == 0 && len(l.excuses.fading) == 0 && len(l.claims.dealt) == 0
 }
 
 // Len returns how many runs and locks are known.

@@ -41,15 +41,22 @@ func (l *Lessor) schedule(it *item) {
 		l.unschedule(it)
 	case it.index < 0:
 		it.key = at
-		heap.Push(&l.queue, it)
+		heap.Push(l.queueOf(it), it)
 	case at < it.key:
 		it.key = at
-		heap.Fix(&l.queue, it.index)
+		heap.Fix(l.queueOf(it), it.index)
 	}
 }
 
 func (l *Lessor) unschedule(it *item) {
 	if it.index >= 0 {
-		heap.Remove(&l.queue, it.index)
+		heap.Remove(l.queueOf(it), it.index)
 	}
+}
+
+func (l *Lessor) queueOf(it *item) *queue {
+	if it.sleeps() {
+		return &l.sleepers
+	}
+	return &l.queue
 }

@@ -1,0 +1,224 @@
+package lease
+
+import (
+	"container/list"
+	"slices"
+	"time"
+
+	"github.com/runlog/runlog/event"
+)
+
+// promiseTime is how long picked runs are kept for a claim. If its command is not applied by then, others can get them.
+const promiseTime = 2 * time.Second
+
+// Waiter is a claim that the leader knows.
+type Waiter struct {
+	claim   event.Claim
+	present []*presence   // nil after [Claims.Leave]
+	inLine  *list.Element // nil: it waits no longer
+	done    chan struct{}
+	picks   []event.Pick
+	kept    map[*offer]struct{} // the picked runs that have not changed since
+	until   time.Duration       // how long they are kept
+}
+
+// Done is closed when the claim has picks, or when it was withdrawn or repeated.
+func (w *Waiter) Done() <-chan struct{} { return w.done }
+
+// Claims decides which claim gets which run. It belongs to a [Lessor], and is no safer for concurrent use.
+//
+// Its picks are only a choice: the state machine checks them again. They are kept for the claim meanwhile, so that two
+// claims never compete in the log.
+type Claims struct {
+	board   *board
+	excuses *excuses
+	lines   map[event.AgentName]*list.List // of waiters, in order of arrival
+	open    map[event.IdempotencyKey]*Waiter
+	dealt   map[*Waiter]struct{} // those for which runs are kept
+}
+
+func newClaims(b *board, e *excuses) *Claims {
+	return &Claims{
+		board: b, excuses: e, lines: make(map[event.AgentName]*list.List),
+		open: make(map[event.IdempotencyKey]*Waiter), dealt: make(map[*Waiter]struct{}),
+	}
+}
+
+// Enter begins a claim. The caller must call Leave. A repetition gets the runs of the earlier attempt, and ends that attempt
+// if it still waits.
+func (cs *Claims) Enter(c event.Claim) *Waiter {
+	w := &Waiter{claim: c, present: cs.excuses.arrive(&c), done: make(chan struct{})}
+	again := slices.Clone(cs.board.byKey[c.Key])
+	if earlier := cs.open[c.Key]; earlier != nil {
+		cs.stopWaiting(earlier)
+		for o := range earlier.kept {
+			again = append(again, o)
+		}
+	}
+	slices.SortFunc(again, func(a, b *offer) int { return int(int64(a.order - b.order)) })
+	for _, o := range again {
+		if c.Covers(event.ThreadID(o.name), o.item.id) {
+			w.picks = append(w.picks, o.pick())
+		}
+	}
+	if len(w.picks) > 0 {
+		close(w.done)
+		return w
+	}
+	if cs.lines[c.Agent] == nil {
+		cs.lines[c.Agent] = list.New()
+	}
+	cs.open[c.Key], w.inLine = w, cs.lines[c.Agent].PushBack(w)
+	cs.dealTo(c.Agent, w.inLine) // the others in the line can take none of the ready runs
+	return w
+}
+
+// Leave ends a claim, and returns its picks.
+func (cs *Claims) Leave(w *Waiter) []event.Pick {
+	cs.excuses.depart(w.present, ms(w.claim.LeaseMs))
+	w.present = nil
+	cs.stopWaiting(w)
+	return w.picks
+}
+
+// Withdraw says that the claim with this key takes no more runs. Those that are kept for it go to others.
+func (cs *Claims) Withdraw(key event.IdempotencyKey) {
+	if w := cs.open[key]; w != nil {
+		cs.stopWaiting(w)
+		cs.giveBack(w)
+		cs.deal()
+	}
+}
+
+// Backlogs returns the runs that are ready, for each agent that has some or has a waiting claim.
+func (cs *Claims) Backlogs() map[event.AgentName]Backlog {
+	all := make(map[event.AgentName]Backlog)
+	for agent := range cs.lines {
+		all[agent] = Backlog{}
+	}
+	for agent := range cs.board.ready {
+		all[agent] = cs.board.backlog(agent)
+	}
+	return all
+}
+
+func (o *offer) pick() event.Pick {
+	return event.Pick{Run: o.item.id, Epoch: o.item.epoch, Company: int(o.company)}
+}
+
+func (cs *Claims) stopWaiting(w *Waiter) {
+	if w.inLine == nil {
+		return
+	}
+	line := cs.lines[w.claim.Agent]
+	if line.Remove(w.inLine); line.Len() == 0 {
+		delete(cs.lines, w.claim.Agent)
+	}
+	w.inLine = nil
+	close(w.done)
+	cs.forget(w)
+}
+
+// forget drops a claim that waits no longer, if no run is kept for it.
+func (cs *Claims) forget(w *Waiter) {
+	if len(w.kept) > 0 {
+		return
+	}
+	delete(cs.dealt, w)
+	if cs.open[w.claim.Key] == w {
+		delete(cs.open, w.claim.Key)
+	}
+}
+
+// deal gives the runs that have become ready to the waiting claims.
+func (cs *Claims) deal() {
+	for agent := range cs.board.stirred {
+		if line := cs.lines[agent]; line != nil {
+			cs.dealTo(agent, line.Front())
+		}
+	}
+	clear(cs.board.stirred)
+}
+
+// hand is a claim during a deal.
+type hand struct {
+	*Waiter
+	search *search
+}
+
+// dealTo gives one run to each claim from first on, then a second one, and so on.
+func (cs *Claims) dealTo(agent event.AgentName, first *list.Element) {
+	root := cs.board.ready[agent]
+	var served []hand
+	for e := first; e != nil && root != nil; e = e.Next() {
+		w := e.Value.(*Waiter)
+		if h := (hand{w, newSearch(root, w.claim.Reach)}); cs.draw(h) {
+			served = append(served, h)
+		}
+	}
+	for more := slices.Clone(served); len(more) > 0; {
+		more = slices.DeleteFunc(more, func(h hand) bool { return !cs.draw(h) })
+	}
+	for _, h := range served { // only now may the trees change
+		for o := range h.kept {
+			cs.board.unfile(o)
+		}
+		h.until, cs.dealt[h.Waiter] = cs.excuses.now()+promiseTime, struct{}{}
+		cs.stopWaiting(h.Waiter)
+	}
+}
+
+// draw promises one more run to a claim. It reports whether there was one.
+func (cs *Claims) draw(h hand) bool {
+	for len(h.picks) < h.claim.Max {
+		o := h.search.next()
+		if o == nil {
+			break
+		}
+		if !cs.board.holders.admits(h.claim.Holder, o.suspicion()) {
+			continue
+		}
+		if h.kept == nil {
+			h.kept = make(map[*offer]struct{})
+		}
+		o.promised, h.kept[o], h.picks = h.Waiter, struct{}{}, append(h.picks, o.pick())
+		cs.board.holders.add(h.claim.Holder, o, o.suspicion())
+		if o.needsPlace() {
+			cs.board.limitOf(o).placed++ // unfile reviews the limit
+		}
+		return true
+	}
+	return false
+}
+
+// free ends the promise of a run.
+func (cs *Claims) free(o *offer) {
+	w := o.promised
+	if w == nil {
+		return
+	}
+	o.promised = nil
+	delete(w.kept, o)
+	cs.forget(w)
+	cs.board.leaveHolder(w.claim.Holder, o)
+	if o.needsPlace() {
+		cs.board.place(o, -1)
+	}
+}
+
+// giveBack makes the runs that are kept for a claim ready again.
+func (cs *Claims) giveBack(w *Waiter) {
+	for o := range w.kept {
+		cs.free(o)
+		cs.board.file(o)
+	}
+}
+
+// expire gives back the runs of claims whose command has not come.
+func (cs *Claims) expire(now time.Duration) {
+	for w := range cs.dealt {
+		if w.until <= now {
+			cs.giveBack(w)
+		}
+	}
+}
