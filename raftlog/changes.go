@@ -33,16 +33,23 @@ func newChanges() *changes { return &changes{wake: make(chan struct{}, 1)} }
 // applied adds what an entry changed, and wakes the lessor if the change is urgent.
 func (c *changes) applied(views []leaseView) {
 	if c.add(views) && (c.idle.Load() || slices.ContainsFunc(views, urgent)) {
-		select {
-		case c.wake <- struct{}{}:
-		default:
-		}
+		c.wakeLessor()
 	}
 }
 
-// urgent reports whether a verdict can be due now, without any wait.
+func (c *changes) wakeLessor() {
+	select {
+	case c.wake <- struct{}{}:
+	default:
+	}
+}
+
+// urgent reports whether a verdict can be due now, or a waiting claim can get a run.
 func urgent(v leaseView) bool {
-	return v.CancelRequested && !v.Ended && v.State != event.LeaseStateHeld
+	if v.Ended {
+		return v.Offer.Dispatch.Limited()
+	}
+	return v.State != event.LeaseStateHeld && (v.CancelRequested || v.Offer.Order != 0)
 }
 
 func (c *changes) start() {

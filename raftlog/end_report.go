@@ -30,6 +30,8 @@ func (r *endReport) applied(term uint64, views []leaseView) {
 			reason = endedLost
 		case event.StatusCancelled:
 			reason = endedCancelled
+		case event.StatusFailed:
+			reason = endedPoison
 		default:
 			continue
 		}
@@ -42,4 +44,5 @@ func (r *endReport) applied(term uint64, views []leaseView) {
 const (
 	endedLost      = event.CodeHostLost
 	endedCancelled = "cancelled"
+	endedPoison    = event.CodeTooManyTakeovers
 )

@@ -14,7 +14,8 @@ import (
 )
 
 // lessor decides about leases while this node is the leader. It tells its judge, of package lease, how much time has
-// passed and what was applied. It answers renewals (lessor_extend.go) and proposes verdicts (lessor_verdicts.go).
+// passed and what was applied. It answers renewals (lessor_extend.go) and claims (claims.go), and proposes verdicts
+// (lessor_verdicts.go).
 //
 // Time is counted from probe to probe, and only if renewals were certainly received ([soundness]).
 type lessor struct {
@@ -81,6 +82,8 @@ func (l *lessor) serve(ctx context.Context, ten *tenure) {
 	defer l.end()
 	timer := time.NewTimer(l.tick)
 	defer timer.Stop()
+	alarm := time.NewTimer(0)
+	defer alarm.Stop()
 	for {
 		changed := l.leadership.changed.C()
 		if l.leadership.tenure.Load() != ten {
@@ -90,7 +93,9 @@ func (l *lessor) serve(ctx context.Context, ten *tenure) {
 		if l.rests() {
 			due = nil
 		}
+		l.startRuns(ten, alarm)
 		select {
+		case <-alarm.C:
 		case <-due:
 			l.step(ten)
 			timer.Reset(l.tick)
@@ -131,23 +136,23 @@ func (l *lessor) end() {
 	l.answered.Notify()
 }
 
-// rests reports whether there are no leases. Then the lessor counts no time and sends no probes until something
+// rests reports whether no time must be counted. Then the lessor counts no time and sends no probes until something
 // changes.
 func (l *lessor) rests() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.changes.idle.Store(true) // before the check: a later change sends a token
 	l.take()
-	if l.judge.Len() > 0 {
+	if !l.judge.Idle() {
 		l.changes.idle.Store(false)
 	}
 	return l.changes.idle.Load()
 }
 
 // take tells the judge how much time has passed since the last probe, and what was applied. The caller has l.mu. Time
-// beyond maxStep does not count, and neither does time without leases.
+// beyond maxStep does not count, and neither does time in which the judge is idle.
 func (l *lessor) take() {
-	if l.judge.Len() == 0 {
+	if l.judge.Idle() {
 		l.last = time.Now()
 	}
 	l.judge.Passed(min(time.Since(l.last), l.maxStep()))

@@ -54,6 +54,19 @@ func (l *lessor) propose(ten *tenure, find func(limit int) []event.Command) {
 	})
 }
 
+// startRuns proposes the start of the runs whose time has come, and sets the alarm for the next one. Starts get half of the
+// open verdicts, so that leases still expire while very many runs start.
+func (l *lessor) startRuns(ten *tenure, alarm *time.Timer) {
+	l.propose(ten, func(limit int) []event.Command { return l.judge.Starts(ten.now(), limit-maxVerdicts/2) })
+	l.mu.Lock()
+	next, ok := l.judge.NextStart()
+	l.mu.Unlock()
+	if alarm.Stop(); ok {
+		// The timer stands still while the machine is suspended, and the log's time does not.
+		alarm.Reset(min(max(time.Duration(next-ten.now())*time.Millisecond, minTick), time.Minute))
+	}
+}
+
 // complete adds how much an end would write. This also checks that the run can be read. Otherwise its end in the log
 // would stop every node.
 func (l *lessor) complete(verdict event.Command) (event.Command, error) {
@@ -111,6 +124,8 @@ func verdictRun(verdict event.Command) event.RunID {
 	case event.ExpireRun:
 		return c.Run
 	case event.EnforceCancel:
+		return c.Run
+	case event.StartRun:
 		return c.Run
 	case event.LapseLock:
 		return event.RunID(c.Name)

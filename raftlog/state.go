@@ -42,8 +42,8 @@ type State interface {
 	WholeRecords(ctx context.Context, run event.RunID, from event.Offset, maxRecords, maxBytes int) (event.Page, error)
 	// RunHead reads a run, but none of its events. It is needed to say why a lease cannot be renewed.
 	RunHead(ctx context.Context, id event.RunID) (event.Run, error)
-	// Leases returns everything that the lessor must check: open runs with a lease, a takeover window or a cancel, and
-	// locks. Runs that cannot be read are returned as errors and do not affect the others.
+	// Leases returns everything that the lessor must check: open runs with a lease, a takeover window or a cancel, those
+	// that claims can get, and locks. Runs that cannot be read are returned as errors and do not affect the others.
 	Leases() (views []event.LeaseView, unreadable []error)
 	// OnLease sets a function that gets every change of them, and the term of the entry with the change. It is called
 	// on Raft's goroutine after the change was applied. OnLease is called once, before the first entry. f must not
