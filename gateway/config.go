@@ -23,6 +23,8 @@ type Config struct {
 	// Leases are the leases of this node's state. If nil, the routes for leases, cancels and locks do not
 	// exist.
 	Leases Leases
+	// Claims give ready runs to hosts. If nil, their routes do not exist.
+	Claims Claims
 	// Streams are the plain Durable Streams of this node's state. If nil, the routes of that protocol do not
 	// exist.
 	Streams Streams

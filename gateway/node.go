@@ -6,6 +6,7 @@ import (
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/gateway/admin"
 	"github.com/runlog/runlog/gateway/appends"
+	"github.com/runlog/runlog/gateway/claims"
 	"github.com/runlog/runlog/gateway/flow"
 	"github.com/runlog/runlog/gateway/leases"
 	"github.com/runlog/runlog/gateway/replay"
@@ -65,6 +66,7 @@ type Watch = flow.Watch
 type (
 	Appender       = appends.Appender
 	Leases         = leases.Node
+	Claims         = claims.Node
 	Streams        = streams.Plain
 	RunStreams     = streams.RunStreams
 	Subscriptions  = streams.Subscriptions

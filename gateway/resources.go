@@ -6,6 +6,7 @@ import (
 	"github.com/runlog/runlog/gateway/access"
 	"github.com/runlog/runlog/gateway/admin"
 	"github.com/runlog/runlog/gateway/appends"
+	"github.com/runlog/runlog/gateway/claims"
 	"github.com/runlog/runlog/gateway/flow"
 	"github.com/runlog/runlog/gateway/leases"
 	"github.com/runlog/runlog/gateway/replay"
@@ -48,7 +49,7 @@ func resources(cfg *Config, m *metrics, live *flow.Live) ([]resource, error) {
 		web.API{},
 		&admin.API{
 			Cluster: cfg.Cluster, Archive: cfg.Archive, State: state, Log: log, Checker: cfg.Access, Keys: cfg.Keys,
-			Metrics: cfg.Registry, Drain: live.Drain, Logger: cfg.Logger,
+			Rules: cfg.Claims, Metrics: cfg.Registry, Drain: live.Drain, Logger: cfg.Logger,
 		},
 		&runs.API{Reader: cfg.Reader, Summaries: cfg.Finder, State: state, Log: log, Leases: clock, Folds: folds, MinLease: cfg.MinLease},
 		tails,
@@ -63,6 +64,9 @@ func resources(cfg *Config, m *metrics, live *flow.Live) ([]resource, error) {
 		all = append(all, &leases.API{
 			Leases: cfg.Leases, Runs: cfg.Reader, State: state, Log: log, Live: live, MinLease: cfg.MinLease,
 		})
+	}
+	if cfg.Claims != nil {
+		all = append(all, &claims.API{Claims: cfg.Claims, Runs: cfg.Reader, State: state, Log: log, Live: live, Folds: folds, MinLease: cfg.MinLease})
 	}
 	if cfg.Threads != nil {
 		all = append(all,

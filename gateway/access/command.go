@@ -41,6 +41,8 @@ func (c *Caller) Command(ctx context.Context, cmd event.Command) (event.Command,
 		return cmd, c.Run(ctx, event.MayCreate, cmd.Run)
 	case event.AcquireLease:
 		return cmd, c.Acquire(ctx, cmd.Run)
+	case *event.ClaimRuns:
+		return cmd, c.claimRuns(ctx, cmd)
 	case event.ReleaseLease:
 		epoch, err := c.Write(ctx, cmd.Run)
 		if epoch != nil {
@@ -197,6 +199,11 @@ func (c *Caller) createRun(cmd event.CreateRun) (event.Command, error) {
 	}
 	if cmd.Holder != "" {
 		if err := covered(event.MayWrite); err != nil {
+			return cmd, err
+		}
+	}
+	if cmd.Limit.Key != "" {
+		if err := c.limits(cmd.Thread); err != nil {
 			return cmd, err
 		}
 	}

@@ -32,7 +32,11 @@ func (api *API) getAccess(c *gin.Context) error {
 		Subject   string        `json:"sub,omitempty"`
 		Grants    []event.Grant `json:"grants,omitempty"`
 		ExpiresAt *event.Time   `json:"expiresAt,omitempty"`
+		Level     event.Level   `json:"level,omitempty"`
 	}{}
+	if api.Rules != nil {
+		answer.Level = api.Rules.Roster().Level
+	}
 	who := access.Of(c.Request.Context())
 	if who == nil {
 		answer.Open = true

@@ -198,3 +198,21 @@ func (d Drain) Begun() bool {
 		return false
 	}
 }
+
+// Context returns a context that also ends when the drain begins. stop must be called.
+func (d Drain) Context(parent context.Context) (ctx context.Context, stop func()) {
+	ctx, cancel := context.WithCancel(parent)
+	done := make(chan struct{})
+	go func() {
+		defer close(done)
+		select {
+		case <-d:
+			cancel()
+		case <-ctx.Done():
+		}
+	}()
+	return ctx, func() {
+		cancel()
+		<-done
+	}
+}

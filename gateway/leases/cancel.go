@@ -14,9 +14,8 @@ import (
 
 // Limits and defaults of a cancel request.
 const (
-	defaultWithinMs = 10_000
-	maxWithinMs     = 600_000
-	maxReasonBytes  = 1024
+	maxWithinMs    = 600_000
+	maxReasonBytes = 1024
 )
 
 // cancelAPI serves requests to cancel a run.
@@ -42,7 +41,7 @@ func (api *cancelAPI) cancelRun(c *gin.Context) error {
 	if err != nil {
 		return err
 	}
-	cmd := event.CancelRun{Run: id, Reason: o.Text("reason", maxReasonBytes), WithinMs: defaultWithinMs}
+	cmd := event.CancelRun{Run: id, Reason: o.Text("reason", maxReasonBytes), WithinMs: event.DefaultCancelWithinMs}
 	if n := o.Number("withinMs", 0, maxWithinMs); n != nil {
 		cmd.WithinMs = *n
 	}

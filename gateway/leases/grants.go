@@ -2,7 +2,6 @@ package leases
 
 import (
 	"context"
-	"crypto/rand"
 	"errors"
 	"net/http"
 	"time"
@@ -31,9 +30,6 @@ type renewer interface {
 	Renew(ctx context.Context, renewals []raftlog.Renewal) ([]raftlog.RenewResult, error)
 }
 
-// maxWaitMs is how long a request can wait for a lease at most.
-const maxWaitMs = 60_000
-
 // granted is the answer when a lease was acquired or renewed.
 type granted struct {
 	Epoch           event.Epoch   `json:"epoch"`
@@ -51,23 +47,10 @@ func (g grants) terms(o *request.Object) (holder event.HolderID, leaseMs int64, 
 	if n := o.Number("leaseMs", g.minLease.Milliseconds(), request.MaxLeaseMs); n != nil {
 		leaseMs = *n
 	}
-	if n := o.Number("waitMs", 0, maxWaitMs); n != nil {
+	if n := o.Number("waitMs", 0, request.MaxWaitMs); n != nil {
 		wait = time.Duration(*n) * time.Millisecond
 	}
 	return holder, leaseMs, wait
-}
-
-// acquireKey returns the request's Idempotency-Key in the form that commands carry. Without the header it
-// returns a new key, so that the log can safely repeat the request if its outcome is unknown.
-func acquireKey(c *gin.Context, scope string) (event.IdempotencyKey, error) {
-	key, has, err := request.Header(c.Request.Header, "Idempotency-Key")
-	if err != nil {
-		return event.IdempotencyKey{}, err
-	}
-	if !has {
-		return event.HashKey(scope, rand.Text()), nil
-	}
-	return event.HashKey(scope, key), request.CheckID("header", "Idempotency-Key", key)
 }
 
 // acquire proposes an acquisition. While the lease is held by somebody else, it waits and tries again, until

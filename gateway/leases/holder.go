@@ -147,7 +147,7 @@ func (api *holderAPI) releaseLeases(c *gin.Context) error {
 	if err != nil {
 		return err
 	}
-	if runs, err = covered(ctx, runs); err != nil {
+	if runs, err = access.Of(ctx).Writable(ctx, runs); err != nil {
 		return err
 	}
 	released, err := api.release(ctx, runs, window)
@@ -167,20 +167,6 @@ func (api *holderAPI) releaseLeases(c *gin.Context) error {
 	}
 	replica.SetToken(c, index)
 	return response.Value(c, http.StatusOK, answer)
-}
-
-// covered returns the runs that the caller may write.
-func covered(ctx context.Context, runs []event.LeaseView) (list []event.LeaseView, err error) {
-	who := access.Of(ctx)
-	for _, v := range runs {
-		switch err := who.Run(ctx, event.MayWrite, v.Run); {
-		case err == nil:
-			list = append(list, v)
-		case !access.Hidden(err):
-			return nil, err
-		}
-	}
-	return list, nil
 }
 
 // release releases leases at the epochs that were read. A result without a run means that the release was

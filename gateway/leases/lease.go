@@ -87,7 +87,7 @@ func (api *leaseAPI) acquireLease(c *gin.Context) error {
 
 // parseAcquire reads an acquisition's body into cmd.
 func (api *leaseAPI) parseAcquire(c *gin.Context, cmd *event.AcquireLease) (wait time.Duration, err error) {
-	if cmd.Key, err = acquireKey(c, "lease "+string(cmd.Run)); err != nil {
+	if cmd.Key, err = request.LeaseKey(c, "lease "+string(cmd.Run)); err != nil {
 		return 0, err
 	}
 	o, err := request.ReadObject(c)
@@ -95,6 +95,7 @@ func (api *leaseAPI) parseAcquire(c *gin.Context, cmd *event.AcquireLease) (wait
 		return 0, err
 	}
 	cmd.Holder, cmd.LeaseMs, wait = api.terms(o)
+	cmd.Agent = event.AgentName(o.ID("agent"))
 	cmd.IfEpoch = (*event.Epoch)(o.Natural("ifEpoch"))
 	if cmd.Steal = o.Flag("steal", false); cmd.Steal && cmd.IfEpoch == nil {
 		o.Fail("steal", "needs ifEpoch, the epoch of the lease to take")

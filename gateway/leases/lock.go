@@ -41,7 +41,7 @@ func (api *lockAPI) acquireLock(c *gin.Context) error {
 	if err != nil {
 		return err
 	}
-	key, err := acquireKey(c, "lock "+string(name))
+	key, err := request.LeaseKey(c, "lock "+string(name))
 	if err != nil {
 		return err
 	}

@@ -62,6 +62,9 @@ func runOf(cmd event.Command) event.RunID {
 	case *event.Append:
 		return c.Run
 	case event.CreateRun:
+		if c.Interrupt {
+			return ""
+		}
 		return c.Run
 	case event.PatchRun:
 		return c.Run

@@ -1,8 +1,31 @@
 package request
 
+import (
+	"crypto/rand"
+
+	"github.com/gin-gonic/gin"
+
+	"github.com/runlog/runlog/event"
+)
+
 // Limits and defaults of a lease.
 const (
 	DefaultLeaseMs = 15_000
 	MaxLeaseMs     = 600_000
 	MaxTakeoverMs  = 86_400_000
+	// MaxWaitMs is how long a request can wait for a lease.
+	MaxWaitMs = 60_000
 )
+
+// LeaseKey returns the request's Idempotency-Key in the form that commands carry. Without the header it returns a new key,
+// so that the log can safely repeat the request if its outcome is unknown.
+func LeaseKey(c *gin.Context, scope string) (event.IdempotencyKey, error) {
+	key, has, err := Header(c.Request.Header, "Idempotency-Key")
+	if err != nil {
+		return event.IdempotencyKey{}, err
+	}
+	if !has {
+		return event.HashKey(scope, rand.Text()), nil
+	}
+	return event.HashKey(scope, key), CheckID("header", "Idempotency-Key", key)
+}

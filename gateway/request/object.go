@@ -161,6 +161,27 @@ func (o *Object) Number(name string, low, high int64) *int64 {
 	return &m
 }
 
+// NumberOr is [Object.Number] with a value for a member that is missing.
+func (o *Object) NumberOr(name string, absent, low, high int64) int64 {
+	if n := o.Number(name, low, high); n != nil {
+		return *n
+	}
+	return absent
+}
+
+// Nested calls read with a member that is an object, if it is there. An error in it is an error of the member.
+func (o *Object) Nested(name string, read func(*Object)) {
+	raw := o.Raw(name, gjson.Result.IsObject, "an object")
+	if raw == nil {
+		return
+	}
+	inner, _ := ParseObject(raw) // it was valid as a part of o
+	read(inner)
+	if inner.Err != nil {
+		o.Fail(name, "is not valid: its"+strings.TrimPrefix(inner.Err.Error(), "body"))
+	}
+}
+
 // Term returns a member that says how long something is kept: milliseconds, or -1 for ever. It returns nil if the
 // member is absent or null.
 func (o *Object) Term(name string) *int64 {
@@ -189,14 +210,15 @@ func (o *Object) Flag(name string, absent bool) bool {
 	return v.Bool()
 }
 
-// OneOf returns a member that is one of two words. If it is missing, OneOf returns absent.
-func (o *Object) OneOf(name, absent, first, second string) string {
+// OneOf returns a member that is one of the words. If it is missing, OneOf returns absent.
+func (o *Object) OneOf(name, absent, first, second string, more ...string) string {
 	v, ok := o.Get(name)
 	if !ok {
 		return absent
 	}
-	if v.Type != gjson.String || (v.Str != first && v.Str != second) {
-		o.Fail(name, "must be "+first+" or "+second)
+	words := append([]string{first, second}, more...)
+	if last := len(words) - 1; v.Type != gjson.String || !slices.Contains(words, v.Str) {
+		o.Fail(name, "must be "+strings.Join(words[:last], ", ")+" or "+words[last])
 	}
 	return v.Str
 }

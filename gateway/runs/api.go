@@ -105,6 +105,7 @@ func (api *API) listRuns(c *gin.Context) error {
 		Lease:  event.LeaseState(q.OneOf("lease", "", "held", "lapsed", "released", "none")),
 		Holder: event.HolderID(q.ID("holder")), ThreadID: event.ThreadID(q.ID("threadId")),
 		ParentRunID: event.RunID(q.ID("parentRunId")), Prefix: q.Text("prefix"),
+		Wait: event.WaitReason(q.OneOf("wait", "", "thread", "time", "limit", "host")), Agent: event.AgentName(q.ID("agent")),
 		Ascending: q.OneOf("order", "desc", "asc", "desc") == "asc",
 		Limit:     q.Count("limit", event.DefaultRunLimit, 1, event.MaxRunLimit),
 		Cursor:    q.Text("cursor"), Summary: q.Flag("summary", false),

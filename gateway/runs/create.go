@@ -75,7 +75,6 @@ func (api *API) parseCreate(b []byte, key string, who *access.Caller) (*event.Cr
 		Run: event.RunID(o.ID("runId")), Thread: event.ThreadID(o.ID("threadId")),
 		Parent: event.RunID(o.ID("parentRunId")), Holder: event.HolderID(o.ID("holder")),
 		TakeoverMs: o.Number("takeoverMs", 0, request.MaxTakeoverMs),
-		RejectBusy: o.OneOf("onBusy", "allow", "allow", "reject") == "reject",
 		Metadata:   o.Raw("metadata", gjson.Result.IsObject, "an object"),
 		RetainMs:   o.Term("retainMs"),
 		Grammar:    event.Grammar(o.OneOf("grammar", "strict", "strict", "lenient")),
@@ -83,6 +82,7 @@ func (api *API) parseCreate(b []byte, key string, who *access.Caller) (*event.Cr
 	lease := o.Number("leaseMs", api.MinLease.Milliseconds(), request.MaxLeaseMs)
 	started, newBranch := o.Flag("started", true), o.Flag("newBranch", false)
 	input := o.Raw("input", gjson.Result.IsObject, "an object")
+	parseWaiting(o, cmd, started)
 	switch {
 	case lease != nil && cmd.Holder == "":
 		o.Fail("leaseMs", "needs a holder")

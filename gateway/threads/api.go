@@ -50,6 +50,8 @@ type Reader interface {
 	// ThreadStepRecords is [tail.Reader.StepRecords] for the runs of a thread, in order of creation. more reports
 	// whether the thread has events after the page.
 	ThreadStepRecords(ctx context.Context, id event.ThreadID, after event.ThreadCursor, maxRecords, maxBytes int) (page event.ThreadRecordPage, more bool, err error)
+	// ThreadQueue returns the runs that wait for the thread, the oldest first.
+	ThreadQueue(id event.ThreadID) []event.RunID
 	// WatchThread subscribes to new runs, appends and deletions in a thread. The thread need not exist yet.
 	WatchThread(id event.ThreadID) flow.Watch
 	// FoldThread computes projections from a thread's runs in order, or from the chain of parents that ends at
@@ -233,10 +235,14 @@ func appendMissing(dst []byte, t *threadRead) []byte {
 func appendThreadRest(dst []byte, t *threadRead) ([]byte, error) {
 	rest := struct {
 		ActiveRun  *event.Run        `json:"activeRun"`
+		Queued     []event.QueuedRun `json:"queued"`
 		Runs       []event.Run       `json:"runs"`
 		Interrupts []event.Interrupt `json:"interrupts"`
 		NextCursor string            `json:"nextCursor,omitempty"`
-	}{t.ActiveRun, t.Runs, t.Interrupts, t.NextCursor}
+	}{t.ActiveRun, t.Queued, t.Runs, t.Interrupts, t.NextCursor}
+	if rest.Queued == nil {
+		rest.Queued = []event.QueuedRun{}
+	}
 	if rest.Runs == nil {
 		rest.Runs = []event.Run{}
 	}

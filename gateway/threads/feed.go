@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"slices"
 
 	"github.com/gin-gonic/gin"
 
@@ -56,6 +57,9 @@ type feed struct {
 	// whole: the reader began at the start of the thread, which is the oldest run that is kept. Runs that
 	// retention purges before the reader gets to them are skipped.
 	whole bool
+
+	told  event.ThreadCursor // the reader's cursor. It is before after if runs were passed over
+	queue []event.RunID      // the queue that the reader knows
 }
 
 // getThreadEvents is GET /v1/threads/{threadId}/events.
@@ -85,7 +89,7 @@ func (api *API) getThreadEvents(c *gin.Context) error {
 	if r.q.Err != nil {
 		return r.q.Err
 	}
-	t.whole = t.after == event.ThreadCursor{}
+	t.whole, t.told = t.after == event.ThreadCursor{}, t.after
 	return api.Live.Serve(c, true, api.Threads.WatchThread(r.id), "thread", func(ctx context.Context, f *flow.Feed) error {
 		t.Feed = f
 		return t.run(ctx)
@@ -146,12 +150,35 @@ func (t *feed) send(ctx context.Context) (flow.Next, error) {
 	if err != nil {
 		return flow.End, err
 	}
-	return t.sendPage(&page)
+	next, err := t.sendPage(&page)
+	if next == flow.Wait {
+		err = t.sendQueue()
+	}
+	return next, err
+}
+
+// sendQueue tells the reader if the queue of the thread has changed. The message repeats the reader's cursor, because
+// clients expect one in each message. So it comes only after an event.
+func (t *feed) sendQueue() error {
+	queue := t.threads.ThreadQueue(t.thread)
+	if slices.Equal(queue, t.queue) || t.told.Offset == 0 || !t.follow {
+		return nil
+	}
+	t.queue = queue
+	raw := []byte(`{"type":"CUSTOM","name":"` + event.QueuedEventName + `","value":{"runIds":[`)
+	for i, id := range queue {
+		if i > 0 {
+			raw = append(raw, ',')
+		}
+		raw = response.AppendString(raw, string(id))
+	}
+	return t.Send(sse.AppendJSON(sse.AppendID(nil, t.cursors.append(nil, t.told)), append(raw, "]}}"...)))
 }
 
 // sendPage writes a page and moves the cursor behind it.
 func (t *feed) sendPage(page *event.ThreadRecordPage) (flow.Next, error) {
 	if n := len(page.Records); n > 0 {
+		t.told = page.Records[n-1].Cursor
 		if err := t.sendRecords(page); err != nil {
 			return flow.End, err
 		}

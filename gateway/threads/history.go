@@ -88,7 +88,7 @@ func (r history) ended(ctx context.Context, id event.ThreadID, in *connectInput)
 			return projection.ConnectEmpty(in.run, id), nil
 		}
 		last := fold.Runs[len(fold.Runs)-1]
-		if len(view.Runs) == 0 || view.Runs[0].RunID != last.RunID || !last.Ended {
+		if len(view.Runs) == 0 || view.Runs[0].RunID != last.RunID && !view.Runs[0].Skipped || !last.Ended {
 			continue
 		}
 		page, err := r.runs.Records(ctx, last.RunID, last.Tail-1, 1, 1)

@@ -1,0 +1,94 @@
+package access
+
+import (
+	"context"
+	"slices"
+	"strings"
+
+	"github.com/runlog/runlog/event"
+)
+
+// Reach returns the runs that a claim of the caller can get: those that it may write, in threads that it may write and whose
+// ids begin with prefix. If there are none, the error says so, because such a host would wait for ever.
+func (c *Caller) Reach(prefix string) ([]event.Reach, error) {
+	var reach []event.Reach
+	granted, _ := c.Prefixes(event.MayWrite) // none: there may be grants for threads
+	for _, g := range granted {
+		for _, threads := range common([]string{g}, []string{prefix}) {
+			reach = appendNew(reach, event.Reach{Threads: threads, Runs: g})
+		}
+	}
+	for _, thread := range c.grantedThreads() {
+		if strings.HasPrefix(string(thread), prefix) {
+			for _, runs := range c.runsIn(thread) {
+				reach = appendNew(reach, event.Reach{Threads: string(thread), OneThread: true, Runs: runs})
+			}
+		}
+	}
+	if len(reach) == 0 {
+		return nil, lacksPrefix(event.MayWrite, prefix)
+	}
+	return reach, nil
+}
+
+func appendNew(list []event.Reach, r event.Reach) []event.Reach {
+	if slices.Contains(list, r) {
+		return list
+	}
+	return append(list, r)
+}
+
+// grantedThreads returns the threads that a grant names, and that the caller may write.
+func (c *Caller) grantedThreads() (threads []event.ThreadID) {
+	if c == nil {
+		return nil
+	}
+	for _, g := range slices.Concat(c.permissions...) {
+		if g.Thread != "" && c.Thread(event.MayWrite, g.Thread) == nil {
+			threads = append(threads, g.Thread)
+		}
+	}
+	return threads
+}
+
+// runsIn returns the prefixes of the runs that the caller may write in a thread.
+func (c *Caller) runsIn(thread event.ThreadID) []string {
+	prefixes := []string{""}
+	for _, p := range c.permissions {
+		if !p.inThread(event.MayWrite, thread) {
+			prefixes = common(prefixes, p.prefixes(event.MayWrite))
+		}
+	}
+	return prefixes
+}
+
+// Writable returns those of the runs that the caller may write.
+func (c *Caller) Writable(ctx context.Context, runs []event.LeaseView) (list []event.LeaseView, err error) {
+	for _, v := range runs {
+		switch err := c.Run(ctx, event.MayWrite, v.Run); {
+		case err == nil:
+			list = append(list, v)
+		case !Hidden(err):
+			return nil, err
+		}
+	}
+	return list, nil
+}
+
+// claimRuns checks the runs that the leader has picked within the caller's reach.
+func (c *Caller) claimRuns(ctx context.Context, cmd *event.ClaimRuns) error {
+	for _, p := range cmd.Picks {
+		if err := c.Acquire(ctx, p.Run); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// limits checks a limit for a new run. Its key belongs to the whole tenant, so a page must not take the places of others.
+func (c *Caller) limits(thread event.ThreadID) error {
+	if c.ID(event.MayCreate, event.Tenant(thread)) == nil {
+		return nil
+	}
+	return c.Thread(event.MayWrite, thread)
+}

@@ -1,0 +1,76 @@
+package claims
+
+import (
+	"context"
+	"encoding/json"
+	"net/http"
+	"time"
+
+	"github.com/gin-gonic/gin"
+	"github.com/tidwall/gjson"
+
+	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/gateway/response"
+	"github.com/runlog/runlog/projection"
+)
+
+// An answer has the inputs and histories of its runs only within these limits, because the leases are running. A host reads
+// the others itself.
+const (
+	beginningsBytes = 8 << 20
+	beginningsTime  = 50 * time.Millisecond
+)
+
+// claimedRun is one run in the answer to a claim.
+type claimedRun struct {
+	event.Claimed
+	ExpiresInMs int64           `json:"expiresInMs"`
+	Input       json.RawMessage `json:"input,omitempty"`
+	Messages    json.RawMessage `json:"messages,omitempty"`
+}
+
+// answer sends the runs of a claim. They were ready at the log entry with that index.
+func (api *API) answer(c *gin.Context, claimed []event.Claimed, leaseMs int64, index uint64) error {
+	runs := make([]claimedRun, len(claimed))
+	for i := range runs {
+		runs[i] = claimedRun{Claimed: claimed[i], ExpiresInMs: leaseMs}
+	}
+	ctx, cancel := context.WithTimeout(c.Request.Context(), beginningsTime)
+	defer cancel()
+	if len(runs) > 0 && api.State.Log.WaitApplied(ctx, index) == nil {
+		for i, left := 0, beginningsBytes; i < len(runs) && api.addBeginning(ctx, &runs[i], left); i++ {
+			left -= len(runs[i].Input) + len(runs[i].Messages)
+		}
+	}
+	return response.Value(c, http.StatusOK, struct {
+		Runs []claimedRun `json:"runs"`
+	}{runs})
+}
+
+// addBeginning adds what an agent gets at its start, if it has at most that many bytes. It reports whether it did.
+func (api *API) addBeginning(ctx context.Context, r *claimedRun, most int) bool {
+	page, err := api.Runs.Records(ctx, r.RunID, 0, 1, 1)
+	if err != nil || len(page.Records) == 0 {
+		return false
+	}
+	input, messages := []byte("{}"), []byte(nil)
+	if given := gjson.GetBytes(page.Records[0].Raw, "input"); given.IsObject() {
+		input = []byte(given.Raw)
+	}
+	free, err := api.Folds.Answer(ctx, func(ctx context.Context) ([]byte, error) {
+		branch, err := api.Runs.FoldBranch(ctx, r.RunID, projection.KindTranscript, new(event.Offset(1)))
+		if err == nil {
+			messages = projection.AppendHistory(nil, branch.Folds[0])
+		}
+		return messages, err
+	})
+	if err != nil {
+		return false
+	}
+	free()
+	if len(input)+len(messages) > most {
+		return false
+	}
+	r.Input, r.Messages = input, messages
+	return true
+}

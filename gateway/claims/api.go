@@ -1,0 +1,53 @@
+package claims
+
+import (
+	"context"
+	"net/http"
+	"time"
+
+	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/gateway/access"
+	"github.com/runlog/runlog/gateway/flow"
+	"github.com/runlog/runlog/gateway/replica"
+	"github.com/runlog/runlog/gateway/request"
+	"github.com/runlog/runlog/projection"
+	"github.com/runlog/runlog/raftlog"
+)
+
+// API serves claims. All fields are required.
+type API struct {
+	Claims   Node
+	Runs     Reader
+	State    *replica.State
+	Log      replica.Log
+	Live     *flow.Live
+	Folds    *flow.Folds
+	MinLease time.Duration // the shortest lease that clients can request
+}
+
+// Node is what a node knows and does about claims, in addition to the log. raftlog.Node and fsm.Machine together implement
+// it. All methods can be called from any goroutine.
+type Node interface {
+	// Pick asks the leader which runs a claim gets; see [raftlog.Node.Pick].
+	Pick(ctx context.Context, c event.Claim, wait time.Duration) (raftlog.Picked, error)
+	// Withdraw tells the leader that a claim takes no more runs.
+	Withdraw(ctx context.Context, key event.IdempotencyKey)
+	// CancelledRuns returns the open runs of a holder whose cancel was requested, according to this node's state.
+	CancelledRuns(holder event.HolderID) ([]event.LeaseView, error)
+	// WatchCancels subscribes to them.
+	WatchCancels(holder event.HolderID) flow.Watch
+	// Roster returns the level that all members support.
+	Roster() *event.Roster
+}
+
+// Reader is the part of a node's own state that has the beginnings of runs.
+type Reader interface {
+	Records(ctx context.Context, id event.RunID, from event.Offset, maxRecords, maxBytes int) (event.Page, error)
+	FoldBranch(ctx context.Context, id event.RunID, kind projection.Kind, at *event.Offset) (projection.ThreadFold, error)
+}
+
+// Routes registers the handlers of this package.
+func (api *API) Routes(route request.Router) {
+	route(http.MethodPost, "/v1/claims", access.Some(event.MayWrite), api.claim)
+	route(http.MethodPost, "/v1/cancels", access.Some(event.MayWrite), api.awaitCancels)
+}

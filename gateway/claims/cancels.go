@@ -1,0 +1,65 @@
+package claims
+
+import (
+	"net/http"
+	"time"
+
+	"github.com/gin-gonic/gin"
+	"github.com/tidwall/gjson"
+
+	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/gateway/access"
+	"github.com/runlog/runlog/gateway/request"
+	"github.com/runlog/runlog/gateway/response"
+)
+
+// cancelledRun is one run in the answer of POST /v1/cancels.
+type cancelledRun struct {
+	RunID event.RunID `json:"runId"`
+	Epoch event.Epoch `json:"epoch"`
+}
+
+// awaitCancels is POST /v1/cancels. It tells a host of a cancel at once, also if the host neither appends nor renews.
+func (api *API) awaitCancels(c *gin.Context) error {
+	o, err := request.ReadObject(c)
+	if err != nil {
+		return err
+	}
+	holder, known := event.HolderID(o.Required("holder")), knownRuns(o)
+	wait := time.Duration(o.NumberOr("waitMs", 0, 0, request.MaxWaitMs)) * time.Millisecond
+	if o.Only([]string{"holder", "known", "waitMs"}); o.Err != nil {
+		return o.Err
+	}
+	answer := struct {
+		Runs []cancelledRun `json:"runs"`
+	}{[]cancelledRun{}}
+	ctx, watch := c.Request.Context(), api.Claims.WatchCancels(holder)
+	defer watch.Close()
+	err = api.Live.Poll(c, watch, wait, func() (bool, error) {
+		runs, err := api.Claims.CancelledRuns(holder)
+		if err == nil {
+			runs, err = access.Of(ctx).Writable(ctx, runs)
+		}
+		for _, v := range runs {
+			if !known[v.Run] {
+				answer.Runs = append(answer.Runs, cancelledRun{v.Run, v.Epoch})
+			}
+		}
+		return len(answer.Runs) > 0, err
+	})
+	if err != nil {
+		return err
+	}
+	return response.Value(c, http.StatusOK, answer)
+}
+
+func knownRuns(o *request.Object) map[event.RunID]bool {
+	known := make(map[event.RunID]bool)
+	for _, id := range gjson.ParseBytes(o.Raw("known", gjson.Result.IsArray, "an array of run ids")).Array() {
+		if id.Type != gjson.String {
+			o.Fail("known", "must be an array of run ids")
+		}
+		known[event.RunID(id.Str)] = true
+	}
+	return known
+}

@@ -1,0 +1,126 @@
+package claims
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/gin-gonic/gin"
+
+	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/gateway/access"
+	"github.com/runlog/runlog/gateway/request"
+	"github.com/runlog/runlog/raftlog"
+)
+
+// withdrawTime is how long a request tries to tell the leader that its claim is over.
+const withdrawTime = time.Second
+
+// maxTries is how often a request gets picks that Apply passes over, before it answers without runs.
+const maxTries = 5
+
+// maxTakeovers is the highest value of the member with that name.
+const maxTakeovers = 1_000_000
+
+// claiming is one request for runs.
+type claiming struct {
+	claim   event.Claim
+	command event.ClaimRuns // without picks
+	wait    time.Duration
+}
+
+// claim is POST /v1/claims.
+func (api *API) claim(c *gin.Context) error {
+	r, err := api.parse(c)
+	if err != nil {
+		return err
+	}
+	if err := api.checkLevel(c.Request.Context()); err != nil {
+		return err
+	}
+	if r.wait > 0 {
+		end, err := api.Live.Admit(c)
+		if err != nil {
+			return err
+		}
+		defer end()
+	}
+	runs, index, err := api.take(c, r)
+	if err != nil {
+		return err
+	}
+	return api.answer(c, runs, r.claim.LeaseMs, index)
+}
+
+func (api *API) parse(c *gin.Context) (*claiming, error) {
+	o, err := request.ReadObject(c)
+	if err != nil {
+		return nil, err
+	}
+	cmd := event.ClaimRuns{
+		Holder: event.HolderID(o.Required("holder")), Agent: event.AgentName(o.ID("agent")),
+		LeaseMs:      o.NumberOr("leaseMs", request.DefaultLeaseMs, api.MinLease.Milliseconds(), request.MaxLeaseMs),
+		TakeoverMs:   o.NumberOr("takeoverMs", event.DefaultReleaseWindowMs, 0, request.MaxTakeoverMs),
+		MaxTakeovers: int(o.NumberOr("maxTakeovers", event.DefaultMaxTakeovers, 0, maxTakeovers)),
+	}
+	prefix, most := o.Text("prefix", event.MaxIDBytes), o.NumberOr("max", 1, 0, event.MaxClaimedRuns)
+	wait := time.Duration(o.NumberOr("waitMs", 0, 0, request.MaxWaitMs)) * time.Millisecond
+	o.Only([]string{"holder", "agent", "prefix", "max", "leaseMs", "waitMs", "takeoverMs", "maxTakeovers"})
+	if o.Err != nil {
+		return nil, o.Err
+	}
+	reach, err := access.Of(c.Request.Context()).Reach(prefix)
+	if err != nil {
+		return nil, err
+	}
+	// With the reach in the key, a caller cannot end the claim of another tenant.
+	if cmd.Key, err = request.LeaseKey(c, fmt.Sprintf("claim %q %q %#v", cmd.Holder, cmd.Agent, reach)); err != nil {
+		return nil, err
+	}
+	claim := event.Claim{Holder: cmd.Holder, Agent: cmd.Agent, Reach: reach, Max: int(most), LeaseMs: cmd.LeaseMs, Key: cmd.Key}
+	return &claiming{claim, cmd, wait}, nil
+}
+
+// checkLevel refuses a claim while some member of the cluster does not know claims.
+func (api *API) checkLevel(ctx context.Context) error {
+	known := func() bool { return api.Claims.Roster().Level >= event.LevelClaims }
+	if known() {
+		return nil
+	}
+	if err := api.State.Freshen(ctx); err != nil || known() {
+		return err
+	}
+	return raftlog.ErrUpgrading
+}
+
+// take waits for its turn, and acquires the runs that the leader has picked. If Apply gives it none of them, it asks again.
+// index is a log entry at which the runs were ready.
+func (api *API) take(c *gin.Context, r *claiming) (runs []event.Claimed, index uint64, err error) {
+	ctx, stop := api.Live.Drain.Context(c.Request.Context())
+	defer stop()
+	for end, tries := time.Now().Add(r.wait), 1; ; tries++ {
+		picked, err := api.Claims.Pick(ctx, r.claim, time.Until(end))
+		if err == nil && len(picked.Picks) > 0 {
+			runs, err = api.acquire(c, r.command, picked.Picks)
+		}
+		if err != nil && !errors.Is(err, raftlog.ErrOutcomeUnknown) || len(runs) < len(picked.Picks) && err == nil {
+			api.withdraw(ctx, r.claim.Key)
+		}
+		if err != nil || len(runs) > 0 || len(picked.Picks) == 0 || tries == maxTries {
+			return runs, picked.Index, err
+		}
+	}
+}
+
+func (api *API) acquire(c *gin.Context, cmd event.ClaimRuns, picks []event.Pick) ([]event.Claimed, error) {
+	cmd.Picks = picks
+	result, err := api.Log.Write(c, &cmd)
+	return result.Claimed, err
+}
+
+func (api *API) withdraw(ctx context.Context, key event.IdempotencyKey) {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), withdrawTime)
+	defer cancel()
+	api.Claims.Withdraw(ctx, key)
+}
