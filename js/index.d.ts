@@ -27,7 +27,7 @@ export interface Options {
   leaseMs?: number;
   /** How long a run then waits for another host. With 0 the cluster ends it at once. Default: 60000. */
   takeoverMs?: number;
-  /** A run with steps fails after more takeovers than this in a row without a finished step. Releases do not count. Default: 5. */
+  /** A run fails after more takeovers than this in a row without progress. Releases do not count. Default: 5. */
   maxTakeovers?: number;
   fetch?: typeof fetch;
   /** Headers of each request. A function is called for each request. */
@@ -235,6 +235,12 @@ export interface ServeContext extends RecordContext {
 export interface ServeOptions {
   /** Only threads whose id begins with this text. The default is all threads. */
   prefix?: string;
+  /** Only runs that were created with this `agent`. By default, only runs without a name. */
+  agent?: string;
+  /** The most runs that this call works on at the same time. Default: 1000. */
+  concurrency?: number;
+  /** Ends `serve` when it has had no run for this time, and the cluster has none for it. By default, it goes on. */
+  idleMs?: number;
   /** As in `record`. */
   onTakeover?: "replay" | "continue";
   /** Called with the outcome of each run that this process has answered. */
@@ -336,9 +342,9 @@ export declare class Runlog {
    */
   ask(input: Record<string, unknown>, options?: AskOptions): Promise<{ runId: string; threadId: string }>;
   /**
-   * Answers each run that was created without a host, also if the process that began the answer has died. Any number of
-   * processes can serve. Resolves after `close`, or when the signal aborts. Rejects if the cluster does not accept the
-   * credential, or if the credential allows to answer none of these runs.
+   * Claims the runs that were created without a host, and answers them, also if the process that began an answer has died. Any
+   * number of processes can serve. Resolves after `drain`, `close` or `idleMs`, or when the signal aborts. Rejects if the
+   * cluster does not accept the credential or an option, or if the credential allows to answer none of these runs.
    */
   serve<E extends AgentEvent>(agent: (context: ServeContext) => Source<E> | Promise<Source<E>>, options?: ServeOptions): Promise<void>;
   /** The same for an agent that uses steps. */
@@ -375,6 +381,11 @@ export declare class Runlog {
    * or for `expiresInMs`. `sub` names its user in the audit log.
    */
   ticket(grants: Grant[], options?: { expiresInMs?: number; sub?: string; signal?: AbortSignal }): Promise<string>;
+  /**
+   * Stops this process gently, for example on SIGTERM. It claims no more runs, and lets running steps finish. It gives a run up
+   * when its agent calls the next step. An agent without steps goes on. After `withinMs` (default 25000) it acts like `close`.
+   */
+  drain(options?: { withinMs?: number }): Promise<void>;
   /** Gives up all runs of this client, so that other hosts can take them over at once. */
   close(): Promise<void>;
 }

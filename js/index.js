@@ -1,13 +1,16 @@
 // runlog for JavaScript: record the steps or the events of an agent, follow a run, take over a run whose host died.
 import { ask } from "./src/ask.js";
+import { Claims } from "./src/claims.js";
 import { RunlogError, hasCode } from "./src/error.js";
 import { filterQuery } from "./src/filter.js";
 import { readBranch, readQuestion, readThread } from "./src/history.js";
 import { Leases, drop } from "./src/leases.js";
 import { Level } from "./src/level.js";
 import { Nodes, runPath, threadPath } from "./src/nodes.js";
+import { checkCount, checkDuration, checkName, wrong } from "./src/options.js";
+import { pause } from "./src/pause.js";
 import { recordRun } from "./src/recording.js";
-import { serve } from "./src/serve.js";
+import { Serving } from "./src/serve.js";
 import { StepFailed, StepInterrupted } from "./src/steps/errors.js";
 import { Steps } from "./src/steps/steps.js";
 import { follow, tail } from "./src/tail.js";
@@ -16,6 +19,9 @@ import { Tenant } from "./src/tenant.js";
 export { RunlogError, StepFailed, StepInterrupted };
 
 /** @typedef {import("./index.js").RecordOptions} RecordOptions */
+
+/** A claim sends this for a larger `maxTakeovers`, such as Infinity. */
+const mostTakeovers = 1_000_000;
 
 /**
  * runlog returns a client of a cluster.
@@ -26,9 +32,17 @@ export const runlog = (urls, options) => new Runlog(urls, options);
 
 /** Runlog is a client of a cluster. index.d.ts describes its methods. */
 export class Runlog {
+  #leaseMs;
   #takeoverMs;
   #maxTakeovers;
-  #closing = new AbortController();
+  /** Aborts when a drain begins. `close` replaces it. */
+  #draining = new AbortController();
+  /** The calls of `serve`, each with its end. @type {Map<Serving, Promise<void>>} */
+  #servings = new Map();
+  /** The number of calls of `record` that do not have their run yet. */
+  #acquiring = 0;
+  /** Resolves when all calls of `close` so far have given their runs up. */
+  #closed = Promise.resolve();
 
   /**
    * @param {string | readonly string[]} urls
@@ -38,6 +52,7 @@ export class Runlog {
     if (!(maxTakeovers >= 0)) throw new TypeError("runlog: maxTakeovers must be a number that is 0 or more");
     this.#maxTakeovers = maxTakeovers;
     this.holder = holder;
+    this.#leaseMs = leaseMs;
     this.#takeoverMs = takeoverMs;
     /** The parts that the other modules of this package use. */
     this._nodes = new Nodes(urls, connection);
@@ -51,26 +66,33 @@ export class Runlog {
    * @param {RecordOptions} [options]
    */
   async record(source, options = {}) {
-    const { threadId, signal } = options;
-    const runId = options.runId ?? (await this._tenant.newRun(threadId, crypto.randomUUID(), signal));
-    return this._record(source, this._tenant.sent({ ...options, runId }));
+    const { threadId, signal, onBusy } = options;
+    if (["enqueue", "interrupt"].includes(onBusy ?? "")) throw wrong("onBusy of record", '"allow" or "reject" (only a run of `ask` can wait)', onBusy);
+    this.#acquiring++;
+    try {
+      const runId = options.runId ?? (await this._tenant.newRun(threadId, crypto.randomUUID(), signal));
+      signal?.throwIfAborted();
+      return this._start(await this._leases.acquire(this._tenant.sent({ ...options, runId })), source, options);
+    } finally {
+      this.#acquiring--;
+    }
   }
 
   /**
-   * _record is `record` with the ids of the cluster.
+   * _start calls an agent for a run that this process has.
+   * @param {import("./src/hold.js").Hold} hold
    * @param {any} source
    * @param {RecordOptions} options
    */
-  async _record(source, options) {
+  _start(hold, source, options) {
     const { signal } = options;
-    signal?.throwIfAborted();
-    const hold = await this._leases.acquire(options);
     const release = () => hold.stop(new RunlogError("released", "the caller gave the run up", { cause: signal?.reason }));
     signal?.addEventListener("abort", release, { once: true });
     if (signal?.aborted) release();
     const { epoch, takenOver } = hold;
     const { runId, threadId } = this._tenant.received({ runId: hold.runId, threadId: hold.threadId });
-    const steps = new Steps(this._nodes, hold, { input: options.input, maxTakeovers: this.#maxTakeovers });
+    const maxTakeovers = hold.served ? Infinity : this.#maxTakeovers;
+    const steps = new Steps(this._nodes, hold, { input: options.input, maxTakeovers, draining: this.#draining.signal });
     const history = async () => {
       const { messages, interrupts } = await readQuestion(this._nodes, hold, options.input);
       return this._tenant.received({ messages: await steps.completed(messages), interrupts });
@@ -93,20 +115,23 @@ export class Runlog {
   }
 
   /**
-   * @param {(context: import("./index.js").ServeContext) => any} agent
+   * @param {(context: import("./index.js").ServeContext) => any} answer
    * @param {import("./index.js").ServeOptions} [options]
    */
-  async serve(agent, { signal, ...options } = {}) {
-    const stop = new AbortController();
-    const signals = [signal, this.#closing.signal].filter((given) => given !== undefined);
-    const abort = () => stop.abort(signals.find(({ aborted }) => aborted)?.reason);
-    for (const given of signals) given.addEventListener("abort", abort);
-    if (signals.some(({ aborted }) => aborted)) abort();
-    try {
-      await serve(/** @type {any} */ (this), agent, { ...options, signal: stop.signal });
-    } finally {
-      for (const given of signals) given.removeEventListener("abort", abort);
-    }
+  async serve(answer, { agent, prefix, concurrency = 1000, idleMs = Infinity, ...options } = {}) {
+    if (typeof answer !== "function") throw wrong("the first argument of serve", "a function", answer);
+    checkName("agent", agent ?? undefined);
+    if (concurrency !== Infinity) checkCount("concurrency", concurrency);
+    checkDuration("idleMs", idleMs);
+    if (this.#draining.signal.aborted) return;
+    const claims = new Claims(this._nodes, this._level, {
+      holder: this.holder, agent: agent ?? undefined, prefix: this._tenant.inCluster(prefix ?? ""),
+      leaseMs: this.#leaseMs, takeoverMs: this.#takeoverMs, maxTakeovers: Math.floor(Math.min(this.#maxTakeovers, mostTakeovers)),
+    });
+    const serving = new Serving(/** @type {any} */ (this), claims, answer, { ...options, concurrency, idleMs });
+    const ended = serving.run().finally(() => this.#servings.delete(serving));
+    this.#servings.set(serving, ended);
+    await ended;
   }
 
   /**
@@ -211,13 +236,25 @@ export class Runlog {
     return ticket;
   }
 
+  /** @param {{ withinMs?: number }} [options] */
+  async drain({ withinMs = 25_000 } = {}) {
+    checkDuration("withinMs", withinMs);
+    const draining = this.#draining;
+    draining.abort();
+    for (const serving of this.#servings.keys()) serving.stop();
+    const end = performance.now() + withinMs;
+    while (draining === this.#draining && (this._leases.busy || this.#acquiring > 0) && performance.now() < end) await pause(10);
+    await (draining === this.#draining ? this.close() : this.#closed);
+  }
+
   async close() {
-    this.#closing.abort(new RunlogError("released", "the client was closed"));
-    this.#closing = new AbortController();
-    await Promise.all(this._leases.all.map(async (hold) => {
+    this.#draining = new AbortController();
+    for (const serving of this.#servings.keys()) serving.stop();
+    const releases = this._leases.all.map(async (hold) => {
       hold.stop(new RunlogError("released", "the client was closed"));
       await hold.release().catch(() => {}); // the lease expires by itself
       drop(hold);
-    }));
+    });
+    await (this.#closed = Promise.allSettled([this.#closed, ...releases, ...this.#servings.values()]).then(() => {}));
   }
 }

@@ -19,19 +19,17 @@ export async function grantsOf(nodes, init) {
 }
 
 /**
- * checkServes rejects if the client's credential can answer none of the runs in the threads with a prefix. Such a client
- * would wait for ever, because it does not even see these runs.
+ * explained returns the error of a claim. If the credential is the cause, the error also says what it allows.
  * @param {import("./nodes.js").Nodes} nodes
+ * @param {unknown} error
  * @param {string} prefix
- * @param {AbortSignal} signal
  */
-export async function checkServes(nodes, prefix, signal) {
-  const grants = await grantsOf(nodes, { signal, patienceMs: Infinity });
-  const covers = (/** @type {string | undefined} */ covered) => covered !== undefined && (covered.startsWith(prefix) || prefix.startsWith(covered));
-  const missing = grants && /** @type {const} */ (["write", "create"]).filter((verb) => !grants.some(({ may, prefix: covered }) => may.includes(verb) && covers(covered)));
-  if (!missing?.length) return;
+export async function explained(nodes, error, prefix) {
+  if (!hasCode(error, "forbidden")) return error;
+  const grants = await grantsOf(nodes, { patienceMs: 0 }).catch(() => undefined);
+  if (!grants) return error;
   const where = prefix ? `ids that begin with ${prefix}` : "any prefix";
-  throw new RunlogError("forbidden", `the credential does not allow ${missing.join(" and ")} for ${where}. It allows: ${grants?.map(textOf).join("; ")}`);
+  return new RunlogError("forbidden", `the credential does not allow write for ${where}. It allows: ${grants.map(textOf).join("; ")}`, { problem: error.problem, cause: error });
 }
 
 /** @param {Grant} grant */

@@ -1,4 +1,5 @@
-import type { Runlog } from "../index.js";
+import type { RecordContext, Recording, RecordOptions, Runlog } from "../index.js";
+import type { Hold } from "./hold.js";
 import type { Leases } from "./leases.js";
 import type { Level } from "./level.js";
 import type { Nodes } from "./nodes.js";
@@ -9,7 +10,7 @@ export interface Client extends Runlog {
   readonly _nodes: Nodes;
   readonly _tenant: Tenant;
   readonly _level: Level;
-  /** `record` with the ids of the cluster. */
-  _record: Runlog["record"];
+  /** Calls an agent for a run that this process has. */
+  _start(hold: Hold, agent: (context: RecordContext) => unknown, options: RecordOptions): Recording;
   readonly _leases: Leases;
 }

@@ -112,14 +112,23 @@ async function withCutOff(nodes, { interrupts, runIds }, init) {
 }
 
 /**
- * readMessages returns the messages up to the question of a run. An old node has no branches, and returns the thread.
+ * readInput returns what a run was created with.
  * @param {Nodes} nodes
- * @param {string} runId
- * @param {AbortSignal} signal
+ * @param {import("./hold.js").Hold} hold
+ * @returns {Promise<Record<string, any> | undefined>}
+ */
+export async function readInput(nodes, { runId, signal }) {
+  const { events } = await nodes.json(runPath(runId, "/events?limit=1&minOffset=1"), { signal, patienceMs: Infinity });
+  return events[0].event.input;
+}
+
+/**
+ * readMessages returns the messages up to the question of a run.
+ * @param {Nodes} nodes
+ * @param {import("./hold.js").Hold} hold
  * @returns {Promise<History["messages"]>}
  */
-export async function readMessages(nodes, runId, signal) {
-  const read = (/** @type {string} */ scope) => nodes.json(runPath(runId, `/transcript?at=1&scope=${scope}`), { signal });
-  const { messages } = await read("branch").catch((error) => (lacksBranches(error) ? read("thread") : Promise.reject(error)));
+export async function readMessages(nodes, { runId, signal }) {
+  const { messages } = await nodes.json(runPath(runId, "/transcript?at=1&scope=branch&consistency=linearizable"), { signal, patienceMs: Infinity });
   return messages;
 }

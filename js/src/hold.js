@@ -26,7 +26,7 @@ export class Hold {
   /**
    * @param {import("./nodes.js").Nodes} nodes
    * @param {import("./appends.js").Appends} appends
-   * @param {{ runId: string, threadId: string, holder: string, epoch: number, tail: number, leaseMs: number, takeoverMs: number }} run
+   * @param {{ runId: string, threadId: string, holder: string, epoch: number, tail: number, leaseMs: number, takeoverMs: number, served?: boolean }} run
    */
   constructor(nodes, appends, run) {
     this.#nodes = nodes;
@@ -39,6 +39,8 @@ export class Hold {
     this.tail = run.tail;
     this.leaseMs = run.leaseMs;
     this.takeoverMs = run.takeoverMs;
+    /** Whether a claim has given the run. The cluster then counts its takeovers, and gives it to a host again after a release. */
+    this.served = run.served ?? false;
     /** Whether the run has events of an earlier host. */
     this.takenOver = run.tail > 0;
     /**
@@ -111,16 +113,19 @@ export class Hold {
    */
   async release(takeoverMs = this.takeoverMs) {
     this.over = true;
-    await (this.#farewell ??= this.#appendLast().catch(() => {})); // the release matters more
+    await (this.#farewell ??= this.appendLast(this.onRelease?.() ?? []).catch(() => {})); // the release matters more
     await this.#nodes.json(runPath(this.runId, `/lease?takeoverMs=${takeoverMs}`), {
       method: "DELETE", headers: { "Run-Epoch": String(this.epoch) }, patienceMs: 5000, attemptMs: 5000,
     });
   }
 
-  /** appendLast stores the events of `onRelease`. It has its own producer, because the outcome of the last append may be unknown. */
-  async #appendLast() {
-    const events = this.onRelease?.();
-    if (!events?.length) return;
+  /**
+   * appendLast stores events after the work has stopped. It has its own producer, because the outcome of the last append may
+   * be unknown. So a hold can call it only once.
+   * @param {string[]} events
+   */
+  async appendLast(events) {
+    if (events.length === 0) return;
     const epoch = String(this.epoch);
     await this.#nodes.json(runPath(this.runId, "/events"), {
       method: "POST", body: `[${events.join(",")}]`, patienceMs: 5000, attemptMs: 5000,

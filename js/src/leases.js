@@ -1,4 +1,5 @@
 import { Appends } from "./appends.js";
+import { Cancels } from "./cancels.js";
 import { RunlogError, hasCode } from "./error.js";
 import { Hold, cancelled } from "./hold.js";
 import { runPath } from "./nodes.js";
@@ -23,6 +24,7 @@ const free = (/** @type {Hold} */ hold, /** @type {Use} */ use) => hold.use === 
 export class Leases {
   #nodes;
   #appends;
+  #cancels;
   #defaults;
   /** @type {Map<string, Promise<unknown>>} */
   #acquiring = new Map();
@@ -37,12 +39,39 @@ export class Leases {
   constructor(nodes, defaults) {
     this.#nodes = nodes;
     this.#appends = new Appends(nodes);
+    this.#cancels = new Cancels(nodes, defaults.holder);
     this.#defaults = defaults;
   }
 
   /** The runs that this client has. */
   get all() {
     return [...held].filter((hold) => hold.keeper === this && !hold.over);
+  }
+
+  /** Whether this client has a run, or still releases one. */
+  get busy() {
+    return [...held].some((hold) => hold.keeper === this);
+  }
+
+  /**
+   * adopt keeps a run that a claim has given. If this process was paused, it may still work on the run with an older epoch.
+   * @param {import("./claims.js").Claimed} run
+   */
+  adopt({ runId, threadId, epoch, tail, ...run }) {
+    const { holder, leaseMs } = this.#defaults;
+    const older = holdOf(runId, holder);
+    older?.stop(new RunlogError("fenced", `this process has got run ${runId} again, after its lease had expired`));
+    if (older) drop(older);
+    const takeoverMs = Math.max(run.takeoverMs, this.#defaults.takeoverMs);
+    return this.#keep(new Hold(this.#nodes, this.#appends, { runId, threadId, holder, epoch, tail, leaseMs, takeoverMs, served: true }), "written");
+  }
+
+  /**
+   * dropped says that a run of this client is over.
+   * @param {Hold} hold
+   */
+  dropped(hold) {
+    this.#cancels.forget(hold);
   }
 
   /**
@@ -133,9 +162,11 @@ export class Leases {
   #keep(hold, use) {
     hold.use = use;
     hold.shared ||= hold.keeper !== undefined && hold.keeper !== this;
+    if (hold.keeper !== this) keeperOf(hold)?.dropped?.(hold);
     hold.keeper = this;
     held.add(hold);
-    this.#plan();
+    if (use === "written") this.#cancels.watch(hold);
+    if (!this.#timer || this.#due > Date.now() + hold.leaseMs / 4) this.#plan();
     return hold;
   }
 
@@ -184,7 +215,11 @@ export class Leases {
 export function drop(hold) {
   hold.over = true;
   held.delete(hold);
+  keeperOf(hold)?.dropped?.(hold);
 }
+
+/** The keeper can be from an older copy of this package. @param {Hold} hold */
+const keeperOf = (hold) => /** @type {Partial<Leases> | undefined} */ (hold.keeper);
 
 /**
  * holdOf returns the run with this id that this process has.

@@ -152,15 +152,27 @@ async function fail(hold, error, end) {
 async function leave(nodes, hold, error) {
   if (hasCode(error, "cancelled")) {
     await hold.release(0).catch(() => {}); // the cluster closes what is open
-    return { status: "cancelled", tail: (await ended(nodes, hold)).tail };
+    const { status, tail } = await ended(nodes, hold); // the agent's own end may have been on its way
+    return { status: status === "completed" || status === "waiting" || status === "failed" ? status : "cancelled", tail };
   }
   if (hasCode(error, "fenced", "epoch_required")) return { status: "fenced", tail: hold.tail, error };
   if (hasCode(error, "run_ended", "run_deleted")) {
     const { status, tail } = await ended(nodes, hold);
     return status === "cancelled" ? { status, tail } : { status: "ended", tail, error };
   }
-  await hold.release().catch(() => {});
+  await (hold.served && !hasCode(error, "released") ? abandon(hold, error) : hold.release()).catch(() => {});
   return { status: "released", tail: await tailOf(nodes, hold), ...(!hasCode(error, "released") && { error }) };
+}
+
+/**
+ * abandon gives up a run of `serve` after an error. A release would bring the run and the error back at once, without an end.
+ * So the lease expires, and the cluster counts that. Nobody can continue a run whose replay differs, so that one ends.
+ * @param {Hold} hold
+ * @param {unknown} error
+ */
+async function abandon(hold, error) {
+  hold.over = true;
+  if (hasCode(error, "diverged")) await hold.appendLast([write({ type: "RUN_ERROR", message: "The answer was interrupted. Please ask again.", code: "diverged" })]);
 }
 
 /**

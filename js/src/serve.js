@@ -1,119 +1,133 @@
-import { checkServes } from "./access.js";
-import { hasCode } from "./error.js";
-import { readMessages } from "./history.js";
-import { runPath } from "./nodes.js";
+import { RunlogError } from "./error.js";
+import { readInput, readMessages } from "./history.js";
+import { drop } from "./leases.js";
+import { pause } from "./pause.js";
 import { stepsMember } from "./steps/scope.js";
 
 /**
- * @typedef {import("./client.js").Client} Client
- * @typedef {import("../index.js").ServeOptions} ServeOptions
- * @typedef {{ runId: string, threadId: string }} Run
+ * @typedef {import("./claims.js").Claimed} Claimed
+ * @typedef {import("./hold.js").Hold} Hold
+ * @typedef {(context: import("../index.js").ServeContext) => any} Agent
+ * @typedef {import("../index.js").ServeOptions & { concurrency: number, idleMs: number }} Options
  */
 
-/** Changes after which a run may need a host. */
-const open = new Set(["created", "lapsed", "released"]);
+/** How long a claim waits for a run. Proxies often end a request after 30 s. */
+const waitMs = 20_000;
+/** The least time between two claims that get nothing. */
+const emptyMs = 50;
+/** For this time a full host only waits for a free place. So short runs cost no claim that must be aborted. */
+const fullMs = 250;
 
-/**
- * serve answers the runs that were created without a host, until the signal aborts. All processes that serve learn of a
- * run at the same time, and the lease decides which one answers it. If that process dies, the others learn of it, too.
- * @param {Client} log
- * @param {(context: import("../index.js").ServeContext) => any} agent
- * @param {ServeOptions & { signal: AbortSignal }} options
- */
-export async function serve(log, agent, options) {
-  const { signal } = options;
-  const prefix = log._tenant.inCluster(options.prefix ?? "");
-  /** The runs that this process looks after, and whether they have changed meanwhile. @type {Map<string, boolean>} */
-  const seen = new Map();
-  const offer = async (/** @type {Run} */ { runId, threadId }) => {
-    if (!threadId.startsWith(prefix)) return;
-    const busy = seen.has(runId);
-    seen.set(runId, busy);
-    while (!busy && seen.has(runId)) {
-      seen.set(runId, false);
-      await answer(log, agent, { runId, threadId }, options);
-      if (!seen.get(runId) || signal.aborted) seen.delete(runId);
-    }
-  };
+/** Serving is one call of `serve`: a loop of claims, and the runs that they have given. */
+export class Serving {
+  #log;
+  #claims;
+  #agent;
+  #options;
+  /** The runs in work, each with the end of that work. @type {Map<Hold, Promise<void>>} */
+  #runs = new Map();
+  /** Aborts when no more runs are wanted. */
+  #stop = new AbortController();
+  /** While the host is full, it aborts when that ends. @type {AbortController | undefined} */
+  #full;
+  #lastWork = performance.now();
 
-  /** @type {number | undefined} */
-  let from;
-  let allowed = false;
-  while (!signal.aborted) {
+  /**
+   * @param {import("./client.js").Client} log
+   * @param {import("./claims.js").Claims} claims
+   * @param {Agent} agent
+   * @param {Options} options
+   */
+  constructor(log, claims, agent, options) {
+    this.#log = log;
+    this.#claims = claims;
+    this.#agent = agent;
+    this.#options = options;
+  }
+
+  /** run claims and answers runs. It settles when it claims no more, and all its runs have ended or were given up. */
+  async run() {
+    const { signal } = this.#options;
+    const abort = () => {
+      this.stop();
+      for (const hold of this.#runs.keys()) hold.stop(new RunlogError("released", "the caller gave the run up", { cause: signal?.reason }));
+    };
+    signal?.addEventListener("abort", abort, { once: true });
+    if (signal?.aborted) abort();
     try {
-      if (!allowed) await checkServes(log._nodes, prefix, signal);
-      allowed = true;
-      if (from === undefined) {
-        ({ tail: from } = await log._nodes.json("/v1/changes?from=tail&limit=1", { signal, patienceMs: Infinity }));
-        for await (const run of openRuns(log, signal)) if (run.lease?.state !== "held") void offer(run);
-      }
-      const page = await log._nodes.json(`/v1/changes?from=${from}&waitMs=20000`, { signal, patienceMs: Infinity, attemptMs: 40_000 });
-      for (const { offset, change, ...run } of page.changes) {
-        from = offset + 1;
-        if (open.has(change)) void offer(run);
-      }
-      if (page.changes.length === 0) from = Math.max(from ?? 0, page.tail); // changes that this client may not see
-    } catch (error) {
-      if (signal.aborted) return;
-      if (!hasCode(error, "changes_gone")) throw error;
-      from = undefined; // this process was suspended for a day
+      await this.#claims.possible(this.#stop.signal);
+      this.#lastWork = performance.now();
+      while (!this.#stop.signal.aborted) await (this.#runs.size < this.#options.concurrency ? this.#claim() : this.#whileFull());
+    } finally {
+      await Promise.all(this.#runs.values());
+      signal?.removeEventListener("abort", abort);
     }
   }
-}
 
-/**
- * @param {Client} log
- * @param {AbortSignal} signal
- */
-async function* openRuns(log, signal) {
-  const query = new URLSearchParams({ status: "running", order: "asc", limit: "1000", consistency: "linearizable" });
-  for (;;) {
-    const { runs, nextCursor } = await log._nodes.json(`/v1/runs?${query}`, { signal, patienceMs: Infinity });
-    yield* runs;
-    if (!nextCursor) return;
-    query.set("cursor", nextCursor);
+  /** stop ends the claims. The runs go on. */
+  stop() {
+    this.#stop.abort();
+    this.#full?.abort();
   }
-}
 
-/**
- * answer records the answer to a run, unless the run has a host.
- * @param {Client} log
- * @param {(context: import("../index.js").ServeContext) => any} agent
- * @param {Run} run
- * @param {ServeOptions} options
- */
-async function answer(log, agent, { runId, threadId }, { signal, onTakeover, onEnd }) {
-  const ids = log._tenant.received({ runId, threadId });
-  try {
-    const { events: [first, second] } = await log._nodes.json(runPath(runId, "/events?limit=2"), { signal });
-    if (first?.epoch !== 0) return; // a host has created this run for itself
-    // A host without a lease writes this run. A run of `ask` has a takeover window.
-    if (second?.epoch === 0 && (await log._nodes.json(runPath(runId), { signal })).takeoverMs === null) return;
-    const { input = {} } = first.event;
+  /** claim fills the free places. Only an answer of the cluster can show that there is no work, so it also ends an idle host. */
+  async #claim() {
+    const { concurrency, idleMs } = this.#options;
+    const { signal } = this.#stop;
+    const began = performance.now();
+    const idleAt = this.#runs.size === 0 ? this.#lastWork + idleMs : Infinity;
+    const ms = Math.min(waitMs, Math.max(idleAt - began, 0), Math.max(idleMs, fullMs));
+    const runs = await this.#claims.next(concurrency - this.#runs.size, Math.ceil(ms), signal);
+    await Promise.all(runs.map((run) => this.#begin(run)));
+    if (runs.length > 0) return;
+    if (performance.now() >= idleAt) return this.stop();
+    await pause(Math.max(began + emptyMs - performance.now(), 0), signal);
+  }
+
+  /** whileFull tells the cluster that this host is alive, until a place is free. */
+  async #whileFull() {
+    const { signal } = (this.#full = new AbortController());
+    for (await pause(fullMs, signal); !signal.aborted; await pause(emptyMs, signal)) await this.#claims.next(0, waitMs, signal);
+    this.#full = undefined;
+  }
+
+  /**
+   * begin starts the work on a run, or gives back a run that has come too late.
+   * @param {Claimed} run
+   */
+  async #begin(run) {
+    const hold = this.#log._leases.adopt(run);
+    if (this.#stop.signal.aborted) {
+      await hold.release().catch(() => {}); // the lease expires by itself
+      return drop(hold);
+    }
+    this.#runs.set(hold, this.#answer(hold, run).catch((error) => console.error("runlog: onEnd failed:", error)).finally(() => {
+      this.#runs.delete(hold);
+      this.#lastWork = performance.now();
+      this.#full?.abort();
+    }));
+  }
+
+  /**
+   * answer records the answer to a run, and reports its outcome.
+   * @param {Hold} hold
+   * @param {Claimed} run
+   */
+  async #answer(hold, run) {
+    const nodes = this.#log._nodes, agent = this.#agent;
+    const { onTakeover, onEnd } = this.#options;
+    const input = run.input ?? (await readInput(nodes, hold).catch((error) => hold.stop(error))) ?? {};
     /** @type {import("./steps/steps.js").Steps | undefined} */
     let steps;
-    const run = await log._record(async (context) => {
+    const { runId, threadId, done } = this.#log._start(hold, async (context) => {
       steps = /** @type {import("./steps/steps.js").Steps} */ (/** @type {any} */ (context)[stepsMember]);
-      const messages = await steps.completed(await readMessages(log._nodes, runId, context.signal));
+      const messages = await steps.completed(run.messages ?? (await readMessages(nodes, hold)));
+      hold.signal.throwIfAborted();
       return agent({ ...context, takenOver: context.tail > 1, input, messages });
-    }, { runId, threadId, input, onTakeover, signal });
-    const outcome = await run.done;
-    if (!steps?.used && hasCode(outcome.error, "diverged")) await end(log, runId);
-    onEnd?.({ ...ids, ...outcome });
+    }, { input, onTakeover });
+    const outcome = await done;
+    onEnd?.({ runId, threadId, ...outcome });
     // The log does not have the text of this error, so nobody would see it.
-    if (!onEnd && steps?.used && outcome.status === "failed") console.error(`runlog: run ${ids.runId} failed:`, outcome.error);
-  } catch (error) {
-    if (signal?.aborted || hasCode(error, "lease_held", "run_ended", "run_deleted", "run_not_found")) return; // another process answers it
-    onEnd?.({ ...ids, status: "released", tail: 0, error });
+    if (!onEnd && outcome.error && (outcome.status === "released" || (steps?.used && outcome.status === "failed"))) console.error(`runlog: run ${runId} failed:`, outcome.error);
   }
-}
-
-/**
- * end ends a run whose second execution says something else than the first one. Nobody can continue it.
- * @param {Client} log
- * @param {string} runId
- */
-async function end(log, runId) {
-  const error = { type: "RUN_ERROR", message: "The answer was interrupted. Please ask again.", code: "diverged" };
-  await (await log._record([error], { runId, onTakeover: "continue" })).done;
 }

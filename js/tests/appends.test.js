@@ -107,7 +107,7 @@ it("400 runs need few connections and requests", async (t) => {
   t.diagnostic(`4400 appends in ${requests.length - earlier} requests, ${connections} connections since the start`);
   assert.ok(requests.length - earlier < 4400 / 5);
   assert.ok(connections < 400 / 5);
-  assert.ok(requests.length - count(shared) - count(single) - count("PUT /v1/leases") <= 2 * 400, "each run is created and read once");
+  assert.ok(requests.length - count(shared) - count(single) - count("PUT /v1/leases") - count("POST /v1/cancels") <= 2 * 400, "each run is created and read once");
 });
 
 it("a lone run sends each append as a request of its own", async (t) => {

@@ -172,7 +172,7 @@ it("serve says why a credential cannot answer", async () => {
     [undefined, "unauthenticated", /send a key or a ticket/],
     [key.slice(0, -1), "unauthenticated", /not valid|wrong form/],
     [expired, "unauthenticated", /expired/],
-    [other, "forbidden", /does not allow write and create for ids that begin with acme:. It allows: read, write, create for globex:/],
+    [other, "forbidden", /does not allow write for ids that begin with acme:. It allows: read, write, create for globex:/],
     [reader, "forbidden", /does not allow write for/],
   ];
   for (const [access, code, message] of cases) {

@@ -20,7 +20,7 @@ function build(binary) {
 
 const oldBinary = () => execFileSync(join(repository, "scripts/old-binary.sh"), [oldCommit], { encoding: "utf8" }).trim();
 
-it("steps wait for the end of a rolling upgrade, and agents with events do not", async (t) => {
+it("steps and serve wait for the end of a rolling upgrade, and agents with events do not", async (t) => {
   const dir = mkdtempSync(join(tmpdir(), "runlog-upgrade-"));
   const binary = join(dir, "runlog"); // a node that is killed starts again with the program that this link names
   const upgraded = process.env.RUNLOG_BINARY ?? build(join(dir, "new"));
@@ -35,15 +35,14 @@ it("steps wait for the end of a rolling upgrade, and agents with events do not",
     rmSync(dir, { recursive: true });
   });
 
-  /** An agent with events answers a question, and its run is taken over. @param {string} threadId */
+  /** An agent with events records an answer, and its run is taken over. @param {string} threadId */
   async function answerWithEvents(threadId) {
     const { runId } = await log.ask({ messages: [{ id: "q", role: "user", content: "Hi" }] }, { threadId });
     for (const host of [runlog(cluster.urls), runlog(cluster.urls)]) {
-      const serving = host.serve(async function* ({ epoch, messages }) {
-        yield { type: "CUSTOM", name: "heard", value: messages.length };
+      await (await host.record(async function* ({ epoch }) {
+        yield { type: "CUSTOM", name: "heard", value: 1 };
         if (epoch === 1) await host.close();
-      }, { prefix: threadId, onEnd: () => void host.close() });
-      await serving;
+      }, { runId })).done;
     }
     await until("the answer", async () => (await log.run(runId))?.status === "completed");
   }
@@ -52,6 +51,12 @@ it("steps wait for the end of a rolling upgrade, and agents with events do not",
   const run = await log.record(({ step }) => step("count", () => ++calls), { runId: "waits" });
   await answerWithEvents("old");
   await until("the answer of an old node", () => refusals.has("not_found"));
+  const warn = t.mock.method(console, "warn", () => {});
+  const asked = await log.ask({}, { threadId: "served", takeoverMs: 600_000 });
+  const serving = log.serve(() => [], { prefix: "served" });
+  await assert.rejects(log.ask({}, { threadId: "named", agent: "billing" }), { code: "upgrade_pending", message: /the option agent needs/ });
+  assert.deepEqual((await log.thread("named")).runs, []);
+  await until("the warning", () => warn.mock.callCount() > 0);
   rmSync(binary);
   symlinkSync(resolve(upgraded), binary);
   for (const node of [1, 2, 3]) {
@@ -64,4 +69,8 @@ it("steps wait for the end of a rolling upgrade, and agents with events do not",
   }
   const { status, result } = await run.done;
   assert.deepEqual([status, result, await recordsOf(cluster.urls[0], "waits")], ["completed", 1, [{ begin: "count#1" }, { step: "count#1", value: 1 }]]);
+  await until("the answer of serve", async () => (await log.run(asked.runId))?.status === "completed");
+  await log.close();
+  await serving;
+  assert.equal(warn.mock.callCount(), 1);
 });

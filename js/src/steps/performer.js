@@ -11,6 +11,8 @@ import { Scope } from "./scope.js";
  * @property {(attempt: Attempt) => unknown} work
  * @property {boolean} repeat
  * @property {boolean} [streams]
+ * @property {boolean} [pulled] it only goes on while code outside it reads its progress, and that code can call steps
+ * @property {boolean} [doubtful] it may be inside another step, although its scope is not
  * @property {string} [callId] of a tool
  * @property {import("./context.js").Watch} [watch]
  * @typedef {import("./record.js").Subject & Call} Task
@@ -24,6 +26,7 @@ export class Performer {
   #journal;
   #outbox;
   #path;
+  #admission;
   #attempts = 0;
   /** The number of functions of steps that run. */
   working = 0;
@@ -37,8 +40,10 @@ export class Performer {
    * @param {import("./journal.js").Journal} parts.journal
    * @param {import("./outbox.js").Outbox} parts.outbox
    * @param {AbortController} parts.path
+   * @param {import("./admission.js").Admission} parts.admission
    */
-  constructor({ steps, hold, journal, outbox, path }) {
+  constructor({ steps, hold, journal, outbox, path, admission }) {
+    this.#admission = admission;
     this.#steps = steps;
     this.#hold = hold;
     this.#journal = journal;
@@ -74,8 +79,10 @@ export class Performer {
       const { origin: outer } = scope.outer ?? {};
       const inherited = outer ? { runId: outer.runId, name: `${outer.name}/${name.slice(scope.prefix.length)}` } : continues ? earlier : undefined;
       const { runId, name: first } = inherited ?? earlier ?? { runId: this.#hold.runId, name };
-      const [key] = await Promise.all([digest(`${runId}\0${first}`), this.#begin(name, begin)]);
-      return this.#attempt(task, new Scope(this.#steps, { parent: scope, name, past, origin: inherited, watch: task.watch }), key);
+      return this.#admission.admit(task, async () => {
+        const [key] = await Promise.all([digest(`${runId}\0${first}`), this.#begin(name, begin)]);
+        return this.#attempt(task, new Scope(this.#steps, { parent: scope, name, past, origin: inherited, watch: task.watch }), key);
+      });
     }
     await scope.order.live();
     return this.#skip(task, record);

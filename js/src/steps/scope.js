@@ -113,13 +113,13 @@ export class Scope {
    * @template T
    * @param {string} name
    * @param {(attempt: Attempt) => T | PromiseLike<T>} work
-   * @param {Options & { streams?: boolean, callId?: string, recall?: import("./record.js").Recall }} [options] `streams`: code
-   * outside the step sees its progress. `callId`: it is the tool of this call, but stores no result for it. `recall` is
+   * @param {Options & { streams?: boolean, pulled?: boolean, callId?: string, recall?: import("./record.js").Recall }} [options] `streams`: code
+   * outside the step sees its progress. `pulled`: it waits for that code. `callId`: it is the tool of this call, but stores no result for it. `recall` is
    * called only on a later host
    * @returns {Promise<T>}
    */
   step(name, work, { repeat = true, doubtful, watch = this.outer?.watch, ...options } = {}) {
-    return this.#steps.perform({ ...options, scope: this, name: this.#number(name, doubtful), work, repeat, watch });
+    return this.#steps.perform({ ...options, scope: this, name: this.#number(name, doubtful), doubtful, work, repeat, watch });
   }
 
   /**
@@ -131,7 +131,7 @@ export class Scope {
    * @returns {Promise<T>}
    */
   tool(callId, work, { repeat = true, doubtful, watch = this.outer?.watch, metadata } = {}) {
-    return this.#steps.perform({ scope: this, name: this.#number(`tool:${callId}`, doubtful), work, repeat, watch, callId, call: { id: callId, metadata } });
+    return this.#steps.perform({ scope: this, name: this.#number(`tool:${callId}`, doubtful), doubtful, work, repeat, watch, callId, call: { id: callId, metadata } });
   }
 
   /**

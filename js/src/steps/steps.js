@@ -1,6 +1,7 @@
 import { RunlogError, hasCode } from "../error.js";
 import { pause, turn } from "../pause.js";
 import { write } from "../written.js";
+import { Admission } from "./admission.js";
 import { hasOpenCalls, withResults } from "./earlier.js";
 import { finishedEvent } from "./ending.js";
 import { cancelledResult, resultEvent, stepRecord } from "./events.js";
@@ -30,14 +31,15 @@ export class Steps {
   /**
    * @param {import("../nodes.js").Nodes} nodes
    * @param {import("../hold.js").Hold} hold
-   * @param {{ input?: Record<string, any>, maxTakeovers: number }} options
+   * @param {{ input?: Record<string, any>, maxTakeovers: number, draining: AbortSignal }} options
    */
   constructor(nodes, hold, options) {
     this.#hold = hold;
     this.#options = options;
     this.#journal = new Journal(nodes, hold, options.input?.resume?.length > 0);
     this.#outbox = new Outbox(hold);
-    this.#performer = new Performer({ steps: this, hold, journal: this.#journal, outbox: this.#outbox, path: this.#path });
+    const admission = new Admission(hold, this.#outbox, options.draining);
+    this.#performer = new Performer({ steps: this, hold, journal: this.#journal, outbox: this.#outbox, path: this.#path, admission });
     const stop = () => this.#path.abort(hold.signal.reason);
     hold.signal.addEventListener("abort", stop, { once: true });
     if (hold.signal.aborted) stop();

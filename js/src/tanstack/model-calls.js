@@ -90,7 +90,7 @@ export class ModelCalls {
                 return stored.catch(() => {});
               },
             });
-          }), { streams: true });
+          }), { streams: true, pulled: true });
           stored.then(begun, failed);
         });
       } catch (error) {

@@ -1,0 +1,81 @@
+import { explained } from "./access.js";
+import { hasCode } from "./error.js";
+
+/**
+ * @typedef {Object} Claimed a run whose lease a claim has given to this process
+ * @property {string} runId
+ * @property {string} threadId
+ * @property {number} epoch
+ * @property {number} tail
+ * @property {number} takeoverMs
+ * @property {Record<string, any>} [input] absent if the answer would have been too large or too slow
+ * @property {Array<Record<string, any>>} [messages] the same
+ * @typedef {{ holder: string, agent?: string, prefix: string, leaseMs: number, takeoverMs: number, maxTakeovers: number }} Wanted
+ */
+
+/** The most runs that one claim can ask for. */
+const maxRuns = 1000;
+
+/** Claims asks the cluster for the runs of one `serve`. */
+export class Claims {
+  #nodes;
+  #level;
+  #wanted;
+
+  /**
+   * @param {import("./nodes.js").Nodes} nodes
+   * @param {import("./level.js").Level} level
+   * @param {Wanted} wanted
+   */
+  constructor(nodes, level, wanted) {
+    this.#nodes = nodes;
+    this.#level = level;
+    this.#wanted = wanted;
+  }
+
+  /**
+   * possible resolves when the cluster has claims, or the signal aborts.
+   * @param {AbortSignal} signal
+   */
+  async possible(signal) {
+    for (let warned = false; !signal.aborted; warned = true) {
+      try {
+        return await this.#level.needClaims("serve", signal, Infinity);
+      } catch (error) {
+        if (signal.aborted) return;
+        if (!hasCode(error, "upgrade_pending")) throw error;
+        if (!warned) console.warn(`runlog: ${error.message}. Until then, this process answers no runs.`);
+      }
+    }
+  }
+
+  /**
+   * next returns up to `max` runs. When the signal aborts, it returns the runs that the cluster has given until then.
+   * @param {number} max
+   * @param {number} waitMs
+   * @param {AbortSignal} signal
+   * @returns {Promise<Claimed[]>}
+   */
+  async next(max, waitMs, signal) {
+    const key = crypto.randomUUID();
+    try {
+      return await this.#send(key, Math.min(max, maxRuns), waitMs, { signal, patienceMs: Infinity, attemptMs: waitMs + 10_000 });
+    } catch (error) {
+      if (!signal.aborted) throw await explained(this.#nodes, error, this.#wanted.prefix);
+      if (max === 0) return [];
+      // The answer may be on its way. A repetition ends the claim, and gets its runs. If it fails, their leases expire.
+      return this.#send(key, 0, 0, { patienceMs: 2000, attemptMs: 5000 }).catch(() => []);
+    }
+  }
+
+  /**
+   * @param {string} key
+   * @param {number} max
+   * @param {number} waitMs
+   * @param {import("./nodes.js").Init} init
+   */
+  async #send(key, max, waitMs, init) {
+    const { runs } = await this.#nodes.json("/v1/claims", { ...init, method: "POST", headers: { "Idempotency-Key": key }, json: { ...this.#wanted, max, waitMs } });
+    return runs;
+  }
+}
