@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/internal/rawjson"
 )
 
 // call is one request that any server may answer.
@@ -27,6 +28,29 @@ type call struct {
 	first func(ctx context.Context, patience time.Duration) (*answer, *failure)
 	// patience limits one attempt of a repeatable call. 0 means Config.AttemptTimeout.
 	patience time.Duration
+	// heldUntil is how long the server may wait before it answers. The time limits count from then on. It is zero for
+	// most calls.
+	heldUntil time.Time
+	// encode replaces body if each attempt has another one. It can be nil.
+	encode func() ([]byte, error)
+}
+
+// waitingCall returns a repeatable POST that the server may hold for some time. body gets what is left of that time, so a
+// retry does not wait longer than the first attempt.
+func waitingCall(path string, wait time.Duration, body func(waitMs int64) any) *call {
+	r := &call{method: http.MethodPost, path: path, repeatable: true, finalCode: codeUpgradePending, heldUntil: time.Now().Add(wait)}
+	r.encode = func() ([]byte, error) {
+		return rawjson.Marshal(body((r.held() + time.Millisecond - 1).Milliseconds()))
+	}
+	return r
+}
+
+// held returns how long the server may still wait before it answers.
+func (r *call) held() time.Duration {
+	if r.heldUntil.IsZero() {
+		return 0
+	}
+	return max(time.Until(r.heldUntil), 0)
 }
 
 // answer is a successful response.

@@ -42,6 +42,10 @@ func (f *fakeRun) fault(kind string, h http.HandlerFunc) {
 
 func (f *fakeRun) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	kind := r.Method + " " + r.URL.Path[strings.LastIndex(r.URL.Path, "/")+1:]
+	if kind == "POST cancels" { // as an old node answers: only renewals and appends tell of a cancel
+		refuse(http.StatusNotFound, "not_found", nil)(w, r)
+		return
+	}
 	f.mu.Lock()
 	fault := f.faults[kind]
 	f.mu.Unlock()

@@ -17,8 +17,8 @@ var ErrCancelRequested = errors.New("the run was asked to end")
 // ErrReleased is the cause of a Handle's ended context when the host itself has released the run.
 var ErrReleased = errors.New("the host released the run")
 
-// Handle lets a host write to a run and keeps the run's lease. Get one with [Client.Start] or
-// [Client.Takeover], and close it when it is no longer needed. All handles of a client with the same holder
+// Handle lets a host write to a run and keeps the run's lease. Get one with [Client.Start], [Client.Takeover]
+// or [Client.Hold], and close it when it is no longer needed. All handles of a client with the same holder
 // renew their leases together in the background.
 //
 // A handle does not depend on one connection or one node. It keeps working after a restart of any node, or of
@@ -68,6 +68,8 @@ type Takeover struct {
 	// Steal takes the lease although it is still live, if the run is at this epoch. nil means that a live lease
 	// is not taken.
 	Steal *event.Epoch
+	// Agent must be the name with which the run was created.
+	Agent event.AgentName
 }
 
 // Takeover acquires an open run at a new epoch and returns a handle, like [Client.Start]. The previous holder
@@ -78,6 +80,7 @@ type Takeover struct {
 //
 //   - [event.ErrLeaseHeld], when another holder still has a live lease after the wait;
 //   - [event.ErrRunEnded], when the run has already ended;
+//   - [event.ErrNotReady], when the run still waits, or is for another agent;
 //   - [event.ErrRunNotFound] and [event.ErrRunDeleted];
 //   - [event.ErrFenced], when the run is no longer at the epoch in t.Steal.
 func (c *Client) Takeover(ctx context.Context, id event.RunID, t Takeover) (*Handle, error) {

@@ -27,6 +27,8 @@ type Acquisition struct {
 	IfEpoch *event.Epoch
 	// Steal takes the lease although it is still live. It requires IfEpoch.
 	Steal bool
+	// Agent is only for a run's lease. It must be the name with which the run was created.
+	Agent event.AgentName
 }
 
 // Lease is the result of an acquisition or a renewal.
@@ -46,7 +48,7 @@ type leases struct{ *servers }
 
 // Acquire acquires a run's lease at a new epoch. The caller must renew it. A host should use [Client.Takeover],
 // which also renews the lease. Refusals: [event.ErrLeaseHeld], [event.ErrRunEnded], [event.ErrFenced],
-// [event.ErrRunNotFound], [event.ErrRunDeleted].
+// [event.ErrNotReady], [event.ErrRunNotFound], [event.ErrRunDeleted].
 func (c *leases) Acquire(ctx context.Context, run event.RunID, a Acquisition) (Lease, error) {
 	got, err := c.acquire(ctx, runPath(run, "/lease"), a)
 	if err != nil {
@@ -63,12 +65,13 @@ func (c *leases) acquire(ctx context.Context, path string, a Acquisition) (Lease
 	for {
 		wait := max(0, min(time.Until(deadline), c.attempt/2))
 		body, err := rawjson.Marshal(struct {
-			Holder  event.HolderID `json:"holder"`
-			LeaseMs int64          `json:"leaseMs,omitempty"`
-			WaitMs  int64          `json:"waitMs,omitempty"`
-			IfEpoch *event.Epoch   `json:"ifEpoch,omitempty"`
-			Steal   bool           `json:"steal,omitempty"`
-		}{a.Holder, a.LeaseMs, wait.Milliseconds(), a.IfEpoch, a.Steal})
+			Holder  event.HolderID  `json:"holder"`
+			LeaseMs int64           `json:"leaseMs,omitempty"`
+			WaitMs  int64           `json:"waitMs,omitempty"`
+			IfEpoch *event.Epoch    `json:"ifEpoch,omitempty"`
+			Steal   bool            `json:"steal,omitempty"`
+			Agent   event.AgentName `json:"agent,omitempty"`
+		}{a.Holder, a.LeaseMs, wait.Milliseconds(), a.IfEpoch, a.Steal, a.Agent})
 		if err != nil {
 			return Lease{}, err
 		}
@@ -129,8 +132,8 @@ func (c *leases) Release(ctx context.Context, run event.RunID, epoch event.Epoch
 	return nil
 }
 
-// Cancel requests the end of a run. The holder sees the request in the next answers that it gets. The cluster
-// ends the run itself if the holder has not ended it within the given time (0: at once), or if no lease is
+// Cancel requests the end of a run. A [Handle] learns of it at once, and other holders from their next answers.
+// The cluster ends the run itself if the holder has not ended it within the given time (0: at once), or if no lease is
 // live. Refusals: [event.ErrRunEnded], [event.ErrRunNotFound], [event.ErrRunDeleted].
 func (c *leases) Cancel(ctx context.Context, id event.RunID, reason string, within time.Duration) (event.Run, error) {
 	body, err := rawjson.Marshal(struct {
@@ -157,7 +160,7 @@ const defaultLeaseMs = 15_000
 // takeLease acquires run, which was read before, and returns its current state.
 func (c *leases) takeLease(ctx context.Context, run event.Run, t Takeover) (event.Run, error) {
 	got, err := c.acquire(ctx, runPath(run.RunID, "/lease"), Acquisition{
-		Holder: t.Holder, LeaseMs: t.LeaseMs, Wait: t.Wait, IfEpoch: t.Steal, Steal: t.Steal != nil,
+		Holder: t.Holder, LeaseMs: t.LeaseMs, Wait: t.Wait, IfEpoch: t.Steal, Steal: t.Steal != nil, Agent: t.Agent,
 	})
 	if err != nil {
 		return run, err
@@ -166,7 +169,7 @@ func (c *leases) takeLease(ctx context.Context, run event.Run, t Takeover) (even
 	if lease == 0 {
 		lease = defaultLeaseMs
 	}
-	run.Epoch, run.Tail, run.Open = got.Epoch, got.Tail, got.Open
+	run.Epoch, run.Tail, run.Open, run.Wait = got.Epoch, got.Tail, got.Open, nil
 	run.Lease = &event.Lease{Holder: t.Holder, LeaseMs: lease, State: event.LeaseStateHeld}
 	return run, nil
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/runlog/runlog/event"
@@ -11,7 +12,7 @@ import (
 
 // renewer renews the leases of all handles of one holder together. A host with a thousand runs then sends a few
 // requests per lease time, not thousands. The first handle that joins starts the renewer. The last one that
-// leaves ends it.
+// leaves ends it. The renewer also watches for the cancels of these runs.
 //
 // Each lease is renewed three times per lease time. After a failed renewal the next attempt comes sooner, so
 // that the lease does not expire in the meantime. Each request also includes the leases that are due soon.
@@ -25,6 +26,8 @@ type renewer struct {
 
 	mu      sync.Mutex
 	members map[*Handle]*dueLease
+	// cancelled has the runs whose cancel the cluster has named, and when this was last needed.
+	cancelled map[event.RunID]time.Time
 }
 
 // dueLease says when a lease must be renewed next. There is at most one renewal of a lease at a time.
@@ -42,6 +45,8 @@ type renewers struct {
 	leases *leases
 	mu     sync.Mutex
 	all    map[event.HolderID]*renewer
+
+	cancelsRejected atomic.Pointer[time.Time] // when a node last rejected a request for cancels
 }
 
 // join starts to renew h's lease, which was requested at the time asked. It ends when ctx is done or the handle
@@ -52,18 +57,20 @@ func (rs *renewers) join(ctx context.Context, h *Handle, asked time.Time) {
 	defer rs.mu.Unlock()
 	r := rs.all[holder]
 	if r == nil {
-		r = &renewer{of: rs, holder: holder, wake: make(chan struct{}, 1), members: map[*Handle]*dueLease{}}
+		r = &renewer{of: rs, holder: holder, wake: make(chan struct{}, 1), members: map[*Handle]*dueLease{}, cancelled: map[event.RunID]time.Time{}}
 		r.ctx, r.end = context.WithCancel(context.Background())
 		if rs.all == nil {
 			rs.all = map[event.HolderID]*renewer{}
 		}
 		rs.all[holder] = r
 		defer r.done.Go(r.run)
+		defer r.done.Go(r.watchCancels)
 	}
 	r.mu.Lock()
 	h.renewer = r
 	h.unwatch = context.AfterFunc(ctx, func() { r.leave(h) })
 	r.members[h] = &dueLease{next: asked.Add(h.term() / 3)}
+	h.asked(!r.cancelled[h.run.RunID].IsZero()) // the cancel can arrive before the answer that gives the lease
 	r.mu.Unlock()
 	r.hurry()
 }

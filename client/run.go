@@ -31,15 +31,38 @@ type NewRun struct {
 	// Started says whether the cluster writes RUN_STARTED at offset 0. If false, the host must write its own
 	// there. nil means true.
 	Started *bool `json:"started,omitempty"`
-	// OnBusy says what happens if the thread already has an open run: "allow" or "reject". Empty means "allow".
+	// OnBusy says what happens if the thread already has an open run: "allow", "reject", "enqueue" or "interrupt". Empty
+	// means "allow". With "enqueue", the run waits until all older runs of its thread have ended. "interrupt" also
+	// cancels those runs. Neither goes together with Holder.
 	OnBusy  string        `json:"onBusy,omitempty"`
 	Grammar event.Grammar `json:"grammar,omitempty"` // empty: strict
 	// RetainMs is how long the run is kept after its end. [event.RetainForever] keeps it for ever. nil applies
 	// the cluster's retention.
 	RetainMs *int64 `json:"retainMs,omitempty"`
+	// Agent lets only claims with this name get the run. Agent, StartAt and Limit do not go together with Holder.
+	Agent event.AgentName `json:"agent,omitempty"`
+	// StartAt lets the run wait until that time, at most 400 days ahead.
+	StartAt event.Time `json:"startAt,omitempty"`
+	// Limit lets the run wait while Limit.Max runs with the same key have a host.
+	Limit *event.Limit `json:"limit,omitempty"`
 	// IdempotencyKey identifies the request. A later CreateRun with the same key does not create another run.
 	// If it is empty, CreateRun uses a random key, so that its own retries are safe.
 	IdempotencyKey string `json:"-"`
+}
+
+// queueMember returns the name of a member that needs levelQueues, or "".
+func (n NewRun) queueMember() string {
+	switch {
+	case n.Agent != "":
+		return "agent"
+	case n.StartAt != 0:
+		return "startAt"
+	case n.Limit != nil:
+		return "limit"
+	case n.OnBusy == "enqueue" || n.OnBusy == "interrupt":
+		return "onBusy " + n.OnBusy
+	}
+	return ""
 }
 
 // CreatedRun is the result of CreateRun.
@@ -52,8 +75,15 @@ type CreatedRun struct {
 
 // CreateRun creates a run. If the run already exists in the same thread, CreateRun returns it, and acquires its
 // lease if Holder is set. Refusals: [event.ErrRunExists], [event.ErrThreadBusy], [event.ErrLeaseHeld],
-// [event.ErrRunEnded], [event.ErrRunDeleted].
+// [event.ErrRunEnded], [event.ErrRunDeleted], [event.ErrQueueFull], [event.ErrNotReady].
+//
+// Until all nodes support runs that wait, the error for such a run is [ErrUpgradePending].
 func (c *Client) CreateRun(ctx context.Context, n NewRun) (CreatedRun, error) {
+	if member := n.queueMember(); member != "" {
+		if err := c.checkQueues(ctx, member); err != nil {
+			return CreatedRun{}, fmt.Errorf("create run %s: %w", n.RunID, err)
+		}
+	}
 	key := n.IdempotencyKey
 	if key == "" {
 		key = rand.Text()

@@ -33,6 +33,8 @@ type servers struct {
 	idle    time.Duration // Config.IdleTimeout
 	current atomic.Uint32 // index of the server that answered last
 	own     ownWrites
+	// hasQueues is set when a node has said that the cluster has levelQueues.
+	hasQueues atomic.Bool
 	// authorization is the header that every request has. It is empty for an open cluster.
 	authorization string
 }
@@ -95,7 +97,7 @@ func newTransport(secured *tls.Config) *http.Transport {
 // an attempt that may have been carried out, the error also wraps [ErrOutcomeUnknown]. Some callers can then
 // find out what happened.
 func (s *servers) do(ctx context.Context, r *call) (*answer, error) {
-	until := time.Now().Add(s.retry + transferTime(len(r.body)))
+	until := time.Now().Add(r.held() + s.retry + transferTime(len(r.body)))
 	waiting, cancel := context.WithDeadline(ctx, until)
 	defer cancel()
 	start := s.current.Load()
@@ -108,7 +110,9 @@ func (s *servers) do(ctx context.Context, r *call) (*answer, error) {
 			a, f = s.try(ctx, at, r, time.Until(until))
 		}
 		if f == nil {
-			s.current.Store(at)
+			if n > 0 || r.heldUntil.IsZero() { // during a long wait, other calls may have found a better server
+				s.current.Store(at)
+			}
 			s.own.add(a.header)
 			a.repeated = a.repeated || maybe
 			return a, nil
@@ -153,7 +157,7 @@ func (s *servers) patience(r *call, left time.Duration) time.Duration {
 	if !r.repeatable {
 		return left
 	}
-	return min(left, orDefault(r.patience, s.attempt)+transferTime(len(r.body)))
+	return min(left, r.held()+orDefault(r.patience, s.attempt)+transferTime(len(r.body)))
 }
 
 // gaveUp returns the error of a call that ran out of time. A read never has an unknown outcome.
@@ -244,7 +248,14 @@ func (s *servers) request(ctx context.Context, at uint32, r *call) (*http.Reques
 	if q := s.own.query(r); len(q) > 0 {
 		u += "?" + q.Encode()
 	}
-	req, err := http.NewRequestWithContext(ctx, r.method, u, bytes.NewReader(r.body))
+	body := r.body
+	if r.encode != nil {
+		var err error
+		if body, err = r.encode(); err != nil {
+			return nil, err
+		}
+	}
+	req, err := http.NewRequestWithContext(ctx, r.method, u, bytes.NewReader(body))
 	if err != nil {
 		return nil, err
 	}
@@ -254,7 +265,7 @@ func (s *servers) request(ctx context.Context, at uint32, r *call) (*http.Reques
 	if s.authorization != "" {
 		req.Header.Set("Authorization", s.authorization)
 	}
-	if r.body == nil {
+	if body == nil {
 		req.Body, req.GetBody = http.NoBody, nil
 	} else if req.Header.Get("Content-Type") == "" {
 		req.Header.Set("Content-Type", "application/json")

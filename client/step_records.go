@@ -3,18 +3,11 @@ package client
 import (
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"net/http"
 
 	"github.com/runlog/runlog/event"
 )
-
-// ErrUpgradePending means that a request needs a newer version on every node of the cluster.
-var ErrUpgradePending = errors.New("some nodes of the cluster have an older version")
-
-// codeUpgradePending is the code of the problem that a new node sends for [ErrUpgradePending].
-const codeUpgradePending = "upgrade_pending"
 
 // StepRecords reads all step records of a run, oldest first. The Raw of each one is the whole RAW event. The
 // credential needs the verb write.
@@ -48,7 +41,7 @@ func (c *Client) stepRecords(ctx context.Context, id event.RunID, r Read, withEa
 		}
 		query.Set("from", from.String())
 		a, err := c.do(ctx, &call{method: http.MethodGet, path: runPath(id, "/records"), query: query, repeatable: true, finalCode: codeUpgradePending})
-		if p, ok := errors.AsType[*Problem](err); ok && (p.Code == codeUpgradePending || p.Code == "not_found") { // an old node has no such route
+		if needsUpgrade(err) {
 			err = ErrUpgradePending
 		}
 		var page struct {

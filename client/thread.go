@@ -20,12 +20,19 @@ type Thread struct {
 	ThreadID        event.ThreadID
 	Cursor          event.ThreadCursor
 	Messages        []Message
-	MessagesOmitted int        // number of older messages that were left out
-	ActiveRun       *event.Run // the newest open run, or nil
-	Runs            []event.Run
+	MessagesOmitted int         // number of older messages that were left out
+	ActiveRun       *event.Run  // the newest open run that is not queued, or nil
+	Queued          []QueuedRun // oldest first. Their messages are not in Messages yet
+	Runs            []event.Run // newest first, also the queued and the skipped ones
 	Interrupts      []event.Interrupt
 	NextCursor      string      // for the page of older runs; empty on the last page
 	MissingRunID    event.RunID // set if the chain of parents that ends at Head is incomplete: the run that is missing
+}
+
+// QueuedRun is a run that waits until the older runs of its thread have ended.
+type QueuedRun struct {
+	event.Run
+	Messages []Message `json:"messages"` // of its input
 }
 
 // UnmarshalJSON decodes the server's answer.

@@ -73,12 +73,11 @@ func (t *threadTail) read(f *frames, yield func(event.ThreadRecord, error) bool)
 			return endLost, err
 		}
 		at, err := event.ParseThreadCursor(id)
-		if err != nil || at.Offset == 0 {
-			return endLost, errFrame
-		}
 		switch {
+		case err != nil:
+			return endLost, errFrame
 		case cmp.Or(cmp.Compare(at.Ordinal, t.next.Ordinal), cmp.Compare(at.Offset, t.next.Offset)) <= 0:
-			continue
+			continue // it was read before, or is a notice about the queue, which repeats the cursor
 		case at.Ordinal == t.next.Ordinal && at.Offset != t.next.Offset+1, at.Ordinal > t.next.Ordinal && at.Offset != 1:
 			return endLost, fmt.Errorf("the server sent %s after %s", at, t.next)
 		}

@@ -1,0 +1,90 @@
+package client
+
+import (
+	"context"
+	"errors"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/internal/sleep"
+)
+
+const (
+	// cancelsAfter is how long a holder has runs before it asks for their cancels. So a short run costs no request.
+	cancelsAfter = 50 * time.Millisecond
+	// cancelsWait is how long a node may hold one request. A node that hangs delays the cancels by this time.
+	cancelsWait = 10 * time.Second
+	// cancelsRejectedFor is the pause after a rejected request, usually by an old node. The answers to renewals and
+	// appends still tell of a cancel.
+	cancelsRejectedFor = time.Minute
+)
+
+// watchCancels keeps a request open that returns when one of the holder's runs is cancelled. So a host learns of the
+// cancel at once, also while it writes nothing.
+func (r *renewer) watchCancels() {
+	for pause := cancelsAfter; ; {
+		if rejected := r.of.cancelsRejected.Load(); rejected != nil {
+			pause = max(pause, cancelsRejectedFor-time.Since(*rejected))
+		}
+		if sleep.For(r.ctx, pause) != nil {
+			return
+		}
+		runs, err := r.of.leases.cancels(r.ctx, r.holder, r.knownCancels())
+		if err != nil && !errors.Is(err, ErrUnavailable) && !errors.Is(err, ErrOutcomeUnknown) {
+			r.of.leases.log.DebugContext(r.ctx, "the request for cancels was rejected", "holder", r.holder, "error", err)
+			r.of.cancelsRejected.Store(new(time.Now()))
+		}
+		if pause = cancelsAfter; r.cancel(runs) {
+			pause = 0
+		}
+	}
+}
+
+// cancel tells the handles of these runs that somebody has requested their end. It reports whether one of the runs is
+// new.
+func (r *renewer) cancel(runs []Held) (news bool) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for _, run := range runs {
+		news = news || r.cancelled[run.RunID].IsZero()
+		r.cancelled[run.RunID] = time.Now()
+	}
+	for h := range r.members {
+		h.asked(!r.cancelled[h.run.RunID].IsZero())
+	}
+	return news
+}
+
+// knownCancels returns the runs that the cluster need not name again. A run without a handle stays among them for a
+// while, because it can still be open.
+func (r *renewer) knownCancels() []event.RunID {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for h := range r.members {
+		if !r.cancelled[h.run.RunID].IsZero() {
+			r.cancelled[h.run.RunID] = time.Now()
+		}
+	}
+	maps.DeleteFunc(r.cancelled, func(_ event.RunID, at time.Time) bool { return time.Since(at) > cancelsWait })
+	return slices.Collect(maps.Keys(r.cancelled))
+}
+
+// cancels returns the open runs of a holder whose end somebody has requested, except the known ones. It waits for the
+// first one.
+func (c *leases) cancels(ctx context.Context, holder event.HolderID, known []event.RunID) ([]Held, error) {
+	a, err := c.do(ctx, waitingCall("/v1/cancels", cancelsWait, func(waitMs int64) any {
+		return struct {
+			Holder event.HolderID `json:"holder"`
+			Known  []event.RunID  `json:"known,omitempty"`
+			WaitMs int64          `json:"waitMs"`
+		}{holder, known, waitMs}
+	}))
+	if err != nil {
+		return nil, err
+	}
+	var got struct{ Runs []Held }
+	err = decode(a, &got)
+	return got.Runs, err
+}

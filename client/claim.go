@@ -1,0 +1,104 @@
+package client
+
+import (
+	"cmp"
+	"context"
+	"crypto/rand"
+	"encoding/json"
+	"fmt"
+	"net/http"
+	"time"
+
+	"github.com/runlog/runlog/event"
+)
+
+// Claim asks the cluster for runs that are ready.
+type Claim struct {
+	Holder event.HolderID `json:"holder"` // required
+	// Agent selects the runs that were created with this name. Empty selects those without a name.
+	Agent event.AgentName `json:"agent,omitempty"`
+	// Prefix selects the runs whose thread id begins with it.
+	Prefix string `json:"prefix,omitempty"`
+	// Max is the largest number of runs in the answer, up to 1,000. A claim with 0 gets no run. It only tells the
+	// cluster that a host is alive, so that the ready runs keep waiting.
+	Max int `json:"max"`
+	// LeaseMs is the duration of the leases. 0 means the server's default.
+	LeaseMs int64 `json:"leaseMs,omitempty"`
+	// Wait is how long to wait for the first run, up to one minute. 0 means no waiting.
+	Wait time.Duration `json:"-"`
+	// TakeoverMs is the takeover window of the runs that have none. nil means one minute.
+	TakeoverMs *int64 `json:"takeoverMs,omitempty"`
+	// MaxTakeovers is how often in a row a run may crash its host without progress. After that, the cluster ends the
+	// run with the code too_many_takeovers. nil means 5.
+	MaxTakeovers *int `json:"maxTakeovers,omitempty"`
+	// IdempotencyKey identifies the claim. A claim with the same key gets the runs of the first one, whatever its Max
+	// and Wait are. If it is empty, the client uses a random key, so that its own retries are safe.
+	IdempotencyKey string `json:"-"`
+}
+
+// ClaimedRun is a run whose lease a claim has acquired.
+type ClaimedRun struct {
+	RunID    event.RunID     `json:"runId"`
+	ThreadID event.ThreadID  `json:"threadId"`
+	Agent    event.AgentName `json:"agent,omitempty"`
+	Epoch    event.Epoch     `json:"epoch"`
+	Tail     event.Offset    `json:"tail"`
+	// ExpiresInMs is the remaining time of the lease.
+	ExpiresInMs int64 `json:"expiresInMs"`
+	TakeoverMs  int64 `json:"takeoverMs"`
+	// Takeovers is how many crashes of hosts the cluster counts against the run.
+	Takeovers int `json:"takeovers"`
+	// Input is the RunAgentInput of the run, or {}. Messages are those of its branch, up to its question. The cluster
+	// leaves them out if they are large or take long to read. They are then nil: use [Client.Events] and [Client.Branch].
+	Input    json.RawMessage `json:"input,omitempty"`
+	Messages []Message       `json:"messages,omitempty"`
+
+	lease    event.Lease
+	acquired time.Time
+}
+
+// Claim acquires the leases of ready runs, oldest first. The result can be empty, also before the wait is over. The
+// caller must renew or release each lease; [Client.Hold] does the first. Most hosts should use Serve of package steps,
+// which is a loop of claims.
+//
+// After [ErrOutcomeUnknown], also if ctx has ended, the cluster may have given runs to the holder. Repeat the claim with
+// the same IdempotencyKey to get them. Otherwise their leases expire, and that counts as a crash of the host.
+//
+// Until all nodes support claims, the error is [ErrUpgradePending].
+func (c *leases) Claim(ctx context.Context, claim Claim) ([]ClaimedRun, error) {
+	r := waitingCall("/v1/claims", claim.Wait, func(waitMs int64) any {
+		return struct {
+			Claim
+			WaitMs int64 `json:"waitMs"`
+		}{claim, waitMs}
+	})
+	r.header = http.Header{"Idempotency-Key": {cmp.Or(claim.IdempotencyKey, rand.Text())}}
+	a, err := c.do(ctx, r)
+	if needsUpgrade(err) {
+		c.current.Store(c.next(c.current.Load(), 1))
+		err = ErrUpgradePending
+	}
+	var got struct{ Runs []ClaimedRun }
+	if err == nil {
+		err = decode(a, &got)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("claim runs for %s: %w", claim.Holder, err)
+	}
+	lease := event.Lease{Holder: claim.Holder, LeaseMs: cmp.Or(claim.LeaseMs, defaultLeaseMs), State: event.LeaseStateHeld}
+	for i := range got.Runs {
+		run := &got.Runs[i]
+		run.lease, run.acquired = lease, time.Now().Add(time.Duration(run.ExpiresInMs-lease.LeaseMs)*time.Millisecond)
+	}
+	return got.Runs, nil
+}
+
+// Hold returns the handle of a run that [Client.Claim] has returned, like [Client.Start]. It sends no request. So
+// Handle.Run has only what the claim has told, and its Open is nil.
+func (c *Client) Hold(ctx context.Context, claimed ClaimedRun) *Handle {
+	run := event.Run{
+		RunID: claimed.RunID, ThreadID: claimed.ThreadID, Agent: claimed.Agent, Status: event.StatusRunning,
+		Epoch: claimed.Epoch, Tail: claimed.Tail, Lease: &claimed.lease, TakeoverMs: &claimed.TakeoverMs,
+	}
+	return c.newHandle(ctx, run, claimed.acquired)
+}
