@@ -12,6 +12,7 @@ import (
 	"github.com/runlog/runlog/client"
 	"github.com/runlog/runlog/cmd/runlog/internal/supervise"
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/internal/test/await"
 )
 
 // TestHandleSurvivesRestarts is the first tier's test with real processes: this test binary is each of three nodes.
@@ -29,11 +30,11 @@ func TestHandleSurvivesRestarts(t *testing.T) {
 	if err := group.Ready(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	cl, err := client.New(client.Config{Servers: strings.Split(supervise.URLs(nodes, ","), ","), RetryFor: time.Minute})
+	cl, err := client.New(client.Config{Servers: strings.Split(supervise.URLs(nodes, ","), ","), RetryFor: await.Limit})
 	if err != nil {
 		t.Fatal(err)
 	}
-	h, err := cl.Start(t.Context(), client.NewRun{RunID: "r", Holder: "h", LeaseMs: 120_000})
+	h, err := cl.Start(t.Context(), client.NewRun{RunID: "r", Holder: "h", LeaseMs: 600_000})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -103,7 +104,7 @@ func (w *numbered) write() {
 
 func (w *numbered) readBack(n supervise.Node) {
 	w.t.Helper()
-	cl, err := client.New(client.Config{Servers: []string{n.URL()}, RetryFor: time.Minute})
+	cl, err := client.New(client.Config{Servers: []string{n.URL()}, RetryFor: await.Limit})
 	check(w.t, err)
 	page, err := cl.Events(w.t.Context(), "r", client.EventsQuery{Read: client.Read{Linearizable: true}})
 	check(w.t, err)

@@ -17,6 +17,7 @@ import (
 
 	"github.com/runlog/runlog/cmd/runlog/internal/supervise"
 	"github.com/runlog/runlog/internal/freeport"
+	"github.com/runlog/runlog/internal/test/await"
 )
 
 // TestMain lets this test binary act as the supervised program. The first argument selects what it does.
@@ -95,21 +96,21 @@ func start(t *testing.T, mode string, n int) (*supervise.Group, []supervise.Node
 }
 
 func bounded(t *testing.T) context.Context {
-	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
+	ctx, cancel := context.WithTimeout(context.Background(), await.Limit)
 	t.Cleanup(cancel)
 	return ctx
 }
 
-func pid(t *testing.T, n supervise.Node) int {
+// pid waits for the node's pid file. A node can be ready before the supervisor has written it.
+func pid(t *testing.T, n supervise.Node) (p int) {
 	t.Helper()
-	b, err := os.ReadFile(n.PIDPath())
-	if err != nil {
-		t.Fatal(err)
-	}
-	p, err := strconv.Atoi(strings.TrimSpace(string(b)))
-	if err != nil {
-		t.Fatal(err)
-	}
+	await.NoError(t, n.ID+" has a pid file", func() error {
+		b, err := os.ReadFile(n.PIDPath())
+		if err == nil {
+			p, err = strconv.Atoi(strings.TrimSpace(string(b)))
+		}
+		return err
+	})
 	return p
 }
 
@@ -144,16 +145,9 @@ func TestStop(t *testing.T) {
 // TestStopAtOnce: a process that is stopped before it handles signals also counts as stopped cleanly.
 func TestStopAtOnce(t *testing.T) {
 	t.Parallel()
-	g, nodes, r := start(t, "deaf", 2)
-	ctx := bounded(t)
+	g, nodes, _ := start(t, "deaf", 2)
 	for _, n := range nodes {
-		for _, err := os.Stat(n.PIDPath()); err != nil; _, err = os.Stat(n.PIDPath()) {
-			select {
-			case <-time.After(time.Millisecond): // poll
-			case <-ctx.Done():
-				t.Fatalf("%s was not started; reports %s", n.ID, r)
-			}
-		}
+		pid(t, n)
 	}
 	if err := g.Stop(); err != nil {
 		t.Error(err)
@@ -172,15 +166,7 @@ func TestDeath(t *testing.T) {
 	if err := syscall.Kill(first, syscall.SIGKILL); err != nil {
 		t.Fatal(err)
 	}
-	tick := time.NewTicker(10 * time.Millisecond)
-	defer tick.Stop()
-	for !strings.Contains(r.String(), "n1 died (signal: killed), restarting") {
-		select {
-		case <-tick.C:
-		case <-ctx.Done():
-			t.Fatalf("reports %s", r)
-		}
-	}
+	await.Value(t, "the death is reported", r.String, func(s string) bool { return strings.Contains(s, "n1 died (signal: killed), restarting") })
 	if err := g.NodeReady(ctx, "n1"); err != nil {
 		t.Fatal(err)
 	}
