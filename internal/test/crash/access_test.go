@@ -128,7 +128,8 @@ func (v *visitor) must(credential, request, body, member string, headers ...stri
 	return fmt.Sprint(o[member])
 }
 
-// TestEachRouteChecksGrants sends the requests of the contract's table to the leader and to a follower of a secure cluster.
+// TestEachRouteChecksGrants sends a request for each route, with three kinds of credentials,
+// to the leader and to a follower of a secure cluster.
 func TestEachRouteChecksGrants(t *testing.T) {
 	t.Parallel()
 	g, p := newSecureGroup(t, 3)
@@ -145,7 +146,8 @@ func TestEachRouteChecksGrants(t *testing.T) {
 	}
 }
 
-// row is a request with the expected statuses for the callers B, H and K of the contract.
+// row is a request with the expected statuses for three callers: a browser with a ticket for reading one thread, a host
+// with a ticket for one run, and a backend with the key of a tenant.
 type row struct {
 	request, body string
 	want          [3]string // "2xx or 409" has more than one
@@ -175,7 +177,7 @@ func checkTable(t *testing.T, v *visitor, root, x string) {
 	check := func(r row) {
 		t.Helper()
 		request, body := names.Replace(r.request), names.Replace(r.body)
-		for i, who := range []string{"B", "H", "K"} {
+		for i, who := range []string{"the browser", "the host", "the backend"} {
 			credential := callers[i]
 			if strings.Contains(request, "ticket=") {
 				credential = inURL[i]
