@@ -279,11 +279,11 @@ func TestShownTests(t *testing.T) {
 				continue
 			}
 			for _, folder := range folders.FindAllStringSubmatch(command[1], -1) {
-				names := testsOf(t, folder[1])
+				names := testsOf(t, folder[1], strings.Contains(command[1], "-tags e2e"))
 				for name := range strings.SplitSeq(strings.ReplaceAll(run[1], `\|`, "|"), "|") { // a table escapes it
 					name, _, _ = strings.Cut(name, "/")
 					if checked++; !regexp.MustCompile(`(?m)^func (?:Test|Fuzz)\w*` + strings.TrimPrefix(strings.TrimSuffix(name, "$"), "Test") + `\w*\(`).MatchString(names) {
-						t.Errorf("%s has go test run %s in %s, where there is none", path, name, folder[1])
+						t.Errorf("%s has go test run %s in %s, where there is none with these tags", path, name, folder[1])
 					}
 				}
 			}
@@ -294,15 +294,17 @@ func TestShownTests(t *testing.T) {
 	}
 }
 
-// testsOf returns the source of a package's tests.
-func testsOf(t *testing.T, folder string) (source string) {
+// testsOf returns the source of a package's tests in the first tier, or in the first two.
+func testsOf(t *testing.T, folder string, e2e bool) (source string) {
 	t.Helper()
 	files, err := filepath.Glob(filepath.Join(root, folder, "*_test.go"))
 	if err != nil {
 		t.Fatal(err)
 	}
 	for _, file := range files {
-		source += page(t, file)
+		if text := page(t, file); e2e || !strings.HasPrefix(text, "//go:build e2e") {
+			source += text
+		}
 	}
 	return source
 }
