@@ -14,7 +14,7 @@ import { stepsOf } from "./program.js";
  * @typedef {{ epoch: number, begin?: string, step?: string, cancelled?: string, [member: string]: unknown }} StepRecord
  */
 
-/** A host learns of a cancel when it renews its lease. If the lease has expired, the cluster ends the run without it. */
+/** If a host misses a cancel, it learns of it when it renews its lease. If the lease has expired, the cluster ends the run without it. */
 export const shortLeaseMs = 8000;
 
 /** The suite sends many thousands of requests, and `fetch` needs several times as long for each. */
@@ -41,14 +41,14 @@ export async function play(stage, test) {
 }
 
 export class Thread {
-  id = randomUUID();
   /** @type {Run[]} */
   runs = [];
   /** @type {Map<string, number>} */
   #calls = new Map();
 
-  /** @param {Stage} stage */
-  constructor(stage) {
+  /** @param {Stage} stage @param {string} [id] */
+  constructor(stage, id = randomUUID()) {
+    this.id = id;
     this.stage = stage;
   }
 
@@ -58,11 +58,11 @@ export class Thread {
     return `${label} ${this.#calls.get(label)}`;
   };
 
-  /** ask creates a run without a host. @param {{ resume?: object[], parentRunId?: string }} [options] */
-  async ask({ resume, parentRunId } = {}) {
+  /** ask creates a run without a host. @param {{ resume?: object[], parentRunId?: string, agent?: string, forwardedProps?: object }} [options] */
+  async ask({ resume, parentRunId, agent, forwardedProps } = {}) {
     const run = new Run(this, `${this.id}-${this.runs.length}`);
-    const input = { messages: resume ? [] : [{ id: `${run.id}-question`, role: "user", content: "Hello" }], resume };
-    await this.send("POST", "/v1/runs", { runId: run.id, threadId: this.id, takeoverMs: 600_000, input, parentRunId });
+    const input = { messages: resume ? [] : [{ id: `${run.id}-question`, role: "user", content: "Hello" }], resume, forwardedProps };
+    await this.send("POST", "/v1/runs", { runId: run.id, threadId: this.id, takeoverMs: 600_000, input, parentRunId, agent });
     this.runs.push(run);
     return run;
   }
@@ -165,8 +165,8 @@ export class Run {
     return job;
   }
 
-  cancel() {
-    return this.thread.send("POST", `/v1/runs/${this.id}/cancel`, { withinMs: 60_000 });
+  cancel(withinMs = 60_000) {
+    return this.thread.send("POST", `/v1/runs/${this.id}/cancel`, { withinMs });
   }
 
   /** ended waits for the end of the run, and checks its status. @param {string} status */
@@ -188,7 +188,7 @@ export class Run {
   }
 
   async describe() {
-    const told = this.jobs.map(({ process, messages }) => `  ${process.host}: ${messages.map((message) => Object.entries(message)
+    const told = this.jobs.map(({ process, messages }) => `  ${process?.host}: ${messages.map((message) => Object.entries(message)
       .flatMap(([name, value]) => (["id", "key", "messages"].includes(name) ? [] : [typeof value === "string" ? value : JSON.stringify(value)])).join(" ")).join("; ")}`);
     return [`run ${this.thread.runs.indexOf(this)}`, ...told, `  records: ${JSON.stringify(await this.records())}`].join("\n");
   }

@@ -3,6 +3,10 @@
 // The test and a process exchange lines of JSON. The test sends an Assignment with the number of its `job`,
 // `{ job, release: true }`, or `{ id, word }` as the answer to a message with an `id`. The process sends Messages.
 //
+// `{ job, serve }` makes the process serve with a new client, and `{ job, drain: { withinMs } }` drains that client. The process
+// says `draining` when no new step can start, and `done` when it serves no more. A run that it claims has its own `job` and its
+// `program` in `input.forwardedProps`.
+//
 // Starting a process costs more than a job. So jobs share processes, and one SIGKILL ends all jobs of a process.
 import { spawn } from "node:child_process";
 import { EventEmitter, once } from "node:events";
@@ -12,9 +16,10 @@ import { kill } from "../../js/tests/stage.js";
 /**
  * @import { Command, Host } from "./hosts.js"
  * @typedef {{ runId: string, program: import("./program.js").Program, leaseMs: number, maxTakeovers: number }} Assignment
+ * @typedef {{ agent?: string, prefix: string, concurrency: number, leaseMs: number, maxTakeovers: number }} Service
  *
  * @typedef {object} Message
- * @property {"called" | "began" | "gate" | "stopped" | "got" | "chose" | "history" | "done"} kind
+ * @property {"called" | "began" | "gate" | "stopped" | "got" | "chose" | "history" | "draining" | "done"} kind
  * @property {string} label of the instruction
  * @property {number} id began, gate: the host waits for an answer
  * @property {number} epoch called: the agent was called
@@ -45,12 +50,12 @@ export class Job {
 
   /**
    * @param {number} number
-   * @param {HostProcess} process
+   * @param {HostProcess | undefined} process it is not known before a host has claimed the run
    * @param {(label: string) => string} nextWord
    */
   constructor(number, process, nextWord) {
     this.number = number;
-    this.process = process;
+    this.process = /** @type {HostProcess} */ (process);
     this.#nextWord = nextWord;
   }
 
@@ -84,7 +89,7 @@ export class Job {
     for (let silent = false; ; ) {
       const value = is();
       if (value) return value;
-      if (silent || this.all("done").length > 0) throw new Error(`${this.process.host} did not get to ${what}`);
+      if (silent || this.all("done").length > 0) throw new Error(`${this.process?.host ?? "a host"} did not get to ${what}`);
       silent = await once(this.#changes, "message", { signal: AbortSignal.timeout(patienceMs) }).then(() => false, () => true);
     }
   }
@@ -117,6 +122,11 @@ export class Job {
   release() {
     this.process.send({ job: this.number, release: true });
   }
+
+  /** @param {number} withinMs */
+  drain(withinMs) {
+    this.process.send({ job: this.number, drain: { withinMs } });
+  }
 }
 
 /** HostProcess is one process of a host. */
@@ -126,14 +136,16 @@ class HostProcess {
   /** The jobs that are not ready for the kill. @type {Set<Job>} */
   living = new Set();
 
-  /** @param {Host} host @param {Command} command @param {string[]} urls */
-  constructor(host, { program, args, env }, urls) {
+  /** @param {Host} host @param {Command} command @param {string[]} urls @param {Map<number, Job>} claimable */
+  constructor(host, { program, args, env }, urls, claimable) {
     this.host = host;
     this.child = spawn(program, [...args, ...urls], { stdio: ["pipe", "pipe", "inherit"], env: { ...process.env, ...env } });
     this.child.stdin.on("error", () => {}); // an answer can cross the kill
     createInterface(this.child.stdout).on("line", (line) => {
       const { job, ...message } = JSON.parse(line);
-      this.jobs.get(job)?.receive(message);
+      const claimed = claimable.get(job);
+      if (claimed) claimed.process = this;
+      (claimed ?? this.jobs.get(job))?.receive(message);
     });
     this.closed = once(this.child, "close").then(([code, signal]) => {
       for (const job of this.living) job.receive(/** @type {Message} */ ({ kind: "done", status: `the process has ended with ${code ?? signal}` }));
@@ -166,6 +178,8 @@ export class Processes {
   #all = [];
   /** The processes that take jobs, by host and fate. @type {Map<string, HostProcess>} */
   #taking = new Map();
+  /** The jobs of the runs that any process may claim. @type {Map<number, Job>} */
+  #claimable = new Map();
   #jobs = 0;
 
   /** @param {Record<string, Command>} commands @param {string[]} urls */
@@ -177,13 +191,13 @@ export class Processes {
   /**
    * @param {Host} host
    * @param {Fate} fate
-   * @param {Assignment} assignment
+   * @param {Assignment | { serve: Service }} assignment
    * @param {(label: string) => string} nextWord
    */
   assign(host, fate, assignment, nextWord) {
     let process = this.#taking.get(`${host} ${fate}`);
     if (!process || process.child.killed || process.child.exitCode !== null || fate === "alone") {
-      process = new HostProcess(host, this.#commands[host], this.#urls);
+      process = new HostProcess(host, this.#commands[host], this.#urls, this.#claimable);
       this.#all.push(process);
       this.#taking.set(`${host} ${fate}`, process);
     }
@@ -191,6 +205,18 @@ export class Processes {
     process.jobs.set(job.number, job);
     process.living.add(job);
     process.send({ job: job.number, ...assignment });
+    return job;
+  }
+
+  /** @param {Host} host @param {Fate} fate @param {Service} serve */
+  serve(host, fate, serve) {
+    return this.assign(host, fate, { serve }, () => "");
+  }
+
+  /** expect returns the job of a run that a host will claim. @param {(label: string) => string} nextWord */
+  expect(nextWord) {
+    const job = new Job(++this.#jobs, undefined, nextWord);
+    this.#claimable.set(job.number, job);
     return job;
   }
 

@@ -12,6 +12,7 @@ import { allLanguages, buildHosts } from "./hosts.js";
 import { play } from "./play.js";
 import { Processes } from "./processes.js";
 import { playRandom } from "./random.js";
+import { Office, servings } from "./serving.js";
 import { stops } from "./stops.js";
 import { orderOf, playTakeover, takeovers } from "./takeovers.js";
 
@@ -19,6 +20,8 @@ import { orderOf, playTakeover, takeovers } from "./takeovers.js";
 
 const { STEPS_LANGUAGES, STEPS_SEEDS = "20", STEPS_PAIRS, STEPS_LATER } = process.env;
 const languages = allLanguages.filter((language) => STEPS_LANGUAGES?.includes(language) ?? true);
+/** The languages whose hosts can serve. */
+const serving = ["JavaScript"];
 
 /** @type {(language: Language) => Host} */
 const old = (language) => `old ${language}`;
@@ -58,6 +61,12 @@ describe("steps", { concurrency: true }, () => {
       for (const [name, scenario] of Object.entries(deploys).filter(([, scenario]) => waits(scenario))) {
         if (inFull(first, next) || name === "a step is renamed") it(`${first}, then ${next}: ${name}`, () => playDeploy(stage, scenario, first, next));
       }
+    }
+  });
+
+  describe("a host that serves", { concurrency: 6 }, () => {
+    for (const [name, test] of Object.entries(servings)) {
+      for (const language of languages.filter((it) => serving.includes(it))) it(`${language} serves: ${name}`, () => play(stage, (thread) => test(new Office(thread, language))));
     }
   });
 

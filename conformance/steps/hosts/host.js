@@ -15,6 +15,8 @@ const questions = new Map();
 const releases = new Map();
 /** By their option maxTakeovers. @type {Record<number, import("../../../js/index.js").Runlog>} */
 const clients = {};
+/** The clients that serve, by their jobs. @type {Map<number, import("../../../js/index.js").Runlog>} */
+const servers = new Map();
 
 /** @param {number} job @param {string} kind @param {object} details */
 const tell = (job, kind, details) => console.log(JSON.stringify({ job, kind, ...details }));
@@ -110,9 +112,29 @@ async function record({ job, runId, program, leaseMs, maxTakeovers }) {
   tell(job, "done", { status, error: error && String(error) });
 }
 
+/** @param {{ job: number, serve: import("../processes.js").Service }} service */
+async function serve({ job, serve: { leaseMs, maxTakeovers, ...options } }) {
+  const log = runlog(process.argv.slice(3), { leaseMs, maxTakeovers });
+  servers.set(job, log);
+  await log.serve((run) => {
+    const { job: claimed, program } = run.input.forwardedProps;
+    tell(claimed, "called", { epoch: run.epoch });
+    return new Agent(claimed, run).perform(program);
+  }, options);
+  tell(job, "done", { status: "served" });
+}
+
+/** @param {{ job: number, drain: { withinMs: number } }} message */
+function drain({ job, drain: options }) {
+  void servers.get(job)?.drain(options);
+  tell(job, "draining", {});
+}
+
 for await (const line of createInterface(process.stdin)) {
   const message = JSON.parse(line);
   if (message.program) void record(message);
+  else if (message.serve) void serve(message);
+  else if (message.drain) drain(message);
   else if (message.release) releases.get(message.job)?.abort();
   else questions.get(message.id)?.(message.word);
 }
