@@ -1,6 +1,6 @@
 // Package client talks to a runlog cluster over HTTP. It appends events, follows runs and reads their
 // transcripts, tool calls and states. Package [github.com/runlog/runlog/client/steps] runs an agent so that
-// another host can continue it.
+// another host can continue it. Its Serve is a loop of [Client.Claim], which gets the runs that wait for a host.
 //
 // A [Client] knows several servers and uses them as one, because any node can answer any request. It stays with
 // the server that answered last and moves to the next one when a request fails. When it retries depends on what

@@ -39,7 +39,7 @@ func History(ctx context.Context) (c Conversation, err error) {
 	}
 	x := s.execution
 	err = x.writer.retry(func(ctx context.Context) (err error) {
-		c, err = readConversation(ctx, x.handle.Client(), x.handle.Run())
+		c, err = readConversation(ctx, x.handle.Client(), x.handle.Run(), x.claimed)
 		return err
 	})
 	if err != nil {
@@ -80,13 +80,17 @@ func (c *Conversation) addResult(o *origin) {
 	}
 }
 
-func readConversation(ctx context.Context, c *client.Client, run event.Run) (Conversation, error) {
+// readConversation reads what the claim has not told. claimed can be nil.
+func readConversation(ctx context.Context, c *client.Client, run event.Run, claimed *client.ClaimedRun) (Conversation, error) {
 	fresh := client.Read{Linearizable: true}
-	branch, err := c.Branch(ctx, run.RunID, client.View{At: new(event.Offset(1)), Read: fresh})
+	thread, err := c.Thread(ctx, run.ThreadID, client.ThreadQuery{Limit: 1, Messages: new(0), Read: fresh})
 	if err != nil {
 		return Conversation{}, err
 	}
-	thread, err := c.Thread(ctx, run.ThreadID, client.ThreadQuery{Limit: 1, Messages: new(0), Read: fresh})
+	if claimed != nil && claimed.Messages != nil && len(claimed.Input) > len("{}") && len(thread.Interrupts) == 0 {
+		return Conversation{Messages: slices.Clone(claimed.Messages), Input: claimed.Input}, nil
+	}
+	branch, err := c.Branch(ctx, run.RunID, client.View{At: new(event.Offset(1)), Read: fresh})
 	if err != nil {
 		return Conversation{}, err
 	}

@@ -15,7 +15,10 @@ var errReturned = errors.New("steps: the agent has returned, so no step can begi
 
 // execution is the work of one host on one run.
 type execution struct {
+	config  Config
+	host    context.Context // the one that the program has passed
 	handle  *client.Handle
+	claimed *client.ClaimedRun // nil if the program has acquired the run itself
 	writer  *writer
 	journal *journal // nil until it is read. Then it does not change
 	earlier *earlierRuns
@@ -23,13 +26,14 @@ type execution struct {
 	mu       sync.Mutex
 	idle     sync.Cond // signalled when running becomes 0
 	running  int       // steps that were called and have not returned
+	heldBack int       // those of them that a drain does not let start
 	closed   bool      // no step can begin
 	attempts int
 	calls    []string // the ids of the calls whose tools run, or ran when the work was stopped
 }
 
-func newExecution(ctx context.Context, h *client.Handle, stop context.CancelCauseFunc) *execution {
-	x := &execution{handle: h, writer: newWriter(ctx, h, stop)}
+func newExecution(host context.Context, c Config, w *writer, claimed *client.ClaimedRun) *execution {
+	x := &execution{config: c, host: host, handle: w.handle, claimed: claimed, writer: w}
 	x.idle.L = &x.mu
 	return x
 }
@@ -82,6 +86,7 @@ func (x *execution) exit() {
 	if x.running--; x.running == 0 {
 		x.idle.Broadcast()
 	}
+	x.stopIfDrained()
 }
 
 // wait waits until no step runs, and then allows no more.
@@ -135,6 +140,9 @@ func (x *execution) fail(e event.RunError, why error) error {
 	return why
 }
 
+// stoppedByHost reports whether the program or a drain has stopped the work, and not an error.
+func (x *execution) stoppedByHost() bool { return x.host.Err() != nil || x.config.draining() }
+
 // leave ends the work on a run after it was stopped. It returns the result of Run.
 func (x *execution) leave(why error) error {
 	h := x.handle
@@ -153,6 +161,11 @@ func (x *execution) leave(why error) error {
 		// Without a lease, the cluster ends the run at once and gives each open call a result. If the release fails, it
 		// does so when the time of the cancel is over.
 		_ = h.Release(ctx, new(int64(0)))
+		return why
+	}
+	if x.claimed != nil && !x.stoppedByHost() {
+		// After a release, the next claim would get the run at once, and fail in the same way. An expired lease makes a
+		// pause, and the cluster ends the run if that happens too often.
 		return why
 	}
 	if x.journal != nil { // otherwise the cluster may be too old for step records

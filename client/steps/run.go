@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"sync"
+	"time"
 
 	"github.com/runlog/runlog/client"
 	"github.com/runlog/runlog/event"
@@ -18,6 +20,12 @@ type Config struct {
 	// fails with the code too_many_takeovers, and the agent is not called. So an agent that crashes its host cannot
 	// crash all hosts. A takeover after a release does not count. 0 means 5, and a negative number allows none.
 	MaxTakeovers int
+	// Drain starts a planned stop when it is closed, for example by SIGTERM. Running steps finish, and their results are
+	// stored. No new step starts, except inside a running one. When the agent only waits for new steps, its context ends
+	// with [ErrDrained], and the run is released. An agent that returns before that ends its run as usual.
+	Drain <-chan struct{}
+	// DrainWithin limits a drain. After this time, the agent is stopped wherever it is. 0 means 25 s.
+	DrainWithin time.Duration
 }
 
 // Run is [Config.Run] with the defaults.
@@ -39,21 +47,31 @@ func Run(ctx context.Context, h *client.Handle, agent func(context.Context) erro
 //   - [client.ErrCancelRequested]: somebody has cancelled it.
 //   - [event.ErrFenced]: another host has it.
 //   - [event.ErrRunEnded] or [event.ErrRunDeleted]: the cluster has ended it.
-//   - [client.ErrReleased]: ctx or the context of h has ended, or the cluster has rejected this host. Another host can
-//     continue at once. The error also wraps the cause.
+//   - [client.ErrReleased]: ctx or the context of h has ended, the host has drained, or the cluster has rejected this
+//     host. Another host can continue at once. The error also wraps the cause.
 //
 // After any other error, the run could not be released. Another host can continue when the lease has expired.
 func (c Config) Run(ctx context.Context, h *client.Handle, agent func(context.Context) error) error {
+	return c.run(ctx, h, nil, agent)
+}
+
+// run implements Run. claimed is nil, unless h comes from a claim. The cluster then counts the takeovers.
+func (c Config) run(host context.Context, h *client.Handle, claimed *client.ClaimedRun, agent func(context.Context) error) error {
 	defer h.Close()
-	ctx, stop := context.WithCancelCause(ctx)
+	var drain sync.WaitGroup
+	defer drain.Wait()
+	ctx, stop := context.WithCancelCause(host)
 	defer stop(nil)
+	if c.Drain != nil {
+		drain.Go(func() { c.limitDrain(ctx, stop) })
+	}
 	defer context.AfterFunc(h.Context(), func() { stop(context.Cause(h.Context())) })()
 
-	x := newExecution(ctx, h, stop)
+	x := newExecution(host, c, newWriter(ctx, h, stop), claimed)
 	if err := x.prepare(); err != nil {
 		return x.leave(err)
 	}
-	if n := x.journal.takeovers(h.Epoch()); n > c.maxTakeovers() {
+	if n := x.journal.takeovers(h.Epoch()); claimed == nil && n > c.maxTakeovers() {
 		text := fmt.Sprintf("The run was taken over %d times in a row, and no step finished.", n)
 		return x.fail(event.RunError{Message: text, Code: "too_many_takeovers"}, ErrTooManyTakeovers)
 	}

@@ -59,10 +59,13 @@ func (t task) finish(ctx context.Context, fn work) (record, error) {
 	if err := t.outer.catchUp(); err != nil {
 		return record{}, err
 	}
-	if t.repeat || t.past.begins == 0 {
-		return t.attempt(ctx, begin, fn)
+	if !t.repeat && t.past.begins > 0 {
+		return t.interrupt(begin)
 	}
-	return t.interrupt(begin)
+	if err := t.outer.admit(); err != nil {
+		return record{}, err
+	}
+	return t.attempt(ctx, begin, fn)
 }
 
 // adopt stores the outcome that the step has had in an earlier run. The call of a tool has its result already.

@@ -1,0 +1,59 @@
+package steps
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"time"
+
+	"github.com/runlog/runlog/internal/sleep"
+)
+
+// ErrDrained is the cause of the agent's ended context when a drain has stopped its work; see [Config].
+var ErrDrained = errors.New("the host is draining")
+
+// defaultDrainWithin is a little less than the 30 s that Kubernetes waits after SIGTERM.
+const defaultDrainWithin = 25 * time.Second
+
+// limitDrain stops the work when a drain has used up its time. It returns when ctx ends.
+func (c Config) limitDrain(ctx context.Context, stop context.CancelCauseFunc) {
+	select {
+	case <-c.Drain:
+		if sleep.For(ctx, cmp.Or(c.DrainWithin, defaultDrainWithin)) == nil {
+			stop(ErrDrained)
+		}
+	case <-ctx.Done():
+	}
+}
+
+func (c Config) draining() bool {
+	select {
+	case <-c.Drain:
+		return true
+	default:
+		return false
+	}
+}
+
+// admit returns nil if the function of a step in this scope may start. During a drain, only a step inside another step
+// may, because the outer one could not finish without it. Any other step waits here until the work has stopped. It does
+// not return earlier, because the agent would then go on without its result.
+func (s *scope) admit() error {
+	x := s.execution
+	if s.parent != nil || !x.config.draining() {
+		return nil
+	}
+	x.mu.Lock()
+	x.heldBack++
+	x.stopIfDrained()
+	x.mu.Unlock()
+	<-x.writer.ctx.Done()
+	return x.writer.stopped()
+}
+
+// stopIfDrained stops the work if the drain holds back all steps that were called. The caller holds x.mu.
+func (x *execution) stopIfDrained() {
+	if x.heldBack > 0 && x.heldBack == x.running {
+		x.writer.stop(ErrDrained)
+	}
+}

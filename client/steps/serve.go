@@ -1,0 +1,230 @@
+package steps
+
+import (
+	"cmp"
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"log/slog"
+	"os"
+	"sync"
+	"time"
+
+	"github.com/runlog/runlog/client"
+	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/internal/sleep"
+)
+
+// Agent answers one run for [Host.Serve]. It finds the question in its [History]. run has the ids and the epoch.
+type Agent func(ctx context.Context, run event.Run) error
+
+// Host says which runs a process answers, and how many at once. The zero value has the defaults.
+type Host struct {
+	// Config applies to each run. A drain also ends the claims.
+	Config
+	// Agent selects the runs that were created with this name. Empty selects those without a name.
+	Agent event.AgentName
+	// Prefix selects the runs whose thread id begins with it.
+	Prefix string
+	// Concurrency is the largest number of runs at once. 0 means 1,000.
+	Concurrency int
+	// Idle makes Serve return after this time without a run. It is for hosts that scale to zero. 0 means never.
+	Idle time.Duration
+	// Holder names the host in the leases. No other process may use it at the same time. Empty means the name of the
+	// machine with a random ending.
+	Holder event.HolderID
+	// LeaseMs is how long a run waits after a crash of this host. 0 means the server's default.
+	LeaseMs int64
+	// TakeoverMs is the takeover window of the runs that have none. nil means one minute.
+	TakeoverMs *int64
+	// OnEnd is called when the work on a run has ended, from several goroutines. [Config.Run] describes err. If OnEnd
+	// is nil, failures go to the Logger.
+	OnEnd func(run event.Run, err error)
+	// Logger gets warnings. nil means [slog.Default].
+	Logger *slog.Logger
+}
+
+// Serve is [Host.Serve] with the defaults.
+func Serve(ctx context.Context, c *client.Client, agent Agent) error {
+	return Host{}.Serve(ctx, c, agent)
+}
+
+// Serve claims the runs that were created for a host to answer, and works on each one like [Config.Run]. This includes
+// the runs of hosts that have died or stopped. Serve waits while the cluster cannot be reached, or has an older version.
+//
+// Serve returns when all of its agents have returned, and
+//
+//   - ctx has ended. The agents are stopped at once, and their runs are released. The result is nil;
+//   - a drain has ended, or the host was idle. The result is nil;
+//   - the cluster has rejected a claim, or did not answer until the idle time was over. The result is that error.
+func (h Host) Serve(ctx context.Context, c *client.Client, agent Agent) error {
+	if h.Concurrency < 0 || h.Idle < 0 {
+		return errors.New("steps: Concurrency and Idle must not be negative")
+	}
+	h.Concurrency, h.Holder, h.Logger = cmp.Or(h.Concurrency, maxClaimed), cmp.Or(h.Holder, newHolder()), cmp.Or(h.Logger, slog.Default())
+	s := &serving{Host: h, client: c, agent: agent, places: newPlaces(h.Concurrency)}
+	defer s.goroutines.Wait()
+	claiming, stop := context.WithCancel(ctx)
+	defer stop()
+	s.goroutines.Go(func() {
+		select {
+		case <-h.Drain:
+			stop()
+		case <-claiming.Done():
+		}
+	})
+	return s.claimAll(claiming, func(run client.ClaimedRun) { s.begin(ctx, run) })
+}
+
+func newHolder() event.HolderID {
+	name, _ := os.Hostname() // the random part is enough
+	return event.HolderID(fmt.Sprintf("%.64s-%.10s", cmp.Or(name, "go"), rand.Text()))
+}
+
+const (
+	// maxClaimed is the most runs that one claim may ask for.
+	maxClaimed = 1000
+	// claimWait is how long a node may hold one claim. A node that hangs delays the host by this time.
+	claimWait = 10 * time.Second
+	// fullAfter is how long a host is full before it says so. A short run then costs no further request.
+	fullAfter = 100 * time.Millisecond
+	// emptyPause is the least time from the start of a claim without a run to the next claim.
+	emptyPause = 20 * time.Millisecond
+)
+
+// serving is the state of one call of Serve.
+type serving struct {
+	Host
+	client     *client.Client
+	agent      Agent
+	places     *places
+	goroutines sync.WaitGroup
+}
+
+func (s *serving) newClaim() client.Claim {
+	return client.Claim{
+		Holder: s.Holder, Agent: s.Agent, Prefix: s.Prefix, LeaseMs: s.LeaseMs, TakeoverMs: s.TakeoverMs,
+		MaxTakeovers: new(s.maxTakeovers()), IdempotencyKey: rand.Text(),
+	}
+}
+
+// claimAll claims runs until ctx ends, the host is idle, or the cluster rejects a claim.
+func (s *serving) claimAll(ctx context.Context, begin func(client.ClaimedRun)) error {
+	for !s.draining() && s.awaitPlace(ctx) {
+		began := time.Now()
+		runs, err := s.claim(ctx)
+		for _, run := range runs {
+			begin(run)
+		}
+		switch {
+		case ctx.Err() != nil:
+			return nil
+		case err != nil || s.isIdle():
+			return err
+		case len(runs) == 0:
+			_ = sleep.For(ctx, emptyPause-time.Since(began)) // the loop ends with ctx
+		}
+	}
+	return nil
+}
+
+// claim makes one claim, and repeats it until the cluster answers. If it gives up, it leaves no run to this host.
+func (s *serving) claim(ctx context.Context) ([]client.ClaimedRun, error) {
+	claim := s.newClaim()
+	claim.Max = min(s.places.free(), maxClaimed)
+	unknown := false // an attempt may have got runs
+	for warned := false; ; warned = true {
+		claim.Wait = s.wait()
+		runs, err := s.client.Claim(ctx, claim)
+		if err == nil && (ctx.Err() != nil || s.draining()) {
+			s.release(ctx, runs)
+			return nil, nil
+		}
+		if err == nil {
+			return runs, nil
+		}
+		unknown = unknown || errors.Is(err, client.ErrOutcomeUnknown)
+		if !warned && isTransient(err) && ctx.Err() == nil {
+			s.Logger.WarnContext(ctx, "runlog: the host gets no runs, and keeps trying", "error", err)
+		}
+		if !isTransient(err) || s.isIdle() || sleep.For(ctx, retryPause) != nil {
+			if unknown {
+				s.withdraw(ctx, claim)
+			}
+			return nil, err
+		}
+	}
+}
+
+// wait returns how long the next claim may wait. The claim ends in time for an idle host to return.
+func (s *serving) wait() time.Duration {
+	idle, empty := s.places.emptyFor()
+	switch {
+	case s.Idle == 0:
+		return claimWait
+	case empty:
+		return min(claimWait, max(s.Idle-idle, 0))
+	}
+	return min(claimWait, max(s.Idle, retryPause))
+}
+
+func (s *serving) isIdle() bool {
+	idle, empty := s.places.emptyFor()
+	return s.Idle > 0 && empty && idle >= s.Idle
+}
+
+// withdraw ends a claim whose answer has not arrived, and releases its runs.
+func (s *serving) withdraw(ctx context.Context, claim client.Claim) {
+	claim.Max, claim.Wait = 0, 0
+	runs, _ := s.client.Claim(context.WithoutCancel(ctx), claim) // after an error, the leases expire
+	s.release(ctx, runs)
+}
+
+// release gives back runs on which the host has not begun to work.
+func (s *serving) release(ctx context.Context, runs []client.ClaimedRun) {
+	for _, run := range runs {
+		s.goroutines.Go(func() {
+			_ = s.client.Release(context.WithoutCancel(ctx), run.RunID, run.Epoch, nil) // after an error, the lease expires
+		})
+	}
+}
+
+// awaitPlace waits until the host can take a run. It returns false if ctx has ended.
+func (s *serving) awaitPlace(ctx context.Context) bool {
+	if s.places.free() == 0 {
+		full, stop := context.WithCancel(ctx)
+		defer stop()
+		s.goroutines.Go(func() { s.showAlive(full) })
+		s.places.await(ctx)
+	}
+	return ctx.Err() == nil
+}
+
+// showAlive claims no runs until ctx ends. The cluster then knows that the ready runs have a host, and does not end them.
+func (s *serving) showAlive(ctx context.Context) {
+	for sleep.For(ctx, fullAfter) == nil {
+		claim := s.newClaim()
+		claim.Wait = claimWait
+		_, _ = s.client.Claim(ctx, claim) // the next claim for runs reports an error
+	}
+}
+
+// begin works on a run in the background.
+func (s *serving) begin(ctx context.Context, claimed client.ClaimedRun) {
+	h := s.client.Hold(context.WithoutCancel(ctx), claimed) // the lease is needed until the run is released
+	ctx, stop := context.WithCancelCause(ctx)
+	p := s.places.take(h.Run(), stop)
+	s.goroutines.Go(func() {
+		defer s.places.leave(p)
+		defer stop(nil)
+		p.awaitTurn()
+		err := s.run(ctx, h, &claimed, func(ctx context.Context) error { return s.agent(ctx, h.Run()) })
+		switch {
+		case s.OnEnd != nil:
+			s.OnEnd(h.Run(), err)
+		case err != nil && !isLost(err) && !errors.Is(err, client.ErrReleased) && !errors.Is(err, client.ErrCancelRequested):
+			s.Logger.WarnContext(ctx, "runlog: the work on a run has failed", "run", claimed.RunID, "error", err)
+		}
+	})
+}
