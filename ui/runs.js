@@ -6,11 +6,12 @@ import { followChanges, soon } from "./node/changes.js";
 import { get } from "./node/request.js";
 import { lasted } from "./run/imported.js";
 import { named, summaryCells, summaryHeads } from "./summary.js";
-import { ago, duration, epochMark, number, pill, roughly } from "./text/words.js";
+import { ago, duration, epochMark, number, roughly } from "./text/words.js";
+import { agentLink, status, waitDetail, waits } from "./waiting.js";
 
 /** @import { Frame, Run } from "./types.d.ts" */
 
-const filters = ["status", "lease", "holder", "threadId", "prefix"];
+const filters = ["status", "lease", "holder", "threadId", "prefix", "wait", "agent"];
 const statuses = ["running", "waiting", "completed", "failed", "lost", "cancelled"];
 const most = 100;
 
@@ -59,10 +60,12 @@ export async function open(frame) {
     <div class="bar"><h1>Runs</h1>
       <div class="choices" role="group" aria-label="Status">${["", ...statuses].map((s) => html`<button aria-pressed=${String((query.get("status") ?? "") === s)}
         @click=${() => filter("status", s)}>${s || "all"}</button>`)}</div>
+      <select aria-label="Waits for" @change=${(/** @type {Event} */ e) => filter("wait", /** @type {HTMLSelectElement} */ (e.target).value)}>
+        <option value="">Waits for…</option>${Object.entries(waits).map(([value, words]) => html`<option value=${value} ?selected=${query.get("wait") === value}>Waits for ${words}</option>`)}</select>
       <input aria-label="Run id begins with" placeholder="Run id begins with…" .value=${query.get("prefix") ?? ""}
         @input=${(/** @type {InputEvent} */ e) => filter("prefix", /** @type {HTMLInputElement} */ (e.target).value)}>
       <span class="space"></span>${copyCurl(() => curl(path()))}</div>
-    ${["threadId", "holder", "lease"].map((name) => query.get(name) ? html`<p class="filter">Only ${{ threadId: "thread", holder: "holder", lease: "lease" }[name]}
+    ${["threadId", "holder", "lease", "agent"].map((name) => query.get(name) ? html`<p class="filter">Only ${name === "threadId" ? "thread" : name}
       <b>${query.get(name)}</b> <button class="quiet" @click=${() => filter(name, "")}>Show all</button></p>` : nothing)}
     ${runs.length > 0 ? html`<table class="list" aria-label="Runs">
       <thead><tr><th scope="col">Run</th><th scope="col">Status</th><th scope="col" class="wider">Holder</th>${summaryHeads}<th scope="col" class="number wider">Events</th><th scope="col" class="number wide">Lasted</th><th scope="col">Last event</th></tr></thead>
@@ -86,14 +89,14 @@ export async function open(frame) {
 
 /** @param {Run} r @param {boolean} changed */
 function row(r, changed) {
-  const quiet = Date.now() - r.updatedAt, lease = r.lease, ms = lasted(r, Date.now());
+  const quiet = Date.now() - r.updatedAt, lease = r.lease, ms = lasted(r, Date.now()), detail = waitDetail(r);
   return html`<tr data-run-id=${r.runId} data-status=${r.status} data-changed=${String(changed)}>
-    ${named(`/ui/runs/${encodeURIComponent(r.runId)}`, r.runId, r.summary, r.threadId === r.runId ? nothing
-      : html`<a class="thread" href="/ui/threads/${encodeURIComponent(r.threadId)}" aria-label="Thread ${r.threadId}">${r.threadId}</a>`)}
-    <td>${pill(r.status)}</td>
+    ${named(`/ui/runs/${encodeURIComponent(r.runId)}`, r.runId, r.summary, html`${r.threadId === r.runId ? nothing
+      : html`<a class="thread" href="/ui/threads/${encodeURIComponent(r.threadId)}" aria-label="Thread ${r.threadId}">${r.threadId}</a>`}${agentLink(r)}`)}
+    <td>${status(r)}${detail ? html`<span class="below detail" title=${detail}>${detail}</span>` : nothing}</td>
     <td class="ids wider">${lease ? html`${epochMark(r.epoch)} ${lease.holder}${r.ended || lease.state === "held" ? nothing : html` <b class="warn">${lease.state === "lapsed" ? "expired" : lease.state}</b>`}` : html`<span class="dim">–</span>`}</td>
     ${summaryCells(r.summary)}
     <td class="number wider">${number(r.tail)}</td>
     <td class="number wide">${ms === undefined ? html`<span class="dim">–</span>` : duration(ms)}</td>
-    <td>${!r.ended && quiet >= silent ? html`<span class="warn">silent for ${roughly(quiet)}</span>` : ago(r.updatedAt)}</td></tr>`;
+    <td>${!r.ended && !r.wait && quiet >= silent ? html`<span class="warn">silent for ${roughly(quiet)}</span>` : ago(r.updatedAt)}</td></tr>`;
 }

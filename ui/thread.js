@@ -10,7 +10,8 @@ import { questions } from "./questions.js";
 import { transcript } from "./run/transcript.js";
 import { EndKeeper } from "./scroll.js";
 import { named } from "./summary.js";
-import { ago, count, number, pill } from "./text/words.js";
+import { ago, count, number } from "./text/words.js";
+import { queue, status } from "./waiting.js";
 
 /** @import { Frame, Run, Summary, Thread } from "./types.d.ts" */
 
@@ -31,6 +32,7 @@ export async function open(frame) {
     cursor = events[events.length - 1].id;
     again();
   }, frame.live).catch(frame.fail);
+  setInterval(() => thread.activeRun?.wait && again(), 3000); // no event tells that a run is ready or has got a host
 
   const scroll = new EndKeeper(() => wide.matches ? document.querySelector(".transcript") : document.scrollingElement, frame.draw);
   scroll.atEnd = wide.matches;
@@ -44,7 +46,7 @@ export async function open(frame) {
     const run = /** @type {Run} */ ({ ended: !thread.activeRun, tail: 0 }), pending = thread.interrupts.filter((i) => i.status === "pending");
     const known = summaries.want(thread.runs.map((r) => r.runId + r.status).join()); // they are read again when a run begins or ends
     return html`<section class="run" data-thread-id=${frame.id}>
-      <div class="bar"><h1>${frame.id}</h1>${thread.activeRun ? pill("running") : nothing}<span class="space"></span>
+      <div class="bar"><h1>${frame.id}</h1>${thread.activeRun ? status(thread.activeRun) : nothing}<span class="space"></span>
         ${downloadMarkdown(frame, `${path}/markdown`, frame.id)}${copyCurl(() => curl(path))}</div>
       <div class="now"><p class="dim">${known?.complete ? totals([...known.byRun.values()]) : nothing}
         <a href="/ui/stats?${new URLSearchParams({ threadId: frame.id, last: "all" })}">By tool and model</a></p></div>
@@ -52,11 +54,12 @@ export async function open(frame) {
       <div class="columns" data-tab="thread">
         <div class="transcript" role="log" aria-live="off" aria-label="Transcript" tabindex="0">
           ${transcript({ messages: thread.messages, omitted: thread.messagesOmitted ?? 0, tools: [], run, now: Date.now(), more })}
+          ${queue(thread.queued ?? [])}
           ${scroll.atEnd ? nothing : html`<button class="newest" @click=${() => { scroll.atEnd = true; frame.draw(); }}>↓ Newest</button>`}</div>
         <div class="panel"><table class="list" aria-label="Runs">
           <thead><tr><th scope="col">Run</th><th scope="col">Status</th><th scope="col">Last event</th></tr></thead>
           <tbody>${thread.runs.map((r) => html`<tr data-run-id=${r.runId} data-status=${r.status}>
-            ${named(`/ui/runs/${encodeURIComponent(r.runId)}`, r.runId, known?.byRun.get(r.runId))}<td>${pill(r.status)}</td><td>${ago(r.updatedAt)}</td></tr>`)}</tbody></table></div>
+            ${named(`/ui/runs/${encodeURIComponent(r.runId)}`, r.runId, known?.byRun.get(r.runId))}<td>${status(r)}</td><td>${ago(r.updatedAt)}</td></tr>`)}</tbody></table></div>
       </div></section>`;
   }, () => scroll.drawn());
 }

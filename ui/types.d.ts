@@ -17,10 +17,17 @@ export interface Run {
   endedAt?: number;
   error?: { message: string; code?: string };
   cancelRequested?: boolean;
+  agent?: string;
+  limit?: { key: string; max: number };
+  wait?: { for: string; until?: number };
+  skipped?: boolean;
   open?: { messages: string[]; toolCalls: string[] };
   metadata?: { import?: { file?: string; digest?: string; durationMs?: number } } | null;
   summary?: Summary;
 }
+
+/** A run that waits for its turn in a thread. */
+export interface Queued extends Run { messages?: Message[] }
 
 /** What a list says about a run or a thread. */
 export interface Summary { title?: string; toolCalls: number; failedToolCalls: number; inputTokens: number; outputTokens: number }
@@ -131,7 +138,8 @@ export interface Thread {
   messages: Message[];
   messagesOmitted?: number;
   runs: Run[];
-  activeRun: { runId: string } | null;
+  activeRun: Run | null;
+  queued?: Queued[];
   interrupts: Interrupt[];
 }
 

@@ -4,7 +4,8 @@ import { copyCurl, curl } from "../copy.js";
 import { downloadMarkdown } from "../download.js";
 import { post, runPath } from "../node/request.js";
 import { questions } from "../questions.js";
-import { ago, count, epochMark, exactClock, number, pill } from "../text/words.js";
+import { ago, count, epochMark, exactClock, number } from "../text/words.js";
+import { agentLink, status } from "../waiting.js";
 import { importOf } from "./imported.js";
 import { keyList, showKeys, tabs } from "./keys.js";
 import { jsonPanel, toolsPanel } from "./panels.js";
@@ -22,8 +23,9 @@ export function runPage(view) {
   const now = live && !run.ended ? Date.now() : run.updatedAt, imported = importOf(run);
   return html`<section class="run" data-run-id=${view.id} data-status=${run.status} data-offset=${moment.offset}>
     <div class="bar">
-      <h1>${view.id}</h1>${pill(run.status)}
+      <h1>${view.id}</h1>${status(live ? run : { ...run, wait: undefined })}
       ${run.threadId === view.id ? nothing : html`<a class="thread" href="/ui/threads/${encodeURIComponent(run.threadId)}" title="The thread of this run">${run.threadId}</a>`}
+      ${agentLink(run)}
       <span class="space"></span>
       ${downloadMarkdown(frame, `${runPath(view.id)}/markdown`, view.id)}
       ${copyCurl(() => curl(shownPath(view, tab)))}
@@ -90,7 +92,7 @@ function shownPath(view, tab) {
 
 /** @param {RunView} view */
 async function cancel(view) {
-  if (!confirm(`Cancel the run ${view.id}? Its host is asked to end it.`)) return;
+  if (!confirm(`Cancel the run ${view.id}? ${view.run.wait ? "It has no host, so it ends at once." : "Its host is asked to end it."}`)) return;
   try {
     view.run = await post(`${runPath(view.id)}/cancel`, '{"reason":"cancelled on the web page"}');
     view.frame.draw();

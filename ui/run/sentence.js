@@ -1,5 +1,6 @@
 // Says in a sentence what a run does.
 import { counting, duration, roughly } from "../text/words.js";
+import { whyItWaits } from "../waiting.js";
 import { isRunning, took } from "./call.js";
 import { lasted } from "./imported.js";
 
@@ -16,6 +17,7 @@ const quiet = 3000, long = 10_000;
 export function sentence({ run, tools }, live) {
   const now = live ? Date.now() : run.updatedAt;
   if (run.status === "waiting") return { text: "Waits for an answer.", tone: "warn" };
+  if (run.skipped && run.ended) return { text: "Was cancelled before its turn. Its messages are in no history.", tone: "" };
   if (run.error) return { text: run.error.message + (run.error.code ? ` (${run.error.code})` : ""), tone: "bad" };
   if (run.ended) {
     const end = run.status === "cancelled" ? "Was cancelled" : run.status === "completed" ? "Finished" : "Ended";
@@ -30,6 +32,7 @@ export function sentence({ run, tools }, live) {
   }
   const silence = now - run.updatedAt, lapsed = run.lease?.state === "lapsed";
   const lease = lapsed ? ` The lease of ${run.lease?.holder} has expired: another host can take over.` : run.lease?.state === "released" ? ` ${run.lease.holder} has released it.` : "";
+  if (run.wait) return { text: whyItWaits(run) + lease, tone: run.wait.for === "host" && silence > quiet ? "warn" : "" };
   const tone = lapsed || silence > long ? "warn" : "good";
   if (running.length > 0) return { text: `${list(running.map((t) => `${t.name} has been running${since(t)}`))}.${lease}`, tone };
   if (run.tail === 0) return { text: `No event yet.${lease}`, tone };

@@ -147,12 +147,12 @@ export class RunView {
     await this.#poll();
   }
 
-  /** Reads what no event tells: the lease, and whether somebody cancelled the run. */
+  /** Reads what no event tells: the lease, what the run waits for, and whether somebody cancelled the run. */
   async #poll() {
     if (document.hidden) return;
     const run = await get(runPath(this.id)), live = /** @type {Live} */ (this.live);
     this.run = run;
-    Object.assign(live.moment.run, { lease: run.lease, cancelRequested: run.cancelRequested });
+    Object.assign(live.moment.run, { lease: run.lease, wait: run.wait, skipped: run.skipped, cancelRequested: run.cancelRequested });
     live.outline.name(run);
     this.frame.draw();
   }

@@ -1,0 +1,44 @@
+// Runs that have no host yet: why they wait, and the queue of a thread.
+import { html, nothing } from "./vendor/lit-html/lit-html.js";
+import { repeat } from "./vendor/lit-html/directives/repeat.js";
+import { contentText } from "./run/call.js";
+import { plain } from "./text/markup.js";
+import { ago, count, counting, dateAndTime, pill } from "./text/words.js";
+
+/** @import { Queued, Run } from "./types.d.ts" */
+
+/** What a run can wait for, by the values of `wait.for`. @type {Record<string, string>} */
+export const waits = { host: "a host", thread: "its turn", time: "a time", limit: "a limit" };
+
+/** The status of a run. An open run without a host does not look like one that works. @param {Run} run */
+export function status({ status, ended, wait, skipped }) {
+  if (ended || !wait) return pill(skipped ? "skipped" : status);
+  return html`<span class="pill" data-wait=${wait.for}>waits for ${waits[wait.for] ?? wait.for}</span>`;
+}
+
+/** Says in a few words what exactly a run waits for. It is empty if the status says all. @param {Run} run */
+export function waitDetail({ wait, limit }) {
+  if (wait?.for === "time" && wait.until) return `starts in ${counting(wait.until - Date.now())}`;
+  return wait?.for === "limit" && limit ? `${limit.key}, at most ${limit.max}` : "";
+}
+
+/** The name of a run's agent. It leads to all runs with this name. @param {Run} run */
+export const agentLink = ({ agent }) => agent ? html`<a class="thread" href="/ui/?${new URLSearchParams({ agent })}" title="All runs of this agent">agent ${agent}</a>` : nothing;
+
+/** Says in a sentence why a run waits. @param {Run} run */
+export function whyItWaits({ wait, limit, agent }) {
+  switch (wait?.for) {
+    case "thread": return "Waits until the older runs of its thread have ended.";
+    case "time": return wait.until ? `Starts in ${counting(wait.until - Date.now())}, on ${dateAndTime(wait.until)}.` : "Waits for its time.";
+    case "limit": return limit ? `Waits for a place in the limit ${limit.key}, which allows ${count(limit.max, "run")} at once.` : "Waits for a place in its limit.";
+    case "host": return agent ? `Is ready, and waits for a host of the agent ${agent}.` : "Is ready, and waits for a host.";
+    default: return `Waits for ${wait?.for}.`;
+  }
+}
+
+/** The messages that wait for their turn, in the order in which they are answered. @param {Queued[]} queued */
+export const queue = (queued) => queued.length === 0 ? nothing : html`<section class="queue" aria-label="Queue">
+  <h2>${count(queued.length, "queued run")}</h2>
+  ${repeat(queued, (r) => r.runId, (r, n) => html`<article class="message" data-queued-run-id=${r.runId}>
+    <header><span class="who">${n + 1}. <a class="id" href="/ui/runs/${encodeURIComponent(r.runId)}">${r.runId}</a></span><span>${ago(r.startedAt)}</span></header>
+    ${r.messages?.map((m) => plain(contentText(m.content)))}</article>`)}</section>`;
