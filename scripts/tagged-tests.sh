@@ -12,7 +12,7 @@ while [ "${1:?the packages follow after --}" != -- ]; do
 done
 shift
 
-test_files() { go list -f '{{range .TestGoFiles}}{{$.Dir}}/{{println .}}{{end}}{{range .XTestGoFiles}}{{$.Dir}}/{{println .}}{{end}}' "$@" | sort; }
+test_files() { go list -e -f '{{range .TestGoFiles}}{{$.Dir}}/{{println .}}{{end}}{{range .XTestGoFiles}}{{$.Dir}}/{{println .}}{{end}}' "$@" | sort; }
 usual=$(test_files "$@")
 tagged=$(test_files -tags e2e "$@")
 
