@@ -129,7 +129,15 @@ func (s *stage) host(adjust ...func(*setup)) *theatre {
 	addr := fmt.Sprintf("host%d.http:80", s.started)
 	listener, server := pipes.Listen(addr), &http.Server{Handler: h.Handler()}
 	s.listeners.Store(addr, listener)
-	var serving sync.WaitGroup
+	var serving sync.WaitGroup // also counts the connections, so that no request outlives the host
+	server.ConnState = func(_ net.Conn, state http.ConnState) {
+		switch state {
+		case http.StateNew:
+			serving.Add(1)
+		case http.StateClosed, http.StateHijacked:
+			serving.Done()
+		}
+	}
 	serving.Go(func() { _ = server.Serve(listener) }) // it ends only when it is closed
 	stop := sync.OnceFunc(func() {
 		h.Close()
