@@ -11,7 +11,7 @@ import uuid
 from collections.abc import AsyncIterator, Callable
 from contextlib import asynccontextmanager
 from pathlib import Path
-from typing import Any
+from typing import Any, NamedTuple
 
 import host
 import ledger
@@ -41,14 +41,52 @@ def answer(interrupt: dict[str, Any], payload: Any) -> dict[str, Any]:
     return {"resume": [{"interruptId": interrupt["id"], "status": "resolved", "payload": payload}]}
 
 
+class Server(NamedTuple):
+    log: runlog.Client
+    task: asyncio.Task[None]
+
+
 class Stage:
     def __init__(self, cluster: Cluster, log: runlog.Client) -> None:
         self.cluster, self.log = cluster, log
         self.thread_id = f"test:{uuid.uuid4()}"
         self.processes: list[subprocess.Popen[str]] = []
 
-    async def ask(self, input: str | dict[str, Any] = "Hello") -> str:
-        return await self.log.ask(question(input) if isinstance(input, str) else input, thread_id=self.thread_id)
+    async def ask(self, input: str | dict[str, Any] = "Hello", **options: Any) -> str:
+        options.setdefault("thread_id", self.thread_id)
+        return await self.log.ask(question(input) if isinstance(input, str) else input, **options)
+
+    async def status(self, run_id: str) -> str:
+        """Returns the status with which a run ends."""
+
+        async def ended() -> str | None:
+            run = await self.log.run(run_id)
+            return run["status"] if run["ended"] else None
+
+        return await until(ended)
+
+    @asynccontextmanager
+    async def serving(
+        self, agent: Any, /, urls: Any = None, lease: float = 600, **options: Any
+    ) -> AsyncIterator[Server]:
+        """Serves the threads of this test with a new client in this process."""
+        async with runlog.Client(urls or self.cluster.urls, lease=lease) as log:
+            task = asyncio.create_task(log.serve(agent, prefix=self.thread_id, **options))
+            try:
+                yield Server(log, task)
+            finally:
+                task.cancel()
+                await asyncio.wait([task])
+
+    async def drain_at(self, agent: Any, *points: str) -> None:
+        """Serves until the agent has noted some points, and drains. The agent stays at these points until then."""
+        with ledger.holding(points) as go_on:
+            async with self.serving(agent) as server:
+                await until(lambda: set(points) <= set(ledger.entries()))
+                draining = asyncio.create_task(server.log.drain(within=600))
+                await asyncio.sleep(0)
+                go_on.set()
+                await asyncio.wait_for(asyncio.gather(draining, server.task), 300)
 
     async def turn(self, agent: Any, input: str | dict[str, Any] = "Hello", status: str = "completed") -> Any:
         """Asks, and answers in this process."""

@@ -6,13 +6,14 @@ If the process that runs an agent dies, another process continues the run. Finis
 import importlib
 from typing import TYPE_CHECKING
 
+from ._asking import Limit
 from ._client import Client
 from ._errors import RunlogError, StepFailed, StepInterrupted
 from ._hosting import Outcome
 from ._run import Run
 from ._step import Step, current_step
 
-__all__ = ["Client", "Outcome", "Run", "RunlogError", "Step", "StepFailed", "StepInterrupted", "current_step"]
+__all__ = ["Client", "Limit", "Outcome", "Run", "RunlogError", "Step", "StepFailed", "StepInterrupted", "current_step"]
 
 if not TYPE_CHECKING:  # type checkers would accept every name
 

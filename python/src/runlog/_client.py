@@ -1,20 +1,25 @@
 """The client of a cluster."""
 
 import asyncio
+import functools
 import itertools
+import math
 import os
 import uuid
 import weakref
 from collections.abc import AsyncIterator, Iterable, Sequence
 from datetime import datetime
-from typing import Any, NoReturn
+from typing import Any
 
 from ._access import read_access
 from ._appends import Appends
+from ._asking import Asking, Limit, OnBusy, start_time
+from ._claims import MAX_TAKEOVERS, Claims
 from ._errors import RunlogError
 from ._events import to_bytes
+from ._following import follow_thread
 from ._hosting import Hosting, Outcome
-from ._leases import Leases
+from ._leases import Hold, Leases
 from ._nodes import Nodes, milliseconds, run_path, thread_path
 from ._reading import find_run, read_events
 from ._run import Agent
@@ -51,6 +56,7 @@ class Client:
         settings = read_access(access)
         self._nodes = Nodes(([urls] if isinstance(urls, str) else urls) if urls else settings.servers, settings)
         self._appends = Appends(self._nodes)
+        self._asking = Asking(self._nodes)
         self._leases = Leases(self._nodes, lease, takeover)
         self._max_takeovers = max_takeovers
         self._producer = f"python-{uuid.uuid4()}"
@@ -69,38 +75,98 @@ class Client:
 
     async def record(
         self,
-        agent: Agent,
+        fn: Agent | None = None,
         *,
+        agent: str | Agent | None = None,
         run_id: str | None = None,
         thread_id: str | None = None,
         input: dict[str, Any] | None = None,
         wait: float = 0.0,
     ) -> Outcome:
-        """Creates a run or takes it over, calls the agent, and returns when this host is done.
+        """Creates a run or takes it over, calls `fn`, and returns when this host is done.
 
-        If it cannot have the run within `wait`, it raises RunlogError with the code `lease_held`, `run_ended`,
-        `run_exists`, `thread_busy` or `unreachable`. If its task is cancelled, it releases the run.
+        `agent` is the name that `ask` has given to the run `run_id`. It can also be the function, in place of `fn`.
+
+        If it cannot have the run within `wait`, it raises RunlogError with the code `lease_held`, `not_ready`,
+        `run_ended`, `run_exists`, `thread_busy` or `unreachable`. If its task is cancelled, it releases the run.
         """
-        _check_agent(agent)
-        hold = await self._leases.acquire(run_id, thread_id, input, wait)
-        return await Hosting(self._nodes, self._appends, self._leases, hold, self._max_takeovers).run(agent)
+        fn, name = _function_and_name(fn, agent)
+        if name is not None and run_id is None:
+            raise ValueError("record takes the name of an agent only together with run_id")
+        return await self._host(fn, await self._leases.acquire(run_id, thread_id, input, name, wait))
 
-    async def serve(self, agent: Agent, *, prefix: str = "") -> NoReturn:
-        """Answers the runs that were created without a host, in threads whose id begins with `prefix`.
+    async def serve(
+        self,
+        fn: Agent | None = None,
+        *,
+        agent: str | Agent | None = None,
+        prefix: str = "",
+        concurrency: int = 1000,
+        idle: float | None = None,
+    ) -> None:
+        """Claims the runs that were created without a host, and answers them with `fn`, also after a host has died.
 
-        It also continues such runs if their host dies. When its task is cancelled, it releases its runs. Exceptions of
-        the agent go to the logger `runlog`.
+        - `agent` selects the runs with this name. Without it, the runs have no name. It can also be the function.
+        - `prefix` selects the threads whose id begins with it.
+        - `concurrency` is the most runs at a time.
+        - `idle` makes the call return after this time without a run.
+
+        It also returns after `drain`. When its task is cancelled, it releases its runs. When the client is closed, it
+        raises RunlogError with the code `closed`. Exceptions of `fn` go to the logger `runlog`.
         """
-        _check_agent(agent)
-        await Serving(self._nodes, lambda run_id: self.record(agent, run_id=run_id), prefix).run()
+        fn, name = _function_and_name(fn, agent)
+        if not isinstance(concurrency, int) or concurrency < 1:
+            raise ValueError(f"concurrency must be a whole number from 1, not {concurrency!r}")
+        if idle is not None and not idle >= 0:
+            raise ValueError(f"idle must be 0 or more seconds, not {idle}")
+        takeovers = int(min(self._max_takeovers, MAX_TAKEOVERS))
+        terms = self._leases.terms() | {"prefix": prefix} | ({} if name is None else {"agent": name})
+        terms |= {"takeoverMs": milliseconds(self._leases.takeover), "maxTakeovers": takeovers}
+        claims, host = Claims(self._nodes, terms), functools.partial(self._host, fn)
+        await Serving(claims, self._leases, host, concurrency, math.inf if idle is None else idle).run()
 
-    async def ask(self, input: dict[str, Any], *, thread_id: str | None = None, key: str | None = None) -> str:
-        """Creates a run for `serve` to answer, and returns its id. The same `key` gives the same run."""
-        body = {"input": input, "takeoverMs": milliseconds(self._leases.takeover), "onBusy": "reject"}
-        if thread_id is not None:
-            body["threadId"] = thread_id
-        run = await self._nodes.send("POST", "/v1/runs", body, headers={"Idempotency-Key": key or uuid.uuid4()})
-        return str(run["runId"])
+    async def drain(self, *, within: float = 25.0) -> None:
+        """Hands the runs of `serve` and `record` over to other hosts without cutting off a step. Use it for SIGTERM.
+
+        The client takes no more runs. Running steps finish, and no new step begins. After `within`, it releases the
+        remaining runs as the end of `async with` does. The other methods still work.
+        """
+        if not within >= 0:
+            raise ValueError(f"within must be 0 or more seconds, not {within}")
+        await self._leases.drain(within)
+
+    async def ask(
+        self,
+        input: dict[str, Any],
+        *,
+        thread_id: str | None = None,
+        key: str | None = None,
+        agent: str | None = None,
+        on_busy: OnBusy = "reject",
+        start_at: datetime | float | None = None,
+        limit: Limit | None = None,
+    ) -> str:
+        """Creates a run for `serve` to answer, and returns its id. The same `key` gives the same run.
+
+        - `agent` is a name. Only a `serve` with this name gets the run.
+        - `on_busy` says what happens if the thread has open runs. `reject` raises, `enqueue` waits for their end,
+          `interrupt` also cancels them, and `allow` begins beside them.
+        - `start_at` makes the run wait until a datetime, or until a time in seconds since 1970.
+        - `limit` makes the run wait while `max` runs with this `key` have a host.
+
+        If a node is too old for one of these, it raises RunlogError with the code `upgrade_pending`.
+        """
+        members = {"input": input, "takeoverMs": milliseconds(self._leases.takeover), "onBusy": on_busy}
+        members |= {"threadId": thread_id, "agent": agent, "startAt": start_time(start_at), "limit": limit}
+        return await self._asking.ask(members, key)
+
+    def follow(self, thread_id: str, *, after: str = "c0.0") -> AsyncIterator[tuple[str, dict[str, Any]]]:
+        """Yields cursor and event of a thread, one run after the other, for ever.
+
+        `thread` returns a cursor for `after`. When the queue of the thread changes, this yields the CUSTOM event
+        `runlog.queued` with the unchanged cursor.
+        """
+        return follow_thread(self._nodes, thread_id, after)
 
     def tail(self, run_id: str, *, after: int = -1, live: bool = True) -> AsyncIterator[tuple[int, dict[str, Any]]]:
         """Yields offset and event, each once, until the run ends. With `live=False`, it does not wait for more."""
@@ -143,7 +209,7 @@ class Client:
         return await find_run(self._nodes, run_id)
 
     async def thread(self, thread_id: str) -> dict[str, Any]:
-        """Returns a thread with its messages, runs and interrupts. An unknown thread is empty."""
+        """Returns a thread with its messages, runs, interrupts and `queued` runs. An unknown thread is empty."""
         return await self._nodes.read(thread_path(thread_id))
 
     async def search(
@@ -185,12 +251,15 @@ class Client:
         return await self._nodes.read("/v1/stats", **_run_filter(prefix, thread_id, status, tool, since, until))
 
     async def cancel(self, run_id: str, *, reason: str | None = None) -> None:
-        """Asks the host of a run to end it. It does nothing if the run has ended."""
+        """Asks the host of a run to end it. A waiting run ends at once. It does nothing if the run has ended."""
         try:
             await self._nodes.send("POST", run_path(run_id, "/cancel"), {"reason": reason} if reason else {})
         except RunlogError as error:
             if error.code != "run_ended":
                 raise
+
+    async def _host(self, fn: Agent, hold: Hold) -> Outcome:
+        return await Hosting(self._nodes, self._appends, self._leases, hold, self._max_takeovers).run(fn)
 
 
 def _run_filter(
@@ -205,6 +274,12 @@ def _run_filter(
     return {"prefix": prefix, "threadId": thread_id, "status": status, "tool": tool, "since": start, "until": end}
 
 
-def _check_agent(agent: Agent) -> None:
-    if not callable(agent):
-        raise TypeError(f"the agent must be an async function that takes the run, not {type(agent).__name__}")
+def _function_and_name(fn: Agent | None, agent: str | Agent | None) -> tuple[Agent, str | None]:
+    """Before agents had names, `agent` was the parameter for the function."""
+    if fn is None and not isinstance(agent, str):
+        fn, agent = agent, None
+    if not callable(fn):
+        raise TypeError(f"the agent must be an async function that takes the run, not {type(fn).__name__}")
+    if agent is not None and not isinstance(agent, str):
+        raise TypeError(f"the name of an agent must be a str, not {type(agent).__name__}")
+    return fn, agent

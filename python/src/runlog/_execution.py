@@ -13,7 +13,8 @@ from ._earlier import EarlierStep
 from ._entries import entries_of
 from ._errors import RunlogError
 from ._events import INTERRUPTED, Json, result_event, step_record
-from ._journal import Journal
+from ._gate import Gate
+from ._journal import Journal, read_branch
 from ._leases import Hold
 from ._nodes import Nodes
 from ._order import ByName, Order, Verdict
@@ -30,6 +31,8 @@ class Framework:
     """Returns the part of the agent in which the caller runs. Names count only inside that part."""
     pauses: tuple[type[BaseException], ...] = ()
     """The exceptions with which the framework pauses. They are not the result of a step."""
+    cut_off: Callable[[], bool] = lambda: True
+    """Gives up the caller's part of the agent for a drain. It returns False if that part must finish."""
 
 
 _NO_FRAMEWORK = Framework()
@@ -59,6 +62,7 @@ class Execution:
         self.integrations: dict[type, Any] = {}
         """What an integration keeps for the whole run."""
         self.over = False
+        self.gate = Gate(hold)
         self.verdict = Verdict()
         self._order = self.new_order("")
         self._framework_scopes: dict[str, ByName] = {}
@@ -86,6 +90,18 @@ class Execution:
         attempt = Attempt(self.writer, name, origin, self.journal.begun[name], self.next_message_id())
         attempt.outer, attempt.place = self._current_attempt(), current_framework.get().place()
         return attempt
+
+    async def admit(self, cut_off: Callable[[], bool] | None = None) -> None:
+        """Returns if a step may begin. During a drain, only a step that a running step needs may do so."""
+        if not self.hold.draining or any(attempt in self.gate for attempt in self._enclosing()):
+            return
+        if (cut_off or current_framework.get().cut_off)():
+            await self.gate.hold_back()
+
+    async def read_branch_runs(self) -> None:
+        """Adds the members about runs to `branch`. The answer to a claim has only the messages."""
+        if "runIds" not in self.branch:
+            self.branch = await read_branch(self.nodes, self.hold.run_id) | self.branch
 
     def note(self, note: Json) -> None:
         """Adds to RUN_FINISHED. A new host skips finished steps, so the enclosing steps record the note."""

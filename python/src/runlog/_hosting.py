@@ -4,7 +4,7 @@ import asyncio
 import contextlib
 from collections.abc import Coroutine
 from dataclasses import dataclass
-from typing import Any
+from typing import Any, TypeVar
 
 from ._appends import Appends
 from ._ending import error_event, finished_event
@@ -17,8 +17,10 @@ from ._nodes import Nodes, run_path
 from ._run import Agent, Run
 from ._writer import Writer
 
+T = TypeVar("T")
+
 _AGENT_STOP_TIME = 2.0  # for the cleanup of a cancelled agent
-_LEAVE_TIME = 10.0  # for the last requests. If they fail, the lease expires
+LEAVE_TIME = 10.0  # for the last requests. If they fail, the lease expires
 _NOT_THE_AGENTS_FAULT = ("unreachable", "unavailable", "overloaded", "closed")
 
 
@@ -47,8 +49,9 @@ class Hosting:
 
     def __init__(self, nodes: Nodes, appends: Appends, leases: Leases, hold: Hold, max_takeovers: int) -> None:
         self._nodes, self._leases, self._hold, self._max_takeovers = nodes, leases, hold, max_takeovers
+        takeover = hold.claim["takeoverMs"] / 1000 if hold.claim else leases.takeover
         # After this time without an answer, the cluster has ended the run.
-        self._writer = Writer(appends, hold, patience=leases.lease + leases.takeover + 10)
+        self._writer = Writer(appends, hold, patience=leases.lease + takeover + 10)
         self._execution: Execution | None = None
         self._ending: Outcome | None = None  # set while the last event is on its way
 
@@ -58,14 +61,14 @@ class Hosting:
         try:
             await _WorkOrStop(work, self._hold)
             if self._ending:  # the answer to that append tells best how the run has ended
-                await asyncio.wait([work], timeout=_LEAVE_TIME)
+                await asyncio.wait([work], timeout=LEAVE_TIME)
             if work.done() and not work.cancelled():
                 return work.result()
         except asyncio.CancelledError:
-            await _uninterrupted(self._leave(work))
+            await uninterrupted(self._leave(work))
             raise
         else:
-            return await _uninterrupted(self._leave(work))
+            return await uninterrupted(self._leave(work))
         finally:
             self._hold.stop(RunlogError("run_ended"))
             self._leases.drop(self._hold)
@@ -99,14 +102,20 @@ class Hosting:
 
     async def _prepare(self) -> Execution:
         hold = self._hold
-        journal = await read_journal(self._nodes, hold.run_id, hold.thread_id, hold.epoch)
+        if hold.replaced:
+            await hold.replaced.dropped.wait()
+            hold.replaced = None
+        claim = hold.claim or {}
+        input = claim.get("input") if claim.get("tail") == 1 else None
+        journal = await read_journal(self._nodes, hold.run_id, hold.thread_id, hold.epoch, input)
         if journal.started is None:  # the earlier host died before its first event
             await self._writer.commit([{"type": "RUN_STARTED", "threadId": hold.thread_id, "runId": hold.run_id}])
         for withdrawal in journal.withdrawals.values():
             self._writer.stream(withdrawal)
-        if journal.takeovers > self._max_takeovers:
+        if not claim and journal.takeovers > self._max_takeovers:  # for a claim, the cluster has counted
             raise RunlogError("too_many_takeovers", f"{journal.takeovers} hosts in a row died without finishing a step")
-        branch = await read_branch(self._nodes, hold.run_id)
+        messages = claim.get("messages")
+        branch = await read_branch(self._nodes, hold.run_id) if messages is None else {"messages": messages}
         execution = Execution(self._nodes, hold, self._writer, journal, branch)
         await execution.show_earlier_results()
         self._execution = execution
@@ -133,7 +142,7 @@ class Hosting:
         ended = reason.code in ("run_ended", "run_deleted")
         status = None
         with contextlib.suppress(RunlogError, asyncio.TimeoutError):
-            status = await asyncio.wait_for(self._final_status() if ended else self._give_up(reason), _LEAVE_TIME)
+            status = await asyncio.wait_for(self._final_status() if ended else self._give_up(reason), LEAVE_TIME)
         if "cancelled" in (status, reason.code):
             return Outcome(run_id, "cancelled")
         return Outcome(run_id, "ended" if ended else "released", error=None if reason.code == "released" else reason)
@@ -146,6 +155,8 @@ class Hosting:
             for call_id in sorted(self._execution.begun_calls - self._execution.calls.keys()):
                 self._writer.add_after_stop(result_event(call_id, CANCELLED, {"interrupted": True}))
         await self._writer.drain()
+        if self._hold.claim and reason.code not in ("released", "cancelled"):
+            return None  # the lease expires. After a release, a claim would get the run and the error again at once
         await self._leases.release(self._hold, end=reason.code == "cancelled")  # the cluster closes what is open
         return await self._final_status() if reason.code == "cancelled" else None
 
@@ -178,10 +189,10 @@ class _WorkOrStop(asyncio.Future[None]):
 
 
 def _release(hold: Hold) -> None:
-    hold.stop(RunlogError("released", "the caller gave the run up"))
+    hold.release("the caller gave the run up")
 
 
-async def _uninterrupted(work: Coroutine[Any, Any, Outcome]) -> Outcome:
+async def uninterrupted(work: Coroutine[Any, Any, T]) -> T:
     """Finishes work even if the caller is cancelled again, as it is when asyncio.run and `serve` both end."""
     task, cancel = asyncio.create_task(work), None
     while not task.done():

@@ -95,19 +95,21 @@ class Journal:
             self.scopes[prefix][:0] = records
 
 
-async def read_journal(nodes: Nodes, run_id: str, thread_id: str, epoch: int) -> Journal:
-    """Reads a run that this host has acquired with an epoch."""
+async def read_journal(nodes: Nodes, run_id: str, thread_id: str, epoch: int, input: Json | None) -> Journal:
+    """Reads a run that this host has acquired with an epoch. With `input`, RUN_STARTED is the run's only event."""
     journal = Journal(takeovers=epoch - 1)
     contents: dict[int, str] = {}  # of the results of tools, by offset
-    async for offset, event in read_events(nodes, run_id, 0, live=False):
-        if event["type"] == "RUN_STARTED":
-            journal.started = event
-        elif event["type"] == "TOOL_CALL_RESULT":
-            contents[offset] = event["content"]
-        journal.note_event(event, offset)
-        _note_open(journal.withdrawals, event)
+    if input is not None:
+        journal.started = {"type": "RUN_STARTED", "threadId": thread_id, "runId": run_id, "input": input}
+    else:
+        async for offset, event in read_events(nodes, run_id, 0, live=False):
+            if event["type"] == "RUN_STARTED":
+                journal.started, input = event, event.get("input")
+            elif event["type"] == "TOOL_CALL_RESULT":
+                contents[offset] = event["content"]
+            journal.note_event(event, offset)
+            _note_open(journal.withdrawals, event)
 
-    input = (journal.started or {}).get("input")
     answers = isinstance(input, dict) and bool(input.get("resume"))
     records, earlier = await read_step_records(nodes, run_id, thread_id, answers=answers)
     journal.earlier = Earlier(earlier)

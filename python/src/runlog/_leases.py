@@ -2,13 +2,16 @@
 
 import asyncio
 import contextlib
+import functools
 import math
 import threading
 import time
 import uuid
+from collections.abc import Iterator
 
 import httpx
 
+from ._cancels import Cancels
 from ._errors import RunlogError
 from ._events import Json, to_bytes
 from ._nodes import Nodes, json_of, milliseconds, run_path
@@ -20,23 +23,39 @@ _RENEWALS_PER_REQUEST = 1000
 class Hold:
     """A run whose lease this process has."""
 
-    def __init__(self, run_id: str, thread_id: str, epoch: int) -> None:
-        self.run_id, self.thread_id, self.epoch = run_id, thread_id, epoch
+    def __init__(self, run: Json, *, claimed: bool) -> None:
+        self.run_id: str = run["runId"]
+        self.thread_id: str = run["threadId"]
+        self.epoch: int = run["epoch"]
+        self.claim = run if claimed else None
+        """What the answer to a claim says about the run."""
         self.loop = asyncio.get_running_loop()
+        self.draining = False
+        """Whether new steps must wait for the next host."""
         self.stopped: asyncio.Future[RunlogError] = self.loop.create_future()
         """Has the reason as soon as the work on the run must stop."""
         self.dropped = asyncio.Event()
         """Is set when this process is done with the run."""
+        self.replaced: Hold | None = None
+        """An older hold of this process on the same run. Its work must end first."""
 
     def stop(self, reason: RunlogError) -> None:
         """Stops the work on the run. The first reason counts."""
         if not self.stopped.done():
             self.stopped.set_result(reason)
 
+    def release(self, why: str) -> None:
+        """Stops the work, so that another host continues it."""
+        self.stop(RunlogError("released", why))
+
+    def cancel(self) -> None:
+        """Stops the work, because somebody has cancelled the run."""
+        self.stop(RunlogError("cancelled", f"somebody has cancelled run {self.run_id}"))
+
     def stop_if_cancelled(self, answer: Json) -> None:
         """Stops the work if the answer to an append or a renewal says that somebody has cancelled the run."""
         if answer.get("cancelRequested"):
-            self.stop(RunlogError("cancelled", f"somebody has cancelled run {self.run_id}"))
+            self.cancel()
 
 
 class Leases:
@@ -47,23 +66,58 @@ class Leases:
         self._nodes = nodes
         self._holder = f"python-{uuid.uuid4()}"
         self._acquiring: set[str] = set()
-        self._holds: dict[str, Hold] = {}
-        self._closing = False
+        self._holds: dict[str, Hold] = {}  # the newest hold of each run
+        self._pending: set[asyncio.Event] = set()  # is set when a hold is dropped, or `serve` claims no more
+        self._cancels = Cancels(nodes, self._holder, self._holds)
+        self._releasing = False
         self._closed = threading.Event()
         self._renewer: threading.Thread | None = None
 
-    async def acquire(self, run_id: str | None, thread_id: str | None, input: Json | None, wait: float) -> Hold:
-        """Creates a run, or takes it over. It waits for a run that has another host, and for a busy thread."""
+    @functools.cached_property
+    def stopping(self) -> asyncio.Future[str]:
+        """Has the result `draining` or `closed` as soon as the client takes no more runs."""
+        return asyncio.get_running_loop().create_future()
+
+    def terms(self) -> Json:
+        """Returns the members of each request for a lease."""
+        return {"holder": self._holder, "leaseMs": milliseconds(self.lease)}
+
+    async def acquire(
+        self, run_id: str | None, thread_id: str | None, input: Json | None, agent: str | None, wait: float
+    ) -> Hold:
+        """Creates a run, or takes it over. It waits while the run has a host or is not ready, or its thread is busy."""
         deadline = time.monotonic() + wait
         while True:
             try:
-                return await self._acquire_once(run_id, thread_id, input, max(0.0, deadline - time.monotonic()))
+                return await self._acquire_once(run_id, thread_id, input, agent, max(0.0, deadline - time.monotonic()))
             except RunlogError as error:
                 if error.code in ("unavailable", "outcome_unknown"):
                     raise RunlogError("unreachable", error.detail, error.problem) from error
-                if error.code not in ("lease_held", "thread_busy") or time.monotonic() >= deadline:
+                can_pass = error.code in ("lease_held", "thread_busy") or "wait" in error.problem
+                if not can_pass or time.monotonic() >= deadline:
                     raise
             await asyncio.sleep(0.1)
+
+    def keep(self, run: Json, *, claimed: bool = False) -> Hold:
+        """Begins to renew a new lease. A claim can return a run whose older lease has expired in this process."""
+        if run.get("ended"):
+            raise RunlogError("run_ended", f"run {run['runId']} has ended")
+        hold = Hold(run, claimed=claimed)
+        self._pending.add(hold.dropped)
+        other, fenced = self._holds.get(hold.run_id), RunlogError("fenced", f"run {hold.run_id} has a newer lease")
+        if other and other.epoch >= hold.epoch:
+            hold.stop(fenced)
+            return hold
+        if other:
+            other.stop(fenced)
+        self._holds[hold.run_id], hold.replaced, hold.draining = hold, other, self.stopping.done()
+        if self._releasing:
+            hold.release("the client was closed")
+        self._cancels.watch(hold)
+        if self._renewer is None:
+            self._renewer = threading.Thread(target=self._renew_forever, name="runlog-leases", daemon=True)
+            self._renewer.start()
+        return hold
 
     async def release(self, hold: Hold, *, end: bool) -> None:
         """Gives a run up. With `end`, the cluster ends the run and does not wait for another host."""
@@ -72,65 +126,92 @@ class Leases:
 
     def drop(self, hold: Hold) -> None:
         """Stops renewing a lease."""
-        del self._holds[hold.run_id]
+        if self._holds.get(hold.run_id) is hold:
+            del self._holds[hold.run_id]
+        self._pending.discard(hold.dropped)
         hold.dropped.set()
+
+    @contextlib.contextmanager
+    def claiming(self) -> Iterator[None]:
+        """Makes `drain` and `close` wait for a caller that may still get leases."""
+        self._pending.add(over := asyncio.Event())
+        try:
+            yield
+        finally:
+            self._pending.remove(over)
+            over.set()
+
+    async def all_dropped(self) -> None:
+        """Returns when this process has no runs and no open claims."""
+        while self._pending:
+            await next(iter(self._pending)).wait()
+
+    async def drain(self, within: float) -> None:
+        """Takes no more runs, and starts no more steps. It releases the runs that are left after `within`."""
+        self._stop("draining")
+        if within < math.inf:  # this also happens if the caller is cancelled
+            asyncio.get_running_loop().call_later(within, self._release_all)
+        await self.all_dropped()
 
     async def close(self) -> None:
         """Makes the hosts of all runs release them, and ends the thread."""
-        self._closing = True
-        while holds := list(self._holds.values()):
-            for hold in holds:
-                hold.stop(RunlogError("released", "the client was closed"))
-            for hold in holds:
-                await hold.dropped.wait()
-        self._closed.set()
+        self._stop("closed")
+        self._release_all()
+        try:
+            await self.all_dropped()
+        finally:
+            self._closed.set()
+            await self._cancels.close()
         if self._renewer:
             await asyncio.to_thread(self._renewer.join)
 
-    async def _acquire_once(self, run_id: str | None, thread_id: str | None, input: Json | None, wait: float) -> Hold:
-        if self._closing:  # `serve` would take the runs again that this client has just released
-            raise RunlogError("closed", "the client was closed")
+    def _stop(self, state: str) -> None:
+        if not self.stopping.done():
+            self.stopping.set_result(state)
+        for hold in self._holds.values():
+            hold.draining = True
+
+    def _release_all(self) -> None:
+        self._releasing = True
+        for hold in self._holds.values():
+            hold.release("the client was closed")
+
+    async def _acquire_once(
+        self, run_id: str | None, thread_id: str | None, input: Json | None, agent: str | None, wait: float
+    ) -> Hold:
+        if self.stopping.done():
+            raise RunlogError("closed", "the client was drained or closed")
         if run_id is None:
-            return self._keep(await self._create(None, thread_id, input, wait))
+            return self.keep(await self._create(None, thread_id, input, wait))
         if run_id in self._holds or run_id in self._acquiring:  # the cluster would let a holder fence itself
             raise RunlogError("lease_held", f"this client already records run {run_id}")
         self._acquiring.add(run_id)
         try:
             # A ticket for one thread may acquire a run of it, but may not name a run when it creates one.
             run = await find_run(self._nodes, run_id, patience=_patience(wait))
+            if run is None and agent is not None:
+                raise RunlogError("run_not_found", f"run {run_id} does not exist. Only `ask` gives a run an agent")
             if run is None:
-                return self._keep(await self._create(run_id, thread_id, input, wait))
+                return self.keep(await self._create(run_id, thread_id, input, wait))
             if thread_id is not None and thread_id != run["threadId"]:
                 raise RunlogError("run_exists", f"run {run_id} belongs to the thread {run['threadId']}")
-            return self._keep({**run, **await self._take(run_id, wait)})
+            return self.keep({**run, **await self._take(run_id, agent, wait)})
         finally:
             self._acquiring.remove(run_id)
 
     async def _create(self, run_id: str | None, thread_id: str | None, input: Json | None, wait: float) -> Json:
         named = {"runId": run_id, "threadId": thread_id, "input": input}
         body: Json = {name: value for name, value in named.items() if value is not None}
-        body |= {**self._terms(), "takeoverMs": milliseconds(self.takeover), "onBusy": "reject"}
+        body |= {**self.terms(), "takeoverMs": milliseconds(self.takeover), "onBusy": "reject"}
         key = {"Idempotency-Key": uuid.uuid4()}
         return await self._nodes.send("POST", "/v1/runs", body, headers=key, patience=_patience(wait))
 
-    async def _take(self, run_id: str, wait: float) -> Json:
+    async def _take(self, run_id: str, agent: str | None, wait: float) -> Json:
         held = min(wait, 10.0)
-        body = {**self._terms(), "waitMs": math.ceil(held * 1000)}
+        body = {**self.terms(), "waitMs": math.ceil(held * 1000)} | ({} if agent is None else {"agent": agent})
         key = {"Idempotency-Key": uuid.uuid4()}
         path = run_path(run_id, "/lease")
         return await self._nodes.send("POST", path, body, headers=key, patience=_patience(wait), wait=held)
-
-    def _terms(self) -> Json:
-        return {"holder": self._holder, "leaseMs": milliseconds(self.lease)}
-
-    def _keep(self, run: Json) -> Hold:
-        if run.get("ended"):
-            raise RunlogError("run_ended", f"run {run['runId']} has ended")
-        hold = self._holds[run["runId"]] = Hold(run["runId"], run["threadId"], run["epoch"])
-        if self._renewer is None:
-            self._renewer = threading.Thread(target=self._renew_forever, name="runlog-leases", daemon=True)
-            self._renewer.start()
-        return hold
 
     def _renew_forever(self) -> None:
         with self._nodes.blocking_client() as http:

@@ -6,8 +6,8 @@ import itertools
 import logging
 import random
 import time
-from collections.abc import AsyncIterator, Mapping, Sequence
-from contextlib import asynccontextmanager
+from collections.abc import AsyncIterator, Collection, Mapping, Sequence
+from contextlib import asynccontextmanager, suppress
 from typing import Any
 from urllib.parse import quote, urlencode, urlsplit
 
@@ -20,6 +20,9 @@ from ._events import Json, to_bytes
 logger = logging.getLogger("runlog")
 
 TRANSIENT = {408, 429, 500, 502, 503, 504}
+POLL_TIME = 5.0
+"""How long a request waits at a node. It is short, so that a client soon leaves a node that hangs."""
+_SILENT_TIME = 35.0  # in a stream of events, a node sends something every 15 s
 _ANSWER_TIME = 15.0  # during an election, a node keeps a write for up to 10 s
 _CONNECT_TIME = 3.0
 _BYTES_PER_SECOND = 64_000  # the slowest network that is good enough
@@ -84,11 +87,12 @@ class Nodes:
         headers: Mapping[str, object] | None = None,
         patience: float = 30.0,
         wait: float = 0.0,
+        final: Collection[str] = (),
     ) -> Json:
         """Returns the JSON of the answer, or raises RunlogError.
 
         It gives up when `patience` is over and it has tried each node. `wait` is the time for which the request asks
-        the node to wait.
+        the node to wait. It does not repeat a request that gets one of the `final` codes.
         """
         content = to_bytes(body) if isinstance(body, dict) else body
         encoded = [(name.encode(), str(value).encode()) for name, value in (headers or {}).items()]
@@ -110,7 +114,9 @@ class Nodes:
             else:
                 if answer.status_code not in TRANSIENT:
                     return json_of(answer)
-                failure = _problem_of(answer)
+                failure = problem_of(answer)
+                if failure.code in final:
+                    raise failure
             self.leave(url)
             if failures >= self.count:
                 if time.monotonic() >= deadline or failure.code == "archive_damaged":  # waiting does not repair it
@@ -131,6 +137,27 @@ class Nodes:
             self.leave(url)
             raise _unreachable(url, error) from error
 
+    @asynccontextmanager
+    async def events(self, path: str) -> AsyncIterator[httpx.Response | None]:
+        """Yields an answer with server-sent events while it arrives, or None if the node does not answer.
+
+        A broken connection ends the block without an error. The next request then goes to another node.
+        """
+        if self._http.is_closed:
+            raise RunlogError("closed", "the client was closed")
+        url, timeout = self.current, httpx.Timeout(_SILENT_TIME, connect=_CONNECT_TIME)
+        request = self._http.build_request("GET", url + path, headers={"Accept": "text/event-stream"}, timeout=timeout)
+        answer = None
+        with suppress(httpx.RequestError):
+            answer = await self._http.send(request, stream=True)
+        try:
+            with suppress(httpx.RequestError):
+                yield answer
+            self.leave(url)
+        finally:
+            if answer is not None:
+                await answer.aclose()
+
     @staticmethod
     async def _pause(earlier_pauses: int, failure: RunlogError) -> None:
         if earlier_pauses % 30 == 6:  # after about two seconds, and then about once a minute
@@ -148,7 +175,7 @@ def json_of(answer: httpx.Response) -> Json:
         return {}
     if answer.is_success and (value := _object_of(answer)) is not None:
         return value
-    raise _problem_of(answer)
+    raise problem_of(answer)
 
 
 def _object_of(answer: httpx.Response) -> Json | None:
@@ -159,7 +186,8 @@ def _object_of(answer: httpx.Response) -> Json | None:
     return value if isinstance(value, dict) else None
 
 
-def _problem_of(answer: httpx.Response) -> RunlogError:
+def problem_of(answer: httpx.Response) -> RunlogError:
+    """Returns the error for an answer that is not the expected one."""
     problem = _object_of(answer) or {}
     if isinstance(problem.get("code"), str):
         return RunlogError(problem["code"], problem.get("detail") or problem.get("title", ""), problem)

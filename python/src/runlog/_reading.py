@@ -6,9 +6,7 @@ from collections.abc import AsyncIterator
 
 from ._errors import RunlogError
 from ._events import Json
-from ._nodes import Nodes, logger, run_path, thread_path
-
-_POLL_TIME = 5.0  # short, so that a reader soon leaves a node that hangs
+from ._nodes import POLL_TIME, Nodes, logger, run_path, thread_path
 
 
 async def find_run(nodes: Nodes, run_id: str, *, patience: float = 30.0) -> Json | None:
@@ -23,7 +21,7 @@ async def find_run(nodes: Nodes, run_id: str, *, patience: float = 30.0) -> Json
 
 async def read_events(nodes: Nodes, run_id: str, offset: int, *, live: bool) -> AsyncIterator[tuple[int, Json]]:
     """Yields the events from an offset on: until the run ends, or if not live, until its tail."""
-    patience, wait = (math.inf, _POLL_TIME) if live else (30.0, 0.0)
+    patience, wait = (math.inf, POLL_TIME) if live else (30.0, 0.0)
     while True:
         page = await nodes.read(run_path(run_id, "/events"), from_=offset, patience=patience, wait=wait)
         for stored in page["events"]:

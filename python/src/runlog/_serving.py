@@ -1,127 +1,139 @@
-"""Finds the runs that were created without a host, and answers them."""
+"""Claims runs and answers them. The cluster decides which host gets which run."""
 
 import asyncio
-import math
-from collections.abc import AsyncIterator, Awaitable, Callable
-from typing import NoReturn
+import contextlib
+import time
+from collections.abc import Awaitable, Callable
+from typing import Any
 
+from ._claims import MAX_RUNS, Claims
 from ._errors import RunlogError
-from ._events import Json
-from ._hosting import Outcome
-from ._nodes import Nodes, logger, run_path
+from ._hosting import LEAVE_TIME, Outcome, uninterrupted
+from ._leases import Hold, Leases
+from ._nodes import POLL_TIME, logger
 
-_NEEDS_HOST = ("created", "lapsed", "released")
-_SOMEBODY_ELSE = ("lease_held", "fenced", "run_ended", "run_deleted", "run_not_found", "closed")
-_THREAD_POLL_TIME = 0.25
+_SHORTEST_WAIT = 0.25  # of a claim beside running runs
+_SILENCE = 10.0  # for so long after its time, an idle host still waits for the answer to its last claim
 
 
 class Serving:
-    """All processes that serve learn of a run at the same time. The lease decides which one answers it."""
+    """One call of `serve`."""
 
-    def __init__(self, nodes: Nodes, record: Callable[[str], Awaitable[Outcome]], prefix: str) -> None:
-        self._nodes, self._record, self._prefix = nodes, record, prefix
-        self._tasks: dict[str, asyncio.Task[None]] = {}
-        self._offered: set[str] = set()  # the runs that their task must look at, or look at again
+    def __init__(
+        self, claims: Claims, leases: Leases, host: Callable[[Hold], Awaitable[Outcome]], concurrency: int, idle: float
+    ) -> None:
+        self._claims, self._leases, self._host = claims, leases, host
+        self._concurrency, self._idle = concurrency, idle
+        self._tasks: dict[asyncio.Task[None], Hold] = {}
+        self._run_ended = asyncio.Event()
+        self._last_end = time.monotonic()
 
-    async def run(self) -> NoReturn:
-        """Serves until its task is cancelled. Then it releases the runs."""
+    async def run(self) -> None:
+        """Serves until the client drains or has been idle. If its task is cancelled, it releases the runs."""
         try:
-            threads = await self._granted_threads()
-            async for run in self._poll(threads) if threads else self._follow():
-                self._offer(run)
-            raise AssertionError("the runs have no end")
+            with self._leases.claiming():
+                await self._claim_until_stop()
+            if self._leases.stopping.done():
+                await self._leases.all_dropped()
         finally:
-            if tasks := list(self._tasks.values()):
-                for task in tasks:
-                    task.cancel()
-                await asyncio.wait(tasks)
+            await uninterrupted(self._leave())
+        if self._leases.stopping.done() and self._leases.stopping.result() == "closed":
+            raise RunlogError("closed", "the client was closed")
 
-    async def _granted_threads(self) -> list[str]:
-        """Returns the threads to serve if the credential is only for single threads.
-
-        It raises if the credential can answer no run, because such a client would wait for ever.
-        """
+    async def _claim_until_stop(self) -> None:
+        claiming = asyncio.create_task(self._claim_until_idle())
+        ends: list[asyncio.Future[Any]] = [claiming, self._leases.stopping]
         try:
-            access = await self._nodes.read("/v1/access", patience=math.inf)
-        except RunlogError as error:
-            if error.code != "not_found":
-                raise
-            return []  # a node from before access control
-        grants = [grant for grant in access.get("grants", []) if "write" in grant["may"]]
-        prefixes = [grant["prefix"] for grant in grants if "prefix" in grant]
-        if access.get("open") or any(p.startswith(self._prefix) or self._prefix.startswith(p) for p in prefixes):
-            return []
-        if threads := [g["thread"] for g in grants if "thread" in g and g["thread"].startswith(self._prefix)]:
-            return threads
-        raise RunlogError("forbidden", f"the credential allows write on no thread that begins with {self._prefix!r}")
-
-    async def _follow(self) -> AsyncIterator[Json]:
-        """Yields the open runs, and then each run that has changed so that it may need a host."""
-        while True:
-            offset = (await self._nodes.read("/v1/changes", from_="tail", limit=1, patience=math.inf))["tail"]
-            async for run in self._without_host():
-                yield run
-            try:
-                while True:
-                    page = await self._nodes.read("/v1/changes", from_=offset, wait=5, patience=math.inf)
-                    # An empty page can pass over changes that this credential may not see.
-                    offset = page["changes"][-1]["offset"] + 1 if page["changes"] else max(offset, page["tail"])
-                    for change in page["changes"]:
-                        if change["change"] in _NEEDS_HOST:
-                            yield change
-            except RunlogError as error:
-                if error.code != "changes_gone":  # this process was suspended for a day
-                    raise
-
-    async def _poll(self, threads: list[str]) -> AsyncIterator[Json]:
-        """A credential for single threads cannot read the stream of changes."""
-        while True:
-            for thread_id in threads:
-                async for run in self._without_host(thread_id):
-                    yield run
-            await asyncio.sleep(_THREAD_POLL_TIME)
-
-    async def _without_host(self, thread_id: str | None = None) -> AsyncIterator[Json]:
-        cursor = None
-        while True:
-            page = await self._nodes.read(
-                "/v1/runs", status="running", threadId=thread_id, order="asc", cursor=cursor, patience=math.inf
-            )
-            for run in page["runs"]:
-                if (run["lease"] or {}).get("state") != "held":
-                    yield run
-            if not (cursor := page.get("nextCursor")):
-                return
-
-    def _offer(self, run: Json) -> None:
-        run_id = run["runId"]
-        if run["threadId"].startswith(self._prefix):
-            self._offered.add(run_id)
-            if run_id not in self._tasks:
-                self._tasks[run_id] = asyncio.create_task(self._look_after(run_id))
-
-    async def _look_after(self, run_id: str) -> None:
-        try:
-            while run_id in self._offered:
-                self._offered.remove(run_id)
-                await self._answer(run_id)
+            while not any(end.done() for end in ends) and (left := self._idle_time_left() + _SILENCE) > 0:
+                await asyncio.wait(ends, timeout=min(left, 3600), return_when=asyncio.FIRST_COMPLETED)
+            if claiming.done():
+                claiming.result()
+        except BaseException:
+            self._release_runs()  # the agents stop now, also if the end of the claim takes long
+            raise
         finally:
-            del self._tasks[run_id]
+            claiming.cancel()
+            await uninterrupted(self._end_claim(claiming))
 
-    async def _answer(self, run_id: str) -> None:
+    async def _claim_until_idle(self) -> None:
+        while not self._leases.stopping.done():
+            await self._free_place()
+            began, was_idle = time.monotonic(), not self._tasks
+            wait = min(POLL_TIME, max(self._idle_time_left(), 0.0 if was_idle else _SHORTEST_WAIT))
+            runs = await self._claims.claim(min(self._concurrency - len(self._tasks), MAX_RUNS), wait)
+            for run in runs:
+                self._start(self._leases.keep(run, claimed=True))
+            if not runs:
+                if was_idle and self._idle_time_left() <= 0:
+                    return
+                await asyncio.sleep(began + min(wait, 0.05) - time.monotonic())  # a node that shuts down answers early
+
+    async def _free_place(self) -> None:
+        """Returns as soon as the host has a free place."""
+        if not self._is_full():
+            return
+        presence = asyncio.create_task(self._show_presence())
         try:
-            first = (await self._nodes.read(run_path(run_id, "/events"), limit=1, patience=math.inf))["events"]
-            if not first or first[0]["epoch"] != 0:
-                return  # a host has created this run for itself, and may have another agent
-            outcome = await self._record(run_id)
+            while self._is_full():
+                self._run_ended.clear()
+                await self._run_ended.wait()
+        finally:
+            presence.cancel()
+
+    async def _show_presence(self) -> None:
+        while self._is_full():
+            await asyncio.sleep(self._leases.lease / 4)  # a claim counts for one lease after its end
+            await self._claims.show_presence()
+
+    def _is_full(self) -> bool:
+        return len(self._tasks) >= self._concurrency
+
+    def _idle_time_left(self) -> float:
+        return self._idle if self._tasks else self._last_end + self._idle - time.monotonic()
+
+    def _start(self, hold: Hold) -> None:
+        task = asyncio.create_task(self._answer(hold))
+        self._tasks[task] = hold
+        task.add_done_callback(self._forget)
+
+    def _give_back(self, hold: Hold) -> None:
+        """Releases a run whose agent has not begun. It must not wait until its lease expires."""
+        hold.release("the host stops")
+        self._start(hold)
+
+    def _forget(self, task: asyncio.Task[None]) -> None:
+        hold = self._tasks.pop(task)
+        if task.cancelled() and not hold.dropped.is_set():  # asyncio.run has cancelled the task before it began
+            self._give_back(hold)
+        self._last_end = time.monotonic()
+        self._run_ended.set()
+
+    async def _answer(self, hold: Hold) -> None:
+        try:
+            outcome = await self._host(hold)
         except RunlogError as error:
-            if error.code in ("unreachable", "overloaded", "no_space"):
-                self._offered.add(run_id)
-                await asyncio.sleep(1)
-            elif error.code not in _SOMEBODY_ELSE:
-                logger.error("cannot answer run %s: %s", run_id, error)
+            logger.error("cannot answer run %s: %s", hold.run_id, error)
             return
         if outcome.status == "failed":
-            logger.error("the agent of run %s failed", run_id, exc_info=outcome.error)
+            logger.error("the agent of run %s failed", hold.run_id, exc_info=outcome.error)
+        elif outcome.status == "released" and outcome.error:
+            logger.error("cannot continue run %s: %s", hold.run_id, outcome.error)
         else:
-            logger.info("run %s: %s", run_id, outcome.status)
+            logger.info("run %s: %s", hold.run_id, outcome.status)
+
+    async def _end_claim(self, claiming: asyncio.Task[None]) -> None:
+        while not claiming.done():
+            await asyncio.wait([claiming], timeout=0.5)
+            claiming.cancel()  # the HTTP client can miss a cancel while it connects
+        with contextlib.suppress(asyncio.TimeoutError):
+            for run in await asyncio.wait_for(self._claims.abandoned(), LEAVE_TIME):
+                self._give_back(self._leases.keep(run, claimed=True))
+
+    def _release_runs(self) -> None:
+        for hold in self._tasks.values():
+            hold.release("the caller gave the run up")
+
+    async def _leave(self) -> None:
+        while self._tasks:
+            self._release_runs()
+            await asyncio.wait([*self._tasks])

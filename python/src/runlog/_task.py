@@ -66,7 +66,10 @@ class Task:
             unanswered = None if earlier and earlier.answered else self.call_id
             await execution.store_failure([step_record(begin)] if earlier else [], record, unanswered)
         else:
-            record, cause = await self._attempt(begin)
+            await execution.admit()
+            attempt = execution.new_attempt(self.name)
+            with execution.gate.running(attempt):
+                record, cause = await self._attempt(attempt, begin)
         await self.order.new_result(self.name)
         execution.verdict.check()
         if cause:
@@ -79,10 +82,9 @@ class Task:
         self.recall(record)
         return self._result_of(record)
 
-    async def _attempt(self, begin: Json) -> tuple[Json, Exception | None]:
+    async def _attempt(self, attempt: Attempt, begin: Json) -> tuple[Json, Exception | None]:
         """Runs the function and stores its outcome. It returns the record, and the function's exception."""
         execution, call_id = self.execution, self.call_id
-        attempt = execution.new_attempt(self.name)
         self._members = attempt.members
         if call_id:
             execution.begun_calls.add(call_id)

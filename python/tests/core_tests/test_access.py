@@ -27,7 +27,7 @@ async def test_takeover_serve_and_cancel(secure_stage: Stage, kind: str, monkeyp
 
     async def cancels_itself(run: runlog.Run) -> None:
         await log.cancel(run.run_id)
-        await asyncio.Event().wait()  # only a renewal can notice the cancel
+        await asyncio.Event().wait()
 
     async with runlog.Client(stage.cluster.urls, access=access, lease=2, takeover=600) as log:
         run_id = await log.ask(question("Hello"), thread_id=stage.thread_id)

@@ -46,8 +46,11 @@ class Proxy:
         headers = dict(line.split(": ", 1) for line in lines)
         body = await reader.readexactly(int(headers.get("Content-Length", 0)))
         route = f"{method} {re.sub('runs/[^/]+', 'runs/*', urlsplit(target).path)}"
-        self.requests.append((route, body))
         fault = self.fault if route == SHARED else None
+        if route == "POST /v1/cancels":
+            fault = 404  # as on an older node. Only appends and renewals report a cancel
+        else:
+            self.requests.append((route, body))
         if b"stuck" in body:
             await self.unstuck.wait()
         if fault == "before":

@@ -34,6 +34,7 @@ class Chains:
     @classmethod
     async def read(cls, execution: Execution) -> "Chains":
         """Reads the step records of the thread."""
+        await execution.read_branch_runs()
         runs: defaultdict[str, list[Json]] = defaultdict(list)
         async for stored in read_thread_step_records(execution.nodes, execution.hold.thread_id):
             record = members_of(stored)

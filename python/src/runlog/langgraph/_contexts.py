@@ -116,6 +116,15 @@ class Contexts(BaseCallbackHandler):
             )
             return self._end(self._nodes.pop(namespace), cut_off=cut_off)
 
+    def can_cut_off(self, namespaces: Sequence[str]) -> bool:
+        """Returns whether a new host can restore the contexts if some nodes never end."""
+        with self._lock:
+            nodes = {self._nodes[namespace] for namespace in namespaces if namespace in self._nodes}
+            if not nodes or not self._watches:
+                return True
+            self._look()
+            return self._running <= nodes and all(nodes.isdisjoint(one.writers) for one in self._watches.values())
+
     @contextmanager
     def tool(self, name: str, call_id: str, namespace: str) -> Iterator[list[Operation]]:
         """Watches a tool. After its end, the list has operations that must be stored next, also after an exception."""

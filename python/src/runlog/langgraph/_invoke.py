@@ -2,6 +2,7 @@
 
 import dataclasses
 import json
+import uuid
 from typing import Any
 
 from langchain_core.messages import ToolMessage
@@ -19,6 +20,7 @@ from .._run import Run
 from ._answers import Answers, refusal_for
 from ._contexts import Contexts
 from ._display import Display
+from ._draining import Draining
 from ._earlier_calls import EarlierCalls
 from ._input import human_message, owed_results
 from ._reopening import Reopening
@@ -97,6 +99,7 @@ class _Invocation:
         serde = graph.checkpointer.serde if isinstance(graph.checkpointer, BaseCheckpointSaver) else None
         self._saver = Saver(store, self._display, serde)
         self._contexts = self._saver.contexts = Contexts(self._saver, name)
+        self._draining = self._saver.draining = Draining(store.execution, self._contexts, self._saver.opened)
         self._graph = graph.copy({"checkpointer": self._saver})
         self._config = merge_configs(config, {"configurable": {"thread_id": run.thread_id}})
 
@@ -127,7 +130,8 @@ class _Invocation:
             if reopening:  # later runs find the tools of this run only if it has a state
                 await self._store.commit([])
         earlier = EarlierCalls(self._saver, self._display, self._contexts, reopening.calls().open if reopening else {})
-        await self._stream(input, ToolCalls(self._saver, self._display, self._contexts, earlier, answers), context)
+        calls = ToolCalls(self._saver, self._display, self._contexts, self._draining, earlier, answers)
+        await self._stream(input, calls, context)
         return await self._values(None)
 
     async def _unused_answers(self) -> Answers:
@@ -153,9 +157,32 @@ class _Invocation:
         if isinstance(input, dict) and isinstance(input.get("messages"), list) and (newest := self._newest()):
             owed = owed_results((await self._values(newest)).get("messages", ()), self._run.messages)
             input = {**input, "messages": [*await self._shown(owed), *input["messages"]]}
+            await self._close_subgraphs({result.tool_call_id for result in owed})
         if self._store.state.effects:
             self._store.with_next.append(["effects", {}])
         return input, [message["id"] for message in new]
+
+    async def _close_subgraphs(self, closed: set[str]) -> None:
+        """Adds results for the calls of the subgraphs that have asked in the last run, and get no answer.
+
+        Readers have seen these calls. A subgraph with `checkpointer=True` also gives them to its model again.
+        """
+        state, thread_id = self._store.state, self._run.thread_id
+        last_run = [run_id for run_id in self._store.run_ids if run_id != self._run.run_id][-1:]
+        for namespace, checkpoint_id in [*state.paused(thread_id)]:
+            saved = state.checkpoints[thread_id, namespace][checkpoint_id]
+            if not namespace or "messages" not in saved.values or state.paused_in[thread_id, namespace] not in last_run:
+                continue
+            messages = self._saver.load(saved.values["messages"])
+            owed = owed_results(messages, self._run.messages) if isinstance(messages, list) else []
+            if owed := await self._shown([result for result in owed if result.tool_call_id not in closed]):
+                for result in owed:
+                    result.id = str(uuid.uuid4())
+                    closed.add(result.tool_call_id)
+                values = saved.values | {"messages": self._saver.dump([*messages, *owed])}
+                await self._store.commit(
+                    [["checkpoint", thread_id, namespace, checkpoint_id, saved.parent_id, saved.body, values]]
+                )
 
     async def _shown(self, owed: list[ToolMessage]) -> list[ToolMessage]:
         """Shows the results that readers lack. A call that was cut off keeps no result from an earlier answer."""
@@ -174,7 +201,8 @@ class _Invocation:
         return owed
 
     async def _stream(self, input: Any, calls: ToolCalls, context: Any) -> None:
-        config = merge_configs(self._config, {"callbacks": [self._display, calls, self._contexts]})
+        # A node that a drain holds back has not begun for the later handlers.
+        config = merge_configs(self._config, {"callbacks": [self._draining, self._display, calls, self._contexts]})
         # The mode `messages` makes models stream. With `sync`, no node begins before its checkpoint is stored.
         parts: Any = self._graph.astream(
             input, config, context=context, stream_mode=["messages", "updates"], subgraphs=True, durability="sync"
@@ -191,6 +219,7 @@ class _Invocation:
         else:
             await calls.finish()
         finally:
+            self._draining.stored("")
             self._display.withdraw()
 
     def _ask(self, interrupt: Interrupt, call_id: str | None) -> None:

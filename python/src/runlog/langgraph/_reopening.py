@@ -88,11 +88,9 @@ class Reopening:
 
     def _paused(self, state: GraphState) -> Iterator[tuple[str, Json]]:
         """Yields the namespace and the values of each graph that waits for an answer."""
-        for (thread, namespace), checkpoints in state.checkpoints.items():
-            if thread == self._execution.hold.thread_id and (newest := state.newest_checkpoint(thread, namespace)):
-                writes = state.writes.get((thread, namespace, newest), {})
-                if any(channel == "__interrupt__" for channel, _ in writes.values()):
-                    yield namespace, checkpoints[newest].values
+        thread = self._execution.hold.thread_id
+        for namespace, newest in state.paused(thread):
+            yield namespace, state.checkpoints[thread, namespace][newest].values
 
     def _unrecorded(self) -> Iterator[tuple[str, Json]]:
         """Yields the effects of runs that are not part of the state. Older versions have left such runs."""

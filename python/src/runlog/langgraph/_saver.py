@@ -20,6 +20,7 @@ from langgraph.checkpoint.serde.base import SerializerProtocol
 
 from ._contexts import Contexts
 from ._display import Display
+from ._draining import Draining
 from ._effects import insert_untold, told_by
 from ._format import Operation, Stored, Value
 from ._isolation import context_of
@@ -34,6 +35,7 @@ class Saver(BaseCheckpointSaver[int]):
         super().__init__(serde=serde)
         self.store, self._display = store, display
         self.contexts: Contexts | None = None
+        self.draining: Draining | None = None
         self.opened: set[str] = set()
         """The namespaces of the graphs that have begun or continued with this checkpointer."""
 
@@ -115,6 +117,8 @@ class Saver(BaseCheckpointSaver[int]):
         operations += told_by(writes, self.store.state.effects)
         operations += self.contexts.end_node(task_id, writes) if self.contexts else []
         await self.store.commit(operations, events)
+        if self.draining:
+            self.draining.stored(task_id)
 
     async def adelete_thread(self, thread_id: str) -> None:
         """Makes the branch forget its checkpoints. The records stay in the log until their runs are deleted."""

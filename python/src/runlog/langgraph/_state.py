@@ -1,6 +1,7 @@
 """What the operations of a branch add up to."""
 
 from collections import defaultdict
+from collections.abc import Iterator
 from dataclasses import dataclass
 
 from .._errors import RunlogError
@@ -32,6 +33,8 @@ class GraphState:
         """The ids of the user's messages that were part of an input."""
         self.asked_in: dict[str, str] = {}
         """For each interrupt, the last run that has raised it."""
+        self.paused_in: dict[tuple[str, str], str] = {}
+        """By thread and namespace: the last run in which the graph has raised an interrupt."""
         self.tool_results: dict[str, Stored] = {}
         self.tool_answers: dict[str, Stored] = {}
         """For each call that has paused, the answers that its earlier interrupts got."""
@@ -55,6 +58,14 @@ class GraphState:
         """Returns the id of the checkpoint that was stored last."""
         return next(reversed(self.checkpoints.get((thread_id, namespace), {})), None)
 
+    def paused(self, thread_id: str) -> Iterator[tuple[str, str]]:
+        """Yields the namespace and the newest checkpoint of each graph that waits for an answer."""
+        for thread, namespace in self.checkpoints:
+            if thread == thread_id and (newest := self.newest_checkpoint(thread, namespace)):
+                writes = self.writes.get((thread, namespace, newest), {})
+                if any(channel == "__interrupt__" for channel, _ in writes.values()):
+                    yield namespace, newest
+
     def apply(self, operation: Operation, run_id: str) -> None:
         """Applies an operation that is stored in a run. These forms must stay readable for ever."""
         paused_call, self._paused_call = self._paused_call, None
@@ -67,6 +78,7 @@ class GraphState:
                     if index < 0 or (task_id, index) not in saved:  # errors and interrupts replace earlier ones
                         saved[task_id, index] = channel, value
                 if any(channel == "__interrupt__" for _, channel, _ in writes):
+                    self.paused_in[thread, namespace] = run_id
                     answers = next((value for _, channel, value in writes if channel == "__resume__"), None)
                     self.node_answers[checkpoint_id, task_id] = answers or self.node_answers.get(
                         (checkpoint_id, task_id)

@@ -30,6 +30,7 @@ from .._step import Attempt
 from ._answers import Answers
 from ._contexts import Contexts
 from ._display import Display, node_namespace
+from ._draining import Draining
 from ._earlier_calls import EarlierCalls
 from ._format import Operation
 from ._isolation import checkpointer_of, interrupt_id, isolate, own_interrupt
@@ -47,15 +48,21 @@ class ToolCalls(BaseCallbackHandler):
     raise_error = True
 
     def __init__(
-        self, saver: Saver, display: Display, contexts: Contexts, earlier: EarlierCalls, answers: Answers
+        self,
+        saver: Saver,
+        display: Display,
+        contexts: Contexts,
+        draining: Draining,
+        earlier: EarlierCalls,
+        answers: Answers,
     ) -> None:
         self.asking: dict[str, str] = {}
         """The id of the tool call for each interrupt."""
         self._saver, self._display, self._answers = saver, display, answers
         self._store, self._execution = saver.store, saver.store.execution
-        self._contexts, self._earlier = contexts, earlier
+        self._contexts, self._draining, self._earlier = contexts, draining, earlier
         self.loop = self._execution.hold.loop
-        self._framework = Framework(self._place, pauses=(GraphBubbleUp,))
+        self._framework = Framework(self._place, (GraphBubbleUp,), lambda: draining.cut_off(self._place()))
         self._fatal: Exception | None = None
         self._locks: defaultdict[str, defaultdict[str, asyncio.Lock]] = defaultdict(lambda: defaultdict(asyncio.Lock))
         self._interrupts: defaultdict[str, dict[str, Interrupt]] = defaultdict(dict)
@@ -183,7 +190,13 @@ class ToolCalls(BaseCallbackHandler):
             await self._store_result(call, result, self._result_events(call_id, result), record)
             return result
 
-        return await self._attempt(await self._begin(name, call_id, call, repeat), request, execute, call, repeat)
+        await self._execution.admit(lambda: self._draining.cut_off(namespace))
+        self._draining.let_finish(namespace)
+        self._earlier.continue_as(name, call_id)
+        attempt = self._execution.new_attempt(name)
+        with self._execution.gate.running(attempt):
+            await self._begin(name, call_id, call, repeat)
+            return await self._attempt(attempt, request, execute, call, repeat)
 
     async def _attempt(
         self, attempt: Attempt, request: ToolCallRequest, execute: Execute, call: str, repeat: bool
@@ -208,15 +221,12 @@ class ToolCalls(BaseCallbackHandler):
         await self._store_result(call, result, [*attempt.success_events(), *shown], record, changes)
         return result
 
-    async def _begin(self, name: str, call_id: str, call: str, repeat: bool) -> Attempt:
-        self._earlier.continue_as(name, call_id)
-        attempt = self._execution.new_attempt(name)
+    async def _begin(self, name: str, call_id: str, call: str, repeat: bool) -> None:
         self._execution.begun_calls.add(call_id)
         record = {"begin": name} | ({"call": call} if self._store.answers() else {})
         operations = [] if repeat else [["tool_begin", call]]
         operations += [["settle", call_id]] if call_id in self._store.state.effects else []
         await (self._store.commit(operations, record=record) if operations else self._execution.commit([], record))
-        return attempt
 
     def _result_events(self, call_id: str, result: Result) -> list[Json]:
         own = [message for message in results_in(result) if message.tool_call_id == call_id]

@@ -1,0 +1,55 @@
+"""How a drain ends the work on one run."""
+
+import asyncio
+import contextlib
+from collections.abc import Iterator
+from typing import NoReturn
+
+from ._leases import Hold
+
+
+class Gate:
+    """Knows the running steps of a run. It releases the run when a step is held back and no step runs any more."""
+
+    def __init__(self, hold: Hold) -> None:
+        self._hold = hold
+        self._running: set[object] = set()
+        self._holds_back = False
+
+    def __contains__(self, step: object) -> bool:
+        return step in self._running
+
+    def begin(self, step: object) -> None:
+        """Makes a drain wait for a step, or for the part of a framework that is stored like one."""
+        self._running.add(step)
+
+    def end(self, step: object) -> None:
+        """Notes that the outcome of a step is stored, or that it gets none."""
+        self._running.discard(step)
+        if self._holds_back:
+            self._hold.loop.call_soon(self._release_if_quiet)  # a cancelled step still adds its record
+
+    @contextlib.contextmanager
+    def running(self, step: object) -> Iterator[None]:
+        """Calls `begin` and `end` around a block."""
+        self.begin(step)
+        try:
+            yield
+        finally:
+            self.end(step)
+
+    async def hold_back(self) -> NoReturn:
+        """Waits until this host has given the run up.
+
+        The agent cannot cancel this wait. Otherwise the drain could cause a timeout, and the timeout a failure.
+        """
+        self._holds_back = True
+        self._release_if_quiet()
+        while not self._hold.stopped.done():
+            with contextlib.suppress(asyncio.CancelledError):
+                await asyncio.wait([self._hold.stopped])
+        raise asyncio.CancelledError
+
+    def _release_if_quiet(self) -> None:
+        if not self._running:
+            self._hold.release("the client drains")
