@@ -3,6 +3,7 @@
 import asyncio
 import contextlib
 import os
+import signal
 
 from graph import graph
 from page import serve_page
@@ -19,8 +20,10 @@ async def agent(run: runlog.Run) -> None:
 
 
 async def main() -> None:
-    """Serves the page and its runs until Ctrl-C."""
+    """Serves the page and its runs until Ctrl-C. After SIGTERM, running model calls and tools finish first."""
     async with runlog.Client(NODES, lease=3) as log:
+        loop = asyncio.get_running_loop()
+        signal.signal(signal.SIGTERM, lambda *_: asyncio.run_coroutine_threadsafe(log.drain(), loop))
         print(serve_page(int(os.environ.get("PORT", "3000")), NODES), flush=True)
         await log.serve(agent, prefix="chat-page:")
 

@@ -72,6 +72,17 @@ async def test_the_example(stage: Stage, installed: dict[str, Path], source: str
     assert [event async for _, event in stage.log.tail(run_id)][-1]["type"] == "RUN_FINISHED"
     assert await stage.contents("assistant") == ["I can order one.", "The pizza is on its way."]
 
+    first, second = await stage.ask("Hello"), await stage.ask("Again", on_busy="enqueue")
+    await until(lambda: "You said" in str(stage.cluster.get(f"/v1/runs/{first}/transcript")))
+    example.terminate()
+    assert await asyncio.to_thread(example.wait) == 0
+    assert await stage.status(first) == "completed"
+    if source == "node":
+        start(stage, installed[source], main, RUNLOG=",".join(stage.cluster.urls), PORT="0")
+        assert await stage.status(second) == "completed"
+    else:
+        await stage.log.cancel(second)
+
 
 async def test_the_program_of_the_readme(stage: Stage, installed: dict[str, Path], tmp_path: Path) -> None:
     program = tmp_path / "program.py"
