@@ -144,15 +144,45 @@ async def record(assignment: Json) -> None:
         tell(job, "done", status="broken", error=repr(error))
 
 
+async def serve(job: int, log: runlog.Client, options: Json) -> None:
+    """Answers runs whose input has their job and their program."""
+
+    async def agent(run: runlog.Run) -> None:
+        work = run.input["forwardedProps"]
+        tell(work["job"], "called", epoch=run.epoch)
+        await Agent(work["job"], run).perform(work["program"])
+
+    try:
+        await log.serve(
+            agent, **{name: options[name] for name in ("agent", "prefix", "concurrency") if name in options}
+        )
+        tell(job, "done", status="served")
+    except Exception as error:
+        tell(job, "done", status="broken", error=repr(error))
+
+
+async def drain(job: int, log: runlog.Client, within_ms: int) -> None:
+    """Drains a client. The drain takes effect before it first waits."""
+    asyncio.get_running_loop().call_soon(tell, job, "draining")
+    await log.drain(within=within_ms / 1000)
+
+
 async def main() -> None:
     """Follows the messages of the test until its input ends."""
     lines = asyncio.StreamReader(limit=1 << 24)
     await asyncio.get_running_loop().connect_read_pipe(lambda: asyncio.StreamReaderProtocol(lines), sys.stdin)
     jobs: dict[int, asyncio.Task[None]] = {}
+    servers: dict[int, runlog.Client] = {}
+    drains: list[asyncio.Task[None]] = []
     async for line in lines:
         message = json.loads(line)
         if "program" in message:
             jobs[message["job"]] = asyncio.create_task(record(message))
+        elif options := message.get("serve"):
+            log = servers[message["job"]] = client.__wrapped__(options["leaseMs"], options["maxTakeovers"])
+            jobs[message["job"]] = asyncio.create_task(serve(message["job"], log, options))
+        elif options := message.get("drain"):
+            drains.append(asyncio.create_task(drain(message["job"], servers[message["job"]], options["withinMs"])))
         elif "release" in message:
             jobs[message["job"]].cancel()
         elif not (answer := questions.pop(message["id"])).done():
