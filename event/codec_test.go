@@ -80,6 +80,8 @@ func genLeaseCommand(t *rapid.T, run RunID) Command {
 		AcquireLock{"l", "h", 2000, IdempotencyKey{3}}, ReleaseLock{"l", e}, LapseLock{"l", e},
 		SetRetention{Retention{MaxRuns: ptr(int64(n))}}, PurgeRun{run, uint64(n)}, PatchRun{Run: run, Patch: []byte(`{}`), Retain: &RetainPatch{ptr(int64(n))}},
 		CreateRun{Run: run, Thread: "t", RetainMs: ptr(int64(n))},
+		CreateRun{Run: run, Thread: "t", Agent: "a", Interrupt: true, StartAt: Time(n), Limit: Limit{"k", 2}}, AcquireLease{Run: run, Holder: "h", Agent: "a"},
+		&ClaimRuns{Holder: "h", Picks: []Pick{{run, e, 3}}}, StartRun{run},
 	}).Draw(t, "lease command")
 }
 
@@ -153,6 +155,12 @@ func TestEntryGolden(t *testing.T) {
 		"create_retained_run": CreateRun{Run: "r1", Thread: "t1", Grammar: GrammarStrict, Metadata: []byte(`{}`), Key: IdempotencyKey{1, 2}, RetainMs: ptr(RetainForever)},
 		"patch_retained_run":  PatchRun{Run: "r1", Patch: []byte(`{"a":null}`), Retain: &RetainPatch{Ms: ptr(int64(60_000))}},
 		"patch_released_run":  PatchRun{Run: "r1", Epoch: ptr(Epoch(1)), Patch: []byte{}, Retain: &RetainPatch{}},
+
+		"create_waiting_run": CreateRun{Run: "r1", Thread: "t1", Grammar: GrammarStrict, Metadata: []byte(`{}`), RetainMs: ptr(int64(5)),
+			Agent: "a", Enqueue: true, StartAt: 1_800_000_000_000, Limit: Limit{"k", 3}},
+		"acquire_named_lease": AcquireLease{Run: "r1", Holder: "h", LeaseMs: 1500, Key: IdempotencyKey{9}, Agent: "a"},
+		"claim_runs":          &ClaimRuns{"h", "a", 1500, 60_000, 5, IdempotencyKey{9}, []Pick{{"r1", 0, 0}, {"r2", 3, 4}}},
+		"start_run":           StartRun{"r1"},
 	}
 	maps.Copy(golden, goldenStreamCommands())
 	maps.Copy(golden, goldenSubscriptionCommands())
@@ -230,6 +238,7 @@ func TestRefusalsRoundTrip(t *testing.T) {
 		&ThreadBusy{ActiveRunID: "r"}, &LeaseHeld{Holder: "h", ExpiresInMs: ptr(int64(5))}, &RunActive{}, &StaleVerdict{},
 		&Diverged{Offset: 3, Stored: []byte(`{"a":1}`), Replayed: []byte(`{"a":2}`), Field: "a", Hint: "why"}, &TooLarge{What: "w", Limit: 1}, &OffsetOutOfRange{Offset: 9, Tail: 3},
 		&InterruptNotPending{InterruptID: "i", Status: InterruptResolved, ByRunID: "r"}, &KeyNotFound{},
+		&NotReady{Wait: &Wait{For: WaitTime, Until: 5}, Agent: "a"}, &QueueFull{Limit: 100},
 	}
 	full = append(full, fullStreamRefusals()...)
 	full = append(full, fullSubscriptionRefusals()...)

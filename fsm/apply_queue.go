@@ -36,7 +36,7 @@ func planRun(tx *transaction, r *stored.Run, c *event.CreateRun, events []event.
 		}
 		d.Turn = event.TurnQueued
 		for _, i := range pending {
-			if bytes.Compare(i.AskedBy[:], d.NewestAsker[:]) > 0 && !answers(&events[0], i.ID) {
+			if bytes.Compare(i.AskedBy[:], d.NewestAsker[:]) > 0 && !resumes(&events[0], i.ID) {
 				d.NewestAsker = i.AskedBy
 			}
 		}
@@ -45,7 +45,8 @@ func planRun(tx *transaction, r *stored.Run, c *event.CreateRun, events []event.
 	return nil
 }
 
-func answers(e *event.Event, interrupt string) bool {
+// resumes reports whether an event answers an interrupt.
+func resumes(e *event.Event, interrupt string) bool {
 	return e.Header.Dialogue != nil && slices.ContainsFunc(e.Header.Dialogue.Answers, func(a event.Answer) bool { return a.InterruptID == interrupt })
 }
 

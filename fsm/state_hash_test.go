@@ -127,6 +127,19 @@ func hashedSteps(t *testing.T) []event.Command {
 		event.Refound{ClusterID: "e"},
 		event.DeleteStream{Name: "fork"},
 		&event.ForgetPacks{Packs: []event.PackID{pack}, ErasedThrough: 1000})
+	one := event.Limit{Key: "k", Max: 1}
+	add(event.RaiseLevel{Level: event.LevelClaims},
+		event.CreateRun{Run: "w1", Thread: "w", Started: ptr(ev(t, started)), Agent: "a", Limit: one, StartAt: event.Time(1000 + len(steps) + 3)},
+		event.StartRun{Run: "w1"},
+		event.CreateRun{Run: "w2", Thread: "w", Started: ptr(ev(t, started)), Enqueue: true},
+		event.CreateRun{Run: "w3", Thread: "w", Started: ptr(ev(t, started)), Enqueue: true, Limit: one},
+		event.CancelRun{Run: "w2"},
+		event.AcquireLease{Run: "w1", Holder: "h", LeaseMs: 1000, Agent: "a"},
+		event.LapseLease{Run: "w1", Epoch: 1, Tail: 1},
+		&event.ClaimRuns{Holder: "h", Agent: "a", LeaseMs: 1000, MaxTakeovers: 1, Key: event.IdempotencyKey{1}, Picks: []event.Pick{{Run: "w1", Epoch: 1, Company: 1}}},
+		event.LapseLease{Run: "w1", Epoch: 2, Tail: 1},
+		&event.ClaimRuns{Holder: "h", Agent: "a", LeaseMs: 1000, MaxTakeovers: 1, Key: event.IdempotencyKey{2}, Picks: []event.Pick{{Run: "w1", Epoch: 2, Company: 1}}},
+		event.CreateRun{Run: "w4", Thread: "w", Started: ptr(ev(t, started)), Interrupt: true})
 	return steps
 }
 

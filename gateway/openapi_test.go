@@ -145,6 +145,7 @@ func TestOpenAPIConformance(t *testing.T) {
 	c.runs()
 	c.events()
 	c.leases()
+	c.claims()
 	c.streams()
 	c.threads()
 	c.seen["getManual"] = true // a redirect, which the client follows

@@ -47,6 +47,7 @@ func TestFirstReleaseAnswers(t *testing.T) {
 		got := strings.TrimSuffix(string(r.body), "\n")
 		// Thread cursors now begin with a mark that the first release does not know.
 		got = strings.Replace(got, `"cursor":"c`, `"cursor":"`, 1)
+		got = strings.NewReplacer(`,"wait":{"for":"host"}`, "", `"queued":[],`, "").Replace(got) // members that it does not know
 		if fmt.Sprint(r.status) != status || got != strings.TrimSuffix(string(want.Data), "\n") {
 			t.Errorf("%s: got %d %s\nwant %s %s", path, r.status, got, status, want.Data)
 		}

@@ -2,6 +2,7 @@ package gateway
 
 import (
 	"crypto/ed25519"
+	"fmt"
 	"net/http/httptest"
 	"strings"
 	"testing"
@@ -166,7 +167,7 @@ func TestOpenNodeIgnoresCredentials(t *testing.T) {
 	}
 	r := h.must(201, "POST", "/v1/tickets", `{"grants":[{"may":["read"],"thread":"acme:42"}]}`, "Authorization", "Bearer x")
 	h.must(200, "GET", "/v1/runs?ticket="+r.json(t, "ticket").(string), "")
-	if r := h.must(200, "GET", "/v1/access", ""); string(r.body) != `{"open":true}` {
+	if r := h.must(200, "GET", "/v1/access", ""); string(r.body) != fmt.Sprintf(`{"open":true,"level":%d}`, event.LevelCurrent) {
 		t.Error(r)
 	}
 	for _, method := range []string{"GET", "POST"} {

@@ -66,7 +66,7 @@ func TestThread(t *testing.T) {
 	t.Parallel()
 	h := start(t)
 	r := h.must(200, "GET", "/v1/threads/t", "")
-	if want := `{"threadId":"t","cursor":"0.0","messages":[],"activeRun":null,"runs":[],"interrupts":[]}`; string(r.body) != want {
+	if want := `{"threadId":"t","cursor":"0.0","messages":[],"activeRun":null,"queued":[],"runs":[],"interrupts":[]}`; string(r.body) != want {
 		t.Errorf("unknown: %s", r)
 	}
 	h.append("a", startIn("t"), said("m1", "one"), interrupted(`{"id":"i","reason":"<&>"}`))

@@ -40,13 +40,13 @@ func (o *offer) claimable() bool {
 
 // limit counts the runs with one key that have a place or are promised one.
 type limit struct {
-	placed int
-	lanes  []*lane
+	placed  int
+	cohorts []*cohort
 }
 
-// lane has the runs of one agent that need a place in the same limit. It is in the tree of its agent only while the limit
+// cohort has the runs of one agent that need a place in the same limit. It is in the tree of its agent only while the limit
 // has a place. So the runs of a full limit cost a claim nothing, and a place that gets free moves only one node.
-type lane struct {
+type cohort struct {
 	node
 	agent  event.AgentName
 	limit  *limit
@@ -57,7 +57,7 @@ type lane struct {
 	excuse      // lasts while the limit is full
 }
 
-func (l *lane) full() bool { return l.limit.placed >= l.max }
+func (l *cohort) full() bool { return l.limit.placed >= l.max }
 
 // board knows which runs are ready, and which hosts have runs. All of it follows from the views of runs.
 type board struct {
@@ -127,8 +127,8 @@ func (b *board) file(o *offer) {
 		b.list(o.agent(), &o.node)
 		return
 	}
-	l := b.laneOf(o)
-	b.unlistLane(l)
+	l := b.cohortOf(o)
+	b.unlistCohort(l)
 	l.runs = l.runs.with(&o.node)
 	l.count++
 	b.review(o.limitKey())
@@ -143,8 +143,8 @@ func (b *board) unfile(o *offer) {
 		b.unlist(o.agent(), &o.node)
 		return
 	}
-	l := b.laneOf(o)
-	b.unlistLane(l)
+	l := b.cohortOf(o)
+	b.unlistCohort(l)
 	l.runs = l.runs.without(&o.node)
 	l.count--
 	b.review(o.limitKey())
@@ -161,7 +161,7 @@ func (b *board) unlist(agent event.AgentName, n *node) {
 	}
 }
 
-func (b *board) unlistLane(l *lane) {
+func (b *board) unlistCohort(l *cohort) {
 	if l.listed {
 		b.unlist(l.agent, &l.node)
 		l.listed = false
@@ -175,16 +175,16 @@ func (b *board) limitOf(o *offer) *limit {
 	return b.limits[o.limitKey()]
 }
 
-func (b *board) laneOf(o *offer) *lane {
+func (b *board) cohortOf(o *offer) *cohort {
 	of := b.limitOf(o)
-	for _, l := range of.lanes {
+	for _, l := range of.cohorts {
 		if l.agent == o.agent() && l.max == o.dispatch.Limit.Max {
 			return l
 		}
 	}
-	l := &lane{agent: o.agent(), limit: of, max: o.dispatch.Limit.Max, excuse: excuse{until: never}}
-	l.node = node{name: o.limitKey().Tenant, lane: l}
-	of.lanes = append(of.lanes, l)
+	l := &cohort{agent: o.agent(), limit: of, max: o.dispatch.Limit.Max, excuse: excuse{until: never}}
+	l.node = node{name: o.limitKey().Tenant, cohort: l}
+	of.cohorts = append(of.cohorts, l)
 	return l
 }
 
@@ -196,19 +196,19 @@ func (b *board) place(o *offer, by int) {
 	}
 }
 
-// review lists the lanes of a limit that have runs and a place, and forgets what is empty.
+// review lists the cohorts of a limit that have runs and a place, and forgets what is empty.
 func (b *board) review(key event.LimitKey) {
 	of := b.limits[key]
-	for _, l := range of.lanes {
+	for _, l := range of.cohorts {
 		b.excuses.set(&l.excuse, l.full(), 0)
 		if l.full() {
-			b.unlistLane(l)
+			b.unlistCohort(l)
 		} else if !l.listed && l.runs != nil {
 			l.order, l.listed = l.runs.oldest, true
 			b.list(l.agent, &l.node)
 		}
 	}
-	if of.lanes = slices.DeleteFunc(of.lanes, func(l *lane) bool { return l.runs == nil }); len(of.lanes) == 0 && of.placed == 0 {
+	if of.cohorts = slices.DeleteFunc(of.cohorts, func(l *cohort) bool { return l.runs == nil }); len(of.cohorts) == 0 && of.placed == 0 {
 		delete(b.limits, key)
 	}
 }
@@ -231,10 +231,10 @@ func (b Backlog) With(other Backlog) Backlog {
 
 func (b *board) backlog(agent event.AgentName) (sum Backlog) {
 	b.ready[agent].each(func(n *node) {
-		if n.lane == nil {
+		if n.cohort == nil {
 			sum = sum.With(Backlog{1, n.offer.since})
-		} else if oldest := newSearch(n.lane.runs, []event.Reach{{}}).next(); oldest != nil {
-			sum = sum.With(Backlog{min(n.lane.count, n.lane.max-n.lane.limit.placed), oldest.since})
+		} else if oldest := newSearch(n.cohort.runs, []event.Reach{{}}).next(); oldest != nil {
+			sum = sum.With(Backlog{min(n.cohort.count, n.cohort.max-n.cohort.limit.placed), oldest.since})
 		}
 	})
 	return sum

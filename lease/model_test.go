@@ -202,6 +202,9 @@ func TestLessorAgainstModel(t *testing.T) {
 					t.Skip("exists")
 				}
 				r := &modelRun{view: event.LeaseView{Run: id, TakeoverMs: windows.Draw(t, "window")}}
+				if r.view.TakeoverMs == nil { // without hosts that claim, an offer changes no verdict
+					r.view.Offer.Order = uint64(id[0])
+				}
 				if rapid.Bool().Draw(t, "leased") {
 					r.view.Epoch, r.view.State, r.view.LeaseMs = 1, event.LeaseStateHeld, terms.Draw(t, "term")
 				}

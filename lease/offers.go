@@ -69,8 +69,8 @@ func (l *Lessor) postpone(it *item) bool {
 	}
 	e := l.excuses.ofHosts(o)
 	if o.needsPlace() {
-		if lane := &l.board.laneOf(o).excuse; e == nil || e.until <= l.now && lane.until > e.until {
-			e = lane
+		if cohort := &l.board.cohortOf(o).excuse; e == nil || e.until <= l.now && cohort.until > e.until {
+			e = cohort
 		}
 	}
 	switch window := ms(*it.windowMs); {

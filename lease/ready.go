@@ -8,18 +8,18 @@ import (
 	"github.com/runlog/runlog/event"
 )
 
-// node is an entry of a tree of ready runs: a run, or a lane with a tree of its own.
+// node is an entry of a tree of ready runs: a run, or a cohort with a tree of its own.
 //
 // A claim wants the oldest runs among those whose thread begins with a prefix. So the tree is sorted by thread, and each
 // node knows the oldest run below it. A search then costs the same however many runs of other threads wait. The tree is a
 // treap (Seidel and Aragon, "Randomized Search Trees", 1996).
 type node struct {
-	name        string // the run's thread, or the lane's tenant
-	order       uint64 // of the run, or of the lane's oldest run
+	name        string // the run's thread, or the cohort's tenant
+	order       uint64 // of the run, or of the cohort's oldest run
 	oldest      uint64 // the lowest order in this subtree
 	left, right *node
-	offer       *offer // either this is set,
-	lane        *lane  // or this
+	offer       *offer  // either this is set,
+	cohort      *cohort // or this
 }
 
 func (n *node) compare(other *node) int {
@@ -96,7 +96,7 @@ func join(before, after *node) *node {
 	return after.recount()
 }
 
-// each calls f with all nodes of the tree, but not with those inside lanes.
+// each calls f with all nodes of the tree, but not with those inside cohorts.
 func (n *node) each(f func(*node)) {
 	for ; n != nil; n = n.right {
 		n.left.each(f)
@@ -113,8 +113,8 @@ type part struct {
 	*node
 	rootOnly bool
 	reach    *event.Reach
-	in       *lane // nil in the outer tree
-	tenant   bool  // it is only for lanes whose name is the reach's tenant
+	in       *cohort // nil in the outer tree
+	tenant   bool    // it is only for cohorts whose name is the reach's tenant
 }
 
 func (p part) least() uint64 {
@@ -162,8 +162,8 @@ func (s *search) next() *offer {
 		case p.in != nil && p.in.full():
 		case !p.rootOnly:
 			s.open(p)
-		case p.lane != nil:
-			s.add(part{reach: p.reach, in: p.lane}, p.lane.runs)
+		case p.cohort != nil:
+			s.add(part{reach: p.reach, in: p.cohort}, p.cohort.runs)
 		case p.offer.promised == nil && p.reach.Covers(event.ThreadID(p.name), p.offer.item.id):
 			return p.offer
 		}

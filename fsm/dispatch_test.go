@@ -1,0 +1,236 @@
+package fsm
+
+import (
+	"bytes"
+	"fmt"
+	"io"
+	"maps"
+	"slices"
+	"testing"
+
+	"pgregory.net/rapid"
+
+	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/lease"
+)
+
+// dispatchWorld applies random commands to two machines. One keeps its memory and tells a lessor its changes. The other one
+// is restored from an export now and then.
+type dispatchWorld struct {
+	steady, restored *machine
+	lessor           *lease.Lessor
+	created          int
+}
+
+func (w *dispatchWorld) do(t *rapid.T, c event.Command) event.Result {
+	r := w.steady.do(t, c)[0]
+	w.restored.do(t, c)
+	_, want := w.steady.StateHash()
+	if _, got := w.restored.StateHash(); got != want {
+		t.Fatalf("after %T, the restored machine has another state", c)
+	}
+	return r
+}
+
+// open returns the open runs, the oldest first.
+func (w *dispatchWorld) open(t *rapid.T, m *machine) []event.Run {
+	runs, _, err := m.Runs(t.Context(), event.RunQuery{Status: event.StatusRunning, Ascending: true, Limit: event.MaxRunLimit})
+	if err != nil {
+		t.Fatal(err)
+	}
+	return runs
+}
+
+func (w *dispatchWorld) some(t *rapid.T) event.Run {
+	runs := w.open(t, w.steady)
+	if len(runs) == 0 {
+		t.Skip("no run is open")
+	}
+	return rapid.SampledFrom(runs).Draw(t, "run")
+}
+
+func (w *dispatchWorld) create(t *rapid.T) {
+	w.created++
+	c := event.CreateRun{
+		Run: event.RunID(fmt.Sprint("r", w.created)), Thread: rapid.SampledFrom([]event.ThreadID{"a:1", "a:2", "a:x/1", "b:1", "c"}).Draw(t, "thread"),
+		Started: ptr(ev(t, started)), Agent: rapid.SampledFrom([]event.AgentName{"", "", "n"}).Draw(t, "agent"),
+		Limit: rapid.SampledFrom([]event.Limit{{}, {Key: "k", Max: 1}, {Key: "k", Max: 2}, {Key: "l", Max: 1}}).Draw(t, "limit"),
+	}
+	switch rapid.IntRange(0, 7).Draw(t, "waits") {
+	case 0, 1, 2:
+		c.Enqueue = true
+	case 3:
+		c.Interrupt = true
+	case 4:
+		c.StartAt = w.steady.LogTime() + 5
+	}
+	w.do(t, c)
+}
+
+// claim checks that the lessor picks the oldest runs that show "host", and that Apply agrees.
+func (w *dispatchWorld) claim(t *rapid.T) {
+	c := event.Claim{
+		Holder: event.HolderID(fmt.Sprint("h", w.steady.Applied())), Agent: rapid.SampledFrom([]event.AgentName{"", "n"}).Draw(t, "agent"),
+		Reach: []event.Reach{rapid.SampledFrom([]event.Reach{{}, {Threads: "a"}, {Threads: "a:"}, {Threads: "a:x/"}, {Threads: "c", OneThread: true}}).Draw(t, "reach")},
+		Max:   1, LeaseMs: 1000, Key: event.HashKey("claim", fmt.Sprint(w.steady.Applied())),
+	}
+	ready := slices.DeleteFunc(w.open(t, w.steady), func(r event.Run) bool {
+		return r.Wait == nil || r.Wait.For != event.WaitHost || r.Agent != c.Agent || r.CancelRequested || !c.Covers(r.ThreadID, r.RunID)
+	})
+	picks := w.lessor.Claims().Leave(w.lessor.Claims().Enter(c))
+	if len(picks) != min(1, len(ready)) || len(picks) > 0 && picks[0].Run != ready[0].RunID {
+		t.Fatalf("picked %v of %+v", picks, ready)
+	}
+	cmd := &event.ClaimRuns{Holder: c.Holder, Agent: c.Agent, LeaseMs: c.LeaseMs, TakeoverMs: 1000, MaxTakeovers: 1000, Key: c.Key, Picks: picks}
+	got := w.do(t, cmd).Claimed
+	if again := w.do(t, cmd).Claimed; len(got) != len(picks) || !slices.Equal(got, again) {
+		t.Fatalf("picked %v, got %v, and then %v", picks, got, again)
+	}
+}
+
+// disturb changes one run as its host, a user or the lessor would.
+func (w *dispatchWorld) disturb(t *rapid.T) {
+	r := w.some(t)
+	end := batch(t, r.RunID, rapid.SampledFrom([]string{finished, asks("q")}).Draw(t, "end"))
+	end.Epoch = &r.Epoch
+	w.do(t, rapid.SampledFrom([]event.Command{
+		end, end, event.CancelRun{Run: r.RunID}, event.StartRun{Run: r.RunID}, event.ReleaseLease{Run: r.RunID, Epoch: r.Epoch},
+		event.LapseLease{Run: r.RunID, Epoch: r.Epoch, Tail: r.Tail}, event.ReviveLease{Run: r.RunID, Epoch: r.Epoch},
+		event.AcquireLease{Run: r.RunID, Holder: "by hand", LeaseMs: 1000, Agent: r.Agent},
+	}).Draw(t, "command"))
+}
+
+func (w *dispatchWorld) restore(t *rapid.T) {
+	var export bytes.Buffer
+	if _, err := w.restored.Export(t.Context(), &export); err != nil {
+		t.Fatal(err)
+	}
+	if err := w.restored.Restore(io.NopCloser(&export)); err != nil {
+		t.Fatal(err)
+	}
+	views, _ := w.restored.Leases()
+	w.lessor.Restart(views)
+}
+
+func (w *dispatchWorld) check(t *rapid.T) {
+	runs, seen := w.open(t, w.steady), map[event.ThreadID]bool{}
+	placed, most := map[event.LimitKey]int{}, map[event.LimitKey]int{}
+	for i, r := range w.open(t, w.restored) {
+		if (r.Wait == nil) != (runs[i].Wait == nil) || r.Wait != nil && *r.Wait != *runs[i].Wait {
+			t.Fatalf("%s waits for %v, and after a restore for %v", r.RunID, runs[i].Wait, r.Wait)
+		}
+		if r.Wait != nil && r.Wait.For == event.WaitThread && !seen[r.ThreadID] {
+			t.Fatalf("%s waits for its thread, and no older run is open", r.RunID)
+		}
+		if seen[r.ThreadID] = true; r.Limit != nil && r.Lease != nil && r.Lease.State.Placed() {
+			key := r.Limit.In(r.ThreadID)
+			placed[key], most[key] = placed[key]+1, map[string]int{"k": 2, "l": 1}[key.Key]
+		}
+	}
+	for key, n := range placed {
+		if n > most[key] {
+			t.Fatalf("%d runs with %v have a host", n, key)
+		}
+	}
+}
+
+// The lessor and Apply agree on which runs are ready, and both find that again in a restored state.
+func TestReadyRunsAreTheSameEverywhere(t *testing.T) {
+	t.Parallel()
+	rapid.Check(t, func(t *rapid.T) {
+		w := &dispatchWorld{steady: open(t, ""), restored: open(t, ""), lessor: lease.New()}
+		defer w.steady.close(t)
+		defer w.restored.close(t)
+		w.steady.OnLease(func(_ uint64, views []event.LeaseView) { w.lessor.Changed(views) })
+		w.do(t, event.RaiseLevel{Level: event.LevelClaims})
+		actions := []func(*rapid.T){w.create, w.create, w.claim, w.claim, w.disturb, w.disturb}
+		t.Repeat(map[string]func(*rapid.T){
+			"commands": func(t *rapid.T) {
+				w.create(t)
+				for range 4 {
+					rapid.SampledFrom(actions).Draw(t, "action")(t)
+					w.check(t)
+				}
+			},
+			"restore": func(t *rapid.T) {
+				if rapid.IntRange(0, 7).Draw(t, "now") == 7 {
+					w.restore(t)
+				}
+			},
+			"": w.check,
+		})
+	})
+}
+
+// Heads from before claims do not say who wrote the first event.
+func TestRunsFromBeforeClaims(t *testing.T) {
+	t.Parallel()
+	everywhere(t, func(m *machine) {
+		own := batch(t, "own", started)
+		own.Epoch = ptr(event.Epoch(1))
+		m.do(t, event.RaiseLevel{Level: event.LevelArchive})
+		m.do(t,
+			event.CreateRun{Run: "asked", Thread: "t", Started: ptr(ev(t, started))},
+			event.CreateRun{Run: "taken", Thread: "t", Started: ptr(ev(t, started))},
+			event.CreateRun{Run: "held", Thread: "t", Started: ptr(ev(t, started)), Holder: "h", LeaseMs: 1000},
+			event.CreateRun{Run: "own", Thread: "t"},
+			batch(t, "unleased", started, custom(1)),
+			event.AcquireLease{Run: "taken", Holder: "h", LeaseMs: 1000}, event.AcquireLease{Run: "own", Holder: "h", LeaseMs: 1000}, own)
+		m.flushNow(t)
+		for _, id := range []event.RunID{"taken", "held", "own"} {
+			m.do(t, event.LapseLease{Run: id, Epoch: 1, Tail: 1})
+		}
+		m.do(t, event.RaiseLevel{Level: event.LevelClaims})
+	}, func(m *machine, where string) {
+		views, _ := m.Leases()
+		offered := map[event.RunID]bool{}
+		for _, v := range views {
+			if v.Offer.Order != 0 {
+				offered[v.Run] = true
+			}
+		}
+		if got := slices.Sorted(maps.Keys(offered)); !slices.Equal(got, []event.RunID{"asked", "taken"}) {
+			t.Errorf("%s: claims can get %v", where, got)
+		}
+	})
+}
+
+func TestProgressClearsSuspicion(t *testing.T) {
+	t.Parallel()
+	const (
+		begin  = `{"type":"RAW","source":"runlog.record","event":{"begin":"a"}}`
+		result = `{"type":"RAW","source":"runlog.record","event":{"step":"a","value":1}}`
+	)
+	for name, c := range map[string]struct {
+		events []string
+		fails  bool
+	}{
+		"nothing":                   {nil, true},
+		"a step that begins":        {[]string{begin, custom(1)}, true},
+		"a step that finishes":      {[]string{begin, result}, false},
+		"an agent without any step": {[]string{custom(1)}, false},
+	} {
+		m := open(t, "")
+		m.do(t, event.RaiseLevel{Level: event.LevelClaims}, event.CreateRun{Run: "r", Thread: "t", Started: ptr(ev(t, started))})
+		claims := 0
+		for ; claims < 10; claims++ {
+			pick := event.Pick{Run: "r", Epoch: event.Epoch(claims), Company: 1}
+			got := m.do(t, &event.ClaimRuns{Holder: "h", LeaseMs: 1000, MaxTakeovers: 2, Key: event.IdempotencyKey{byte(claims + 1)}, Picks: []event.Pick{pick}})[0].Claimed
+			if len(got) == 0 {
+				break
+			}
+			for _, raw := range c.events {
+				a := batch(t, "r", raw)
+				a.Epoch = &got[0].Epoch
+				m.do(t, a)
+			}
+			m.do(t, event.LapseLease{Run: "r", Epoch: got[0].Epoch, Tail: got[0].Tail + event.Offset(len(c.events))})
+		}
+		run, err := m.Run(t.Context(), "r")
+		failed := run.Status == event.StatusFailed && run.Error.Code == event.CodeTooManyTakeovers && claims == 3
+		if err != nil || failed != c.fails || !c.fails && run.Ended {
+			t.Errorf("%s: after %d claims: %s, %v", name, claims, run.Status, err)
+		}
+		m.close(t)
+	}
+}

@@ -1,0 +1,226 @@
+package lease
+
+import (
+	"fmt"
+	"slices"
+	"testing"
+	"time"
+
+	"pgregory.net/rapid"
+
+	"github.com/runlog/runlog/event"
+)
+
+// stage is a Lessor, and a state machine that agrees with all its picks and verdicts.
+type stage struct {
+	*Lessor
+	runs   map[event.RunID]event.LeaseView
+	claims int
+	lost   []event.RunID
+}
+
+func newStage() *stage { return &stage{Lessor: New(), runs: map[event.RunID]event.LeaseView{}} }
+
+func (s *stage) change(id event.RunID, change func(*event.LeaseView)) {
+	s.runs[id] = with(s.runs[id], change)
+	s.Changed(views(s.runs[id]))
+}
+
+// offer creates a run with a window of one second, in a thread of the same name.
+func (s *stage) offer(id event.RunID, d *event.Dispatch) {
+	s.change(id, func(v *event.LeaseView) {
+		*v = event.LeaseView{Run: id, Tail: 1, TakeoverMs: window(1000), Offer: event.Offer{Thread: event.ThreadID(id), Order: uint64(len(s.runs) + 1), Dispatch: d}}
+	})
+}
+
+func (s *stage) enter(holder event.HolderID, prefix string, most int) *Waiter {
+	s.claims++
+	return s.Claims().Enter(event.Claim{
+		Holder: holder, Reach: []event.Reach{{Threads: prefix}}, Max: most, LeaseMs: 3000, Key: event.HashKey("claim", fmt.Sprint(s.claims)),
+	})
+}
+
+// take ends a claim, and applies its picks.
+func (s *stage) take(w *Waiter) (got []event.RunID) {
+	for _, p := range s.Claims().Leave(w) {
+		got = append(got, p.Run)
+		s.change(p.Run, func(v *event.LeaseView) {
+			if d := v.Offer.Dispatch.OrZero(); v.State == event.LeaseStateLapsed {
+				d.Suspicion = d.AfterDeath(p.Company)
+				v.Offer.Dispatch = &d
+			}
+			v.Epoch, v.State, v.Holder, v.LeaseMs, v.Offer.Key = v.Epoch+1, event.LeaseStateHeld, w.claim.Holder, w.claim.LeaseMs, w.claim.Key
+		})
+	}
+	return got
+}
+
+func (s *stage) end(id event.RunID) { s.change(id, func(v *event.LeaseView) { v.Ended = true }) }
+
+// pass lets time pass in steps of 100 ms.
+func (s *stage) pass(d time.Duration) {
+	for range d / (100 * time.Millisecond) {
+		s.Advance(100*time.Millisecond, true)
+		for _, verdict := range s.Due(1 << 20) {
+			switch c := verdict.(type) {
+			case event.LapseLease:
+				s.change(c.Run, lapsed)
+			case event.ExpireRun:
+				s.lost = append(s.lost, c.Run)
+				s.end(c.Run)
+			}
+			s.Answered(verdict, time.Second)
+		}
+	}
+}
+
+func want(t *testing.T, what string, got []event.RunID, runs ...event.RunID) {
+	t.Helper()
+	if !slices.Equal(got, runs) {
+		t.Fatalf("%s: %v, want %v", what, got, runs)
+	}
+}
+
+func TestWaitingClaimsTakeTurns(t *testing.T) {
+	t.Parallel()
+	s := newStage()
+	a, b, other := s.enter("a", "", 10), s.enter("b", "", 10), s.enter("c", "x", 10)
+	var burst []event.LeaseView
+	for i := range 5 {
+		id := event.RunID(fmt.Sprint("r", i))
+		s.runs[id] = event.LeaseView{Run: id, Offer: event.Offer{Thread: "t", Order: uint64(i + 1)}}
+		burst = append(burst, s.runs[id])
+	}
+	s.Changed(burst)
+	want(t, "the first claim", s.take(a), "r0", "r2", "r4")
+	want(t, "the second claim", s.take(b), "r1", "r3")
+	want(t, "a claim for other threads", s.take(other))
+}
+
+func TestPicksAreKeptForTheirClaim(t *testing.T) {
+	t.Parallel()
+	s := newStage()
+	s.offer("r", nil)
+	first := s.enter("a", "", 1)
+	s.Claims().Leave(first)
+	second := s.enter("b", "", 1)
+	if again := s.Claims().Leave(s.Claims().Enter(first.claim)); len(again) != 1 || len(second.picks) != 0 {
+		t.Fatalf("a repetition gets %v, and another claim %v", again, second.picks)
+	}
+	s.pass(promiseTime)
+	want(t, "after the first claim's command has not come", s.take(second), "r")
+	second.claim.Max = 0
+	if again := s.Claims().Leave(s.Claims().Enter(second.claim)); len(again) != 1 {
+		t.Fatalf("a repetition after Apply gets %v", again)
+	}
+}
+
+func TestWindowCountsOnlyWithoutAHost(t *testing.T) {
+	t.Parallel()
+	s := newStage()
+	full := s.enter("a", "mine", 0)
+	s.offer("mine1", nil)
+	s.offer("other", nil)
+	s.pass(time.Second)
+	want(t, "lost without a host", s.lost, "other")
+	if s.pass(time.Hour); !s.Idle() {
+		t.Error("the lessor counts time for a backlog")
+	}
+	s.take(full)
+	s.pass(3900 * time.Millisecond)
+	want(t, "lost before the lease time and the window have passed", s.lost, "other")
+	s.pass(100 * time.Millisecond)
+	want(t, "lost after them", s.lost, "other", "mine1")
+}
+
+func TestWindowDoesNotCountBehindALimit(t *testing.T) {
+	t.Parallel()
+	s, limited := newStage(), &event.Dispatch{Limit: event.Limit{Key: "k", Max: 1}}
+	s.offer("first", limited)
+	s.offer("second", limited)
+	s.offer("free", nil)
+	want(t, "claimed", s.take(s.enter("a", "", 10)), "first", "free")
+	s.end("free")
+	for range 10 {
+		if _, err := s.Renew("first", 1, 0); err != nil {
+			t.Fatal(err)
+		}
+		s.pass(time.Second)
+	}
+	s.end("first")
+	s.pass(900 * time.Millisecond)
+	want(t, "lost within the window", s.lost)
+	s.pass(100 * time.Millisecond)
+	want(t, "lost after it", s.lost, "second")
+}
+
+func TestStartTimes(t *testing.T) {
+	t.Parallel()
+	s := newStage()
+	s.offer("r", &event.Dispatch{StartAt: 5000, Sleeps: true})
+	s.pass(time.Minute)
+	if next, _ := s.NextStart(); !s.Idle() || next != 5000 || len(s.Starts(4999, 1)) > 0 {
+		t.Fatalf("idle: %v, next start: %d", s.Idle(), next)
+	}
+	due := s.Starts(5000, 1)
+	if len(due) != 1 || due[0] != (event.StartRun{Run: "r"}) {
+		t.Fatalf("due: %v", due)
+	}
+	s.change("r", func(v *event.LeaseView) { v.Offer.Dispatch = &event.Dispatch{StartAt: 5000} })
+	s.Answered(due[0], time.Second)
+	s.pass(900 * time.Millisecond)
+	want(t, "lost within the window", s.lost)
+	s.pass(100 * time.Millisecond)
+	want(t, "lost after it", s.lost, "r")
+}
+
+// One host restarts again and again, and new runs come all the time. A healthy run finishes only on a host without the
+// poison run.
+func TestDeathsCountOnlyAgainstThePoisonRun(t *testing.T) {
+	t.Parallel()
+	rapid.Check(t, func(t *rapid.T) {
+		s, count := newStage(), rapid.IntRange(2, 300).Draw(t, "runs")
+		poison := event.RunID(fmt.Sprint("r", rapid.IntRange(0, count-1).Draw(t, "poison")))
+		for i := range count {
+			s.offer(event.RunID(fmt.Sprint("r", i)), nil)
+		}
+		for deaths := 0; s.runs[poison].Offer.Dispatch.OrZero().Strikes <= event.DefaultMaxTakeovers; {
+			got := s.take(s.enter("host", "", 1000))
+			if len(got) == 0 || deaths > 15 {
+				t.Fatalf("after %d deaths, the host gets %v", deaths, got)
+			}
+			if slices.Contains(got, poison) {
+				deaths++
+				s.pass(3 * time.Second)
+				s.offer(event.RunID(fmt.Sprint("new", deaths)), nil)
+				continue
+			}
+			for _, id := range got {
+				s.end(id)
+			}
+		}
+		for id, v := range s.runs {
+			if id != poison && v.Offer.Dispatch.OrZero().Strikes > 0 || len(s.lost) > 0 {
+				t.Fatalf("%s has %+v; lost: %v", id, v.Offer.Dispatch, s.lost)
+			}
+		}
+	})
+}
+
+// BenchmarkClaim claims and ends one run, while others wait in the way.
+func BenchmarkClaim(b *testing.B) {
+	for _, waiting := range []int{0, 100_000} {
+		b.Run(fmt.Sprint("waiting=", waiting), func(b *testing.B) {
+			s, limited := newStage(), &event.Dispatch{Limit: event.Limit{Key: "k", Max: 1}}
+			for i := range waiting / 2 {
+				s.offer(event.RunID(fmt.Sprint("mine-blocked", i)), limited)
+				s.offer(event.RunID(fmt.Sprint("other", i)), nil)
+			}
+			s.take(s.enter("h", "mine", 1))
+			for i := 0; b.Loop(); i++ {
+				s.offer(event.RunID(fmt.Sprint("mine", i)), nil)
+				s.end(s.take(s.enter("h", "mine", 1))[0])
+			}
+		})
+	}
+}
