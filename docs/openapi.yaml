@@ -43,6 +43,8 @@ paths:
         - {name: status, in: query, schema: {$ref: "#/components/schemas/Status"}}
         - {name: lease, in: query, description: "Without status, only open runs match.", schema: {type: string, enum: [held, lapsed, released, none]}}
         - {name: holder, in: query, description: "Without status, only open runs match.", schema: {$ref: "#/components/schemas/Id"}}
+        - {name: wait, in: query, description: Only runs that wait for this., schema: {$ref: "#/components/schemas/WaitReason"}}
+        - {name: agent, in: query, schema: {$ref: "#/components/schemas/Id"}}
         - {name: expiresWithinMs, in: query, description: "Only runs whose lease ends within so many milliseconds.", schema: {$ref: "#/components/schemas/Number"}}
         - {name: threadId, in: query, schema: {$ref: "#/components/schemas/Id"}}
         - {name: parentRunId, in: query, schema: {$ref: "#/components/schemas/Id"}}
@@ -478,6 +480,7 @@ paths:
                 waitMs: {type: integer, minimum: 0, maximum: 60000}
                 ifEpoch: {$ref: "#/components/schemas/Number"}
                 steal: {type: boolean}
+                agent: {allOf: [{$ref: "#/components/schemas/Id"}], description: "The name of the run's agent, if it has one."}
       responses:
         "200":
           description: Granted.
@@ -525,7 +528,7 @@ paths:
       tags: [takeover]
       summary: >-
         Ask for the end of the run. If the holder does not end the run in time, or if there
-        is no live lease, the cluster ends it.
+        is no live lease, the cluster ends it. A run that waits ends at once.
       requestBody:
         content:
           application/json:
@@ -542,6 +545,92 @@ paths:
           content:
             application/json:
               schema: {$ref: "#/components/schemas/Run"}
+        default: {$ref: "#/components/responses/Problem"}
+  /v1/claims:
+    post:
+      operationId: claimRuns
+      tags: [takeover]
+      summary: Get ready runs, the oldest first, each with a new lease.
+      description: >-
+        A repetition with the same Idempotency-Key gets the same runs. While a claim waits, and
+        for leaseMs after it, the takeover windows of the runs that match it do not count.
+      parameters:
+        - $ref: "#/components/parameters/IdempotencyKey"
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              type: object
+              required: [holder]
+              additionalProperties: false
+              properties:
+                holder: {$ref: "#/components/schemas/Id"}
+                agent: {type: string, nullable: true, minLength: 1, maxLength: 256, description: "Only runs with this name. Default: only runs without a name."}
+                prefix: {type: string, nullable: true, maxLength: 256, description: The beginning of the thread id.}
+                max: {type: integer, nullable: true, minimum: 0, maximum: 1000, default: 1, description: "With 0, the claim only shows that the host is alive."}
+                leaseMs: {type: integer, nullable: true, minimum: 1000, maximum: 600000, default: 15000}
+                waitMs: {type: integer, nullable: true, minimum: 0, maximum: 60000, default: 0}
+                takeoverMs: {type: integer, nullable: true, minimum: 0, maximum: 86400000, default: 60000, description: The window for runs that have none.}
+                maxTakeovers: {type: integer, nullable: true, minimum: 0, maximum: 1000000, default: 5, description: A run with more deaths against it fails.}
+      responses:
+        "200":
+          description: The runs. There can be none.
+          content:
+            application/json:
+              schema:
+                type: object
+                required: [runs]
+                properties:
+                  runs:
+                    type: array
+                    items:
+                      type: object
+                      required: [runId, threadId, epoch, tail, expiresInMs, takeoverMs, takeovers]
+                      properties:
+                        runId: {$ref: "#/components/schemas/Id"}
+                        threadId: {$ref: "#/components/schemas/Id"}
+                        agent: {$ref: "#/components/schemas/Id"}
+                        epoch: {$ref: "#/components/schemas/Number"}
+                        tail: {$ref: "#/components/schemas/Number"}
+                        expiresInMs: {$ref: "#/components/schemas/Number"}
+                        takeoverMs: {$ref: "#/components/schemas/Number"}
+                        takeovers: {type: integer, description: The deaths of hosts that count against the run.}
+                        input: {type: object, description: "The input of RUN_STARTED. It is absent, like messages, if the answer would be too large or too late."}
+                        messages: {$ref: "#/components/schemas/Messages"}
+        default: {$ref: "#/components/responses/Problem"}
+  /v1/cancels:
+    post:
+      operationId: awaitCancels
+      tags: [takeover]
+      summary: Wait until the cancel of a holder's run is requested.
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              type: object
+              required: [holder]
+              additionalProperties: false
+              properties:
+                holder: {$ref: "#/components/schemas/Id"}
+                known: {type: array, nullable: true, description: Runs to leave out., items: {type: string}}
+                waitMs: {type: integer, nullable: true, minimum: 0, maximum: 60000, default: 0}
+      responses:
+        "200":
+          description: The open runs of the holder with a requested cancel.
+          content:
+            application/json:
+              schema:
+                type: object
+                required: [runs]
+                properties:
+                  runs:
+                    type: array
+                    items:
+                      type: object
+                      required: [runId, epoch]
+                      properties: {runId: {$ref: "#/components/schemas/Id"}, epoch: {$ref: "#/components/schemas/Number"}}
         default: {$ref: "#/components/responses/Problem"}
   /v1/leases:
     put:
@@ -713,7 +802,7 @@ paths:
             application/json:
               schema:
                 type: object
-                required: [threadId, cursor, messages, activeRun, runs, interrupts]
+                required: [threadId, cursor, messages, activeRun, queued, runs, interrupts]
                 properties:
                   threadId: {$ref: "#/components/schemas/Id"}
                   cursor: {$ref: "#/components/schemas/ThreadCursor"}
@@ -723,6 +812,13 @@ paths:
                   activeRun:
                     nullable: true
                     allOf: [{$ref: "#/components/schemas/Run"}]
+                  queued:
+                    type: array
+                    description: The runs that wait for the thread, oldest first, with the messages of their input.
+                    items:
+                      allOf:
+                        - $ref: "#/components/schemas/Run"
+                        - {type: object, required: [messages], properties: {messages: {type: array, items: {}}}}
                   runs: {type: array, description: Newest first., items: {$ref: "#/components/schemas/Run"}}
                   interrupts:
                     type: array
@@ -843,7 +939,8 @@ paths:
         arrive, and the stream does not end by itself. If retention has purged the events
         after the cursor, the request fails with thread_purged. The problem has after, and
         next, the cursor at which the thread continues. c0.0 begins with the oldest event
-        that is kept.
+        that is kept. A CUSTOM event with the name runlog.queued says that the queue of the
+        thread has changed. It repeats the cursor.
       parameters:
         - {name: after, in: query, schema: {$ref: "#/components/schemas/ThreadCursor"}}
         - {name: Last-Event-ID, in: header, description: Like after. It replaces after., schema: {$ref: "#/components/schemas/ThreadCursor"}}
@@ -1023,7 +1120,7 @@ paths:
       tags: [threads]
       summary: Read the changes of runs. They are also the stream _runs.
       description: >-
-        There is one change each time a run is created, acquired or released, its lease
+        There is one change each time a run is created, ready, acquired or released, its lease
         lapses, somebody asks to cancel it, it ends with a question (waiting), or it ends
         otherwise. Changes are kept for 24 hours. The answer is a JSON page with long
         polling, NDJSON, or server-sent events.
@@ -1052,7 +1149,7 @@ paths:
                       required: [offset, change, runId, threadId, status, epoch, tail, time]
                       properties:
                         offset: {$ref: "#/components/schemas/Number"}
-                        change: {type: string, enum: [created, acquired, lapsed, released, cancelRequested, waiting, ended]}
+                        change: {type: string, enum: [created, ready, acquired, lapsed, released, cancelRequested, waiting, ended]}
                         runId: {$ref: "#/components/schemas/Id"}
                         threadId: {$ref: "#/components/schemas/Id"}
                         status: {$ref: "#/components/schemas/Status"}
@@ -1088,6 +1185,7 @@ paths:
                   sub: {type: string}
                   grants: {type: array, items: {$ref: "#/components/schemas/Grant"}}
                   expiresAt: {type: integer, description: "ms since 1970. Absent: the credential does not expire."}
+                  level: {type: integer, description: "The level of the cluster. Nodes before level 8 do not send it."}
         default: {$ref: "#/components/responses/Problem"}
   /v1/tickets:
     post:
@@ -1852,8 +1950,20 @@ components:
         input: {type: object, nullable: true, description: "A RunAgentInput. It becomes a part of RUN_STARTED. If a ticket without write sends it, its system and developer messages get runlog.untrusted in their metadata."}
         metadata: {type: object, nullable: true}
         started: {type: boolean, nullable: true, description: "With false, no RUN_STARTED is written. Default true."}
-        onBusy: {type: string, nullable: true, enum: [allow, reject, null]}
+        onBusy: {type: string, nullable: true, enum: [allow, reject, enqueue, interrupt, null]}
+        agent: {type: string, nullable: true, minLength: 1, maxLength: 256, description: Only claims for this name get the run.}
+        startAt: {type: integer, nullable: true, minimum: 0, description: "The run waits until this time, in ms since 1970. At most 400 days ahead."}
+        limit: {nullable: true, allOf: [{$ref: "#/components/schemas/Limit"}]}
         grammar: {type: string, nullable: true, enum: [strict, lenient, null]}
+    Limit:
+      type: object
+      description: The run waits while max runs with this key have a host. The key belongs to the thread's tenant.
+      required: [key, max]
+      additionalProperties: false
+      properties:
+        key: {$ref: "#/components/schemas/Id"}
+        max: {type: integer, minimum: 1, maximum: 1000000}
+    WaitReason: {type: string, enum: [thread, time, limit, host]}
     Run:
       type: object
       required: [runId, threadId, status, ended, epoch, tail, lease, takeoverMs, startedAt, updatedAt, grammar]
@@ -1896,6 +2006,17 @@ components:
             toolCalls: {type: array, items: {type: string}}
         metadata: {type: object}
         retainMs: {$ref: "#/components/schemas/RetainMs"}
+        agent: {$ref: "#/components/schemas/Id"}
+        startAt: {type: integer}
+        limit: {$ref: "#/components/schemas/Limit"}
+        wait:
+          type: object
+          description: What the run waits for, if it was created for a host to answer and has none.
+          required: [for]
+          properties:
+            for: {$ref: "#/components/schemas/WaitReason"}
+            until: {type: integer, description: "With time: ms since 1970."}
+        skipped: {type: boolean, description: The run was cancelled before its turn. Its messages are in no history.}
         earlierHolders:
           type: array
           description: The holders before the present one, oldest first. Only the last eight are known.
@@ -2018,7 +2139,7 @@ components:
         code:
           type: string
           enum: [run_not_found, run_deleted, epoch_required, fenced, run_ended, offset_conflict, producer_gap,
-            producer_fenced, producer_conflict, too_many_producers, invalid_event, run_exists, thread_busy,
+            producer_fenced, producer_conflict, too_many_producers, invalid_event, run_exists, thread_busy, not_ready, queue_full,
             lease_held, diverged, stale_verdict, run_active, too_large, offset_out_of_range, interrupt_not_pending, changes_gone, origin_refused, thread_purged, bad_request, not_found,
             method_not_allowed, unsupported_media_type, overloaded, no_space, unavailable, outcome_unknown, internal,
             stream_not_found, stream_gone, stream_exists, stream_closed, content_type_conflict, stream_seq_conflict,
