@@ -103,7 +103,8 @@ func (t *threadRead) run(s stored.StreamID) (*stored.Run, error) {
 }
 
 // cursor returns the thread's current position. This is the tail of the first open run, because all later events come
-// after the end of this run. If no run is open, it is the end of the last run.
+// after the end of this run. If no run is open, it is the end of the last run that was not skipped. So a
+// reader of the thread's events reaches the cursor.
 func (t *threadRead) cursor() (event.ThreadCursor, error) {
 	if len(t.open) > 0 {
 		r, err := t.run(t.open[0].SID)
@@ -120,7 +121,13 @@ func (t *threadRead) cursor() (event.ThreadCursor, error) {
 	if err != nil || r == nil {
 		return event.ThreadCursor{Ordinal: t.head.Next}, err
 	}
-	return event.ThreadCursor{Ordinal: last, Offset: r.Tail}, nil
+	end := event.ThreadCursor{Ordinal: last, Offset: r.Tail}
+	for r.Dispatch.Unheard() && r.Ordinal > 0 {
+		if r, err = t.at(r.Ordinal - 1); err != nil || r == nil {
+			return end, err
+		}
+	}
+	return event.ThreadCursor{Ordinal: r.Ordinal, Offset: r.Tail}, nil
 }
 
 // each calls f with the thread's runs, the newest first, until f returns false. With head, it uses only the chain of
