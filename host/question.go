@@ -277,3 +277,16 @@ func (t *turn) checkQuestion() {
 		t.leave()
 	}
 }
+
+// cancelledFor reports whether the cluster has cancelled the turn's question because a queued run has got its turn. The
+// input of that run has no answer.
+func (t *turn) cancelledFor(run *heldRun) bool {
+	interrupt := t.openQuestion()
+	if interrupt == "" {
+		return false
+	}
+	now, err := look(t.over, t.h.cfg.Client, t.s.id)
+	return err == nil && slices.ContainsFunc(now.Interrupts, func(q event.Interrupt) bool {
+		return q.InterruptID == interrupt && q.ByRunID == run.id()
+	})
+}

@@ -91,7 +91,11 @@ func (h *Host) changed(c event.Change) {
 			})
 		}
 	case event.ChangeLapsed, event.ChangeReleased:
-		h.spawn(func() { h.takeOver(c.RunID) })
+		if c.Epoch == 0 { // the run has waited, and is ready for its first host
+			h.accept(c.RunID, c.ThreadID)
+		} else {
+			h.spawn(func() { h.takeOver(c.RunID) })
+		}
 	case event.ChangeCreated, event.ChangeAcquired:
 		if c.Holder == "" && ownKind(c.ThreadID, c.RunID) == "" {
 			h.accept(c.RunID, c.ThreadID)
@@ -150,6 +154,9 @@ func (h *Host) takeOver(id event.RunID) {
 		return
 	}
 	run, err := h.cfg.Client.Run(h.ctx, id, viewNow)
+	if run.Agent != "" || run.Wait != nil && run.Wait.For != event.WaitHost {
+		return // it is for the hosts that claim this name, or a change will tell when it is ready
+	}
 	if err == nil && !run.Ended {
 		err = h.mayAnswer(run)
 	}
@@ -166,7 +173,7 @@ func (h *Host) takeOver(id event.RunID) {
 	handle, err := h.cfg.Client.Takeover(h.ctx, id, client.Takeover{Holder: h.cfg.Name, LeaseMs: h.cfg.LeaseMs})
 	if err != nil {
 		h.claims.drop(one, err)
-		if !errors.Is(err, event.ErrLeaseHeld) && !errors.Is(err, event.ErrRunEnded) {
+		if !errors.Is(err, event.ErrLeaseHeld) && !errors.Is(err, event.ErrRunEnded) && !errors.Is(err, event.ErrNotReady) {
 			h.log.Warn("a run was not taken over", "run", id, "error", err)
 		}
 		return

@@ -66,16 +66,27 @@ func endsTurn(run event.Run) bool {
 	return completesTurn(run) || run.Status == event.StatusCancelled || run.Error != nil && run.Error.Code == codeInvalidAnswer
 }
 
-// outlook is the present state of a thread, with its newest runs.
+// isUnheard reports whether a run is queued, or was cancelled in the queue. It is not part of the conversation.
+func isUnheard(run event.Run) bool {
+	return run.Skipped || run.Wait != nil && run.Wait.For == event.WaitThread
+}
+
+// outlook is the present state of a thread, with its newest runs. It has no run for which isUnheard is true.
 type outlook struct{ client.Thread }
 
 func look(ctx context.Context, c *client.Client, thread event.ThreadID) (outlook, error) {
-	none := 0
-	t, err := c.Thread(ctx, thread, client.ThreadQuery{Limit: recentRuns, Messages: &none, Read: linearizable})
-	if err == nil && len(t.Runs) == 0 {
-		err = errNoSession
+	// If the newest runs are unheard, look reads again with a larger limit. So all of the outlook is from one moment.
+	for limit := recentRuns; ; limit = min(4*limit, event.MaxRunLimit) {
+		t, err := c.Thread(ctx, thread, client.ThreadQuery{Limit: limit, Messages: new(0), Read: linearizable})
+		t.Runs = slices.DeleteFunc(t.Runs, isUnheard)
+		switch {
+		case err == nil && len(t.Runs) < recentRuns && t.NextCursor != "" && limit < event.MaxRunLimit:
+			continue
+		case err == nil && len(t.Runs) == 0:
+			err = errNoSession
+		}
+		return outlook{t}, err
 	}
-	return outlook{t}, err
 }
 
 func (o outlook) newest() event.RunID { return o.Runs[0].RunID }
@@ -120,6 +131,7 @@ func runsBack(ctx context.Context, c *client.Client, thread event.ThreadID, stop
 		if err != nil {
 			return nil, err
 		}
+		page.Runs = slices.DeleteFunc(page.Runs, isUnheard)
 		end := slices.IndexFunc(page.Runs, stop)
 		if end >= 0 {
 			page.Runs = page.Runs[:end]

@@ -52,6 +52,9 @@ func (h *Host) begin(run *heldRun, what task) {
 		if run.input.Answers() && t.answered(run) {
 			return
 		}
+		if t.cancelledFor(run) {
+			t.leave()
+		}
 		if t.openQuestion() != "" { // the turn ends only after somebody has answered
 			_ = run.fail(event.CodeThreadBusy, errors.New("the session waits for the answer to a question")) // if this fails, the run no longer belongs to this host
 			return

@@ -1,0 +1,74 @@
+package host_test
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/runlog/runlog/client"
+	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/internal/test/await"
+)
+
+// enqueue lets another client queue a message in the session.
+func (a *actor) enqueue(n client.NewRun, text string) event.RunID {
+	a.t.Helper()
+	n.OnBusy, n.TakeoverMs = "enqueue", new(int64(60_000))
+	return a.foreignRun(n, `{"messages":[{"id":"`+text+`","role":"user","content":"`+text+`"}]}`)
+}
+
+func (a *actor) cancelRun(id event.RunID) {
+	a.t.Helper()
+	if _, err := a.Cancel(a.ctx, id, "", 0); err != nil {
+		a.t.Fatal(err)
+	}
+}
+
+// There are more skipped runs than one look at the thread shows.
+func TestQueuedAndSkippedRuns(t *testing.T) {
+	onStage(t, func(t *testing.T, s *stage) {
+		a := s.actor("c1", s.host())
+		first := a.prompt("sleep 5000; say one")
+		await.Until(t, "the agent works", func() bool { return s.lastOf("prompt") != "" })
+		second := a.enqueue(client.NewRun{}, "say two")
+		for range 10 {
+			a.cancelRun(a.enqueue(client.NewRun{}, "say never"))
+		}
+		want(t, "the first prompt", a.response(first), "end_turn")
+		want(t, "the queued run", string(s.ended(second).Status), "completed")
+		if m := a.request("session/load", `"cwd":"/","mcpServers":[]`); m.Error != nil { // the thread ends with skipped runs
+			t.Fatal(m.Error)
+		}
+		want(t, "the next prompt", a.ask("say three"), "end_turn")
+		want(t, "the agent got", strings.Join(s.journal(s.disk, "prompt"), "|"), "sleep 5000; say one|say two|say three")
+		want(t, "the transcript", a.transcript(), "sleep 5000; say one|one|say two|two|say three|three")
+		want(t, "the parent", string(a.thread().Runs[0].ParentRunID), string(second))
+	})
+}
+
+func TestQueuedRunCancelsTheQuestion(t *testing.T) {
+	onStage(t, func(t *testing.T, s *stage) {
+		a := s.actor("c1", s.host())
+		a.prompt("sleep 5000; approve pay 4711")
+		await.Until(t, "the agent works", func() bool { return s.lastOf("prompt") != "" })
+		want(t, "the queued run", string(s.ended(a.enqueue(client.NewRun{}, "say instead")).Status), "completed")
+		want(t, "the command", s.lastOf("call"), "")
+		contains(t, "the transcript", a.transcript(), "|instead")
+		a.nothingPending()
+		want(t, "the next prompt", a.ask("say more"), "end_turn")
+	})
+}
+
+func TestRunsThatAreNotReadyForTheHost(t *testing.T) {
+	onStage(t, func(t *testing.T, s *stage) {
+		a := s.actor("c1", s.host())
+		at := event.Time(time.Now().Add(5 * time.Second).UnixMilli())
+		if run := s.ended(a.enqueue(client.NewRun{StartAt: at}, "say later")); run.Status != event.StatusCompleted || run.UpdatedAt < at {
+			t.Errorf("the run for %d is %+v", at, run)
+		}
+		named := a.enqueue(client.NewRun{Agent: "billing"}, "say named")
+		time.Sleep(5 * time.Second)
+		a.cancelRun(named)
+		want(t, "the agent got", s.lastOf("prompt"), "say later")
+	})
+}
