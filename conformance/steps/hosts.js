@@ -31,7 +31,7 @@ export function buildHosts(dir, languages) {
   const packages = ["go.mod", "go.sum", "client", "event", "internal", "js", "python/src"];
   execFileSync("git", ["archive", "--output", `${old}.tar`, oldCommit, ...packages], { cwd: repository });
   execFileSync("tar", ["-xf", `${old}.tar`, "-C", old]);
-  cpSync(join(hosts, "go"), join(old, "conformance/steps/hosts/go"), { recursive: true, filter: (file) => !file.endsWith("changed.go") });
+  cpSync(join(hosts, "go"), join(old, "conformance/steps/hosts/go"), { recursive: true, filter: (file) => !/(changed|serve)\.go$/.test(file) });
   return Object.fromEntries(languages.flatMap((language) => [
     [language, commands[language](repository, join(dir, "host"))],
     [`old ${language}`, commands[language](old, join(dir, "old-host"))],

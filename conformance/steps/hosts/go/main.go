@@ -16,7 +16,7 @@ import (
 	"github.com/runlog/runlog/event"
 )
 
-// message is an assignment, a release, or the answer to a question.
+// message is an assignment, a release, the start or the drain of a serving host, or the answer to a question.
 type message struct {
 	Job          int
 	RunID        event.RunID
@@ -24,16 +24,33 @@ type message struct {
 	LeaseMs      int64
 	MaxTakeovers int
 	Release      bool
+	Serve        *serveOptions
+	Drain        *struct{ WithinMs int64 }
 	ID           int64
 	Word         string
 }
 
-func main() {
+type serveOptions struct {
+	Agent, Prefix             string
+	Concurrency, MaxTakeovers int
+	LeaseMs                   int64
+}
+
+// serve is startServing.
+var serve func(job, serveOptions) (drain func(within time.Duration))
+
+func connect() *client.Client {
 	c, err := client.New(client.Config{Servers: os.Args[1:], RetryFor: time.Minute})
 	if err != nil {
 		log.Fatal(err)
 	}
+	return c
+}
+
+func main() {
+	c := connect()
 	releases := map[int]context.CancelFunc{}
+	drains := map[int]func(time.Duration){}
 	for input := json.NewDecoder(os.Stdin); ; {
 		var m message
 		if input.Decode(&m) != nil {
@@ -46,6 +63,10 @@ func main() {
 			go job(m.Job).record(ctx, c, m)
 		case m.Release:
 			releases[m.Job]()
+		case m.Serve != nil:
+			drains[m.Job] = serve(job(m.Job), *m.Serve)
+		case m.Drain != nil:
+			drains[m.Job](time.Duration(m.Drain.WithinMs) * time.Millisecond)
 		default:
 			if answer, ok := questions.LoadAndDelete(m.ID); ok {
 				answer.(chan string) <- m.Word

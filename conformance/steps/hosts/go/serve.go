@@ -1,0 +1,57 @@
+package main
+
+import (
+	"context"
+	"encoding/json"
+	"time"
+
+	"github.com/runlog/runlog/client/steps"
+	"github.com/runlog/runlog/event"
+)
+
+// The host with the old package is built without this file.
+func init() { serve = startServing }
+
+// startServing calls Serve in the background, and returns the function that drains it.
+func startServing(j job, o serveOptions) (drain func(within time.Duration)) {
+	ctx, stop := context.WithCancel(context.Background())
+	draining := make(chan struct{})
+	host := steps.Host{
+		// The suite names the time of a drain only when it begins. So ctx ends the drain.
+		Config: steps.Config{MaxTakeovers: o.MaxTakeovers, Drain: draining, DrainWithin: time.Hour},
+		Agent:  event.AgentName(o.Agent), Prefix: o.Prefix, Concurrency: o.Concurrency, LeaseMs: o.LeaseMs,
+	}
+	go func() {
+		defer stop()
+		if err := host.Serve(ctx, connect(), answer); err != nil {
+			j.tell("done", details{"status": "broken", "error": err.Error()})
+			return
+		}
+		j.tell("done", details{"status": "served"})
+	}()
+	return func(within time.Duration) {
+		close(draining)
+		time.AfterFunc(within, stop)
+		j.tell("draining", details{})
+	}
+}
+
+// answer performs the program in the input of a run.
+func answer(ctx context.Context, run event.Run) error {
+	history, err := steps.History(ctx)
+	if err != nil {
+		return err
+	}
+	var input struct {
+		ForwardedProps struct {
+			Job     job
+			Program []instruction
+		}
+	}
+	if err := json.Unmarshal(history.Input, &input); err != nil {
+		return err
+	}
+	work := input.ForwardedProps
+	work.Job.tell("called", details{"epoch": run.Epoch})
+	return work.Job.perform(ctx, work.Program)
+}
