@@ -21,7 +21,7 @@ import { orderOf, playTakeover, takeovers } from "./takeovers.js";
 const { STEPS_LANGUAGES, STEPS_SEEDS = "20", STEPS_PAIRS, STEPS_LATER } = process.env;
 const languages = allLanguages.filter((language) => STEPS_LANGUAGES?.includes(language) ?? true);
 /** The languages whose hosts can serve. */
-const serving = ["JavaScript"];
+const serving = ["JavaScript", "Python"];
 
 /** @type {(language: Language) => Host} */
 const old = (language) => `old ${language}`;
