@@ -19,6 +19,7 @@ import (
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/fsm"
 	"github.com/runlog/runlog/internal/diskspace"
+	"github.com/runlog/runlog/internal/test/await"
 	"github.com/runlog/runlog/internal/test/faultybucket"
 )
 
@@ -33,7 +34,7 @@ type loneLeader struct {
 func newLoneLeader(t testing.TB, store bucket.Store) *loneLeader {
 	a, l := New(Config{Store: store}, slog.New(slog.DiscardHandler)), &loneLeader{t: t}
 	t.Cleanup(a.Close)
-	state, err := fsm.Open(fsm.Config{Dir: t.TempDir(), Packs: a.Packs(), Fatal: func(err error) { t.Error(err) }})
+	state, err := fsm.Open(fsm.Config{Dir: t.TempDir(), Packs: a.Packs(), FlushTimeout: await.Limit, Fatal: func(err error) { t.Error(err) }})
 	l.must(err)
 	t.Cleanup(func() { l.must(state.Close()) })
 	a.Node = Node{Dir: t.TempDir(), Log: l, State: state}

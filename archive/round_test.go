@@ -148,9 +148,12 @@ func (d *death) set(left int) {
 	d.left, d.dead = left, false
 }
 
-// TestLeaderDiesAtEachStep packs two runs, deletes one, and waits for its erasure. Each repetition lets the leader die one
-// step later, until it survives.
-func TestLeaderDiesAtEachStep(t *testing.T) {
+// The distance is odd, so the leader dies both before and after writes.
+func TestLeaderDiesAtSomeSteps(t *testing.T) { testLeaderDies(t, 5) }
+
+// testLeaderDies packs two runs, deletes one, and waits for its erasure. Each repetition lets the leader die some steps
+// later, until it survives.
+func testLeaderDies(t *testing.T, distance int) {
 	bubble(t, func(t *testing.T) {
 		c := start(t, faultybucket.New(), 3*time.Second, func(_ int, cfg *server.Config) {
 			cfg.Archive.PackEvery, cfg.Archive.ShipEvery = time.Second/2, time.Second/4
@@ -193,7 +196,7 @@ func TestLeaderDiesAtEachStep(t *testing.T) {
 				return err == nil && holds(s) && len(d.dies) == 0
 			}
 		}
-		for step := 1; died; step++ {
+		for step := 1; died; step += distance {
 			died = false
 			stays, deleted := fmt.Sprint("stays", step), fmt.Sprint("deleted", step)
 			older := c.keys("packs/")

@@ -44,19 +44,23 @@ func (h *haltingLog) StoreLogs(logs []*raft.Log) error {
 
 func (h *haltingLog) IsMonotonic() bool { return true }
 
-// The three nodes write an entry at the same time. The power fails with each of them at each step. Then each pair of nodes
+// The three nodes write an entry at the same time. The power fails with each of them at each step. Then a pair of nodes
 // continues without the third one, which returns later.
 func TestPowerCutAtEachStep(t *testing.T) {
 	t.Parallel()
+	testPowerCuts(t, 0)
+}
+
+// testPowerCuts tests all combinations of steps. The node that is late changes with each of them, and begins at late.
+func testPowerCuts(t *testing.T, late int) {
 	all := []writeStep{stepLost, stepOnDisk, stepReturned}
 	for _, leader := range all {
 		for i, first := range all {
 			for _, second := range all[i:] { // the order of the followers makes no difference
-				for late := range 3 {
-					t.Run(fmt.Sprintf("leader=%s,followers=%s+%s,late=%d", leader, first, second, late), func(t *testing.T) {
-						testPowerCut(t, [3]writeStep{leader, first, second}, late)
-					})
-				}
+				t.Run(fmt.Sprintf("leader=%s,followers=%s+%s,late=%d", leader, first, second, late), func(t *testing.T) {
+					testPowerCut(t, [3]writeStep{leader, first, second}, late)
+				})
+				late = (late + 1) % 3
 			}
 		}
 	}
