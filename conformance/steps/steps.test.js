@@ -20,8 +20,6 @@ import { orderOf, playTakeover, takeovers } from "./takeovers.js";
 
 const { STEPS_LANGUAGES, STEPS_SEEDS = "20", STEPS_PAIRS, STEPS_LATER } = process.env;
 const languages = allLanguages.filter((language) => STEPS_LANGUAGES?.includes(language) ?? true);
-/** The languages whose hosts can serve. */
-const serving = ["JavaScript", "Python"];
 
 /** @type {(language: Language) => Host} */
 const old = (language) => `old ${language}`;
@@ -66,7 +64,7 @@ describe("steps", { concurrency: true }, () => {
 
   describe("a host that serves", { concurrency: 6 }, () => {
     for (const [name, test] of Object.entries(servings)) {
-      for (const language of languages.filter((it) => serving.includes(it))) it(`${language} serves: ${name}`, () => play(stage, (thread) => test(new Office(thread, language))));
+      for (const language of languages) it(`${language} serves: ${name}`, () => play(stage, (thread) => test(new Office(thread, language))));
     }
   });
 
