@@ -7,6 +7,7 @@ import { promisify } from "node:util";
 import { chromium } from "playwright-core";
 import { freePorts, startCluster, until } from "../../js/tests/stage.js";
 import { launchOptions, small } from "./chromium.mjs";
+import { newPace } from "./pace.mjs";
 
 let cluster, secure, browser;
 const servers = new Set(), installed = new Set();
@@ -36,12 +37,16 @@ function exists(pid) {
 // failure. With a key, the example uses the secure cluster.
 async function start(example, port, key) {
   const access = key && { RUNLOG: secure.urls.join(","), RUNLOG_KEY: key, NODE_EXTRA_CA_CERTS: secure.ca };
-  const env = { ...process.env, RUNLOG: cluster.urls.join(","), PORT: port, ...access };
+  const pace = newPace(cluster.dir);
+  const env = { ...process.env, RUNLOG: cluster.urls.join(","), PORT: port, ...pace.env, ...access };
   const command = installed.has(example) ? ["start", "--ignore-scripts"] : ["start"];
   installed.add(example);
   const npm = spawn("npm", command, { cwd: folderOf(example), env, stdio: ["ignore", "ignore", "inherit"], detached: true });
   const server = {
     url: `http://127.0.0.1:${port}`,
+    // hold stops the next answer after its beginning.
+    hold: () => pace.hold({ words: 12 }),
+    proceed: pace.proceed,
     async kill() {
       servers.delete(server);
       if (npm.exitCode !== null || npm.signalCode !== null) return; // it has ended by itself
@@ -103,18 +108,24 @@ function scenes(example) {
   describe("without access control", () => {
     let server;
     before(async () => { server = await start(example, await freePorts()); });
+    afterEach(() => server.proceed());
     after(() => server?.kill());
 
     test("a reload, a second tab, and a message that is sent during an answer", async () => {
       const first = await open(server, "talk");
+      server.hold();
       await send(first, "hello");
       await begins(first);
       const second = await open(server, "talk");
+      await begins(second);
+      server.proceed();
       await shows(second, ["hello", whole("hello")]);
+      server.hold();
       await send(second, "again");
       await begins(second, 3);
       await send(second, "and again");
       await second.reload();
+      server.proceed();
       const all = ["hello", whole("hello"), "again", whole("again"), "and again", whole("and again")];
       await shows(second, all);
       await second.reload();
@@ -146,12 +157,14 @@ function scenes(example) {
       let created = 0;
       const tab = await open(server, "unloaded");
       tab.on("request", (request) => { if (request.url().endsWith("/v1/runs")) created++; });
+      server.hold();
       await send(tab, "Count to 100");
       await begins(tab);
       await tab.route("**/v1/threads/**", (route) => route.fulfill({ status: 403, json: { code: "forbidden", detail: "not now" } }));
       await tab.reload();
       await tab.getByRole("alert").waitFor();
       await tab.unrouteAll();
+      server.proceed();
       await tab.reload();
       await shows(tab, ["Count to 100", whole("Count to 100", 100)]);
       assert.equal(created, 1);
@@ -159,6 +172,7 @@ function scenes(example) {
 
     test("stop", async () => {
       const tab = await open(server, "stop");
+      server.hold();
       await send(tab, "Count to 2000.");
       await begins(tab);
       await button(tab, "Stop").click();
@@ -171,6 +185,7 @@ function scenes(example) {
 
     test("the server is killed during an answer, and finishes it when it starts again", async () => {
       const tab = await open(server, "killed");
+      server.hold();
       await send(tab, "go on");
       await begins(tab);
       const { port } = new URL(server.url);
@@ -191,13 +206,14 @@ function scenes(example) {
         await tab.routeWebSocket(/./, () => {}); // or Vite reloads the page after its restart, possibly while the test types
       };
       const first = await open(server, "talk", prepare);
+      server.hold();
       await send(first, "Count to 100");
       await begins(first);
       const second = await open(server, "talk", prepare);
       await second.reload();
+      await begins(second);
       await send(second, "again");
       const talk = ["Count to 100", whole("Count to 100", 100), "again", whole("again")];
-      await begins(second, 3);
       await until("new tickets in both tabs", () => renewed.size === 2);
       const { port } = new URL(server.url);
       await server.kill();
@@ -207,6 +223,7 @@ function scenes(example) {
       await send(second, "A pizza, please");
       await button(second, "Approve").click();
       await shows(second, [...talk, "A pizza, please", "I can order one.", "The pizza is on its way."]);
+      server.hold();
       await send(second, "Count to 2000");
       await begins(second, 8);
       await button(second, "Stop").click();

@@ -9,6 +9,7 @@ import { promisify } from "node:util";
 import { chromium } from "playwright-core";
 import { freePorts, startCluster, until } from "../../js/tests/stage.js";
 import { launchOptions, small } from "./chromium.mjs";
+import { newPace } from "./pace.mjs";
 import { startProviders } from "./providers.mjs";
 
 /**
@@ -47,8 +48,9 @@ function exists(group) {
 async function start(copy, settings) {
   rmSync(join(copy, "runlog-data"), { recursive: true, force: true }); // an earlier cluster had other ports
   const [port, nodes] = [await freePorts(), await freePorts()];
+  const pace = newPace(secure.dir);
   const inherited = Object.entries(process.env).filter(([name]) => !/^(ANTHROPIC|OPENAI|RUNLOG|MODEL|NODE_TEST)/.test(name));
-  const env = { ...Object.fromEntries(inherited), PATH: `${dirname(secure.binary)}:${process.env.PATH}`, PORT: `${port}`, RUNLOG_HTTP_PORT: `${nodes}`, RUNLOG_RAFT_PORT: `${nodes + 3}`, ...settings };
+  const env = { ...Object.fromEntries(inherited), PATH: `${dirname(secure.binary)}:${process.env.PATH}`, PORT: `${port}`, RUNLOG_HTTP_PORT: `${nodes}`, RUNLOG_RAFT_PORT: `${nodes + 3}`, ...pace.env, ...settings };
   const npm = spawn("npm", ["start"], { cwd: copy, env, stdio: ["ignore", "pipe", "inherit"], detached: true });
   const group = /** @type {number} */ (npm.pid);
   process.once("exit", () => exists(group) && process.kill(-group, "SIGKILL"));
@@ -61,8 +63,13 @@ async function start(copy, settings) {
   return {
     url: `http://127.0.0.1:${port}`,
     printed,
-    /** @param {NodeJS.Signals} signal */
-    signalHost: (signal) => process.kill(Number(printed("host ").at(-1)?.split(" ")[1]), signal),
+    pace,
+    /** killHost returns when the next host has started. */
+    async killHost() {
+      const hosts = await until("the host", () => printed("host ").length > 0 ? printed("host ") : undefined);
+      process.kill(Number(hosts.at(-1)?.split(" ")[1]), "SIGKILL");
+      await until("the next host", () => printed("host ").length > hosts.length);
+    },
     /** stop presses Ctrl-C. */
     async stop() {
       process.kill(-group, "SIGINT");
@@ -117,14 +124,18 @@ function conversations(begin, open) {
   /** @type {Example} */
   let example;
   before(async () => { example = await begin(); });
+  afterEach(() => example.pace.proceed());
   after(() => example?.stop());
 
   test("a reload during and after the answer, a second tab, and regenerate", async () => {
     const first = await open(example, "talk");
+    example.pace.hold({ words: 8 });
     await send(first, "Hello");
     const beginning = await begun(first, 1);
     await first.reload();
     const second = await open(example, "talk");
+    for (const tab of [first, second]) await begun(tab, 1);
+    example.pace.proceed();
     const talk = await shows(first, ["Hello", answer]);
     assert.ok(talk[1].startsWith(beginning));
     await shows(second, talk);
@@ -141,11 +152,14 @@ function conversations(begin, open) {
 
   test("the host is killed in a tool, and then in the answer", async () => {
     const tab = await open(example, "killed");
+    example.pace.hold({ tools: true });
     await send(tab, "Find a hotel in Porto");
     await until("the tool", () => example.printed("findHotels").length > 0);
-    example.signalHost("SIGKILL");
+    await example.killHost();
+    example.pace.hold({ words: 20 });
     const half = await begun(tab, 3);
-    example.signalHost("SIGKILL");
+    await example.killHost();
+    example.pace.proceed();
     const talk = await shows(tab, ["Find a hotel in Porto", promise, /^findHotels.*done.*Old Mill/s, answer]);
     assert.ok(!talk[3].startsWith(half), "the half answer is withdrawn");
     assert.deepEqual(example.printed("findHotels"), ["findHotels in Porto, attempt 1", "findHotels in Porto, attempt 2"]);
@@ -170,10 +184,13 @@ function conversations(begin, open) {
 
   test("stop keeps the text so far, and the conversation goes on", async () => {
     const tab = await open(example, "stop");
+    example.pace.hold({ words: 8 });
     await send(tab, "Plan a long trip");
     const half = await begun(tab, 1);
     await press(tab, "Stop");
+    example.pace.hold({ words: 8 }); // these words race with the cancel
     await until("the cancel", () => example.printed("run ").some((line) => line.includes("is cancelled")));
+    example.pace.proceed();
     await send(tab, "Book the Old Mill");
     // The host can write more until it learns of the cancel. A new tab has only the text of the log.
     const talk = await shows(await open(example, "stop"), ["Plan a long trip", /^Tip [^?]*$/, "Book the Old Mill", promise, /needs your approval/]);
@@ -223,13 +240,14 @@ function inCopy(provider, key, settings) {
     const example = await start(copy, { ...settings(), [`${provider}_API_KEY`]: "secret", [`${provider}_BASE_URL`]: providers.url });
     t.after(example.stop);
     const tab = await open(example, provider);
+    example.pace.hold({ tools: true });
     await press(tab, "Find a hotel in Lisbon");
     await until("the tool", () => example.printed("findHotels").length > 0);
-    example.signalHost("SIGSTOP"); // the tool must not end before the button is pressed
     await tab.getByText("running").waitFor();
     await press(tab, "Kill the host");
-    await shows(tab, ["Find a hotel in Lisbon", /^findHotels.*Porto.*done/s, /^Take the Garden House/]);
     await until("the second host", () => example.printed("host ").length === 2);
+    example.pace.proceed();
+    await shows(tab, ["Find a hotel in Lisbon", /^findHotels.*Porto.*done/s, /^Take the Garden House/]);
     assert.deepEqual(providers.keys, [key, key]);
   });
   return () => copy;

@@ -64,7 +64,7 @@ if (process.argv[1] === import.meta.filename) {
     return { receipt: randomUUID() };
   }));
   const middleware = filtered ? [{ onAfterToolCall() {} }] : [];
-  await runlog(urls, { leaseMs: 2000 }).serve(async (run) => {
+  await runlog(urls, { leaseMs: 600_000 }).serve(async (run) => {
     await invoke(run, chat, { adapter: scripted(reach), tools, noRepeat, middleware });
     await reach("end");
   }, { prefix: threadId });

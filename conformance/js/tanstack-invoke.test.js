@@ -62,6 +62,8 @@ describe("a host is killed", { concurrency: 3 }, () => {
     const { runId } = await log.ask(question("#charge #email"), { threadId, takeoverMs: 180_000 });
     await until(hangsAt, async () => points.some((point) => point.startsWith(hangsAt)) && stored(await eventsOf(runId, false)));
     await kill(first);
+    // A short lease could also expire while the first host is alive, on a busy machine.
+    await fetch(`${cluster.urls[0]}/v1/runs/${runId}/lease`, { method: "DELETE", headers: { "Run-Epoch": "1" } });
     start({});
     const events = await eventsOf(runId);
     assert.deepEqual(await outline(threadId), whole);

@@ -1,6 +1,6 @@
 // A model that needs no key. Like a real model, it says something else on each call.
 import { randomInt, randomUUID } from "node:crypto";
-import { simulateReadableStream } from "ai";
+import { setTimeout as sleep } from "node:timers/promises";
 
 /** @typedef {Extract<import("ai").LanguageModel, { specificationVersion: "v4" }>} Model */
 /** @typedef {Parameters<Model["doStream"]>[0]["prompt"]} Prompt */
@@ -44,7 +44,7 @@ export const scripted = {
   modelId: "scripted",
   supportedUrls: {},
   doGenerate: () => Promise.reject(new Error("the scripted model can only stream")),
-  async doStream({ prompt }) {
+  async doStream({ prompt, abortSignal }) {
     const { text, toolName, input } = reply(prompt);
     const words = text.split(/(?<= )/);
     /** @type {Part[]} */
@@ -57,6 +57,13 @@ export const scripted = {
       finishReason: { unified: toolName ? "tool-calls" : "stop", raw: undefined },
       usage: { inputTokens: { total: 0, noCache: 0, cacheRead: 0, cacheWrite: 0 }, outputTokens: { total: words.length, text: words.length, reasoning: 0 } },
     });
-    return { stream: simulateReadableStream({ chunks, chunkDelayInMs: 50 }) };
+    const stream = new ReadableStream({
+      async pull(controller) {
+        await sleep(50, undefined, { signal: abortSignal });
+        if (chunks.length > 0) controller.enqueue(chunks.shift());
+        else controller.close();
+      },
+    });
+    return { stream };
   },
 };
