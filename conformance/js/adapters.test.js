@@ -182,6 +182,24 @@ for (const [name, framework] of Object.entries(frameworks)) {
       });
     }
 
+    for (const stopped of [false, true]) {
+      it(`a queued message cancels the question, and the model gets a result for its call${stopped ? ", also if that message is stopped" : ""}`, async () => {
+        const thread = new Thread(framework);
+        let payments = 0, next = "";
+        /** @type {Agent} */
+        const agent = { plan: [["pay"], ["pay"]], approve: ["pay"], callId: "call_0", tools: { pay: () => ++payments } };
+        const enqueue = async () => ({ runId: next } = await log.ask(question(), { threadId: thread.id, onBusy: "enqueue" }));
+        await thread.turn(agent, question());
+        assert.equal((await thread.turn({ ...agent, onModel: enqueue }, await thread.answer(true))).status, "waiting");
+        thread.runId = next;
+        if (stopped) await log.cancel(next);
+        for (const isQueued of [!stopped, false]) {
+          const { status, error } = await (isQueued ? thread.host(agent) : thread.turn(agent, question()));
+          assert.deepEqual([status, error, payments, thread.seen.results.length, (await thread.results()).length], ["completed", undefined, 1, 2, 2]);
+        }
+      });
+    }
+
     it("each call has its own answer and key if the model uses one id for all", async () => {
       const thread = new Thread(framework);
       /** @type {string[]} */

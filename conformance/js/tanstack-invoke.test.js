@@ -187,6 +187,27 @@ describe("invoke", { concurrency: 4 }, () => {
     assert.deepEqual([status, results.map(({ content }) => content)], ["completed", ['{"city":"Rome"}']]);
   });
 
+  it("does not wait for a tool of the page if a message is queued", async () => {
+    const threadId = randomUUID();
+    const tools = [toolDefinition({ name: "locate", description: "Finds the user." })];
+    let runId = "";
+    const enqueue = async () => ({ runId } = await log.ask(question("Never mind"), { threadId, onBusy: "enqueue" }));
+    await answer(question("#locate"), { tools, adapter: scripted(enqueue) }, threadId);
+    /** @type {any[][]} */
+    const prompts = [];
+    const { status, error } = await (await log.record((run) => invoke(run, chat, { adapter: scripted(undefined, prompts), tools }), { runId })).done;
+    assert.deepEqual([status, error, prompts[0]?.map(({ role }) => role)], ["completed", undefined, ["user", "assistant", "tool", "user"]]);
+  });
+
+  it("denies a call if a message comes instead of its approval", async () => {
+    /** @type {any[][]} */
+    const prompts = [];
+    const options = { adapter: scripted(undefined, prompts), tools: [toolOf("pay", () => "paid", { needsApproval: true })] };
+    const { threadId, interrupts: [{ interruptId }] } = await answer(question("#pay"), options);
+    const { status, results } = await answer({ ...question("Never mind"), resume: [{ interruptId, status: "cancelled" }] }, options, threadId);
+    assert.deepEqual([status, results.map(({ metadata }) => metadata.denied), prompts[1].map(({ role }) => role)], ["completed", [true], ["user", "assistant", "tool", "user"]]);
+  });
+
   it("shows readers only what the middleware lets through", async () => {
     const middleware = [{
       onChunk: (/** @type {unknown} */ _, /** @type {any} */ chunk) => (chunk.type === "TEXT_MESSAGE_CONTENT" ? { ...chunk, delta: chunk.delta.replace("plan", "****") } : chunk),

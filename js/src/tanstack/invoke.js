@@ -1,6 +1,7 @@
 // The loop of TanStack's `chat` with steps. A new host runs the loop from its start, and finished steps return their results.
 import { asSent, withNewestAnswers } from "../history.js";
 import { forModel } from "../instructions.js";
+import { withResults } from "../steps/earlier.js";
 import { resultEvent } from "../steps/events.js";
 import { scopeOf } from "../steps/scope.js";
 import { toChatMessages } from "./chunks.js";
@@ -21,10 +22,13 @@ export async function invoke(run, chat, { noRepeat = [], allowUntrustedInstructi
   await scope.ready();
   const history = withNewestAnswers(await run.history(), run.runId);
   loop.restoreContext();
-  const decided = decidedCalls(history, run.runId);
+  const passed = options.messages ? [] : passedOver(history);
+  const decided = decidedCalls(history.interrupts.filter((asked) => asked.byRunId === run.runId || passed.includes(asked)));
   loop.reserve(decided.map(([asked]) => asked));
+  history.messages = withResults(history.messages, await loop.deny(passed.map(({ interrupt }) => interrupt.toolCallId)));
   const { resume: answers, parentRunId } = { ...run.input, ...options };
-  const resume = answers?.filter((/** @type {any} */ { interruptId }) => !isSettled(history, interruptId));
+  const isOpen = (/** @type {string} */ id) => !isSettled(history, id) && !passed.some(({ interruptId }) => interruptId === id);
+  const resume = answers?.filter((/** @type {any} */ { interruptId }) => isOpen(interruptId));
   const asked = history.interrupts.find(({ interruptId }) => interruptId === resume?.[0]?.interruptId);
   const messages = options.messages ? forModel(options.messages, allowUntrustedInstructions) : toChatMessages(withAskedIds(history.messages, decided), { allowUntrustedInstructions });
   const abortController = new AbortController();
@@ -46,6 +50,18 @@ export async function invoke(run, chat, { noRepeat = [], allowUntrustedInstructi
 }
 
 /**
+ * passedOver returns the cancelled questions that a message of the user follows, if their calls have no result yet. The input
+ * of a queued run does not name them. If an input does, `chat` would put their results behind that message.
+ * @param {import("../../index.js").History} history
+ */
+function passedOver({ messages, interrupts }) {
+  const before = messages.slice(0, messages.findLastIndex(({ role }) => role === "user") + 1);
+  const open = new Set(before.flatMap(({ toolCalls }) => toolCalls ?? []).map(({ id }) => id));
+  for (const { toolCallId } of messages) open.delete(toolCallId);
+  return interrupts.filter(({ status, interrupt }) => status === "cancelled" && open.delete(interrupt.toolCallId));
+}
+
+/**
  * isSettled reports whether the call of an approval has its result. An earlier run has then acted on an earlier answer.
  * @param {import("../../index.js").History} history
  * @param {string} id of the interrupt
@@ -60,13 +76,12 @@ function isSettled({ messages, interrupts }, id) {
 /**
  * decidedCalls returns the calls that a run has answers for: the id with which `chat` has asked, and that of the transcript.
  * They differ if the model has used an id before.
- * @param {import("../../index.js").History} history
- * @param {string} runId
+ * @param {import("../../index.js").History["interrupts"]} interrupts those that the run answers
  * @returns {Array<[string, string]>}
  */
-function decidedCalls({ interrupts }, runId) {
-  return interrupts.flatMap(({ byRunId, interrupt: { toolCallId, metadata } }) =>
-    (byRunId === runId && toolCallId ? [[/** @type {any} */ (metadata)?.["tanstack:interruptBinding"]?.toolCallId ?? toolCallId, toolCallId]] : []));
+function decidedCalls(interrupts) {
+  return interrupts.flatMap(({ interrupt: { toolCallId, metadata } }) =>
+    (toolCallId ? [[/** @type {any} */ (metadata)?.["tanstack:interruptBinding"]?.toolCallId ?? toolCallId, toolCallId]] : []));
 }
 
 /**
@@ -121,6 +136,16 @@ class Loop {
    */
   reserve(ids) {
     this.#model.decided = new Set(ids);
+  }
+
+  /**
+   * deny stores and returns the results of calls that never run.
+   * @param {string[]} ids
+   */
+  async deny(ids) {
+    const results = ids.map((id) => resultEvent(id, { status: "denied" }, { denied: true }));
+    for (const result of results) await this.#scope.step(`result:${result.toolCallId}`, (attempt) => attempt.emit(result));
+    return results;
   }
 
   /** @param {any} chunk */
