@@ -1,6 +1,7 @@
 // chatTransport with the SDK's own Chat. examples/use-chat has the test with React in a browser.
 import assert from "node:assert/strict";
 import { after, afterEach, before, describe, it } from "node:test";
+import { isDeepStrictEqual } from "node:util";
 import { AbstractChat, dynamicTool, jsonSchema, lastAssistantMessageIsCompleteWithApprovalResponses, lastAssistantMessageIsCompleteWithToolCalls, readUIMessageStream, simulateReadableStream, stepCountIs, streamText, tool } from "ai";
 import { runlog } from "@runlog/client";
 import { agentEvents, chatTransport, invoke, toUIMessages } from "@runlog/client/ai-sdk";
@@ -50,10 +51,12 @@ function tab(id, { client = log, watched = true, ...init } = {}) {
   };
   const transport = /** @type {ReturnType<typeof chatTransport>} */ (init.transport ?? chatTransport(client));
   const chat = new Chat({ id, state, ...init, transport });
-  const unwatch = watched ? transport.watch(chat, { onError: (error) => watchErrors.push(error) }) : () => {};
+  /** What `onQueue` has got last. @type {import("@runlog/client/ai-sdk").QueuedMessage[]} */
+  const queue = [];
+  const unwatch = watched ? transport.watch(chat, { onError: (error) => watchErrors.push(error), onQueue: (queued) => queue.splice(0, Infinity, ...queued) }) : () => {};
   const unmount = () => (void chat.stop(), unwatch());
   cleanups.push(unmount);
-  return Object.assign(chat, { unmount });
+  return Object.assign(chat, { unmount, queue });
 }
 
 /**
@@ -62,7 +65,7 @@ function tab(id, { client = log, watched = true, ...init } = {}) {
  * @param {any} settings
  * @param {Runlog} [host]
  */
-function serve(prefix, settings, host = runlog(cluster.urls, { leaseMs: 2000 })) {
+function serve(prefix, settings, host = runlog(cluster.urls)) {
   const serving = host.serve((run) => invoke(run, streamText, { stopWhen: stepCountIs(5), ...settings }), { prefix, onEnd() {} });
   cleanups.push(() => host.close().then(() => serving));
   return host;
@@ -271,6 +274,155 @@ describe("a chat", () => {
   });
 });
 
+describe("a message during an answer", () => {
+  /** @param {ReturnType<typeof tab>} chat @param {number} length */
+  const queues = (chat, length) => until(`${length} queued messages`, () => chat.queue.length === length);
+
+  /**
+   * answering returns a tab whose first answer waits in its middle.
+   * @param {string} id
+   * @param {Parameters<typeof inTurn>} answers the later ones
+   * @param {Parameters<typeof tab>[1]} [options]
+   */
+  async function answering(id, answers, options) {
+    const rest = gate();
+    const model = inTurn(text("a", rest), ...answers);
+    serve(id, { model });
+    const chat = tab(id, options);
+    void chat.sendMessage({ text: "One" });
+    await shows(chat, "One|a", "streaming");
+    return { chat, model, proceed: rest.open };
+  }
+
+  it("shows in all tabs, and is answered next, once, without a parent", async () => {
+    const [begins, ends] = [gate(), gate()];
+    const { chat, model, proceed } = await answering("queue", [[begins, ...text("b", ends)], text("c")]);
+    const other = tab("queue");
+    const sent = Promise.all(["Two", "Three"].map((text) => chat.sendMessage({ text })));
+    await queues(other, 2);
+    const tabs = [chat, other, tab("queue")];
+    for (const watched of tabs) await until("the queue", () => shown(watched) === "One|a|Two|Three" && watched.queue.length === 2);
+    assert.deepEqual(other.queue.map(({ messageId }) => messageId), chat.messages.slice(2).map(({ id }) => id));
+    proceed();
+    await shows(chat, "One|a|Two||Three", "streaming");
+    begins.open();
+    for (const watched of tabs) await shows(watched, "One|a|Two|b|Three", "streaming");
+    ends.open();
+    await sent;
+    assert.equal(shown(chat), "One|a|Two|b|Three|c");
+    const logged = toUIMessages(await log.history("queue"));
+    for (const watched of tabs) await until("the messages of the log", () => isDeepStrictEqual(plain(watched.messages), logged) && watched.status === "ready");
+    const { runs } = /** @type {any} */ (await log.thread("queue"));
+    assert.deepEqual([heard(model), runs.map((/** @type {any} */ { parentRunId }) => parentRunId)], ["One,a,Two,b,Three", [undefined, undefined, undefined]]);
+  });
+
+  it("is answered in a chat that is not watched", async () => {
+    const { chat, model, proceed } = await answering("unwatched", [text("b")], { watched: false });
+    const sent = chat.sendMessage({ text: "Two" });
+    await until("the queue", async () => (await log.thread("unwatched")).queued?.length);
+    proceed();
+    await sent;
+    assert.deepEqual([shown(chat), chat.status, heard(model)], ["One|a|Two|b", "ready", "One,a,Two"]);
+  });
+
+  it("gets its turn when stop() cancels the answer before it", async () => {
+    const { chat, model } = await answering("queue-stop", [text("b", gate()), text("c")]);
+    for (const text of ["Two", "Three"]) void chat.sendMessage({ text });
+    await queues(chat, 2);
+    await chat.stop();
+    await shows(chat, "One|a|Two|b|Three", "streaming");
+    await chat.stop();
+    await shows(chat, "One|a|Two|b|Three|c");
+    assert.deepEqual([await runsOf("queue-stop"), heard(model)], [["cancelled", "cancelled", "completed"], "One,a,Two,b,Three"]);
+  });
+
+  it("can be removed and edited, but the answer before it cannot be regenerated", async () => {
+    /** @type {any[]} */
+    const errors = [];
+    const { chat, model, proceed } = await answering("queue-edit", [text("b"), text("c")]);
+    const other = tab("queue-edit", { onError: (error) => errors.push(error) });
+    for (const text of ["Two", "Three", "Four"]) void chat.sendMessage({ text });
+    await queues(other, 3);
+    await log.cancel(other.queue[0].runId);
+    await until("the removal", () => [chat, other].every((watched) => shown(watched) === "One|a|Three|Four"));
+    void chat.sendMessage({ text: "Edited", messageId: chat.lastMessage.id });
+    await until("the edit", () => shown(other) === "One|a|Three|Edited");
+    await assert.rejects(chatTransport(log).sendMessages({ chatId: "queue-edit", messages: chat.messages.slice(0, 1), trigger: "regenerate-message", messageId: undefined, abortSignal: undefined }), { code: "thread_busy" });
+    void other.regenerate(); // the last message has its run already
+    proceed();
+    for (const watched of [chat, other]) await shows(watched, "One|a|Three|b|Edited|c");
+    assert.deepEqual([model.doStreamCalls[2].prompt.length, errors], [5, []]);
+  });
+
+  it("leaves nothing in the history if it is removed", async () => {
+    const { chat, model, proceed } = await answering("skipped", [text("b")]);
+    const sent = chat.sendMessage({ text: "Two" });
+    await queues(chat, 1);
+    await log.cancel(chat.queue[0].runId);
+    proceed();
+    await sent;
+    for (const watched of [chat, tab("skipped")]) await shows(watched, "One|a");
+    assert.equal((await log.history("skipped")).messages.length, 2);
+    await chat.sendMessage({ text: "Three" });
+    assert.equal(heard(model), "One,a,Three");
+  });
+
+  it("denies the call that the answer before it ends with", async () => {
+    const rest = gate();
+    const model = inTurn([...text("a", rest), call("pay")], text("b"));
+    let paid = 0;
+    serve("queue-ask", { model, tools: { pay: tool({ inputSchema, needsApproval: true, execute: () => ++paid }) } });
+    const tabs = [1, 2].map(() => tab("queue-ask", { sendAutomaticallyWhen: lastAssistantMessageIsCompleteWithApprovalResponses }));
+    for (const text of ["Pay", "Other"]) void tabs[0].sendMessage({ text });
+    await queues(tabs[1], 1);
+    rest.open();
+    for (const chat of tabs) await shows(chat, "Pay|a,output-denied|Other|b");
+    assert.deepEqual([paid, model.doStreamCalls[1].prompt.map(({ role }) => role)], [0, ["user", "assistant", "tool", "user"]]);
+  });
+
+  it("is answered after an answer that fails", async () => {
+    const rest = gate();
+    serve("queue-fails", { model: inTurn([...text("a", rest), { type: "error", error: new Error("no credit") }], text("b")) });
+    const chat = tab("queue-fails");
+    for (const text of ["One", "Two"]) void chat.sendMessage({ text });
+    await queues(chat, 1);
+    rest.open();
+    await shows(chat, "One|Two|b");
+  });
+
+  it("is not lost if tabs send at once, also instead of an approval", async () => {
+    const model = scripted((prompt) => (prompt.length === 1 ? [call("pay")] : text(`to${prompt.at(-1).content[0].text}`)));
+    serve("at-once", { model, tools: { pay: tool({ inputSchema, needsApproval: true, execute: () => "paid" }) } });
+    const tabs = [0, 1, 2].map(() => tab("at-once"));
+    await tabs[0].sendMessage({ text: "Pay" });
+    for (const chat of tabs) await shows(chat, "Pay|approval-requested");
+    await Promise.all(tabs.flatMap((chat, i) => ["A", "B"].map((letter) => chat.sendMessage({ text: letter + i }))));
+    await until("all answers", async () => (await runsOf("at-once")).filter((status) => status === "completed").length === 6);
+    const page = shown({ messages: toUIMessages(await log.history("at-once")) });
+    assert.match(page, /^Pay\|output-denied(\|(\w\d)\|to\2){6}$/);
+    for (const i of [0, 1, 2]) assert.match(page, new RegExp(`\\|A${i}.*\\|B${i}`));
+    for (const chat of tabs) await shows(chat, page);
+  });
+
+  it("stays on the page if the cluster is too old for queues", async () => {
+    const refused = gate();
+    const client = runlog(cluster.urls, { async fetch(url, init) {
+      const answer = String(url).endsWith("/v1/access") ? Response.json({ open: true }) : await fetch(url, init);
+      if (answer.status === 409) refused.open();
+      return answer;
+    } });
+    const { chat, proceed } = await answering("old", [text("b")], { client });
+    const sent = chat.sendMessage({ text: "Two" });
+    await refused();
+    proceed();
+    await sent;
+    await shows(chat, "One|a|Two", "error");
+    assert.equal(/** @type {any} */ (chat.error).code, "thread_busy");
+    await chat.regenerate();
+    await shows(chat, "One|a|Two|b");
+  });
+});
+
 describe("a call that waits for the page", () => {
   const sendAutomaticallyWhen = lastAssistantMessageIsCompleteWithApprovalResponses;
   function paying() {
@@ -373,7 +525,7 @@ it("a page with a ticket for its thread asks, approves, regenerates and stops on
   const secure = await startCluster({ secure: true, binary: cluster.binary });
   cleanups.push(() => secure.stop());
   const options = { fetch: secure.fetch, tenant: "acme" };
-  const host = runlog(secure.urls, { ...options, access: secure.key("--may", "read,write,create", "--prefix", "acme:"), leaseMs: 2000 });
+  const host = runlog(secure.urls, { ...options, access: secure.key("--may", "read,write,create", "--prefix", "acme:") });
   serve("", { model: inTurn([call("pay")], text("paid"), text("again", gate())), tools: { pay: tool({ inputSchema, needsApproval: true, execute: () => "ok" }) } }, host);
   const access = await host.ticket([{ may: ["read", "create"], thread: "chat" }]);
   const chat = tab("chat", { client: runlog(secure.urls, { ...options, access }), sendAutomaticallyWhen: lastAssistantMessageIsCompleteWithApprovalResponses });
