@@ -43,7 +43,7 @@ export async function startFront(urls) {
   return front;
 }
 
-// startAgent follows the stream of changes. It answers each new run with the words "0 ", "1 " and so on. After half of
+// startAgent claims runs. It answers each run with the words "0 ", "1 " and so on. After half of
 // the words it waits, until `proceed` is called or the run is cancelled. Each batch names its number, so a retry is safe.
 export function startAgent(urls, words) {
   const stopped = new AbortController();
@@ -56,12 +56,11 @@ export function startAgent(urls, words) {
     stopped.signal.throwIfAborted();
   });
   let permits = 0;
-  const answer = async (run) => {
+  const answer = async ({ runId: run, epoch }) => {
     const id = "answer-" + run, path = "/v1/runs/" + encodeURIComponent(run), permitted = permits;
-    const lease = await say(path + "/lease", { method: "POST", body: '{"holder":"agent","leaseMs":600000}', headers: { "Idempotency-Key": run } });
     let seq = 0, cancelled = false;
     const append = (...events) => say(path + "/events", { method: "POST", body: JSON.stringify(events),
-      headers: { "Run-Epoch": lease.epoch, "Producer-Id": "agent", "Producer-Epoch": 0, "Producer-Seq": seq++ } });
+      headers: { "Run-Epoch": epoch, "Producer-Id": "agent", "Producer-Epoch": 0, "Producer-Seq": seq++ } });
     await append({ type: "TEXT_MESSAGE_START", messageId: id, role: "assistant" });
     for (let n = 0; n < words && !cancelled; n++) {
       await append({ type: "TEXT_MESSAGE_CONTENT", messageId: id, delta: n + " " });
@@ -70,14 +69,12 @@ export function startAgent(urls, words) {
     }
     await append({ type: "TEXT_MESSAGE_END", messageId: id }, { type: "RUN_FINISHED", outcome: { type: cancelled ? "cancelled" : "success" } });
   };
-  const at = { from: 0 }, answers = [];
+  const answers = [];
   const watching = (async () => {
     while (!stopped.signal.aborted) {
-      const page = await say(`/v1/changes?from=${at.from}&waitMs=1000`);
-      for (const c of page.changes ?? []) {
-        at.from = c.offset + 1;
-        if (c.change === "created") answers.push(answer(c.runId).catch((e) => stopped.signal.aborted || Promise.reject(e)));
-      }
+      const body = '{"holder":"agent","leaseMs":600000,"waitMs":1000}';
+      const { runs } = await say("/v1/claims", { method: "POST", body, headers: { "Idempotency-Key": crypto.randomUUID() } });
+      for (const run of runs) answers.push(answer(run).catch((e) => stopped.signal.aborted || Promise.reject(e)));
     }
   })().catch((e) => stopped.signal.aborted || Promise.reject(e));
   return {

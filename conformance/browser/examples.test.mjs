@@ -47,11 +47,12 @@ async function start(example, port, key) {
     // hold stops the next answer after its beginning.
     hold: () => pace.hold({ words: 12 }),
     proceed: pace.proceed,
+    ended: () => until(`the processes of ${example} are gone`, () => !exists(-npm.pid)),
+    terminate: () => process.kill(-npm.pid, "SIGTERM"),
     async kill() {
       servers.delete(server);
-      if (npm.exitCode !== null || npm.signalCode !== null) return; // it has ended by itself
-      process.kill(-npm.pid, "SIGKILL");
-      await until(`the processes of ${example} are gone`, () => !exists(-npm.pid)); // Vite does not start beside an old one
+      if (exists(-npm.pid)) process.kill(-npm.pid, "SIGKILL");
+      await server.ended(); // Vite does not start beside an old one
     },
   };
   servers.add(server);
@@ -65,8 +66,9 @@ const lines = (tab) => tab.locator("li").allTextContents();
 const button = (tab, name) => tab.getByRole("button", { name });
 const whole = (text, words = 40) => `You said “${text}”. I count: ${[...Array(words).keys()].join(" ")}. Ask me for a pizza.`;
 const begins = (tab, line = 1) => tab.locator("li").nth(line).filter({ hasText: /.{31}/ }).waitFor();
-const shows = (tab, wanted) => tab.waitForFunction((wanted) => JSON.stringify([...document.querySelectorAll("li")].map((li) => li.textContent)) === wanted,
-  JSON.stringify(wanted), { polling: 50 }).catch(async (error) => assert.deepEqual(await lines(tab), wanted, error.message));
+const shows = (tab, wanted, items = "li") => tab.waitForFunction(([items, wanted]) => JSON.stringify([...document.querySelectorAll(items)].map((li) => li.textContent)) === wanted,
+  [items, JSON.stringify(wanted)], { polling: 50 }).catch(async (error) => assert.deepEqual(await lines(tab), wanted, error.message));
+const waits = (tab, wanted) => shows(tab, wanted, "li.waiting");
 
 async function send(tab, text) {
   await tab.getByRole("textbox", { name: "Message" }).fill(text);
@@ -111,7 +113,7 @@ function scenes(example) {
     afterEach(() => server.proceed());
     after(() => server?.kill());
 
-    test("a reload, a second tab, and a message that is sent during an answer", async () => {
+    test("a reload, a second tab, and messages that are sent during an answer", async () => {
       const first = await open(server, "talk");
       server.hold();
       await send(first, "hello");
@@ -123,14 +125,18 @@ function scenes(example) {
       server.hold();
       await send(second, "again");
       await begins(second, 3);
-      await send(second, "and again");
+      await send(second, "A pizza, please");
+      await waits(first, ["A pizza, please"]);
+      await send(first, "and again");
       await second.reload();
+      await waits(second, ["A pizza, please", "and again"]);
       server.proceed();
-      const all = ["hello", whole("hello"), "again", whole("again"), "and again", whole("and again")];
+      const all = ["hello", whole("hello"), "again", whole("again"), "A pizza, please", "I can order one.", "and again", whole("and again")];
       await shows(second, all);
       await second.reload();
       await shows(second, all);
-      if (example !== "react-chat") await shows(first, all); // TanStack AI loads the answers of other tabs with the page
+      await shows(first, all);
+      await until("the last message has cancelled the question", async () => (await button(first, "Approve").count()) === 0);
       await first.reload();
       await shows(first, all);
     });
@@ -162,7 +168,7 @@ function scenes(example) {
       await begins(tab);
       await tab.route("**/v1/threads/**", (route) => route.fulfill({ status: 403, json: { code: "forbidden", detail: "not now" } }));
       await tab.reload();
-      await tab.getByRole("alert").waitFor();
+      await tab.getByRole("alert").first().waitFor();
       await tab.unrouteAll();
       server.proceed();
       await tab.reload();
@@ -192,6 +198,18 @@ function scenes(example) {
       await server.kill();
       server = await start(example, port);
       await shows(tab, ["go on", whole("go on")]);
+    });
+
+    test("after a SIGTERM, the server finishes its answer", async () => {
+      const tab = await open(server, "drained");
+      server.hold();
+      await send(tab, "go on");
+      await begins(tab);
+      server.terminate();
+      server.proceed();
+      await server.ended();
+      const { messages } = await (await fetch(`${cluster.urls[0]}/v1/threads/${example}%3Adrained?consistency=linearizable`)).json();
+      assert.deepEqual(messages.map(({ content }) => content), ["go on", whole("go on")]);
     });
   });
 

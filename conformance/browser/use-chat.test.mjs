@@ -64,10 +64,15 @@ async function start(copy, settings) {
     url: `http://127.0.0.1:${port}`,
     printed,
     pace,
-    /** killHost returns when the next host has started. */
-    async killHost() {
+    /**
+     * killHost returns when the next host has started.
+     * @param {NodeJS.Signals} [signal]
+     * @param {() => void} [meanwhile]
+     */
+    async killHost(signal = "SIGKILL", meanwhile) {
       const hosts = await until("the host", () => printed("host ").length > 0 ? printed("host ") : undefined);
-      process.kill(Number(hosts.at(-1)?.split(" ")[1]), "SIGKILL");
+      process.kill(Number(hosts.at(-1)?.split(" ")[1]), signal);
+      meanwhile?.();
       await until("the next host", () => printed("host ").length > hosts.length);
     },
     /** stop presses Ctrl-C. */
@@ -180,6 +185,24 @@ function conversations(begin, open) {
     await press(first, "Refuse");
     await shows(second, await shows(first, [...talk, "Book another one", promise, /^book.*refused/, /^I have not done that.*else\?$/]));
     assert.equal(example.printed("book ").length, 1);
+  });
+
+  test("messages during an answer wait in all tabs, also over a reload and a deploy", async () => {
+    const [first, second] = [await open(example, "queue"), await open(example, "queue")];
+    example.pace.hold({ tools: true });
+    await send(first, "Find a hotel in Faro");
+    await until("the tool", () => example.printed("findHotels in Faro").length > 0);
+    await send(first, "Book the Old Mill");
+    await send(first, "Never mind");
+    await second.getByText("Queued").nth(1).waitFor();
+    await send(second, "Hello");
+    await first.getByText("Queued").nth(2).waitFor();
+    await second.reload();
+    await second.getByRole("article").filter({ hasText: "Never mind" }).getByRole("button", { name: "Remove" }).click();
+    await first.getByText("Never mind").waitFor({ state: "detached" });
+    await example.killHost("SIGTERM", example.pace.proceed);
+    await shows(second, await shows(first, ["Find a hotel in Faro", promise, /^findHotels.*done/s, answer, "Book the Old Mill", promise, /^book.*refused/, "Hello", answer]));
+    assert.equal(example.printed("findHotels in Faro").length, 1);
   });
 
   test("stop keeps the text so far, and the conversation goes on", async () => {

@@ -1,7 +1,7 @@
 // A chat page without a library. ?thread=NAME chooses the conversation.
 const threadId = `chat-page:${new URLSearchParams(location.search).get("thread") ?? "demo"}`;
 const thread = "/v1/threads/" + encodeURIComponent(threadId);
-const [log, questions, problem, say, text, halt] = ["log", "questions", "problem", "say", "text", "halt"].map((id) => document.getElementById(id));
+const [log, queue, questions, problem, say, text, halt] = ["log", "queue", "questions", "problem", "say", "text", "halt"].map((id) => document.getElementById(id));
 
 const pause = (ms) => new Promise((done) => setTimeout(done, ms));
 
@@ -42,36 +42,68 @@ function show({ id, role = "assistant", content = "" }) {
   return log.appendChild(item);
 }
 
-/** inquire shows a question of the agent. The answer is the input of the next run. */
-function inquire({ id, message }) {
-  const box = questions.appendChild(Object.assign(document.createElement("p"), { id: "q-" + id, textContent: message + " " }));
+/** question returns the element of a question of the agent. The answer is the input of the next run. */
+function question({ id, message }) {
+  const box = Object.assign(document.createElement("p"), { id: "q-" + id, textContent: message + " " });
   for (const [label, approved] of [["Approve", true], ["Refuse", false]]) {
     const button = box.appendChild(Object.assign(document.createElement("button"), { textContent: label }));
-    button.onclick = () => start(crypto.randomUUID(), { resume: [{ interruptId: id, status: "resolved", payload: { approved } }] });
+    button.onclick = () => start(crypto.randomUUID(), "reject", { resume: [{ interruptId: id, status: "resolved", payload: { approved } }] });
+  }
+  return box;
+}
+
+// Messages stay in the outbox until the cluster has them, so that a reload does not lose them.
+const key = "outbox " + threadId;
+const outbox = JSON.parse(sessionStorage.getItem(key) ?? "[]");
+const save = () => sessionStorage.setItem(key, JSON.stringify(outbox));
+let queued = []; // the messages that wait in the cluster, from all tabs
+
+/** showQueue shows the messages that have not had their turn. */
+function showQueue() {
+  const waiting = new Map([...queued, ...outbox].map(({ id, content }) => [id, content]).filter(([id]) => !document.getElementById("m-" + id)));
+  queue.replaceChildren(...[...waiting.values()].map((textContent) => Object.assign(document.createElement("li"), { className: "user waiting", textContent })));
+}
+
+/** showWaiting shows what waits in a thread: messages for the agent, and questions for the user. */
+function showWaiting(state) {
+  queued = state.queued.flatMap(({ messages }) => messages);
+  showQueue();
+  const open = state.interrupts.filter(({ status }) => status === "pending");
+  questions.replaceChildren(...open.map(({ interrupt }) => document.getElementById("q-" + interrupt.id) ?? question(interrupt)));
+}
+
+/** read returns the state of the thread. It tries until it succeeds. */
+async function read(query) {
+  for (; ; await pause(1000)) {
+    const state = await ask(`${thread}?consistency=linearizable&${query}`).then((answer) => answer.ok && answer.json()).catch(() => null);
+    if (state) return state;
   }
 }
+
+let refreshed = Promise.resolve();
+/** refresh reads one state after the other, so that an old one never replaces a new one. */
+const refresh = () => (refreshed = refreshed.then(() => read("messages=false&limit=1")).then(showWaiting));
 
 const events = {
   RUN_STARTED({ runId, input }) {
     running = runId;
-    for (const message of input?.messages ?? []) show(message).classList.remove("waiting");
-    for (const { interruptId } of input?.resume ?? []) document.getElementById("q-" + interruptId)?.remove();
+    for (const message of input?.messages ?? []) show(message);
+    showQueue();
+    refresh();
   },
+  CUSTOM: ({ name }) => name === "runlog.queued" && refresh(),
   TEXT_MESSAGE_START: ({ messageId }) => show({ id: messageId }),
   TEXT_MESSAGE_CONTENT: ({ messageId, delta }) => show({ id: messageId }).append(delta),
   TEXT_MESSAGE_END({ messageId, metadata }) {
     if (metadata?.["runlog.withdrawn"]) show({ id: messageId }).remove(); // the half answer of a host that has died
   },
   RUN_ERROR: ended,
-  RUN_FINISHED({ outcome }) {
-    for (const interrupt of outcome?.interrupts ?? []) inquire(interrupt);
-    ended();
-  },
+  RUN_FINISHED: ended,
 };
 
 function ended() {
   running = undefined;
-  send();
+  refresh();
 }
 
 /** follow shows the events after a cursor. The browser reconnects by itself, until the ticket has expired. */
@@ -90,46 +122,41 @@ function follow(cursor) {
 }
 
 /** start creates a run. The same key never makes two runs, so the request can be repeated. */
-const start = (key, input) => post("/v1/runs", { threadId, input, onBusy: "reject", takeoverMs: 60_000 }, { "Idempotency-Key": key });
+const start = (key, onBusy, input) => post("/v1/runs", { threadId, input, onBusy, takeoverMs: 60_000 }, { "Idempotency-Key": key });
 
-// Messages wait here until the agent has answered the one before. They survive a reload.
-const key = "outbox " + threadId;
-const outbox = JSON.parse(sessionStorage.getItem(key) ?? "[]");
-const save = () => sessionStorage.setItem(key, JSON.stringify(outbox));
 let sending = false;
 
+/** send gives the messages of the outbox to the cluster, in their order. During an answer, they join the queue. */
 async function send() {
   if (sending) return;
   sending = true;
-  while (outbox.length > 0 && !running) {
-    const answer = await start(outbox[0].id, { messages: [outbox[0]] }).catch(() => null);
-    if (answer?.ok) {
-      outbox.shift();
-      save();
+  while (outbox.length > 0) {
+    const answer = await start(outbox[0].id, "enqueue", { messages: [outbox[0]] }).catch(() => null);
+    if (!answer?.ok) {
+      await pause(1000);
+      continue;
     }
-    await pause(answer?.ok ? 100 : 1000); // the run begins, or another tab was faster
+    outbox.shift();
+    save();
+    refresh();
   }
   sending = false;
 }
 
-// One request returns the messages, the open run, the questions, and where the events continue.
-let answer;
-while (!(answer = await ask(thread)).ok) await pause(1000);
-const state = await answer.json();
+// One request returns the messages, the open run, the queue, the questions, and where the events continue.
+const state = await read("limit=1");
 for (const message of state.messages) if (message.content && message.role !== "tool") show(message);
-for (const { status, interrupt } of state.interrupts) if (status === "pending") inquire(interrupt);
+showWaiting(state);
 running = state.activeRun?.runId;
 follow(state.cursor);
-for (const message of outbox) show(message).classList.add("waiting");
 send();
 
 say.onsubmit = (event) => {
   event.preventDefault();
   if (!text.value) return;
-  const message = { id: crypto.randomUUID(), role: "user", content: text.value };
-  outbox.push(message);
+  outbox.push({ id: crypto.randomUUID(), role: "user", content: text.value });
   save();
-  show(message).classList.add("waiting");
+  showQueue();
   say.reset();
   send();
 };

@@ -61,3 +61,6 @@ log.serve(agent, { onEnd: ({ runId, status, error }) => console.log(runId, statu
   console.error(error.message);
   problem = error;
 });
+
+// A deploy lets the answers in progress finish. Queued messages wait for the next host.
+process.once("SIGTERM", () => log.drain().then(() => process.exit()));

@@ -17,6 +17,9 @@ export async function serve() {
   }
 }
 
+/** drain lets the work in progress finish, and leaves the rest to other hosts. */
+export const drain = () => log.drain();
+
 /**
  * ticket answers a page with a credential for one conversation, valid for an hour. Check here whether the user may see the
  * conversation. The nodes check tickets only if they have access control.

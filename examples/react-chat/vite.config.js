@@ -1,5 +1,5 @@
 import react from "@vitejs/plugin-react";
-import { nodes, serve, ticket } from "./host.js";
+import { drain, nodes, serve, ticket } from "./host.js";
 
 /** The agent runs in the development server, so that one command starts everything. */
 const host = {
@@ -8,6 +8,7 @@ const host = {
     middlewares.use("/ticket", ticket);
     void serve();
   },
+  closeBundle: drain, // Vite waits for this after a SIGTERM
 };
 
 export default {

@@ -13,8 +13,9 @@ const agent = {
   stopWhen: isStepCount(10),
 };
 
-// A host that is stopped releases its runs, so that another host can continue at once.
-for (const signal of ["SIGINT", "SIGTERM"]) process.once(signal, () => log.close().then(() => process.exit()));
+// Both release the runs, so that another host can continue at once. A deploy first lets the running steps finish.
+process.once("SIGTERM", () => log.drain().then(() => process.exit()));
+process.once("SIGINT", () => log.close().then(() => process.exit()));
 
 console.log(`host ${process.pid} uses the model ${model.modelId}`);
 await log.serve((run) => invoke(run, streamText, agent), {

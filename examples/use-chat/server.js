@@ -21,23 +21,24 @@ async function ticket(request, response) {
 
 /**
  * @param {number} port
- * @param {() => void} killHost for the button of the page. A real application has no such route
+ * @param {{ kill(): void, drain(): Promise<void> }} host `kill` is for the button of the page. A real application has no such route
  */
-export async function servePage(port, killHost) {
+export async function servePage(port, host) {
   /** @type {import("vite").Plugin} */
-  const routes = {
-    name: "routes",
+  const example = {
+    name: "example",
     configureServer({ middlewares }) {
       middlewares.use("/ticket", ticket);
       middlewares.use("/host", (request, response, next) => {
         if (request.method !== "DELETE") return next();
-        killHost();
+        host.kill();
         response.writeHead(204).end();
       });
     },
+    closeBundle: host.drain, // Vite waits for this after a SIGTERM
   };
   const server = await createServer({
-    plugins: [react(), routes],
+    plugins: [react(), example],
     clearScreen: false,
     server: { host: "127.0.0.1", port, strictPort: true, proxy: { "/v1": { target: nodes[0], changeOrigin: true } } },
   });

@@ -9,13 +9,15 @@ import { createInterface } from "node:readline";
 
 process.chdir(import.meta.dirname);
 const port = Number(process.env.PORT ?? 3000);
-for (const signal of ["SIGINT", "SIGTERM"]) process.once(signal, () => process.exit());
+const exit = () => process.exit();
+process.once("SIGINT", exit).once("SIGTERM", exit);
 
 try {
   process.env.RUNLOG ??= await startCluster();
   await install(process.env.RUNLOG.split(","));
   const { servePage } = await import("./server.js");
   await servePage(port, startHost());
+  process.off("SIGTERM", exit); // now Vite ends this process, after the host has drained
 } catch (error) {
   console.error(error instanceof Error ? error.message : error);
   process.exit(1);
@@ -59,13 +61,20 @@ async function install(nodes) {
   }
 }
 
-/** startHost runs host.js, and starts it again when it was killed. It returns a function that kills it. */
+/** startHost runs host.js, and starts it again when it was killed. */
 function startHost() {
+  let drains = false;
   const start = () => fork("host.js").once("exit", (code) => {
     if (code) process.exit(code); // the host has said what is wrong
-    host = start();
+    if (!drains) host = start();
   });
   let host = start();
-  process.once("exit", () => host.kill());
-  return () => void host.kill("SIGKILL");
+  process.once("exit", () => host.kill("SIGINT"));
+  return {
+    kill: () => void host.kill("SIGKILL"),
+    async drain() {
+      drains = true;
+      if (host.kill("SIGTERM")) await once(host, "exit");
+    },
+  };
 }

@@ -23,14 +23,15 @@ function refused(error: unknown) {
 
 const $ = <E extends HTMLElement>(selector: string) => document.querySelector<E>(selector)!;
 
-// Messages wait here until the agent has answered the one before. They survive a reload.
+// Messages stay in the outbox until the cluster has them, so that a reload does not lose them.
 const key = `outbox ${threadId}`;
 const outbox: Message[] = JSON.parse(sessionStorage.getItem(key) ?? "[]");
+let queued: Message[] = []; // the messages that wait in the cluster, from all tabs
 let running: string | undefined; // the run that answers
 
 function render() {
   const said = new Set(agent.messages.map(({ id }) => id));
-  const waiting = outbox.filter(({ id }) => !said.has(id));
+  const waiting = [...queued, ...outbox].filter(({ id }) => !said.has(id) && said.add(id));
   const items = [...agent.messages, ...waiting].filter(({ role, content }) => (role === "user" || role === "assistant") && content);
   $("ul").replaceChildren(...items.map((message) => {
     const className = waiting.includes(message) ? "user waiting" : message.role;
@@ -52,7 +53,7 @@ function render() {
 let missed = false; // a run has begun while the agent was busy
 let decision: RunAgentParameters | undefined; // what the user has answered to a question, until the agent is free
 
-/** work starts a run, or follows the one that is in progress. Then it sends the messages that wait. */
+/** work starts a run, or follows the one that is in progress. */
 async function work(run = decision) {
   if (agent.isRunning) return;
   missed = false;
@@ -68,33 +69,58 @@ async function work(run = decision) {
   if (running) missed = true; // the connection ended before the answer, because the ticket has expired
   render();
   if (missed || decision) return work();
-  if (outbox.length === 0 || agent.pendingInterrupts.length > 0) return;
-  const [message] = outbox;
-  if (!agent.messages.some(({ id }) => id === message.id)) {
-    agent.messages = [...agent.messages, message];
-    return work({ runId: `run-${message.id}` });
+  void send();
+}
+
+let sending = false;
+
+/** send gives the messages of the outbox to the cluster, in their order. An open question of the agent comes first. */
+async function send() {
+  if (sending) return;
+  sending = true;
+  while (outbox.length > 0 && (running || agent.pendingInterrupts.length === 0)) {
+    try {
+      await agent.enqueue(outbox[0]);
+      outbox.shift();
+      sessionStorage.setItem(key, JSON.stringify(outbox));
+      $("#problem").textContent = "";
+    } catch (error) {
+      $("#problem").textContent = (error as Error).message; // for example, the queue is full
+      await new Promise((done) => setTimeout(done, 1000));
+    }
   }
-  outbox.shift();
-  sessionStorage.setItem(key, JSON.stringify(outbox));
-  return work();
+  sending = false;
 }
 
 agent.subscribe({
   onMessagesChanged: render,
   onStateChanged: render,
-  onRunStartedEvent: ({ event }) => void (running = event.runId),
+  onRunStartedEvent({ event }) {
+    running = event.runId;
+    void send();
+  },
   onRunFinishedEvent: () => void (running = undefined),
   onRunErrorEvent: () => void (running = undefined),
 });
 
-/** watch notices the runs of other tabs and devices. */
+/** loadQueue shows the queue, and returns where the events of the thread continue. */
+async function loadQueue() {
+  const thread = await log.thread(threadId);
+  queued = (thread.queued ?? []).flatMap(({ messages }) => messages as Message[]);
+  render();
+  return thread.cursor;
+}
+
+/** watch notices each run that gets its turn, and each change of the queue. */
 async function watch() {
-  const { cursor } = await log.thread(threadId);
+  const after = await loadQueue();
   void work();
-  for await (const { event } of log.follow(threadId, { after: cursor })) {
-    if (event.type !== "RUN_STARTED") continue;
-    missed = true;
-    void work();
+  for await (const { event } of log.follow(threadId, { after })) {
+    if (event.type === "RUN_STARTED") {
+      missed = true;
+      void work();
+    }
+    if (event.name === "runlog.queued" || (event.type === "RUN_STARTED" && queued.length > 0)) await loadQueue();
   }
 }
 watch().catch(refused);
@@ -107,6 +133,6 @@ $<HTMLFormElement>("form").onsubmit = (event) => {
   sessionStorage.setItem(key, JSON.stringify(outbox));
   field.value = "";
   render();
-  void work();
+  void send();
 };
 $("#stop").onclick = () => running && log.cancel(running);

@@ -1,4 +1,4 @@
-import { HttpAgent, type RunAgentInput } from "@ag-ui/client";
+import { HttpAgent, type Message, type RunAgentInput } from "@ag-ui/client";
 import type { Runlog } from "@runlog/client";
 
 /** A conversation in runlog, as an agent of the AG-UI client. */
@@ -12,18 +12,34 @@ export class ThreadAgent extends HttpAgent {
     return super.run(input);
   }
 
-  /** runAgent() creates a run with what the user has said, and follows the answer. */
+  /** enqueue sends a message without following its answer. It works while the agent runs. The same id never makes two runs. */
+  enqueue(message: Message) {
+    return this.log.ask({ messages: [message] }, { key: message.id, threadId: this.threadId, onBusy: "enqueue" });
+  }
+
+  /** runAgent() creates a run with what the user has said, waits for its turn, and follows the answer. */
   run(input: RunAgentInput) {
-    const { threadId, runId, messages } = input;
+    const { threadId, runId, messages, resume } = input;
     const said = messages.slice(messages.findLastIndex(({ role }) => role !== "user") + 1);
-    const asked = this.log.ask({ ...input, messages: said }, { key: runId, threadId, onBusy: "reject" });
+    const asked = this.log.ask({ ...input, messages: said }, { key: runId, threadId, onBusy: resume?.length ? "reject" : "enqueue" });
     const answer = new HttpAgent({
       url: "",
       fetch: async (url, init) => {
-        await asked;
-        return this.fetch(url, { ...init, signal: this.abortController.signal });
+        const { signal } = this.abortController;
+        await this.turnOf((await asked).runId, signal);
+        return this.fetch(url, { ...init, signal });
       },
     });
     return answer.run(input);
+  }
+
+  /** turnOf resolves when a run is not in the queue. */
+  private async turnOf(runId: string, signal: AbortSignal) {
+    const { cursor, queued } = await this.log.thread(this.threadId, { signal });
+    if (!queued?.some((run) => run.runId === runId)) return;
+    for await (const { event } of this.log.follow(this.threadId, { after: cursor, signal })) {
+      if (!event.type.startsWith("RUN_") && event.name !== "runlog.queued") continue;
+      if ((await this.log.run(runId, { signal }))?.wait?.for !== "thread") return;
+    }
   }
 }

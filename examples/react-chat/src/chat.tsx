@@ -1,9 +1,10 @@
 import { RunlogError, runlog } from "@runlog/client";
-import { useChat } from "@tanstack/ai-react";
-import { type FormEvent, useEffect, useState } from "react";
+import { type UIMessage, useChat } from "@tanstack/ai-react";
+import { type FormEvent, useEffect, useRef, useState } from "react";
 import { createRoot } from "react-dom/client";
 import "./chat.css";
 import { runlogConnection } from "./connection";
+import { type Said, useQueue } from "./queue";
 
 const threadId = new URLSearchParams(location.search).get("thread") ?? "demo";
 const log = runlog(location.origin, { tenant: "react-chat", access: newTicket }); // the server passes /v1 to the nodes
@@ -16,11 +17,12 @@ async function newTicket() {
   throw new RunlogError("forbidden", await answer.text());
 }
 
+type Messages = ReadonlyArray<Pick<UIMessage, "id" | "role" | "parts">>;
+
 function Chat() {
-  const { messages, interrupts, sendMessage, stop, isLoading, isHydrating, error } = useChat({ threadId, connection, persistence: true });
-  const loaded = !isHydrating && !(error && messages.length === 0); // without the conversation, the outbox would repeat messages
-  const free = loaded && !isLoading && interrupts.length === 0;
-  const [waiting, say] = useOutbox(free, messages, sendMessage);
+  const { turn, queued, say, error } = useQueue(log, threadId);
+  // useChat joins an answer when it loads the conversation. So it starts again for each turn, with the messages so far.
+  const [loaded, setLoaded] = useState({ key: 0, messages: [] as Messages });
 
   function submit(event: FormEvent<HTMLFormElement>) {
     event.preventDefault();
@@ -29,19 +31,14 @@ function Chat() {
     if (text) say(text);
   }
 
+  async function stop() {
+    const { activeRun } = await log.thread(threadId);
+    if (activeRun) await log.cancel(activeRun.runId);
+  }
+
   return (
     <main>
-      <ul>
-        {messages.flatMap(({ id, role, parts }) => parts.map((part, i) => part.type === "text" && <li key={id + i} className={role}>{part.content}</li>))}
-        {waiting.map(({ id, content }) => <li key={id} className="user waiting">{content}</li>)}
-      </ul>
-      {interrupts.map((question) => question.kind === "server-tool-approval" && (
-        <p key={question.id}>
-          {question.toolName} {JSON.stringify(question.originalArgs)}{" "}
-          <button onClick={() => question.resolveInterrupt(true)}>Approve</button>
-          <button onClick={() => question.resolveInterrupt(false)}>Refuse</button>
-        </p>
-      ))}
+      {turn && <Conversation key={loaded.key} before={loaded.messages} turn={turn} queued={queued} reload={(messages) => setLoaded({ key: loaded.key + 1, messages })} />}
       {error && <p role="alert">{error.message}</p>}
       <form onSubmit={submit}>
         <input name="text" autoComplete="off" aria-label="Message" autoFocus />
@@ -52,25 +49,33 @@ function Chat() {
   );
 }
 
-type Said = { id: string; content: string };
-
-/** Messages wait here until the agent has answered the one before. They stay until their own answer, so they survive a reload. */
-function useOutbox(free: boolean, messages: readonly { id: string }[], send: (message: Said) => Promise<void>) {
-  const key = `outbox ${threadId}`;
-  const [outbox, setOutbox] = useState<Said[]>(() => JSON.parse(sessionStorage.getItem(key) ?? "[]"));
-  const waiting = outbox.filter((said) => !messages.some(({ id }) => id === said.id));
-  const sent = outbox[0] !== waiting[0];
-  useEffect(() => sessionStorage.setItem(key, JSON.stringify(outbox)), [key, outbox]);
+function Conversation({ before, turn, queued, reload }: { before: Messages; turn: Said[]; queued: Said[]; reload(messages: Messages): void }) {
+  const chat = useChat({ threadId, connection, persistence: true });
+  const messages = chat.messages.length > 0 ? chat.messages : before;
+  const loadedTurn = useRef(turn);
+  const isBehind = turn !== loadedTurn.current && !chat.isLoading && !chat.isHydrating;
   useEffect(() => {
-    if (!free || outbox.length === 0) return;
-    if (sent) setOutbox((before) => before.filter(({ id }) => id !== outbox[0].id));
-    else void send(outbox[0]);
-  }, [free, outbox, sent, send]);
-  const say = (content: string) => {
-    const said = { id: crypto.randomUUID(), content };
-    setOutbox((before) => [...before, said]);
-  };
-  return [waiting, say] as const;
+    if (isBehind) reload(messages);
+  });
+
+  const shown = new Set(messages.map(({ id }) => id));
+  const waiting = [...turn, ...queued].filter(({ id }) => !shown.has(id) && shown.add(id));
+  return (
+    <>
+      <ul>
+        {messages.flatMap(({ id, role, parts }) => parts.map((part, i) => part.type === "text" && <li key={id + i} className={role}>{part.content}</li>))}
+        {waiting.map(({ id, content }) => <li key={id} className="user waiting">{content}</li>)}
+      </ul>
+      {chat.interrupts.map((question) => question.kind === "server-tool-approval" && (
+        <p key={question.id}>
+          {question.toolName} {JSON.stringify(question.originalArgs)}{" "}
+          <button onClick={() => question.resolveInterrupt(true)}>Approve</button>
+          <button onClick={() => question.resolveInterrupt(false)}>Refuse</button>
+        </p>
+      ))}
+      {chat.error && <p role="alert">{chat.error.message}</p>}
+    </>
+  );
 }
 
 createRoot(document.getElementById("root")!).render(<Chat />);

@@ -22,7 +22,8 @@ export function runlogConnection(log: Runlog): ConnectConnectionAdapter {
       const all = uiMessagesToWire(messages);
       const said = all.slice(all.findLastIndex(({ role }) => role !== "user") + 1);
       const parentRunId = run.parentRunId && (await idOf(run.parentRunId));
-      asked.set(runId, log.ask({ threadId, runId, parentRunId, messages: said, resume }, { key: runId, threadId, parentRunId, onBusy: "reject" }));
+      const onBusy = parentRunId || resume?.length ? "reject" : "enqueue"; // a new message follows the run before it
+      asked.set(runId, log.ask({ threadId, runId, parentRunId, messages: said, resume }, { key: runId, threadId, parentRunId, onBusy }));
       const given = await idOf(runId);
       for await (const event of follow(given, signal)) yield event.type.startsWith("RUN_") ? renamed(event, given, runId) : event;
     },

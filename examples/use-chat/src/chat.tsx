@@ -1,16 +1,18 @@
 import { useChat } from "@ai-sdk/react";
-import type { chatTransport } from "@runlog/client/ai-sdk";
+import type { Runlog } from "@runlog/client";
+import type { QueuedMessage, chatTransport } from "@runlog/client/ai-sdk";
 import { lastAssistantMessageIsCompleteWithApprovalResponses } from "ai";
 import { type SubmitEvent, useEffect, useState } from "react";
 import { Message } from "./message";
 
 const suggestions = ["Find a hotel in Lisbon", "Book the Old Mill", "Plan a long trip"];
 
-export function Chat({ threadId, transport }: { threadId: string; transport: ReturnType<typeof chatTransport> }) {
+export function Chat({ threadId, log, transport }: { threadId: string; log: Runlog; transport: ReturnType<typeof chatTransport> }) {
   const chat = useChat({ id: threadId, transport, sendAutomaticallyWhen: lastAssistantMessageIsCompleteWithApprovalResponses });
   const [watchError, setWatchError] = useState<Error>();
-  // watch loads the conversation, and joins answers that another tab has begun.
-  useEffect(() => transport.watch(chat, { onError: (error) => setWatchError(error as Error) }), [threadId]);
+  const [queue, setQueue] = useState<QueuedMessage[]>([]);
+  // watch loads the conversation and its queue, and joins answers that another tab has begun.
+  useEffect(() => transport.watch(chat, { onQueue: setQueue, onError: (error) => setWatchError(error as Error) }), [threadId]);
 
   const [draft, setDraft] = useState("");
   const busy = chat.status === "submitted" || chat.status === "streaming";
@@ -18,8 +20,8 @@ export function Chat({ threadId, transport }: { threadId: string; transport: Ret
 
   function submit(event: SubmitEvent) {
     event.preventDefault();
-    if (busy || !draft.trim()) return;
-    void chat.sendMessage({ text: draft });
+    if (!draft.trim()) return;
+    void chat.sendMessage({ text: draft }); // during an answer, the message waits in the cluster
     setDraft("");
   }
 
@@ -43,7 +45,11 @@ export function Chat({ threadId, transport }: { threadId: string; transport: Ret
               {suggestions.map((text) => <button key={text} onClick={() => chat.sendMessage({ text })}>{text}</button>)}
             </section>
           )}
-          {chat.messages.map((message) => <Message key={message.id} message={message} approve={chat.addToolApprovalResponse} />)}
+          {chat.messages.map((message) => {
+            const runId = queue.find(({ messageId }) => messageId === message.id)?.runId;
+            const remove = runId === undefined ? undefined : () => log.cancel(runId).catch(setWatchError);
+            return <Message key={message.id} message={message} approve={chat.addToolApprovalResponse} remove={remove} />;
+          })}
           {busy && <p className="working" aria-label="The agent works" />}
           {error && <p role="alert">{error.message}</p>}
           {!busy && chat.messages.length > 0 && <button className="quiet" onClick={() => chat.regenerate()}>Regenerate</button>}
@@ -52,7 +58,8 @@ export function Chat({ threadId, transport }: { threadId: string; transport: Ret
 
       <form onSubmit={submit}>
         <input aria-label="Message" placeholder="Ask about your trip" autoComplete="off" autoFocus value={draft} onChange={(event) => setDraft(event.target.value)} />
-        {busy ? <button key="stop" type="button" onClick={() => chat.stop()}>Stop</button> : <button key="send" className="primary">Send</button>}
+        {busy && <button type="button" onClick={() => chat.stop()}>Stop</button>}
+        <button className="primary">Send</button>
       </form>
     </>
   );

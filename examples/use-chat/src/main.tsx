@@ -16,6 +16,7 @@ async function newTicket() {
   throw new RunlogError("forbidden", await answer.text());
 }
 
-const transport = chatTransport(runlog(location.origin, { tenant: "use-chat", access: newTicket })); // the server passes /v1 to a node
+const log = runlog(location.origin, { tenant: "use-chat", access: newTicket }); // the server passes /v1 to a node
+const transport = chatTransport(log);
 
-createRoot(document.getElementById("root")!).render(<StrictMode><Chat threadId={threadId} transport={transport} /></StrictMode>);
+createRoot(document.getElementById("root")!).render(<StrictMode><Chat threadId={threadId} log={log} transport={transport} /></StrictMode>);

@@ -1,6 +1,7 @@
 import { type ChatAddToolApproveResponseFunction as Approve, type DynamicToolUIPart, type ToolUIPart, type UIMessage, getToolName, isToolUIPart } from "ai";
 
-export function Message({ message, approve }: { message: UIMessage; approve: Approve }) {
+/** Message shows a question or an answer. A question that waits in the queue has `remove`. */
+export function Message({ message, approve, remove }: { message: UIMessage; approve: Approve; remove?: () => void }) {
   return (
     <article className={message.role}>
       {message.parts.map((part, i) => {
@@ -8,6 +9,7 @@ export function Message({ message, approve }: { message: UIMessage; approve: App
         if (part.type === "reasoning" && part.text) return <details key={i}><summary>Reasoning</summary>{part.text}</details>;
         return isToolUIPart(part) && <ToolCall key={i} call={part} approve={approve} />;
       })}
+      {remove && <footer>Queued <button className="quiet" onClick={remove}>Remove</button></footer>}
     </article>
   );
 }

@@ -1,0 +1,62 @@
+import type { Runlog } from "@runlog/client";
+import { useEffect, useState } from "react";
+
+export type Said = { id: string; role: "user"; content: string };
+
+/** What waits in a thread. `turn` has the messages of the last run that has had its turn since the page was loaded. */
+type Waiting = { queued: Said[]; turn: Said[]; hasQuestion: boolean };
+
+/**
+ * useQueue sends messages to the queue of a thread, and follows it. The queue of `sendMessage` is in the memory of one tab.
+ * This one is in the cluster, so all tabs show it, and it is answered even if the user has left.
+ */
+export function useQueue(log: Runlog, threadId: string) {
+  const [waiting, setWaiting] = useState<Waiting>();
+  const [error, setError] = useState<Error>();
+  useEffect(() => {
+    const stop = new AbortController();
+    follow(log, threadId, stop.signal, setWaiting).catch((error) => stop.signal.aborted || setError(error));
+    return () => stop.abort();
+  }, [log, threadId]);
+
+  // Messages stay in the outbox until the cluster has them, so that a reload does not lose them.
+  const key = `outbox ${threadId}`;
+  const [outbox, setOutbox] = useState<Said[]>(() => JSON.parse(sessionStorage.getItem(key) ?? "[]"));
+  useEffect(() => sessionStorage.setItem(key, JSON.stringify(outbox)), [key, outbox]);
+  const next = waiting && !waiting.hasQuestion ? outbox[0] : undefined; // an open question of the agent comes first
+  useEffect(() => {
+    if (!next) return;
+    let retry: ReturnType<typeof setTimeout>;
+    // The same key never makes two runs.
+    const send = () => log.ask({ messages: [next] }, { key: next.id, threadId, onBusy: "enqueue" }).then(() => {
+      setError(undefined);
+      setOutbox((before) => before.filter(({ id }) => id !== next.id));
+    }, (error) => {
+      setError(error); // for example, the queue is full
+      retry = setTimeout(send, 1000);
+    });
+    void send();
+    return () => clearTimeout(retry);
+  }, [log, threadId, next]);
+
+  function say(content: string) {
+    const said: Said = { id: crypto.randomUUID(), role: "user", content };
+    setOutbox((before) => [...before, said]);
+  }
+  return { turn: waiting?.turn, queued: [...(waiting?.queued ?? []), ...outbox], say, error };
+}
+
+/** follow reports what waits, at the start and after each change. */
+async function follow(log: Runlog, threadId: string, signal: AbortSignal, report: (waiting: Waiting) => void) {
+  let turn: Said[] = [];
+  async function load() {
+    const { queued = [], interrupts, cursor } = await log.thread(threadId, { signal });
+    report({ turn, queued: queued.flatMap(({ messages }) => messages as Said[]), hasQuestion: interrupts.some(({ status }) => status === "pending") });
+    return cursor;
+  }
+  for await (const { event } of log.follow(threadId, { after: await load(), signal })) {
+    const { messages } = (event.input ?? {}) as { messages?: Said[] };
+    if (event.type === "RUN_STARTED" && messages?.length) turn = messages;
+    if (event.type.startsWith("RUN_") || event.name === "runlog.queued") await load();
+  }
+}
