@@ -11,6 +11,8 @@ import { newPace } from "./pace.mjs";
 
 let cluster, secure, browser;
 const servers = new Set(), installed = new Set();
+const groups = new Set(); // of the examples. They must also end if the tests are interrupted
+process.once("exit", () => groups.forEach((group) => exists(-group) && process.kill(-group, "SIGKILL")));
 const folderOf = (example) => resolve(import.meta.dirname, "../../examples", example);
 
 before(async () => {
@@ -42,6 +44,7 @@ async function start(example, port, key) {
   const command = installed.has(example) ? ["start", "--ignore-scripts"] : ["start"];
   installed.add(example);
   const npm = spawn("npm", command, { cwd: folderOf(example), env, stdio: ["ignore", "ignore", "inherit"], detached: true });
+  groups.add(npm.pid);
   const server = {
     url: `http://127.0.0.1:${port}`,
     // hold stops the next answer after its beginning.
@@ -53,6 +56,7 @@ async function start(example, port, key) {
       servers.delete(server);
       if (exists(-npm.pid)) process.kill(-npm.pid, "SIGKILL");
       await server.ended(); // Vite does not start beside an old one
+      groups.delete(npm.pid);
     },
   };
   servers.add(server);
