@@ -69,16 +69,16 @@ async function work(run = decision) {
   if (running) missed = true; // the connection ended before the answer, because the ticket has expired
   render();
   if (missed || decision) return work();
-  void send();
 }
 
 let sending = false;
+let hasQuestion = false;
 
 /** send gives the messages of the outbox to the cluster, in their order. An open question of the agent comes first. */
 async function send() {
   if (sending) return;
   sending = true;
-  while (outbox.length > 0 && (running || agent.pendingInterrupts.length === 0)) {
+  while (outbox.length > 0 && !hasQuestion) {
     try {
       await agent.enqueue(outbox[0]);
       outbox.shift();
@@ -95,19 +95,18 @@ async function send() {
 agent.subscribe({
   onMessagesChanged: render,
   onStateChanged: render,
-  onRunStartedEvent({ event }) {
-    running = event.runId;
-    void send();
-  },
+  onRunStartedEvent: ({ event }) => void (running = event.runId),
   onRunFinishedEvent: () => void (running = undefined),
   onRunErrorEvent: () => void (running = undefined),
 });
 
-/** loadQueue shows the queue, and returns where the events of the thread continue. */
+/** loadQueue shows the queue and sends the outbox. It returns where the events of the thread continue. */
 async function loadQueue() {
   const thread = await log.thread(threadId);
   queued = (thread.queued ?? []).flatMap(({ messages }) => messages as Message[]);
+  hasQuestion = thread.interrupts.some(({ status }) => status === "pending");
   render();
+  void send();
   return thread.cursor;
 }
 
@@ -120,7 +119,7 @@ async function watch() {
       missed = true;
       void work();
     }
-    if (event.name === "runlog.queued" || (event.type === "RUN_STARTED" && queued.length > 0)) await loadQueue();
+    if (event.type.startsWith("RUN_") || event.name === "runlog.queued") await loadQueue();
   }
 }
 watch().catch(refused);

@@ -29,7 +29,10 @@ export function runlogConnection(log: Runlog): ConnectConnectionAdapter {
     },
 
     /** Follows an answer in progress from its beginning. */
-    joinRun: follow,
+    async *joinRun(runId, signal) {
+      yield { type: "CUSTOM", name: "joining", value: runId } as StreamChunk; // TanStack AI gives up if the first event is slow
+      yield* follow(runId, signal);
+    },
 
     /** Loads the conversation, the answer in progress, and the questions that wait for the user. */
     async hydrate(threadId) {
