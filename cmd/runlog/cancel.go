@@ -33,7 +33,9 @@ func (c *cancelCmd) Run(ctx context.Context, t *cli.Terminal) error {
 		return err
 	case c.Output == "json":
 		return cli.PrintJSONLine(t.Out, run)
-	case run.Lease != nil && run.Lease.State == event.LeaseStateHeld && c.Within > 0:
+	case run.Skipped:
+		fmt.Fprintln(t.Out, "cancel requested; the run has left the queue of its thread")
+	case !run.Ended && run.Lease != nil && run.Lease.State == event.LeaseStateHeld && c.Within > 0:
 		fmt.Fprintf(t.Out, "cancel requested; %s has %s to end the run\n", cli.OneLine(string(run.Lease.Holder)), c.Within)
 	default:
 		fmt.Fprintln(t.Out, "cancel requested; the cluster ends the run now")

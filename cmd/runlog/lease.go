@@ -25,12 +25,13 @@ type leaseCmd struct {
 type leaseAcquireCmd struct {
 	RunID event.RunID `arg:"" name:"run" help:"The run's id."`
 	cli.Connection
-	Holder  event.HolderID `help:"Id of the new holder, usually a host." required:"" placeholder:"ID"`
-	Term    time.Duration  `help:"How long the lease lasts without a renewal. 0: the server's default." placeholder:"DURATION"`
-	Wait    time.Duration  `help:"How long to wait until another holder's lease ends." placeholder:"DURATION"`
-	IfEpoch *uint64        `help:"Acquire only if the run is at this epoch." placeholder:"N"`
-	Steal   bool           `help:"Take the lease even if it is live. Requires --if-epoch."`
-	Output  string         `short:"o" enum:"text,json" default:"text" help:"text or json."`
+	Holder  event.HolderID  `help:"Id of the new holder, usually a host." required:"" placeholder:"ID"`
+	Term    time.Duration   `help:"How long the lease lasts without a renewal. 0: the server's default." placeholder:"DURATION"`
+	Wait    time.Duration   `help:"How long to wait until another holder's lease ends." placeholder:"DURATION"`
+	Agent   event.AgentName `type:"word" help:"The name of the run's agent. Required if the run has one." env:"-" file:"-" placeholder:"NAME"`
+	IfEpoch *uint64         `help:"Acquire only if the run is at this epoch." placeholder:"N"`
+	Steal   bool            `help:"Take the lease even if it is live. Requires --if-epoch."`
+	Output  string          `short:"o" enum:"text,json" default:"text" help:"text or json."`
 }
 
 // Run acquires the lease and prints the epoch for writes.
@@ -43,7 +44,7 @@ func (c *leaseAcquireCmd) Run(ctx context.Context, t *cli.Terminal) error {
 		return err
 	}
 	got, err := cl.Acquire(ctx, c.RunID, client.Acquisition{
-		Holder: c.Holder, LeaseMs: c.Term.Milliseconds(), Wait: c.Wait, IfEpoch: (*event.Epoch)(c.IfEpoch), Steal: c.Steal,
+		Holder: c.Holder, Agent: c.Agent, LeaseMs: c.Term.Milliseconds(), Wait: c.Wait, IfEpoch: (*event.Epoch)(c.IfEpoch), Steal: c.Steal,
 	})
 	if err != nil {
 		return err

@@ -36,6 +36,7 @@ type commandLine struct {
 
 	Host hostCmd `cmd:"" help:"Run an agent that speaks ACP, so that its sessions survive restarts: runlog host -- opencode acp"`
 
+	Ask        askCmd        `cmd:"" help:"Create a run with a user's message, for a host to answer."`
 	Append     appendCmd     `cmd:"" help:"Append events from a file or standard input to a run."`
 	Import     importCmd     `cmd:"" help:"Load recorded AG-UI streams from files as runs."`
 	Tail       tailCmd       `cmd:"" help:"Follow the events of a run until it ends, or of all runs of a thread."`

@@ -15,18 +15,20 @@ import (
 // runsCmd lists runs.
 type runsCmd struct {
 	cli.Connection
-	Status  string `help:"Only runs with this status: running, completed, waiting, cancelled, failed or lost." enum:",running,completed,waiting,cancelled,failed,lost" default:"" placeholder:"STATUS"`
-	Lease   string `help:"Only runs with this lease state: held, lapsed (expired), released or none." enum:",held,lapsed,released,none" default:"" placeholder:"STATE"`
-	Holder  string `help:"Only runs of this holder." placeholder:"ID"`
-	Thread  string `help:"Only runs of this thread." placeholder:"ID"`
-	Parent  string `help:"Only runs with this parent." placeholder:"RUN"`
-	Prefix  string `help:"Only runs whose id begins with this text." placeholder:"TEXT"`
-	Oldest  bool   `help:"Oldest first."`
-	Within  *int64 `name:"expires-within-ms" help:"Only runs whose lease ends within this number of milliseconds." placeholder:"MS"`
-	Watch   bool   `help:"Print new changes of runs until Ctrl-C. Filter with --prefix, --thread and --holder."`
-	Summary bool   `help:"Add each run's title, and with -o json its tool calls and tokens. A table in a terminal always has titles."`
-	Max     int    `help:"Maximum number of runs. 0: all." default:"100"`
-	Output  string `short:"o" enum:"text,json" default:"text" help:"text, or json: one run per line."`
+	Status  string          `help:"Only runs with this status: running, completed, waiting, cancelled, failed or lost." enum:",running,completed,waiting,cancelled,failed,lost" default:"" placeholder:"STATUS"`
+	Lease   string          `help:"Only runs with this lease state: held, lapsed (expired), released or none." enum:",held,lapsed,released,none" default:"" placeholder:"STATE"`
+	Holder  string          `help:"Only runs of this holder." placeholder:"ID"`
+	Thread  string          `help:"Only runs of this thread." placeholder:"ID"`
+	Parent  string          `help:"Only runs with this parent." placeholder:"RUN"`
+	Prefix  string          `help:"Only runs whose id begins with this text." placeholder:"TEXT"`
+	Wait    string          `help:"Only runs without a host that wait for this: thread, time, limit or host." enum:",thread,time,limit,host" default:"" env:"-" file:"-" placeholder:"REASON"`
+	Agent   event.AgentName `type:"word" help:"Only runs for the agent with this name." env:"-" file:"-" placeholder:"NAME"`
+	Oldest  bool            `help:"Oldest first."`
+	Within  *int64          `name:"expires-within-ms" help:"Only runs whose lease ends within this number of milliseconds." placeholder:"MS"`
+	Watch   bool            `help:"Print new changes of runs until Ctrl-C. Filter with --prefix, --thread and --holder."`
+	Summary bool            `help:"Add each run's title, and with -o json its tool calls and tokens. A table in a terminal always has titles."`
+	Max     int             `help:"Maximum number of runs. 0: all." default:"100"`
+	Output  string          `short:"o" enum:"text,json" default:"text" help:"text, or json: one run per line."`
 }
 
 // Run prints the listing.
@@ -63,7 +65,7 @@ func (c *runsCmd) check() error {
 	switch {
 	case c.Max < 0:
 		return cli.UsageError("--max must not be negative")
-	case c.Watch && (c.Status != "" || c.Lease != "" || c.Parent != "" || c.Oldest || c.Within != nil):
+	case c.Watch && (c.Status != "" || c.Lease != "" || c.Parent != "" || c.Wait != "" || c.Agent != "" || c.Oldest || c.Within != nil):
 		return cli.UsageError("--watch can only be filtered with --prefix, --thread and --holder")
 	}
 	return nil
@@ -77,6 +79,8 @@ func (c *runsCmd) query() event.RunQuery {
 		ThreadID:    event.ThreadID(c.Thread),
 		ParentRunID: event.RunID(c.Parent),
 		Prefix:      c.Prefix,
+		Wait:        event.WaitReason(c.Wait),
+		Agent:       c.Agent,
 
 		ExpiresWithinMs: c.Within,
 		Summary:         c.Summary,
@@ -96,18 +100,29 @@ func (c *runsCmd) printer(w io.Writer) (print func(event.Run) error, flush func(
 	tw := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
 	fmt.Fprintln(tw, "RUN\tSTATUS\tEVENTS\tEPOCH\tLEASE\tUPDATED\tTHREAD"+titleHeading(c.Summary))
 	return func(r event.Run) error {
-		lease := "–"
-		if r.Lease != nil {
-			state := string(r.Lease.State)
-			if r.Ended { // the run only remembers its last lease
-				state = "ended"
-			}
-			lease = fmt.Sprintf("%s (%s)", state, cli.Shorten(string(r.Lease.Holder), 24))
-		}
-		_, err := fmt.Fprintf(tw, "%s\t%s\t%d\t%d\t%s\t%s\t%s%s\n", cli.OneLine(string(r.RunID)), r.Status, r.Tail, r.Epoch, lease,
+		_, err := fmt.Fprintf(tw, "%s\t%s\t%d\t%d\t%s\t%s\t%s%s\n", cli.OneLine(string(r.RunID)), r.Status, r.Tail, r.Epoch, leaseCell(r),
 			cli.Clock(r.UpdatedAt), cli.OneLine(string(r.ThreadID)), titleCell(r.Summary))
 		return err
 	}, tw.Flush
+}
+
+// leaseCell says who has a run. If the run has no host, it says why.
+func leaseCell(r event.Run) string {
+	switch {
+	case r.Lease != nil && r.Ended: // the run only remembers its last lease
+		return fmt.Sprintf("ended (%s)", cli.Shorten(string(r.Lease.Holder), 24))
+	case r.Lease != nil:
+		cell := fmt.Sprintf("%s (%s)", r.Lease.State, cli.Shorten(string(r.Lease.Holder), 24))
+		if r.Wait != nil && (r.Wait.For != event.WaitHost || r.Agent != "") {
+			cell += ", " + cli.Waits(r)
+		}
+		return cell
+	case r.Wait != nil:
+		return cli.Waits(r)
+	case r.Skipped:
+		return "skipped"
+	}
+	return "–"
 }
 
 // withSummaries reports whether a list has summaries. A table has them by default only in a terminal, because scripts

@@ -70,7 +70,8 @@ func (c *transcriptCmd) print(w io.Writer, kind, id string, messages []client.Me
 	}{r.System, r.Messages})
 }
 
-// thread prints the transcript of a thread. The text form also lists the questions that wait for an answer.
+// thread prints the transcript of a thread. The text form also lists the questions that wait for an answer, and
+// the queue.
 func (c *transcriptCmd) thread(ctx context.Context, cl *client.Client, t *cli.Terminal) error {
 	thread, err := cl.Thread(ctx, c.Thread, client.ThreadQuery{Head: c.Head, Read: c.view.view().Read})
 	if err != nil {
@@ -78,10 +79,11 @@ func (c *transcriptCmd) thread(ctx context.Context, cl *client.Client, t *cli.Te
 	}
 	if c.Output == "json" {
 		return cli.PrintJSON(t.Out, struct {
-			ThreadID event.ThreadID   `json:"threadId"`
-			Cursor   string           `json:"cursor"`
-			Messages []client.Message `json:"messages"`
-		}{thread.ThreadID, thread.Cursor.String(), thread.Messages})
+			ThreadID event.ThreadID     `json:"threadId"`
+			Cursor   string             `json:"cursor"`
+			Messages []client.Message   `json:"messages"`
+			Queued   []client.QueuedRun `json:"queued,omitempty"`
+		}{thread.ThreadID, thread.Cursor.String(), thread.Messages, thread.Queued})
 	}
 	if len(thread.Runs) == 0 {
 		fmt.Fprintf(t.Err, "thread %s has no run\n", cli.OneLine(string(c.Thread)))
@@ -94,8 +96,16 @@ func (c *transcriptCmd) thread(ctx context.Context, cl *client.Client, t *cli.Te
 			fmt.Fprintf(t.Out, "\nwaiting for an answer to %s (run %s)\n", cli.OneLine(i.InterruptID), cli.OneLine(string(i.RunID)))
 		}
 	}
-	if r := thread.ActiveRun; r != nil {
+	if r := thread.ActiveRun; r != nil && r.Wait != nil {
+		fmt.Fprintf(t.Out, "\nrun %s %s\n", cli.OneLine(string(r.RunID)), cli.Waits(*r))
+	} else if r != nil {
 		fmt.Fprintf(t.Out, "\nrun %s is still running\n", cli.OneLine(string(r.RunID)))
+	}
+	for _, r := range thread.Queued {
+		fmt.Fprintf(t.Out, "\nrun %s is queued\n", cli.OneLine(string(r.RunID)))
+		for _, m := range r.Messages {
+			fmt.Fprintln(t.Out, cli.Indent(cli.Printable(m.Text())))
+		}
 	}
 	return nil
 }

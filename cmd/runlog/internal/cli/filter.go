@@ -48,17 +48,21 @@ func (m *TimeFlag) UnmarshalText(text []byte) error {
 	return nil
 }
 
-func parseTime(text string, now time.Time) (time.Time, bool) {
+// parseTime reads a time or an age.
+func parseTime(text string, now time.Time) (time.Time, bool) { return parseTimeFrom(text, now, -1) }
+
+// parseTimeFrom reads a time, or a duration from now. direction is -1 for an age, and +1 for a delay.
+func parseTimeFrom(text string, now time.Time, direction time.Duration) (time.Time, bool) {
 	// A small number is more probably an age without its unit than a time in January 1970.
 	if ms, err := strconv.ParseUint(text, 10, 53); err == nil {
 		return time.UnixMilli(int64(ms)), ms == 0 || ms >= 1e11
 	}
 	if number, ok := strings.CutSuffix(text, "d"); ok {
 		days, err := strconv.ParseUint(number, 10, 16)
-		return now.Add(-time.Duration(days) * 24 * time.Hour), err == nil
+		return now.Add(direction * time.Duration(days) * 24 * time.Hour), err == nil
 	}
 	if age, err := time.ParseDuration(text); err == nil {
-		return now.Add(-age), age >= 0
+		return now.Add(direction * age), age >= 0
 	}
 	for _, layout := range []string{time.RFC3339, "2006-01-02T15:04:05", "2006-01-02T15:04", time.DateOnly} {
 		if t, err := time.ParseInLocation(layout, strings.Replace(text, " ", "T", 1), now.Location()); err == nil {

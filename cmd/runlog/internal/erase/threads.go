@@ -109,11 +109,20 @@ func (j *Job) deleteEach(ctx context.Context, threads []event.ThreadSummary) []e
 
 // delete cancels the open runs of a thread and deletes it. It fails with [event.ErrRunActive] if they have not ended yet.
 func (j *Job) delete(ctx context.Context, t event.ThreadSummary) error {
-	for _, run := range t.ActiveRuns {
+	if err := j.cancel(ctx, t); err != nil {
+		return err
+	}
+	return j.Client.DeleteThread(ctx, t.ThreadID)
+}
+
+// cancel cancels the open runs of a thread, the newest first. Otherwise a queued run would get its turn, and a host would
+// begin to answer it.
+func (j *Job) cancel(ctx context.Context, t event.ThreadSummary) error {
+	for _, run := range slices.Backward(t.ActiveRuns) {
 		_, err := j.Client.Cancel(ctx, run, "erased", 0)
 		if err != nil && !errors.Is(err, event.ErrRunEnded) && !errors.Is(err, event.ErrRunDeleted) {
 			return err
 		}
 	}
-	return j.Client.DeleteThread(ctx, t.ThreadID)
+	return nil
 }
