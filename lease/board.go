@@ -200,7 +200,7 @@ func (b *board) place(o *offer, by int) {
 func (b *board) review(key event.LimitKey) {
 	of := b.limits[key]
 	for _, l := range of.cohorts {
-		b.excuses.set(&l.excuse, l.full(), 0)
+		b.excuses.set(&l.excuse, l.full() && l.runs != nil, 0) // a promised run can still be parked at an empty cohort
 		if l.full() {
 			b.unlistCohort(l)
 		} else if !l.listed && l.runs != nil {
