@@ -15,7 +15,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/runlog/runlog/client"
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/internal/test/queues"
 	"github.com/runlog/runlog/internal/test/tier"
 )
 
@@ -37,7 +39,8 @@ func seeds() []uint64 {
 }
 
 // TestFaults lets clients use one run after the other while nemeses cause faults. Then it ends all faults, and
-// compares what the clients saw with the content of the nodes. With an odd seed, the cluster has an archive.
+// compares what the clients saw with the content of the nodes. Beside them, hosts claim the runs of package
+// queues. With an odd seed, the cluster has an archive.
 func TestFaults(t *testing.T) {
 	for _, seed := range seeds() {
 		usual := 15 * time.Second
@@ -79,6 +82,7 @@ func testFaults(t *testing.T, seed uint64, lasts time.Duration) {
 	more, enough := context.WithCancel(ctx)
 	g.begin(ctx, more)
 	load := g.startLoad(ctx, more, *loadFlag)
+	claims := queues.Start(t, client.Config{Servers: c.URLs(), HTTPClient: newWeb()}, seed, time.Second)
 	defer g.playing.Wait()
 	defer load.wait.Wait()
 	defer cancel()
@@ -94,6 +98,7 @@ func testFaults(t *testing.T, seed uint64, lasts time.Duration) {
 	if !over.Stop() {
 		t.Errorf("some runs had not ended %v after the last fault", settles)
 	}
+	claimed := claims.Check(settles)
 	load.check(c)
 	found := g.judge(c, dir)
 	for _, a := range found {
@@ -102,7 +107,7 @@ func testFaults(t *testing.T, seed uint64, lasts time.Duration) {
 	if c.archive != "" {
 		c.checkArchive()
 	}
-	t.Log(g.summary(struck, len(found)))
+	t.Log(g.summary(struck, len(found)) + "\nclaims      " + claimed)
 }
 
 // gathering is all parties together.
