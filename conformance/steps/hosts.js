@@ -26,16 +26,33 @@ const hosts = join(import.meta.dirname, "hosts");
  * @returns {Record<string, Command>}
  */
 export function buildHosts(dir, languages) {
-  const old = join(dir, oldCommit);
-  mkdirSync(old);
-  const packages = ["go.mod", "go.sum", "client", "event", "internal", "js", "python/src"];
-  execFileSync("git", ["archive", "--output", `${old}.tar`, oldCommit, ...packages], { cwd: repository });
-  execFileSync("tar", ["-xf", `${old}.tar`, "-C", old]);
+  const old = unpackOld(dir);
   cpSync(join(hosts, "go"), join(old, "conformance/steps/hosts/go"), { recursive: true, filter: (file) => !/(changed|serve)\.go$/.test(file) });
   return Object.fromEntries(languages.flatMap((language) => [
     [language, commands[language](repository, join(dir, "host"))],
     [`old ${language}`, commands[language](old, join(dir, "old-host"))],
   ]));
+}
+
+/**
+ * oldAnswerer returns the command of a host that only serves, with the old package.
+ * @param {string} dir for the old packages
+ * @param {"JavaScript" | "Python"} language
+ * @returns {Command}
+ */
+export function oldAnswerer(dir, language) {
+  const { args: [, ...args], ...command } = commands[language](unpackOld(dir), "");
+  return { ...command, args: [join(hosts, language === "Python" ? "answer.py" : "answer.js"), ...args] };
+}
+
+/** @param {string} dir @returns {string} the folder with the old packages */
+function unpackOld(dir) {
+  const old = join(dir, oldCommit);
+  mkdirSync(old);
+  const packages = ["go.mod", "go.sum", "client", "event", "internal", "js", "python/src"];
+  execFileSync("git", ["archive", "--output", `${old}.tar`, oldCommit, ...packages], { cwd: repository });
+  execFileSync("tar", ["-xf", `${old}.tar`, "-C", old]);
+  return old;
 }
 
 /** `root` has the packages. @type {Record<Language, (root: string, binary: string) => Command>} */

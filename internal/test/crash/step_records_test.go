@@ -7,6 +7,7 @@ import (
 	"io"
 	"net/http"
 	"os"
+	"slices"
 	"strings"
 	"testing"
 
@@ -152,13 +153,16 @@ func clusterOf(g *group) client.Cluster {
 	return c
 }
 
-// send sends one request to a node. Without an answer the status is 0.
-func send(t *testing.T, n *localnode.Node, method, path, body string) (status int, answer string) {
+// send sends one request to a node. Without an answer the status is 0. header has pairs of name and value.
+func send(t *testing.T, n *localnode.Node, method, path, body string, header ...string) (status int, answer string) {
 	req, err := http.NewRequestWithContext(t.Context(), method, n.URL()+path, strings.NewReader(body))
 	if err != nil {
 		t.Fatal(err)
 	}
 	req.Header.Set("Content-Type", "application/json")
+	for pair := range slices.Chunk(header, 2) {
+		req.Header.Set(pair[0], pair[1])
+	}
 	resp, err := http.DefaultClient.Do(req)
 	if err != nil {
 		return 0, err.Error()
