@@ -92,6 +92,7 @@ func TestExitCodes(t *testing.T) {
 		"bench append --writers=4,-1": {2, "--writers must be more than 0"},
 		"bench append --batch 0":      {2, "--batch must be more than 0"},
 		"bench append --duration 0s":  {2, "--duration must be more than 0"},
+		"bench claims --runs 0":       {2, "--runs must be more than 0"},
 		"bench length --rounds 0":     {2, "--rounds must be more than 0"},
 		"bench tail --events 0":       {2, "--events must be more than 0"},
 		"bench floor --rounds=-1":     {2, "--rounds must be more than 0"},

@@ -26,6 +26,7 @@ type Command struct {
 	Readers   readersCmd   `cmd:"" help:"What many live readers of one run cost, and whether they delay appends to other runs."`
 	Length    lengthCmd    `cmd:"" help:"Whether appends to a long run are slower than to a short one."`
 	Growth    growthCmd    `cmd:"" help:"How the speed of appends changes while runs, events, readers or leases grow."`
+	Claims    claimsCmd    `cmd:"" help:"How soon a host gets a new run, and what waiting runs cost."`
 	Capacity  capacityCmd  `cmd:"" help:"What open runs, appends and readers cost a node in memory, disk and CPU."`
 	Sustained sustainedCmd `cmd:"" help:"Speed and memory of a new cluster under a long, steady load."`
 	Archive   archiveCmd   `cmd:"" help:"The load of sustained, without and with an archive."`

@@ -1,0 +1,107 @@
+package bench
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+	"time"
+
+	"github.com/runlog/runlog/client"
+	"github.com/runlog/runlog/cmd/runlog/internal/load"
+	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/internal/sleep"
+)
+
+// claimers are hosts that send their requests to one node.
+type claimers struct{ client *client.Client }
+
+// newClaimers waits until the new cluster accepts claims.
+func newClaimers(ctx context.Context, addr string) (claimers, error) {
+	cl, err := client.New(client.Config{Servers: []string{"http://" + addr}, RetryFor: benchPatience})
+	if err != nil {
+		return claimers{}, err
+	}
+	for end := time.Now().Add(benchPatience); ; sleep.For(ctx, 100*time.Millisecond) {
+		if _, err := cl.Claim(ctx, client.Claim{Holder: "bench"}); !errors.Is(err, client.ErrUpgradePending) || time.Now().After(end) {
+			return claimers{cl}, err
+		}
+	}
+}
+
+// claim waits for one run.
+func (h claimers) claim(ctx context.Context, holder event.HolderID) (client.ClaimedRun, error) {
+	for {
+		runs, err := h.client.Claim(ctx, client.Claim{Holder: holder, Max: 1, Wait: benchPatience})
+		if err != nil {
+			return client.ClaimedRun{}, err
+		}
+		if len(runs) > 0 {
+			return runs[0], nil
+		}
+	}
+}
+
+// idlePause is the time before each measured request of an idle host. Its claim reaches the leader meanwhile.
+const idlePause = 10 * time.Millisecond
+
+// starts returns the median times of n runs: from the request that creates the run until an idle host has it, and of one
+// append of that host.
+func (h claimers) starts(ctx context.Context, n int) (start, oneAppend time.Duration, err error) {
+	starts, appends := make([]time.Duration, n), make([]time.Duration, n)
+	for i := range n {
+		var run client.ClaimedRun
+		if run, starts[i], err = h.start(ctx); err != nil {
+			return 0, 0, err
+		}
+		end := fmt.Appendf(nil, `{"type":"RUN_FINISHED","threadId":%q,"runId":%q}`, run.ThreadID, run.RunID)
+		sleep.For(ctx, idlePause)
+		began := time.Now()
+		if _, err := h.client.Append(ctx, event.Batch{Run: run.RunID, Epoch: &run.Epoch, Events: []event.Event{{Raw: end}}}); err != nil {
+			return 0, 0, err
+		}
+		appends[i] = time.Since(began)
+	}
+	start, _ = load.Quantiles(starts)
+	oneAppend, _ = load.Quantiles(appends)
+	return start, oneAppend, nil
+}
+
+func (h claimers) start(ctx context.Context) (client.ClaimedRun, time.Duration, error) {
+	var user sync.WaitGroup
+	var began time.Time
+	ctx, fail := context.WithCancelCause(ctx)
+	defer fail(nil)
+	user.Go(func() {
+		sleep.For(ctx, idlePause)
+		began = time.Now()
+		if _, err := h.client.CreateRun(ctx, client.NewRun{Input: []byte(benchInput)}); err != nil {
+			fail(err)
+		}
+	})
+	run, err := h.claim(ctx, "idle")
+	arrived := time.Now()
+	if user.Wait(); ctx.Err() != nil {
+		err = context.Cause(ctx)
+	}
+	return run, arrived.Sub(began), err
+}
+
+// claimsPerSecond lets each of n hosts claim a run and release it, again and again.
+func (h claimers) claimsPerSecond(ctx context.Context, n int, d time.Duration) (float64, error) {
+	ops := make([]load.Op, n)
+	for i := range ops {
+		if _, err := h.client.CreateRun(ctx, client.NewRun{Input: []byte(benchInput)}); err != nil {
+			return 0, err
+		}
+		ops[i] = func() error {
+			run, err := h.claim(ctx, event.HolderID(fmt.Sprint("host-", i)))
+			if err != nil {
+				return err
+			}
+			return h.client.Release(ctx, run.RunID, run.Epoch, nil)
+		}
+	}
+	result := load.Run(ctx, ops, d)
+	return result.PerSecond, firstError(result)
+}
