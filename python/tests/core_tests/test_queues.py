@@ -115,16 +115,23 @@ async def test_a_lost_answer_to_a_claim_costs_no_takeover(stage: Stage) -> None:
 
 @pytest.mark.parametrize("how", ["cancel", "drain"])
 async def test_a_host_that_stops_releases_the_runs_of_an_unanswered_claim(stage: Stage, how: str) -> None:
-    run_id, stopped = await stage.ask(), threading.Event()
+    run_id, claims, over = await stage.ask(), [], threading.Event()
 
     def fault(_: str, path: str) -> str | None:
-        return None if stopped.is_set() else "after"
+        """The first attempt loses its answer, and the second one hangs."""
+        if path != "/v1/claims":
+            return None
+        claims.append(path)
+        if len(claims) == 2:
+            over.wait(300)
+            return "before"
+        return "after" if len(claims) == 1 else None
 
     with proxy(stage.cluster.urls[0], fault) as url:
         async with stage.serving(echo, urls=url) as server:
-            await until(lambda: stage.cluster.get(f"/v1/runs/{run_id}")["epoch"])
-            stopped.set()
+            await until(lambda: len(claims) == 2)
             await server.log.drain() if how == "drain" else server.task.cancel()
+        over.set()
     run = await stage.log.run(run_id)
     assert (run["lease"]["state"], run["epoch"], ledger.entries()) == ("released", 1, [])
 
