@@ -63,4 +63,4 @@ log.serve(agent, { onEnd: ({ runId, status, error }) => console.log(runId, statu
 });
 
 // A deploy lets the answers in progress finish. Queued messages wait for the next host.
-process.once("SIGTERM", () => log.drain().then(() => process.exit()));
+process.on("SIGTERM", () => log.drain().then(() => process.exit()));

@@ -6,6 +6,7 @@ const host = {
   name: "host",
   configureServer({ middlewares }) {
     middlewares.use("/ticket", ticket);
+    process.on("SIGTERM", () => {}); // without a listener, the bundler ends the process before Vite has closed
     void serve();
   },
   closeBundle: drain, // Vite waits for this after a SIGTERM

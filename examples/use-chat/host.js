@@ -14,8 +14,8 @@ const agent = {
 };
 
 // Both release the runs, so that another host can continue at once. A deploy first lets the running steps finish.
-process.once("SIGTERM", () => log.drain().then(() => process.exit()));
-process.once("SIGINT", () => log.close().then(() => process.exit()));
+process.on("SIGTERM", () => log.drain().then(() => process.exit()));
+process.on("SIGINT", () => log.close().then(() => process.exit()));
 
 console.log(`host ${process.pid} uses the model ${model.modelId}`);
 await log.serve((run) => invoke(run, streamText, agent), {

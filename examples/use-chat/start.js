@@ -17,7 +17,8 @@ try {
   await install(process.env.RUNLOG.split(","));
   const { servePage } = await import("./server.js");
   await servePage(port, startHost());
-  process.off("SIGTERM", exit); // now Vite ends this process, after the host has drained
+  // Now Vite ends this process, after the host has drained. Without a listener, its bundler would end it at once.
+  process.off("SIGTERM", exit).on("SIGTERM", () => {});
 } catch (error) {
   console.error(error instanceof Error ? error.message : error);
   process.exit(1);
