@@ -68,6 +68,9 @@ func (c *askCmd) Run(ctx context.Context, t *cli.Terminal) error {
 }
 
 func (c *askCmd) newRun() (client.NewRun, error) {
+	if c.Thread == "" { // a new thread is not busy, and an older cluster knows no queues
+		c.OnBusy = ""
+	}
 	key := cmp.Or(c.Key, rand.Text())
 	sum := sha256.Sum256([]byte(key))
 	message := map[string]string{"id": "user-" + hex.EncodeToString(sum[:12]), "role": "user", "content": c.Text}
