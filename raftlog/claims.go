@@ -17,14 +17,20 @@ type Picked struct {
 	Index uint64
 }
 
+// Claims brings the claims of this node's clients to the leader.
+type Claims struct{ leases *leases }
+
+// Claims returns the node's way to the claims on the leader.
+func (n *Node) Claims() Claims { return Claims{n.leases} }
+
 // Pick asks the leader which ready runs a claim gets. It waits for the first one up to wait, also across elections, and
-// writes nothing. The leader keeps the runs for a short time: propose an [event.ClaimRuns], or call [Node.Withdraw].
+// writes nothing. The leader keeps the runs for a short time: propose an [event.ClaimRuns], or call [Claims.Withdraw].
 //
 // An answer without picks is confirmed by a majority, so it has seen every run that was acknowledged before the call. It
 // comes early if the claim was repeated or withdrawn. The error is ErrUnavailable if there was no leader for
 // Config.HoldFor.
-func (n *Node) Pick(ctx context.Context, c event.Claim, wait time.Duration) (Picked, error) {
-	l, end := n.leases, time.Now().Add(wait)
+func (cs Claims) Pick(ctx context.Context, c event.Claim, wait time.Duration) (Picked, error) {
+	l, end := cs.leases, time.Now().Add(wait)
 	for giveUp := time.Now().Add(l.holdFor); ; {
 		changed, began := l.leadership.changed.C(), time.Now()
 		picked, err := l.pickOnce(ctx, changed, &PickArgs{c, time.Until(end)})
@@ -68,11 +74,12 @@ func (l *leases) pickOnce(ctx context.Context, changed <-chan struct{}, args *Pi
 
 // Withdraw tells the leader that a claim waits no longer, and takes none of the runs that are still kept for it. If the
 // leader does not learn this, those runs only wait a moment longer.
-func (n *Node) Withdraw(ctx context.Context, key event.IdempotencyKey) {
-	if ten := n.leadership.tenure.Load(); ten != nil {
-		n.lessor.withdraw(ten, key)
-	} else if leader, ok := n.leadership.other(); ok {
-		_ = n.questions.Call(ctx, leader, "Withdraw", &key, &Empty{})
+func (cs Claims) Withdraw(ctx context.Context, key event.IdempotencyKey) {
+	l := cs.leases
+	if ten := l.leadership.tenure.Load(); ten != nil {
+		l.lessor.withdraw(ten, key)
+	} else if leader, ok := l.leadership.other(); ok {
+		_ = l.questions.Call(ctx, leader, "Withdraw", &key, &Empty{})
 	}
 }
 

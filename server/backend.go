@@ -24,7 +24,7 @@ func apiConfig(node *raftlog.Node, state *fsm.Machine, archive *archive.Archive,
 		Cluster:       cluster{node, state, archive, security.required()},
 		Archive:       archive,
 		Leases:        leases{node, state},
-		Claims:        leases{node, state},
+		Claims:        claims{node.Claims(), state},
 		Threads:       threads{state},
 		Streams:       plainStreams{state},
 		Finder:        state,
@@ -86,7 +86,7 @@ func (s plainStreams) WatchStream(name event.StreamName) gateway.Watch {
 	return s.Machine.WatchStream(name)
 }
 
-// leases uses the node for the times of leases and for claims, which the leader decides, and the state for their holders.
+// leases uses the node for the times of leases, which the leader decides, and the state for their holders.
 type leases struct {
 	*raftlog.Node
 	state *fsm.Machine
@@ -97,24 +97,22 @@ func (l leases) HolderRuns(holder event.HolderID) ([]event.LeaseView, error) {
 	return l.state.HolderRuns(holder)
 }
 
-// CancelledRuns returns those of them that must end.
-func (l leases) CancelledRuns(holder event.HolderID) ([]event.LeaseView, error) {
-	return l.state.CancelledRuns(holder)
-}
-
-// WatchCancels subscribes to the cancels of a holder's runs.
-func (l leases) WatchCancels(holder event.HolderID) gateway.Watch {
-	return l.state.WatchCancels(holder)
-}
-
-// Roster returns the level of the cluster.
-func (l leases) Roster() *event.Roster { return l.state.Roster() }
-
 // Lock returns who holds a lock.
 func (l leases) Lock(name event.LockName) (event.LeaseView, bool) { return l.state.Lock(name) }
 
 // WatchLock subscribes to a lock.
 func (l leases) WatchLock(name event.LockName) gateway.Watch { return l.state.WatchLock(name) }
+
+// claims asks the leader for ready runs, and the state for cancels.
+type claims struct {
+	raftlog.Claims
+	*fsm.Machine
+}
+
+// WatchCancels subscribes to the cancels of a holder's runs.
+func (c claims) WatchCancels(holder event.HolderID) gateway.Watch {
+	return c.Machine.WatchCancels(holder)
+}
 
 // subscriptions reads subscriptions from the state. The node says whether it must deliver their webhooks.
 type subscriptions struct {

@@ -20,7 +20,7 @@ func (c *Caller) Reach(prefix string) ([]event.Reach, error) {
 	}
 	for _, thread := range c.grantedThreads() {
 		if strings.HasPrefix(string(thread), prefix) {
-			for _, runs := range c.runsIn(thread) {
+			for _, runs := range runsIn(c.permissions, thread) {
 				reach = appendNew(reach, event.Reach{Threads: string(thread), OneThread: true, Runs: runs})
 			}
 		}
@@ -51,10 +51,10 @@ func (c *Caller) grantedThreads() (threads []event.ThreadID) {
 	return threads
 }
 
-// runsIn returns the prefixes of the runs that the caller may write in a thread.
-func (c *Caller) runsIn(thread event.ThreadID) []string {
+// runsIn returns the prefixes of the runs in a thread that all of the permissions allow to write.
+func runsIn(permissions []permission, thread event.ThreadID) []string {
 	prefixes := []string{""}
-	for _, p := range c.permissions {
+	for _, p := range permissions {
 		if !p.inThread(event.MayWrite, thread) {
 			prefixes = common(prefixes, p.prefixes(event.MayWrite))
 		}

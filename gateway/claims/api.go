@@ -25,10 +25,10 @@ type API struct {
 	MinLease time.Duration // the shortest lease that clients can request
 }
 
-// Node is what a node knows and does about claims, in addition to the log. raftlog.Node and fsm.Machine together implement
-// it. All methods can be called from any goroutine.
+// Node is what a node knows and does about claims, in addition to the log. raftlog.Claims and fsm.Machine together
+// implement it. All methods can be called from any goroutine.
 type Node interface {
-	// Pick asks the leader which runs a claim gets; see [raftlog.Node.Pick].
+	// Pick asks the leader which runs a claim gets; see [raftlog.Claims.Pick].
 	Pick(ctx context.Context, c event.Claim, wait time.Duration) (raftlog.Picked, error)
 	// Withdraw tells the leader that a claim takes no more runs.
 	Withdraw(ctx context.Context, key event.IdempotencyKey)
