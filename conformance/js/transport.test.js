@@ -197,14 +197,14 @@ describe("a chat", () => {
     const [more, written] = [gate(), gate()];
     const client = runlog(cluster.urls, { fetch: async (url, init) => (String(url).endsWith("/cancel") && (await written()), fetch(url, init)) });
     const delta = (/** @type {string} */ delta) => ({ type: "text-delta", id: "0", delta });
-    serve("late-stop", { model: inTurn([{ type: "text-start", id: "0" }, delta("half"), more, delta("way"), gate()], text("next", gate())) });
-    const chat = tab("late-stop", { client });
+    serve("between", { model: inTurn([{ type: "text-start", id: "0" }, delta("half"), more, delta("way"), gate()], text("next", gate())) });
+    const chat = tab("between", { client });
     void chat.sendMessage({ text: "Hi" });
     await shows(chat, "Hi|half", "streaming");
     await chat.stop();
     void chat.sendMessage({ text: "More" });
     more.open();
-    await until("more text", async () => (await log.history("late-stop")).messages[1].content === "halfway");
+    await until("more text", async () => (await log.history("between")).messages[1].content === "halfway");
     written.open();
     await shows(chat, "Hi|halfway|More|next", "streaming");
   });
