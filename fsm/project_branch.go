@@ -79,11 +79,15 @@ func followed(runs []*runRead, i int) event.RunID {
 	switch r := runs[i].run; {
 	case r.Parent == r.ID:
 		return ""
-	case r.Parent == "" && i > 0:
-		return runs[i-1].run.ID
-	default:
+	case r.Parent != "":
 		return r.Parent
 	}
+	for _, before := range slices.Backward(runs[:i]) {
+		if !before.run.Dispatch.Unheard() { // the parent of a queued or skipped run has no effect on later runs
+			return before.run.ID
+		}
+	}
+	return ""
 }
 
 func threadRuns(runs []*runRead) (out []projection.ThreadRun) {

@@ -106,6 +106,37 @@ func TestQueuedRunKeepsOlderQuestions(t *testing.T) {
 	h.has(h.get("/v1/threads/t"), "activeRun.runId", `"b"`, "interrupts.0.status", `"pending"`, "messages.#.id", `["asker","a","b"]`)
 }
 
+func TestSkippedRunBeginsNoBranch(t *testing.T) {
+	t.Parallel()
+	for _, branch := range []string{`,"parentRunId":"a"`, `,"newBranch":true`, `,"parentRunId":"unknown"`} {
+		h := start(t)
+		h.ask("a", "t", "")
+		h.ask("b", "t", "")
+		h.claim("")
+		h.end("a", finished())
+		h.ask("edit", "t", enqueue+branch)
+		h.ask("c", "t", enqueue)
+		h.must(202, "POST", "/v1/runs/edit/cancel", "")
+		h.end("b", finished())
+		h.has(h.claim(""), "runs.0.messages.#.id", `["a","b","c"]`)
+		h.has(h.get("/v1/runs/c/transcript?scope=branch"), "runIds", `["a","b","c"]`, "missingRunId", "")
+	}
+}
+
+func TestWaitFollowsOwnWritesToOtherRuns(t *testing.T) {
+	t.Parallel()
+	h, limit := start(t), `,"limit":{"key":"k","max":1}`
+	h.ask("a", "t", "")
+	h.ask("queued", "t", enqueue)
+	h.ask("b", "u", limit)
+	h.ask("limited", "v", limit)
+	h.has(h.claim(""), "runs.#.runId", `["a","b"]`)
+	for _, pair := range [][2]string{{"a", "queued"}, {"b", "limited"}} {
+		h.node.lag(func() { h.end(pair[0], finished()) })
+		h.has(h.get("/v1/runs/"+pair[1]), "wait.for", `"host"`)
+	}
+}
+
 func TestInterruptCancelsTheThread(t *testing.T) {
 	t.Parallel()
 	h := start(t)

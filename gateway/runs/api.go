@@ -70,7 +70,7 @@ func (api *API) getRun(c *gin.Context) error {
 		if at != nil {
 			run, err = api.Reader.RunAt(ctx, id, *at)
 		} else {
-			run, err = api.Reader.Run(ctx, id)
+			run, err = api.presentRun(ctx, id)
 		}
 		return err
 	})
@@ -81,6 +81,19 @@ func (api *API) getRun(c *gin.Context) error {
 		api.Leases.Show(&run)
 	}
 	return response.Value(c, http.StatusOK, &run)
+}
+
+// presentRun reads a run as it is now. The wait for a thread or a limit changes with writes to other runs. So for such a run,
+// it includes all writes that went through this node.
+func (api *API) presentRun(ctx context.Context, id event.RunID) (event.Run, error) {
+	run, err := api.Reader.Run(ctx, id)
+	if err != nil || run.Wait == nil || run.Wait.For != event.WaitThread && run.Limit == nil {
+		return run, err
+	}
+	if err := api.State.Settle(ctx, "", replica.Freshness{}); err != nil {
+		return run, err
+	}
+	return api.Reader.Run(ctx, id)
 }
 
 // readOf returns the run and the offset that a read names. It waits until this node's state is as fresh as the
