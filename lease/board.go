@@ -81,7 +81,9 @@ func newBoard(e *excuses) *board {
 func (b *board) add(o *offer) {
 	if o.lease != nil {
 		b.place(o, +1)
-		b.byKey[o.lease.key] = append(b.byKey[o.lease.key], o)
+		if key := o.lease.key; key != (event.IdempotencyKey{}) {
+			b.byKey[key] = append(b.byKey[key], o)
+		}
 	}
 	if o.item.state == event.LeaseStateHeld {
 		b.holders.add(o.lease.holder, o, o.dispatch.OrZero().Suspicion)

@@ -146,14 +146,19 @@ type hand struct {
 	search *search
 }
 
-// dealTo gives one run to each claim from first on, then a second one, and so on.
+// dealTo gives one run to each claim from first on, then a second one, and so on. It does not look at the rest of the line
+// when no run is left.
 func (cs *Claims) dealTo(agent event.AgentName, first *list.Element) {
 	root := cs.board.ready[agent]
 	var served []hand
-	for e := first; e != nil && root != nil; e = e.Next() {
+	all := newSearch(root, []event.Reach{{}})
+	for e, left := first, all.next(); e != nil && left != nil; e = e.Next() {
 		w := e.Value.(*Waiter)
 		if h := (hand{w, newSearch(root, w.claim.Reach)}); cs.draw(h) {
 			served = append(served, h)
+		}
+		if left.promised != nil {
+			left = all.next()
 		}
 	}
 	for more := slices.Clone(served); len(more) > 0; {

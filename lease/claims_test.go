@@ -115,6 +115,18 @@ func TestPicksAreKeptForTheirClaim(t *testing.T) {
 	}
 }
 
+// All leases without a key would be in one list, which each end of a run searches.
+func TestLeasesWithoutAKeyAreNotListed(t *testing.T) {
+	t.Parallel()
+	s := newStage()
+	s.offer("r", nil)
+	s.change("r", func(v *event.LeaseView) { v.Epoch, v.State, v.Holder = 1, event.LeaseStateHeld, "h" })
+	if len(s.board.byKey) > 0 {
+		t.Errorf("listed: %v", s.board.byKey)
+	}
+	s.end("r")
+}
+
 func TestWindowCountsOnlyWithoutAHost(t *testing.T) {
 	t.Parallel()
 	s := newStage()
@@ -205,6 +217,23 @@ func TestDeathsCountOnlyAgainstThePoisonRun(t *testing.T) {
 			}
 		}
 	})
+}
+
+// BenchmarkIdleHosts gives one run to the first of the claims that wait.
+func BenchmarkIdleHosts(b *testing.B) {
+	for _, hosts := range []int{1, 10_000} {
+		b.Run(fmt.Sprint("hosts=", hosts), func(b *testing.B) {
+			s, line := newStage(), make([]*Waiter, hosts)
+			for i := range line {
+				line[i] = s.enter("h", "", 1)
+			}
+			for i := 0; b.Loop(); i++ {
+				s.offer(event.RunID(fmt.Sprint("r", i)), nil)
+				s.end(s.take(line[i%hosts])[0])
+				line[i%hosts] = s.enter("h", "", 1)
+			}
+		})
+	}
 }
 
 // BenchmarkClaim claims and ends one run, while others wait in the way.
