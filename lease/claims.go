@@ -69,7 +69,7 @@ func (cs *Claims) Enter(c event.Claim) *Waiter {
 		cs.lines[c.Agent] = list.New()
 	}
 	cs.open[c.Key], w.inLine = w, cs.lines[c.Agent].PushBack(w)
-	cs.dealTo(c.Agent, w.inLine) // the others in the line can take none of the ready runs
+	cs.dealTo(c.Agent, w.inLine, true) // the others in the line can take none of the ready runs
 	return w
 }
 
@@ -130,11 +130,14 @@ func (cs *Claims) forget(w *Waiter) {
 	}
 }
 
-// deal gives the runs that have become ready to the waiting claims.
+// deal gives the runs that have become ready to the waiting claims. The claim of a paused or cut-off host can still wait.
+// So a run goes back to the holder whose lease has expired only if no other claim takes it.
 func (cs *Claims) deal() {
 	for agent := range cs.board.stirred {
-		if line := cs.lines[agent]; line != nil {
-			cs.dealTo(agent, line.Front())
+		for _, back := range [...]bool{false, true} {
+			if line := cs.lines[agent]; line != nil {
+				cs.dealTo(agent, line.Front(), back)
+			}
 		}
 	}
 	clear(cs.board.stirred)
@@ -144,17 +147,18 @@ func (cs *Claims) deal() {
 type hand struct {
 	*Waiter
 	search *search
+	back   bool // it may get the runs on which the lease of its holder has expired
 }
 
 // dealTo gives one run to each claim from first on, then a second one, and so on. It does not look at the rest of the line
 // when no run is left.
-func (cs *Claims) dealTo(agent event.AgentName, first *list.Element) {
+func (cs *Claims) dealTo(agent event.AgentName, first *list.Element, back bool) {
 	root := cs.board.ready[agent]
 	var served []hand
 	all := newSearch(root, []event.Reach{{}})
 	for e, left := first, all.next(); e != nil && left != nil; e = e.Next() {
 		w := e.Value.(*Waiter)
-		if h := (hand{w, newSearch(root, w.claim.Reach)}); cs.draw(h) {
+		if h := (hand{w, newSearch(root, w.claim.Reach), back}); cs.draw(h) {
 			served = append(served, h)
 		}
 		if left.promised != nil {
@@ -180,7 +184,7 @@ func (cs *Claims) draw(h hand) bool {
 		if o == nil {
 			break
 		}
-		if !cs.board.holders.admits(h.claim.Holder, o.suspicion()) {
+		if !h.back && o.lease != nil && o.lease.holder == h.claim.Holder || !cs.board.holders.admits(h.claim.Holder, o.suspicion()) {
 			continue
 		}
 		if h.kept == nil {

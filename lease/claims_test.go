@@ -97,6 +97,20 @@ func TestWaitingClaimsTakeTurns(t *testing.T) {
 	want(t, "a claim for other threads", s.take(other))
 }
 
+func TestAnExpiredRunPrefersAnotherHost(t *testing.T) {
+	t.Parallel()
+	s := newStage()
+	s.offer("r", nil)
+	want(t, "the first claim", s.take(s.enter("paused", "", 1)), "r")
+	paused, healthy := s.enter("paused", "", 1), s.enter("healthy", "", 1)
+	s.pass(3500 * time.Millisecond)
+	want(t, "the paused host", s.take(paused))
+	want(t, "the healthy host", s.take(healthy), "r")
+	alone := s.enter("healthy", "", 1)
+	s.pass(3500 * time.Millisecond)
+	want(t, "the only host", s.take(alone), "r")
+}
+
 func TestPicksAreKeptForTheirClaim(t *testing.T) {
 	t.Parallel()
 	s := newStage()
