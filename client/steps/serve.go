@@ -85,6 +85,9 @@ func newHolder() event.HolderID {
 const (
 	// maxClaimed is the most runs that one claim may ask for.
 	maxClaimed = 1000
+	// fewClaimed is how many runs a claim asks for, unless half more than the last claim has got is more. So the
+	// fastest host does not take a whole burst.
+	fewClaimed = 4
 	// claimWait is how long a node may hold one claim. A node that hangs delays the host by this time.
 	claimWait = 10 * time.Second
 	// fullAfter is how long a host is full before it says so. A short run then costs no further request.
@@ -111,9 +114,10 @@ func (s *serving) newClaim() client.Claim {
 
 // claimAll claims runs until ctx ends, the host is idle, or the cluster rejects a claim.
 func (s *serving) claimAll(ctx context.Context, begin func(client.ClaimedRun)) error {
-	for !s.draining() && s.awaitPlace(ctx) {
+	for portion := fewClaimed; !s.draining() && s.awaitPlace(ctx); {
 		began := time.Now()
-		runs, err := s.claim(ctx)
+		runs, err := s.claim(ctx, portion)
+		portion = max(fewClaimed, len(runs)*3/2)
 		for _, run := range runs {
 			begin(run)
 		}
@@ -130,9 +134,9 @@ func (s *serving) claimAll(ctx context.Context, begin func(client.ClaimedRun)) e
 }
 
 // claim makes one claim, and repeats it until the cluster answers. If it gives up, it leaves no run to this host.
-func (s *serving) claim(ctx context.Context) ([]client.ClaimedRun, error) {
+func (s *serving) claim(ctx context.Context, portion int) ([]client.ClaimedRun, error) {
 	claim := s.newClaim()
-	claim.Max = min(s.places.free(), maxClaimed)
+	claim.Max = min(s.places.free(), portion, maxClaimed)
 	unknown := false // an attempt may have got runs
 	for warned := false; ; warned = true {
 		claim.Wait = s.wait()

@@ -15,12 +15,16 @@ import { hasCode } from "./error.js";
 
 /** The most runs that one claim can ask for. */
 const maxRuns = 1000;
+/** A claim asks for this many runs, or for half more than the last one has got. So the fastest host does not take a whole burst. */
+const fewRuns = 4;
 
 /** Claims asks the cluster for the runs of one `serve`. */
 export class Claims {
   #nodes;
   #level;
   #wanted;
+  /** The most runs that the next claim asks for. */
+  #portion = fewRuns;
 
   /**
    * @param {import("./nodes.js").Nodes} nodes
@@ -59,7 +63,9 @@ export class Claims {
   async next(max, waitMs, signal) {
     const key = crypto.randomUUID();
     try {
-      return await this.#send(key, Math.min(max, maxRuns), waitMs, { signal, patienceMs: Infinity, attemptMs: waitMs + 10_000 });
+      const runs = await this.#send(key, Math.min(max, this.#portion, maxRuns), waitMs, { signal, patienceMs: Infinity, attemptMs: waitMs + 10_000 });
+      this.#portion = Math.max(fewRuns, Math.floor(runs.length * 1.5));
+      return runs;
     } catch (error) {
       if (!signal.aborted) throw await explained(this.#nodes, error, this.#wanted.prefix);
       if (max === 0) return [];

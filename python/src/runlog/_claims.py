@@ -9,11 +9,13 @@ from ._errors import RunlogError
 from ._events import Json
 from ._nodes import POLL_TIME, Nodes, logger, milliseconds
 
-MAX_RUNS = 1000
-"""The most runs that one claim can ask for."""
 MAX_TAKEOVERS = 1_000_000
 """The highest `maxTakeovers` of a claim."""
 
+_MAX_RUNS = 1000  # that one claim can ask for
+# A claim asks for this many runs, or for half more than the last one has got. So the fastest host does not take a whole
+# burst.
+_FEW_RUNS = 4
 _OLD_CLUSTER = ("not_found", "upgrade_pending")
 
 
@@ -24,6 +26,7 @@ class Claims:
         """`terms` are the members that all claims have."""
         self._nodes, self._terms = nodes, terms
         self._unanswered: uuid.UUID | None = None  # the key of a claim that may have got runs
+        self._portion = _FEW_RUNS  # the most runs that the next claim asks for
         self._warned = False
 
     async def claim(self, count: int, wait: float) -> list[Json]:
@@ -32,7 +35,7 @@ class Claims:
         while True:
             url = self._nodes.current
             try:
-                runs = await self._send(key, count, wait, math.inf)
+                runs = await self._send(key, min(count, self._portion, _MAX_RUNS), wait, math.inf)
             except RunlogError as error:
                 if error.code not in _OLD_CLUSTER:
                     raise
@@ -42,7 +45,7 @@ class Claims:
                 self._nodes.leave(url)
                 await asyncio.sleep(0.5)
             else:
-                self._unanswered = None
+                self._unanswered, self._portion = None, max(_FEW_RUNS, len(runs) * 3 // 2)
                 return runs
 
     async def show_presence(self) -> None:

@@ -6,7 +6,7 @@ import time
 from collections.abc import Awaitable, Callable
 from typing import Any
 
-from ._claims import MAX_RUNS, Claims
+from ._claims import Claims
 from ._errors import RunlogError
 from ._hosting import LEAVE_TIME, Outcome, uninterrupted
 from ._leases import Hold, Leases
@@ -60,7 +60,7 @@ class Serving:
             await self._free_place()
             began, was_idle = time.monotonic(), not self._tasks
             wait = min(POLL_TIME, max(self._idle_time_left(), 0.0 if was_idle else _SHORTEST_WAIT))
-            runs = await self._claims.claim(min(self._concurrency - len(self._tasks), MAX_RUNS), wait)
+            runs = await self._claims.claim(self._concurrency - len(self._tasks), wait)
             for run in runs:
                 self._start(self._leases.keep(run, claimed=True))
             if not runs:
