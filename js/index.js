@@ -37,6 +37,8 @@ export class Runlog {
   #maxTakeovers;
   /** Aborts when a drain begins. `close` replaces it. */
   #draining = new AbortController();
+  /** Whether `drain` was called. The process is about to stop, so it never claims again. */
+  #drained = false;
   /** The calls of `serve`, each with its end. @type {Map<Serving, Promise<void>>} */
   #servings = new Map();
   /** The number of calls of `record` that do not have their run yet. */
@@ -118,12 +120,17 @@ export class Runlog {
    * @param {(context: import("./index.js").ServeContext) => any} answer
    * @param {import("./index.js").ServeOptions} [options]
    */
-  async serve(answer, { agent, prefix, concurrency = 1000, idleMs = Infinity, ...options } = {}) {
+  async serve(answer, given = {}) {
     if (typeof answer !== "function") throw wrong("the first argument of serve", "a function", answer);
+    if (typeof given !== "object") throw wrong("the second argument of serve", "an object with options", given);
+    const { agent, prefix, concurrency = 1000, idleMs = Infinity, ...options } = given;
+    for (const [option, ms] of Object.entries({ leaseMs: this.#leaseMs, takeoverMs: this.#takeoverMs })) {
+      if (typeof ms === "number" && !Number.isFinite(ms)) throw wrong(option, "a finite number of milliseconds", ms);
+    }
     checkName("agent", agent ?? undefined);
     if (concurrency !== Infinity) checkCount("concurrency", concurrency);
     checkDuration("idleMs", idleMs);
-    if (this.#draining.signal.aborted) return;
+    if (this.#drained) return pause(10); // a loop around `serve` must not block the steps that still run
     const claims = new Claims(this._nodes, this._level, {
       holder: this.holder, agent: agent ?? undefined, prefix: this._tenant.inCluster(prefix ?? ""),
       leaseMs: this.#leaseMs, takeoverMs: this.#takeoverMs, maxTakeovers: Math.floor(Math.min(this.#maxTakeovers, mostTakeovers)),
@@ -237,8 +244,11 @@ export class Runlog {
   }
 
   /** @param {{ withinMs?: number }} [options] */
-  async drain({ withinMs = 25_000 } = {}) {
+  async drain(options = {}) {
+    if (typeof options === "number") throw wrong("the argument of drain", "an object with withinMs", options);
+    const { withinMs = 25_000 } = options;
     checkDuration("withinMs", withinMs);
+    this.#drained = true;
     const draining = this.#draining;
     draining.abort();
     for (const serving of this.#servings.keys()) serving.stop();

@@ -40,6 +40,7 @@ function timeOf(startAt) {
   if (startAt === undefined) return undefined;
   const ms = startAt instanceof Date ? startAt.getTime() : startAt;
   if (!Number.isFinite(ms) || ms < 0) throw wrong("startAt", "a Date, or a number of milliseconds since 1970", startAt);
+  if (ms === startAt && ms >= 1000 && ms < 1e9) throw wrong("startAt", "a time such as Date.now() + delay", startAt); // it would start at once
   return Math.ceil(ms);
 }
 

@@ -69,7 +69,6 @@ async function endSteps(hold, steps, called) {
  * @returns {Promise<Outcome>}
  */
 async function recordSource(nodes, hold, source, { tenant, input, onTakeover = "replay" }) {
-  if (onTakeover === "replay") hold.replay();
   /** @type {Queue<string>} */
   const queue = new Queue(ahead);
   const stop = () => queue.fail(hold.signal.reason);
@@ -89,11 +88,13 @@ async function recordSource(nodes, hold, source, { tenant, input, onTakeover = "
       let events = oneRun(iterator, hold, { tenant, input, begun });
       if (begun && hold.tail > 1) events = afterEarlierHosts(events, nodes, hold, tenant.received({ runId: hold.runId }).runId);
       for await (const event of events) {
+        if (last === undefined && onTakeover === "replay") hold.replay();
         last = event;
         if (!(await queue.put(write(event)))) break;
       }
     } catch (error) {
       thrown = { error };
+      if (last === undefined && onTakeover === "replay" && !hold.served) hold.replay(); // the run stays open for a host that can repeat it
     }
     queue.end();
   };
@@ -102,6 +103,7 @@ async function recordSource(nodes, hold, source, { tenant, input, onTakeover = "
   try {
     for (let events; (events = await queue.take()).length > 0; ) await hold.append(events);
     await hold.flush();
+    if (thrown && hold.served && last === undefined) return await failAtStart(hold, thrown.error);
     if (thrown) return await fail(hold, thrown.error);
     return { status: statusOf(last), tail: hold.tail };
   } catch (error) {
@@ -140,6 +142,17 @@ async function fail(hold, error, end) {
   await hold.append(events.map(write));
   await hold.flush();
   return { status: "failed", tail: hold.tail, error };
+}
+
+/**
+ * failAtStart ends a run of `serve` whose agent has thrown before its first step or event. If the cluster was the cause, it
+ * throws the error again, so that another host tries.
+ * @param {Hold} hold
+ * @param {unknown} error
+ */
+function failAtStart(hold, error) {
+  if (hasCode(error, "unreachable", "unavailable", "overloaded")) throw error;
+  return fail(hold, error, errorEvent(error));
 }
 
 /**

@@ -117,17 +117,15 @@ export class Serving {
     const nodes = this.#log._nodes, agent = this.#agent;
     const { onTakeover, onEnd } = this.#options;
     const input = run.input ?? (await readInput(nodes, hold).catch((error) => hold.stop(error))) ?? {};
-    /** @type {import("./steps/steps.js").Steps | undefined} */
-    let steps;
     const { runId, threadId, done } = this.#log._start(hold, async (context) => {
-      steps = /** @type {import("./steps/steps.js").Steps} */ (/** @type {any} */ (context)[stepsMember]);
+      const steps = /** @type {import("./steps/steps.js").Steps} */ (/** @type {any} */ (context)[stepsMember]);
       const messages = await steps.completed(run.messages ?? (await readMessages(nodes, hold)));
       hold.signal.throwIfAborted();
       return agent({ ...context, takenOver: context.tail > 1, input, messages });
     }, { input, onTakeover });
     const outcome = await done;
     onEnd?.({ runId, threadId, ...outcome });
-    // The log does not have the text of this error, so nobody would see it.
-    if (!onEnd && outcome.error && (outcome.status === "released" || (steps?.used && outcome.status === "failed"))) console.error(`runlog: run ${runId} failed:`, outcome.error);
+    // The log may not have the text of this error, so nobody would see it.
+    if (!onEnd && outcome.error && (outcome.status === "released" || outcome.status === "failed")) console.error(`runlog: run ${runId} failed:`, outcome.error);
   }
 }

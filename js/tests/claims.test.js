@@ -57,13 +57,16 @@ describe("ask", () => {
     const cases = [
       [{ agent: "" }, /agent must/], [{ agent: 7 }, /agent must/], [{ onBusy: "queue" }, /onBusy must.*not "queue"/],
       [{ startAt: new Date("never") }, /startAt must.*Invalid Date/], [{ startAt: "2030-01-01" }, /startAt must/], [{ startAt: NaN }, /startAt must/],
-      [{ limit: 3 }, /limit must/], [{ limit: { max: 1 } }, /limit.key must/], [{ limit: { key: "k" } }, /limit.max must/], [{ limit: { key: "k", max: 1.5 } }, /limit.max must/],
+      [{ startAt: 60_000 }, /startAt must.*delay/], [{ limit: 3 }, /limit must/], [{ limit: { max: 1 } }, /limit.key must/], [{ limit: { key: "k" } }, /limit.max must/], [{ limit: { key: "k", max: 1.5 } }, /limit.max must/],
     ];
     for (const [options, message] of cases) await assert.rejects(log.ask({}, options), { name: "TypeError", message });
     for (const options of [{ concurrency: 0 }, { concurrency: "4" }, { idleMs: -1 }, { idleMs: NaN }, { agent: "" }]) {
       await assert.rejects(log.serve(echo, /** @type {any} */ (options)), { name: "TypeError", message: new RegExp(`${Object.keys(options)[0]} must`) });
     }
     await assert.rejects(log.drain({ withinMs: NaN }), /withinMs must/);
+    await assert.rejects(log.drain(/** @type {any} */ (5000)), /an object with withinMs/);
+    await assert.rejects(log.serve(echo, /** @type {any} */ ("support")), /an object with options/);
+    await assert.rejects(runlog(cluster.urls, { leaseMs: NaN }).serve(echo), /leaseMs must/);
     await assert.rejects(log.record([], /** @type {any} */ ({ onBusy: "enqueue" })), /only a run of `ask` can wait/);
   });
 
@@ -110,6 +113,35 @@ describe("serve", () => {
     }, { agent: "idle", concurrency: 3, idleMs: 0 });
     for (const { runId } of asked) assert.equal((await log.run(runId))?.status, "completed");
     assert.equal(most, 3);
+  });
+
+  it("takes a backlog in growing portions, so that other hosts get a part", async () => {
+    await Promise.all(Array.from({ length: 19 }, () => log.ask(question("?"), { agent: "burst" })));
+    /** @type {Map<string, number>} */
+    const claims = new Map();
+    await spied("/v1/claims", ({ max }, send, { headers }) => (claims.set(String(new Headers(headers).get("Idempotency-Key")), max), send()))
+      .serve(echo, { agent: "burst", idleMs: 0 });
+    assert.deepEqual([...claims.values()].slice(0, 3), [4, 6, 9]);
+  });
+
+  it("fails the run of an agent that throws before its first step or event", async () => {
+    const error = new Error("no database");
+    const broken = () => { throw error; };
+    for (const agent of [broken, async () => broken(), async function* () { yield broken(); }]) {
+      const { runId } = await log.ask(question("?"), { agent: "broken" });
+      /** @type {unknown[]} */
+      const outcomes = [];
+      await runlog(cluster.urls).serve(agent, { agent: "broken", idleMs: 0, onEnd: (end) => void outcomes.push(end.status, end.error) });
+      assert.deepEqual([outcomes, (await log.run(runId))?.error], [["failed", error], { message: "The agent failed.", code: "agent_failed" }]);
+    }
+  });
+
+  it("claims nothing after a drain", async () => {
+    const { runId } = await log.ask(question("?"), { agent: "late" });
+    const host = runlog(cluster.urls);
+    await host.drain();
+    await host.serve(echo, { agent: "late", idleMs: 0 });
+    assert.equal((await log.run(runId))?.epoch, 0);
   });
 
   it("is not idle while it has a run", async () => {

@@ -65,4 +65,6 @@ def start_time(start_at: datetime | float | None) -> int | None:
         return None
     if not isinstance(start_at, datetime | int | float):
         raise TypeError(f"start_at must be a datetime or seconds since 1970, not {type(start_at).__name__}")
+    if not isinstance(start_at, datetime) and 1 < start_at < 1e9:  # the run would start at once
+        raise ValueError(f"start_at must be a time such as time.time() + delay, not {start_at}")
     return milliseconds(start_at.timestamp() if isinstance(start_at, datetime) else start_at)

@@ -206,6 +206,7 @@ async def test_wrong_options_name_their_cause(stage: Stage) -> None:
         (log.record(echo, agent="billing"), ValueError, "run_id"),
         (log.drain(within=-1), ValueError, "within"),
         (log.ask({}, start_at="tomorrow"), TypeError, "start_at"),
+        (log.ask({}, start_at=60), ValueError, "start_at.*delay"),
         (log.ask({}, start_at=time.time() * 1000), runlog.RunlogError, "startAt"),
         (log.ask({}, on_busy="queue"), runlog.RunlogError, "onBusy"),
         (log.ask({}, limit={"key": "k"}), runlog.RunlogError, "limit"),
