@@ -154,8 +154,6 @@ func (l *lessor) withClaims(ten *tenure, f func(*lease.Claims)) bool {
 	}
 	l.take()
 	f(l.judge.Claims())
-	if l.changes.idle.Load() && !l.judge.Idle() {
-		l.changes.wakeLessor()
-	}
+	l.stopResting()
 	return true
 }

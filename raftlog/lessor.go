@@ -149,6 +149,13 @@ func (l *lessor) rests() bool {
 	return l.changes.idle.Load()
 }
 
+// stopResting wakes the lessor if it rests although the judge has got something to do. The caller has l.mu.
+func (l *lessor) stopResting() {
+	if l.changes.idle.Load() && !l.judge.Idle() {
+		l.changes.wakeLessor()
+	}
+}
+
 // take tells the judge how much time has passed since the last probe, and what was applied. The caller has l.mu. Time
 // beyond maxStep does not count, and neither does time in which the judge is idle.
 func (l *lessor) take() {

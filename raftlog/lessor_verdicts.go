@@ -60,6 +60,7 @@ func (l *lessor) startRuns(ten *tenure, alarm *time.Timer) {
 	l.propose(ten, func(limit int) []event.Command { return l.judge.Starts(ten.now(), limit-maxVerdicts/2) })
 	l.mu.Lock()
 	next, ok := l.judge.NextStart()
+	l.stopResting() // a start that fails changes nothing, so only a tick repeats it
 	l.mu.Unlock()
 	if alarm.Stop(); ok {
 		// The timer stands still while the machine is suspended, and the log's time does not.
