@@ -78,7 +78,8 @@ func (w *dispatchWorld) claim(t *rapid.T) {
 		return r.Wait == nil || r.Wait.For != event.WaitHost || r.Agent != c.Agent || r.CancelRequested || !c.Covers(r.ThreadID, r.RunID)
 	})
 	picks := w.lessor.Claims().Leave(w.lessor.Claims().Enter(c))
-	if len(picks) != min(1, len(ready)) || len(picks) > 0 && picks[0].Run != ready[0].RunID {
+	// A run whose hosts have died twice can come before older ones.
+	if len(picks) != min(1, len(ready)) || len(picks) > 0 && picks[0].Run != ready[0].RunID && picks[0].Epoch < 2 {
 		t.Fatalf("picked %v of %+v", picks, ready)
 	}
 	cmd := &event.ClaimRuns{Holder: c.Holder, Agent: c.Agent, LeaseMs: c.LeaseMs, TakeoverMs: 1000, MaxTakeovers: 1000, Key: c.Key, Picks: picks}

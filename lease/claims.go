@@ -1,6 +1,7 @@
 package lease
 
 import (
+	"cmp"
 	"container/list"
 	"slices"
 	"time"
@@ -55,7 +56,7 @@ func (cs *Claims) Enter(c event.Claim) *Waiter {
 			again = append(again, o)
 		}
 	}
-	slices.SortFunc(again, func(a, b *offer) int { return int(int64(a.order - b.order)) })
+	slices.SortFunc(again, func(a, b *offer) int { return cmp.Compare(a.order, b.order) })
 	for _, o := range again {
 		if c.Covers(event.ThreadID(o.name), o.item.id) {
 			w.picks = append(w.picks, o.pick())

@@ -250,6 +250,22 @@ func BenchmarkIdleHosts(b *testing.B) {
 	}
 }
 
+// The older run finishes a step on each host, and then crashes it. The other one has a long step.
+func TestCrashesAfterProgressDoNotFailANeighbour(t *testing.T) {
+	t.Parallel()
+	s := newStage()
+	s.offer("crashes", nil)
+	s.offer("healthy", nil)
+	for range 2 {
+		want(t, "at first", s.take(s.enter("host", "", 10)), "crashes", "healthy")
+		s.change("crashes", func(v *event.LeaseView) { v.Offer.Dispatch = &event.Dispatch{TakenOver: true} })
+		s.pass(3 * time.Second)
+	}
+	want(t, "after two deaths", s.take(s.enter("host", "", 10)), "healthy")
+	s.end("healthy")
+	want(t, "after its end", s.take(s.enter("host", "", 10)), "crashes")
+}
+
 // BenchmarkClaim claims and ends one run, while others wait in the way.
 func BenchmarkClaim(b *testing.B) {
 	for _, waiting := range []int{0, 100_000} {

@@ -39,6 +39,10 @@ func (l *Lessor) retract(it *item, v *event.LeaseView) (company int32) {
 	return company
 }
 
+// notSeparated puts a run behind the suspects that are being separated. Otherwise an older run that crashes its host after
+// each step would always come first. It is no suspect by then, so its crashes would count against the others.
+const notSeparated = 1 << 63
+
 // offer puts an item on the board if claims can get its run.
 func (l *Lessor) offer(it *item, v *event.LeaseView, company int32) {
 	if v.Offer.Order == 0 {
@@ -46,6 +50,9 @@ func (l *Lessor) offer(it *item, v *event.LeaseView, company int32) {
 	}
 	o := &offer{item: it, dispatch: v.Offer.Dispatch, since: v.Offer.Since, company: company}
 	o.node = node{name: string(v.Offer.Thread), order: v.Offer.Order, offer: o}
+	if o.suspicion().AtOnce == 0 {
+		o.order |= notSeparated
+	}
 	if v.State.Placed() {
 		o.lease = &tenancy{v.Holder, v.Offer.Key}
 	}
