@@ -49,7 +49,7 @@ type Pick struct {
 }
 
 // ClaimRuns gives runs to a holder, each with a new lease. Apply passes over a run that has changed since it was picked, or
-// whose limit is reached. Result.Claimed lists the others. A repetition with the same key gets the same leases.
+// whose limit is reached. Result.Claim lists the others. A repetition with the same key gets the same leases.
 type ClaimRuns struct {
 	Holder  HolderID
 	Agent   AgentName
@@ -60,6 +60,17 @@ type ClaimRuns struct {
 	MaxTakeovers int
 	Key          IdempotencyKey
 	Picks        []Pick
+}
+
+// ClaimResult is the answer to [ClaimRuns].
+type ClaimResult struct{ Runs []Claimed }
+
+// Claimed returns the runs that a claim has got.
+func (r Result) Claimed() []Claimed {
+	if r.Claim == nil {
+		return nil
+	}
+	return r.Claim.Runs
 }
 
 // Claimed is a run that a claim has got. Its JSON is part of the API.

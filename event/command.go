@@ -119,8 +119,8 @@ type Result struct {
 	// Run is the run directly after a CreateRun or PatchRun. Its Error, Outcome, Usage and Result are not set, because
 	// they are read from the terminal event.
 	Run *Run
-	// Claimed answers a ClaimRuns.
-	Claimed []Claimed
+	// Claim answers a ClaimRuns.
+	Claim *ClaimResult
 	// LockEpoch answers an AcquireLock.
 	LockEpoch Epoch
 	// Stream answers a command about a plain stream.

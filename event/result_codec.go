@@ -67,8 +67,8 @@ func AppendResult(dst []byte, r Result) []byte {
 	case r.Subscription != nil:
 		dst = encoding.AppendFlag(append(dst, resultSubscription), r.NextWake)
 		dst = encoding.AppendBytes(dst, mustJSON(r.Subscription))
-	case len(r.Claimed) > 0:
-		dst = appendClaimed(append(dst, resultClaimed), r.Claimed)
+	case r.Claim != nil:
+		dst = appendClaimed(append(dst, resultClaimed), r.Claim.Runs)
 	}
 	return dst
 }
@@ -118,7 +118,7 @@ func DecodeResult(b []byte) (Result, error) {
 				}
 			}
 		case resultClaimed:
-			r.Claimed = w.claimed()
+			r.Claim = &ClaimResult{w.claimed()}
 		default:
 			w.Fail()
 		}

@@ -8,7 +8,8 @@ import (
 )
 
 // claimRuns gives the runs that the leader has picked to a holder.
-func claimRuns(tx *transaction, c *event.ClaimRuns) (result event.Result, err error) {
+func claimRuns(tx *transaction, c *event.ClaimRuns) (event.Result, error) {
+	var runs []event.Claimed
 	for _, p := range c.Picks {
 		r, refusal, err := existingRun(tx, p.Run)
 		if refusal == nil && err == nil {
@@ -18,13 +19,13 @@ func claimRuns(tx *transaction, c *event.ClaimRuns) (result event.Result, err er
 			return event.Result{}, err
 		}
 		if r != nil {
-			result.Claimed = append(result.Claimed, event.Claimed{
+			runs = append(runs, event.Claimed{
 				RunID: r.ID, ThreadID: r.Thread, Agent: r.Agent(), Epoch: r.Epoch, Tail: r.Tail,
 				TakeoverMs: stored.OrZero(r.TakeoverMs), Takeovers: r.Dispatch.OrZero().Strikes,
 			})
 		}
 	}
-	return result, nil
+	return event.Result{Claim: &event.ClaimResult{Runs: runs}}, nil
 }
 
 // claimRun returns the run with its lease, or nil if the claim does not get it.

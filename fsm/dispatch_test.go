@@ -83,8 +83,8 @@ func (w *dispatchWorld) claim(t *rapid.T) {
 		t.Fatalf("picked %v of %+v", picks, ready)
 	}
 	cmd := &event.ClaimRuns{Holder: c.Holder, Agent: c.Agent, LeaseMs: c.LeaseMs, TakeoverMs: 1000, MaxTakeovers: 1000, Key: c.Key, Picks: picks}
-	got := w.do(t, cmd).Claimed
-	if again := w.do(t, cmd).Claimed; len(got) != len(picks) || !slices.Equal(got, again) {
+	got := w.do(t, cmd).Claimed()
+	if again := w.do(t, cmd).Claimed(); len(got) != len(picks) || !slices.Equal(got, again) {
 		t.Fatalf("picked %v, got %v, and then %v", picks, got, again)
 	}
 }
@@ -216,7 +216,7 @@ func TestProgressClearsSuspicion(t *testing.T) {
 		claims := 0
 		for ; claims < 10; claims++ {
 			pick := event.Pick{Run: "r", Epoch: event.Epoch(claims), Company: 1}
-			got := m.do(t, &event.ClaimRuns{Holder: "h", LeaseMs: 1000, MaxTakeovers: 2, Key: event.IdempotencyKey{byte(claims + 1)}, Picks: []event.Pick{pick}})[0].Claimed
+			got := m.do(t, &event.ClaimRuns{Holder: "h", LeaseMs: 1000, MaxTakeovers: 2, Key: event.IdempotencyKey{byte(claims + 1)}, Picks: []event.Pick{pick}})[0].Claimed()
 			if len(got) == 0 {
 				break
 			}

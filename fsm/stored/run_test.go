@@ -12,6 +12,11 @@ func TestHeadRoundTrip(t *testing.T) {
 	t.Parallel()
 	roundTrip(t, func(t *rapid.T) *Head {
 		h := draw[Head](t, "head")
+		if d := h.Dispatch; d != nil {
+			if d.Turn = rapid.SampledFrom([]event.Turn{event.TurnCome, event.TurnQueued, event.TurnSkipped}).Draw(t, "turn"); d.Turn != event.TurnQueued {
+				d.NewestAsker = StreamID{}
+			}
+		}
 		h.Status = rapid.SampledFrom(Statuses).Draw(t, "status")
 		h.Lease = rapid.SampledFrom(leaseStates).Draw(t, "lease")
 		h.OpenSeqs, h.Acquired, h.Earlier = nil, nil, nil

@@ -116,7 +116,7 @@ func (api *API) take(c *gin.Context, r *claiming) (runs []event.Claimed, index u
 func (api *API) acquire(c *gin.Context, cmd event.ClaimRuns, picks []event.Pick) ([]event.Claimed, error) {
 	cmd.Picks = picks
 	result, err := api.Log.Write(c, &cmd)
-	return result.Claimed, err
+	return result.Claimed(), err
 }
 
 func (api *API) withdraw(ctx context.Context, key event.IdempotencyKey) {
