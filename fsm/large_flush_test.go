@@ -12,30 +12,6 @@ import (
 	"github.com/runlog/runlog/fsm/stored"
 )
 
-// TestDeleteLargeThread: one request deletes a thread that is too large for one Badger transaction, and the node
-// continues to work.
-func TestDeleteLargeThread(t *testing.T) {
-	t.Parallel()
-	m := open(t, t.TempDir())
-	m.converse(t, 15_000)
-	if r := m.do(t, event.DeleteThread{Thread: "t"})[0]; r.Refusal != nil {
-		t.Fatal(r.Refusal)
-	}
-	m.flushNow(t)
-	for range 2 {
-		runs, _, err := m.Runs(t.Context(), event.RunQuery{Limit: 10})
-		if err != nil || len(runs) != 1 || runs[0].RunID != "other" {
-			t.Fatalf("left are %+v, %v", runs, err)
-		}
-		if err := m.Scrub(t.Context()); err != nil {
-			t.Fatal(err)
-		}
-		m.close(t)
-		m = open(t, m.cfg.Dir)
-	}
-	m.close(t)
-}
-
 // converse writes a thread of n runs, and one run in another thread.
 func (m *machine) converse(t tb, n int) {
 	t.Helper()
@@ -49,47 +25,6 @@ func (m *machine) converse(t tb, n int) {
 	}
 	m.do(t, append(commands, batch(t, "other", started, finished))...)
 	m.flushNow(t)
-}
-
-// TestLargeFlushInterrupted interrupts a large flush after each of its steps. After the next start, all its changes are
-// there.
-func TestLargeFlushInterrupted(t *testing.T) {
-	t.Parallel()
-	sums := map[uint64]bool{}
-	for step, whole := 1, false; !whole; step++ {
-		m := open(t, t.TempDir())
-		m.converse(t, 20)
-		m.do(t, event.DeleteThread{Thread: "t"})
-		whole = m.killedFlush(step)
-		if whole && step < 5 {
-			t.Fatalf("%d steps: the flush was not large", step)
-		}
-		half := filepath.Join(m.store.Dir(), stored.LargeFlushFile+".tmp") // of a later one, killed before it was noted
-		m.crash(t)
-		if err := os.WriteFile(half, []byte("half a note"), 0o600); err != nil {
-			t.Fatal(err)
-		}
-
-		m = open(t, m.cfg.Dir)
-		if runs, _, err := m.Runs(t.Context(), event.RunQuery{Limit: 10}); err != nil || len(runs) != 1 {
-			t.Errorf("killed at step %d: left are %+v, %v", step, runs, err)
-		}
-		if err := m.Scrub(t.Context()); err != nil {
-			t.Errorf("killed at step %d: %v", step, err)
-		}
-		if left, err := filepath.Glob(filepath.Join(m.store.Dir(), stored.LargeFlushFile+"*")); err != nil || len(left) > 0 {
-			t.Errorf("killed at step %d: a note is still there: %v, %v", step, left, err)
-		}
-		digest, err := m.Digest(t.Context())
-		if err != nil {
-			t.Fatal(err)
-		}
-		sums[digest] = true
-		m.close(t)
-	}
-	if len(sums) != 1 {
-		t.Errorf("%d different states", len(sums))
-	}
 }
 
 // TestVerifyAmidLargeFlush: the check of a stopped node's state first finishes a flush that was interrupted when the

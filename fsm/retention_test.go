@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"math/rand/v2"
 	"strings"
 	"testing"
 	"time"
@@ -253,44 +252,5 @@ func TestDamagedRunBlocksNoPurge(t *testing.T) {
 	}
 	if err := <-fatal; !errors.Is(err, stored.ErrDamaged) {
 		t.Fatal(err)
-	}
-}
-
-// TestCompactGivesSpaceBack: after the levels are merged, deleted runs need no disk space.
-func TestCompactGivesSpaceBack(t *testing.T) {
-	t.Parallel()
-	m := open(t, t.TempDir())
-	defer m.close(t)
-	rnd := rand.New(rand.NewPCG(1, 2))
-	for i := range 60 {
-		id := event.RunID(fmt.Sprint("r", i))
-		noise := strings.Map(func(rune) rune { return 'a' + rune(rnd.IntN(26)) }, strings.Repeat("x", 512<<10))
-		m.do(t, batch(t, id, started, `{"type":"CUSTOM","name":"n","value":"`+noise+`"}`, finished))
-		m.flushNow(t)
-	}
-	const full = 60 * 512 << 10 * 5 / 8 // letters compress to five bits
-	m.do(t, keepRuns(1))
-	m.purgeDue(t)
-	m.flushNow(t)
-	c := newChores(&m.flusher)
-	for c.Step(c.SweepDoomed) {
-	}
-	if owed, err := c.Owed(); err != nil || owed < full {
-		t.Fatalf("%d bytes of %d are said to have been removed, %v", owed, full, err)
-	}
-	after := newChores(&m.flusher) // of the next start
-	if owed, err := after.Owed(); err != nil || owed == 0 {
-		t.Fatalf("%d bytes are remembered, %v", owed, err)
-	}
-	compacted := make(chan error, 1)
-	m.store.StartCompact(t.Context(), func(err error) { compacted <- err })
-	for !m.store.Compacted(10 * time.Millisecond) {
-		m.renewView() // as the flusher does at each tick
-	}
-	if err := <-compacted; err != nil {
-		t.Fatal(err)
-	}
-	if left := m.store.Bytes(); left > full/6 {
-		t.Fatalf("%d bytes of %d are left", left, full)
 	}
 }

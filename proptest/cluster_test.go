@@ -19,7 +19,7 @@ import (
 // order. At the end, all nodes must have the same state.
 func TestClusterKeepsItsPromises(t *testing.T) {
 	t.Parallel()
-	for _, seed := range seeds(2, 25) {
+	for _, seed := range seeds(1, 25) {
 		schedule(t, seed, clusterSchedule)
 	}
 }

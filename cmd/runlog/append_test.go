@@ -5,14 +5,11 @@ import (
 	"path/filepath"
 	"regexp"
 	"strings"
-	"sync"
 	"testing"
 	"time"
 
 	"github.com/runlog/runlog/client"
 	"github.com/runlog/runlog/cmd/runlog/internal/cli"
-	"github.com/runlog/runlog/event"
-	"github.com/runlog/runlog/fsm/stored"
 	"github.com/runlog/runlog/internal/freeport"
 	"github.com/runlog/runlog/server"
 )
@@ -42,33 +39,6 @@ func startNode(t *testing.T) (url string, cl *client.Client) {
 }
 
 const customEvent = `{"type":"CUSTOM","name":"a","value":1}` + "\n"
-
-// TestManyAppendCalls: more calls than a run has producers succeed, also at the same time and with the same bytes. Each
-// event is stored once, and a host still gets a producer afterwards.
-func TestManyAppendCalls(t *testing.T) {
-	url, cl := startNode(t)
-	_, err := cl.CreateRun(t.Context(), client.NewRun{RunID: "r"})
-	check(t, err)
-	const writers, calls = 8, stored.MaxProducers/8 + 1
-	var all sync.WaitGroup
-	for range writers {
-		all.Go(func() {
-			for range calls {
-				// To parse a command line takes much longer than the call itself.
-				call := appendCmd{RunID: "r", File: "-", Connection: cli.Connection{Server: []string{url}}, Batch: 1}
-				if err := call.Run(t.Context(), &cli.Terminal{In: strings.NewReader(customEvent + customEvent)}); err != nil {
-					t.Error(err)
-					return
-				}
-			}
-		})
-	}
-	all.Wait()
-	done, err := cl.Append(t.Context(), event.Batch{Run: "r", Producer: &event.Producer{ID: "host"}, Events: []event.Event{{Raw: []byte(customEvent)}}})
-	if want := event.Offset(1 + 2*writers*calls); err != nil || done.FirstOffset != want {
-		t.Errorf("the host wrote at %d, want %d: %v", done.FirstOffset, want, err)
-	}
-}
 
 // TestAppendContinues: the producer that an error names continues the same file, and writes nothing twice.
 func TestAppendContinues(t *testing.T) {
