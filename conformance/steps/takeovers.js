@@ -83,8 +83,16 @@ export const takeovers = {
     slow: ["slow"],
     order: ["timer", "fallback", "slow", "last"],
   },
+  "a cancelled step never runs again, also in a goroutine": {
+    first: /^Python/,
+    later: /Go/,
+    program: [timeout("limit", [model("slow"), step("use")], [pause("timer"), step("fallback")]), pause("last")],
+    slow: ["slow"],
+    order: ["timer", "fallback", "last"],
+  },
   "a cancelled step never runs again": {
     first: /^Python/,
+    later: ordered.later,
     program: [timeout("limit", [model("slow"), step("use")], [pause("timer"), model("fallback")]), pause("last")],
     slow: ["slow"],
     order: ["timer", "fallback", "last"],
