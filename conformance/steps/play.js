@@ -17,8 +17,11 @@ import { stepsOf } from "./program.js";
 /** If a host misses a cancel, it learns of it when it renews its lease. If the lease has expired, the cluster ends the run without it. */
 export const shortLeaseMs = 8000;
 
-/** The suite sends many thousands of requests, and `fetch` needs several times as long for each. */
-const agent = new Agent({ keepAlive: true });
+/**
+ * The suite sends many thousands of requests, and `fetch` needs several times as long for each. The agent closes an idle
+ * connection before the node does, because a request could cross that close.
+ */
+const agent = new Agent({ keepAlive: true, timeout: 10_000 });
 
 /** @param {string} runId @param {string} name */
 export const keyOf = (runId, name) => createHash("sha256").update(`${runId}\0${name}`).digest("hex").slice(0, 32);
