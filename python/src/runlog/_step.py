@@ -33,6 +33,8 @@ class Attempt:
         """The events that are stored with the record."""
         self.result_metadata: Json | None = None
         """The metadata of a tool's result."""
+        self.holds_result = False
+        """Whether a tool's value stays in its record. The integration then gives the call a result later."""
         self.uses: Counter[str] = Counter()
         """How often each name was used for a step inside this one."""
         self.order: ByName | None = None

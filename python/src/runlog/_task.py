@@ -94,7 +94,7 @@ class Task:
             value = await self._call(attempt)
             text = value if call_id is not None and isinstance(value, str) else to_text(value)
             events = attempt.success_events()
-            if call_id is None:
+            if call_id is None or attempt.holds_result:
                 record = attempt.record(value=json.loads(text))
             else:
                 record = attempt.record(result="text" if isinstance(value, str) else "json")
