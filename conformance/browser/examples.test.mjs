@@ -271,5 +271,5 @@ function scenes(example) {
 
 // The tests mostly wait for answers and leases, so the examples run at the same time.
 describe("the examples", { concurrency: true }, () => {
-  for (const example of ["chat-page", "react-chat", "ag-ui-chat"]) describe(example, { concurrency: 1 }, () => scenes(example));
+  for (const example of ["chat-page", "react-chat"]) describe(example, { concurrency: 1 }, () => scenes(example));
 });

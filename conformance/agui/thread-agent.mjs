@@ -1,24 +1,37 @@
-import { HttpAgent, type Message, type RunAgentInput } from "@ag-ui/client";
-import type { Runlog } from "@runlog/client";
+import { HttpAgent } from "@ag-ui/client";
 
 /** A conversation in runlog, as an agent of the AG-UI client. */
 export class ThreadAgent extends HttpAgent {
-  constructor(private readonly log: Runlog, threadId: string) {
+  /**
+   * @param {import("@runlog/client").Runlog} log
+   * @param {string} threadId
+   */
+  constructor(log, threadId) {
     super({ threadId, url: "", fetch: (_url, { body, signal }) => log.connect(JSON.parse(String(body)), { signal }) });
+    this.log = log;
   }
 
-  /** connectAgent() loads the conversation, and follows the answer in progress. */
-  protected connect(input: RunAgentInput) {
+  /**
+   * connectAgent() loads the conversation, and follows the answer in progress.
+   * @param {import("@ag-ui/client").RunAgentInput} input
+   */
+  connect(input) {
     return super.run(input);
   }
 
-  /** enqueue sends a message without following its answer. It works while the agent runs. The same id never makes two runs. */
-  enqueue(message: Message) {
+  /**
+   * enqueue sends a message without following its answer. It works while the agent runs. The same id never makes two runs.
+   * @param {import("@ag-ui/client").Message} message
+   */
+  enqueue(message) {
     return this.log.ask({ messages: [message] }, { key: message.id, threadId: this.threadId, onBusy: "enqueue" });
   }
 
-  /** runAgent() creates a run with what the user has said, waits for its turn, and follows the answer. */
-  run(input: RunAgentInput) {
+  /**
+   * runAgent() creates a run with what the user has said, waits for its turn, and follows the answer.
+   * @param {import("@ag-ui/client").RunAgentInput} input
+   */
+  run(input) {
     const { threadId, runId, messages, resume } = input;
     const said = messages.slice(messages.findLastIndex(({ role }) => role !== "user") + 1);
     const asked = this.log.ask({ ...input, messages: said }, { key: runId, threadId, onBusy: resume?.length ? "reject" : "enqueue" });
@@ -33,8 +46,12 @@ export class ThreadAgent extends HttpAgent {
     return answer.run(input);
   }
 
-  /** turnOf resolves when a run is not in the queue. */
-  private async turnOf(runId: string, signal: AbortSignal) {
+  /**
+   * turnOf resolves when a run is not in the queue.
+   * @param {string} runId
+   * @param {AbortSignal} signal
+   */
+  async turnOf(runId, signal) {
     const { cursor, queued } = await this.log.thread(this.threadId, { signal });
     if (!queued?.some((run) => run.runId === runId)) return;
     for await (const { event } of this.log.follow(this.threadId, { after: cursor, signal })) {
