@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { after, afterEach, before, describe, it } from "node:test";
 import { isDeepStrictEqual } from "node:util";
-import { AbstractChat, dynamicTool, jsonSchema, lastAssistantMessageIsCompleteWithApprovalResponses, lastAssistantMessageIsCompleteWithToolCalls, readUIMessageStream, simulateReadableStream, stepCountIs, streamText, tool } from "ai";
+import { AbstractChat, convertToModelMessages, dynamicTool, jsonSchema, lastAssistantMessageIsCompleteWithApprovalResponses, lastAssistantMessageIsCompleteWithToolCalls, readUIMessageStream, simulateReadableStream, stepCountIs, streamText, tool } from "ai";
 import { runlog } from "@runlog/client";
 import { agentEvents, chatTransport, invoke, toUIMessages } from "@runlog/client/ai-sdk";
 import { eventsOf, killHosts, startHost } from "../../js/tests/hosts.js";
@@ -41,10 +41,10 @@ class Chat extends AbstractChat {}
  * @param {string} id
  * @param {Partial<import("ai").ChatInit<any>> & { client?: Runlog, watched?: boolean }} [options]
  */
-function tab(id, { client = log, watched = true, ...init } = {}) {
+function tab(id, { client = log, watched = true, messages = [], ...init } = {}) {
   /** @type {import("ai").ChatState<any>} */
   const state = {
-    status: "ready", error: undefined, messages: [], snapshot: (thing) => structuredClone(thing),
+    status: "ready", error: undefined, messages, snapshot: (thing) => structuredClone(thing),
     pushMessage: (message) => void (state.messages = [...state.messages, structuredClone(message)]),
     popMessage: () => void (state.messages = state.messages.slice(0, -1)),
     replaceMessage: (i, message) => void (state.messages = state.messages.with(i, structuredClone(message))),
@@ -251,10 +251,11 @@ describe("a chat", () => {
     await chat.sendMessage({ text: "Hi" });
     await shows(other, "Hi|one");
     await chat.sendMessage({ text: "More" });
-    for (const watched of [chat, other]) await shows(watched, "Hi|one|More", "error");
-    assert.equal(chat.error?.message, "The agent failed.");
+    const tabs = [chat, other, tab("fails")]; // the last one is a reload
+    for (const watched of tabs) await shows(watched, "Hi|one|More", "error");
+    assert.deepEqual(tabs.map(({ error }) => error?.message), tabs.map(() => "The agent failed."));
     await chat.regenerate();
-    for (const watched of [chat, other]) await shows(watched, "Hi|one|More|two");
+    for (const watched of [...tabs, tab("fails")]) await shows(watched, "Hi|one|More|two");
   });
 
   it("keeps a question that has not reached the log, so that it can be sent again", async () => {
@@ -271,6 +272,104 @@ describe("a chat", () => {
     refuses = false;
     await chat.regenerate();
     await shows(other, "Hi|one|Other|two|Lost|three");
+  });
+});
+
+describe("setMessages", () => {
+  const message = (/** @type {string} */ role, /** @type {string} */ text) => ({ id: text, role, parts: [{ type: "text", text }] });
+  const reworded = (/** @type {any} */ own, /** @type {string} */ text) => ({ ...own, parts: own.parts.map((/** @type {any} */ part) => (part.type === "text" ? { ...part, text } : part)) });
+  const withOutput = (/** @type {any} */ own) => ({ ...own, parts: own.parts.map((/** @type {any} */ part) => (part.output ? { ...part, output: "pruned" } : part)) });
+  const loaded = { id: "old", role: "assistant", metadata: { at: 1 }, parts: [
+    { type: "step-start" }, { type: "reasoning", text: "hm", providerMetadata: { test: { signature: "s" } } },
+    { type: "tool-look", toolCallId: "a", state: "output-available", input: { n: 1 }, output: "42" }, { type: "tool-look", toolCallId: "b", state: "output-error", input: {}, errorText: "no" },
+    { type: "step-start" }, { type: "data-note", data: 1 }, { type: "text", text: "Found" },
+  ] };
+  /** @type {Record<string, (messages: any[]) => any[]>} */
+  const edits = {
+    "removes the last turn": (all) => all.slice(0, -2),
+    "removes the first turn": (all) => all.slice(2),
+    "removes a question": (all) => all.toSpliced(2, 1),
+    "removes an answer": (all) => all.toSpliced(1, 1),
+    "removes everything": () => [],
+    "changes a question": (all) => all.with(0, reworded(all[0], "Redacted")),
+    "changes the last answer": (all) => all.with(-1, reworded(all.at(-1), "Corrected")),
+    "changes the output of a tool": (all) => all.with(1, withOutput(all[1])),
+    "swaps two turns": (all) => [...all.slice(2), ...all.slice(0, 2)],
+    "inserts messages": (all) => [message("system", "Rules"), ...all.toSpliced(2, 0, message("user", "Aside"), loaded)],
+    "appends an answer": (all) => [...all, message("assistant", "Note")],
+  };
+  const tools = { look: tool({ inputSchema, execute: () => ({ found: unique("it") }) }) };
+  const looking = () => scripted((prompt) => (prompt.at(-1).content[0].text === "One" ? [...text("plan"), call("look")] : text("answer")));
+
+  /**
+   * asks sends a question. The model must get what the SDK makes of the page's messages, and another tab must show them.
+   * @param {ReturnType<typeof tab>} chat
+   * @param {ReturnType<typeof scripted>} model
+   * @param {any[]} before the messages before the question
+   */
+  async function asks(chat, model, before) {
+    await chat.sendMessage({ text: "Next" });
+    const alone = looking();
+    await streamText({ model: alone, tools, allowSystemInMessages: true, messages: await convertToModelMessages([...before, message("user", "Next")]) }).consumeStream();
+    assert.deepEqual([chat.error, plain(model.doStreamCalls.at(-1)?.prompt)], [undefined, plain(alone.doStreamCalls[0].prompt)]);
+    const other = tab(chat.id);
+    await shows(other, `${shown({ messages: [...before, message("user", "Next")] })}|answer`);
+    assert.deepEqual(other.messages.slice(0, -2).map(({ id }) => id), before.map(({ id }) => id));
+  }
+
+  for (const watched of [true, false]) {
+    for (const [name, edit] of Object.entries(edits)) {
+      it(`${name}${watched ? "" : " in a chat that is not watched"}`, async () => {
+        const [id, model] = [crypto.randomUUID(), looking()];
+        serve(id, { model, tools, allowSystemInMessages: true });
+        const chat = tab(id, { watched });
+        for (const text of ["One", "Two"]) await chat.sendMessage({ text });
+        await asks(chat, model, (chat.messages = edit(chat.messages)));
+        if (watched) await asks(chat, model, chat.messages);
+      });
+    }
+
+    it(`initial messages reach the model, also for another answer${watched ? "" : ", in a chat that is not watched"}`, async () => {
+      const [id, model, messages] = [crypto.randomUUID(), looking(), [message("assistant", "Welcome"), message("user", "Earlier"), loaded]];
+      serve(id, { model, tools });
+      const chat = tab(id, { watched, messages });
+      await asks(chat, model, messages);
+      await chat.regenerate();
+      assert.deepEqual(model.doStreamCalls[1].prompt, model.doStreamCalls[0].prompt);
+      await shows(tab(id, { messages: [message("assistant", "Hello")] }), shown(chat));
+    });
+  }
+
+  it("keeps its edit, and what another tab says meanwhile", async () => {
+    const model = inTurn(...["a", "b", "c", "d"].map((word) => text(word)));
+    serve("merge", { model });
+    const [chat, other] = [tab("merge"), tab("merge", { watched: false })];
+    for (const text of ["One", "Two"]) await chat.sendMessage({ text });
+    chat.messages = chat.messages.slice(2);
+    await other.sendMessage({ text: "Three" });
+    await shows(chat, "Two|b|Three|c");
+    await chat.sendMessage({ text: "Four" });
+    assert.equal(heard(model), "Two,b,Three,c,Four");
+  });
+
+  it("removes a message that the page has loaded by itself", async () => {
+    const model = looking();
+    serve("rendered", { model, tools });
+    const first = tab("rendered", { watched: false });
+    for (const text of ["One", "Two"]) await first.sendMessage({ text });
+    const messages = toUIMessages(await log.history("rendered")).toSpliced(1, 1);
+    await asks(tab("rendered", { watched: false, messages }), model, messages);
+  });
+
+  it("does not let an approval pass with a changed call", async () => {
+    serve("changed", { model: inTurn([call("refund", { sum: 900 })]), tools: { refund: tool({ inputSchema, needsApproval: true, execute: () => "sent" }) } });
+    const chat = tab("changed");
+    await chat.sendMessage({ text: "Hi" });
+    chat.messages = chat.messages.with(1, { ...chat.lastMessage, parts: [{ ...lastCall(chat), input: { sum: 90 } }] });
+    await chat.addToolApprovalResponse({ id: lastCall(chat).approval.id, approved: true });
+    await chat.sendMessage();
+    assert.match(String(chat.error), /an approval cannot be sent together with changes/);
+    assert.deepEqual(await runsOf("changed"), ["waiting"]);
   });
 });
 
@@ -457,7 +556,7 @@ describe("a call that waits for the page", () => {
     await chat.addToolApprovalResponse({ id: lastCall(chat).approval.id, approved: true });
     await shows(chat, "Pay|output-available", "error");
     const reloaded = tab("retry");
-    await shows(reloaded, "Pay|output-available");
+    await shows(reloaded, "Pay|output-available", "error");
     await reloaded.sendMessage();
     await shows(chat, "Pay|output-available,paid");
     assert.equal(paid.length, 1);

@@ -4,6 +4,7 @@ import { readBranch, readThread } from "../history.js";
 import { pause, unlessAborted } from "../pause.js";
 import { tail } from "../tail.js";
 import { Chunks, earlierChunks } from "./chunks.js";
+import { Given, addChunk } from "./edits.js";
 import { cancel, replyOf, send } from "./request.js";
 import { toUIMessages } from "./ui-messages.js";
 
@@ -33,12 +34,12 @@ export class Conversation {
   version = 0;
   /** Resolves when the run that the user has stopped has ended. @type {Promise<void>} */
   stopped = Promise.resolve();
-  /** What a watcher wants the next `resume` to stream. @type {Reply | undefined} */
+  /** What a watcher wants the next `resume` to stream, or to fail with. @type {{ reply: Reply | Error, given: Given } | undefined} */
   joining;
-  /** The ids of questions that have reached the log, even if no history has them. @type {Set<string>} */
-  delivered = new Set();
-  /** The questions at the end of the last request. @type {any[]} */
-  #questions = [];
+  /** The questions that are on their way to the log. @type {Set<any>} */
+  unsent = new Set();
+  /** What a chat has got while it was not watched. */
+  #unwatched = new Given();
 
   /**
    * @param {import("../client.js").Client} log
@@ -49,29 +50,57 @@ export class Conversation {
     this.threadId = log._tenant.inCluster(chatId);
   }
 
-  /** The questions that have not reached the log. They stay on the page, so that the user can send them again. */
-  get unsent() {
-    return this.#questions.filter(({ id }) => !this.delivered.has(id));
+  /** What each chat of this conversation has got. */
+  get #given() {
+    return this.watchers.size > 0 ? [...this.watchers].map(({ given }) => given) : [this.#unwatched];
   }
 
   /** @param {any} request of the SDK */
   send({ messages: [...messages], abortSignal, ...request }) {
     abortSignal?.throwIfAborted();
-    const questions = messages.slice(messages.findLastIndex((/** @type {any} */ { role }) => role !== "user") + 1);
-    this.#questions = questions;
-    const begun = Promise.all([this.#sending, this.stopped]).then(async () => {
-      const reply = await send(this.#log, { ...request, messages }, this.delivered);
-      for (const { id } of questions) this.delivered.add(id);
+    const last = messages.at(-1);
+    const { given, edits } = this.#sender(messages);
+    const edit = this.#editOf(edits);
+    const undo = given.reset(messages);
+    const questions = messages.filter((/** @type {any} */ { id, role }) => role === "user" && edits.added.has(id));
+    for (const question of questions) this.unsent.add(question);
+    const begun = Promise.all([this.#sending, this.stopped]).then(() => send(this.#log, { ...request, messages, edit })).then((reply) => {
+      if (!reply.runId) undo();
       return reply;
+    }, (error) => {
+      undo(last?.role === "user" ? last.id : undefined); // a refused question stays on the page, and a refused edit brings back what followed it
+      throw error;
+    }).finally(() => {
+      for (const question of questions) this.unsent.delete(question);
     });
     this.#sending = begun.catch(() => {});
-    return this.#request(begun, abortSignal, { earlier: [...this.requests] });
+    return this.#request(begun, abortSignal, { given, earlier: [...this.requests] });
+  }
+
+  /**
+   * sender finds the chat that has sent these messages. A request does not name it, and several can share a transport.
+   * @param {any[]} messages
+   */
+  #sender(messages) {
+    return this.#given.map((given) => ({ given, edits: given.editsIn(messages) })).sort((a, b) => a.edits.size - b.edits.size)[0];
+  }
+
+  /** @param {import("./edits.js").Edits} edits */
+  #editOf(edits) {
+    const isWatched = this.watchers.size > 0;
+    const isLoading = [...this.watchers].some(({ hasLoaded }) => !hasLoaded);
+    return (/** @type {any[]} */ logged) => {
+      if (!isWatched) edits.compare(logged);
+      if (isLoading && logged.length > 0) edits.dropInitial();
+      return edits.apply(logged);
+    };
   }
 
   /** @param {AbortSignal | undefined} signal */
   resume(signal) {
     signal?.throwIfAborted();
-    const { joining } = this;
+    const { reply: joining, given = this.#given[0] } = this.joining ?? {};
+    if (joining instanceof Error) throw joining;
     this.#resumes++;
     const begun = this.stopped.then(async () => {
       if (joining) return joining;
@@ -80,18 +109,19 @@ export class Conversation {
       if (!run || run.ended) return undefined;
       return replyOf(run.runId, toUIMessages(await readBranch(this.#log._nodes, thread, { at: Math.min(run.tail, 1) })));
     });
-    return this.#request(begun, signal, { replays: true, isShown: joining !== undefined });
+    return this.#request(begun, signal, { given, replays: true, isShown: joining !== undefined });
   }
 
   /**
    * @param {Promise<Reply | undefined>} begun
    * @param {AbortSignal | undefined} signal
    * @param {object} options
+   * @param {Given} options.given of the chat that reads the answer
    * @param {Request[]} [options.earlier] they must end first. Their answers would also hide an error of this request
    * @param {boolean} [options.replays] whether the chat builds the answer from its start
    * @param {boolean} [options.isShown] whether the chat has the history before the answer
    */
-  async #request(begun, signal, { earlier = [], replays = false, isShown = false }) {
+  async #request(begun, signal, { given, earlier = [], replays = false, isShown = false }) {
     const request = this.#open(begun);
     const { over } = request;
     const unlessOver = (/** @type {Promise<any>} */ promise) => unlessAborted(promise, over.signal);
@@ -105,7 +135,7 @@ export class Conversation {
         request.streams = true;
         this.version++;
         const first = replays ? [...earlierChunks(reply.parts)] : earlier.length > 0 && reply.parts.length === 0 ? showsWork : [];
-        return streamOf(this.#chunks(reply, first, over.signal), over);
+        return streamOf(this.#chunks(reply, first, given, over.signal), over);
       }
     } catch (error) {
       if (over.signal.aborted) begun.catch((failure) => [...this.watchers][0]?.onError(failure)); // the SDK no longer listens
@@ -177,17 +207,27 @@ export class Conversation {
   /**
    * @param {Reply} reply
    * @param {any[]} first the chunks before those of the run
+   * @param {Given} given
    * @param {AbortSignal} signal
    * @returns {AsyncGenerator<any, void, void>}
    */
-  async *#chunks({ runId, messageId, parts }, first, signal) {
+  async *#chunks({ runId, messageId, parts }, first, given, signal) {
+    if (runId) given.streaming(messageId);
     yield { type: "start", messageId };
     if (!runId) return yield { type: "finish", finishReason: "interrupted" }; // or `sendAutomaticallyWhen` would send it again
     const chunks = new Chunks(parts);
+    const answer = { id: messageId, role: "assistant", parts: parts.map((part) => ({ ...part })) };
     for await (const { offset, event } of tail(this.#log._nodes, runId, { signal })) {
-      if (offset === 0) yield* first;
-      yield* chunks.of(event);
+      if (offset === 0) {
+        given.streaming(messageId, true);
+        yield* first;
+      }
+      for (const chunk of chunks.of(event)) {
+        addChunk(answer.parts, chunk);
+        yield chunk;
+      }
     }
+    if (!signal.aborted) given.streamed(answer);
   }
 }
 

@@ -15,7 +15,8 @@ import { asSent } from "../history.js";
  * @property {unknown} [input] of an interrupt: the input after the tool's schema has changed it
  * @property {unknown} [inputSchemaInput] of an interrupt: what the model has sent, if the call has the changed input
  * @property {string} [id] of a data part
- * @property {unknown} [metadata] of a user's message
+ * @property {string} [answer] the id of the UI message, if a page has sent this part of an answer
+ * @property {unknown} [metadata] of the UI message
  */
 
 /** @param {Mark} mark */

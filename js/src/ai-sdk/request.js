@@ -3,15 +3,19 @@ import { digest } from "../digest.js";
 import { hasCode } from "../error.js";
 import { readBranch, readThread } from "../history.js";
 import { runPath } from "../nodes.js";
-import { resultEvent } from "../steps/events.js";
 import { tail } from "../tail.js";
-import { outputMetadata } from "./marks.js";
-import { answerId, fromUIMessage, sameCall, toUIMessages } from "./ui-messages.js";
+import { fromQuestion, resultOf } from "./from-ui.js";
+import { Rewrite } from "./rewrite.js";
+import { answerId, sameCall } from "./ui-messages.js";
 
 /**
  * @typedef {import("../client.js").Client} Client
  * @typedef {import("../history.js").Branch} Branch
- * @typedef {{ chatId: string, messages: any[], body?: object }} ChatRequest
+ * @typedef {Object} ChatRequest
+ * @property {string} chatId
+ * @property {any[]} messages
+ * @property {object} [body]
+ * @property {(logged: any[]) => any[]} edit makes the page's edits in a conversation
  * @typedef {Object} Reply the answer that a request of a chat streams
  * @property {string} messageId
  * @property {any[]} parts what earlier runs have added to it
@@ -22,16 +26,15 @@ import { answerId, fromUIMessage, sameCall, toUIMessages } from "./ui-messages.j
  * send creates the run for the last messages of a chat.
  * @param {Client} log
  * @param {ChatRequest} request
- * @param {Set<string>} delivered the ids of questions that have reached the log
  * @returns {Promise<Reply>}
  */
-export async function send(log, request, delivered) {
+export async function send(log, request) {
   const last = request.messages.at(-1);
   if (!last) throw new TypeError("the chat has no message to send");
   if (last.role === "assistant") return sendDecisions(log, request);
   for (let retries = 3; ; retries--) {
     try {
-      return { runId: await sendQuestion(log, request, delivered), messageId: answerId(last.id), parts: [] };
+      return { runId: await sendQuestion(log, request), messageId: answerId(last.id), parts: [] };
     } catch (error) {
       if (retries === 0 || !hasCode(error, "interrupt_not_pending")) throw error; // another tab was faster
     }
@@ -60,13 +63,13 @@ async function ask(log, { chatId, body }, input, options) {
 }
 
 /**
- * sendQuestion returns the run that answers the last message. A new question joins the queue of the thread.
+ * sendQuestion returns the run that answers the last message. A new question joins the queue of the thread. If the
+ * branch has the question already, the user has edited it or wants another answer.
  * @param {Client} log
  * @param {ChatRequest} request
- * @param {Set<string>} delivered
  * @returns {Promise<string>}
  */
-async function sendQuestion(log, request, delivered) {
+async function sendQuestion(log, request) {
   const { chatId, messages } = request;
   const last = messages.at(-1);
   const [thread, canQueue] = await Promise.all([readThread(log._nodes, log._tenant.inCluster(chatId)), log._level.hasClaims()]);
@@ -74,15 +77,18 @@ async function sendQuestion(log, request, delivered) {
   const waiting = queued.find((run) => run.messages.some(({ id }) => id === last.id));
   if (waiting) {
     const logged = waiting.messages.find(({ id }) => id === last.id);
-    if (JSON.stringify(logged?.content) === JSON.stringify(fromUIMessage(last).content)) return waiting.runId;
+    if (JSON.stringify(logged?.content) === JSON.stringify(fromQuestion(last).content)) return waiting.runId;
     await cancel(log, waiting.runId); // the user has edited the question before its turn
-    return sendQuestion(log, request, delivered);
+    return sendQuestion(log, request);
   }
   const branch = await readBranch(log._nodes, thread);
-  const known = new Set([...delivered, ...[branch, ...queued].flatMap((holder) => holder.messages.map(({ id }) => id))]);
-  const input = { messages: newMessages(messages, known).map(fromUIMessage), resume: resumeOf(branch, []) };
+  const rewrite = new Rewrite(log._nodes, thread, branch);
+  const waits = new Set(queued.flatMap((run) => run.messages.map(({ id }) => id)));
+  const edited = request.edit(rewrite.logged).filter(({ id }) => !waits.has(id));
+  const at = edited.findIndex(({ id }) => id === last.id);
+  const { messages: added, place } = await rewrite.to([...(at < 0 ? edited : edited.slice(0, at)), last]);
   const appended = canQueue ? { onBusy: /** @type {const} */ ("enqueue") } : { parentRunId: branch.runIds.at(-1) };
-  return ask(log, request, input, (await replacing(log, branch, last.id)) ?? appended);
+  return ask(log, request, { messages: added, resume: resumeOf(branch, []) }, place ?? appended);
 }
 
 /**
@@ -96,7 +102,20 @@ async function sendDecisions(log, request) {
   const reply = { messageId: answer.id, parts: answer.parts };
   const thread = await readThread(log._nodes, log._tenant.inCluster(request.chatId));
   const [run] = thread.runs;
-  const input = run?.ended && (await continuation(log, run, await readBranch(log._nodes, thread), answer));
+  if (run && !run.ended) return reply;
+  const branch = await readBranch(log._nodes, thread);
+  const rewrite = new Rewrite(log._nodes, thread, branch);
+  const edited = request.edit(rewrite.logged);
+  const continues = rewrite.logged.at(-1)?.id === answer.id;
+  const input = continues ? await continuation(log, run, branch, rewrite.logged.at(-1), answer) : undefined;
+  const isEdited = edited.length !== rewrite.logged.length || edited.some((message, i) => message !== rewrite.logged[i]);
+  if (isEdited && edited.at(-1)?.id === answer.id && (input || !continues)) {
+    if (input?.resume?.some(({ payload }) => payload?.approved)) {
+      throw new TypeError("chatTransport: an approval cannot be sent together with changes of setMessages. Undo the changes, or reload the chat");
+    }
+    const { messages, place } = await rewrite.to([...edited.slice(0, -1), answer]);
+    return { ...reply, runId: await ask(log, request, { messages, resume: resumeOf(branch, answer.parts) }, place ?? {}) };
+  }
   if (!input) return reply;
   try {
     const { runId: parentRunId } = run;
@@ -108,38 +127,13 @@ async function sendDecisions(log, request) {
 }
 
 /**
- * newMessages returns the question, and the questions directly before it that have not reached the log.
- * @param {any[]} messages
- * @param {Set<string>} known
- */
-function newMessages(messages, known) {
-  return messages.slice(messages.slice(0, -1).findLastIndex(({ id, role }) => role !== "user" || known.has(id)) + 1);
-}
-
-/**
- * replacing returns nothing for a new question. If the branch has the question already, the user has edited it or wants
- * another answer. The new run then takes the place of the run that has asked it.
- * @param {Client} log
- * @param {Branch} branch
- * @param {string} questionId
- */
-async function replacing(log, { messages, runIds }, questionId) {
-  if (!messages.some(({ id }) => id === questionId)) return undefined;
-  for (let i = runIds.length - 1; i >= 0; i--) {
-    const started = await eventAt(log, runIds[i], 0);
-    if (!started?.input?.messages?.some((/** @type {any} */ { id }) => id === questionId)) continue;
-    return i > 0 ? { parentRunId: runIds[i - 1] } : { newBranch: true };
-  }
-  return undefined;
-}
-
-/**
- * @param {Client} log
+ * @param {import("../nodes.js").Nodes} nodes
  * @param {string} runId
  * @param {number} offset
+ * @param {import("../history.js").Init} [init]
  */
-async function eventAt(log, runId, offset) {
-  const { events } = await log._nodes.json(runPath(runId, `/events?from=${offset}&limit=1&consistency=linearizable`));
+export async function eventAt(nodes, runId, offset, init) {
+  const { events } = await nodes.json(runPath(runId, `/events?from=${offset}&limit=1&consistency=linearizable`), init);
   return events[0]?.event;
 }
 
@@ -162,20 +156,19 @@ function resumeOf({ interrupts }, parts) {
  * @param {Client} log
  * @param {import("../../index.js").RunInfo} run the last one of the branch
  * @param {Branch} branch
+ * @param {any} logged the answer in the log
  * @param {any} answer of the page
  */
-async function continuation(log, run, branch, answer) {
-  const logged = toUIMessages(branch).at(-1);
-  if (logged?.id !== answer.id) return undefined;
+async function continuation(log, run, branch, logged, answer) {
   const resume = resumeOf(branch, answer.parts);
   const messages = logged.parts.flatMap((/** @type {any} */ part) => {
     const output = part.state === "input-available" && sameCall(answer.parts, part);
-    return output?.state === "output-available" || output?.state === "output-error" ? [toolMessage(part.toolCallId, output)] : [];
+    return output?.state === "output-available" || output?.state === "output-error" ? resultOf({ ...output, toolCallId: part.toolCallId }) : [];
   });
   if (messages.length > 0 || resume?.some(({ status }) => status === "resolved")) return { messages, resume };
   if (!endsWithResults(logged) || !endsWithResults(answer) || callsOf(answer).length !== callsOf(logged).length) return undefined;
   // If the model had nothing more to say, `sendAutomaticallyWhen` would ask it again for ever.
-  const isComplete = run.status === "completed" && (await eventAt(log, run.runId, run.tail - 1)).metadata?.finishReason !== "tool-calls";
+  const isComplete = run.status === "completed" && (await eventAt(log._nodes, run.runId, run.tail - 1)).metadata?.finishReason !== "tool-calls";
   return isComplete ? undefined : { messages, resume };
 }
 
@@ -190,15 +183,6 @@ function endsWithResults({ parts }) {
   const used = parts.slice(0, parts.findLastIndex(({ type }) => type !== "step-start") + 1); // a withdrawal leaves an empty step
   const calls = callsOf({ parts: used.slice(used.findLastIndex(({ type }) => type === "step-start") + 1) });
   return calls.length > 0 && calls.every(({ state }) => state.startsWith("output"));
-}
-
-/**
- * @param {string} toolCallId
- * @param {any} part
- */
-function toolMessage(toolCallId, { state, output, errorText }) {
-  const result = state === "output-error" ? resultEvent(toolCallId, errorText, { failed: true }) : resultEvent(toolCallId, output, outputMetadata(output));
-  return { id: result.messageId, role: "tool", toolCallId, content: result.content, metadata: result.metadata };
 }
 
 /**

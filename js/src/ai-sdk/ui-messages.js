@@ -1,5 +1,5 @@
-// AG-UI messages as UI messages of the AI SDK, and a user's UI message as an AG-UI message.
-import { findCall, markOf, marked, parsed, resultState } from "./marks.js";
+// AG-UI messages as UI messages of the AI SDK.
+import { findCall, markOf, parsed, resultState } from "./marks.js";
 
 /**
  * @typedef {import("../../index.js").History} History
@@ -22,23 +22,35 @@ export const beginsStep = (step, id, isCall) => step.id !== id || (id === undefi
  * @param {History | History["messages"]} history
  * @returns {any[]}
  */
-export function toUIMessages(history) {
+export const toUIMessages = (history) => [...sourcedMessages(history).keys()];
+
+/**
+ * sourcedMessages returns each UI message with the messages of the log that it is made of.
+ * @param {History | History["messages"]} history
+ * @returns {Map<any, any[]>}
+ */
+export function sourcedMessages(history) {
   const { messages, interrupts = [] } = Array.isArray(history) ? { messages: history, interrupts: [] } : history;
   const calls = new Calls(messages, interrupts);
   /** @type {any[]} */
   const converted = [];
+  /** The answer that has made each call. */
+  const callers = new Map();
   for (const message of messages) {
     const { id, role, content } = message;
+    const { answer, metadata } = markOf(message);
     if (role === "user" || role === "system" || role === "developer") {
-      converted.push({ id, role: role === "user" ? role : "system", metadata: markOf(message).metadata, parts: questionParts(content) });
-      continue;
+      converted.push({ id, role: role === "user" ? role : "system", metadata, parts: questionParts(content), sources: [] });
     }
     for (const { from, part } of answerParts(message, calls)) {
-      if (converted.at(-1)?.role !== "assistant") converted.push({ id: answerId(converted.at(-1)?.id), role: "assistant", steps: [] });
+      const last = converted.at(-1);
+      if (last?.role !== "assistant" || (answer ?? last.id) !== last.id) converted.push({ id: answer ?? answerId(last?.id), role: "assistant", metadata, steps: [], sources: [] });
       add(converted.at(-1).steps, markOf(from), part);
+      if (part.toolCallId !== undefined) callers.set(part.toolCallId, converted.at(-1));
     }
+    (callers.get(message.toolCallId) ?? converted.at(-1))?.sources.push(message);
   }
-  return converted.map(({ steps, ...message }, i) => defined(steps ? { ...message, parts: joined(steps, i === converted.length - 1) } : message));
+  return new Map(converted.map(({ steps, sources, ...message }, i) => [defined(steps ? { ...message, parts: joined(steps, i === converted.length - 1) } : message), sources]));
 }
 
 /**
@@ -49,22 +61,6 @@ export function toUIMessages(history) {
 export function passedOver(history) {
   const answered = new Set(history.messages.map(({ toolCallId }) => toolCallId));
   return toUIMessages(history).flatMap(({ parts }) => parts).filter(({ state, toolCallId }) => state === "output-denied" && !answered.has(toolCallId)).map(({ toolCallId }) => toolCallId);
-}
-
-/**
- * fromUIMessage returns a user's message for the input of a run.
- * @param {any} message
- */
-export function fromUIMessage({ id, role, parts, metadata }) {
-  const content = parts.flatMap((/** @type {any} */ part) => {
-    if (part.type === "text") return [{ type: "text", text: part.text }];
-    if (part.type !== "file") return [];
-    const [prefix] = /^data:[^,]*;base64,/.exec(part.url) ?? [""];
-    const source = { type: prefix ? "data" : "url", value: part.url.slice(prefix.length), mimeType: part.mediaType };
-    return [{ type: /^(image|audio|video)\//.exec(part.mediaType)?.[1] ?? "document", source, metadata: part.filename && { filename: part.filename } }];
-  });
-  const isText = content.length === 1 && content[0].type === "text";
-  return { id, role, content: isText ? content[0].text : content, metadata: metadata === undefined ? undefined : marked({ metadata }) };
 }
 
 /** @param {any} content */

@@ -1,7 +1,8 @@
 import { readBranch, readThread } from "../history.js";
 import { runPath } from "../nodes.js";
 import { follow } from "../tail.js";
-import { replyOf } from "./request.js";
+import { Given } from "./edits.js";
+import { eventAt, replyOf } from "./request.js";
 import { sameCall, toUIMessages } from "./ui-messages.js";
 
 /**
@@ -26,6 +27,11 @@ export class Watcher {
   #loadWaits = false;
   /** The runs that the chat has streamed, or that had ended before it was watched. @type {Set<string>} */
   streamed = new Set();
+  given = new Given();
+  /** Whether the chat has got the history. */
+  hasLoaded = false;
+  /** The ids of the questions in the queue. @type {string[]} */
+  #queued = [];
 
   /**
    * @param {import("../client.js").Client} log
@@ -82,12 +88,24 @@ export class Watcher {
       if (isFirst && run?.ended) this.streamed.add(run.runId);
       const [request] = conversation.requests;
       const update = await (request ? this.#around(request, thread) : this.#whole(thread));
+      const failure = isFirst && !request ? await this.#failureOf(run) : undefined;
       if (this.#stop.signal.aborted) return thread.cursor;
       if (conversation.version !== version) continue;
       this.#report(thread);
       update?.();
+      if (failure) this.#join(failure);
       return thread.cursor;
     }
+  }
+
+  /**
+   * failureOf returns the error that a page has got if it was there when a run failed.
+   * @param {import("../../index.js").RunInfo | undefined} run
+   */
+  async #failureOf(run) {
+    if (run?.status !== "failed" && run?.status !== "lost") return undefined;
+    const last = await eventAt(this.#nodes, run.runId, run.tail - 1, this.#init);
+    return last?.type === "RUN_ERROR" ? new Error(last.message) : undefined;
   }
 
   /**
@@ -144,19 +162,29 @@ export class Watcher {
     if (runIds === this.#reported) return;
     this.#reported = runIds;
     const questions = queued.flatMap((run) => questionsOf(run).map(({ id }) => ({ messageId: id, runId: this.#tenant.inProgram(run.runId) })));
-    for (const { messageId } of questions) this.#conversation.delivered.add(messageId);
+    this.#queued = questions.map(({ messageId }) => messageId);
     this.#onQueue?.(questions);
   }
 
-  /** @param {(shown: any[]) => any[]} change */
+  /**
+   * show sets the messages of the chat. What the page has done with `setMessages` stays.
+   * @param {(shown: any[]) => any[]} change
+   */
   #show(change) {
-    if (this.#chat.setMessages) this.#chat.setMessages(change);
-    else this.#chat.messages = change(this.#chat.messages);
+    const withEdits = (/** @type {any[]} */ shown) => {
+      const [edits, logged] = [this.given.editsIn(shown), change(shown)];
+      for (const id of this.#queued) edits.removed.delete(id); // only a cancel takes it out of the queue
+      if (!this.hasLoaded && logged.length > 0) edits.dropInitial();
+      this.hasLoaded = true;
+      return this.given.show(logged, edits);
+    };
+    if (this.#chat.setMessages) this.#chat.setMessages(withEdits);
+    else this.#chat.messages = withEdits(this.#chat.messages);
   }
 
-  /** @param {Reply} reply */
+  /** @param {Reply | Error} reply */
   #join(reply) {
-    this.#conversation.joining = reply;
+    this.#conversation.joining = { reply, given: this.given };
     Promise.resolve(this.#chat.resumeStream()).catch(this.onError);
     this.#conversation.joining = undefined;
   }

@@ -1,0 +1,174 @@
+// What a page has done to its messages with `setMessages`. A page can also be behind the log, because other tabs write to
+// the same thread. So its messages are compared with those that it was given, and not with the log.
+import { asSent } from "../history.js";
+
+/**
+ * @typedef {{ id: string, role: string, parts: any[] }} Message
+ * @typedef {{ content: string, calls: Array<{ id: string, input?: string, output?: string }> }} Gist what a model reads of a message
+ */
+
+/** Given has the messages that a page has got from the log, or has sent to it. */
+export class Given {
+  /** In the order of the page. An answer has no gist while it streams, or if its stream has broken off. @type {Map<string, Gist | undefined>} */
+  #gists = new Map();
+
+  /** @param {Message[]} shown */
+  editsIn(shown) {
+    const edits = new Edits(shown);
+    const ids = new Set(shown.map(({ id }) => id));
+    for (const id of this.#gists.keys()) if (!ids.has(id)) edits.removed.add(id);
+    for (const message of shown) {
+      const gist = this.#gists.get(message.id);
+      if (gist && differs(gist, gistOf(message))) edits.changed.add(message.id);
+      if (!this.#gists.has(message.id) && message.parts.some(({ type }) => type !== "step-start")) edits.added.add(message.id);
+    }
+    const order = [...this.#gists.keys()].filter((id) => ids.has(id));
+    edits.reordered = [...ids].filter((id) => this.#gists.has(id)).some((id, i) => id !== order[i]);
+    return edits;
+  }
+
+  /**
+   * show returns the messages of the log with the edits of the page, which the next request will send.
+   * @param {Message[]} logged it can have messages of `shown`, too
+   * @param {Edits} edits
+   */
+  show(logged, edits) {
+    const own = new Set(edits.shown);
+    const given = logged.filter((message) => !(own.has(message) && edits.added.has(message.id)));
+    const before = this.#gists;
+    this.#gists = new Map(given.map((message) => [message.id, own.has(message) ? before.get(message.id) : gistOf(message)]));
+    for (const id of edits.removed) if (!this.#gists.has(id)) this.#gists.set(id, undefined);
+    return edits.apply(given);
+  }
+
+  /**
+   * reset says that these messages have no edits. It returns a function that takes this back.
+   * @param {Message[]} messages
+   * @returns {(lastId?: string) => void} the messages after `lastId` do not count as removed any more
+   */
+  reset(messages) {
+    const before = this.#gists;
+    const isOpen = (/** @type {Message} */ { id, role, parts }) => role === "assistant" && (before.has(id) ? !before.get(id) : parts.length === 0);
+    const sent = new Map(messages.map((message) => [message.id, isOpen(message) ? undefined : gistOf(message)]));
+    this.#gists = new Map(sent);
+    return (lastId) => {
+      const now = this.#gists;
+      const ids = [...before.keys()];
+      const kept = lastId !== undefined && before.has(lastId) ? ids.slice(0, ids.indexOf(lastId) + 1) : ids;
+      this.#gists = new Map(kept.map((id) => [id, id === lastId || now.get(id) !== sent.get(id) ? now.get(id) : before.get(id)]));
+      for (const [id, gist] of now) if (!sent.has(id) && !this.#gists.has(id)) this.#gists.set(id, gist);
+    };
+  }
+
+  /**
+   * streaming says that the SDK writes an answer.
+   * @param {string} id
+   * @param {boolean} [isShown] whether the page has it for certain
+   */
+  streaming(id, isShown) {
+    if (isShown || this.#gists.has(id)) this.#gists.set(id, undefined);
+  }
+
+  /** @param {Message} answer as the SDK has got it */
+  streamed(answer) {
+    if (this.#gists.has(answer.id)) this.#gists.set(answer.id, gistOf(answer));
+  }
+}
+
+/** Edits are the differences between the messages of a page and those that it was given. The sets have ids. */
+export class Edits {
+  /** @type {Set<string>} */
+  removed = new Set();
+  /** @type {Set<string>} */
+  changed = new Set();
+  /** @type {Set<string>} */
+  added = new Set();
+  reordered = false;
+
+  /** @param {Message[]} shown the messages of the page */
+  constructor(shown) {
+    this.shown = shown;
+  }
+
+  get size() {
+    return this.removed.size + this.changed.size + this.added.size;
+  }
+
+  /** dropInitial is for a thread that has begun. Its history replaces the initial messages of a page, but not new questions. */
+  dropInitial() {
+    for (const { id } of this.shown.slice(0, this.shown.findLastIndex(({ role }) => role !== "user") + 1)) this.added.delete(id);
+  }
+
+  /**
+   * compare finds the edits in messages that the page has loaded by itself, for example with `toUIMessages` on a server.
+   * Only the last of them can be out of date.
+   * @param {Message[]} logged
+   */
+  compare(logged) {
+    const places = logged.flatMap(({ id }, i) => (this.added.has(id) ? [i] : []));
+    if (places.length !== logged.filter(({ id }) => this.shown.some((own) => own.id === id)).length) return; // it has got others from runlog
+    for (const message of logged.slice(places[0], places.at(-1) ?? 0)) {
+      const own = this.shown.find(({ id }) => id === message.id);
+      if (!own) this.removed.add(message.id);
+      else if (differs(gistOf(message), gistOf(own))) this.changed.add(message.id);
+    }
+  }
+
+  /**
+   * apply returns a conversation with these edits. A message that stays as it is keeps its object. New messages at the end of
+   * the page follow those of other tabs.
+   * @param {Message[]} logged
+   */
+  apply(logged) {
+    const own = new Map(this.shown.map((message) => [message.id, message]));
+    let result = logged.filter(({ id }) => !this.removed.has(id)).map((message) => (this.changed.has(message.id) && own.get(message.id)) || message);
+    const ids = new Set(result.map(({ id }) => id));
+    if (this.reordered) {
+      const inOrder = [...own.keys()].flatMap((id) => result.find((message) => message.id === id) ?? []);
+      result = result.map((message) => (own.has(message.id) && inOrder.shift()) || message);
+    }
+    /** The added messages before each message of the log. @type {Map<string, Message[]>} */
+    const before = new Map();
+    const added = [];
+    for (const message of this.shown) {
+      if (ids.has(message.id)) before.set(message.id, added.splice(0));
+      else if (this.added.has(message.id)) added.push(message);
+    }
+    return [...result.flatMap((message) => [...(before.get(message.id) ?? []), message]), ...added];
+  }
+}
+
+/**
+ * addChunk builds as much of an answer as its gist needs.
+ * @param {any[]} parts
+ * @param {any} chunk
+ */
+export function addChunk(parts, chunk) {
+  const { type, id, toolCallId } = chunk;
+  if (type === "start-step") parts.push({ type: "step-start" });
+  if (type === "reset-step") parts.length = parts.findLastIndex((part) => part.type === "step-start") + 1;
+  if (type === "text-start") parts.push({ type: "text", id, text: "" });
+  if (type === "text-delta") parts.findLast((part) => part.type === "text" && part.id === id).text += chunk.delta;
+  if (type === "file" || type === "tool-input-available") parts.push({ ...chunk });
+  if (type === "tool-output-available") Object.assign(parts.findLast((part) => part.toolCallId === toolCallId) ?? {}, { output: chunk.output });
+}
+
+/**
+ * @param {Message} message
+ * @returns {Gist}
+ */
+const gistOf = ({ role, parts }) => ({
+  content: JSON.stringify([role, ...parts.flatMap(({ type, text, url }) => (type === "text" && text) || (type === "file" && url) || [])]),
+  calls: parts.filter(({ toolCallId }) => toolCallId !== undefined).map(({ toolCallId, input, output }) => ({ id: asSent(toolCallId), input: JSON.stringify(input), output: JSON.stringify(output) })),
+});
+
+/**
+ * differs reports an edit. An approval and the output of a page's tool are none.
+ * @param {Gist} given
+ * @param {Gist} own
+ */
+function differs(given, own) {
+  const isKept = (/** @type {Gist["calls"][number]} */ { id, input, output }) =>
+    own.calls.some((call) => call.id === id && (input ?? call.input) === call.input && (output ?? call.output) === call.output);
+  return given.content !== own.content || !given.calls.every(isKept);
+}

@@ -1,0 +1,63 @@
+// UI messages of the AI SDK as AG-UI messages, for the input of a run.
+import { resultEvent } from "../steps/events.js";
+import { marked, outputMetadata } from "./marks.js";
+
+/**
+ * fromUIMessage returns the messages from which `toUIMessages` builds this one again.
+ * @param {any} message
+ * @returns {any[]}
+ */
+export const fromUIMessage = (message) => (message.role === "assistant" ? fromAnswer(message) : [fromQuestion(message)]);
+
+/** @param {any} message of a user, or a system message */
+export function fromQuestion({ id, role, parts, metadata }) {
+  const content = parts.flatMap((/** @type {any} */ part) => {
+    if (part.type === "text") return [{ type: "text", text: part.text }];
+    if (part.type !== "file") return [];
+    const [prefix] = /^data:[^,]*;base64,/.exec(part.url) ?? [""];
+    const source = { type: prefix ? "data" : "url", value: part.url.slice(prefix.length), mimeType: part.mediaType };
+    return [{ type: /^(image|audio|video)\//.exec(part.mediaType)?.[1] ?? "document", source, metadata: part.filename && { filename: part.filename } }];
+  });
+  const isText = role === "system" || (content.length === 1 && content[0].type === "text");
+  return { id, role, content: isText ? content.map((/** @type {any} */ { text }) => text).join("") : content, metadata: metadata === undefined ? undefined : marked({ metadata }) };
+}
+
+/** @param {{ id: string, parts: any[], metadata?: unknown }} answer */
+function fromAnswer({ id: answer, parts, metadata }) {
+  let steps = 0;
+  return parts.flatMap((part, index) => {
+    const { type, text, providerMetadata, citations, toolCallId } = part;
+    if (type === "step-start") steps++;
+    if (type === "step-start" || part.state === "input-streaming") return [];
+    const id = `${answer}-${index}`, place = { step: `${answer}-${steps}`, index };
+    const message = { id, role: "assistant", metadata: marked({ ...place, answer, metadata, providerMetadata, citations }) };
+    if (type === "text") return [{ ...message, content: text }];
+    if (type === "reasoning") return [{ ...message, role: "reasoning", content: text }];
+    if (toolCallId === undefined) return [{ ...message, role: "activity", activityType: type, content: part }];
+    return [{ ...message, toolCalls: [callOf(part, place)] }, ...resultOf(part)];
+  });
+}
+
+/**
+ * @param {any} part
+ * @param {import("./marks.js").Mark} place
+ */
+function callOf({ type, toolCallId: id, toolName: name = type.slice("tool-".length), input, callProviderMetadata, providerExecuted, title, toolMetadata }, place) {
+  const mark = { ...place, providerMetadata: callProviderMetadata, providerExecuted, dynamic: type === "dynamic-tool" || undefined, title, toolMetadata };
+  return { id, type: "function", function: { name, arguments: JSON.stringify(input ?? {}) }, metadata: marked(mark) };
+}
+
+/**
+ * resultOf returns the tool message for the part of a call, if it has an outcome. A call that nobody has approved is denied.
+ * @param {any} part
+ * @returns {any[]}
+ */
+export function resultOf({ toolCallId, state, output, errorText, approval, resultProviderMetadata: providerMetadata }) {
+  const message = (/** @type {unknown} */ value, /** @type {Record<string, unknown> | undefined} */ outcome) => {
+    const { messageId: id, content, metadata } = resultEvent(toolCallId, value, providerMetadata ? { ...outcome, ...marked({ providerMetadata }) } : outcome);
+    return [{ id, role: "tool", toolCallId, content, metadata }];
+  };
+  if (state === "output-available") return message(output, outputMetadata(output));
+  if (state === "output-error") return message(errorText, { failed: true });
+  return state === "output-denied" || (approval && !approval.approved) ? message({ status: "denied", reason: approval?.reason }, { denied: true }) : [];
+}

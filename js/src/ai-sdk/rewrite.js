@@ -1,0 +1,80 @@
+// The log never changes. So a conversation that a page has changed becomes a new branch.
+import { readBranch } from "../history.js";
+import { markOf, marked } from "./marks.js";
+import { fromUIMessage, resultOf } from "./from-ui.js";
+import { sourcedMessages } from "./ui-messages.js";
+
+/**
+ * @typedef {import("../history.js").Branch} Branch
+ * @typedef {{ parentRunId: string } | { newBranch: true }} Place
+ */
+
+/** Rewrite turns the newest branch of a thread into the conversation that a page wants. */
+export class Rewrite {
+  #nodes;
+  #thread;
+  #runIds;
+  /** The messages of the log for each UI message. @type {Map<any, any[]>} */
+  #sources;
+
+  /**
+   * @param {import("../nodes.js").Nodes} nodes
+   * @param {import("../history.js").Thread} thread
+   * @param {Branch} branch
+   */
+  constructor(nodes, thread, branch) {
+    this.#nodes = nodes;
+    this.#thread = thread;
+    this.#runIds = branch.runIds;
+    this.#sources = sourcedMessages(branch);
+    /** The branch as UI messages. */
+    this.logged = [...this.#sources.keys()];
+  }
+
+  /**
+   * to returns the input of the run that has this conversation. The run has no `place` if it only adds to the branch.
+   * @param {any[]} wanted UI messages. Those that stay are the objects of `logged`
+   * @returns {Promise<{ messages: any[], place?: Place }>}
+   */
+  async to(wanted) {
+    const at = this.logged.findIndex((message, i) => message !== wanted[i]);
+    if (at < 0) return { messages: wanted.slice(this.logged.length).flatMap(fromUIMessage) };
+    const kept = wanted.slice(0, at).flatMap((message) => this.#sources.get(message) ?? []);
+    const { place, ids } = await this.#lastRunWithin(kept);
+    return { place, messages: [...kept.filter(({ id }) => !ids.has(id)), ...wanted.slice(at).flatMap((message) => this.#copy(message))] };
+  }
+
+  /**
+   * lastRunWithin finds the newest run whose history has only these messages. Usually it is the last but one.
+   * @param {any[]} kept
+   */
+  async #lastRunWithin(kept) {
+    const texts = new Set(kept.map((message) => JSON.stringify(message)));
+    /** @type {{ place: Place, ids: Set<string> }} */
+    let found = { place: { newBranch: true }, ids: new Set() };
+    for (let low = 0, high = this.#runIds.length - 2, i = high; low <= high; i = (low + high) >> 1) {
+      const { messages } = await readBranch(this.#nodes, this.#thread, { runId: this.#runIds[i] });
+      if (messages.every((message) => texts.has(JSON.stringify(message)))) {
+        found = { place: { parentRunId: this.#runIds[i] }, ids: new Set(messages.map(({ id }) => id)) };
+        low = i + 1;
+      } else {
+        high = i - 1;
+      }
+    }
+    return found;
+  }
+
+  /**
+   * copy returns a message for the new branch. An answer keeps its id without its question, and its denials without their interrupts.
+   * @param {any} message
+   */
+  #copy(message) {
+    const sources = this.#sources.get(message);
+    if (!sources || message.role !== "assistant") return sources ?? fromUIMessage(message);
+    const denied = message.parts.filter((/** @type {any} */ { toolCallId, approval }) => approval && !approval.approved && !sources.some((source) => source.toolCallId === toolCallId));
+    return [
+      ...sources.map((source) => (source.role === "tool" ? source : { ...source, metadata: { ...source.metadata, ...marked({ ...markOf(source), answer: message.id }) } })),
+      ...denied.flatMap(resultOf),
+    ];
+  }
+}
