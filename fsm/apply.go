@@ -45,12 +45,16 @@ func (m *Machine) Apply(l *raft.Log) any {
 	m.applying = false
 	m.appliedAt = time.Now() // only for views: see clocksNow
 	cut := m.active.WantsCut()
-	m.mu.Unlock()
-
+	// The lessor learns of a change before a reader can see it. Otherwise a claim could miss a run that was shown as ready.
 	m.applied.set(l.Index)
-	m.watches.wake(tx.touched, tx.touchedThreads, tx.announced)
 	if len(tx.leaseViews) > 0 && m.onLease != nil {
 		m.onLease(l.Term, tx.leaseViews)
+	}
+	m.mu.Unlock()
+
+	m.watches.wake(tx.touched, tx.touchedThreads, tx.announced)
+	if len(tx.leaseViews) > 0 && m.afterLease != nil {
+		m.afterLease(l.Term, tx.leaseViews)
 	}
 	if cut {
 		m.flusher.hurry()

@@ -163,6 +163,22 @@ func TestReadyRunsAreTheSameEverywhere(t *testing.T) {
 	})
 }
 
+// A client that has read a run as ready must get it with its next claim.
+func TestLessorLearnsBeforeReaders(t *testing.T) {
+	t.Parallel()
+	m, told := open(t, ""), 0
+	m.OnLease(func(uint64, []event.LeaseView) {
+		if told++; m.mu.TryRLock() {
+			m.mu.RUnlock()
+			t.Error("a reader can see a change that the lessor does not know yet")
+		}
+	})
+	m.do(t, event.RaiseLevel{Level: event.LevelClaims}, event.CreateRun{Run: "r", Thread: "t", Started: ptr(ev(t, started))})
+	if told != 1 {
+		t.Errorf("the lessor was told %d times", told)
+	}
+}
+
 // Heads from before claims do not say who wrote the first event.
 func TestRunsFromBeforeClaims(t *testing.T) {
 	t.Parallel()

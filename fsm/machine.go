@@ -96,11 +96,11 @@ type Machine struct {
 	ArchiveReader
 	LocalCopies
 
-	cfg     Config
-	metrics *metrics
-	watches watches
-	flusher flusher
-	onLease func(term uint64, changed []event.LeaseView) // set before the first entry, or nil
+	cfg                 Config
+	metrics             *metrics
+	watches             watches
+	flusher             flusher
+	onLease, afterLease func(term uint64, changed []event.LeaseView) // set before the first entry, or nil
 
 	opened  uint64 // the applied index that Open found
 	applied waitIndex
@@ -233,6 +233,10 @@ func (m *Machine) Retention() event.Retention { return m.meta().Retention.Retent
 
 // OnLease sets a function that gets the changes that the lessor needs: each change of a lease or a lock, and of the
 // tail or end of a run that the lessor watches. term is the term of the leader that made the entry. The function is
-// called on Raft's FSM goroutine after the entry was applied, and must not block. It must be set before the first
-// entry.
+// called on Raft's FSM goroutine, before readers can see the entry. It must neither block nor read the state. It must be
+// set before the first entry.
 func (m *Machine) OnLease(f func(term uint64, changed []event.LeaseView)) { m.onLease = f }
+
+// AfterLease sets a function that gets the same changes as that of [Machine.OnLease], when readers can see them. If it
+// blocks, only Apply waits.
+func (m *Machine) AfterLease(f func(term uint64, changed []event.LeaseView)) { m.afterLease = f }

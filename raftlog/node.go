@@ -138,11 +138,9 @@ func Open(cfg Config) (n *Node, err error) {
 		return n, err
 	}
 	changes, ends := newChanges(), &endReport{metrics: n.metrics, logger: n.logger}
-	err = n.startRaft(func(term uint64, views []leaseView) {
-		ends.applied(term, views)
-		changes.applied(views)
-	})
-	if err != nil {
+	n.state.OnLease(func(_ uint64, views []leaseView) { changes.applied(views) })
+	n.state.AfterLease(ends.applied)
+	if err = n.startRaft(); err != nil {
 		return n, err
 	}
 	loops := n.makeParts(changes, ends)
@@ -179,9 +177,8 @@ func (n *Node) openFiles() (err error) {
 	return err
 }
 
-// startRaft decides how to continue with the data on disk, bootstraps a new node, and starts Raft. onLease is for
-// [State.OnLease].
-func (n *Node) startRaft(onLease func(uint64, []leaseView)) error {
+// startRaft decides how to continue with the data on disk, bootstraps a new node, and starts Raft.
+func (n *Node) startRaft() error {
 	rc := n.cfg.raftConfig()
 	how, err := n.examine()
 	if err != nil {
@@ -191,7 +188,6 @@ func (n *Node) startRaft(onLease func(uint64, []leaseView)) error {
 	if err := n.bootstrap(rc); err != nil {
 		return err
 	}
-	n.state.OnLease(onLease)
 	// Raft does not give a snapshot to the machine if the state already includes it.
 	if err := n.configured.restored(n.snapshots); err != nil {
 		return err

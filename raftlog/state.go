@@ -46,9 +46,11 @@ type State interface {
 	// that claims can get, and locks. Runs that cannot be read are returned as errors and do not affect the others.
 	Leases() (views []event.LeaseView, unreadable []error)
 	// OnLease sets a function that gets every change of them, and the term of the entry with the change. It is called
-	// on Raft's goroutine after the change was applied. OnLease is called once, before the first entry. f must not
-	// block.
+	// on Raft's goroutine before readers can see the change. OnLease is called once, before the first entry. f must
+	// neither block nor read the state.
 	OnLease(f func(term uint64, changed []event.LeaseView))
+	// AfterLease is like OnLease, but f is called when readers can see the change, and it may block.
+	AfterLease(f func(term uint64, changed []event.LeaseView))
 	// ClosingBytes returns how many bytes are written if the run ends with that status.
 	ClosingBytes(ctx context.Context, run event.RunID, status event.Status) (uint64, error)
 	// Overdue returns commands that end expired plain streams, and commands that purge runs after their retention
