@@ -51,7 +51,12 @@ func (RevokeKey) Kind() Kind { return KindRevokeKey }
 func (ForgetKeys) Kind() Kind { return KindForgetKeys }
 
 // Kind returns the command's number.
-func (*OwnedSubscribe) Kind() Kind { return KindOwnedSubscribe }
+func (c *OwnedSubscribe) Kind() Kind {
+	if c.Config.Ready != nil {
+		return KindOwnedSubscribeReady
+	}
+	return KindOwnedSubscribe
+}
 
 func (c *CreateKey) encode(dst []byte) []byte {
 	dst = encoding.AppendBytes(dst, c.ID)

@@ -10,6 +10,7 @@ const (
 	ChangeAcquired        ChangeKind = "acquired"
 	ChangeLapsed          ChangeKind = "lapsed"
 	ChangeReleased        ChangeKind = "released"
+	ChangeSleeping        ChangeKind = "sleeping" // its host has released it until a time, a message or the end of a call
 	ChangeCancelRequested ChangeKind = "cancelRequested"
 	ChangeWaiting         ChangeKind = "waiting" // ended with an interrupt
 	ChangeEnded           ChangeKind = "ended"   // ended otherwise

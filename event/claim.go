@@ -63,7 +63,10 @@ type ClaimRuns struct {
 }
 
 // ClaimResult is the answer to [ClaimRuns].
-type ClaimResult struct{ Runs []Claimed }
+type ClaimResult struct {
+	Runs []Claimed
+	Now  Time // the log's time
+}
 
 // Claimed returns the runs that a claim has got.
 func (r Result) Claimed() []Claimed {
@@ -83,10 +86,13 @@ type Claimed struct {
 	TakeoverMs int64     `json:"takeoverMs"`
 	// Takeovers is the number of deaths that count against the run.
 	Takeovers int `json:"takeovers"`
+	// CallerRunID is set if another run waits for the result of this one.
+	CallerRunID RunID `json:"callerRunId,omitempty"`
+	Limit       Limit `json:"limit,omitzero"`
 }
 
-// StartRun is the lessor's verdict that the start time of a run has come. Apply refuses it (StaleVerdict) if the log's
-// time is earlier.
+// StartRun is the lessor's verdict that the time has come for which a run waits. Apply refuses it (StaleVerdict) if the
+// log's time is earlier.
 type StartRun struct{ Run RunID }
 
 // Kind returns the command's number.
@@ -98,7 +104,8 @@ func (StartRun) Kind() Kind { return KindStartRun }
 // Offer is what the lessor must know about a run that claims can get.
 type Offer struct {
 	Thread ThreadID
-	// Order is higher for runs that were created later. It is 0 if no claim can get the run.
+	// Order is higher for runs that were created later, but a run comes after those that it has called. No two runs have the
+	// same. It is 0 if no claim can get the run.
 	Order uint64
 	// Since is the time of the run's last change.
 	Since Time

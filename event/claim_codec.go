@@ -40,7 +40,8 @@ func (c *CreateRun) appendWaiting(dst []byte) []byte {
 	dst = encoding.AppendBytes(dst, c.Agent)
 	dst = encoding.AppendFlag(encoding.AppendFlag(dst, c.Enqueue), c.Interrupt)
 	dst = binary.AppendVarint(dst, int64(c.StartAt))
-	return binary.AppendVarint(encoding.AppendBytes(dst, c.Limit.Key), int64(c.Limit.Max))
+	dst = binary.AppendVarint(encoding.AppendBytes(dst, c.Limit.Key), int64(c.Limit.Max))
+	return binary.AppendUvarint(encoding.AppendBytes(dst, c.Caller), uint64(c.CallerEpoch))
 }
 
 func decodeCreateWaitingRun(w *wire) Command {
@@ -48,6 +49,7 @@ func decodeCreateWaitingRun(w *wire) Command {
 	c.RetainMs = w.optionalMs()
 	c.Agent, c.Enqueue, c.Interrupt = AgentName(w.Text()), w.Flag(), w.Flag()
 	c.StartAt, c.Limit = Time(w.Varint()), Limit{Key: w.Text(), Max: int(w.Varint())}
+	c.Caller, c.CallerEpoch = RunID(w.Text()), Epoch(w.Uvarint())
 	return c
 }
 
@@ -57,10 +59,10 @@ func decodeAcquireNamedLease(w *wire) Command {
 	return c
 }
 
-func appendClaimed(dst []byte, runs []Claimed) []byte {
+func appendClaimed(dst []byte, c *ClaimResult) []byte {
 	w := encoding.Writer{B: dst}
-	w.Uvarint(uint64(len(runs)))
-	for _, r := range runs {
+	w.Uvarint(uint64(len(c.Runs)))
+	for _, r := range c.Runs {
 		w.Text(string(r.RunID))
 		w.Text(string(r.ThreadID))
 		w.Text(string(r.Agent))
@@ -68,17 +70,22 @@ func appendClaimed(dst []byte, runs []Claimed) []byte {
 		w.Uvarint(uint64(r.Tail))
 		w.Varint(r.TakeoverMs)
 		w.Varint(int64(r.Takeovers))
+		w.Text(string(r.CallerRunID))
+		w.Text(r.Limit.Key)
+		w.Varint(int64(r.Limit.Max))
 	}
+	w.Varint(int64(c.Now))
 	return w.B
 }
 
-func (w *wire) claimed() []Claimed {
-	runs := make([]Claimed, w.Count(7))
+func (w *wire) claimed() *ClaimResult {
+	runs := make([]Claimed, w.Count(10))
 	for i := range runs {
 		runs[i] = Claimed{
 			RunID: RunID(w.Text()), ThreadID: ThreadID(w.Text()), Agent: AgentName(w.Text()),
 			Epoch: Epoch(w.Uvarint()), Tail: Offset(w.Uvarint()), TakeoverMs: w.Varint(), Takeovers: int(w.Varint()),
+			CallerRunID: RunID(w.Text()), Limit: Limit{Key: w.Text(), Max: int(w.Varint())},
 		}
 	}
-	return runs
+	return &ClaimResult{runs, Time(w.Varint())}
 }

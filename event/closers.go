@@ -10,7 +10,8 @@ const CodeHostLost = "host_lost"
 // last. The result depends only on the arguments. It must stay stable, because a replayed log must give the same bytes.
 //
 // With StatusLost, the terminal event is RUN_ERROR with [CodeHostLost]. With StatusCancelled, it is RUN_FINISHED with
-// outcome cancelled. With StatusFailed, it is RUN_ERROR with [CodeTooManyTakeovers].
+// outcome cancelled. With StatusFailed, it is RUN_ERROR with [CodeTooManyTakeovers]. With StatusCompleted, it is a plain
+// RUN_FINISHED.
 func Closers(p *Progress, run RunID, thread ThreadID, status Status) []Event {
 	c := closers{}
 	if !p.Started {
@@ -25,6 +26,8 @@ func Closers(p *Progress, run RunID, thread ThreadID, status Status) []Event {
 		c.subagents(p)
 		c.add(Header{Type: TypeRunFinished, RunID: run, ThreadID: thread, Outcome: OutcomeCancelled},
 			`"threadId":`, quote(string(thread)), `,"runId":`, quote(string(run)), `,"outcome":{"type":"cancelled"}`)
+	case StatusCompleted:
+		c.add(Header{Type: TypeRunFinished, RunID: run, ThreadID: thread}, `"threadId":`, quote(string(thread)), `,"runId":`, quote(string(run)))
 	case StatusFailed:
 		c.add(Header{Type: TypeRunError},
 			`"message":"Too many hosts in a row died with this run, and it made no progress.","code":"`+CodeTooManyTakeovers+`"`)

@@ -49,6 +49,9 @@ type CreateRun struct {
 	StartAt Time
 	// Limit lets the run wait while too many others have a host. Without a key there is none.
 	Limit Limit
+	// Caller is the run whose host creates this one as its child, with CallerEpoch. The ids must be those of [CallID.Thread].
+	Caller      RunID
+	CallerEpoch Epoch
 }
 
 // IdempotencyKey is a hash of an Idempotency-Key and of the operation that it was used for. Zero means no key.
@@ -75,7 +78,7 @@ func (*Append) Kind() Kind { return KindAppend }
 
 // Kind returns the command's number.
 func (c CreateRun) Kind() Kind {
-	if c.Agent != "" || c.Enqueue || c.Interrupt || c.StartAt != 0 || c.Limit != (Limit{}) {
+	if c.Agent != "" || c.Enqueue || c.Interrupt || c.StartAt != 0 || c.Limit != (Limit{}) || c.Caller != "" {
 		return KindCreateWaitingRun
 	}
 	if c.RetainMs != nil {

@@ -44,12 +44,12 @@ const MaxClosingAtOnce = 4 << 10
 // cancelCost is the additional cost of a cancel. It can end the run, and give the next one its turn.
 func cancelCost(int, func() Command) int { return MaxClosingAtOnce + costFixed }
 
-// interruptCost is the additional cost of a creation that cancels the queue of its thread.
+// interruptCost is the additional cost of a creation that wakes a run, changes its caller, or cancels the queue of its thread.
 func interruptCost(_ int, decode func() Command) int {
 	if c, _ := decode().(CreateRun); c.Interrupt {
 		return MaxClosingAtOnce + MaxQueuedRuns*costFixed
 	}
-	return 0
+	return costFixed
 }
 
 // claimCost is the additional cost of a claim, which writes the head of each run.

@@ -29,18 +29,20 @@ const (
 // WaitReason is what a run without a host waits for.
 type WaitReason string
 
-// The reasons, in the order in which a run passes them.
+// The reasons.
 const (
-	WaitThread WaitReason = "thread" // older runs of its thread are open
-	WaitTime   WaitReason = "time"   // its start time has not come
-	WaitLimit  WaitReason = "limit"  // its limit is reached
-	WaitHost   WaitReason = "host"   // it is ready, and a claim can get it
+	WaitThread  WaitReason = "thread"  // older runs of its thread are open
+	WaitTime    WaitReason = "time"    // its start time has not come, or it sleeps
+	WaitMessage WaitReason = "message" // it waits for a queued run of its thread
+	WaitCalls   WaitReason = "calls"   // it waits for runs that it has called
+	WaitLimit   WaitReason = "limit"   // its limit is reached
+	WaitHost    WaitReason = "host"    // it is ready, and a claim can get it
 )
 
 // Wait says why a run has no host. Its JSON is part of the API.
 type Wait struct {
 	For   WaitReason `json:"for"`
-	Until Time       `json:"until,omitempty"` // only with WaitTime
+	Until Time       `json:"until,omitempty"` // when the wait ends at the latest
 }
 
 // Turn is the place of a run in the queue of its thread. The numbers are stored.
@@ -50,7 +52,7 @@ type Turn uint8
 const (
 	TurnCome    Turn = 0 // the run has had its turn, or was never queued
 	TurnQueued  Turn = 1 // it waits for older runs
-	TurnSkipped Turn = 2 // it was cancelled before its turn
+	TurnSkipped Turn = 2 // it was cancelled before its turn, or another run has taken its messages
 )
 
 // Dispatch is what the cluster keeps about a run to decide which host gets it, and when. Most runs have the zero value,
@@ -59,9 +61,16 @@ type Dispatch struct {
 	Agent   AgentName
 	Limit   Limit // without a key: none
 	StartAt Time
-	// Sleeps says that StartAt has not come.
-	Sleeps bool
-	Turn   Turn
+	// Await is set while the run waits for its start time, or after a [ReleaseToWait].
+	Await Await
+	Place Place
+	Turn  Turn
+	// TakenBy is the run whose inbox has taken the messages of this one.
+	TakenBy RunID
+	// Caller is the run that has called this one, or that has called the run whose question this one answers.
+	Caller RunID
+	// NewestChild is the order of creation of the last run that this one has called, or 0.
+	NewestChild uint64
 	// NewestAsker is set while the run is queued. It is the stream id of the newest run whose question was open when this
 	// run was created.
 	NewestAsker [16]byte
@@ -85,8 +94,25 @@ func (d *Dispatch) OrZero() Dispatch {
 // Limited reports whether the run has a limit.
 func (d *Dispatch) Limited() bool { return d != nil && d.Limit.Key != "" }
 
-// Deferred reports whether the run waits for its thread or for a time.
-func (d *Dispatch) Deferred() bool { return d != nil && (d.Turn == TurnQueued || d.Sleeps) }
+// Deferred reports whether the run waits for its thread, or for what Await names.
+func (d *Dispatch) Deferred() bool { return d != nil && (d.Turn == TurnQueued || d.Await != Await{}) }
+
+// PlaceWith returns how a run counts in its limit, if its lease is held or has expired. An expired lease always has a place,
+// because the next host needs one.
+func (d *Dispatch) PlaceWith(lease LeaseState) Place {
+	if lease != LeaseStateHeld {
+		return PlaceTaken
+	}
+	return d.Place
+}
+
+// AwaitStart returns what a run with its turn waits for at that time.
+func (d *Dispatch) AwaitStart(now Time) Await {
+	if d.StartAt > now {
+		return Await{Until: d.StartAt}
+	}
+	return Await{}
+}
 
 // Unheard reports whether the run is queued or was skipped. Then its messages are in no history.
 func (d *Dispatch) Unheard() bool { return d != nil && d.Turn != TurnCome }
@@ -99,7 +125,7 @@ func (d *Dispatch) Wait() Wait {
 	case d.Turn == TurnQueued:
 		return Wait{For: WaitThread}
 	}
-	return Wait{For: WaitTime, Until: d.StartAt}
+	return d.Await.Wait()
 }
 
 // QueuedRun is a run that waits for its thread, with the messages of its input. Its JSON is part of the API.

@@ -74,6 +74,11 @@ const (
 	// CreateRun and AcquireLease have a further kind, which is used if they say which hosts get the run, or when.
 	KindCreateWaitingRun  Kind = 92
 	KindAcquireNamedLease Kind = 93
+	KindReleaseToWait     Kind = 94
+	KindSetPlace          Kind = 95
+	// Subscribe and OwnedSubscribe have a further kind, which is used for a subscription to ready runs.
+	KindSubscribeReady      Kind = 96
+	KindOwnedSubscribeReady Kind = 97
 )
 
 // kind describes a kind of command, except how to apply it. To add a command, add its number above, its row here, its
@@ -160,6 +165,11 @@ var kinds = [...]kind{
 	KindStartRun:          {name: "StartRun", level: LevelClaims, decode: decodeStartRun},
 	KindCreateWaitingRun:  {name: "CreateWaitingRun", level: LevelClaims, decode: decodeCreateWaitingRun, grows: true, cost: interruptCost, repeatable: keyedCreation},
 	KindAcquireNamedLease: {name: "AcquireNamedLease", level: LevelClaims, decode: decodeAcquireNamedLease, repeatable: keyedLease},
+	KindReleaseToWait:     {name: "ReleaseToWait", level: LevelClaims, decode: decodeReleaseToWait, cost: cancelCost, repeatable: always},
+	KindSetPlace:          {name: "SetPlace", level: LevelClaims, decode: decodeSetPlace},
+
+	KindSubscribeReady:      {name: "SubscribeReady", level: LevelClaims, decode: decodeSubscribe, grows: true, cost: wakingCost, repeatable: keyedSubscription},
+	KindOwnedSubscribeReady: {name: "OwnedSubscribeReady", level: LevelClaims, decode: decodeOwnedSubscribe, grows: true, cost: wakingCost, repeatable: keyedSubscription},
 }
 
 // known returns the row of a kind, or nil if this build does not know it.

@@ -46,6 +46,7 @@ type RunQuery struct {
 	ParentRunID     RunID
 	Wait            WaitReason
 	Agent           AgentName
+	Caller          RunID
 	Prefix          string // of the run id
 	Ascending       bool   // oldest first
 	Limit           int    // 0: DefaultRunLimit; at most MaxRunLimit

@@ -68,7 +68,7 @@ func AppendResult(dst []byte, r Result) []byte {
 		dst = encoding.AppendFlag(append(dst, resultSubscription), r.NextWake)
 		dst = encoding.AppendBytes(dst, mustJSON(r.Subscription))
 	case r.Claim != nil:
-		dst = appendClaimed(append(dst, resultClaimed), r.Claim.Runs)
+		dst = appendClaimed(append(dst, resultClaimed), r.Claim)
 	}
 	return dst
 }
@@ -118,7 +118,7 @@ func DecodeResult(b []byte) (Result, error) {
 				}
 			}
 		case resultClaimed:
-			r.Claim = &ClaimResult{w.claimed()}
+			r.Claim = w.claimed()
 		default:
 			w.Fail()
 		}

@@ -100,8 +100,12 @@ type Run struct {
 	Limit   *Limit    `json:"limit,omitempty"`
 	// Wait is set while the run was created for a host to answer, and has none.
 	Wait *Wait `json:"wait,omitempty"`
-	// Skipped says that the run was cancelled before its turn. Its messages are in no history.
-	Skipped bool `json:"skipped,omitempty"`
+	// Skipped says that the run has ended before its turn. It is no part of a history. Either it was cancelled, or TakenBy
+	// is the run that has taken its messages.
+	Skipped bool  `json:"skipped,omitempty"`
+	TakenBy RunID `json:"takenBy,omitempty"`
+	// CallerRunID is the run that has called this one.
+	CallerRunID RunID `json:"callerRunId,omitempty"`
 	// Summary is set only in a list that was requested with summaries.
 	Summary *Summary `json:"summary,omitempty"`
 }

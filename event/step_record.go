@@ -72,6 +72,25 @@ func HasStepRecord(events []Event) bool {
 	})
 }
 
+// recordMember returns a member of a step record's content. It returns nil for other events.
+func recordMember(raw []byte, name string) []byte {
+	if content := member(raw, "event"); scan.IsObject(content) && IsStepRecord(raw) {
+		return member(content, name)
+	}
+	return nil
+}
+
+// member returns the value of the last member with that name, or nil.
+func member(object []byte, want string) (found []byte) {
+	members := scan.Members(object)
+	for name, value, ok := members.Next(); ok; name, value, ok = members.Next() {
+		if string(scan.Text(name)) == want {
+			found = value
+		}
+	}
+	return found
+}
+
 // mayNameStepRecord is a quick test that almost all other events fail: the text has the end of [StepRecordSource], or an
 // escape that can stand for one of its characters.
 func mayNameStepRecord(raw []byte) bool {

@@ -40,12 +40,21 @@ type SubscriptionConfig struct {
 	WakeStream  StreamName
 	LeaseMs     int64
 	Description string
+	// Ready is set for a webhook that watches runs in the place of streams.
+	Ready *ReadyRuns `json:",omitempty"`
+}
+
+// ReadyRuns selects the runs that a claim with the same members would get. Its JSON is part of the API.
+type ReadyRuns struct {
+	Agent  AgentName `json:"agent,omitempty"`
+	Prefix string    `json:"prefix,omitempty"` // of the ids of their threads
 }
 
 // Equal reports whether two configurations are the same.
 func (c *SubscriptionConfig) Equal(o *SubscriptionConfig) bool {
 	same := c.Type == o.Type && c.Pattern == o.Pattern && c.URL == o.URL && c.WakeStream == o.WakeStream &&
-		c.LeaseMs == o.LeaseMs && c.Description == o.Description && len(c.Streams) == len(o.Streams)
+		c.LeaseMs == o.LeaseMs && c.Description == o.Description && len(c.Streams) == len(o.Streams) &&
+		(c.Ready == o.Ready || c.Ready != nil && o.Ready != nil && *c.Ready == *o.Ready)
 	for i := 0; same && i < len(c.Streams); i++ {
 		same = c.Streams[i] == o.Streams[i]
 	}

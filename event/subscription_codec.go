@@ -95,8 +95,14 @@ func decodeNoteWebhook(w *wire) Command {
 	return NoteWebhook{ID: SubscriptionID(w.Text()), Failing: w.Byte() != 0}
 }
 
+// readyMark stands before the type of a subscription to ready runs. The members of [ReadyRuns] are between them.
+const readyMark = "ready"
+
 // AppendSubscriptionConfig appends the encoding of c. This encoding is also stored, so it must stay stable.
 func AppendSubscriptionConfig(dst []byte, c *SubscriptionConfig) []byte {
+	if c.Ready != nil {
+		dst = encoding.AppendBytes(encoding.AppendBytes(encoding.AppendBytes(dst, readyMark), c.Ready.Agent), c.Ready.Prefix)
+	}
 	dst = encoding.AppendBytes(dst, c.Type)
 	dst = encoding.AppendBytes(dst, c.Pattern)
 	dst = appendNames(dst, c.Streams)
@@ -114,8 +120,14 @@ func DecodeSubscriptionConfig(b []byte) (SubscriptionConfig, error) {
 }
 
 func (w *wire) subscriptionConfig() SubscriptionConfig {
+	var ready *ReadyRuns
+	typ := w.Text()
+	if typ == readyMark {
+		ready = &ReadyRuns{Agent: AgentName(w.Text()), Prefix: w.Text()}
+		typ = w.Text()
+	}
 	return SubscriptionConfig{
-		Type: SubscriptionType(w.Text()), Pattern: w.Text(), Streams: w.names(), URL: w.Text(),
+		Ready: ready, Type: SubscriptionType(typ), Pattern: w.Text(), Streams: w.names(), URL: w.Text(),
 		WakeStream: StreamName(w.Text()), LeaseMs: w.Varint(), Description: w.Text(),
 	}
 }

@@ -60,7 +60,12 @@ type NoteWebhook struct {
 }
 
 // Kind returns the command's number.
-func (*Subscribe) Kind() Kind { return KindSubscribe }
+func (c *Subscribe) Kind() Kind {
+	if c.Config.Ready != nil {
+		return KindSubscribeReady
+	}
+	return KindSubscribe
+}
 
 // Kind returns the command's number.
 func (Unsubscribe) Kind() Kind { return KindUnsubscribe }

@@ -58,21 +58,7 @@ func (d Dispatch) AfterEvents(events []Event) Dispatch {
 }
 
 // finishesStep reports whether a step record has the outcome of a step.
-func finishesStep(record []byte) bool {
-	content := member(record, "event")
-	return len(content) > 0 && content[0] == '{' && scan.IsString(member(content, "step"))
-}
-
-// member returns the value of the last member with that name, or nil.
-func member(object []byte, want string) (found []byte) {
-	members := scan.Members(object)
-	for name, value, ok := members.Next(); ok; name, value, ok = members.Next() {
-		if string(scan.Text(name)) == want {
-			found = value
-		}
-	}
-	return found
-}
+func finishesStep(record []byte) bool { return scan.IsString(recordMember(record, "step")) }
 
 func addsContent(e Event) bool {
 	switch e.Header.Type {

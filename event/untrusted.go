@@ -152,6 +152,9 @@ func checkText(e []byte, h *Header, started map[string]bool) error {
 	if slices.ContainsFunc(spellings(e, "role"), instructs) {
 		return errors.New("a system or developer message must be in input.messages")
 	}
+	if slices.ContainsFunc(spellings(e, "name"), func(name spelling) bool { return isText(name.value, TakenEventName) }) {
+		return errors.New("only a host can write " + TakenEventName)
+	}
 	for _, metadata := range spellings(e, "metadata") {
 		if len(spellings(metadata.value, UntrustedKey)) > 0 {
 			return errors.New("metadata must not have " + UntrustedKey)

@@ -8,7 +8,7 @@ import (
 )
 
 // applyAppend decides about one batch. The checks have a fixed order: unknown run, epoch, duplicate, ended, waiting,
-// expected offset, producer gap, grammar. It changes nothing before all checks have passed.
+// expected offset, producer gap, grammar, inbox. It changes nothing before all checks have passed.
 func applyAppend(tx *transaction, position int, b *event.Batch) (event.Result, error) {
 	r, err := findRun(tx, b.Run)
 	switch {
@@ -42,6 +42,13 @@ func applyAppend(tx *transaction, position int, b *event.Batch) (event.Result, e
 		return event.Result{Refusal: refusal}, nil
 	}
 	walk, refusal, err := checkEvents(tx, r, b.Events)
+	if refusal != nil || err != nil {
+		return event.Result{Refusal: refusal}, err
+	}
+	taken, refusal, err := checkTakes(tx, r, b.Events)
+	if refusal == nil && err == nil {
+		err = endTaken(tx, r, taken)
+	}
 	if refusal != nil || err != nil {
 		return event.Result{Refusal: refusal}, err
 	}

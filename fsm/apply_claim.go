@@ -19,13 +19,14 @@ func claimRuns(tx *transaction, c *event.ClaimRuns) (event.Result, error) {
 			return event.Result{}, err
 		}
 		if r != nil {
+			d := r.Dispatch.OrZero()
 			runs = append(runs, event.Claimed{
-				RunID: r.ID, ThreadID: r.Thread, Agent: r.Agent(), Epoch: r.Epoch, Tail: r.Tail,
-				TakeoverMs: stored.OrZero(r.TakeoverMs), Takeovers: r.Dispatch.OrZero().Strikes,
+				RunID: r.ID, ThreadID: r.Thread, Agent: d.Agent, Epoch: r.Epoch, Tail: r.Tail,
+				TakeoverMs: stored.OrZero(r.TakeoverMs), Takeovers: d.Strikes, CallerRunID: d.Caller, Limit: d.Limit,
 			})
 		}
 	}
-	return event.Result{Claim: &event.ClaimResult{Runs: runs}}, nil
+	return event.Result{Claim: &event.ClaimResult{Runs: runs, Now: tx.now}}, nil
 }
 
 // claimRun returns the run with its lease, or nil if the claim does not get it.
@@ -70,7 +71,7 @@ func checkReady(tx *transaction, r *stored.Run, agent event.AgentName) event.Ref
 	return nil
 }
 
-// checkDeferred refuses to work on a run that waits for its thread or for a time.
+// checkDeferred refuses to work on a run that waits for its thread, a time, a message or a call.
 func checkDeferred(r *stored.Run) event.Refusal {
 	if !r.Dispatch.Deferred() {
 		return nil
@@ -78,15 +79,13 @@ func checkDeferred(r *stored.Run) event.Refusal {
 	return &event.NotReady{Wait: new(r.Dispatch.Wait()), Agent: r.Dispatch.Agent}
 }
 
-// startRun ends the wait of a run for its start time.
+// startRun ends the wait of a run whose time has come.
 func startRun(tx *transaction, c *event.StartRun) (event.Result, error) {
 	r, refusal, err := existingRun(tx, c.Run)
-	if refusal != nil || err != nil || r.Ended() || !r.Dispatch.Deferred() || r.Dispatch.Turn != event.TurnCome || r.Dispatch.StartAt > tx.now {
+	if refusal != nil || err != nil || r.Ended() || r.Dispatch.OrZero().Await.Until == 0 || r.Dispatch.Await.Until > tx.now {
 		return refuse(event.ErrStaleVerdict), err
 	}
-	d := *r.Dispatch
-	d.Sleeps = false
-	moveOn(tx, writableRun(tx, r), d)
+	wakeRun(tx, r)
 	return event.Result{}, nil
 }
 
@@ -109,10 +108,10 @@ func announceReady(tx *transaction, r *stored.Run) {
 	}
 }
 
-// passPlaceOn is called after a run has ended or was released. If it had a limit, one more run can fit. All runs that wait
+// passPlaceOn is called after a run has ended, was released, or has yielded its place. If it had a limit, one more run can fit. All runs that wait
 // for this limit are ready now, but only that one is announced, because there can be very many.
 func passPlaceOn(tx *transaction, r *stored.Run) error {
-	if !r.Dispatch.Limited() || r.Dispatch.Deferred() || r.Dispatch.Unheard() {
+	if !r.Dispatch.Limited() || r.Ended() && (r.Dispatch.Deferred() || r.Dispatch.Unheard()) {
 		return nil
 	}
 	fits := tx.state.openRuns.LastFitting(r.Dispatch.Limit.In(r.Thread))
@@ -143,8 +142,6 @@ func noteWriter(tx *transaction, r *stored.Run, first event.Offset, events []eve
 }
 
 func markHosted(tx *transaction, r *stored.Run) {
-	d := r.Dispatch.OrZero()
-	d.Hosted = true
-	r.SetDispatch(d)
+	r.ChangeDispatch(func(d *event.Dispatch) { d.Hosted = true })
 	runChanged(tx, r)
 }

@@ -63,6 +63,9 @@ func holdRun(tx *transaction, r *stored.Run, holder event.HolderID, leaseMs int6
 		r.Acquired = append(append([]stored.Acquisition(nil), keep...), stored.Acquisition{Key: key, Epoch: r.Epoch})
 	}
 	r.WindowMs = nil
+	if r.Dispatch != nil && r.Dispatch.Place != event.PlaceTaken {
+		r.ChangeDispatch(func(d *event.Dispatch) { d.Place = event.PlaceTaken })
+	}
 	r.UpdatedAt = tx.now
 	if r.TakeoverMs == nil {
 		r.TakeoverMs = new(int64)
@@ -120,12 +123,17 @@ func releaseLease(tx *transaction, c *event.ReleaseLease) (event.Result, error) 
 // releaseRun leaves the run to a successor. The takeover window is takeoverMs or, if that is nil, at least a default
 // time. r must be the active overlay's copy.
 func releaseRun(tx *transaction, r *stored.Run, takeoverMs *int64) error {
+	return leaveHost(tx, r, takeoverMs, event.ChangeReleased)
+}
+
+// leaveHost is releaseRun with the change that readers get.
+func leaveHost(tx *transaction, r *stored.Run, takeoverMs *int64, change event.ChangeKind) error {
 	window := max(stored.OrZero(r.TakeoverMs), event.DefaultReleaseWindowMs)
 	if takeoverMs != nil {
 		window = *takeoverMs
 	}
 	r.Lease, r.WindowMs = event.LeaseStateReleased, &window
-	tx.announce(event.ChangeReleased, r)
+	tx.announce(change, r)
 	tx.state.openRuns.Change(r)
 	return passPlaceOn(tx, r)
 }
@@ -177,7 +185,8 @@ func cancelRun(tx *transaction, c *event.CancelRun) (event.Result, error) {
 	return event.Result{Run: r.View()}, nil
 }
 
-// requestCancel cancels an open run, and returns it. A run that waits has no host to ask, so it ends at once.
+// requestCancel cancels an open run and its children, and returns it. A run that waits has no host to ask, so it ends at
+// once.
 func requestCancel(tx *transaction, r *stored.Run, withinMs int64) (*stored.Run, error) {
 	if r.CancelRequested {
 		return r, nil
@@ -194,11 +203,16 @@ func requestCancel(tx *transaction, r *stored.Run, withinMs int64) (*stored.Run,
 	}
 	tx.announce(event.ChangeCancelRequested, r)
 	tx.touch(watchedHolder(r.Holder))
-	if tx.level < event.LevelClaims || !r.Waits() {
-		return r, nil
+	if tx.level >= event.LevelClaims && r.Waits() {
+		if _, err := endByCluster(tx, r, event.StatusCancelled, event.MaxClosingAtOnce); err != nil {
+			return nil, err
+		}
 	}
-	_, err := endByCluster(tx, r, event.StatusCancelled, event.MaxClosingAtOnce)
-	return r, err
+	if r.Dispatch.Deferred() && !r.Ended() { // it has too much to close, so the lessor ends it
+		r.ChangeDispatch(func(d *event.Dispatch) { d.Await = event.Await{} })
+		leaseChanged(tx, r, false)
+	}
+	return r, cancelChildren(tx, r, withinMs)
 }
 
 // enforceCancel ends a run whose holder did not follow a cancel. Events that were written after the verdict do not stop

@@ -2,6 +2,7 @@ package fsm
 
 import (
 	"bytes"
+	"cmp"
 	"slices"
 
 	"github.com/runlog/runlog/event"
@@ -25,7 +26,7 @@ func planRun(tx *transaction, r *stored.Run, c *event.CreateRun, events []event.
 	if tx.level < event.LevelClaims || c.Holder != "" || len(events) != 1 {
 		return nil
 	}
-	d := event.Dispatch{Agent: c.Agent, Limit: c.Limit, StartAt: c.StartAt, Sleeps: c.StartAt > tx.now}
+	d := event.Dispatch{Agent: c.Agent, Limit: c.Limit, StartAt: c.StartAt, Caller: c.Caller}
 	if err := inheritDispatch(tx, &d, r.Thread, events[0].Header.Dialogue); err != nil {
 		return err
 	}
@@ -40,6 +41,8 @@ func planRun(tx *transaction, r *stored.Run, c *event.CreateRun, events []event.
 				d.NewestAsker = i.AskedBy
 			}
 		}
+	} else {
+		d.Await = d.AwaitStart(tx.now)
 	}
 	r.SetDispatch(d)
 	return nil
@@ -50,7 +53,7 @@ func resumes(e *event.Event, interrupt string) bool {
 	return e.Header.Dialogue != nil && slices.ContainsFunc(e.Header.Dialogue.Answers, func(a event.Answer) bool { return a.InterruptID == interrupt })
 }
 
-// inheritDispatch gives a run that answers a question the agent and the limit of the run that asked, unless it has its own.
+// inheritDispatch gives a run that answers a question the agent, the limit and the caller of the run that asked.
 func inheritDispatch(tx *transaction, d *event.Dispatch, thread event.ThreadID, said *event.Dialogue) error {
 	if said == nil || len(said.Answers) == 0 {
 		return nil
@@ -60,16 +63,15 @@ func inheritDispatch(tx *transaction, d *event.Dispatch, thread event.ThreadID, 
 		return err
 	}
 	asker, err := tx.state.runLookup.findRun(pending[stored.FingerprintOf(said.Answers[0].InterruptID)].AskedBy)
-	if err != nil || asker.Dispatch == nil {
-		return err
+	if err == nil {
+		inheritFrom(d, asker.Dispatch.OrZero())
 	}
-	if d.Agent == "" {
-		d.Agent = asker.Dispatch.Agent
-	}
-	if !d.Limited() {
-		d.Limit = asker.Dispatch.Limit
-	}
-	return nil
+	return err
+}
+
+// inheritFrom adds what the run has not chosen itself.
+func inheritFrom(d *event.Dispatch, from event.Dispatch) {
+	d.Agent, d.Limit, d.Caller = cmp.Or(d.Agent, from.Agent), cmp.Or(d.Limit, from.Limit), cmp.Or(d.Caller, from.Caller)
 }
 
 // pendingInterrupts returns the open questions of a thread by the hash of their ids.
@@ -94,7 +96,7 @@ func interruptThread(tx *transaction, r *stored.Run) error {
 	open := tx.state.openRuns.InThread(r.Thread)
 	for _, o := range slices.Backward(slices.Clone(open[:len(open)-1])) {
 		older, err := tx.state.runLookup.findRun(o.SID)
-		if err == nil {
+		if err == nil && !older.Ended() {
 			_, err = requestCancel(tx, older, event.DefaultCancelWithinMs)
 		}
 		if err != nil {
@@ -111,21 +113,22 @@ func passTurnOn(tx *transaction, thread event.ThreadID) error {
 		return nil
 	}
 	r, err := tx.state.runLookup.findRun(open[0].SID)
-	if err == nil {
-		err = dismissQuestions(tx, r)
-	}
 	if err != nil {
 		return err
 	}
 	d := *r.Dispatch
-	d.Turn, d.NewestAsker, d.Sleeps = event.TurnCome, stored.StreamID{}, d.StartAt > tx.now
+	if err := dismissQuestions(tx, r, &d); err != nil {
+		return err
+	}
+	d.Turn, d.NewestAsker, d.Await = event.TurnCome, stored.StreamID{}, d.AwaitStart(tx.now)
 	moveOn(tx, writableRun(tx, r), d)
 	return nil
 }
 
 // dismissQuestions cancels the questions that were asked, or have opened again, since a queued run was created. The user has
-// said something else instead. No event has these answers, so they stay if the run fails.
-func dismissQuestions(tx *transaction, r *stored.Run) error {
+// said something else instead. No event has these answers, so they stay if the run fails. If a child has asked, its
+// call goes on in this run: d gets the caller.
+func dismissQuestions(tx *transaction, r *stored.Run, d *event.Dispatch) error {
 	pending, err := pendingInterrupts(tx, r.Thread)
 	if err != nil || len(pending) == 0 {
 		return err
@@ -147,6 +150,9 @@ func dismissQuestions(tx *transaction, r *stored.Run) error {
 		if bytes.Compare(i.AskedBy[:], r.Dispatch.NewestAsker[:]) > 0 || asker.EndedAt > r.StartedAt {
 			i.Status, i.Answerer = event.InterruptCancelled, r.ID
 			setInterrupt(tx, t, r.Thread, all, i)
+			if from := asker.Dispatch.OrZero(); from.Caller != "" {
+				inheritFrom(d, from)
+			}
 		}
 	}
 	return nil

@@ -58,13 +58,15 @@ func createNewRun(tx *transaction, position int, c *event.CreateRun) (event.Resu
 	if len(c.Metadata) > event.MaxMetadataBytes {
 		return refuse(&event.TooLarge{What: "metadata bytes", Limit: event.MaxMetadataBytes}), nil
 	}
+	caller, refusal, err := checkCall(tx, c)
+	if refusal != nil || err != nil {
+		return event.Result{Refusal: refusal}, err
+	}
 	r := newRun(tx, position, c.Run, c.Thread, c.Parent, c.Grammar != event.GrammarLenient)
 	var events []event.Event
 	var walk *event.Walk
 	if c.Started != nil {
 		events = []event.Event{*c.Started}
-		var refusal event.Refusal
-		var err error
 		if walk, refusal, err = checkEvents(tx, r, events); refusal != nil || err != nil {
 			return event.Result{Refusal: refusal}, err
 		}
@@ -93,12 +95,15 @@ func createNewRun(tx *transaction, position int, c *event.CreateRun) (event.Resu
 	if c.Kind() == event.KindCreateWaitingRun && checkReady(tx, r, r.Agent()) == nil {
 		tx.announce(event.ChangeReady, r)
 	}
-	if c.Interrupt {
-		if err := interruptThread(tx, r); err != nil {
-			return event.Result{}, err
-		}
+	switch {
+	case c.Interrupt:
+		err = interruptThread(tx, r)
+	case c.Enqueue:
+		err = queueChanged(tx, r.Thread)
+	case caller != nil:
+		err = noteCall(tx, caller, r)
 	}
-	return event.Result{Created: true, Run: r.View()}, nil
+	return event.Result{Created: true, Run: r.View()}, err
 }
 
 // patchRun merges a JSON merge patch (RFC 7396) into the run's metadata, changes how long it is kept, or both.

@@ -99,6 +99,10 @@ func applyCommand(tx *transaction, position int, c event.Command) (event.Result,
 		return claimRuns(tx, c)
 	case event.StartRun:
 		return startRun(tx, &c)
+	case *event.ReleaseToWait:
+		return releaseToWait(tx, c)
+	case event.SetPlace:
+		return setPlace(tx, &c)
 
 	case event.AcquireLock:
 		return acquireLock(tx, &c), nil

@@ -89,6 +89,7 @@ type Machine struct {
 	StreamReader
 	SubscriptionReader
 	LeaseReader
+	WaitReader
 	AccessReader
 	ProjectionReader
 	Finder
@@ -144,6 +145,7 @@ func newMachine(cfg Config) *Machine {
 	m.StreamReader = StreamReader{s, &m.watches}
 	m.SubscriptionReader = SubscriptionReader{s, &m.watches}
 	m.LeaseReader = LeaseReader{s, &m.watches}
+	m.WaitReader = WaitReader{s, &m.watches}
 	m.AccessReader = AccessReader{s.accessKeys}
 	m.ProjectionReader = ProjectionReader{s, &checkpoints{every: cfg.CheckpointBytes, tasks: todo, log: cfg.Logger, left: m.metrics.checkpoints}}
 	m.Finder = newFinder(s, &m.applied, cfg.ScanTime)

@@ -22,7 +22,7 @@ func leaseView(r *stored.Run) event.LeaseView {
 	case r.Dispatch.Unheard():
 		v.TakeoverMs = nil // there is nothing to decide before its turn
 	case r.Offered():
-		v.Offer = event.Offer{Thread: r.Thread, Order: r.SID.Order(), Since: r.UpdatedAt, Key: r.LeaseKey(), Dispatch: r.Dispatch}
+		v.Offer = event.Offer{Thread: r.Thread, Order: r.ClaimOrder(), Since: r.UpdatedAt, Key: r.LeaseKey(), Dispatch: r.Dispatch}
 	}
 	return v
 }

@@ -85,6 +85,7 @@ func matches(r *stored.Run, q *event.RunQuery) bool {
 		!strings.HasPrefix(string(r.ID), q.Prefix),
 		!stored.MatchesLease(r.Lease, q.Lease),
 		q.Agent != "" && r.Agent() != q.Agent,
+		q.Caller != "" && r.Dispatch.OrZero().Caller != q.Caller,
 		q.Wait != "" && !r.Waits(),
 		q.ExpiresWithinMs != nil:
 		return false

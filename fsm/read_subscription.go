@@ -38,6 +38,18 @@ func (rd *SubscriptionReader) WokenWebhooks() []event.Subscription {
 	return woken
 }
 
+// ReadyWebhooks returns the subscriptions to ready runs.
+func (rd *SubscriptionReader) ReadyWebhooks() (all []event.Subscription) {
+	rd.state.mu.RLock()
+	defer rd.state.mu.RUnlock()
+	for _, s := range rd.state.subs.List {
+		if s.Config.Ready != nil {
+			all = append(all, *s.View())
+		}
+	}
+	return all
+}
+
 // SigningKeys returns the cluster's keys for subscriptions. Before the first subscription, ok is false.
 func (rd *SubscriptionReader) SigningKeys() (keys event.SigningKeys, ok bool) {
 	rd.state.mu.RLock()

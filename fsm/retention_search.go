@@ -19,7 +19,7 @@ import (
 
 const (
 	// searchAgain is the time after which skipped runs are checked again, because their questions may have been
-	// answered.
+	// answered, or their callers may have ended.
 	searchAgain = 10 * time.Minute
 	// mostSeen is the maximum number of runs or streams that one search checks.
 	mostSeen = 1000

@@ -133,7 +133,7 @@ func diffSpans(tx *transaction, s stored.StreamID, old, now []event.Span) {
 	}
 }
 
-// noteEnd does what follows from a run's end for its thread, for its limit and for the readers of the stream of changes.
+// noteEnd does what follows from a run's end for its thread, its limit, its calls and for the readers of the stream of changes.
 func noteEnd(tx *transaction, r *stored.Run) error {
 	t, err := writableThread(tx, r.Thread)
 	if err != nil {
@@ -151,5 +151,16 @@ func noteEnd(tx *transaction, r *stored.Run) error {
 	if err := passPlaceOn(tx, r); err != nil {
 		return err
 	}
-	return passTurnOn(tx, r.Thread)
+	if r.Status == event.StatusCancelled && !r.CancelRequested { // its host has cancelled it
+		if err := cancelChildren(tx, r, event.DefaultCancelWithinMs); err != nil {
+			return err
+		}
+	}
+	if err := passTurnOn(tx, r.Thread); err != nil {
+		return err
+	}
+	if r.Dispatch.Unheard() {
+		return queueChanged(tx, r.Thread)
+	}
+	return wakeCallers(tx, r)
 }

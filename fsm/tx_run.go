@@ -108,6 +108,9 @@ func dropRun(tx *transaction, r *stored.Run, purged bool) error {
 	tx.effects.WriteString("deleted")
 	tx.effects.Write(r.SID[:])
 	tx.touchRun(r)
+	if err := wakeCallers(tx, r); err != nil {
+		return err
+	}
 	return eraseRun(tx, r, forked)
 }
 

@@ -232,6 +232,7 @@ func watchedLock(name event.LockName) event.RunID     { return "\x00" + event.Ru
 func watchedThread(id event.ThreadID) event.RunID     { return "\x01" + event.RunID(id) }
 func watchedStream(name event.StreamName) event.RunID { return "\x03" + event.RunID(name) }
 func watchedHolder(id event.HolderID) event.RunID     { return "\x05" + event.RunID(id) }
+func watchedWaits(id event.ThreadID) event.RunID      { return "\x06" + event.RunID(id) }
 
 const (
 	watchedChanges       event.RunID = "\x02"

@@ -25,6 +25,8 @@ type Config struct {
 	Leases Leases
 	// Claims give ready runs to hosts. If nil, their routes do not exist.
 	Claims Claims
+	// Waits has the inboxes and calls of runs. If nil, their routes do not exist.
+	Waits Waits
 	// Streams are the plain Durable Streams of this node's state. If nil, the routes of that protocol do not
 	// exist.
 	Streams Streams

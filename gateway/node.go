@@ -15,6 +15,7 @@ import (
 	"github.com/runlog/runlog/gateway/streams"
 	"github.com/runlog/runlog/gateway/tail"
 	"github.com/runlog/runlog/gateway/threads"
+	"github.com/runlog/runlog/gateway/waits"
 )
 
 // Log is the part of the replicated log that the gateway needs. raftlog.Node implements it. All methods can be
@@ -67,6 +68,7 @@ type (
 	Appender       = appends.Appender
 	Leases         = leases.Node
 	Claims         = claims.Node
+	Waits          = waits.Node
 	Streams        = streams.Plain
 	RunStreams     = streams.RunStreams
 	Subscriptions  = streams.Subscriptions

@@ -17,6 +17,7 @@ import (
 	"github.com/runlog/runlog/gateway/streams"
 	"github.com/runlog/runlog/gateway/tail"
 	"github.com/runlog/runlog/gateway/threads"
+	"github.com/runlog/runlog/gateway/waits"
 	"github.com/runlog/runlog/gateway/web"
 )
 
@@ -67,6 +68,9 @@ func resources(cfg *Config, m *metrics, live *flow.Live) ([]resource, error) {
 	}
 	if cfg.Claims != nil {
 		all = append(all, &claims.API{Claims: cfg.Claims, Runs: cfg.Reader, State: state, Log: log, Live: live, Folds: folds, MinLease: cfg.MinLease})
+	}
+	if cfg.Waits != nil {
+		all = append(all, &waits.API{Waits: cfg.Waits, Runs: cfg.Reader, State: state, Log: log, Live: live, Folds: folds})
 	}
 	if cfg.Threads != nil {
 		all = append(all,

@@ -192,7 +192,7 @@ func (b *board) cohortOf(o *offer) *cohort {
 
 // place changes the count of the run's limit, if it has one.
 func (b *board) place(o *offer, by int) {
-	if o.dispatch.Limited() {
+	if o.dispatch.Limited() && o.dispatch.PlaceWith(o.item.state) != event.PlaceYielded {
 		b.limitOf(o).placed += by
 		b.review(o.limitKey())
 	}

@@ -103,6 +103,22 @@ func (cs *Claims) Backlogs() map[event.AgentName]Backlog {
 	return all
 }
 
+// Unserved reports whether a run is ready, and no host that claims it is alive. It takes long if many runs are ready, and their
+// hosts claim longer prefixes.
+func (cs *Claims) Unserved(runs event.ReadyRuns) bool {
+	now := cs.excuses.now()
+	if cs.excuses.coverAll(runs, now) {
+		return false
+	}
+	s := newSearch(cs.board.ready[runs.Agent], []event.Reach{{Threads: runs.Prefix}})
+	for o := s.next(); o != nil; o = s.next() {
+		if e := cs.excuses.ofHosts(o); e == nil || e.until <= now {
+			return true
+		}
+	}
+	return false
+}
+
 func (o *offer) pick() event.Pick {
 	return event.Pick{Run: o.item.id, Epoch: o.item.epoch, Company: int(o.company)}
 }

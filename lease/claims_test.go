@@ -183,7 +183,7 @@ func TestWindowDoesNotCountBehindALimit(t *testing.T) {
 func TestStartTimes(t *testing.T) {
 	t.Parallel()
 	s := newStage()
-	s.offer("r", &event.Dispatch{StartAt: 5000, Sleeps: true})
+	s.offer("r", &event.Dispatch{StartAt: 5000, Await: event.Await{Until: 5000}})
 	s.pass(time.Minute)
 	if next, _ := s.NextStart(); !s.Idle() || next != 5000 || len(s.Starts(4999, 1)) > 0 {
 		t.Fatalf("idle: %v, next start: %d", s.Idle(), next)

@@ -2,6 +2,7 @@ package lease
 
 import (
 	"math"
+	"strings"
 	"time"
 
 	"github.com/runlog/runlog/event"
@@ -130,6 +131,18 @@ func (es *excuses) ofHosts(o *offer) (latest *excuse) {
 		look(audience{agent, o.name[:n], false})
 	}
 	return latest
+}
+
+// coverAll reports whether one host that is alive claims all of these runs.
+func (es *excuses) coverAll(runs event.ReadyRuns, now time.Duration) bool {
+	for n := range len(runs.Prefix) + 1 {
+		for _, p := range es.hosts[audience{runs.Agent, runs.Prefix[:n], false}] {
+			if p.until > now && strings.HasPrefix(event.Tenant(runs.Prefix), p.runs) {
+				return true
+			}
+		}
+	}
+	return false
 }
 
 func (es *excuses) park(o *offer, e *excuse, window time.Duration) {

@@ -107,7 +107,7 @@ func (it *item) judge() (verdict event.Kind, at time.Duration, ok bool) {
 	case it.pending, it.offer != nil && it.offer.parked != nil:
 		return 0, 0, false
 	case it.sleeps():
-		return event.KindStartRun, ms(int64(it.offer.dispatch.StartAt)), true
+		return event.KindStartRun, ms(int64(it.offer.dispatch.Await.Until)), it.offer.dispatch.Await.Until != 0
 	case it.lock:
 		return event.KindLapseLock, it.leaseEnd, held
 	case it.cancel && held:

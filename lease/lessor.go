@@ -23,7 +23,7 @@ type Lessor struct {
 	ahead     time.Duration // time that has passed since Advance and is not counted yet
 	items     map[name]*item
 	queue     queue
-	sleepers  queue // the runs that wait for their start time; their keys are log times
+	sleepers  queue // the runs that wait for a time; their keys are log times
 	undecided int   // verdicts without an answer
 
 	board   *board

@@ -60,7 +60,7 @@ func (l *Lessor) offer(it *item, v *event.LeaseView, company int32) {
 	l.board.add(o)
 }
 
-// sleeps reports whether the run waits for its start time. Its deadline is then on the log's clock.
+// sleeps reports whether the run waits for a time, a message or a call. Its deadline is then on the log's clock.
 func (it *item) sleeps() bool { return it.offer != nil && it.offer.dispatch.Deferred() }
 
 // postpone is called when a run's window seems over. It reports whether the window is not, because a host is or was
@@ -111,7 +111,7 @@ func (l *Lessor) Starts(now event.Time, limit int) (due []event.Command) {
 	return due
 }
 
-// NextStart returns the earliest start time of a run that waits for it.
+// NextStart returns the earliest time for which a run waits.
 func (l *Lessor) NextStart() (event.Time, bool) {
 	if len(l.sleepers) == 0 {
 		return 0, false

@@ -45,6 +45,7 @@ const (
 	fSeq
 	fChunk
 	fTimestamp
+	fValue
 	fieldCount
 )
 
@@ -196,6 +197,8 @@ func rareFieldOf(name []byte) field {
 		return fChunk
 	case "timestamp":
 		return fTimestamp
+	case "value":
+		return fValue
 	}
 	return fieldCount
 }

@@ -66,6 +66,10 @@ func (n *naming) edits(f *fields) []edit {
 		if scan.IsObject(f.get(fInput)) {
 			r.list(scan.Member(f.get(fInput), "messages"), false)
 		}
+	case event.TypeCustom:
+		if list := f.takenMessages(); list != nil {
+			r.list(list, false)
+		}
 	case event.TypeMessagesSnapshot:
 		r.list(f.get(fMessages), true)
 	case event.TypeRunFinished:

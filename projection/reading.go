@@ -66,6 +66,10 @@ func (r *Reading) take(f *fields, offset event.Offset) {
 		for e := t.conv.head; e != nil; e = e.next {
 			r.note(e.msg, at)
 		}
+	case f.typ == event.TypeCustom: // taken messages are new
+		for e, n := t.conv.tail, t.conv.len; n > before; e, n = e.prev, n-1 {
+			r.note(e.msg, at)
+		}
 	case t.conv.len > before:
 		added := t.conv.tail
 		if call, ok := t.conv.calls[string(f.key(fToolCallID))]; ok && f.typ == event.TypeToolCallResult && f.has(fToolCallID) {

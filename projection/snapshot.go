@@ -111,14 +111,17 @@ func activityAuthority(meta []byte) (owned map[string]bool, all, declared bool) 
 	}
 }
 
-// runStarted appends the messages of the run's input that are not in the conversation yet. It ignores envelopes,
-// because they repeat what the log contains.
+// runStarted takes the messages of the run's input.
 func (t *transcriptFold) runStarted(f *fields) {
 	clear(t.streaming)
-	if !scan.IsObject(f.get(fInput)) {
-		return
+	if scan.IsObject(f.get(fInput)) {
+		t.input(scan.Member(f.get(fInput), "messages"))
 	}
-	raw := scan.Member(f.get(fInput), "messages")
+}
+
+// input appends the messages of an input that are not in the conversation yet. It ignores envelopes, because they repeat
+// what the log contains.
+func (t *transcriptFold) input(raw []byte) {
 	if raw == nil {
 		return
 	}

@@ -112,6 +112,8 @@ func (t *transcriptFold) reduce(f *fields) {
 		t.activityDelta(f)
 	case event.TypeRunStarted:
 		t.runStarted(f)
+	case event.TypeCustom:
+		t.input(f.takenMessages())
 	case event.TypeReasoningEncryptedValue:
 		t.encryptedValue(f)
 	}

@@ -49,7 +49,10 @@ func urgent(v leaseView) bool {
 	if v.Ended {
 		return v.Offer.Dispatch.Limited()
 	}
-	return v.State != event.LeaseStateHeld && (v.CancelRequested || v.Offer.Order != 0)
+	if v.State == event.LeaseStateHeld {
+		return v.Offer.Dispatch != nil && v.Offer.Dispatch.Place == event.PlaceYielded
+	}
+	return v.CancelRequested || v.Offer.Order != 0
 }
 
 func (c *changes) start() {

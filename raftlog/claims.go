@@ -83,6 +83,14 @@ func (cs Claims) Withdraw(ctx context.Context, key event.IdempotencyKey) {
 	}
 }
 
+// Unserved reports whether one of these runs is ready, and no host for it is alive. It is false unless this node is the leader.
+func (cs Claims) Unserved(runs event.ReadyRuns) (unserved bool) {
+	if ten := cs.leases.leadership.tenure.Load(); ten != nil {
+		cs.leases.lessor.withClaims(ten, func(cs *lease.Claims) { unserved = cs.Unserved(runs) })
+	}
+	return unserved
+}
+
 // PickArgs is a claim, and how long it waits.
 type PickArgs struct {
 	Claim event.Claim

@@ -25,6 +25,7 @@ func apiConfig(node *raftlog.Node, state *fsm.Machine, archive *archive.Archive,
 		Archive:       archive,
 		Leases:        leases{node, state},
 		Claims:        claims{node.Claims(), state},
+		Waits:         waits{state},
 		Threads:       threads{state},
 		Streams:       plainStreams{state},
 		Finder:        state,
@@ -114,6 +115,12 @@ func (c claims) WatchCancels(holder event.HolderID) gateway.Watch {
 	return c.Machine.WatchCancels(holder)
 }
 
+// waits reads inboxes and calls from the state.
+type waits struct{ *fsm.Machine }
+
+// WatchWaits subscribes to the inboxes and calls of a thread.
+func (w waits) WatchWaits(id event.ThreadID) gateway.Watch { return w.Machine.WatchWaits(id) }
+
 // subscriptions reads subscriptions from the state. The node says whether it must deliver their webhooks.
 type subscriptions struct {
 	*fsm.Machine
@@ -125,11 +132,21 @@ func (s subscriptions) WatchSubscriptions() gateway.Watch { return s.Machine.Wat
 
 // WokenWebhooks returns the webhooks to deliver. A subscription gets none after its key has expired.
 func (s subscriptions) WokenWebhooks() []event.Subscription {
-	now := time.Now()
-	return slices.DeleteFunc(s.Machine.WokenWebhooks(), func(w event.Subscription) bool {
-		return access.Expired(s.AccessReader, w.Owner, now)
-	})
+	return s.valid(s.Machine.WokenWebhooks())
 }
+
+// ReadyWebhooks returns the subscriptions to ready runs whose keys have not expired.
+func (s subscriptions) ReadyWebhooks() []event.Subscription {
+	return s.valid(s.Machine.ReadyWebhooks())
+}
+
+func (s subscriptions) valid(all []event.Subscription) []event.Subscription {
+	now := time.Now()
+	return slices.DeleteFunc(all, func(w event.Subscription) bool { return access.Expired(s.AccessReader, w.Owner, now) })
+}
+
+// Unserved reports whether one of these runs is ready, and no host for it is alive.
+func (s subscriptions) Unserved(runs event.ReadyRuns) bool { return s.node.Claims().Unserved(runs) }
 
 // Leads reports whether this node is the leader.
 func (s subscriptions) Leads() bool { return s.node.Status().Role == raftlog.RoleLeader }

@@ -11,7 +11,13 @@ func encodeDispatch(e *Encoder, d *event.Dispatch) {
 	e.Text(d.Limit.Key)
 	e.Uvarint(uint64(d.Limit.Max))
 	e.Varint(int64(d.StartAt))
-	e.Flag(d.Sleeps)
+	e.Varint(int64(d.Await.Until))
+	e.Flag(d.Await.Message)
+	e.Flag(d.Await.Calls)
+	e.Byte(byte(d.Place))
+	e.Text(string(d.TakenBy))
+	e.Text(string(d.Caller))
+	e.Uvarint(d.NewestChild)
 	e.Byte(byte(d.Turn))
 	if d.Turn == event.TurnQueued {
 		e.Raw(d.NewestAsker[:])
@@ -27,7 +33,12 @@ func encodeDispatch(e *Encoder, d *event.Dispatch) {
 func decodeDispatch(d *Decoder) *event.Dispatch {
 	v := &event.Dispatch{
 		Agent: event.AgentName(d.Text()), Limit: event.Limit{Key: d.Text(), Max: int(d.Uvarint())},
-		StartAt: event.Time(d.Varint()), Sleeps: d.Flag(), Turn: event.Turn(d.Byte()),
+		StartAt: event.Time(d.Varint()), Await: event.Await{Until: event.Time(d.Varint()), Message: d.Flag(), Calls: d.Flag()},
+		Place: event.Place(d.Byte()), TakenBy: event.RunID(d.Text()), Caller: event.RunID(d.Text()), NewestChild: d.Uvarint(),
+		Turn: event.Turn(d.Byte()),
+	}
+	if v.Place > event.PlaceWanted {
+		d.Fail()
 	}
 	switch v.Turn {
 	case event.TurnQueued:
@@ -46,6 +57,13 @@ func (h *Head) SetDispatch(d event.Dispatch) {
 	if h.Dispatch = nil; d != (event.Dispatch{}) {
 		h.Dispatch = &d
 	}
+}
+
+// ChangeDispatch replaces the run's dispatch by a copy that change has changed.
+func (h *Head) ChangeDispatch(change func(*event.Dispatch)) {
+	d := h.Dispatch.OrZero()
+	change(&d)
+	h.SetDispatch(d)
 }
 
 // Agent returns the name of the run's agent, which can be empty.
@@ -75,10 +93,20 @@ func (h *Head) showDispatch(v *event.Run) {
 	}
 	if d := h.Dispatch; d != nil {
 		v.Agent, v.StartAt, v.Skipped = d.Agent, d.StartAt, d.Turn == event.TurnSkipped
+		v.TakenBy, v.CallerRunID = d.TakenBy, d.Caller
 		if d.Limited() {
 			v.Limit = new(d.Limit)
 		}
 	}
+}
+
+// ClaimOrder returns the run's [event.Offer.Order]. A run comes directly after its newest child. Otherwise the end of each
+// child would give the caller a host before the other children, and this host would have to read all steps again.
+func (h *Head) ClaimOrder() uint64 {
+	if h.Dispatch != nil && h.Dispatch.NewestChild != 0 {
+		return 2*h.Dispatch.NewestChild + 1
+	}
+	return 2 * h.SID.Order()
 }
 
 // Order returns a number above 0 that sorts as the stream id does.

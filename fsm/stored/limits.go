@@ -10,11 +10,14 @@ import (
 // limits has the open runs with a limit, by its key. It follows from their heads.
 type limits map[event.LimitKey]*limitGroup
 
-// limitGroup has the runs with one key. Runs that still wait for their thread or for a time are not in it.
+// limitGroup has the runs with one key. Runs that still wait for something else are not in it.
 type limitGroup struct {
-	placed  int                // runs with a place: their lease is held or has expired
-	waiting map[int][]*OpenRun // the others by their Max, in order of creation
+	hosted  [event.PlaceWanted + 1]int // the runs whose lease is held or has expired, by the state of their place
+	waiting map[int][]*OpenRun         // the others by their Max, in order of creation
 }
+
+// placed returns how many places no waiting run can get.
+func (g *limitGroup) placed() int { return g.hosted[event.PlaceTaken] + g.hosted[event.PlaceWanted] }
 
 func bySID(a, b *OpenRun) int { return cmp.Compare(a.SID.Order(), b.SID.Order()) }
 
@@ -29,7 +32,7 @@ func (l limits) add(e *OpenRun) {
 		l[limit.In(e.thread.ID)] = g
 	}
 	if e.lease.Placed() {
-		g.placed++
+		g.hosted[e.dispatch.PlaceWith(e.lease)]++
 		return
 	}
 	at, _ := slices.BinarySearchFunc(g.waiting[limit.Max], e, bySID)
@@ -44,7 +47,7 @@ func (l limits) remove(e *OpenRun) {
 	g := l[limit.In(e.thread.ID)]
 	switch list := g.waiting[limit.Max]; {
 	case e.lease.Placed():
-		g.placed--
+		g.hosted[e.dispatch.PlaceWith(e.lease)]--
 	case len(list) == 1:
 		delete(g.waiting, limit.Max)
 	default: // The oldest runs leave first, so moving the older ones costs least.
@@ -53,7 +56,7 @@ func (l limits) remove(e *OpenRun) {
 		list[0] = nil
 		g.waiting[limit.Max] = list[1:]
 	}
-	if g.placed == 0 && len(g.waiting) == 0 {
+	if g.placed() == 0 && g.hosted[event.PlaceYielded] == 0 && len(g.waiting) == 0 {
 		delete(l, limit.In(e.thread.ID))
 	}
 }
@@ -61,7 +64,16 @@ func (l limits) remove(e *OpenRun) {
 // Reached reports whether a limit has no place for one more run of that thread.
 func (o *OpenRuns) Reached(thread event.ThreadID, limit event.Limit) bool {
 	g := o.limits[limit.In(thread)]
-	return g != nil && g.placed >= limit.Max
+	return g != nil && g.placed() >= limit.Max
+}
+
+// PlaceAfterYield returns the place of a run that has given up its place, and wants it back.
+func (o *OpenRuns) PlaceAfterYield(r *Run) event.Place {
+	limit := r.Dispatch.Limit
+	if r.Lease == event.LeaseStateLapsed || o.limits[limit.In(r.Thread)].hosted[event.PlaceTaken] < limit.Max {
+		return event.PlaceTaken
+	}
+	return event.PlaceWanted
 }
 
 // ShowLimit corrects the view of a run that seems ready, if its limit is reached. v can be nil.
@@ -84,7 +96,7 @@ func (o *OpenRuns) LastFitting(key event.LimitKey) (last *OpenRun) {
 		return nil
 	}
 	for most, list := range g.waiting { // in any order: the oldest wins
-		if free := most - g.placed; free > 0 && free <= len(list) && (last == nil || bySID(list[free-1], last) < 0) {
+		if free := most - g.placed(); free > 0 && free <= len(list) && (last == nil || bySID(list[free-1], last) < 0) {
 			last = list[free-1]
 		}
 	}

@@ -22,7 +22,8 @@ type OpenRuns struct {
 	Recent   *list.List // of byThread, the latest activity first
 
 	limits    limits
-	cancelled map[*OpenRun]struct{} // the runs with a requested cancel
+	cancelled map[*OpenRun]struct{}                 // the runs with a requested cancel
+	called    map[event.RunID]map[*OpenRun]struct{} // the runs with a caller, by this caller
 }
 
 // OpenThread is a thread with open runs.
@@ -37,10 +38,12 @@ type OpenThread struct {
 type OpenRun struct {
 	SID      StreamID // sid and id never change
 	ID       event.RunID
+	Ordinal  event.Ordinal
 	holder   event.HolderID
 	lease    event.LeaseState
 	Gone     bool
 	waits    bool
+	joins    bool // an inbox can take it while it is queued
 	thread   *OpenThread
 	dispatch *event.Dispatch
 }
@@ -48,10 +51,25 @@ type OpenRun struct {
 // Queued reports whether the run waits for its thread.
 func (e *OpenRun) Queued() bool { return e.dispatch != nil && e.dispatch.Turn == event.TurnQueued }
 
+// Await returns what the run waits for, apart from its thread and its limit.
+func (e *OpenRun) Await() event.Await {
+	if e.dispatch == nil {
+		return event.Await{}
+	}
+	return e.dispatch.Await
+}
+
+func (e *OpenRun) caller() event.RunID {
+	if e.dispatch == nil {
+		return ""
+	}
+	return e.dispatch.Caller
+}
+
 func newOpenRuns() OpenRuns {
 	return OpenRuns{
 		ByThread: make(map[event.ThreadID]*OpenThread), BySID: make(map[StreamID]*OpenRun), Recent: list.New(),
-		limits: make(limits), cancelled: make(map[*OpenRun]struct{}),
+		limits: make(limits), cancelled: make(map[*OpenRun]struct{}), called: make(map[event.RunID]map[*OpenRun]struct{}),
 	}
 }
 
@@ -63,7 +81,7 @@ func (o *OpenRuns) Add(r *Run) {
 		t.recent = o.Recent.PushFront(t)
 		o.ByThread[r.Thread] = t
 	}
-	e := &OpenRun{SID: r.SID, ID: r.ID, thread: t}
+	e := &OpenRun{SID: r.SID, ID: r.ID, Ordinal: r.Ordinal, thread: t}
 	t.Runs = append(t.Runs, e)
 	o.BySID[r.SID] = e
 	o.Order = append(o.Order, e)
@@ -98,11 +116,17 @@ func (o *OpenRuns) update(e *OpenRun, r *Run) {
 		o.limits.remove(e)
 		e.lease, e.dispatch = r.Lease, r.Dispatch
 		o.limits.add(e)
+		if caller := e.caller(); caller != "" { // a run can get a caller, but never loses it
+			if o.called[caller] == nil {
+				o.called[caller] = make(map[*OpenRun]struct{})
+			}
+			o.called[caller][e] = struct{}{}
+		}
 	}
 	if r.CancelRequested {
 		o.cancelled[e] = struct{}{}
 	}
-	e.holder, e.waits = r.Holder, r.Waits()
+	e.holder, e.waits, e.joins = r.Holder, r.Waits(), r.joins()
 	o.active(e.thread, r.UpdatedAt)
 }
 
@@ -114,6 +138,11 @@ func (o *OpenRuns) Remove(r *Run) {
 	}
 	delete(o.BySID, r.SID)
 	delete(o.cancelled, e)
+	if caller := e.caller(); caller != "" {
+		if delete(o.called[caller], e); len(o.called[caller]) == 0 {
+			delete(o.called, caller)
+		}
+	}
 	o.limits.remove(e)
 	t := e.thread
 	i := slices.Index(t.Runs, e)
@@ -165,6 +194,17 @@ func (o *OpenRuns) Cancelled(holder event.HolderID) (runs []*OpenRun) {
 	slices.SortFunc(runs, bySID)
 	return runs
 }
+
+// Called returns the open runs with that caller, in order of creation.
+func (o *OpenRuns) Called(caller event.RunID) []*OpenRun {
+	if len(o.called[caller]) == 0 {
+		return nil
+	}
+	return slices.SortedFunc(maps.Keys(o.called[caller]), bySID)
+}
+
+// CountCalled returns the number of open runs with that caller.
+func (o *OpenRuns) CountCalled(caller event.RunID) int { return len(o.called[caller]) }
 
 // Matching returns the open runs, in order of creation, that may match the query.
 func (o *OpenRuns) Matching(q *event.RunQuery) (runs []*OpenRun) {

@@ -28,6 +28,10 @@ func (c *Caller) Command(ctx context.Context, cmd event.Command) (event.Command,
 	case *event.AppendRunStream:
 		return cmd, c.appendRunStream(ctx, cmd)
 	case event.CreateRun:
+		if cmd.Caller != "" { // the gateway has chosen the child's ids
+			err := writesAt(ctx, c, cmd.Caller, &cmd.CallerEpoch)
+			return cmd, err
+		}
 		return c.createRun(cmd)
 	case *event.OpenRunStream:
 		return cmd, c.openRunStream(cmd)
@@ -44,10 +48,12 @@ func (c *Caller) Command(ctx context.Context, cmd event.Command) (event.Command,
 	case *event.ClaimRuns:
 		return cmd, c.claimRuns(ctx, cmd)
 	case event.ReleaseLease:
-		epoch, err := c.Write(ctx, cmd.Run)
-		if epoch != nil {
-			cmd.Epoch = *epoch
-		}
+		err := writesAt(ctx, c, cmd.Run, &cmd.Epoch)
+		return cmd, err
+	case *event.ReleaseToWait:
+		return cmd, writesAt(ctx, c, cmd.Run, &cmd.Epoch)
+	case event.SetPlace:
+		err := writesAt(ctx, c, cmd.Run, &cmd.Epoch)
 		return cmd, err
 	case event.AcquireLock:
 		return cmd, c.ID(event.MayWrite, string(cmd.Name))
@@ -63,6 +69,15 @@ func (c *Caller) Command(ctx context.Context, cmd event.Command) (event.Command,
 		return cmd, c.Stream(event.MayRead, cmd.Name)
 	}
 	return c.control(cmd)
+}
+
+// writesAt checks a command of a run's host, and sets the epoch that the caller's grant prescribes.
+func writesAt(ctx context.Context, c *Caller, id event.RunID, epoch *event.Epoch) error {
+	prescribed, err := c.Write(ctx, id)
+	if prescribed != nil {
+		*epoch = *prescribed
+	}
+	return err
 }
 
 // control checks commands about subscriptions and about the cluster.
@@ -111,6 +126,11 @@ func (c *Caller) Append(ctx context.Context, b *event.Batch) error {
 	}
 	if len(b.Events) > 0 && b.Events[0].Header.Type == event.TypeRunStarted {
 		if err := c.createsByAppend(ctx, b.Run, b.Events[0].Header.ThreadID); err != nil {
+			return err
+		}
+	}
+	if event.AnyTakes(b.Events) { // this ends other runs of the thread
+		if err := c.ThreadOf(ctx, event.MayWrite, b.Run); err != nil {
 			return err
 		}
 	}
@@ -300,6 +320,9 @@ func (c *Caller) Subscribes(id event.SubscriptionID, cfg *event.SubscriptionConf
 	}
 	if err := c.reads(cfg.Streams); err != nil {
 		return err
+	}
+	if cfg.Ready != nil {
+		return c.ID(event.MayRead, cfg.Ready.Prefix)
 	}
 	if cfg.Pattern != "" {
 		fixed, _, _ := strings.Cut(cfg.Pattern, "*")

@@ -30,10 +30,10 @@ type claimedRun struct {
 }
 
 // answer sends the runs of a claim. They were ready at the log entry with that index.
-func (api *API) answer(c *gin.Context, claimed []event.Claimed, leaseMs int64, index uint64) error {
-	runs := make([]claimedRun, len(claimed))
+func (api *API) answer(c *gin.Context, got event.ClaimResult, leaseMs int64, index uint64) error {
+	runs := make([]claimedRun, len(got.Runs))
 	for i := range runs {
-		runs[i] = claimedRun{Claimed: claimed[i], ExpiresInMs: leaseMs}
+		runs[i] = claimedRun{Claimed: got.Runs[i], ExpiresInMs: leaseMs}
 	}
 	ctx, cancel := context.WithTimeout(c.Request.Context(), beginningsTime)
 	defer cancel()
@@ -44,7 +44,8 @@ func (api *API) answer(c *gin.Context, claimed []event.Claimed, leaseMs int64, i
 	}
 	return response.Value(c, http.StatusOK, struct {
 		Runs []claimedRun `json:"runs"`
-	}{runs})
+		Now  event.Time   `json:"now,omitempty"`
+	}{runs, got.Now})
 }
 
 // addBeginning adds what an agent gets at its start, if it has at most that many bytes. It reports whether it did.

@@ -46,11 +46,11 @@ func (api *API) claim(c *gin.Context) error {
 		}
 		defer end()
 	}
-	runs, index, err := api.take(c, r)
+	got, index, err := api.take(c, r)
 	if err != nil {
 		return err
 	}
-	return api.answer(c, runs, r.claim.LeaseMs, index)
+	return api.answer(c, got, r.claim.LeaseMs, index)
 }
 
 func (api *API) parse(c *gin.Context) (*claiming, error) {
@@ -96,27 +96,30 @@ func (api *API) checkLevel(ctx context.Context) error {
 
 // take waits for its turn, and acquires the runs that the leader has picked. If Apply gives it none of them, it asks again.
 // index is a log entry at which the runs were ready.
-func (api *API) take(c *gin.Context, r *claiming) (runs []event.Claimed, index uint64, err error) {
+func (api *API) take(c *gin.Context, r *claiming) (got event.ClaimResult, index uint64, err error) {
 	ctx, stop := api.Live.Drain.Context(c.Request.Context())
 	defer stop()
 	for end, tries := time.Now().Add(r.wait), 1; ; tries++ {
 		picked, err := api.Claims.Pick(ctx, r.claim, time.Until(end))
 		if err == nil && len(picked.Picks) > 0 {
-			runs, err = api.acquire(c, r.command, picked.Picks)
+			got, err = api.acquire(c, r.command, picked.Picks)
 		}
-		if err != nil && !errors.Is(err, raftlog.ErrOutcomeUnknown) || len(runs) < len(picked.Picks) && err == nil {
+		if err != nil && !errors.Is(err, raftlog.ErrOutcomeUnknown) || len(got.Runs) < len(picked.Picks) && err == nil {
 			api.withdraw(ctx, r.claim.Key)
 		}
-		if err != nil || len(runs) > 0 || len(picked.Picks) == 0 || tries == maxTries {
-			return runs, picked.Index, err
+		if err != nil || len(got.Runs) > 0 || len(picked.Picks) == 0 || tries == maxTries {
+			return got, picked.Index, err
 		}
 	}
 }
 
-func (api *API) acquire(c *gin.Context, cmd event.ClaimRuns, picks []event.Pick) ([]event.Claimed, error) {
+func (api *API) acquire(c *gin.Context, cmd event.ClaimRuns, picks []event.Pick) (event.ClaimResult, error) {
 	cmd.Picks = picks
 	result, err := api.Log.Write(c, &cmd)
-	return result.Claimed(), err
+	if err != nil {
+		return event.ClaimResult{}, err
+	}
+	return *result.Claim, nil
 }
 
 func (api *API) withdraw(ctx context.Context, key event.IdempotencyKey) {

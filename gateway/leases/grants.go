@@ -90,7 +90,7 @@ func heldFor(err error, remaining func() (time.Duration, bool)) error {
 
 // parseRenewal reads a renewal. The caller sets the run or lock.
 func (g grants) parseRenewal(c *gin.Context) (raftlog.Renewal, error) {
-	epoch, err := requiredEpoch(c)
+	epoch, err := request.RequiredEpoch(c)
 	if err != nil {
 		return raftlog.Renewal{}, err
 	}

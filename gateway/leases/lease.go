@@ -123,7 +123,7 @@ func (api *leaseAPI) releaseLease(c *gin.Context) error {
 	if err != nil {
 		return err
 	}
-	epoch, err := requiredEpoch(c)
+	epoch, err := request.RequiredEpoch(c)
 	if err != nil {
 		return err
 	}
@@ -144,16 +144,4 @@ func (api *leaseAPI) releaseLease(c *gin.Context) error {
 	}
 	c.Writer.WriteHeader(http.StatusNoContent)
 	return nil
-}
-
-// requiredEpoch reads the Run-Epoch header. It is an error if the header is missing.
-func requiredEpoch(c *gin.Context) (event.Epoch, error) {
-	epoch, err := request.NumberHeader(c.Request.Header, "Run-Epoch")
-	if err == nil && epoch == nil {
-		err = response.Invalid("header", "Run-Epoch", "is missing")
-	}
-	if err != nil {
-		return 0, err
-	}
-	return event.Epoch(*epoch), nil
 }

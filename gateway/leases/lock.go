@@ -93,7 +93,7 @@ func (api *lockAPI) releaseLock(c *gin.Context) error {
 	if err != nil {
 		return err
 	}
-	epoch, err := requiredEpoch(c)
+	epoch, err := request.RequiredEpoch(c)
 	if err != nil {
 		return err
 	}

@@ -60,9 +60,12 @@ func raise(v *atomic.Uint64, index uint64) {
 func runOf(cmd event.Command) event.RunID {
 	switch c := cmd.(type) {
 	case *event.Append:
+		if event.AnyTakes(c.Events) {
+			return ""
+		}
 		return c.Run
 	case event.CreateRun:
-		if c.Interrupt {
+		if c.Interrupt || c.Enqueue { // it can end or wake others
 			return ""
 		}
 		return c.Run
@@ -74,7 +77,9 @@ func runOf(cmd event.Command) event.RunID {
 		return c.Run
 	case event.ReleaseLease:
 		return c.Run
-	case event.CancelRun:
+	case *event.ReleaseToWait:
+		return c.Run
+	case event.SetPlace:
 		return c.Run
 	case *event.OpenRunStream:
 		return c.Run

@@ -76,14 +76,14 @@ const MaxEventsBytes = event.MaxEventBytes + event.MaxBatchBytes
 func ReadEvents(c *gin.Context) (*Body, error) { return readJSON(c, MaxEventsBytes) }
 
 // CheckBatch rejects events that are too large together. One of them can have the largest size of an event.
-// The others must fit into a batch.
+// The others must fit into a batch. The events of an inbox are an exception, because they have each message twice.
 func CheckBatch(events []event.Event) error {
 	sum, largest := 0, 0
 	for i := range events {
 		sum += len(events[i].Raw)
 		largest = max(largest, len(events[i].Raw))
 	}
-	if sum-largest > event.MaxBatchBytes {
+	if sum-largest > event.MaxBatchBytes && (sum > event.MaxEventBytes || !event.AnyTakes(events)) {
 		return &event.TooLarge{What: "bytes in the batch without its largest event", Limit: event.MaxBatchBytes}
 	}
 	return nil

@@ -6,6 +6,7 @@ import (
 	"github.com/gin-gonic/gin"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/gateway/response"
 )
 
 // Limits and defaults of a lease.
@@ -28,4 +29,16 @@ func LeaseKey(c *gin.Context, scope string) (event.IdempotencyKey, error) {
 		return event.HashKey(scope, rand.Text()), nil
 	}
 	return event.HashKey(scope, key), CheckID("header", "Idempotency-Key", key)
+}
+
+// RequiredEpoch reads the Run-Epoch header. It is an error if the header is missing.
+func RequiredEpoch(c *gin.Context) (event.Epoch, error) {
+	epoch, err := NumberHeader(c.Request.Header, "Run-Epoch")
+	if err == nil && epoch == nil {
+		err = response.Invalid("header", "Run-Epoch", "is missing")
+	}
+	if err != nil {
+		return 0, err
+	}
+	return event.Epoch(*epoch), nil
 }

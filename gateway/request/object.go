@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 	"unicode/utf8"
 
 	"github.com/gin-gonic/gin"
@@ -167,6 +168,25 @@ func (o *Object) NumberOr(name string, absent, low, high int64) int64 {
 		return *n
 	}
 	return absent
+}
+
+// Seconds since 1970 are in this range for centuries. As milliseconds, they would let a run go on at once.
+const (
+	leastSeconds = 1e9
+	mostSeconds  = 1e11
+)
+
+// Time returns a member that says until when a run waits, or 0 if it is absent.
+func (o *Object) Time(name string) event.Time {
+	const clocksDiffer = time.Minute // so a host can send the limit on its own clock
+	at := o.NumberOr(name, 0, 0, int64(MaxNumber))
+	switch {
+	case at > time.Now().Add(clocksDiffer).UnixMilli()+event.MaxStartMs:
+		o.Fail(name, "must be at most 400 days ahead, in milliseconds since 1970")
+	case at >= leastSeconds && at < mostSeconds:
+		o.Fail(name, "looks like seconds; it must be in milliseconds since 1970")
+	}
+	return event.Time(at)
 }
 
 // Nested calls read with a member that is an object, if it is there. An error in it is an error of the member.

@@ -112,7 +112,7 @@ func (api *API) parseCreate(b []byte, key string, who *access.Caller) (*event.Cr
 		cmd.Key = event.HashKey("create "+string(cmd.Run)+" "+string(cmd.Holder), key)
 	}
 	if started {
-		cmd.Started, err = runStarted(cmd, input)
+		cmd.Started, err = Started(cmd, input)
 	}
 	return cmd, err
 }
@@ -128,8 +128,8 @@ func NewID(prefix, key string) event.RunID {
 	return event.RunID(prefix + id.String())
 }
 
-// runStarted builds the RUN_STARTED event of a new run. The input keeps its original bytes.
-func runStarted(cmd *event.CreateRun, input []byte) (*event.Event, error) {
+// Started builds the RUN_STARTED event of a new run. The input keeps its original bytes.
+func Started(cmd *event.CreateRun, input []byte) (*event.Event, error) {
 	raw := append([]byte(nil), `{"type":"RUN_STARTED","threadId":`...)
 	raw = response.AppendString(raw, string(cmd.Thread))
 	raw = response.AppendString(append(raw, `,"runId":`...), string(cmd.Run))

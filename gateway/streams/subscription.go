@@ -24,6 +24,10 @@ type Subscriptions interface {
 	Subscription(ctx context.Context, id event.SubscriptionID) (event.Subscription, error)
 	// WokenWebhooks returns the webhook subscriptions with a wake that is not over.
 	WokenWebhooks() []event.Subscription
+	// ReadyWebhooks returns the subscriptions to ready runs.
+	ReadyWebhooks() []event.Subscription
+	// Unserved reports whether one of these runs is ready, and no host for it is alive. Only the leader knows this.
+	Unserved(runs event.ReadyRuns) bool
 	WatchSubscriptions() flow.Watch
 	// SigningKeys returns the cluster's keys. ok is false before the first subscription.
 	SigningKeys() (keys event.SigningKeys, ok bool)
@@ -179,6 +183,9 @@ func (api *subscriptionAPI) addStreams(c *gin.Context, id event.SubscriptionID) 
 	if len(names) == 0 {
 		return badControl("streams must name at least one stream")
 	}
+	if s, err := api.fresh(c, id); err == nil && s.Config.Ready != nil {
+		return badControl("a subscription to ready runs cannot have streams")
+	}
 	return api.done(c, &event.LinkStreams{ID: id, Add: names})
 }
 
@@ -187,7 +194,7 @@ func (api *subscriptionAPI) showSubscription(c *gin.Context, status int, s *even
 	v := subscriptionView{
 		ID: s.ID, SubscriptionID: s.ID, Type: s.Config.Type, Pattern: s.Config.Pattern, WakeStream: s.Config.WakeStream,
 		LeaseMs: s.Config.LeaseMs, Description: s.Config.Description, CreatedAt: time.UnixMilli(int64(s.CreatedAt)).UTC().Format(time.RFC3339Nano), Status: "active",
-		Streams: append([]subscribedView{}, readable(c, s.Streams)...),
+		Streams: append([]subscribedView{}, readable(c, s.Streams)...), Ready: s.Config.Ready,
 	}
 	if s.Failing {
 		v.Status = "failed"
@@ -205,6 +212,7 @@ type subscriptionView struct {
 	Type           event.SubscriptionType `json:"type"`
 	Pattern        string                 `json:"pattern,omitempty"`
 	Streams        []subscribedView       `json:"streams"`
+	Ready          *event.ReadyRuns       `json:"ready,omitempty"`
 	Webhook        *webhookView           `json:"webhook,omitempty"`
 	WakeStream     event.StreamName       `json:"wake_stream,omitempty"`
 	LeaseMs        int64                  `json:"lease_ttl_ms"`

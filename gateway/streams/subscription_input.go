@@ -30,14 +30,21 @@ func (api *subscriptionAPI) readSubscription(c *gin.Context) (cfg event.Subscrip
 	if ms := o.Number("lease_ttl_ms", event.MinWakeLeaseMs, event.MaxWakeLeaseMs); ms != nil {
 		cfg.LeaseMs = *ms
 	}
+	o.Nested("ready", func(ready *request.Object) {
+		ready.Only([]string{"agent", "prefix"})
+		cfg.Ready = &event.ReadyRuns{Agent: event.AgentName(ready.ID("agent")), Prefix: ready.Text("prefix", event.MaxIDBytes)}
+	})
 	if o.Err != nil {
 		return cfg, badControl(o.Err.Error())
 	}
 	if cfg.Streams, err = nameList(o); err != nil {
 		return cfg, err
 	}
-	if cfg.Pattern == "" && len(cfg.Streams) == 0 {
+	switch streams := cfg.Pattern != "" || len(cfg.Streams) > 0; {
+	case !streams && cfg.Ready == nil:
 		return cfg, badControl("pattern or streams is required")
+	case cfg.Ready != nil && (streams || cfg.Type != event.SubscriptionWebhook):
+		return cfg, badControl(`ready needs the type "webhook", and neither pattern nor streams`)
 	}
 	switch cfg.Type {
 	case event.SubscriptionWebhook:

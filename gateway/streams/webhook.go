@@ -67,11 +67,14 @@ func (w *Webhooks) Deliver(ctx context.Context) {
 	again := make(chan struct{}, 1)
 	var posts sync.WaitGroup
 	defer posts.Wait()
-	tick := time.NewTicker(webhookLookout)
+	tick := time.NewTimer(webhookLookout)
 	defer tick.Stop()
+	var ready readyWakes
 	for {
 		changed := watch.C()
-		for _, s := range w.due() {
+		woken, pause := ready.look(w.subscriptions)
+		tick.Reset(pause)
+		for _, s := range w.due(append(woken, w.subscriptions.WokenWebhooks()...)) {
 			posts.Go(func() {
 				w.post(ctx, s)
 				select {
@@ -91,12 +94,12 @@ func (w *Webhooks) Deliver(ctx context.Context) {
 }
 
 // due returns the subscriptions whose wakes must be sent now, and forgets finished wakes.
-func (w *Webhooks) due() (due []event.Subscription) {
+func (w *Webhooks) due(woken []event.Subscription) (due []event.Subscription) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	leads, now := w.subscriptions.Leads(), time.Now()
 	known := make(map[event.SubscriptionID]*delivery)
-	for _, s := range w.subscriptions.WokenWebhooks() {
+	for _, s := range woken {
 		d := w.tries[s.ID]
 		switch {
 		case d == nil:
@@ -144,8 +147,9 @@ type wakeNotice struct {
 	WakeID       string               `json:"wake_id"`
 	Generation   uint64               `json:"generation"`
 	Streams      []subscribedView     `json:"streams"`
-	CallbackURL  string               `json:"callback_url"`
-	Token        string               `json:"callback_token"`
+	CallbackURL  string               `json:"callback_url,omitempty"`
+	Token        string               `json:"callback_token,omitempty"`
+	Ready        *event.ReadyRuns     `json:"ready,omitempty"`
 }
 
 // post sends one wake and records the result.
@@ -171,7 +175,7 @@ func (w *Webhooks) post(ctx context.Context, s event.Subscription) {
 	if s.Failing != (err != nil) {
 		w.propose(ctx, event.NoteWebhook{ID: s.ID, Failing: err != nil})
 	}
-	if done {
+	if done && s.Config.Ready == nil {
 		ack := &event.AckWake{ID: s.ID, Generation: s.Generation, WakeID: s.WakeID, Done: true}
 		for _, l := range s.Streams {
 			ack.Acks = append(ack.Acks, event.Ack{Stream: l.Name, Offset: max(l.Tail, l.Acked)})
@@ -206,10 +210,10 @@ func (w *Webhooks) send(ctx context.Context, s event.Subscription) (done bool, e
 	if !ok {
 		return false, errors.New("the signing keys are missing")
 	}
-	notice := wakeNotice{
-		Subscription: s.ID, WakeID: s.WakeID, Generation: s.Generation,
-		CallbackURL: s.Base + "/v1/stream/" + controlPrefix + "/subscriptions/" + url.PathEscape(string(s.ID)) + "/callback",
-		Token:       wakeToken(keys, &s, access.Sponsor{Key: s.Owner}, time.Now()),
+	notice := wakeNotice{Subscription: s.ID, WakeID: s.WakeID, Generation: s.Generation, Streams: []subscribedView{}, Ready: s.Config.Ready}
+	if notice.Ready == nil { // a claim ends a wake for ready runs
+		notice.CallbackURL = s.Base + "/v1/stream/" + controlPrefix + "/subscriptions/" + url.PathEscape(string(s.ID)) + "/callback"
+		notice.Token = wakeToken(keys, &s, access.Sponsor{Key: s.Owner}, time.Now())
 	}
 	for i := range s.Streams {
 		notice.Streams = append(notice.Streams, subscribedOf(&s.Streams[i]))

@@ -1,0 +1,155 @@
+package event
+
+import (
+	"bytes"
+	"crypto/sha256"
+	"encoding/hex"
+	"encoding/json"
+	"strconv"
+	"strings"
+)
+
+// Await says what ends the wait of a run. The first of these things is enough. The zero value waits for nothing.
+type Await struct {
+	Until   Time // 0: no time
+	Message bool // its inbox is not empty
+	Calls   bool // a run that it has called has ended
+}
+
+// Wait returns the wait as readers see it.
+func (a Await) Wait() Wait {
+	switch {
+	case a.Calls:
+		return Wait{WaitCalls, a.Until}
+	case a.Message:
+		return Wait{WaitMessage, a.Until}
+	}
+	return Wait{WaitTime, a.Until}
+}
+
+// ReleaseToWait gives up a lease, and lets the run wait. If one of the things has happened already, the run is ready at once.
+type ReleaseToWait struct {
+	Run     RunID
+	Epoch   Epoch
+	Until   Time
+	Message bool
+	Calls   []CallID
+}
+
+// SetPlace gives up the place of a held run in its [Limit], or takes it back. If the run must wait for a place, Result.Run
+// has a Wait.
+type SetPlace struct {
+	Run   RunID
+	Epoch Epoch
+	Yield bool
+}
+
+// Kind returns the command's number.
+func (*ReleaseToWait) Kind() Kind { return KindReleaseToWait }
+
+// Kind returns the command's number.
+func (SetPlace) Kind() Kind { return KindSetPlace }
+
+// Place says how a run with a host counts in its [Limit]. The numbers are stored.
+type Place uint8
+
+// The states of a place.
+const (
+	PlaceTaken   Place = 0
+	PlaceYielded Place = 1 // the run only waits for its children, and does not count
+	PlaceWanted  Place = 2 // the run gets the next free place
+)
+
+// WaitingEventName is the name of the CUSTOM event that [ReleaseToWait] appends. Its value is a [Wait].
+const WaitingEventName = "runlog.waiting"
+
+// WaitingEvent returns that event. Apply uses it, so its bytes must stay stable.
+func WaitingEvent(w Wait) Event {
+	until := ""
+	if w.Until != 0 {
+		until = `,"until":` + strconv.FormatInt(int64(w.Until), 10)
+	}
+	var c closers
+	c.add(Header{Type: TypeCustom}, `"name":"`+WaitingEventName+`","value":{"for":`, quote(string(w.For)), until, "}")
+	return c.events[0]
+}
+
+// Limits for calls.
+const (
+	MaxCallsAtOnce = 1000   // that one request creates
+	MaxOpenCalls   = 10_000 // of one run
+)
+
+// CallID identifies a call in the thread of its caller.
+type CallID [8]byte
+
+// CallOf returns the id of the call that the step with this key makes.
+func CallOf(key string) CallID {
+	sum := sha256.Sum256([]byte(key))
+	return CallID(sum[:8])
+}
+
+// Thread returns the child's thread. The first run in it has the same id. It can be too long for an id.
+func (c CallID) Thread(caller ThreadID) ThreadID {
+	return caller + "/" + ThreadID(hex.EncodeToString(c[:]))
+}
+
+// CallerThread returns the thread from which a child's thread was called.
+func CallerThread(child ThreadID) ThreadID {
+	return child[:max(0, strings.LastIndexByte(string(child), '/'))]
+}
+
+// Call is the state of a call. Its JSON is part of the API.
+type Call struct {
+	Key      string   `json:"key"`
+	RunID    RunID    `json:"runId"`
+	ThreadID ThreadID `json:"threadId"`
+	Ended    bool     `json:"ended"`
+	EndedAt  Time     `json:"endedAt,omitempty"`
+	// An ended call has either Value or Error.
+	Value json.RawMessage `json:"value,omitempty"`
+	Error string          `json:"error,omitempty"`
+}
+
+// Returned returns the value in a step record with the result of an agent, or nil for any other event.
+func Returned(raw []byte) json.RawMessage { return recordMember(raw, "returned") }
+
+// TakenEventName is the name of the CUSTOM event that brings the messages of a queued run into the run that takes them. Its
+// value is {"runId", "messages"}.
+const TakenEventName = "runlog.taken"
+
+// MaxInboxBytes is how many bytes of RUN_STARTED events one inbox takes. The append that takes them has each input twice.
+const MaxInboxBytes = MaxEventBytes/2 - MaxBatchBytes
+
+// TakeRecord returns the step record that takes the queued run at that place of the thread.
+func TakeRecord(n Ordinal) []byte {
+	return []byte(`{"type":"RAW","source":"` + StepRecordSource + `","event":{"takes":` + strconv.FormatUint(uint64(n), 10) + "}}")
+}
+
+// maxTakeRecordBytes is the size above which an event is no [TakeRecord]. It leaves room for a host that formats its JSON.
+const maxTakeRecordBytes = 256
+
+// Takes returns the place that a [TakeRecord] names. ok is false for any other event.
+func Takes(e *Event) (n Ordinal, ok bool) {
+	if e.Header.Type != TypeRaw || len(e.Raw) > maxTakeRecordBytes || !bytes.Contains(e.Raw, []byte(`"takes"`)) {
+		return 0, false
+	}
+	number, err := strconv.ParseUint(string(recordMember(e.Raw, "takes")), 10, 64)
+	return Ordinal(number), err == nil
+}
+
+// AnyTakes reports whether one of the events is a [TakeRecord].
+func AnyTakes(events []Event) bool {
+	for i := range events {
+		if _, ok := Takes(&events[i]); ok {
+			return true
+		}
+	}
+	return false
+}
+
+// InboxRun is a queued run that an inbox can take.
+type InboxRun struct {
+	RunID   RunID
+	Ordinal Ordinal
+}

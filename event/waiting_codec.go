@@ -1,0 +1,38 @@
+package event
+
+import "github.com/runlog/runlog/event/encoding"
+
+func (c *ReleaseToWait) encode(dst []byte) []byte {
+	w := encoding.Writer{B: dst}
+	w.Text(string(c.Run))
+	w.Uvarint(uint64(c.Epoch))
+	w.Varint(int64(c.Until))
+	w.Flag(c.Message)
+	w.Uvarint(uint64(len(c.Calls)))
+	for i := range c.Calls {
+		w.Raw(c.Calls[i][:])
+	}
+	return w.B
+}
+
+func decodeReleaseToWait(w *wire) Command {
+	c := &ReleaseToWait{Run: RunID(w.Text()), Epoch: Epoch(w.Uvarint()), Until: Time(w.Varint()), Message: w.Flag()}
+	for range w.Count(uint64(len(CallID{}))) {
+		var id CallID
+		copy(id[:], w.Take(uint64(len(id))))
+		c.Calls = append(c.Calls, id)
+	}
+	return c
+}
+
+func (c SetPlace) encode(dst []byte) []byte {
+	w := encoding.Writer{B: dst}
+	w.Text(string(c.Run))
+	w.Uvarint(uint64(c.Epoch))
+	w.Flag(c.Yield)
+	return w.B
+}
+
+func decodeSetPlace(w *wire) Command {
+	return SetPlace{Run: RunID(w.Text()), Epoch: Epoch(w.Uvarint()), Yield: w.Flag()}
+}

@@ -1,0 +1,93 @@
+package fsm
+
+import (
+	"errors"
+
+	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/fsm/stored"
+)
+
+// A call is a thread whose id follows from the caller's thread and from the key of a step. So a run that continues a step of
+// an earlier run finds the same child, and the end of a child concerns all open runs of the caller's thread.
+
+// checkCall returns the run that creates a child, or nil if the new run is no child.
+func checkCall(tx *transaction, c *event.CreateRun) (*stored.Run, event.Refusal, error) {
+	if c.Caller == "" {
+		return nil, nil, nil
+	}
+	caller, refusal, err := heldRun(tx, c.Caller, c.CallerEpoch)
+	if refusal == nil && err == nil && tx.state.openRuns.CountCalled(c.Caller) >= event.MaxOpenCalls {
+		refusal = &event.TooLarge{What: "open calls of one run", Limit: event.MaxOpenCalls}
+	}
+	return caller, refusal, err
+}
+
+// noteCall is called after a child was created. Both runs have been added to the state.
+func noteCall(tx *transaction, caller, child *stored.Run) error {
+	caller = writableRun(tx, caller)
+	caller.ChangeDispatch(func(d *event.Dispatch) { d.NewestChild = child.SID.Order() })
+	runChanged(tx, caller)
+	tx.noteLease(caller, false)
+	if !caller.CancelRequested {
+		return nil
+	}
+	_, err := requestCancel(tx, child, caller.CancelWithinMs)
+	return err
+}
+
+// cancelChildren cancels the open runs that r has called.
+func cancelChildren(tx *transaction, r *stored.Run, withinMs int64) error {
+	for _, o := range tx.state.openRuns.Called(r.ID) {
+		child, err := tx.state.runLookup.findRun(o.SID)
+		if err == nil && !child.Ended() {
+			_, err = requestCancel(tx, child, withinMs)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// wakeCallers is called after a run has ended or was deleted. If that ends a call, it wakes the runs that wait for calls.
+func wakeCallers(tx *transaction, r *stored.Run) error {
+	if r.Dispatch.OrZero().Caller == "" {
+		return nil
+	}
+	if _, ended, err := findCall(tx.state, r.Thread); !ended || err != nil {
+		return err
+	}
+	return wakeInThread(tx, event.CallerThread(r.Thread), func(o *stored.OpenRun) bool { return o.Await().Calls })
+}
+
+// findCall returns the run that decides the call with that thread. This is the child or, after a question, the run that
+// answers it. If that run is deleted or was never created, the call has ended without a run. Apply and readers use it, so
+// that they agree.
+func findCall(s *state, thread event.ThreadID) (r *stored.Run, ended bool, err error) {
+	r, err = s.find(event.RunID(thread))
+	switch {
+	case errors.Is(err, event.ErrRunNotFound), errors.Is(err, event.ErrRunDeleted):
+		return nil, true, nil
+	case err != nil:
+		return nil, false, err
+	case r.Thread != thread || r.Dispatch.OrZero().Caller == "": // somebody has chosen the same id
+		return nil, true, nil
+	case r.Status != event.StatusWaiting:
+		return r, r.Ended(), nil
+	}
+	t, err := s.findThread(thread)
+	for n := r.Ordinal + 1; n < t.Next && err == nil; n++ {
+		var p stored.Placed
+		if p, err = s.findPlace(stored.Place{Thread: stored.FingerprintOf(thread), Ordinal: n}); err != nil || p.Gone() {
+			return nil, true, err
+		}
+		var next *stored.Run
+		if next, err = s.findRun(p.SID); err != nil || next.Dispatch.OrZero().Caller == "" || next.Dispatch.Unheard() {
+			continue
+		}
+		if r = next; r.Status != event.StatusWaiting {
+			return r, r.Ended(), nil
+		}
+	}
+	return r, false, err
+}

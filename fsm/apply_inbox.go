@@ -1,0 +1,50 @@
+package fsm
+
+import (
+	"math"
+
+	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/fsm/stored"
+)
+
+// A run takes the messages of a queued run with an ordinary append. That append has the messages, and an [event.TakeRecord].
+// The same command ends the queued run. So a message is either taken or becomes the next turn, and never both.
+
+// checkTakes returns the queued runs that events take. It refuses the events unless these are the first ones of the inbox.
+func checkTakes(tx *transaction, r *stored.Run, events []event.Event) (taken []*stored.Run, refusal event.Refusal, err error) {
+	for i := range events {
+		n, ok := event.Takes(&events[i])
+		if !ok || tx.level < event.LevelClaims {
+			continue
+		}
+		inbox := tx.state.openRuns.Inbox(r.SID, tx.now)
+		if len(inbox) <= len(taken) || inbox[len(taken)].Ordinal != n {
+			return nil, &event.InvalidEvent{Index: i, Reason: "the inbox has changed, so it must be read again"}, nil
+		}
+		queued, err := tx.state.runLookup.findRun(inbox[len(taken)].SID)
+		if err != nil {
+			return nil, nil, err
+		}
+		taken = append(taken, queued)
+	}
+	return taken, nil, nil
+}
+
+// endTaken ends the runs whose messages r takes.
+func endTaken(tx *transaction, r *stored.Run, taken []*stored.Run) error {
+	for _, queued := range taken {
+		queued = writableRun(tx, queued)
+		queued.ChangeDispatch(func(d *event.Dispatch) { d.Turn, d.NewestAsker, d.TakenBy = event.TurnSkipped, stored.StreamID{}, r.ID })
+		if _, err := endByCluster(tx, queued, event.StatusCompleted, math.MaxUint64); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// queueChanged wakes the runs of a thread that wait for a message, and have one now.
+func queueChanged(tx *transaction, thread event.ThreadID) error {
+	return wakeInThread(tx, thread, func(o *stored.OpenRun) bool {
+		return o.Await().Message && len(tx.state.openRuns.Inbox(o.SID, tx.now)) > 0
+	})
+}

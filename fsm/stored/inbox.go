@@ -1,0 +1,28 @@
+package stored
+
+import "github.com/runlog/runlog/event"
+
+// joins reports whether another run could take the messages of this one. A run with a parent or with an answer has a
+// meaning only as a turn of its own.
+func (h *Head) joins() bool {
+	return h.Parent == "" && h.Answers == 0 && h.Bytes <= event.MaxInboxBytes
+}
+
+// Inbox returns the queued runs whose messages an open run can take at that time, the oldest first. A run that must end takes
+// none, because the message that has cancelled it is the next turn.
+func (o *OpenRuns) Inbox(sid StreamID, now event.Time) (inbox []*OpenRun) {
+	taker := o.BySID[sid]
+	if _, cancelled := o.cancelled[taker]; taker == nil || cancelled || taker.Queued() {
+		return nil
+	}
+	for _, e := range taker.thread.Runs {
+		if !e.Queued() || bySID(e, taker) < 0 {
+			continue
+		}
+		if !e.joins || e.dispatch.StartAt > now || e.dispatch.Agent != taker.dispatch.OrZero().Agent {
+			break
+		}
+		inbox = append(inbox, e)
+	}
+	return inbox
+}

@@ -1,0 +1,115 @@
+package waits
+
+import (
+	"context"
+	"net/http"
+
+	"github.com/gin-gonic/gin"
+
+	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/gateway/access"
+	"github.com/runlog/runlog/gateway/flow"
+	"github.com/runlog/runlog/gateway/replica"
+	"github.com/runlog/runlog/gateway/request"
+	"github.com/runlog/runlog/gateway/response"
+	"github.com/runlog/runlog/projection"
+	"github.com/runlog/runlog/raftlog"
+)
+
+// API serves the waits of runs. All fields are required.
+type API struct {
+	Waits Node
+	Runs  Reader
+	State *replica.State
+	Log   replica.Log
+	Live  *flow.Live
+	Folds *flow.Folds
+}
+
+// Node is what a node's state knows about waits. fsm.Machine implements it. All methods can be called from any goroutine.
+type Node interface {
+	// Inbox returns the queued runs whose messages a run can take.
+	Inbox(ctx context.Context, id event.RunID) ([]event.InboxRun, error)
+	// Called returns the run that decides a call; see [fsm.WaitReader.Called].
+	Called(ctx context.Context, thread event.ThreadID) (id event.RunID, ended bool, err error)
+	// WatchWaits subscribes to the inboxes and calls of a thread.
+	WatchWaits(thread event.ThreadID) flow.Watch
+	// Roster returns the level that all members support.
+	Roster() *event.Roster
+}
+
+// Reader is the part of a node's own state that has the runs.
+type Reader interface {
+	Run(ctx context.Context, id event.RunID) (event.Run, error)
+	RunHead(ctx context.Context, id event.RunID) (event.Run, error)
+	Records(ctx context.Context, id event.RunID, from event.Offset, maxRecords, maxBytes int) (event.Page, error)
+	StepRecords(ctx context.Context, id event.RunID, from event.Offset, maxRecords, maxBytes int) (event.StepRecordPage, error)
+	FoldBranch(ctx context.Context, id event.RunID, kind projection.Kind, at *event.Offset) (projection.ThreadFold, error)
+}
+
+// Routes registers the handlers of this package.
+func (api *API) Routes(route request.Router) {
+	route(http.MethodPost, "/v1/runs/:runId/wait", access.Run(event.MayWrite), api.wait)
+	route(http.MethodPost, "/v1/runs/:runId/inbox", access.Run(event.MayWrite), api.readInbox)
+	route(http.MethodPost, "/v1/runs/:runId/calls", access.Run(event.MayWrite), api.call)
+	route(http.MethodPost, "/v1/runs/:runId/place", access.Run(event.MayWrite), api.setPlace)
+	route(http.MethodDelete, "/v1/runs/:runId/place", access.Run(event.MayWrite), api.setPlace)
+}
+
+// host is the writer of a run that sends a request.
+type host struct {
+	run   event.RunID
+	epoch event.Epoch
+}
+
+func hostOf(c *gin.Context) (h host, err error) {
+	if h.run, err = request.RunID(c); err != nil {
+		return h, err
+	}
+	if h.epoch, err = request.RequiredEpoch(c); err != nil {
+		return h, err
+	}
+	prescribed, err := access.Of(c.Request.Context()).Write(c.Request.Context(), h.run)
+	if prescribed != nil {
+		h.epoch = *prescribed
+	}
+	return h, err
+}
+
+// fresh waits until this node has all that was acknowledged, and returns the host's run.
+func (api *API) fresh(ctx context.Context, h host) (event.Run, error) {
+	if err := api.State.Freshen(ctx); err != nil {
+		return event.Run{}, err
+	}
+	if api.Waits.Roster().Level < event.LevelClaims {
+		return event.Run{}, raftlog.ErrUpgrading
+	}
+	return api.held(ctx, h)
+}
+
+// held returns the host's run, or the refusal that an append would get.
+func (api *API) held(ctx context.Context, h host) (event.Run, error) {
+	run, err := api.Runs.RunHead(ctx, h.run)
+	switch {
+	case err != nil:
+	case run.Epoch != h.epoch || run.Epoch == 0:
+		err = &event.Fenced{Epoch: h.epoch, CurrentEpoch: run.Epoch}
+	case run.Ended:
+		err = &event.RunEnded{TerminalOffset: *run.TerminalOffset}
+	}
+	return run, err
+}
+
+// answer sends what build returns. It counts as a computed answer, because it can be large.
+func (api *API) answer(c *gin.Context, build func(context.Context) ([]byte, error)) error {
+	var b []byte
+	free, err := api.Folds.Answer(c.Request.Context(), func(ctx context.Context) (_ []byte, err error) {
+		b, err = build(ctx)
+		return b, err
+	})
+	if err != nil {
+		return err
+	}
+	defer free()
+	return response.JSON(c, http.StatusOK, b)
+}

@@ -1,0 +1,3 @@
+// Package waits serves hosts whose runs wait: for a time, for a message in the thread's queue, or for the runs that they have
+// called.
+package waits

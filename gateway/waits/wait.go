@@ -1,0 +1,117 @@
+package waits
+
+import (
+	"context"
+	"net/http"
+	"strconv"
+	"time"
+
+	"github.com/gin-gonic/gin"
+	"github.com/tidwall/gjson"
+
+	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/gateway/request"
+	"github.com/runlog/runlog/internal/rawjson"
+)
+
+// wait is POST /v1/runs/{runId}/wait. It releases the run until something happens. With waitMs, the host keeps the run, and
+// the request waits.
+func (api *API) wait(c *gin.Context) error {
+	h, err := hostOf(c)
+	if err != nil {
+		return err
+	}
+	o, err := request.ReadObject(c)
+	if err != nil {
+		return err
+	}
+	until, message, keys := o.Time("until"), o.Flag("message", false), keysOf(o)
+	waitMs := o.Number("waitMs", 0, request.MaxWaitMs)
+	switch o.Only([]string{"until", "message", "calls", "waitMs"}); {
+	case until != 0 && waitMs != nil:
+		o.Fail("until", "cannot be used with waitMs, because a host that keeps the run has its own timer")
+	case until == 0 && !message && len(keys) == 0:
+		o.Fail("until", "is missing, and the run waits neither for a message nor for calls")
+	}
+	if o.Err != nil {
+		return o.Err
+	}
+	if waitMs != nil {
+		return api.poll(c, h, message, keys, time.Duration(*waitMs)*time.Millisecond)
+	}
+	cmd := &event.ReleaseToWait{Run: h.run, Epoch: h.epoch, Until: until, Message: message}
+	for _, key := range keys {
+		cmd.Calls = append(cmd.Calls, event.CallOf(key))
+	}
+	if _, err := api.Log.Write(c, cmd); err != nil {
+		return err
+	}
+	c.Writer.WriteHeader(http.StatusNoContent)
+	return nil
+}
+
+func keysOf(o *request.Object) (keys []string) {
+	for _, key := range gjson.ParseBytes(o.Raw("calls", gjson.Result.IsArray, "an array of keys")).Array() {
+		if key.Type != gjson.String {
+			o.Fail("calls", "must be an array of keys")
+		}
+		keys = append(keys, key.Str)
+	}
+	if len(keys) > event.MaxOpenCalls {
+		o.Fail("calls", "must have at most "+strconv.Itoa(event.MaxOpenCalls)+" keys")
+	}
+	return keys
+}
+
+// poll answers when the run has a message, or when one of the calls has ended.
+func (api *API) poll(c *gin.Context, h host, message bool, keys []string, wait time.Duration) error {
+	ctx := c.Request.Context()
+	run, err := api.fresh(ctx, h)
+	if err != nil {
+		return err
+	}
+	watch := api.Waits.WatchWaits(run.ThreadID)
+	defer watch.Close()
+	var inbox []event.InboxRun
+	var ended []string
+	err = api.Live.Poll(c, watch, wait, func() (bool, error) {
+		_, err := api.held(ctx, h)
+		if err == nil && message {
+			inbox, err = api.inbox(ctx, h.run)
+		}
+		if err == nil {
+			ended, err = api.endedOf(ctx, run.ThreadID, keys)
+		}
+		return len(inbox) > 0 || len(ended) > 0, err
+	})
+	if err != nil {
+		return err
+	}
+	return api.answer(c, func(ctx context.Context) ([]byte, error) {
+		calls, err := api.describe(ctx, run.ThreadID, ended)
+		if err != nil {
+			return nil, err
+		}
+		return rawjson.Marshal(struct {
+			Message bool         `json:"message"`
+			Calls   []event.Call `json:"calls"`
+		}{len(inbox) > 0, onlyEnded(calls)})
+	})
+}
+
+// setPlace is DELETE and POST /v1/runs/{runId}/place.
+func (api *API) setPlace(c *gin.Context) error {
+	h, err := hostOf(c)
+	if err != nil {
+		return err
+	}
+	res, err := api.Log.Write(c, event.SetPlace{Run: h.run, Epoch: h.epoch, Yield: c.Request.Method == http.MethodDelete})
+	if err != nil {
+		return err
+	}
+	if wait := res.Run.Wait; wait != nil && res.Run.Lease.State == event.LeaseStateHeld {
+		return &event.NotReady{Wait: wait, Agent: res.Run.Agent}
+	}
+	c.Writer.WriteHeader(http.StatusNoContent)
+	return nil
+}

@@ -1,0 +1,74 @@
+package projection
+
+import (
+	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/scan"
+)
+
+// Taken messages also get text events, but only if they are within these limits.
+const (
+	maxTakenTexts     = 20
+	maxTakenTextBytes = 64 << 10
+)
+
+// takenMessages returns the messages that an event brings from a queued run, or nil; see [event.TakenEventName]. They count
+// like those of an input.
+func (f *fields) takenMessages() []byte {
+	if string(f.key(fName)) != event.TakenEventName || !scan.IsObject(f.get(fValue)) {
+		return nil
+	}
+	if list := scan.Member(f.get(fValue), "messages"); scan.IsArray(list) {
+		return list
+	}
+	return nil
+}
+
+// Take returns the events that bring the new messages of a queued run's input into a conversation, and adds these messages
+// to transcript. transcript must come from [New] with KindTranscript.
+//
+// The last event has the whole messages. Standard AG-UI clients ignore it. So plain texts of the user come as text events
+// before it.
+func Take(transcript Fold, run event.RunID, input []byte) (events [][]byte) {
+	t := transcript.(*transcriptFold)
+	last := t.conv.tail
+	if list := scan.Member(input, "messages"); scan.IsArray(list) {
+		t.Apply(event.Record{Raw: takenEvent(run, list)})
+	}
+	first := t.conv.head
+	if last != nil {
+		first = last.next
+	}
+	var added []*message
+	for e := first; e != nil; e = e.next {
+		added = append(added, e.msg)
+	}
+	return append(textEvents(added), takenEvent(run, appendMessages(nil, added)))
+}
+
+func takenEvent(run event.RunID, messages []byte) []byte {
+	b := append([]byte(`{"type":"CUSTOM","name":"`+event.TakenEventName+`","value":{"runId":`), quote(string(run))...)
+	return append(append(appendName(b, "messages"), messages...), "}}"...)
+}
+
+// textEvents returns events that write the messages, or none if such events cannot write all of them exactly.
+func textEvents(messages []*message) (events [][]byte) {
+	size := 0
+	for i, m := range messages {
+		plain := m.role == roleUser && m.kind == contentText && len(m.text) > 0 && len(m.id) > len(`""`) && m.encrypted == "" && m.sub == ""
+		if size += m.size(); !plain || i == maxTakenTexts || size > maxTakenTextBytes {
+			return nil
+		}
+		start := appendMember([]byte(`{"type":"TEXT_MESSAGE_START"`), "messageId", m.id)
+		start = appendMember(appendMember(start, "role", `"user"`), "name", m.name)
+		start = appendMember(start, "metadata", string(scan.Member(m.appendJSON(nil), "metadata")))
+		content := appendMember(appendMember([]byte(`{"type":"TEXT_MESSAGE_CONTENT"`), "messageId", m.id), "delta", quoted(m.text))
+		end := appendMember([]byte(`{"type":"TEXT_MESSAGE_END"`), "messageId", m.id)
+		events = append(events, append(start, '}'), append(content, '}'), append(end, '}'))
+	}
+	for _, raw := range events {
+		if e, err := event.ParseEvent(raw); err != nil || e.Header.Flaw != "" {
+			return nil
+		}
+	}
+	return events
+}
