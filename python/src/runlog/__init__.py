@@ -10,10 +10,22 @@ from ._asking import Limit
 from ._client import Client
 from ._errors import RunlogError, StepFailed, StepInterrupted
 from ._hosting import Outcome
+from ._retry import Retry
 from ._run import Run
 from ._step import Step, current_step
 
-__all__ = ["Client", "Limit", "Outcome", "Run", "RunlogError", "Step", "StepFailed", "StepInterrupted", "current_step"]
+__all__ = [
+    "Client",
+    "Limit",
+    "Outcome",
+    "Retry",
+    "Run",
+    "RunlogError",
+    "Step",
+    "StepFailed",
+    "StepInterrupted",
+    "current_step",
+]
 
 if not TYPE_CHECKING:  # type checkers would accept every name
 

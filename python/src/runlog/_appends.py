@@ -51,11 +51,11 @@ class Appends:
     async def send(self, run_id: str, head: Json, events: bytes, *, patience: float = 30.0) -> Json:
         """Returns the answer when the events are in the log. The next append to the same run must wait for this.
 
-        `head` has the producer and the run's epoch, as in a line. `events` is JSON without line breaks.
+        `head` has the producer and the run's epoch, as in a line. `events` is JSON.
         """
         path, headers = run_path(run_id, "/events"), {_HEADERS[name]: value for name, value in head.items()}
         counted = None
-        if len(events) <= _LARGE_BYTES and time.monotonic() >= self._alone_until:
+        if len(events) <= _LARGE_BYTES and b"\n" not in events and time.monotonic() >= self._alone_until:
             if len(self._requests) < _MAX_REQUESTS:
                 counted = self._count()
             elif answer := await self._share(to_bytes({"runId": run_id, **head})[1:-1] + b',"events":' + events):

@@ -66,5 +66,4 @@ class Claims:
         answer = await self._nodes.send(
             "POST", "/v1/claims", body, headers=headers, patience=patience, wait=wait, final=_OLD_CLUSTER
         )
-        runs: list[Json] = answer["runs"]
-        return runs
+        return [run | {"now": answer.get("now")} for run in answer["runs"]]

@@ -50,7 +50,7 @@ class EarlierStep:
 
     def records_under(self, name: str) -> list[Json]:
         """Returns the records as if the step had another name."""
-        names = ("begin", "step", "cancelled")
+        names = ("begin", "step", "cancelled", "retry")
         return [
             record | {member: name + record[member][len(self.name) :] for member in names if member in record}
             for record in self.records

@@ -29,7 +29,7 @@ class Entry(NamedTuple):
 
 def name_of(record: Json) -> str:
     """Returns the name of the step to which a record belongs, or an empty string."""
-    name = record.get("step", record.get("begin", record.get("cancelled")))
+    name = record.get("step", record.get("begin", record.get("cancelled", record.get("retry"))))
     return name if isinstance(name, str) else ""
 
 
@@ -69,6 +69,6 @@ def _endings_of(records: Sequence[Timed]) -> dict[str, Json]:
         if "begin" in record:
             if cancelled:  # a host that does not know cancels has run the step again
                 del endings[name]
-        elif not cancelled:
+        elif not cancelled and "retry" not in record:
             endings[name] = record
     return endings

@@ -5,7 +5,7 @@ import itertools
 from collections import Counter
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager, suppress
-from contextvars import ContextVar
+from contextvars import ContextVar, copy_context
 from dataclasses import dataclass
 from typing import Any
 
@@ -13,13 +13,20 @@ from ._earlier import EarlierStep
 from ._entries import entries_of
 from ._errors import RunlogError
 from ._events import INTERRUPTED, Json, result_event, step_record
+from ._function_task import FunctionTask
 from ._gate import Gate
 from ._journal import Journal, read_branch
 from ._leases import Hold
 from ._nodes import Nodes
 from ._order import ByName, Order, Verdict
+from ._retry import Backoff, Retry
 from ._step import Attempt, Step, current_attempt
 from ._task import Task
+from ._times import after
+from ._wait import Surroundings
+from ._wait_requests import WaitRequests
+from ._wait_tasks import InboxTask
+from ._waits import Waits
 from ._writer import Writer
 
 
@@ -33,9 +40,13 @@ class Framework:
     """The exceptions with which the framework pauses. They are not the result of a step."""
     cut_off: Callable[[], bool] = lambda: True
     """Gives up the caller's part of the agent for a drain. It returns False if that part must finish."""
+    encloses: Callable[[object], bool] = lambda _: True
+    """Returns whether a part that the gate knows is around the caller."""
+    can_release: Callable[[], bool] = lambda: False
+    """Returns whether the host may forget the caller's part while it waits. The next host then runs it again."""
 
 
-_NO_FRAMEWORK = Framework()
+_NO_FRAMEWORK = Framework(encloses=lambda _: False, can_release=lambda: True)
 current_framework: ContextVar[Framework] = ContextVar("runlog_framework", default=_NO_FRAMEWORK)
 
 
@@ -63,7 +74,11 @@ class Execution:
         """What an integration keeps for the whole run."""
         self.over = False
         self.gate = Gate(hold)
+        self.requests = WaitRequests(nodes, hold)
+        self.waits = Waits(self.requests, hold, self.gate)
+        self.inbox_lock = asyncio.Lock()
         self.verdict = Verdict()
+        self._stand_ins: list[tuple[object, Callable[[], Any]]] = []
         self._order = self.new_order("")
         self._framework_scopes: dict[str, ByName] = {}
         self._uses: Counter[str] = Counter()
@@ -83,16 +98,54 @@ class Execution:
 
     def new_attempt(self, name: str) -> Attempt:
         """Returns the next attempt at a step. The caller stores its begin."""
-        if current_framework.get() is not _NO_FRAMEWORK:  # the host can have died before the first record of a graph
-            self._order.forget(name)
+        self.leave_to_framework(name)
         self.journal.begun[name] += 1
-        origin = self.journal.earlier.origin_of(name) or (self.hold.run_id, name)
-        attempt = Attempt(self.writer, name, origin, self.journal.begun[name], self.next_message_id())
+        attempt = Attempt(self.writer, name, self.origin_of(name), self.journal.begun[name], self.next_message_id())
         attempt.outer, attempt.place = self._current_attempt(), current_framework.get().place()
         return attempt
 
+    def origin_of(self, name: str) -> tuple[str, str]:
+        """Returns the run and the name with which a step first began."""
+        return self.journal.earlier.origin_of(name) or (self.hold.run_id, name)
+
+    def leave_to_framework(self, name: str) -> None:
+        """Takes a framework's step out of the agent's order. A host can die before the first record of a graph."""
+        if current_framework.get() is not _NO_FRAMEWORK:
+            self._order.forget(name)
+
+    async def retire(self, attempt: Attempt) -> None:
+        """Ends a failed attempt. The next one uses the same names, so no step inside it may be in progress."""
+        attempt.retired = True
+        self.waits.look_again()
+        while self.waits.has_steps_inside(attempt.name):
+            self._step_ended.clear()
+            await self._step_ended.wait()
+        gone = {id(note) for note in attempt.notes}  # a new host would not have them
+        for notes in (self.notes, *(outer.notes for outer in self._enclosing())):
+            notes[:] = [note for note in notes if id(note) not in gone]
+
+    def surroundings(self) -> Surroundings:
+        """Returns where the caller is."""
+        framework, context = current_framework.get(), copy_context()
+        parts = [part for part in self.gate if not isinstance(part, Attempt) and framework.encloses(part)]
+        return Surroundings([*self._enclosing()], parts, lambda: context.run(framework.can_release))
+
+    def is_inside_step(self) -> bool:
+        """Returns whether the caller is in the function of a step."""
+        return self._current_attempt() is not None
+
+    def return_as(self, result: object, value: Callable[[], Any]) -> None:
+        """If the agent of a child returns `result`, which is not JSON, its caller gets `value`."""
+        if self.hold.is_child:
+            self._stand_ins.append((result, value))
+
+    def for_caller(self, result: object) -> Any:
+        """Returns what the caller of this run gets for the result of its agent."""
+        return next((value() for original, value in self._stand_ins if original is result), result)
+
     async def admit(self, cut_off: Callable[[], bool] | None = None) -> None:
         """Returns if a step may begin. During a drain, only a step that a running step needs may do so."""
+        await self.waits.counted()
         if not self.hold.draining or any(attempt in self.gate for attempt in self._enclosing()):
             return
         if (cut_off or current_framework.get().cut_off)():
@@ -143,6 +196,7 @@ class Execution:
 
     async def finish(self, *, returned: bool) -> None:
         """Waits for all steps, and then allows no more. An agent that has returned must repeat all recorded calls."""
+        self.waits.end_agent()
         if returned:
             with suppress(RunlogError):  # it is the verdict
                 await self._order.caught_up()
@@ -161,6 +215,7 @@ class Execution:
         repeat: bool,
         call_id: str | None,
         recall: Callable[[Json], None] = lambda _: None,
+        retry: Retry | None = None,
     ) -> Any:
         """Returns the result of the next step with an escaped name. With a `call_id`, the step is a tool.
 
@@ -168,10 +223,22 @@ class Execution:
         """
         if not callable(fn):
             raise TypeError(f"a step needs a function that takes the step, not {type(fn).__name__}")
-        name, order = self.next_name(name), self.order()
-        with self.running():
+        backoff, pauses = Backoff.of(retry), current_framework.get().pauses
+        task = FunctionTask(self, name, recall, fn=fn, repeat=repeat, call_id=call_id, backoff=backoff, pauses=pauses)
+        return await self.run(task)
+
+    async def inbox(self, name: str, wait: float = 0.0) -> list[Json]:
+        """Returns the inputs that the next inbox step with an escaped name takes."""
+        inputs: list[Json] = await self.run(InboxTask(self, name, after(wait) if wait else None))
+        return inputs
+
+    async def run(self, task: Task) -> Any:
+        """Returns the result of a step."""
+        if (outer := self._current_attempt()) and outer.retired:
+            raise asyncio.CancelledError
+        with self.running(), self.waits.step(task.name, of_agent=outer is None):
             try:
-                return await Task(self, name, fn, repeat, call_id, order, recall, current_framework.get().pauses).run()
+                return await task.run()
             except RunlogError as error:
                 if error is self.verdict.error:
                     self.fail(error)

@@ -2,7 +2,7 @@
 
 import asyncio
 import contextlib
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator, Set
 from typing import NoReturn
 
 from ._leases import Hold
@@ -14,19 +14,32 @@ class Gate:
     def __init__(self, hold: Hold) -> None:
         self._hold = hold
         self._running: set[object] = set()
-        self._holds_back = False
+        self.holds_back = False
+        """Whether a step waits for the next host."""
+        self.on_change: Callable[[object], None] = lambda _: None
+        """Gets each step that begins or ends."""
 
     def __contains__(self, step: object) -> bool:
         return step in self._running
 
+    def __iter__(self) -> Iterator[object]:
+        return iter([*self._running])
+
+    def runs_only(self, steps: Set[object]) -> bool:
+        """Returns whether no other steps run."""
+        return self._running <= steps
+
     def begin(self, step: object) -> None:
         """Makes a drain wait for a step, or for the part of a framework that is stored like one."""
         self._running.add(step)
+        self.on_change(step)
 
     def end(self, step: object) -> None:
         """Notes that the outcome of a step is stored, or that it gets none."""
-        self._running.discard(step)
-        if self._holds_back:
+        if step in self._running:
+            self._running.remove(step)
+            self.on_change(step)
+        if self.holds_back:
             self._hold.loop.call_soon(self._release_if_quiet)  # a cancelled step still adds its record
 
     @contextlib.contextmanager
@@ -43,7 +56,7 @@ class Gate:
 
         The agent cannot cancel this wait. Otherwise the drain could cause a timeout, and the timeout a failure.
         """
-        self._holds_back = True
+        self.holds_back = True
         self._release_if_quiet()
         while not self._hold.stopped.done():
             with contextlib.suppress(asyncio.CancelledError):

@@ -15,6 +15,7 @@ from ._journal import read_branch, read_journal
 from ._leases import Hold, Leases
 from ._nodes import Nodes, run_path
 from ._run import Agent, Run
+from ._timeouts import current_run
 from ._writer import Writer
 
 T = TypeVar("T")
@@ -72,10 +73,13 @@ class Hosting:
         finally:
             self._hold.stop(RunlogError("run_ended"))
             self._leases.drop(self._hold)
+            if self._execution:
+                self._execution.waits.close()
             await self._writer.close()
 
     async def _work(self, agent: Agent) -> Outcome:
         result, failure = None, None
+        current_run.set(self._hold)
         try:
             result = await agent(Run(await self._prepare()))
         except Exception as error:
@@ -105,6 +109,8 @@ class Hosting:
         if hold.replaced:
             await hold.replaced.dropped.wait()
             hold.replaced = None
+        if hold.slots:
+            await hold.slots.granted(hold)
         claim = hold.claim or {}
         input = claim.get("input") if claim.get("tail") == 1 else None
         journal = await read_journal(self._nodes, hold.run_id, hold.thread_id, hold.epoch, input)
@@ -125,7 +131,8 @@ class Hosting:
         assert self._execution is not None
         event = finished_event(self._hold.run_id, self._hold.thread_id, self._execution.notes)
         self._ending = Outcome(self._hold.run_id, "waiting" if "outcome" in event else "completed", result)
-        await self._writer.end(event)
+        returned = self._execution.for_caller(result) if self._hold.is_child and "outcome" not in event else None
+        await self._writer.end(*([] if returned is None else [step_record({"returned": returned})]), event)
         return self._ending
 
     async def _leave(self, work: asyncio.Task[Outcome]) -> Outcome:
@@ -148,6 +155,12 @@ class Hosting:
         return Outcome(run_id, "ended" if ended else "released", error=None if reason.code == "released" else reason)
 
     async def _give_up(self, reason: RunlogError) -> str | None:
+        if self._hold.waits_for and self._execution:
+            await self._writer.drain()
+            await self._execution.requests.release(
+                self._hold.waits_for
+            )  # a repetition can find the run with a new host
+            return None
         if reason.code == "released" and self._execution:
             self._writer.add_after_stop(step_record({"released": True}))  # the next host does not count this one
         if reason.code == "cancelled" and self._execution:

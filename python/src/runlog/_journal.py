@@ -23,6 +23,12 @@ class Journal:
     """The records of the steps in each scope, by the prefix of their names."""
     begun: Counter[str] = field(default_factory=Counter)
     """The number of attempts of each step."""
+    begins: dict[str, Json] = field(default_factory=dict)
+    """The newest `begin` of each step."""
+    failures: Counter[str] = field(default_factory=Counter)
+    """The number of attempts of each step that have ended with a `retry` record."""
+    retry_times: dict[str, int] = field(default_factory=dict)
+    """When the next attempt is due, for each step that is between two attempts."""
     finished: dict[str, Json] = field(default_factory=dict)
     """The record of each finished step. That of a tool also has the `content` of its result."""
     cancelled: dict[str, Json] = field(default_factory=dict)
@@ -34,6 +40,10 @@ class Journal:
     """For each tool call, whether it has a result."""
     takeovers: int = 0
     """The number of hosts in a row that died without finishing a step."""
+    releases_to_wait: int = 0
+    """The number of hosts that have released the run because it waited."""
+    _closed: Counter[str] = field(default_factory=Counter)  # the attempts that are known to have failed
+    _failed_here: set[str] = field(default_factory=set)  # the inner steps whose error this host has stored
     _first_begins: dict[str, int] = field(default_factory=dict)  # the offset for each step
     _first_starts: dict[str, float] = field(default_factory=dict)  # the offset for each tool call
 
@@ -46,16 +56,33 @@ class Journal:
             self._first_starts.setdefault(call_id, offset)
 
     def note_record(self, record: Json, offset: int | None = None) -> None:
-        """Notes the begin, the outcome or the cancel of a step. A record of an earlier run has no offset."""
+        """Notes the begin, outcome, cancel or retry of a step. A record that was read in this run has an offset."""
         name = name_of(record)
         if "begin" in record:
             self.begun[name] += 1
+            self.begins[name] = record
+            self.retry_times.pop(name, None)
             if offset is not None:
                 self._first_begins.setdefault(name, offset)
         elif "cancelled" in record:
             self.cancelled[name] = record
+        elif "retry" in record:
+            self.failures[name] += 1
+            self.retry_times[name], self._closed[name] = record.get("until") or 0, self.begun[name]
+            self._reset_inside(f"{name}/")
         elif name:
             self.finished[name] = record
+
+    def note_inner_outcome(self, record: Json) -> None:
+        """Notes what this host has stored for a step that it may call again."""
+        if _is_repeated_by_retry(record):
+            self._failed_here.add(record["step"])
+        else:
+            self.finished[record["step"]] = record
+
+    def is_cut_off(self, name: str) -> bool:
+        """Returns whether nobody knows how the last attempt at a step without an outcome has ended."""
+        return self.begun[name] > self._closed[name]
 
     def has_ended(self, name: str, attempt: int) -> bool:
         """Returns whether an attempt at a step has ended with a record, in this run or an earlier one."""
@@ -94,11 +121,24 @@ class Journal:
         for prefix, records in inner.items():
             self.scopes[prefix][:0] = records
 
+    def _reset_inside(self, prefix: str) -> None:
+        """The next attempt has a new order. It finds the values of inner steps, and repeats those that failed."""
+        for scope in [scope for scope in self.scopes if scope.startswith(prefix)]:
+            del self.scopes[scope]
+        for name in [name for name in self.begun if name.startswith(prefix)]:
+            if name in self._failed_here or _is_repeated_by_retry(self.finished.get(name, {})):
+                self.finished.pop(name, None)
+                self._failed_here.discard(name)
+                self._closed[name] = self.begun[name]
+            for known in (self.begins, self.cancelled, self.failures, self.retry_times):
+                known.pop(name, None)
+
 
 async def read_journal(nodes: Nodes, run_id: str, thread_id: str, epoch: int, input: Json | None) -> Journal:
     """Reads a run that this host has acquired with an epoch. With `input`, RUN_STARTED is the run's only event."""
     journal = Journal(takeovers=epoch - 1)
     contents: dict[int, str] = {}  # of the results of tools, by offset
+    waits: list[int] = []  # the offsets at which hosts have released the run to wait
     if input is not None:
         journal.started = {"type": "RUN_STARTED", "threadId": thread_id, "runId": run_id, "input": input}
     else:
@@ -107,23 +147,28 @@ async def read_journal(nodes: Nodes, run_id: str, thread_id: str, epoch: int, in
                 journal.started, input = event, event.get("input")
             elif event["type"] == "TOOL_CALL_RESULT":
                 contents[offset] = event["content"]
+            elif event["type"] == "CUSTOM" and event.get("name") == "runlog.waiting":
+                waits.append(offset)
             journal.note_event(event, offset)
             _note_open(journal.withdrawals, event)
 
     answers = isinstance(input, dict) and bool(input.get("resume"))
     records, earlier = await read_step_records(nodes, run_id, thread_id, answers=answers)
     journal.earlier = Earlier(earlier)
+    last_result = -1
     for stored in records:
         record = members_of(stored)
         journal.note_record(record, stored["offset"])
         if name := name_of(record):
             journal.scopes[scope_of(name)].append(Timed(record, stored["epoch"], stored["time"]))
         if "step" in record:
-            journal.takeovers = epoch - stored["epoch"]
+            journal.takeovers, last_result = epoch - stored["epoch"], stored["offset"]
             if "result" in record and stored["offset"] - 1 in contents:
                 record["content"] = contents[stored["offset"] - 1]
         elif record.get("released"):
             journal.takeovers -= 1
+    journal.releases_to_wait = len(waits)
+    journal.takeovers -= sum(offset > last_result for offset in waits)
     journal.scopes[""] = _without_graphs(journal.scopes[""])
     return journal
 
@@ -131,6 +176,11 @@ async def read_journal(nodes: Nodes, run_id: str, thread_id: str, epoch: int, in
 async def read_branch(nodes: Nodes, run_id: str) -> Json:
     """Returns the transcript of a run's branch, up to the run's question."""
     return await nodes.read(run_path(run_id, "/transcript"), at=1, scope="branch")
+
+
+def _is_repeated_by_retry(outcome: Json) -> bool:
+    """The error of a tool is the result of its call, and a call has only one."""
+    return "error" in outcome and not outcome["step"].rpartition("/")[2].startswith("tool:")
 
 
 def _without_graphs(records: list[Timed]) -> list[Timed]:

@@ -16,8 +16,11 @@ from ._errors import RunlogError
 from ._events import Json, to_bytes
 from ._nodes import Nodes, json_of, milliseconds, run_path
 from ._reading import find_run
+from ._slots import Slots
+from ._times import now
 
 _RENEWALS_PER_REQUEST = 1000
+_CLOCK_TOLERANCE = 2000  # a smaller difference in milliseconds can be the time that the answer has needed
 
 
 class Hold:
@@ -30,14 +33,31 @@ class Hold:
         self.claim = run if claimed else None
         """What the answer to a claim says about the run."""
         self.loop = asyncio.get_running_loop()
-        self.draining = False
-        """Whether new steps must wait for the next host."""
+        self.is_child, self.has_limit = bool(run.get("callerRunId")), bool(run.get("limit"))
+        skew = run["now"] - now() if run.get("now") else 0
+        self.skew: float = skew if abs(skew) > _CLOCK_TOLERANCE else 0
+        """How many milliseconds the cluster's clock is ahead."""
+        self.slots: Slots | None = None
+        """Those of the `serve` that has claimed the run."""
+        self.waits_for: Json | None = None
+        """What must happen before the next host gets the run."""
+        self.drain_began: asyncio.Future[None] = self.loop.create_future()
         self.stopped: asyncio.Future[RunlogError] = self.loop.create_future()
         """Has the reason as soon as the work on the run must stop."""
         self.dropped = asyncio.Event()
         """Is set when this process is done with the run."""
         self.replaced: Hold | None = None
         """An older hold of this process on the same run. Its work must end first."""
+
+    @property
+    def draining(self) -> bool:
+        """Whether new steps must wait for the next host."""
+        return self.drain_began.done()
+
+    def drain(self) -> None:
+        """Lets no new step begin."""
+        if not self.draining:
+            self.drain_began.set_result(None)
 
     def stop(self, reason: RunlogError) -> None:
         """Stops the work on the run. The first reason counts."""
@@ -47,6 +67,12 @@ class Hold:
     def release(self, why: str) -> None:
         """Stops the work, so that another host continues it."""
         self.stop(RunlogError("released", why))
+
+    def release_until(self, what: Json) -> None:
+        """Stops the work, so that any host continues it after a time, a message or the end of a child."""
+        if not self.stopped.done():
+            self.waits_for = what
+            self.release("the run waits")
 
     def cancel(self) -> None:
         """Stops the work, because somebody has cancelled the run."""
@@ -110,7 +136,9 @@ class Leases:
             return hold
         if other:
             other.stop(fenced)
-        self._holds[hold.run_id], hold.replaced, hold.draining = hold, other, self.stopping.done()
+        self._holds[hold.run_id], hold.replaced = hold, other
+        if self.stopping.done():
+            hold.drain()
         if self._releasing:
             hold.release("the client was closed")
         self._cancels.watch(hold)
@@ -169,7 +197,7 @@ class Leases:
         if not self.stopping.done():
             self.stopping.set_result(state)
         for hold in self._holds.values():
-            hold.draining = True
+            hold.drain()
 
     def _release_all(self) -> None:
         self._releasing = True

@@ -66,6 +66,10 @@ class ByName:
     async def new_result(self, name: str) -> None:
         """Returns when a step may hand over the result that it has just stored."""
 
+    async def handed_over(self) -> None:
+        """Returns when the code has reacted to the results that are stored."""
+        await let_code_run()
+
     async def caught_up(self) -> None:
         """Returns when the code has done everything that earlier hosts have recorded."""
 
@@ -114,10 +118,13 @@ class Order(ByName):
     async def new_result(self, name: str) -> None:
         async with self._line:
             if self._open[name] != self._seen:  # the code may still be busy with another result
-                for _ in range(_TURNS):
-                    await asyncio.sleep(0)
+                await let_code_run()
         del self._open[name]
         self._seen += 1
+
+    async def handed_over(self) -> None:
+        async with self._line:
+            await let_code_run()
 
     async def caught_up(self) -> None:
         if self._replaying:
@@ -183,6 +190,12 @@ class Order(ByName):
                 self._verdict.fail(RunlogError("steps_diverged", f"{detail} If the code has changed, use run.changed."))
 
         _after_turns(diverge)  # something may have blocked the event loop, and with it the call
+
+
+async def let_code_run() -> None:
+    """Returns when the agent's code has done what it can do without waiting."""
+    for _ in range(_TURNS):
+        await asyncio.sleep(0)
 
 
 def _resolve(future: asyncio.Future[None] | None) -> None:

@@ -1,10 +1,19 @@
 """A run, as its agent sees it."""
 
-from collections.abc import Awaitable, Callable
-from typing import Any
+from collections.abc import Awaitable, Callable, Coroutine
+from datetime import datetime, timedelta
+from typing import Any, TypeVar
 
+from ._asking import Limit
+from ._calling import in_loop
 from ._execution import Execution, escape
+from ._retry import Retry
 from ._step import Step
+from ._task import Task
+from ._times import end_of, seconds_of
+from ._wait_tasks import CallTask, SleepTask
+
+T = TypeVar("T")
 
 
 class Run:
@@ -12,6 +21,8 @@ class Run:
 
     After a takeover, the agent is called again from its start. So code outside steps must have no effects, and must
     take the same decisions from the same results.
+
+    The methods work in any event loop. So a function in a thread can call them with `asyncio.run`.
     """
 
     run_id: str
@@ -19,7 +30,7 @@ class Run:
     epoch: int
     """Goes up by one with each host of the run."""
     taken_over: bool
-    """Whether the run had another host before."""
+    """Whether the run had another host before. A host that has released it for a wait does not count."""
     input: dict[str, Any]
     """What the run was created with."""
     messages: list[dict[str, Any]]
@@ -29,32 +40,69 @@ class Run:
         self._execution = execution
         hold = execution.hold
         self.run_id, self.thread_id, self.epoch = hold.run_id, hold.thread_id, hold.epoch
-        self.taken_over = hold.epoch > 1
+        self.taken_over = hold.epoch > 1 + execution.journal.releases_to_wait
         self.input = (execution.journal.started or {}).get("input") or {}
         self.messages = execution.branch["messages"]
 
-    async def step(self, name: str, fn: Callable[[Step], Any], *, repeat: bool = True) -> Any:
+    async def step(
+        self, name: str, fn: Callable[[Step], Any], *, repeat: bool = True, retry: Retry | None = None
+    ) -> Any:
         """Calls `fn` and stores its result, which must be JSON. If the result is stored already, it only returns it.
 
         A step is found by its name, and by how often the run has used that name. A new host gets stored results in the
         order of the log. If `fn` raises, this raises StepFailed. With `repeat=False`, a step that was cut off does not
-        run again, and this raises StepInterrupted.
+        run again, and this raises StepInterrupted. With `retry`, only the exception of the last attempt counts.
         """
-        return await self._execution.perform(escape(name), fn, repeat, None)
+        return await self._on_host(self._execution.perform(escape(name), fn, repeat, None, retry=retry))
 
-    async def tool(self, call_id: str, fn: Callable[[Step], Any], *, repeat: bool = True) -> Any:
+    async def tool(
+        self, call_id: str, fn: Callable[[Step], Any], *, repeat: bool = True, retry: Retry | None = None
+    ) -> Any:
         """Performs a step whose result is also the result of a tool call.
 
         With `repeat=False`, a call that was cut off returns the text `{"status":"interrupted","reason":"host_lost"}`.
         """
-        return await self._execution.perform(f"tool:{escape(call_id)}", fn, repeat, call_id)
+        return await self._on_host(self._execution.perform(f"tool:{escape(call_id)}", fn, repeat, call_id, retry=retry))
+
+    async def sleep(self, name: str, time: float | timedelta | datetime) -> None:
+        """Waits for a number of seconds, a timedelta, or until a datetime with a time zone. It never ends earlier.
+
+        This is a step, so a new host waits only for the rest. If a run of `serve` only waits, and for more than 5
+        seconds, the host releases it and cancels the agent. Any host calls the agent again when the wait is over.
+        """
+        until = end_of(time)
+        await self._on_host(self._perform(lambda: SleepTask(self._execution, escape(name), until)))
+
+    async def inbox(self, name: str, *, wait: float | timedelta = 0.0) -> list[dict[str, Any]]:
+        """Takes the runs that are queued behind this one, and returns their inputs, oldest first.
+
+        Their messages become part of this run's transcript, and they get no answer of their own. If there is none,
+        this step waits for up to `wait` seconds, as `sleep` does, and then returns an empty list.
+        """
+        seconds = seconds_of(wait, "wait")
+        return await self._on_host(self._execution.inbox(escape(name), seconds))
+
+    async def call(
+        self, name: str, input: dict[str, Any], *, agent: str | None = None, limit: Limit | None = None
+    ) -> Any:
+        """Creates a child run, once, and returns what its agent returns. It waits as `sleep` does.
+
+        `agent` and `limit` are those of `Client.ask`. If the child does not complete, this raises StepFailed.
+        """
+        if not isinstance(input, dict):
+            raise TypeError(f"the input of a call must be a dict, not {type(input).__name__}")
+        if not isinstance(agent, str | None):
+            raise TypeError(f"the name of an agent must be a str, not {type(agent).__name__}")
+        members = {"input": input, "agent": agent, "limit": limit}
+        given = {member: value for member, value in members.items() if value is not None}
+        return await self._on_host(self._perform(lambda: CallTask(self._execution, escape(name), given)))
 
     async def changed(self, name: str) -> bool:
         """Returns whether this run takes the new path at a place where the agent's steps have changed.
 
         It is False if a host with the old code has passed this place. All later hosts get the same answer.
         """
-        return await self._execution.changed(escape(name))
+        return await self._on_host(self._execution.changed(escape(name)))
 
     def interrupt(
         self, id: str, *, reason: str = "input_required", message: str | None = None, tool_call_id: str | None = None
@@ -65,6 +113,13 @@ class Run:
         """
         details = {name: value for name, value in (("message", message), ("toolCallId", tool_call_id)) if value}
         self._execution.note({"interrupt": {"id": id, "reason": reason, **details}})
+
+    async def _on_host(self, work: Coroutine[Any, Any, T]) -> T:
+        return await in_loop(self._execution.hold.loop, work)
+
+    async def _perform(self, task: Callable[[], Task]) -> Any:
+        """A task gets its name when it is made, so that must happen in the host's event loop."""
+        return await self._execution.run(task())
 
 
 Agent = Callable[[Run], Awaitable[Any]]

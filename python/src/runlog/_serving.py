@@ -11,6 +11,7 @@ from ._errors import RunlogError
 from ._hosting import LEAVE_TIME, Outcome, uninterrupted
 from ._leases import Hold, Leases
 from ._nodes import POLL_TIME, logger
+from ._slots import Slots
 
 _SHORTEST_WAIT = 0.25  # of a claim beside running runs
 _SILENCE = 10.0  # for so long after its time, an idle host still waits for the answer to its last claim
@@ -23,9 +24,8 @@ class Serving:
         self, claims: Claims, leases: Leases, host: Callable[[Hold], Awaitable[Outcome]], concurrency: int, idle: float
     ) -> None:
         self._claims, self._leases, self._host = claims, leases, host
-        self._concurrency, self._idle = concurrency, idle
+        self._slots, self._idle = Slots(concurrency), idle
         self._tasks: dict[asyncio.Task[None], Hold] = {}
-        self._run_ended = asyncio.Event()
         self._last_end = time.monotonic()
 
     async def run(self) -> None:
@@ -57,10 +57,10 @@ class Serving:
 
     async def _claim_until_idle(self) -> None:
         while not self._leases.stopping.done():
-            await self._free_place()
+            await self._free_slot()
             began, was_idle = time.monotonic(), not self._tasks
             wait = min(POLL_TIME, max(self._idle_time_left(), 0.0 if was_idle else _SHORTEST_WAIT))
-            runs = await self._claims.claim(self._concurrency - len(self._tasks), wait)
+            runs = await self._claims.claim(self._slots.free, wait)
             for run in runs:
                 self._start(self._leases.keep(run, claimed=True))
             if not runs:
@@ -68,30 +68,26 @@ class Serving:
                     return
                 await asyncio.sleep(began + min(wait, 0.05) - time.monotonic())  # a node that shuts down answers early
 
-    async def _free_place(self) -> None:
-        """Returns as soon as the host has a free place."""
-        if not self._is_full():
+    async def _free_slot(self) -> None:
+        if self._slots.free:
             return
         presence = asyncio.create_task(self._show_presence())
         try:
-            while self._is_full():
-                self._run_ended.clear()
-                await self._run_ended.wait()
+            await self._slots.any_free()
         finally:
             presence.cancel()
 
     async def _show_presence(self) -> None:
-        while self._is_full():
+        while not self._slots.free:
             await asyncio.sleep(self._leases.lease / 4)  # a claim counts for one lease after its end
             await self._claims.show_presence()
-
-    def _is_full(self) -> bool:
-        return len(self._tasks) >= self._concurrency
 
     def _idle_time_left(self) -> float:
         return self._idle if self._tasks else self._last_end + self._idle - time.monotonic()
 
     def _start(self, hold: Hold) -> None:
+        hold.slots = self._slots
+        self._slots.request(hold)
         task = asyncio.create_task(self._answer(hold))
         self._tasks[task] = hold
         task.add_done_callback(self._forget)
@@ -103,10 +99,10 @@ class Serving:
 
     def _forget(self, task: asyncio.Task[None]) -> None:
         hold = self._tasks.pop(task)
+        self._slots.give_up(hold)
         if task.cancelled() and not hold.dropped.is_set():  # asyncio.run has cancelled the task before it began
             self._give_back(hold)
         self._last_end = time.monotonic()
-        self._run_ended.set()
 
     async def _answer(self, hold: Hold) -> None:
         try:
@@ -118,6 +114,8 @@ class Serving:
             logger.error("the agent of run %s failed", hold.run_id, exc_info=outcome.error)
         elif outcome.status == "released" and outcome.error:
             logger.error("cannot continue run %s: %s", hold.run_id, outcome.error)
+        elif outcome.status == "released" and hold.waits_for:
+            logger.info("run %s waits without a host", hold.run_id)
         else:
             logger.info("run %s: %s", hold.run_id, outcome.status)
 

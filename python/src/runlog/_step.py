@@ -43,9 +43,14 @@ class Attempt:
         """Whether a step inside this one has raised the error with which the run must fail."""
         self.members: Json = {}
         """What an integration adds to the record with which the step ends."""
+        self.repeat = True
+        """Whether a new host runs the step again if it is cut off."""
+        self.returned = False
+        """Whether the function has returned or raised."""
+        self.retired = False
+        """Whether another attempt follows. Then no step begins inside this one."""
         self._reasoning: dict[int, LiveMessage] = {}
-        digest = hashlib.sha256("\0".join(origin).encode(errors="surrogatepass"))
-        self.step = Step(self, digest.hexdigest()[:32], number)
+        self.step = Step(self, key_of(origin), number)
 
     def reasoning(self, index: int) -> LiveMessage:
         """Returns one of the step's reasoning messages."""
@@ -77,11 +82,12 @@ class Attempt:
 
     @contextmanager
     def as_current(self) -> Iterator[None]:
-        """Makes this the step that `current_step` returns."""
+        """Makes this the step that `current_step` returns, while its function runs."""
         token = current_attempt.set(self)
         try:
             yield
         finally:
+            self.returned = True
             current_attempt.reset(token)
 
     def _messages(self) -> list[LiveMessage]:
@@ -115,6 +121,11 @@ class Step:
         if any(event.get("type") == "RAW" and event.get("source") == "runlog.record" for event in events):
             raise TypeError("emit does not take step records")
         self._work.events += json.loads(to_text(events))  # a copy, because the caller may change the events later
+
+
+def key_of(origin: tuple[str, str]) -> str:
+    """Returns the key of the step that first began in a run with a name."""
+    return hashlib.sha256("\0".join(origin).encode(errors="surrogatepass")).hexdigest()[:32]
 
 
 current_attempt: ContextVar[Attempt | None] = ContextVar("runlog_attempt", default=None)

@@ -4,7 +4,7 @@ import asyncio
 import threading
 from collections import deque
 from collections.abc import Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 
 from ._appends import Appends
 from ._errors import RunlogError
@@ -14,6 +14,7 @@ from ._leases import Hold
 _MAX_EVENTS = 1000
 _MAX_LARGEST_BYTES = (16 << 20) + (3 << 10)
 _MAX_OTHER_BYTES = 1 << 20
+_MAX_SHARED_BYTES = 16_000  # of an event that `commit_shared` adds to others
 
 REJECTIONS = ("invalid_event", "too_large")
 """The codes with which the log rejects events because of their content. The run can continue."""
@@ -23,8 +24,9 @@ REJECTIONS = ("invalid_event", "too_large")
 class _Append:
     events: list[bytes]
     size: int
-    stored: asyncio.Future[None] | None  # None for live events, for which nobody waits
     sealed: bool  # whether no more events may be added
+    may_be_rejected: bool = False  # whether the run can continue without the events
+    stored: list[asyncio.Future[None]] = field(default_factory=list)  # nobody waits for live events
 
 
 class Writer:
@@ -43,20 +45,21 @@ class Writer:
 
     def stream(self, event: Json) -> None:
         """Appends a small, valid event soon. Any thread may call this."""
-        data = to_bytes(event)
-        with self._lock:
-            if self._hold.stopped.done():
-                return
-            last = self._queue[-1] if self._queue else None
-            if last and not last.sealed and len(last.events) < _MAX_EVENTS and last.size + len(data) < _MAX_OTHER_BYTES:
-                last.events.append(data)
-                last.size += len(data)
-                return
-            self._queue.append(_Append([data], len(data), None, sealed=False))
-        self._hold.loop.call_soon_threadsafe(self._wake)
+        self._share(to_bytes(event))
 
-    async def commit(self, events: Sequence[Json]) -> None:
-        """Stores events in one append, after all earlier ones.
+    async def commit_shared(self, event: Json) -> None:
+        """Like `commit`, for a valid event. If it is small, it shares an append with its neighbours."""
+        data = to_bytes(event)
+        if len(data) > _MAX_SHARED_BYTES or self._broken:
+            return await self.commit([data])
+        if append := self._share(data):
+            append.stored.append(stored := self._hold.loop.create_future())
+            await stored
+        if self._hold.stopped.done():
+            raise asyncio.CancelledError
+
+    async def commit(self, events: Sequence[Json | bytes]) -> None:
+        """Stores events in one append, after all earlier ones. An event in bytes stays as it is.
 
         If the log rejects them, it raises a RunlogError with one of the REJECTIONS. If the hold has stopped, it raises
         CancelledError, so that no handler of the agent carries on.
@@ -66,9 +69,18 @@ class Writer:
         if self._hold.stopped.done():
             raise asyncio.CancelledError
 
-    async def end(self, event: Json) -> None:
-        """Stores the last event of the run. Unlike `commit`, it succeeds if a cancel arrives too late."""
-        await self._enqueue([event])
+    def has_commits(self) -> bool:
+        """Returns whether somebody waits for an append."""
+        return bool(self._commits())
+
+    async def commits_stored(self) -> None:
+        """Returns when the appends for which somebody waits now have their answers."""
+        if commits := self._commits():
+            await asyncio.wait(commits)
+
+    async def end(self, *events: Json) -> None:
+        """Stores the last events of the run. Unlike `commit`, it succeeds if a cancel arrives too late."""
+        await self._enqueue(events)
 
     def add_after_stop(self, event: Json) -> None:
         """Adds an event although the hold has stopped. `drain` waits for it, and a rejection is ignored."""
@@ -87,15 +99,32 @@ class Writer:
             self._sender.cancel()
             await asyncio.wait([self._sender])
 
-    def _enqueue(self, events: Sequence[Json]) -> asyncio.Future[None]:
-        encoded = [to_bytes(event) for event in events]
+    def _commits(self) -> list[asyncio.Future[None]]:
+        with self._lock:
+            return [stored for append in self._queue for stored in append.stored if not stored.done()]
+
+    def _share(self, data: bytes) -> _Append | None:
+        with self._lock:
+            if self._hold.stopped.done():
+                return None
+            last = self._queue[-1] if self._queue else None
+            if last and not last.sealed and len(last.events) < _MAX_EVENTS and last.size + len(data) < _MAX_OTHER_BYTES:
+                last.events.append(data)
+                last.size += len(data)
+                return last
+            self._queue.append(append := _Append([data], len(data), sealed=False))
+        self._hold.loop.call_soon_threadsafe(self._wake)
+        return append
+
+    def _enqueue(self, events: Sequence[Json | bytes]) -> asyncio.Future[None]:
+        encoded = [event if isinstance(event, bytes) else to_bytes(event) for event in events]
         _check_size(encoded)
         stored = self._hold.loop.create_future()
         if self._broken:
             stored.cancel()
             return stored
         with self._lock:
-            self._queue.append(_Append(encoded, 0, stored, sealed=True))
+            self._queue.append(_Append(encoded, 0, sealed=True, may_be_rejected=True, stored=[stored]))
         self._wake()
         return stored
 
@@ -113,14 +142,15 @@ class Writer:
             try:
                 await self._send(append.events)
             except RunlogError as error:
-                if append.stored is None or error.code not in REJECTIONS:
+                if not append.may_be_rejected or error.code not in REJECTIONS:
                     self._hold.stop(error)
                     self._break()
                     return
-                if not append.stored.done():
-                    append.stored.set_exception(error)
-            if append.stored and not append.stored.done():
-                append.stored.set_result(None)
+                if not append.stored[0].done():
+                    append.stored[0].set_exception(error)
+            for stored in append.stored:
+                if not stored.done():
+                    stored.set_result(None)
             self._queue.popleft()
 
     async def _send(self, events: list[bytes]) -> None:
@@ -135,8 +165,8 @@ class Writer:
         self._broken = True
         with self._lock:
             for append in self._queue:
-                if append.stored:
-                    append.stored.cancel()
+                for stored in append.stored:
+                    stored.cancel()
             self._queue.clear()
 
 

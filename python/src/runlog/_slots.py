@@ -1,0 +1,51 @@
+"""The `concurrency` of one call of `serve`."""
+
+import asyncio
+from collections import OrderedDict
+
+
+class Slots:
+    """A run needs a slot to run its agent. It gives the slot up while it only waits for its children.
+
+    Such a run can come back while a claim for its slot is on its way. The claimed run then waits here.
+    """
+
+    def __init__(self, count: int) -> None:
+        self._count = count
+        self._holders: set[object] = set()
+        self._line: OrderedDict[object, asyncio.Event] = OrderedDict()
+        self._freed = asyncio.Event()
+
+    @property
+    def free(self) -> int:
+        """The number of runs that the host can claim."""
+        return self._count - len(self._holders)
+
+    def request(self, run: object, *, first: bool = False) -> None:
+        """Gives a run a slot, now or when it is its turn."""
+        if self.free:
+            self._holders.add(run)
+        else:
+            self._line[run] = asyncio.Event()
+            self._line.move_to_end(run, last=not first)
+
+    async def granted(self, run: object) -> None:
+        """Returns when a run has the slot that it has requested."""
+        if run in self._line:
+            await self._line[run].wait()
+
+    def give_up(self, run: object) -> None:
+        """Frees the slot of a run, or ends its request."""
+        self._line.pop(run, None)
+        self._holders.discard(run)
+        if self.free and self._line:
+            successor, turn = self._line.popitem(last=False)
+            self._holders.add(successor)
+            turn.set()
+        self._freed.set()
+
+    async def any_free(self) -> None:
+        """Returns as soon as the host can claim a run."""
+        while not self.free:
+            self._freed.clear()
+            await self._freed.wait()

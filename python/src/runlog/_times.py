@@ -1,0 +1,36 @@
+"""The times that steps wait for. The package takes seconds, and the log has milliseconds since 1970."""
+
+import math
+import time
+from datetime import datetime, timedelta
+
+_MAX_SECONDS = 1e9  # a larger number is a time since 1970 that was given by mistake
+
+
+def now() -> float:
+    """Returns the time of this host's clock."""
+    return time.time() * 1000
+
+
+def after(seconds: float) -> int:
+    """Returns the time after a duration. It is rounded up, so that no wait ends early."""
+    return math.ceil(now() + min(seconds, _MAX_SECONDS) * 1000)
+
+
+def seconds_of(duration: float | timedelta, what: str) -> float:
+    """Checks a duration that the user has given as `what`."""
+    seconds = duration.total_seconds() if isinstance(duration, timedelta) else duration
+    if isinstance(seconds, bool) or not isinstance(seconds, int | float):
+        raise TypeError(f"{what} must be a number of seconds or a timedelta, not {type(duration).__name__}")
+    if not 0 <= seconds < _MAX_SECONDS:
+        raise ValueError(f"{what} must be a duration from 0 seconds to 31 years, not {duration}")
+    return seconds
+
+
+def end_of(time: float | timedelta | datetime) -> int:
+    """Returns the end of a sleep that begins now."""
+    if not isinstance(time, datetime):
+        return after(seconds_of(time, "the time of a sleep, unless it is a datetime,"))
+    if time.utcoffset() is None:
+        raise ValueError(f"the datetime {time} needs a time zone, because hosts can be in different ones")
+    return max(0, math.ceil(time.timestamp() * 1000))

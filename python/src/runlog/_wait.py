@@ -1,0 +1,62 @@
+"""One step that waits."""
+
+import asyncio
+import math
+from collections.abc import Callable, Collection
+from dataclasses import dataclass, field
+
+from ._events import Json
+from ._step import Attempt
+from ._times import now
+
+
+class Abandoned(asyncio.CancelledError):
+    """The agent or the step around a wait has returned. Unlike a cancel, this is not recorded: each host repeats it."""
+
+
+@dataclass(frozen=True)
+class Surroundings:
+    """Where in the agent a step waits."""
+
+    attempts: list[Attempt]
+    """The steps around it, the innermost first."""
+    parts: Collection[object]
+    """The running parts of a framework around it."""
+    can_release: Callable[[], bool]
+    """Returns whether the next host can run these parts again."""
+
+
+@dataclass(eq=False)
+class Wait:
+    """Is over at a time, with a message, or at the end of a child."""
+
+    name: str
+    around: Surroundings
+    until: int | None = None
+    message: bool = False
+    call: Json | None = None
+    """What creates the child."""
+    checked: bool = False
+    """Whether the cluster was asked for the message or the child at least once."""
+    happened: float = math.inf
+    """When the message was noticed, or the child has ended."""
+    ending: Json = field(default_factory=dict)
+    """The state of a call that has ended."""
+    over: asyncio.Future[bool] = field(default_factory=asyncio.Future)
+    """Gets False if the wait is abandoned."""
+
+    @property
+    def time(self) -> float:
+        """When the wait is over, as far as this host knows."""
+        return self.happened if self.until is None else min(self.until, self.happened)
+
+    @property
+    def is_due(self) -> bool:
+        """The time of a child's end is from the cluster's clock, so it can be ahead."""
+        return self.happened < math.inf or self.time <= now()
+
+
+def conditions_of(waits: Collection[Wait]) -> Json:
+    """Returns what the cluster must watch for some waits, apart from the time."""
+    keys = [wait.call["key"] for wait in waits if wait.call]
+    return ({"message": True} if any(wait.message for wait in waits) else {}) | ({"calls": keys} if keys else {})

@@ -1,0 +1,309 @@
+"""What is special to Python in sleep, inbox, call and retry. conformance/steps has the rules of all languages."""
+
+import asyncio
+import contextlib
+import gc
+import math
+import sys
+import time
+import weakref
+from datetime import datetime, timedelta, timezone
+from typing import Any
+
+import pytest
+from proxy import proxy
+
+import ledger
+import runlog
+from stage import Stage, until
+
+DAY = 86_400
+needs_3_11 = pytest.mark.skipif(sys.version_info < (3, 11), reason="asyncio.timeout and TaskGroup are new in 3.11")
+
+
+async def released(stage: Stage, run_id: str, reason: str) -> dict[str, Any]:
+    """Returns what a run waits for, as soon as it does."""
+
+    async def waits() -> Any:
+        run = await stage.log.run(run_id)
+        assert not run["ended"], run
+        return run["wait"] if run.get("wait", {}).get("for") == reason else None
+
+    return await until(waits)
+
+
+async def served(stage: Stage, agent: Any, **options: Any) -> Any:
+    """Returns what the agent of a new run returns in `serve`."""
+    results: dict[str, Any] = {}
+
+    async def noting(run: runlog.Run) -> Any:
+        results[run.run_id] = await agent(run)
+        return results[run.run_id]
+
+    run_id = await stage.ask()
+    async with stage.serving(noting, **options):
+        assert await stage.status(run_id) == "completed"
+    return results[run_id]
+
+
+def texts(inputs: list[dict[str, Any]]) -> list[str]:
+    return [message["content"] for input in inputs for message in input["messages"]]
+
+
+async def test_the_forms_of_a_time(stage: Stage) -> None:
+    async def agent(run: runlog.Run) -> float:
+        began = time.time()
+        await run.sleep("seconds", 0.05)
+        await run.sleep("timedelta", timedelta(milliseconds=50))
+        await run.sleep("datetime", datetime.now(timezone(timedelta(hours=-7))) + timedelta(milliseconds=50))
+        await run.sleep("past", datetime(1950, 1, 1, tzinfo=timezone.utc))
+        assert await run.inbox("empty", wait=timedelta(milliseconds=50)) == []
+        return time.time() - began
+
+    assert (await stage.turn(agent)).result >= 0.2
+
+
+async def test_wrong_arguments_name_their_cause_and_store_nothing(stage: Stage) -> None:
+    async def agent(run: Any) -> None:
+        for call, error, text in [
+            *((run.sleep("s", wrong), ValueError, "duration") for wrong in (-1, math.nan, math.inf, time.time())),
+            *((run.sleep("s", wrong), TypeError, "seconds") for wrong in ("1", None, True)),
+            (run.sleep("s", datetime.now()), ValueError, "time zone"),
+            (run.sleep(5, 5), TypeError, "name"),
+            (run.inbox("i", wait=-1), ValueError, "wait"),
+            (run.call("c", "text"), TypeError, "input"),
+            (run.call("c", {"set": {1}}), TypeError, "JSON"),
+            (run.call("c", {}, agent=agent), TypeError, "agent"),
+            (run.step("r", str, retry=3), TypeError, "retry"),
+            (run.step("r", str, retry={"attempts": 2, "delayMs": 5}), TypeError, "delay"),
+            (run.step("r", str, retry={"attempts": 0}), ValueError, "attempts"),
+            (run.tool("r", str, retry={"attempts": 2, "delay": -1}), ValueError, "delay"),
+        ]:
+            with pytest.raises(error, match=text):
+                await call
+
+    assert stage.cluster.step_records((await stage.turn(agent)).run_id) == []
+
+
+async def test_a_release_cancels_the_agent_and_forgets_the_run(stage: Stage, caplog: pytest.LogCaptureFixture) -> None:
+    executions = []
+
+    async def agent(run: runlog.Run) -> None:
+        executions.append(weakref.ref(run._execution))
+        ledger.note(f"taken over: {run.taken_over}")
+        sleeping = asyncio.create_task(run.sleep("far", timedelta(days=1000)))
+        try:
+            await run.inbox("message", wait=DAY)
+        except asyncio.CancelledError:
+            await run.step("cleanup", lambda _: ledger.note("cleanup"))  # it does not begin
+        ledger.note(f"sleeps: {not sleeping.done()}")
+
+    run_id = await stage.ask()
+    async with stage.serving(agent):
+        await released(stage, run_id, "message")
+        await until(lambda: gc.collect() >= 0 and executions[0]() is None)
+        await stage.ask("go on", on_busy="enqueue")
+        assert await stage.status(run_id) == "completed"
+    assert ledger.entries() == ["taken over: False", "taken over: False", "sleeps: True"]
+    assert not [record for record in stage.cluster.step_records(run_id) if {"cancelled", "released"} & record.keys()]
+    assert not [record for record in caplog.records if record.levelname == "ERROR"]
+
+
+async def _wait_for(work: Any) -> None:
+    await asyncio.wait_for(work, 0.3)
+
+
+async def _timeout(work: Any) -> None:
+    async with asyncio.timeout(0.3):
+        await work
+
+
+@pytest.mark.parametrize("limit", [_wait_for, pytest.param(_timeout, marks=needs_3_11)])
+async def test_a_timeout_keeps_the_run_and_expires_on_each_host(stage: Stage, limit: Any) -> None:
+    async def agent(run: runlog.Run) -> None:
+        for work in (lambda: run.sleep("long", DAY), lambda: run.call("child", {}, agent="nobody")):
+            with pytest.raises(asyncio.TimeoutError):
+                await limit(work())
+            ledger.note(f"expired on host {run.epoch}")
+        await run.inbox("message", wait=DAY)
+
+    run_id = await stage.ask()
+    async with stage.serving(agent):
+        await released(stage, run_id, "message")
+        await stage.ask("go on", on_busy="enqueue")
+        assert await stage.status(run_id) == "completed"
+    assert ledger.entries() == ["expired on host 1"] * 2 + ["expired on host 2"] * 2
+
+
+async def test_a_cancelled_inbox_leaves_the_message_for_the_next_turn(stage: Stage) -> None:
+    async def agent(run: runlog.Run) -> None:
+        with contextlib.suppress(asyncio.TimeoutError):
+            await asyncio.wait_for(run.inbox("message", wait=DAY), 0.1)
+        await run.step("ask", lambda _: stage.ask("late", on_busy="enqueue"))
+        await run.sleep("meanwhile", 0.2)
+
+    await stage.turn(agent)
+    assert not await stage.events((await stage.log.thread(stage.thread_id))["runs"][-1]["runId"], "CUSTOM")
+    await stage.log.serve(lambda run: run.step("next", lambda step: step.text("next")), prefix=stage.thread_id, idle=0)
+    assert await stage.contents() == ["Hello", "late", "next"]
+
+
+async def test_an_inbox_that_loses_a_race_has_taken_nothing(stage: Stage) -> None:
+    async def agent(run: runlog.Run) -> list[str]:
+        taken = []
+        for number in range(10):
+            await stage.ask(f"message {number}", on_busy="enqueue")
+            inbox = asyncio.create_task(run.inbox("message", wait=DAY))
+            other = asyncio.create_task(run.step("other", lambda _, n=number: asyncio.sleep(n * 0.002)))
+            await asyncio.wait([inbox, other], return_when=asyncio.FIRST_COMPLETED)
+            if not inbox.cancel():
+                taken += inbox.result()
+            await other
+        return texts(taken + await run.inbox("rest"))
+
+    assert (await stage.turn(agent)).result == [f"message {number}" for number in range(10)]
+
+
+@needs_3_11
+async def test_a_task_group_waits_without_a_host_and_cancels_its_rest(stage: Stage) -> None:
+    async def agent(run: runlog.Run) -> Any:
+        if "fails" in run.input:
+            await released(stage, parent, "calls")
+            raise ValueError
+        with pytest.raises(ExceptionGroup) as raised:  # noqa: F821, PT012
+            async with asyncio.TaskGroup() as group:
+                group.create_task(run.sleep("long", DAY))
+                group.create_task(run.call("child", {"fails": True}))
+        assert raised.group_contains(runlog.StepFailed)
+
+    parent = await stage.ask()
+    async with stage.serving(agent):
+        assert await stage.status(parent) == "completed"
+    assert [record["cancelled"] for record in stage.cluster.step_records(parent) if "cancelled" in record] == ["long#1"]
+
+
+async def test_1000_calls_with_four_slots(stage: Stage) -> None:
+    running = most = 0
+
+    async def agent(run: runlog.Run) -> Any:
+        nonlocal running, most
+        if "number" not in run.input:
+            return await asyncio.gather(*(run.call("child", {"number": number}) for number in range(1000)))
+        most = max(most, running := running + 1)
+        await asyncio.sleep(0)
+        running -= 1
+        return run.input["number"] * 2
+
+    assert await served(stage, agent, concurrency=4) == list(range(0, 2000, 2))
+    assert most <= 4
+
+
+async def test_functions_in_threads_wait_with_asyncio_run(stage: Stage) -> None:
+    async def agent(run: runlog.Run) -> Any:
+        if "child" in run.input:
+            return {"from": "child"}
+
+        def tool(_: runlog.Step) -> Any:
+            asyncio.run(run.sleep("short", 0.01))
+            return [asyncio.run(run.inbox("message")), asyncio.run(run.call("child", {"child": True}))]
+
+        return await run.step("tool", tool)
+
+    assert await served(stage, agent, concurrency=1) == [[], {"from": "child"}]
+
+
+async def test_a_wrong_call_or_result_fails_only_that_call(stage: Stage) -> None:
+    async def agent(run: runlog.Run) -> Any:
+        if "child" in run.input:
+            return {"set": {1}, "nothing": None, "zero": 0}[run.input["child"]]
+        calls = [run.call("child", {"child": kind}) for kind in ("set", "nothing", "zero")]
+        calls.append(run.call("child", {"child": "zero"}, limit={"key": "k", "max": "many"}))
+        results = await asyncio.gather(*calls, return_exceptions=True)
+        return ["failed" if isinstance(result, runlog.StepFailed) else result for result in results]
+
+    assert await served(stage, agent) == ["failed", None, 0, "failed"]
+
+
+async def test_lost_answers_create_one_child_and_take_a_message_once(stage: Stage) -> None:
+    lost: set[str] = set()
+
+    def lose_first(method: str, path: str) -> str | None:
+        if method != "POST" or not path.endswith(("/calls", "/inbox", "/wait")) or path in lost:
+            return None
+        lost.add(path)
+        return "after"
+
+    async def agent(run: runlog.Run) -> Any:
+        if "child" in run.input:
+            ledger.note("child")
+            return await stage.ask("more", on_busy="enqueue")
+        await run.call("child", {"child": True})
+        return texts(await run.inbox("first") + await run.inbox("second"))
+
+    with proxy(stage.cluster.urls[0], lose_first) as url:
+        assert await served(stage, agent, urls=url) == ["more"]
+    assert ledger.entries() == ["child"]
+
+
+async def test_a_step_that_returns_abandons_its_waits(stage: Stage) -> None:
+    async def agent(run: runlog.Run) -> bool:
+        waits = []
+
+        async def outer(_: runlog.Step) -> None:
+            waits.append(asyncio.create_task(run.inbox("message", wait=DAY)))
+            await run.sleep("short", 0.01)
+
+        await run.step("outer", outer)
+        await asyncio.wait(waits)
+        return waits[0].cancelled()
+
+    assert (await stage.turn(agent)).result
+
+
+async def test_a_retry_waits_for_the_steps_that_gather_has_left(stage: Stage) -> None:
+    class Busy(Exception):
+        retry_after_ms = 1
+
+    async def agent(run: runlog.Run) -> Any:
+        failed = asyncio.Event()
+
+        async def slow(_: runlog.Step) -> str:
+            ledger.note("slow")
+            await failed.wait()
+            await asyncio.sleep(0.1)
+            return "slow"
+
+        async def flaky(step: runlog.Step) -> str:
+            ledger.note("flaky")
+            assert step.attempt == 2
+            return "flaky"
+
+        async def outer(_: runlog.Step) -> Any:
+            try:
+                return await asyncio.gather(run.step("slow", slow), run.step("flaky", flaky, repeat=False))
+            except runlog.StepFailed:
+                failed.set()
+                raise Busy from None
+
+        return await run.step("outer", outer, retry={"attempts": 2, "delay": DAY})
+
+    assert (await stage.twice(agent)).result == ["slow", "flaky"]
+    assert sorted(ledger.entries()) == ["flaky", "flaky", "slow"]
+
+
+async def test_a_retry_ends_with_a_cancel_a_wrong_value_or_the_last_exception(stage: Stage) -> None:
+    async def agent(run: runlog.Run) -> None:
+        def fails(step: runlog.Step) -> None:
+            raise KeyError(step.attempt)
+
+        with pytest.raises(runlog.StepFailed, match="KeyError: 3") as raised:
+            await run.step("fails", fails, retry={"attempts": 3, "delay": 0})
+        assert isinstance(raised.value.__cause__, KeyError)
+        with pytest.raises(runlog.StepFailed, match="JSON"):
+            await run.step("set", lambda _: {ledger.note("effect")}, retry={"attempts": 3, "delay": 0})
+        retrying = asyncio.create_task(run.step("cancelled", fails, retry={"attempts": 3, "delay": timedelta(days=1)}))
+        await until(lambda: stage.cluster.step_records(run.run_id)[-1].get("retry") == "cancelled#1")
+        retrying.cancel()
+
+    run_id = (await stage.turn(agent)).run_id
+    assert (stage.cluster.step_records(run_id)[-1]["cancelled"], ledger.entries()) == ("cancelled#1", ["effect"])
