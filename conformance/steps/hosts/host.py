@@ -10,6 +10,9 @@ import itertools
 import json
 import os
 import sys
+import time
+from collections.abc import Awaitable
+from datetime import datetime, timezone
 from typing import Any
 
 import runlog
@@ -25,11 +28,22 @@ def tell(job: int, kind: str, **details: Any) -> None:
     print(json.dumps({"job": job, "kind": kind, **details}), flush=True)
 
 
+async def outcome_of(step: Awaitable[Any]) -> Json:
+    """Returns what the test learns of a step."""
+    try:
+        return {"value": await step}
+    except runlog.StepInterrupted:
+        return {"interrupted": True}
+    except runlog.StepFailed as error:
+        return {"error": str(error)}
+
+
 class Agent:
     """Performs a program in one run."""
 
     def __init__(self, job: int, run: runlog.Run) -> None:
         self._job, self._run = job, run
+        self.result: Any = None
         self._racers: list[asyncio.Task[None]] = []  # the event loop keeps only weak references
 
     async def perform(self, program: list[Json]) -> None:
@@ -51,6 +65,18 @@ class Agent:
         match it["op"]:
             case "step" | "tool":
                 tell(self._job, "got", label=it["label"], **await self._step(it))
+            case "nap":
+                end = datetime.fromtimestamp(it["until"] / 1000, timezone.utc) if "until" in it else it["ms"] / 1000
+                await self._run.sleep(it["name"], end)
+                tell(self._job, "got", label=it["label"], value=None, at=time.time() * 1000)
+            case "inbox":
+                inputs = await self._run.inbox(it["name"], wait=it.get("waitMs", 0) / 1000)
+                tell(self._job, "got", label=it["label"], value=inputs)
+            case "call":
+                child = self._run.call(it["name"], it["input"], agent=it.get("agent"), limit=it.get("limit"))
+                tell(self._job, "got", label=it["label"], **await outcome_of(child))
+            case "return":
+                self.result = it["value"]
             case "pause":
                 await self._ask("gate", label=it["label"])
             case "sleep":
@@ -71,12 +97,10 @@ class Agent:
 
     async def _step(self, it: Json) -> Json:
         call = self._run.tool if it["op"] == "tool" else self._run.step
-        try:
-            return {"value": await call(it["name"], functools.partial(self._work, it), repeat=not it.get("once"))}
-        except runlog.StepInterrupted:
-            return {"interrupted": True}
-        except runlog.StepFailed as error:
-            return {"error": str(error)}
+        options: Json = {"repeat": not it.get("once")}
+        if retry := it.get("retry"):  # older packages do not have the option
+            options["retry"] = {"attempts": retry["attempts"], "delay": retry.get("delayMs", 1000) / 1000}
+        return await outcome_of(call(it["name"], functools.partial(self._work, it), **options))
 
     async def _work(self, it: Json, step: runlog.Step) -> Json | str:
         word = await self._ask("began", label=it["label"], key=step.key, attempt=step.attempt)
@@ -88,11 +112,13 @@ class Agent:
         if it.get("asks"):
             self._run.interrupt(it["label"], message=word)
         await self.perform(it.get("inner", []))
-        await self._ask("gate", label=it["label"])
+        verdict = await self._ask("gate", label=it["label"])
         if it.get("speaks"):
             step.text(".")
-        if it.get("fails"):
-            raise RuntimeError(word)
+        if it.get("fails") or verdict == "fail":
+            failure = RuntimeError(word)
+            vars(failure).update(retry_after_ms=it.get("retryAfterMs"))
+            raise failure
         return {"word": word} if it.get("json") else word
 
     async def _parallel(self, branches: list[list[Json]]) -> None:
@@ -147,10 +173,12 @@ async def record(assignment: Json) -> None:
 async def serve(job: int, log: runlog.Client, options: Json) -> None:
     """Answers runs whose input has their job and their program."""
 
-    async def agent(run: runlog.Run) -> None:
+    async def agent(run: runlog.Run) -> Any:
         work = run.input["forwardedProps"]
         tell(work["job"], "called", epoch=run.epoch)
-        await Agent(work["job"], run).perform(work["program"])
+        performer = Agent(work["job"], run)
+        await performer.perform(work.get("versions", {}).get(options.get("version"), work["program"]))
+        return performer.result
 
     try:
         await log.serve(
