@@ -74,6 +74,18 @@ export interface RecordOptions {
 export interface StepOptions {
   /** With `false`, a step that was cut off does not run again. Default: `true`. */
   repeat?: boolean;
+  /**
+   * Calls the function again after an error, with the same `key`. `attempts` counts the first call, too. The first delay is
+   * `delayMs` (default: 1000). It doubles up to one hour, plus up to 25 % at random. An error's `retryAfterMs` replaces it.
+   */
+  retry?: { attempts: number; delayMs?: number };
+}
+
+export interface CallOptions {
+  /** Only a `serve` with this `agent` gets the child. By default, the child has no name. */
+  agent?: string;
+  /** As in `ask`. */
+  limit?: AskOptions["limit"];
 }
 
 /** Starts steps. A new host calls the agent from its start, and each finished step returns its stored result. */
@@ -94,9 +106,24 @@ export interface StepRunner {
    * code: take the old path then. The first answer for a name holds for the whole agent, or for the whole step that asks.
    */
   changed(name: string): Promise<boolean>;
+  /**
+   * Continues after this many milliseconds, or at this date. If all waits of a run can last longer than 5 s and no other step
+   * runs, `serve` releases the run: the agent ends as after `close`, and any host calls it again later.
+   */
+  sleep(name: string, time: number | Date): Promise<void>;
+  /**
+   * Returns the inputs of the runs that are queued behind this one, oldest first. Their messages become part of this run, and
+   * those runs end. With `waitMs`, which may be `Infinity`, it waits for the first one as `sleep` does, and returns `[]` after that time.
+   */
+  inbox(name: string, options?: { waitMs?: number }): Promise<Array<Record<string, any>>>;
+  /**
+   * Creates a child run with this input, once, and waits for it as `sleep` does. Returns what the child's agent returns, as JSON.
+   * Rejects with `StepFailed` if the child does not complete.
+   */
+  call<T = any>(name: string, input?: Record<string, unknown>, options?: CallOptions): Promise<T>;
 }
 
-/** What the function of a step gets. Its `step`, `tool` and `changed` start steps inside this one, in every runtime. */
+/** What the function of a step gets. Its methods start steps inside this one, in every runtime. */
 export interface Step extends StepRunner {
   /** The same in each attempt. Use it as the idempotency key of an effect. */
   readonly key: string;
@@ -230,6 +257,8 @@ export interface ServeContext extends RecordContext {
   readonly input: Record<string, any>;
   /** The branch of the conversation up to the question, as AG-UI messages. */
   readonly messages: Array<Record<string, any>>;
+  /** The run whose `call` has created this one. It gets what the agent returns. */
+  readonly callerRunId?: string;
 }
 
 export interface ServeOptions {
@@ -237,7 +266,7 @@ export interface ServeOptions {
   prefix?: string;
   /** Only runs that were created with this `agent`. By default, only runs without a name. */
   agent?: string;
-  /** The most runs that this call works on at the same time. Default: 1000. */
+  /** The most runs that this call works on at the same time. Runs that only wait for children do not count. Default: 1000. */
   concurrency?: number;
   /** Ends `serve` when it has had no run for this time, and the cluster has none for it. By default, it goes on. */
   idleMs?: number;
@@ -257,7 +286,7 @@ export interface Outcome {
    * - `cancelled`: somebody requested the end of the run.
    * - `fenced`: another host has the run.
    * - `ended`: the cluster ended the run.
-   * - `released`: this client gave the run up. Another host can continue it.
+   * - `released`: this client gave the run up, for example because it sleeps. Another host can continue it.
    */
   status: "completed" | "waiting" | "failed" | "cancelled" | "fenced" | "ended" | "released";
   /** The number of events in the log. */
@@ -292,9 +321,13 @@ export interface RunInfo {
   startAt?: number;
   limit?: { key: string; max: number };
   /** Why an open run has no host. `host`: it is ready. `until` is in milliseconds since 1970. */
-  wait?: { for: "thread" | "time" | "limit" | "host"; until?: number };
-  /** The run was cancelled before its turn, so no history has its messages. */
+  wait?: { for: "thread" | "time" | "limit" | "message" | "calls" | "host"; until?: number };
+  /** The run never had its turn: it was cancelled before, or `takenBy` has its messages. */
   skipped?: boolean;
+  /** The run whose `inbox` has taken this one. */
+  takenBy?: string;
+  /** The run whose `call` has created this one. */
+  callerRunId?: string;
   metadata?: Record<string, any>;
   [member: string]: unknown;
 }

@@ -95,10 +95,10 @@ export class Runlog {
     const { runId, threadId } = this._tenant.received({ runId: hold.runId, threadId: hold.threadId });
     const maxTakeovers = hold.served ? Infinity : this.#maxTakeovers;
     const steps = new Steps(this._nodes, hold, { input: options.input, maxTakeovers, draining: this.#draining.signal });
-    const history = async () => {
+    const history = () => steps.keep(async () => {
       const { messages, interrupts } = await readQuestion(this._nodes, hold, options.input);
       return this._tenant.received({ messages: await steps.completed(messages), interrupts });
-    };
+    });
     const context = { signal: hold.signal, runId, threadId, epoch, takenOver, tail: hold.tail, history, ...steps.context() };
     const start = () => (typeof source === "function" ? steps.call(() => source(context)) : source);
     const done = recordRun(this._nodes, hold, steps, start, { ...options, tenant: this._tenant }).finally(() => {
@@ -251,6 +251,7 @@ export class Runlog {
     this.#drained = true;
     const draining = this.#draining;
     draining.abort();
+    for (const hold of this._leases.all) hold.onDrain?.();
     for (const serving of this.#servings.keys()) serving.stop();
     const end = performance.now() + withinMs;
     while (draining === this.#draining && (this._leases.busy || this.#acquiring > 0) && performance.now() < end) await pause(10);

@@ -1,5 +1,5 @@
 import { isTransient } from "./nodes.js";
-import { checkCount, checkName, wrong } from "./options.js";
+import { checkName, limitOf, wrong } from "./options.js";
 
 /** @typedef {import("../index.js").AskOptions} AskOptions */
 
@@ -42,13 +42,4 @@ function timeOf(startAt) {
   if (!Number.isFinite(ms) || ms < 0) throw wrong("startAt", "a Date, or a number of milliseconds since 1970", startAt);
   if (ms === startAt && ms >= 1000 && ms < 1e9) throw wrong("startAt", "a time such as Date.now() + delay", startAt); // it would start at once
   return Math.ceil(ms);
-}
-
-/** @param {AskOptions["limit"]} limit */
-function limitOf(limit) {
-  if (limit === undefined) return undefined;
-  if (typeof limit !== "object") throw wrong("limit", "an object with key and max", limit);
-  checkName("limit.key", limit.key ?? null);
-  checkCount("limit.max", limit.max);
-  return { key: limit.key, max: limit.max };
 }

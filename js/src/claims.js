@@ -1,5 +1,6 @@
 import { explained } from "./access.js";
 import { hasCode } from "./error.js";
+import { pause } from "./pause.js";
 
 /**
  * @typedef {Object} Claimed a run whose lease a claim has given to this process
@@ -8,6 +9,9 @@ import { hasCode } from "./error.js";
  * @property {number} epoch
  * @property {number} tail
  * @property {number} takeoverMs
+ * @property {number} skewMs how far the clock of the cluster is ahead of this one
+ * @property {string} [callerRunId]
+ * @property {object} [limit]
  * @property {Record<string, any>} [input] absent if the answer would have been too large or too slow
  * @property {Array<Record<string, any>>} [messages] the same
  * @typedef {{ holder: string, agent?: string, prefix: string, leaseMs: number, takeoverMs: number, maxTakeovers: number }} Wanted
@@ -17,6 +21,8 @@ import { hasCode } from "./error.js";
 const maxRuns = 1000;
 /** A claim asks for this many runs, or for half more than the last one has got. So the fastest host does not take a whole burst. */
 const fewRuns = 4;
+/** Up to this, a difference between the clocks may only be the time that the answer has taken. */
+const latencyMs = 2000;
 
 /** Claims asks the cluster for the runs of one `serve`. */
 export class Claims {
@@ -25,6 +31,8 @@ export class Claims {
   #wanted;
   /** The most runs that the next claim asks for. */
   #portion = fewRuns;
+  /** Ends the wait of the claim in progress. @type {(() => void) | undefined} */
+  hurry;
 
   /**
    * @param {import("./nodes.js").Nodes} nodes
@@ -53,6 +61,11 @@ export class Claims {
     }
   }
 
+  /** The most runs that the next claim should ask for. */
+  get portion() {
+    return Math.min(this.#portion, maxRuns);
+  }
+
   /**
    * next returns up to `max` runs. When the signal aborts, it returns the runs that the cluster has given until then.
    * @param {number} max
@@ -63,15 +76,42 @@ export class Claims {
   async next(max, waitMs, signal) {
     const key = crypto.randomUUID();
     try {
-      const runs = await this.#send(key, Math.min(max, this.#portion, maxRuns), waitMs, { signal, patienceMs: Infinity, attemptMs: waitMs + 10_000 });
+      const runs = await this.#unlessHurried(key, max, this.#send(key, max, waitMs, { signal, patienceMs: Infinity, attemptMs: waitMs + 10_000 }));
       this.#portion = Math.max(fewRuns, Math.floor(runs.length * 1.5));
       return runs;
     } catch (error) {
       if (!signal.aborted) throw await explained(this.#nodes, error, this.#wanted.prefix);
       if (max === 0) return [];
       // The answer may be on its way. A repetition ends the claim, and gets its runs. If it fails, their leases expire.
-      return this.#send(key, 0, 0, { patienceMs: 2000, attemptMs: 5000 }).catch(() => []);
+      return this.#repeat(key);
     }
+  }
+
+  /**
+   * unlessHurried lets `hurry` end a claim with repetitions. It does not abort the claim, because a repetition can overtake it,
+   * and then nobody would get its runs.
+   * @param {string} key
+   * @param {number} max
+   * @param {Promise<Claimed[]>} claim
+   */
+  async #unlessHurried(key, max, claim) {
+    const answered = new AbortController();
+    /** @type {Claimed[]} */
+    const runs = [];
+    const repeat = async () => {
+      for (; !answered.signal.aborted; await pause(50, answered.signal)) runs.push(...(await this.#repeat(key)));
+    };
+    /** @type {Promise<void> | undefined} */
+    let repeating;
+    this.hurry = max === 0 ? undefined : () => void (repeating ??= repeat());
+    runs.push(...(await claim.finally(() => answered.abort())));
+    await repeating;
+    return [...new Map(runs.map((run) => [run.runId, run])).values()];
+  }
+
+  /** @param {string} key */
+  #repeat(key) {
+    return this.#send(key, 0, 0, { patienceMs: 2000, attemptMs: 5000 }).catch(() => []);
   }
 
   /**
@@ -79,9 +119,11 @@ export class Claims {
    * @param {number} max
    * @param {number} waitMs
    * @param {import("./nodes.js").Init} init
+   * @returns {Promise<Claimed[]>}
    */
   async #send(key, max, waitMs, init) {
-    const { runs } = await this.#nodes.json("/v1/claims", { ...init, method: "POST", headers: { "Idempotency-Key": key }, json: { ...this.#wanted, max, waitMs } });
-    return runs;
+    const { runs, now = Date.now() } = await this.#nodes.json("/v1/claims", { ...init, method: "POST", headers: { "Idempotency-Key": key }, json: { ...this.#wanted, max, waitMs } });
+    const skewMs = Math.abs(now - Date.now()) > latencyMs ? now - Date.now() : 0;
+    return runs.map((/** @type {Claimed} */ run) => ({ ...run, skewMs }));
   }
 }

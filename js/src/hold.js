@@ -1,7 +1,16 @@
 import { Alignment } from "./alignment.js";
 import { RunlogError, hasCode } from "./error.js";
-import { runPath } from "./nodes.js";
+import { isTransient, runPath } from "./nodes.js";
 import { batches } from "./written.js";
+
+/**
+ * @typedef {Object} Claim what a host knows about a run that a claim has given
+ * @property {import("./seats.js").Seat} seat
+ * @property {boolean} limited whether the run has a `limit`
+ * @property {string} [callerRunId]
+ * @property {number} skewMs how far the clock of the cluster is ahead of this one
+ * @typedef {{ until?: number, message?: boolean, calls?: string[] }} Wake the first of these things makes a released run ready
+ */
 
 /** Each epoch has one writer, so all hosts can use the same producer name. */
 const producer = "runlog-js";
@@ -26,7 +35,7 @@ export class Hold {
   /**
    * @param {import("./nodes.js").Nodes} nodes
    * @param {import("./appends.js").Appends} appends
-   * @param {{ runId: string, threadId: string, holder: string, epoch: number, tail: number, leaseMs: number, takeoverMs: number, served?: boolean }} run
+   * @param {{ runId: string, threadId: string, holder: string, epoch: number, tail: number, leaseMs: number, takeoverMs: number, claim?: Claim }} run
    */
   constructor(nodes, appends, run) {
     this.#nodes = nodes;
@@ -40,7 +49,10 @@ export class Hold {
     this.leaseMs = run.leaseMs;
     this.takeoverMs = run.takeoverMs;
     /** Whether a claim has given the run. The cluster then counts its takeovers, and gives it to a host again after a release. */
-    this.served = run.served ?? false;
+    this.served = run.claim !== undefined;
+    this.claim = run.claim;
+    /** What the run waits for after its release. @type {Wake | undefined} */
+    this.wake = undefined;
     /** Whether the run has events of an earlier host. */
     this.takenOver = run.tail > 0;
     /**
@@ -59,6 +71,8 @@ export class Hold {
     this.over = false;
     /** Returns the events to store before the run is released. @type {(() => string[]) | undefined} */
     this.onRelease = undefined;
+    /** Is called when the client begins to drain. @type {(() => void) | undefined} */
+    this.onDrain = undefined;
   }
 
   /** The signal aborts when the work on this run must stop. Its reason is a RunlogError. */
@@ -113,10 +127,26 @@ export class Hold {
    */
   async release(takeoverMs = this.takeoverMs) {
     this.over = true;
+    const init = { headers: { "Run-Epoch": String(this.epoch) }, patienceMs: 5000, attemptMs: 5000 };
+    if (this.wake) return void (await this.#nodes.json(runPath(this.runId, "/wait"), { ...init, method: "POST", json: this.wake }));
     await (this.#farewell ??= this.appendLast(this.onRelease?.() ?? []).catch(() => {})); // the release matters more
-    await this.#nodes.json(runPath(this.runId, `/lease?takeoverMs=${takeoverMs}`), {
-      method: "DELETE", headers: { "Run-Epoch": String(this.epoch) }, patienceMs: 5000, attemptMs: 5000,
-    });
+    await this.#nodes.json(runPath(this.runId, `/lease?takeoverMs=${takeoverMs}`), { ...init, method: "DELETE" });
+  }
+
+  /**
+   * request sends a request that only the holder of the run may send. Unless the caller can handle its failure, it stops the work.
+   * @param {string} below the path below the run
+   * @param {import("./nodes.js").Init & { json?: unknown }} [init]
+   */
+  async request(below, { signal = this.signal, ...init } = {}) {
+    try {
+      const headers = { "Run-Epoch": String(this.epoch) };
+      return await this.#nodes.json(runPath(this.runId, below), { method: "POST", headers, signal, patienceMs: Infinity, repeat: isRepeated, ...init });
+    } catch (error) {
+      if (hasCode(error, "not_found", "upgrade_pending")) throw new RunlogError("upgrade_pending", "inbox and call need a cluster with level 8. Upgrade all nodes of runlog");
+      if (error instanceof RunlogError && error.code !== "not_ready" && !isRefusedEvent(error)) this.stop(error);
+      throw error;
+    }
   }
 
   /**
@@ -216,6 +246,9 @@ export class Hold {
     }
   }
 }
+
+/** @param {RunlogError} failure */
+const isRepeated = (failure) => isTransient(failure) && failure.code !== "upgrade_pending";
 
 /**
  * isRefusedEvent reports whether the log refuses an event for what it says. The run itself can continue.

@@ -56,14 +56,16 @@ export class Leases {
   /**
    * adopt keeps a run that a claim has given. If this process was paused, it may still work on the run with an older epoch.
    * @param {import("./claims.js").Claimed} run
+   * @param {import("./seats.js").Seat} seat
    */
-  adopt({ runId, threadId, epoch, tail, ...run }) {
+  adopt({ runId, threadId, epoch, tail, ...run }, seat) {
     const { holder, leaseMs } = this.#defaults;
     const older = holdOf(runId, holder);
     older?.stop(new RunlogError("fenced", `this process has got run ${runId} again, after its lease had expired`));
     if (older) drop(older);
     const takeoverMs = Math.max(run.takeoverMs, this.#defaults.takeoverMs);
-    return this.#keep(new Hold(this.#nodes, this.#appends, { runId, threadId, holder, epoch, tail, leaseMs, takeoverMs, served: true }), "written");
+    const claim = { seat, limited: Boolean(run.limit), callerRunId: run.callerRunId, skewMs: run.skewMs };
+    return this.#keep(new Hold(this.#nodes, this.#appends, { runId, threadId, holder, epoch, tail, leaseMs, takeoverMs, claim }), "written");
   }
 
   /**

@@ -27,6 +27,15 @@ export function checkDuration(option, value) {
   if (typeof value !== "number" || !(value >= 0)) throw wrong(option, "a number of milliseconds that is 0 or more", value);
 }
 
+/** @param {import("../index.js").AskOptions["limit"]} limit */
+export function limitOf(limit) {
+  if (limit === undefined) return undefined;
+  if (typeof limit !== "object") throw wrong("limit", "an object with key and max", limit);
+  checkName("limit.key", limit.key ?? null);
+  checkCount("limit.max", limit.max);
+  return { key: limit.key, max: limit.max };
+}
+
 /**
  * wrong returns the error for an option.
  * @param {string} option

@@ -6,7 +6,7 @@ import { pause, unlessAborted } from "./pause.js";
 import { Queue } from "./queue.js";
 import { isSource, iterate, oneRun } from "./source.js";
 import { errorEvent } from "./steps/ending.js";
-import { write } from "./written.js";
+import { checkOneAppend, write } from "./written.js";
 
 /**
  * @typedef {import("./hold.js").Hold} Hold
@@ -29,7 +29,8 @@ const ahead = 1000;
 export async function recordRun(nodes, hold, steps, agent, options) {
   const called = (async () => agent())();
   try {
-    await unlessAborted(called.catch(() => {}), hold.signal);
+    const isValue = await unlessAborted(called.then((result) => !isSource(result), () => false), hold.signal);
+    if (isValue && hold.claim?.callerRunId) void steps.ready(); // a child may return a value without any step
     if (steps.used) return await endSteps(hold, steps, called);
   } catch (error) {
     steps.forbid();
@@ -52,7 +53,8 @@ async function endSteps(hold, steps, called) {
     const finished = await unlessAborted(steps.finish(await called.then(() => true, () => false)), hold.signal);
     const result = await called;
     if (isSource(result)) throw new TypeError("an agent that uses steps cannot return events. Use `step.emit`");
-    await hold.append([write(finished)]);
+    const returned = hold.claim?.callerRunId && statusOf(finished) === "completed" ? await steps.returnedEvents(result) : [];
+    await hold.appendWhole(checkOneAppend([...returned, write(finished)]));
     return { status: statusOf(finished), tail: hold.tail, ...(result !== undefined && { result }) };
   } catch (error) {
     hold.signal.throwIfAborted();

@@ -2,6 +2,7 @@ import { RunlogError } from "./error.js";
 import { readInput, readMessages } from "./history.js";
 import { drop } from "./leases.js";
 import { pause } from "./pause.js";
+import { Seats } from "./seats.js";
 import { stepsMember } from "./steps/scope.js";
 
 /**
@@ -24,6 +25,7 @@ export class Serving {
   #claims;
   #agent;
   #options;
+  #seats;
   /** The runs in work, each with the end of that work. @type {Map<Hold, Promise<void>>} */
   #runs = new Map();
   /** Aborts when no more runs are wanted. */
@@ -43,6 +45,7 @@ export class Serving {
     this.#claims = claims;
     this.#agent = agent;
     this.#options = options;
+    this.#seats = new Seats(options.concurrency, { onFree: () => this.#full?.abort(), onLack: () => claims.hurry?.() });
   }
 
   /** run claims and answers runs. It settles when it claims no more, and all its runs have ended or were given up. */
@@ -57,7 +60,7 @@ export class Serving {
     try {
       await this.#claims.possible(this.#stop.signal);
       this.#lastWork = performance.now();
-      while (!this.#stop.signal.aborted) await (this.#runs.size < this.#options.concurrency ? this.#claim() : this.#whileFull());
+      while (!this.#stop.signal.aborted) await (this.#seats.free > 0 ? this.#claim() : this.#whileFull());
     } finally {
       await Promise.all(this.#runs.values());
       signal?.removeEventListener("abort", abort);
@@ -72,16 +75,24 @@ export class Serving {
 
   /** claim fills the free places. Only an answer of the cluster can show that there is no work, so it also ends an idle host. */
   async #claim() {
-    const { concurrency, idleMs } = this.#options;
+    const { idleMs } = this.#options;
     const { signal } = this.#stop;
     const began = performance.now();
     const idleAt = this.#runs.size === 0 ? this.#lastWork + idleMs : Infinity;
     const ms = Math.min(waitMs, Math.max(idleAt - began, 0), Math.max(idleMs, fullMs));
-    const runs = await this.#claims.next(concurrency - this.#runs.size, Math.ceil(ms), signal);
+    const max = Math.min(this.#seats.free, this.#claims.portion);
+    /** @type {Claimed[]} */
+    let runs = [];
+    this.#seats.reserve(max);
+    try {
+      runs = await this.#claims.next(max, Math.ceil(ms), signal);
+    } finally {
+      this.#seats.giveBack(max - runs.length);
+    }
     await Promise.all(runs.map((run) => this.#begin(run)));
     if (runs.length > 0) return;
     if (performance.now() >= idleAt) return this.stop();
-    await pause(Math.max(began + emptyMs - performance.now(), 0), signal);
+    if (this.#seats.free > 0) await pause(Math.max(began + emptyMs - performance.now(), 0), signal);
   }
 
   /** whileFull tells the cluster that this host is alive, until a place is free. */
@@ -96,15 +107,17 @@ export class Serving {
    * @param {Claimed} run
    */
   async #begin(run) {
-    const hold = this.#log._leases.adopt(run);
+    const seat = this.#seats.seat();
+    const hold = this.#log._leases.adopt(run, seat);
     if (this.#stop.signal.aborted) {
       await hold.release().catch(() => {}); // the lease expires by itself
+      seat.leave();
       return drop(hold);
     }
     this.#runs.set(hold, this.#answer(hold, run).catch((error) => console.error("runlog: onEnd failed:", error)).finally(() => {
       this.#runs.delete(hold);
       this.#lastWork = performance.now();
-      this.#full?.abort();
+      seat.leave();
     }));
   }
 
@@ -121,7 +134,7 @@ export class Serving {
       const steps = /** @type {import("./steps/steps.js").Steps} */ (/** @type {any} */ (context)[stepsMember]);
       const messages = await steps.completed(run.messages ?? (await readMessages(nodes, hold)));
       hold.signal.throwIfAborted();
-      return agent({ ...context, takenOver: context.tail > 1, input, messages });
+      return agent({ ...context, takenOver: context.tail > 1, input, messages, callerRunId: this.#log._tenant.inProgram(run.callerRunId) });
     }, { input, onTakeover });
     const outcome = await done;
     onEnd?.({ runId, threadId, ...outcome });

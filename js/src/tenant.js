@@ -1,7 +1,7 @@
 import { grantsOf } from "./access.js";
 
 /** The members that name a run or a thread, and the members of a thread that have such members themselves. */
-const ids = ["runId", "threadId", "parentRunId", "byRunId"];
+const ids = ["runId", "threadId", "parentRunId", "byRunId", "callerRunId", "takenBy"];
 const nested = ["activeRun", "runs", "queued", "interrupts"];
 /** The members of a grant that say what it applies to. */
 const objects = ["prefix", "thread", "run", "stream"];
@@ -23,6 +23,7 @@ function translate(object, members, change) {
 
 const isAboutRun = (/** @type {any} */ event) => typeof event?.type === "string" && event.type.startsWith("RUN_");
 const isAboutQueue = (/** @type {any} */ event) => event?.type === "CUSTOM" && event.name === "runlog.queued" && Array.isArray(event.value?.runIds);
+const isTaken = (/** @type {any} */ event) => event?.type === "CUSTOM" && event.name === "runlog.taken";
 
 /**
  * Tenant translates between the ids of a program and those of the cluster. With the tenant `acme`, the program's `chat-1`
@@ -104,6 +105,7 @@ export class Tenant {
   /** @param {any} event */
   receivedEvent(event) {
     if (isAboutQueue(event)) return { ...event, value: { ...event.value, runIds: event.value.runIds.map((/** @type {string} */ id) => this.inProgram(id)) } };
+    if (isTaken(event)) return { ...event, value: this.received(event.value) };
     return isAboutRun(event) ? this.received(event) : event;
   }
 

@@ -37,6 +37,7 @@ export async function invoke(run, agent, { noRepeat = [], allowUntrustedInstruct
       await loop.giveUp(error);
       throw error;
     });
+    loop.scope.answerWith(result, () => ((options.output ?? agent.settings?.output) ? result.output : result.text));
     return result;
   } finally {
     invoking.delete(run[stepsMember]);

@@ -1,12 +1,10 @@
-import { RunlogError } from "../error.js";
-
 /**
  * Admission decides whether a step may begin. During a drain, only a step that a running step waits for may. When the agent
  * has called another one, the run is given up as soon as no step runs.
  */
 export class Admission {
   #hold;
-  #outbox;
+  #activity;
   #draining;
   /** The steps between their `begin` and their record. @type {Set<import("./performer.js").Task>} */
   #running = new Set();
@@ -15,12 +13,12 @@ export class Admission {
 
   /**
    * @param {import("../hold.js").Hold} hold
-   * @param {import("./outbox.js").Outbox} outbox
+   * @param {import("./activity.js").Activity} activity
    * @param {AbortSignal} draining
    */
-  constructor(hold, outbox, draining) {
+  constructor(hold, activity, draining) {
     this.#hold = hold;
-    this.#outbox = outbox;
+    this.#activity = activity;
     this.#draining = draining;
   }
 
@@ -31,13 +29,12 @@ export class Admission {
    * @param {() => Promise<T>} work
    */
   async admit(task, work) {
-    if (this.#draining.aborted && !this.#isAwaited(task)) return this.#refuse();
+    if (this.#draining.aborted && !this.#isAwaited(task)) return this.#refuse(task);
     this.#running.add(task);
     try {
       return await work();
     } finally {
       this.#running.delete(task);
-      this.#releaseIfQuiet();
     }
   }
 
@@ -46,17 +43,15 @@ export class Admission {
     return [...this.#running].some((other) => doubtful || other.pulled || name.startsWith(`${other.name}/`));
   }
 
-  /** @returns {Promise<never>} */
-  #refuse() {
+  /**
+   * @param {import("./performer.js").Task} task
+   * @returns {Promise<never>}
+   */
+  #refuse(task) {
     const { signal } = this.#hold;
     signal.throwIfAborted();
     this.#refusal ??= new Promise((_, reject) => signal.addEventListener("abort", () => reject(signal.reason), { once: true }));
-    this.#releaseIfQuiet();
+    this.#activity.refuse(task);
     return this.#refusal;
-  }
-
-  #releaseIfQuiet() {
-    if (!this.#refusal || this.#running.size > 0) return;
-    void this.#outbox.drained().then(() => this.#hold.stop(new RunlogError("released", "the client drains")));
   }
 }

@@ -8,6 +8,9 @@ export class StepInterrupted extends StepFailed {
   name = "StepInterrupted";
 }
 
+/** Abandoned ends a step that nobody waits for, because its scope has ended. The caller of the step never sees it. */
+export class Abandoned extends Error {}
+
 /** The text of an error is cut here, so that its record always fits into an append. */
 const maxChars = 100_000;
 

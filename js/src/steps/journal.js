@@ -71,6 +71,13 @@ export class Journal {
     return [...withdrawals, ...this.earlier.results.map(({ event }) => event).filter(({ toolCallId }) => !this.results.has(toolCallId))];
   }
 
+  /** readAgain returns the past with all that this host has stored since it began. */
+  async readAgain() {
+    const journal = new Journal(this.#nodes, this.#hold, false);
+    await journal.read();
+    return journal.past;
+  }
+
   /** isFirstAnswer reports whether the run directly follows the run whose questions it answers. */
   async #isFirstAnswer() {
     const { runId, threadId, signal } = this.#hold;

@@ -19,6 +19,8 @@ const withoutNumber = (name) => name.slice(0, name.lastIndexOf("#"));
 /** Order hands over the results of one scope, each in a turn of its own. It holds new work back until the stored results are used. */
 export class Order {
   #entries;
+  /** The names of the recorded calls, and whether each has a result. @type {Map<string, boolean>} */
+  #recorded;
   #path;
   #mayOmit;
   #entered;
@@ -48,6 +50,7 @@ export class Order {
    */
   constructor(records, { path, entered, mayOmit }) {
     this.#entries = entriesOf(records);
+    this.#recorded = new Map(this.#entries.map(({ name, isCall }) => [name, !isCall]));
     this.#replaying = this.#entries.length > 0;
     this.#path = path;
     this.#entered = entered;
@@ -72,12 +75,22 @@ export class Order {
     return this.#replaying && this.#entries.some(({ isCall, name }) => !this.#isOptional(name) && !(isCall ? this.#called : this.#passed).has(name));
   }
 
+  /** Resolves when the results so far were handed over. */
+  get handedOver() {
+    return this.#line;
+  }
+
+  /** hasCall reports whether the recorded order has the call of a step. @param {string} name */
+  hasCall(name) {
+    return this.#recorded.has(name);
+  }
+
   /**
-   * stored resolves when it is the turn of a stored result.
+   * stored resolves when it is the turn of a stored result. A result from before a retry has no place in the order.
    * @param {string} name
    */
   async stored(name) {
-    await (this.#passed.has(name) ? turn() : this.#wait(name));
+    await (this.#passed.has(name) || !this.#recorded.get(name) ? turn() : this.#wait(name));
     this.#open--;
   }
 

@@ -34,12 +34,25 @@ export class Outbox {
   }
 
   /**
+   * join writes an event that may share its append with others. It resolves when the event is in the log.
+   * @param {string} event
+   */
+  async join(event) {
+    /** @type {Speaker} */
+    const speaker = {};
+    let stored = false;
+    this.stream({ event: checkOneAppend([event])[0], speaker, onStored: () => (stored = true) });
+    await this.#last;
+    if (!stored) throw speaker.refused ?? this.#hold.signal.reason;
+  }
+
+  /**
    * store writes events in one append, after everything that came before.
-   * @param {() => string[]} events is called when the earlier events are in the log
+   * @param {() => string[] | Promise<string[]>} events is called when the earlier events are in the log
    */
   store(events) {
     this.#waiting = undefined;
-    return this.#inOrder(() => this.#hold.appendWhole(checkOneAppend(events())));
+    return this.#inOrder(async () => this.#hold.appendWhole(checkOneAppend(await events())));
   }
 
   /** drained resolves when all that was given so far is written or refused. */

@@ -9,6 +9,7 @@
  * @property {boolean} [interrupted]
  * @property {import("./ending.js").Note[]} [notes] what the step has added to the end of the run
  * @property {import("./context.js").Changed} [context] what the step has changed in the context of its framework
+ * @typedef {import("./order.js").Stored & { record: any }} Stored
  * @typedef {import("./earlier.js").EarlierStep} EarlierStep
  */
 
@@ -22,21 +23,68 @@ export class Past {
   #cancelled = new Set();
   /** The records, by the prefix of their scope. @type {Map<string, import("./order.js").Stored[]>} */
   #scopes = new Map();
+  /** The steps whose last attempt has no end. @type {Set<string>} */
+  #cutOff = new Set();
+  /** The number of `retry` records of each step. @type {Map<string, number>} */
+  #failures = new Map();
+  /** When a wait ends, or the next attempt begins. @type {Map<string, number | undefined>} */
+  #until = new Map();
+  /** All records. Those of earlier runs have the epoch 0. @type {Stored[]} */
+  #all = [];
 
   /**
    * add takes the next record. It reports whether the record is about a step.
-   * @param {import("./order.js").Stored & { record: any }} stored
+   * @param {Stored} stored
    */
   add(stored) {
-    const { begin, step, cancelled } = stored.record;
-    if (typeof cancelled === "string") return this.#cancelled.add(cancelled), true;
-    if (typeof (step ?? begin) !== "string") return false;
-    if (step === undefined) this.#attempts.set(begin, this.attemptsOf(begin) + 1);
-    else this.#finished.set(step, stored.record);
-    const prefix = prefixOf(step ?? begin);
+    const { record } = stored;
+    const name = nameIn(record);
+    if (typeof name !== "string") return false;
+    this.#all.push(stored);
+    if (record.cancelled === name) return this.#cancelled.add(name), true;
+    this.#until.set(name, record.until);
+    this.#cutOff.delete(name);
+    if (record.retry === name) return this.#addRetry(name), true;
+    if (record.step === name) {
+      this.#finished.set(name, record);
+    } else {
+      this.#attempts.set(name, this.attemptsOf(name) + 1);
+      this.#cutOff.add(name);
+    }
+    const prefix = prefixOf(name);
     if (!this.#scopes.has(prefix)) this.#scopes.set(prefix, []);
     this.#scopes.get(prefix)?.push(stored);
     return true;
+  }
+
+  /**
+   * addRetry forgets the order of the steps inside a step, and their errors. The error of a tool stays, because the
+   * conversation has it as the result of the call.
+   * @param {string} name
+   */
+  #addRetry(name) {
+    this.#failures.set(name, this.failuresOf(name) + 1);
+    if (!this.#scopes.has(`${name}/`)) return;
+    const isInside = (/** @type {string} */ other) => other.startsWith(`${name}/`);
+    for (const names of [this.#scopes, this.#failures, this.#until, this.#cancelled]) for (const other of names.keys()) if (isInside(other)) names.delete(other);
+    for (const [other, { error }] of this.#finished) {
+      if (isInside(other) && typeof error === "string" && !other.startsWith("tool:", prefixOf(other).length)) this.#finished.delete(other);
+    }
+  }
+
+  /** @param {string} name */
+  failuresOf(name) {
+    return this.#failures.get(name) ?? 0;
+  }
+
+  /** @param {string} name */
+  untilOf(name) {
+    return this.#until.get(name) ?? undefined;
+  }
+
+  /** @param {string} name */
+  isCutOff(name) {
+    return this.#cutOff.has(name);
   }
 
   /** @param {string} name */
@@ -72,16 +120,28 @@ export class Past {
     const past = new Past();
     for (const { event, events = [] } of earlier.records) {
       const record = { ...event };
-      for (const kind of ["begin", "step", "cancelled"]) if (typeof record[kind] === "string") record[kind] = name + record[kind].slice(earlier.name.length);
+      for (const kind of ["begin", "step", "cancelled", "retry"]) if (typeof record[kind] === "string") record[kind] = name + record[kind].slice(earlier.name.length);
       takeEvents(record, events);
       past.add({ record, epoch: 0, time: 0 });
     }
     const isPart = (/** @type {string} */ other) => other === name || other.startsWith(`${name}/`);
-    for (const stored of [...this.#scopes.values()].flat()) if (isPart(stored.record.step ?? stored.record.begin ?? "")) past.add(stored);
-    for (const cancelled of this.#cancelled) past.#cancelled.add(cancelled);
+    for (const stored of this.#all) if (isPart(nameIn(stored.record))) past.add(stored);
+    return past;
+  }
+
+  /**
+   * renewed returns this past with newer records of this run.
+   * @param {Past} newer
+   */
+  renewed(newer) {
+    const past = new Past();
+    for (const stored of [...this.#all.filter(({ epoch }) => epoch === 0), ...newer.#all]) past.add(stored);
     return past;
   }
 }
+
+/** @param {any} record */
+const nameIn = (record) => record.cancelled ?? record.retry ?? record.step ?? record.begin;
 
 /** @param {string} name */
 const prefixOf = (name) => name.slice(0, name.lastIndexOf("/") + 1);

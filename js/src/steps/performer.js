@@ -1,15 +1,20 @@
 import { digest } from "../digest.js";
 import { write } from "../written.js";
 import { Attempt } from "./attempt.js";
+import { Abandoned } from "./errors.js";
 import { stepRecord } from "./events.js";
-import { outcomeOf, storeCopy, storeError, storeInterruption, storeValue } from "./record.js";
+import { outcomeOf, storeCopy, storeError, storeInterruption, storeRetry, storeValue } from "./record.js";
+import { nextTry } from "./retry.js";
 import { Scope } from "./scope.js";
+import { Waiter } from "./waiter.js";
 
 /**
  * @typedef {Object} Call one call of a step
  * @property {Scope} scope
- * @property {(attempt: Attempt) => unknown} work
+ * @property {(attempt: Attempt) => unknown} [work]
+ * @property {import("./waiter.js").Awaited} [awaited] in place of `work`
  * @property {boolean} repeat
+ * @property {import("./retry.js").Retry} [retry]
  * @property {boolean} [streams]
  * @property {boolean} [pulled] it only goes on while code outside it reads its progress, and that code can call steps
  * @property {boolean} [doubtful] it may be inside another step, although its scope is not
@@ -19,7 +24,7 @@ import { Scope } from "./scope.js";
  * @typedef {import("./past.js").Finished} Finished
  */
 
-/** Performer decides what a step does: it returns a record, runs its function, or is interrupted. */
+/** Performer decides what a step does: it returns a record, runs its function, waits, or is interrupted. */
 export class Performer {
   #steps;
   #hold;
@@ -27,6 +32,9 @@ export class Performer {
   #outbox;
   #path;
   #admission;
+  #place;
+  #waits;
+  #waiter;
   #attempts = 0;
   /** The number of functions of steps that run. */
   working = 0;
@@ -41,8 +49,13 @@ export class Performer {
    * @param {import("./outbox.js").Outbox} parts.outbox
    * @param {AbortController} parts.path
    * @param {import("./admission.js").Admission} parts.admission
+   * @param {import("./place.js").Place} parts.place
+   * @param {import("./waits.js").Waits} parts.waits
    */
-  constructor({ steps, hold, journal, outbox, path, admission }) {
+  constructor({ steps, hold, journal, outbox, path, admission, place, waits }) {
+    this.#place = place;
+    this.#waits = waits;
+    this.#waiter = new Waiter(hold, outbox, waits);
     this.#admission = admission;
     this.#steps = steps;
     this.#hold = hold;
@@ -66,23 +79,26 @@ export class Performer {
       return this.#skip(task, stored);
     }
     await scope.order.replayed();
-    const begin = scope.past.attemptsOf(name) === 0 ? place : {};
+    await this.#place.take();
+    if (scope.ended === "retried") throw new Abandoned();
+    const begin = scope.order.hasCall(name) ? {} : place;
     const continues = earlier !== undefined && (callId !== undefined || !repeat);
     const past = continues ? scope.past.continuing(name, earlier) : scope.past;
     let record = past.recordOf(name);
     if (record) {
       record = await storeCopy(this.#outbox, begin, record);
-    } else if (!repeat && past.attemptsOf(name) > 0) {
+    } else if (!repeat && past.isCutOff(name)) {
       if (scope.past.attemptsOf(name) === 0) await this.#begin(name, begin);
       record = await storeInterruption(this.#outbox, earlier?.answered ? { name } : task);
     } else {
       const { origin: outer } = scope.outer ?? {};
       const inherited = outer ? { runId: outer.runId, name: `${outer.name}/${name.slice(scope.prefix.length)}` } : continues ? earlier : undefined;
       const { runId, name: first } = inherited ?? earlier ?? { runId: this.#hold.runId, name };
-      return this.#admission.admit(task, async () => {
-        const [key] = await Promise.all([digest(`${runId}\0${first}`), this.#begin(name, begin)]);
-        return this.#attempt(task, new Scope(this.#steps, { parent: scope, name, past, origin: inherited, watch: task.watch }), key);
-      });
+      const key = () => digest(`${runId}\0${first}`);
+      const { awaited } = task;
+      if (!awaited) return this.#tryUntilDone(task, { past, origin: inherited }, begin, key());
+      this.#path.signal.throwIfAborted();
+      return outcomeOf(await this.#admission.admit(task, () => this.#waiter.perform(task, awaited, begin, key)), task);
     }
     await scope.order.live();
     return this.#skip(task, record);
@@ -121,15 +137,39 @@ export class Performer {
   }
 
   /**
+   * tryUntilDone calls the function of a step until an attempt stores its outcome.
    * @param {Task} task
-   * @param {Scope} inner the scope of the step's function
-   * @param {string} key
+   * @param {Pick<import("./scope.js").Outer, "past" | "origin">} from
+   * @param {object} begin
+   * @param {Promise<string>} key
    */
-  async #attempt(task, inner, key) {
-    const { name, call, recall, scope, watch } = task;
+  async #tryUntilDone(task, { past, origin }, begin, key) {
+    const { name, scope, watch } = task;
+    let until = past.untilOf(name);
+    for (let attempt = past.attemptsOf(name) + 1, failures = past.failuresOf(name); ; attempt++, failures++, begin = {}) {
+      if (until !== undefined) await this.#waits.wait(task, { until });
+      const end = await this.#admission.admit(task, async () => {
+        await this.#begin(name, begin);
+        return this.#attempt(task, { parent: scope, name, past, origin, watch }, { key: await key, attempt, failures });
+      });
+      if (!end.retry) return end.value;
+      until = end.retry.until;
+      if (end.retry.hasSteps) past = past.renewed(await this.#journal.readAgain());
+    }
+  }
+
+  /**
+   * @param {Task} task
+   * @param {import("./scope.js").Outer} outer
+   * @param {{ key: string, attempt: number, failures: number }} counts
+   * @returns {Promise<{ value?: unknown, retry?: { until: number, hasSteps: boolean } }>}
+   */
+  async #attempt(task, outer, { failures, ...counts }) {
+    const { name, call, recall, retry, scope, watch } = task;
     const { runId, epoch, signal } = this.#hold;
     this.#path.signal.throwIfAborted();
-    const facts = { id: `${runId}-${epoch}-${++this.#attempts}`, calls: this.#journal.calls, key, attempt: inner.past.attemptsOf(name) + 1, signal };
+    const inner = new Scope(this.#steps, outer);
+    const facts = { id: `${runId}-${epoch}-${++this.#attempts}`, calls: this.#journal.calls, ...counts, signal };
     const attempt = new Attempt(this.#outbox, inner, facts);
     /** @type {Finished["context"]} */
     let context;
@@ -141,12 +181,20 @@ export class Performer {
       value = await storeValue(this.#outbox, subject(), attempt, value);
     } catch (cause) {
       if (signal.aborted || (this.#path.signal.aborted && inner.hasSteps)) throw this.#path.signal.reason; // that is not the step's failure
+      // A function that has returned has had its effect, even if its value cannot be stored.
+      if (retry && failures + 1 < retry.attempts && inner.ended === "failed" && !inner.notes.some(({ interrupt }) => interrupt)) {
+        const until = nextTry(retry, failures + 1, cause);
+        await inner.retract();
+        this.#path.signal.throwIfAborted();
+        await storeRetry(this.#outbox, attempt, { name, until, error: cause });
+        return { retry: { until, hasSteps: inner.hasSteps } };
+      }
       const record = await storeError(this.#outbox, subject(), attempt, cause);
       await scope.order.live();
-      return outcomeOf(record, subject(), { cause });
+      return { value: outcomeOf(record, subject(), { cause }) };
     }
     await scope.order.live();
-    return value;
+    return { value };
   }
 
   /**
@@ -158,13 +206,16 @@ export class Performer {
     this.working++;
     if (call) this.calls.add(call.id);
     try {
-      const value = await inner.enter(() => work(attempt));
+      const value = await inner.enter(() => work?.(attempt));
+      this.#steps.end(inner, "returned");
       if (inner.hasSteps) await inner.order.replayed();
       return value;
     } finally {
+      if (!inner.ended) this.#steps.end(inner, "failed");
       this.working--;
       if (call && !this.#hold.signal.aborted) this.calls.delete(call.id);
       attempt.close();
+      await this.#place.take();
     }
   }
 }

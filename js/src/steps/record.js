@@ -37,12 +37,22 @@ export async function storeValue(outbox, { name, call, recall, notes, context },
  * storeError stores the failure of a step.
  * @param {Outbox} outbox
  * @param {Subject} subject
- * @param {Attempt} attempt
+ * @param {Attempt | undefined} attempt
  * @param {unknown} error
  */
 export function storeError(outbox, { name, call, notes, context }, attempt, error) {
   const text = isRefusedEvent(error) ? `${error.code}: ${error.message}` : textOf(error);
   return storeFailure(outbox, { step: name, error: text, notes, context }, call && resultEvent(call.id, text, { failed: true }), attempt);
+}
+
+/**
+ * storeRetry stores the failure of an attempt that is not the last one.
+ * @param {Outbox} outbox
+ * @param {Attempt} attempt
+ * @param {{ name: string, until: number, error: unknown }} failure
+ */
+export function storeRetry(outbox, attempt, { name, until, error }) {
+  return outbox.store(() => [...attempt.withdrawn(), write(stepRecord({ retry: name, until, error: textOf(error) }))]);
 }
 
 /**

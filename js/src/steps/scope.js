@@ -1,3 +1,4 @@
+import { callOf, inboxOf, nameOf, sleepOf, stepOptionsOf, workOf } from "./arguments.js";
 import { StepInterrupted } from "./errors.js";
 
 /**
@@ -59,6 +60,7 @@ export const currentScope = (steps) => storage.getStore()?.get(steps);
  * @typedef {{ runId: string, name: string }} Origin where a step first began. Its key comes from there
  * @typedef {Object} Options of a step
  * @property {boolean} [repeat]
+ * @property {import("./retry.js").Retry} [retry]
  * @property {boolean} [doubtful] the caller may be inside another step
  * @property {import("./context.js").Watch} [watch]
  */
@@ -77,6 +79,10 @@ export class Scope {
   #changes = new Map();
   /** What was noted in this scope. A new host skips a finished step, so its record keeps them. @type {Note[]} */
   notes = [];
+  /** How the code of this scope has ended. `retried`: its step runs again in another scope. @type {"returned" | "failed" | "retried" | undefined} */
+  ended;
+  /** The steps of this scope that were called and have not ended. @type {Set<Promise<unknown>>} */
+  running = new Set();
 
   /**
    * @param {Steps} steps
@@ -130,8 +136,42 @@ export class Scope {
    * @param {Options & { metadata?: (value: unknown) => import("./events.js").Metadata | undefined }} [options]
    * @returns {Promise<T>}
    */
-  tool(callId, work, { repeat = true, doubtful, watch = this.outer?.watch, metadata } = {}) {
-    return this.#steps.perform({ scope: this, name: this.#number(`tool:${callId}`, doubtful), doubtful, work, repeat, watch, callId, call: { id: callId, metadata } });
+  tool(callId, work, { repeat = true, doubtful, watch = this.outer?.watch, metadata, retry } = {}) {
+    return this.#steps.perform({ scope: this, name: this.#number(`tool:${callId}`, doubtful), doubtful, work, repeat, retry, watch, callId, call: { id: callId, metadata } });
+  }
+
+  /**
+   * wait is a step without a function.
+   * @param {string} name
+   * @param {import("./waiter.js").Awaited} awaited
+   * @param {boolean} [doubtful]
+   */
+  wait(name, awaited, doubtful) {
+    return this.#steps.perform({ scope: this, name: this.#number(name, doubtful), doubtful, awaited, repeat: true });
+  }
+
+  /**
+   * abandons reports whether a step of this scope stops waiting. Only an agent that has returned still waits for retries.
+   * @param {import("./performer.js").Task} task
+   */
+  abandons({ awaited }) {
+    return this.ended !== undefined && (awaited !== undefined || this.outer !== undefined || this.ended !== "returned");
+  }
+
+  /** retract ends this scope before a retry. It resolves when its steps have ended, and takes their notes back. */
+  async retract() {
+    this.ended = "retried";
+    while (this.running.size > 0) await Promise.all(this.running);
+    for (let scope = this.outer?.parent; scope; scope = scope.outer?.parent) scope.notes = scope.notes.filter((note) => !this.notes.includes(note));
+  }
+
+  /**
+   * answerWith says what the caller of the run gets if the agent returns this result of a framework.
+   * @param {object} result
+   * @param {() => unknown} answer
+   */
+  answerWith(result, answer) {
+    this.#steps.answers.set(result, answer);
   }
 
   /**
@@ -182,23 +222,23 @@ export class Scope {
   }
 
   /**
-   * forUsers returns the public `step`, `tool` and `changed`.
+   * forUsers returns the public methods that start steps.
    * @param {boolean} [doubtful]
    * @returns {import("../../index.js").StepRunner}
    */
   forUsers(doubtful) {
     return {
-      step: (name, fn, options) => this.step(name, checked("step", "a name", name, fn), { repeat: repeatOf(options), doubtful }),
+      step: (name, fn, options) => this.step(name, workOf("step", "a name", name, fn), { ...stepOptionsOf(options), doubtful }),
       tool: (callId, fn, options) => {
-        const result = this.tool(callId, checked("tool", "the id of a call", callId, fn), { repeat: repeatOf(options), doubtful })
+        const result = this.tool(callId, workOf("tool", "the id of a call", callId, fn), { ...stepOptionsOf(options), doubtful })
           .catch((error) => (error instanceof StepInterrupted ? error.message : Promise.reject(error)));
         result.catch(() => {}); // the log has the failure of a tool that nobody awaits
         return result;
       },
-      changed: (name) => {
-        if (typeof name !== "string" || name === "") throw new TypeError("changed: give a name");
-        return this.changed(name);
-      },
+      changed: (name) => this.changed(nameOf("changed", name)),
+      sleep: (name, time) => this.wait(nameOf("sleep", name), sleepOf(time), doubtful),
+      inbox: (name, options) => this.wait(nameOf("inbox", name), inboxOf(options), doubtful),
+      call: (name, input, options) => this.wait(nameOf("call", name), callOf(input, options), doubtful),
     };
   }
 
@@ -219,23 +259,3 @@ export class Scope {
 
 /** escaped returns a name without the characters that structure the names in records. @param {string} name */
 export const escaped = (name) => name.replace(/[%/#]/g, encodeURIComponent);
-
-/**
- * @param {string} method
- * @param {string} what
- * @param {unknown} name
- * @param {unknown} fn
- * @returns {(attempt: Attempt) => any}
- */
-function checked(method, what, name, fn) {
-  if (typeof name !== "string" || name === "" || typeof fn !== "function") throw new TypeError(`${method}: give ${what} and a function`);
-  if (/GeneratorFunction/.test(Object.prototype.toString.call(fn))) throw new TypeError(`${method}: a generator function would never run. Use \`step.text\` and \`step.emit\` instead of \`yield\``);
-  return (attempt) => fn(attempt.step);
-}
-
-/** @param {{ repeat?: unknown } | undefined} options */
-function repeatOf(options) {
-  const repeat = options?.repeat ?? true;
-  if (typeof repeat !== "boolean" || typeof (options ?? {}) !== "object") throw new TypeError("the options of a step must be { repeat: true } or { repeat: false }");
-  return repeat;
-}

@@ -1,15 +1,19 @@
 import { RunlogError, hasCode } from "../error.js";
 import { pause, turn } from "../pause.js";
 import { write } from "../written.js";
+import { Activity } from "./activity.js";
 import { Admission } from "./admission.js";
 import { hasOpenCalls, withResults } from "./earlier.js";
 import { finishedEvent } from "./ending.js";
+import { Abandoned } from "./errors.js";
 import { cancelledResult, resultEvent, stepRecord } from "./events.js";
 import { Journal } from "./journal.js";
 import { Order } from "./order.js";
 import { Outbox } from "./outbox.js";
 import { Performer } from "./performer.js";
+import { Place } from "./place.js";
 import { Scope, currentScope, escaped, followsAwait, stepsMember } from "./scope.js";
+import { Waits } from "./waits.js";
 
 /** Steps is the work of one host in a run with steps, from the reading of the journal to the end of the last step. */
 export class Steps {
@@ -18,6 +22,8 @@ export class Steps {
   #journal;
   #outbox;
   #performer;
+  #activity;
+  #waits;
   /** Aborts when the host stops, or cannot follow the earlier hosts. Then no step begins or returns a record. */
   #path = new AbortController();
   #root = new Scope(this);
@@ -27,6 +33,8 @@ export class Steps {
   #closed;
   /** The steps that were called and have not ended. @type {Set<Promise<unknown>>} */
   #running = new Set();
+  /** What the caller of the run gets in place of the result of a framework. @type {WeakMap<object, () => unknown>} */
+  answers = new WeakMap();
 
   /**
    * @param {import("../nodes.js").Nodes} nodes
@@ -38,8 +46,12 @@ export class Steps {
     this.#options = options;
     this.#journal = new Journal(nodes, hold, options.input?.resume?.length > 0);
     this.#outbox = new Outbox(hold);
-    const admission = new Admission(hold, this.#outbox, options.draining);
-    this.#performer = new Performer({ steps: this, hold, journal: this.#journal, outbox: this.#outbox, path: this.#path, admission });
+    const place = new Place(hold);
+    this.#activity = new Activity(hold, this.#outbox, place, options.draining);
+    this.#waits = new Waits(hold, this.#path, this.#activity, place);
+    hold.onDrain = () => this.#activity.review();
+    const admission = new Admission(hold, this.#activity, options.draining);
+    this.#performer = new Performer({ steps: this, hold, journal: this.#journal, outbox: this.#outbox, path: this.#path, admission, place, waits: this.#waits });
     const stop = () => this.#path.abort(hold.signal.reason);
     hold.signal.addEventListener("abort", stop, { once: true });
     if (hold.signal.aborted) stop();
@@ -68,6 +80,9 @@ export class Steps {
       step: (name, fn, options) => runner().step(name, fn, options),
       tool: (callId, fn, options) => runner().tool(callId, fn, options),
       changed: (name) => runner().changed(name),
+      sleep: (name, time) => runner().sleep(name, time),
+      inbox: (name, options) => runner().inbox(name, options),
+      call: (name, input, options) => runner().call(name, input, options),
       interrupt: (id, { reason = "input_required", message, toolCallId } = {}) => {
         if (typeof id !== "string" || id === "") throw new TypeError("interrupt: give an id");
         this.scope().note({ interrupt: { id, reason, message, toolCallId } });
@@ -137,10 +152,39 @@ export class Steps {
   }
 
   /**
+   * end says that the code of a scope has ended. Its open waits never return.
+   * @param {Scope} scope
+   * @param {"returned" | "failed"} how
+   */
+  end(scope, how) {
+    scope.ended = how;
+    if (scope.running.size > 0) this.#waits.abandon();
+  }
+
+  /**
+   * keep keeps the run on this host while the package works for the agent outside steps.
+   * @template T
+   * @param {() => Promise<T>} work
+   */
+  keep(work) {
+    return this.#activity.during({ name: "", repeat: true }, work);
+  }
+
+  /**
+   * returnedEvents returns the record that gives the agent's result to the run that has called it.
+   * @param {any} result
+   */
+  async returnedEvents(result) {
+    const value = this.answers.has(result) ? await this.answers.get(result)?.() : result;
+    return value === undefined ? [] : [write(stepRecord({ returned: JSON.parse(JSON.stringify(value) ?? "null") }))];
+  }
+
+  /**
    * finish waits for all steps, and returns the RUN_FINISHED.
    * @param {boolean} returned whether the agent has returned, and has not thrown
    */
   async finish(returned) {
+    this.end(this.#root, returned ? "returned" : "failed");
     try {
       await this.#ready;
       if (returned) await this.#root.order.replayed().catch(() => {});
@@ -163,14 +207,14 @@ export class Steps {
    * @returns {Promise<any>}
    */
   perform(task) {
-    /** A step that was cancelled never returns, and the end of the run does not wait for it. @type {Promise<never> | undefined} */
-    let never;
+    const { scope, name, streams } = task;
     const outcome = this.track(this.ready().then(() => {
-      const place = task.scope.order.call(task.name, task.streams);
-      if (!task.scope.past.isCancelled(task.name)) return this.#performer.perform(task, place);
-      never = new Promise(() => {});
-    }));
-    const returned = outcome.then((value) => never ?? value);
+      const place = scope.order.call(name, streams);
+      if (scope.past.isCancelled(name)) throw new Abandoned();
+      return this.#activity.during(task, () => this.#performer.perform(task, place));
+    }), scope);
+    // An abandoned step never returns, and the end of the run does not wait for it.
+    const returned = outcome.catch((error) => (error instanceof Abandoned ? new Promise(() => {}) : Promise.reject(error)));
     returned.catch(() => {}); // the log has the failure of a step that nobody awaits
     return returned;
   }
@@ -179,11 +223,16 @@ export class Steps {
    * track makes the end of the run wait for a promise.
    * @template T
    * @param {Promise<T>} outcome
+   * @param {Scope} [scope] whose step it is
    */
-  track(outcome) {
+  track(outcome, scope) {
     /** @type {Promise<unknown>} */
-    const ended = outcome.catch(() => {}).then(() => this.#running.delete(ended));
+    const ended = outcome.catch(() => {}).then(() => {
+      this.#running.delete(ended);
+      scope?.running.delete(ended);
+    });
     this.#running.add(ended);
+    scope?.running.add(ended);
     return outcome;
   }
 

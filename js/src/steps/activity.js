@@ -1,0 +1,137 @@
+import { RunlogError } from "../error.js";
+import { turn } from "../pause.js";
+
+/**
+ * @typedef {import("./waits.js").Wait} Wait
+ * @typedef {import("./performer.js").Task} Task
+ * @typedef {Pick<Task, "name" | "repeat">} Work
+ */
+
+/** A host keeps a run whose next wait ends within this time. */
+const shortMs = 5000;
+/** For this time after a result, the agent may be in code outside steps, or about to return. */
+const afterResultMs = 1000;
+/** The cluster takes a time up to 400 days ahead. A run that sleeps for longer wakes in between. */
+const longestMs = 400 * 86_400_000 - 60_000;
+
+/** Activity knows whether the steps of a run work or only wait. When they only wait, it frees the run or its place. */
+export class Activity {
+  #hold;
+  #outbox;
+  #place;
+  #draining;
+  /** The steps that were called, have no result, and are not in `waits`. @type {Set<Work>} */
+  #busy = new Set();
+  /** @type {Map<Task, Wait>} */
+  #waits = new Map();
+  /** Whether a drain has kept a step from starting. */
+  #refused = false;
+  /** When the agent got a result, if it has called no step since then. */
+  #resultAt = -Infinity;
+  #planned = false;
+  /** @type {ReturnType<typeof setTimeout> | undefined} */
+  #timer;
+
+  /**
+   * @param {import("../hold.js").Hold} hold
+   * @param {import("./outbox.js").Outbox} outbox
+   * @param {import("./place.js").Place} place
+   * @param {AbortSignal} draining
+   */
+  constructor(hold, outbox, place, draining) {
+    this.#hold = hold;
+    this.#outbox = outbox;
+    this.#place = place;
+    this.#draining = draining;
+  }
+
+  /**
+   * during counts a step as busy from its call to its result.
+   * @template T
+   * @param {Work} step
+   * @param {() => Promise<T>} work
+   */
+  async during(step, work) {
+    this.#busy.add(step);
+    this.#resultAt = -Infinity;
+    try {
+      return await work();
+    } finally {
+      this.#busy.delete(step);
+      this.#resultAt = performance.now();
+      this.review();
+    }
+  }
+
+  /**
+   * rest says that a step only waits from now on.
+   * @param {Task} task
+   * @param {Wait} wait
+   */
+  rest(task, wait) {
+    this.#busy.delete(task);
+    this.#waits.set(task, wait);
+    this.review();
+  }
+
+  /** resume says that the wait of a step is over. @param {Task} task */
+  resume(task) {
+    this.#waits.delete(task);
+    this.#busy.add(task);
+  }
+
+  /** refuse says that a step must wait for the next host. @param {Task} task */
+  refuse(task) {
+    this.#busy.delete(task);
+    this.#refused = true;
+    this.review();
+  }
+
+  /** review decides what becomes of the run, after the code of the agent has had its turn. */
+  review() {
+    clearTimeout(this.#timer);
+    if (this.#planned || (this.#waits.size === 0 && !this.#refused)) return;
+    this.#planned = true;
+    void turn().then(() => this.#outbox.drained()).then(() => {
+      this.#planned = false;
+      if (!this.#hold.signal.aborted && this.#onlyWaits()) this.#decide();
+    });
+  }
+
+  /** onlyWaits reports whether each function that runs has a wait inside it. */
+  #onlyWaits() {
+    const waiting = new Set();
+    for (const { scope } of this.#waits.keys()) for (let { outer } = scope; outer; outer = outer.parent.outer) waiting.add(outer.name);
+    return (this.#waits.size > 0 || this.#refused) && [...this.#busy].every(({ name }) => waiting.has(name));
+  }
+
+  #decide() {
+    const waits = [...this.#waits.values()];
+    const { claim } = this.#hold;
+    const until = waits.reduce((first, wait) => Math.min(first, wait.until ?? Infinity), Infinity);
+    const isLong = until - Date.now() > shortMs;
+    const settlesInMs = this.#resultAt + afterResultMs - performance.now();
+    const canSleep = claim !== undefined && this.#busy.size === 0 && !this.#refused;
+    const { aborted: drains } = this.#draining;
+    if (canSleep && settlesInMs <= 0 && (isLong || drains)) {
+      const calls = waits.flatMap(({ call }) => call ?? []);
+      return this.#release("the run waits", {
+        until: until === Infinity ? undefined : Math.ceil(Math.min(until, Date.now() + longestMs)) + claim.skewMs,
+        message: waits.some(({ message }) => message) || undefined,
+        calls: calls.length > 0 ? calls : undefined,
+      });
+    }
+    if (drains && [...this.#busy].every(({ repeat }) => repeat && isLong)) return this.#release("the client drains");
+    if (canSleep && isLong) this.#timer = setTimeout(() => this.review(), settlesInMs);
+    if (waits.some(({ call }) => call)) this.#place.leave();
+  }
+
+  /**
+   * @param {string} why
+   * @param {import("../hold.js").Wake} [wake]
+   */
+  #release(why, wake) {
+    this.#hold.wake = wake;
+    this.#hold.stop(new RunlogError("released", why));
+  }
+}

@@ -1,0 +1,94 @@
+// Checks of what an agent passes to its steps.
+import { checkCount, checkDuration, checkName, limitOf, wrong } from "../options.js";
+import { after } from "./retry.js";
+
+/** @typedef {import("./waiter.js").Awaited} Awaited */
+
+/** A duration of more than 31 years is a time that was meant as a Date. */
+const longestMs = 1e12;
+
+/**
+ * workOf returns the function of a step.
+ * @param {string} method
+ * @param {string} what
+ * @param {unknown} name
+ * @param {unknown} fn
+ * @returns {(attempt: import("./attempt.js").Attempt) => any}
+ */
+export function workOf(method, what, name, fn) {
+  if (typeof name !== "string" || name === "" || typeof fn !== "function") throw new TypeError(`${method}: give ${what} and a function`);
+  if (/GeneratorFunction/.test(Object.prototype.toString.call(fn))) throw new TypeError(`${method}: a generator function would never run. Use \`step.text\` and \`step.emit\` instead of \`yield\``);
+  return (attempt) => fn(attempt.step);
+}
+
+/**
+ * @param {string} method
+ * @param {unknown} name
+ */
+export function nameOf(method, name) {
+  if (typeof name !== "string" || name === "") throw new TypeError(`${method}: give a name`);
+  return name;
+}
+
+/** @param {import("../../index.js").StepOptions | undefined} options */
+export function stepOptionsOf(options) {
+  const repeat = options?.repeat ?? true;
+  if (typeof repeat !== "boolean" || typeof (options ?? {}) !== "object") throw new TypeError("the options of a step must be { repeat: true } or { repeat: false }");
+  if ((options?.retry ?? undefined) === undefined) return { repeat };
+  const { attempts, delayMs } = objectOf("retry", options?.retry);
+  if (attempts !== Infinity) checkCount("retry.attempts", attempts);
+  return { repeat, retry: { attempts, delayMs: durationOf("retry.delayMs", delayMs ?? 1000) } };
+}
+
+/**
+ * @param {unknown} time
+ * @returns {Awaited}
+ */
+export function sleepOf(time) {
+  if (typeof time === "number") return { until: after(durationOf("the duration of sleep", time)) };
+  if (!(time instanceof Date) || Number.isNaN(time.getTime())) throw wrong("the second argument of sleep", "a number of milliseconds or a Date", time);
+  return { until: Math.max(time.getTime(), 0) };
+}
+
+/**
+ * @param {unknown} options
+ * @returns {Awaited}
+ */
+export function inboxOf(options) {
+  const waitMs = objectOf("the second argument of inbox", options ?? {}).waitMs ?? 0;
+  if (waitMs === 0) return { inbox: true };
+  return { inbox: true, until: waitMs === Infinity ? waitMs : after(durationOf("waitMs", waitMs)) };
+}
+
+/**
+ * callOf copies the input, because the agent may change it before it is sent.
+ * @param {unknown} input
+ * @param {unknown} options
+ * @returns {Awaited}
+ */
+export function callOf(input, options) {
+  const { agent, limit } = objectOf("the third argument of call", options ?? {});
+  checkName("agent", agent ?? undefined);
+  const copy = objectOf("the input of call", JSON.parse(JSON.stringify(input ?? {}) ?? "null"));
+  return { call: { input: copy, agent: agent ?? undefined, limit: limitOf(limit ?? undefined) } };
+}
+
+/**
+ * @param {string} what
+ * @param {unknown} value
+ * @returns {Record<string, any>}
+ */
+function objectOf(what, value) {
+  if (typeof value !== "object" || value === null || Array.isArray(value)) throw wrong(what, "an object", value);
+  return value;
+}
+
+/**
+ * @param {string} what
+ * @param {number} ms
+ */
+function durationOf(what, ms) {
+  checkDuration(what, ms);
+  if (ms >= longestMs) throw wrong(what, "a finite number of milliseconds from now, and no time since 1970", ms);
+  return ms;
+}
