@@ -48,6 +48,11 @@ type ClaimedRun struct {
 	TakeoverMs  int64 `json:"takeoverMs"`
 	// Takeovers is how many crashes of hosts the cluster counts against the run.
 	Takeovers int `json:"takeovers"`
+	// CallerRunID is the run whose call has created this one. Limit is as in [NewRun].
+	CallerRunID event.RunID  `json:"callerRunId,omitempty"`
+	Limit       *event.Limit `json:"limit,omitempty"`
+	// ClockAhead is about how far the cluster's clock was ahead of this machine's at the claim. It can be negative.
+	ClockAhead time.Duration `json:"-"`
 	// Input is the RunAgentInput of the run, or {}. Messages are those of its branch, up to its question. The cluster
 	// leaves them out if they are large or take long to read. They are then nil: use [Client.Events] and [Client.Branch].
 	Input    json.RawMessage `json:"input,omitempty"`
@@ -78,7 +83,10 @@ func (c *leases) Claim(ctx context.Context, claim Claim) ([]ClaimedRun, error) {
 		c.current.Store(c.next(c.current.Load(), 1))
 		err = ErrUpgradePending
 	}
-	var got struct{ Runs []ClaimedRun }
+	var got struct {
+		Runs []ClaimedRun
+		Now  event.Time
+	}
 	if err == nil {
 		err = decode(a, &got)
 	}
@@ -89,6 +97,9 @@ func (c *leases) Claim(ctx context.Context, claim Claim) ([]ClaimedRun, error) {
 	for i := range got.Runs {
 		run := &got.Runs[i]
 		run.lease, run.acquired = lease, time.Now().Add(time.Duration(run.ExpiresInMs-lease.LeaseMs)*time.Millisecond)
+		if got.Now != 0 {
+			run.ClockAhead = time.Until(time.UnixMilli(int64(got.Now)))
+		}
 	}
 	return got.Runs, nil
 }
@@ -99,6 +110,7 @@ func (c *Client) Hold(ctx context.Context, claimed ClaimedRun) *Handle {
 	run := event.Run{
 		RunID: claimed.RunID, ThreadID: claimed.ThreadID, Agent: claimed.Agent, Status: event.StatusRunning,
 		Epoch: claimed.Epoch, Tail: claimed.Tail, Lease: &claimed.lease, TakeoverMs: &claimed.TakeoverMs,
+		CallerRunID: claimed.CallerRunID, Limit: claimed.Limit,
 	}
 	return c.newHandle(ctx, run, claimed.acquired)
 }

@@ -121,8 +121,8 @@ func (c *Client) Events(ctx context.Context, id event.RunID, q EventsQuery) (eve
 // size. The sequence ends after the last run or with an error.
 func (c *Client) Runs(ctx context.Context, q event.RunQuery) iter.Seq2[event.Run, error] {
 	return func(yield func(event.Run, error) bool) {
-		if q.Wait != "" || q.Agent != "" {
-			if err := c.checkQueues(ctx, "the filters wait and agent"); err != nil {
+		if q.Wait != "" || q.Agent != "" || q.Caller != "" {
+			if err := c.checkQueues(ctx, "the filters wait, agent and callerRunId"); err != nil {
 				yield(event.Run{}, fmt.Errorf("list runs: %w", err))
 				return
 			}
@@ -153,6 +153,7 @@ func runQuery(q event.RunQuery) url.Values {
 	setText(v, "holder", string(q.Holder))
 	setText(v, "threadId", string(q.ThreadID))
 	setText(v, "parentRunId", string(q.ParentRunID))
+	setText(v, "callerRunId", string(q.Caller))
 	setText(v, "wait", string(q.Wait))
 	setText(v, "agent", string(q.Agent))
 	setText(v, "prefix", q.Prefix)

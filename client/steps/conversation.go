@@ -38,6 +38,9 @@ func History(ctx context.Context) (c Conversation, err error) {
 		return c, err
 	}
 	x := s.execution
+	if x.activity.enter(s) == nil { // the run does not leave its host during the read
+		defer x.activity.exit(s)
+	}
 	err = x.writer.retry(func(ctx context.Context) (err error) {
 		c, err = readConversation(ctx, x.handle.Client(), x.handle.Run(), x.claimed)
 		return err
@@ -47,7 +50,7 @@ func History(ctx context.Context) (c Conversation, err error) {
 	}
 	for _, o := range x.earlier.tools {
 		// Only older versions store this outcome without a begin. Their programs take the result from Tool.
-		own := x.journal.steps[toolPrefix+escape(o.ToolCallID)+"#1"]
+		own := x.journal.past(toolPrefix + escape(o.ToolCallID) + "#1")
 		if !o.Answered && own.begins == 0 && own.outcome != nil && own.outcome.Interrupted {
 			c.CutOff = append(c.CutOff, o.ToolCallID)
 		} else if o.Result != nil {
@@ -128,10 +131,10 @@ func Interrupt(ctx context.Context, q Question) error {
 	if q.ID == "" {
 		return errors.New("steps: an interrupt needs an id")
 	}
-	if err := s.execution.enter(); err != nil {
+	if err := s.execution.activity.enter(s); err != nil {
 		return err
 	}
-	defer s.execution.exit()
+	defer s.execution.activity.exit(s)
 	q.Reason = cmp.Or(q.Reason, "input_required")
 	s.note(note{Interrupt: encode(q).Raw})
 	return nil

@@ -26,7 +26,7 @@ const NoRepeat Option = 1
 //
 // The result is stored with encoding/json. The caller gets the decoded value, also the first time. If fn returns an
 // error, or the cluster rejects the step's result or events, that failure is stored and returned as an [*Error]. To try
-// again, call Do again.
+// again, use [WithRetry].
 func Do[T any](ctx context.Context, name string, fn func(context.Context, *Step) (T, error), options ...Option) (T, error) {
 	if name == "" {
 		return *new(T), errors.New("steps: a step needs a name")
@@ -61,8 +61,15 @@ func performNext[T any](ctx context.Context, name, callID string, fn func(contex
 	return perform(ctx, task{outer: s, local: s.number(name), callID: callID, repeat: !slices.Contains(options, NoRepeat)}, fn)
 }
 
-func perform[T any](ctx context.Context, t task, fn func(context.Context, *Step) (T, error)) (result T, err error) {
-	r, err := t.finish(ctx, encoded(fn))
+func perform[T any](ctx context.Context, t task, fn func(context.Context, *Step) (T, error)) (T, error) {
+	return resultOf[T](ctx, t, func(ctx context.Context, t task, begin record) (record, error) {
+		return t.attempts(ctx, begin, encoded(fn))
+	})
+}
+
+// resultOf finishes a step, and decodes its outcome.
+func resultOf[T any](ctx context.Context, t task, do body) (result T, err error) {
+	r, err := t.finish(ctx, do)
 	if err != nil {
 		return result, err
 	}

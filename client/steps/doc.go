@@ -19,6 +19,14 @@
 // same holds for the steps inside a step. If such a call does not come, the run fails with [ErrDiverged]. So an agent
 // that takes a path with other names fails before it has a new effect. [Changed] lets new code take another path.
 //
+// # Waits
+//
+// [Sleep], [Inbox] and [Call] are steps that wait, and so is a step between two attempts of [WithRetry]. If a run of
+// [Host.Serve] does nothing else, and may wait longer than 5 s, it leaves its host: the agent's context ends with
+// [ErrWaiting], and the agent must return. Any host calls it again when the first wait is over.
+//
+// The host keeps the run if a wait is inside another step, or if its context has a deadline. So does [Run].
+//
 // # Goroutines
 //
 // Steps may run in several goroutines at once. Stored results return at once and in any order, so follow these rules:
@@ -28,6 +36,9 @@
 //   - Put a race inside one step. A select between the results of steps can have another winner on a new host.
 //   - Take a lock or a semaphore inside the step, or before you start the goroutine. If goroutines compete for it
 //     around their steps, a new step can hold it while it waits for a recorded one, and the run fails.
+//   - Do slow work inside steps. The host cannot see a goroutine outside steps. If all other goroutines wait, the run
+//     can leave its host, and that goroutine then continues only after the wait.
+//   - Waits may race in a select, if the winner cancels the context of the others at once.
 //
 // The packages for JavaScript and Python store the same records, so a host in one language can continue the run of
 // another.

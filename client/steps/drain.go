@@ -35,25 +35,15 @@ func (c Config) draining() bool {
 	}
 }
 
-// admit returns nil if the function of a step in this scope may start. During a drain, only a step inside another step
-// may, because the outer one could not finish without it. Any other step waits here until the work has stopped. It does
-// not return earlier, because the agent would then go on without its result.
+// admit returns nil when a step in this scope may start. During a drain, only a step inside another step may, because
+// the outer one could not finish without it. Any other step waits here until the work has stopped. It does not return
+// earlier, because the agent would then go on without its result.
 func (s *scope) admit() error {
 	x := s.execution
 	if s.parent != nil || !x.config.draining() {
-		return nil
+		return x.yielding.takeBack()
 	}
-	x.mu.Lock()
-	x.heldBack++
-	x.stopIfDrained()
-	x.mu.Unlock()
+	x.activity.change(func() { x.activity.heldBack++ })
 	<-x.writer.ctx.Done()
 	return x.writer.stopped()
-}
-
-// stopIfDrained stops the work if the drain holds back all steps that were called. The caller holds x.mu.
-func (x *execution) stopIfDrained() {
-	if x.heldBack > 0 && x.heldBack == x.running {
-		x.writer.stop(ErrDrained)
-	}
 }

@@ -121,8 +121,8 @@ func (t *task) inherit() {
 		t.inheritTool()
 	} else if o := t.outer.execution.earlier.steps[t.name()]; o != nil && !t.outer.inTool {
 		t.key = keyOf(o.RunID, o.Name)
-		if !t.repeat {
-			t.past.begins, t.earlierOutcome = max(t.past.begins, 1), o.pasts.steps[o.Name].outcome
+		if before := o.pasts.steps[o.Name]; !t.repeat && (before.outcome != nil || !before.rests) {
+			t.past.begins, t.earlierOutcome = max(t.past.begins, 1), before.outcome
 		}
 	}
 }
@@ -130,13 +130,12 @@ func (t *task) inherit() {
 // inheritTool lets a tool continue the one that an earlier run has begun for its call.
 func (t *task) inheritTool() {
 	x := t.outer.execution
-	own := x.journal.steps[t.name()]
+	own := x.journal.past(t.name())
 	o := x.earlier.take(t.callID)
 	if at, made := x.journal.calls[t.callID]; o == nil || made && (!own.called() || at < own.first) {
 		return // some models use the id of a call again
 	}
 	before := o.pasts.steps[o.Name]
 	t.source, t.answered, t.earlierOutcome = source{o.RunID, o.Name, o.pasts}, o.Answered, before.outcome
-	t.past, t.key = own, keyOf(o.RunID, o.Name)
-	t.past.begins += before.begins
+	t.past, t.key = own.following(before), keyOf(o.RunID, o.Name)
 }

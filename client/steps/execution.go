@@ -2,16 +2,16 @@ package steps
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"slices"
 	"sync"
+	"sync/atomic"
 
 	"github.com/runlog/runlog/client"
 	"github.com/runlog/runlog/event"
 )
-
-var errReturned = errors.New("steps: the agent has returned, so no step can begin")
 
 // execution is the work of one host on one run.
 type execution struct {
@@ -20,21 +20,29 @@ type execution struct {
 	handle  *client.Handle
 	claimed *client.ClaimedRun // nil if the program has acquired the run itself
 	writer  *writer
-	journal *journal // nil until it is read. Then it does not change
+	journal *journal // nil until it is read
 	earlier *earlierRuns
 
+	activity   *activity
+	yielding   yielding
+	children   children
+	inboxTurn  turn
+	waiterOnce sync.Once
+	goroutines sync.WaitGroup // they end with the context of the writer
+	returned   atomic.Pointer[json.RawMessage]
+
 	mu       sync.Mutex
-	idle     sync.Cond // signalled when running becomes 0
-	running  int       // steps that were called and have not returned
-	heldBack int       // those of them that a drain does not let start
-	closed   bool      // no step can begin
 	attempts int
 	calls    []string // the ids of the calls whose tools run, or ran when the work was stopped
 }
 
-func newExecution(host context.Context, c Config, w *writer, claimed *client.ClaimedRun) *execution {
-	x := &execution{config: c, host: host, handle: w.handle, claimed: claimed, writer: w}
-	x.idle.L = &x.mu
+// newExecution returns the work on a run. p is nil, unless the run comes from a claim.
+func newExecution(host context.Context, c Config, w *writer, p *place) *execution {
+	x := &execution{config: c, host: host, handle: w.handle, writer: w, activity: newActivity(w), inboxTurn: newTurn()}
+	x.yielding.x, x.yielding.onHost, x.yielding.turn, x.children.turn = x, p, newTurn(), newTurn()
+	if p != nil {
+		x.claimed = &p.claimed
+	}
 	return x
 }
 
@@ -66,37 +74,19 @@ func (x *execution) prepare() error {
 	return nil
 }
 
-// enter counts a step as running. If it returns nil, the caller must call exit.
-func (x *execution) enter() error {
-	x.mu.Lock()
-	defer x.mu.Unlock()
-	if x.closed {
-		return errReturned
+// store appends events and then records, in one append. Its errors are those of [writer.append].
+func (x *execution) store(events []event.Event, records ...record) error {
+	events = slices.Clip(events)
+	for _, r := range records {
+		events = append(events, r.event())
 	}
-	if err := x.writer.stopped(); err != nil {
+	if err := x.writer.append(events...); err != nil {
 		return err
 	}
-	x.running++
+	for _, r := range records {
+		x.journal.note(r)
+	}
 	return nil
-}
-
-func (x *execution) exit() {
-	x.mu.Lock()
-	defer x.mu.Unlock()
-	if x.running--; x.running == 0 {
-		x.idle.Broadcast()
-	}
-	x.stopIfDrained()
-}
-
-// wait waits until no step runs, and then allows no more.
-func (x *execution) wait() {
-	x.mu.Lock()
-	defer x.mu.Unlock()
-	for x.running > 0 {
-		x.idle.Wait()
-	}
-	x.closed = true
 }
 
 // nextMessageID returns an id that no other attempt of any host has.
@@ -132,6 +122,15 @@ func (x *execution) answerCalls(ctx context.Context) {
 	}
 }
 
+// finish ends the run with RUN_FINISHED, and gives its caller the value that the agent has returned.
+func (x *execution) finish(notes []note) error {
+	var events []event.Event
+	if value := x.returned.Load(); value != nil {
+		events = append(events, record{Returned: *value}.event())
+	}
+	return x.writer.append(append(events, finishedEvent(x.handle.Run(), notes))...)
+}
+
 // fail ends the run with RUN_ERROR and returns why. If the work was stopped before, it leaves the run.
 func (x *execution) fail(e event.RunError, why error) error {
 	if err := x.writer.append(errorEvent(e)); err != nil {
@@ -150,6 +149,9 @@ func (x *execution) leave(why error) error {
 		return why
 	}
 	ctx := context.WithoutCancel(x.writer.ctx) // the client limits the time of each call
+	if d, ok := errors.AsType[*departure](why); ok {
+		return x.depart(ctx, d)
+	}
 	if errors.Is(why, ErrDiverged) {
 		// If this fails, the next host finds the same.
 		if _, err := h.Append(ctx, errorEvent(event.RunError{Message: why.Error(), Code: "steps_diverged"})); err == nil {

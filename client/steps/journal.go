@@ -6,72 +6,47 @@ import (
 	"encoding/json"
 	"fmt"
 	"slices"
-	"strings"
+	"sync"
 	"time"
 
 	"github.com/runlog/runlog/client"
 	"github.com/runlog/runlog/event"
 )
 
-// past is what earlier hosts have stored about one step.
-type past struct {
-	begins    int
-	outcome   *record       // nil if the step has not finished. The record of a tool also has its Value
-	cancelled bool          // a Python agent has cancelled the step
-	first     event.Offset  // of the first record
-	after     time.Duration // the longest time that a host has needed to reach a record of the step
-}
-
-func (p past) called() bool { return p.begins > 0 || p.outcome != nil }
-
-// pasts has the past of each step, and the order of the calls in each scope.
-type pasts struct {
-	steps  map[string]past
-	scopes map[string][]string // the names of the steps, by the prefix of their scope
-}
-
-func newPasts() pasts { return pasts{map[string]past{}, map[string][]string{}} }
-
-// prefixOf returns the part of a step's name that names its scope.
-func prefixOf(name string) string { return name[:strings.LastIndex(name, "/")+1] }
-
-// add notes a record of a step. after is its time since the first record that its host has stored in the scope.
-func (ps pasts) add(r *record, at event.Offset, after time.Duration) {
-	name := r.name()
-	p := ps.steps[name]
-	if !p.called() && r.Cancelled == "" {
-		p.first, p.after = at, after
-		ps.scopes[prefixOf(name)] = append(ps.scopes[prefixOf(name)], name)
-	}
-	switch {
-	case r.Step != "":
-		p.outcome = r
-	case r.Begin != "":
-		p.begins++
-		p.after = max(p.after, after, time.Duration(r.Ms)*time.Millisecond)
-	default:
-		p.cancelled = true
-	}
-	ps.steps[name] = p
-}
-
-// expected returns the calls of one scope.
-func (ps pasts) expected(prefix string) (calls []expectedCall) {
-	for _, name := range ps.scopes[prefix] {
-		calls = append(calls, expectedCall{name[len(prefix):], ps.steps[name].after})
-	}
-	return calls
-}
-
-// journal is what the earlier hosts of a run have stored.
+// journal is what the earlier hosts of a run have stored. It also has what this host stores inside steps, because their
+// next attempts need it.
 type journal struct {
-	pasts
+	mu    sync.Mutex
+	pasts pasts
+
 	excused event.Epoch // the epoch in which a step last finished, plus the releases since then
 
 	// The following are known only if the events were read.
 	open     []span
 	calls    map[string]event.Offset // the first TOOL_CALL_START with each id
 	answered map[string]bool         // the ids of the calls with a TOOL_CALL_RESULT
+}
+
+func (j *journal) past(name string) past {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	return j.pasts.steps[name]
+}
+
+// expected returns the calls of one scope.
+func (j *journal) expected(prefix string) []expectedCall {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	return j.pasts.expected(prefix)
+}
+
+// note adds a record that this host has stored.
+func (j *journal) note(r record) {
+	if r.Retry != "" || prefixOf(r.name()) != "" {
+		j.mu.Lock()
+		defer j.mu.Unlock()
+		j.pasts.add(&r, 0, 0)
+	}
 }
 
 // takeovers returns the number of takeovers in a row without a finished step.
@@ -119,7 +94,7 @@ func (j *journal) addRecords(stored []event.Record) (map[event.Offset]*record, e
 		if first, ok := firsts[prefix]; !ok || first.Epoch != s.Epoch {
 			firsts[prefix] = s
 		}
-		j.add(r, s.Offset, time.Duration(s.Time-firsts[prefix].Time)*time.Millisecond)
+		j.pasts.add(r, s.Offset, time.Duration(s.Time-firsts[prefix].Time)*time.Millisecond)
 		if r.Step != "" {
 			j.excused = s.Epoch
 		}

@@ -43,8 +43,12 @@ type record struct {
 	Begin string `json:"begin,omitempty"`
 	Ms    int64  `json:"ms,omitempty"` // how long a later host had been in the scope at the call, from 1000
 
-	Cancelled string `json:"cancelled,omitempty"` // only Python writes it
-	Released  bool   `json:"released,omitempty"`
+	Retry string     `json:"retry,omitempty"` // with Until and Error
+	Until event.Time `json:"until,omitempty"` // also in the begin of a wait
+
+	Cancelled string          `json:"cancelled,omitempty"`
+	Released  bool            `json:"released,omitempty"`
+	Returned  json.RawMessage `json:"returned,omitempty"`
 
 	Step        string          `json:"step,omitempty"`
 	Value       json.RawMessage `json:"value,omitempty"`
@@ -75,7 +79,29 @@ type recordEvent struct {
 	Event  record `json:"event"`
 }
 
-func (r record) event() event.Event { return encode(recordEvent{"RAW", event.StepRecordSource, r}) }
+func (r record) event() event.Event {
+	if r.Result != "" {
+		r.Value = nil // the TOOL_CALL_RESULT has it
+	}
+	return encode(recordEvent{"RAW", event.StepRecordSource, r})
+}
+
+// maxErrorBytes limits the stored text of an error, so that its record always fits into an append.
+const maxErrorBytes = 100_000
+
+// errorText returns what a record stores of an error.
+func errorText(err error) *string {
+	text := err.Error()
+	return new(validText(text[:min(len(text), maxErrorBytes)]))
+}
+
+// withCode puts the code of a refusal before its text.
+func withCode(err error) error {
+	if refusal, ok := errors.AsType[event.Refusal](err); ok {
+		return fmt.Errorf("%s: %w", refusal.Code(), refusal)
+	}
+	return err
+}
 
 // parseRecord reads the content of a step record. A record of an unknown kind can have any form.
 func parseRecord(content []byte) (*record, error) {
@@ -87,7 +113,7 @@ func parseRecord(content []byte) (*record, error) {
 }
 
 // name returns the name of the record's step. It is empty if the record is about something else.
-func (r record) name() string { return cmp.Or(r.Step, r.Begin, r.Cancelled) }
+func (r record) name() string { return cmp.Or(r.Step, r.Begin, r.Retry, r.Cancelled) }
 
 // takeResult gives the record of a tool the value that its TOOL_CALL_RESULT has.
 func (r *record) takeResult(raw []byte) error {

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"sync"
 	"time"
 
 	"github.com/runlog/runlog/client"
@@ -21,8 +20,8 @@ type Config struct {
 	// crash all hosts. A takeover after a release does not count. 0 means 5, and a negative number allows none.
 	MaxTakeovers int
 	// Drain starts a planned stop when it is closed, for example by SIGTERM. Running steps finish, and their results are
-	// stored. No new step starts, except inside a running one. When the agent only waits for new steps, its context ends
-	// with [ErrDrained], and the run is released. An agent that returns before that ends its run as usual.
+	// stored. No new step starts, except inside a running one. When no step works any more, the agent's context
+	// ends with [ErrDrained] or [ErrWaiting], and the run is released. An agent that returns before that ends its run as usual.
 	Drain <-chan struct{}
 	// DrainWithin limits a drain. After this time, the agent is stopped wherever it is. 0 means 25 s.
 	DrainWithin time.Duration
@@ -33,8 +32,8 @@ func Run(ctx context.Context, h *client.Handle, agent func(context.Context) erro
 	return Config{}.Run(ctx, h, agent)
 }
 
-// Run calls the agent, waits for all of its steps, and ends the run. h comes from [client.Client.Start] or
-// [client.Client.Takeover]. Nothing else may write with h, and Run closes it.
+// Run calls the agent, waits for all of its steps except sleeps, inboxes and calls, and ends the run. h comes from
+// [client.Client.Start] or [client.Client.Takeover]. Nothing else may write with h, and Run closes it.
 //
 // While the cluster cannot be reached, steps wait. The agent's context ends when its work must stop. Run then waits
 // for the agent to return. Steps that end after this moment store nothing.
@@ -48,30 +47,30 @@ func Run(ctx context.Context, h *client.Handle, agent func(context.Context) erro
 //   - [event.ErrFenced]: another host has it.
 //   - [event.ErrRunEnded] or [event.ErrRunDeleted]: the cluster has ended it.
 //   - [client.ErrReleased]: ctx or the context of h has ended, the host has drained, or the cluster has rejected this
-//     host. Another host can continue at once. The error also wraps the cause.
+//     host. Another host can continue at once. The error also wraps the cause. In [Host.Serve], the cause can be
+//     [ErrWaiting].
 //
 // After any other error, the run could not be released. Another host can continue when the lease has expired.
 func (c Config) Run(ctx context.Context, h *client.Handle, agent func(context.Context) error) error {
 	return c.run(ctx, h, nil, agent)
 }
 
-// run implements Run. claimed is nil, unless h comes from a claim. The cluster then counts the takeovers.
-func (c Config) run(host context.Context, h *client.Handle, claimed *client.ClaimedRun, agent func(context.Context) error) error {
+// run implements Run. p is nil, unless h comes from a claim. The cluster then counts the takeovers.
+func (c Config) run(host context.Context, h *client.Handle, p *place, agent func(context.Context) error) error {
 	defer h.Close()
-	var drain sync.WaitGroup
-	defer drain.Wait()
 	ctx, stop := context.WithCancelCause(host)
+	x := newExecution(host, c, newWriter(ctx, h, stop), p)
+	defer x.goroutines.Wait()
 	defer stop(nil)
 	if c.Drain != nil {
-		drain.Go(func() { c.limitDrain(ctx, stop) })
+		x.goroutines.Go(func() { c.limitDrain(ctx, stop) })
 	}
 	defer context.AfterFunc(h.Context(), func() { stop(context.Cause(h.Context())) })()
 
-	x := newExecution(host, c, newWriter(ctx, h, stop), claimed)
 	if err := x.prepare(); err != nil {
 		return x.leave(err)
 	}
-	if n := x.journal.takeovers(h.Epoch()); claimed == nil && n > c.maxTakeovers() {
+	if n := x.journal.takeovers(h.Epoch()); p == nil && n > c.maxTakeovers() {
 		text := fmt.Sprintf("The run was taken over %d times in a row, and no step finished.", n)
 		return x.fail(event.RunError{Message: text, Code: "too_many_takeovers"}, ErrTooManyTakeovers)
 	}
@@ -80,9 +79,10 @@ func (c Config) run(host context.Context, h *client.Handle, claimed *client.Clai
 	if err == nil {
 		err = root.catchUp()
 	}
-	x.wait()
+	x.activity.end(root)
+	x.activity.close()
 	if err == nil {
-		if err = x.writer.append(finishedEvent(h.Run(), root.noted())); err == nil {
+		if err = x.finish(root.noted()); err == nil {
 			return nil
 		}
 	}

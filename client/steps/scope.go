@@ -22,9 +22,16 @@ type scope struct {
 	prefix    string // of the names
 	source    source
 	inTool    bool
+	once      bool // it is, or is inside, a step with NoRepeat
 	began     time.Time
 	continued bool // earlier hosts have called steps in it
 	order     *order
+	returned  chan struct{} // closed when its function has returned
+
+	// The following are protected by the mutex of the activity.
+	open     int  // steps directly inside it
+	resuming int  // those of them that continue a wait of an earlier host, and are not parked yet
+	done     bool // returned is closed
 
 	mu      sync.Mutex
 	uses    map[string]int
@@ -58,14 +65,14 @@ func newScope(x *execution, parent *scope, name string, from source) *scope {
 	expected := append(from.pasts.expected(innerPrefix(from.name)), x.journal.expected(prefix)...)
 	return &scope{
 		execution: x, parent: parent, prefix: prefix, source: from, began: time.Now(), continued: len(expected) > 0,
-		order: newOrder(expected), uses: map[string]int{}, changes: map[string]func() (bool, error){},
+		order: newOrder(expected), returned: make(chan struct{}), uses: map[string]int{}, changes: map[string]func() (bool, error){},
 	}
 }
 
 // past returns what earlier hosts have stored about a step directly in this scope, in this run and in the source.
 func (s *scope) past(local string) past {
-	p, before := s.execution.journal.steps[s.prefix+local], s.source.pasts.steps[s.source.inner(local).name]
-	p.begins += before.begins
+	p, before := s.execution.journal.past(s.prefix+local), s.source.pasts.steps[s.source.inner(local).name]
+	p = p.following(before)
 	p.outcome = cmp.Or(p.outcome, before.outcome)
 	p.cancelled = p.cancelled || before.cancelled
 	return p

@@ -27,7 +27,8 @@ type Host struct {
 	Agent event.AgentName
 	// Prefix selects the runs whose thread id begins with it.
 	Prefix string
-	// Concurrency is the largest number of runs at once. 0 means 1,000.
+	// Concurrency is the largest number of runs at once. 0 means 1,000. A run that only waits for its children does
+	// not count.
 	Concurrency int
 	// Idle makes Serve return after this time without a run. It is for hosts that scale to zero. 0 means never.
 	Idle time.Duration
@@ -136,8 +137,8 @@ func (s *serving) claimAll(ctx context.Context, begin func(client.ClaimedRun)) e
 // claim makes one claim, and repeats it until the cluster answers. If it gives up, it leaves no run to this host.
 func (s *serving) claim(ctx context.Context, portion int) ([]client.ClaimedRun, error) {
 	claim := s.newClaim()
-	claim.Max = min(s.places.free(), portion, maxClaimed)
-	unknown := false // an attempt may have got runs
+	claim.Max = max(min(s.places.free(), portion, maxClaimed), 1) // a run may just have taken its place back
+	unknown := false                                              // an attempt may have got runs
 	for warned := false; ; warned = true {
 		claim.Wait = s.wait()
 		runs, err := s.client.Claim(ctx, claim)
@@ -218,12 +219,12 @@ func (s *serving) showAlive(ctx context.Context) {
 func (s *serving) begin(ctx context.Context, claimed client.ClaimedRun) {
 	h := s.client.Hold(context.WithoutCancel(ctx), claimed) // the lease is needed until the run is released
 	ctx, stop := context.WithCancelCause(ctx)
-	p := s.places.take(h.Run(), stop)
+	p := s.places.take(claimed, stop)
 	s.goroutines.Go(func() {
-		defer s.places.leave(p)
+		defer p.leave()
 		defer stop(nil)
-		p.awaitTurn()
-		err := s.run(ctx, h, &claimed, func(ctx context.Context) error { return s.agent(ctx, h.Run()) })
+		p.awaitTurn(ctx)
+		err := s.run(ctx, h, p, func(ctx context.Context) error { return s.agent(ctx, h.Run()) })
 		switch {
 		case s.OnEnd != nil:
 			s.OnEnd(h.Run(), err)

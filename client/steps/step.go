@@ -24,6 +24,7 @@ type Step struct {
 
 	messageID string
 	live      *liveText
+	retry     Retry // set by the function of [WithRetry] when it returns an error
 
 	mu     sync.Mutex
 	events []event.Event // to be stored with the record

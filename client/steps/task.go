@@ -3,19 +3,20 @@ package steps
 import (
 	"context"
 	"encoding/json"
-	"errors"
-	"fmt"
 	"time"
 
 	"github.com/runlog/runlog/event"
 )
 
-// task is one call of Do or Tool.
+// task is one call of a step.
 type task struct {
 	outer  *scope
 	local  string // the numbered name inside the outer scope
 	callID string // empty, unless it is a tool
 	repeat bool
+	waits  bool // it is a sleep, an inbox or a call
+
+	resumed func() // see [activity.resume]
 
 	// The following are set by inherit.
 	past           past
@@ -27,10 +28,13 @@ type task struct {
 
 func (t task) name() string { return t.outer.prefix + t.local }
 
+// body is what a step does if it has no outcome yet. It returns the stored record with the outcome, or an error.
+type body func(ctx context.Context, t task, begin record) (record, error)
+
 // finish returns the record with the outcome of the step. After an error, the step has none.
-func (t task) finish(ctx context.Context, fn work) (record, error) {
+func (t task) finish(ctx context.Context, do body) (record, error) {
 	x := t.outer.execution
-	if err := x.enter(); err != nil {
+	if err := x.activity.enter(t.outer); err != nil {
 		return record{}, err
 	}
 	begin := record{Begin: t.name()}
@@ -38,17 +42,18 @@ func (t task) finish(ctx context.Context, fn work) (record, error) {
 		begin.Ms = waited.Milliseconds()
 	}
 	t.inherit()
+	t.resumed = func() {}
+	resumes := t.waits && t.past.cutOff() && t.past.outcome == nil && !t.past.cancelled
+	if resumes {
+		t.resumed = x.activity.resume(t.outer)
+		defer t.resumed()
+	}
 	t.outer.order.call(t.local)
 	if t.past.cancelled {
-		x.exit() // the end of the run does not wait for this step
-		select {
-		case <-ctx.Done():
-			return record{}, context.Cause(ctx)
-		case <-x.writer.ctx.Done():
-			return record{}, x.writer.stopped()
-		}
+		x.activity.exit(t.outer) // the end of the run does not wait for this step
+		return record{}, t.awaitCancel(ctx)
 	}
-	defer x.exit()
+	defer x.activity.exit(t.outer)
 	switch {
 	case t.past.outcome != nil:
 		t.outer.note(t.past.outcome.Notes...)
@@ -56,23 +61,40 @@ func (t task) finish(ctx context.Context, fn work) (record, error) {
 	case t.earlierOutcome != nil: // this has no effect, so it waits for nothing
 		return t.adopt(begin, *t.earlierOutcome)
 	}
-	if err := t.outer.catchUp(); err != nil {
-		return record{}, err
-	}
-	if !t.repeat && t.past.begins > 0 {
+	err := t.outer.catchUp()
+	if err == nil && !t.repeat && t.past.cutOff() {
 		return t.interrupt(begin)
 	}
-	if err := t.outer.admit(); err != nil {
+	if err == nil && !resumes {
+		err = t.outer.admit()
+	}
+	if err != nil {
 		return record{}, err
 	}
-	return t.attempt(ctx, begin, fn)
+	return do(ctx, t, begin)
+}
+
+// awaitCancel is a step that an earlier host has cancelled. It returns when this host does the same.
+func (t task) awaitCancel(ctx context.Context) error {
+	w := t.outer.execution.writer
+	select {
+	case <-ctx.Done():
+		return context.Cause(ctx)
+	case <-w.ctx.Done():
+		return w.stopped()
+	}
+}
+
+// store appends events, and then a record of the step.
+func (t task) store(r record, before ...event.Event) error {
+	return t.outer.execution.store(before, r)
 }
 
 // adopt stores the outcome that the step has had in an earlier run. The call of a tool has its result already.
 func (t task) adopt(begin, r record) (record, error) {
 	r.Step, r.Result = t.name(), ""
 	t.outer.note(r.Notes...)
-	err := t.outer.execution.writer.append(begin.event(), r.event())
+	err := t.outer.execution.store(nil, begin, r)
 	if isRejected(err) {
 		return r, nil // a tool's result can be too large for a record. The next host finds it in the earlier run, too
 	}
@@ -84,36 +106,42 @@ func (t task) interrupt(begin record) (record, error) {
 	x := t.outer.execution
 	r := record{Step: t.name(), Interrupted: true}
 	var before []event.Event
-	if !x.journal.steps[t.name()].called() { // an earlier run has begun it
+	if !x.journal.past(t.name()).called() { // an earlier run has begun it
 		before = append(before, begin.event())
 	}
 	if t.answered {
-		return r, x.writer.append(append(before, r.event())...)
+		return r, t.store(r, before...)
 	}
 	return t.storeFailure(r, before, interruptedResult, "interrupted")
 }
 
-// attempt runs the step and returns its stored record. An error means that the work has stopped.
+// attempt runs the function of the step once. It returns the stored record, which has the outcome or announces a retry.
+// An error means that the work has stopped.
 func (t task) attempt(ctx context.Context, begin record, fn work) (record, error) {
 	x := t.outer.execution
 	// A host that was replaced fails here, so it starts nothing new.
-	if err := x.writer.append(begin.event()); err != nil {
+	if err := t.store(begin); err != nil {
 		return record{}, err
 	}
 	if err := x.writer.stopped(); err != nil {
 		return record{}, err
 	}
-	if t.callID != "" {
-		defer x.toolBegan(t.callID)()
-	}
 	inner := newScope(x, t.outer, t.name(), t.source)
 	inner.inTool = t.outer.inTool || t.callID != ""
+	inner.once = t.outer.once || !t.repeat
 	s := newStep(x, t.key, t.past.begins+1)
 	value, err := fn(inner.enter(ctx), s)
 	if err == nil {
 		err = inner.catchUp()
 	}
+	x.activity.end(inner)
 	messages, events, fault := s.close()
+	if err != nil && t.mayRetry(ctx, s, inner.noted()) {
+		x.activity.awaitScope(inner) // the next attempt uses the same names
+		until := roundUp(time.Now().Add(s.retry.delay(t.past.failures+1, err)))
+		r := record{Retry: t.name(), Until: until, Error: errorText(err)}
+		return r, t.store(r, each(messages, span.withdrawal)...)
+	}
 	r := record{Step: t.name(), Notes: inner.noted()}
 	if err == nil {
 		if err = fault; err == nil {
@@ -124,43 +152,34 @@ func (t task) attempt(ctx context.Context, begin record, fn work) (record, error
 			r.Value = value
 			return r, nil
 		}
-		if refusal, ok := errors.AsType[event.Refusal](err); ok {
-			err = fmt.Errorf("%s: %w", refusal.Code(), refusal)
-		}
+		err = withCode(err)
 	}
 	// If the step was cut off, the writer has stopped and stores nothing.
-	text := err.Error()
-	text = validText(text[:min(len(text), maxErrorBytes)])
-	r.Error = &text
-	return t.storeFailure(r, each(messages, span.withdrawal), text, "failed")
+	r.Error = errorText(err)
+	return t.storeFailure(r, each(messages, span.withdrawal), *r.Error, "failed")
 }
-
-// maxErrorBytes limits the stored text of an error, so that its record always fits into an append.
-const maxErrorBytes = 100_000
 
 // storeValue stores the events of a success, and then its record.
 func (t task) storeValue(r record, events []event.Event, value json.RawMessage) error {
-	switch {
+	switch r.Value = value; {
 	case t.callID == "":
-		r.Value = value
 	case value[0] == '"':
 		r.Result, events = textResult, append(events, resultEvent(t.callID, value, ""))
 	default:
 		r.Result, events = jsonResult, append(events, resultEvent(t.callID, string(value), ""))
 	}
-	return t.outer.execution.writer.append(append(events, r.event())...)
+	return t.store(r, events...)
 }
 
 // storeFailure stores the first events of a failure, the result of its call, and its record.
 func (t task) storeFailure(r record, before []event.Event, result, mark string) (record, error) {
-	w := t.outer.execution.writer
 	if t.callID != "" {
-		err := w.append(append(before, resultEvent(t.callID, result, mark), r.event())...)
+		err := t.store(r, append(before, resultEvent(t.callID, result, mark))...)
 		if !isRejected(err) { // it is rejected if the call has a result already, or was never made
 			return r, err
 		}
 	}
-	return r, w.append(append(before, r.event())...)
+	return r, t.store(r, before...)
 }
 
 func each(spans []span, eventOf func(span) event.Event) []event.Event {

@@ -21,13 +21,11 @@ type writer struct {
 	// exceeded a deadline of its own must still store this failure.
 	ctx  context.Context
 	stop context.CancelCauseFunc
-	free chan struct{} // contains a token while no append is in progress
+	turn turn // of the appends
 }
 
 func newWriter(ctx context.Context, h *client.Handle, stop context.CancelCauseFunc) *writer {
-	w := &writer{handle: h, ctx: ctx, stop: stop, free: make(chan struct{}, 1)}
-	w.free <- struct{}{}
-	return w
+	return &writer{handle: h, ctx: ctx, stop: stop, turn: newTurn()}
 }
 
 // stopped returns why the work must stop, or nil.
@@ -41,8 +39,7 @@ func (w *writer) stopped() error {
 // append stores events in one append. If [isRejected] is true for the error, nothing was stored. After any other error,
 // the work has stopped.
 func (w *writer) append(events ...event.Event) error {
-	<-w.free
-	defer func() { w.free <- struct{}{} }()
+	defer w.turn.take()()
 	if err := w.stopped(); err != nil {
 		return err
 	}
@@ -65,6 +62,16 @@ func (w *writer) append(events ...event.Event) error {
 	// The work has stopped during the append. If this was the end of the run, the host must learn that it is stored.
 	if kept && w.handle.Settle(context.WithoutCancel(w.ctx)) == nil {
 		return nil
+	}
+	w.stop(err)
+	return w.stopped()
+}
+
+// ask makes a request that is not an append. Its errors are those of append.
+func (w *writer) ask(call func(context.Context) error) error {
+	err := w.retry(call)
+	if err == nil || isRejected(err) {
+		return err
 	}
 	w.stop(err)
 	return w.stopped()

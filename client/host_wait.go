@@ -1,0 +1,159 @@
+package client
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net/http"
+	"time"
+
+	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/internal/rawjson"
+)
+
+// The calls in this file are for the library of a host. Agents use Sleep, Inbox and Call of package steps. Each call may
+// be repeated, also after [ErrOutcomeUnknown].
+
+// NewCall describes a child run.
+type NewCall struct {
+	// Key identifies the call in its run. A later call with the same key creates no second child.
+	Key string `json:"key"`
+	// Input, Agent and Limit are as in [NewRun].
+	Input json.RawMessage `json:"input,omitempty"`
+	Agent event.AgentName `json:"agent,omitempty"`
+	Limit *event.Limit    `json:"limit,omitempty"`
+}
+
+// Call creates up to 1,000 child runs, each one once. It returns the state of the calls in the same order. A call that
+// the cluster rejects has ended with an error.
+func (h *Handle) Call(ctx context.Context, calls []NewCall) ([]event.Call, error) {
+	var got struct{ Calls []event.Call }
+	err := h.send(ctx, http.MethodPost, "/calls", map[string]any{"calls": calls}, &got)
+	if err == nil && len(got.Calls) != len(calls) {
+		err = fmt.Errorf("the answer has %d of %d calls", len(got.Calls), len(calls))
+	}
+	if err != nil {
+		return nil, fmt.Errorf("create children of run %s: %w", h.run.RunID, err)
+	}
+	return got.Calls, nil
+}
+
+// Inbox has the runs that are queued behind a run, as far as this run may take them.
+type Inbox struct {
+	// Inputs has the RunAgentInput of each run, oldest first.
+	Inputs []json.RawMessage
+	// Events take these runs if they are appended unchanged and together. If the queue has changed since the read, the
+	// append fails with [event.ErrInvalidEvent].
+	Events []event.Event
+}
+
+// Inbox reads the inbox of the run. It takes nothing.
+func (h *Handle) Inbox(ctx context.Context) (Inbox, error) {
+	var got struct {
+		Inputs []json.RawMessage
+		Events []string
+	}
+	if err := h.send(ctx, http.MethodPost, "/inbox", struct{}{}, &got); err != nil {
+		return Inbox{}, fmt.Errorf("read the inbox of run %s: %w", h.run.RunID, err)
+	}
+	inbox := Inbox{Inputs: got.Inputs}
+	for _, text := range got.Events {
+		inbox.Events = append(inbox.Events, event.Event{Raw: []byte(text)})
+	}
+	return inbox, nil
+}
+
+// Awaited is what a run can wait for, besides a time.
+type Awaited struct {
+	Message bool     `json:"message,omitempty"` // the inbox is not empty
+	Calls   []string `json:"calls,omitempty"`   // one of the calls with these keys has ended
+}
+
+// Arrived is the part of [Awaited] that has happened.
+type Arrived struct {
+	Message bool         `json:"message"`
+	Calls   []event.Call `json:"calls"`
+}
+
+// Await keeps the run, and returns as soon as one of the awaited things has happened. wait may be up to one minute. The
+// result can be empty, also before the wait is over.
+func (h *Handle) Await(ctx context.Context, a Awaited, wait time.Duration) (got Arrived, err error) {
+	r := waitingCall(runPath(h.run.RunID, "/wait"), wait, func(waitMs int64) any {
+		return struct {
+			Awaited
+			WaitMs int64 `json:"waitMs"`
+		}{a, waitMs}
+	})
+	if err := h.do(ctx, r, &got); err != nil {
+		return Arrived{}, fmt.Errorf("wait in run %s: %w", h.run.RunID, err)
+	}
+	return got, nil
+}
+
+// ReleaseUntil is like [Handle.Release], but the run becomes ready only when the time has come or one of the awaited
+// things has happened. Until then it needs no host, and is never lost. The time is on the cluster's clock, and at most
+// 400 days ahead. 0 means no time.
+func (h *Handle) ReleaseUntil(ctx context.Context, until event.Time, a Awaited) error {
+	ctx, done, err := h.begin(ctx)
+	if err == nil {
+		defer done()
+		err = h.settle(ctx)
+	}
+	if err == nil {
+		err = h.send(ctx, http.MethodPost, "/wait", struct {
+			Until event.Time `json:"until,omitempty"`
+			Awaited
+		}{until, a}, nil)
+	}
+	if err != nil {
+		return fmt.Errorf("release run %s: %w", h.run.RunID, err)
+	}
+	h.over(ErrReleased)
+	return nil
+}
+
+// LeaveLimit keeps the run, but gives its place in its [event.Limit] to another run.
+func (h *Handle) LeaveLimit(ctx context.Context) error {
+	if err := h.send(ctx, http.MethodDelete, "/place", nil, nil); err != nil {
+		return fmt.Errorf("give up the place of run %s: %w", h.run.RunID, err)
+	}
+	return nil
+}
+
+// RejoinLimit takes the place back. While the limit is reached, the error is [event.ErrNotReady]. Try again soon: the
+// run then comes before all runs that wait for a place.
+func (h *Handle) RejoinLimit(ctx context.Context) error {
+	if err := h.send(ctx, http.MethodPost, "/place", struct{}{}, nil); err != nil {
+		return fmt.Errorf("take back the place of run %s: %w", h.run.RunID, err)
+	}
+	return nil
+}
+
+// send makes a repeatable request to a resource below the run. asked and got can be nil.
+func (h *Handle) send(ctx context.Context, method, below string, asked, got any) (err error) {
+	r := &call{method: method, path: runPath(h.run.RunID, below), repeatable: true, finalCode: codeUpgradePending}
+	if asked != nil {
+		if r.body, err = rawjson.Marshal(asked); err != nil {
+			return err
+		}
+	}
+	return h.do(ctx, r, got)
+}
+
+// do sends a request at the handle's epoch, and decodes the answer unless got is nil.
+func (h *Handle) do(ctx context.Context, r *call, got any) error {
+	r.header = epochHeader(h.run.Epoch)
+	a, err := h.c.do(ctx, r)
+	switch {
+	case needsUpgrade(err):
+		h.c.current.Store(h.c.next(h.c.current.Load(), 1))
+		return errors.Join(ErrUpgradePending, err)
+	case err != nil:
+		h.learn(err)
+		return err
+	case got == nil:
+		return nil
+	}
+	return decode(a, got)
+}

@@ -1,0 +1,140 @@
+package steps
+
+import (
+	"errors"
+	"slices"
+	"sync"
+	"time"
+)
+
+var errReturned = errors.New("steps: the agent has returned, so no step can begin")
+
+// activity knows what the open steps of a run do. A step is open from its call until it returns.
+type activity struct {
+	writer  *writer
+	changed chan struct{} // gets a token after a change that can concern the waiter
+
+	mu        sync.Mutex
+	exited    sync.Cond // signalled when the last open step of a scope returns
+	open      int
+	enclosing int   // open steps whose function runs, and has an open step inside it
+	heldBack  int   // open steps that a drain does not let start
+	parked    waits // open steps that wait
+	closed    bool  // no step can begin
+	// unanswered counts the results after which no step was called. The goroutines that got them may still work.
+	unanswered int
+	last       time.Time // of the last change
+}
+
+func newActivity(w *writer) *activity {
+	a := &activity{writer: w, changed: make(chan struct{}, 1)}
+	a.exited.L = &a.mu
+	return a
+}
+
+// change calls f with the mutex, and tells the waiter.
+func (a *activity) change(f func()) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	f()
+	a.last = time.Now()
+	if a.heldBack > 0 && a.onlyWaits() && !a.parked.finishInDrain() {
+		a.writer.stop(ErrDrained)
+	}
+	select {
+	case a.changed <- struct{}{}:
+	default:
+	}
+}
+
+// onlyWaits reports whether steps are open, and none of them works. The caller holds the mutex.
+func (a *activity) onlyWaits() bool {
+	return a.open > 0 && a.open == a.enclosing+a.heldBack+len(a.parked) && !slices.ContainsFunc(a.parked, (*wait).unwanted)
+}
+
+// enter opens a step in a scope. If it returns nil, the caller must call exit.
+func (a *activity) enter(s *scope) (err error) {
+	a.change(func() {
+		if err = a.writer.stopped(); a.closed {
+			err = errReturned
+		}
+		if err == nil {
+			a.count(s, 1)
+			a.unanswered = max(a.unanswered-1, 0)
+		}
+	})
+	return err
+}
+
+func (a *activity) exit(s *scope) {
+	a.change(func() {
+		a.count(s, -1)
+		if a.unanswered++; s.open == 0 {
+			a.exited.Broadcast()
+		}
+	})
+}
+
+// count adds n to the open steps of a scope. The caller holds the mutex.
+func (a *activity) count(s *scope, n int) {
+	if s.encloses() {
+		a.enclosing--
+	}
+	a.open, s.open = a.open+n, s.open+n
+	if s.encloses() {
+		a.enclosing++
+	}
+}
+
+// encloses reports whether the scope is a step that may only wait for the steps inside it.
+func (s *scope) encloses() bool { return s.parent != nil && s.open > 0 && !s.done }
+
+// end notes that the function of a scope has returned. This ends its sleeps, inboxes and calls.
+func (a *activity) end(s *scope) {
+	a.change(func() {
+		if s.encloses() {
+			a.enclosing--
+		}
+		s.done = true
+		close(s.returned)
+	})
+}
+
+// awaitScope waits until a scope has no open step.
+func (a *activity) awaitScope(s *scope) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	for s.open > 0 {
+		a.exited.Wait()
+	}
+}
+
+// close waits until no step is open, and then allows no more.
+func (a *activity) close() {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	for a.open > 0 {
+		a.exited.Wait()
+	}
+	a.closed = true
+}
+
+func (a *activity) park(w *wait) { a.change(func() { a.parked = append(a.parked, w) }) }
+
+// unpark reports whether the wait was still parked.
+func (a *activity) unpark(w *wait) (found bool) {
+	a.change(func() {
+		at := slices.Index(a.parked, w)
+		if found = at >= 0; found {
+			a.parked = slices.Delete(a.parked, at, at+1)
+		}
+	})
+	return found
+}
+
+// resume notes that a step continues a wait of an earlier host. The caller must call the result when the wait is parked
+// or has ended, and may call it again.
+func (a *activity) resume(s *scope) (resumed func()) {
+	a.change(func() { s.resuming++ })
+	return sync.OnceFunc(func() { a.change(func() { s.resuming-- }) })
+}

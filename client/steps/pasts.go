@@ -1,0 +1,108 @@
+package steps
+
+import (
+	"strings"
+	"time"
+
+	"github.com/runlog/runlog/event"
+)
+
+// past is what earlier hosts and earlier attempts have stored about one step.
+type past struct {
+	begins    int
+	rests     bool          // its last attempt has not been cut off, and another one follows
+	failures  int           // of the attempts after which another one followed
+	lastError string        // of those failures
+	until     event.Time    // the end of its wait, or the time of its next attempt
+	outcome   *record       // nil if the step has not finished. The record of a tool also has its Value
+	cancelled bool          // the agent has cancelled the step
+	first     event.Offset  // of the first record
+	after     time.Duration // the longest time that a host has needed to reach a record of the step
+}
+
+func (p past) called() bool { return p.begins > 0 || p.outcome != nil }
+
+// cutOff reports whether a step without an outcome has an attempt, or a wait, that has begun and not ended.
+func (p past) cutOff() bool { return p.begins > 0 && !p.rests }
+
+// following returns p with the attempts that the step has had in an earlier run.
+func (p past) following(before past) past {
+	if p.begins == 0 {
+		p.rests, p.until, p.lastError = before.rests, before.until, before.lastError
+	}
+	p.begins, p.failures = p.begins+before.begins, p.failures+before.failures
+	return p
+}
+
+func (p *past) add(r *record) {
+	switch {
+	case r.Step != "":
+		p.outcome = r
+	case r.Begin != "":
+		p.begins, p.rests, p.until = p.begins+1, false, r.Until
+	case r.Retry != "":
+		p.failures, p.rests, p.until = p.failures+1, true, r.Until
+		if r.Error != nil {
+			p.lastError = *r.Error
+		}
+	default:
+		p.cancelled = true
+	}
+}
+
+// pasts has the past of each step, and the order of the calls in each scope.
+type pasts struct {
+	steps  map[string]past
+	scopes map[string][]string // the names of the steps, by the prefix of their scope
+	listed map[string]bool     // the names in scopes
+}
+
+func newPasts() pasts { return pasts{map[string]past{}, map[string][]string{}, map[string]bool{}} }
+
+// prefixOf returns the part of a step's name that names its scope.
+func prefixOf(name string) string { return name[:strings.LastIndex(name, "/")+1] }
+
+// add notes a record of a step. after is its time since the first record that its host has stored in the scope.
+func (ps pasts) add(r *record, at event.Offset, after time.Duration) {
+	name := r.name()
+	p := ps.steps[name]
+	if !p.called() {
+		p.first = at
+	}
+	if !ps.listed[name] && r.Cancelled == "" {
+		p.after, ps.listed[name] = after, true
+		ps.scopes[prefixOf(name)] = append(ps.scopes[prefixOf(name)], name)
+	}
+	if r.Begin != "" {
+		p.after = max(p.after, after, time.Duration(r.Ms)*time.Millisecond)
+	}
+	p.add(r)
+	ps.steps[name] = p
+	if r.Retry != "" {
+		ps.reopen(name)
+	}
+}
+
+// reopen prepares the steps inside a step for its next attempt. That attempt may take another path. Steps that have
+// succeeded keep their result, and those that have failed or were cancelled run again. A failed tool does
+// not, because the conversation has its result.
+func (ps pasts) reopen(outer string) {
+	prefix := innerPrefix(outer)
+	for _, name := range ps.scopes[prefix] {
+		delete(ps.listed, name)
+		p := ps.steps[name]
+		if p.outcome == nil || p.outcome.Error != nil && !strings.HasPrefix(name[len(prefix):], toolPrefix) {
+			ps.steps[name] = past{begins: p.begins, rests: true, first: p.first}
+			ps.reopen(name)
+		}
+	}
+	delete(ps.scopes, prefix)
+}
+
+// expected returns the calls of one scope.
+func (ps pasts) expected(prefix string) (calls []expectedCall) {
+	for _, name := range ps.scopes[prefix] {
+		calls = append(calls, expectedCall{name[len(prefix):], ps.steps[name].after})
+	}
+	return calls
+}

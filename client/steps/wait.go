@@ -1,0 +1,152 @@
+package steps
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/runlog/runlog/client"
+	"github.com/runlog/runlog/event"
+)
+
+var errAbandoned = errors.New("steps: the function that has begun this wait has returned")
+
+// wait is a step that waits for a time, a message or a call. The execution's [waiter] ends it.
+type wait struct {
+	until   event.Time // on this host's clock. 0: none
+	message bool
+	key     string // of a call
+	retries bool   // it is a step between two attempts. Such a step goes on when the function around it returns
+
+	// The following are set by park.
+	ctx     context.Context
+	scope   *scope
+	keeps   bool          // the wait needs this host
+	over    chan struct{} // closed when the step may store its result
+	settled chan struct{} // gets a token when it has done so, or has given up
+
+	// The following are protected by the mutex of the activity while the wait is parked.
+	call      event.Call
+	messageAt event.Time // when this host has learned of a message
+}
+
+// overSince returns when the awaited thing has happened, or 0.
+func (w *wait) overSince(now time.Time) event.Time {
+	switch {
+	case w.call.Ended:
+		return max(w.call.EndedAt, 1)
+	case w.until != 0 && int64(w.until) <= now.UnixMilli():
+		return w.until
+	}
+	return w.messageAt
+}
+
+// settle lets the waiter hand over the next result.
+func (w *wait) settle() {
+	select {
+	case w.settled <- struct{}{}:
+	default:
+	}
+}
+
+// unwanted reports whether the step is about to give up.
+func (w *wait) unwanted() bool { return w.ctx.Err() != nil || w.scope.done && !w.retries }
+
+// park blocks until the wait is over. After nil, the caller must settle the wait. An error means that ctx has ended, that
+// the work has stopped, or that nobody needs the result any more.
+func (t task) park(ctx context.Context, w *wait) error {
+	x := t.outer.execution
+	deadline, _ := ctx.Deadline()
+	ofHost, _ := x.writer.ctx.Deadline()
+	w.ctx, w.scope, w.over, w.settled = ctx, t.outer, make(chan struct{}), make(chan struct{}, 1)
+	w.keeps = t.outer.parent != nil || !deadline.Equal(ofHost) // a deadline would begin again on the next host
+	x.activity.park(w)
+	t.resumed()
+	x.startWaiter()
+
+	var returned <-chan struct{}
+	if !w.retries {
+		returned = t.outer.returned
+	}
+	select {
+	case <-w.over:
+		if ctx.Err() == nil {
+			return nil
+		}
+	case <-ctx.Done():
+	case <-returned:
+	case <-x.writer.ctx.Done():
+	}
+	x.activity.unpark(w)
+	if w.settle(); ctx.Err() != nil {
+		_ = x.yielding.takeBack() // the caller goes on. An error is that of the writer
+	}
+	return cmp.Or(x.writer.stopped(), t.outer.abandoned(ctx))
+}
+
+// abandoned returns an error if nobody needs the result of a wait in this scope.
+func (s *scope) abandoned(ctx context.Context) error {
+	select {
+	case <-s.returned:
+		return errAbandoned
+	default:
+		return context.Cause(ctx)
+	}
+}
+
+// waits are those of one run, in the order in which they have begun.
+type waits []*wait
+
+// awaited returns what the cluster must watch for, and the first of the times.
+func (ws waits) awaited() (a client.Awaited, until event.Time) {
+	for _, w := range ws {
+		a.Message = a.Message || w.message && w.messageAt == 0
+		if w.key != "" && !w.call.Ended {
+			a.Calls = append(a.Calls, w.key)
+		}
+		if w.until != 0 && (until == 0 || w.until < until) {
+			until = w.until
+		}
+	}
+	return a, until
+}
+
+// firstOver returns the wait that has been over for the longest time, or nil. It leaves out a scope in which some waits
+// of earlier hosts do not know their state yet.
+func (ws waits) firstOver(now time.Time) (first *wait) {
+	for _, w := range ws {
+		if at := w.overSince(now); at != 0 && w.scope.resuming == 0 && !w.unwanted() && (first == nil || at < first.overSince(now)) {
+			first = w
+		}
+	}
+	return first
+}
+
+// note gives the waits what the cluster has told.
+func (ws waits) note(arrived client.Arrived) {
+	ended := map[string]event.Call{}
+	for _, c := range arrived.Calls {
+		ended[c.Key] = c
+	}
+	for _, w := range ws {
+		if c, ok := ended[w.key]; ok {
+			w.call = c
+		}
+		if w.message && arrived.Message {
+			w.messageAt = cmp.Or(w.messageAt, roundUp(time.Now()))
+		}
+	}
+}
+
+// finishInDrain reports whether a drain should let one of the waits finish, so that the step around it can finish, too.
+func (ws waits) finishInDrain() bool {
+	soon := roundUp(time.Now().Add(keepFor))
+	return slices.ContainsFunc(ws, func(w *wait) bool {
+		return w.scope.once || w.scope.parent != nil && (w.call.Ended || w.messageAt != 0 || w.until != 0 && w.until <= soon)
+	})
+}
+
+// keep reports whether one of the waits needs this host.
+func (ws waits) keep() bool { return slices.ContainsFunc(ws, func(w *wait) bool { return w.keeps }) }

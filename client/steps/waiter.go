@@ -1,0 +1,221 @@
+package steps
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/runlog/runlog/client"
+	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/internal/sleep"
+)
+
+// ErrWaiting is the cause of the agent's ended context when the run leaves its host because it only waits. This is no
+// failure. A host calls the agent again when the wait is over.
+var ErrWaiting = errors.New("the run waits without a host")
+
+// departure is what a run waits for when it leaves its host.
+type departure struct {
+	awaited client.Awaited
+	until   event.Time // on this host's clock
+}
+
+func (*departure) Error() string        { return ErrWaiting.Error() }
+func (*departure) Is(target error) bool { return target == ErrWaiting }
+
+const (
+	// keepFor is the longest wait for which a host keeps a run.
+	keepFor = 5 * time.Second
+	// settleFor is the time in which other goroutines of the agent can call their steps, or cancel them.
+	settleFor = 20 * time.Millisecond
+	// lingerFor replaces settleFor if a goroutine has got a result and has called no step since.
+	lingerFor = time.Second
+	// watchFor is how long a node may hold one request for messages and calls. A node that hangs delays them by this time.
+	watchFor = 10 * time.Second
+	// clockCheck is how often a long wait looks at the clock, because timers do not follow its jumps.
+	clockCheck = 10 * time.Second
+)
+
+// waiter is the goroutine that ends the waits of one execution, one after another. While the run only waits, the waiter
+// releases it or gives its places to other runs.
+type waiter struct {
+	x        *execution
+	previous *wait // the one that it has ended last
+
+	watches   sync.WaitGroup
+	watched   map[string]bool // the keys in the open request. "" stands for a message
+	unwatch   context.CancelFunc
+	answered  chan struct{} // closed when that request has ended
+	unwatched time.Time     // since when the request lacks something
+}
+
+// startWaiter starts the waiter at the first wait of a run.
+func (x *execution) startWaiter() {
+	x.waiterOnce.Do(func() { x.goroutines.Go((&waiter{x: x, unwatch: func() {}}).run) })
+}
+
+func (wr *waiter) run() {
+	x := wr.x
+	defer wr.watches.Wait()
+	timer := time.NewTimer(clockCheck)
+	defer timer.Stop()
+	for drain := x.config.Drain; x.writer.stopped() == nil; {
+		v := x.review()
+		if v.over != nil {
+			wr.handOver(v.over)
+			continue
+		}
+		if v.yields && !x.yielding.away.Load() {
+			x.yielding.leave()
+			continue
+		}
+		timer.Reset(min(v.again, wr.watch(v.awaited)))
+		select {
+		case <-x.activity.changed:
+		case <-timer.C:
+		case <-wr.answered:
+			wr.watched, wr.answered = nil, nil
+		case <-drain:
+			drain = nil
+		case <-x.writer.ctx.Done():
+		}
+	}
+}
+
+// verdict is what the waiter must do next.
+type verdict struct {
+	over    *wait // end this wait
+	yields  bool  // the run only waits, and at least for one call
+	awaited client.Awaited
+	again   time.Duration // review again after this time
+}
+
+// review looks at the waits. If the run should leave this host, it stops the work.
+func (x *execution) review() verdict {
+	a, now := x.activity, time.Now()
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if w := a.parked.firstOver(now); w != nil {
+		return verdict{over: w}
+	}
+	awaited, until := a.parked.awaited()
+	v, left := verdict{awaited: awaited, again: clockCheck}, time.UnixMilli(int64(until)).Sub(now)
+	if until != 0 && left > 0 { // otherwise a change follows when its scope has resumed
+		v.again = min(v.again, left)
+	}
+	if len(a.parked) == 0 || !a.onlyWaits() {
+		return v
+	}
+	quiet, patience := now.Sub(a.last), settleFor
+	if a.unanswered > 0 {
+		patience = lingerFor
+	}
+	movable, draining := x.claimed != nil && !a.parked.keep(), x.config.draining()
+	switch {
+	case quiet < settleFor:
+		v.again = min(v.again, settleFor-quiet)
+		return v
+	case draining && a.parked.finishInDrain():
+	case draining && (!movable || quiet < patience):
+		x.writer.stop(ErrDrained) // the run is ready at once, so a goroutine that still works loses no time
+	case !draining && (!movable || until != 0 && left <= keepFor):
+	case quiet < patience:
+		v.again = min(v.again, patience-quiet)
+	default:
+		x.writer.stop(&departure{awaited, until})
+	}
+	v.yields = len(awaited.Calls) > 0
+	return v
+}
+
+// handOver lets the step of a wait store its result, and waits for that. So the results have the order of their times.
+func (wr *waiter) handOver(w *wait) {
+	x := wr.x
+	if p := wr.previous; p != nil && (p.message != w.message || (p.key == "") != (w.key == "")) {
+		_ = sleep.For(x.writer.ctx, settleFor) // the winner of a race can cancel this wait
+	}
+	wr.previous = w
+	if x.yielding.takeBack() != nil || !x.activity.unpark(w) {
+		return
+	}
+	close(w.over)
+	<-w.settled
+}
+
+// watch keeps one request open that covers all awaited things. It returns when it wants to be called again. It waits a
+// moment before a new request, because more calls or the release often follow.
+func (wr *waiter) watch(a client.Awaited) time.Duration {
+	keys := a.Calls
+	if a.Message {
+		keys = append(slices.Clip(keys), "")
+	}
+	if len(keys) == 0 {
+		wr.unwatch()
+	}
+	if !slices.ContainsFunc(keys, func(key string) bool { return !wr.watched[key] }) {
+		wr.unwatched = time.Time{}
+		return clockCheck
+	}
+	if wr.unwatched.IsZero() {
+		wr.unwatched = time.Now()
+	}
+	if left := settleFor - time.Since(wr.unwatched); left > 0 {
+		return left
+	}
+	wr.unwatch()
+	ctx, unwatch := context.WithCancel(wr.x.writer.ctx)
+	answered := make(chan struct{})
+	wr.unwatch, wr.answered, wr.watched, wr.unwatched = unwatch, answered, map[string]bool{}, time.Time{}
+	for _, key := range keys {
+		wr.watched[key] = true
+	}
+	wr.watches.Go(func() {
+		defer close(answered)
+		defer unwatch()
+		wr.x.await(ctx, a)
+	})
+	return clockCheck
+}
+
+// await makes one request for messages and calls, and gives its answer to the waits.
+func (x *execution) await(ctx context.Context, a client.Awaited) {
+	arrived, err := x.handle.Await(ctx, a, watchFor)
+	switch {
+	case err == nil:
+		x.activity.mu.Lock()
+		defer x.activity.mu.Unlock()
+		x.activity.parked.note(arrived)
+	case ctx.Err() != nil:
+	case isTransient(err):
+		_ = sleep.For(ctx, retryPause)
+	default:
+		x.writer.stop(err)
+	}
+}
+
+// maxSkew is how much the clocks of a host and of the cluster may differ before the host corrects its times.
+const maxSkew = 2 * time.Second
+
+// depart releases a run that waits. It returns the result of Run.
+func (x *execution) depart(ctx context.Context, d *departure) error {
+	until := d.until
+	if until != 0 {
+		until = min(until, roundUp(time.Now().Add(-time.Hour))+event.MaxStartMs) // the next host sleeps again
+		if skew := x.claimed.ClockAhead; skew.Abs() > maxSkew {
+			until += event.Time(skew.Milliseconds())
+		}
+	}
+	for unknown := false; ; {
+		err := x.handle.ReleaseUntil(ctx, until, d.awaited)
+		unknown = unknown || errors.Is(err, client.ErrOutcomeUnknown)
+		if err == nil || unknown && isLost(err) { // the run has woken before the answer came
+			return fmt.Errorf("%w: %w", client.ErrReleased, d)
+		}
+		if !isTransient(err) || x.config.draining() || sleep.For(x.host, retryPause) != nil {
+			return err
+		}
+	}
+}
