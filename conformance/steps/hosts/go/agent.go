@@ -18,7 +18,36 @@ type instruction struct {
 	Calls                                   []string
 	Ms                                      int64
 	Once, Fails, JSON, Speaks, Thinks, Asks bool
+
+	Until, WaitMs, RetryAfterMs int64
+	Input, Value                json.RawMessage
+	Agent                       string
+	Limit                       *struct {
+		Key string
+		Max int
+	}
+	Retry *struct {
+		Attempts int
+		DelayMs  int64
+	}
 }
+
+type stepFunc = func(context.Context, *steps.Step) (any, error)
+
+// wait is job.wait, and withRetry is retrying.
+var (
+	wait      func(job, context.Context, instruction) error
+	withRetry func(instruction, stepFunc) stepFunc
+)
+
+// failure is the error of a step's function.
+type failure struct {
+	word  string
+	after time.Duration
+}
+
+func (f failure) Error() string             { return "Error: " + f.word } // as the other packages write it
+func (f failure) RetryAfter() time.Duration { return f.after }
 
 // changed is steps.Changed.
 var changed func(context.Context, string) (bool, error)
@@ -36,6 +65,8 @@ func (j job) do(ctx context.Context, it instruction) (err error) {
 	switch it.Op {
 	case "step", "tool":
 		return j.step(ctx, it)
+	case "nap", "inbox", "call", "return":
+		return wait(j, ctx, it)
 	case "pause":
 		_, err = j.ask(ctx, "gate", details{"label": it.Label})
 	case "sleep":
@@ -71,7 +102,11 @@ func (j job) step(ctx context.Context, it instruction) error {
 	if it.Once {
 		options = append(options, steps.NoRepeat)
 	}
-	value, err := call(ctx, it.Name, func(ctx context.Context, s *steps.Step) (any, error) { return j.work(ctx, it, s) }, options...)
+	fn := func(ctx context.Context, s *steps.Step) (any, error) { return j.work(ctx, it, s) }
+	if it.Retry != nil {
+		fn = withRetry(it, fn)
+	}
+	value, err := call(ctx, it.Name, fn, options...)
 	switch failed, ok := errors.AsType[*steps.Error](err); {
 	case errors.Is(err, steps.ErrInterrupted):
 		j.tell("got", details{"label": it.Label, "interrupted": true})
@@ -106,15 +141,16 @@ func (j job) work(ctx context.Context, it instruction, s *steps.Step) (any, erro
 	if err := errors.Join(err, j.perform(ctx, it.Inner)); err != nil {
 		return nil, err
 	}
-	if _, err := j.ask(ctx, "gate", details{"label": it.Label}); err != nil {
+	gate, err := j.ask(ctx, "gate", details{"label": it.Label})
+	if err != nil {
 		return nil, err
 	}
 	if it.Speaks {
 		s.Text(".")
 	}
 	switch {
-	case it.Fails:
-		return nil, errors.New("Error: " + word) // as the other packages write it
+	case it.Fails || gate == "fail":
+		return nil, failure{word, time.Duration(it.RetryAfterMs) * time.Millisecond}
 	case it.JSON:
 		return details{"word": word}, nil
 	}

@@ -31,7 +31,7 @@ type message struct {
 }
 
 type serveOptions struct {
-	Agent, Prefix             string
+	Agent, Prefix, Version    string
 	Concurrency, MaxTakeovers int
 	LeaseMs                   int64
 }

@@ -23,7 +23,7 @@ func startServing(j job, o serveOptions) (drain func(within time.Duration)) {
 	}
 	go func() {
 		defer stop()
-		if err := host.Serve(ctx, connect(), answer); err != nil {
+		if err := host.Serve(ctx, connect(), o.answer); err != nil {
 			j.tell("done", details{"status": "broken", "error": err.Error()})
 			return
 		}
@@ -37,21 +37,25 @@ func startServing(j job, o serveOptions) (drain func(within time.Duration)) {
 }
 
 // answer performs the program in the input of a run.
-func answer(ctx context.Context, run event.Run) error {
+func (o serveOptions) answer(ctx context.Context, run event.Run) error {
 	history, err := steps.History(ctx)
 	if err != nil {
 		return err
 	}
 	var input struct {
 		ForwardedProps struct {
-			Job     job
-			Program []instruction
+			Job      job
+			Program  []instruction
+			Versions map[string][]instruction
 		}
 	}
 	if err := json.Unmarshal(history.Input, &input); err != nil {
 		return err
 	}
 	work := input.ForwardedProps
+	if program, ok := work.Versions[o.Version]; ok {
+		work.Program = program
+	}
 	work.Job.tell("called", details{"epoch": run.Epoch})
 	return work.Job.perform(ctx, work.Program)
 }
