@@ -42,7 +42,7 @@ func Take(transcript Fold, run event.RunID, input []byte) (events [][]byte) {
 	for e := first; e != nil; e = e.next {
 		added = append(added, e.msg)
 	}
-	return append(textEvents(added), takenEvent(run, appendMessages(nil, added)))
+	return append(takenAsText(added), takenEvent(run, appendMessages(nil, added)))
 }
 
 func takenEvent(run event.RunID, messages []byte) []byte {
@@ -50,8 +50,8 @@ func takenEvent(run event.RunID, messages []byte) []byte {
 	return append(append(appendName(b, "messages"), messages...), "}}"...)
 }
 
-// textEvents returns events that write the messages, or none if such events cannot write all of them exactly.
-func textEvents(messages []*message) (events [][]byte) {
+// takenAsText returns events that write the messages, or none if such events cannot write all of them exactly.
+func takenAsText(messages []*message) (events [][]byte) {
 	size := 0
 	for i, m := range messages {
 		plain := m.role == roleUser && m.kind == contentText && len(m.text) > 0 && len(m.id) > len(`""`) && m.encrypted == "" && m.sub == ""
