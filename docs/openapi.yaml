@@ -45,6 +45,7 @@ paths:
         - {name: holder, in: query, description: "Without status, only open runs match.", schema: {$ref: "#/components/schemas/Id"}}
         - {name: wait, in: query, description: Only runs that wait for this., schema: {$ref: "#/components/schemas/WaitReason"}}
         - {name: agent, in: query, schema: {$ref: "#/components/schemas/Id"}}
+        - {name: callerRunId, in: query, schema: {$ref: "#/components/schemas/Id"}}
         - {name: expiresWithinMs, in: query, description: "Only runs whose lease ends within so many milliseconds.", schema: {$ref: "#/components/schemas/Number"}}
         - {name: threadId, in: query, schema: {$ref: "#/components/schemas/Id"}}
         - {name: parentRunId, in: query, schema: {$ref: "#/components/schemas/Id"}}
@@ -582,6 +583,7 @@ paths:
                 type: object
                 required: [runs]
                 properties:
+                  now: {type: integer, description: "The time of the log, if the claim has got a run."}
                   runs:
                     type: array
                     items:
@@ -596,6 +598,8 @@ paths:
                         expiresInMs: {$ref: "#/components/schemas/Number"}
                         takeoverMs: {$ref: "#/components/schemas/Number"}
                         takeovers: {type: integer, description: The deaths of hosts that count against the run.}
+                        callerRunId: {$ref: "#/components/schemas/Id"}
+                        limit: {$ref: "#/components/schemas/Limit"}
                         input: {type: object, description: "The input of RUN_STARTED. It is absent, like messages, if the answer would be too large or too late."}
                         messages: {$ref: "#/components/schemas/Messages"}
         default: {$ref: "#/components/responses/Problem"}
@@ -631,6 +635,126 @@ paths:
                       type: object
                       required: [runId, epoch]
                       properties: {runId: {$ref: "#/components/schemas/Id"}, epoch: {$ref: "#/components/schemas/Number"}}
+        default: {$ref: "#/components/responses/Problem"}
+  /v1/runs/{runId}/wait:
+    parameters:
+      - $ref: "#/components/parameters/RunId"
+      - $ref: "#/components/parameters/HolderEpoch"
+    post:
+      operationId: wait
+      tags: [takeover]
+      summary: Release the run until the first of these things happens. With waitMs, keep the run and wait in this request.
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              type: object
+              additionalProperties: false
+              properties:
+                until: {type: integer, nullable: true, description: "Milliseconds since 1970, at most 400 days ahead. Not with waitMs."}
+                message: {type: boolean, nullable: true, description: The run's inbox is not empty.}
+                calls: {type: array, nullable: true, maxItems: 10000, description: One of the calls with these keys has ended., items: {type: string}}
+                waitMs: {type: integer, nullable: true, minimum: 0, maximum: 60000}
+      responses:
+        "200":
+          description: What has happened. Only with waitMs.
+          content:
+            application/json:
+              schema:
+                type: object
+                required: [message, calls]
+                properties:
+                  message: {type: boolean}
+                  calls: {type: array, items: {$ref: "#/components/schemas/Call"}}
+        "204":
+          description: Released.
+          headers:
+            Runlog-Token: {$ref: "#/components/headers/Token"}
+        default: {$ref: "#/components/responses/Problem"}
+  /v1/runs/{runId}/inbox:
+    parameters:
+      - $ref: "#/components/parameters/RunId"
+      - $ref: "#/components/parameters/HolderEpoch"
+    post:
+      operationId: readInbox
+      tags: [takeover]
+      summary: Read the queued runs that this run can take. An append of the events takes them.
+      requestBody:
+        content:
+          application/json:
+            schema: {type: object}
+      responses:
+        "200":
+          description: The inputs of these runs, the oldest first.
+          content:
+            application/json:
+              schema:
+                type: object
+                required: [inputs, events]
+                properties:
+                  inputs: {type: array, items: {type: object}}
+                  events: {type: array, description: The JSON text of each event., items: {type: string}}
+        default: {$ref: "#/components/responses/Problem"}
+  /v1/runs/{runId}/calls:
+    parameters:
+      - $ref: "#/components/parameters/RunId"
+      - $ref: "#/components/parameters/HolderEpoch"
+    post:
+      operationId: call
+      tags: [takeover]
+      summary: Create a child run for each key that has none yet.
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              type: object
+              required: [calls]
+              additionalProperties: false
+              properties:
+                calls:
+                  type: array
+                  minItems: 1
+                  maxItems: 1000
+                  items:
+                    type: object
+                    required: [key]
+                    properties:
+                      key: {$ref: "#/components/schemas/Id"}
+                      input: {type: object, nullable: true}
+                      agent: {$ref: "#/components/schemas/Id"}
+                      limit: {$ref: "#/components/schemas/Limit"}
+      responses:
+        "200":
+          description: The state of each call, in the same order.
+          content:
+            application/json:
+              schema: {type: object, required: [calls], properties: {calls: {type: array, items: {$ref: "#/components/schemas/Call"}}}}
+        default: {$ref: "#/components/responses/Problem"}
+  /v1/runs/{runId}/place:
+    parameters:
+      - $ref: "#/components/parameters/RunId"
+      - $ref: "#/components/parameters/HolderEpoch"
+    delete:
+      operationId: yieldPlace
+      tags: [takeover]
+      summary: Give up the run's place in its limit, and keep the lease.
+      responses:
+        "204":
+          description: The run does not count in its limit.
+          headers:
+            Runlog-Token: {$ref: "#/components/headers/Token"}
+        default: {$ref: "#/components/responses/Problem"}
+    post:
+      operationId: takePlace
+      tags: [takeover]
+      summary: Take the place back. After not_ready, the next free place is kept for this run.
+      responses:
+        "204":
+          description: The run has its place.
+          headers:
+            Runlog-Token: {$ref: "#/components/headers/Token"}
         default: {$ref: "#/components/responses/Problem"}
   /v1/leases:
     put:
@@ -1149,7 +1273,7 @@ paths:
                       required: [offset, change, runId, threadId, status, epoch, tail, time]
                       properties:
                         offset: {$ref: "#/components/schemas/Number"}
-                        change: {type: string, enum: [created, ready, acquired, lapsed, released, cancelRequested, waiting, ended]}
+                        change: {type: string, enum: [created, ready, acquired, lapsed, released, sleeping, cancelRequested, waiting, ended]}
                         runId: {$ref: "#/components/schemas/Id"}
                         threadId: {$ref: "#/components/schemas/Id"}
                         status: {$ref: "#/components/schemas/Status"}
@@ -1963,7 +2087,18 @@ components:
       properties:
         key: {$ref: "#/components/schemas/Id"}
         max: {type: integer, minimum: 1, maximum: 1000000}
-    WaitReason: {type: string, enum: [thread, time, limit, host]}
+    Call:
+      type: object
+      required: [key, runId, threadId, ended]
+      properties:
+        key: {type: string}
+        runId: {type: string, description: "The child, or the run that answers its question."}
+        threadId: {type: string}
+        ended: {type: boolean}
+        endedAt: {$ref: "#/components/schemas/Number"}
+        value: {nullable: true, description: What the child's agent has returned.}
+        error: {type: string, description: Why the call has no value.}
+    WaitReason: {type: string, enum: [thread, time, message, calls, limit, host]}
     Run:
       type: object
       required: [runId, threadId, status, ended, epoch, tail, lease, takeoverMs, startedAt, updatedAt, grammar]
@@ -2016,7 +2151,9 @@ components:
           properties:
             for: {$ref: "#/components/schemas/WaitReason"}
             until: {type: integer, description: "With time: ms since 1970."}
-        skipped: {type: boolean, description: The run was cancelled before its turn. Its messages are in no history.}
+        skipped: {type: boolean, description: "The run has ended before its turn: it was cancelled, or its messages were taken."}
+        takenBy: {$ref: "#/components/schemas/Id"}
+        callerRunId: {$ref: "#/components/schemas/Id"}
         earlierHolders:
           type: array
           description: The holders before the present one, oldest first. Only the last eight are known.

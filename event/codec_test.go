@@ -82,6 +82,7 @@ func genLeaseCommand(t *rapid.T, run RunID) Command {
 		CreateRun{Run: run, Thread: "t", RetainMs: ptr(int64(n))},
 		CreateRun{Run: run, Thread: "t", Agent: "a", Interrupt: true, StartAt: Time(n), Limit: Limit{"k", 2}}, AcquireLease{Run: run, Holder: "h", Agent: "a"},
 		&ClaimRuns{Holder: "h", Picks: []Pick{{run, e, 3}}}, StartRun{run},
+		&ReleaseToWait{run, e, Time(n), true, []CallID{{1}, {2}}}, SetPlace{run, e, true}, CreateRun{Run: run, Thread: "t", Caller: "c", CallerEpoch: e},
 	}).Draw(t, "lease command")
 }
 
@@ -157,10 +158,14 @@ func TestEntryGolden(t *testing.T) {
 		"patch_released_run":  PatchRun{Run: "r1", Epoch: ptr(Epoch(1)), Patch: []byte{}, Retain: &RetainPatch{}},
 
 		"create_waiting_run": CreateRun{Run: "r1", Thread: "t1", Grammar: GrammarStrict, Metadata: []byte(`{}`), RetainMs: ptr(int64(5)),
-			Agent: "a", Enqueue: true, StartAt: 1_800_000_000_000, Limit: Limit{"k", 3}},
-		"acquire_named_lease": AcquireLease{Run: "r1", Holder: "h", LeaseMs: 1500, Key: IdempotencyKey{9}, Agent: "a"},
-		"claim_runs":          &ClaimRuns{"h", "a", 1500, 60_000, 5, IdempotencyKey{9}, []Pick{{"r1", 0, 0}, {"r2", 3, 4}}},
-		"start_run":           StartRun{"r1"},
+			Agent: "a", Enqueue: true, StartAt: 1_800_000_000_000, Limit: Limit{"k", 3}, Caller: "r0", CallerEpoch: 2},
+		"acquire_named_lease":   AcquireLease{Run: "r1", Holder: "h", LeaseMs: 1500, Key: IdempotencyKey{9}, Agent: "a"},
+		"claim_runs":            &ClaimRuns{"h", "a", 1500, 60_000, 5, IdempotencyKey{9}, []Pick{{"r1", 0, 0}, {"r2", 3, 4}}},
+		"start_run":             StartRun{"r1"},
+		"release_to_wait":       &ReleaseToWait{"r1", 2, 1_800_000_000_000, true, []CallID{CallOf("k")}},
+		"set_place":             SetPlace{"r1", 2, true},
+		"subscribe_ready":       &Subscribe{ID: "s", Config: SubscriptionConfig{Type: SubscriptionWebhook, URL: "u", Ready: &ReadyRuns{"a", "p"}}},
+		"owned_subscribe_ready": &OwnedSubscribe{Subscribe{ID: "s", Config: SubscriptionConfig{Type: SubscriptionWebhook, URL: "u", Ready: &ReadyRuns{}}}, "k"},
 	}
 	maps.Copy(golden, goldenStreamCommands())
 	maps.Copy(golden, goldenSubscriptionCommands())

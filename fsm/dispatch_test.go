@@ -20,6 +20,9 @@ type dispatchWorld struct {
 	steady, restored *machine
 	lessor           *lease.Lessor
 	created          int
+	calls            map[event.RunID][]event.CallID
+	waits            map[event.RunID]*event.ReleaseToWait // the last one of each run
+	yielded          map[event.RunID]event.Epoch          // the runs without their place. If the host dies meanwhile, the run goes on beyond the limit
 }
 
 func (w *dispatchWorld) do(t *rapid.T, c event.Command) event.Result {
@@ -78,8 +81,8 @@ func (w *dispatchWorld) claim(t *rapid.T) {
 		return r.Wait == nil || r.Wait.For != event.WaitHost || r.Agent != c.Agent || r.CancelRequested || !c.Covers(r.ThreadID, r.RunID)
 	})
 	picks := w.lessor.Claims().Leave(w.lessor.Claims().Enter(c))
-	// A run whose hosts have died twice can come before older ones.
-	if len(picks) != min(1, len(ready)) || len(picks) > 0 && picks[0].Run != ready[0].RunID && picks[0].Epoch < 2 {
+	// A run whose hosts have died twice can come before older ones, and a caller can come later.
+	if len(picks) != min(1, len(ready)) || len(picks) > 0 && picks[0].Run != ready[0].RunID && picks[0].Epoch < 2 && w.calls[ready[0].RunID] == nil {
 		t.Fatalf("picked %v of %+v", picks, ready)
 	}
 	cmd := &event.ClaimRuns{Holder: c.Holder, Agent: c.Agent, LeaseMs: c.LeaseMs, TakeoverMs: 1000, MaxTakeovers: 1000, Key: c.Key, Picks: picks}
@@ -99,6 +102,64 @@ func (w *dispatchWorld) disturb(t *rapid.T) {
 		event.LapseLease{Run: r.RunID, Epoch: r.Epoch, Tail: r.Tail}, event.ReviveLease{Run: r.RunID, Epoch: r.Epoch},
 		event.AcquireLease{Run: r.RunID, Holder: "by hand", LeaseMs: 1000, Agent: r.Agent},
 	}).Draw(t, "command"))
+}
+
+// wait does one thing that the host of a run with waits would do.
+func (w *dispatchWorld) wait(t *rapid.T) {
+	held := slices.DeleteFunc(w.open(t, w.steady), func(r event.Run) bool { return r.Lease == nil || r.Lease.State != event.LeaseStateHeld })
+	if len(held) == 0 {
+		return
+	}
+	switch r := rapid.SampledFrom(held).Draw(t, "held"); rapid.SampledFrom([]string{"call", "call", "release", "release", "take", "place"}).Draw(t, "host") {
+	case "call":
+		w.created++
+		call := event.CallOf(fmt.Sprint(w.created))
+		c := event.CreateRun{Run: event.RunID(call.Thread(r.ThreadID)), Thread: call.Thread(r.ThreadID), Started: ptr(ev(t, started)), Caller: r.RunID, CallerEpoch: r.Epoch}
+		if r.Limit != nil {
+			c.Limit = *r.Limit
+		}
+		w.do(t, c)
+		w.calls[r.RunID] = append(w.calls[r.RunID], call)
+	case "release":
+		c := &event.ReleaseToWait{Run: r.RunID, Epoch: r.Epoch, Message: rapid.Bool().Draw(t, "message"), Calls: w.calls[r.RunID]}
+		if rapid.Bool().Draw(t, "sleeps") {
+			c.Until = w.steady.LogTime() + 5
+		}
+		w.waits[r.RunID] = c
+		w.do(t, c)
+	case "take":
+		if inbox, _ := w.steady.Inbox(t.Context(), r.RunID); len(inbox) > 0 {
+			takes := batch(t, r.RunID, string(event.TakeRecord(inbox[0].Ordinal)))
+			takes.Epoch = &r.Epoch
+			if first, second := w.do(t, takes), w.do(t, takes); first.Refusal != nil || second.Refusal == nil {
+				t.Fatalf("taking %v twice gives %v and %v", inbox[0], first.Refusal, second.Refusal)
+			}
+		}
+	case "place":
+		c := event.SetPlace{Run: r.RunID, Epoch: r.Epoch, Yield: rapid.Bool().Draw(t, "yield")}
+		switch got := w.do(t, c); {
+		case c.Yield && w.yielded[r.RunID] == 0:
+			w.yielded[r.RunID] = r.Epoch
+		case !c.Yield && got.Run.Wait == nil && w.yielded[r.RunID] == r.Epoch:
+			delete(w.yielded, r.RunID)
+		}
+	}
+}
+
+// checkAsleep fails if a run still waits for something that has happened.
+func (w *dispatchWorld) checkAsleep(t *rapid.T, r event.Run) {
+	c := w.waits[r.RunID]
+	if c == nil || r.Wait == nil || r.Wait.For == event.WaitHost || r.Wait.For == event.WaitLimit {
+		return
+	}
+	if inbox, err := w.restored.Inbox(t.Context(), r.RunID); err != nil || c.Message && len(inbox) > 0 {
+		t.Fatalf("%s sleeps with the inbox %v, %v", r.RunID, inbox, err)
+	}
+	for _, call := range c.Calls {
+		if id, ended, err := w.restored.Called(t.Context(), call.Thread(r.ThreadID)); err != nil || ended {
+			t.Fatalf("%s sleeps after the end of %s, %v", r.RunID, id, err)
+		}
+	}
 }
 
 func (w *dispatchWorld) restore(t *rapid.T) {
@@ -123,7 +184,8 @@ func (w *dispatchWorld) check(t *rapid.T) {
 		if r.Wait != nil && r.Wait.For == event.WaitThread && !seen[r.ThreadID] {
 			t.Fatalf("%s waits for its thread, and no older run is open", r.RunID)
 		}
-		if seen[r.ThreadID] = true; r.Limit != nil && r.Lease != nil && r.Lease.State.Placed() {
+		w.checkAsleep(t, r)
+		if seen[r.ThreadID] = true; r.Limit != nil && r.Lease != nil && r.Lease.State.Placed() && w.yielded[r.RunID] == 0 {
 			key := r.Limit.In(r.ThreadID)
 			placed[key], most[key] = placed[key]+1, map[string]int{"k": 2, "l": 1}[key.Key]
 		}
@@ -140,11 +202,12 @@ func TestReadyRunsAreTheSameEverywhere(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
 		w := &dispatchWorld{steady: open(t, ""), restored: open(t, ""), lessor: lease.New()}
+		w.calls, w.waits, w.yielded = map[event.RunID][]event.CallID{}, map[event.RunID]*event.ReleaseToWait{}, map[event.RunID]event.Epoch{}
 		defer w.steady.close(t)
 		defer w.restored.close(t)
 		w.steady.OnLease(func(_ uint64, views []event.LeaseView) { w.lessor.Changed(views) })
 		w.do(t, event.RaiseLevel{Level: event.LevelClaims})
-		actions := []func(*rapid.T){w.create, w.create, w.claim, w.claim, w.disturb, w.disturb}
+		actions := []func(*rapid.T){w.create, w.create, w.claim, w.claim, w.disturb, w.disturb, w.wait, w.wait, w.wait}
 		t.Repeat(map[string]func(*rapid.T){
 			"commands": func(t *rapid.T) {
 				w.create(t)
@@ -250,4 +313,29 @@ func TestProgressClearsSuspicion(t *testing.T) {
 		}
 		m.close(t)
 	}
+}
+
+func TestChildrenAreListedAndKept(t *testing.T) {
+	t.Parallel()
+	child := event.CallOf("k").Thread("t")
+	everywhere(t, func(m *machine) {
+		m.do(t, event.RaiseLevel{Level: event.LevelClaims})
+		m.do(t,
+			event.CreateRun{Run: "caller", Thread: "t", Started: ptr(ev(t, started)), Holder: "h", LeaseMs: 1000},
+			event.CreateRun{Run: "t/other", Thread: "t/other", Started: ptr(ev(t, started))},
+			event.CreateRun{Run: event.RunID(child), Thread: child, Started: ptr(ev(t, started)), Caller: "caller", CallerEpoch: 1, RetainMs: ptr(int64(0))},
+			batch(t, event.RunID(child), asks("q")),
+			event.CreateRun{Run: "answer", Thread: child, Started: ptr(ev(t, `{"type":"RUN_STARTED","input":{"resume":[{"interruptId":"q","status":"resolved"}]}}`))})
+		if r := m.do(t, event.PurgeRun{Run: event.RunID(child)})[0]; r.Refusal == nil {
+			t.Error("a child was purged while its caller is open")
+		}
+	}, func(m *machine, where string) {
+		runs, _, err := m.Runs(t.Context(), event.RunQuery{Caller: "caller"})
+		if err != nil || len(runs) != 2 || runs[0].RunID != "answer" || runs[1].RunID != event.RunID(child) {
+			t.Errorf("%s: the children are %+v, %v", where, runs, err)
+		}
+		if id, ended, err := m.Called(t.Context(), child); id != "answer" || ended || err != nil {
+			t.Errorf("%s: the call is at %q, ended: %v, %v", where, id, ended, err)
+		}
+	})
 }

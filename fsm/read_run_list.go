@@ -145,8 +145,46 @@ func newLister(s *state, q *event.RunQuery, after stored.StreamID, among map[eve
 	if err != nil {
 		return nil, err
 	}
+	if q.Caller != "" && !l.listed {
+		if err := l.children(s, q.Caller); err != nil {
+			l.Close()
+			return nil, err
+		}
+	}
 	l.order()
 	return l, nil
+}
+
+// children lists the runs in Badger whose threads were called from the thread of a run. If that run is deleted, its thread is
+// not known, and the list stays as it is.
+func (l *lister) children(s *state, caller event.RunID) error {
+	var thread event.ThreadID
+	err := s.look(func() error {
+		r, err := s.find(caller)
+		if err == nil {
+			thread = r.Thread
+		}
+		return err
+	})
+	switch l.listed = !errors.Is(err, event.ErrRunDeleted); {
+	case !l.listed, errors.Is(err, event.ErrRunNotFound):
+		return nil
+	case err != nil:
+		return err
+	}
+	err = badgerdb.Scan(l.Txn, append([]byte{stored.KeyName}, thread+"/"...), func(key, _ []byte) error {
+		child := event.ThreadID(key[1:]) // the first run of a child's thread has the thread's id
+		if event.CallerThread(child) != thread {
+			return nil
+		}
+		fp := stored.FingerprintOf(child)
+		return badgerdb.Scan(l.Txn, append([]byte{stored.KeyThread}, fp[:]...), func(key, _ []byte) error {
+			l.sids = append(l.sids, stored.StreamID(key[len(key)-16:]))
+			return nil
+		})
+	})
+	sortSIDs(l.sids)
+	return err
 }
 
 // fewRuns contains the runs in Badger whose ids have a prefix.

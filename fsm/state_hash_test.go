@@ -140,6 +140,18 @@ func hashedSteps(t *testing.T) []event.Command {
 		event.LapseLease{Run: "w1", Epoch: 2, Tail: 1},
 		&event.ClaimRuns{Holder: "h", Agent: "a", LeaseMs: 1000, MaxTakeovers: 1, Key: event.IdempotencyKey{2}, Picks: []event.Pick{{Run: "w1", Epoch: 2, Company: 1}}},
 		event.CreateRun{Run: "w4", Thread: "w", Started: ptr(ev(t, started)), Interrupt: true})
+	child, takes := event.CallOf("k").Thread("c"), batch(t, "c1", string(event.TakeRecord(1)))
+	takes.Epoch = ptr(event.Epoch(2))
+	add(event.CreateRun{Run: "c1", Thread: "c", Started: ptr(ev(t, started)), Limit: event.Limit{Key: "c", Max: 1}},
+		event.AcquireLease{Run: "c1", Holder: "h", LeaseMs: 1000},
+		event.CreateRun{Run: event.RunID(child), Thread: child, Started: ptr(ev(t, started)), Caller: "c1", CallerEpoch: 1},
+		event.SetPlace{Run: "c1", Epoch: 1, Yield: true},
+		&event.ReleaseToWait{Run: "c1", Epoch: 1, Until: 1 << 40, Message: true, Calls: []event.CallID{event.CallOf("k")}},
+		event.CreateRun{Run: "c2", Thread: "c", Started: ptr(ev(t, started)), Enqueue: true},
+		event.AcquireLease{Run: "c1", Holder: "h", LeaseMs: 1000},
+		takes,
+		event.CancelRun{Run: "c1"},
+		&event.Subscribe{ID: "ready", Config: event.SubscriptionConfig{Type: event.SubscriptionWebhook, URL: "u", Ready: &event.ReadyRuns{Agent: "a"}}})
 	return steps
 }
 

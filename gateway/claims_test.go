@@ -169,7 +169,7 @@ func TestAgentsAndLimits(t *testing.T) {
 	h.has(h.problem(409, "not_ready", "POST", "/v1/runs/a:1/lease", `{"holder":"x"}`), "agent", `"n"`)
 	claimed := h.claim(`,"agent":"n"`, "Idempotency-Key", "k")
 	h.has(claimed, "runs.#.runId", `["a:1","b:1"]`, "runs.0.takeoverMs", "60000")
-	if again := h.claim(`,"agent":"n"`, "Idempotency-Key", "k"); string(again.body) != string(claimed.body) {
+	if again := h.claim(`,"agent":"n"`, "Idempotency-Key", "k"); gjson.GetBytes(again.body, "runs").Raw != gjson.GetBytes(claimed.body, "runs").Raw {
 		t.Errorf("a repetition gets %s", again)
 	}
 	h.has(h.get("/v1/runs?wait=limit&agent=n"), "runs.#.runId", `["a:2"]`, "runs.0.wait.for", `"limit"`)

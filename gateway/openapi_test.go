@@ -146,6 +146,7 @@ func TestOpenAPIConformance(t *testing.T) {
 	c.events()
 	c.leases()
 	c.claims()
+	c.waits()
 	c.streams()
 	c.threads()
 	c.seen["getManual"] = true // a redirect, which the client follows

@@ -74,7 +74,7 @@ func (w *Webhooks) Deliver(ctx context.Context) {
 		changed := watch.C()
 		woken, pause := ready.look(w.subscriptions)
 		tick.Reset(pause)
-		for _, s := range w.due(append(woken, w.subscriptions.WokenWebhooks()...)) {
+		for _, s := range w.due(woken...) {
 			posts.Go(func() {
 				w.post(ctx, s)
 				select {
@@ -93,13 +93,14 @@ func (w *Webhooks) Deliver(ctx context.Context) {
 	}
 }
 
-// due returns the subscriptions whose wakes must be sent now, and forgets finished wakes.
-func (w *Webhooks) due(woken []event.Subscription) (due []event.Subscription) {
+// due returns the subscriptions whose wakes must be sent now, and forgets finished wakes. ready has the wakes for ready
+// runs.
+func (w *Webhooks) due(ready ...event.Subscription) (due []event.Subscription) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	leads, now := w.subscriptions.Leads(), time.Now()
 	known := make(map[event.SubscriptionID]*delivery)
-	for _, s := range woken {
+	for _, s := range append(ready, w.subscriptions.WokenWebhooks()...) {
 		d := w.tries[s.ID]
 		switch {
 		case d == nil:

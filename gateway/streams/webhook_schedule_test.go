@@ -13,7 +13,10 @@ import (
 )
 
 // failingHook is one node's view of a subscription whose receiver fails.
-type failingHook struct{ leads bool }
+type failingHook struct {
+	Subscriptions
+	leads bool
+}
 
 func (h *failingHook) Subscription(context.Context, event.SubscriptionID) (event.Subscription, error) {
 	return event.Subscription{}, errors.New("not asked for")

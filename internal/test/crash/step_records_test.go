@@ -153,6 +153,9 @@ func clusterOf(g *group) client.Cluster {
 	return c
 }
 
+// sender keeps enough connections for the tests that send side by side.
+var sender = &http.Client{Transport: &http.Transport{MaxIdleConnsPerHost: 100}}
+
 // send sends one request to a node. Without an answer the status is 0. header has pairs of name and value.
 func send(t *testing.T, n *localnode.Node, method, path, body string, header ...string) (status int, answer string) {
 	req, err := http.NewRequestWithContext(t.Context(), method, n.URL()+path, strings.NewReader(body))
@@ -163,7 +166,7 @@ func send(t *testing.T, n *localnode.Node, method, path, body string, header ...
 	for pair := range slices.Chunk(header, 2) {
 		req.Header.Set(pair[0], pair[1])
 	}
-	resp, err := http.DefaultClient.Do(req)
+	resp, err := sender.Do(req)
 	if err != nil {
 		return 0, err.Error()
 	}
