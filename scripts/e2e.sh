@@ -7,7 +7,7 @@
 #   go           the Go tests in files with the build tag e2e: real processes, faults, scripts of the command line,
 #                earlier versions. PACKAGES="./cmd/runlog" selects packages
 #   mutations    switches off one mechanism at a time, and checks that a test fails
-#   conformance  published clients, real agents, a browser and S3 servers. conformance/run runs a single suite
+#   conformance  published clients, real agents, a browser and S3 servers. SUITES="js steps" selects suites of conformance/run
 #   python       the Python package
 #
 # Needs Go, the git history, Node 20 or later, npm and micromamba.
@@ -30,7 +30,10 @@ for part in "$@"; do
     scripts/tagged-tests.sh go test -- $(go list -tags e2e ${PACKAGES:-./...} | grep -Ev '/(internal/test/mutation|conformance/archive)$')
     ;;
   mutations) scripts/tagged-tests.sh go test -- ./internal/test/mutation ;;
-  conformance) conformance/run ;;
+  conformance)
+    # shellcheck disable=SC2086 # one argument for each suite
+    conformance/run ${SUITES:-}
+    ;;
   python) python/check ;;
   *)
     echo "there is no part $part: see the top of $0" >&2
