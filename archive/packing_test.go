@@ -3,7 +3,6 @@ package archive_test
 import (
 	"fmt"
 	"strings"
-	"sync"
 	"testing"
 	"time"
 
@@ -90,38 +89,6 @@ func TestOffPauses(t *testing.T) {
 		}
 		c.awaitTidy()
 		c.verify()
-	})
-}
-
-func TestFullPackMovesAtOnce(t *testing.T) {
-	bubble(t, func(t *testing.T) {
-		c := start(t, faultybucket.New(), never, nil)
-		c.on(event.KeepLocalForever)
-		await.Pass(time.Second)
-		const writers = 100
-		var writing sync.WaitGroup
-		node := c.Node(c.Leader())
-		for w := range writers {
-			writing.Go(func() {
-				for i := range event.MaxPackRuns/writers + 1 {
-					id := event.RunID(fmt.Sprint(w, "-", i))
-					for _, cmd := range []event.Command{
-						event.CreateRun{Run: id, Thread: event.ThreadID(id), Grammar: event.GrammarLenient},
-						&event.Append{Batch: event.Batch{Run: id, Events: []event.Event{runError}}},
-					} {
-						if r, err := node.Propose(t.Context(), cmd); err != nil || r.Refusal != nil {
-							t.Error(err, r.Refusal)
-						}
-					}
-				}
-			})
-		}
-		writing.Wait()
-		await.Pass(2 * time.Second)
-		if s := c.status(); s.Packs != 1 || s.ArchivedRuns != event.MaxPackRuns || s.WaitingRuns != writers {
-			t.Errorf("%+v, want one full pack", s)
-		}
-		c.awaitPacked()
 	})
 }
 

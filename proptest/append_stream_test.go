@@ -90,10 +90,10 @@ func TestAppendStreams(t *testing.T) {
 	t.Parallel()
 	var streams int64
 	play := func(t *testing.T, seed uint64) { streams += streamSchedule(t, seed) }
-	for _, seed := range seeds(2, 25) {
+	for _, seed := range seeds(1, 25) {
 		schedule(t, seed, play)
 	}
-	for seed := uint64(2); streams == 0 && seed < 8; seed++ { // early failures can keep the client at single requests
+	for seed := uint64(1); streams == 0 && seed < 8; seed++ { // early failures can keep the client at single requests
 		schedule(t, seed, play)
 	}
 	if streams == 0 {

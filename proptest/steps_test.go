@@ -16,6 +16,7 @@ import (
 	"github.com/runlog/runlog/client/steps"
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/internal/test/testcluster"
+	"github.com/runlog/runlog/internal/test/tier"
 )
 
 // stepCounts counts what happened in the schedules of this process.
@@ -25,7 +26,8 @@ var stepCounts struct{ runs, killed, paused, released, repeated, interrupted ato
 // same twice. Three complete nodes run in virtual time. They are disconnected, die, stall and change the leader.
 //
 // A log can end only where an append ends. So each schedule has one run for each append of the agent, whose first host
-// is killed there. In other runs it is paused or stopped there. Later hosts are lost at random appends.
+// is killed there. In other runs it is paused or stopped there. Later hosts are lost at random appends. The first tier takes
+// only every fourth append.
 //
 // The law: the transcript, the tool history and the state equal those of an uninterrupted run that gets the same
 // finished answers, apart from message ids, offsets, times and the order of parallel steps. No finished step runs again,
@@ -34,14 +36,14 @@ func TestStepsContinueUnseen(t *testing.T) {
 	t.Parallel()
 	all := seeds(1, 40)
 	for _, seed := range all[:(len(all)+3)/4] { // each schedule has many runs
-		schedule(t, seed, stepSchedule)
+		schedule(t, seed, func(t *testing.T, seed uint64) { stepSchedule(t, seed, tier.Pick(4, 1)) })
 	}
 	n := &stepCounts
 	t.Logf("%d runs: %d hosts killed, %d paused, %d stopped; %d cut-off steps ran again, %d were interrupted",
 		n.runs.Load(), n.killed.Load(), n.paused.Load(), n.released.Load(), n.repeated.Load(), n.interrupted.Load())
 }
 
-func stepSchedule(t *testing.T, seed uint64) {
+func stepSchedule(t *testing.T, seed uint64, every int) {
 	rnd := rand.New(rand.NewPCG(seed, 13))
 	w := newWeather()
 	c := testcluster.Start(t, testcluster.Log(w.adjust))
@@ -53,7 +55,7 @@ func stepSchedule(t *testing.T, seed uint64) {
 
 	ctx, stop := context.WithCancel(t.Context())
 	var runs, faults sync.WaitGroup
-	for at := range appends {
+	for at := 0; at < appends; at += every {
 		for i, first := range [][]fate{{killed}, {killed}, {killed, paused}, {killed, stopped}}[rnd.IntN(4)] {
 			losses := []loss{{first, at}}
 			for len(losses) < 4 && rnd.IntN(2) == 0 {

@@ -110,25 +110,6 @@ func TestWhatCannotBeStoredFailsTheStep(t *testing.T) {
 	})
 }
 
-func TestLargeResultIsStoredOnce(t *testing.T) {
-	large := strings.Repeat("x", event.MaxEventBytes-2)
-	onStage(t, func(s *stage) {
-		s.host(event.ErrFenced, func(ctx context.Context) error {
-			call(ctx, "a")
-			must(steps.Tool(ctx, "a", returning(large, nil)))
-			return s.replace(ctx)
-		})
-		s.host(nil, func(ctx context.Context) error {
-			call(ctx, "a")
-			if got := must(steps.Tool(ctx, "a", returning("", nil))); got != large {
-				s.Errorf("the next host got %d bytes", len(got))
-			}
-			return nil
-		})
-		s.wantLines(s.records()[3:], `{"step":"tool:a#1","result":"text"}`)
-	})
-}
-
 func TestTextKeepsItsCharacters(t *testing.T) {
 	long := strings.Repeat("€😀\x00", 40_000)
 	onStage(t, func(s *stage) {

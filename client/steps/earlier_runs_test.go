@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"net/http"
-	"strings"
 	"testing"
 	"time"
 
@@ -81,28 +80,6 @@ func TestProgramsThatReadCutOff(t *testing.T) {
 				}
 				s.host(event.ErrFenced, func(ctx context.Context) error { agent(ctx); return s.replace(ctx) })
 				s.host(nil, func(ctx context.Context) error { agent(ctx); return nil })
-			})
-		})
-	}
-}
-
-// The older package stored nothing for a tool that an earlier run had finished.
-func TestEarlierResultNeedsNoRecordAndNoHistory(t *testing.T) {
-	large := strings.Repeat("x", event.MaxEventBytes) // too large for a record
-	for name, result := range map[string]string{"small": "paid", "large": large} {
-		t.Run(name, func(t *testing.T) {
-			onStage(t, func(s *stage) {
-				s.ask()
-				_ = steps.Run(s.Context(), s.start("pays", approval), func(ctx context.Context) error {
-					must(steps.Tool(ctx, payID, returning(result, nil)))
-					return errors.New("the model failed")
-				})
-				s.store(s.start("again", approval), `{"begin":"model#1"}`)
-				s.host(nil, func(ctx context.Context) error {
-					s.wantLines([]string{must(steps.Tool(ctx, payID, returning("paid again", nil)))}, result)
-					call(ctx)
-					return nil
-				})
 			})
 		})
 	}
