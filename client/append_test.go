@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/runlog/runlog/client"
 	"github.com/runlog/runlog/event"
@@ -155,13 +156,14 @@ func TestAppendFencedAfterUnknown(t *testing.T) {
 	}
 }
 
-// TestAppendGivesUp: if no server answers, the error says that nothing was written.
+// TestAppendGivesUp: if no server answers, the call returns within 5 s, and its error says that nothing was written.
 func TestAppendGivesUp(t *testing.T) {
 	inBubble(t, func(t *testing.T, b *bubble) {
 		c := b.client(b.deadServer(), "http://also-dead:80")
+		began := time.Now()
 		_, err := c.Append(context.Background(), batch(1))
-		if !errors.Is(err, client.ErrUnavailable) || errors.Is(err, client.ErrOutcomeUnknown) {
-			t.Fatal(err)
+		if took := time.Since(began); !errors.Is(err, client.ErrUnavailable) || errors.Is(err, client.ErrOutcomeUnknown) || took >= 5*time.Second {
+			t.Fatalf("after %v: %v", took, err)
 		}
 		ctx, cancel := context.WithCancel(context.Background())
 		cancel()

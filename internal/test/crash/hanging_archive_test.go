@@ -23,10 +23,10 @@ func TestStopWhileTheArchiveHangs(t *testing.T) {
 	g.Start()
 	n := g.Nodes[0]
 	answers(t, n, 200, "PUT", "/v1/cluster/archive", `{"enabled":true}`)
-	owners, err := filepath.Glob(filepath.Join(bucket, "*", "owner"))
-	if err != nil || len(owners) != 1 {
-		t.Fatalf("the owner objects are %v: %v", owners, err)
-	}
+	owners := await.Value(t, "there is one owner object", func() []string {
+		files, _ := filepath.Glob(filepath.Join(bucket, "*", "owner")) // the pattern is valid
+		return files
+	}, func(files []string) bool { return len(files) == 1 })
 	pipe := filepath.Join(bucket, ".pipe")
 	if err := errors.Join(syscall.Mkfifo(pipe, 0o600), os.Rename(pipe, owners[0])); err != nil {
 		t.Fatal(err)

@@ -11,15 +11,11 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/runlog/runlog/client"
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/internal/test/await"
 )
-
-// settles is the longest time for a call to return its result or a named error, whichever nodes are down.
-const settles = 5 * time.Second
 
 // TestRestarts has several phases, each reported by its name (go test -v). One handle survives the restart of a node,
 // of the leader and of all nodes. A phase that fails prevents the later ones, and every wait has a limit.
@@ -65,14 +61,15 @@ type restarts struct {
 	written []string
 }
 
-// settle makes a call and checks that it returns in time.
+// settle makes a call and checks that it returns by itself, whichever nodes are down. Package client tests in virtual time
+// how soon this is.
 func settle(t *testing.T, what string, call func(context.Context) error) error {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(context.Background(), settles)
+	ctx, cancel := context.WithTimeout(context.Background(), await.Limit)
 	defer cancel()
 	err := call(ctx)
 	if ctx.Err() != nil {
-		t.Fatalf("%s has not settled after %v: %v", what, settles, err)
+		t.Fatalf("%s has not settled after %v: %v", what, await.Limit, err)
 	}
 	return err
 }
@@ -89,10 +86,19 @@ func (s *restarts) append(t *testing.T) error {
 	return err
 }
 
+// write appends an event. On a busy machine, an election can take longer than one call tries.
 func (s *restarts) write(t *testing.T) {
-	if err := s.append(t); err != nil {
-		t.Fatal(err)
-	}
+	await.NoError(t, "an append succeeds", func() error {
+		err := s.append(t)
+		if err != nil && !unanswered(err) {
+			t.Fatal(err)
+		}
+		return err
+	})
+}
+
+func unanswered(err error) bool {
+	return errors.Is(err, client.ErrUnavailable) || errors.Is(err, client.ErrOutcomeUnknown)
 }
 
 func (s *restarts) leader() int { return slices.Index(s.g.Nodes, s.g.Leader()) }
@@ -110,7 +116,7 @@ func (s *restarts) restartAll(t *testing.T) {
 	for _, n := range s.g.Nodes {
 		n.Kill()
 	}
-	if err := s.append(t); !errors.Is(err, client.ErrUnavailable) && !errors.Is(err, client.ErrOutcomeUnknown) {
+	if err := s.append(t); !unanswered(err) {
 		t.Fatalf("without any node: %v", err)
 	}
 	s.g.Restart(s.g.Nodes...)

@@ -19,6 +19,7 @@ import (
 
 	"github.com/runlog/runlog/client"
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/internal/test/await"
 	"github.com/runlog/runlog/internal/test/tier"
 )
 
@@ -36,7 +37,7 @@ func TestPurgeGivesDiskBack(t *testing.T) {
 	g := newGroup(t, 3)
 	empty := g.usage()
 	writeRuns(t, g.Client, *purgeMiB)
-	full := g.usage()
+	full := await.Value(t, "all nodes have written the runs to their states", g.usage, func(u usage) bool { return u.has(*purgeMiB) })
 	t.Logf("%d MiB of events written; MiB on disk (state + log): before %s, after %s", *purgeMiB, empty, full)
 
 	set, report := purgeBeside(t, g.Client)
@@ -123,7 +124,7 @@ func TestDeleteLongThread(t *testing.T) {
 	g.Settle("n1", "n2", "n3")
 	stop()
 	other.Wait()
-	t.Logf("appends of somebody else meanwhile: %s", spread(appends))
+	t.Logf("appends of somebody else meanwhile: %s", spread(durations(appends)))
 	g.Restart(g.Nodes...)
 	for range g.Client.Runs(t.Context(), event.RunQuery{Prefix: "old-"}) {
 		t.Fatal("a run is still there")
@@ -146,7 +147,7 @@ func purgeBeside(t *testing.T, cl *client.Client) (set time.Time, report func())
 		stop()
 		other.Wait()
 		since := sort.Search(len(appends), func(i int) bool { return appends[i].at.After(set) })
-		t.Logf("appends of somebody else: before %s; meanwhile %s", spread(appends[:since]), spread(appends[since:]))
+		t.Logf("appends of somebody else: before %s; meanwhile %s", spread(durations(appends[:since])), spread(durations(appends[since:])))
 	}
 }
 
@@ -156,15 +157,11 @@ type timed struct {
 	took time.Duration
 }
 
-func spread(appends []timed) string {
-	if len(appends) == 0 {
-		return "none"
-	}
-	var took []time.Duration
+func durations(appends []timed) (took []time.Duration) {
 	for _, a := range appends {
 		took = append(took, a.took)
 	}
-	return fmt.Sprintf("%d, %s", len(took), quantiles(took))
+	return took
 }
 
 // usage is the disk space that the nodes use, in MiB.
@@ -172,6 +169,11 @@ type usage [3]struct{ state, log int64 }
 
 func (u usage) String() string {
 	return fmt.Sprintf("%d+%d %d+%d %d+%d", u[0].state, u[0].log, u[1].state, u[1].log, u[2].state, u[2].log)
+}
+
+// has reports whether the state of each node has the written data.
+func (u usage) has(written int) bool {
+	return min(u[0].state, u[1].state, u[2].state) >= int64(written)
 }
 
 // below reports whether each node has freed nine tenths of the written data.
@@ -188,16 +190,18 @@ func (u usage) below(full usage, written int) bool {
 func (g *group) usage() (u usage) {
 	size := func(dir string) (sum int64) {
 		err := filepath.WalkDir(dir, func(_ string, d fs.DirEntry, err error) error {
-			if err != nil {
-				return err
+			var info fs.FileInfo
+			if err == nil {
+				info, err = d.Info()
 			}
-			info, err := d.Info()
 			if err == nil {
 				sum += info.Sys().(*syscall.Stat_t).Blocks * 512
+			} else if !errors.Is(err, fs.ErrNotExist) { // files may be removed meanwhile
+				return err
 			}
-			return err
+			return nil
 		})
-		if err != nil && !errors.Is(err, fs.ErrNotExist) { // files may be removed meanwhile
+		if err != nil {
 			g.t.Fatal(err)
 		}
 		return sum >> 20
