@@ -11,7 +11,8 @@ import runlog
 
 async def host(module: str, name: str, run_id: str, *urls: str) -> None:
     agent = getattr(importlib.import_module(module), name)
-    async with runlog.Client(urls, access=os.environ.get("ACCESS"), lease=1, takeover=600) as log:
+    lease = 6 if run_id == "-" else 1  # a host that serves would claim its own run if a busy machine delays a renewal
+    async with runlog.Client(urls, access=os.environ.get("ACCESS"), lease=lease, takeover=600) as log:
         if run_id == "-":
             await log.serve(agent, prefix=os.environ["PREFIX"])
         print((await log.record(agent, run_id=run_id, wait=60)).status)

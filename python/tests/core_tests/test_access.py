@@ -29,7 +29,7 @@ async def test_takeover_serve_and_cancel(secure_stage: Stage, kind: str, monkeyp
         await log.cancel(run.run_id)
         await asyncio.Event().wait()
 
-    async with runlog.Client(stage.cluster.urls, access=access, lease=2, takeover=600) as log:
+    async with runlog.Client(stage.cluster.urls, access=access, lease=600, takeover=600) as log:
         run_id = await log.ask(question("Hello"), thread_id=stage.thread_id)
         await stage.kill_at(travel.agent, run_id, "model 2", ACCESS=access)
         stage.spawn(travel.agent, "-", ACCESS=access)

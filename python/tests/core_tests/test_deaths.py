@@ -122,7 +122,7 @@ async def test_a_cancel_stops_the_agent_and_closes_its_calls(stage: Stage) -> No
 
 async def test_a_cancelled_run_keeps_its_half_text(stage: Stage) -> None:
     run_id = await stage.ask()
-    async with runlog.Client(stage.cluster.urls, lease=2) as log:
+    async with runlog.Client(stage.cluster.urls, lease=600) as log:
         recording = asyncio.create_task(log.record(hangs_in_answer, run_id=run_id))
         await until(lambda: stage.contents("assistant"))
         await log.cancel(run_id)

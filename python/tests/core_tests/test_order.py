@@ -70,8 +70,10 @@ async def test_branches_with_the_same_names_get_their_own_results(stage: Stage) 
 
 async def test_a_timeout_expires_again_and_its_step_does_not_run(stage: Stage) -> None:
     async def agent(run: runlog.Run) -> str:
+        slow = asyncio.create_task(run.step("slow", lambda _: run.taken_over or forever(_)))
+        await until(ledger.entries)  # the limit must not pass before the first host has begun the step
         try:
-            return await asyncio.wait_for(run.step("slow", lambda _: run.taken_over or forever(_)), 0.2)
+            return await asyncio.wait_for(slow, 0.2)
         except asyncio.TimeoutError:
             return await run.step("fallback", lambda _: "fallback")
 
