@@ -10,7 +10,6 @@ import (
 	"net/http/httptest"
 	"net/url"
 	"path/filepath"
-	"slices"
 	"sync"
 	"testing"
 	"time"
@@ -88,15 +87,15 @@ func TestManyWakeAtOnce(t *testing.T) {
 	inParallel(func(i int) { g.must("POST", "/v1/runs", fmt.Sprintf(`{"runId":"r%d","takeoverMs":3600000}`, i)) })
 	creating := time.Since(began)
 	claimAll(1, 0)
-	until := time.Now().Add(2*creating + tier.Pick(3*time.Second, 30*time.Second))
+	until := time.Now().Add(min(2*creating+tier.Pick(3*time.Second, 30*time.Second), await.Limit))
 	inParallel(func(i int) {
 		g.must("POST", fmt.Sprintf("/v1/runs/r%d/wait", i), fmt.Sprint(`{"until":`, until.UnixMilli(), "}"), "Run-Epoch", "1")
 	})
 	g.Start()
-	await.Within(t, time.Until(until)+time.Minute, "the time has almost come", func() bool { return time.Until(until) < 2*time.Second })
+	await.Until(t, "the time has almost come", func() bool { return time.Until(until) < 2*time.Second })
 
 	ctx, stop := context.WithCancel(t.Context())
-	var before, during []time.Duration
+	var before, during []timed
 	var writer sync.WaitGroup
 	defer writer.Wait()
 	defer stop()
@@ -106,9 +105,9 @@ func TestManyWakeAtOnce(t *testing.T) {
 			sent := time.Now()
 			g.must("POST", "/v1/runs/other/events", `{"type":"CUSTOM","name":"n","value":1}`, "Run-Epoch", "1")
 			if sent.Before(until) {
-				before = append(before, time.Since(sent))
+				before = append(before, timed{sent, time.Since(sent)})
 			} else {
-				during = append(during, time.Since(sent))
+				during = append(during, timed{sent, time.Since(sent)})
 			}
 		}
 	})
@@ -118,14 +117,6 @@ func TestManyWakeAtOnce(t *testing.T) {
 	writer.Wait()
 	claimGets(g, "")
 	t.Logf("%d runs had a host after %v; appends before: %s; meanwhile: %s", runs, took, spread(before), spread(during))
-}
-
-// spread describes durations.
-func spread(all []time.Duration) string {
-	if slices.Sort(all); len(all) == 0 {
-		return "none"
-	}
-	return fmt.Sprintf("%d, median %v, longest %v", len(all), all[len(all)/2], all[len(all)-1])
 }
 
 // TestReadyRunWakesAWebhook plays a host that scales to zero.
