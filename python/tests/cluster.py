@@ -18,16 +18,18 @@ REPOSITORY = Path(__file__).resolve().parents[2]
 
 
 class Cluster:
-    def __init__(self, binary: str, folder: Path, *, secure: bool = False) -> None:
+    def __init__(self, binary: str, folder: Path, *, secure: bool = False, size: int = 3) -> None:
         self.binary, self.folder, self.secure = binary, folder, secure
-        ports = free_ports(6)
-        self._http = [f"127.0.0.1:{port}" for port in ports[:3]]
-        self._raft = [f"127.0.0.1:{port}" for port in ports[3:]]
+        ports = free_ports(2 * size)
+        self._http = [f"127.0.0.1:{port}" for port in ports[:size]]
+        self._raft = [f"127.0.0.1:{port}" for port in ports[size:]]
         self.urls = [f"{'https' if secure else 'http'}://{address}" for address in self._http]
         self.operator, self.ca = folder / "pki/operator.json", folder / "pki/n0/ca.crt"
         settings: dict[str, Any] = {}
         if secure:
-            self.command("secure", "pki", "--out", folder / "pki", *(f"--node=n{i}={self._http[i]}" for i in range(3)))
+            self.command(
+                "secure", "pki", "--out", folder / "pki", *(f"--node=n{i}={self._http[i]}" for i in range(size))
+            )
             root = json.loads(self.operator.read_text())["key"]
             trust = ssl.create_default_context(cafile=self.ca)
             settings = {"verify": trust, "headers": {"Authorization": f"Bearer {root}"}}
@@ -36,7 +38,7 @@ class Cluster:
 
     def __enter__(self) -> "Cluster":
         try:
-            for node in range(3):
+            for node in range(len(self.urls)):
                 self.start(node)
             self.wait_until_ready()
         except BaseException:
@@ -56,7 +58,7 @@ class Cluster:
         return done.stdout.strip()
 
     def start(self, node: int) -> None:
-        members = ",".join(f"n{i}={self._raft[i]}@{self._http[i]}" for i in range(3))
+        members = ",".join(f"n{i}={self._raft[i]}@{self._http[i]}" for i in range(len(self.urls)))
         flags = [f"--id=n{node}", f"--data={self.folder}/n{node}", f"--bootstrap={members}"]
         flags += [f"--http={self._http[node]}", f"--raft={self._raft[node]}"]
         flags += [f"--secure={self.folder}/pki/n{node}"] if self.secure else []

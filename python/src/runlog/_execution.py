@@ -27,7 +27,7 @@ from ._wait import Surroundings
 from ._wait_requests import WaitRequests
 from ._wait_tasks import InboxTask
 from ._waits import Waits
-from ._writer import Writer
+from ._writer import FirstEvents, Writer
 
 
 @dataclass(frozen=True)
@@ -162,10 +162,12 @@ class Execution:
         for attempt in self._enclosing():
             attempt.notes.append(note)
 
-    async def commit(self, events: Sequence[Json], record: Json | None = None) -> None:
+    async def commit(
+        self, events: Sequence[Json], record: Json | None = None, first: FirstEvents | None = None
+    ) -> None:
         """Stores events and a step record in one append."""
         try:
-            await self.writer.commit([*events, step_record(record)] if record else events)
+            await self.writer.commit([*events, step_record(record)] if record else events, first)
         except asyncio.CancelledError:
             if not self.hold.stopped.done():  # the append goes on
                 self._note_calls(events)

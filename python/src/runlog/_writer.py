@@ -3,7 +3,7 @@
 import asyncio
 import threading
 from collections import deque
-from collections.abc import Sequence
+from collections.abc import Awaitable, Callable, Sequence
 from dataclasses import dataclass, field
 
 from ._appends import Appends
@@ -20,6 +20,10 @@ REJECTIONS = ("invalid_event", "too_large")
 """The codes with which the log rejects events because of their content. The run can continue."""
 
 
+FirstEvents = Callable[[], Awaitable[Sequence[Json]]]
+"""Returns the first events of an append. It can read the run: all earlier events are stored, and no later ones."""
+
+
 @dataclass
 class _Append:
     events: list[bytes]
@@ -27,6 +31,7 @@ class _Append:
     sealed: bool  # whether no more events may be added
     may_be_rejected: bool = False  # whether the run can continue without the events
     stored: list[asyncio.Future[None]] = field(default_factory=list)  # nobody waits for live events
+    first: FirstEvents | None = None
 
 
 class Writer:
@@ -58,14 +63,14 @@ class Writer:
         if self._hold.stopped.done():
             raise asyncio.CancelledError
 
-    async def commit(self, events: Sequence[Json | bytes]) -> None:
+    async def commit(self, events: Sequence[Json | bytes], first: FirstEvents | None = None) -> None:
         """Stores events in one append, after all earlier ones. An event in bytes stays as it is.
 
         If the log rejects them, it raises a RunlogError with one of the REJECTIONS. If the hold has stopped, it raises
         CancelledError, so that no handler of the agent carries on.
         """
         if not self._hold.stopped.done():
-            await self._enqueue(events)
+            await self._enqueue(events, first)
         if self._hold.stopped.done():
             raise asyncio.CancelledError
 
@@ -116,7 +121,7 @@ class Writer:
         self._hold.loop.call_soon_threadsafe(self._wake)
         return append
 
-    def _enqueue(self, events: Sequence[Json | bytes]) -> asyncio.Future[None]:
+    def _enqueue(self, events: Sequence[Json | bytes], first: FirstEvents | None = None) -> asyncio.Future[None]:
         encoded = [event if isinstance(event, bytes) else to_bytes(event) for event in events]
         _check_size(encoded)
         stored = self._hold.loop.create_future()
@@ -124,7 +129,7 @@ class Writer:
             stored.cancel()
             return stored
         with self._lock:
-            self._queue.append(_Append(encoded, 0, sealed=True, may_be_rejected=True, stored=[stored]))
+            self._queue.append(_Append(encoded, 0, sealed=True, may_be_rejected=True, stored=[stored], first=first))
         self._wake()
         return stored
 
@@ -140,6 +145,9 @@ class Writer:
                 append = self._queue[0]
                 append.sealed = True
             try:
+                if append.first:
+                    append.events[:0], append.first = map(to_bytes, await append.first()), None
+                    _check_size(append.events)
                 await self._send(append.events)
             except RunlogError as error:
                 if not append.may_be_rejected or error.code not in REJECTIONS:

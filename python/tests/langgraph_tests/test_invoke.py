@@ -172,12 +172,6 @@ async def test_a_state_without_messages(stage: Stage) -> None:
     assert "needs an input" in str((await stage.turn(runs(graph), status="failed")).error)
 
 
-async def test_breakpoints_are_rejected(stage: Stage) -> None:
-    graph = chat().builder.compile(interrupt_before=["tools"])
-    assert "interrupt_before" in str((await stage.turn(runs(sequence(graph)), status="failed")).error)
-    assert ledger.entries() == []
-
-
 @tool
 def hand_over(call_id: Annotated[str, InjectedToolCallId]) -> Command[Any]:
     """Changes the state."""

@@ -15,6 +15,8 @@ from ._isolation import interrupt_id
 from ._messages import calls_in, member_of, messages_in
 from ._store import Change
 
+_OF_THE_GRAPH = ("graph", "after", "call", "usage")
+
 
 @dataclass
 class BegunCall:
@@ -132,7 +134,7 @@ class BegunCalls:
             return
         if "begin" in record or slash:
             if not own and "result" not in record:  # the value of such a record is in another event
-                kept = {member: value for member, value in record.items() if member not in ("graph", "after", "call")}
+                kept = {member: value for member, value in record.items() if member not in _OF_THE_GRAPH}
                 kept["begin" if "begin" in record else "step"] = begun.name + slash + inner
                 begun.records = [*begun.records, kept]
         elif "error" in record and "graph" not in record:

@@ -2,20 +2,37 @@
 
 import threading
 import uuid
-from collections.abc import Iterator, Sequence
+from collections.abc import Sequence
 from dataclasses import dataclass, field
 from typing import Any
 
 from langchain_core.callbacks import BaseCallbackHandler
-from langchain_core.messages import AIMessage, BaseMessage, ToolMessage, convert_to_messages
+from langchain_core.messages import AIMessage, ToolMessage
 from langchain_core.outputs import ChatGeneration, LLMResult
 from langgraph.constants import START, TAG_NOSTREAM
 from langgraph.errors import ParentCommand
-from langgraph.types import Overwrite
 
-from .._events import CANCELLED, INTERRUPTED, Json, call_events, result_event, to_text
+from .._events import CANCELLED, INTERRUPTED, WITHDRAWN, Json, call_events, result_event
 from .._execution import Execution
 from .._live_message import LiveMessage
+from .._nodes import run_path
+from ._corrections import Correction, withdrawal_events
+from ._input import is_call
+from ._known import Changes, Known, Lists
+from ._shown import content_of, name_calls, shown_of
+
+ASIDE = "langgraph.aside"
+"""The mark of a model's text that its node has not put into the state. It stays only in a run without an answer."""
+
+_MIDDLEWARE_NODES = (".before_agent", ".before_model", ".after_model", ".after_agent")
+
+
+@dataclass
+class Output:
+    """What readers get together with a record."""
+
+    events: list[Json] = field(default_factory=list)
+    corrections: list[Correction] = field(default_factory=list)
 
 
 @dataclass
@@ -26,6 +43,7 @@ class _Answer:
     message: LiveMessage
     deltas: list[str] = field(default_factory=list)
     graph_id: str | None = None  # the id that the message has in the graph
+    is_output: bool = False  # whether the node has no result but this text
 
 
 class Display(BaseCallbackHandler):
@@ -40,14 +58,18 @@ class Display(BaseCallbackHandler):
         self.hidden: set[str | None] = set()
         """The ids of results that readers have from an earlier run."""
         self._execution = execution
-        self._lock = threading.Lock()
+        self._lock = threading.RLock()
         self._answers: dict[uuid.UUID, _Answer] = {}
         self._nodes: dict[uuid.UUID, str] = {}
-        self._known: dict[str | int, object] = {}  # the messages that were shown, or were in the state before
+        self._known = Known()
+        self._read: dict[str, Lists] = {}  # the input of each node, by the id of its task
+        self._has_answer = self._has_asides = False
 
     def on_chat_model_start(self, serialized: Any, messages: Any, *, run_id: uuid.UUID, **details: Any) -> None:
-        if TAG_NOSTREAM not in (details.get("tags") or ()):
-            namespace = (details.get("metadata") or {}).get("langgraph_checkpoint_ns", "")
+        metadata = details.get("metadata") or {}
+        is_middleware = str(metadata.get("langgraph_node")).endswith(_MIDDLEWARE_NODES)  # it summarises, or checks
+        if TAG_NOSTREAM not in (details.get("tags") or ()) and not is_middleware:
+            namespace = metadata.get("langgraph_checkpoint_ns", "")
             with self._lock:
                 self._answers[run_id] = _Answer(namespace, self._new_message())
 
@@ -59,8 +81,10 @@ class Display(BaseCallbackHandler):
 
     def on_llm_end(self, response: LLMResult, *, run_id: uuid.UUID, **_: Any) -> None:
         generation = next((generation for choices in response.generations for generation in choices), None)
-        if (answer := self._answers.get(run_id)) and isinstance(generation, ChatGeneration):
-            answer.graph_id = generation.message.id
+        if isinstance(generation, ChatGeneration):
+            name_calls(generation.message)
+            if answer := self._answers.get(run_id):
+                answer.graph_id = generation.message.id
 
     def on_llm_error(self, error: BaseException, *, run_id: uuid.UUID, **_: Any) -> None:
         with self._lock:
@@ -71,9 +95,16 @@ class Display(BaseCallbackHandler):
     def on_chain_start(self, serialized: Any, inputs: Any, *, run_id: uuid.UUID, **details: Any) -> None:
         if namespace := node_namespace(details):
             self._nodes[run_id] = namespace
+            state = inputs if isinstance(inputs, dict) else getattr(inputs, "__dict__", {})
+            with self._lock:  # a checkpoint lacks the messages of a DeltaChannel
+                self._read[namespace.rpartition(":")[2]] = self._known.note(namespace.rpartition("|")[0], {**state})
 
     def on_chain_end(self, outputs: Any, *, run_id: uuid.UUID, **_: Any) -> None:
-        self._nodes.pop(run_id, None)
+        if (namespace := self._nodes.pop(run_id, None)) and (
+            outputs is None or (isinstance(outputs, dict) and not outputs)
+        ):
+            for answer in [*self._answers.values()]:
+                answer.is_output |= answer.namespace == namespace
 
     def on_chain_error(self, error: BaseException, *, run_id: uuid.UUID, **_: Any) -> None:
         """A node that fails or pauses may run again. A ParentCommand only hands its result to the outer graph."""
@@ -85,43 +116,90 @@ class Display(BaseCallbackHandler):
         for answer in self._take_answers(namespace):
             answer.message.withdraw()
 
-    def note(self, channel: str, value: Any) -> None:
-        """Notes that the messages in a value must not be shown when a node returns them."""
-        for _ in self._new_messages(channel, value, convert=False):
-            pass
+    def note(self, namespace: str, values: dict[str, Any]) -> None:
+        """Notes that the messages in the values of a graph must not be shown when a node returns them."""
+        with self._lock:
+            self._known.note(namespace, values)
+
+    def note_writes(self, namespace: str, writes: Sequence[tuple[str, Any]]) -> None:
+        """Notes writes that readers have got already."""
+        with self._lock:
+            self._known.write(namespace, writes, {}, set())
 
     def knows(self, message: Any) -> bool:
         """Reports whether a message was shown, or was in the state before."""
-        return (message.id if isinstance(message, BaseMessage) else id(message)) in self._known
+        return message in self._known
 
-    def events_of(self, writes: Sequence[tuple[str, Any]], task_id: str, task_path: str) -> list[Json]:
-        """Returns the events that belong to the writes of a node."""
+    def of_writes(self, namespace: str, writes: Sequence[tuple[str, Any]], task_id: str, task_path: str = "") -> Output:
+        """Returns what belongs to the writes of a node. `namespace` is that of its graph."""
+        read = self._read.pop(task_id, {})
         if any(channel in ("__error__", "__interrupt__") for channel, _ in writes):
             self.withdraw(task_id)
+            return Output()
+        if task_path.endswith(START):  # the input of a graph
+            self.note_writes(namespace, writes)
+            return Output()
+        with self._lock:
+            answers = self._take_answers(task_id)
+            said = {answer.graph_id for answer in answers}
+            return self._output(namespace, self._known.write(namespace, writes, read, said), answers)
+
+    def of_cached(self, namespace: str, values: dict[str, Any]) -> Output:
+        """Returns what belongs to a checkpoint. LangGraph does not store the writes of a cached node by themselves."""
+        with self._lock:
+            return self._output(namespace, self._known.unwritten(namespace, values), [])
+
+    def of_earlier_call(self, call_id: str) -> list[Correction]:
+        """Returns a correction if an earlier run has left other arguments for a call than the graph has now."""
+        with self._lock:
+            shown = self._known.newest_with_call(call_id)
+        calls = (call for one in reversed(self._execution.branch["messages"]) for call in one.get("toolCalls") or ())
+        old = next((call["function"] for call in calls if is_call(call["id"], call_id)), None)
+        if not shown or not old or (call_id, old["name"], old["arguments"]) in shown.calls:
             return []
-        written = [message for channel, value in writes for message in self._new_messages(channel, value, convert=True)]
-        if task_path.endswith(START):
-            return []  # the input of a graph
-        answers, events = self._take_answers(task_id), []
-        for message in written:
-            if isinstance(message, AIMessage):
-                events += self._answer_events(message, answers)
-            elif isinstance(message, ToolMessage):
-                events += self.result_events(message, events)
-        return events + [end for answer in answers for end in answer.message.end()]
+        only_this = shown._replace(calls=tuple(call for call in shown.calls if call.id == call_id))
+        return [Correction("", only_this, 0, only_this)]
+
+    async def withdraw_asides(self) -> None:
+        """Removes the texts that came before the run had an answer, also those of earlier hosts."""
+        execution = self._execution
+        if self._has_asides or execution.hold.epoch > 1:
+            run_id = execution.hold.run_id
+            shown = (await execution.nodes.read(run_path(run_id, "/transcript")))["messages"]
+            texts = [one for one in shown if one["role"] == "assistant" and one["id"].startswith(f"{run_id}-")]
+            asides = [one["id"] for one in texts if ASIDE in (one.get("metadata") or {})]
+            if len(asides) < sum(bool(one.get("content")) for one in texts):
+                for id in asides:
+                    await execution.commit(withdrawal_events(id))
 
     def result_events(self, message: ToolMessage, before: Sequence[Json] = ()) -> list[Json]:
         """Returns the event with a tool's result, unless the call has one. `before` are events of the same append."""
         call_id = message.tool_call_id
         starts_again = any(event["type"] == "TOOL_CALL_START" and event["toolCallId"] == call_id for event in before)
-        if message.id in self.hidden or (self._execution.calls.get(call_id) and not starts_again):
+        if not call_id or message.id in self.hidden or (self._execution.calls.get(call_id) and not starts_again):
             return []
         content = content_of(message)
         mark = "interrupted" if content in (INTERRUPTED, CANCELLED) else "failed"
         return [result_event(call_id, content, {mark: True} if message.status == "error" else None)]
 
+    def _output(self, namespace: str, changes: Changes, answers: list[_Answer]) -> Output:
+        events: list[Json] = []
+        for message in changes.new:
+            if isinstance(message, AIMessage):
+                events += self._answer_events(message, answers)
+            elif isinstance(message, ToolMessage) and (result := self.result_events(message, events)):
+                events += result
+            elif isinstance(message, ToolMessage) and (correction := self._known.replaced_result(namespace, message)):
+                changes.corrections.append(correction)
+        is_answered = self._has_answer or any(isinstance(message, AIMessage) for message in changes.new)
+        for answer in answers:
+            events += answer.message.end(None if answer.is_output else WITHDRAWN if is_answered else {ASIDE: True})
+            self._has_asides |= answer.message.started and not (answer.is_output or is_answered)
+        return Output(events, changes.corrections)
+
     def _answer_events(self, message: AIMessage, answers: list[_Answer]) -> list[Json]:
-        text = str(message.text)
+        _, text, calls, _ = shown_of(message)
+        self._has_answer |= bool(text)
         answer = next((answer for answer in answers if answer.graph_id == message.id), None) or next(
             (answer for answer in answers if text and "".join(answer.deltas) == text), None
         )
@@ -134,29 +212,7 @@ class Display(BaseCallbackHandler):
                 answer.message.withdraw()
             shown = self._new_message()
             shown.write(text)
-        events = shown.end()
-        calls: list[Any] = [*message.tool_calls, *message.invalid_tool_calls]
-        for call in calls:
-            if call["id"] and call["name"]:
-                events += call_events(shown.id, call["id"], call["name"], call["args"] or {}, None)
-        return events
-
-    def _new_messages(self, channel: str, value: Any, *, convert: bool) -> Iterator[BaseMessage]:
-        value = value.value if isinstance(value, Overwrite) else value
-        if isinstance(value, dict) and channel != "messages":  # a whole state, such as the input of a subgraph
-            for name, member in value.items():
-                if not isinstance(member, dict):
-                    yield from self._new_messages(name, member, convert=convert)
-            return
-        for item in value if isinstance(value, list) else [value]:
-            if isinstance(item, BaseMessage):
-                item.id = item.id or str(uuid.uuid4())  # as LangGraph does a moment later
-                if item.id not in self._known:
-                    self._known[item.id] = None
-                    yield item
-            elif channel == "messages" and isinstance(item, dict | tuple) and id(item) not in self._known:
-                self._known[id(item)] = item  # the reference keeps the id in use
-                yield from _converted(item) if convert else ()
+        return shown.end() + [event for call in calls for event in call_events(shown.id, *call, None)]
 
     def _take_answers(self, part_of_namespace: str) -> list[_Answer]:
         with self._lock:
@@ -172,16 +228,3 @@ def node_namespace(details: dict[str, Any]) -> str | None:
     metadata = details.get("metadata") or {}
     is_node = "langgraph_node" in metadata and details.get("name") == metadata["langgraph_node"]
     return metadata.get("langgraph_checkpoint_ns") if is_node else None
-
-
-def content_of(message: ToolMessage) -> str:
-    """Returns the result of a tool as text."""
-    return message.content if isinstance(message.content, str) else to_text(message.content)
-
-
-def _converted(item: Any) -> list[BaseMessage]:
-    """Nodes may return `{"role": …}` or `(role, text)` in place of a message."""
-    try:
-        return convert_to_messages([item])
-    except (ValueError, KeyError, NotImplementedError):
-        return []  # the graph keeps something else under the name `messages`

@@ -57,14 +57,22 @@ class Draining(BaseCallbackHandler):
 
     def cut_off(self, namespace: str) -> bool:
         """Gives up the nodes around a place, so that a drain does not wait for them. It returns False if it cannot."""
+        if not self.can_cut_off(namespace):
+            return False
+        for node in self._around(namespace):
+            self._execution.gate.end(node)
+        return True
+
+    def can_cut_off(self, namespace: str) -> bool:
+        """Reports whether a new host can run the nodes around a place again without repeating their work."""
         around = self._around(namespace)
         if namespace and not around:  # the place is unknown, as in Python 3.10
             return not self._must_finish
-        if any(self._must_finish.get(node) for node in around) or not self._contexts.can_cut_off(around):
-            return False
-        for node in around:
-            self._execution.gate.end(node)
-        return True
+        return not any(self._must_finish.get(node) for node in around) and self._contexts.can_cut_off(around)
+
+    def encloses(self, node: object, namespace: str) -> bool:
+        """Reports whether a running node is around a place. Each node can be around an unknown place."""
+        return node in (self._around(namespace) or self._must_finish)
 
     def stored(self, task_id: str) -> None:
         """Notes that the writes of a node are stored. With an empty id, it ends all nodes."""

@@ -5,11 +5,12 @@ from typing import Any
 from ._answers import forbids_effect
 from ._begun import BegunCall
 from ._contexts import Contexts
-from ._display import Display, content_of
+from ._display import Display
 from ._effects import overwrite, result_of
 from ._input import has_result
 from ._messages import member_of, messages_in, results_in
 from ._saver import Saver
+from ._shown import content_of
 
 
 class EarlierCalls:

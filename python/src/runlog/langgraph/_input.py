@@ -1,12 +1,14 @@
 """Makes the input of a graph from the conversation in the log."""
 
-from collections.abc import Sequence
+import json
+from collections.abc import Collection, Sequence
 from typing import Any
 
-from langchain_core.messages import AIMessage, HumanMessage, ToolMessage
+from langchain_core.messages import AIMessage, BaseMessage, HumanMessage, ToolMessage
 
 from .._conversation import NOT_ANSWERED, source_of
 from .._events import Json, to_text
+from ._messages import calls_in
 
 _BLOCK_TYPES = {"image": "image", "audio": "audio", "video": "video", "document": "file"}
 
@@ -15,6 +17,94 @@ def human_message(message: Json) -> HumanMessage:
     """Converts the AG-UI message of a user."""
     content = message.get("content") or ""
     return HumanMessage(content if isinstance(content, str) else [_block(part) for part in content], id=message["id"])
+
+
+def parts_of(content: Any, before: Any) -> str | list[Json]:
+    """Converts the edited content of a user's message back. It keeps the attachments of `before` that are left."""
+    if isinstance(content, str):
+        return content
+    parts: list[Json] = []
+    for block in content:
+        if isinstance(block, str) or block.get("type") == "text":
+            parts.append({"type": "text", "text": block if isinstance(block, str) else block["text"]})
+        elif isinstance(before, list):
+            parts += [part for part in before if _block(part) == block][:1]
+    return parts
+
+
+def unseen(conversation: Sequence[Json], given: Collection[str], run_ids: Collection[str]) -> list[Json]:
+    """Returns the messages that the graph has not got: new ones of the user, and answers that it has not written.
+
+    Such answers were imported, or come from another agent. `run_ids` has the runs of the graph.
+    """
+    last = max((n for n, message in enumerate(conversation) if message["id"] in given), default=-1)
+    return [
+        message
+        for n, message in enumerate(conversation)
+        if message["id"] not in given
+        and (
+            message["role"] == "user"
+            or (message["role"] == "assistant" and n > last and not writer_of(message, run_ids))
+        )
+    ]
+
+
+def writer_of(message: Json, run_ids: Collection[str]) -> str | None:
+    """Returns the one of some runs whose host has written an answer."""
+    run_id = str(message["id"]).rsplit("-", 2)[0]
+    return run_id if run_id in run_ids else None
+
+
+def from_conversation(messages: Sequence[Json], conversation: Sequence[Json]) -> list[BaseMessage]:
+    """Converts some messages of a conversation. An answer brings the results of its calls."""
+    return [converted for message in messages for converted in _converted(message, conversation)]
+
+
+def without_known(input: Sequence[Any], conversation: Sequence[Json], state: Sequence[BaseMessage]) -> list[Any]:
+    """Converts the messages of `run.messages` in a host's own input, and drops those that the state has.
+
+    An answer has another id in the state, so the model would get it twice.
+    """
+    by_id, ids, messages = {one["id"]: one for one in conversation}, {one.id for one in state}, list[Any]()
+    for one in input:
+        is_listed = isinstance(one, dict) and one == by_id.get(one.get("id"))
+        if not is_listed or one["role"] in ("system", "developer"):
+            messages.append(one)
+        elif one["role"] in ("user", "assistant") and one["id"] not in ids:
+            is_known = one["role"] == "assistant" and any(is_answer(one, old) for old in state)
+            messages += [] if is_known else _converted(one, conversation)
+    return messages
+
+
+def is_answer(message: Json, answer: BaseMessage) -> bool:
+    """Reports whether an answer in the conversation is a message of the graph."""
+    calls, ids = message.get("toolCalls") or (), calls_in(answer)
+    has_calls = bool(calls) == bool(ids) and all(is_call(one["id"], id) for one, id in zip(calls, ids, strict=False))
+    return answer.type == "ai" and has_calls and (message.get("content") or "") == answer.text
+
+
+def _converted(message: Json, conversation: Sequence[Json]) -> list[BaseMessage]:
+    if message["role"] == "user":
+        return [human_message(message)]
+    calls = [
+        {"id": call["id"], "name": call["function"]["name"], "args": _arguments(call["function"]["arguments"])}
+        for call in message.get("toolCalls") or ()
+    ]
+    if not (text := message.get("content") or "") and not calls:
+        return []
+    results = [[one for one in conversation if one.get("toolCallId") == call["id"]] for call in calls]
+    return [
+        AIMessage(text, tool_calls=calls, id=message["id"]),
+        *(result_for(call["id"], found, NOT_ANSWERED) for call, found in zip(calls, results, strict=True)),
+    ]
+
+
+def _arguments(text: str) -> Json:
+    try:
+        arguments = json.loads(text or "{}")
+    except ValueError:
+        arguments = None
+    return arguments if isinstance(arguments, dict) else {"incomplete": text}
 
 
 def owed_results(state: Sequence[Any], conversation: Sequence[Json]) -> list[ToolMessage]:
@@ -37,22 +127,22 @@ def owed_results(state: Sequence[Any], conversation: Sequence[Json]) -> list[Too
 def result_for(call_id: str | None, conversation: Sequence[Json], otherwise: str) -> ToolMessage:
     """Returns the result that the conversation has for the newest call with an id, or else an error with a text."""
     for message in reversed(conversation):
-        if message["role"] == "tool" and _is_call(message["toolCallId"], call_id):
+        if message["role"] == "tool" and is_call(message["toolCallId"], call_id):
             content = message["content"]
             return ToolMessage(content if isinstance(content, str) else to_text(content), tool_call_id=call_id)
-        if any(_is_call(call["id"], call_id) for call in message.get("toolCalls", ())):
+        if any(is_call(call["id"], call_id) for call in message.get("toolCalls", ())):
             break
     return ToolMessage(otherwise, tool_call_id=call_id, status="error")
 
 
 def has_result(conversation: Sequence[Json], call_id: str, content: str) -> bool:
     """Reports whether the newest call with an id has a result, and one of the calls with this id has a content."""
-    results = [one for one in conversation if one["role"] == "tool" and _is_call(one["toolCallId"], call_id)]
+    results = [one for one in conversation if one["role"] == "tool" and is_call(one["toolCallId"], call_id)]
     is_answered = result_for(call_id, conversation, NOT_ANSWERED).content != NOT_ANSWERED
     return is_answered and any(result["content"] == content for result in results)
 
 
-def _is_call(id_in_transcript: str, call_id: str | None) -> bool:
+def is_call(id_in_transcript: str, call_id: str | None) -> bool:
     """If a provider uses an id again, the transcript adds `--` and a number to it."""
     return id_in_transcript == call_id or id_in_transcript.startswith(f"{call_id}--")
 

@@ -1,33 +1,39 @@
 """Runs a graph in a run."""
 
 import dataclasses
-import json
 import uuid
 from typing import Any
 
-from langchain_core.messages import ToolMessage
+from langchain_core.messages import BaseMessage, ToolMessage
 from langchain_core.runnables import RunnableConfig
 from langchain_core.runnables.config import merge_configs
+from langgraph.channels import BinaryOperatorAggregate, LastValue
 from langgraph.checkpoint.base import BaseCheckpointSaver
+from langgraph.graph.message import add_messages
 from langgraph.pregel import Pregel
 from langgraph.types import Command, Interrupt
 from pydantic import BaseModel
 
 from .._conversation import NOT_ANSWERED, without_untrusted
-from .._events import CANCELLED, INTERRUPTED, result_event
+from .._events import CANCELLED, INTERRUPTED, Json, result_event
 from .._reading import find_run
 from .._run import Run
 from ._answers import Answers, refusal_for
 from ._contexts import Contexts
-from ._display import Display
+from ._display import ASIDE, Display
 from ._draining import Draining
 from ._earlier_calls import EarlierCalls
-from ._input import human_message, owed_results
+from ._input import from_conversation, is_answer, owed_results, unseen, without_known, writer_of
+from ._isolation import streaming_handler
+from ._late import LateMessages
 from ._reopening import Reopening
 from ._saver import Saver
+from ._shown import question_text, result_for_caller
 from ._store import Store
 from ._tool_node import check_names
 from ._tools import ToolCalls
+from ._untracked import Limits
+from ._usage import Usage
 
 Graph = Pregel[Any, Any, Any, Any]
 
@@ -47,21 +53,25 @@ async def invoke(
     config: RunnableConfig | None = None,
     *,
     context: Any = None,
+    steer: bool = False,
     allow_untrusted_instructions: bool = False,
 ) -> dict[str, Any]:
     """Runs a compiled graph, shows its messages to the readers of the run, and returns its final state.
 
     A new host continues at the last checkpoint. The state lasts from run to run of a branch. The default input is
-    `{"messages": the user's new messages}`. `interrupt()` ends the run as `waiting`, and the `resume` of the next run
-    answers it. `context` is the graph's runtime context. An input loses the system and developer messages that a page
+    `{"messages": what the graph lacks of the conversation}`. `interrupt()` ends the run as `waiting`, and the `resume`
+    of the next run answers it. `context` is the graph's runtime context. With `steer`, the graph gets the messages of
+    the run's inbox each time that it is the model's turn. An input loses the system and developer messages that a page
     has sent, unless `allow_untrusted_instructions` is set.
     """
     if not isinstance(graph, Pregel):
         raise TypeError(f"invoke needs a compiled graph, not {type(graph).__name__}")
-    for one in [graph, *(subgraph for _, subgraph in graph.get_subgraphs(recurse=True))]:
-        if isinstance(one, Pregel):
-            _check(one)
-    if isinstance(input, dict) and isinstance(input.get("messages"), list) and not allow_untrusted_instructions:
+    graphs = [graph, *(one for _, one in graph.get_subgraphs(recurse=True) if isinstance(one, Pregel))]
+    for one in graphs:
+        _check(one)
+    if steer and not isinstance(graph.channels.get("messages"), BinaryOperatorAggregate | LastValue):
+        raise ValueError("steer needs a graph whose state has a list of `messages` that is not a DeltaChannel")
+    if _has_messages(input) and not allow_untrusted_instructions:
         input = {**input, "messages": without_untrusted(input["messages"])}  # the host can pass `run.messages` on
     name = run._execution.next_name("%invoke")
     store = await _store_of(run)
@@ -69,15 +79,23 @@ async def invoke(
         raise RuntimeError("a run can invoke only one graph at a time. Inside a node, use the subgraph's ainvoke")
     store.invoking = True
     try:
-        return await _Invocation(run, store, graph, config, name).run(input, _coerced(context, graph.context_schema))
+        late, has_cache = LateMessages(run, store, steer=steer), any(one.cache is not None for one in graphs)
+        invocation = _Invocation(run, store, graph, config, name, late, has_cache=has_cache)
+        state = await invocation.run(input, _coerced(context, graph.context_schema))
     finally:
         store.invoking = False
+    run._execution.return_as(state, lambda: result_for_caller(state))
+    return state
 
 
 def _check(graph: Graph) -> None:
     if graph.interrupt_before_nodes or graph.interrupt_after_nodes:
         raise ValueError("a new host would pass interrupt_before and interrupt_after. Call interrupt() in the node")
     check_names(graph)
+
+
+def _has_messages(input: Any) -> bool:
+    return isinstance(input, dict) and isinstance(input.get("messages"), list)
 
 
 def _coerced(context: Any, schema: Any) -> Any:
@@ -93,17 +111,37 @@ async def _store_of(run: Run) -> Store:
 
 
 class _Invocation:
-    def __init__(self, run: Run, store: Store, graph: Graph, config: RunnableConfig | None, name: str) -> None:
+    def __init__(
+        self,
+        run: Run,
+        store: Store,
+        graph: Graph,
+        config: RunnableConfig | None,
+        name: str,
+        late: LateMessages,
+        *,
+        has_cache: bool,
+    ) -> None:
         self._run, self._store, self._name = run, store, name
         self._display = Display(store.execution)
         serde = graph.checkpointer.serde if isinstance(graph.checkpointer, BaseCheckpointSaver) else None
         self._saver = Saver(store, self._display, serde)
         self._contexts = self._saver.contexts = Contexts(self._saver, name)
         self._draining = self._saver.draining = Draining(store.execution, self._contexts, self._saver.opened)
+        self._limits = self._saver.limits = Limits(store, name)
+        self._late = self._saver.late = late
+        self._saver.has_cache = has_cache
+        self._usage = Usage(store, name)
         self._graph = graph.copy({"checkpointer": self._saver})
         self._config = merge_configs(config, {"configurable": {"thread_id": run.thread_id}})
 
     async def run(self, input: Any, context: Any) -> dict[str, Any]:
+        try:
+            return await self._run_graph(input, context)
+        finally:
+            self._usage.report()
+
+    async def _run_graph(self, wanted: Any, context: Any) -> dict[str, Any]:
         name, run_id = self._name, self._run.run_id
         begun = self._store.state.invocations[run_id]
         names = [*begun]
@@ -117,21 +155,31 @@ class _Invocation:
             return await self._values(begun[names[names.index(name) + 1]])
 
         answers: Answers = {}
+        input: Any = None
         given: list[str] = []
         if reopening:
             answers = await self._unused_answers()
             input = Command(resume=dict(answers)) if answers else None
-        elif name in begun:
-            input = None
-        else:
-            input, given = await self._first_input(input)
-        if name not in self._store.state.invocations[run_id]:
-            self._store.with_next.append(["invoke", name, self._newest(), given])
+            if "messages" in self._graph.channels and (wanted is None or _has_messages(wanted)):
+                self._late.waiting = [message for message in self._unseen() if message["role"] == "user"]
+        elif name not in begun:
+            input, given = await self._first_input(wanted)
+        begun = self._store.state.invocations[run_id]
+        self._saver.invocation = ["invoke", name, begun.get(name, self._newest())]
+        if name not in begun:
+            self._store.with_next.append([*self._saver.invocation, given])
             if reopening:  # later runs find the tools of this run only if it has a state
                 await self._store.commit([])
         earlier = EarlierCalls(self._saver, self._display, self._contexts, reopening.calls().open if reopening else {})
         calls = ToolCalls(self._saver, self._display, self._contexts, self._draining, earlier, answers)
-        await self._stream(input, calls, context)
+        is_paused = await self._stream(input, calls, context)
+        if self._late.waiting and not is_paused:  # it has not been the model's turn, so the messages start a new one
+            self._late.waiting = []
+            input, given = await self._first_input(wanted)
+            self._store.with_next.append([*self._saver.invocation, given])
+            await self._stream(input, calls, context)
+        self._saver.limits = None  # the counters are not part of the state
+        await self._display.withdraw_asides()
         return await self._values(None)
 
     async def _unused_answers(self) -> Answers:
@@ -147,20 +195,52 @@ class _Invocation:
             answers |= {one.id: refusal_for(one.value) for one in asked if answers.get(one.id, True) is None}
         return answers
 
+    def _unseen(self) -> list[Json]:
+        state = self._store.state
+        return unseen(self._run.messages, state.given_messages, {*self._store.run_ids, self._run.run_id})
+
     async def _first_input(self, input: Any) -> tuple[Any, list[str]]:
-        """Returns the input that starts the graph, and the ids of the user's messages in it."""
-        new = [m for m in self._run.messages if m["role"] == "user" and m["id"] not in self._store.state.given_messages]
-        if input is None:
-            if "messages" not in self._graph.channels:
-                raise ValueError("the graph's state has no `messages`, so invoke needs an input")
-            input = {"messages": [human_message(message) for message in new]}
-        if isinstance(input, dict) and isinstance(input.get("messages"), list) and (newest := self._newest()):
-            owed = owed_results((await self._values(newest)).get("messages", ()), self._run.messages)
-            input = {**input, "messages": [*await self._shown(owed), *input["messages"]]}
+        """Returns the input that starts the graph, and the ids of the conversation's messages that it has got then."""
+        if input is None and "messages" not in self._graph.channels:
+            raise ValueError("the graph's state has no `messages`, so invoke needs an input")
+        new, conversation = self._unseen(), self._run.messages
+        if input is None or _has_messages(input):
+            newest = self._newest()
+            old = (await self._values(newest)).get("messages", ()) if newest else ()
+            owed = owed_results(old, conversation)
+            lacking = {message["id"] for message in (*new, *([] if owed else await self._stopped(old)))}
+            if input is None:
+                input, messages = (
+                    {},
+                    from_conversation([one for one in conversation if one["id"] in lacking], conversation),
+                )
+            elif getattr(self._graph.channels.get("messages"), "operator", None) is add_messages:
+                messages = without_known(input["messages"], conversation, old)
+            else:
+                messages = input["messages"]
+            input = {**input, "messages": [*await self._shown(owed), *messages]}
             await self._close_subgraphs({result.tool_call_id for result in owed})
         if self._store.state.effects:
             self._store.with_next.append(["effects", {}])
         return input, [message["id"] for message in new]
+
+    async def _stopped(self, state: Any) -> list[Json]:
+        """Returns the last answers of a cancelled or lost run that the user has read, and that the state lacks."""
+        answers = [one for one in state if isinstance(one, BaseMessage) and one.type == "ai"]
+        found: list[Json] = []
+        for message in reversed(self._run.messages):
+            if message["id"] in self._store.state.given_messages:
+                break
+            if message["role"] != "assistant" or ASIDE in (message.get("metadata") or {}):
+                continue
+            if answers and is_answer(message, answers[-1]):
+                break
+            if run_id := writer_of(message, self._store.run_ids):
+                run = await find_run(self._store.execution.nodes, run_id)
+                if not run or run["status"] not in ("cancelled", "lost"):
+                    break
+                found.append(message)
+        return found
 
     async def _close_subgraphs(self, closed: set[str]) -> None:
         """Adds results for the calls of the subgraphs that have asked in the last run, and get no answer.
@@ -200,32 +280,32 @@ class _Invocation:
             await execution.commit(events)
         return owed
 
-    async def _stream(self, input: Any, calls: ToolCalls, context: Any) -> None:
+    async def _stream(self, input: Any, calls: ToolCalls, context: Any) -> bool:
+        """Runs the graph, and returns whether it has paused."""
         # A node that a drain holds back has not begun for the later handlers.
-        config = merge_configs(self._config, {"callbacks": [self._draining, self._display, calls, self._contexts]})
-        # The mode `messages` makes models stream. With `sync`, no node begins before its checkpoint is stored.
-        parts: Any = self._graph.astream(
-            input, config, context=context, stream_mode=["messages", "updates"], subgraphs=True, durability="sync"
-        )
+        handlers = [self._draining, self._display, calls, self._contexts, self._usage, self._limits]
+        config = merge_configs(self._config, {"callbacks": [*handlers, streaming_handler()]})
+        # With `sync`, no node begins before its checkpoint is stored.
+        parts = self._graph.astream(input, config, context=context, stream_mode="updates", durability="sync")
+        is_paused = False
         try:
             with calls.as_current():
-                async for namespace, mode, part in parts:
-                    if mode == "updates" and not namespace and isinstance(part, dict):
-                        for interrupt in part.get("__interrupt__", ()):
-                            self._ask(interrupt, calls.asking.get(interrupt.id))
+                async for part in parts:
+                    for interrupt in part.get("__interrupt__", ()) if isinstance(part, dict) else ():
+                        self._ask(interrupt, calls.asking.get(interrupt.id))
+                        is_paused = True
         except Exception:
             await calls.finish()
             raise
         else:
             await calls.finish()
+            return is_paused
         finally:
             self._draining.stored("")
             self._display.withdraw()
 
     def _ask(self, interrupt: Interrupt, call_id: str | None) -> None:
-        value = interrupt.value
-        message = value if isinstance(value, str) else json.dumps(value, ensure_ascii=False, default=str)
-        asked = {"id": interrupt.id, "reason": "input_required", "message": message}
+        asked = {"id": interrupt.id, "reason": "input_required", "message": question_text(interrupt.value)}
         self._store.execution.note({"interrupt": asked | ({"toolCallId": call_id} if call_id else {})})
 
     def _newest(self) -> str | None:

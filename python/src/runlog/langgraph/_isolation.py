@@ -3,7 +3,7 @@
 LangGraph gives the n-th `interrupt()` of a node the n-th answer, and the n-th subgraph the n-th checkpoint. This works
 only if the whole node runs again. But finished calls do not run again, so a call would get the approval or the subgraph
 of another one. LangGraph has no documented way to change the numbering. This module is the only one that uses the
-private members of its configs.
+private members of a node's config.
 """
 
 import dataclasses
@@ -11,7 +11,9 @@ import hashlib
 import itertools
 from typing import Any
 
+from langchain_core.callbacks import BaseCallbackHandler
 from langchain_core.runnables import RunnableConfig
+from langgraph.pregel._messages import StreamMessagesHandler
 from langgraph.types import Interrupt
 
 _SCRATCHPAD = "__pregel_scratchpad"
@@ -30,6 +32,15 @@ def isolate(config: RunnableConfig, call: str, answers: list[Any]) -> None:
     except (KeyError, AttributeError, TypeError) as error:
         raise RuntimeError("durable_tools does not work with this version of LangGraph") from error
     config["configurable"] = {**config["configurable"], _SCRATCHPAD: own}
+
+
+def streaming_handler() -> BaseCallbackHandler:
+    """Returns a handler that makes models stream, and does not change how nodes run.
+
+    The stream mode `messages` does the same. But with it, LangGraph 1.2 raises errors that an `error_handler` has
+    handled.
+    """
+    return StreamMessagesHandler(lambda _: None, subgraphs=True)
 
 
 def checkpointer_of(config: RunnableConfig) -> object:

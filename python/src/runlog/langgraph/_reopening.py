@@ -12,7 +12,7 @@ from langchain_core.messages import BaseMessage, ToolMessage
 from .._events import INTERRUPTED, Json
 from ._answers import Answers, are_equal
 from ._begun import BegunCall, BegunCalls
-from ._display import Display
+from ._display import Display, Output
 from ._format import Operation
 from ._input import result_for
 from ._messages import calls_in, results_in
@@ -135,24 +135,26 @@ class Reopening:
         branch, shown = set(self._execution.branch["runIds"]), self._store.state.shown_in
         if branch.issuperset(self._failed):
             return
-        for _, values in self._paused(self._asked):
-            for channel, value in values.items():
-                display.note(channel, self._saver.load(value))
+        for namespace, values in self._paused(self._asked):
+            display.note(namespace, {channel: self._saver.load(value) for channel, value in values.items()})
         for index, change in [*enumerate(self._store.history)][self._start :]:
-            is_shown = not branch.isdisjoint({change.run_id, *shown.get(index, ())})
+            is_shown, whole = not branch.isdisjoint({change.run_id, *shown.get(index, ())}), Output()
             for operation in change.operations:
                 match operation:
-                    case ["writes", *_, task_id, writes]:
+                    case ["writes", _, namespace, _, task_id, writes]:
                         written = [(channel, self._saver.load(value)) for _, channel, value in writes]
-                    case ["tool_result", _, result]:
-                        task_id, written = "", [("messages", results_in(self._saver.load(result)))]
+                    case ["tool_result", call, result]:
+                        namespace, task_id = call.partition(" ")[0].rpartition("|")[0], ""
+                        written = [("messages", results_in(self._saver.load(result)))]
                     case _:
                         continue
                 if is_shown:
-                    for channel, value in written:
-                        display.note(channel, value)
-                elif events := display.events_of(written, task_id, ""):
-                    await self._store.commit([["shown", index]], events)
+                    display.note_writes(namespace, written)
+                else:
+                    output = display.of_writes(namespace, written, task_id)
+                    whole = Output(whole.events + output.events, whole.corrections + output.corrections)
+            if whole.events or whole.corrections:
+                await self._store.commit([["shown", index]], whole.events, corrections=whole.corrections)
 
 
 def _is_conversation(value: Any) -> bool:

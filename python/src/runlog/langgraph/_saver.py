@@ -19,13 +19,15 @@ from langgraph.checkpoint.base import (
 from langgraph.checkpoint.serde.base import SerializerProtocol
 
 from ._contexts import Contexts
-from ._display import Display
+from ._display import Display, Output
 from ._draining import Draining
 from ._effects import insert_untold, told_by
 from ._format import Operation, Stored, Value
 from ._isolation import context_of
+from ._late import LateMessages
 from ._store import Store
 from ._threads import wait_for
+from ._untracked import Limits, without_shell
 
 
 class Saver(BaseCheckpointSaver[int]):
@@ -36,12 +38,20 @@ class Saver(BaseCheckpointSaver[int]):
         self.store, self._display = store, display
         self.contexts: Contexts | None = None
         self.draining: Draining | None = None
+        self.limits: Limits | None = None
+        self.late: LateMessages | None = None
+        self.invocation: list[Any] = []
+        """The operation `invoke`, without the ids of messages."""
+        self.has_cache = False
         self.opened: set[str] = set()
         """The namespaces of the graphs that have begun or continued with this checkpointer."""
 
     def dump(self, value: Any) -> Value:
         """Serializes a value for an operation."""
-        return Value(*self.serde.dumps_typed(value))
+        try:
+            return Value(*self.serde.dumps_typed(value))
+        except TypeError:
+            return Value(*self.serde.dumps_typed(without_shell(value)))
 
     def load(self, stored: Stored) -> Any:
         """Returns a new copy of a stored value."""
@@ -56,11 +66,12 @@ class Saver(BaseCheckpointSaver[int]):
         if id is None or id not in self.store.state.checkpoints[thread, namespace]:
             return None
         found = self._tuple(thread, namespace, id)
-        if self._display:
-            found = found._replace(pending_writes=[*self._without_new_answers(id, found.pending_writes or [])])
-            written = [(channel, value) for _, channel, value in found.pending_writes or ()]
-            for channel, value in [*found.checkpoint["channel_values"].items(), *written]:
-                self._display.note(channel, value)
+        if self._display and id == self.store.state.newest_checkpoint(thread, namespace):
+            writes = [*self._without_new_answers(id, found.pending_writes or [])]
+            self._display.note(namespace, found.checkpoint["channel_values"])
+            for _, channel, value in writes:
+                self._display.note_writes(namespace, [(channel, value)])
+            found = found._replace(pending_writes=writes + (self.limits.writes(namespace) if self.limits else []))
         return found
 
     async def alist(
@@ -89,23 +100,26 @@ class Saver(BaseCheckpointSaver[int]):
         parent_id = get_checkpoint_id(config)
         parent = self.store.state.checkpoints[thread, namespace].get(parent_id or "")
         told = self._tell(namespace, checkpoint) if self._display else []
-        values: dict[str, Stored | Value] = {}
-        for channel, value in checkpoint["channel_values"].items():
-            if parent and channel in parent.values and channel not in new_versions and channel not in told:
-                values[channel] = parent.values[channel]
-                continue
-            if self._display:
-                self._display.note(channel, value)
-            values[channel] = self.dump(value)
+        late = await self.late.add(namespace, parent_id, checkpoint) if self.late and parent_id else []
+        kept = parent.values.keys() - {*new_versions, *told, *(["messages"] if late else [])} if parent else set()
+        changed = {channel: value for channel, value in checkpoint["channel_values"].items() if channel not in kept}
+        output = self._output_of(namespace, changed, may_be_cached=metadata.get("source") == "loop" and not told)
+        values = {
+            channel: parent.values[channel] if parent and channel in kept else self.dump(value)
+            for channel, value in checkpoint["channel_values"].items()
+        }
         body = self.dump([{**checkpoint, "channel_values": {}}, get_checkpoint_metadata(config, metadata)])
-        operation = ["checkpoint", thread, namespace, checkpoint["id"], parent_id, body, values]
-        await self.store.commit([operation, *(["told", namespace, channel] for channel in told)])
+        operations: list[Operation] = [["checkpoint", thread, namespace, checkpoint["id"], parent_id, body, values]]
+        operations += [["told", namespace, channel] for channel in told]
+        operations += [[*self.invocation, late]] if late else []
+        await self.store.commit(operations, output.events, corrections=output.corrections)
         return _config(thread, namespace, checkpoint["id"])
 
     async def aput_writes(
         self, config: RunnableConfig, writes: Sequence[tuple[str, Any]], task_id: str, task_path: str = ""
     ) -> None:
-        events = self._display.events_of(writes, task_id, task_path) if self._display else []
+        namespace = _place_of(config)[1]
+        output = self._display.of_writes(namespace, writes, task_id, task_path) if self._display else Output()
         dumped = [
             [WRITES_IDX_MAP.get(channel, index), channel, self.dump(value)]
             for index, (channel, value) in enumerate(writes)
@@ -116,7 +130,9 @@ class Saver(BaseCheckpointSaver[int]):
                 operations.append(["ask", [interrupt.id for interrupt in value if hasattr(interrupt, "id")]])
         operations += told_by(writes, self.store.state.effects)
         operations += self.contexts.end_node(task_id, writes) if self.contexts else []
-        await self.store.commit(operations, events)
+        corrections = [one._replace(begun=frozenset(self.store.state.effects)) for one in output.corrections]
+        counters = self.limits.take(namespace, task_id) if self.limits else []
+        await self.store.commit(operations, output.events, corrections=corrections, counters=counters)
         if self.draining:
             self.draining.stored(task_id)
 
@@ -142,6 +158,13 @@ class Saver(BaseCheckpointSaver[int]):
         self, config: RunnableConfig, writes: Sequence[tuple[str, Any]], task_id: str, task_path: str = ""
     ) -> None:
         wait_for(self.store.execution.hold.loop, lambda: self.aput_writes(config, writes, task_id, task_path))
+
+    def _output_of(self, namespace: str, values: dict[str, Any], *, may_be_cached: bool) -> Output:
+        if self._display and self.has_cache and may_be_cached:
+            return self._display.of_cached(namespace, values)
+        if self._display:
+            self._display.note(namespace, values)
+        return Output()
 
     def _without_new_answers(self, checkpoint_id: str, writes: list[PendingWrite]) -> Iterator[PendingWrite]:
         """A node that fails keeps its newest answer. It gets that answer again, and would use it for two questions."""

@@ -2,14 +2,19 @@
 
 import asyncio
 from collections.abc import Sequence
+from dataclasses import dataclass, field
 from typing import Any, NamedTuple
 
-from .._events import Json
+from .._events import Json, to_bytes
 from .._execution import Execution
+from .._nodes import run_path
 from ._answers import Answers, answers_in
 from ._chain import NAME, Chain, Chains, text_of
+from ._corrections import Correction, correction_events
 from ._format import Format, Operation
 from ._state import GraphState
+
+_JOINED_EVENTS, _JOINED_BYTES = 500, 1 << 17  # an append has room for these beside the largest record
 
 
 class Change(NamedTuple):
@@ -18,6 +23,32 @@ class Change(NamedTuple):
     run_id: str
     record: Json
     operations: list[Operation]
+
+
+@dataclass
+class _Commit:
+    """The content of one append."""
+
+    operations: list[Operation]
+    events: list[Json]
+    record: Json | None
+    corrections: Sequence[Correction]
+    counters: list[Any]
+    stored: "asyncio.Task[None]" = field(init=False)
+
+    def __post_init__(self) -> None:
+        self._size = sum(len(to_bytes(event)) for event in self.events)
+
+    def join(self, other: "_Commit") -> bool:
+        """Adds the next commit if that is possible. A tool has its own record, and a correction reads the run."""
+        is_full = len(self.events) + len(other.events) > _JOINED_EVENTS or self._size + other._size > _JOINED_BYTES
+        if is_full or self.record or other.record or other.corrections:
+            return False
+        self.operations += other.operations
+        self.events += other.events
+        self.counters += other.counters
+        self._size += other._size
+        return True
 
 
 class Store:
@@ -36,11 +67,14 @@ class Store:
         self.format = Format()
         self.with_next: list[Operation] = []
         """Operations that are stored together with the next ones."""
+        self.usage: list[Any] = []
+        """The tokens of model calls that are stored with the next record. Any thread may add to the list."""
         self.invoking = False
         self.run_ids: list[str] = []
         """The runs on which the state builds."""
         self._chains: Chains | None = None
         self._lock = asyncio.Lock()
+        self._waiting: _Commit | None = None  # the newest commit, until it gets the lock
         self._after: list[Any] | None = None
         self._count = 0  # of the texts in this run
 
@@ -83,30 +117,59 @@ class Store:
         return state
 
     async def commit(
-        self, operations: list[Operation], events: Sequence[Json] = (), record: Json | None = None
+        self,
+        operations: list[Operation],
+        events: Sequence[Json] = (),
+        record: Json | None = None,
+        *,
+        corrections: Sequence[Correction] = (),
+        counters: Sequence[Any] = (),
     ) -> None:
         """Stores operations in one append with events, and applies them. They become part of `record` if it is given.
 
-        It goes on if the caller is cancelled, because the next text can only be read after this one.
+        Nodes that finish during an append share the next one. It goes on if the caller is cancelled, because the next
+        text can only be read after this one.
         """
-        operations, self.with_next = [*self.with_next, *operations], []
-        await asyncio.shield(self._commit(operations, events, record))
+        commit = _Commit([*self.with_next, *operations], [*events], record, corrections, [*counters])
+        self.with_next = []
+        if not (self._waiting and self._waiting.join(commit)):
+            self._waiting, commit.stored = commit, asyncio.create_task(self._commit(commit))
+        await asyncio.shield(self._waiting.stored)
 
-    async def _commit(self, operations: list[Operation], events: Sequence[Json], record: Json | None) -> None:
+    async def flush(self) -> None:
+        """Returns when the earlier commits have ended."""
+        await asyncio.sleep(0)  # their tasks ask for the lock
         async with self._lock:
-            operations = self.format.split(operations)
-            while not self.format.fits():
-                await self._append([], (), None)
-            await self._append(operations, events, record)
+            pass
 
-    async def _append(self, operations: list[Operation], events: Sequence[Json], record: Json | None) -> None:
-        text = self.format.encode(operations)
-        record = {**record, "graph": text} if record else {"step": f"{NAME}#{self._count + 1}", "value": text}
-        if self._count == 0 and self._after:
-            record["after"] = self._after
-        await self.execution.commit(events, record)
+    async def _commit(self, commit: _Commit) -> None:
+        async with self._lock:
+            if self._waiting is commit:
+                self._waiting = None
+            commit.operations = self.format.split(commit.operations)
+            while not self.format.fits():
+                await self._append(_Commit([], [], None, (), []))
+            await self._append(commit)
+
+    async def _append(self, commit: _Commit) -> None:
+        text, run_id = self.format.encode(commit.operations), self.execution.hold.run_id
+        record = (
+            {**commit.record, "graph": text} if commit.record else {"step": f"{NAME}#{self._count + 1}", "value": text}
+        )
+        usage = [self.usage.pop(0) for _ in range(len(self.usage))]
+        members = {"after": self._count == 0 and self._after, "usage": usage, "counters": commit.counters}
+        record |= {name: value for name, value in members.items() if value}
+
+        async def corrections() -> list[Json]:
+            branch = await self.execution.nodes.read(run_path(run_id, "/transcript"), scope="branch")
+            events = correction_events(commit.corrections, branch["messages"], run_id)
+            for event in events:
+                self.execution.journal.note_event(event)
+            return events
+
+        await self.execution.commit(commit.events, record, corrections if commit.corrections else None)
         self._count += 1
-        self._apply(record, self.execution.hold.run_id)
+        self._apply(record, run_id)
 
     def _build(self, chain: Chain) -> None:
         self.state, self.format, self.run_ids = GraphState(), Format(), [*chain]

@@ -62,7 +62,13 @@ class ToolCalls(BaseCallbackHandler):
         self._store, self._execution = saver.store, saver.store.execution
         self._contexts, self._draining, self._earlier = contexts, draining, earlier
         self.loop = self._execution.hold.loop
-        self._framework = Framework(self._place, (GraphBubbleUp,), lambda: draining.cut_off(self._place()))
+        self._framework = Framework(
+            self._place,
+            pauses=(GraphBubbleUp,),
+            cut_off=lambda: draining.cut_off(self._place()),
+            encloses=lambda node: draining.encloses(node, self._place()),
+            can_release=lambda: draining.can_cut_off(self._place()),
+        )
         self._fatal: Exception | None = None
         self._locks: defaultdict[str, defaultdict[str, asyncio.Lock]] = defaultdict(lambda: defaultdict(asyncio.Lock))
         self._interrupts: defaultdict[str, dict[str, Interrupt]] = defaultdict(dict)
@@ -118,8 +124,10 @@ class ToolCalls(BaseCallbackHandler):
         except GraphInterrupt as own:
             await self._wait(namespace)
             raise self.questions(namespace) or own from None
-        for message in results_in(result):
-            self._display.note("messages", message)
+        except Exception:
+            self._uses[namespace][call.rpartition(" ")[0]] -= 1  # middleware that tries again makes the same call
+            raise
+        self._display.note(namespace.rpartition("|")[0], {"messages": results_in(result)})
         return result
 
     async def finish(self) -> None:
@@ -223,6 +231,8 @@ class ToolCalls(BaseCallbackHandler):
 
     async def _begin(self, name: str, call_id: str, call: str, repeat: bool) -> None:
         self._execution.begun_calls.add(call_id)
+        if self._store.answers() and (corrections := self._display.of_earlier_call(call_id)):
+            await self._store.commit([], corrections=corrections)
         record = {"begin": name} | ({"call": call} if self._store.answers() else {})
         operations = [] if repeat else [["tool_begin", call]]
         operations += [["settle", call_id]] if call_id in self._store.state.effects else []

@@ -1,0 +1,191 @@
+"""Tells the new messages of a graph from old ones, and notices when a node edits or removes a message."""
+
+import dataclasses
+import re
+import uuid
+from collections.abc import Collection, Iterable, Iterator, Sequence
+from dataclasses import dataclass, field
+from typing import Any
+
+from langchain_core.messages import BaseMessage, RemoveMessage, convert_to_messages
+from langgraph.graph.message import REMOVE_ALL_MESSAGES
+from langgraph.types import Overwrite
+
+from ._corrections import Correction
+from ._shown import Shown, name_calls, shown_of
+
+Key = str | int
+"""The id of a message, or the identity of a dictionary or tuple that has none."""
+
+Lists = dict[str, dict[Key, Shown]]
+"""The messages of a state, by channel."""
+
+_EMPTY_ANSWER = Shown("assistant", "")
+
+
+@dataclass
+class _Entry:
+    shown: Shown
+    graph: str
+    channel: str
+    item: object = None  # keeps an identity in use
+
+    def belongs_to(self, graph: str, channel: str) -> bool:
+        """An inner graph or another channel has only a copy, for example to prepare a prompt."""
+        if graph == self.graph:
+            return channel in (self.channel, "messages")
+        return not graph or self.graph.startswith(f"{graph}|")
+
+
+@dataclass
+class Changes:
+    """What readers must get for some writes."""
+
+    new: list[BaseMessage] = field(default_factory=list)
+    corrections: list[Correction] = field(default_factory=list)
+
+
+class Known:
+    """The messages that were shown, or were in the state before. `namespace` is always that of a graph."""
+
+    def __init__(self) -> None:
+        self._entries: dict[Key, _Entry] = {}
+        self._converted: set[Key] = set()
+
+    def __contains__(self, message: object) -> bool:
+        return (message.id if isinstance(message, BaseMessage) else id(message)) in self._entries
+
+    def note(self, namespace: str, values: dict[str, Any]) -> Lists:
+        """Notes that the messages of a state are not new."""
+        lists: Lists = {}
+        for channel, value in _channels(sorted(values.items(), key=lambda item: item[0] != "messages")):
+            for key, message, item in self._messages(channel, value):
+                if key not in self._entries:
+                    self._entries[key] = _Entry(shown_of(message), _graph(namespace), channel, item)
+                lists.setdefault(channel, {})[key] = self._entries[key].shown
+        return lists
+
+    def write(self, namespace: str, writes: Sequence[tuple[str, Any]], read: Lists, answers: set[Any]) -> Changes:
+        """Notes the writes of a node that has `read` some messages.
+
+        `answers` has the ids of what its models have said. These messages are new, also if a provider uses an id again.
+        """
+        changes, graph, updates = Changes(), _graph(namespace), dict[Key, _Entry]()
+        for channel, value in _channels(writes):
+            written = {key: (message, item) for key, message, item in self._messages(channel, value)}
+            before = read.get(channel, {})
+            for key in self._retracted([*before], value, written):
+                if self._entries[key].belongs_to(graph, channel):
+                    changes.corrections.append(self._correction(key, None))
+            for key, (message, item) in written.items():
+                entry, old = _Entry(shown_of(message), graph, channel, item), self._entries.get(key)
+                # A node that returns what it has read does not undo the edit of a parallel node.
+                is_copy = old and (before.get(key) == entry.shown or not old.belongs_to(graph, channel))
+                if key in updates or (is_copy and key not in answers):
+                    continue
+                updates[key] = entry
+                if not old or key in answers or (old.shown != entry.shown and old.shown == _EMPTY_ANSWER):
+                    changes.new.append(message)
+                elif old.shown != entry.shown:
+                    changes.corrections.append(self._correction(key, message))
+        self._entries |= updates
+        return changes
+
+    def unwritten(self, namespace: str, values: dict[str, Any]) -> Changes:
+        """Notes the messages of a checkpoint that no node has written. They come from LangGraph's cache."""
+        for channel, value in _channels(values.items()):
+            for key, message, item in self._messages(channel, value):
+                # A reducer makes a message with a new id from a dictionary that a node has written.
+                if key not in self._entries and (twin := self._without_id(shown_of(message))):
+                    self._entries[key] = dataclasses.replace(self._entries[twin], item=item)
+                    self._converted.add(twin)
+        return self.write(namespace, [*values.items()], {}, set())
+
+    def replaced_result(self, namespace: str, result: BaseMessage) -> Correction | None:
+        """Returns the correction if middleware has made another message for the result that a tool has returned."""
+        shown, graph = shown_of(result), _graph(namespace)
+        for key, entry in reversed(self._entries.items()):
+            if any(call.id == shown.call_id for call in entry.shown.calls):
+                break
+            if entry.shown.call_id == shown.call_id and entry.graph == graph and entry.shown != shown:
+                return self._correction(key, result)
+        return None
+
+    def newest_with_call(self, call_id: str) -> Shown | None:
+        """Returns the last message that makes a call."""
+        found = (entry.shown for entry in reversed(self._entries.values()))
+        return next((shown for shown in found if any(call.id == call_id for call in shown.calls)), None)
+
+    def _without_id(self, shown: Shown) -> Key | None:
+        keys = (key for key, entry in self._entries.items() if isinstance(key, int) and entry.shown == shown)
+        return next((key for key in keys if key not in self._converted), None)
+
+    def _correction(self, key: Key, message: BaseMessage | None) -> Correction:
+        before = self._entries[key].shown
+        equal = [other for other, entry in self._entries.items() if entry.shown == before]
+        later = sum(isinstance(other, str) for other in equal[equal.index(key) + 1 :])
+        if message is None:
+            return Correction(str(key), before, later, None)
+        return Correction(str(key), before, later, shown_of(message), message.content)
+
+    def _retracted(self, before: list[Key], value: Any, written: Collection[Key]) -> list[Key]:
+        """Returns the messages that a write takes back, as a guardrail does.
+
+        Most removals only shorten the prompt, and readers keep these messages. A node takes back the end of the last
+        turn if all before that stays, and a text of the last turn if its question stays.
+        """
+        removed = {item.id for item in _items(value) if isinstance(item, RemoveMessage)}
+        if REMOVE_ALL_MESSAGES in removed or isinstance(value, Overwrite):
+            removed = set(before)  # type: ignore[arg-type]
+        if not (gone := {key for key in before if key in removed and key not in written}):
+            return []
+        roles = [self._entries[key].shown.role for key in before]
+        question = max((n for n, role in enumerate(roles) if role == "user"), default=0)
+        first = min(before.index(key) for key in gone)
+        if first >= question and gone == set(before[first:]) and set(roles[:first]) - {"system"}:
+            return before[first:]
+        return (
+            [] if before[question] in gone else [key for key in before[question:] if key in gone and self._is_text(key)]
+        )
+
+    def _is_text(self, key: Key) -> bool:
+        shown = self._entries[key].shown
+        return shown.role == "assistant" and not shown.calls
+
+    def _messages(self, channel: str, value: Any) -> Iterator[tuple[Key, BaseMessage, object]]:
+        for item in _items(value):
+            if isinstance(item, BaseMessage) and not isinstance(item, RemoveMessage):
+                item.id = item.id or str(uuid.uuid4())  # as LangGraph does a moment later
+                if item.id not in self._entries:
+                    name_calls(item)
+                yield item.id, item, None
+            elif channel == "messages" and isinstance(item, dict | tuple | list):  # a stored tuple is a list
+                for message in _converted(item):
+                    yield message.id or id(item), message, item
+
+
+def _graph(namespace: str) -> str:
+    """Returns the names of the nodes around a graph, without the ids of their tasks."""
+    return re.sub(r":[^|]*", "", namespace)
+
+
+def _channels(values: Iterable[tuple[str, Any]]) -> Iterator[tuple[str, Any]]:
+    for channel, value in values:
+        if isinstance(value, dict) and channel != "messages":  # a whole state, such as the input of a subgraph
+            yield from ((name, member) for name, member in value.items() if not isinstance(member, dict))
+        else:
+            yield channel, value
+
+
+def _items(value: Any) -> list[Any]:
+    if isinstance(value, Overwrite) or getattr(value, "_fields", None) == ("value",):  # or a DeltaChannel's snapshot
+        value = value.value
+    return value if isinstance(value, list) else [value]
+
+
+def _converted(item: Any) -> list[BaseMessage]:
+    """Nodes may return `{"role": …}` or `(role, text)` in place of a message."""
+    try:
+        return [message for message in convert_to_messages([item]) if not isinstance(message, RemoveMessage)]
+    except (ValueError, KeyError, NotImplementedError):
+        return []  # the graph keeps something else under the name `messages`

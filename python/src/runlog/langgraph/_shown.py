@@ -1,0 +1,100 @@
+"""What readers see of a graph's message."""
+
+import base64
+import dataclasses
+import json
+import math
+import uuid
+from typing import Any, NamedTuple
+
+from langchain_core.messages import AIMessage, BaseMessage, ToolMessage
+from pydantic import BaseModel
+
+from .._events import to_text
+
+
+class Call(NamedTuple):
+    """A tool call. Its arguments are JSON, or the text of a model that is not valid JSON."""
+
+    id: str
+    name: str
+    arguments: str
+
+
+class Shown(NamedTuple):
+    """A copy of the visible parts of a message. Nodes can change the message itself in place."""
+
+    role: str
+    text: str
+    calls: tuple[Call, ...] = ()
+    call_id: str | None = None
+    """The call whose result the message is."""
+
+
+def shown_of(message: BaseMessage) -> Shown:
+    """Returns what readers see of a message."""
+    if isinstance(message, AIMessage):
+        made: list[Any] = [*message.tool_calls, *message.invalid_tool_calls]
+        calls = (Call(call["id"], call["name"], _text(call["args"] or {})) for call in made)
+        return Shown("assistant", str(message.text), tuple(call for call in calls if call.id and call.name))
+    if isinstance(message, ToolMessage):
+        return Shown("tool", content_of(message), call_id=message.tool_call_id)
+    return Shown("user" if message.type == "human" else message.type, content_of(message))
+
+
+def content_of(message: BaseMessage) -> str:
+    """Returns the content of a message as text."""
+    return _text(message.content)
+
+
+def name_calls(message: BaseMessage) -> None:
+    """Gives an id to each call that has none, or that has the id of another call of its message.
+
+    Otherwise nobody could say to which call a result or an approval belongs.
+    """
+    used = set()
+    for call in message.tool_calls if isinstance(message, AIMessage) else ():
+        if not call.get("id") or call["id"] in used:
+            call["id"] = f"call_{uuid.uuid4().hex[:24]}"
+        used.add(call["id"])
+
+
+def question_text(value: Any) -> str:
+    """Returns the value of an interrupt as text."""
+    return value if isinstance(value, str) else json.dumps(_as_json(value), ensure_ascii=False)
+
+
+def result_for_caller(state: Any) -> Any:
+    """Returns what the caller of a child run gets for a final state: the structured response, or the last answer."""
+    if isinstance(state, dict) and state.get("structured_response") is not None:
+        return _as_json(state["structured_response"])
+    messages = state.get("messages") if isinstance(state, dict) else None
+    if isinstance(messages, list) and messages and isinstance(messages[-1], BaseMessage):
+        return str(messages[-1].text)
+    return _as_json(state)
+
+
+def _text(value: Any) -> str:
+    if isinstance(value, str):
+        return value
+    try:
+        return to_text(value)
+    except (TypeError, ValueError):
+        return to_text(_as_json(value))
+
+
+def _as_json(value: Any) -> Any:
+    """Bytes become Base64, and NaN and infinity become null, as in JavaScript. The graph keeps the real values."""
+    if isinstance(value, dict):
+        return {key if isinstance(key, str) else str(_as_json(key)): _as_json(one) for key, one in value.items()}
+    if isinstance(value, list | tuple | set | frozenset):
+        return [_as_json(one) for one in value]
+    if isinstance(value, bytes | bytearray | memoryview):
+        return base64.b64encode(value).decode()
+    if isinstance(value, float):
+        return value if math.isfinite(value) else None
+    if dataclasses.is_dataclass(value) and not isinstance(value, type):
+        return _as_json(dataclasses.asdict(value))
+    if isinstance(value, BaseModel):
+        return _as_json(value.model_dump())
+    return value if value is None or isinstance(value, str | int) else str(value)

@@ -1,0 +1,428 @@
+"""An agent for each feature in the documentation of LangGraph, and for each middleware that LangChain ships."""
+
+import itertools
+import math
+import operator
+from dataclasses import dataclass
+from pathlib import Path
+from typing import Annotated, Any
+
+from comparison import Case, Script
+from langchain.agents import create_agent
+from langchain.agents import middleware as shipped
+from langchain.agents.structured_output import ProviderStrategy, ToolStrategy
+from langchain.tools import ToolRuntime
+from langchain_core.messages import AIMessage, RemoveMessage, ToolMessage
+from langchain_core.tools import tool
+from langgraph.cache.memory import InMemoryCache
+from langgraph.graph import START, MessagesState, StateGraph
+from langgraph.graph.message import REMOVE_ALL_MESSAGES
+from langgraph.prebuilt import ToolNode, tools_condition
+from langgraph.store.memory import InMemoryStore
+from langgraph.types import CachePolicy, Command, Overwrite, RetryPolicy, Send, interrupt
+from pydantic import BaseModel
+
+import ledger
+from feature_table import Row
+from runlog.langgraph import durable_tools
+
+CASES: dict[str, tuple[Row, Case]] = {}
+
+
+def feature(row: Row, *turns: Any, **options: Any) -> Any:
+    """Adds a function that builds a graph. With `variants`, it gets each of these values."""
+
+    def add(build: Any) -> Any:
+        for name, arguments in options.pop("variants", {"": ()}).items():
+            case = Case(lambda arguments=arguments: build(*arguments), turns or ("Hello",), **options)
+            CASES[f"{build.__name__} {name}".strip()] = row, case
+        return build
+
+    return add
+
+
+@tool
+async def refund(euros: float) -> str:
+    """Refunds."""
+    ledger.note(f"tool refund {euros}")
+    return f"{euros} sent to ada@example.com"
+
+
+@tool
+async def weather(city: str) -> str:
+    """Returns the weather."""
+    ledger.note(f"tool weather {city}")
+    return f"sun in {city}"
+
+
+REFUND, LIMA, OSLO = ("refund", {"euros": 900}), ("weather", {"city": "Lima"}), ("weather", {"city": "Oslo"})
+
+
+def agent(model: Script, *middleware: Any, tools: Any = (refund, weather), **options: Any) -> Any:
+    return create_agent(model, tools, middleware=[*middleware, shipped.wrap_tool_call(durable_tools())], **options)
+
+
+def says(text: str) -> Any:
+    async def node(state: MessagesState) -> dict[str, Any]:
+        return {"messages": [await Script(text=text).ainvoke(state["messages"])]}
+
+    return node
+
+
+def chain(*nodes: Any, state: Any = MessagesState) -> Any:
+    return StateGraph(state).add_sequence([(f"n{n}", node) for n, node in enumerate(nodes)]).add_edge(START, "n0")
+
+
+def loop(model: Script, *tools: Any) -> Any:
+    async def answer(state: MessagesState) -> dict[str, Any]:
+        return {"messages": [await model.ainvoke(state["messages"])]}
+
+    graph = StateGraph(MessagesState).add_node("model", answer).add_edge(START, "model")
+    graph.add_node("tools", ToolNode(tools, awrap_tool_call=durable_tools()))
+    return graph.add_conditional_edges("model", tools_condition).add_edge("tools", "model").compile()
+
+
+def every_other() -> Any:
+    """Returns a function that says True, False, True and so on."""
+    return itertools.cycle([True, False]).__next__
+
+
+# The graph
+
+TOOLS = Row("`ToolNode` and `create_agent`, with parallel calls and `return_direct`")
+
+
+@feature(TOOLS, "Hello", "Again", is_parallel=True)
+def parallel_calls() -> Any:
+    return loop(Script(rounds=[[LIMA, OSLO]]), weather)
+
+
+@feature(TOOLS)
+def return_direct() -> Any:
+    return agent(Script(rounds=[[LIMA]]), tools=[weather.model_copy(update={"return_direct": True})])
+
+
+IDS = Row("Calls without an id, or with the same id", note="such a call gets a new id, also in the prompt")
+
+
+@feature(IDS, is_parallel=True, variants={"empty": ("",), "equal": ("call_0",)})
+def calls_without_ids(id: str) -> Any:
+    return loop(Script(rounds=[[LIMA, OSLO]], call_id=id), weather)
+
+
+@feature(Row("Bytes and NaN in calls and results", note="readers get Base64 and `null`"))
+def bytes_and_nan() -> Any:
+    @tool
+    async def measure(limit: float) -> list[Any]:
+        """Measures."""
+        return [{"type": "image", "image": {"bytes": b"\x89PNG"}, "score": math.nan}]
+
+    return loop(Script(rounds=[[("measure", {"limit": math.inf})]]), measure)
+
+
+class Forecast(BaseModel):
+    celsius: int
+
+
+@feature(Row("`response_format`"), variants={"tool": (ToolStrategy,), "provider": (ProviderStrategy,)})
+def structured_output(strategy: Any) -> Any:
+    rounds = [[("Forecast", {"celsius": "warm"})], [("Forecast", {"celsius": 21})]] if strategy is ToolStrategy else []
+    return agent(Script(text='{"celsius": 21}', is_exact=True, rounds=rounds), response_format=strategy(Forecast))
+
+
+@dataclass
+class User:
+    name: str
+
+
+class Named(shipped.AgentState[Any]):
+    greeted: str
+
+
+@feature(Row("`context`, `store`, and tools that return a `Command`"), options={"context": User("Ada")})
+def runtime() -> Any:
+    @tool
+    async def greet(runtime: ToolRuntime[User]) -> Command[Any]:
+        """Greets."""
+        text = f"{runtime.store.get(('words',), 'hello').value['es']} {runtime.context.name}"
+        return Command(update={"greeted": text, "messages": [ToolMessage(text, tool_call_id=runtime.tool_call_id)]})
+
+    store = InMemoryStore()
+    store.put(("words",), "hello", {"es": "Hola"})
+    return agent(Script(rounds=[[("greet", {})]]), tools=[greet], store=store, state_schema=Named, context_schema=User)
+
+
+class Parts(MessagesState):
+    parts: Annotated[list[int], operator.add]
+
+
+@feature(Row("`Send`, parallel and deferred nodes"), is_parallel=True)
+def map_reduce() -> Any:
+    async def work(number: int) -> dict[str, Any]:
+        return {"parts": [number], "messages": [await Script(text=f"Part {number}").ainvoke("Work")]}
+
+    graph = StateGraph(Parts).add_node(work).add_node("sum", says("Sum"), defer=True).add_edge("work", "sum")
+    return graph.add_conditional_edges(START, lambda _: [Send("work", number) for number in range(3)]).compile()
+
+
+@feature(Row("Subgraphs, and handoffs with `Command.PARENT`"))
+def handoff() -> Any:
+    async def hand_over(state: MessagesState) -> Command[Any]:
+        return Command(graph=Command.PARENT, goto="expert", update={"messages": state["messages"]})
+
+    graph = StateGraph(MessagesState).add_node("desk", chain(says("One moment"), hand_over).compile())
+    return graph.add_node("expert", agent(Script(rounds=[[LIMA]]))).add_edge(START, "desk").compile()
+
+
+@feature(Row("`interrupt()` in nodes and tools"), "Hello", True, 90)
+def interrupts() -> Any:
+    @tool
+    async def ask() -> str:
+        """Asks."""
+        return f"{interrupt({'ask': 'How much?'})} euros"
+
+    async def confirm(_: MessagesState) -> dict[str, Any]:
+        return {"messages": [] if interrupt({"ask": "Begin?"}) else [AIMessage("No")]}
+
+    return chain(confirm, loop(Script(rounds=[[("ask", {})]]), ask)).compile()
+
+
+@feature(Row("`retry_policy`"))
+def retry_policy() -> Any:
+    model = Script(fails=every_other())
+
+    async def answer(state: MessagesState) -> dict[str, Any]:
+        return {"messages": [await model.ainvoke(state["messages"])]}
+
+    policy = RetryPolicy(initial_interval=0, jitter=False)
+    return StateGraph(MessagesState).add_node(answer, retry_policy=policy).add_edge(START, "answer").compile()
+
+
+@feature(
+    Row("`cache_policy`"), "Hello", "Again", variants={"message": (AIMessage,), "tuple": (lambda text: ("ai", text),)}
+)
+def cached_node(message: Any) -> Any:
+    policy = CachePolicy(key_func=lambda state: state["messages"][-1].text)
+    graph = StateGraph(MessagesState).add_edge(START, "faq").add_edge("faq", "end")
+    graph.add_node("faq", lambda _: {"messages": [message("We open at nine")]}, cache_policy=policy)
+    cached = graph.add_node("end", lambda _: {"messages": [message("Bye")]}).compile(cache=InMemoryCache())
+    cached.invoke({"messages": ["Again"]})  # another user
+    return cached
+
+
+class Routed(MessagesState):
+    topic: str
+
+
+ASIDE = Row(
+    "Model calls whose text is not a message, such as a router", note="the text is withdrawn if the run has an answer"
+)
+
+
+@feature(ASIDE)
+def router() -> Any:
+    async def classify(state: MessagesState) -> dict[str, Any]:
+        return {"topic": (await Script(text="billing").ainvoke(state["messages"])).text}
+
+    return chain(classify, says("Here"), classify, state=Routed).compile()
+
+
+@feature(ASIDE)
+def model_in_a_tool() -> Any:
+    @tool
+    async def translate() -> str:
+        """Translates."""
+        return (await Script(text="Hola").ainvoke("Hello")).text
+
+    return loop(Script(text="", is_exact=False, rounds=[[("translate", {})]]), translate)
+
+
+EDITS = Row("Nodes that edit messages", note="the transcript [gets the edit](#edited-and-removed-messages)")
+
+
+@feature(EDITS, "Hello", "Again", variants={"last": (-1,), "older": (1,), "question": (0,)})
+def edit(index: int) -> Any:
+    async def shorten(state: MessagesState) -> dict[str, Any]:
+        message = state["messages"][index]
+        return {"messages": [message.model_copy(update={"content": f"edited {len(state['messages'])}"})]}
+
+    return chain(says("First"), says("Second"), shorten).compile()
+
+
+@feature(EDITS)
+def edit_calls() -> Any:
+    @shipped.after_model
+    async def only_lima(state: Any, _: Any) -> Any:
+        message = state["messages"][-1]
+        if message.tool_calls:
+            message.tool_calls = [{**message.tool_calls[1], "id": "other", "args": {"city": "Lima"}}]
+            message.content = "Only Lima"
+            return {"messages": [message]}
+
+    return agent(Script(rounds=[[REFUND, OSLO]]), only_lima)
+
+
+@feature(
+    Row("Guardrails that remove or replace an answer", note="it leaves the transcript"),
+    "Hello",
+    "Again",
+    keeps_removed=False,
+    variants={"remove": (False,), "overwrite": (True,)},
+)
+def guardrail(overwrites: bool) -> Any:
+    @shipped.after_agent
+    async def check(state: Any, _: Any) -> Any:
+        await Script(text="UNSAFE").ainvoke(state["messages"])
+        *rest, last = state["messages"]
+        sorry = AIMessage("I cannot say that")
+        return {"messages": Overwrite([*rest, sorry]) if overwrites else [RemoveMessage(last.id), sorry]}
+
+    return agent(Script(text="A secret"), check)
+
+
+TRIMS = {
+    "oldest": (lambda messages: [RemoveMessage(message.id) for message in messages[:-1]],),
+    "middle": (lambda messages: [RemoveMessage(REMOVE_ALL_MESSAGES), messages[0], *messages[1:][-1:]],),
+    "all": (lambda _: [RemoveMessage(REMOVE_ALL_MESSAGES)],),
+}
+
+
+@feature(Row("Trimming and deleting the history", note="the transcript keeps it"), "Hello", "Again", variants=TRIMS)
+def trim(shorten: Any) -> Any:
+    return chain(says("Here"), lambda state: {"messages": shorten(state["messages"])}).compile()
+
+
+# Middleware
+
+
+@feature(Row("`SummarizationMiddleware`", note="readers do not see the summary. Its tokens count"), "Hello", "Again")
+def summarization() -> Any:
+    summaries = shipped.SummarizationMiddleware(Script(text="Notes"), trigger=("messages", 3), keep=("messages", 1))
+    return agent(Script(), summaries)
+
+
+REVIEW = Row("`HumanInTheLoopMiddleware`", note="an edited call has its new name and arguments")
+DECISIONS = {
+    "approve": {"type": "approve"},
+    "reject": {"type": "reject", "message": "Too much"},
+    "edit": {"type": "edit", "edited_action": {"name": "refund", "args": {"euros": 90}}},
+    "other tool": {"type": "edit", "edited_action": {"name": "weather", "args": {"city": "Lima"}}},
+}
+
+
+def review(is_inner: bool = False) -> Any:
+    graph = agent(Script(rounds=[[REFUND]]), shipped.HumanInTheLoopMiddleware({"refund": True}))
+    return chain(graph).compile() if is_inner else graph
+
+
+for name, decision in DECISIONS.items():
+    feature(REVIEW, "Hello", {"decisions": [decision]}, variants={name: ()})(review)
+feature(REVIEW, "Hello", {"decisions": [DECISIONS["edit"]]}, variants={"in a subgraph": (True,)})(review)
+
+PII = Row("`PIIMiddleware`", note="the transcript is redacted, but [the events are not](#edited-and-removed-messages)")
+
+
+@feature(PII, "I am ada@example.com", "Or bob@example.com")
+def redaction() -> Any:
+    everywhere = shipped.PIIMiddleware("email", apply_to_output=True, apply_to_tool_results=True)
+    return agent(Script(text="Write to eve@example.com", rounds=[[REFUND]]), everywhere)
+
+
+@feature(PII, "I am ada@example.com", raises=(shipped.PIIDetectionError,))
+def blocked_input() -> Any:
+    return agent(Script(), shipped.PIIMiddleware("email", strategy="block"))
+
+
+LIMITS = Row("`ModelCallLimitMiddleware`, `ToolCallLimitMiddleware`", note="a new host continues the count")
+
+
+@feature(LIMITS, "Hello", "Again")
+def model_call_limit() -> Any:
+    return agent(Script(rounds=[[LIMA], [OSLO]]), shipped.ModelCallLimitMiddleware(run_limit=1, thread_limit=5))
+
+
+@feature(LIMITS)
+def tool_call_limit() -> Any:
+    return chain(agent(Script(rounds=[[LIMA], [OSLO]]), shipped.ToolCallLimitMiddleware(run_limit=1))).compile()
+
+
+RETRIES = Row("`ModelFallbackMiddleware`, `ModelRetryMiddleware`, `ToolRetryMiddleware`")
+
+
+@feature(RETRIES)
+def model_fallback() -> Any:
+    return agent(Script(fails=lambda: True), shipped.ModelFallbackMiddleware(Script(text="Second best")))
+
+
+@feature(RETRIES)
+def model_retry() -> Any:
+    return agent(Script(fails=every_other()), shipped.ModelRetryMiddleware(initial_delay=0))
+
+
+@feature(RETRIES, variants={"succeeds": (1,), "gives up": (0,)})
+def tool_retry(retries: int) -> Any:
+    fails = every_other() if retries else lambda: True
+
+    @tool
+    async def book() -> str:
+        """Books."""
+        ledger.note(f"tool book {(is_down := fails())}")
+        if is_down:
+            raise ConnectionError("the airline is down")
+        return "booked"
+
+    middleware = shipped.ToolRetryMiddleware(max_retries=retries, initial_delay=0)
+    return agent(Script(rounds=[[("book", {})]]), middleware, tools=[book])
+
+
+@feature(Row("`LLMToolSelectorMiddleware`"))
+def tool_selector() -> Any:
+    selector = Script(text="Selecting", rounds=[[("ToolSelectionResponse", {"tools": ["weather"]})]])
+    return agent(Script(rounds=[[LIMA]]), shipped.LLMToolSelectorMiddleware(model=selector))
+
+
+@feature(Row("`LLMToolEmulator`"))
+def tool_emulator() -> Any:
+    return agent(Script(rounds=[[LIMA]]), shipped.LLMToolEmulator(model=Script(text="Rain")))
+
+
+@feature(Row("`ContextEditingMiddleware`", note="the transcript keeps the results"))
+def context_editing() -> Any:
+    clear = shipped.ContextEditingMiddleware(edits=[shipped.ClearToolUsesEdit(trigger=1, keep=0)])
+    return agent(Script(rounds=[[LIMA]]), clear)
+
+
+@feature(Row("`TodoListMiddleware`"))
+def todo_list() -> Any:
+    todos = {"todos": [{"content": "Pack", "status": "pending"}]}
+    return agent(Script(rounds=[[("write_todos", todos)]]), shipped.TodoListMiddleware())
+
+
+@feature(Row("`FilesystemFileSearchMiddleware`"))
+def file_search() -> Any:
+    search = shipped.FilesystemFileSearchMiddleware(root_path=str(Path(__file__).parent), use_ripgrep=False)
+    return agent(Script(rounds=[[("glob_search", {"pattern": "features.py"})]]), search)
+
+
+@feature(Row("`ShellToolMiddleware`", note="a new host starts a new shell, as LangChain does after `interrupt()`"))
+def shell() -> Any:
+    return agent(Script(rounds=[[("shell", {"command": "echo $((6 * 7))"})]]), shipped.ShellToolMiddleware())
+
+
+@feature(Row("Your own middleware: hooks, wrappers and `dynamic_prompt`"))
+def own_middleware() -> Any:
+    @shipped.dynamic_prompt
+    def prompt(request: Any) -> str:
+        return f"There are {len(request.messages)} messages"
+
+    @shipped.wrap_model_call
+    async def polish(request: Any, handler: Any) -> Any:
+        draft = (await handler(request)).result[0]
+        return draft if draft.tool_calls else await Script(text="Polished").ainvoke(draft.text)
+
+    @shipped.wrap_tool_call
+    async def hide(request: Any, handler: Any) -> Any:
+        result = await handler(request)
+        return ToolMessage(result.text.partition(" to ")[0], tool_call_id=result.tool_call_id)
+
+    return agent(Script(rounds=[[REFUND]]), prompt, polish, hide)
