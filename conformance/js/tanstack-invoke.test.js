@@ -6,7 +6,7 @@ import { once } from "node:events";
 import { after, before, describe, it } from "node:test";
 import { StreamProcessor, chat, toolDefinition } from "@tanstack/ai";
 import { runlog } from "@runlog/client";
-import { invoke, tailChunks } from "@runlog/client/tanstack";
+import { invoke, runlogPersistence, tailChunks } from "@runlog/client/tanstack";
 import { kill, startCluster, until } from "../../js/tests/stage.js";
 import { scripted, toolOf } from "./tanstack-agent.js";
 
@@ -260,4 +260,28 @@ describe("invoke", { concurrency: 4 }, () => {
       assert.match(String(error), message);
     }
   });
+});
+
+it("a message that a tool takes shows once in TanStack's client, and a stopped run keeps its answer in the store", async (t) => {
+  const threadId = randomUUID();
+  const host = runlog(cluster.urls);
+  t.after(() => host.close());
+  const { runId } = await log.ask(question("One"), { threadId });
+  await log.ask(question("Two"), { threadId, onBusy: "enqueue" });
+  const image = { type: "image", source: { type: "data", value: "AQL/", mimeType: "image/png" } }; // such a message has no text events
+  await log.ask({ messages: [{ id: "three", role: "user", content: [{ type: "text", text: "Three" }, image] }] }, { threadId, onBusy: "enqueue" });
+  void host.serve(async (run) => {
+    await run.step("model", (step) => (step.text("a"), step.toolCall("c", "listen", {})));
+    await run.tool("c", async (step) => (await step.inbox("reply")).length);
+    await run.step("model", (step) => step.text("b"));
+    await run.inbox("more", { waitMs: Infinity });
+  }, { prefix: threadId });
+  await until("the answer", async () => (await log.run(runId))?.wait?.for === "message");
+  await log.cancel(runId);
+  const page = new StreamProcessor();
+  for await (const chunk of tailChunks(log, runId)) page.processChunk(/** @type {any} */ (chunk));
+  const shown = page.getMessages().map(({ role, parts }) => [role, ...parts.map((part) => (part.type === "text" ? part.content : part.type))].join());
+  assert.deepEqual(shown, ["user,One", "assistant,a,tool-call,tool-result", "user,Two", "user,Three,image", "assistant,b"]);
+  assert.deepEqual((await log.history(threadId)).messages.map(({ role }) => role), ["user", "assistant", "tool", "user", "user", "assistant"]);
+  assert.deepEqual((await runlogPersistence(cluster.urls).stores.messages.loadThread(threadId)).map(({ content }) => content), ["a", "2", "b"]);
 });

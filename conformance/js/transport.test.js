@@ -522,6 +522,178 @@ describe("a message during an answer", () => {
   });
 });
 
+describe("a message that the agent takes", () => {
+  /** @param {string} id @param {number} length */
+  const queued = (id, length) => until(`${length} queued messages`, async () => (await log.thread(id)).queued?.length === length);
+
+  /** @param {string} id @param {Array<ReturnType<typeof tab>>} tabs */
+  async function showLog(id, tabs) {
+    const logged = toUIMessages(await log.history(id));
+    for (const chat of tabs) await until("the messages of the log", () => isDeepStrictEqual(plain(chat.messages), logged) && chat.status === "ready" && chat.queue.length === 0);
+  }
+
+  /**
+   * working returns a tab whose agent waits in a tool.
+   * @param {string} id
+   * @param {Parameters<typeof inTurn>} answers the later ones
+   * @param {Parameters<typeof tab>[1]} [options]
+   */
+  async function working(id, answers, options) {
+    const rest = gate();
+    const model = inTurn([...text("a"), call("look")], ...answers);
+    const settings = { model, steer: true, tools: { look: tool({ inputSchema, execute: rest }), pay: tool({ inputSchema, needsApproval: true, execute: () => "paid" }) } };
+    const host = serve(id, settings);
+    const chat = tab(id, options);
+    const sent = chat.sendMessage({ text: "One" });
+    await shows(chat, "One|a,input-available", "streaming");
+    /** @param {Chat} sender @param {string[]} texts they are taken together */
+    async function steer(sender, ...texts) {
+      const answered = Promise.all(texts.map((text) => sender.sendMessage({ text })));
+      await queued(id, texts.length);
+      rest.open();
+      return { answered: Promise.all([sent, answered]) };
+    }
+    return { chat, model, steer, host, settings };
+  }
+
+  it("shows once at its place, in all tabs, after a reload and a takeover, and in the next prompt", async () => {
+    const ends = gate();
+    const { chat, model, steer, host, settings } = await working("taken", [text("half", gate()), text("b", ends), text("c")], { sendAutomaticallyWhen: lastAssistantMessageIsCompleteWithToolCalls });
+    const other = tab("taken", { sendAutomaticallyWhen: lastAssistantMessageIsCompleteWithToolCalls });
+    const { answered } = await steer(chat, "Two", "Three");
+    for (const watched of [chat, other]) await shows(watched, "One|a,output-available|Two|Three|half", "streaming");
+    const tabs = [chat, other, tab("taken")];
+    await host.close();
+    serve("taken", settings);
+    for (const watched of tabs) await shows(watched, "One|a,output-available|Two|Three|b", "streaming");
+    ends.open();
+    await answered;
+    assert.match(chat.lastMessage.parts.at(-1).text, /^b \w{8}$/);
+    await showLog("taken", [...tabs, tab("taken")]);
+    await other.sendMessage({ text: "Four" });
+    for (const watched of tabs) await shows(watched, "One|a,output-available|Two|Three|b|Four|c");
+    assert.deepEqual([heard(model), await runsOf("taken")], ["One,a,,Two,Three,b,Four", Array(4).fill("completed")]);
+  });
+
+  it("can come from another tab, again and again, and before the first answer", async () => {
+    const id = "often";
+    const tabs = [tab(id), tab(id)];
+    const words = ["Three", "Four", "Five"];
+    const model = scripted(() => (words.length > 0 ? [...text(`to${words.length}`), call("look")] : text("done")));
+    for (const [i, chat] of tabs.entries()) {
+      void chat.sendMessage({ text: i === 0 ? "One" : "Two" });
+      await until("the run", async () => (await runsOf(id)).length > i);
+    }
+    const execute = () => (void tabs[words.length % 2].sendMessage({ text: String(words.shift()) }), queued(id, 1));
+    serve(id, { model, steer: true, tools: { look: tool({ inputSchema, execute }) } });
+    for (const chat of tabs) await shows(chat, "One|Two|to3,output-available|Three|to2,output-available|Four|to1,output-available|Five|done");
+    await showLog(id, [...tabs, tab(id)]);
+  });
+
+  it("begins a new answer in a chat that is not watched, if that chat has sent it", async () => {
+    const { chat, steer } = await working("own-take", [text("b")], { watched: false });
+    await (await steer(chat, "Two", "Three")).answered;
+    assert.deepEqual([chat.status, plain(chat.messages)], ["ready", toUIMessages(await log.history("own-take"))]);
+  });
+
+  it("leaves the rest of the answer to a chat that is not watched, whoever has sent it", async () => {
+    const { chat, steer } = await working("foreign", [text("b")], { watched: false });
+    const other = tab("foreign", { watched: false });
+    await (await steer(other, "Two")).answered;
+    assert.deepEqual([shown(chat), shown(other)], ["One|a,output-available,b", "Two|b"]);
+  });
+
+  it("is resumed by a page that has loaded the history itself", async () => {
+    const ends = gate();
+    const { chat, steer } = await working("resumed", [text("b", ends)]);
+    await steer(chat, "Two");
+    await shows(chat, "One|a,output-available|Two|b", "streaming");
+    const reloaded = tab("resumed", { watched: false, messages: toUIMessages(await log.history("resumed")) });
+    void reloaded.resumeStream();
+    await shows(reloaded, "One|a,output-available|Two|b", "streaming");
+    ends.open();
+    await shows(chat, "One|a,output-available|Two|b");
+    await showLog("resumed", [chat, reloaded]);
+  });
+
+  it("stays if the run fails, and gets another answer with regenerate and edit", async () => {
+    const { chat, model, steer } = await working("taken-fails", [new Error("no credit"), text("b"), text("c"), text("d")]);
+    await (await steer(chat, "Two")).answered;
+    for (const watched of [chat, tab("taken-fails")]) await shows(watched, "One|a,output-available|Two", "error");
+    for (const [act, prompt, page] of /** @type {Array<[() => Promise<void>, string, string]>} */ ([
+      [() => chat.regenerate(), "Two", "Two|b"],
+      [() => chat.regenerate(), "Two", "Two|c"],
+      [() => chat.sendMessage({ text: "Edited", messageId: chat.messages[2].id }), "Edited", "Edited|d"],
+    ])) {
+      await act();
+      assert.equal(heard(model), `One,a,,${prompt}`);
+      for (const watched of [chat, tab("taken-fails")]) await shows(watched, `One|a,output-available|${page}`);
+    }
+  });
+
+  it("is stopped with the run that has taken it", async () => {
+    const { chat, model, steer } = await working("taken-stop", [text("b", gate()), text("c")]);
+    await steer(chat, "Two");
+    await shows(chat, "One|a,output-available|Two|b", "streaming");
+    await chat.stop();
+    await chat.sendMessage({ text: "Three" });
+    await shows(chat, "One|a,output-available|Two|b|Three|c");
+    assert.deepEqual([await runsOf("taken-stop"), heard(model)], [["cancelled", "completed", "completed"], "One,a,,Two,b,Three"]);
+  });
+
+  it("can be answered with a call that needs an approval", async () => {
+    const { chat, steer } = await working("taken-ask", [[call("pay")], text("b")], { sendAutomaticallyWhen: lastAssistantMessageIsCompleteWithApprovalResponses });
+    await steer(chat, "Two");
+    await shows(chat, "One|a,output-available|Two|approval-requested");
+    await chat.addToolApprovalResponse({ id: lastCall(chat).approval.id, approved: true });
+    for (const watched of [chat, tab("taken-ask")]) await shows(watched, "One|a,output-available|Two|output-available,b");
+  });
+
+  it("leaves the call open whose tool has taken it, until that has its result", async () => {
+    const [returns, ends] = [gate(), gate()];
+    const listen = tool({ inputSchema, execute: async (_, { step }) => (await step?.inbox("reply", { waitMs: Infinity }), returns()) });
+    serve("in-tool", { model: inTurn([call("listen")], text("b", ends)), tools: { listen } });
+    const chat = tab("in-tool");
+    void chat.sendMessage({ text: "One" });
+    await shows(chat, "One|input-available", "streaming");
+    void chat.sendMessage({ text: "Two" });
+    await until("the take", async () => (await runsOf("in-tool"))[1] === "completed");
+    const tabs = [chat, tab("in-tool")];
+    for (const watched of tabs) await until("the open call", () => shown(watched) === "One|input-available|Two|");
+    returns.open();
+    for (const watched of tabs) await shows(watched, "One|output-available|Two|b", "streaming");
+    ends.open();
+    await shows(chat, "One|output-available|Two|b");
+    await showLog("in-tool", tabs);
+  });
+
+  it("wakes a run that has no host, and pages that have lost their connections get the answer", async () => {
+    /** @type {AbortController[]} */
+    const connections = [];
+    const client = runlog(cluster.urls, { fetch(url, init) {
+      if (!String(url).includes("/events?")) return fetch(url, init);
+      const connection = new AbortController();
+      connections.push(connection);
+      return fetch(url, { ...init, signal: AbortSignal.any([connection.signal, ...(init?.signal ? [init.signal] : [])]) });
+    } });
+    const host = runlog(cluster.urls);
+    void host.serve(async (run) => {
+      await run.step("before", (step) => step.text("a"));
+      await Promise.race([run.sleep("week", 7 * 86_400_000), run.inbox("reply", { waitMs: Infinity })]);
+      await run.step("after", (step) => step.text("b"));
+    }, { prefix: "asleep" });
+    cleanups.push(() => host.close());
+    const chat = tab("asleep", { client });
+    void chat.sendMessage({ text: "One" });
+    await until("the release", async () => (await log.thread("asleep")).activeRun?.wait?.until);
+    const tabs = [chat, tab("asleep", { client })];
+    for (const watched of tabs) await shows(watched, "One|a", "streaming");
+    for (const connection of connections) connection.abort(new TypeError("terminated"));
+    await tabs[1].sendMessage({ text: "Two" });
+    for (const watched of tabs) await shows(watched, "One|a|Two|b");
+  });
+});
+
 describe("a call that waits for the page", () => {
   const sendAutomaticallyWhen = lastAssistantMessageIsCompleteWithApprovalResponses;
   function paying() {

@@ -91,8 +91,11 @@ const events = {
     showQueue();
     refresh();
   },
-  CUSTOM: ({ name }) => name === "runlog.queued" && refresh(),
-  TEXT_MESSAGE_START: ({ messageId }) => show({ id: messageId }),
+  CUSTOM({ name, value }) {
+    if (name === "runlog.taken") for (const message of value.messages) show(message); // the agent has read its inbox
+    if (name === "runlog.taken" || name === "runlog.queued") refresh();
+  },
+  TEXT_MESSAGE_START: ({ messageId, role }) => show({ id: messageId, role }),
   TEXT_MESSAGE_CONTENT: ({ messageId, delta }) => show({ id: messageId }).append(delta),
   TEXT_MESSAGE_END({ messageId, metadata }) {
     if (metadata?.["runlog.withdrawn"]) show({ id: messageId }).remove(); // the half answer of a host that has died

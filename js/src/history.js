@@ -6,8 +6,8 @@ import { isStepRecord } from "./steps/events.js";
 /**
  * @typedef {import("./nodes.js").Nodes} Nodes
  * @typedef {import("../index.js").History} History
- * @typedef {import("../index.js").ThreadInfo & { runs: import("../index.js").RunInfo[] }} Thread `runs` has the newest run
- *   that has had its turn
+ * @typedef {import("../index.js").ThreadInfo & { runs: import("../index.js").RunInfo[], hasNewerRuns: boolean }} Thread `runs` has the
+ *   newest run that has had its turn. Newer runs are queued, were removed from the queue, or were taken by that run
  * @typedef {History & { runIds: string[] }} Branch `runIds` begins with the oldest run
  * @typedef {{ signal?: AbortSignal, patienceMs?: number }} Init
  */
@@ -30,11 +30,14 @@ export function withNewestAnswers({ messages, interrupts }, runId) {
   return { messages: messages.filter(({ toolCallId, metadata }, at) => !(at > last && metadata?.denied && ids.has(asSent(toolCallId)))), interrupts };
 }
 
+/** isTaken reports whether an event brings the messages of a queued run into the run that has taken them. @param {any} event */
+export const isTaken = (event) => event?.type === "CUSTOM" && event.name === "runlog.taken";
+
 /** Whether a node is too old to know `scope=branch`. @param {unknown} error */
 const lacksBranches = (error) => hasCode(error, "bad_request") && error.problem?.name === "scope";
 
 /**
- * readThread returns the newest run, the queue and the interrupts of a thread. It passes over queued and skipped runs.
+ * readThread returns the newest run, the queue and the interrupts of a thread. It passes over queued, skipped and taken runs.
  * @param {Nodes} nodes
  * @param {string} threadId
  * @param {Init} [init]
@@ -45,7 +48,7 @@ export async function readThread(nodes, threadId, init) {
   const thread = await read("limit=1");
   for (let page = thread; ; page = await read(`limit=100&before=${encodeURIComponent(page.nextCursor)}`)) {
     const run = page.runs.find((/** @type {import("../index.js").RunInfo} */ { skipped, wait }) => !skipped && wait?.for !== "thread") ?? thread.activeRun;
-    if (run || !page.nextCursor) return { ...thread, runs: run ? [run] : [] };
+    if (run || !page.nextCursor) return { ...thread, runs: run ? [run] : [], hasNewerRuns: thread.runs[0]?.runId !== run?.runId };
   }
 }
 

@@ -1,4 +1,5 @@
 import { grantsOf } from "./access.js";
+import { isTaken } from "./history.js";
 
 /** The members that name a run or a thread, and the members of a thread that have such members themselves. */
 const ids = ["runId", "threadId", "parentRunId", "byRunId", "callerRunId", "takenBy"];
@@ -23,7 +24,6 @@ function translate(object, members, change) {
 
 const isAboutRun = (/** @type {any} */ event) => typeof event?.type === "string" && event.type.startsWith("RUN_");
 const isAboutQueue = (/** @type {any} */ event) => event?.type === "CUSTOM" && event.name === "runlog.queued" && Array.isArray(event.value?.runIds);
-const isTaken = (/** @type {any} */ event) => event?.type === "CUSTOM" && event.name === "runlog.taken";
 
 /**
  * Tenant translates between the ids of a program and those of the cluster. With the tenant `acme`, the program's `chat-1`

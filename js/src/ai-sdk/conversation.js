@@ -6,6 +6,7 @@ import { tail } from "../tail.js";
 import { Chunks, earlierChunks } from "./chunks.js";
 import { Given, addChunk } from "./edits.js";
 import { cancel, replyOf, send } from "./request.js";
+import { Overlap, Takes, questionsIn, replyAfter } from "./takes.js";
 import { toUIMessages } from "./ui-messages.js";
 
 /**
@@ -14,11 +15,15 @@ import { toUIMessages } from "./ui-messages.js";
  * @property {Promise<Reply | undefined>} begun resolves when the run exists
  * @property {Reply} [reply] the result of `begun`
  * @property {boolean} streams whether the SDK writes the answer into the messages of the chat
+ * @property {boolean} [isCut] whether the answer has ended because its run has taken a question. That run goes on
  * @property {AbortController} over ends the request
  */
 
 /** The end of an answer sets the status `ready`, although the next request is open. Only a new part changes it again. */
 const showsWork = [{ type: "text-start", id: "work" }, { type: "reset-step" }];
+
+/** After any other reason, `sendAutomaticallyWhen` could send the answer again. */
+const unfinished = { type: "finish", finishReason: "interrupted" };
 
 /** Conversation has the requests of one chat. Only the oldest one streams. */
 export class Conversation {
@@ -48,6 +53,7 @@ export class Conversation {
   constructor(log, chatId) {
     this.#log = log;
     this.threadId = log._tenant.inCluster(chatId);
+    this.takes = new Takes(log._nodes);
   }
 
   /** What each chat of this conversation has got. */
@@ -107,6 +113,8 @@ export class Conversation {
       const thread = await readThread(this.#log._nodes, this.threadId);
       const [run] = thread.runs;
       if (!run || run.ended) return undefined;
+      const take = (await this.takes.inNewest(thread)).at(-1);
+      if (take) return replyAfter(run.runId, take);
       return replyOf(run.runId, toUIMessages(await readBranch(this.#log._nodes, thread, { at: Math.min(run.tail, 1) })));
     });
     return this.#request(begun, signal, { given, replays: true, isShown: joining !== undefined });
@@ -129,13 +137,14 @@ export class Conversation {
     try {
       await unlessOver(Promise.all(earlier.map(endOf)));
       const reply = await unlessOver(begun);
-      if (reply?.runId && !isShown) await unlessOver(this.#refresh());
+      if (reply && earlier.length > 0) await unlessOver(this.#followTake(reply, over.signal));
+      if (reply?.runId && !reply.isSilent && !isShown) await unlessOver(this.#refresh());
       over.signal.throwIfAborted();
       if (reply) {
         request.streams = true;
         this.version++;
         const first = replays ? [...earlierChunks(reply.parts)] : earlier.length > 0 && reply.parts.length === 0 ? showsWork : [];
-        return streamOf(this.#chunks(reply, first, given, over.signal), over);
+        return streamOf(this.#chunks(request, reply, first, given), over);
       }
     } catch (error) {
       if (over.signal.aborted) begun.catch((failure) => [...this.watchers][0]?.onError(failure)); // the SDK no longer listens
@@ -163,7 +172,7 @@ export class Conversation {
     request.over.signal.addEventListener("abort", () => {
       this.requests = this.requests.filter((open) => open !== request);
       this.version++;
-      if (request.streams) this.#seen(request);
+      if (request.streams && !request.isCut) this.#seen(request);
       void this.#refresh();
     });
     return request;
@@ -200,25 +209,53 @@ export class Conversation {
     await pause(0);
     const watcher = before.find((watcher) => this.watchers.has(watcher));
     if (!watcher || resumes !== this.#resumes) return;
-    const runId = (await begun.catch(() => undefined))?.runId;
-    if (runId) await cancel(this.#log, runId).catch(watcher.onError);
+    const reply = await begun.catch(() => undefined);
+    if (!reply?.runId) return;
+    const { runId } = reply;
+    try {
+      await cancel(this.#log, runId);
+      const taken = await this.takes.of(runId);
+      if (taken) await cancel(this.#log, taken.takenBy);
+    } catch (error) {
+      watcher.onError(error);
+    }
   }
 
   /**
+   * followTake reports whether another run has taken the run of a reply. The reply is then a part of that run.
+   * @param {Reply} reply
+   * @param {AbortSignal} signal
+   */
+  async #followTake(reply, signal) {
+    const taken = reply.runId !== undefined && reply.from === undefined && (await this.takes.of(reply.runId, signal));
+    if (!taken) return false;
+    const { takenBy, take } = taken;
+    const isSilent = !take || (take.answeredWith !== undefined && (await this.#streamsAnswerTo(take.answeredWith)));
+    Object.assign(reply, { runId: takenBy, from: take?.offset ?? 0, isSilent });
+    this.version++;
+    return true;
+  }
+
+  /**
+   * @param {Request} request
    * @param {Reply} reply
    * @param {any[]} first the chunks before those of the run
    * @param {Given} given
-   * @param {AbortSignal} signal
    * @returns {AsyncGenerator<any, void, void>}
    */
-  async *#chunks({ runId, messageId, parts }, first, given, signal) {
+  async *#chunks(request, reply, first, given) {
+    const { runId, messageId, parts, isSilent } = reply;
+    request.isCut = isSilent;
+    if (isSilent) return yield unfinished;
     if (runId) given.streaming(messageId);
     yield { type: "start", messageId };
-    if (!runId) return yield { type: "finish", finishReason: "interrupted" }; // or `sendAutomaticallyWhen` would send it again
+    if (!runId) return yield unfinished;
     const chunks = new Chunks(parts);
     const answer = { id: messageId, role: "assistant", parts: parts.map((part) => ({ ...part })) };
-    for await (const { offset, event } of tail(this.#log._nodes, runId, { signal })) {
-      if (offset === 0) {
+    let hasBegun = false;
+    for await (const event of this.#events(request, reply)) {
+      if (!hasBegun) {
+        hasBegun = true;
         given.streaming(messageId, true);
         yield* first;
       }
@@ -227,7 +264,39 @@ export class Conversation {
         yield chunk;
       }
     }
-    if (!signal.aborted) given.streamed(answer);
+    if (request.isCut) yield unfinished;
+    if (!request.over.signal.aborted) given.streamed(answer);
+  }
+
+  /**
+   * events yields the events of an answer, up to the next question that its run takes. A request of the SDK can write only one message.
+   * @param {Request} request
+   * @param {Reply} reply
+   * @returns {AsyncGenerator<any, void, void>}
+   */
+  async *#events(request, reply) {
+    const { runId = "", from = 0 } = reply, { signal } = request.over;
+    const overlap = new Overlap();
+    for await (const { offset, event } of tail(this.#log._nodes, runId, { after: from - 1, signal })) {
+      if (offset === 1 && event.type === "RUN_FINISHED" && (await this.#followTake(reply, signal))) {
+        request.isCut = reply.isSilent;
+        await this.#refresh();
+        return reply.isSilent ? undefined : yield* this.#events(request, reply);
+      }
+      if (offset > from && questionsIn(event) && (request.isCut = await this.#streamsAnswerTo(event.value.runId))) return;
+      if (from > 0 && overlap.changesEarlier(event)) void this.#refresh();
+      yield event;
+    }
+  }
+
+  /**
+   * streamsAnswerTo reports whether another request will stream the answer to a taken run. If not, the current answer goes on.
+   * @param {string} runId
+   */
+  async #streamsAnswerTo(runId) {
+    if (this.watchers.size > 0) return true;
+    const replies = await Promise.all(this.requests.map(({ begun }) => begun.catch(() => undefined)));
+    return replies.some((reply) => reply?.runId === runId);
   }
 }
 

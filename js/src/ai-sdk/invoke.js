@@ -6,6 +6,7 @@ import { checkApprovals } from "./approvals.js";
 import { Loop } from "./loop.js";
 import { toModelMessages } from "./model-messages.js";
 import { durableModel } from "./model.js";
+import { Steering } from "./steer.js";
 import { durableRepair, durableTool } from "./tools.js";
 import { passedOver } from "./ui-messages.js";
 
@@ -18,8 +19,9 @@ const invoking = new WeakSet();
  * @param {any} agent
  * @param {any} [options]
  */
-export async function invoke(run, agent, { noRepeat = [], allowUntrustedInstructions, ...options } = {}) {
+export async function invoke(run, agent, { noRepeat = [], allowUntrustedInstructions, steer, ...options } = {}) {
   const loop = new Loop(scopeOf(run));
+  const steering = new Steering(run, loop, { steer, allowUntrustedInstructions });
   if (typeof agent !== "function" && !(agent?.settings && agent.stream)) throw new TypeError("invoke: give streamText or a ToolLoopAgent");
   if (typeof agent !== "function" && !agent.version) throw new TypeError("invoke: this agent is from an old version of the package ai. Install version 7");
   if (agent.name === "generateText") throw new TypeError("invoke: give streamText instead of generateText");
@@ -29,9 +31,9 @@ export async function invoke(run, agent, { noRepeat = [], allowUntrustedInstruct
   try {
     await loop.scope.ready();
     for (const name of ["messages", "prompt"]) if (Array.isArray(options[name])) options[name] = forModel(options[name], allowUntrustedInstructions);
-    if (options.messages === undefined && options.prompt === undefined) options.messages = await messagesOf(run, loop, { tools: options.tools ?? agent.tools, allowUntrustedInstructions });
+    if (options.messages === undefined && options.prompt === undefined) options.messages = await messagesOf(run, loop, steering.taken, { tools: options.tools ?? agent.tools, allowUntrustedInstructions });
     options.abortSignal = options.abortSignal ? AbortSignal.any([options.abortSignal, run.signal]) : run.signal;
-    const result = await start(agent, options, (settings) => withSteps(loop, settings, noRepeat));
+    const result = await start(agent, options, (settings) => withSteps(loop, steering, settings, noRepeat));
     await loop.follow(result.fullStream).catch(async (error) => {
       run.signal.throwIfAborted();
       await loop.giveUp(error);
@@ -48,10 +50,12 @@ export async function invoke(run, agent, { noRepeat = [], allowUntrustedInstruct
  * messagesOf returns the history for the model. A call that the user has passed over instead of approving it is denied.
  * @param {import("../../index.js").RecordContext} run
  * @param {Loop} loop
+ * @param {Array<Record<string, any>>} taken by an earlier `invoke` of this run
  * @param {Parameters<typeof toModelMessages>[1]} options
  */
-async function messagesOf(run, loop, options) {
+async function messagesOf(run, loop, taken, options) {
   const history = withNewestAnswers(await run.history(), run.runId);
+  history.messages.push(...taken);
   for (const toolCallId of passedOver(history)) loop.deny(toolCallId);
   return toModelMessages(history, options);
 }
@@ -72,8 +76,8 @@ function start(agent, options, change) {
 
 /** @param {any} options */
 function refuseUnrecorded(options) {
-  for (const name of ["experimental_transform", "experimental_steering"]) {
-    if (options[name]) throw new TypeError(`invoke: ${name} is not supported, because the log would not show what it does`);
+  for (const [name, advice] of [["experimental_transform", ""], ["experimental_steering", ". Use steer: true"]]) {
+    if (options[name]) throw new TypeError(`invoke: ${name} is not supported, because the log would not show what it does${advice}`);
   }
   for (const caller of Object.values(options.experimental_toolCallers ?? {}).flat()) {
     const tool = options.tools?.[caller];
@@ -84,10 +88,11 @@ function refuseUnrecorded(options) {
 /**
  * withSteps returns options of `streamText` with which each model call, tool call and repair is a step.
  * @param {Loop} loop
+ * @param {Steering} steering
  * @param {any} options
  * @param {string[]} noRepeat
  */
-function withSteps(loop, options, noRepeat) {
+function withSteps(loop, steering, options, noRepeat) {
   refuseUnrecorded(options);
   const { tools, prepareStep, experimental_repairToolCall: oldRepair, repairToolCall = oldRepair, ...rest } = options;
   if (!Array.isArray(noRepeat)) throw new TypeError("invoke: noRepeat must be an array with names of tools");
@@ -105,11 +110,12 @@ function withSteps(loop, options, noRepeat) {
     experimental_repairToolCall: repair,
     async prepareStep(/** @type {any} */ step) {
       checkApprovals(options, step);
-      const prepared = await prepareStep?.(step);
+      const messages = await steering.messagesFor(step);
+      const prepared = await prepareStep?.(messages ? { ...step, messages } : step);
       watch(loop, step, prepared);
       const model = prepared?.model ?? step.model; // here the SDK has turned the name of a model into the model
       if (typeof model === "string") throw new TypeError("invoke: prepareStep must return a model, not its name. Use gateway(name)");
-      return { ...prepared, model: durableModel(loop, model) };
+      return { ...prepared, messages: prepared?.messages ?? messages, model: durableModel(loop, model) };
     },
   };
 }

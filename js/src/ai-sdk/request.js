@@ -20,6 +20,8 @@ import { answerId, sameCall } from "./ui-messages.js";
  * @property {string} messageId
  * @property {any[]} parts what earlier runs have added to it
  * @property {string} [runId] in the cluster. It is absent if another tab has sent the same before
+ * @property {number} [from] the offset at which the run has taken the question, if it has not begun with it
+ * @property {boolean} [isSilent] whether the question has no answer of its own, because the run has taken it together with the next one
  */
 
 /**
@@ -84,6 +86,7 @@ async function sendQuestion(log, request) {
   const branch = await readBranch(log._nodes, thread);
   const rewrite = new Rewrite(log._nodes, thread, branch);
   const waits = new Set(queued.flatMap((run) => run.messages.map(({ id }) => id)));
+  for (const { id } of branch.messages) waits.delete(id); // the run has taken it since the thread was read
   const edited = request.edit(rewrite.logged).filter(({ id }) => !waits.has(id));
   const at = edited.findIndex(({ id }) => id === last.id);
   const { messages: added, place } = await rewrite.to([...(at < 0 ? edited : edited.slice(0, at)), last]);

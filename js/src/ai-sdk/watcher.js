@@ -3,6 +3,7 @@ import { runPath } from "../nodes.js";
 import { follow } from "../tail.js";
 import { Given } from "./edits.js";
 import { eventAt, replyOf } from "./request.js";
+import { replyAfter, splitAt } from "./takes.js";
 import { sameCall, toUIMessages } from "./ui-messages.js";
 
 /**
@@ -117,6 +118,12 @@ export class Watcher {
     const [run] = thread.runs;
     const joins = run?.tail > 0 && !this.streamed.has(run.runId);
     if (run && !run.ended && !joins) return undefined; // the end of the run refreshes again
+    const takes = joins ? await this.#conversation.takes.inNewest(thread, this.#stop.signal) : [];
+    if (takes.length > 0) {
+      const reply = replyAfter(run.runId, takes[takes.length - 1]);
+      const show = await this.#withTakes(reply, thread, takes);
+      return () => (show(), this.#join(reply));
+    }
     const messages = toUIMessages(await readBranch(this.#nodes, thread, { ...this.#init, at: joins ? 1 : undefined }));
     const waits = run?.status === "waiting" || run?.status === "completed";
     if (!joins) return () => this.#show((shown) => this.#withQueue(waits ? withDecisions(messages, shown) : messages, thread));
@@ -134,17 +141,36 @@ export class Watcher {
    * @returns {Promise<Update | undefined>}
    */
   async #around({ reply, streams, over }, thread) {
-    if (!reply?.runId) return undefined;
-    const { runId, messageId } = reply;
+    if (!reply?.runId || reply.isSilent) return undefined;
+    const { runId, messageId, from = 0 } = reply;
     const isNewest = runId === thread.runs[0]?.runId;
+    const takes = isNewest ? await this.#conversation.takes.inNewest(thread, this.#stop.signal) : [];
+    if (takes.length > 0) return this.#withTakes(reply, thread, takes, streams);
     const answerIn = (/** @type {any[]} */ shown) => shown.findLastIndex(({ id }) => id === messageId);
     if (streams) return () => isNewest && this.#show((shown) => (answerIn(shown) < 0 ? shown : this.#withQueue(shown.slice(0, answerIn(shown) + 1), thread)));
     // The SDK can stop only its newest request. So this one must end, before the chat joins the answer to another tab.
     if (thread.queued?.some((run) => run.runId === runId)) return () => over.abort();
-    if (!isNewest && (await this.#nodes.json(runPath(runId, "?consistency=linearizable"), this.#init)).skipped) return () => over.abort();
-    const messages = withAnswer(toUIMessages(await readBranch(this.#nodes, thread, { ...this.#init, runId, at: 1 })), reply);
+    const { skipped, takenBy } = isNewest ? thread.runs[0] : await this.#nodes.json(runPath(runId, "?consistency=linearizable"), this.#init);
+    if (skipped) return takenBy ? undefined : () => over.abort(); // the request finds the run that has taken its question
+    const messages = withAnswer(toUIMessages(await readBranch(this.#nodes, thread, { ...this.#init, runId, at: from + 1 })), reply);
     if (isNewest) return () => this.#show(() => this.#withQueue(messages, thread));
     return () => this.#show((shown) => joined(messages, shown.slice(shown.findLastIndex(({ role }) => role === "assistant") + 1)));
+  }
+
+  /**
+   * withTakes shows the messages around an answer of the newest run, which has taken questions.
+   * @param {Reply} reply
+   * @param {Thread} thread
+   * @param {import("./takes.js").Take[]} takes
+   * @param {boolean} [streams] whether the SDK writes the answer
+   * @returns {Promise<Update>}
+   */
+  async #withTakes(reply, thread, takes, streams) {
+    const { before, after } = splitAt(reply, await readBranch(this.#nodes, thread, this.#init), thread.runs[0].ended ? undefined : takes[0]);
+    return () => this.#show((shown) => {
+      const streamed = streams ? shown.filter(({ id }) => id === reply.messageId) : [];
+      return this.#withQueue([...withAnswer([...before, ...streamed], reply), ...after], thread);
+    });
   }
 
   /**

@@ -188,6 +188,14 @@ export class Scope {
   }
 
   /**
+   * nextName returns the numbered name that the next step with this name will have.
+   * @param {string} name
+   */
+  nextName(name) {
+    return `${this.prefix}${escaped(name)}#${(this.#counts.get(name) ?? 0) + 1}`;
+  }
+
+  /**
    * restoreEarlier gives a context the changes of the tools that an earlier run has finished after an answer.
    * @param {import("./context.js").Context} context
    */

@@ -1,14 +1,14 @@
+import { readThread } from "../history.js";
 import { runPath } from "../nodes.js";
 
 /**
- * lastRun returns the newest run of a thread, with the ids of the cluster.
+ * lastRun returns the newest run of a thread that has had its turn, with the ids of the cluster.
  * @param {import("../client.js").Client} log
  * @param {string} threadId
  * @returns {Promise<import("../../index.js").RunInfo | undefined>}
  */
 export async function lastRun(log, threadId) {
-  const query = new URLSearchParams({ threadId: log._tenant.inCluster(threadId), limit: "1", consistency: "linearizable" });
-  return (await log._nodes.json(`/v1/runs?${query}`)).runs[0];
+  return (await readThread(log._nodes, log._tenant.inCluster(threadId))).runs[0];
 }
 
 /**

@@ -1,0 +1,71 @@
+// What the user says during an answer reaches the next call of the model.
+import { turn } from "../pause.js";
+import { toModelMessages } from "./model-messages.js";
+
+/** The messages that loops have taken, for a later loop of the same scope. @type {WeakMap<object, Array<Record<string, any>>>} */
+const takenIn = new WeakMap();
+
+/** Steering reads the inbox before the model calls of one loop. */
+export class Steering {
+  #run;
+  #loop;
+  #options;
+  /** What this loop has added, with its place in the messages of the SDK. @type {Array<{ at: number, messages: any[] }>} */
+  #added = [];
+  /** The AG-UI messages that this loop and the ones before it have taken. */
+  taken;
+
+  /**
+   * @param {import("../../index.js").RecordContext} run
+   * @param {import("./loop.js").Loop} loop
+   * @param {{ steer?: unknown, allowUntrustedInstructions?: boolean }} options
+   */
+  constructor(run, loop, options) {
+    if (typeof (options.steer ?? false) !== "boolean") throw new TypeError("invoke: steer must be true or false");
+    this.#run = run;
+    this.#loop = loop;
+    this.#options = options;
+    takenIn.set(loop.scope, (this.taken = takenIn.get(loop.scope) ?? []));
+  }
+
+  /**
+   * messagesFor returns the messages for the next model call. It returns nothing if those of the SDK are complete.
+   * @param {{ messages: any[] }} step the argument of `prepareStep`
+   */
+  async messagesFor(step) {
+    if ("initialMessages" in step) this.#added = []; // since version 7, the SDK keeps the messages of the call before
+    const inputs = await this.#read();
+    if (inputs.length > 0) this.#added.push({ at: step.messages.length, messages: await this.#take(inputs) });
+    if (this.#added.length === 0) return undefined;
+    const all = [...step.messages];
+    for (const { at, messages } of this.#added.toReversed()) all.splice(at, 0, ...messages);
+    return all;
+  }
+
+  /**
+   * read does what an earlier host has done before this model call. So a deploy can turn `steer` on or off.
+   * @returns {Promise<Array<Record<string, any>>>}
+   */
+  async #read() {
+    const { scope } = this.#loop;
+    const model = scope.nextName("model");
+    const name = `steer:${model.slice(model.lastIndexOf("#") + 1)}`;
+    const isRecorded = (/** @type {string} */ step) => scope.past.attemptsOf(step) > 0 || scope.past.recordOf(step) !== undefined;
+    if (!isRecorded(scope.nextName(name)) && (!this.#options.steer || isRecorded(model))) return [];
+    await turn(); // the loop learns of the last results
+    await this.#loop.resultsStored();
+    return scope.forUsers().inbox(name);
+  }
+
+  /**
+   * take returns the new messages of inputs, for the model. Clients of AG-UI send the whole conversation with each input.
+   * @param {Array<Record<string, any>>} inputs
+   */
+  async #take(inputs) {
+    const known = new Set([...(await this.#run.history()).messages, ...this.taken].map(({ id }) => id));
+    const isOwn = (/** @type {any} */ { id, role }) => role !== "user" && String(id).includes(`${this.#run.runId}-`);
+    const messages = inputs.flatMap((input) => input.messages ?? []).filter((message) => !known.has(message.id) && !isOwn(message) && known.add(message.id));
+    this.taken.push(...messages);
+    return toModelMessages(messages, { tools: this.#loop.tools, allowUntrustedInstructions: this.#options.allowUntrustedInstructions });
+  }
+}
