@@ -7,7 +7,6 @@ from typing import Any
 import openai
 import pytest
 from agents import (
-    LocalShellTool,
     MaxTurnsExceeded,
     Model,
     ModelBehaviorError,
@@ -21,7 +20,7 @@ from agents import (
     function_tool,
     tool_input_guardrail,
 )
-from assistant import agent, assistant, client, requests, weather
+from assistant import agent, assistant, client, requests
 from openai.types.responses import ResponseOutputMessage, ResponseOutputText
 
 import ledger
@@ -88,7 +87,7 @@ async def test_after_a_lost_run_the_model_sees_results_and_no_unsigned_reasoning
         await stage.lose(run_id)
     await stage.turn(agent)
     sent = requests()[-1]["input"]
-    assert [item["output"] for item in sent if "output" in item] == ['{"celsius":21}', INTERRUPTED]
+    assert [item["output"] for item in sent if "output" in item] == ["{'celsius': 21}", INTERRUPTED]
     assert [bool(item["encrypted_content"]) for item in sent if item.get("type") == "reasoning"] == [True]
 
 
@@ -181,21 +180,6 @@ async def test_exceptions_keep_their_type(stage: Stage, text: str, error: type[E
     assert len(await stage.messages("assistant")) == (text == "!weather")
 
 
-@function_tool(needs_approval=True)
-def refund() -> None:
-    pass
-
-
-@pytest.mark.parametrize(
-    ("members", "text"),
-    [
-        ({"handoffs": [assistant()]}, "handoffs"),
-        ({"tools": [weather, refund]}, "refund needs approval"),
-        ({"tools": [LocalShellTool(executor=str)]}, "LocalShellTool"),
-        ({"options": {"previous_response_id": "resp_1"}}, "previous_response_id"),
-        ({"options": {"no_repeat": ["payy"]}}, "payy"),
-    ],
-)
-async def test_what_cannot_be_durable_is_rejected(stage: Stage, members: dict[str, Any], text: str) -> None:
-    assert text in str((await stage.turn(runs(**members), status="failed")).error)
+async def test_an_unknown_name_in_no_repeat(stage: Stage) -> None:
+    assert "payy" in str((await stage.turn(runs(options={"no_repeat": ["payy"]}), status="failed")).error)
     assert requests() == []

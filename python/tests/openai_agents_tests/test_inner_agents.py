@@ -3,13 +3,25 @@
 import asyncio
 import contextlib
 import dataclasses
-import json
 import threading
 from typing import Any
 
 import pytest
-from agents import Agent, OpenAIProvider, RunConfig, RunContextWrapper, Runner, SQLiteSession, function_tool
+from agents import (
+    Agent,
+    LocalShellTool,
+    Model,
+    ModelResponse,
+    OpenAIProvider,
+    RunConfig,
+    RunContextWrapper,
+    Runner,
+    SQLiteSession,
+    Usage,
+    function_tool,
+)
 from assistant import assistant, client, requests, weather
+from openai.types.responses.response_output_item import LocalShellCall
 
 import ledger
 import runlog
@@ -125,16 +137,10 @@ async def test_a_tool_that_an_earlier_version_began_continues(stage: Stage) -> N
     assert ledger.entries("send") == ["send"]
 
 
-@function_tool(needs_approval=True)
-def refund() -> None:
-    pass
-
-
 @pytest.mark.parametrize(
     ("clerk", "no_repeat", "text"),
     [
-        (assistant(tools=[refund]), [], "refund of the inner agent assistant needs approval"),
-        (assistant(tools=[], handoffs=[assistant()]), ["pay"], "cannot protect pay"),
+        (assistant(tools=[LocalShellTool(str)]), ["local_shell"], "cannot protect local_shell"),
         (assistant(), ["refund"], "does not have: refund"),
     ],
 )
@@ -144,13 +150,37 @@ async def test_a_protection_that_cannot_work_is_an_error(stage: Stage, clerk: An
     assert requests() == []
 
 
-@pytest.mark.parametrize("no_repeat", [[], [weather]])
-async def test_an_inner_agent_with_a_session_is_one_step(stage: Stage, no_repeat: Any) -> None:
-    boss = assistant(tools=[as_tool(assistant(), "!weather", session=SQLiteSession("s"))])
-    outcome = await stage.turn(lambda run: invoke(run, boss, no_repeat=no_repeat), "!expert")
-    assert ("cannot protect weather" if no_repeat else "model 2") in (await stage.contents("tool"))[0]
-    assert len(ledger.entries("weather")) == 1 - len(no_repeat)
-    assert "%agent" not in json.dumps(stage.cluster.step_records(outcome.run_id))
+async def test_a_session_gets_its_items_once(stage: Stage) -> None:
+    class Slow(SQLiteSession):
+        async def add_items(self, items: Any) -> None:
+            await super().add_items(items)
+            ledger.note("added")
+            if ledger.entries("added") == ["added"]:
+                await asyncio.Event().wait()
+
+    boss = assistant(tools=[as_tool(assistant(), "Hello", session=(session := Slow("s")))])
+    await two_hosts(stage, lambda run: invoke(run, boss), "!expert", "added")
+    assert [item.get("role") for item in await session.get_items()] == ["user", None, "assistant"]
+
+
+class Commands(Model):
+    async def get_response(self, *_: Any, **__: Any) -> ModelResponse:
+        action: Any = {"type": "exec", "command": ["deploy"], "env": {}}
+        call = LocalShellCall(id="1", call_id="1", type="local_shell_call", status="completed", action=action)
+        return ModelResponse(output=[call], usage=Usage(), response_id=None)
+
+    def stream_response(self, *_: Any, **__: Any) -> Any:
+        raise NotImplementedError
+
+
+async def test_a_command_of_an_inner_agent_does_not_run_again(stage: Stage) -> None:
+    async def agent(run: runlog.Run) -> None:
+        clerk = assistant(model=Commands(), tools=[LocalShellTool(lambda _: stall(run, "deploy"))])
+        await invoke(run, assistant(tools=[as_tool(clerk, "Deploy")]))
+
+    await two_hosts(stage, agent, "!expert", "deploy")
+    assert ledger.entries("deploy") == ["deploy"]
+    assert "may have had its effect" in (await stage.contents("tool"))[0]
 
 
 @dataclasses.dataclass

@@ -1,4 +1,4 @@
-"""The OpenAI Agents SDK on runlog. Each model call and each call of a function tool is a step."""
+"""The OpenAI Agents SDK on runlog. Model calls, calls of tools, handoffs and guardrails are steps."""
 
 from ._invoke import invoke
 

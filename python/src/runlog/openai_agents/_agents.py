@@ -1,77 +1,103 @@
-"""Makes an agent durable, and finds out beforehand whether that is possible."""
+"""Copies of agents whose models, tools, handoffs and guardrails are steps."""
 
 import copy
 import dataclasses
-from collections.abc import Callable, Iterator, Mapping
-from typing import Any
+from collections.abc import Callable
+from typing import Any, TypeVar
 
-from agents import (
-    Agent,
-    CodeInterpreterTool,
-    FileSearchTool,
-    FunctionTool,
-    ImageGenerationTool,
-    Model,
-    ModelProvider,
-    RunConfig,
-    WebSearchTool,
-)
+from agents import Agent, FunctionTool, Handoff, Model, ModelProvider, RunConfig, RunContextWrapper, RunState, handoff
 
+from ._guardrails import durable_guardrails
+from ._handoffs import durable_handoff
+from ._invocation import Invocation
 from ._model import Proxy
+from ._refusals import check_agent
+from ._tools import durable_tool
 
-_HOSTED_TOOLS = (CodeInterpreterTool, FileSearchTool, ImageGenerationTool, WebSearchTool)  # part of a model call
-_OTHER_HISTORIES = ("session", "conversation_id", "previous_response_id", "auto_previous_response_id")
+T = TypeVar("T")
+
 _ORIGINAL = "_runlog_original"
 
 
-def obstacles(agent: Agent[Any], config: RunConfig, options: Mapping[str, Any]) -> Iterator[str]:
-    """Yields the reasons why the model calls and tools of an agent cannot be steps."""
-    if agent.handoffs:
-        yield "the agent has handoffs"
-    if agent.mcp_servers:
-        yield "the agent has mcp_servers"
-    if getattr(config, "sandbox", None):
-        yield "the run has a sandbox"
-    yield from (f"the history comes from the log, not from {name}" for name in _OTHER_HISTORIES if options.get(name))
-    for tool in agent.tools:
-        if not isinstance(tool, FunctionTool):
-            if not isinstance(tool, _HOSTED_TOOLS):
-                yield f"the agent has a {type(tool).__name__}"
-        elif tool.needs_approval:
-            yield f"the tool {tool.name} needs approval"
+def original_of(value: T) -> T:
+    """Returns the user's agent, tool or handoff for a copy, and any other value as it is."""
+    return getattr(value, _ORIGINAL, value)
 
 
 def config_of(given: RunConfig | dict[str, Any] | None) -> RunConfig:
-    """Returns the `run_config` that the SDK uses."""
-    return RunConfig(**given) if isinstance(given, dict) else given or RunConfig()
+    """Returns the `run_config` that the SDK would use."""
+    return RunConfig(**given) if isinstance(given, dict) else original_of(given) or RunConfig()
 
 
-def wrapped(
-    agent: Agent[Any],
-    config: RunConfig,
-    wrap_model: Callable[[Model], Model],
-    wrap_tool: Callable[[FunctionTool], FunctionTool],
-) -> tuple[Agent[Any], RunConfig]:
-    """Returns copies whose models and function tools are wrapped. An inner agent loses inherited wrappers."""
+class Copies:
+    """The copies for one invocation. The user's objects do not change, so all runs can share them."""
 
-    def model(given: Model) -> Model:
-        return wrap_model(given.original if isinstance(given, Proxy) else given)
+    def __init__(self, invocation: Invocation, wrap_model: Callable[[Model], Model]) -> None:
+        self._invocation, self._wrap_model = invocation, wrap_model
+        self._agents: dict[int, Agent[Any]] = {}
 
-    def tool(given: FunctionTool) -> FunctionTool:
-        original = getattr(given, _ORIGINAL, given)
-        if (result := wrap_tool(original)) is not original:
-            setattr(result, _ORIGINAL, original)
-        return result
+    def config(self) -> RunConfig:
+        """Returns the `run_config` for the copies."""
+        given = self._invocation.config
+        config = dataclasses.replace(
+            given,
+            model=self._model(given.model),
+            model_provider=_Provider(given.model_provider, self._model),
+            input_guardrails=durable_guardrails(self._invocation, given.input_guardrails),
+            output_guardrails=durable_guardrails(self._invocation, given.output_guardrails),
+        )
+        return _copy_of(given, config)
 
-    # Names of models stay as they are, because the SDK derives default settings from them.
-    agent = copy.copy(agent)
-    agent.tools = [tool(one) if isinstance(one, FunctionTool) else one for one in agent.tools]
-    if isinstance(agent.model, Model):
-        agent.model = model(agent.model)
-    config = dataclasses.replace(config, model_provider=_Provider(config.model_provider, model))
-    if isinstance(config.model, Model):
-        config.model = model(config.model)
-    return agent, config
+    def agent(self, given: Agent[Any]) -> Agent[Any]:
+        """Returns the copy of an agent. It raises ValueError if that agent or a later one cannot be durable."""
+        original, invocation = original_of(given), self._invocation
+        if id(original) in self._agents:
+            return self._agents[id(original)]
+        check_agent(invocation, original)
+
+        async def get_all_tools(context: RunContextWrapper[Any]) -> list[Any]:
+            invocation.agent = original  # the SDK asks at the start of each turn. The tools of MCP servers are included
+            return [self._tool(tool) for tool in await original.get_all_tools(context)]
+
+        agent = self._agents[id(original)] = _copy_of(original, copy.copy(original))
+        vars(agent)["get_all_tools"] = get_all_tools
+        agent.model = self._model(original.model)
+        agent.input_guardrails = durable_guardrails(invocation, original.input_guardrails)
+        agent.output_guardrails = durable_guardrails(invocation, original.output_guardrails)
+        agent.handoffs = [self._handoff(one) for one in original.handoffs]
+        return agent
+
+    def adopt(self, state: RunState[Any]) -> None:
+        """Makes a run that has waited for approvals continue with the copies."""
+        assert state._current_agent is not None
+        self._invocation.agent = original_of(state._current_agent)
+        state._current_agent = self.agent(state._current_agent)
+        if answer := state._last_processed_response:
+            self._invocation.calls = [run.tool_call for run in answer.handoffs]
+            for function in answer.functions:
+                function.function_tool = self._tool(function.function_tool)
+            for run in answer.handoffs:
+                run.handoff = self._handoff(run.handoff)
+
+    def _model(self, given: Any) -> Any:
+        """The name of a model stays as it is, because the SDK derives default settings from it."""
+        if not isinstance(given, Model):
+            return given
+        return self._wrap_model(given.original if isinstance(given, Proxy) else given)
+
+    def _tool(self, given: Any) -> Any:
+        if not isinstance(original := original_of(given), FunctionTool):
+            return given
+        return _copy_of(original, durable_tool(self._invocation, original))
+
+    def _handoff(self, given: Agent[Any] | Handoff[Any, Any]) -> Handoff[Any, Any]:
+        original = handoff(given) if isinstance(given, Agent) else original_of(given)
+        return _copy_of(original, durable_handoff(self._invocation, original, self.agent))
+
+
+def _copy_of(original: T, copied: T) -> T:
+    setattr(copied, _ORIGINAL, original)
+    return copied
 
 
 class _Provider(ModelProvider):

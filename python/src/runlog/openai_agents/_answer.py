@@ -43,23 +43,22 @@ class Answer:
             self._summaries[index] = part
             self._write(self._attempt.reasoning(index), gap + event.delta)
 
-    def finish(self, id: str | None, model: str, output: Sequence[TResponseOutputItem], usage: Any) -> Json:
-        """Adds the events of the complete answer to the step, and returns the step's value."""
-        value = answer_value(id, model, output, usage)
+    def finish(self, value: Json) -> None:
+        """Adds the events of the complete answer to the step."""
         items = value["output"]
         # A provider rejects reasoning without the item after it, and the transcript has no calls of hosted tools.
         whole = all(item["type"] in ("reasoning", "message", "function_call") for item in items)
         for index, item in enumerate(item for item in items if item["type"] == "reasoning"):
             self._finish_reasoning(self._attempt.reasoning(index), item, whole)
         if messages := [item for item in items if item["type"] == "message"]:
-            parts = [part.get("text") or part.get("refusal") or "" for item in messages for part in item["content"]]
-            self._write_unless_streamed(self._attempt.text, "".join(parts))
+            parts = [part for item in messages for part in item.get("content") or ()]
+            text = "".join(part.get("text") or part.get("refusal") or "" for part in parts)
+            self._write_unless_streamed(self._attempt.text, text)
             self._attempt.end_metadata[self._attempt.text.id] = _metadata(messages[0], "id", "phase", "provider_data")
         for item in items:
             if item["type"] == "function_call":
                 metadata = _metadata(item, "id", "namespace", "provider_data")
                 self._attempt.call(item["call_id"], item["name"], item["arguments"], metadata)
-        return value
 
     def _finish_reasoning(self, message: LiveMessage, item: Json, whole: bool) -> None:
         parts = item.get("summary") or item.get("content") or ()
@@ -83,13 +82,13 @@ class Answer:
 def answer_value(id: str | None, model: str, output: Sequence[TResponseOutputItem], usage: Any) -> Json:
     """Returns the value of a model call's step."""
     items = [{**item.model_dump(mode="json", exclude_unset=True), "type": item.type} for item in output]
-    return {"id": id, "model": model, "output": items, "usage": _tokens_of(usage)}
+    return {"id": id, "model": model, "output": items, "usage": tokens_of(usage)}
 
 
 def response_of(value: Json) -> ModelResponse:
     """Returns the answer in the value of a step."""
     output = [_restore_item(item) for item in value["output"]]
-    return ModelResponse(output=output, usage=_usage_of(value["usage"]), response_id=value["id"])
+    return ModelResponse(output=output, usage=usage_of(value["usage"]), response_id=value["id"])
 
 
 def last_events(value: Json) -> list[TResponseStreamEvent]:
@@ -110,7 +109,7 @@ def _restore_item(item: Json) -> TResponseOutputItem:
     return Response.construct(output=output).output[0]
 
 
-def _usage_of(tokens: Json) -> Usage:
+def usage_of(tokens: Json) -> Usage:
     """Converts recorded tokens to the usage of one request."""
     cached: Any = {"cached_tokens": tokens.get("cachedInputTokens", 0)}
     return Usage(
@@ -125,7 +124,7 @@ def _usage_of(tokens: Json) -> Usage:
     )
 
 
-def _tokens_of(usage: Any) -> Json:
+def tokens_of(usage: Any) -> Json:
     """Returns the numbers that the provider has reported, with the names of AG-UI."""
     input_details, output_details = (getattr(usage, f"{side}_tokens_details", None) for side in ("input", "output"))
     tokens = {

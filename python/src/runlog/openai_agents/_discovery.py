@@ -21,20 +21,31 @@ def tool_names_in(agent: Agent[Any]) -> set[str]:
     return hosted | {one.name for one in found if isinstance(one, FunctionTool)}
 
 
-def agents_as_tools(agent: Agent[Any]) -> list[Agent[Any]]:
-    """Returns the agents that an agent uses through `as_tool`, at any depth."""
+def team_of(agent: Agent[Any], *, as_tools: bool = True) -> list[Agent[Any]]:
+    """Returns an agent, and the agents that it reaches through handoffs and `as_tool`, at any depth."""
     found = [agent]
     for one in found:
-        inner = (getattr(tool, "_agent_instance", None) for tool in one.tools)
-        found += [new for new in inner if new is not None and all(new is not old for old in found)]
-    return found[1:]
+        reached: list[Any] = [target for handoff in one.handoffs for target in targets_of(handoff)]
+        reached += [getattr(tool, "_agent_instance", None) for tool in one.tools if as_tools]
+        for new in reached:
+            if new is not None and all(new is not old for old in found):
+                found.append(new)
+    return found
 
 
-def _reachable(agent: Agent[Any]) -> list[object]:
-    found: list[object] = [agent]
-    known = {id(agent)}
+def targets_of(handoff: Agent[Any] | Handoff[Any, Any]) -> list[Agent[Any]]:
+    """Returns the agents to which a handoff can lead."""
+    known = handoff if isinstance(handoff, Agent) else handoff._agent_ref and handoff._agent_ref()
+    if isinstance(known, Agent):
+        return [known]
+    return [found for found in _reachable(handoff, into_agents=False) if isinstance(found, Agent)]
+
+
+def _reachable(start: object, *, into_agents: bool = True) -> list[object]:
+    found: list[object] = [start]
+    known = {id(start)}
     for one in found:
-        for reference in _references_of(one):
+        for reference in _references_of(one) if into_agents or not isinstance(one, Agent) else ():
             if id(reference) not in known:
                 known.add(id(reference))
                 found.append(reference)

@@ -4,9 +4,27 @@ import json
 from collections.abc import Iterator
 from typing import Any
 
+from agents.models.fake_id import FAKE_RESPONSES_ID
+
 from .._conversation import NOT_ANSWERED, source_of
 from .._events import Json
 from ._answer import METADATA
+from ._outputs import for_the_model
+
+
+def last_handoff(messages: list[Json]) -> str | None:
+    """Returns the name of the agent to which the last handoff has led."""
+    names = (_own_metadata(message).get("handoff") for message in reversed(messages) if message["role"] == "tool")
+    return next(filter(None, names), None)
+
+
+def after_calls(messages: list[Json], call_ids: list[str]) -> list[Json]:
+    """Returns the messages after the newest one with these calls. A transcript extends the ids that are used again."""
+    for index in reversed(range(len(messages))):
+        shown = [call["id"] for call in messages[index].get("toolCalls") or ()]
+        if call_ids and all(any(one == id or one.startswith(f"{id}--") for one in shown) for id in call_ids):
+            return messages[index + 1 :]
+    return []
 
 
 def input_items(messages: list[Json]) -> list[Any]:
@@ -33,7 +51,8 @@ def _answer_items(message: Json, reasoning: list[Json]) -> Iterator[Json]:
     """OpenAI accepts the id of an item only together with its reasoning, and reasoning only with the item's id."""
     yield from reasoning
     if text := message.get("content"):
-        if reasoning and (own := _own_metadata(message)):
+        own = _own_metadata(message)  # with Chat Completions, only this form stays in one message with the calls
+        if own and (reasoning or own.get("id") == FAKE_RESPONSES_ID):
             content = [{"type": "output_text", "text": text, "annotations": []}]
             yield {"type": "message", "role": "assistant", "status": "completed", "content": content, **own}
         else:
@@ -48,6 +67,8 @@ def _result_item(call_id: str, result: Json | None) -> Json:
     output: Any = NOT_ANSWERED
     if result and _own_metadata(result).get("parts"):
         output = [{**part, "type": f"input_{part['type']}"} for part in json.loads(result["content"])]
+    elif result and _own_metadata(result).get("json"):
+        output = for_the_model(json.loads(result["content"]))
     elif result:
         output = _content(result["content"])
     return {"type": "function_call_output", "call_id": call_id, "output": output}

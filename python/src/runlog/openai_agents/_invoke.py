@@ -1,19 +1,26 @@
 """Runs an agent of the SDK in a run."""
 
-from collections.abc import Collection, Iterator
+import inspect
+from collections.abc import Collection
 from typing import Any
 
-from agents import Agent, FunctionTool, RunConfig, Runner, RunResult
+from agents import Agent, FunctionTool, RunConfig, RunContextWrapper, Runner, RunResult, RunState
+from agents.run import CallModelData
+from pydantic_core import to_jsonable_python
 
 from .._conversation import without_untrusted
 from .._run import Run
 from .._step import current_step
-from ._agents import config_of, obstacles, wrapped
-from ._discovery import agents_as_tools, agents_in, tool_names_in
-from ._history import input_items
-from ._inner import check_no_repeat, watch_runner
+from ._agents import Copies, config_of, original_of
+from ._approvals import Approvals
+from ._discovery import team_of
+from ._display import Display
+from ._history import after_calls, input_items, last_handoff
+from ._inner import watch_runner
+from ._invocation import Caller, Invocation, current_caller
+from ._late import LateMessages
 from ._model import DurableModel
-from ._tools import current_tool, durable_tool, show_missing_results
+from ._refusals import check_run, checked_names
 
 
 async def invoke(
@@ -21,63 +28,94 @@ async def invoke(
     agent: Agent[Any],
     *,
     no_repeat: Collection[str | FunctionTool] = (),
+    start_with_last_agent: bool = False,
+    steer: bool = False,
     allow_untrusted_instructions: bool = False,
     **options: Any,
 ) -> RunResult:
     """Runs an agent with the conversation of the run, and returns the result of `Runner.run`.
 
     `no_repeat` has the tools, or their names, that do not run again if a host dies during their call. They can belong
-    to inner agents. With `allow_untrusted_instructions`, the model also gets the system and developer messages of
-    tickets that may not write. `options` go to `Runner.run`.
+    to inner agents and MCP servers. With `start_with_last_agent`, the agent that the last handoff of the conversation
+    has led to answers first. With `steer`, each model call also gets the user's messages from the inbox. With
+    `allow_untrusted_instructions`, the model also gets the system and developer messages of tickets that may not write.
+    `options` go to `Runner.run`.
+
+    If the result has `interruptions`, the run ends as `waiting`. In the run with the answers, `invoke` continues there.
 
     If the agent has something that cannot be made durable, this raises ValueError before the first model call.
     """
-    config = config_of(options.pop("run_config", None))
-    if reasons := [*obstacles(agent, config, options), *_unseen(agent)]:
-        raise ValueError(f"runlog cannot make this durable: {'; '.join(reasons)}")
-    names = _names_of(no_repeat, agent)
+    agent, config = original_of(agent), config_of(options.pop("run_config", None))
+    check_run(agent, config, options)
+    context = given.context if isinstance(given := options.get("context"), RunContextWrapper) else given
+    caller = Caller(run._execution, await checked_names(no_repeat, agent, context))
+    display, outer = Display(run._execution), current_step()
+    invocation = Invocation(caller, config, agent, display=display)
+    copies = Copies(invocation, lambda model: DurableModel(model, invocation, display, outer))
+    copies.agent(agent)  # checks it, and the agents to which it hands off
+
     messages = run.messages if allow_untrusted_instructions else without_untrusted(run.messages)
     input = options.pop("input") if "input" in options else input_items(messages)
     if isinstance(input, list) and not allow_untrusted_instructions:  # the host can pass `run.messages` on
         input = without_untrusted(input)
+    first = _named(agent, last_handoff(messages), agent) if start_with_last_agent else agent
 
-    execution, outer = run._execution, current_step()
-    agent, config = wrapped(
-        agent,
-        config,
-        lambda model: DurableModel(execution, model, outer),
-        lambda tool: durable_tool(execution, names, tool),
-    )
-    watch_runner()
-    token = current_tool.set(None)  # if a tool calls `invoke`, this is still no inner agent
-    try:
-        result = await Runner.run(agent, input, run_config=config, **options)
-    finally:
-        current_tool.reset(token)
-    await show_missing_results(execution, result.to_input_list())
+    late = LateMessages(invocation, run.messages, steer=steer)
+    late.guardrails = [*first.input_guardrails, *(config.input_guardrails or ())]
+    approvals = Approvals(run, agent, context, late)
+    if state := await approvals.answered(display):
+        later = after_calls(messages, _calls_of(state))
+        if any(message["role"] == "assistant" for message in later):  # a run that failed has gone on from this state
+            first, input = _named(agent, last_handoff(later), state._current_agent or agent), input_items(messages)
+            late.placed = []
+        else:
+            copies.adopt(state)
+            display.await_results(call.call_id for call in invocation.calls)
+            input, late.waiting = state, [message for message in later if message["role"] != "tool"]
+            options.pop("context", None)  # the state has it, together with the decisions
+
+    guardrails = [] if isinstance(input, RunState) else [*first.input_guardrails, *(config.input_guardrails or ())]
+    display.await_input_guardrails(len(guardrails))
+    options["run_config"] = _preparing_input(copies.config(), display, late)
+    result = await _run(copies.agent(first), input, options, display)
+    if result.interruptions:
+        await approvals.ask(result)
+    run._execution.return_as(result, lambda: to_jsonable_python(result.final_output, fallback=str))
     return result
 
 
-def _unseen(agent: Agent[Any]) -> Iterator[str]:
-    """Yields what readers would see too early, or never."""
-    for tool in agent.tools:
-        if isinstance(tool, FunctionTool) and tool.tool_output_guardrails:
-            yield f"the log would show the output of {tool.name} before its guardrails"
-    for inner in agents_as_tools(agent):
-        for tool in inner.tools:
-            if isinstance(tool, FunctionTool) and tool.needs_approval:
-                yield f"the tool {tool.name} of the inner agent {inner.name} needs approval"
+async def _run(agent: Agent[Any], input: Any, options: dict[str, Any], display: Display) -> RunResult:
+    watch_runner()
+    token = current_caller.set(None)  # if a tool calls `invoke`, this is still no inner agent
+    try:
+        result = await Runner.run(agent, input, **options)
+    except Exception:
+        await display.fail()
+        raise
+    finally:
+        current_caller.reset(token)
+    await display.finish(result)
+    return result
 
 
-def _names_of(no_repeat: Collection[str | FunctionTool], agent: Agent[Any]) -> frozenset[str]:
-    if isinstance(no_repeat, str):
-        raise TypeError("no_repeat takes a list of names")
-    names = frozenset(one if isinstance(one, str) else one.name for one in no_repeat)
-    if not names:
-        return names
-    if unknown := {one for one in no_repeat if isinstance(one, str)} - tool_names_in(agent):
-        hint = "If a tool makes an agent when it runs, give that agent's tool in place of its name"
-        raise ValueError(f"no_repeat names tools that the agent does not have: {', '.join(sorted(unknown))}. {hint}")
-    for inner in agents_in(agent)[1:]:
-        check_no_repeat(inner, [*obstacles(inner, RunConfig(), {})], names)
-    return names
+def _preparing_input(config: RunConfig, display: Display, late: LateMessages) -> RunConfig:
+    """Before each model call, readers get the results, and the input gets new messages. The user's filter is last."""
+    given = config.call_model_input_filter
+
+    async def prepare(data: CallModelData[Any]) -> Any:
+        display.note_model_call()
+        await display.show_results(data.model_data.input)
+        data.model_data.input = await late.into(data.model_data.input, data.context)
+        result = given(data) if given else data.model_data
+        return await result if inspect.isawaitable(result) else result
+
+    config.call_model_input_filter = prepare
+    return config
+
+
+def _named(agent: Agent[Any], name: str | None, otherwise: Agent[Any]) -> Agent[Any]:
+    return next((one for one in team_of(agent, as_tools=False) if one.name == name), otherwise)
+
+
+def _calls_of(state: RunState[Any]) -> list[str]:
+    return [item.call_id for item in state._model_responses[-1].output if item.type == "function_call"]

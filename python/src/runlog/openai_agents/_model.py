@@ -10,15 +10,15 @@ from agents.items import TResponseOutputItem, TResponseStreamEvent
 from .._calling import in_loop
 from .._errors import StepFailed
 from .._events import Json
-from .._execution import Execution
 from .._step import Step, current_attempt, current_step
-from ._answer import Answer, response_of
-from ._tools import show_missing_results
+from ._answer import Answer, answer_value, response_of
+from ._display import Display
+from ._invocation import Invocation
 
 
-async def model_step(execution: Execution, name: str, ask: Callable[[], Coroutine[Any, Any, Json]]) -> Json:
+async def model_step(invocation: Invocation, ask: Callable[[], Coroutine[Any, Any, Json]]) -> Json:
     """Returns the stored answer of a model call, or makes the call. The caller can have an event loop of its own."""
-    caller = asyncio.get_running_loop()
+    execution, name, caller = invocation.execution, f"{invocation.prefix}model", asyncio.get_running_loop()
 
     async def call(_: Step) -> Json:
         return await in_loop(caller, ask())
@@ -38,7 +38,9 @@ async def model_step(execution: Execution, name: str, ask: Callable[[], Coroutin
                     execution.note({"usage": ({"model": value["model"]} if value["model"] else {}) | tokens})
                 return value
 
-    return await in_loop(execution.hold.loop, perform())
+    value = await in_loop(execution.hold.loop, perform())
+    invocation.calls = [item for item in response_of(value).output if item.type == "function_call"]
+    return value
 
 
 class Proxy(Model):
@@ -62,43 +64,72 @@ class Proxy(Model):
         return self.original.stream_response(*arguments, **options)
 
 
+class Stream:
+    """Collects the answer from the events of a model."""
+
+    def __init__(self) -> None:
+        self.end: Any = None
+        """The event with the whole answer. A token limit can have cut that answer off."""
+        self._items: list[TResponseOutputItem] = []  # some providers leave the output of the last event empty
+
+    def add(self, event: Any) -> None:
+        """Takes the next event. It raises if the model reports an error."""
+        if event.type == "response.output_item.done":
+            self._items.append(event.item)
+        elif event.type in ("response.completed", "response.incomplete"):
+            self.end = event
+        elif event.type in ("response.failed", "error"):
+            reason = event.message if event.type == "error" else event.response.error
+            raise ModelBehaviorError(f"the model's answer ended with {event.type}: {reason}")
+
+    def value(self) -> Json:
+        """Returns the value of the step."""
+        if self.end is None:
+            raise ModelBehaviorError("the model's stream ended before its answer was complete")
+        response = self.end.response
+        return answer_value(response.id, getattr(response, "model", ""), response.output or self._items, response.usage)
+
+
+def value_of(model: Model, response: ModelResponse) -> Json:
+    """Returns the value of the step for an answer that came as a whole."""
+    name = getattr(model, "model", None)
+    return answer_value(response.response_id, name if isinstance(name, str) else "", response.output, response.usage)
+
+
 class DurableModel(Proxy):
     """Streams the answer of a model into the run and records it. A new host gets the recorded answer."""
 
-    def __init__(self, execution: Execution, model: Model, outer: Step | None) -> None:
+    def __init__(self, model: Model, invocation: Invocation, display: Display, outer: Step | None) -> None:
         """`outer` is the step in which `invoke` was called."""
         super().__init__(model)
-        self._execution, self._outer = execution, outer
+        self._invocation, self._display, self._outer = invocation, display, outer
 
     async def get_response(self, *arguments: Any, **options: Any) -> ModelResponse:
-        if current_step() is not self._outer:  # a tool uses the model of its agent
+        if current_step() is not self._outer:  # a step uses the model of the agent's copy
             return await super().get_response(*arguments, **options)
-        return response_of(await model_step(self._execution, "model", lambda: self._ask(arguments, options)))
+        value = await model_step(self._invocation, lambda: self._ask(arguments, options))
+        if value.get("held"):
+            self._display.hold_answer(value)
+        return response_of(value)
 
     async def _ask(self, arguments: tuple[Any, ...], options: dict[str, Any]) -> Json:
-        await show_missing_results(self._execution, options.get("input") or ())
-        attempt = current_attempt.get()
+        attempt, checked = current_attempt.get(), self._display.input_is_checked
         assert attempt is not None
-        answer, response = Answer(attempt), None
-        done: list[TResponseOutputItem] = []  # some providers leave the output of the last event empty
+        answer, stream, guarded = Answer(attempt), Stream(), self._invocation.has_output_guardrails
+        unshown: list[Any] = []
         try:
             async for event in self.original.stream_response(*arguments, **options):
-                answer.stream(event)
-                if event.type == "response.output_item.done":
-                    done.append(event.item)
-                elif event.type == "response.completed":
-                    response = event.response
-                elif event.type in ("response.failed", "response.incomplete", "error"):
-                    raise ModelBehaviorError(f"the model's answer ended with {event.type}: {_reason_of(event)}")
+                stream.add(event)
+                unshown.append(event)
+                if checked.is_set() and not guarded:
+                    for one in unshown:
+                        answer.stream(one)
+                    unshown.clear()
+            value = stream.value()
         except NotImplementedError:  # the model cannot stream
-            whole = await self.original.get_response(*arguments, **options)
-            return answer.finish(whole.response_id, "", whole.output, whole.usage)
-        if response is None:
-            raise ModelBehaviorError("the model's stream ended before its answer was complete")
-        return answer.finish(response.id, getattr(response, "model", ""), response.output or done, response.usage)
-
-
-def _reason_of(event: Any) -> object:
-    if event.type == "error":
-        return event.message
-    return event.response.error or event.response.incomplete_details
+            value = value_of(self.original, await self.original.get_response(*arguments, **options))
+        await checked.wait()
+        if guarded and not any(item["type"] == "function_call" for item in value["output"]):
+            return value | {"held": True}
+        answer.finish(value)
+        return value

@@ -1,14 +1,15 @@
-"""Calls of function tools as steps."""
+"""Calls of function tools as steps. The SDK also makes function tools of the tools of MCP servers."""
 
-import asyncio
 import copy
-import json
-from collections.abc import Awaitable, Callable, Iterable
-from contextvars import ContextVar
-from dataclasses import dataclass
 from typing import Any
 
-from agents import FunctionTool, ToolOutputFileContent, ToolOutputImage, ToolOutputText
+from agents import FunctionTool, Usage
+from agents.agent_tool_state import (
+    drop_agent_tool_run_result,
+    get_agent_tool_state_scope,
+    peek_agent_tool_run_result,
+    record_agent_tool_run_result,
+)
 from agents.tool import (
     ToolErrorFunction,
     default_tool_timeout_error_message,
@@ -17,96 +18,141 @@ from agents.tool import (
     set_function_tool_failure_error_function,
 )
 from agents.tool_context import ToolContext
-from pydantic_core import to_jsonable_python
 
-from .._calling import in_loop
-from .._context import keeper_of
-from .._errors import StepFailed
-from .._events import result_event, to_text
-from .._execution import Execution, escape
-from .._step import Step, current_attempt
-from ._answer import METADATA
-
-_PARTS = (ToolOutputText, ToolOutputImage, ToolOutputFileContent)
-
-
-@dataclass
-class RunningTool:
-    """What the agents need that a tool runs."""
-
-    execution: Execution
-    no_repeat: frozenset[str]
-    ended: bool = False
-    """An agent in a task can outlive its tool, and even the run. It then has no more steps."""
+from .._errors import StepInterrupted
+from .._events import INTERRUPTED, Json
+from .._execution import escape
+from .._step import Attempt
+from ._answer import METADATA, tokens_of, usage_of
+from ._guardrails import durable_guardrails
+from ._invocation import Invocation
+from ._outputs import HELD, decoded, encoded, for_the_model, has_parts, storable
+from ._state import Paused, dump_state, load_state
 
 
-current_tool: ContextVar[RunningTool | None] = ContextVar("runlog_openai_tool", default=None)
-
-
-def durable_tool(execution: Execution, no_repeat: frozenset[str], tool: FunctionTool) -> FunctionTool:
-    """Returns a copy of a tool whose calls are steps, and whose results readers see."""
+def durable_tool(invocation: Invocation, tool: FunctionTool) -> FunctionTool:
+    """Returns a copy of a tool whose calls and guardrails are steps."""
 
     async def invoke(context: ToolContext[Any], arguments: str) -> Any:
-        id = context.tool_call_id
-        name, store = f"tool:{escape(id)}", lambda output: storable(tool, output)
-        return await tool_step(execution, no_repeat, name, id, tool, context, arguments, store)
+        context.agent, context.run_config = invocation.agent, invocation.config  # the tool gets the user's objects
+        if invocation.caller.ended:
+            return await invoke_function_tool(function_tool=tool, context=context, arguments=arguments)
+        return await _Call(invocation, tool, context, arguments).perform()
 
-    return with_invoker(tool, invoke)
-
-
-def with_invoker(tool: FunctionTool, invoke: Callable[[ToolContext[Any], str], Awaitable[Any]]) -> FunctionTool:
-    """Returns a copy of a tool with a function that calls `tool_step`."""
     durable = copy.copy(tool)
     durable.on_invoke_tool = invoke
     durable.timeout_seconds = None  # the limit applies inside the step, so that a timeout is its recorded result
+    durable.tool_input_guardrails = durable_guardrails(invocation, tool.tool_input_guardrails)
+    durable.tool_output_guardrails = durable_guardrails(invocation, tool.tool_output_guardrails)
     return durable
 
 
-async def tool_step(
-    execution: Execution,
-    no_repeat: frozenset[str],
-    name: str,
-    call_id: str | None,
-    tool: FunctionTool,
-    context: ToolContext[Any],
-    arguments: str,
-    store: Callable[[Any], Any],
-) -> Any:
-    """Returns the stored value of a call, or calls the tool and makes the value with `store`.
+class _Call:
+    """One call of a tool.
 
-    The caller can have an event loop of its own: a tool in a thread may run an agent.
+    Its outcome has the `output` as JSON, and can have the `object`, the `metadata` of the result, the `usage` of an
+    agent that is the tool, and the state of that agent if it has `paused` for an approval. If readers get the output at
+    once, it is the step's value, and the record has the rest. Otherwise the value has the whole outcome.
     """
-    caller, keeper = asyncio.get_running_loop(), keeper_of(execution, context.context)
 
-    async def call(step: Step) -> Any:
-        running, marking = RunningTool(execution, no_repeat), _marking_failures(tool)
-        token, cancelled = current_tool.set(running), False
+    def __init__(self, invocation: Invocation, tool: FunctionTool, context: ToolContext[Any], arguments: str) -> None:
+        self._invocation, self._tool, self._context, self._arguments = invocation, tool, context, arguments
+        self._scope = get_agent_tool_state_scope(context)
+        self._outputs: list[Any] = []  # has the output if the tool has run on this host
+        self._record: Json = {}
+
+    async def perform(self) -> Any:
+        invocation, context, display = self._invocation, self._context, self._invocation.display
         try:
-            with keeper.watching(step._work, tool.name):
-                invoking = invoke_function_tool(function_tool=marking, context=context, arguments=arguments)
-                return store(await in_loop(caller, invoking))
-        except asyncio.CancelledError:
-            cancelled = True  # a thread goes on. Its agent must keep its steps, which stop it if the run has stopped
-            raise
+            value = await invocation.step(
+                f"tool:{escape(context.tool_call_id)}",
+                self._run,
+                label=self._tool.name,
+                context=context.context,
+                repeat=self._tool.name not in invocation.caller.no_repeat,
+                call_id=context.tool_call_id if display else None,
+                recall=self._record.update,
+            )
+        except StepInterrupted:
+            value = {"output": INTERRUPTED}
+        if not display:
+            outcome = value
+        elif isinstance(value, dict) and HELD in value:
+            outcome = value[HELD]
+            if "paused" not in outcome:
+                display.hold_result(context.tool_call_id, outcome)
+        else:
+            outcome = {**self._record, "output": value}
+            display.has_result(context.tool_call_id)
+        return self._outputs[0] if self._outputs else await self._recalled(outcome)
+
+    async def _run(self, attempt: Attempt) -> Any:
+        tool, context = self._tool, self._context
+        shared, context.usage = context.usage, copy.deepcopy(context.usage)  # parallel tools add to it, too
+        known = len(shared.request_usage_entries)
+        if waiting := self._paused_agent():
+            waiting.to_state()._context.usage = context.usage
+        try:
+            marking = _marking_failures(tool, attempt)
+            output = await invoke_function_tool(function_tool=marking, context=context, arguments=self._arguments)
         finally:
-            running.ended = not cancelled
-            current_tool.reset(token)
+            usage = [tokens_of(request) for request in context.usage.request_usage_entries[known:]]
+            context.usage = _with_added(shared, usage)
+        self._outputs.append(output)
 
-    try:
-        performing = execution.perform(name, call, tool.name not in no_repeat, call_id, keeper.restore)
-        return await in_loop(execution.hold.loop, performing)
-    except StepFailed as failure:
-        raise failure.__cause__ or failure from None
+        stored = storable(tool, output)
+        rest: Json = {"usage": usage} if usage else {}
+        if repr(stored) != repr(output):
+            rest |= encoded(output)
+        if not isinstance(stored, str):
+            form = {METADATA: {"parts" if has_parts(output) else "json": True}}
+            attempt.result_metadata = (attempt.result_metadata or {}) | form
+        if waiting := self._paused_agent():
+            rest["paused"] = dump_state(waiting.to_state())
+        if not self._invocation.display:
+            return {"output": stored, **rest}
+        if "paused" in rest or self._may_be_replaced():
+            attempt.holds_result = True
+            return {HELD: {"output": stored, "metadata": attempt.result_metadata, **rest}}
+        attempt.members.update(rest)
+        return stored
+
+    def _paused_agent(self) -> Any:
+        """Returns the result of the agent that is this tool, if it waits for approvals."""
+        call = self._context.tool_call
+        result = peek_agent_tool_run_result(call, scope_id=self._scope) if call else None
+        return result if result and result.interruptions else None
+
+    def _may_be_replaced(self) -> bool:
+        may_be_final = self._invocation.agent.tool_use_behavior != "run_llm_again"
+        return bool(self._tool.tool_output_guardrails) or (may_be_final and self._invocation.has_output_guardrails)
+
+    async def _recalled(self, outcome: Json) -> Any:
+        """Does what the call has done to the SDK's state on another host, and returns its output."""
+        context = self._context
+        _with_added(context.usage, outcome.get("usage", []))
+        if context.tool_call:
+            drop_agent_tool_run_result(context.tool_call, scope_id=self._scope)
+            if "paused" in outcome:
+                paused: Any = Paused(await load_state(outcome["paused"], self._tool._agent_instance, context.context))
+                record_agent_tool_run_result(context.tool_call, paused, scope_id=self._scope)
+        # The code around the agent reads the object. The model must get the same as before, even if it has an address.
+        output = decoded(outcome, outcome["output"])
+        return output if for_the_model(output) == for_the_model(outcome["output"]) else outcome["output"]
 
 
-def _marking_failures(tool: FunctionTool) -> FunctionTool:
-    """Returns a copy of a tool for the current step. The SDK turns an exception or a timeout into a usual result."""
-    attempt = current_attempt.get()
+def _with_added(usage: Usage, requests: list[Json]) -> Usage:
+    for tokens in requests:
+        usage.add(usage_of(tokens))
+    return usage
+
+
+def _marking_failures(tool: FunctionTool, attempt: Attempt) -> FunctionTool:
+    """Returns a copy of a tool for one attempt. The SDK turns an exception or a timeout into a usual result."""
 
     def marking(describe: ToolErrorFunction) -> ToolErrorFunction:
         def mark(context: Any, error: Exception) -> Any:
-            if attempt:
-                attempt.result_metadata = {"failed": True}
+            attempt.result_metadata = {"failed": True}
             return describe(context, error)
 
         return mark
@@ -119,35 +165,3 @@ def _marking_failures(tool: FunctionTool) -> FunctionTool:
     if describe_failure := resolve_function_tool_failure_error_function(tool):
         set_function_tool_failure_error_function(copied, marking(describe_failure))
     return copied
-
-
-async def show_missing_results(execution: Execution, items: Iterable[Any]) -> None:
-    """Stores the results that the SDK has made without calling the tool, for example after a guardrail.
-
-    Such a call has not done its work, so it counts as failed.
-    """
-    results: dict[str, Any] = {}
-    for item in items:
-        if isinstance(item, dict) and item.get("type") == "function_call":
-            results.pop(item["call_id"], None)  # the provider uses the id again
-        elif isinstance(item, dict) and item.get("type") == "function_call_output":
-            results[item["call_id"]] = item["output"]
-    for call_id, output in results.items():
-        if execution.calls.get(call_id) is False:
-            content = output if isinstance(output, str) else to_text(output)
-            await execution.commit([result_event(call_id, content, {"failed": True})])
-
-
-def storable(tool: FunctionTool, output: Any) -> Any:
-    """Returns JSON from which the SDK makes the same input for the model as from the output itself."""
-    parts = list(output) if isinstance(output, list | tuple) else [output]
-    if parts and all(isinstance(part, _PARTS) for part in parts):
-        if attempt := current_attempt.get():
-            attempt.result_metadata = {**(attempt.result_metadata or {}), METADATA: {"parts": True}}
-        return [part.model_dump(exclude_none=True) for part in parts]
-    if getattr(tool, "output_json_schema", None):
-        return to_jsonable_python(output)
-    try:
-        return output if repr(json.loads(to_text(output))) == repr(output) else str(output)
-    except (TypeError, ValueError):
-        return str(output)

@@ -1,0 +1,162 @@
+"""`needs_approval`. A run that asks stores the SDK's state and ends. The run with the answers continues there."""
+
+from collections import defaultdict
+from collections.abc import Iterator
+from dataclasses import dataclass
+from typing import Any, NamedTuple
+
+from agents import Agent, RunResult, RunState, ToolApprovalItem
+
+from .._context import Unstorable, apply_changes, changes_between, snapshot
+from .._errors import RunlogError
+from .._events import Json
+from .._execution import Execution
+from .._nodes import thread_path
+from .._reading import members_of, read_step_records
+from .._run import Run
+from .._step import Step
+from ._answer import METADATA
+from ._display import Display
+from ._late import LateMessages
+from ._state import dump_state, load_state, paused_tools
+
+_STEP = "%approvals"
+
+
+class _Question(NamedTuple):
+    id: str
+    call_id: str
+    """The call that readers see. For a tool of an inner agent, it is the call of that agent."""
+    item: ToolApprovalItem
+
+
+class _Decision(NamedTuple):
+    approved: bool
+    always: bool = False
+
+
+@dataclass
+class _Asked:
+    """What the runs that have asked this run's questions have stored. Each invocation takes its own."""
+
+    values: list[Json] | None = None
+
+
+class Approvals:
+    """The approvals of one call of `invoke`."""
+
+    def __init__(self, run: Run, agent: Agent[Any], context: Any, late: LateMessages) -> None:
+        self._execution, self._agent, self._context, self._late = run._execution, agent, context, late
+        self._before = snapshot(context)
+        self._answers = {answer["interruptId"]: answer for answer in run.input.get("resume") or ()}
+
+    async def ask(self, result: RunResult) -> None:
+        """Makes the run end as `waiting`, with one interrupt for each approval."""
+        state = result.to_state()
+        questions = [*_questions_of(state)]
+
+        async def store(_: Step) -> Json:
+            ids = [question.id for question in questions]
+            value = {"agent": self._agent.name, "ids": ids, "state": dump_state(state), "late": self._late.placed}
+            return value | self._changes()
+
+        await self._execution.perform(_STEP, store, True, None)
+        for id, call_id, item in questions:
+            call = {"agent": item.agent.name, "tool": item.name, "arguments": item.arguments}
+            details = {"toolCallId": call_id, "message": f"{item.name}({item.arguments})", "metadata": {METADATA: call}}
+            self._execution.note({"interrupt": {"id": id, "reason": "tool_approval", **details}})
+
+    async def answered(self, display: Display) -> RunState[Any] | None:
+        """Returns the state that this run's answers continue, with their decisions. It also restores the context."""
+        if not self._answers or not (value := await self._take()):
+            return None
+        self._restore(value)
+        self._late.placed = value["late"]
+        state = await load_state(value["state"], self._agent, self._context)
+        questions = [*_questions_of(state)]
+        display.await_results(question.call_id for question in questions)
+        # The SDK knows an approval only by tool and call id. Two inner agents can have both in common.
+        alike: defaultdict[object, list[_Question]] = defaultdict(list)
+        for question in questions:
+            alike[question.item.name, question.item.call_id].append(question)
+        for group in alike.values():
+            decisions = [self._decision(question) for question in group]
+            if refusal := next((one for one in decisions if one and not one.approved), None):
+                state.reject(group[0].item, always_reject=refusal.always)
+                display.denied |= {question.id for question in group if question.id == question.call_id}
+            elif all(decisions):
+                state.approve(group[0].item, always_approve=all(one and one.always for one in decisions))
+        return state
+
+    def _decision(self, question: _Question) -> _Decision | None:
+        decision = _decision_in(self._answers[question.id]) if question.id in self._answers else None
+        earlier = self._execution.journal.earlier.tool(question.call_id)
+        if earlier and earlier.outcome and not (decision and decision.approved):
+            return _Decision(True)  # a failed run has begun the tool. Its step only returns what has happened there
+        return decision
+
+    async def _take(self) -> Json | None:
+        asked: _Asked = self._execution.integrations.setdefault(_Asked, _Asked())
+        if asked.values is None:
+            values = await _stored_for(self._execution)
+            asked.values = values if asked.values is None else asked.values  # another invocation can have been faster
+        for value in asked.values:
+            if value["agent"] == self._agent.name and self._answers.keys() & set(value["ids"]):
+                asked.values.remove(value)
+                return value
+        return None
+
+    def _changes(self) -> Json:
+        try:
+            return {"changes": changes_between([self._before], snapshot(self._context))}
+        except Unstorable as error:
+            return {"lost": str(error)}
+
+    def _restore(self, value: Json) -> None:
+        try:
+            if "lost" in value:
+                raise Unstorable(value["lost"])
+            apply_changes(self._context, value["changes"])
+        except Exception as error:
+            reason = str(error) if isinstance(error, Unstorable) else "it does not fit the context of this run"
+            detail = f"The context has changed before the approval, and this run cannot restore the change: {reason}."
+            raise RunlogError("context_lost", detail) from error
+
+
+def _questions_of(state: RunState[Any]) -> Iterator[_Question]:
+    inner = [
+        _Question(f"{call_id}/{item.call_id}", call_id, item)
+        for call_id, result in paused_tools(state).items()
+        for item in result.interruptions
+    ]
+    known = {(item.agent.name, item.call_id) for _, _, item in inner}
+    for item in state.get_interruptions():
+        if item.call_id and (item.agent.name, item.call_id) not in known:
+            yield _Question(item.call_id, item.call_id, item)
+    yield from inner
+
+
+def _decision_in(answer: Json) -> _Decision:
+    match answer.get("payload"):
+        case _ if answer["status"] == "cancelled":
+            return _Decision(False)
+        case bool(approved):
+            return _Decision(approved)
+        case {"approved": True, "editedArgs": edited} if edited is not None:
+            raise ValueError("the OpenAI Agents SDK cannot edit the arguments of a call. Reject the call")
+        case {"approved": bool(approved), **rest}:
+            return _Decision(approved, rest.get("always") is True)
+    raise ValueError('the payload of an approval must be {"approved": true} or {"approved": false}')
+
+
+async def _stored_for(execution: Execution) -> list[Json]:
+    """Returns the values that were stored with the questions that a run answers."""
+    nodes, hold = execution.nodes, execution.hold
+    thread = await nodes.read(thread_path(hold.thread_id), messages="false", limit=1)
+    values = []
+    for asker in dict.fromkeys(one["runId"] for one in thread["interrupts"] if one.get("byRunId") == hold.run_id):
+        records, _ = await read_step_records(nodes, asker, hold.thread_id, answers=False)
+        for record in map(members_of, records):
+            if record.get("step", "").rpartition("/")[2].startswith(f"{_STEP}#") and "value" in record:
+                values.append(record["value"])
+    return values

@@ -1,0 +1,113 @@
+"""What readers see of an agent later than its step, or never, because a guardrail can still reject it."""
+
+import asyncio
+from collections.abc import Iterable, Sequence
+from typing import Any
+
+from agents import MessageOutputItem, RunResult
+
+from .._events import Json, result_event, to_text
+from .._execution import Execution
+from .._step import Step
+from ._answer import Answer, answer_value
+from ._outputs import for_the_model
+
+_WITHHELD = '{"status":"withheld"}'  # the result of a call whose output no guardrail has released
+
+
+class Display:
+    """Belongs to one call of `invoke`. Its methods run in the event loop of the run."""
+
+    def __init__(self, execution: Execution) -> None:
+        self.denied: set[str] = set()
+        """The calls that a person has rejected."""
+        self.input_is_checked = asyncio.Event()
+        """Until then, readers see nothing of the first answer, and its tools do not begin."""
+        self._execution = execution
+        self._unchecked = 0
+        self._first_calls: list[asyncio.Task[Any]] = []
+        self._answers: list[Json] = []
+        self._held: dict[str, Json] = {}
+        self._awaited: set[str] = set()
+
+    def await_input_guardrails(self, count: int) -> None:
+        """Sets how many guardrails must pass the input."""
+        self._unchecked = count
+        if not count:
+            self.input_is_checked.set()
+
+    def input_has_passed(self) -> None:
+        """Notes the verdict of one guardrail."""
+        self.await_input_guardrails(self._unchecked - 1)
+
+    def note_model_call(self) -> None:
+        """Notes the current task if it will wait for guardrails. The SDK forgets it if one of them raises."""
+        if not self.input_is_checked.is_set() and (task := asyncio.current_task()):
+            self._first_calls.append(task)
+
+    def hold_answer(self, value: Json) -> None:
+        """Keeps the value of a model's step until the output guardrails have passed it."""
+        self._answers.append(value)
+
+    def hold_result(self, call_id: str, outcome: Json) -> None:
+        """Keeps the outcome of a tool until it is known what the model gets."""
+        self._held[call_id] = outcome
+
+    def await_results(self, call_ids: Iterable[str]) -> None:
+        """Notes the calls of an earlier run that get their results in this one."""
+        self._awaited.update(call_ids)
+
+    def has_result(self, call_id: str) -> None:
+        """Notes that a step has given a call its result."""
+        self._awaited.discard(call_id)
+
+    async def show_results(self, items: Iterable[Any]) -> None:
+        """Stores the results among some items of the SDK that readers lack."""
+        outputs: dict[str, Any] = {}
+        for item in items:
+            if isinstance(item, dict) and item.get("type") == "function_call":
+                outputs.pop(item["call_id"], None)  # the provider uses the id again
+            elif isinstance(item, dict) and item.get("type") == "function_call_output":
+                outputs[item["call_id"]] = item["output"]
+        await self._show(outputs)
+
+    async def finish(self, result: RunResult) -> None:
+        """Shows the rest of a run that no guardrail has stopped."""
+        await self.show_results(item.raw_item for item in result.new_items if item.type.endswith("output_item"))
+        for value in self._answers:
+            await self._show_answer(value)
+        if (
+            result.new_items
+            and not result.interruptions
+            and isinstance(last := result.new_items[-1], MessageOutputItem)
+        ):
+            answered: Sequence[Any] = result.raw_responses[-1].output if result.raw_responses else ()
+            if last.raw_item not in answered and self._execution.is_next("%answer"):  # an error handler has made it
+                await self._show_answer(answer_value(None, "", [last.raw_item], None))
+
+    async def fail(self) -> None:
+        """Ends what a run has left open that ends with an exception."""
+        for task in self._first_calls:
+            task.cancel()
+        await self._show(dict.fromkeys(self._held, _WITHHELD))
+
+    async def _show_answer(self, value: Json) -> None:
+        async def show(step: Step) -> None:
+            Answer(step._work).finish(value)
+
+        await self._execution.perform("%answer", show, True, None)
+
+    async def _show(self, outputs: dict[str, Any]) -> None:
+        if self._execution.order().behind and self._execution.is_next("model"):
+            return  # an earlier host has shown them. A later answer can have open calls with the same ids
+        for call_id, output in outputs.items():
+            if self._execution.calls.get(call_id, call_id not in self._awaited):
+                continue
+            held = self._held.pop(call_id, None)
+            if held and for_the_model(held["output"]) == output:
+                output, metadata = held["output"], held["metadata"]
+            else:  # the SDK has made this result without the tool, or in place of its output
+                metadata = {"denied": True} if call_id in self.denied else {"failed": True}
+            self.denied.discard(call_id)
+            content = output if isinstance(output, str) else to_text(output)
+            await self._execution.commit([result_event(call_id, content, metadata)])

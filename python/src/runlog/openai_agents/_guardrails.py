@@ -1,0 +1,67 @@
+"""Guardrails as steps. Many ask a model, so a new host could otherwise get another verdict."""
+
+import copy
+import inspect
+from typing import Any
+
+from agents import (
+    GuardrailFunctionOutput,
+    InputGuardrail,
+    OutputGuardrail,
+    ToolGuardrailFunctionOutput,
+)
+
+from .._calling import in_loop
+from .._events import Json
+from .._execution import escape
+from .._step import Attempt
+from ._invocation import Invocation
+from ._outputs import decoded, encoded
+
+
+def durable_guardrails(invocation: Invocation, guardrails: list[Any] | None) -> list[Any]:
+    """Returns copies of the guardrails of an agent, a run or a tool."""
+    return [_durable(invocation, guardrail) for guardrail in guardrails or ()]
+
+
+def _durable(invocation: Invocation, guardrail: Any) -> Any:
+    label, of_agent = guardrail.get_name(), isinstance(guardrail, InputGuardrail | OutputGuardrail)
+
+    async def check(*arguments: Any) -> Any:
+        output = guardrail.guardrail_function(*arguments)
+        return await output if inspect.isawaitable(output) else output
+
+    async def check_once(*arguments: Any) -> Any:
+        wrapper = arguments[0] if of_agent else arguments[0].context
+        name = f"%guardrail:{escape(label)}" + ("" if of_agent else f":{escape(wrapper.tool_call_id)}")
+        outputs = []
+
+        async def work(_: Attempt) -> Json:
+            outputs.append(output := await check(*arguments))
+            verdict = bool(output.tripwire_triggered) if of_agent else output.behavior
+            return {"verdict": verdict, **encoded(output.output_info)}
+
+        if invocation.caller.ended or await in_loop(invocation.execution.hold.loop, _was_no_step(invocation, name)):
+            return await check(*arguments)
+        value = await invocation.step(name, work, label=label, context=wrapper.context)
+        kind = GuardrailFunctionOutput if of_agent else ToolGuardrailFunctionOutput
+        return outputs[0] if outputs else kind(decoded(value, None), value["verdict"])
+
+    async def check_input(*arguments: Any) -> Any:
+        output = await check_once(*arguments)
+        if invocation.display and not output.tripwire_triggered:
+            invocation.display.input_has_passed()
+        return output
+
+    copied = copy.copy(guardrail)
+    copied.name = label
+    copied.guardrail_function = check_input if isinstance(guardrail, InputGuardrail) else check_once
+    return copied
+
+
+async def _was_no_step(invocation: Invocation, name: str) -> bool:
+    """An earlier version of this package has passed this place without a step."""
+    if invocation.execution.is_next(invocation.prefix + name):
+        return False
+    invocation.execution.next_name(invocation.prefix + name)  # later calls have the same numbers on all hosts
+    return True

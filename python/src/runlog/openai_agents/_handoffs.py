@@ -1,0 +1,68 @@
+"""Handoffs as steps. Readers see a handoff as a tool call with its result."""
+
+import copy
+import inspect
+import weakref
+from collections.abc import Callable
+from typing import Any
+
+from agents import Agent, Handoff, HandoffInputData, RunContextWrapper
+
+from .._execution import escape
+from .._step import Attempt
+from ._answer import METADATA
+from ._discovery import targets_of
+from ._display import Display
+from ._invocation import Invocation
+
+
+def durable_handoff(
+    invocation: Invocation, handoff: Handoff[Any, Any], copy_of: Callable[[Agent[Any]], Agent[Any]]
+) -> Handoff[Any, Any]:
+    """Returns a copy of a handoff whose `on_handoff` runs once, and that leads to the copy of its agent."""
+    targets = targets_of(handoff)
+
+    async def invoke(context: RunContextWrapper[Any], arguments: str) -> Agent[Any]:
+        chosen: list[Agent[Any]] = []
+        names: list[str | None] = []
+
+        async def work(attempt: Attempt) -> str:
+            chosen.append(agent := await handoff.on_invoke_handoff(context, arguments))
+            attempt.members["agent"], attempt.result_metadata = agent.name, {METADATA: {"handoff": agent.name}}
+            return handoff.get_transfer_message(agent)
+
+        if not invocation.caller.ended:
+            id = next(call.call_id for call in invocation.calls if call.name == handoff.tool_name)
+            await invocation.step(
+                f"tool:{escape(id)}",
+                work,
+                label=handoff.tool_name,
+                context=context.context,
+                call_id=id if invocation.display else None,
+                recall=lambda record: names.append(record.get("agent")),
+            )
+            if invocation.display:
+                invocation.display.has_result(id)
+        found = chosen or [agent for agent in targets if names == [agent.name] or (names and handoff._agent_ref)]
+        # A handoff of the user's own class can make its agent. Only its function can make that agent again.
+        return copy_of(found[0] if len(found) == 1 else await handoff.on_invoke_handoff(context, arguments))
+
+    copied = copy.copy(handoff)
+    copied.on_invoke_handoff = invoke
+    copies = [copy_of(agent) for agent in targets]
+    if handoff._agent_ref:
+        copied._agent_ref = weakref.ref(copies[0])
+    if invocation.display and (input_filter := handoff.input_filter or invocation.config.handoff_input_filter):
+        copied.input_filter = _showing_results(invocation.display, input_filter)
+    return copied
+
+
+def _showing_results(display: Display, input_filter: Callable[[HandoffInputData], Any]) -> Any:
+    """A filter is for the next model. Readers still get the results that it removes."""
+
+    async def filtered(data: HandoffInputData) -> Any:
+        await display.show_results(item.raw_item for item in data.new_items)
+        result = input_filter(data)
+        return await result if inspect.isawaitable(result) else result
+
+    return filtered

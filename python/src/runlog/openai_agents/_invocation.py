@@ -1,0 +1,103 @@
+"""What the models, tools, handoffs and guardrails of one call of `Runner` share."""
+
+import asyncio
+from collections.abc import Callable, Coroutine
+from contextvars import ContextVar
+from dataclasses import dataclass, field
+from typing import TYPE_CHECKING, Any
+
+from agents import Agent, RunConfig
+
+from .._calling import in_loop
+from .._context import keeper_of
+from .._errors import StepFailed
+from .._events import Json
+from .._execution import Execution
+from .._step import Attempt, Step
+
+if TYPE_CHECKING:
+    from ._display import Display
+
+
+@dataclass
+class Caller:
+    """A running tool, handoff or guardrail. The agents that it runs are inner agents."""
+
+    execution: Execution
+    no_repeat: frozenset[str]
+    ended: bool = False
+    """An agent in a task can outlive its caller, and even the run. It then has no more steps."""
+
+
+current_caller: ContextVar[Caller | None] = ContextVar("runlog_openai_caller", default=None)
+
+
+@dataclass
+class Invocation:
+    """One run of an agent, and of the agents to which it hands off."""
+
+    caller: Caller
+    config: RunConfig
+    """As the user has given it."""
+    agent: Agent[Any]
+    """The agent that has the turn, as the user has given it."""
+    prefix: str = ""
+    """The beginning of the names of its steps."""
+    display: "Display | None" = None
+    """Readers do not see inner agents, so these have none."""
+    calls: list[Any] = field(default_factory=list)
+    """The function calls in the newest answer of a model."""
+
+    @property
+    def execution(self) -> Execution:
+        """The run to which the steps belong."""
+        return self.caller.execution
+
+    @property
+    def has_output_guardrails(self) -> bool:
+        """Whether a guardrail can reject the final output of the agent that has the turn."""
+        return bool(self.agent.output_guardrails or self.config.output_guardrails)
+
+    async def step(
+        self,
+        name: str,
+        work: Callable[[Attempt], Coroutine[Any, Any, Any]],
+        *,
+        label: str = "",
+        context: object = None,
+        repeat: bool = True,
+        call_id: str | None = None,
+        recall: Callable[[Json], None] = lambda _: None,
+    ) -> Any:
+        """Returns the stored value of a step, or runs the user's code in it. It keeps the changes of `context`.
+
+        `label` names that code in errors. The caller can have an event loop of its own: a tool in a thread may run an
+        agent.
+        """
+        execution, loop = self.execution, asyncio.get_running_loop()
+        keeper = keeper_of(execution, context)
+
+        async def call(step: Step) -> Any:
+            running = Caller(execution, self.caller.no_repeat)
+            token, cancelled = current_caller.set(running), False
+            try:
+                with keeper.watching(step._work, label):
+                    return await in_loop(loop, work(step._work))
+            except asyncio.CancelledError:
+                cancelled = (
+                    True  # a thread goes on. Its agent must keep its steps, which stop it if the run has stopped
+                )
+                raise
+            finally:
+                running.ended = not cancelled
+                current_caller.reset(token)
+
+        def restore(record: Json) -> None:
+            keeper.restore(record)
+            recall(record)
+
+        try:
+            performing = execution.perform(self.prefix + name, call, repeat, call_id, restore)
+            return await in_loop(execution.hold.loop, performing)
+        except StepFailed as failure:
+            raise failure.__cause__ or failure from None

@@ -1,0 +1,61 @@
+"""What tools and guardrails return, as JSON."""
+
+import json
+from typing import Any
+
+from agents import FunctionTool, ItemHelpers, ToolOutputFileContent, ToolOutputImage, ToolOutputText
+from openai.types.responses import ResponseFunctionToolCall
+from pydantic_core import to_jsonable_python
+
+from .._context import Unstorable, decode, encode
+from .._events import Json, to_bytes, to_text
+
+HELD = "%held"
+"""The only member of the value of a tool's step that has given its call no result."""
+
+_PARTS = (ToolOutputText, ToolOutputImage, ToolOutputFileContent)
+_MAX_OBJECT_BYTES = 100_000  # a step record shares its room with the changes of the context
+
+
+def has_parts(output: Any) -> bool:
+    """Returns whether an output consists of the SDK's objects for texts, images and files."""
+    parts = output if isinstance(output, list | tuple) else [output]
+    return bool(parts) and all(isinstance(part, _PARTS) for part in parts)
+
+
+def storable(tool: FunctionTool, output: Any) -> Any:
+    """Returns JSON from which the SDK makes the same input for the model as from the output itself."""
+    if has_parts(output):
+        return [
+            part.model_dump(exclude_none=True) for part in (output if isinstance(output, list | tuple) else [output])
+        ]
+    if getattr(tool, "output_json_schema", None):
+        return to_jsonable_python(output)
+    try:
+        is_json = repr(json.loads(to_text(output))) == repr(output)
+    except (TypeError, ValueError):
+        return str(output)
+    return output if is_json and not (isinstance(output, dict) and HELD in output) else str(output)
+
+
+def for_the_model(output: Any) -> Any:
+    """Returns what the SDK gives the model for the output of a tool."""
+    call = ResponseFunctionToolCall(type="function_call", call_id="", name="", arguments="")
+    return ItemHelpers.tool_call_output_item(call, output)["output"]
+
+
+def encoded(output: Any) -> Json:
+    """Returns the member `object`, from which a new host makes an output with its types. It is empty if it cannot."""
+    try:
+        stored = {"object": encode(output)}
+        return stored if len(to_bytes(stored)) <= _MAX_OBJECT_BYTES else {}
+    except Unstorable:
+        return {}
+
+
+def decoded(stored: Json, otherwise: Any) -> Any:
+    """Returns the output that `encoded` has stored."""
+    try:
+        return decode(stored["object"]) if "object" in stored else otherwise
+    except Unstorable:
+        return otherwise

@@ -1,0 +1,94 @@
+"""Finds out before the first model call whether an agent can be durable."""
+
+from collections import Counter
+from collections.abc import Collection, Iterable, Mapping
+from typing import Any
+
+from agents import (
+    Agent,
+    CodeInterpreterTool,
+    FileSearchTool,
+    FunctionTool,
+    HostedMCPTool,
+    ImageGenerationTool,
+    RunConfig,
+    RunContextWrapper,
+    RunState,
+    WebSearchTool,
+)
+
+from ._discovery import agents_in, team_of, tool_names_in
+from ._invocation import Invocation
+
+_HOSTED_TOOLS = (CodeInterpreterTool, FileSearchTool, ImageGenerationTool, WebSearchTool)  # part of a model call
+_OTHER_HISTORIES = ("session", "conversation_id", "previous_response_id", "auto_previous_response_id")
+
+
+def check_run(agent: Agent[Any], config: RunConfig, options: Mapping[str, Any]) -> None:
+    """Raises ValueError if the arguments of `invoke` cannot work."""
+    reasons = [f"the history comes from the log, not from {name}" for name in _OTHER_HISTORIES if options.get(name)]
+    if getattr(config, "sandbox", None):
+        reasons.append("the run has a sandbox")
+    if isinstance(options.get("input"), RunState):
+        reasons.append("the input is a RunState. Answer approvals with the `resume` of the next run")
+    if any(map(_may_ask, team := team_of(agent))):  # the SDK finds the agents of a stored state by their names
+        names = Counter(one.name for one in team)
+        reasons += [
+            f"approvals need unique names, and several agents are {name!r}" for name in names if names[name] > 1
+        ]
+    _refuse(reasons)
+
+
+def check_agent(invocation: Invocation, agent: Agent[Any]) -> None:
+    """Raises ValueError if an agent has a tool that the log could not show, or that `no_repeat` could not protect."""
+    others = [tool for tool in agent.tools if not isinstance(tool, FunctionTool)]
+    _check_protection(others, invocation.caller.no_repeat)
+    if invocation.display:
+        _refuse([f"the agent {agent.name} has a {_kind_of(tool)}" for tool in others if not _is_hosted(tool)])
+
+
+async def checked_names(no_repeat: Collection[str | FunctionTool], agent: Agent[Any], context: Any) -> frozenset[str]:
+    """Returns the names in `no_repeat`. It raises ValueError if one of them would protect nothing."""
+    if isinstance(no_repeat, str):
+        raise TypeError("no_repeat takes a list of names")
+    names = frozenset(one if isinstance(one, str) else one.name for one in no_repeat)
+    if not names:
+        return names
+    unknown = {one for one in no_repeat if isinstance(one, str)} - tool_names_in(agent)
+    for one in agents_in(agent):
+        _check_protection(one.tools, names)
+        if unknown and one.mcp_servers:
+            unknown -= {tool.name for tool in await one.get_mcp_tools(RunContextWrapper(context))}
+    if unknown:
+        hint = "If a tool makes an agent when it runs, give that agent's tool in place of its name"
+        raise ValueError(f"no_repeat names tools that the agent does not have: {', '.join(sorted(unknown))}. {hint}")
+    return names
+
+
+def _check_protection(tools: Iterable[Any], no_repeat: frozenset[str]) -> None:
+    for tool in tools:
+        if tool.name in no_repeat and not isinstance(tool, FunctionTool):
+            raise ValueError(
+                f"no_repeat cannot protect {tool.name}, because the calls of a {_kind_of(tool)} are no steps"
+            )
+
+
+def _may_ask(agent: Agent[Any]) -> bool:
+    servers = (getattr(server, "_needs_approval_policy", False) for server in agent.mcp_servers)
+    return any(servers) or any(getattr(tool, "needs_approval", False) for tool in agent.tools)
+
+
+def _is_hosted(tool: object) -> bool:
+    if isinstance(tool, HostedMCPTool):
+        return tool.tool_config.get("require_approval") == "never"
+    return isinstance(tool, _HOSTED_TOOLS)
+
+
+def _kind_of(tool: object) -> str:
+    asks = isinstance(tool, HostedMCPTool) and not _is_hosted(tool)
+    return type(tool).__name__ + (' without require_approval="never"' if asks else "")
+
+
+def _refuse(reasons: list[str]) -> None:
+    if reasons:
+        raise ValueError(f"runlog cannot make this durable: {'; '.join(reasons)}")

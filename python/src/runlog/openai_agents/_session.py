@@ -1,0 +1,42 @@
+"""The session of an inner agent. A new host reads the same history, and adds nothing twice."""
+
+import inspect
+from typing import Any
+
+from pydantic_core import to_jsonable_python
+
+from .._step import Attempt
+from ._invocation import Invocation
+
+_STEPS = ("get_items", "add_items", "pop_item", "clear_session", "run_compaction")
+
+
+class DurableSession:
+    """Passes all calls on to a session. Those that read or change its items are steps."""
+
+    def __init__(self, invocation: Invocation, session: Any) -> None:
+        self._invocation, self._session = invocation, session
+
+    @property  # type: ignore[misc]
+    def __class__(self) -> type:
+        """The SDK treats some classes of sessions differently."""
+        return type(self._session)
+
+    def __getattr__(self, name: str) -> Any:
+        method = getattr(self._session, name)
+        if name not in _STEPS or self._invocation.caller.ended:
+            return method
+
+        async def call(*arguments: Any, **options: Any) -> Any:
+            async def work(attempt: Attempt) -> Any:
+                if name == "add_items" and attempt.step.attempt > 1 and await self._ends_with(*arguments):
+                    return None
+                result = method(*arguments, **options)
+                return to_jsonable_python(await result if inspect.isawaitable(result) else result)
+
+            return await self._invocation.step(f"session:{name}", work, repeat=name != "pop_item")
+
+        return call
+
+    async def _ends_with(self, items: list[Any]) -> bool:
+        return bool(to_jsonable_python(await self._session.get_items(len(items))) == to_jsonable_python(items))

@@ -1,0 +1,130 @@
+"""A scripted provider behind the real OpenAI client. Each answer has a nonce, so no call says the same as another."""
+
+import hashlib
+import json
+import re
+import uuid
+from collections.abc import AsyncIterator, Awaitable, Callable
+from dataclasses import dataclass
+from typing import Any
+
+import httpx
+from agents import OpenAIChatCompletionsModel, OpenAIResponsesModel
+from assistant import USAGE, sse
+from openai import AsyncOpenAI
+
+NONCE = re.compile(r"nonce[0-9a-f]{32}")
+
+
+@dataclass
+class Say:
+    """An answer. `NONCE` in its text stands for the nonce."""
+
+    text: str = ""
+    calls: tuple[tuple[str, dict[str, Any]], ...] = ()
+    status: str = "completed"
+    searches: bool = False
+
+
+def call(*names: str, **arguments: Any) -> Say:
+    return Say("I call NONCE", tuple((name, arguments) for name in names))
+
+
+class Provider:
+    def __init__(self, reach: Callable[[str], Awaitable[None]]) -> None:
+        """`reach` is called in the middle of each answer."""
+        self.reuses_ids = False
+        self.prompts: list[Any] = []
+        self.labels: dict[str, str] = {}
+        """For each nonce, a name of the prompt that it has answered. It is the same with and without runlog."""
+        self._reach = reach
+        self._scripts: dict[str, dict[str, Say | str]] = {}
+
+    def model(self, name: str, script: dict[str, Say | str] | None = None, *, chat: bool = False) -> Any:
+        """The keys of a script are the user's last text, or the name of the last tool with a result."""
+        self._scripts[name] = script or {}
+        http: Any = httpx.AsyncClient(transport=httpx.MockTransport(self._respond))
+        client = AsyncOpenAI(api_key="none", base_url="http://127.0.0.1/v1", http_client=http, max_retries=0)
+        return (OpenAIChatCompletionsModel if chat else OpenAIResponsesModel)(name, client)
+
+    def labelled(self, value: Any) -> str:
+        return NONCE.sub(lambda found: self.labels[found[0]], json.dumps(value, sort_keys=True, default=repr))
+
+    async def _respond(self, request: httpx.Request) -> httpx.Response:
+        body = json.loads(request.content)
+        streams, _ = body.pop("stream", False), body.pop("stream_options", None)
+        items = body.pop("input", None) or body.pop("messages")
+        self.prompts.append(prompt := {**body, "input": _essence(items)})
+        nonce, label = f"nonce{uuid.uuid4().hex}", hashlib.sha256(self.labelled(prompt).encode()).hexdigest()[:8]
+        self.labels[nonce] = label
+        say = self._scripts[body["model"]].get(_cue(items), f"{body['model']} answers NONCE")
+        say = Say(say) if isinstance(say, str) else say
+        calls = [
+            {"call_id": f"call_{n}" + ("" if self.reuses_ids else nonce), "name": name, "arguments": json.dumps(given)}
+            for n, (name, given) in enumerate(say.calls)
+        ]
+        form = _completion if request.url.path.endswith("completions") else _response
+        whole, events = form(body["model"], nonce, say, calls)
+
+        async def stream() -> AsyncIterator[bytes]:
+            for event in events:
+                yield sse(event)
+                await self._reach(label)
+
+        if streams:
+            return httpx.Response(200, content=stream())
+        await self._reach(label)
+        return httpx.Response(200, json=whole)
+
+
+def _response(model: str, nonce: str, say: Say, calls: list[Any]) -> tuple[Any, list[Any]]:
+    text = say.text.replace("NONCE", nonce)
+    summary = [{"type": "summary_text", "text": f"I think: {text}"}]
+    content = [{"type": "output_text", "text": text, "annotations": []}]
+    search = {"type": "web_search_call", "id": f"ws_{nonce}", "status": "completed"}
+    output = [
+        {"type": "reasoning", "id": f"rs_{nonce}", "summary": summary, "encrypted_content": nonce},
+        *[search | {"action": {"type": "search", "query": "news"}}] * say.searches,
+        {"type": "message", "id": f"msg_{nonce}", "role": "assistant", "status": say.status, "content": content},
+        *({"type": "function_call", "id": f"fc_{n}{nonce}", **one} for n, one in enumerate(calls)),
+    ]
+    response = {"id": f"resp_{nonce}", "model": model, "status": say.status, "output": output, "usage": USAGE}
+    return response, [
+        {"type": "response.output_item.added", "output_index": 0, "item": {**output[0], "summary": []}},
+        {"type": "response.reasoning_summary_text.delta", "output_index": 0, "delta": summary[0]["text"]},
+        {"type": "response.output_text.delta", "output_index": 1, "delta": text},
+        {"type": f"response.{say.status}", "response": response},
+    ]
+
+
+def _completion(model: str, nonce: str, say: Say, calls: list[Any]) -> tuple[Any, list[Any]]:
+    calls = [{"index": n, "id": one.pop("call_id"), "type": "function", "function": one} for n, one in enumerate(calls)]
+    message = {"role": "assistant", "content": say.text.replace("NONCE", nonce), "tool_calls": calls or None}
+    usage = {"prompt_tokens": 10, "completion_tokens": 5, "total_tokens": 15}
+    head, reason = {"id": nonce, "created": 1, "model": model}, "stop" if say.status == "completed" else "length"
+    return {**head, "choices": [{"index": 0, "message": message, "finish_reason": reason}], "usage": usage}, [
+        {**head, "choices": [{"index": 0, "delta": message}]},
+        {**head, "choices": [{"index": 0, "delta": {}, "finish_reason": reason}], "usage": usage},
+    ]
+
+
+def _cue(items: list[Any]) -> str:
+    last = items[-1]
+    if id := last.get("call_id") or last.get("tool_call_id"):
+        names = {item["call_id"]: item["name"] for item in items if item.get("type") == "function_call"}
+        names |= {one["id"]: one["function"]["name"] for item in items for one in item.get("tool_calls") or ()}
+        return str(names.get(id))
+    return str(last.get("content"))
+
+
+def _essence(items: list[Any]) -> list[Any]:
+    """Leaves out what means nothing to a model: the order of parallel results, and the form of its own texts."""
+    essence: list[Any] = []
+    for item in items:
+        if item.get("role") == "assistant" and isinstance(item.get("content"), list):
+            item = {"role": "assistant", "content": "".join(part["text"] for part in item["content"])}
+        at = len(essence)
+        while "output" in item and at and "output" in essence[at - 1] and essence[at - 1]["call_id"] > item["call_id"]:
+            at -= 1
+        essence.insert(at, item)
+    return essence

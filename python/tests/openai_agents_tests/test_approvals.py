@@ -1,0 +1,166 @@
+"""The answers to approvals, and questions that open again."""
+
+import asyncio
+from typing import Any
+
+import pytest
+from agents import Agent, RunHooks, function_tool
+from comparison import World
+from features import as_tool, tool
+from provider import call
+
+import ledger
+import runlog
+from runlog.openai_agents import invoke
+from stage import INTERRUPTED, Stage, answer, question, until
+
+YES, NO = {"approved": True}, {"approved": False}
+REJECTED = "Tool execution was not approved."
+
+
+class Outage(RunHooks[Any]):
+    """Fails the run once, before the first agent's model gets a number of results."""
+
+    def __init__(self, results: int) -> None:
+        self.results = results
+
+    async def on_llm_start(self, _context: Any, _agent: Any, _instructions: Any, items: list[Any]) -> None:
+        if sum("output" in item for item in items) == self.results and not ledger.entries("outage"):
+            ledger.note("outage")
+            raise RuntimeError("the provider is down")
+
+
+def paying(world: World, *, inner: bool = False, hangs: bool = False) -> Agent[Any]:
+    @function_tool(needs_approval=True)
+    async def pay() -> str:
+        ledger.note("pay")
+        if hangs:
+            await asyncio.Event().wait()
+        return "paid"
+
+    if not inner:
+        return world.agent("desk", {"Go": call("pay")}, tools=[pay])
+    clerk = world.agent("clerk", {"Pay": call("pay")}, tools=[pay])
+    return world.agent("desk", {"Go": call("clerk", input="Pay")}, tools=[as_tool(clerk)])
+
+
+def runs(agent: Agent[Any], **options: Any) -> Any:
+    return lambda run: invoke(run, agent, **options)
+
+
+async def reply(stage: Stage, payload: Any) -> dict[str, Any]:
+    [asked] = await stage.interrupts()
+    return answer(asked, payload)
+
+
+def last_results(world: World) -> list[Any]:
+    return [item["output"] for item in world.provider.prompts[-1]["input"] if "output" in item]
+
+
+@pytest.mark.parametrize("inner", [False, True])
+async def test_the_interrupt_names_the_call_that_readers_see(stage: Stage, inner: bool) -> None:
+    await stage.turn(runs(paying(World(), inner=inner)), "Go", "waiting")
+    [asked], [message] = await stage.interrupts(), await stage.messages("assistant")
+    assert (asked["toolCallId"], asked["reason"]) == (message["toolCalls"][0]["id"], "tool_approval")
+    assert (asked["message"], await stage.messages("tool"), ledger.entries()) == ("pay({})", [], [])
+
+
+async def test_a_cancelled_answer_is_a_rejection(stage: Stage) -> None:
+    agent = runs(paying(World()))
+    await stage.turn(agent, "Go", "waiting")
+    [asked] = await stage.interrupts()
+    await stage.turn(agent, {"resume": [{"interruptId": asked["id"], "status": "cancelled"}]})
+    [result] = await stage.messages("tool")
+    assert (result["content"], result["metadata"], ledger.entries()) == (REJECTED, {"denied": True}, [])
+
+
+async def test_an_unclear_answer_leaves_the_question_open(stage: Stage) -> None:
+    agent = runs(paying(World()))
+    await stage.turn(agent, "Go", "waiting")
+    for payload in ("yes", None, {"approved": "false"}, {"approved": True, "editedArgs": {"euros": 90}}):
+        assert isinstance((await stage.turn(agent, await reply(stage, payload), "failed")).error, ValueError)
+    assert ledger.entries() == []
+    await stage.turn(agent, await reply(stage, True))
+    assert ledger.entries() == ["pay"]
+
+
+async def test_answers_can_come_one_by_one(stage: Stage) -> None:
+    world = World()
+    tools = [tool(world, name, name, needs_approval=True) for name in ("pay", "wipe")]
+    agent = runs(world.agent("desk", {"Go": call("pay", "wipe")}, tools=tools))
+    await stage.turn(agent, "Go", "waiting")
+    [first] = [one for one in await stage.interrupts() if one["message"] == "pay({})"]
+    await stage.turn(agent, answer(first, YES), "waiting")
+    await stage.turn(agent, await reply(stage, NO))
+    assert last_results(world) == await stage.contents("tool") == ["pay", REJECTED]
+
+
+async def test_a_message_beside_the_answer_follows_the_result(stage: Stage) -> None:
+    world = World()
+    script = {"Go": call("pay"), "Look first": call("look")}
+    agent = runs(world.agent("desk", script, tools=[tool(world, "pay", needs_approval=True), tool(world, "look")]))
+    await stage.turn(agent, "Go", "waiting")
+    await stage.turn(agent, await reply(stage, NO) | question("Look first"))
+    await stage.turn(agent, "Thanks")
+    *_, in_the_run, later = (prompt["input"] for prompt in world.provider.prompts)
+    assert [item.get("output") or item["content"] for item in in_the_run[4:6]] == [REJECTED, "Look first"]
+    assert later[: len(in_the_run)] == in_the_run
+
+
+async def test_a_provider_that_uses_ids_again(stage: Stage) -> None:
+    world = World()
+    world.provider.reuses_ids, agent = True, runs(paying(world))
+    for payload in (YES, NO, YES):
+        await stage.turn(agent, "Go", "waiting")
+        await stage.turn(agent, await reply(stage, payload))
+    assert (await stage.contents("tool"), ledger.entries()) == (["paid", REJECTED, "paid"], ["pay", "pay"])
+
+
+async def test_only_the_agent_that_asked_continues(stage: Stage) -> None:
+    world = World()
+    sorter, desk = world.agent("sorter"), paying(world)
+
+    async def agent(run: runlog.Run) -> None:
+        await invoke(run, sorter, input="Sort")
+        await invoke(run, desk)
+
+    await stage.turn(agent, "Go", "waiting")
+    await stage.turn(agent, await reply(stage, YES))
+    assert (ledger.entries(), last_results(world)) == (["pay"], ["paid"])
+
+
+@pytest.mark.parametrize("inner", [False, True])
+@pytest.mark.parametrize("second", [YES, NO])
+async def test_a_finished_tool_keeps_its_result_after_a_failed_run(stage: Stage, inner: bool, second: Any) -> None:
+    agent = runs(paying(world := World(), inner=inner), hooks=Outage(1))
+    await stage.turn(agent, "Go", "waiting")
+    await stage.turn(agent, await reply(stage, YES), "failed")
+    shown = await stage.contents("tool")
+    await stage.turn(agent, await reply(stage, second))
+    assert (ledger.entries("pay"), len(shown)) == (["pay"], 1)
+    assert last_results(world) == await stage.contents("tool") == shown
+
+
+@pytest.mark.parametrize("inner", [False, True])
+@pytest.mark.parametrize("second", [YES, NO])
+async def test_a_tool_that_was_cut_off_does_not_run_again(stage: Stage, inner: bool, second: Any) -> None:
+    agent = runs(paying(world := World(), inner=inner, hangs=True), no_repeat=["pay"])
+    await stage.turn(agent, "Go", "waiting")
+    run_id = await stage.ask(await reply(stage, YES))
+    host = asyncio.create_task(stage.take(agent, run_id, "cancelled"))
+    await until(ledger.entries)
+    await stage.log.cancel(run_id)
+    await host
+    await stage.turn(agent, await reply(stage, second))
+    assert ledger.entries() == ["pay"]
+    assert any(item.get("output") == INTERRUPTED for prompt in world.provider.prompts for item in prompt["input"])
+
+
+async def test_the_model_knows_what_the_failed_run_has_done_later(stage: Stage) -> None:
+    world = World()
+    tools = [tool(world, "pay", "paid", needs_approval=True), tool(world, "mail", "sent")]
+    agent = runs(world.agent("desk", {"Go": call("pay"), "pay": call("mail")}, tools=tools), hooks=Outage(2))
+    await stage.turn(agent, "Go", "waiting")
+    await stage.turn(agent, await reply(stage, YES), "failed")
+    await stage.turn(agent, await reply(stage, YES))
+    assert last_results(world) == await stage.contents("tool") == ["paid", "sent"]

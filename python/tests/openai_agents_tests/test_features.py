@@ -1,0 +1,94 @@
+"""An agent behaves the same with and without runlog, also if its host is lost at each point. Or it is refused."""
+
+import contextlib
+import json
+import os
+import sys
+from pathlib import Path
+from typing import Any
+
+import pytest
+from agents import ApplyPatchTool, ComputerTool, HostedMCPTool, LocalShellTool, ShellTool, SQLiteSession
+from agents.mcp import MCPServerStdio
+from comparison import Turn, World
+from features import FEATURES, tool
+from provider import call
+
+import feature_table
+import ledger
+from feature_table import Row
+from runlog.openai_agents import invoke
+from stage import INTERRUPTED, Stage
+
+
+def mcp_server() -> MCPServerStdio:
+    script = str(Path(__file__).with_name("mcp_server.py"))
+    process: Any = {"command": sys.executable, "args": [script], "env": {"LEDGER": os.environ["LEDGER"]}}
+    return MCPServerStdio(process, client_session_timeout_seconds=300, require_approval={"order": "always"})
+
+
+def check_results(world: World, turn: Turn, alone: World, expected: Turn) -> None:
+    """Readers get data as JSON, and the model gets it as Python prints it."""
+    shown = {world.provider.labelled(id): content for id, content in turn.results.items()}
+    for id, output in expected.results.items():
+        content = shown[alone.provider.labelled(id)]
+        if isinstance(output, str) and world.provider.labelled(content) != alone.provider.labelled(output):
+            assert str(json.loads(content)) == output
+
+
+@pytest.mark.parametrize("name", FEATURES)
+async def test_the_same_with_and_without_runlog(stage: Stage, monkeypatch: pytest.MonkeyPatch, name: str) -> None:
+    feature = FEATURES[name]
+    async with mcp_server() if feature.needs_mcp else contextlib.nullcontext() as mcp:
+        await (alone := World(mcp)).alone(feature)
+        expected = alone.observed()
+        assert all("Tripwire" in turn.outcome for turn in alone.turns if isinstance(turn.outcome, str))
+        for kills in (False, True):
+            stage.thread_id += f":{kills}"
+            await (world := World(mcp, kills=kills)).with_runlog(feature, stage, monkeypatch)
+            assert world.observed() == expected
+            for turn, turn_alone in zip(world.turns, alone.turns, strict=True):
+                check_results(world, turn, alone, turn_alone)
+            assert bool(world.reached) if kills else len(world.provider.prompts) == len(alone.provider.prompts)
+            if not any(isinstance(turn.outcome, str) for turn in alone.turns):  # a failed run has no usage
+                assert world.tokens == 15 * len(alone.provider.prompts)
+
+
+async def test_no_repeat_protects_the_tool_of_an_mcp_server(stage: Stage) -> None:
+    world = World()
+    async with mcp_server() as mcp:
+        desk = world.agent("desk", {"Go": call("ship")}, mcp_servers=[mcp])
+        run_id = await stage.ask("Go")
+        await stage.release_at(lambda run: invoke(run, desk, no_repeat=["ship"]), run_id, "mcp ship")
+        await stage.take(lambda run: invoke(run, desk, no_repeat=["ship"]), run_id)
+    assert (ledger.entries("mcp"), await stage.contents("tool")) == (["mcp ship"], [INTERRUPTED])
+
+
+LOCAL = Row("computer, shell and patch tools", False, "an [inner agent](#agents-inside-tools) may have them")
+HOSTED_MCP = Row('`HostedMCPTool` without `require_approval="never"`', False)
+HISTORY = Row("`session`, `conversation_id`, `previous_response_id`", False, "the history comes from the log")
+NAMES = Row("approvals among agents with the same name", False, "the SDK finds the agents of a stored state by name")
+REFUSED: list[tuple[Row, str, dict[str, Any], dict[str, Any]]] = [
+    (LOCAL, "ComputerTool", {"tools": [ComputerTool(lambda **_: None)]}, {}),
+    (LOCAL, "LocalShellTool", {"tools": [LocalShellTool(str)]}, {}),
+    (LOCAL, "ShellTool", {"tools": [ShellTool(str)]}, {}),
+    (LOCAL, "ApplyPatchTool", {"tools": [ApplyPatchTool(object())]}, {}),
+    (HOSTED_MCP, "require_approval", {"tools": [HostedMCPTool({"type": "mcp", "server_label": "wiki"})]}, {}),
+    (HISTORY, "session", {}, {"session": SQLiteSession("desk")}),
+    (HISTORY, "conversation_id", {}, {"conversation_id": "conv_1"}),
+    (HISTORY, "previous_response_id", {}, {"previous_response_id": "resp_1"}),
+    (NAMES, "unique names", {"name": "desk", "tools": [tool(None, "pay", needs_approval=True)]}, {}),
+]
+
+
+@pytest.mark.parametrize(("text", "members", "options"), [pytest.param(*one[1:], id=one[1]) for one in REFUSED])
+async def test_refused_before_the_first_model_call(stage: Stage, text: str, members: Any, options: Any) -> None:
+    world = World()
+    desk = world.agent("desk", handoffs=[world.agent(**{"name": "later", **members})])
+    error = (await stage.turn(lambda run: invoke(run, desk, **options), status="failed")).error
+    assert (type(error), text in str(error), world.provider.prompts) == (ValueError, True, [])
+
+
+def test_the_table_in_the_readme() -> None:
+    rows = [feature.row for feature in FEATURES.values()] + [row for row, *_ in REFUSED]
+    feature_table.check("python/README.md", "openai-agents", rows)
