@@ -27,6 +27,7 @@ type Host struct {
 	handler  http.Handler
 	claims   claims
 	working  atomic.Int64 // number of running turns
+	needed   atomic.Int64 // the same without the stuck turns: nobody waits for their results
 	stopping atomic.Bool  // true: nothing new begins
 
 	spawning sync.Mutex // held while a task is added

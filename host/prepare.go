@@ -19,7 +19,10 @@ type failure struct {
 
 func (f *failure) Unwrap() error { return f.error }
 
-const codeInvalidAnswer = "invalid_answer"
+const (
+	codeInvalidAnswer    = "invalid_answer"
+	codeAgentUnavailable = "agent_unavailable"
+)
 
 // errNoPrompt is the error of a run that another client created without a request.
 var errNoPrompt = &failure{"no_prompt", errors.New("the last message in the run's input is not from the user, so there is nothing to answer")}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -22,6 +23,10 @@ type turn struct {
 	native string
 	over   context.Context // ends with the turn
 	close  context.CancelFunc
+	// stuck is closed if the agent has ignored a stop, and other turns still need its process.
+	stuck chan struct{}
+	// giveUp says that this turn no longer needs the agent's process.
+	giveUp func()
 
 	mu      requestLock
 	run     *heldRun  // the newest run
@@ -69,12 +74,18 @@ func (h *Host) begin(run *heldRun, what task) {
 func (h *Host) work(run *heldRun, what task) (err error) {
 	s := run.session
 	defer h.use(s)()
+	var stuck <-chan struct{}
+	if t := s.presentTurn(); t != nil {
+		stuck = t.stuck
+	}
 	select {
 	case <-s.idle:
 		defer func() { s.idle <- struct{}{} }()
 		if what.orderly {
 			run.scribe = s.nextScribe(run.id(), run.handle.Epoch())
 		}
+	case <-stuck:
+		return run.fail(codeAgentUnavailable, errStuck)
 	case <-run.ctx.Done():
 	}
 	if !what.orderly {
@@ -90,7 +101,7 @@ func (h *Host) work(run *heldRun, what task) (err error) {
 	}
 	if err != nil && run.ctx.Err() == nil {
 		h.log.Warn("the agent cannot work on a run", "run", run.id(), "error", err)
-		code := "agent_unavailable"
+		code := codeAgentUnavailable
 		if f, ok := errors.AsType[*failure](err); ok {
 			code = f.code
 		}
@@ -123,6 +134,8 @@ func (h *Host) newTurn(agent *process, run *heldRun) *turn {
 	t := &turn{h: h, s: run.session, agent: agent, native: run.session.nativeID(), mu: newRequestLock(), resumed: make(chan struct{}, 1)}
 	t.over, t.close = context.WithCancel(h.ctx)
 	h.working.Add(1)
+	h.needed.Add(1)
+	t.stuck, t.giveUp = make(chan struct{}), sync.OnceFunc(func() { h.needed.Add(-1) })
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.s.setTurn(t)
@@ -191,11 +204,14 @@ func (t *turn) end() {
 	t.mu.Unlock()
 	t.s.setTurn(nil)
 	t.close()
+	t.giveUp()
 	t.h.working.Add(-1)
 }
 
 // cancelPatience is how long the agent can take to end a stopped turn. Later, the cluster ends the run.
 const cancelPatience = 10 * time.Second
+
+var errStuck = errors.New("the agent has not ended the stopped turn of this session. It restarts when the turns of the other sessions have ended")
 
 func markStop(s *translation.Scribe) []event.Event {
 	s.Stop()
@@ -219,8 +235,9 @@ func (t *turn) stopLocked() {
 }
 
 // insist sends session/cancel until the turn ends. An agent ignores one that overtakes the prompt. If the turn does not
-// end, the agent's process is stopped as soon as no other turn uses it.
+// end, the agent's process is stopped as soon as no other turn needs it. Until then, the session's prompts fail.
 func (t *turn) insist() {
+	reportStuck := sync.OnceFunc(func() { close(t.stuck) })
 	for began := time.Now(); ; {
 		_ = t.agent.Notify("session/cancel", map[string]string{"sessionId": t.native}) // the agent may have ended
 		t.mu.Lock()
@@ -232,11 +249,16 @@ func (t *turn) insist() {
 			return
 		case <-time.After(time.Second):
 		}
-		if time.Since(began) > cancelPatience && t.h.working.Load() == 1 && !t.isEnding() {
+		if time.Since(began) <= cancelPatience || t.isEnding() {
+			continue
+		}
+		t.giveUp()
+		if t.h.needed.Load() == 0 {
 			t.h.log.Warn("the agent did not end a cancelled turn, so its process is stopped", "session", t.s.id)
 			t.agent.kill()
 			return
 		}
+		reportStuck()
 	}
 }
 

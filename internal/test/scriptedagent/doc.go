@@ -8,6 +8,7 @@
 //	many N          N chunks, at once
 //	tool NAME       a call that succeeds
 //	stuck NAME      a call that never ends; a second step after it is never reached
+//	deaf            hangs, and ignores a cancel
 //	ask             a question for permission; the answer is said
 //	ask twice       two questions at once, in any order; the answer to "first" is said before that to "second"
 //	approve COMMAND a call with a question; if it is allowed, it never ends

@@ -36,12 +36,13 @@ func (a *agent) prompt(ctx context.Context, params json.RawMessage) (any, *jsonr
 	for _, b := range p.Prompt {
 		a.note("prompt", b.Text)
 	}
+	ended := ctx.Done()
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	a.mu.Lock()
 	s.cancel = cancel
 	a.mu.Unlock()
-	t := &turn{agent: a, session: s, ctx: ctx}
+	t := &turn{agent: a, session: s, ctx: ctx, ended: ended}
 	for step := range strings.SplitSeq(p.Prompt[len(p.Prompt)-1].Text, ";") {
 		what, arg, _ := strings.Cut(strings.TrimSpace(step), " ")
 		if failed := t.step(what, arg); failed != nil {
@@ -61,6 +62,7 @@ type turn struct {
 	agent    *agent
 	session  *session
 	ctx      context.Context
+	ended    <-chan struct{} // closed when the agent ends
 	calls    int
 	onCancel string // the stop reason after a cancel, or "error"
 }
@@ -85,6 +87,8 @@ func (t *turn) step(what, arg string) *jsonrpc.Error {
 	case "stuck":
 		t.call(arg)
 		<-t.ctx.Done()
+	case "deaf":
+		<-t.ended
 	case "ask":
 		t.ask(arg)
 	case "approve":
