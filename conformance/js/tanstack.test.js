@@ -88,7 +88,7 @@ describe("chats", () => {
     assert.equal(wanted.length, 4);
     await Promise.all(Array.from({ length: 18 }, async (_, place) => {
       const runId = `place-${place}`, threadId = `thread-${runId}`;
-      const dying = persistence({ leaseMs: 1000 });
+      const dying = persistence({ leaseMs: 600_000, takeoverMs: 600_000 });
       let steps = 0;
       const died = new Promise((done) => {
         const step = () => (steps++ < place ? undefined : new Promise(() => done(undefined)));
@@ -97,6 +97,8 @@ describe("chats", () => {
       });
       await died;
       await until("the record exists", () => store.stores.runs.get(runId));
+      // The transport lags behind the model. If it began to write after `close`, it would acquire the run again.
+      await until("the transport writes", async () => place === 0 || (await store.log.run(runId))?.tail);
       await dying.close();
 
       const next = persistence();
@@ -255,6 +257,37 @@ describe("stores", () => {
     await host.close();
     await until("the run is lost", async () => (await store.log.run("cut-run"))?.status === "lost");
     assert.deepEqual(await store.stores.messages.loadThread("cut"), [{ role: "user", content: "Go on." }, { id: "m", role: "assistant", content: "I was say" }]);
+  });
+
+  it("a thread has the calls of a stopped answer once, with JSON as their arguments, also if the model uses its ids again", async () => {
+    const callOf = (/** @type {string} */ name, /** @type {string} */ args) => ({ id: "call_0", type: "function", function: { name, arguments: args } });
+    const turn = (/** @type {string} */ name) => [{ role: "assistant", content: null, toolCalls: [callOf(name, "{}")] }, { id: "call_0-result", role: "tool", toolCallId: "call_0", content: "ok" }];
+    const events = (/** @type {string} */ toolCallName, /** @type {string} */ delta) => [
+      { type: "TOOL_CALL_START", toolCallId: "call_0", toolCallName }, { type: "TOOL_CALL_ARGS", toolCallId: "call_0", delta },
+      { type: "TOOL_CALL_END", toolCallId: "call_0" }, { type: "TOOL_CALL_RESULT", messageId: "call_0-result", toolCallId: "call_0", content: "ok" },
+    ];
+    const before = [{ role: "user", content: "Mail." }, ...turn("mail"), { role: "user", content: "Again." }];
+    for (const saved of [[], turn("mail").slice(0, 1), turn("mail")]) {
+      const threadId = `again-${saved.length}`, log = store.durability(threadId);
+      await store.stores.messages.saveThread(threadId, [...before, ...saved]);
+      await log.append([{ type: "RUN_STARTED", threadId }, ...events("mail", "{}"), ...events("mail", "{}"), ...events("write", '{"text":"Dear').slice(0, 2)]);
+      await log.close();
+      await until("the end", async () => (await store.log.run(threadId))?.ended);
+      const added = (await store.stores.messages.loadThread(threadId)).slice(before.length);
+      assert.deepEqual(added.map(({ toolCalls, content }) => toolCalls?.[0].function.arguments ?? content),
+        ["{}", "ok", "{}", "ok", JSON.stringify({ incomplete: '{"text":"Dear' }), '{"status":"interrupted","reason":"cancelled"}']);
+      for (const at of [0, 2, 4]) assert.equal(added[at + 1].toolCallId, added[at].toolCalls[0].id);
+    }
+  });
+
+  it("a key without the permission to delete removes a value of the metadata", async (t) => {
+    const secure = await startCluster({ secure: true, single: true });
+    t.after(() => secure.stop());
+    const { metadata } = runlogPersistence(secure.urls, { fetch: secure.fetch, tenant: "acme", access: secure.key("--tenant", "acme", "--may", "read,write,create") }).stores;
+    await metadata.delete("drafts", "chat");
+    await metadata.set("drafts", "chat", "Dear");
+    await metadata.delete("drafts", "chat");
+    assert.equal(await metadata.get("drafts", "chat"), null);
   });
 
   it("a stopped answer does not come back after the user has removed it", async () => {

@@ -54,6 +54,12 @@ async function expire(run) {
   assert.equal(r.status, 200, await r.text());
 }
 
+// release ends the first lease of a run at once. So no test depends on how much happens within a lease.
+async function release(run) {
+  const r = await fetch(`${cluster.urls[0]}/v1/runs/${run}/lease?takeoverMs=600000`, { method: "DELETE", headers: { "Run-Epoch": "1" } });
+  assert.ok(r.ok, await r.text());
+}
+
 const streamURL = (node, run) => `${cluster.urls[node]}/v1/stream/runs/${run}`;
 
 // tab opens a chat as a page does. chunks has what it has received so far, and text() returns what it shows.
@@ -152,13 +158,14 @@ test("a killed host's run is ended by the cluster", async () => {
 });
 
 test("a killed host's run is taken over by another", async () => {
-  const window = { leaseMs: 1000, takeoverMs: 600_000 };
+  const window = { takeoverMs: 600_000 };
   const [first, next] = await Promise.all([startHost("first", window), startHost("next", { node: 1, ...window })]);
   await first.post("/api/chat?run=moved");
   const page = tab(2, "moved", { emitSnapshotOnSubscribe: false });
   await first.post("/more?words=2");
   await page.shows(opening + "The answer ");
   await kill(first.process);
+  await release("moved");
   const replayed = await (await next.post("/api/takeover?run=moved")).json();
   assert.equal(replayed.matched + replayed.appended, replayed.tail);
   await page.done;
@@ -175,7 +182,7 @@ const delta = (s) => ({ type: "TEXT_MESSAGE_CONTENT", messageId: "m", delta: s }
 test("a host that comes back from the dead can neither append nor close", async () => {
   const url = (node) => `${cluster.urls[node]}/streams/runs%2Fzombie`;
   const as = (node, headers) => new DurableStream({ url: url(node), contentType: "application/json", headers });
-  const holder = (name) => ({ "Run-Holder": name, "Run-Lease-Ms": name === "a" ? "1000" : "600000", "Run-Takeover-Ms": "60000" });
+  const holder = (name) => ({ "Run-Holder": name, "Run-Lease-Ms": "600000", "Run-Takeover-Ms": "600000" });
   const zombie = as(0, holder("a"));
   await zombie.create();
   await append(zombie, record(1, { type: "RUN_STARTED" }), record(2, { type: "TEXT_MESSAGE_START", messageId: "m", role: "assistant" }));
@@ -185,6 +192,7 @@ test("a host that comes back from the dead can neither append nor close", async 
     return all;
   });
   await append(zombie, record(3, delta("one ")));
+  await expire("zombie");
   const heir = as(1, holder("b"));
   while (!(await heir.create().then(() => true, (e) => {
     assert.equal(e.status, 403); // another host has a live lease

@@ -1,4 +1,4 @@
-import { lastRun, unsavedMessages } from "./unsaved.js";
+import { lastRun, merge, unsavedMessages } from "./unsaved.js";
 import { Values, nameOf } from "./values.js";
 
 /**
@@ -136,20 +136,3 @@ class Memory {
     this.#threads.delete(threadId);
   }
 }
-
-/**
- * merge adds the messages of a run to the saved ones, unless they are there already. Not all versions of TanStack save the
- * ids of messages. So texts are compared, too, with what was saved since the last message of the user.
- * @param {any[]} saved
- * @param {any[]} others
- */
-function merge(saved, others) {
-  const recent = saved.slice(saved.findLastIndex(({ role }) => role === "user") + 1);
-  const known = new Set(saved.flatMap(({ id, toolCalls, toolCallId }) => [id, toolCallId && `result ${toolCallId}`, ...(toolCalls ?? []).map(idOf)]));
-  const texts = new Set(recent.map(({ content }) => content));
-  const isKnown = (/** @type {any} */ { id, content, toolCalls, toolCallId }) =>
-    known.has(id) || (toolCallId ? known.has(`result ${toolCallId}`) : toolCalls ? known.has(idOf(toolCalls[0])) : texts.has(content));
-  return [...saved, ...others.filter((message) => !isKnown(message))];
-}
-
-const idOf = (/** @type {{ id: string }} */ { id }) => id;

@@ -1,3 +1,4 @@
+import { hasCode } from "../error.js";
 import { Values, nameOf } from "./values.js";
 
 /**
@@ -18,7 +19,13 @@ export function metadataStore(nodes, prefix) {
     },
     /** @type {(namespace: string, key: string) => Promise<void>} */
     async delete(namespace, key) {
-      await at(namespace, key).delete();
+      const values = at(namespace, key);
+      try {
+        await values.delete();
+      } catch (error) {
+        if (!hasCode(error, "forbidden")) throw error;
+        if ((await values.last())?.value !== undefined) await values.add({}); // the credential lacks `delete`
+      }
     },
   };
 }

@@ -1,5 +1,6 @@
-import { readThread } from "../history.js";
+import { asSent, readThread } from "../history.js";
 import { runPath } from "../nodes.js";
+import { withJsonArguments } from "./chunks.js";
 
 /**
  * lastRun returns the newest run of a thread that has had its turn, with the ids of the cluster.
@@ -22,5 +23,60 @@ export async function unsavedMessages(log, { runId, status }) {
   if (status !== "lost" && status !== "cancelled") return [];
   /** @type {{ messages: any[] }} */
   const { messages } = await log._nodes.json(runPath(runId, "/transcript?consistency=linearizable"));
-  return messages.filter(({ role }) => role === "assistant" || role === "tool").map((message) => ({ ...message, content: message.content ?? null }));
+  return messages.filter(({ role }) => role === "assistant" || role === "tool").map((message) => withJsonArguments({ ...message, content: message.content ?? null }));
 }
+
+/**
+ * merge adds the messages of a run to the saved ones, unless they are there already. Not all versions of TanStack save the ids
+ * of messages, and some models use the same ids in each turn. So each saved message counts for one message of the run.
+ * @param {any[]} saved
+ * @param {any[]} others
+ */
+export function merge(saved, others) {
+  const merged = [...saved];
+  const question = saved.findLastIndex(({ role }) => role === "user");
+  /** The index in `merged` of each assistant's message of the run. @type {Map<any, number>} */
+  const places = new Map();
+  for (const message of others) {
+    if (message.role === "tool") {
+      const caller = [...places.keys()].findLast(({ toolCalls }) => toolCalls?.some((/** @type {any} */ { id }) => id === message.toolCallId));
+      const at = places.get(caller) ?? saved.findLastIndex(({ toolCalls }) => toolCalls?.some((/** @type {any} */ { id }) => id === message.toolCallId));
+      const results = merged.slice(at + 1, endOfResults(merged, at));
+      const id = merged[at]?.toolCalls?.some((/** @type {any} */ call) => call.id === message.toolCallId) ? message.toolCallId : asSent(message.toolCallId);
+      if (!results.some(({ toolCallId }) => toolCallId === id)) merged.push({ ...message, toolCallId: id });
+    } else {
+      const taken = new Set(places.values());
+      const at = saved.findLastIndex((own, i) => !taken.has(i) && isSame(own, message, i > question));
+      places.set(message, at < 0 ? merged.push(message) - 1 : at);
+    }
+  }
+  return merged;
+}
+
+/**
+ * endOfResults returns the index of the next message of the assistant.
+ * @param {any[]} messages
+ * @param {number} at
+ */
+function endOfResults(messages, at) {
+  const end = messages.findIndex(({ role }, i) => i > at && role === "assistant");
+  return end < 0 ? messages.length : end;
+}
+
+/**
+ * isSame reports whether a saved message is this one of the log. A save can have a part of its text.
+ * @param {any} saved
+ * @param {any} logged
+ * @param {boolean} isRecent whether it follows the last message of the user
+ */
+function isSame(saved, logged, isRecent) {
+  const [own, call] = [saved, logged].map(({ toolCalls }) => toolCalls?.[0]);
+  if (saved.role !== "assistant") return false;
+  const hasId = saved.id === logged.id && logged.id !== call?.id; // a call without a parent gives its id to its message
+  if (!own) return hasId ? typeof saved.content !== "string" || (logged.content ?? "").startsWith(saved.content) : isRecent && !call && saved.content === logged.content;
+  return (isRecent || hasId) && call !== undefined && asSent(own.id) === asSent(call.id) && own.function?.name === call.function.name
+    && (hasId || normal(own.function.arguments) === normal(call.function.arguments));
+}
+
+/** @param {string} args */
+const normal = (args) => args?.replace(/\s/g, "");
