@@ -11,6 +11,7 @@ import { checkCount, checkDuration, checkName, wrong } from "./src/options.js";
 import { pause } from "./src/pause.js";
 import { recordRun } from "./src/recording.js";
 import { Serving } from "./src/serve.js";
+import { shared } from "./src/signals.js";
 import { StepFailed, StepInterrupted } from "./src/steps/errors.js";
 import { Steps } from "./src/steps/steps.js";
 import { follow, tail } from "./src/tail.js";
@@ -65,9 +66,10 @@ export class Runlog {
 
   /**
    * @param {any} source
-   * @param {RecordOptions} [options]
+   * @param {RecordOptions} [given]
    */
-  async record(source, options = {}) {
+  async record(source, given = {}) {
+    const options = { ...given, signal: shared(given.signal) };
     const { threadId, signal, onBusy } = options;
     if (["enqueue", "interrupt"].includes(onBusy ?? "")) throw wrong("onBusy of record", '"allow" or "reject" (only a run of `ask` can wait)', onBusy);
     this.#acquiring++;

@@ -1,6 +1,7 @@
 import { Alignment } from "./alignment.js";
 import { RunlogError, hasCode } from "./error.js";
 import { isTransient, runPath } from "./nodes.js";
+import { sharedController } from "./signals.js";
 import { batches } from "./written.js";
 
 /**
@@ -22,7 +23,7 @@ const producer = "runlog-js";
 export class Hold {
   #nodes;
   #appends;
-  #stop = new AbortController();
+  #stop = sharedController();
   /** @type {Promise<unknown>} */
   #last = Promise.resolve(); // the requests of a hold follow one another
   #requests = 0; // that wait or run

@@ -3,6 +3,7 @@ import { readInput, readMessages } from "./history.js";
 import { drop } from "./leases.js";
 import { pause } from "./pause.js";
 import { Seats } from "./seats.js";
+import { shared } from "./signals.js";
 import { stepsMember } from "./steps/scope.js";
 
 /**
@@ -50,7 +51,7 @@ export class Serving {
 
   /** run claims and answers runs. It settles when it claims no more, and all its runs have ended or were given up. */
   async run() {
-    const { signal } = this.#options;
+    const signal = shared(this.#options.signal);
     const abort = () => {
       this.stop();
       for (const hold of this.#runs.keys()) hold.stop(new RunlogError("released", "the caller gave the run up", { cause: signal?.reason }));

@@ -20,6 +20,18 @@ after(async () => {
 /** @param {string} id @param {string} content */
 const question = (id, content) => ({ messages: [{ id, role: "user", content }] });
 
+it("many runs and parallel steps can listen to one signal without a warning", async (t) => {
+  const warned = t.mock.method(process, "emitWarning", () => {});
+  const { signal } = new AbortController();
+  const twelve = (/** @type {(i: number) => Promise<unknown>} */ work) => Promise.all(Array.from({ length: 12 }, (_, i) => work(i)));
+  /** @type {Array<() => void>} */
+  const waiting = [];
+  const allBegun = () => new Promise((begun) => waiting.push(() => begun(null)) === 12 && waiting.forEach((wake) => wake()));
+  const listening = (/** @type {import("../index.js").RecordContext} */ run) => twelve((i) => run.step(`step-${i}`, (step) => step.signal.addEventListener("abort", () => {})));
+  const outcomes = await twelve(async (i) => (await (await log.record(async (run) => void (await allBegun(), await (i === 0 ? listening(run) : run.step("one", () => 1))), { signal })).done).status);
+  assert.deepEqual([new Set(outcomes), warned.mock.calls.map((call) => String(call.arguments[0]))], [new Set(["completed"]), []]);
+});
+
 /** An agent that repeats the conversation. @param {import("../index.js").ServeContext} context */
 function* echo({ runId, messages }) {
   const messageId = `${runId}-answer`;

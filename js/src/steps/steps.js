@@ -1,5 +1,6 @@
 import { RunlogError, hasCode } from "../error.js";
 import { pause, turn } from "../pause.js";
+import { sharedController } from "../signals.js";
 import { write } from "../written.js";
 import { Activity } from "./activity.js";
 import { Admission } from "./admission.js";
@@ -25,7 +26,7 @@ export class Steps {
   #activity;
   #waits;
   /** Aborts when the host stops, or cannot follow the earlier hosts. Then no step begins or returns a record. */
-  #path = new AbortController();
+  #path = sharedController();
   #root = new Scope(this);
   /** @type {Promise<void> | undefined} */
   #ready;
