@@ -93,6 +93,7 @@ export interface StepRunner {
   /**
    * Calls `fn` unless the run has the result of this step. A step is found by its name, and by how often the name was used
    * before. A new host gets the stored results in their old order. The result passes through JSON, also the first time.
+   * A Buffer, a Uint8Array, an ArrayBuffer and a BigInt keep their types.
    * Rejects with `StepFailed` if `fn` throws.
    */
   step<T>(name: string, fn: (step: Step) => T | PromiseLike<T>, options?: StepOptions): Promise<T>;

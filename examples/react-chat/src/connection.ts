@@ -1,4 +1,4 @@
-import { type StreamChunk, modelMessagesToUIMessages, uiMessagesToWire } from "@tanstack/ai/client";
+import { type StreamChunk, convertMessagesToModelMessages, modelMessagesToUIMessages, uiMessagesToWire } from "@tanstack/ai/client";
 import type { ConnectConnectionAdapter } from "@tanstack/ai-react";
 import type { Runlog } from "@runlog/client";
 import { tailChunks, toChatMessages } from "@runlog/client/tanstack";
@@ -39,7 +39,7 @@ export function runlogConnection(log: Runlog): ConnectConnectionAdapter {
       const { messages, activeRun, interrupts } = await log.thread(threadId);
       const pending = interrupts.filter(({ status }) => status === "pending");
       return {
-        messages: modelMessagesToUIMessages(toChatMessages(messages)),
+        messages: modelMessagesToUIMessages(convertMessagesToModelMessages(toChatMessages(messages))),
         activeRun,
         interrupts: pending.length > 0 ? { runId: pending[0].runId, pending: pending.map(({ interrupt }) => interrupt as any) } : null,
       };

@@ -1,4 +1,5 @@
 import { callEvents, resultEvent } from "../steps/events.js";
+import { toBase64 } from "../steps/values.js";
 import { marked, outputMetadata } from "./marks.js";
 
 /**
@@ -115,7 +116,7 @@ export class Answer {
   #call(part) {
     const { toolName, input, providerMetadata, providerExecuted } = part;
     const { type, title, metadata: toolMetadata } = this.#tools?.[toolName] ?? {};
-    const dynamic = part.dynamic || type === "dynamic" || undefined;
+    const dynamic = part.dynamic || type === "dynamic" || (!providerExecuted && !this.#tools?.[toolName]) || undefined; // the SDK does the same
     let toolCallId = part.toolCallId || "call";
     for (let n = 2; this.#calls.has(toolCallId); n++) toolCallId = `${part.toolCallId || "call"}-${n}`;
     this.#callIds.set(part.toolCallId, toolCallId);
@@ -154,10 +155,7 @@ export class Answer {
 function urlOf({ mediaType, data }) {
   if (data.url) return String(data.url);
   const bytes = data.data ?? data;
-  if (typeof bytes === "string") return `data:${mediaType};base64,${bytes}`;
-  let text = "";
-  for (let at = 0; at < bytes.length; at += 8192) text += String.fromCharCode(...bytes.subarray(at, at + 8192));
-  return `data:${mediaType};base64,${btoa(text)}`;
+  return `data:${mediaType};base64,${typeof bytes === "string" ? bytes : toBase64(bytes)}`;
 }
 
 /**

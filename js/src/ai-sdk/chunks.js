@@ -114,7 +114,7 @@ export class Chunks {
     const { toolCallId } = end;
     const call = this.#calls.get(toolCallId);
     this.#calls.delete(toolCallId);
-    if (!call) return;
+    if (!call || markOf(call.start).parsed) return; // `onToolCall` must not get the call twice
     if (isWithdrawal(end)) return yield* this.#withdraw("toolCallId", toolCallId);
     const { providerMetadata, providerExecuted, dynamic, title, toolMetadata } = { ...markOf(call.start), ...markOf(end) };
     const input = parsed(call.args || "{}");

@@ -149,7 +149,8 @@ export function addChunk(parts, chunk) {
   if (type === "reset-step") parts.length = parts.findLastIndex((part) => part.type === "step-start") + 1;
   if (type === "text-start") parts.push({ type: "text", id, text: "" });
   if (type === "text-delta") parts.findLast((part) => part.type === "text" && part.id === id).text += chunk.delta;
-  if (type === "file" || type === "tool-input-available") parts.push({ ...chunk });
+  if (type === "file") parts.push(chunk);
+  if (type === "tool-input-available") parts.push({ toolCallId }); // a repair can change its input
   if (type === "tool-output-available") Object.assign(parts.findLast((part) => part.toolCallId === toolCallId) ?? {}, { output: chunk.output });
 }
 

@@ -12,14 +12,20 @@ export const fromUIMessage = (message) => (message.role === "assistant" ? fromAn
 /** @param {any} message of a user, or a system message */
 export function fromQuestion({ id, role, parts, metadata }) {
   const content = parts.flatMap((/** @type {any} */ part) => {
-    if (part.type === "text") return [{ type: "text", text: part.text }];
+    const { providerMetadata, providerReference, filename } = part;
+    const mark = (providerMetadata ?? providerReference) && marked({ providerMetadata, providerReference });
+    if (part.type === "text") return [{ type: "text", text: part.text, metadata: mark }];
     if (part.type !== "file") return [];
     const [prefix] = /^data:[^,]*;base64,/.exec(part.url) ?? [""];
     const source = { type: prefix ? "data" : "url", value: part.url.slice(prefix.length), mimeType: part.mediaType };
-    return [{ type: /^(image|audio|video)\//.exec(part.mediaType)?.[1] ?? "document", source, metadata: part.filename && { filename: part.filename } }];
+    return [{ type: /^(image|audio|video)\//.exec(part.mediaType)?.[1] ?? "document", source, metadata: filename ? { filename, ...mark } : mark }];
   });
   const isText = role === "system" || (content.length === 1 && content[0].type === "text");
-  return { id, role, content: isText ? content.map((/** @type {any} */ { text }) => text).join("") : content, metadata: metadata === undefined ? undefined : marked({ metadata }) };
+  const providerMetadata = isText ? parts.find((/** @type {any} */ part) => part.type === "text" && part.providerMetadata)?.providerMetadata : undefined;
+  return {
+    id, role, content: isText ? content.map((/** @type {any} */ { text }) => text).join("") : content,
+    metadata: (metadata ?? providerMetadata) === undefined ? undefined : marked({ metadata, providerMetadata }),
+  };
 }
 
 /** @param {{ id: string, parts: any[], metadata?: unknown }} answer */

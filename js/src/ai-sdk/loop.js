@@ -1,12 +1,14 @@
+import { normal } from "../comparison.js";
 import { Context } from "../steps/context.js";
 import { StepFailed, textOf } from "../steps/errors.js";
-import { resultEvent } from "../steps/events.js";
-import { marked, outputMetadata } from "./marks.js";
+import { callEvents, resultEvent } from "../steps/events.js";
+import { encode } from "../steps/values.js";
+import { markOf, marked, outputMetadata, parsed } from "./marks.js";
 
 /** Loop is one execution of the SDK's loop. It stores what the SDK decides outside of model calls and tools. */
 export class Loop {
-  /** @type {import("./answer.js").Recorded["calls"]} */
-  #places = {};
+  /** The last answer of the model. @type {import("./answer.js").Recorded} */
+  #answer = { parts: [], calls: {} };
   /** The calls of the current model call that have no result, and wait for no approval. @type {Map<string, string>} */
   #open = new Map();
   /** The interrupts for approvals, by id. @type {Map<string, any>} */
@@ -31,17 +33,26 @@ export class Loop {
 
   /**
    * answered says that a model call has its record.
-   * @param {import("./answer.js").Recorded["calls"]} places
+   * @param {import("./answer.js").Recorded} answer
    * @param {import("../steps/ending.js").Usage} usage
    */
-  answered(places, usage) {
-    this.#places = places;
+  answered(answer, usage) {
+    this.#answer = answer;
     this.scope.note({ usage });
   }
 
-  /** @param {string} toolCallId a call of the last answer */
-  placeOf(toolCallId) {
-    return this.#places[toolCallId];
+  /**
+   * changeOf returns the events that give a call of the last answer another name or input, if it has not got them.
+   * @param {{ toolCallId: string, toolName: string, input: string }} call
+   * @param {import("./marks.js").Mark} [more]
+   */
+  changeOf({ toolCallId, toolName, input }, more) {
+    const { parts, calls } = this.#answer;
+    const made = parts.find((part) => part.type === "tool-call" && part.toolCallId === toolCallId);
+    const [before, after] = [made?.input.trim() || "{}", input].map((text) => (parsed(text) === undefined ? text : normal(parsed(text))));
+    if (!made || (made.toolName === toolName && before === after)) return [];
+    const mark = { ...markOf(calls[toolCallId]), dynamic: this.tools?.[toolName]?.type === "dynamic" || undefined, ...more };
+    return callEvents({ ...calls[toolCallId], metadata: marked(mark), toolCallId, toolCallName: toolName, args: input });
   }
 
   /**
@@ -133,5 +144,5 @@ export class Loop {
  * @param {any} request
  */
 const interruptFor = ({ approvalId, toolCall: { toolCallId, input }, reason, signature }) => ({
-  id: approvalId, reason: "tool_approval", toolCallId, message: reason, metadata: marked({ signature, input }),
+  id: approvalId, reason: "tool_approval", toolCallId, message: reason, metadata: marked({ signature, input: JSON.parse(encode(input).json) }),
 });

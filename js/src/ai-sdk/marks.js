@@ -6,9 +6,11 @@ import { asSent } from "../history.js";
  * @property {string} [step] the same for all parts of one model call
  * @property {number} [index] the place of the part in the model's answer
  * @property {any} [providerMetadata]
+ * @property {any} [providerReference] of a file that was uploaded to a provider
  * @property {any} [citations] of a text
  * @property {boolean} [providerExecuted] of a call
  * @property {boolean} [dynamic] of a call
+ * @property {boolean} [parsed] of a call that starts again with the input that its schema has made
  * @property {string} [title] of a call
  * @property {unknown} [toolMetadata] of a call
  * @property {string} [signature] of an interrupt: the SDK has signed the approval request

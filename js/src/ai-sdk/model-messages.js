@@ -1,5 +1,6 @@
 // AG-UI messages as messages for a model of the AI SDK.
 import { forModel } from "../instructions.js";
+import { decode, typesKey } from "../steps/values.js";
 import { defined, toUIMessages } from "./ui-messages.js";
 
 /**
@@ -11,15 +12,16 @@ import { defined, toUIMessages } from "./ui-messages.js";
 export async function toModelMessages(history, { tools, allowUntrustedInstructions } = {}) {
   const { messages: all, interrupts } = Array.isArray(history) ? { messages: history, interrupts: [] } : history;
   const messages = [];
+  const types = new Map(all.map(({ toolCallId, metadata }) => [toolCallId, metadata?.[typesKey]]));
   for (const { role, parts } of toUIMessages({ messages: forModel(all, allowUntrustedInstructions), interrupts })) {
-    if (role === "system") messages.push({ role, content: parts.map((/** @type {any} */ { text }) => text ?? "").join("") });
+    if (role === "system") messages.push(defined({ role, content: parts.map((/** @type {any} */ { text }) => text ?? "").join(""), providerOptions: parts[0]?.providerMetadata }));
     if (role === "user") messages.push({ role, content: parts.flatMap(contentOf) });
     if (role !== "assistant") continue;
     for (const part of parts) {
       if (part.type === "step-start") messages.push({ role: "assistant", content: [] }, { role: "tool", content: [] });
       const [assistant, tool] = /** @type {Array<{ content: any[] }>} */ (messages.slice(-2));
       if (part.toolCallId === undefined) assistant.content.push(...contentOf(part));
-      else await addCall(assistant.content, tool.content, part, tools);
+      else await addCall(assistant.content, tool.content, { ...part, output: decode(part.output, types.get(part.toolCallId)) }, tools);
     }
   }
   return messages.filter(({ content }) => content.length > 0);
@@ -30,9 +32,9 @@ export async function toModelMessages(history, { tools, allowUntrustedInstructio
  * @param {any} part
  * @returns {object[]}
  */
-function contentOf({ type, text, url, mediaType, filename, kind, providerMetadata: providerOptions }) {
+function contentOf({ type, text, url, mediaType, filename, kind, providerReference: reference, providerMetadata: providerOptions }) {
   if (type === "text" || type === "reasoning") return [defined({ type, text, providerOptions })];
-  if (type === "file" || type === "reasoning-file") return [defined({ type, data: new URL(url), mediaType, filename, providerOptions })];
+  if (type === "file" || type === "reasoning-file") return [defined({ type, data: reference ? { type: "reference", reference } : new URL(url), mediaType, filename, providerOptions })];
   return type === "custom" ? [defined({ type, kind, providerOptions })] : [];
 }
 
@@ -65,5 +67,8 @@ function outputOf({ state, toolCallId, input, output, errorText, approval, provi
   if (state === "output-denied") return defined({ type: "execution-denied", reason: approval.reason });
   if (state === "output-error") return { type: providerExecuted ? "error-json" : "error-text", value: errorText };
   if (state !== "output-available") return { type: "error-text", value: "This call has no result. It may have had an effect." };
-  return tool?.toModelOutput?.({ toolCallId, input, output }) ?? { type: typeof output === "string" ? "text" : "json", value: output };
+  return tool?.toModelOutput?.({ toolCallId, input, output }) ?? { type: typeof output === "string" ? "text" : "json", value: asJson(output) };
 }
+
+/** asJson converts an output as the SDK does. A BigInt would fail each later run of the thread, so it becomes a string. @param {unknown} output */
+const asJson = (output) => JSON.parse(JSON.stringify(output ?? null, (_, value) => (typeof value === "bigint" ? String(value) : value)));

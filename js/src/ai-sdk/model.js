@@ -65,7 +65,7 @@ class ModelCall {
 
   async #answer() {
     const { parts, calls } = await this.#recorded();
-    this.#loop.answered(calls, usageOf(this.#model, parts.findLast(({ type }) => type === "finish").usage));
+    this.#loop.answered({ parts, calls }, usageOf(this.#model, parts.findLast(({ type }) => type === "finish").usage));
     if (!this.#asked) this.#open({});
     for (const part of this.#asked ? this.#withheld : parts) this.#pass(part);
   }

@@ -1,5 +1,5 @@
 import { StepFailed } from "../steps/errors.js";
-import { callEvents } from "../steps/events.js";
+import { encode } from "../steps/values.js";
 import { outputMetadata } from "./marks.js";
 
 /** @typedef {import("./loop.js").Loop} Loop */
@@ -13,10 +13,15 @@ import { outputMetadata } from "./marks.js";
  */
 export function durableTool(loop, name, tool, repeat) {
   if (!tool?.execute) return tool;
-  const settings = { repeat, metadata: outputMetadata, watch: { context: loop.context, tool: name } };
+  const settings = { repeat, exact: tool.toModelOutput !== undefined, metadata: outputMetadata, watch: { context: loop.context, tool: name } };
   const execute = (/** @type {unknown} */ input, /** @type {any} */ options) => {
-    loop.executed.add(options.toolCallId);
-    return loop.scope.tool(options.toolCallId, ({ step }) => lastOf(tool.execute(input, { ...options, step })), settings).catch(asRecorded);
+    const { toolCallId } = options;
+    loop.executed.add(toolCallId);
+    return loop.scope.tool(toolCallId, (attempt) => {
+      const json = jsonOf(input);
+      if (json) attempt.emit(...loop.changeOf({ toolCallId, toolName: name, input: json }, { parsed: true }));
+      return lastOf(tool.execute(input, { ...options, step: attempt.step }));
+    }, settings).catch(asRecorded);
   };
   return { ...tool, execute };
 }
@@ -32,10 +37,19 @@ export function durableRepair(loop, repair) {
     return loop.scope.step(`repair:${toolCallId}`, async (attempt) => {
       const call = await repair(failure);
       if (!call) return null;
-      attempt.emit(...callEvents({ ...loop.placeOf(toolCallId), toolCallId, toolCallName: call.toolName, args: call.input }));
+      attempt.emit(...loop.changeOf({ ...call, toolCallId }));
       return { ...call, toolCallId };
     }).catch(asRecorded);
   };
+}
+
+/** jsonOf returns the input that a schema has made. It can be any value. @param {unknown} input */
+function jsonOf(input) {
+  try {
+    return encode(input).json;
+  } catch {
+    return undefined;
+  }
 }
 
 /**

@@ -38,9 +38,9 @@ export function sourcedMessages(history) {
   const callers = new Map();
   for (const message of messages) {
     const { id, role, content } = message;
-    const { answer, metadata } = markOf(message);
+    const { answer, metadata, providerMetadata } = markOf(message);
     if (role === "user" || role === "system" || role === "developer") {
-      converted.push({ id, role: role === "user" ? role : "system", metadata, parts: questionParts(content), sources: [] });
+      converted.push({ id, role: role === "user" ? role : "system", metadata, parts: questionParts(content, providerMetadata), sources: [] });
     }
     for (const { from, part } of answerParts(message, calls)) {
       const last = converted.at(-1);
@@ -63,14 +63,18 @@ export function passedOver(history) {
   return toUIMessages(history).flatMap(({ parts }) => parts).filter(({ state, toolCallId }) => state === "output-denied" && !answered.has(toolCallId)).map(({ toolCallId }) => toolCallId);
 }
 
-/** @param {any} content */
-function questionParts(content) {
-  if (!Array.isArray(content)) return [{ type: "text", text: content ?? "" }];
+/**
+ * @param {any} content
+ * @param {unknown} providerMetadata of a text
+ */
+function questionParts(content, providerMetadata) {
+  if (!Array.isArray(content)) return [defined({ type: "text", text: content ?? "", providerMetadata })];
   return content.flatMap(/** @returns {object[]} */ ({ type, text, source, metadata }) => {
-    if (type === "text") return [{ type, text }];
+    const { providerMetadata, providerReference } = markOf({ metadata });
+    if (type === "text") return [defined({ type, text, providerMetadata })];
     if (source?.type !== "url" && source?.type !== "data") return [];
     const mediaType = source.mimeType ?? (type === "document" ? "application/octet-stream" : `${type}/*`);
-    return [defined({ type: "file", mediaType, filename: metadata?.filename, url: source.type === "url" ? source.value : `data:${mediaType};base64,${source.value}` })];
+    return [defined({ type: "file", mediaType, filename: metadata?.filename, providerMetadata, providerReference, url: source.type === "url" ? source.value : `data:${mediaType};base64,${source.value}` })];
   });
 }
 

@@ -1,4 +1,5 @@
 // The events that steps store. The packages for Go and Python store the same.
+import { encode, typesKey } from "./values.js";
 
 /**
  * @typedef {"TEXT" | "REASONING"} Kind the kind of a message
@@ -48,11 +49,9 @@ export const callEvents = ({ parentMessageId, toolCallId, toolCallName, args, me
  * @param {string} toolCallId
  * @param {unknown} value
  * @param {Metadata} [metadata]
+ * @param {boolean} [exact] as for `encode`
  */
-export function resultEvent(toolCallId, value, metadata) {
-  const content = typeof value === "string" ? value : jsonOf(value);
-  return { type: "TOOL_CALL_RESULT", messageId: `${toolCallId}-result`, toolCallId, role: "tool", content, metadata };
+export function resultEvent(toolCallId, value, metadata, exact) {
+  const { json: content, types } = typeof value === "string" ? { json: value, types: undefined } : encode(value, exact);
+  return { type: "TOOL_CALL_RESULT", messageId: `${toolCallId}-result`, toolCallId, role: "tool", content, metadata: types ? { ...metadata, [typesKey]: types } : metadata };
 }
-
-/** @param {unknown} value */
-export const jsonOf = (value) => JSON.stringify(value) ?? "null";

@@ -1,7 +1,10 @@
+import { typesKey } from "./values.js";
+
 /**
  * @typedef {Object} Finished the record of a step that has ended
  * @property {string} step
  * @property {unknown} [value]
+ * @property {import("./values.js").Types} [types] of the value
  * @property {"text" | "json"} [result] of a tool: how the result beside the record is encoded
  * @property {number} [emitted] how many events directly before the record the value refers to
  * @property {any[]} [events] these events. `takeEvents` adds them
@@ -153,7 +156,7 @@ const prefixOf = (name) => name.slice(0, name.lastIndexOf("/") + 1);
  */
 export function takeEvents(record, events) {
   for (const event of events) {
-    if (record.result) record.value = record.result === "json" ? JSON.parse(event.content) : event.content;
+    if (record.result) Object.assign(record, record.result === "json" ? { value: JSON.parse(event.content), types: event.metadata?.[typesKey] } : { value: event.content });
     else (record.events ??= []).push(event);
   }
 }

@@ -165,7 +165,7 @@ export class Performer {
    * @returns {Promise<{ value?: unknown, retry?: { until: number, hasSteps: boolean } }>}
    */
   async #attempt(task, outer, { failures, ...counts }) {
-    const { name, call, recall, retry, scope, watch } = task;
+    const { name, call, recall, exact, retry, scope, watch } = task;
     const { runId, epoch, signal } = this.#hold;
     this.#path.signal.throwIfAborted();
     const inner = new Scope(this.#steps, outer);
@@ -173,7 +173,7 @@ export class Performer {
     const attempt = new Attempt(this.#outbox, inner, facts);
     /** @type {Finished["context"]} */
     let context;
-    const subject = () => ({ name, call, recall, context, notes: inner.notes.length > 0 ? inner.notes : undefined });
+    const subject = () => ({ name, call, recall, exact, context, notes: inner.notes.length > 0 ? inner.notes : undefined });
     let value;
     try {
       watch?.context.begin(name, task.repeat);

@@ -2,7 +2,8 @@
 import { isRefusedEvent } from "../hold.js";
 import { write } from "../written.js";
 import { StepFailed, StepInterrupted, textOf } from "./errors.js";
-import { interruptedResult, jsonOf, resultEvent, stepRecord } from "./events.js";
+import { interruptedResult, resultEvent, stepRecord } from "./events.js";
+import { decode, encode, typesKey } from "./values.js";
 
 /**
  * @typedef {import("./attempt.js").Attempt} Attempt
@@ -10,7 +11,8 @@ import { interruptedResult, jsonOf, resultEvent, stepRecord } from "./events.js"
  * @typedef {import("./outbox.js").Outbox} Outbox
  * @typedef {{ id: string, metadata?: (value: unknown) => import("./events.js").Metadata | undefined }} Call
  * @typedef {(value: any, events: any[]) => any} Recall completes a stored value from the events that the step has emitted
- * @typedef {{ name: string, call?: Call, recall?: Recall } & Pick<Finished, "notes" | "context">} Subject the step. A tool has a `call`
+ * @typedef {{ name: string, call?: Call, recall?: Recall, exact?: boolean } & Pick<Finished, "notes" | "context">} Subject the step. A tool has a `call`.
+ * `exact` is the option of `encode`
  */
 
 /**
@@ -20,17 +22,17 @@ import { interruptedResult, jsonOf, resultEvent, stepRecord } from "./events.js"
  * @param {Attempt} attempt
  * @param {unknown} value
  */
-export async function storeValue(outbox, { name, call, recall, notes, context }, attempt, value) {
+export async function storeValue(outbox, { name, call, recall, exact, notes, context }, attempt, value) {
   if (!call) {
-    const decoded = JSON.parse(jsonOf(value));
+    const { json, types } = encode(value, exact);
     const emitted = (recall && attempt.emitted) || undefined;
-    await outbox.store(() => [...attempt.kept(), write(stepRecord({ step: name, value: decoded, emitted, notes, context }))]);
-    return decoded;
+    await outbox.store(() => [...attempt.kept(), write(stepRecord({ step: name, value: JSON.parse(json), types, emitted, notes, context }))]);
+    return decode(JSON.parse(json), types);
   }
-  const result = resultEvent(call.id, value, call.metadata?.(value));
+  const result = resultEvent(call.id, value, call.metadata?.(value), exact);
   const isText = typeof value === "string";
   await outbox.store(() => [...attempt.kept(), write(result), write(stepRecord({ step: name, result: isText ? "text" : "json", notes, context }))]);
-  return isText ? value : JSON.parse(result.content);
+  return isText ? value : decode(JSON.parse(result.content), result.metadata?.[typesKey]);
 }
 
 /**
@@ -71,8 +73,8 @@ export function storeInterruption(outbox, { name, call }) {
  * @param {Finished} earlier
  * @returns {Promise<Finished>}
  */
-export async function storeCopy(outbox, begin, { step, value, error, interrupted, notes }) {
-  const record = { step, value, error, interrupted, notes };
+export async function storeCopy(outbox, begin, { step, value, types, error, interrupted, notes }) {
+  const record = { step, value, types, error, interrupted, notes };
   await outbox.store(() => [write(stepRecord({ begin: step, ...begin })), write(stepRecord(record))]);
   return record;
 }
@@ -101,8 +103,9 @@ async function storeFailure(outbox, record, result, attempt) {
  * @param {ErrorOptions} [thrown] what the function has thrown on this host
  * @returns {any}
  */
-export function outcomeOf({ value = null, events = [], error, interrupted }, { name, call, recall }, thrown) {
+export function outcomeOf({ value = null, types, events = [], error, interrupted }, { name, call, recall }, thrown) {
   if (interrupted) throw new StepInterrupted(call ? interruptedResult : `the step ${name} was cut off, and must not run again`);
   if (typeof error === "string") throw new StepFailed(error, thrown);
-  return recall ? recall(value, events) : value;
+  const decoded = types ? decode(structuredClone(value), types) : value;
+  return recall ? recall(decoded, events) : decoded;
 }

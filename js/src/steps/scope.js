@@ -61,6 +61,7 @@ export const currentScope = (steps) => storage.getStore()?.get(steps);
  * @typedef {Object} Options of a step
  * @property {boolean} [repeat]
  * @property {import("./retry.js").Retry} [retry]
+ * @property {boolean} [exact] the result keeps Dates, Maps and similar values
  * @property {boolean} [doubtful] the caller may be inside another step
  * @property {import("./context.js").Watch} [watch]
  */
@@ -136,8 +137,8 @@ export class Scope {
    * @param {Options & { metadata?: (value: unknown) => import("./events.js").Metadata | undefined }} [options]
    * @returns {Promise<T>}
    */
-  tool(callId, work, { repeat = true, doubtful, watch = this.outer?.watch, metadata, retry } = {}) {
-    return this.#steps.perform({ scope: this, name: this.#number(`tool:${callId}`, doubtful), doubtful, work, repeat, retry, watch, callId, call: { id: callId, metadata } });
+  tool(callId, work, { repeat = true, doubtful, watch = this.outer?.watch, exact, metadata, retry } = {}) {
+    return this.#steps.perform({ scope: this, name: this.#number(`tool:${callId}`, doubtful), doubtful, work, repeat, retry, watch, exact, callId, call: { id: callId, metadata } });
   }
 
   /**

@@ -3,6 +3,7 @@ import { isTaken } from "../history.js";
 import { forModel } from "../instructions.js";
 import { runPath } from "../nodes.js";
 import { isWithdrawal } from "../steps/events.js";
+import { decode, typesKey } from "../steps/values.js";
 
 /**
  * tailChunks yields the events of a run. tanstack.d.ts describes it.
@@ -25,11 +26,44 @@ export async function* tailChunks(log, runId, { signal } = {}) {
  * @param {{ allowUntrustedInstructions?: boolean }} [options]
  */
 export function toChatMessages(messages, { allowUntrustedInstructions } = {}) {
-  return forModel(messages, allowUntrustedInstructions).map((message) => {
-    if (message.role !== "tool") return message;
-    const result = resultOf(message);
+  const cutOff = new Set(messages.filter(({ metadata }) => metadata?.interrupted).map(({ toolCallId }) => toolCallId));
+  return inOrderOfCalls(forModel(messages, allowUntrustedInstructions)).map((message) => {
+    if (message.role !== "tool") return message.toolCalls?.some((/** @type {any} */ { id }) => cutOff.has(id)) ? withJsonArguments(message) : message;
+    const result = withParts(resultOf(message));
     return result.metadata?.tanstack?.state === "output-error" ? { ...result, error: errorOf(result.content) } : result;
   });
+}
+
+/**
+ * inOrderOfCalls sorts the results of each turn as `chat` does. The log has those of parallel tools in the order of their ends.
+ * @param {Array<Record<string, any>>} messages
+ */
+function inOrderOfCalls(messages) {
+  const places = new Map(messages.flatMap(({ toolCalls }) => toolCalls ?? []).map(({ id }, i) => [id, i]));
+  /** @type {Array<typeof messages>} */
+  const groups = [];
+  for (const message of messages) {
+    const last = groups.at(-1);
+    if (message.role === "tool" && last?.[0].role === "tool") last.push(message);
+    else groups.push([message]);
+  }
+  return groups.flatMap((group) => group.sort((a, b) => (places.get(a.toolCallId) ?? 0) - (places.get(b.toolCallId) ?? 0)));
+}
+
+/**
+ * withJsonArguments returns a message whose calls providers accept. Arguments that were cut off get the form of envelopes.
+ * @param {Record<string, any>} message
+ */
+export function withJsonArguments(message) {
+  const whole = (/** @type {string} */ text) => {
+    try {
+      return JSON.parse(text), text;
+    } catch {
+      return text ? JSON.stringify({ incomplete: text }) : "{}";
+    }
+  };
+  const toolCalls = message.toolCalls?.map((/** @type {any} */ call) => ({ ...call, function: { ...call.function, arguments: whole(call.function.arguments) } }));
+  return toolCalls ? { ...message, toolCalls } : message;
 }
 
 /**
@@ -38,8 +72,44 @@ export function toChatMessages(messages, { allowUntrustedInstructions } = {}) {
  */
 function resultOf(result) {
   const { content, metadata } = result;
+  if (metadata?.[typesKey]) return { ...result, content: asChatWrites(content, metadata[typesKey]) };
   if (!metadata?.failed || metadata.tanstack?.state) return result;
   return { ...result, content: JSON.stringify({ error: content }), metadata: { ...metadata, tanstack: { state: "output-error" } } };
+}
+
+/**
+ * withParts gives a tool message its images and other parts back. An event has them as JSON, which a model would read as text.
+ * @param {Record<string, any>} message
+ */
+function withParts(message) {
+  const { content, metadata } = message;
+  if (typeof content !== "string" || !content.startsWith("[{") || metadata?.tanstack?.toolResultKind === "text") return message;
+  try {
+    const parts = JSON.parse(content);
+    return parts.every(isPart) ? { ...message, content: parts } : message;
+  } catch {
+    return message;
+  }
+}
+
+/** @param {any} part */
+function isPart({ type, content, source }) {
+  if (type === "text") return typeof content === "string";
+  const hasSource = typeof source?.value === "string" && (source.type === "data" ? typeof source.mimeType === "string" : ["url", "file"].includes(source.type));
+  return hasSource && ["image", "audio", "video", "document"].includes(type);
+}
+
+/**
+ * asChatWrites returns a result with bytes as the text that the model has read in its run.
+ * @param {string} content
+ * @param {unknown} types
+ */
+function asChatWrites(content, types) {
+  try {
+    return JSON.stringify(decode(JSON.parse(content), types));
+  } catch {
+    return content; // it has a BigInt
+  }
 }
 
 /** @param {string} content */

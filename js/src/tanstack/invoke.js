@@ -1,8 +1,9 @@
 // The loop of TanStack's `chat` with steps. A new host runs the loop from its start, and finished steps return their results.
 import { asSent, withNewestAnswers } from "../history.js";
 import { forModel } from "../instructions.js";
+import { sharedController } from "../signals.js";
 import { withResults } from "../steps/earlier.js";
-import { resultEvent } from "../steps/events.js";
+import { callEvents, resultEvent } from "../steps/events.js";
 import { scopeOf } from "../steps/scope.js";
 import { toChatMessages } from "./chunks.js";
 import { ModelCalls } from "./model-calls.js";
@@ -15,9 +16,9 @@ import { ToolCalls } from "./tool-calls.js";
  * @param {Record<string, any>} options
  */
 export async function invoke(run, chat, { noRepeat = [], allowUntrustedInstructions, ...options }) {
+  const scope = scopeOf(run); // from here on an error fails the run, so that no other host tries it
   if (typeof chat !== "function" || !options.adapter) throw new TypeError("invoke: give the function chat of TanStack AI, and its options");
   for (const name of ["outputSchema", "subagents"]) if (options[name]) throw new TypeError(`invoke: ${name} does not work with steps. Call chat inside of a step`);
-  const scope = scopeOf(run);
   const loop = new Loop(scope, run.takenOver, options, noRepeat);
   await scope.ready();
   const history = withNewestAnswers(await run.history(), run.runId);
@@ -31,7 +32,8 @@ export async function invoke(run, chat, { noRepeat = [], allowUntrustedInstructi
   const resume = answers?.filter((/** @type {any} */ { interruptId }) => isOpen(interruptId));
   const asked = history.interrupts.find(({ interruptId }) => interruptId === resume?.[0]?.interruptId);
   const messages = options.messages ? forModel(options.messages, allowUntrustedInstructions) : toChatMessages(withAskedIds(history.messages, decided), { allowUntrustedInstructions });
-  const abortController = new AbortController();
+  loop.edit(editedCalls(history, resume, decided));
+  const abortController = sharedController();
   const signal = AbortSignal.any([run.signal, options.abortController?.signal ?? run.signal]);
   const abort = () => abortController.abort(signal.reason);
   signal.throwIfAborted();
@@ -82,6 +84,24 @@ function isSettled({ messages, interrupts }, id) {
 function decidedCalls(interrupts) {
   return interrupts.flatMap(({ interrupt: { toolCallId, metadata } }) =>
     (toolCallId ? [[/** @type {any} */ (metadata)?.["tanstack:interruptBinding"]?.toolCallId ?? toolCallId, toolCallId]] : []));
+}
+
+/**
+ * editedCalls returns the calls that are approved with other arguments.
+ * @param {import("../../index.js").History} history
+ * @param {any[] | undefined} resume
+ * @param {Array<[string, string]>} decided
+ * @returns {Array<Parameters<typeof callEvents>[0]>}
+ */
+function editedCalls({ messages, interrupts }, resume, decided) {
+  return (resume ?? []).flatMap(({ interruptId, status, payload }) => {
+    if (status !== "resolved" || payload?.approved !== true || (payload.editedArgs ?? null) === null) return [];
+    const id = interrupts.find((asked) => asked.interruptId === interruptId)?.interrupt.toolCallId;
+    const caller = messages.findLast(({ toolCalls }) => toolCalls?.some((/** @type {any} */ call) => call.id === id));
+    const call = caller?.toolCalls.find((/** @type {any} */ made) => made.id === id);
+    const [toolCallId = id] = decided.find(([, logged]) => logged === id) ?? [];
+    return call ? [{ parentMessageId: caller?.id, toolCallId, toolCallName: call.function.name, args: JSON.stringify(payload.editedArgs), metadata: call.metadata }] : [];
+  });
 }
 
 /**
@@ -139,6 +159,14 @@ class Loop {
   }
 
   /**
+   * edit says which calls run with other arguments than the log has.
+   * @param {Array<Parameters<typeof callEvents>[0]>} calls
+   */
+  edit(calls) {
+    for (const call of calls) this.#tools.edits.set(call.toolCallId, callEvents(call));
+  }
+
+  /**
    * deny stores and returns the results of calls that never run.
    * @param {string[]} ids
    */
@@ -160,7 +188,8 @@ class Loop {
       if (type === "TOOL_CALL_RESULT") this.#tools.answered.add(toolCallId);
       this.#model.show(type === "TOOL_CALL_RESULT" ? resultOf(chunk) : chunk);
     } else if (type === "TOOL_CALL_RESULT") {
-      if (!this.#tools.answered.has(toolCallId)) await this.#scope.step(`result:${toolCallId}`, (attempt) => attempt.emit(resultOf(chunk)));
+      const events = [...(this.#tools.edits.get(toolCallId) ?? []), resultOf(chunk)];
+      if (!this.#tools.answered.has(toolCallId)) await this.#scope.step(`result:${toolCallId}`, (attempt) => attempt.emit(...events));
     } else if (!type.startsWith("TOOL_CALL_") && !this.#repeats) {
       this.#scope.stream(chunk);
     }

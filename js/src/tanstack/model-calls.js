@@ -59,7 +59,7 @@ export class ModelCalls {
     const step = await this.#begin();
     this.busy = true;
     try {
-      if (Array.isArray(step)) yield* step;
+      if (Array.isArray(step)) yield* step.flatMap(asSent);
       const chunks = Array.isArray(step) ? step : yield* this.#ask(adapter, options, step);
       for (const counts of countsOf(chunks.findLast(({ type }) => type === "RUN_FINISHED")?.usage)) {
         this.#scope.note({ usage: { provider: adapter.provider ?? adapter.name, model: adapter.model, ...counts } });
@@ -137,7 +137,7 @@ export class ModelCalls {
 }
 
 /**
- * keep adds a chunk to the result of a step. Deltas that follow each other become one.
+ * keep adds a chunk to the result of a step. Deltas that follow each other become one, with the `lengths` of the parts.
  * @param {any[]} chunks
  * @param {any} sent
  */
@@ -146,8 +146,20 @@ function keep(chunks, sent) {
   const last = chunks.at(-1);
   const continues = typeof chunk.delta === "string" && last?.type === chunk.type && /_(CONTENT|ARGS)$/.test(chunk.type)
     && last.messageId === chunk.messageId && last.toolCallId === chunk.toolCallId;
-  if (continues) chunks[chunks.length - 1] = { ...chunk, delta: last.delta + chunk.delta };
-  else chunks.push(chunk);
+  if (!continues) return void chunks.push(chunk);
+  const { lengths = [last.delta.length] } = last;
+  lengths.push(chunk.delta.length);
+  chunks[chunks.length - 1] = { ...chunk, delta: last.delta + chunk.delta, lengths };
+}
+
+/**
+ * asSent divides joined deltas again. What middleware makes of a text can depend on its parts.
+ * @param {any} stored
+ * @returns {any[]}
+ */
+function asSent({ lengths, ...chunk }) {
+  let end = 0;
+  return lengths?.map((/** @type {number} */ length) => ({ ...chunk, delta: chunk.delta.slice(end, (end += length)) })) ?? [chunk];
 }
 
 /** Answer stores the chunks of one call of a model: texts at once, and all others with the result of the step. */

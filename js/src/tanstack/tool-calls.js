@@ -1,6 +1,7 @@
 import { Context } from "../steps/context.js";
 import { StepFailed, StepInterrupted } from "../steps/errors.js";
 import { interruptedResult } from "../steps/events.js";
+import { escaped } from "../steps/scope.js";
 
 /** TanStack's own tool for finding lazy tools. It changes the state of the loop, so each host must run it. */
 const discovery = "__lazy__tool__discovery__";
@@ -20,6 +21,8 @@ export class ToolCalls {
   #wrapped = new WeakSet();
   /** The calls whose result is in the log. @type {Set<string>} */
   answered = new Set();
+  /** The events that give a call the arguments which the user has approved. They are stored with its result. @type {Map<string, object[]>} */
+  edits = new Map();
   /** Whether this host has run a tool. */
   worked = false;
   /** The object in which tools can keep something for later ones. */
@@ -82,12 +85,13 @@ export class ToolCalls {
       try {
         return await checked(tool, await tool.execute(input, { ...context, step, setResultMetadata }));
       } catch (cause) {
-        throw asksForInput(cause) || !(cause instanceof Error) ? cause : new StepFailed(cause.message, { cause }); // the text that TanStack gives the model
+        throw asksForInput(cause) ? cause : new StepFailed(cause instanceof Error ? cause.message : "Unknown error", { cause }); // the text that TanStack gives the model
       }
     };
     try {
-      if (this.#filtered || tool.resultMetadataSchema || tool.metadata?.mcp) {
-        const stored = await this.#scope.step(`execute:${toolCallId}`, (attempt) => run(attempt).then((output) => ({ output, metadata }), questionOf), { ...settings, callId: toolCallId });
+      const isEdited = this.edits.has(toolCallId) && this.#scope.past.attemptsOf(`tool:${escaped(toolCallId)}#1`) === 0; // 06136c83 has used this name
+      if (this.#filtered || isEdited || tool.resultMetadataSchema || tool.metadata?.mcp) {
+        const stored = await this.#scope.step(`execute:${toolCallId}`, (attempt) => run(attempt).then((output) => ({ output, metadata }), questionOf), { ...settings, exact: true, callId: toolCallId });
         if ("question" in stored) throw stored.question;
         if (stored.metadata) context.setResultMetadata(stored.metadata);
         return stored.output;
@@ -107,9 +111,9 @@ export class ToolCalls {
  * @param {any} tool
  * @param {unknown} output
  */
-async function checked({ name, outputSchema }, output) {
+async function checked({ outputSchema }, output) {
   const { value, issues } = (await outputSchema?.["~standard"]?.validate?.(output)) ?? { value: output };
-  if (issues) throw new Error(`The output of ${name} is not valid: ${issues.map((/** @type {any} */ { message }) => message).join(", ")}`);
+  if (issues) throw new Error(`Validation failed: ${issues.map((/** @type {any} */ { message }) => message).join(", ")}`);
   return value;
 }
 
