@@ -1,0 +1,207 @@
+// An agent must behave the same with and without runlog, also if its hosts die. This file runs a conversation in each of these
+// ways, and compares the prompts, the calls of tools, the results and the page.
+import assert from "node:assert/strict";
+import { readFileSync, writeFileSync } from "node:fs";
+import { after, before, describe, it } from "node:test";
+import { runlog } from "@runlog/client";
+import { startCluster } from "../../js/tests/stage.js";
+
+/**
+ * @typedef {Object} Feature
+ * @property {string} name its row in the documentation. Several tests can share one
+ * @property {string} [note]
+ * @property {string} [variant] tells the tests of one row apart
+ * @property {RegExp} [refused] the TypeError that comes before the first call of the model
+ * @property {boolean} [parallel] a host that dies after one step can be in another one
+ * @property {RegExp} [shows] what the framework alone must have done, so that the test cannot pass without its feature
+ * @typedef {"alone" | "one host" | "a death before each record" | "a death after each record"} Way
+ */
+
+/** fresh returns a word that no other call gets. The comparison numbers these words in the order of their appearance. */
+export const fresh = () => `zq${crypto.randomUUID().slice(0, 8)}`;
+
+/** World is what one conversation does outside of its hosts. */
+export class World {
+  #urls;
+  #way;
+  /** The steps whose records a host has tried to store. @type {Set<string>} */
+  #reached = new Set();
+  /** @type {Set<string>} */
+  #stored = new Set();
+  /** @type {Map<string, number>} */
+  #tries = new Map();
+  /** @type {Map<string, string>} */
+  #effects = new Map();
+  #repeats;
+  /** @type {unknown[]} */
+  results = [];
+  /** Whether hosts die, if that is the way of this world. */
+  dangerous = true;
+  deaths = 0;
+  /** The steps that have begun although the log has their records. @type {string[]} */
+  repeated = [];
+
+  /**
+   * @param {string[]} urls
+   * @param {Way} way
+   * @param {Feature} feature
+   */
+  constructor(urls, way, { parallel }) {
+    this.#urls = urls;
+    this.#way = way;
+    this.#repeats = way === "a death before each record" || (way === "a death after each record" && parallel);
+    /** The client of the page. The framework alone has none. */
+    this.log = way === "alone" ? undefined : runlog(urls, { takeoverMs: 600_000 });
+  }
+
+  /**
+   * witness returns the functions with which the model and the tools of one host report their calls.
+   * @param {AbortSignal} [death]
+   */
+  witness(death) {
+    return {
+      /** prompt returns the number of a prompt in the conversation, and how often it was sent before. @param {unknown} prompt */
+      prompt: (prompt) => {
+        death?.throwIfAborted();
+        const text = JSON.stringify(prompt), tries = this.#tries.get(text) ?? 0;
+        this.#tries.set(text, tries + 1);
+        return { turn: [...this.#tries.keys()].indexOf(text), tries };
+      },
+      /** @param {string} name @param {unknown} input @param {{ key: string }} [step] a step that was cut off runs again with its key */
+      effect: (name, input, step) => {
+        death?.throwIfAborted();
+        this.#effects.set((this.#repeats && step?.key) || fresh(), `${name} ${JSON.stringify(input, withBigInt)}`);
+      },
+    };
+  }
+
+  /**
+   * host runs an agent in one host after the other, until one survives.
+   * @param {string} runId
+   * @param {(run: import("@runlog/client").RecordContext, witness: Witness) => Promise<unknown>} agent
+   */
+  async host(runId, agent) {
+    for (;; this.deaths++) {
+      const death = new AbortController();
+      const log = runlog(this.#urls, { leaseMs: 600_000, takeoverMs: 600_000, maxTakeovers: Infinity, fetch: this.#fetchOf(runId, death) });
+      const { epoch, done } = await log.record((run) => agent(run, this.witness(death.signal)), { runId, signal: death.signal });
+      const { result, error } = await done;
+      if (!death.signal.aborted) return void this.results.push(error ? { error: /** @type {Error} */ (error).message } : result);
+      const released = await fetch(`${this.#urls[0]}/v1/runs/${runId}/lease?takeoverMs=600000`, { method: "DELETE", headers: { "Run-Epoch": String(epoch) } });
+      assert.ok(released.ok, await released.text());
+    }
+  }
+
+  /**
+   * fetchOf returns the network of a host. No request of a dead host reaches the node.
+   * @param {string} runId
+   * @param {AbortController} death
+   * @returns {typeof fetch}
+   */
+  #fetchOf(runId, death) {
+    const refusal = () => (death.abort(), Response.json({ code: "forbidden" }, { status: 403 }));
+    return async (url, init) => {
+      if (death.signal.aborted) return refusal();
+      const events = init?.method === "POST" && String(url).endsWith("/events") ? JSON.parse(String(init.body)) : [];
+      const named = (/** @type {string} */ member) => events.flatMap((/** @type {any} */ { event }) => (event?.[member] ? `${runId} ${event[member]}` : []));
+      this.repeated.push(...named("begin").filter((/** @type {string} */ name) => this.#stored.has(name)));
+      const [step] = named("step");
+      const dies = this.dangerous && step !== undefined && !this.#reached.has(step);
+      this.#reached.add(step);
+      if (dies && this.#way === "a death before each record") return refusal();
+      const response = await fetch(url, init);
+      if (step !== undefined && response.ok) this.#stored.add(step);
+      return dies && this.#way === "a death after each record" ? response.text().then(refusal) : response;
+    };
+  }
+
+  /**
+   * report returns everything that must be the same in all worlds.
+   * @param {unknown} page
+   */
+  report(page) {
+    const prompts = [...this.#tries].map(([text, tries]) => ({ ...JSON.parse(text), tries: this.#repeats ? undefined : tries }));
+    const text = JSON.stringify({ prompts, results: this.results, page, effects: [...this.#effects.values()].sort() }, withBigInt);
+    const words = [...new Set(text.match(/zq[0-9a-f]{8}/g))];
+    return JSON.parse(text.replace(/zq[0-9a-f]{8}/g, (word) => `<${words.indexOf(word)}>`));
+  }
+}
+
+/** @typedef {ReturnType<World["witness"]>} Witness */
+
+/** @param {string} _ @param {unknown} value */
+const withBigInt = (_, value) => (typeof value === "bigint" ? `${value}n` : value);
+
+/**
+ * compare makes a test of each feature, and one of the table that lists them.
+ * @template {Feature} F
+ * @param {string} page a file in docs/howto
+ * @param {F[]} features
+ * @param {(world: World, feature: F) => Promise<unknown>} converse has the conversation, and returns what the page shows
+ */
+export function compare(page, features, converse) {
+  /** @type {import("../../js/tests/stage.js").Cluster} */
+  let cluster;
+  const alive = setInterval(() => {}, 1000);
+  before(async () => void (cluster = await startCluster({ single: true })));
+  after(() => (clearInterval(alive), cluster.stop()));
+
+  const reportOf = async (/** @type {F} */ feature, /** @type {Way} */ way) => {
+    const world = new World(cluster.urls, way, feature);
+    const report = world.report(await converse(world, feature));
+    assert.deepEqual([world.repeated, world.deaths > 0], [[], way.includes("death")], way);
+    return report;
+  };
+
+  describe(page, { concurrency: 4 }, () => {
+    for (const feature of features) {
+      it(feature.variant ? `${feature.name}: ${feature.variant}` : feature.name, async () => {
+        if (feature.refused) {
+          const { prompts, results } = await reportOf(feature, "one host");
+          assert.match(results[0].error, feature.refused);
+          return assert.deepEqual(prompts, []);
+        }
+        const alone = await reportOf(feature, "alone");
+        assert.match(JSON.stringify(alone), feature.shows ?? /answer/);
+        for (const way of /** @type {Way[]} */ (["one host", "a death after each record", "a death before each record"])) {
+          const report = await reportOf(feature, way);
+          const prompts = alone.prompts.map((/** @type {any} */ { tries, ...prompt }) => ("tries" in (report.prompts[0] ?? {}) ? { tries, ...prompt } : prompt));
+          const found = differences(report, { ...alone, prompts }, way);
+          assert.ok(found.length === 0, found.slice(0, 8).join("\n"));
+        }
+      });
+    }
+    it("has these features in its table", () => checkTable(page, features));
+  });
+}
+
+/**
+ * differences names each place where two reports differ.
+ * @param {any} got
+ * @param {any} wanted
+ * @param {string} path
+ * @returns {string[]}
+ */
+function differences(got, wanted, path) {
+  if (got === wanted) return [];
+  if (![got, wanted].every((value) => typeof value === "object" && value !== null)) return [`${path}: ${JSON.stringify(got)}, but alone ${JSON.stringify(wanted)}`];
+  return Object.keys({ ...wanted, ...got }).flatMap((key) => differences(got[key], wanted[key], `${path} ${key}`));
+}
+
+/**
+ * checkTable fails unless the table after `<!-- features: … -->` has exactly these rows. UPDATE_DOCS=1 rewrites it.
+ * @param {string} page
+ * @param {Feature[]} features
+ */
+function checkTable(page, features) {
+  const rows = [...new Set(features.map(({ name }) => name))].map((name) => {
+    const own = features.filter((feature) => feature.name === name);
+    return `| ${name} | ${own[0].refused ? "is refused" : "works"} | ${own.flatMap(({ note }) => (note ? `${note} ` : [])).join("")}|\n`;
+  });
+  const file = new URL(`../../docs/howto/${page}`, import.meta.url), text = readFileSync(file, "utf8");
+  const table = /(<!-- features: .* -->\n)(\|.*\n)*/;
+  assert.ok(table.test(text), `${page} has no table of features`);
+  const wanted = text.replace(table, (_, marker) => `${marker}| Feature | With runlog | Note |\n|---|---|---|\n${rows.join("")}`);
+  if (process.env.UPDATE_DOCS) writeFileSync(file, wanted);
+  else assert.ok(text === wanted, `${page} is out of date. Run this test with UPDATE_DOCS=1`);
+}
