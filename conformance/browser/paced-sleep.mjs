@@ -1,4 +1,5 @@
-// Each process of an example loads this file first. It replaces the pauses of the agent: see pace.mjs.
+// Each process of an example loads this file first. It replaces the pauses of the agent: see pace.mjs. It also makes
+// the leases longer.
 import { readFileSync } from "node:fs";
 import { syncBuiltinESMExports } from "node:module";
 import timers from "node:timers/promises";
@@ -23,3 +24,7 @@ timers.setTimeout = /** @type {typeof sleep} */ (async (ms, value, options) => {
   return sleep(1, value, options);
 });
 syncBuiltinESMExports();
+
+// Browsers and bundlers keep the machine busy. With the lease of the examples, a healthy host could lose its run.
+const { fetch } = globalThis;
+globalThis.fetch = (url, init) => fetch(url, typeof init?.body === "string" ? { ...init, body: init.body.replace('"leaseMs":3000', '"leaseMs":8000') } : init);

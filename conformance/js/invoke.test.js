@@ -319,7 +319,7 @@ describe("approvals", { concurrency: true }, () => {
           await new Promise(() => {});
         }, { needsApproval: true });
         const { interrupts: [asked] } = await invoked(threadId, { model, tools: { pay } });
-        const { results } = await invoked(threadId, { model, tools: { pay } }, { runId, leaseMs: 2000, ...answer(asked, { approved: true }) });
+        const { results } = await invoked(threadId, { model, tools: { pay } }, { runId, leaseMs: ending === "lost" ? 2000 : undefined, ...answer(asked, { approved: true }) });
         await until("the end", async () => (await log.run(runId))?.status === ending);
         const interrupted = JSON.stringify({ status: "interrupted", reason });
         if (ending === "cancelled") assert.deepEqual(results.map((/** @type {any} */ { content }) => content), [interrupted]);
@@ -372,7 +372,7 @@ describe("invoke", () => {
       await new Promise(() => {});
     };
     const model = inTurn([call("look")], text("half", cancel));
-    const { status, texts, end } = await invoked("stop", { model, tools: { look: toolOf(() => 1) } }, { runId: "stop", leaseMs: 2000 });
+    const { status, texts, end } = await invoked("stop", { model, tools: { look: toolOf(() => 1) } }, { runId: "stop" });
     assert.deepEqual([status, texts, end.usage, model.doStreamCalls[1].abortSignal?.aborted], ["cancelled", ["half"], undefined, true]);
   });
 

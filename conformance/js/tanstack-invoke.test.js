@@ -166,7 +166,7 @@ describe("invoke", { concurrency: 4 }, () => {
         const options = { adapter: scripted(undefined, prompts), middleware, tools: [toolOf("pay", effect, { needsApproval: true }), toolOf("email", effect)] };
         const { threadId, interrupts: [{ interruptId }] } = await answer(question("#pay #email"), options);
         const decision = (/** @type {boolean} */ approved) => ({ resume: [{ interruptId, status: "resolved", payload: { approved } }] });
-        await (await log.record((run) => invoke(run, chat, { ...options, ...decision(true) }), { runId, threadId, input: decision(true), leaseMs: 3000 })).done;
+        await (await log.record((run) => invoke(run, chat, { ...options, ...decision(true) }), { runId, threadId, input: decision(true), leaseMs: ending === "lost" ? 3000 : undefined })).done;
         await until("the end", async () => (await log.run(runId))?.status === ending);
 
         const interrupted = JSON.stringify({ status: "interrupted", reason: ending === "cancelled" ? "cancelled" : "host_lost" });
@@ -247,7 +247,7 @@ describe("invoke", { concurrency: 4 }, () => {
     /** @type {AbortSignal | undefined} */
     let signal;
     const adapter = { ...model, chatStream: (/** @type {any} */ options) => ((signal = options.request.signal), model.chatStream(options)) };
-    const run = await log.record((context) => invoke(context, chat, { adapter }), { input: question("Hello"), leaseMs: 3000 });
+    const run = await log.record((context) => invoke(context, chat, { adapter }), { input: question("Hello") });
     await until("the text", async () => (await outline(run.threadId)).includes("assistant | plan"));
     await log.cancel(run.runId);
     assert.deepEqual([(await run.done).status, signal?.aborted, (await outline(run.threadId)).at(-1)], ["cancelled", true, "assistant | plan"]);

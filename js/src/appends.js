@@ -12,7 +12,7 @@ import { unlessAborted } from "./pause.js";
 /** While this many requests are in progress, further appends wait for a shared request. */
 const maxRequests = 2;
 /** A request that is older than this no longer counts, so that it does not delay other runs. */
-const slowMs = 25;
+export const slowMs = 25;
 /** An append with more characters is always a request of its own. */
 const largeChars = 16_000;
 /** Limits of a shared request. A node reads 256 KiB at once, and a character has up to three bytes. */

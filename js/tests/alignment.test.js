@@ -104,7 +104,7 @@ async function replay(runId, log, sent) {
   if (code === "diverged") return { offset, field };
   if (code === "invalid_event") return undefined; // the change has made the run impossible
   assert.ok(ok, detail);
-  const { events } = await (await fetch(`${cluster.urls[0]}/v1/runs/${runId}/events`)).json();
+  const { events } = await (await fetch(`${cluster.urls[0]}/v1/runs/${runId}/events?consistency=linearizable`)).json();
   return { events: events.map((/** @type {any} */ { event }) => event) };
 }
 

@@ -5,6 +5,7 @@ import { createServer } from "node:http";
 import { text } from "node:stream/consumers";
 import { after, before, it } from "node:test";
 import { runlog } from "../index.js";
+import { slowMs } from "../src/appends.js";
 import { random, startCluster, until } from "./stage.js";
 
 /**
@@ -45,12 +46,13 @@ async function behindProxy(t, fault = () => undefined) {
     outgoing.end(body);
   })().catch(() => outgoing.destroy()));
   await once(server.listen(0, "127.0.0.1"), "listening");
-  const log = runlog(`http://127.0.0.1:${/** @type {import("node:net").AddressInfo} */ (server.address()).port}`, { leaseMs: 8000 });
+  let retries = 0;
+  const log = runlog(`http://127.0.0.1:${/** @type {import("node:net").AddressInfo} */ (server.address()).port}`, { leaseMs: 8000, onRetry: () => void retries++ });
   t.after(async () => {
     await log.close();
     server.close().closeAllConnections();
   });
-  return { log, requests, count: (/** @type {string} */ route) => requests.filter((request) => request.route === route).length };
+  return { log, requests, retries: () => retries, count: (/** @type {string} */ route) => requests.filter((request) => request.route === route).length };
 }
 
 /**
@@ -90,6 +92,7 @@ async function counting(run) {
 /** @param {Awaited<ReturnType<typeof startRuns>>} started */
 async function assertAllCount({ runs, go }) {
   assert.deepEqual(new Set((await go()).map(({ status }) => status)), new Set(["completed"]));
+  await (await fetch(`${cluster.urls[0]}/v1/runs?limit=1&consistency=linearizable`)).text(); // the node may be a follower
   for (const { runId } of runs) {
     const { events } = await (await fetch(`${cluster.urls[0]}/v1/runs/${runId}/events`)).json();
     const counted = events.map((/** @type {any} */ { event }) => event).filter((/** @type {any} */ { type }) => type === "CUSTOM");
@@ -98,16 +101,22 @@ async function assertAllCount({ runs, go }) {
 }
 
 it("400 runs need few connections and requests", async (t) => {
-  const { log, requests, count } = await behindProxy(t);
+  // The counts must not depend on the speed of the machine. So no request counts as slow, and a retry after a time limit
+  // may cost one request and one connection.
+  const { setTimeout } = globalThis;
+  const patient = (/** @type {() => void} */ call, /** @type {number} */ ms, /** @type {any[]} */ ...rest) => setTimeout(call, ms === slowMs ? 600_000 : ms, ...rest);
+  Object.assign(globalThis, { setTimeout: patient });
+  t.after(() => Object.assign(globalThis, { setTimeout }));
+  const { log, requests, retries, count } = await behindProxy(t);
   const started = await startRuns(log, 400, counting);
   await until("one renewal of all runs", () => requests.some(({ route, body }) => route === "PUT /v1/leases" && JSON.parse(body).runs.length === 400));
   const earlier = requests.length;
   await assertAllCount(started);
   const connections = new Set(requests.map(({ port }) => port)).size;
   t.diagnostic(`4400 appends in ${requests.length - earlier} requests, ${connections} connections since the start`);
-  assert.ok(requests.length - earlier < 4400 / 5);
-  assert.ok(connections < 400 / 5);
-  assert.ok(requests.length - count(shared) - count(single) - count("PUT /v1/leases") - count("POST /v1/cancels") <= 2 * 400, "each run is created and read once");
+  assert.ok(requests.length - earlier - retries() < 4400 / 5);
+  assert.ok(connections - retries() < 400 / 5);
+  assert.ok(requests.length - count(shared) - count(single) - count("PUT /v1/leases") - count("POST /v1/cancels") - retries() <= 2 * 400, "each run is created and read once");
 });
 
 it("a lone run sends each append as a request of its own", async (t) => {

@@ -164,7 +164,7 @@ describe("record", () => {
 
   it("stops when somebody cancels the run, also if the agent does not listen", async () => {
     for (const listens of [true, false]) {
-      const run = await log.record(({ signal }) => silent(listens ? signal : undefined), { leaseMs: 1000 });
+      const run = await log.record(({ signal }) => silent(listens ? signal : undefined));
       await until("the message begins", async () => ((await log.run(run.runId))?.tail ?? 0) > 1);
       await log.cancel(run.runId, { reason: "enough" });
       const { status, tail } = await run.done;

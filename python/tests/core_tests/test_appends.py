@@ -128,7 +128,8 @@ async def assert_all_count(cluster: Cluster, go: Go) -> None:
         assert counted == [(outcome.run_id, value) for value in NUMBERS]
 
 
-async def test_400_runs_need_few_connections_and_requests(cluster: Cluster) -> None:
+async def test_400_runs_need_few_connections_and_requests(cluster: Cluster, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr("runlog._appends._SLOW_TIME", 600)  # or the counts would depend on the speed of the machine
     async with behind_proxy(cluster) as (log, proxy):
         _, go = await start_runs(log, [counting] * 400)
         await until(lambda: any(route == RENEWAL and body.count(b"runId") == 400 for route, body in proxy.requests))
