@@ -14,9 +14,6 @@ import (
 
 // The faults of the bucket lose no packs, because the nodes of these tests keep no copies. Package archive tests lost packs.
 
-// noticesWithin is the time after which a leader has noticed that a small backup has lost an object.
-const noticesWithin = 20 * time.Second
-
 // layArchive creates the directory of the archive. Its path is a symbolic link, so that it can be unmounted in one step.
 func (c *cluster) layArchive(roundEvery time.Duration) {
 	c.archive, c.roundEvery = filepath.Join(c.Dir, "archive"), roundEvery
@@ -43,7 +40,7 @@ func (c *cluster) lose(file string) {
 	if err := os.Remove(file); err != nil && !errors.Is(err, fs.ErrNotExist) { // the leader deletes objects too
 		c.t.Fatal(err)
 	}
-	c.lostAt = time.Now()
+	c.lost = true
 }
 
 func unmountedArchive(c *cluster) func() {
@@ -53,7 +50,7 @@ func unmountedArchive(c *cluster) func() {
 	time.Sleep(time.Second) // this time, plus the normal time of a fault, has at least one upload
 	return func() {
 		c.mount("volume")
-		c.lostAt = time.Now()
+		c.lost = true
 	}
 }
 
@@ -66,9 +63,14 @@ func olderBackup(c *cluster) func() {
 	}
 	time.Sleep(time.Second)
 	return func() {
-		for _, file := range objects() {
-			if !copied[file] {
-				c.lose(file)
+		// An object that the leader adds during the removal goes too. Otherwise the backup would have a gap in its middle.
+		for removed := true; removed; {
+			removed = false
+			for _, file := range objects() {
+				if !copied[file] {
+					c.lose(file)
+					removed = true
+				}
 			}
 		}
 	}

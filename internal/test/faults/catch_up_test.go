@@ -9,6 +9,7 @@ import (
 	"flag"
 	"fmt"
 	mathrand "math/rand/v2"
+	"os"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -52,11 +53,19 @@ func TestCatchUp(t *testing.T) {
 	n, began, before := c.lay(4), time.Now(), b.runs.Load()
 	n.args = []string{"--join", c.nodes[0].URL()}
 	c.start(n)
-	snapshots := func() int { return strings.Count(n.Log(), "Installed remote snapshot") }
+	snapshots := func() int {
+		log, err := os.ReadFile(n.LogFile)
+		if err != nil {
+			t.Fatal(err)
+		}
+		return strings.Count(string(log), "Installed remote snapshot")
+	}
+	var asked int64 // the runs that were written before the last question
 	await.Within(t, settles+time.Duration(*stateFlag)*time.Second/2, "the new node is ready", func() bool {
 		if snapshots() > 1 {
 			t.Fatalf("after %v and %d snapshots, the new node is not ready", time.Since(began), snapshots())
 		}
+		asked = b.runs.Load()
 		return n.Ready()
 	})
 	status, err := c.Client.Cluster(ctx)
@@ -64,7 +73,7 @@ func TestCatchUp(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, m := range status.Nodes {
-		if m.ID == n.ID && m.Lag > 1100 { // the limit is 1,000, and the load continues
+		if m.ID == n.ID && m.Lag > 1100+uint64(b.runs.Load()-asked) { // the limit is 1,000, and the load continues
 			t.Errorf("the new node is ready, and %d entries behind", m.Lag)
 		}
 	}

@@ -29,7 +29,7 @@ type cluster struct {
 	// archive is the directory that the nodes share as their archive. Empty: they have none.
 	archive    string
 	roundEvery time.Duration // the time between two bases
-	lostAt     time.Time     // when the archive last lost an object
+	lost       bool          // the archive has lost an object
 }
 
 // member is a node, and what was done to it.

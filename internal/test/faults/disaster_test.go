@@ -83,14 +83,17 @@ func TestLossOfAllDisks(t *testing.T) {
 		t.Fatal(err)
 	}
 	l.check(c, index, lostAt)
-	c.lostAt = time.Time{} // those objects belonged to the old cluster
+	c.lost = false // those objects belonged to the old cluster
 	c.checkArchive()
 }
 
 // restoreFromArchive starts a new cluster on the empty disks, as an operator does. It returns the restored index.
 func (c *cluster) restoreFromArchive() (index uint64) {
 	c.t.Helper()
-	file, index := c.replayArchive()
+	file, index, err := c.replayArchive()
+	if err != nil {
+		c.t.Fatal(err)
+	}
 	for _, n := range c.nodes {
 		c.Run("restore", file, "--id", n.ID, "--data", n.Dir, "--bootstrap", c.Members())
 	}
