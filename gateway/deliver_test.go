@@ -185,7 +185,14 @@ func TestDeliverToASlowReader(t *testing.T) {
 }
 
 func testDeliverToASlowReader(t *testing.T, h *harness) {
-	slow, fast, events := h.slowReceiver()
+	const events = 2 + manyBytes/padBytes
+	slow, fast := h.slowReceiver()
+	for at := 2; at < events; at++ {
+		h.append("r", padded)
+		if f := fast.event(); f.id != strconv.Itoa(at) {
+			t.Fatalf("id %s, want %d", f.id, at)
+		}
+	}
 	h.awaitReceivers("r", 1)
 	h.append("r", finished())
 	fast.event()
@@ -215,7 +222,12 @@ func TestDeliverCutsOff(t *testing.T) {
 }
 
 func testDeliverCutsOff(t *testing.T, h *harness) {
-	slow, _, _ := h.slowReceiver()
+	slow, fast := h.slowReceiver()
+	fast.stop() // on a busy machine, the short limit could hit this reader too
+	h.awaitReceivers("r", 1)
+	for range manyBytes / padBytes {
+		h.append("r", padded)
+	}
 	await.Until(h.t, "the reader is counted as slow", func() bool {
 		return strings.Contains(string(h.get("/metrics").body), "\nrunlog_gateway_slow_tails_total 1\n")
 	})
@@ -228,9 +240,13 @@ func testDeliverCutsOff(t *testing.T, h *harness) {
 	}
 }
 
-// slowReceiver opens two tails of the run r. One of them does not read. Then it appends more than the buffers of a
-// connection hold, and returns the number of the run's events. The other tail gets all of them.
-func (h *harness) slowReceiver() (slow net.Conn, fast *stream, events int) {
+// manyBytes is more than the buffers of a connection hold, and padBytes is the size of one event.
+const manyBytes, padBytes = 98 * padBytes, 32 << 10
+
+var padded = fmt.Sprintf(`{"type":"CUSTOM","name":"n","value":%q}`, strings.Repeat("x", padBytes))
+
+// slowReceiver opens two tails of the run r, which has two events. One of them does not read.
+func (h *harness) slowReceiver() (slow net.Conn, fast *stream) {
 	h.t.Helper()
 	h.run("r")
 	fast = h.receivers("r", func(path string) *stream { return h.sse(path) }, func(path string) *stream {
@@ -240,12 +256,5 @@ func (h *harness) slowReceiver() (slow net.Conn, fast *stream, events int) {
 	})[0]
 	fast.event()
 	fast.event()
-	pad := strings.Repeat("x", 1<<15)
-	for events = 2; events < 100; events++ {
-		h.append("r", fmt.Sprintf(`{"type":"CUSTOM","name":"n","value":%q}`, pad))
-		if f := fast.event(); f.id != strconv.Itoa(events) {
-			h.t.Fatalf("id %s, want %d", f.id, events)
-		}
-	}
-	return slow, fast, events
+	return slow, fast
 }
