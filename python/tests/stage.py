@@ -78,6 +78,29 @@ class Stage:
                 task.cancel()
                 await asyncio.wait([task])
 
+    async def released(self, run_id: str, reason: str) -> dict[str, Any]:
+        """Returns what a run waits for, as soon as it does."""
+
+        async def waits() -> Any:
+            run = await self.log.run(run_id)
+            assert not run["ended"], run
+            return run["wait"] if run.get("wait", {}).get("for") == reason else None
+
+        return await until(waits)
+
+    async def served(self, agent: Any, **options: Any) -> Any:
+        """Returns what the agent of a new run returns in `serve`."""
+        results: dict[str, Any] = {}
+
+        async def noting(run: runlog.Run) -> Any:
+            results[run.run_id] = await agent(run)
+            return results[run.run_id]
+
+        run_id = await self.ask()
+        async with self.serving(noting, **options):
+            assert await self.status(run_id) == "completed"
+        return results[run_id]
+
     async def drain_at(self, agent: Any, *points: str) -> None:
         """Serves until the agent has noted some points, and drains. The agent stays at these points until then."""
         with ledger.holding(points) as go_on:

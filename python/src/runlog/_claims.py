@@ -8,6 +8,7 @@ import uuid
 from ._errors import RunlogError
 from ._events import Json
 from ._nodes import POLL_TIME, Nodes, logger, milliseconds
+from ._slots import Slots
 
 MAX_TAKEOVERS = 1_000_000
 """The highest `maxTakeovers` of a claim."""
@@ -29,24 +30,17 @@ class Claims:
         self._portion = _FEW_RUNS  # the most runs that the next claim asks for
         self._warned = False
 
-    async def claim(self, count: int, wait: float) -> list[Json]:
-        """Returns up to `count` runs, each with a lease. If the call is cancelled, `abandoned` has its runs."""
+    async def claim(self, slots: Slots, wait: float) -> list[Json]:
+        """Returns runs for the free slots, each with a lease. If the call is cancelled, `abandoned` has its runs."""
         key = self._unanswered = uuid.uuid4()
-        while True:
-            url = self._nodes.current
-            try:
-                runs = await self._send(key, min(count, self._portion, _MAX_RUNS), wait, math.inf)
-            except RunlogError as error:
-                if error.code not in _OLD_CLUSTER:
-                    raise
-                if not self._warned:
-                    logger.warning("serve waits until all nodes have a version with claims: %s", error)
-                self._warned = True
-                self._nodes.leave(url)
-                await asyncio.sleep(0.5)
-            else:
-                self._unanswered, self._portion = None, max(_FEW_RUNS, len(runs) * 3 // 2)
-                return runs
+        count = min(slots.free, self._portion, _MAX_RUNS)
+        ending = asyncio.create_task(self._end_early(key, slots, count))
+        try:
+            runs = await self._send_until_known(key, count, wait)
+        finally:
+            ending.cancel()
+        self._unanswered, self._portion = None, max(_FEW_RUNS, len(runs) * 3 // 2)
+        return runs
 
     async def show_presence(self) -> None:
         """Shows for a while that a full host is alive, so that the runs that wait for it are not lost."""
@@ -60,6 +54,27 @@ class Claims:
             with contextlib.suppress(RunlogError):  # then their leases expire
                 return await self._send(key, 0, 0.0, 2.0)
         return []
+
+    async def _end_early(self, key: uuid.UUID, slots: Slots, count: int) -> None:
+        """Ends a claim when a parent takes one of its slots back. The claim's own answer has the runs."""
+        await slots.fewer_free(count)
+        with contextlib.suppress(RunlogError):
+            await self._send(key, 0, 0.0, 2.0)
+
+    async def _send_until_known(self, key: uuid.UUID, count: int, wait: float) -> list[Json]:
+        """Repeats a claim until the nodes have a version that knows claims."""
+        while True:
+            url = self._nodes.current
+            try:
+                return await self._send(key, count, wait, math.inf)
+            except RunlogError as error:
+                if error.code not in _OLD_CLUSTER:
+                    raise
+                if not self._warned:
+                    logger.warning("serve waits until all nodes have a version with claims: %s", error)
+                self._warned = True
+                self._nodes.leave(url)
+                await asyncio.sleep(0.5)
 
     async def _send(self, key: uuid.UUID, count: int, wait: float, patience: float) -> list[Json]:
         body, headers = {**self._terms, "max": count, "waitMs": milliseconds(wait)}, {"Idempotency-Key": key}

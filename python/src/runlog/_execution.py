@@ -198,7 +198,7 @@ class Execution:
 
     async def finish(self, *, returned: bool) -> None:
         """Waits for all steps, and then allows no more. An agent that has returned must repeat all recorded calls."""
-        self.waits.end_agent()
+        self.waits.end_agent(returned=returned)
         if returned:
             with suppress(RunlogError):  # it is the verdict
                 await self._order.caught_up()

@@ -53,7 +53,7 @@ class FunctionTask(Task):
             return await self._hand_over(record)
         while True:
             if (until := journal.retry_times.pop(self.name, None)) is not None:
-                await execution.waits.wait(Wait(self.name, execution.surroundings(), until))
+                await execution.waits.wait(Wait(self.name, execution.surroundings(), until, is_retry=True))
             await execution.admit()
             attempt = execution.new_attempt(self.name)
             attempt.repeat = self._repeat

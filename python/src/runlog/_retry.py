@@ -1,5 +1,6 @@
 """When a step that has raised an exception runs again."""
 
+import math
 import random
 from dataclasses import dataclass
 from datetime import timedelta
@@ -44,8 +45,8 @@ class Backoff:
 
     def pause(self, failures: int, error: Exception) -> float:
         """Returns the seconds between a failed attempt and the next one."""
-        asked = getattr(error, "retry_after_ms", None)
-        if isinstance(asked, int | float) and not isinstance(asked, bool) and 0 <= asked < float("inf"):
-            return asked / 1000
+        for asked in (getattr(one, "retry_after_ms", None) for one in (error, error.__cause__)):
+            if isinstance(asked, int | float) and 0 <= asked < math.inf:
+                return asked / 1000
         doubled = self.delay * 2.0 ** min(failures - 1, 64) * random.uniform(1, 1.25)
         return min(doubled, max(self.delay, _MAX_DELAY))

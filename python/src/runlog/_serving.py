@@ -60,7 +60,7 @@ class Serving:
             await self._free_slot()
             began, was_idle = time.monotonic(), not self._tasks
             wait = min(POLL_TIME, max(self._idle_time_left(), 0.0 if was_idle else _SHORTEST_WAIT))
-            runs = await self._claims.claim(self._slots.free, wait)
+            runs = await self._claims.claim(self._slots, wait)
             for run in runs:
                 self._start(self._leases.keep(run, claimed=True))
             if not runs:

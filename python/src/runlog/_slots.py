@@ -7,14 +7,15 @@ from collections import OrderedDict
 class Slots:
     """A run needs a slot to run its agent. It gives the slot up while it only waits for its children.
 
-    Such a run can come back while a claim for its slot is on its way. The claimed run then waits here.
+    Such a run can come back while a claim for its slot is open. `serve` then ends that claim. If the claim has got a
+    run by then, that run waits here.
     """
 
     def __init__(self, count: int) -> None:
         self._count = count
         self._holders: set[object] = set()
         self._line: OrderedDict[object, asyncio.Event] = OrderedDict()
-        self._freed = asyncio.Event()
+        self._changed = asyncio.Event()
 
     @property
     def free(self) -> int:
@@ -25,6 +26,7 @@ class Slots:
         """Gives a run a slot, now or when it is its turn."""
         if self.free:
             self._holders.add(run)
+            self._changed.set()
         else:
             self._line[run] = asyncio.Event()
             self._line.move_to_end(run, last=not first)
@@ -42,10 +44,16 @@ class Slots:
             successor, turn = self._line.popitem(last=False)
             self._holders.add(successor)
             turn.set()
-        self._freed.set()
+        self._changed.set()
 
     async def any_free(self) -> None:
         """Returns as soon as the host can claim a run."""
         while not self.free:
-            self._freed.clear()
-            await self._freed.wait()
+            self._changed.clear()
+            await self._changed.wait()
+
+    async def fewer_free(self, count: int) -> None:
+        """Returns as soon as fewer than `count` slots are free."""
+        while self.free >= count:
+            self._changed.clear()
+            await self._changed.wait()

@@ -7,7 +7,8 @@ from dataclasses import dataclass, field
 
 from ._events import Json
 from ._step import Attempt
-from ._times import now
+
+_MAX_KEYS = 10_000  # that the cluster watches for one run
 
 
 class Abandoned(asyncio.CancelledError):
@@ -36,6 +37,8 @@ class Wait:
     message: bool = False
     call: Json | None = None
     """What creates the child."""
+    is_retry: bool = False
+    """Whether it is the pause between two attempts of a step."""
     checked: bool = False
     """Whether the cluster was asked for the message or the child at least once."""
     happened: float = math.inf
@@ -50,13 +53,12 @@ class Wait:
         """When the wait is over, as far as this host knows."""
         return self.happened if self.until is None else min(self.until, self.happened)
 
-    @property
-    def is_due(self) -> bool:
-        """The time of a child's end is from the cluster's clock, so it can be ahead."""
-        return self.happened < math.inf or self.time <= now()
+    def is_due(self, now: float) -> bool:
+        """Returns whether the wait is over. The end of a child has the cluster's time, which can be ahead."""
+        return self.happened < math.inf or (self.until is not None and self.until <= now)
 
 
 def conditions_of(waits: Collection[Wait]) -> Json:
     """Returns what the cluster must watch for some waits, apart from the time."""
-    keys = [wait.call["key"] for wait in waits if wait.call]
+    keys = [wait.call["key"] for wait in waits if wait.call][:_MAX_KEYS]
     return ({"message": True} if any(wait.message for wait in waits) else {}) | ({"calls": keys} if keys else {})

@@ -28,7 +28,15 @@ class WaitRequests:
 
     async def read_inbox(self) -> Json:
         """Returns the `inputs` of the queued runs, and the `events` that take them."""
-        return await self._send("POST", "/inbox", {})
+        return await self._send("POST", "/inbox", {}, raises=["forbidden"])
+
+    async def has_message(self) -> bool:
+        """Returns whether `read_inbox` has something to say. That can also be that the host may not read the inbox."""
+        try:
+            answer = await self._send("POST", "/wait", {"message": True, "waitMs": 0}, raises=["forbidden"])
+        except RunlogError:
+            return True
+        return bool(answer.get("message"))
 
     async def watch(self, what: Json, wait: float) -> Json:
         """Keeps the run, and returns as soon as a `message` is there or some of the `calls` have ended."""

@@ -40,7 +40,7 @@ class _WaitTask(Task):
             await execution.writer.commit_shared(step_record(begin))
         try:
             record = await self._finish()
-        except (RunlogError, ValueError) as error:  # the log does not take the value
+        except (RunlogError, ValueError) as error:  # for example, the log does not take the value
             record = await self._store(error=describe(error))
         return await self._hand_over(record)
 
@@ -92,11 +92,12 @@ class InboxTask(_WaitTask):
                 return None
             if inbox["inputs"]:
                 await self._yield_to_results()
-            if execution.waits.is_abandoned(self._around):
+            if execution.waits.has_returned(self._around):
                 raise Abandoned
-            record = {"step": self.name, "value": inbox["inputs"] or []}
+            record = {"step": self.name, "value": inbox["inputs"]}
+            events = [text.encode() for text in inbox["events"]]
             try:
-                await execution.writer.commit([*(text.encode() for text in inbox["events"] or ()), step_record(record)])
+                await execution.writer.commit([*events, step_record(record)], takes=bool(events))
             except RunlogError as error:
                 if error.code != "invalid_event" or inbox == rejected:
                     raise

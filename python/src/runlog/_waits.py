@@ -36,7 +36,7 @@ class Waits:
         self._steps: set[str] = set()  # all steps between their call and their result
         self._inbox: str | None = None  # the step that was woken last, if it reads the inbox
         self._last_result = -math.inf  # unless the agent has called a step since then
-        self._agent_ended = False
+        self._agent_ended = self._agent_returned = False
         self._counted = asyncio.Event()  # is set while the run has its slot and its place
         self._counted.set()
         self._task: asyncio.Task[None] | None = None
@@ -81,13 +81,13 @@ class Waits:
         """Returns when the run counts against `concurrency` and `limit`, so that a step may begin."""
         await self._counted.wait()
 
-    def is_abandoned(self, around: Surroundings) -> bool:
-        """Returns whether the code that has begun a wait has returned."""
+    def has_returned(self, around: Surroundings) -> bool:
+        """Returns whether the code that has begun a wait has returned or raised."""
         return around.attempts[0].returned if around.attempts else self._agent_ended
 
-    def end_agent(self) -> None:
+    def end_agent(self, *, returned: bool) -> None:
         """Abandons the waits outside steps."""
-        self._agent_ended = True
+        self._agent_ended, self._agent_returned = True, returned
         self._changed.set()
 
     def look_again(self) -> None:
@@ -124,9 +124,9 @@ class Waits:
         if not all(wait.checked for wait in self._waits()):
             await self._watching.check_new(self._waits())
         for wait in self._waits():
-            if wait.checked and self.is_abandoned(wait.around):
+            if wait.checked and self._is_abandoned(wait):
                 self._end(wait, over=False)
-        if any(wait.is_due for wait in self._waits()):
+        if self._due():
             await self._count()
             self._wake()
             return _LONGEST_PAUSE
@@ -136,7 +136,7 @@ class Waits:
         pause = (min((wait.time for wait in waits), default=math.inf) - now()) / 1000
         reaction = self._last_result + REACTION_TIME - time.monotonic()
         only_waits = self._only_waits(waits)
-        if only_waits and self._release(waits, is_long=pause > SHORT_WAIT, is_calm=reaction <= 0):
+        if only_waits and await self._release(waits, is_long=pause > SHORT_WAIT, is_calm=reaction <= 0):
             return 0.0
         self._watching.watch(waits)
         await (self._uncount() if only_waits and any(wait.call for wait in waits) else self._count())
@@ -145,6 +145,16 @@ class Waits:
     def _waits(self) -> list[Wait]:
         return [wait for wait in self._open.values() if not wait.over.done()]
 
+    def _due(self) -> list[Wait]:
+        moment = now()
+        return [wait for wait in self._waits() if wait.is_due(moment)]
+
+    def _is_abandoned(self, wait: Wait) -> bool:
+        """The run of an agent that has returned still waits for its steps, with all their attempts."""
+        if wait.is_retry and not wait.around.attempts and self._agent_returned:
+            return False
+        return self.has_returned(wait.around)
+
     def _end(self, wait: Wait, *, over: bool) -> None:
         del self._open[wait.name]
         wait.over.set_result(over)
@@ -152,11 +162,11 @@ class Waits:
 
     def _wake(self) -> None:
         """Ends the waits in the order of their times. An inbox needs a request first, so later waits wait for it."""
-        waits, reads_inbox = self._waits(), self._inbox in self._steps and self._inbox not in self._open
-        if reads_inbox or not all(wait.checked for wait in waits):
+        reads_inbox = self._inbox in self._steps and self._inbox not in self._open
+        if reads_inbox or not all(wait.checked for wait in self._waits()):
             return
-        for wait in sorted((wait for wait in waits if wait.is_due), key=lambda wait: wait.time):
-            self._end(wait, over=not self.is_abandoned(wait.around))
+        for wait in sorted(self._due(), key=lambda wait: wait.time):
+            self._end(wait, over=not self._is_abandoned(wait))
             if wait.message:
                 self._inbox = wait.name
                 return
@@ -170,13 +180,16 @@ class Waits:
             bool(waits) and self._gate.runs_only(attempts | parts) and (self._gate.holds_back or self._steps <= names)
         )
 
-    def _release(self, waits: list[Wait], *, is_long: bool, is_calm: bool) -> bool:
-        """Releases a run that only waits, if that is right. It returns whether it has done so."""
+    async def _release(self, waits: list[Wait], *, is_long: bool, is_calm: bool) -> bool:
+        """Releases a run that only waits, if that is right. It returns False if the host keeps the run."""
         hold = self._hold
         if not is_long and not hold.draining:
             return False
         is_inside = any(wait.around.attempts or not wait.around.can_release() for wait in waits)
         if hold.claim and is_calm and not is_inside and not self._gate.holds_back and not has_timeout(hold):
+            await let_code_run()  # a timeout that has just expired is no longer pending, and has not cancelled yet
+            if self._changed.is_set():
+                return True
             times = [wait.until for wait in waits if wait.until is not None]
             hold.release_until(conditions_of(waits) | ({"until": min(times)} if times else {}))
         elif hold.draining:

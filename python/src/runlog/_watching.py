@@ -27,7 +27,7 @@ class Watching:
         if calls := [wait.call for wait in new if wait.call]:
             _note({"calls": await self._requests.create_children(calls)}, new)
         if any(wait.message for wait in new):
-            _note(await self._requests.watch({"message": True}, 0.0), new)
+            _note({"message": await self._requests.has_message()}, new)
         for wait in new:
             wait.checked = True
 

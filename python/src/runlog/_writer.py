@@ -63,14 +63,17 @@ class Writer:
         if self._hold.stopped.done():
             raise asyncio.CancelledError
 
-    async def commit(self, events: Sequence[Json | bytes], first: FirstEvents | None = None) -> None:
+    async def commit(
+        self, events: Sequence[Json | bytes], first: FirstEvents | None = None, *, takes: bool = False
+    ) -> None:
         """Stores events in one append, after all earlier ones. An event in bytes stays as it is.
 
         If the log rejects them, it raises a RunlogError with one of the REJECTIONS. If the hold has stopped, it raises
-        CancelledError, so that no handler of the agent carries on.
+        CancelledError, so that no handler of the agent carries on. An append that `takes` queued runs can have several
+        large events.
         """
         if not self._hold.stopped.done():
-            await self._enqueue(events, first)
+            await self._enqueue(events, first, takes=takes)
         if self._hold.stopped.done():
             raise asyncio.CancelledError
 
@@ -121,9 +124,12 @@ class Writer:
         self._hold.loop.call_soon_threadsafe(self._wake)
         return append
 
-    def _enqueue(self, events: Sequence[Json | bytes], first: FirstEvents | None = None) -> asyncio.Future[None]:
+    def _enqueue(
+        self, events: Sequence[Json | bytes], first: FirstEvents | None = None, *, takes: bool = False
+    ) -> asyncio.Future[None]:
         encoded = [event if isinstance(event, bytes) else to_bytes(event) for event in events]
-        _check_size(encoded)
+        if not takes:  # otherwise the node has chosen the events
+            _check_size(encoded)
         stored = self._hold.loop.create_future()
         if self._broken:
             stored.cancel()

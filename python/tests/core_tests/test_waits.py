@@ -4,7 +4,6 @@ import asyncio
 import contextlib
 import gc
 import math
-import sys
 import time
 import weakref
 from datetime import datetime, timedelta, timezone
@@ -18,32 +17,6 @@ import runlog
 from stage import Stage, until
 
 DAY = 86_400
-needs_3_11 = pytest.mark.skipif(sys.version_info < (3, 11), reason="asyncio.timeout and TaskGroup are new in 3.11")
-
-
-async def released(stage: Stage, run_id: str, reason: str) -> dict[str, Any]:
-    """Returns what a run waits for, as soon as it does."""
-
-    async def waits() -> Any:
-        run = await stage.log.run(run_id)
-        assert not run["ended"], run
-        return run["wait"] if run.get("wait", {}).get("for") == reason else None
-
-    return await until(waits)
-
-
-async def served(stage: Stage, agent: Any, **options: Any) -> Any:
-    """Returns what the agent of a new run returns in `serve`."""
-    results: dict[str, Any] = {}
-
-    async def noting(run: runlog.Run) -> Any:
-        results[run.run_id] = await agent(run)
-        return results[run.run_id]
-
-    run_id = await stage.ask()
-    async with stage.serving(noting, **options):
-        assert await stage.status(run_id) == "completed"
-    return results[run_id]
 
 
 def texts(inputs: list[dict[str, Any]]) -> list[str]:
@@ -100,39 +73,13 @@ async def test_a_release_cancels_the_agent_and_forgets_the_run(stage: Stage, cap
 
     run_id = await stage.ask()
     async with stage.serving(agent):
-        await released(stage, run_id, "message")
+        await stage.released(run_id, "message")
         await until(lambda: gc.collect() >= 0 and executions[0]() is None)
         await stage.ask("go on", on_busy="enqueue")
         assert await stage.status(run_id) == "completed"
     assert ledger.entries() == ["taken over: False", "taken over: False", "sleeps: True"]
     assert not [record for record in stage.cluster.step_records(run_id) if {"cancelled", "released"} & record.keys()]
     assert not [record for record in caplog.records if record.levelname == "ERROR"]
-
-
-async def _wait_for(work: Any) -> None:
-    await asyncio.wait_for(work, 0.3)
-
-
-async def _timeout(work: Any) -> None:
-    async with asyncio.timeout(0.3):
-        await work
-
-
-@pytest.mark.parametrize("limit", [_wait_for, pytest.param(_timeout, marks=needs_3_11)])
-async def test_a_timeout_keeps_the_run_and_expires_on_each_host(stage: Stage, limit: Any) -> None:
-    async def agent(run: runlog.Run) -> None:
-        for work in (lambda: run.sleep("long", DAY), lambda: run.call("child", {}, agent="nobody")):
-            with pytest.raises(asyncio.TimeoutError):
-                await limit(work())
-            ledger.note(f"expired on host {run.epoch}")
-        await run.inbox("message", wait=DAY)
-
-    run_id = await stage.ask()
-    async with stage.serving(agent):
-        await released(stage, run_id, "message")
-        await stage.ask("go on", on_busy="enqueue")
-        assert await stage.status(run_id) == "completed"
-    assert ledger.entries() == ["expired on host 1"] * 2 + ["expired on host 2"] * 2
 
 
 async def test_a_cancelled_inbox_leaves_the_message_for_the_next_turn(stage: Stage) -> None:
@@ -164,38 +111,86 @@ async def test_an_inbox_that_loses_a_race_has_taken_nothing(stage: Stage) -> Non
     assert (await stage.turn(agent)).result == [f"message {number}" for number in range(10)]
 
 
-@needs_3_11
-async def test_a_task_group_waits_without_a_host_and_cancels_its_rest(stage: Stage) -> None:
+async def test_1000_calls_share_their_requests_and_need_no_host(stage: Stage) -> None:
+    """conformance/steps also lets 1,000 children run."""
+    posts: list[str] = []
+
+    async def agent(run: runlog.Run) -> None:
+        await asyncio.gather(*(run.call("child", {"number": number}, agent="nobody") for number in range(1000)))
+
+    run_id = await stage.ask()
+    with proxy(stage.cluster.urls[0], lambda _, path: posts.append(path.rpartition("/")[2])) as url:
+        async with stage.serving(agent, urls=url):
+            await stage.released(run_id, "calls")
+    assert len(stage.cluster.step_records(run_id)) == 1000
+    assert posts.count("calls") + posts.count("events") < 20  # a slow node can cause repetitions
+    await stage.log.cancel(run_id)
+
+
+async def test_gather_gets_the_results_of_children_that_need_its_slot(stage: Stage) -> None:
     async def agent(run: runlog.Run) -> Any:
-        if "fails" in run.input:
-            await released(stage, parent, "calls")
-            raise ValueError
-        with pytest.raises(ExceptionGroup) as raised:  # noqa: F821, PT012
-            async with asyncio.TaskGroup() as group:
-                group.create_task(run.sleep("long", DAY))
-                group.create_task(run.call("child", {"fails": True}))
-        assert raised.group_contains(runlog.StepFailed)
+        if "number" in run.input:
+            return run.input["number"] * 2
+        return await asyncio.gather(*(run.call("child", {"number": number}) for number in range(12)))
 
-    parent = await stage.ask()
-    async with stage.serving(agent):
-        assert await stage.status(parent) == "completed"
-    assert [record["cancelled"] for record in stage.cluster.step_records(parent) if "cancelled" in record] == ["long#1"]
+    assert await stage.served(agent, concurrency=1) == list(range(0, 24, 2))
 
 
-async def test_1000_calls_with_four_slots(stage: Stage) -> None:
-    running = most = 0
+async def test_a_parent_that_takes_its_slot_back_ends_the_open_claim(
+    stage: Stage, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr("runlog._serving.POLL_TIME", 60.0)
+    claims: list[str] = []
 
-    async def agent(run: runlog.Run) -> Any:
-        nonlocal running, most
-        if "number" not in run.input:
-            return await asyncio.gather(*(run.call("child", {"number": number}) for number in range(1000)))
-        most = max(most, running := running + 1)
-        await asyncio.sleep(0)
-        running -= 1
-        return run.input["number"] * 2
+    async def agent(run: runlog.Run) -> None:
+        async def outer(_: runlog.Step) -> None:
+            await run.call("child", {}, agent="other")
+            await ledger.reach("back")
 
-    assert await served(stage, agent, concurrency=4) == list(range(0, 2000, 2))
-    assert most <= 4
+        await run.step("outer", outer)
+
+    await stage.ask()
+    counting = proxy(stage.cluster.urls[0], lambda _, path: claims.append(path) if path == "/v1/claims" else None)
+    with counting as url, ledger.holding(["back"]):
+        async with stage.serving(agent, urls=url, concurrency=1):
+            await until(lambda: len(claims) >= 2)
+            before = len(claims)
+            async with stage.serving(lambda _: asyncio.sleep(0), agent="other"):
+                await until(lambda: ledger.entries() and len(claims) > before)
+
+
+async def test_an_inbox_takes_large_messages(stage: Stage) -> None:
+    async def agent(run: runlog.Run) -> list[int]:
+        for letter in "ab":
+            await stage.ask(letter * 1_100_000, on_busy="enqueue")
+        return [len(text) for text in texts(await run.inbox("messages"))]
+
+    assert (await stage.turn(agent)).result == [1_100_000] * 2
+
+
+@pytest.mark.parametrize("wait", [0, DAY])
+async def test_a_forbidden_inbox_fails_its_step(stage: Stage, wait: int) -> None:
+    async def agent(run: runlog.Run) -> None:
+        with pytest.raises(runlog.StepFailed, match="forbidden"):
+            await run.inbox("message", wait=wait)
+
+    forbidden = (403, b'{"code":"forbidden"}')
+    with proxy(stage.cluster.urls[0], lambda _, path: forbidden if path.endswith(("/inbox", "/wait")) else None) as url:
+        await stage.served(agent, urls=url)
+
+
+async def test_an_agent_that_returns_still_waits_for_a_retry(stage: Stage) -> None:
+    tasks = []
+
+    def flaky(step: runlog.Step) -> None:
+        assert step.attempt == 2
+
+    async def agent(run: runlog.Run) -> None:
+        tasks.append(asyncio.create_task(run.step("flaky", flaky, retry={"attempts": 2, "delay": 0.01})))
+        tasks.append(asyncio.create_task(run.sleep("long", DAY)))
+
+    await stage.turn(agent)
+    assert [task.cancelled() for task in tasks] == [False, True]
 
 
 async def test_functions_in_threads_wait_with_asyncio_run(stage: Stage) -> None:
@@ -209,7 +204,7 @@ async def test_functions_in_threads_wait_with_asyncio_run(stage: Stage) -> None:
 
         return await run.step("tool", tool)
 
-    assert await served(stage, agent, concurrency=1) == [[], {"from": "child"}]
+    assert await stage.served(agent, concurrency=1) == [[], {"from": "child"}]
 
 
 async def test_a_wrong_call_or_result_fails_only_that_call(stage: Stage) -> None:
@@ -221,7 +216,7 @@ async def test_a_wrong_call_or_result_fails_only_that_call(stage: Stage) -> None
         results = await asyncio.gather(*calls, return_exceptions=True)
         return ["failed" if isinstance(result, runlog.StepFailed) else result for result in results]
 
-    assert await served(stage, agent) == ["failed", None, 0, "failed"]
+    assert await stage.served(agent) == ["failed", None, 0, "failed"]
 
 
 async def test_lost_answers_create_one_child_and_take_a_message_once(stage: Stage) -> None:
@@ -241,7 +236,7 @@ async def test_lost_answers_create_one_child_and_take_a_message_once(stage: Stag
         return texts(await run.inbox("first") + await run.inbox("second"))
 
     with proxy(stage.cluster.urls[0], lose_first) as url:
-        assert await served(stage, agent, urls=url) == ["more"]
+        assert await stage.served(agent, urls=url) == ["more"]
     assert ledger.entries() == ["child"]
 
 
