@@ -123,6 +123,7 @@ class Order(ByName):
         self._seen += 1
 
     async def handed_over(self) -> None:
+        await let_code_run()  # a step whose record has just been stored gets into the line
         async with self._line:
             await let_code_run()
 

@@ -107,8 +107,10 @@ class InboxTask(_WaitTask):
 
     async def _yield_to_results(self) -> None:
         """An agent often cancels the inbox when another step ends. It must not have taken a message by then."""
+        writer = self.execution.writer
         for _ in range(_MAX_YIELDS):
-            await self.execution.writer.commits_stored()
+            before = writer.commits
+            await writer.commits_stored()
             await self.order.handed_over()
-            if not self.execution.writer.has_commits():
+            if writer.commits == before:
                 return

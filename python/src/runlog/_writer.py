@@ -44,6 +44,8 @@ class Writer:
         self._appends, self._hold, self._patience = appends, hold, patience
         self._lock = threading.Lock()  # steps stream from threads
         self._queue: deque[_Append] = deque()
+        self.commits = 0
+        """How often somebody has begun to wait for an append."""
         self._sequence = 0
         self._sender: asyncio.Task[None] | None = None
         self._broken = False
@@ -58,6 +60,7 @@ class Writer:
         if len(data) > _MAX_SHARED_BYTES or self._broken:
             return await self.commit([data])
         if append := self._share(data):
+            self.commits += 1
             append.stored.append(stored := self._hold.loop.create_future())
             await stored
         if self._hold.stopped.done():
@@ -77,13 +80,11 @@ class Writer:
         if self._hold.stopped.done():
             raise asyncio.CancelledError
 
-    def has_commits(self) -> bool:
-        """Returns whether somebody waits for an append."""
-        return bool(self._commits())
-
     async def commits_stored(self) -> None:
         """Returns when the appends for which somebody waits now have their answers."""
-        if commits := self._commits():
+        with self._lock:
+            commits = [stored for append in self._queue for stored in append.stored]
+        if commits:
             await asyncio.wait(commits)
 
     async def end(self, *events: Json) -> None:
@@ -107,10 +108,6 @@ class Writer:
             self._sender.cancel()
             await asyncio.wait([self._sender])
 
-    def _commits(self) -> list[asyncio.Future[None]]:
-        with self._lock:
-            return [stored for append in self._queue for stored in append.stored if not stored.done()]
-
     def _share(self, data: bytes) -> _Append | None:
         with self._lock:
             if self._hold.stopped.done():
@@ -130,6 +127,7 @@ class Writer:
         encoded = [event if isinstance(event, bytes) else to_bytes(event) for event in events]
         if not takes:  # otherwise the node has chosen the events
             _check_size(encoded)
+        self.commits += 1
         stored = self._hold.loop.create_future()
         if self._broken:
             stored.cancel()

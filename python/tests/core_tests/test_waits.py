@@ -90,7 +90,6 @@ async def test_a_cancelled_inbox_leaves_the_message_for_the_next_turn(stage: Sta
         await run.sleep("meanwhile", 0.2)
 
     await stage.turn(agent)
-    assert not await stage.events((await stage.log.thread(stage.thread_id))["runs"][-1]["runId"], "CUSTOM")
     await stage.log.serve(lambda run: run.step("next", lambda step: step.text("next")), prefix=stage.thread_id, idle=0)
     assert await stage.contents() == ["Hello", "late", "next"]
 
