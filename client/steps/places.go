@@ -15,12 +15,14 @@ type places struct {
 	limit int
 	freed chan struct{} // gets a token when a place is left
 
-	mu      sync.Mutex
-	runs    int       // with or without a place
-	taken   int       // runs with a place
-	waiting []*place  // they get the next free places, before any claim
-	left    time.Time // when a run last ended, or when the host began
-	newest  map[event.RunID]*place
+	mu       sync.Mutex
+	reserved int           // for the open claim
+	wanted   chan struct{} // closed when a run waits for a place. nil if that has happened, or no claim is open
+	runs     int           // with or without a place
+	taken    int           // runs with a place
+	waiting  []*place      // they get the next free places, before any claim
+	left     time.Time     // when a run last ended, or when the host began
+	newest   map[event.RunID]*place
 }
 
 // place is the work on one run at one epoch.
@@ -33,7 +35,7 @@ type place struct {
 
 	// The following are protected by the mutex of the places.
 	taken bool
-	given chan struct{} // closed when the run has got the place for which it has asked last
+	given chan struct{} // closed when the run has got its place back
 }
 
 func newPlaces(limit int) *places {
@@ -44,6 +46,22 @@ func (ps *places) free() int {
 	ps.mu.Lock()
 	defer ps.mu.Unlock()
 	return ps.limit - ps.taken
+}
+
+// reserve keeps up to n places for a claim. wanted is closed if a run needs one of them. The caller must call take for
+// each run of the claim, and then unreserve.
+func (ps *places) reserve(n int) (reserved int, wanted <-chan struct{}) {
+	ps.mu.Lock()
+	defer ps.mu.Unlock()
+	ps.reserved, ps.wanted = min(n, ps.limit-ps.taken), make(chan struct{})
+	return ps.reserved, ps.wanted
+}
+
+func (ps *places) unreserve() {
+	ps.mu.Lock()
+	defer ps.mu.Unlock()
+	ps.reserved, ps.wanted = 0, nil
+	ps.give()
 }
 
 // emptyFor returns how long the host has been without a run.
@@ -63,55 +81,48 @@ func (ps *places) await(ctx context.Context) {
 	}
 }
 
-// take asks for a place for a claimed run. There is none if another run has taken its place back during the claim.
-//
-// A host can get a run again before its work at the older epoch has ended, for example after a pause. take then stops
-// that work.
+// take gives a reserved place to a run. A host can get a run again before its work at the older epoch has ended, for
+// example after a pause. take then stops that work.
 func (ps *places) take(claimed client.ClaimedRun, stop context.CancelCauseFunc) *place {
 	ps.mu.Lock()
 	defer ps.mu.Unlock()
-	p := &place{of: ps, claimed: claimed, stop: stop, done: make(chan struct{})}
+	p := &place{of: ps, claimed: claimed, stop: stop, taken: true, done: make(chan struct{})}
 	if old := ps.newest[claimed.RunID]; old != nil {
 		old.stop(&event.Fenced{CurrentEpoch: claimed.Epoch})
 		p.before = old.done
 	}
 	ps.newest[claimed.RunID] = p
-	ps.runs++
-	ps.ask(p)
+	ps.runs, ps.taken, ps.reserved = ps.runs+1, ps.taken+1, max(ps.reserved-1, 0)
 	return p
-}
-
-// ask lets a run wait for a place, unless it has one or waits already. The caller holds the mutex.
-func (ps *places) ask(p *place) {
-	if !p.taken && !slices.Contains(ps.waiting, p) {
-		p.given, ps.waiting = make(chan struct{}), append(ps.waiting, p)
-		ps.give()
-	}
 }
 
 // give gives the free places to the runs that wait. The caller holds the mutex.
 func (ps *places) give() {
-	for ; ps.taken < ps.limit && len(ps.waiting) > 0; ps.taken++ {
+	for ; ps.taken+ps.reserved < ps.limit && len(ps.waiting) > 0; ps.taken++ {
 		p := ps.waiting[0]
 		p.taken, ps.waiting = true, slices.Delete(ps.waiting, 0, 1)
 		close(p.given)
 	}
+	if len(ps.waiting) > 0 && ps.wanted != nil {
+		close(ps.wanted)
+		ps.wanted = nil
+	}
 }
 
-// awaitTurn waits until the work at an older epoch has ended, and the run has its place or ctx ends.
-func (p *place) awaitTurn(ctx context.Context) {
+// awaitTurn waits until the work at an older epoch has ended.
+func (p *place) awaitTurn() {
 	if p.before != nil {
 		<-p.before
 	}
-	p.occupy(ctx)
 }
 
-// occupy waits until the run has a place or ctx ends.
+// occupy waits until the run has a place again, or ctx ends. In the second case, only leave may follow.
 func (p *place) occupy(ctx context.Context) {
-	p.of.mu.Lock()
-	p.of.ask(p)
-	given := p.given
-	p.of.mu.Unlock()
+	ps, given := p.of, make(chan struct{})
+	ps.mu.Lock()
+	p.given, ps.waiting = given, append(ps.waiting, p)
+	ps.give()
+	ps.mu.Unlock()
 	select {
 	case <-given:
 	case <-ctx.Done():

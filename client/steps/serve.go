@@ -122,6 +122,7 @@ func (s *serving) claimAll(ctx context.Context, begin func(client.ClaimedRun)) e
 		for _, run := range runs {
 			begin(run)
 		}
+		s.places.unreserve()
 		switch {
 		case ctx.Err() != nil:
 			return nil
@@ -137,11 +138,14 @@ func (s *serving) claimAll(ctx context.Context, begin func(client.ClaimedRun)) e
 // claim makes one claim, and repeats it until the cluster answers. If it gives up, it leaves no run to this host.
 func (s *serving) claim(ctx context.Context, portion int) ([]client.ClaimedRun, error) {
 	claim := s.newClaim()
-	claim.Max = max(min(s.places.free(), portion, maxClaimed), 1) // a run may just have taken its place back
-	unknown := false                                              // an attempt may have got runs
+	var wanted <-chan struct{}
+	if claim.Max, wanted = s.places.reserve(min(portion, maxClaimed)); claim.Max == 0 {
+		return nil, nil // a run has just taken its place back
+	}
+	unknown := false // an attempt may have got runs
 	for warned := false; ; warned = true {
 		claim.Wait = s.wait()
-		runs, err := s.client.Claim(ctx, claim)
+		runs, err := s.claimUntil(ctx, claim, wanted)
 		if err == nil && (ctx.Err() != nil || s.draining()) {
 			s.release(ctx, runs)
 			return nil, nil
@@ -160,6 +164,30 @@ func (s *serving) claim(ctx context.Context, portion int) ([]client.ClaimedRun, 
 			return nil, err
 		}
 	}
+}
+
+// claimUntil sends a claim, and ends its wait when wanted is closed. A repetition of the claim does that. An abort could
+// lose runs. The repetition can overtake the claim, so it is sent again until the claim returns.
+func (s *serving) claimUntil(ctx context.Context, claim client.Claim, wanted <-chan struct{}) ([]client.ClaimedRun, error) {
+	open, closeClaim := context.WithCancel(ctx)
+	var repetitions sync.WaitGroup
+	var repeated []client.ClaimedRun
+	repetitions.Go(func() {
+		select {
+		case <-wanted:
+		case <-open.Done():
+		}
+		again := claim
+		for again.Max, again.Wait = 0, 0; open.Err() == nil && len(repeated) == 0; _ = sleep.For(open, fullAfter) {
+			repeated, _ = s.client.Claim(ctx, again) // the claim itself reports an error
+		}
+	})
+	runs, err := s.client.Claim(ctx, claim)
+	closeClaim()
+	if repetitions.Wait(); len(repeated) > 0 {
+		return repeated, nil
+	}
+	return runs, err
 }
 
 // wait returns how long the next claim may wait. The claim ends in time for an idle host to return.
@@ -223,7 +251,7 @@ func (s *serving) begin(ctx context.Context, claimed client.ClaimedRun) {
 	s.goroutines.Go(func() {
 		defer p.leave()
 		defer stop(nil)
-		p.awaitTurn(ctx)
+		p.awaitTurn()
 		err := s.run(ctx, h, p, func(ctx context.Context) error { return s.agent(ctx, h.Run()) })
 		switch {
 		case s.OnEnd != nil:

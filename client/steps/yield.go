@@ -38,7 +38,7 @@ func (y *yielding) leave() {
 
 // takeBack waits until the run has its places. An error means that the work has stopped.
 //
-// The limit comes first, because a claimed run that waits for a place on this host has its place in the limit.
+// The limit comes first. Its place can belong to a run that needs a place on this host.
 func (y *yielding) takeBack() error {
 	w := y.x.writer
 	if !y.away.Load() {
