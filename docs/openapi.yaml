@@ -375,6 +375,9 @@ paths:
                             epoch: {$ref: "#/components/schemas/Number"}
                             startedOffset: {$ref: "#/components/schemas/Number"}
                             startedAt: {$ref: "#/components/schemas/Number"}
+                            waitsFor: {type: string, description: "The host has released the run to let it wait for this: time, message or calls."}
+                            waitOffset: {$ref: "#/components/schemas/Number"}
+                            waitAt: {$ref: "#/components/schemas/Number"}
                       activity:
                         type: array
                         description: >-

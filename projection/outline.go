@@ -4,6 +4,7 @@ import (
 	"strconv"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/scan"
 )
 
 // outlineFold computes when the events of a run were written: by which epochs, in which bursts, and for which messages.
@@ -23,6 +24,9 @@ type outlineFold struct {
 type epochStart struct {
 	epoch event.Epoch
 	first moment
+	// waitsFor is a JSON string if the host has released the run to let it wait. Then the next epoch is no takeover.
+	waitsFor string
+	wait     moment
 }
 
 // burst is a number of events between which there was no long pause. It ends where the next one begins.
@@ -55,7 +59,7 @@ func (o *outlineFold) Apply(r event.Record) {
 		now.at = max(now.at, o.bursts[n-1].last) // the clocks of two leaders can differ
 	}
 	if n := len(o.epochs); n == 0 || o.epochs[n-1].epoch != r.Epoch {
-		o.epochs = append(o.epochs, epochStart{r.Epoch, now})
+		o.epochs = append(o.epochs, epochStart{epoch: r.Epoch, first: now})
 	}
 	o.bursts = append(o.bursts, burst{now, now.at})
 	o.join(len(o.bursts) - 1)
@@ -70,11 +74,27 @@ func (o *outlineFold) Apply(r event.Record) {
 	if !f.parse(r.Raw) {
 		return
 	}
+	if f.typ == event.TypeCustom {
+		o.epochs[len(o.epochs)-1].noteWait(&f, now)
+	}
 	o.names.take(&f)
 	if s := o.lanes.take(&f); !s.reject {
 		o.message(&f, s, now)
 	}
 }
+
+// noteWait records a CUSTOM event with the name [event.WaitingEventName].
+func (e *epochStart) noteWait(f *fields, now moment) {
+	if string(f.key(fName)) != event.WaitingEventName || !scan.IsObject(f.get(fValue)) {
+		return
+	}
+	if reason := scan.Member(f.get(fValue), "for"); scan.IsString(reason) && len(reason) <= maxReasonBytes {
+		e.waitsFor, e.wait = string(reason), now
+	}
+}
+
+// maxReasonBytes keeps the outline small. Any host can write such an event.
+const maxReasonBytes = 32
 
 // join joins each burst, from number i on, with the one before it if both together are not longer than the grain.
 func (o *outlineFold) join(i int) {
@@ -112,11 +132,23 @@ func (o *outlineFold) message(f *fields, s step, now moment) {
 		o.write(id, r, true, now)
 	case event.TypeReasoningMessageStart:
 		o.write(id, roleReasoning, true, now)
+	case event.TypeCustom:
+		o.taken(f.takenMessages(), now)
 	case event.TypeTextMessageContent, event.TypeTextMessageEnd, event.TypeReasoningMessageContent, event.TypeReasoningMessageEnd:
 		o.write(id, roleNone, false, now)
 		if w := o.byID[keyOf(id)]; w != nil && f.withdraws() {
 			w.withdrawn = true
 			delete(o.byID, keyOf(id)) // a later start begins another message
+		}
+	}
+}
+
+// taken records the messages from an inbox. Some of them have no text events.
+func (o *outlineFold) taken(messages []byte, now moment) {
+	list := scan.Elements(messages)
+	for m, ok := list.Next(); ok; m, ok = list.Next() {
+		if scan.IsObject(m) && scan.IsString(scan.Member(m, "id")) && string(scan.Member(m, "role")) == `"user"` {
+			o.write(string(scan.Member(m, "id")), roleUser, true, now)
 		}
 	}
 }
@@ -141,7 +173,10 @@ func (o *outlineFold) AppendJSON(dst []byte) []byte {
 	for i, e := range o.epochs {
 		dst = append(opened(dst, i), `{"epoch":`...)
 		dst = strconv.AppendUint(dst, uint64(e.epoch), 10)
-		dst = append(appendMoment(dst, "started", &e.first), '}')
+		if dst = appendMoment(dst, "started", &e.first); e.waitsFor != "" {
+			dst = appendMoment(appendMember(dst, "waitsFor", e.waitsFor), "wait", &e.wait)
+		}
+		dst = append(dst, '}')
 	}
 	dst = append(dst, `],"activity":[`...)
 	for i, b := range o.bursts {

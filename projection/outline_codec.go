@@ -4,7 +4,7 @@ import "github.com/runlog/runlog/event"
 
 // outlineVersion is the version of the layout that MarshalBinary writes: the epochs, the grain, the bursts, the
 // messages, the names, the open chunk streams.
-const outlineVersion = 2
+const outlineVersion = 3
 
 // MarshalBinary returns the fold.
 func (o *outlineFold) MarshalBinary() ([]byte, error) {
@@ -13,6 +13,8 @@ func (o *outlineFold) MarshalBinary() ([]byte, error) {
 	for _, s := range o.epochs {
 		e.Uvarint(uint64(s.epoch))
 		e.moment(s.first)
+		e.Text(s.waitsFor)
+		e.moment(s.wait)
 	}
 	e.Uvarint(uint64(o.grain))
 	e.Uvarint(uint64(len(o.bursts)))
@@ -41,7 +43,7 @@ func (o *outlineFold) UnmarshalBinary(data []byte) error {
 	}
 	n := newOutline()
 	for range d.count() {
-		n.epochs = append(n.epochs, epochStart{event.Epoch(d.Uvarint()), d.moment()})
+		n.epochs = append(n.epochs, epochStart{event.Epoch(d.Uvarint()), d.moment(), d.raw(), d.moment()})
 	}
 	n.grain = event.Time(d.Uvarint())
 	for range d.count() {

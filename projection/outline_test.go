@@ -2,8 +2,10 @@ package projection
 
 import (
 	"encoding/json"
+	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"testing"
 
 	"pgregory.net/rapid"
@@ -87,6 +89,32 @@ func TestOutlineEpochsAndMessages(t *testing.T) {
 		"[{0 0 0} {1 100 100} {2 200 200} {3 300 300} {4 400 400} {5 500 500}] " +
 		"[{m assistant 1 100 3 300} {r reasoning 4 400 4 400}]}"
 	if got != want {
+		t.Errorf("got  %s\nwant %s", got, want)
+	}
+}
+
+func TestOutlineHasWaitsAndTakenMessages(t *testing.T) {
+	t.Parallel()
+	var records []event.Record
+	for i, raw := range []string{
+		`{"type":"RUN_STARTED"}`,
+		string(event.WaitingEvent(event.Wait{For: event.WaitCalls, Until: 7}).Raw),
+		`{"type":"CUSTOM","name":"other","value":{"for":"time"}}`,
+		`{"type":"CUSTOM","name":"runlog.waiting","value":{"for":1}}`,
+		`{"type":"CUSTOM","name":"runlog.taken","value":{"runId":"q","messages":[1,{"id":"u","role":"user","content":[]}]}}`,
+	} {
+		records = append(records, event.Record{Offset: event.Offset(i), Time: event.Time(100 * i), Epoch: event.Epoch(1 + i/2), Raw: []byte(raw)})
+	}
+	stored, err := foldAll(KindOutline, records).MarshalBinary()
+	restored := New(KindOutline)
+	if err := errors.Join(err, restored.UnmarshalBinary(stored)); err != nil {
+		t.Fatal(err)
+	}
+	want := `{"epochs":[{"epoch":1,"startedOffset":0,"startedAt":0,"waitsFor":"calls","waitOffset":1,"waitAt":100},{"epoch":2,"startedOffset":2,"startedAt":200},`
+	if got := fmt.Sprint(outlineOf(t, records).Messages); got != "[{u user 4 400 4 400}]" {
+		t.Errorf("the messages are %s", got)
+	}
+	if got := string(restored.AppendJSON(nil)); !strings.HasPrefix(got, want) {
 		t.Errorf("got  %s\nwant %s", got, want)
 	}
 }
