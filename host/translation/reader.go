@@ -8,12 +8,13 @@ import (
 )
 
 // Reader turns the events of a session into messages for one client. It only remembers which prompt the
-// current run answers.
+// current run answers, and which message is the user's.
 type Reader struct {
 	session    string
 	connection string
 	asked      *Request // nil: the prompt did not come from a client of the host
 	silent     bool     // the run has no input, so its end answers nothing
+	fromUser   string   // the id of the last message that the run has taken from its inbox
 }
 
 // NewReader returns a reader for a connection. If reading begins inside a run, asked is the prompt that the
@@ -25,6 +26,7 @@ func NewReader(session, connection string, asked *Request) *Reader {
 // recorded has the fields of an event that the reader needs.
 type recorded struct {
 	Type         string          `json:"type"`
+	Role         string          `json:"role"`
 	Name         string          `json:"name"`
 	Delta        json.RawMessage `json:"delta"`
 	Message      string          `json:"message"`
@@ -72,7 +74,7 @@ func (r *Reader) Message(raw []byte) json.RawMessage {
 	case "RUN_ERROR":
 		return r.failed(e)
 	}
-	if u := updateOf(e); len(u) > 0 {
+	if u := r.update(e); len(u) > 0 {
 		return r.notification(u)
 	}
 	return nil
@@ -101,7 +103,7 @@ func (r *Reader) Replay(raw []byte) []json.RawMessage {
 		}
 	case "RUN_FINISHED", "RUN_ERROR":
 	default:
-		if u := updateOf(e); len(u) > 0 {
+		if u := r.update(e); len(u) > 0 {
 			out = append(out, r.notification(u))
 		}
 	}
@@ -130,6 +132,20 @@ func (r *Reader) started(raw json.RawMessage) Input {
 		r.asked = in.ForwardedProps.ACP
 	}
 	return in
+}
+
+// update is like updateOf, but knows the user's messages inside a run. An agent with steps can have taken them.
+func (r *Reader) update(e recorded) json.RawMessage {
+	switch {
+	case !absent(e.RawEvent):
+	case e.Type == "TEXT_MESSAGE_START" && e.Role == "user":
+		r.fromUser = e.MessageID
+	case e.Type == "TEXT_MESSAGE_CONTENT" && e.MessageID == r.fromUser && r.fromUser != "":
+		return object("sessionUpdate", "user_message_chunk", "content", object("type", "text", "text", e.Delta))
+	case e.Type == "TEXT_MESSAGE_END":
+		r.fromUser = ""
+	}
+	return updateOf(e)
 }
 
 // updateOf returns the update in an event, or nil.
