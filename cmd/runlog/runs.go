@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 	"text/tabwriter"
 
@@ -20,8 +21,9 @@ type runsCmd struct {
 	Holder  string          `help:"Only runs of this holder." placeholder:"ID"`
 	Thread  string          `help:"Only runs of this thread." placeholder:"ID"`
 	Parent  string          `help:"Only runs with this parent." placeholder:"RUN"`
+	Caller  event.RunID     `type:"word" help:"Only the children of this run." env:"-" file:"-" placeholder:"RUN"`
 	Prefix  string          `help:"Only runs whose id begins with this text." placeholder:"TEXT"`
-	Wait    string          `help:"Only runs without a host that wait for this: thread, time, limit or host." enum:",thread,time,limit,host" default:"" env:"-" file:"-" placeholder:"REASON"`
+	Wait    string          `help:"Only runs without a host that wait for this: thread, time, message, calls, limit or host." enum:",thread,time,message,calls,limit,host" default:"" env:"-" file:"-" placeholder:"REASON"`
 	Agent   event.AgentName `type:"word" help:"Only runs for the agent with this name." env:"-" file:"-" placeholder:"NAME"`
 	Oldest  bool            `help:"Oldest first."`
 	Within  *int64          `name:"expires-within-ms" help:"Only runs whose lease ends within this number of milliseconds." placeholder:"MS"`
@@ -65,7 +67,7 @@ func (c *runsCmd) check() error {
 	switch {
 	case c.Max < 0:
 		return cli.UsageError("--max must not be negative")
-	case c.Watch && (c.Status != "" || c.Lease != "" || c.Parent != "" || c.Wait != "" || c.Agent != "" || c.Oldest || c.Within != nil):
+	case c.Watch && (c.Status != "" || c.Lease != "" || c.Parent != "" || c.Caller != "" || c.Wait != "" || c.Agent != "" || c.Oldest || c.Within != nil):
 		return cli.UsageError("--watch can only be filtered with --prefix, --thread and --holder")
 	}
 	return nil
@@ -81,6 +83,7 @@ func (c *runsCmd) query() event.RunQuery {
 		Prefix:      c.Prefix,
 		Wait:        event.WaitReason(c.Wait),
 		Agent:       c.Agent,
+		Caller:      c.Caller,
 
 		ExpiresWithinMs: c.Within,
 		Summary:         c.Summary,
@@ -111,6 +114,8 @@ func leaseCell(r event.Run) string {
 	switch {
 	case r.Lease != nil && r.Ended: // the run only remembers its last lease
 		return fmt.Sprintf("ended (%s)", cli.Shorten(string(r.Lease.Holder), 24))
+	case r.Wait != nil && slices.Contains([]event.WaitReason{event.WaitTime, event.WaitMessage, event.WaitCalls}, r.Wait.For):
+		return cli.Waits(r) // any host continues it, so the last one does not matter
 	case r.Lease != nil:
 		cell := fmt.Sprintf("%s (%s)", r.Lease.State, cli.Shorten(string(r.Lease.Holder), 24))
 		if r.Wait != nil && (r.Wait.For != event.WaitHost || r.Agent != "") {
@@ -119,6 +124,8 @@ func leaseCell(r event.Run) string {
 		return cell
 	case r.Wait != nil:
 		return cli.Waits(r)
+	case r.TakenBy != "":
+		return "taken by " + cli.OneLine(string(r.TakenBy))
 	case r.Skipped:
 		return "skipped"
 	}

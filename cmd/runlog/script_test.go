@@ -49,6 +49,7 @@ func TestScript(t *testing.T) {
 			"supervisor":   supervisor,
 			"abandon":      abandon,
 			"hangup":       hangUp,
+			"delegate":     delegate,
 
 			"tlsproxy": tlsProxy,
 		},

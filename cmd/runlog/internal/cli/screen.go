@@ -1,11 +1,13 @@
 package cli
 
 import (
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"io"
 	"strings"
 
+	"github.com/runlog/runlog/client"
 	"github.com/runlog/runlog/event"
 )
 
@@ -17,6 +19,7 @@ type Screen struct {
 	column bool              // the current line is not empty
 	halves map[string]string // by message: the first half of a split surrogate pair, as its escape
 	calls  map[string]*screenCall
+	users  map[string]bool // the user's messages that have come as text events, until an inbox names them
 }
 
 type screenCall struct {
@@ -26,7 +29,7 @@ type screenCall struct {
 
 // NewScreen returns a screen that prints to w.
 func NewScreen(w io.Writer) *Screen {
-	return &Screen{w: w, halves: map[string]string{}, calls: map[string]*screenCall{}}
+	return &Screen{w: w, halves: map[string]string{}, calls: map[string]*screenCall{}, users: map[string]bool{}}
 }
 
 // shown has the members of events that screen uses.
@@ -60,8 +63,17 @@ func (s *Screen) Show(r event.Record) {
 		return
 	}
 	switch e.Header.Type {
-	case event.TypeTextMessageContent, event.TypeTextMessageChunk:
-		s.text(v.MessageID, "assistant", v.Delta)
+	case event.TypeTextMessageStart, event.TypeTextMessageContent, event.TypeTextMessageChunk:
+		if v.Role == "user" {
+			s.users[v.MessageID] = true
+		}
+		who := "assistant"
+		if s.users[v.MessageID] {
+			who = "user"
+		}
+		s.text(v.MessageID, who, v.Delta)
+	case event.TypeCustom:
+		s.custom(r.Raw)
 	case event.TypeReasoningMessageContent, event.TypeReasoningMessageChunk:
 		s.text(v.MessageID, "thinking", v.Delta)
 	case event.TypeTextMessageEnd, event.TypeReasoningMessageEnd:
@@ -83,6 +95,31 @@ func (s *Screen) Show(r event.Record) {
 	}
 }
 
+// custom prints the CUSTOM events of runlog: what a run waits for, and the messages that it has taken.
+func (s *Screen) custom(raw []byte) {
+	var v struct {
+		Name  string
+		Value struct {
+			event.Wait
+			Messages []client.Message
+		}
+	}
+	if json.Unmarshal(raw, &v) != nil {
+		return
+	}
+	switch v.Name {
+	case event.WaitingEventName:
+		s.line("… %s", Waits(event.Run{Wait: &v.Value.Wait}))
+	case event.TakenEventName:
+		for _, m := range v.Value.Messages {
+			if !s.users[m.ID] {
+				s.print(m.ID, OneLine(m.Role), cmp.Or(m.Text(), "(no text)"))
+			}
+			delete(s.users, m.ID)
+		}
+	}
+}
+
 func outcome(s string) string {
 	if s == "" || s == "success" {
 		return ""
@@ -93,10 +130,12 @@ func outcome(s string) string {
 // text prints a delta after the earlier text of its message. If another message was printed in between, it
 // starts a new line with a heading.
 func (s *Screen) text(id, who string, delta json.RawMessage) {
-	text := s.join(id, delta)
-	if text == "" {
-		return
+	if text := s.join(id, delta); text != "" {
+		s.print(id, who, text)
 	}
+}
+
+func (s *Screen) print(id, who, text string) {
 	switch {
 	case s.open != id:
 		s.newline()

@@ -40,6 +40,17 @@ func TestScreen(t *testing.T) {
 			`{"type":"TEXT_MESSAGE_CONTENT","messageId":"m","delta":"Hi"}`,
 			`{"type":"TOOL_CALL_RESULT","toolCallId":"a","messageId":"r","content":"interrupted"}`,
 		}, "assistant: Hel\nassistant: Goo\n↺ the text above was withdrawn\n↺ the text of message m was withdrawn\nassistant: Hi\n"},
+		"waits and taken messages": {[]string{
+			`{"type":"CUSTOM","name":"runlog.waiting","value":{"for":"message"}}`,
+			`{"type":"TEXT_MESSAGE_START","messageId":"u","role":"user"}`,
+			`{"type":"TEXT_MESSAGE_CONTENT","messageId":"u","delta":"Stop"}`,
+			`{"type":"TEXT_MESSAGE_END","messageId":"u"}`,
+			`{"type":"CUSTOM","name":"runlog.taken","value":{"runId":"a","messages":[{"id":"u","role":"user","content":"Stop"}]}}`,
+			`{"type":"CUSTOM","name":"runlog.taken","value":{"runId":"b","messages":[{"id":"v","role":"user","content":[{"type":"text","text":"Look"}]}]}}`,
+			`{"type":"TEXT_MESSAGE_CONTENT","messageId":"m","delta":"OK"}`,
+			`{"type":"CUSTOM","name":"runlog.waiting","value":{"for":"calls"}}`,
+			`{"type":"CUSTOM","name":"other","value":{"for":"calls"}}`,
+		}, "… waits for a message\nuser: Stop\nuser: Look\nassistant: OK\n… waits for its children\n"},
 		"split surrogate pair": {[]string{
 			`{"type":"TEXT_MESSAGE_CONTENT","messageId":"m","delta":"x\ud83d"}`,
 			`{"type":"TEXT_MESSAGE_CONTENT","messageId":"n","delta":"y"}`,

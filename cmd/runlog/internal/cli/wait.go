@@ -14,6 +14,10 @@ func Waits(run event.Run) string {
 	switch reason := run.Wait.For; {
 	case reason == event.WaitTime:
 		return "waits until " + Clock(run.Wait.Until)
+	case reason == event.WaitMessage:
+		return "waits for a message" + atMostUntil(run.Wait.Until)
+	case reason == event.WaitCalls:
+		return "waits for its children" + atMostUntil(run.Wait.Until)
 	case reason == event.WaitLimit && run.Limit != nil:
 		return fmt.Sprintf("waits for its limit (%s=%d)", Shorten(run.Limit.Key, 24), run.Limit.Max)
 	case reason == event.WaitHost && run.Agent != "":
@@ -23,6 +27,13 @@ func Waits(run event.Run) string {
 	default:
 		return "waits for its " + OneLine(string(reason))
 	}
+}
+
+func atMostUntil(t event.Time) string {
+	if t == 0 {
+		return ""
+	}
+	return ", at most until " + Clock(t)
 }
 
 // FutureFlag is like [TimeFlag], but a duration counts forward from now.
