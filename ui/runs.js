@@ -4,6 +4,7 @@ import { repeat } from "./vendor/lit-html/directives/repeat.js";
 import { copyCurl, curl } from "./copy.js";
 import { followChanges, soon } from "./node/changes.js";
 import { get } from "./node/request.js";
+import { relatives } from "./run/family.js";
 import { lasted } from "./run/imported.js";
 import { named, summaryCells, summaryHeads } from "./summary.js";
 import { ago, duration, epochMark, number, roughly } from "./text/words.js";
@@ -11,7 +12,9 @@ import { agentLink, status, waitDetail, waits } from "./waiting.js";
 
 /** @import { Frame, Run } from "./types.d.ts" */
 
-const filters = ["status", "lease", "holder", "threadId", "prefix", "wait", "agent"];
+const filters = ["status", "lease", "holder", "threadId", "prefix", "wait", "agent", "callerRunId"];
+/** The filters that only links set, with their words. */
+const linked = { threadId: "thread", holder: "holder", lease: "lease", agent: "agent", callerRunId: "children of" };
 const statuses = ["running", "waiting", "completed", "failed", "lost", "cancelled"];
 const most = 100;
 
@@ -65,7 +68,7 @@ export async function open(frame) {
       <input aria-label="Run id begins with" placeholder="Run id begins with…" .value=${query.get("prefix") ?? ""}
         @input=${(/** @type {InputEvent} */ e) => filter("prefix", /** @type {HTMLInputElement} */ (e.target).value)}>
       <span class="space"></span>${copyCurl(() => curl(path()))}</div>
-    ${["threadId", "holder", "lease", "agent"].map((name) => query.get(name) ? html`<p class="filter">Only ${name === "threadId" ? "thread" : name}
+    ${Object.entries(linked).map(([name, words]) => query.get(name) ? html`<p class="filter">Only ${words}
       <b>${query.get(name)}</b> <button class="quiet" @click=${() => filter(name, "")}>Show all</button></p>` : nothing)}
     ${runs.length > 0 ? html`<table class="list" aria-label="Runs">
       <thead><tr><th scope="col">Run</th><th scope="col">Status</th><th scope="col" class="wider">Holder</th>${summaryHeads}<th scope="col" class="number wider">Events</th><th scope="col" class="number wide">Lasted</th><th scope="col">Last event</th></tr></thead>
@@ -92,9 +95,9 @@ function row(r, changed) {
   const quiet = Date.now() - r.updatedAt, lease = r.lease, ms = lasted(r, Date.now()), detail = waitDetail(r);
   return html`<tr data-run-id=${r.runId} data-status=${r.status} data-changed=${String(changed)}>
     ${named(`/ui/runs/${encodeURIComponent(r.runId)}`, r.runId, r.summary, html`${r.threadId === r.runId ? nothing
-      : html`<a class="thread" href="/ui/threads/${encodeURIComponent(r.threadId)}" aria-label="Thread ${r.threadId}">${r.threadId}</a>`}${agentLink(r)}`)}
+      : html`<a class="thread" href="/ui/threads/${encodeURIComponent(r.threadId)}" aria-label="Thread ${r.threadId}">${r.threadId}</a>`}${agentLink(r)}${relatives(r)}`)}
     <td>${status(r)}${detail ? html`<span class="below detail" title=${detail}>${detail}</span>` : nothing}</td>
-    <td class="ids wider">${lease ? html`${epochMark(r.epoch)} ${lease.holder}${r.ended || lease.state === "held" ? nothing : html` <b class="warn">${lease.state === "lapsed" ? "expired" : lease.state}</b>`}` : html`<span class="dim">–</span>`}</td>
+    <td class="ids wider">${lease && (!r.wait || r.wait.for === "host" || lease.state === "lapsed") ? html`${epochMark(r.epoch)} ${lease.holder}${r.ended || lease.state === "held" ? nothing : html` <b class="warn">${lease.state === "lapsed" ? "expired" : lease.state}</b>`}` : html`<span class="dim">–</span>`}</td>
     ${summaryCells(r.summary)}
     <td class="number wider">${number(r.tail)}</td>
     <td class="number wide">${ms === undefined ? html`<span class="dim">–</span>` : duration(ms)}</td>

@@ -7,6 +7,7 @@ import { Latest } from "./node/latest.js";
 import { get, threadPath } from "./node/request.js";
 import { follow } from "./node/stream.js";
 import { questions } from "./questions.js";
+import { relatives } from "./run/family.js";
 import { transcript } from "./run/transcript.js";
 import { EndKeeper } from "./scroll.js";
 import { named } from "./summary.js";
@@ -59,7 +60,7 @@ export async function open(frame) {
         <div class="panel"><table class="list" aria-label="Runs">
           <thead><tr><th scope="col">Run</th><th scope="col">Status</th><th scope="col">Last event</th></tr></thead>
           <tbody>${thread.runs.map((r) => html`<tr data-run-id=${r.runId} data-status=${r.status}>
-            ${named(`/ui/runs/${encodeURIComponent(r.runId)}`, r.runId, known?.byRun.get(r.runId))}<td>${status(r)}</td><td>${ago(r.updatedAt)}</td></tr>`)}</tbody></table></div>
+            ${named(`/ui/runs/${encodeURIComponent(r.runId)}`, r.runId, known?.byRun.get(r.runId), relatives(r))}<td>${status(r)}</td><td>${ago(r.updatedAt)}</td></tr>`)}</tbody></table></div>
       </div></section>`;
   }, () => scroll.drawn());
 }

@@ -21,6 +21,8 @@ export interface Run {
   limit?: { key: string; max: number };
   wait?: { for: string; until?: number };
   skipped?: boolean;
+  takenBy?: string;
+  callerRunId?: string;
   open?: { messages: string[]; toolCalls: string[] };
   metadata?: { import?: { file?: string; digest?: string; durationMs?: number } } | null;
   summary?: Summary;
@@ -98,10 +100,13 @@ export interface Call {
 }
 
 export interface OutlineAnswer {
-  epochs: { epoch: number; startedOffset: number; startedAt: number; holder?: string }[];
+  epochs: Epoch[];
   activity: { startedOffset: number; startedAt: number; lastAt: number }[];
   messages: Writing[];
 }
+
+/** When an epoch began to write. With waitsFor, its host has released the run at waitOffset to let it wait. */
+export interface Epoch { epoch: number; startedOffset: number; startedAt: number; holder?: string; waitsFor?: string; waitOffset?: number; waitAt?: number }
 
 /** When a message was written. If it is withdrawn, its last event did that. */
 export interface Writing { messageId: string; role: string; startedOffset: number; startedAt: number; lastOffset: number; lastAt: number; withdrawn?: boolean }
@@ -117,6 +122,7 @@ export interface Event {
   role?: string;
   delta?: unknown;
   content?: unknown;
+  value?: { for?: unknown; messages?: unknown } | null;
   message?: string;
   source?: string;
   metadata?: { "runlog.withdrawn"?: unknown } | null;

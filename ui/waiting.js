@@ -1,4 +1,4 @@
-// Runs that have no host yet: why they wait, and the queue of a thread.
+// Runs that have no host: why they wait, and the queue of a thread.
 import { html, nothing } from "./vendor/lit-html/lit-html.js";
 import { repeat } from "./vendor/lit-html/directives/repeat.js";
 import { contentText } from "./run/call.js";
@@ -8,17 +8,20 @@ import { ago, count, counting, dateAndTime, pill } from "./text/words.js";
 /** @import { Queued, Run } from "./types.d.ts" */
 
 /** What a run can wait for, by the values of `wait.for`. @type {Record<string, string>} */
-export const waits = { host: "a host", thread: "its turn", time: "a time", limit: "a limit" };
+export const waits = { host: "a host", thread: "its turn", time: "a time", limit: "a limit", message: "a message", calls: "its children" };
+
+/** Names what a run waits for, as in "waits for a message". @param {string} reason */
+export const awaited = (reason) => Object.hasOwn(waits, reason) ? waits[reason] : reason;
 
 /** The status of a run. An open run without a host does not look like one that works. @param {Run} run */
-export function status({ status, ended, wait, skipped }) {
-  if (ended || !wait) return pill(skipped ? "skipped" : status);
-  return html`<span class="pill" data-wait=${wait.for}>waits for ${waits[wait.for] ?? wait.for}</span>`;
+export function status({ status, ended, wait, skipped, takenBy }) {
+  if (ended || !wait) return pill(takenBy ? "taken" : skipped ? "skipped" : status);
+  return html`<span class="pill" data-wait=${wait.for}>waits for ${awaited(wait.for)}</span>`;
 }
 
 /** Says in a few words what exactly a run waits for. It is empty if the status says all. @param {Run} run */
-export function waitDetail({ wait, limit }) {
-  if (wait?.for === "time" && wait.until) return `starts in ${counting(wait.until - Date.now())}`;
+export function waitDetail({ wait, limit, epoch }) {
+  if (wait?.until) return `${wait.for !== "time" ? "at most" : epoch > 0 ? "continues in" : "starts in"} ${counting(wait.until - Date.now())}`;
   return wait?.for === "limit" && limit ? `${limit.key}, at most ${limit.max}` : "";
 }
 
@@ -26,10 +29,13 @@ export function waitDetail({ wait, limit }) {
 export const agentLink = ({ agent }) => agent ? html`<a class="thread" href="/ui/?${new URLSearchParams({ agent })}" title="All runs of this agent">agent ${agent}</a>` : nothing;
 
 /** Says in a sentence why a run waits. @param {Run} run */
-export function whyItWaits({ wait, limit, agent }) {
+export function whyItWaits({ wait, limit, agent, epoch }) {
+  const when = wait?.until ? `in ${counting(wait.until - Date.now())}, on ${dateAndTime(wait.until)}` : "", latest = when && ` Continues at the latest ${when}.`;
   switch (wait?.for) {
     case "thread": return "Waits until the older runs of its thread have ended.";
-    case "time": return wait.until ? `Starts in ${counting(wait.until - Date.now())}, on ${dateAndTime(wait.until)}.` : "Waits for its time.";
+    case "time": return !when ? "Waits for its time." : epoch > 0 ? `Sleeps, and continues ${when}.` : `Starts ${when}.`;
+    case "message": return `Waits for a message in its thread.${latest}`;
+    case "calls": return `Waits for its child runs.${latest}`;
     case "limit": return limit ? `Waits for a place in the limit ${limit.key}, which allows ${count(limit.max, "run")} at once.` : "Waits for a place in its limit.";
     case "host": return agent ? `Is ready, and waits for a host of the agent ${agent}.` : "Is ready, and waits for a host.";
     default: return `Waits for ${wait?.for}.`;

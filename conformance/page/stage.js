@@ -34,7 +34,7 @@ export const api = (path, init) => until(path, async () => {
   for (const url of cluster.urls) {
     const answer = await fetch(url + path, init).catch(() => null);
     if (!answer || answer.status >= 500 || answer.status === 429) continue;
-    const body = await answer.json().catch(() => null);
+    const body = answer.status === 204 ? {} : await answer.json().catch(() => null);
     if (!body) continue; // the node was killed during its answer
     assert.ok(answer.ok, `${path}: ${JSON.stringify(body)}`);
     return body;

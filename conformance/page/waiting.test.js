@@ -2,7 +2,7 @@
 // Runs that wait, on the web page.
 import assert from "node:assert/strict";
 import { after, afterEach, test } from "node:test";
-import { accessible, applied, closePages, darkAndNarrow, open, post, stop } from "./stage.js";
+import { accessible, applied, closePages, darkAndNarrow, message, open, post, stop, until } from "./stage.js";
 
 after(stop);
 afterEach(closePages);
@@ -74,5 +74,73 @@ test("a thread shows its queue, and follows it", async () => {
   await queue.waitFor({ state: "detached" });
   await page.locator('[data-message-id="third"]').waitFor();
   assert.equal(await page.locator('[data-message-id="second"]').count(), 0);
+  assert.deepEqual(errors, []);
+});
+
+/** Sends a request of a host. Its answer can be empty. @param {string} runId @param {number} epoch @param {string} what @param {unknown} body */
+const asHost = (runId, epoch, what, body) => post(`/v1/runs/${encodeURIComponent(runId)}/${what}`, body, {
+  "Run-Epoch": String(epoch), ...what === "events" ? { "Producer-Id": "test", "Producer-Epoch": String(epoch), "Producer-Seq": "0" } : {},
+});
+
+test("a run waits for a message, for its children and for a time, and no wake is a takeover", async () => {
+  const options = { threadId: "study", agent: "study", onBusy: "enqueue" };
+  let claims = 0;
+  /** Claims the run with a new host, and returns its epoch. */
+  const next = () => until("the run", async () => {
+    const holder = `host-${++claims}`;
+    return (await post("/v1/claims", { holder, agent: "study", leaseMs: 600_000, waitMs: 1000 }, { "Idempotency-Key": holder })).runs[0]?.epoch;
+  });
+  await ask("study", "Compare the two offers", options);
+  let epoch = await next();
+  await applied();
+  const { page, errors } = await open("/ui/runs/study");
+  await page.getByText("live", { exact: true }).waitFor();
+  await asHost("study", epoch, "wait", { message: true, until: Date.now() + 2.5 * 3_600_000 });
+  await page.getByText("Waits for a message in its thread. Continues at the latest in 2 h").waitFor();
+  await page.locator(".timeline .silence[data-wait=message]").waitFor();
+
+  await post("/v1/runs", { runId: "picture", ...options, input: { messages: [{ id: "picture", role: "user", content: [{ type: "text", text: markup }] }] } }, { "Idempotency-Key": "picture" });
+  epoch = await next();
+  const { events } = await asHost("study", epoch, "inbox", {});
+  await asHost("study", epoch, "events", events.map((/** @type {string} */ e) => JSON.parse(e)));
+  await page.locator('[data-message-id="picture"]', { hasText: markup }).waitFor();
+  const { calls } = await asHost("study", epoch, "calls", {
+    calls: ["first", "second"].map((key) => ({ key, agent: "reader", input: { messages: [{ id: key, role: "user", content: `Read the ${key} offer` }] } })),
+  });
+  await asHost("study", epoch, "wait", { calls: ["first", "second"] });
+  await page.getByText("Waits for its child runs.", { exact: true }).waitFor();
+  await page.getByRole("link", { name: "2 child runs" }).waitFor();
+  await post(`/v1/runs/${encodeURIComponent(calls[0].runId)}/cancel`, {});
+  epoch = await next();
+  await asHost("study", epoch, "events", message("answer", "I will look again tomorrow."));
+  await asHost("study", epoch, "wait", { until: Date.now() + 24.5 * 3_600_000 });
+
+  for (const reload of [false, true]) {
+    if (reload) await applied().then(() => page.reload());
+    await page.getByText("Sleeps, and continues in 24 h").waitFor();
+    await page.locator('[data-message-id="answer"]').waitFor();
+    await page.locator('[data-child-run-id][data-status="cancelled"]').waitFor();
+    await page.locator(".waited[data-wait=calls]").waitFor();
+    assert.deepEqual(await page.locator("[role=log] > :is(article, [role=note])").evaluateAll((all) => all.map((e) => e.dataset.messageId ?? e.dataset.wait)),
+      ["study", "message", "picture", "calls", "answer"]);
+    assert.doesNotMatch(await page.locator("section.run").innerText(), /took over|released|expired/);
+  }
+  await accessible(page);
+  await page.locator(".waited[data-wait=message] a").click();
+  await page.getByText("It was waiting for a message.").waitFor();
+  await page.getByRole("button", { name: "Back to now" }).click();
+  await page.getByRole("link", { name: "Read the second offer" }).click();
+  await page.getByRole("link", { name: "called by study" }).click();
+  await page.getByRole("link", { name: "2 child runs" }).click();
+  await page.getByText("Only children of").waitFor();
+  await page.waitForFunction(() => document.querySelectorAll("tr[data-run-id]").length === 2);
+  await page.goto(new URL("/ui/runs/picture", page.url()).href);
+  await page.getByText("An older run of its thread has taken its messages.").waitFor();
+  assert.equal(await page.locator(".bar .pill").innerText(), "taken");
+  await darkAndNarrow(page);
+  await page.getByRole("link", { name: "taken by study" }).click();
+  await page.locator('section[data-run-id="study"]').getByRole("tab", { name: "Tools" }).click();
+  await page.getByRole("link", { name: "2 child runs" }).waitFor();
+  await accessible(page);
   assert.deepEqual(errors, []);
 });

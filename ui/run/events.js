@@ -5,7 +5,8 @@ import { repeat } from "../vendor/lit-html/directives/repeat.js";
 import { get, getText, isOfArchive, runPath } from "../node/request.js";
 import { json } from "../text/markup.js";
 import { count, epochColour, exactClock, number } from "../text/words.js";
-import { withdraws } from "./outline.js";
+import { awaited } from "../waiting.js";
+import { waitIn, withdraws } from "./outline.js";
 
 /** @import { Event, Frame, Record } from "../types.d.ts" */
 
@@ -131,6 +132,7 @@ export class Events {
 function about(e) {
   if (isStepRecord(e)) return "step record";
   if (withdraws(e)) return `withdraws ${e.toolCallId ?? e.messageId}`.slice(0, 160);
+  if (waitIn(e)) return `waits for ${awaited(waitIn(e) ?? "")}`.slice(0, 160);
   const patch = Array.isArray(e.delta) ? e.delta.map((op) => `${op?.op} ${op?.path}`).join(", ") : undefined;
   const text = e.toolCallName ?? e.stepName ?? e.name ?? patch ?? [e.delta, e.content, e.message].find((v) => typeof v === "string") ?? e.toolCallId ?? e.messageId ?? "";
   return String(text).slice(0, 160);

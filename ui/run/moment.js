@@ -21,7 +21,7 @@ export async function momentAt(id, offset, most) {
   return { offset, run, messages: transcript.messages, omitted: transcript.messagesOmitted, tools: history.toolCalls };
 }
 
-/** Events that change neither messages nor tool calls. */
+/** Events that change neither messages nor tool calls. The CUSTOM event of an inbox is an exception. */
 const silent = new Set(["STATE_SNAPSHOT", "STATE_DELTA", "STEP_STARTED", "STEP_FINISHED", "CUSTOM", "RAW"]);
 
 /**
@@ -30,7 +30,7 @@ const silent = new Set(["STATE_SNAPSHOT", "STATE_DELTA", "STEP_STARTED", "STEP_F
  * @param {Moment} moment @param {Record} record
  */
 export function addText(moment, { offset, time, event }) {
-  if (!silent.has(event.type)) {
+  if (!silent.has(event.type) || event.name === "runlog.taken") {
     if (event.type !== "TEXT_MESSAGE_CONTENT" && event.type !== "REASONING_MESSAGE_CONTENT" || typeof event.delta !== "string") return false;
     const message = only(moment, String(event.messageId));
     if (!message) return false;

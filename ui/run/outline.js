@@ -1,13 +1,19 @@
 // When a run was written: which epoch wrote, when much happened, when nothing did. The node computes it, and live
 // events are added here.
 
-/** @import { Event, OutlineAnswer, Record, Run, Writing } from "../types.d.ts" */
+/** @import { Event, Message, OutlineAnswer, Record, Run, Writing } from "../types.d.ts" */
 
 /** Events that arrive at most this many ms after another one belong to the same burst. */
 const grain = 20;
 
 /** Whether an event withdraws its message or tool call. @param {Event} e */
 export const withdraws = (e) => /^(TEXT_MESSAGE|REASONING_MESSAGE|TOOL_CALL)_END$/.test(e.type) && e.metadata?.["runlog.withdrawn"] === true;
+
+/** What a host has let its run wait for, if an event says so. @param {Event} e */
+export const waitIn = (e) => e.type === "CUSTOM" && e.name === "runlog.waiting" && typeof e.value?.for === "string" ? e.value.for : undefined;
+
+/** The user's messages that an event brings from an inbox. @param {Event} e @returns {Message[]} */
+const takenIn = (e) => e.type === "CUSTOM" && e.name === "runlog.taken" && Array.isArray(e.value?.messages) ? e.value.messages.filter((m) => m?.role === "user") : [];
 
 export class Outline {
   /** @type {Map<string, Writing[]>} by id. An id can begin another message after its message was withdrawn. */
@@ -32,6 +38,10 @@ export class Outline {
     if (last && time - last.startedAt <= grain) last.lastAt = time;
     else this.activity.push({ startedOffset: offset, startedAt: time, lastAt: time });
     if (this.epochs.at(-1)?.epoch !== epoch) this.epochs.push({ epoch, startedOffset: offset, startedAt: time });
+    if (waitIn(event)) Object.assign(this.epochs[this.epochs.length - 1], { waitsFor: waitIn(event), waitOffset: offset, waitAt: time });
+    for (const { id, role } of takenIn(event)) {
+      if (!this.#byId.has(id)) this.#begin({ messageId: id, role, startedOffset: offset, startedAt: time, lastOffset: offset, lastAt: time });
+    }
     const id = event.messageId;
     if (!id) return;
     const known = this.#byId.get(id)?.at(-1);
@@ -65,6 +75,15 @@ export class Outline {
 
   /** The epoch that wrote the event at an offset. @param {number} offset */
   epochAt(offset) { return this.epochs.findLast((e) => e.startedOffset <= offset); }
+
+  /** What the run waited for after a number of events, if the last one began a wait. @param {number} offset */
+  waitAt(offset) { return this.epochs.findLast((e) => e.waitOffset === offset - 1)?.waitsFor; }
+
+  /** What the run waited for in a time without events, if its host had released it for that. @param {{from: number, to: number}} silence */
+  waitDuring({ from, to }) {
+    const middle = (from + to) / 2, epoch = this.epochs.findLast((e) => e.startedAt <= middle);
+    return epoch?.waitAt !== undefined && epoch.waitAt <= middle ? epoch.waitsFor : undefined;
+  }
 
   /** How long nothing was written before an epoch began to write. @param {{startedOffset: number, startedAt: number}} epoch */
   silenceBefore(epoch) {

@@ -6,6 +6,7 @@ import { post, runPath } from "../node/request.js";
 import { questions } from "../questions.js";
 import { ago, count, epochMark, exactClock, number } from "../text/words.js";
 import { agentLink, status } from "../waiting.js";
+import { childrenTable, relatives } from "./family.js";
 import { importOf } from "./imported.js";
 import { keyList, showKeys, tabs } from "./keys.js";
 import { jsonPanel, toolsPanel } from "./panels.js";
@@ -17,7 +18,7 @@ import { transcript } from "./transcript.js";
 
 /** @param {RunView} view */
 export function runPage(view) {
-  const { moment, frame } = view, { run } = moment, live = view.at === null, what = sentence(moment, live);
+  const { moment, frame } = view, { run } = moment, live = view.at === null, what = sentence(moment, live, view.outline?.waitAt(moment.offset));
   const tab = view.tab in tabs ? view.tab : view.narrow ? "transcript" : "tools";
   const beside = tab === "transcript" ? "tools" : tab; // a wide page has the transcript, too
   const now = live && !run.ended ? Date.now() : run.updatedAt, imported = importOf(run);
@@ -25,7 +26,7 @@ export function runPage(view) {
     <div class="bar">
       <h1>${view.id}</h1>${status(live ? run : { ...run, wait: undefined })}
       ${run.threadId === view.id ? nothing : html`<a class="thread" href="/ui/threads/${encodeURIComponent(run.threadId)}" title="The thread of this run">${run.threadId}</a>`}
-      ${agentLink(run)}
+      ${agentLink(run)}${relatives(run)}
       <span class="space"></span>
       ${downloadMarkdown(frame, `${runPath(view.id)}/markdown`, view.id)}
       ${copyCurl(() => curl(shownPath(view, tab)))}
@@ -62,7 +63,7 @@ function panel(view, tab, now) {
     case "state": return jsonPanel(view.state.want(moment.offset));
     case "events": return view.events.panel(moment.offset, view.tail);
     case "run": return jsonPanel(view.record.want(moment.offset));
-    default: return toolsPanel(moment, view.find, now);
+    default: return html`${childrenTable(view.id, view.children.want(""), now, view.at === null)}${toolsPanel(moment, view.find, now)}`;
   }
 }
 

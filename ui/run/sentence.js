@@ -1,6 +1,6 @@
 // Says in a sentence what a run does.
 import { counting, duration, roughly } from "../text/words.js";
-import { whyItWaits } from "../waiting.js";
+import { awaited, whyItWaits } from "../waiting.js";
 import { isRunning, took } from "./call.js";
 import { lasted } from "./imported.js";
 
@@ -12,11 +12,13 @@ const quiet = 3000, long = 10_000;
 
 /**
  * @param {Moment} moment @param {boolean} live the moment is the present one
+ * @param {string} [waitsFor] what the host has let the run wait for, if nothing was written since
  * @returns {{text: string, tone: "" | "good" | "warn" | "bad"}}
  */
-export function sentence({ run, tools }, live) {
+export function sentence({ run, tools }, live, waitsFor) {
   const now = live ? Date.now() : run.updatedAt;
   if (run.status === "waiting") return { text: "Waits for an answer.", tone: "warn" };
+  if (run.takenBy && run.ended) return { text: "An older run of its thread has taken its messages. They are in the transcript of that run.", tone: "" };
   if (run.skipped && run.ended) return { text: "Was cancelled before its turn. Its messages are in no history.", tone: "" };
   if (run.error) return { text: run.error.message + (run.error.code ? ` (${run.error.code})` : ""), tone: "bad" };
   if (run.ended) {
@@ -27,12 +29,14 @@ export function sentence({ run, tools }, live) {
   const running = tools.filter((t) => isRunning(t, run));
   const since = (/** @type {Call} */ call) => { const ms = took(call, run, now); return ms === undefined ? "" : ` for ${counting(ms)}`; };
   if (!live) {
+    if (waitsFor) return { text: `It was waiting for ${awaited(waitsFor)}.`, tone: "" };
     const names = running.map((t) => `${t.name} had been running${since(t)}`);
     return { text: names.length > 0 ? `${list(names)}.` : run.open?.messages.length ? "A message was being written." : "It was running.", tone: "" };
   }
   const silence = now - run.updatedAt, lapsed = run.lease?.state === "lapsed";
-  const lease = lapsed ? ` The lease of ${run.lease?.holder} has expired: another host can take over.` : run.lease?.state === "released" ? ` ${run.lease.holder} has released it.` : "";
-  if (run.wait) return { text: whyItWaits(run) + lease, tone: run.wait.for === "host" && silence > quiet ? "warn" : "" };
+  const lease = lapsed ? ` The lease of ${run.lease?.holder} has expired: another host can take over.` : run.lease?.state === "released" && !waitsFor ? ` ${run.lease.holder} has released it.` : "";
+  if (run.wait) return { text: whyItWaits(run) + lease, tone: run.wait.for === "host" && silence > quiet && !waitsFor ? "warn" : "" };
+  if (waitsFor && !lapsed) return { text: run.lease?.state === "held" ? `Continues after its wait for ${awaited(waitsFor)}.` : `Waits for ${awaited(waitsFor)}.`, tone: "" };
   const tone = lapsed || silence > long ? "warn" : "good";
   if (running.length > 0) return { text: `${list(running.map((t) => `${t.name} has been running${since(t)}`))}.${lease}`, tone };
   if (run.tail === 0) return { text: `No event yet.${lease}`, tone };

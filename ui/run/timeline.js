@@ -1,6 +1,7 @@
 // The timeline of a run: which host held it, when it wrote, which tools ran, and when nothing happened.
 import { html, nothing, svg } from "../vendor/lit-html/lit-html.js";
 import { clock, count, duration, epochColour, roughly } from "../text/words.js";
+import { awaited } from "../waiting.js";
 import { outcome } from "./call.js";
 import { Scale } from "./scale.js";
 
@@ -54,9 +55,7 @@ function draw(outline, tools, until, width) {
     ${epochs(outline, scale).map((e) => svg`<g class="band" data-colour=${epochColour(e.epoch)}>
       <rect x=${e.x} width=${e.width} height=${floor}/><rect class="edge" x=${e.x} width=${e.width} height="2"/>
       <text x=${e.x + 5} y=${names}>${shorten(`epoch ${e.epoch}${e.holder ? ` · ${e.holder}` : ""}`, e.width)}</text></g>`)}
-    ${scale.silences.map((s) => svg`<g class="silence"><rect x=${s.x} y=${names + 4} width=${s.width} height=${floor - names - 4}/>
-      ${s.width > 76 ? svg`<text x=${s.x + s.width / 2} y="38" text-anchor="middle">${roughly(s.to - s.from)} silent</text>` : nothing}
-      <title>No event for ${duration(s.to - s.from)} from ${clock(s.from)} on</title></g>`)}
+    ${scale.silences.map((s) => silence(s, outline.waitDuring(s), floor))}
     <path class="events" d=${columns(outline, scale)}/>
     ${messages(outline, scale).map((m) => svg`<rect class="message" data-role=${m.role} data-withdrawn=${m.withdrawn ? "" : nothing} x=${m.x} y=${talk.y} width=${m.width} height=${talk.height} rx="2">${m.withdrawn ? svg`<title>withdrawn</title>` : nothing}</rect>`)}
     ${rows.map((row, i) => row.map((b) => svg`<g class="call" data-status=${b.status}>
@@ -67,6 +66,13 @@ function draw(outline, tools, until, width) {
   const words = [`${count(outline.tail, "event")} in ${duration(scale.to - scale.from)}`, count(outline.epochs.length, "epoch"),
     count(tools.length, "tool call"), count(scale.silences.length, "silent period")].join(", ");
   return { scale, height, drawing, words };
+}
+
+/** A time without events. @param {import("./scale.js").Period} s @param {string | undefined} waitsFor @param {number} floor */
+function silence(s, waitsFor, floor) {
+  return svg`<g class="silence" data-wait=${waitsFor ?? nothing}><rect x=${s.x} y=${names + 4} width=${s.width} height=${floor - names - 4}/>
+    ${s.width > 76 ? svg`<text x=${s.x + s.width / 2} y="38" text-anchor="middle">${roughly(s.to - s.from)} ${waitsFor ? "waiting" : "silent"}</text>` : nothing}
+    <title>${waitsFor ? `Waited for ${awaited(waitsFor)}:` : "No event for"} ${duration(s.to - s.from)} from ${clock(s.from)} on</title></g>`;
 }
 
 /** The width that each epoch wrote in. Epoch 0 is a run without a lease. @param {Outline} outline @param {Scale} scale */

@@ -1,11 +1,12 @@
-// A transcript: messages with their tool calls, and a line where another host took over or an answer was withdrawn.
+// A transcript: messages with their tool calls, and a line where the run waited, another host took over or an answer was withdrawn.
 import { html, nothing } from "../vendor/lit-html/lit-html.js";
 import { repeat } from "../vendor/lit-html/directives/repeat.js";
 import { markdown, output, plain } from "../text/markup.js";
 import { clock, count, duration, epochColour, exactClock } from "../text/words.js";
+import { awaited } from "../waiting.js";
 import { contentText, toolCall } from "./call.js";
 
-/** @import { Call, Drawn, Message, Run, Writing } from "../types.d.ts" */
+/** @import { Call, Drawn, Epoch, Message, Run, Writing } from "../types.d.ts" */
 /** @import { Outline } from "./outline.js" */
 
 /**
@@ -52,13 +53,21 @@ export function transcript({ messages, omitted, tools, run, now, outline, find =
 const words = (m, results) => [m.role, contentText(m.content), ...(m.toolCalls ?? []).flatMap((c) =>
   [c.function.name, c.function.arguments, contentText(results.get(c.id)?.content)])].join("\n").toLowerCase();
 
+/** @typedef {{before: Epoch, after: Epoch}} Wake an epoch that ended with a wait, and the next one */
+/** @typedef {{at: number, wake?: Wake, draw?: () => Drawn}} Note it has either wake or draw */
+
 /** The lines between the messages: where a later epoch began to write, and where a withdrawn message was. */
 class Notes {
   /** @param {Outline} outline @param {number} offset the shown moment @param {boolean} begun there are older messages */
   constructor(outline, offset, begun) {
-    const takeovers = outline.epochs.slice(1).filter((e) => e.startedOffset < offset).map((e) => ({ at: e.startedOffset, draw: () => takeover(e, outline) }));
+    /** @type {Note[]} */
+    const starts = outline.epochs.slice(1).map((e, i) => {
+      const before = outline.epochs[i];
+      return before.waitsFor ? { at: e.startedOffset, wake: { before, after: e } } : { at: e.startedOffset, draw: () => takeover(e, outline) };
+    }).filter(({ at }, i) => at < offset && outline.epochs[i].epoch > 0); // the first host takes nothing over
     const withdrawals = outline.messages.filter((m) => m.withdrawn && m.lastOffset < offset).map((m) => ({ at: m.startedOffset, draw: () => withdrawal(m) }));
-    this.left = [...takeovers, ...withdrawals].sort((a, b) => a.at - b.at);
+    /** @type {Note[]} */
+    this.left = [...starts, ...withdrawals].sort((a, b) => a.at - b.at);
     this.begun = begun;
   }
 
@@ -69,11 +78,30 @@ class Notes {
     this.left = this.left.slice(here.length);
     const skip = this.begun; // they are among the older messages
     this.begun = false;
-    return skip ? nothing : here.map((note) => note.draw());
+    if (skip) return nothing;
+    /** @type {Wake[]} A run can wake for each of its children. Such wakes share one line. */
+    let wakes = [];
+    return here.map(({ wake, draw }, i) => {
+      if (!wake) return draw?.();
+      wakes.push(wake);
+      if (here[i + 1]?.wake?.before.waitsFor === wake.before.waitsFor) return nothing;
+      const line = waited(wakes);
+      wakes = [];
+      return line;
+    });
   }
 }
 
-/** @param {Outline["epochs"][number]} epoch @param {Outline} outline */
+/** @param {Wake[]} wakes after waits for the same thing */
+function waited(wakes) {
+  const { before, after } = wakes[wakes.length - 1], ms = wakes.reduce((sum, w) => sum + w.after.startedAt - (w.before.waitAt ?? 0), 0);
+  const reason = before.waitsFor ?? "";
+  return html`<p class="waited" role="note" data-wait=${reason}>
+    ${reason === "time" ? `Slept for ${duration(ms)}` : `Waited ${duration(ms)} for ${awaited(reason)}`}
+    <a href="?at=${(before.waitOffset ?? 0) + 1}">${clock(after.startedAt)}</a></p>`;
+}
+
+/** @param {Epoch} epoch @param {Outline} outline */
 function takeover(epoch, outline) {
   const silence = outline.silenceBefore(epoch);
   return html`<p class="takeover" role="note" data-takeover-epoch=${epoch.epoch} data-colour=${epochColour(epoch.epoch)}>

@@ -5,6 +5,7 @@ import { EndKeeper } from "../scroll.js";
 import { lastMember } from "../text/json.js";
 import { count } from "../text/words.js";
 import { Events } from "./events.js";
+import { childrenOf } from "./family.js";
 import { reach, reveal } from "./hit.js";
 import { recordedMoment, recordedOutline, recordedTimes } from "./imported.js";
 import { listen } from "./keys.js";
@@ -87,6 +88,7 @@ export class RunView {
         throw e;
       }
     }, frame.draw, frame.fail);
+    this.children = new Latest((/** @type {string} */ _) => childrenOf(this.id), frame.draw, frame.fail);
     this.events = new Events(frame, this.id);
     this.scroll = new EndKeeper(() => wide.matches ? document.querySelector(".transcript") : document.scrollingElement, frame.draw);
     this.scroll.atEnd = wide.matches;
@@ -139,21 +141,22 @@ export class RunView {
     this.live = new Live(this.frame, this.id, now ?? await momentAt(this.id, tail, this.#most), this.outline, this.#most);
     this.frame.draw();
     if (this.run.ended) return;
-    const timer = setInterval(() => this.#poll().catch(() => { /* the stream says that it reconnects */ }), 3000);
+    const poll = () => { this.#poll().catch(() => { /* the stream says that it reconnects */ }); }, timer = setInterval(poll, 3000);
     const clock = setInterval(() => document.hidden || this.frame.draw(), 1000); // durations count up
-    await this.live.follow();
+    await this.live.follow(poll);
     clearInterval(timer);
     clearInterval(clock);
     await this.#poll();
   }
 
-  /** Reads what no event tells: the lease, what the run waits for, and whether somebody cancelled the run. */
+  /** Reads what no event tells: the lease, what the run waits for, its children, and whether somebody cancelled the run. */
   async #poll() {
     if (document.hidden) return;
     const run = await get(runPath(this.id)), live = /** @type {Live} */ (this.live);
     this.run = run;
-    Object.assign(live.moment.run, { lease: run.lease, wait: run.wait, skipped: run.skipped, cancelRequested: run.cancelRequested });
+    Object.assign(live.moment.run, { lease: run.lease, wait: run.wait, skipped: run.skipped, takenBy: run.takenBy, cancelRequested: run.cancelRequested });
     live.outline.name(run);
+    this.children.again();
     this.frame.draw();
   }
 

@@ -1,0 +1,42 @@
+// The runs that belong to a run: the one that has called it, its children, and the one that has taken its messages.
+import { html, nothing } from "../vendor/lit-html/lit-html.js";
+import { repeat } from "../vendor/lit-html/directives/repeat.js";
+import { get, Problem } from "../node/request.js";
+import { named } from "../summary.js";
+import { ago, count } from "../text/words.js";
+import { status } from "../waiting.js";
+
+/** @import { Run } from "../types.d.ts" */
+
+/** @typedef {{runs: Run[], nextCursor?: string}} Children the first ones */
+
+/** How many children the page of a run shows. */
+const most = 20;
+
+/** Reads the first children of a run. @param {string} id @returns {Promise<Children>} */
+export async function childrenOf(id) {
+  try {
+    return await get(`/v1/runs?${new URLSearchParams({ callerRunId: id, order: "asc", summary: "true", limit: String(most) })}`);
+  } catch (e) {
+    if (e instanceof Problem && e.status === 403) return { runs: [] }; // this reader can see the run, but no lists
+    throw e;
+  }
+}
+
+/** @param {string} id */
+const address = (id) => `/ui/runs/${encodeURIComponent(id)}`;
+
+/** Links to the caller of a run, and to the run that has taken it. @param {Run} run */
+export const relatives = ({ callerRunId, takenBy }) => html`${callerRunId ? html`<a class="thread" href=${address(callerRunId)} title="The run that has called this one">called by ${callerRunId}</a>` : nothing}${
+  takenBy ? html`<a class="thread" href=${address(takenBy)} title="The run that has taken the messages of this one">taken by ${takenBy}</a>` : nothing}`;
+
+/** @param {string} id the caller @param {Children | undefined} children @param {number} until later ones are not shown @param {boolean} live the shown moment is the present one */
+export function childrenTable(id, children, until, live) {
+  const runs = children?.runs.filter((r) => live || r.startedAt <= until) ?? [], more = children?.nextCursor && runs.length === most;
+  if (runs.length === 0) return nothing;
+  return html`<table class="list children" aria-label="Child runs">
+    <thead><tr><th scope="col"><a href="/ui/runs?${new URLSearchParams({ callerRunId: id })}" title="List all children of this run">${more ? `The first ${most} child runs. Show all` : count(runs.length, "child run")}</a></th>
+      <th scope="col">${live ? "Status" : "Status now"}</th><th scope="col">Last event</th></tr></thead>
+    <tbody>${repeat(runs, (r) => r.runId, (r) => html`<tr data-child-run-id=${r.runId} data-status=${r.status}>
+      ${named(address(r.runId), r.runId, r.summary)}<td>${status(r)}</td><td>${ago(r.updatedAt)}</td></tr>`)}</tbody></table>`;
+}
