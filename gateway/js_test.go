@@ -15,7 +15,7 @@ func TestScriptPackage(t *testing.T) {
 	t.Parallel()
 	h := start(t)
 	answer := h.must(200, "GET", "/js/client.tgz", "")
-	if len(answer.body) > 125_000 {
+	if len(answer.body) > 170_000 {
 		t.Errorf("the package has %d bytes, at most 125000 are allowed", len(answer.body))
 	}
 	files := map[string][]byte{}

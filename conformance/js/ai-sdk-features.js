@@ -1,4 +1,5 @@
 // The features of the AI SDK, after the chapters of its documentation. ai-sdk-comparison.test.js runs them.
+import { Buffer } from "node:buffer";
 import {
   Output, ToolLoopAgent, createSummaryMessage, defaultSettingsMiddleware, dynamicTool, extractJsonMiddleware, extractReasoningMiddleware, generateText,
   hasToolCall, pruneMessages, smoothStream, tool, toolSearch, wrapLanguageModel,

@@ -2,6 +2,7 @@
 // ways, and compares the prompts, the calls of tools, the results and the page.
 import assert from "node:assert/strict";
 import { readFileSync, writeFileSync } from "node:fs";
+import process from "node:process";
 import { after, before, describe, it } from "node:test";
 import { runlog } from "@runlog/client";
 import { startCluster } from "../../js/tests/stage.js";

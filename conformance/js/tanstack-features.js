@@ -1,4 +1,5 @@
 // The features of TanStack AI, after the options of `chat` and its guides. tanstack-comparison.test.js runs them.
+import { Buffer } from "node:buffer";
 import { defineInterrupt, maxIterations, toolDefinition } from "@tanstack/ai";
 import { contentGuardMiddleware, toolCacheMiddleware } from "@tanstack/ai/middlewares";
 import { z } from "zod";
