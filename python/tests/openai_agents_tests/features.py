@@ -7,6 +7,7 @@ from typing import Any
 
 from agents import (
     Agent,
+    AgentHooks,
     GuardrailFunctionOutput,
     Handoff,
     HostedMCPTool,
@@ -15,6 +16,7 @@ from agents import (
     OutputGuardrail,
     RunConfig,
     RunContextWrapper,
+    RunHooks,
     Runner,
     SQLiteSession,
     ToolGuardrailFunctionOutput,
@@ -37,6 +39,7 @@ FEATURES: dict[str, Feature] = {}
 
 TOOLS = Row("function tools, also parallel ones and those that fail or return images")
 SETTINGS = Row("dynamic instructions, `is_enabled`, `tool_choice`, `tool_use_behavior`, `call_model_input_filter`")
+HOOKS = Row("`RunHooks` and `AgentHooks`", note="a new host calls them again")
 TYPES = Row("`output_type`", note="the message has the JSON")
 LIMITS = Row("`max_turns` and `error_handlers`", note="an answer with `include_in_history=False` is not shown")
 CUT_OFF = Row("an answer that a token limit cuts off", note="the text so far is the answer")
@@ -127,6 +130,22 @@ def settings(world: World) -> Agent[Any]:
         model_settings=ModelSettings(tool_choice="required"),
         tool_use_behavior={"stop_at_tool_names": ["send"]},
     )
+
+
+class Starts(RunHooks[Notes]):
+    async def on_tool_start(self, context: Any, agent: Any, tool: Any) -> None:
+        context.context.entries.append(f"{agent.name} starts {tool.name}")
+
+
+class Ends(AgentHooks[Notes]):
+    async def on_end(self, context: Any, _agent: Any, output: Any) -> None:
+        context.context.entries.append(output)
+
+
+@feature(HOOKS, options=lambda _: {"context": Notes(), "hooks": Starts()}, texts=("Go",))
+def hooks(world: World) -> Agent[Any]:
+    tools = [tool(world, "look"), tool(world, "pay", needs_approval=True)]
+    return world.agent("desk", {"Go": call("look"), "look": call("pay")}, tools=tools, hooks=Ends())
 
 
 @feature(TYPES)

@@ -19,13 +19,13 @@ REJECTED = "Tool execution was not approved."
 
 
 class Outage(RunHooks[Any]):
-    """Fails the run once, before the first agent's model gets a number of results."""
+    """Fails the run once, before the first agent's model gets the result of its last call."""
 
-    def __init__(self, results: int) -> None:
-        self.results = results
+    def __init__(self, calls: int) -> None:
+        self.calls = calls
 
     async def on_llm_start(self, _context: Any, _agent: Any, _instructions: Any, items: list[Any]) -> None:
-        if sum("output" in item for item in items) == self.results and not ledger.entries("outage"):
+        if sum("arguments" in item for item in items) == self.calls and not ledger.entries("outage"):
             ledger.note("outage")
             raise RuntimeError("the provider is down")
 
@@ -156,11 +156,14 @@ async def test_a_tool_that_was_cut_off_does_not_run_again(stage: Stage, inner: b
     assert any(item.get("output") == INTERRUPTED for prompt in world.provider.prompts for item in prompt["input"])
 
 
-async def test_the_model_knows_what_the_failed_run_has_done_later(stage: Stage) -> None:
+@pytest.mark.parametrize("reuses_ids", [False, True])
+async def test_the_model_knows_what_the_failed_run_has_done_later(stage: Stage, reuses_ids: bool) -> None:
     world = World()
+    world.provider.reuses_ids = reuses_ids
     tools = [tool(world, "pay", "paid", needs_approval=True), tool(world, "mail", "sent")]
     agent = runs(world.agent("desk", {"Go": call("pay"), "pay": call("mail")}, tools=tools), hooks=Outage(2))
     await stage.turn(agent, "Go", "waiting")
     await stage.turn(agent, await reply(stage, YES), "failed")
     await stage.turn(agent, await reply(stage, YES))
     assert last_results(world) == await stage.contents("tool") == ["paid", "sent"]
+    assert [result.get("metadata") for result in await stage.messages("tool")] == [None, None]

@@ -8,7 +8,17 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from agents import ApplyPatchTool, ComputerTool, HostedMCPTool, LocalShellTool, ShellTool, SQLiteSession
+from agents import (
+    Agent,
+    ApplyPatchTool,
+    ComputerTool,
+    HostedMCPTool,
+    LocalShellTool,
+    RunContextWrapper,
+    RunState,
+    ShellTool,
+    SQLiteSession,
+)
 from agents.mcp import MCPServerStdio
 from comparison import Turn, World
 from features import FEATURES, tool
@@ -67,6 +77,7 @@ async def test_no_repeat_protects_the_tool_of_an_mcp_server(stage: Stage) -> Non
 LOCAL = Row("computer, shell and patch tools", False, "an [inner agent](#agents-inside-tools) may have them")
 HOSTED_MCP = Row('`HostedMCPTool` without `require_approval="never"`', False)
 HISTORY = Row("`session`, `conversation_id`, `previous_response_id`", False, "the history comes from the log")
+STATE = Row("a `RunState` as `input`", False, "`invoke` stores and continues the state itself")
 NAMES = Row("approvals among agents with the same name", False, "the SDK finds the agents of a stored state by name")
 REFUSED: list[tuple[Row, str, dict[str, Any], dict[str, Any]]] = [
     (LOCAL, "ComputerTool", {"tools": [ComputerTool(lambda **_: None)]}, {}),
@@ -77,6 +88,7 @@ REFUSED: list[tuple[Row, str, dict[str, Any], dict[str, Any]]] = [
     (HISTORY, "session", {}, {"session": SQLiteSession("desk")}),
     (HISTORY, "conversation_id", {}, {"conversation_id": "conv_1"}),
     (HISTORY, "previous_response_id", {}, {"previous_response_id": "resp_1"}),
+    (STATE, "RunState", {}, {"input": RunState(RunContextWrapper(None), "Go", Agent("desk"))}),
     (NAMES, "unique names", {"name": "desk", "tools": [tool(None, "pay", needs_approval=True)]}, {}),
 ]
 

@@ -16,7 +16,6 @@ from .._reading import members_of, read_step_records
 from .._run import Run
 from .._step import Step
 from ._answer import METADATA
-from ._display import Display
 from ._late import LateMessages
 from ._state import dump_state, load_state, paused_tools
 
@@ -47,6 +46,12 @@ class Approvals:
 
     def __init__(self, run: Run, agent: Agent[Any], context: Any, late: LateMessages) -> None:
         self._execution, self._agent, self._context, self._late = run._execution, agent, context, late
+        self.open_calls: set[str] = set()
+        """After `answered`: the calls that have waited."""
+        self.denied: set[str] = set()
+        """Those that a person has rejected."""
+        self.call_id = ""
+        """One of the calls that have waited, with its id in the transcript."""
         self._before = snapshot(context)
         self._answers = {answer["interruptId"]: answer for answer in run.input.get("resume") or ()}
 
@@ -66,15 +71,15 @@ class Approvals:
             details = {"toolCallId": call_id, "message": f"{item.name}({item.arguments})", "metadata": {METADATA: call}}
             self._execution.note({"interrupt": {"id": id, "reason": "tool_approval", **details}})
 
-    async def answered(self, display: Display) -> RunState[Any] | None:
+    async def answered(self) -> RunState[Any] | None:
         """Returns the state that this run's answers continue, with their decisions. It also restores the context."""
         if not self._answers or not (value := await self._take()):
             return None
         self._restore(value)
-        self._late.placed = value["late"]
+        self._late.placed, self.call_id = value["late"], value["call"]
         state = await load_state(value["state"], self._agent, self._context)
         questions = [*_questions_of(state)]
-        display.await_results(question.call_id for question in questions)
+        self.open_calls = {question.call_id for question in questions}
         # The SDK knows an approval only by tool and call id. Two inner agents can have both in common.
         alike: defaultdict[object, list[_Question]] = defaultdict(list)
         for question in questions:
@@ -83,7 +88,7 @@ class Approvals:
             decisions = [self._decision(question) for question in group]
             if refusal := next((one for one in decisions if one and not one.approved), None):
                 state.reject(group[0].item, always_reject=refusal.always)
-                display.denied |= {question.id for question in group if question.id == question.call_id}
+                self.denied |= {question.id for question in group if question.id == question.call_id}
             elif all(decisions):
                 state.approve(group[0].item, always_approve=all(one and one.always for one in decisions))
         return state
@@ -101,7 +106,7 @@ class Approvals:
             values = await _stored_for(self._execution)
             asked.values = values if asked.values is None else asked.values  # another invocation can have been faster
         for value in asked.values:
-            if value["agent"] == self._agent.name and self._answers.keys() & set(value["ids"]):
+            if value["agent"] == self._agent.name:
                 asked.values.remove(value)
                 return value
         return None
@@ -150,13 +155,15 @@ def _decision_in(answer: Json) -> _Decision:
 
 
 async def _stored_for(execution: Execution) -> list[Json]:
-    """Returns the values that were stored with the questions that a run answers."""
+    """Returns the values that were stored with the questions that a run answers. Each gets the `call` of one."""
     nodes, hold = execution.nodes, execution.hold
     thread = await nodes.read(thread_path(hold.thread_id), messages="false", limit=1)
+    answered = {one["interruptId"]: one for one in thread["interrupts"] if one.get("byRunId") == hold.run_id}
     values = []
-    for asker in dict.fromkeys(one["runId"] for one in thread["interrupts"] if one.get("byRunId") == hold.run_id):
+    for asker in dict.fromkeys(one["runId"] for one in answered.values()):
         records, _ = await read_step_records(nodes, asker, hold.thread_id, answers=False)
         for record in map(members_of, records):
             if record.get("step", "").rpartition("/")[2].startswith(f"{_STEP}#") and "value" in record:
-                values.append(record["value"])
+                own = [answered[id] for id in record["value"]["ids"] if id in answered]
+                values += [record["value"] | {"call": one["interrupt"]["toolCallId"]} for one in own[:1]]
     return values

@@ -19,8 +19,6 @@ class Display:
     """Belongs to one call of `invoke`. Its methods run in the event loop of the run."""
 
     def __init__(self, execution: Execution) -> None:
-        self.denied: set[str] = set()
-        """The calls that a person has rejected."""
         self.input_is_checked = asyncio.Event()
         """Until then, readers see nothing of the first answer, and its tools do not begin."""
         self._execution = execution
@@ -29,6 +27,7 @@ class Display:
         self._answers: list[Json] = []
         self._held: dict[str, Json] = {}
         self._awaited: set[str] = set()
+        self._denied: set[str] = set()
 
     def await_input_guardrails(self, count: int) -> None:
         """Sets how many guardrails must pass the input."""
@@ -53,9 +52,9 @@ class Display:
         """Keeps the outcome of a tool until it is known what the model gets."""
         self._held[call_id] = outcome
 
-    def await_results(self, call_ids: Iterable[str]) -> None:
-        """Notes the calls of an earlier run that get their results in this one."""
-        self._awaited.update(call_ids)
+    def await_results(self, call_ids: set[str], denied: set[str]) -> None:
+        """Notes the calls of an earlier run that get their results in this one, and the rejected ones among them."""
+        self._awaited, self._denied = set(call_ids), set(denied)
 
     def has_result(self, call_id: str) -> None:
         """Notes that a step has given a call its result."""
@@ -107,7 +106,7 @@ class Display:
             if held and for_the_model(held["output"]) == output:
                 output, metadata = held["output"], held["metadata"]
             else:  # the SDK has made this result without the tool, or in place of its output
-                metadata = {"denied": True} if call_id in self.denied else {"failed": True}
-            self.denied.discard(call_id)
+                metadata = {"denied": True} if call_id in self._denied else {"failed": True}
+            self._denied.discard(call_id)
             content = output if isinstance(output, str) else to_text(output)
             await self._execution.commit([result_event(call_id, content, metadata)])

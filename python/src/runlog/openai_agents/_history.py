@@ -1,6 +1,7 @@
 """Makes the input of a model from the conversation in the log."""
 
 import json
+import re
 from collections.abc import Iterator
 from typing import Any
 
@@ -18,13 +19,16 @@ def last_handoff(messages: list[Json]) -> str | None:
     return next(filter(None, names), None)
 
 
-def after_calls(messages: list[Json], call_ids: list[str]) -> list[Json]:
-    """Returns the messages after the newest one with these calls. A transcript extends the ids that are used again."""
-    for index in reversed(range(len(messages))):
-        shown = [call["id"] for call in messages[index].get("toolCalls") or ()]
-        if call_ids and all(any(one == id or one.startswith(f"{id}--") for one in shown) for id in call_ids):
-            return messages[index + 1 :]
-    return []
+def after_call(messages: list[Json], call_id: str) -> list[Json]:
+    """Returns the messages after the one with a call. The id is that of the thread's transcript."""
+    ids = [(at, call["id"]) for at, message in enumerate(messages) for call in message.get("toolCalls") or ()]
+    # A branch can have another addition to an id that was used again, or none.
+    found = [at for at, id in ids if id == call_id] or [at for at, id in ids if _sent(id) == _sent(call_id)]
+    return messages[found[-1] + 1 :] if found else []
+
+
+def _sent(call_id: str) -> str:
+    return re.sub(r"(--r?\d+)+$", "", call_id)
 
 
 def input_items(messages: list[Json]) -> list[Any]:

@@ -15,7 +15,7 @@ from ._agents import Copies, config_of, original_of
 from ._approvals import Approvals
 from ._discovery import team_of
 from ._display import Display
-from ._history import after_calls, input_items, last_handoff
+from ._history import after_call, input_items, last_handoff
 from ._inner import watch_runner
 from ._invocation import Caller, Invocation, current_caller
 from ._late import LateMessages
@@ -63,14 +63,14 @@ async def invoke(
     late = LateMessages(invocation, run.messages, steer=steer)
     late.guardrails = [*first.input_guardrails, *(config.input_guardrails or ())]
     approvals = Approvals(run, agent, context, late)
-    if state := await approvals.answered(display):
-        later = after_calls(messages, _calls_of(state))
+    if state := await approvals.answered():
+        later = after_call(messages, approvals.call_id)
         if any(message["role"] == "assistant" for message in later):  # a run that failed has gone on from this state
             first, input = _named(agent, last_handoff(later), state._current_agent or agent), input_items(messages)
             late.placed = []
         else:
             copies.adopt(state)
-            display.await_results(call.call_id for call in invocation.calls)
+            display.await_results(approvals.open_calls | {call.call_id for call in invocation.calls}, approvals.denied)
             input, late.waiting = state, [message for message in later if message["role"] != "tool"]
             options.pop("context", None)  # the state has it, together with the decisions
 
@@ -115,7 +115,3 @@ def _preparing_input(config: RunConfig, display: Display, late: LateMessages) ->
 
 def _named(agent: Agent[Any], name: str | None, otherwise: Agent[Any]) -> Agent[Any]:
     return next((one for one in team_of(agent, as_tools=False) if one.name == name), otherwise)
-
-
-def _calls_of(state: RunState[Any]) -> list[str]:
-    return [item.call_id for item in state._model_responses[-1].output if item.type == "function_call"]
