@@ -124,7 +124,7 @@ func TestDeleteLongThread(t *testing.T) {
 	g.Settle("n1", "n2", "n3")
 	stop()
 	other.Wait()
-	t.Logf("appends of somebody else meanwhile: %s", spread(durations(appends)))
+	t.Logf("appends of somebody else meanwhile: %s", spread(appends))
 	g.Restart(g.Nodes...)
 	for range g.Client.Runs(t.Context(), event.RunQuery{Prefix: "old-"}) {
 		t.Fatal("a run is still there")
@@ -147,7 +147,7 @@ func purgeBeside(t *testing.T, cl *client.Client) (set time.Time, report func())
 		stop()
 		other.Wait()
 		since := sort.Search(len(appends), func(i int) bool { return appends[i].at.After(set) })
-		t.Logf("appends of somebody else: before %s; meanwhile %s", spread(durations(appends[:since])), spread(durations(appends[since:])))
+		t.Logf("appends of somebody else: before %s; meanwhile %s", spread(appends[:since]), spread(appends[since:]))
 	}
 }
 
@@ -157,11 +157,15 @@ type timed struct {
 	took time.Duration
 }
 
-func durations(appends []timed) (took []time.Duration) {
+func spread(appends []timed) string {
+	if len(appends) == 0 {
+		return "none"
+	}
+	var took []time.Duration
 	for _, a := range appends {
 		took = append(took, a.took)
 	}
-	return took
+	return fmt.Sprintf("%d, %s", len(took), quantiles(took))
 }
 
 // usage is the disk space that the nodes use, in MiB.
