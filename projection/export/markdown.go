@@ -167,13 +167,16 @@ var (
 	simpleSpan   = regexp.MustCompile("`[^`|]+`")
 	htmlStart    = regexp.MustCompile(`<[a-zA-Z/!?]`)
 	autolink     = regexp.MustCompile("<https?://[^\\s<>`]+>")
+	plainTarget  = regexp.MustCompile(`\]\([^\s()<>"'\\\x00]*\)`)
+	// mayHideSpan finds the parts of links that can contain backticks: targets, titles, labels and addresses.
+	mayHideSpan = regexp.MustCompile(`(?i)\][(\[:]|(<|://|www\.)\S*\x00`)
 )
 
 // contained reports whether Markdown cannot change what follows it: it has no HTML, and it closes its code blocks. The
 // answer is false if only a complete parser could decide this.
 func contained(text string) bool {
 	var indent, fence string // of the open code block
-	simple := true           // all inline code so far has single backticks and ends in its line
+	simple := true           // all inline code so far has single backticks, ends in its line, and is no part of a link
 	for line := range strings.SplitSeq(text, "\n") {
 		switch {
 		case fence == "":
@@ -181,7 +184,8 @@ func contained(text string) bool {
 				indent, fence = open[1], open[2]
 				continue
 			}
-			outside := simpleSpan.ReplaceAllString(line, " ")
+			outside := simpleSpan.ReplaceAllString(line, "\x00") // the text has no control characters
+			simple = simple && !mayHideSpan.MatchString(plainTarget.ReplaceAllString(outside, " "))
 			if simple = simple && !strings.Contains(outside, "`") && !strings.Contains(line, "\\`") && !strings.Contains(line, "``"); !simple {
 				outside = line
 			}

@@ -17,6 +17,7 @@ func TestMarkdownKeepsTextInItsBlock(t *testing.T) {
 	pieces := rapid.SampledFrom([]string{
 		"\n", "\n", "\n", "\n\n", "\r", "\r\n", "```", "\n```\n", "````", "~~~", "`", "``", " ", "  ", "    ", "\t", "- ", "1. ", "> ", "a", "\\",
 		"<!--", "<pre>", "<script", "`<b>`", "<https://a.b>", "# ",
+		"[a](`) <b> [a](`)", "[a](", "[a][", "[a]: ", "]", ")", ` "`, "<b>", "<1", "@a.b>",
 	})
 	texts := rapid.Map(rapid.SliceOfN(pieces, 0, 14), func(s []string) string { return strings.Join(s, "") })
 	rapid.Check(t, func(t *rapid.T) {
@@ -42,10 +43,21 @@ func TestMarkdownKeepsTextInItsBlock(t *testing.T) {
 	})
 }
 
+func TestBackticksInLinksHideNoHTML(t *testing.T) {
+	t.Parallel()
+	for _, around := range [][2]string{
+		{"[a](`)", "[b](`)"}, {"[a](x \"`\")", "`"}, {"![a](<`>)", "`"}, {"[a][b`]", "`"}, {"[a](x\n'`')", "`"}, {"<1`@a.b>", "`"}, {"https://a.b/`", "`"},
+	} {
+		if s := around[0] + " <img src=x> " + around[1]; contained(s) {
+			t.Errorf("%q stays Markdown", s)
+		}
+	}
+}
+
 func TestUsualMarkdownStaysMarkdown(t *testing.T) {
 	t.Parallel()
 	for _, s := range []string{
-		"**a** < b, see <https://example.com>", "Use `List<T>`.", "```html\n<p>\n```\n\ntext", "1. Run:\n   ```sh\n   ls\n\n   ```\n2. Done", "````\n```\n````",
+		"**a** < b, see <https://example.com>", "Use `List<T>`.", "[Docs](https://a.b/c): `x[i](<T>)`", "```html\n<p>\n```\n\ntext", "1. Run:\n   ```sh\n   ls\n\n   ```\n2. Done", "````\n```\n````",
 	} {
 		if !contained(s) {
 			t.Errorf("%q would be put into a code block", s)
