@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"unicode/utf8"
 )
@@ -82,8 +83,22 @@ func Envelope(transcript Fold, maxChars int, format EnvelopeFormat) (Rehydration
 		r.Kept += t.spoken
 	}
 	r.Omitted -= r.Kept
+	whole := slices.EqualFunc(kept, turns, func(a, b turn) bool { return slices.Equal(a.messages, b.messages) })
+	if format == EnvelopeAnthropic && !whole {
+		kept = withoutReasoning(kept)
+	}
 	w.write(&r, kept, len(kept) < len(turns))
 	return r, nil
+}
+
+// withoutReasoning is for a conversation that was changed. Anthropic signs thinking together with all messages before it,
+// and rejects it after other messages.
+func withoutReasoning(turns []turn) []turn {
+	turns = slices.Clone(turns)
+	for i := range turns {
+		turns[i].messages = slices.DeleteFunc(slices.Clone(turns[i].messages), func(m *message) bool { return m.role == roleReasoning })
+	}
+	return turns
 }
 
 // envelopeWriter writes one format.

@@ -106,3 +106,24 @@ func TestOpenAIMessageHasAtMost128Calls(t *testing.T) {
 		t.Errorf("%d messages, the first with %d calls", len(r.Messages), count(0))
 	}
 }
+
+func TestChangedConversationHasNoSignedThinking(t *testing.T) {
+	t.Parallel()
+	question := `{"id":"u","role":"user","content":"` + strings.Repeat("word ", 2000) + `"}`
+	fold := snapshotOf(question, `{"id":"k","role":"reasoning","content":"hm","encryptedValue":"signed"}`, `{"id":"a","role":"assistant","content":"yes"}`)
+	for chars, want := range map[int]bool{DefaultEnvelopeChars: true, 4000: false, MinEnvelopeChars + 200: false} {
+		if got := envelopeJSON(mustEnvelope(t, fold, chars, EnvelopeAnthropic)); bytes.Contains(got, []byte("signed")) != want || !bytes.Contains(got, []byte("yes")) {
+			t.Errorf("with %d characters: %.300s", chars, got)
+		}
+	}
+}
+
+func TestCallsWithoutIDsAreExported(t *testing.T) {
+	t.Parallel()
+	fold := snapshotOf(`{"id":"a","role":"assistant","toolCalls":[{"function":{"name":"one","arguments":"{}"}},{"function":{"name":"two","arguments":"{}"}}]}`)
+	for _, format := range append([]EnvelopeFormat{EnvelopeAGUI}, providers...) {
+		if got := envelopeJSON(mustEnvelope(t, fold, DefaultEnvelopeChars, format)); !utf8.Valid(got) || !bytes.Contains(got, []byte(`"two"`)) {
+			t.Errorf("%s: %q", format, got)
+		}
+	}
+}

@@ -3,6 +3,7 @@ package projection
 import (
 	"encoding/json"
 	"fmt"
+	"strconv"
 	"strings"
 	"unicode/utf8"
 
@@ -73,6 +74,11 @@ func newTurn(m *message, results map[string][]*message, seen map[string]bool) tu
 	}
 	t := turn{messages: []*message{own}, spoken: 1}
 	for _, c := range m.calls {
+		if c.id == "" { // only in lenient runs
+			named := *c
+			named.id = quote("call-without-id-" + strconv.Itoa(len(seen)+1))
+			c = &named
+		}
 		key := keyOf(c.id)
 		if seen[key] {
 			continue // a model could not know to which of them a result belongs
