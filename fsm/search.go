@@ -1,6 +1,7 @@
 package fsm
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"time"
@@ -29,6 +30,7 @@ func (f *Finder) Search(ctx context.Context, q event.SearchQuery, may event.Read
 	deadline := time.Now().Add(f.scanTime)
 	s.pace, err = f.pacer.begin(ctx)
 	defer s.pace.end()
+	s.words.Pause = func() bool { return s.pace.step(ctx) == nil }
 	if err == nil {
 		err = s.run(ctx, from, deadline)
 	}
@@ -159,7 +161,7 @@ func (s *search) matchesOf(ctx context.Context, r listedRun) (*runMatches, error
 		if match, ok := s.words.Find(m.Texts); ok {
 			messages = append(messages, messageMatch{m.ID, m.Role, m.Offset, m.Source, m.Hash(), match})
 		}
-		if err := s.pace.step(ctx); err != nil {
+		if err := cmp.Or(ctx.Err(), s.pace.step(ctx)); err != nil {
 			return nil, err
 		}
 	}

@@ -11,10 +11,12 @@ import (
 
 // In how many earlier runs of a thread a search looks for the original of a message. A client that repeats history does
 // so in each run, so the original or another copy is nearly always in the run before. A question is usually new, and
-// then all of these runs are read in vain.
+// then all of these runs are read in vain. So is a system prompt with the time of day. Therefore the search also ends after
+// some runs that have matches in their own history.
 const (
 	runsBeforeHistory = 1000
 	runsBeforeTurn    = 20
+	runsWithHistory   = 20
 )
 
 // maxKeptMatches limits the matches of earlier runs that one request remembers.
@@ -34,7 +36,7 @@ func (s *search) repeated(ctx context.Context, r listedRun, found []messageMatch
 	if len(undecided) == 0 || r.Ordinal == 0 {
 		return repeated, nil
 	}
-	compared := 0
+	compared, withHistory := 0, 0
 	for earlier, err := range readableRuns(ctx, s.finder.state, s.may, &event.RunFilter{ThreadID: r.Thread}, r.SID) {
 		if err != nil {
 			return nil, err
@@ -48,7 +50,10 @@ func (s *search) repeated(ctx context.Context, r listedRun, found []messageMatch
 			repeated[i] = known.has(&found[i])
 			return repeated[i] || found[i].source == projection.SourceTurn && compared == runsBeforeTurn
 		})
-		if compared == runsBeforeHistory || len(undecided) == 0 {
+		if slices.ContainsFunc(known.messages, func(m messageMatch) bool { return m.source == projection.SourceHistory }) {
+			withHistory++
+		}
+		if compared == runsBeforeHistory || withHistory == runsWithHistory || len(undecided) == 0 {
 			break
 		}
 	}

@@ -195,7 +195,7 @@ func (m *message) appendTexts(texts [][]byte) [][]byte {
 	if m.role == roleTool {
 		for i, text := range texts[from:] {
 			if bytes.IndexByte(text, '\\') >= 0 && json.Valid(text) {
-				texts[from+i] = scan.Unescape(text) // many tools answer with JSON that escapes all letters outside of ASCII
+				texts[from+i] = appendDecoded(nil, text, maxJSONLayers) // many tools answer with JSON that escapes all letters outside of ASCII
 			}
 		}
 	}
@@ -208,11 +208,36 @@ func (m *message) appendTexts(texts [][]byte) [][]byte {
 		}
 		args := scan.Text(c.args)
 		if start := args[scan.SkipSpace(args, 0):]; scan.IsObject(start) || scan.IsArray(start) || scan.IsString(start) {
-			args = scan.Text(args) // JSON, which can be incomplete
+			args = appendDecoded(nil, args, maxJSONLayers) // JSON, which can be incomplete
 		}
 		texts = append(texts, args)
 	}
 	return texts
+}
+
+// maxJSONLayers is how often JSON is decoded that is in a string of other JSON.
+const maxJSONLayers = 4
+
+// appendDecoded appends JSON without its escapes, also those of JSON inside its strings. The JSON can be incomplete.
+func appendDecoded(dst, text []byte, layers int) []byte {
+	for {
+		start := bytes.IndexByte(text, '"')
+		end := -1
+		if start >= 0 {
+			end = scan.StringEnd(text, start)
+		}
+		if end < start+2 {
+			break
+		}
+		dst = append(dst, text[:start+1]...)
+		if inner := scan.Text(text[start+1 : end-1]); layers > 1 && bytes.IndexByte(inner, '\\') >= 0 && json.Valid(inner) {
+			dst = appendDecoded(dst, inner, layers-1)
+		} else {
+			dst = append(dst, inner...)
+		}
+		dst, text = append(dst, '"'), text[end:]
+	}
+	return append(dst, scan.Text(text)...)
 }
 
 // appendContentTexts appends the decoded content, without images and other attachments.

@@ -74,3 +74,16 @@ func TestReadingAndTallyOfAnyRun(t *testing.T) {
 		}
 	})
 }
+
+func TestJSONInsideJSONIsDecoded(t *testing.T) {
+	t.Parallel()
+	for text, want := range map[string]string{
+		`{"text":"{\"city\": \"M\\u00fcnchen\"}"}`: `{"text":"{"city": "München"}"}`,
+		`{"path":"C:\\new"}`:                       `{"path":"C:\new"}`,
+		`{"cut":"M\u00fcn`:                         `{"cut":"Mün`,
+	} {
+		if got := appendDecoded(nil, []byte(text), maxJSONLayers); string(got) != want {
+			t.Errorf("%s is read as %s", text, got)
+		}
+	}
+}

@@ -1,6 +1,7 @@
 package words
 
 import (
+	"bytes"
 	"sync/atomic"
 	"unicode"
 	"unicode/utf8"
@@ -16,11 +17,11 @@ var caseFold = cases.Fold()
 // canonical form can be traced back only to the beginning of its piece.
 const pieceBytes = 32
 
-// canonical returns the form in which texts are compared: NFKC, without case, and with one space for each sequence of
-// white space. It uses the memory of buf. It stops when the result is longer than limit, and then returns the position
+// canonical returns the form in which texts are compared: NFKC, without case and invisible characters, with the quotes and
+// dashes of a keyboard, and with one space for each sequence of white space. It appends to buf. It stops when the result is longer than limit, and then returns the position
 // in text at which the last piece began.
 func canonical(buf, text []byte, limit int) (out []byte, at int) {
-	out = buf[:0]
+	out = buf
 	for i := 0; i < len(text) && len(out) <= limit; {
 		at = i
 		// An ASCII character can combine with the character after it.
@@ -81,13 +82,26 @@ func beginsPlain(text []byte) bool {
 func plainForm(char []byte) rune {
 	out := appendPiece(nil, char)
 	form, size := utf8.DecodeRune(out)
-	if size != len(out) || !norm.NFKC.Properties(char).BoundaryBefore() || !norm.NFKC.Properties(out).BoundaryBefore() {
+	if size == 0 || size != len(out) || !norm.NFKC.Properties(char).BoundaryBefore() || !norm.NFKC.Properties(out).BoundaryBefore() {
 		return 0
 	}
 	return form
 }
 
 func endsWith(b []byte, c byte) bool { return len(b) > 0 && b[len(b)-1] == c }
+
+// partEnd returns the end of the first part of a text that is converted at once. No characters combine across this end.
+func partEnd(text []byte) int {
+	const partBytes = 8 << 10
+	from := partBytes
+	for from < len(text) && from < partBytes+utf8.UTFMax && !utf8.RuneStart(text[from]) {
+		from++
+	}
+	if from >= len(text) {
+		return len(text)
+	}
+	return pieceEnd(text, from)
+}
 
 // pieceEnd returns the end of the piece that begins at text[from]. No characters combine across this end.
 func pieceEnd(text []byte, from int) int {
@@ -102,7 +116,7 @@ func pieceEnd(text []byte, from int) int {
 // appendPiece appends the canonical form of a piece. Case is folded in the decomposed form, as in the compatibility
 // caseless match of the Unicode Standard, section 3.13.
 func appendPiece(out, piece []byte) []byte {
-	folded := norm.NFKC.Bytes(dropDots(caseFold.Bytes(norm.NFKD.Bytes(piece))))
+	folded := norm.NFKC.Bytes(dropDots(bytes.Map(typed, caseFold.Bytes(norm.NFKD.Bytes(piece)))))
 	for _, r := range string(folded) {
 		if !unicode.IsSpace(r) {
 			out = utf8.AppendRune(out, unicode.ToLower(r)) // Fold swaps the two cases of Cherokee
@@ -111,6 +125,22 @@ func appendPiece(out, piece []byte) []byte {
 		}
 	}
 	return out
+}
+
+// typed returns the character that people type for r, or -1 if they do not see r.
+func typed(r rune) rune {
+	switch r {
+	case '‘', '’', '‚', '‛', '‹', '›', 'ʼ', '′':
+		return '\''
+	case '“', '”', '„', '‟', '«', '»':
+		return '"'
+	case '‐', '‒', '–', '—', '―', '−':
+		return '-'
+	}
+	if unicode.In(r, unicode.Cf, unicode.Variation_Selector) {
+		return -1
+	}
+	return r
 }
 
 // dropDots makes the Turkish letters İ and ı equal to i, because the language of a text is not known. It changes text.

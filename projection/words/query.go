@@ -18,8 +18,12 @@ const (
 
 // Query is a parsed query. Only one goroutine can use it.
 type Query struct {
-	terms [][]byte // words and phrases in canonical form
-	buf   []byte
+	terms   [][]byte // words and phrases in canonical form
+	buf     []byte
+	longest int // of the terms
+
+	// Pause is called between the parts of a long text, so that other work can go on. If it returns false, Find gives up.
+	Pause func() bool
 }
 
 // Parse reads a query: words with white space between them, and phrases in double quotes. A phrase without a closing
@@ -32,7 +36,7 @@ func Parse(query string) (*Query, error) {
 		return nil, errors.New("must be UTF-8")
 	}
 	q := new(Query)
-	for i, part := range strings.Split(query, `"`) {
+	for i, part := range strings.Split(strings.Map(typed, query), `"`) {
 		terms := []string{part}
 		if i%2 == 0 {
 			terms = strings.Fields(part)
@@ -54,14 +58,15 @@ func (q *Query) add(text string) {
 	term, _ := canonical(nil, []byte(text), math.MaxInt)
 	term = bytes.Trim(term, " ")
 	if len(term) > 0 && !slices.ContainsFunc(q.terms, func(t []byte) bool { return bytes.Equal(t, term) }) {
-		q.terms = append(q.terms, term)
+		q.terms, q.longest = append(q.terms, term), max(q.longest, len(term))
 	}
 }
 
 // Match is the place of a query's first word in a text.
 type Match struct {
 	text []byte
-	at   int // in the canonical form
+	from int // where a part of text begins
+	at   int // in the canonical form of the text from there on
 }
 
 // Find reports whether each word and each phrase of the query is in one of the texts.
@@ -69,19 +74,27 @@ func (q *Query) Find(texts [][]byte) (m Match, ok bool) {
 	var found uint64 // one bit for each term
 	all := uint64(math.MaxUint64) >> (MaxTerms - len(q.terms))
 	for _, text := range texts {
-		q.buf, _ = canonical(q.buf, text, math.MaxInt)
-		for i, term := range q.terms {
-			if found&(1<<i) != 0 {
-				continue
+		q.buf = q.buf[:0]
+		for from := 0; from < len(text); {
+			if from > 0 && q.Pause != nil && !q.Pause() {
+				return Match{}, false
 			}
-			if at := bytes.Index(q.buf, term); at >= 0 {
-				if found |= 1 << i; i == 0 {
-					m = Match{text, at}
+			kept := copy(q.buf, q.buf[max(0, len(q.buf)-q.longest):]) // a term can begin in the part before
+			to := from + partEnd(text[from:])
+			q.buf, _ = canonical(q.buf[:kept], text[from:to], math.MaxInt)
+			for i, term := range q.terms {
+				if found&(1<<i) != 0 {
+					continue
+				}
+				if at := bytes.Index(q.buf, term); at >= 0 {
+					if found |= 1 << i; i == 0 {
+						m = Match{text, from, max(0, at-kept)}
+					}
 				}
 			}
-		}
-		if found == all {
-			return m, true
+			if from = to; found == all {
+				return m, true
+			}
 		}
 	}
 	return Match{}, false

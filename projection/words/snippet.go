@@ -16,8 +16,8 @@ const (
 
 // Snippet returns the text around the match, on one line. "…" shows where text is left out.
 func (m Match) Snippet() string {
-	_, at := canonical(nil, m.text, m.at)
-	from, to := at, at
+	_, at := canonical(nil, m.text[m.from:], m.at)
+	from, to := m.from+at, m.from+at
 	for n := 0; n < snippetBefore && from > 0; n++ {
 		_, size := utf8.DecodeLastRune(m.text[:from])
 		from -= size

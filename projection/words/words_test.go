@@ -41,6 +41,10 @@ func TestFind(t *testing.T) {
 		{"証明書\u3000期限", "期限が切れた証明書です", true},
 		{"ｶﾀｶﾅ ｶﾞ", "カタカナガ", true},
 		{"STRASSE", "Straße", true},
+		{"can't non-refundable", "can\u2019t non\u2011refundable", true},
+		{"can\u2019t 1\u20132", "can't 1-2", true},
+		{"\u201chas expired\u201d", "expired has", false},
+		{"refund \u2764", "re\u00adfu\u200bnd \u2764\ufe0f", true},
 		{"café", "CAFE\u0301", true},
 		{"cafe\u0301", "Café", true},
 		{"cafe", "cafe\u0301", false},
@@ -77,6 +81,23 @@ func TestCanonicalFormOfAnyScript(t *testing.T) {
 		if got, _ := canonical(nil, text, math.MaxInt); !bytes.Equal(got, appendPiece(nil, text)) {
 			t.Fatalf("%+q is %+q, not %+q", text, got, appendPiece(nil, text))
 		}
+	}
+}
+
+func TestLongTextIsReadInParts(t *testing.T) {
+	for before := 8150; before < 8250; before++ {
+		q, _ := Parse(`"ｶﾞ café au"`)
+		pauses := 0
+		q.Pause = func() bool { pauses++; return true }
+		m, ok := q.Find([][]byte{[]byte(strings.Repeat("x", before) + " ガ \t cafe\u0301 au " + strings.Repeat("x", 20_000))})
+		if !ok || !strings.Contains(m.Snippet(), "cafe\u0301 au") || pauses > 1 {
+			t.Fatalf("after %d bytes: found %v, %d pauses", before, ok, pauses)
+		}
+	}
+	q, _ := Parse("needle")
+	q.Pause = func() bool { return false }
+	if _, ok := q.Find([][]byte{[]byte(strings.Repeat("\ufdfa", 10_000) + "needle")}); ok {
+		t.Error("a long text was read without a pause")
 	}
 }
 
