@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"math/bits"
 	"strings"
 
 	"github.com/runlog/runlog/event"
@@ -181,12 +182,13 @@ func unexpected(rest []byte) error {
 
 // lineCounter converts offsets of its reader to line numbers. It also limits the size of one event.
 type lineCounter struct {
-	r      io.Reader
-	err    error   // returned by r
-	read   int64   // number of bytes
-	passed int64   // value of read when the current event began, or later
-	line   int     // of the last offset passed to at
-	breaks []int64 // offsets of the line breaks after that offset
+	r       io.Reader
+	err     error    // returned by r
+	read    int64    // number of bytes
+	passed  int64    // value of read when the current event began, or later
+	line    int      // of the last offset passed to at
+	counted int64    // that offset
+	breaks  []uint64 // one bit for each byte from the offset counted&^63 on: it is a line break that was not counted yet
 }
 
 // Read implements io.Reader.
@@ -195,13 +197,16 @@ func (c *lineCounter) Read(p []byte) (int, error) {
 		return 0, fmt.Errorf("the event is larger than the limit of %d bytes", event.MaxEventBytes)
 	}
 	n, err := c.r.Read(p)
+	first := c.read - c.counted&^63
+	c.breaks = append(c.breaks, make([]uint64, int((first+int64(n))/64)+1-len(c.breaks))...)
 	for i := 0; ; i++ {
 		next := bytes.IndexByte(p[i:n], '\n')
 		if next < 0 {
 			break
 		}
 		i += next
-		c.breaks = append(c.breaks, c.read+int64(i))
+		at := first + int64(i)
+		c.breaks[at/64] |= 1 << (at % 64)
 	}
 	c.read += int64(n)
 	if err != nil {
@@ -218,11 +223,15 @@ func (c *lineCounter) fresh() { c.passed = c.read }
 
 // at returns the line of an offset. Offsets must not decrease from call to call.
 func (c *lineCounter) at(offset int64) int {
-	n := 0
-	for n < len(c.breaks) && c.breaks[n] < offset {
-		n++
+	offset = min(max(offset, c.counted), c.read)
+	for words := offset/64 - c.counted/64; words > 0; words-- {
+		c.line += bits.OnesCount64(c.breaks[0])
+		c.breaks = c.breaks[1:]
 	}
-	c.line += n
-	c.breaks = c.breaks[n:]
+	if c.counted = offset; len(c.breaks) > 0 {
+		before := c.breaks[0] & (1<<(offset%64) - 1)
+		c.line += bits.OnesCount64(before)
+		c.breaks[0] &^= before
+	}
 	return c.line
 }

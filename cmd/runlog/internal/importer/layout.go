@@ -38,19 +38,26 @@ type extent struct {
 	inside *extent
 }
 
+// errForeign is the error for a file of another program, whose objects have a type, too.
+var errForeign = errors.New("the file has no AG-UI event, such as RUN_STARTED or TEXT_MESSAGE_CONTENT; to bring in a chat, create a run with its messages as the input")
+
 // readLayout reads a whole stream. It stops at the first error.
 func readLayout(ctx context.Context, in io.Reader) (*layout, error) {
 	s := survey{named: map[string]*surveyed{}, subjects: map[subject]*surveyed{}}
+	known := false
 	for reader := eventfile.NewReader(in); ctx.Err() == nil; {
 		e, err := reader.Next()
 		switch {
 		case errors.Is(err, io.EOF) && len(s.events) == 0:
 			return nil, errors.New("the file has no event")
+		case errors.Is(err, io.EOF) && !known:
+			return nil, errForeign
 		case errors.Is(err, io.EOF):
 			return &s.layout, s.complete()
 		case err != nil:
 			return nil, err
 		}
+		known = known || e.Header.Type != event.TypeUnknown
 		s.add(e)
 	}
 	return nil, ctx.Err()

@@ -147,3 +147,10 @@ func TestFileChangesAfterItsLayout(t *testing.T) {
 		}
 	}
 }
+
+func TestFileOfAnotherProgram(t *testing.T) {
+	t.Parallel()
+	if _, err := readLayout(t.Context(), strings.NewReader(`{"type":"user","message":{}}`+"\n"+`{"type":"assistant"}`)); err != errForeign {
+		t.Error(err)
+	}
+}
