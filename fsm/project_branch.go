@@ -96,3 +96,36 @@ func threadRuns(runs []*runRead) (out []projection.ThreadRun) {
 	}
 	return out
 }
+
+// NewestBranch returns the transcript of the branch that ends at a cursor of a thread. It is nil if that branch has all
+// runs up to there, or if its beginning is missing. The caller owns the fold.
+func (rd *ProjectionReader) NewestBranch(ctx context.Context, thread event.ThreadID, end event.ThreadCursor) (projection.Fold, error) {
+	for tries := 0; ; tries++ {
+		fold, err := rd.newestBranchOnce(ctx, thread, end)
+		if !errors.Is(err, errThreadChanged) || tries == maxThreadTries {
+			return fold, rd.state.noteDamage(err)
+		}
+	}
+}
+
+func (rd *ProjectionReader) newestBranchOnce(ctx context.Context, thread event.ThreadID, end event.ThreadCursor) (projection.Fold, error) {
+	all, err := rd.readThread(ctx, thread)
+	if err != nil {
+		return nil, err
+	}
+	defer releaseAll(all)
+	before := slices.DeleteFunc(slices.Clone(heard(all, "")), func(s *runRead) bool { return s.run.Ordinal > end.Ordinal })
+	if len(before) == 0 {
+		return nil, nil
+	}
+	last := before[len(before)-1].run
+	runs, missing := chainTo(all, last.ID, true)
+	if runs = heard(runs, ""); missing != "" || len(runs) == len(before) {
+		return nil, nil
+	}
+	to := last.Tail
+	if last.Ordinal == end.Ordinal {
+		to = min(to, end.Offset)
+	}
+	return rd.foldRuns(ctx, runs, projection.KindTranscript, to)
+}

@@ -329,3 +329,20 @@ func TestEnvelopeOverHTTP(t *testing.T) {
 		t.Error(got)
 	}
 }
+
+func TestExportsHaveTheNewestBranch(t *testing.T) {
+	t.Parallel()
+	h := start(t)
+	for _, run := range [][2]string{{"first", ""}, {"replaced", ""}, {"edited", `,"parentRunId":"first"`}, {"last", ""}} {
+		h.must(201, "POST", "/v1/runs", `{"runId":"`+run[0]+`","threadId":"t","input":{"messages":[{"id":"`+run[0]+`","role":"user","content":"said `+run[0]+`"}]}`+run[1]+"}")
+		if run[0] != "last" {
+			h.must(200, "POST", "/v1/runs/"+run[0]+"/events", finished())
+		}
+	}
+	h.ask("queued", "t", enqueue)
+	for _, path := range []string{"markdown", "envelope", "envelope?format=text", "envelope?format=openai", "envelope?format=anthropic"} {
+		if got := string(h.get("/v1/threads/t/" + path).body); strings.Contains(got, "replaced") || strings.Count(got, "said ") != 3 {
+			t.Errorf("%s has %s", path, got)
+		}
+	}
+}

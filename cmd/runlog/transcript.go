@@ -88,6 +88,11 @@ func (c *transcriptCmd) thread(ctx context.Context, cl *client.Client, t *cli.Te
 	if len(thread.Runs) == 0 {
 		fmt.Fprintf(t.Err, "thread %s has no run\n", cli.OneLine(string(c.Thread)))
 	}
+	if c.Output != "text" && c.Head == "" {
+		if thread.Messages, err = c.newestBranch(ctx, cl, &thread); err != nil {
+			return err
+		}
+	}
 	if err := c.print(t.Out, "Thread", string(c.Thread), thread.Messages); err != nil || c.Output != "text" {
 		return err
 	}
@@ -108,6 +113,21 @@ func (c *transcriptCmd) thread(ctx context.Context, cl *client.Client, t *cli.Te
 		}
 	}
 	return nil
+}
+
+// newestBranch returns the messages of a thread without the answers that the user has replaced.
+func (c *transcriptCmd) newestBranch(ctx context.Context, cl *client.Client, thread *client.Thread) ([]client.Message, error) {
+	for _, r := range thread.Runs {
+		if r.Skipped || r.Wait != nil && r.Wait.For == event.WaitThread {
+			continue
+		}
+		branch, err := cl.Branch(ctx, r.RunID, c.view.view())
+		if err != nil || branch.MissingRunID == "" {
+			return branch.Messages, err
+		}
+		break
+	}
+	return thread.Messages, nil
 }
 
 // printTranscript prints messages for people: the role, the text, and the tool calls.

@@ -47,6 +47,8 @@ type Reader interface {
 	// ThreadRecords reads the events of a thread after a cursor, in the order of its runs. A run's events come
 	// only when all earlier runs have ended.
 	ThreadRecords(ctx context.Context, id event.ThreadID, after event.ThreadCursor, maxRecords, maxBytes int) (event.ThreadRecordPage, error)
+	// NewestBranch returns the transcript of the branch that ends at a cursor, or nil if it is that of the thread.
+	NewestBranch(ctx context.Context, id event.ThreadID, end event.ThreadCursor) (projection.Fold, error)
 	// ThreadStepRecords is [tail.Reader.StepRecords] for the runs of a thread, in order of creation. more reports
 	// whether the thread has events after the page.
 	ThreadStepRecords(ctx context.Context, id event.ThreadID, after event.ThreadCursor, maxRecords, maxBytes int) (page event.ThreadRecordPage, more bool, err error)

@@ -29,7 +29,11 @@ func (api *API) getEnvelope(c *gin.Context) error {
 	}
 	cursors := api.cursorsFor(c)
 	return api.answerThread(c, r.id, sel, func(t *threadRead) ([]byte, error) {
-		env, err := projection.Envelope(t.transcript, chars, format)
+		transcript, err := api.history().exported(c.Request.Context(), t, sel.Head)
+		if err != nil {
+			return nil, err
+		}
+		env, err := projection.Envelope(transcript, chars, format)
 		switch {
 		case errors.Is(err, projection.ErrEnvelopeChars):
 			return nil, response.Invalid("query", "maxChars", "is too small: "+err.Error())

@@ -49,6 +49,19 @@ func (r history) read(ctx context.Context, id event.ThreadID, q event.ThreadQuer
 	return t, response.ErrUnavailable
 }
 
+// exported returns the transcript for an export. Without a head, this is the newest branch, so that the export has no answers
+// that the user has replaced.
+func (r history) exported(ctx context.Context, t *threadRead, head event.RunID) (projection.Fold, error) {
+	if head != "" {
+		return t.transcript, nil
+	}
+	branch, err := r.threads.NewestBranch(ctx, t.ThreadID, t.Cursor)
+	if branch == nil {
+		return t.transcript, err
+	}
+	return branch, err
+}
+
 // movedOn reports whether the cause of an error may be that a run was deleted between two reads.
 func movedOn(err error) bool {
 	return errors.Is(err, event.ErrRunNotFound) || errors.Is(err, event.ErrRunDeleted) || errors.Is(err, event.ErrThreadPurged) ||

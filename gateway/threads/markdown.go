@@ -20,7 +20,11 @@ func (api *API) getMarkdown(c *gin.Context) error {
 		return err
 	}
 	render := func(t *threadRead) ([]byte, error) {
-		return export.Markdown("Thread", string(r.id), projection.History(t.transcript)), nil
+		transcript, err := api.history().exported(c.Request.Context(), t, sel.Head)
+		if err != nil {
+			return nil, err
+		}
+		return export.Markdown("Thread", string(r.id), projection.History(transcript)), nil
 	}
 	return api.sendThread(c, r.id, sel, render, func(b []byte) error { return response.Markdown(c, string(r.id), b) })
 }
