@@ -28,6 +28,7 @@ export async function invoke(run, agent, { noRepeat = [], allowUntrustedInstruct
   refuseUnrecorded(options);
   if (invoking.has(run[stepsMember])) throw new TypeError("invoke: another invoke of this run has not ended. Inside a tool, call the AI SDK directly");
   invoking.add(run[stepsMember]);
+  const letGo = loop.scope.keepRun();
   try {
     await loop.scope.ready();
     for (const name of ["messages", "prompt"]) if (Array.isArray(options[name])) options[name] = forModel(options[name], allowUntrustedInstructions);
@@ -43,6 +44,7 @@ export async function invoke(run, agent, { noRepeat = [], allowUntrustedInstruct
     return result;
   } finally {
     invoking.delete(run[stepsMember]);
+    letGo();
   }
 }
 

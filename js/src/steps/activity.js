@@ -26,6 +26,8 @@ export class Activity {
   #waits = new Map();
   /** Whether a drain has kept a step from starting. */
   #refused = false;
+  /** The loops of frameworks that run. They do work between their steps. */
+  #loops = 0;
   /** When the agent got a result, if it has called no step since then. */
   #resultAt = -Infinity;
   #planned = false;
@@ -61,6 +63,16 @@ export class Activity {
       this.#resultAt = performance.now();
       this.review();
     }
+  }
+
+  /** loop keeps the run on this host until the returned function is called. */
+  loop() {
+    this.#loops++;
+    return () => {
+      this.#loops--;
+      this.#resultAt = performance.now();
+      this.review();
+    };
   }
 
   /**
@@ -111,7 +123,7 @@ export class Activity {
     const until = waits.reduce((first, wait) => Math.min(first, wait.until ?? Infinity), Infinity);
     const isLong = until - Date.now() > shortMs;
     const settlesInMs = this.#resultAt + afterResultMs - performance.now();
-    const canSleep = claim !== undefined && this.#busy.size === 0 && !this.#refused;
+    const canSleep = claim !== undefined && this.#busy.size + this.#loops === 0 && !this.#refused;
     const { aborted: drains } = this.#draining;
     if (canSleep && settlesInMs <= 0 && (isLong || drains)) {
       const calls = waits.flatMap(({ call }) => call ?? []);

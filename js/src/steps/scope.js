@@ -166,6 +166,11 @@ export class Scope {
     for (let scope = this.outer?.parent; scope; scope = scope.outer?.parent) scope.notes = scope.notes.filter((note) => !this.notes.includes(note));
   }
 
+  /** keepRun keeps the run on this host during the loop of a framework, until the returned function is called. */
+  keepRun() {
+    return this.#steps.loop();
+  }
+
   /**
    * answerWith says what the caller of the run gets if the agent returns this result of a framework.
    * @param {object} result

@@ -171,6 +171,11 @@ export class Steps {
     return this.#activity.during({ name: "", repeat: true }, work);
   }
 
+  /** loop keeps the run on this host while the loop of a framework runs. It returns the function that says the end. */
+  loop() {
+    return this.#activity.loop();
+  }
+
   /**
    * returnedEvents returns the record that gives the agent's result to the run that has called it.
    * @param {any} result

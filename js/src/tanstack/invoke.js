@@ -38,6 +38,7 @@ export async function invoke(run, chat, { noRepeat = [], allowUntrustedInstructi
   const abort = () => abortController.abort(signal.reason);
   signal.throwIfAborted();
   signal.addEventListener("abort", abort);
+  const letGo = scope.keepRun();
   try {
     const chunks = chat({
       ...options, ...loop.options, messages, stream: true, abortController,
@@ -45,6 +46,7 @@ export async function invoke(run, chat, { noRepeat = [], allowUntrustedInstructi
     });
     for await (const chunk of chunks) await loop.take(chunk);
   } finally {
+    letGo();
     signal.removeEventListener("abort", abort);
   }
   signal.throwIfAborted();
