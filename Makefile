@@ -58,7 +58,7 @@ conformance: ## test runlog with published clients, suites and agents (needs Nod
 	./conformance/run
 
 steps: ## test the rules of steps with all pairs of languages and more random programs (SEEDS=300)
-	STEPS_PAIRS=all STEPS_SEEDS=$(or $(SEEDS),300) ./conformance/run steps
+	STEPS_PAIRS=all STEPS_WAITS=all STEPS_SEEDS=$(or $(SEEDS),300) ./conformance/run steps
 
 agents: ## kill the hosts of Claude Code, Codex, Gemini CLI, opencode and Qwen Code in each situation (AGENTS="claude codex")
 	AGENTS="$(AGENTS)" ./conformance/host/agents/run long

@@ -11,6 +11,7 @@ import { stepsOf } from "./program.js";
  * @import { Fate, Job, Processes } from "./processes.js"
  * @import { Program } from "./program.js"
  * @typedef {{ urls: string[], processes: Processes }} Stage
+ * @typedef {{ onBusy?: string, startAt?: number, limit?: { key: string, max: number } }} Queueing
  * @typedef {{ epoch: number, begin?: string, step?: string, cancelled?: string, [member: string]: unknown }} StepRecord
  */
 
@@ -61,11 +62,11 @@ export class Thread {
     return `${label} ${this.#calls.get(label)}`;
   };
 
-  /** ask creates a run without a host. @param {{ resume?: object[], parentRunId?: string, agent?: string, forwardedProps?: object }} [options] */
-  async ask({ resume, parentRunId, agent, forwardedProps } = {}) {
-    const run = new Run(this, `${this.id}-${this.runs.length}`);
-    const input = { messages: resume ? [] : [{ id: `${run.id}-question`, role: "user", content: "Hello" }], resume, forwardedProps };
-    await this.send("POST", "/v1/runs", { runId: run.id, threadId: this.id, takeoverMs: 600_000, input, parentRunId, agent });
+  /** ask creates a run without a host. @param {{ resume?: object[], parentRunId?: string, agent?: string, forwardedProps?: object, content?: string } & Queueing} [options] */
+  async ask({ resume, forwardedProps, content = "Hello", ...options } = {}) {
+    const run = new Run(this, `${this.id.replaceAll("/", "-")}-${this.runs.length}`);
+    const input = { messages: resume ? [] : [{ id: `${run.id}-question`, role: "user", content }], resume, forwardedProps };
+    await this.send("POST", "/v1/runs", { runId: run.id, threadId: this.id, takeoverMs: 600_000, input, ...options });
     this.runs.push(run);
     return run;
   }
@@ -91,11 +92,12 @@ export class Run {
   constructor(thread, id) {
     this.thread = thread;
     this.id = id;
+    this.path = `/v1/runs/${encodeURIComponent(id)}`;
   }
 
   /** @param {string} [below] @param {string} [query] */
   read(below = "", query = "") {
-    return this.thread.send("GET", `/v1/runs/${this.id}${below}?consistency=linearizable${query}`);
+    return this.thread.send("GET", `${this.path}${below}?consistency=linearizable${query}`);
   }
 
   /** @returns {Promise<any[]>} */
@@ -110,7 +112,10 @@ export class Run {
 
   /** @returns {Promise<StepRecord[]>} */
   async records() {
-    return (await this.read("/records")).records.map((/** @type {any} */ { epoch, event }) => ({ ...event.event, epoch }));
+    /** @type {any[]} */
+    const stored = [];
+    for (let page = { next: 0, tail: 1, records: [] }; page.next < page.tail; stored.push(...page.records)) page = await this.read("/records", `&from=${page.next}`);
+    return stored.map((/** @type {any} */ { epoch, event }) => ({ ...event.event, epoch }));
   }
 
   /**
@@ -139,7 +144,7 @@ export class Run {
   /** @param {string} what @param {(event: any) => boolean} is */
   async #untilEvent(what, is) {
     for (let from = 0; ; ) {
-      const { events } = await this.thread.send("GET", `/v1/runs/${this.id}/events?from=${from}&waitMs=60000`);
+      const { events } = await this.thread.send("GET", `${this.path}/events?from=${from}&waitMs=60000`);
       assert.ok(events.length > 0, `still waiting for ${what}`);
       if (events.some((/** @type {any} */ { event }) => is(event))) return;
       from += events.length;
@@ -154,7 +159,7 @@ export class Run {
 
   /** free ends a lease, and stores nothing in the run. @param {number} epoch */
   async free(epoch, takeoverMs = 600_000) {
-    await this.thread.send("DELETE", `/v1/runs/${this.id}/lease?takeoverMs=${takeoverMs}`, undefined, { "Run-Epoch": String(epoch) });
+    await this.thread.send("DELETE", `${this.path}/lease?takeoverMs=${takeoverMs}`, undefined, { "Run-Epoch": String(epoch) });
   }
 
   /**
@@ -169,7 +174,7 @@ export class Run {
   }
 
   cancel(withinMs = 60_000) {
-    return this.thread.send("POST", `/v1/runs/${this.id}/cancel`, { withinMs });
+    return this.thread.send("POST", `${this.path}/cancel`, { withinMs });
   }
 
   /** ended waits for the end of the run, and checks its status. @param {string} status */
@@ -181,6 +186,33 @@ export class Run {
     }
     assert.equal(state.status, status);
     return state;
+  }
+
+  /** asleep waits until the run has no host, and waits for this. @param {"time" | "message" | "calls"} what */
+  asleep(what) {
+    return this.#untilState(`a wait for ${what}`, async (state) => state.wait?.for === what);
+  }
+
+  /** recorded waits for a step record with this member. @param {"begin" | "step"} kind @param {string} name */
+  recorded(kind, name) {
+    return this.#untilState(`the record ${kind} ${name}`, async () => (await this.records()).some((record) => record[kind] === name));
+  }
+
+  /** untilState checks a condition after each append. @param {string} what @param {(state: any) => Promise<boolean>} is */
+  async #untilState(what, is) {
+    for (;;) {
+      const state = await this.read();
+      if (await is(state)) return state;
+      assert.ok(!state.ended, `the run has ended without ${what}`);
+      const { events } = await this.thread.send("GET", `${this.path}/events?from=${state.tail}&waitMs=60000`);
+      assert.ok(events.length > 0, `still waiting for ${what}`);
+    }
+  }
+
+  /** children returns the runs that this one has called. @returns {Promise<Run[]>} */
+  async children() {
+    const { runs } = await this.thread.send("GET", `/v1/runs?callerRunId=${encodeURIComponent(this.id)}&limit=1000&consistency=linearizable`);
+    return runs.map((/** @type {any} */ { runId, threadId }) => new Run(new Thread(this.thread.stage, threadId), runId));
   }
 
   /** done waits for the end of a job that ends the run. @param {Job} job */

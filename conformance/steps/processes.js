@@ -5,7 +5,7 @@
 //
 // `{ job, serve }` makes the process serve with a new client, and `{ job, drain: { withinMs } }` drains that client. The process
 // says `draining` when no new step can start, and `done` when it serves no more. A run that it claims has its own `job` and its
-// `program` in `input.forwardedProps`.
+// `program` in `input.forwardedProps`. If `versions` there has the `version` of the host, the host performs that program instead.
 //
 // Starting a process costs more than a job. So jobs share processes, and one SIGKILL ends all jobs of a process.
 import { spawn } from "node:child_process";
@@ -16,7 +16,7 @@ import { kill } from "../../js/tests/stage.js";
 /**
  * @import { Command, Host } from "./hosts.js"
  * @typedef {{ runId: string, program: import("./program.js").Program, leaseMs: number, maxTakeovers: number }} Assignment
- * @typedef {{ agent?: string, prefix: string, concurrency: number, leaseMs: number, maxTakeovers: number }} Service
+ * @typedef {{ agent?: string, prefix: string, concurrency: number, leaseMs: number, maxTakeovers: number, version?: string }} Service
  *
  * @typedef {object} Message
  * @property {"called" | "began" | "gate" | "stopped" | "got" | "chose" | "history" | "draining" | "done"} kind
@@ -29,6 +29,7 @@ import { kill } from "../../js/tests/stage.js";
  * @property {unknown} [value] got: a step has returned
  * @property {string} [error] got, done
  * @property {boolean} [interrupted] got
+ * @property {number} at got: the clock of the host after a sleep
  * @property {number} branch chose: of a race or of `changed`
  * @property {any[]} messages history
  * @property {string} status done
@@ -100,8 +101,8 @@ export class Job {
   }
 
   /** @param {string} label of a gate at which the host waits */
-  open(label) {
-    this.process.send({ id: this.held.get(label)?.id, word: "" });
+  open(label, word = "") {
+    this.process.send({ id: this.held.get(label)?.id, word });
     this.held.delete(label);
   }
 
@@ -110,6 +111,12 @@ export class Job {
     await this.message("gate", label);
     this.open(label);
     if (this.all("began", label).length > 0) await this.message("got", label);
+  }
+
+  /** fail makes the function of a step throw at its gate. @param {string} label */
+  async fail(label) {
+    await this.until(`gate ${label}`, () => this.held.has(label));
+    this.open(label, "fail");
   }
 
   /** openAll opens the gates from now on. @param {string[]} except */
@@ -167,13 +174,15 @@ class HostProcess {
 
 /**
  * Fate says which process a job gets. `lives`: one that is never killed. `dies`: one that is killed soon. `alone`: its own.
- * @typedef {"lives" | "dies" | "alone"} Fate
+ * `cut`: as `dies`, and it reaches the cluster through a Cutter.
+ * @typedef {"lives" | "dies" | "alone" | "cut"} Fate
  */
 
 /** Processes starts the processes of hosts when jobs need them. */
 export class Processes {
   #commands;
   #urls;
+  #cutter;
   /** @type {HostProcess[]} */
   #all = [];
   /** The processes that take jobs, by host and fate. @type {Map<string, HostProcess>} */
@@ -182,8 +191,9 @@ export class Processes {
   #claimable = new Map();
   #jobs = 0;
 
-  /** @param {Record<string, Command>} commands @param {string[]} urls */
-  constructor(commands, urls) {
+  /** @param {Record<string, Command>} commands @param {string[]} urls @param {string} [cutter] its address */
+  constructor(commands, urls, cutter = "") {
+    this.#cutter = cutter;
     this.#commands = commands;
     this.#urls = urls;
   }
@@ -197,7 +207,7 @@ export class Processes {
   assign(host, fate, assignment, nextWord) {
     let process = this.#taking.get(`${host} ${fate}`);
     if (!process || process.child.killed || process.child.exitCode !== null || fate === "alone") {
-      process = new HostProcess(host, this.#commands[host], this.#urls, this.#claimable);
+      process = new HostProcess(host, this.#commands[host], fate === "cut" ? [this.#cutter] : this.#urls, this.#claimable);
       this.#all.push(process);
       this.#taking.set(`${host} ${fate}`, process);
     }

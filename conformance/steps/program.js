@@ -2,15 +2,18 @@
 
 /**
  * @typedef {Instruction[]} Program
- * @typedef {Step | Pause | Sleep | Parallel | Race | Changed | Ignore | { op: "history" | "fail" }} Instruction
+ * @typedef {Step | Pause | Sleep | Parallel | Race | Changed | Ignore | Wait | Return | { op: "history" | "fail" }} Instruction
  *
  * @typedef {object} Step Its function gets a new word from the test, performs `inner`, waits at its gate and returns the word.
+ * It throws the word if the test opens the gate with "fail".
  * @property {"step" | "tool"} op
  * @property {string} label names the instruction and its gate. No other instruction of the program has it
  * @property {string} name of the step, or the id of the tool's call
  * @property {Program} [inner]
  * @property {boolean} [once] `repeat: false`
  * @property {boolean} [fails] throws the word
+ * @property {{ attempts: number, delayMs: number }} [retry]
+ * @property {number} [retryAfterMs] of what it throws
  * @property {boolean} [json] returns `{ word }`
  * @property {boolean} [speaks] streams the word before its gate, and a full stop after it
  * @property {boolean} [thinks] streams the word as reasoning. Python has no method for that
@@ -23,6 +26,13 @@
  * @typedef {{ op: "race", label: string, branches: Program[], cancels: boolean }} Race
  * @typedef {{ op: "changed", label: string, name: string, branches: [Program, Program] }} Changed
  * @typedef {{ op: "ignore", inner: Program }} Ignore
+ * @typedef {{ op: "return", value: unknown }} Return what the agent returns after its program
+ *
+ * @typedef {{ label: string, name: string } & (Nap | Inbox | Call)} Wait only the present packages have these steps
+ * @typedef {{ op: "nap", ms?: number, until?: number }} Nap `run.sleep`, with a duration or a date
+ * @typedef {{ op: "inbox", waitMs?: number }} Inbox
+ * @typedef {{ op: "call", input: Record<string, unknown> } & CallOptions} Call
+ * @typedef {{ agent?: string, limit?: { key: string, max: number } }} CallOptions
  */
 
 /** @type {(label: string, options?: Partial<Step>) => Step} */
@@ -39,6 +49,18 @@ export const pause = (label) => ({ op: "pause", label });
 
 /** A timer outside steps. @type {(ms: number) => Sleep} */
 export const sleep = (ms) => ({ op: "sleep", ms });
+
+/** @type {(label: string, time: number | Date) => Wait} */
+export const nap = (label, time) => ({ op: "nap", label, name: label, ...(time instanceof Date ? { until: time.getTime() } : { ms: time }) });
+
+/** @type {(label: string, waitMs?: number) => Wait} */
+export const inbox = (label, waitMs) => ({ op: "inbox", label, name: label, waitMs });
+
+/** @type {(label: string, child: { input: Record<string, unknown> }, options?: CallOptions) => Wait} */
+export const call = (label, { input }, options) => ({ op: "call", label, name: label, input, ...options });
+
+/** @type {(value: unknown) => Return} */
+export const returns = (value) => ({ op: "return", value });
 
 /** @type {(...branches: Program[]) => Parallel} */
 export const parallel = (...branches) => ({ op: "parallel", branches });

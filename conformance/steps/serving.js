@@ -1,70 +1,10 @@
 // Hosts that claim their runs: how many and which ones they take, drains, cancels, and a run that kills its hosts.
 import assert from "node:assert/strict";
 import { until } from "../../js/tests/stage.js";
-import { Thread } from "./play.js";
+import { attemptsOf, stop } from "./office.js";
 import { sleep, step, tool } from "./program.js";
 
-/**
- * @import { Host } from "./hosts.js"
- * @import { Run } from "./play.js"
- * @import { Job, Service } from "./processes.js"
- * @import { Program } from "./program.js"
- * @typedef {{ run: Run, job: Job }} Asked `job` gets the messages of all hosts of the run
- */
-
-/** Office has the runs and the hosts of one scenario. The ids of its threads begin with the id of the first one. */
-export class Office {
-  #thread;
-  #host;
-
-  /** @param {Thread} thread @param {Host} host */
-  constructor(thread, host) {
-    this.#thread = thread;
-    this.#host = host;
-  }
-
-  /** ask creates a run in a thread of its own. Its gates are closed. @param {Program} program @param {string} [agent] @returns {Promise<Asked>} */
-  async ask(program, agent) {
-    const { stage, id, runs } = this.#thread;
-    const thread = new Thread(stage, `${id}.${runs.length}`);
-    const job = stage.processes.expect(thread.nextWord);
-    const run = await thread.ask({ agent, forwardedProps: { job: job.number, program } });
-    run.jobs.push(job);
-    runs.push(run);
-    return { run, job };
-  }
-
-  /** @param {Partial<Service>} [options] @param {import("./processes.js").Fate} [fate] */
-  serve(options, fate = "lives") {
-    const { stage, id } = this.#thread;
-    return stage.processes.serve(this.#host, fate, { prefix: `${id}.`, concurrency: 1000, leaseMs: 600_000, maxTakeovers: 5, ...options });
-  }
-
-  /**
-   * expire shortens the leases of dead hosts, and reports whether all runs have ended. Hosts have long leases, because a
-   * short one also expires when the machine is busy.
-   * @param {string[]} holders
-   */
-  async expire(holders) {
-    const open = (await Promise.all(this.#thread.runs.map((run) => run.read()))).filter(({ ended }) => !ended);
-    for (const holder of holders) {
-      const runs = open.filter(({ lease }) => lease?.holder === holder && lease.state === "held" && lease.expiresInMs > 1000).map(({ runId, epoch }) => ({ runId, epoch }));
-      if (runs.length > 0) await this.#thread.send("PUT", "/v1/leases", { holder, runs, leaseMs: 1000 });
-    }
-    return open.length === 0;
-  }
-}
-
-/** @param {Job} host */
-async function stop(host) {
-  host.drain(60_000);
-  assert.equal((await host.message("done")).status, "served");
-}
-
-/** @param {Job} job */
-const attemptsOf = (job) => job.all("began").map(({ label, attempt }) => `${label} ${attempt}`);
-
-/** @type {Record<string, (office: Office) => Promise<void>>} */
+/** @type {Record<string, (office: import("./office.js").Office) => Promise<void>>} */
 export const servings = {
   async "it never has more runs than its concurrency, and takes the oldest first"(office) {
     const asked = [];
@@ -82,7 +22,7 @@ export const servings = {
   async "it takes only the runs with its agent name"(office) {
     const names = ["billing", undefined, "support"];
     const asked = [];
-    for (const name of names) asked.push(await office.ask([step("work")], name));
+    for (const name of names) asked.push(await office.ask([step("work")], { agent: name }));
     for (const n of [2, 1, 0]) {
       const host = office.serve({ agent: names[n] });
       asked[n].job.openAll();

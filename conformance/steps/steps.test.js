@@ -3,22 +3,30 @@
 //   STEPS_LANGUAGES=Go,Python  only these languages
 //   STEPS_SEEDS=500            more random programs for each group of languages
 //   STEPS_PAIRS=all            all scenarios for all pairs of languages
+//   STEPS_WAITS=all            a kill after each write of the programs that wait, and 1,000 calls at once
 //   STEPS_LATER=old            the old packages continue the runs. This must fail
 import { after, before, describe, it } from "node:test";
 import { startCluster } from "../../js/tests/stage.js";
 import { approvals, playApproval } from "./approvals.js";
 import { deploys, playDeploy } from "./deploys.js";
 import { allLanguages, buildHosts } from "./hosts.js";
+import { Office } from "./office.js";
 import { play } from "./play.js";
 import { Processes } from "./processes.js";
 import { playRandom } from "./random.js";
-import { Office, servings } from "./serving.js";
+import { servings } from "./serving.js";
 import { stops } from "./stops.js";
 import { orderOf, playTakeover, takeovers } from "./takeovers.js";
+import { calls } from "./waits/calls.js";
+import { cuts, playCuts } from "./waits/cuts.js";
+import { Cutter } from "./waits/cutter.js";
+import { inboxes } from "./waits/inboxes.js";
+import { retries } from "./waits/retries.js";
+import { sleeps } from "./waits/sleeps.js";
 
 /** @import { Host, Language } from "./hosts.js" */
 
-const { STEPS_LANGUAGES, STEPS_SEEDS = "20", STEPS_PAIRS, STEPS_LATER } = process.env;
+const { STEPS_LANGUAGES, STEPS_SEEDS = "20", STEPS_PAIRS, STEPS_WAITS, STEPS_LATER } = process.env;
 const languages = allLanguages.filter((language) => STEPS_LANGUAGES?.includes(language) ?? true);
 
 /** @type {(language: Language) => Host} */
@@ -33,16 +41,23 @@ const pairs = languages.flatMap((first, n) => {
   return /** @type {[Host, Host][]} */ ([...next.map((it) => [first, later(it)]), ...(all ? languages : [first]).map((it) => [old(first), later(it)])]);
 });
 
+/** A release also makes a host continue its own language, so a cut usually changes the language. */
+const cutPairs = pairs.filter(([first, next]) => !first.startsWith("old") && (first !== next || STEPS_PAIRS === "all" || languages.length === 1));
+
 /** @type {import("../../js/tests/stage.js").Cluster} */
 let cluster;
 /** @type {import("./play.js").Stage} */
 let stage;
+/** @type {Cutter} */
+let cutter;
 before(async () => {
   cluster = await startCluster({ single: true });
-  stage = { urls: cluster.urls, processes: new Processes(buildHosts(cluster.dir, languages), cluster.urls) };
+  cutter = await Cutter.start(cluster.urls[0]);
+  stage = { urls: cluster.urls, processes: new Processes(buildHosts(cluster.dir, languages), cluster.urls, cutter.url) };
 });
 after(async () => {
   await stage?.processes.stop();
+  cutter?.stop();
   await cluster.stop();
 });
 
@@ -65,6 +80,20 @@ describe("steps", { concurrency: true }, () => {
   describe("a host that serves", { concurrency: 6 }, () => {
     for (const [name, test] of Object.entries(servings)) {
       for (const language of languages) it(`${language} serves: ${name}`, () => play(stage, (thread) => test(new Office(thread, language))));
+    }
+  });
+
+  describe("steps that wait", { concurrency: 12 }, () => {
+    for (const [name, test] of Object.entries({ ...sleeps, ...inboxes, ...retries, ...calls })) {
+      for (const language of languages) it(`${language} waits: ${name}`, () => play(stage, (thread) => test(new Office(thread, language))));
+    }
+  });
+
+  describe("steps that wait, with a kill after a write", { concurrency: 4 }, () => {
+    for (const [seed, [first, next]] of cutPairs.entries()) {
+      for (const [name, scenario] of Object.entries(cuts)) {
+        it(`${first} is cut, then ${next}: ${name}`, () => playCuts(stage, cutter, scenario, first, next, STEPS_WAITS === "all" ? undefined : seed));
+      }
     }
   });
 

@@ -21,7 +21,20 @@ const servers = new Map();
 /** @param {number} job @param {string} kind @param {object} details */
 const tell = (job, kind, details) => console.log(JSON.stringify({ job, kind, ...details }));
 
+/** @param {Promise<unknown>} step */
+async function outcomeOf(step) {
+  try {
+    return { value: await step };
+  } catch (error) {
+    if (!(error instanceof StepFailed)) throw error;
+    return error instanceof StepInterrupted ? { interrupted: true } : { error: error.message };
+  }
+}
+
 class Agent {
+  /** @type {unknown} */
+  result;
+
   /** @param {number} job @param {import("../../../js/index.js").RecordContext} run */
   constructor(job, run) {
     this.job = job;
@@ -50,7 +63,13 @@ class Agent {
   async #do(it) {
     switch (it.op) {
       case "step":
-      case "tool": return tell(this.job, "got", { label: it.label, ...await this.#step(it) });
+      case "tool": return tell(this.job, "got", { label: it.label, ...await outcomeOf(this.run[it.op](it.name, (step) => this.#work(it, step), { repeat: !it.once, retry: it.retry })) });
+      case "nap":
+        await this.run.sleep(it.name, it.ms ?? new Date(Number(it.until)));
+        return tell(this.job, "got", { label: it.label, value: null, at: Date.now() });
+      case "inbox": return tell(this.job, "got", { label: it.label, value: await this.run.inbox(it.name, { waitMs: it.waitMs }) });
+      case "call": return tell(this.job, "got", { label: it.label, ...await outcomeOf(this.run.call(it.name, it.input, { agent: it.agent, limit: it.limit })) });
+      case "return": return (this.result = it.value);
       case "pause": return this.ask("gate", { label: it.label });
       case "sleep": return sleep(it.ms);
       case "parallel": return Promise.all(it.branches.map((branch) => this.perform(branch)));
@@ -59,16 +78,6 @@ class Agent {
       case "ignore": return this.perform(it.inner).catch(() => {});
       case "history": return tell(this.job, "history", { messages: (await this.run.history()).messages });
       case "fail": throw new Error("the program fails");
-    }
-  }
-
-  /** @param {Step} it */
-  async #step(it) {
-    try {
-      return { value: await this.run[it.op](it.name, (step) => this.#work(it, step), { repeat: !it.once }) };
-    } catch (error) {
-      if (!(error instanceof StepFailed)) throw error;
-      return error instanceof StepInterrupted ? { interrupted: true } : { error: error.message };
     }
   }
 
@@ -81,9 +90,9 @@ class Agent {
     step.emit({ type: "CUSTOM", name: label, value: word });
     if (it.asks) this.run.interrupt(label, { message: word });
     await this.perform(it.inner);
-    await this.ask("gate", { label });
+    const order = await this.ask("gate", { label });
     if (it.speaks) step.text(".");
-    if (it.fails) throw new Error(word);
+    if (it.fails || order === "fail") throw Object.assign(new Error(word), { retryAfterMs: it.retryAfterMs });
     return it.json ? { word } : word;
   }
 
@@ -113,14 +122,16 @@ async function record({ job, runId, program, leaseMs, maxTakeovers }) {
 }
 
 /** @param {{ job: number, serve: import("../processes.js").Service }} service */
-async function serve({ job, serve: { leaseMs, maxTakeovers, ...options } }) {
+async function serve({ job, serve: { leaseMs, maxTakeovers, version = "", ...options } }) {
   const log = runlog(process.argv.slice(3), { leaseMs, maxTakeovers });
   servers.set(job, log);
-  await log.serve((run) => {
-    const { job: claimed, program } = run.input.forwardedProps;
+  await log.serve(async (run) => {
+    const { job: claimed, program, versions } = run.input.forwardedProps;
     tell(claimed, "called", { epoch: run.epoch });
-    return new Agent(claimed, run).perform(program);
-  }, options);
+    const agent = new Agent(claimed, run);
+    await agent.perform(versions?.[version] ?? program);
+    return agent.result;
+  }, { ...options, onEnd: ({ status, error }) => status === "released" && error && console.error(error) });
   tell(job, "done", { status: "served" });
 }
 
