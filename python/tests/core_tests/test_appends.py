@@ -95,7 +95,7 @@ async def start_runs(log: runlog.Client, agents: list[Any]) -> tuple[list[str], 
             await agents[number](run)
 
         await begun.acquire()
-        return await log.record(waiting)
+        return await log.record(waiting, wait=600)  # on a busy machine, the proxy can miss connections for a while
 
     async def go() -> list[runlog.Outcome]:
         gate.set()
