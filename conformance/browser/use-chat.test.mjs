@@ -205,6 +205,26 @@ function conversations(begin, open) {
     assert.equal(example.printed("findHotels in Faro").length, 1);
   });
 
+  test("a message that the agent takes shows once at its place, also after a reload and a kill", async () => {
+    const [first, second] = [await open(example, "steer"), await open(example, "steer")];
+    example.pace.hold({ tools: true });
+    await first.getByLabel("Steer").check();
+    await send(first, "Find a hotel in Braga");
+    await until("the tool", () => example.printed("findHotels in Braga").length > 0);
+    await send(first, "Hello");
+    await second.getByText("Queued").waitFor();
+    example.pace.hold({ words: 8 });
+    await begun(first, 4);
+    await second.reload();
+    await begun(second, 4);
+    await example.killHost();
+    example.pace.proceed();
+    const talk = await shows(first, ["Find a hotel in Braga", promise, /^findHotels.*done/s, "Hello", answer]);
+    await shows(second, talk);
+    await first.reload();
+    await shows(first, talk);
+  });
+
   test("stop keeps the text so far, and the conversation goes on", async () => {
     const tab = await open(example, "stop");
     example.pace.hold({ words: 8 });

@@ -528,6 +528,7 @@ describe("a message that the agent takes", () => {
 
   /** @param {string} id @param {Array<ReturnType<typeof tab>>} tabs */
   async function showLog(id, tabs) {
+    await until("the end of the run", async () => !(await log.thread(id)).activeRun);
     const logged = toUIMessages(await log.history(id));
     for (const chat of tabs) await until("the messages of the log", () => isDeepStrictEqual(plain(chat.messages), logged) && chat.status === "ready" && chat.queue.length === 0);
   }

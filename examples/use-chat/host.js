@@ -18,6 +18,6 @@ process.on("SIGTERM", () => log.drain().then(() => process.exit()));
 process.on("SIGINT", () => log.close().then(() => process.exit()));
 
 console.log(`host ${process.pid} uses the model ${model.modelId}`);
-await log.serve((run) => invoke(run, streamText, agent), {
+await log.serve((run) => invoke(run, streamText, { ...agent, steer: run.input.forwardedProps?.steer === true }), {
   onEnd: ({ runId, status, error }) => console.log(`run ${runId} is ${status}`, error ?? ""),
 });

@@ -15,13 +15,15 @@ export function Chat({ threadId, log, transport }: { threadId: string; log: Runl
   useEffect(() => transport.watch(chat, { onQueue: setQueue, onError: (error) => setWatchError(error as Error) }), [threadId]);
 
   const [draft, setDraft] = useState("");
+  const [steer, setSteer] = useState(false); // the host reads it from the input of the run
+  const send = (text: string) => chat.sendMessage({ text }, { body: { steer } });
   const busy = chat.status === "submitted" || chat.status === "streaming";
   const error = chat.error ?? watchError;
 
   function submit(event: SubmitEvent) {
     event.preventDefault();
     if (!draft.trim()) return;
-    void chat.sendMessage({ text: draft }); // during an answer, the message waits in the cluster
+    void send(draft); // during an answer, the message waits in the cluster
     setDraft("");
   }
 
@@ -30,6 +32,7 @@ export function Chat({ threadId, log, transport }: { threadId: string; log: Runl
       <header>
         <h1>Trip planner <small>useChat and runlog</small></h1>
         <nav>
+          <label title="The agent reads new messages before each model call"><input type="checkbox" checked={steer} onChange={(event) => setSteer(event.target.checked)} /> Steer</label>
           <a href="/">New chat</a>
           <a href={location.href} target="_blank">Second tab</a>
           <button className="danger" onClick={() => fetch("/host", { method: "DELETE" })}>Kill the host</button>
@@ -42,7 +45,7 @@ export function Chat({ threadId, log, transport }: { threadId: string; log: Runl
             <section className="welcome">
               <h2>Where do you want to go?</h2>
               <p>Reload the page or kill the host while the agent works. The answer continues, and no finished tool runs again.</p>
-              {suggestions.map((text) => <button key={text} onClick={() => chat.sendMessage({ text })}>{text}</button>)}
+              {suggestions.map((text) => <button key={text} onClick={() => send(text)}>{text}</button>)}
             </section>
           )}
           {chat.messages.map((message) => {
@@ -52,7 +55,7 @@ export function Chat({ threadId, log, transport }: { threadId: string; log: Runl
           })}
           {busy && <p className="working" aria-label="The agent works" />}
           {error && <p role="alert">{error.message}</p>}
-          {!busy && chat.messages.length > 0 && <button className="quiet" onClick={() => chat.regenerate()}>Regenerate</button>}
+          {!busy && chat.messages.length > 0 && <button className="quiet" onClick={() => chat.regenerate({ body: { steer } })}>Regenerate</button>}
         </div>
       </main>
 
