@@ -1,5 +1,6 @@
 // A host for both agents. Any number of hosts can run.
 import { runlog } from "@runlog/client";
+import process from "node:process";
 import { researcher, scout } from "./agents.js";
 
 // With a lease of 3 seconds, you need not wait long for the next host. The default is 15 seconds.

@@ -1,5 +1,6 @@
 // Plays the user, who asks and sends a correction. It also kills all hosts twice.
 import { runlog } from "@runlog/client";
+import process from "node:process";
 import { setTimeout as sleep } from "node:timers/promises";
 import { Hosts, startCluster } from "./processes.js";
 
