@@ -81,6 +81,11 @@ class Case:
     keeps_removed: bool = True
     """Whether readers keep the messages that leave the state."""
     is_parallel: bool = False
+    """Whether work goes on while a record is stored. More than one kill can then cut it off."""
+    has_inner_agent: bool = False
+    """Whether readers also get the texts of an agent named `Inner`, and the results of its `weather`."""
+    passes_messages: bool = False
+    """Whether the host gives `run.messages` to the graph."""
     raises: tuple[type[Exception], ...] = ()
     options: dict[str, Any] = field(default_factory=dict)
 
@@ -134,7 +139,7 @@ def _result(state: dict[str, Any]) -> str:
 def _seen(case: Case, since: int, results: list[str], shown: list[Any], tokens: int) -> Seen:
     entries = [plain(entry) for entry in ledger.entries()[since:]]
     prompts, calls = (Counter(one for one in entries if one.startswith(kind)) for kind in ("prompt", "tool"))
-    lines = [plain(one) for one in shown]
+    lines = [plain(one) for one in shown if not (case.has_inner_agent and one[1].startswith(("Inner", "sun")))]
     return Seen(prompts, calls, results, sorted(lines) if case.is_parallel else lines, tokens)
 
 
@@ -161,7 +166,9 @@ async def alone(case: Case) -> Seen:
             else Command(resume={one.id: turn for one in asked})
         )
         try:
-            state = await graph.ainvoke(input, config, **case.options)
+            state = await graph.ainvoke(
+                input, config | case.options.get("config", {}), context=case.options.get("context")
+            )
             asked = state.get("__interrupt__", ())
             results.append(
                 repr([one.value for one in asked]) if asked else _result((await graph.aget_state(config)).values)
@@ -170,7 +177,11 @@ async def alone(case: Case) -> Seen:
             results.append(type(error).__name__)
     states = [state async for state in graph.aget_state_history(config)]
     for state in reversed(states if case.keeps_removed else states[:1]):
-        shown |= {one.id: one for one in state.values.get("messages", ()) if one.type != "human" or one.id in questions}
+        shown |= {
+            one.id: one
+            for one in (state.values or {}).get("messages", ())
+            if one.type != "human" or one.id in questions
+        }
     tokens = 100 * ledger.entries()[since:].count("answered")
     return _seen(case, since, results, [*map(visible, shown.values())], tokens)
 
@@ -181,7 +192,7 @@ async def with_runlog(stage: Stage, case: Case, deaths: "Deaths | None" = None) 
     async def agent(run: runlog.Run) -> Any:
         if deaths:
             deaths.run = run
-        return await invoke(run, graph, **case.options)
+        return await invoke(run, graph, {"messages": run.messages} if case.passes_messages else None, **case.options)
 
     stage.thread_id, since, results = f"test:{uuid.uuid4()}", len(ledger.entries()), []
     for turn in case.turns:

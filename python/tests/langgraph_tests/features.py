@@ -12,11 +12,13 @@ from langchain.agents import create_agent
 from langchain.agents import middleware as shipped
 from langchain.agents.structured_output import ProviderStrategy, ToolStrategy
 from langchain.tools import ToolRuntime
-from langchain_core.messages import AIMessage, RemoveMessage, ToolMessage
+from langchain_core.messages import AIMessage, AnyMessage, RemoveMessage, ToolMessage
 from langchain_core.tools import tool
 from langgraph.cache.memory import InMemoryCache
+from langgraph.errors import GraphRecursionError
+from langgraph.func import entrypoint, task
 from langgraph.graph import START, MessagesState, StateGraph
-from langgraph.graph.message import REMOVE_ALL_MESSAGES
+from langgraph.graph.message import REMOVE_ALL_MESSAGES, add_messages
 from langgraph.prebuilt import ToolNode, tools_condition
 from langgraph.store.memory import InMemoryStore
 from langgraph.types import CachePolicy, Command, Overwrite, RetryPolicy, Send, interrupt
@@ -185,6 +187,51 @@ def interrupts() -> Any:
         return {"messages": [] if interrupt({"ask": "Begin?"}) else [AIMessage("No")]}
 
     return chain(confirm, loop(Script(rounds=[[("ask", {})]]), ask)).compile()
+
+
+@feature(Row("Agents inside tools", note="readers also see the messages of the inner agent"), has_inner_agent=True)
+def subagent() -> Any:
+    inner = loop(Script(text="Inner", rounds=[[LIMA]]), weather)
+
+    @tool
+    async def research() -> str:
+        """Asks another agent."""
+        return "It says: " + (await inner.ainvoke({"messages": ["Weather?"]}))["messages"][-1].text
+
+    return loop(Script(rounds=[[("research", {})]]), research)
+
+
+@feature(Row("The functional API: `entrypoint` and `task`"), passes_messages=True, is_parallel=True)
+def functional() -> Any:
+    @task
+    async def answer(messages: list[Any]) -> Any:
+        return await Script().ainvoke(messages)
+
+    @entrypoint()
+    async def twice(input: dict[str, Any]) -> dict[str, Any]:
+        messages: Any = add_messages([], input["messages"])
+        for _ in range(2):
+            messages = add_messages(messages, await answer(messages))
+        return {"messages": messages}
+
+    return twice
+
+
+class Checked(BaseModel):
+    messages: Annotated[list[AnyMessage], add_messages]
+
+
+@feature(Row("A pydantic model as the state"))
+def pydantic_state() -> Any:
+    async def answer(state: Checked) -> dict[str, Any]:
+        return {"messages": [*state.messages, await Script().ainvoke(state.messages)]}
+
+    return chain(answer, answer, state=Checked).compile()
+
+
+@feature(Row("`recursion_limit`"), raises=(GraphRecursionError,), options={"config": {"recursion_limit": 3}})
+def recursion_limit() -> Any:
+    return chain(says("More")).add_edge("n0", "n0").compile()
 
 
 @feature(Row("`retry_policy`"))

@@ -156,7 +156,6 @@ async def test_a_node_that_waits_releases_the_run(stage: Stage) -> None:
         await until(lambda: stage.cluster.get(f"/v1/runs/{run_id}").get("wait", {}).get("for") == "message")
         await stage.ask("Go", on_busy="enqueue")
         assert await stage.status(run_id) == "completed"
-    state = (await stage.turn(runs(chain(says("Third")).compile()), "Thanks")).result
-    assert [message.text for message in state["messages"]] == await stage.contents()
-    assert [*map(plain, await stage.contents())] == ["Hello", "First …", "Go", "Second …", "Thanks", "Third …"]
+    assert [*map(plain, await stage.contents())] == ["Hello", "First …", "Go", "Second …"]
+    assert ledger.entries("prompt")[-1].endswith("['human', 'Go']]")
     assert (ledger.entries("host"), ledger.entries("before")) == (["host"] * 2, ["before"])

@@ -57,6 +57,18 @@ class Saver(BaseCheckpointSaver[int]):
         """Returns a new copy of a stored value."""
         return self.serde.loads_typed(self.store.format.join(stored))
 
+    def first_step(self, namespace: str) -> int | None:
+        """Returns the step at which an earlier host of this run has begun or resumed a graph of `invoke`."""
+        hold, step = self.store.execution.hold, None
+        for change in reversed(self.store.history) if self._display and hold.epoch > 1 else ():
+            for operation in reversed(change.operations) if change.run_id == hold.run_id else ():
+                if operation[:3] == ["checkpoint", hold.thread_id, namespace]:
+                    metadata = self.load(operation[5])[1]
+                    step = int(metadata["step"])
+                    if metadata["source"] == "input":
+                        return step
+        return step
+
     async def aget_tuple(self, config: RunnableConfig) -> CheckpointTuple | None:
         thread, namespace = _place_of(config)
         self.opened.add(namespace)
