@@ -163,6 +163,17 @@ async def test_a_text_stays_in_a_run_without_another_answer(stage: Stage) -> Non
     assert await stage.contents("assistant") == [outcome.result["topic"]]
 
 
+async def test_each_text_stays_in_a_graph_without_messages(stage: Stage) -> None:
+    async def research(_: features.User) -> None:
+        await features.agent(Script(text="Facts")).ainvoke({"messages": ["Search"]})
+
+    async def write(_: features.User) -> Any:
+        return {"name": (await Script(text="Report").ainvoke("Write")).text}
+
+    await stage.turn(runs(chain(research, write, state=features.User).compile(), {"name": ""}))
+    assert [*map(plain, await stage.contents("assistant"))] == ["Facts …", "Report …"]
+
+
 async def test_tasks_that_finish_together_are_stored_together(stage: Stage) -> None:
     async def work(number: int) -> Any:
         return {"parts": [number], "messages": [AIMessage(str(number))]}

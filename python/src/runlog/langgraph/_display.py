@@ -54,10 +54,11 @@ class Display(BaseCallbackHandler):
 
     run_inline = True
 
-    def __init__(self, execution: Execution) -> None:
+    def __init__(self, execution: Execution, *, is_chat: bool) -> None:
+        """`is_chat` says whether the graph has `messages`. Otherwise any text can be its answer."""
         self.hidden: set[str | None] = set()
         """The ids of results that readers have from an earlier run."""
-        self._execution = execution
+        self._execution, self._is_chat = execution, is_chat
         self._lock = threading.RLock()
         self._answers: dict[uuid.UUID, _Answer] = {}
         self._nodes: dict[uuid.UUID, str] = {}
@@ -100,9 +101,8 @@ class Display(BaseCallbackHandler):
                 self._read[namespace.rpartition(":")[2]] = self._known.note(namespace.rpartition("|")[0], {**state})
 
     def on_chain_end(self, outputs: Any, *, run_id: uuid.UUID, **_: Any) -> None:
-        if (namespace := self._nodes.pop(run_id, None)) and (
-            outputs is None or (isinstance(outputs, dict) and not outputs)
-        ):
+        is_empty = outputs is None or (isinstance(outputs, dict) and not outputs)
+        if (namespace := self._nodes.pop(run_id, None)) and is_empty:
             for answer in [*self._answers.values()]:
                 answer.is_output |= answer.namespace == namespace
 
@@ -139,6 +139,9 @@ class Display(BaseCallbackHandler):
         if task_path.endswith(START):  # the input of a graph
             self.note_writes(namespace, writes)
             return Output()
+        for _, value in writes:  # an earlier message can have results with the old ids
+            if isinstance(last := value[-1] if isinstance(value, list) and value else value, AIMessage):
+                name_calls(last)
         with self._lock:
             answers = self._take_answers(task_id)
             said = {answer.graph_id for answer in answers}
@@ -163,7 +166,7 @@ class Display(BaseCallbackHandler):
     async def withdraw_asides(self) -> None:
         """Removes the texts that came before the run had an answer, also those of earlier hosts."""
         execution = self._execution
-        if self._has_asides or execution.hold.epoch > 1:
+        if self._has_asides or (self._is_chat and execution.hold.epoch > 1):
             run_id = execution.hold.run_id
             shown = (await execution.nodes.read(run_path(run_id, "/transcript")))["messages"]
             texts = [one for one in shown if one["role"] == "assistant" and one["id"].startswith(f"{run_id}-")]
@@ -191,10 +194,15 @@ class Display(BaseCallbackHandler):
                 events += result
             elif isinstance(message, ToolMessage) and (correction := self._known.replaced_result(namespace, message)):
                 changes.corrections.append(correction)
-        is_answered = self._has_answer or any(isinstance(message, AIMessage) for message in changes.new)
+        has_message = any(isinstance(message, AIMessage) for message in changes.new)
         for answer in answers:
-            events += answer.message.end(None if answer.is_output else WITHDRAWN if is_answered else {ASIDE: True})
-            self._has_asides |= answer.message.started and not (answer.is_output or is_answered)
+            if answer.is_output or not (has_message or self._is_chat):
+                events += answer.message.end()
+            elif has_message or self._has_answer:
+                events += answer.message.end(WITHDRAWN)
+            else:
+                events += answer.message.end({ASIDE: True})
+                self._has_asides |= answer.message.started
         return Output(events, changes.corrections)
 
     def _answer_events(self, message: AIMessage, answers: list[_Answer]) -> list[Json]:

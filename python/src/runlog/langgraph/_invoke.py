@@ -123,7 +123,7 @@ class _Invocation:
         has_cache: bool,
     ) -> None:
         self._run, self._store, self._name = run, store, name
-        self._display = Display(store.execution)
+        self._display = Display(store.execution, is_chat="messages" in graph.channels)
         serde = graph.checkpointer.serde if isinstance(graph.checkpointer, BaseCheckpointSaver) else None
         self._saver = Saver(store, self._display, serde)
         self._contexts = self._saver.contexts = Contexts(self._saver, name)

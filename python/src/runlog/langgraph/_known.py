@@ -12,7 +12,7 @@ from langgraph.graph.message import REMOVE_ALL_MESSAGES
 from langgraph.types import Overwrite
 
 from ._corrections import Correction
-from ._shown import Shown, name_calls, shown_of
+from ._shown import Shown, shown_of
 
 Key = str | int
 """The id of a message, or the identity of a dictionary or tuple that has none."""
@@ -156,8 +156,6 @@ class Known:
         for item in _items(value):
             if isinstance(item, BaseMessage) and not isinstance(item, RemoveMessage):
                 item.id = item.id or str(uuid.uuid4())  # as LangGraph does a moment later
-                if item.id not in self._entries:
-                    name_calls(item)
                 yield item.id, item, None
             elif channel == "messages" and isinstance(item, dict | tuple | list):  # a stored tuple is a list
                 for message in _converted(item):
@@ -187,5 +185,5 @@ def _converted(item: Any) -> list[BaseMessage]:
     """Nodes may return `{"role": …}` or `(role, text)` in place of a message."""
     try:
         return [message for message in convert_to_messages([item]) if not isinstance(message, RemoveMessage)]
-    except (ValueError, KeyError, NotImplementedError):
+    except (ValueError, KeyError, TypeError, NotImplementedError):
         return []  # the graph keeps something else under the name `messages`
