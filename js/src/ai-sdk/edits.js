@@ -150,7 +150,11 @@ export function addChunk(parts, chunk) {
   if (type === "text-start") parts.push({ type: "text", id, text: "" });
   if (type === "text-delta") parts.findLast((part) => part.type === "text" && part.id === id).text += chunk.delta;
   if (type === "file") parts.push(chunk);
-  if (type === "tool-input-available") parts.push({ toolCallId }); // a repair can change its input
+  if (type === "tool-input-available") {
+    const repaired = parts.slice(parts.findLastIndex((part) => part.type === "step-start") + 1).find((part) => part.toolCallId === toolCallId);
+    if (repaired) repaired.input = chunk.input;
+    else parts.push({ toolCallId, input: chunk.input });
+  }
   if (type === "tool-output-available") Object.assign(parts.findLast((part) => part.toolCallId === toolCallId) ?? {}, { output: chunk.output });
 }
 
