@@ -4,6 +4,7 @@ import (
 	"errors"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 )
 
@@ -12,7 +13,8 @@ var errReturned = errors.New("steps: the agent has returned, so no step can begi
 // activity knows what the open steps of a run do. A step is open from its call until it returns.
 type activity struct {
 	writer  *writer
-	changed chan struct{} // gets a token after a change that can concern the waiter
+	changed chan struct{}        // gets a token after a change that can concern the waiter
+	ended   atomic.Pointer[wait] // the wait that has got its result last
 
 	mu        sync.Mutex
 	exited    sync.Cond // signalled when the last open step of a scope returns

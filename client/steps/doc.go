@@ -38,7 +38,8 @@
 //     around their steps, a new step can hold it while it waits for a recorded one, and the run fails.
 //   - Do slow work inside steps. The host cannot see a goroutine outside steps. If all other goroutines wait, the run
 //     can leave its host, and that goroutine then continues only after the wait.
-//   - Waits may race in a select, if the winner cancels the context of the others at once.
+//   - If waits race in a select, cancel the context of the losers at once. A cancelled wait also loses on later hosts.
+//     Only a race inside one step is safe if the loser can store its result before the cancel.
 //
 // The packages for JavaScript and Python store the same records, so a host in one language can continue the run of
 // another.

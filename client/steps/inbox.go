@@ -55,8 +55,11 @@ func Inbox(ctx context.Context, name string, d time.Duration) ([]Input, error) {
 		if err := t.beginWait(begin, until); err != nil {
 			return record{}, err
 		}
-		for w := new(wait); ; {
+		for w := (&wait{message: true}); ; {
 			r, err := t.takeInbox(ctx, time.Now().UnixMilli() >= int64(until))
+			if r.Step != "" {
+				t.outer.execution.activity.ended.Store(w) // the first look does not wait for the waiter
+			}
 			if w.settle(); err != nil || r.Step != "" {
 				return r, err
 			}

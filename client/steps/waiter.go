@@ -42,8 +42,7 @@ const (
 // waiter is the goroutine that ends the waits of one execution, one after another. While the run only waits, the waiter
 // releases it or gives its places to other runs.
 type waiter struct {
-	x        *execution
-	previous *wait // the one that it has ended last
+	x *execution
 
 	watches   sync.WaitGroup
 	watched   map[string]bool // the keys in the open request. "" stands for a message
@@ -134,10 +133,9 @@ func (x *execution) review() verdict {
 // handOver lets the step of a wait store its result, and waits for that. So the results have the order of their times.
 func (wr *waiter) handOver(w *wait) {
 	x := wr.x
-	if p := wr.previous; p != nil && (p.message != w.message || (p.key == "") != (w.key == "")) {
+	if p := x.activity.ended.Swap(w); p != nil && (p.message != w.message || (p.key == "") != (w.key == "")) {
 		_ = sleep.For(x.writer.ctx, settleFor) // the winner of a race can cancel this wait
 	}
-	wr.previous = w
 	if x.yielding.takeBack() != nil || !x.activity.unpark(w) {
 		return
 	}
@@ -211,7 +209,8 @@ func (x *execution) depart(ctx context.Context, d *departure) error {
 	for unknown := false; ; {
 		err := x.handle.ReleaseUntil(ctx, until, d.awaited)
 		unknown = unknown || errors.Is(err, client.ErrOutcomeUnknown)
-		if err == nil || unknown && isLost(err) { // the run has woken before the answer came
+		woken := unknown && (isLost(err) || isLost(context.Cause(x.host))) // before the answer came
+		if err == nil || woken {
 			return fmt.Errorf("%w: %w", client.ErrReleased, d)
 		}
 		if !isTransient(err) || x.config.draining() || sleep.For(x.host, retryPause) != nil {

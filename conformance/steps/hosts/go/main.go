@@ -40,7 +40,8 @@ type serveOptions struct {
 var serve func(job, serveOptions) (drain func(within time.Duration))
 
 func connect() *client.Client {
-	c, err := client.New(client.Config{Servers: os.Args[1:], RetryFor: time.Minute})
+	// On a busy machine, the suite's proxy needs more than the default time for an attempt.
+	c, err := client.New(client.Config{Servers: os.Args[1:], RetryFor: time.Minute, AttemptTimeout: 30 * time.Second})
 	if err != nil {
 		log.Fatal(err)
 	}
