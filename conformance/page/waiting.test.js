@@ -117,13 +117,12 @@ test("a run waits for a message, for its children and for a time, and no wake is
 
   for (const reload of [false, true]) {
     if (reload) await applied().then(() => page.reload());
-    await page.getByText("Sleeps, and continues in 24 h").waitFor();
+    await page.getByText(/^Sleeps, and continues in 24 h [^.]*\.$/).waitFor();
     await page.locator('[data-message-id="answer"]').waitFor();
     await page.locator('[data-child-run-id][data-status="cancelled"]').waitFor();
     await page.locator(".waited[data-wait=calls]").waitFor();
     assert.deepEqual(await page.locator("[role=log] > :is(article, [role=note])").evaluateAll((all) => all.map((e) => e.dataset.messageId ?? e.dataset.wait)),
       ["study", "message", "picture", "calls", "answer"]);
-    assert.doesNotMatch(await page.locator("section.run").innerText(), /took over|released|expired/);
   }
   await accessible(page);
   await page.locator(".waited[data-wait=message] a").click();

@@ -34,7 +34,8 @@ export function sentence({ run, tools }, live, waitsFor) {
     return { text: names.length > 0 ? `${list(names)}.` : run.open?.messages.length ? "A message was being written." : "It was running.", tone: "" };
   }
   const silence = now - run.updatedAt, lapsed = run.lease?.state === "lapsed";
-  const lease = lapsed ? ` The lease of ${run.lease?.holder} has expired: another host can take over.` : run.lease?.state === "released" && !waitsFor ? ` ${run.lease.holder} has released it.` : "";
+  const planned = waitsFor || /^(time|message|calls)$/.test(run.wait?.for ?? ""); // the event and the state can arrive in any order
+  const lease = lapsed ? ` The lease of ${run.lease?.holder} has expired: another host can take over.` : run.lease?.state === "released" && !planned ? ` ${run.lease.holder} has released it.` : "";
   if (run.wait) return { text: whyItWaits(run) + lease, tone: run.wait.for === "host" && silence > quiet && !waitsFor ? "warn" : "" };
   if (waitsFor && !lapsed) return { text: run.lease?.state === "held" ? `Continues after its wait for ${awaited(waitsFor)}.` : `Waits for ${awaited(waitsFor)}.`, tone: "" };
   const tone = lapsed || silence > long ? "warn" : "good";
