@@ -34,9 +34,9 @@ export const relatives = ({ callerRunId, takenBy }) => html`${callerRunId ? html
 export function childrenTable(id, children, until, live) {
   const runs = children?.runs.filter((r) => live || r.startedAt <= until) ?? [], more = children?.nextCursor && runs.length === most;
   if (runs.length === 0) return nothing;
-  return html`<table class="list children" aria-label="Child runs">
-    <thead><tr><th scope="col"><a href="/ui/runs?${new URLSearchParams({ callerRunId: id })}" title="List all children of this run">${more ? `The first ${most} child runs. Show all` : count(runs.length, "child run")}</a></th>
-      <th scope="col">${live ? "Status" : "Status now"}</th><th scope="col">Last event</th></tr></thead>
+  return html`<section class="children" aria-label="Child runs">
+    <h2><a href="/ui/runs?${new URLSearchParams({ callerRunId: id })}" title="List all children of this run">${more ? `The first ${most} child runs. Show all` : count(runs.length, "child run")}</a></h2>
+    <table class="list"><thead><tr><th scope="col">Run</th><th scope="col">${live ? "Status" : "Status now"}</th><th scope="col">Last event</th></tr></thead>
     <tbody>${repeat(runs, (r) => r.runId, (r) => html`<tr data-child-run-id=${r.runId} data-status=${r.status}>
-      ${named(address(r.runId), r.runId, r.summary)}<td>${status(r)}</td><td>${ago(r.updatedAt)}</td></tr>`)}</tbody></table>`;
+      ${named(address(r.runId), r.runId, r.summary)}<td>${status(r)}</td><td>${ago(r.updatedAt)}</td></tr>`)}</tbody></table></section>`;
 }
