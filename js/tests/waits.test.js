@@ -171,6 +171,17 @@ describe("steps that wait", { concurrency: true }, () => {
     assert.deepEqual((await end()).result, [true, true]);
   });
 
+  it("take several large messages", async (t) => {
+    let queued = false;
+    const { say, end } = await serving(t, async (run) => {
+      await run.step("wait", () => until("the messages", () => queued));
+      return (await run.inbox("inbox")).map(({ messages }) => messages[0].content.length);
+    });
+    for (const length of [600_000, 1_200_000]) await say("x".repeat(length));
+    queued = true;
+    assert.deepEqual((await end()).result, [600_000, 1_200_000]);
+  });
+
   it("give a tenant its own ids", async (t) => {
     const { end, runId } = await serving(t, (run) => run.callerRunId ?? run.call("child"), { tenant: "acme" });
     assert.equal((await end()).result, runId);

@@ -42,7 +42,7 @@ export class Inbox {
       const { inputs, events } = await this.#hold.request("/inbox", { json: {} });
       if (!inputs?.length) return [];
       try {
-        await this.#outbox.store(async () => {
+        await this.#outbox.storeUnchecked(async () => {
           await checkWanted(task);
           return [...events, write(stepRecord({ step: task.name, value: inputs }))];
         });

@@ -51,8 +51,16 @@ export class Outbox {
    * @param {() => string[] | Promise<string[]>} events is called when the earlier events are in the log
    */
   store(events) {
+    return this.storeUnchecked(async () => checkOneAppend(await events()));
+  }
+
+  /**
+   * storeUnchecked is `store` for events that the cluster has chosen. It knows which sizes it takes.
+   * @param {() => Promise<string[]>} events
+   */
+  storeUnchecked(events) {
     this.#waiting = undefined;
-    return this.#inOrder(async () => this.#hold.appendWhole(checkOneAppend(await events())));
+    return this.#inOrder(async () => this.#hold.appendWhole(await events()));
   }
 
   /** drained resolves when all that was given so far is written or refused. */
