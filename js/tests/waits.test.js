@@ -55,7 +55,7 @@ describe("steps that wait", { concurrency: true }, () => {
     /** @type {[(run: any) => unknown, RegExp][]} */
     const cases = [
       [(run) => run.sleep(1000), /sleep: give a name/], [(run) => run.sleep("s"), /milliseconds or a Date/], [(run) => run.sleep("s", "5s"), /not "5s"/],
-      [(run) => run.sleep("s", -1), /0 or more/], [(run) => run.sleep("s", NaN), /not NaN/], [(run) => run.sleep("s", Infinity), /finite/],
+      [(run) => run.sleep("s", NaN), /not NaN/], [(run) => run.sleep("s", Infinity), /finite/],
       [(run) => run.sleep("s", Date.now()), /no time since 1970/], [(run) => run.sleep("s", new Date("never")), /Invalid Date/],
       [(run) => run.inbox("i", 500), /must be an object/], [(run) => run.inbox("i", { waitMs: "5" }), /waitMs must/],
       [(run) => run.call("c", "text"), /input of call must be an object/], [(run) => run.call("c", []), /input of call/], [(run) => run.call("c", { n: 1n }), /BigInt/],
@@ -180,6 +180,18 @@ describe("steps that wait", { concurrency: true }, () => {
     for (const length of [600_000, 1_200_000]) await say("x".repeat(length));
     queued = true;
     assert.deepEqual((await end()).result, [600_000, 1_200_000]);
+  });
+
+  it("continue on a host for which the deadline has passed", async (t) => {
+    const { say, end, asleep } = await serving(t, async (run) => {
+      const left = run.epoch === 1 ? hourMs : -1;
+      const inputs = await Promise.race([run.inbox("answer", { waitMs: left }), run.sleep("deadline", left).then(() => [])]);
+      await run.sleep("late", -1);
+      return [inputs[0].messages[0].content, await run.inbox("empty", { waitMs: -1 })];
+    });
+    await asleep();
+    await say("yes");
+    assert.deepEqual((await end()).result, ["yes", []]);
   });
 
   it("give a tenant its own ids", async (t) => {

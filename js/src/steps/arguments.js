@@ -45,7 +45,7 @@ export function stepOptionsOf(options) {
  * @returns {Awaited}
  */
 export function sleepOf(time) {
-  if (typeof time === "number") return { until: after(durationOf("the duration of sleep", time)) };
+  if (typeof time === "number") return { until: after(timeLeftOf("the duration of sleep", time)) };
   if (!(time instanceof Date) || Number.isNaN(time.getTime())) throw wrong("the second argument of sleep", "a number of milliseconds or a Date", time);
   return { until: Math.max(time.getTime(), 0) };
 }
@@ -56,8 +56,9 @@ export function sleepOf(time) {
  */
 export function inboxOf(options) {
   const waitMs = objectOf("the second argument of inbox", options ?? {}).waitMs ?? 0;
-  if (waitMs === 0) return { inbox: true };
-  return { inbox: true, until: waitMs === Infinity ? waitMs : after(durationOf("waitMs", waitMs)) };
+  if (waitMs === Infinity) return { inbox: true, until: waitMs };
+  const ms = timeLeftOf("waitMs", waitMs);
+  return ms === 0 ? { inbox: true } : { inbox: true, until: after(ms) };
 }
 
 /**
@@ -82,6 +83,13 @@ function objectOf(what, value) {
   if (typeof value !== "object" || value === null || Array.isArray(value)) throw wrong(what, "an object", value);
   return value;
 }
+
+/**
+ * timeLeftOf takes a negative duration as 0. A later host gets one from `deadline - Date.now()`, and must still find its step.
+ * @param {string} what
+ * @param {number} ms
+ */
+const timeLeftOf = (what, ms) => (typeof ms === "number" && ms < 0 ? 0 : durationOf(what, ms));
 
 /**
  * @param {string} what

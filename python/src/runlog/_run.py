@@ -10,7 +10,7 @@ from ._execution import Execution, escape
 from ._retry import Retry
 from ._step import Step
 from ._task import Task
-from ._times import end_of, seconds_of
+from ._times import end_of, seconds_left
 from ._wait_tasks import CallTask, SleepTask
 
 T = TypeVar("T")
@@ -79,7 +79,7 @@ class Run:
         Their messages become part of this run's transcript, and they get no answer of their own. If there is none,
         this step waits for up to `wait` seconds, as `sleep` does, and then returns an empty list.
         """
-        seconds = seconds_of(wait, "wait")
+        seconds = seconds_left(wait, "wait")
         return await self._on_host(self._execution.inbox(escape(name), seconds))
 
     async def call(

@@ -27,10 +27,16 @@ def seconds_of(duration: float | timedelta, what: str) -> float:
     return seconds
 
 
+def seconds_left(duration: float | timedelta, what: str) -> float:
+    """Takes a negative duration as 0. A later host gets one from `deadline - time.time()`, and must find its step."""
+    seconds = duration.total_seconds() if isinstance(duration, timedelta) else duration
+    return 0.0 if isinstance(seconds, int | float) and seconds < 0 else seconds_of(duration, what)
+
+
 def end_of(time: float | timedelta | datetime) -> int:
     """Returns the end of a sleep that begins now."""
     if not isinstance(time, datetime):
-        return after(seconds_of(time, "the time of a sleep, unless it is a datetime,"))
+        return after(seconds_left(time, "the time of a sleep, unless it is a datetime,"))
     if time.utcoffset() is None:
         raise ValueError(f"the datetime {time} needs a time zone, because hosts can be in different ones")
     return max(0, math.ceil(time.timestamp() * 1000))

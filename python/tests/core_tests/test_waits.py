@@ -30,6 +30,8 @@ async def test_the_forms_of_a_time(stage: Stage) -> None:
         await run.sleep("timedelta", timedelta(milliseconds=50))
         await run.sleep("datetime", datetime.now(timezone(timedelta(hours=-7))) + timedelta(milliseconds=50))
         await run.sleep("past", datetime(1950, 1, 1, tzinfo=timezone.utc))
+        await run.sleep("deadline that has passed", began - time.time())
+        assert await run.inbox("late", wait=timedelta(seconds=-1)) == []
         assert await run.inbox("empty", wait=timedelta(milliseconds=50)) == []
         return time.time() - began
 
@@ -39,11 +41,11 @@ async def test_the_forms_of_a_time(stage: Stage) -> None:
 async def test_wrong_arguments_name_their_cause_and_store_nothing(stage: Stage) -> None:
     async def agent(run: Any) -> None:
         for call, error, text in [
-            *((run.sleep("s", wrong), ValueError, "duration") for wrong in (-1, math.nan, math.inf, time.time())),
+            *((run.sleep("s", wrong), ValueError, "duration") for wrong in (math.nan, math.inf, time.time())),
             *((run.sleep("s", wrong), TypeError, "seconds") for wrong in ("1", None, True)),
             (run.sleep("s", datetime.now()), ValueError, "time zone"),
             (run.sleep(5, 5), TypeError, "name"),
-            (run.inbox("i", wait=-1), ValueError, "wait"),
+            (run.inbox("i", wait=math.nan), ValueError, "wait"),
             (run.call("c", "text"), TypeError, "input"),
             (run.call("c", {"set": {1}}), TypeError, "JSON"),
             (run.call("c", {}, agent=agent), TypeError, "agent"),
