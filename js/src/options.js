@@ -43,6 +43,6 @@ export function limitOf(limit) {
  * @param {unknown} value
  */
 export function wrong(option, expected, value) {
-  const shown = typeof value === "string" || value?.constructor === Object ? JSON.stringify(value) : String(value);
+  const shown = typeof value === "string" || Array.isArray(value) || value?.constructor === Object ? JSON.stringify(value) : String(value);
   return new TypeError(`runlog: ${option} must be ${expected}, not ${shown}`);
 }

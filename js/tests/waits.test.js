@@ -59,6 +59,10 @@ describe("steps that wait", { concurrency: true }, () => {
       [(run) => run.sleep("s", Date.now()), /no time since 1970/], [(run) => run.sleep("s", new Date("never")), /Invalid Date/],
       [(run) => run.inbox("i", 500), /must be an object/], [(run) => run.inbox("i", { waitMs: "5" }), /waitMs must/],
       [(run) => run.call("c", "text"), /input of call must be an object/], [(run) => run.call("c", []), /input of call/], [(run) => run.call("c", { n: 1n }), /BigInt/],
+      [(run) => run.call("c", [1]), /not \[1\]/], [(run) => run.call("c", Promise.resolve({})), /it has the type Promise/],
+      [(run) => run.call("c", { file: Buffer.from("a") }), /"file" has the type Buffer/], [(run) => run.call("c", { ids: [new Set([1])] }), /type Set/],
+      [(run) => run.inbox("i", { wait: 500 }), /only waitMs/], [(run) => run.inbox("i", new Date()), /only waitMs/],
+      [(run) => run.call("c", {}, { timeoutMs: 5 }), /only agent and limit/], [(run) => run.step("s", () => {}, { retry: { attempts: 2, delay: 5 } }), /only attempts and delayMs/],
       [(run) => run.call("c", {}, { agent: "" }), /agent must/], [(run) => run.call("c", {}, { limit: { key: "k" } }), /limit.max must/],
       [(run) => run.step("s", () => {}, { retry: 3 }), /retry must be an object/], [(run) => run.step("s", () => {}, { retry: { attempts: 0 } }), /retry.attempts must/],
       [(run) => run.tool("s", () => {}, { retry: { attempts: 2, delayMs: -1 } }), /retry.delayMs must/],
@@ -192,6 +196,13 @@ describe("steps that wait", { concurrency: true }, () => {
     await asleep();
     await say("yes");
     assert.deepEqual((await end()).result, ["yes", []]);
+  });
+
+  it("fail a child whose value would lose its content", async (t) => {
+    const { end, outcomes } = await serving(t, (run) => (run.callerRunId ? { image: new Uint8Array(2) } : run.call("draw").catch((error) => error.name)));
+    assert.equal((await end()).result, "StepFailed");
+    const { error } = await until("the end of the child", () => outcomes.find(({ status }) => status === "failed"));
+    assert.match(String(error), /the result of a child must be JSON, but its member "image" has the type Uint8Array/);
   });
 
   it("give a tenant its own ids", async (t) => {

@@ -1,6 +1,7 @@
 // Checks of what an agent passes to its steps.
 import { checkCount, checkDuration, checkName, limitOf, wrong } from "../options.js";
 import { after } from "./retry.js";
+import { plainJson } from "./values.js";
 
 /** @typedef {import("./waiter.js").Awaited} Awaited */
 
@@ -35,7 +36,7 @@ export function stepOptionsOf(options) {
   const repeat = options?.repeat ?? true;
   if (typeof repeat !== "boolean" || typeof (options ?? {}) !== "object") throw new TypeError("the options of a step must be { repeat: true } or { repeat: false }");
   if ((options?.retry ?? undefined) === undefined) return { repeat };
-  const { attempts, delayMs } = objectOf("retry", options?.retry);
+  const { attempts, delayMs } = optionsOf("retry", options?.retry, ["attempts", "delayMs"]);
   if (attempts !== Infinity) checkCount("retry.attempts", attempts);
   return { repeat, retry: { attempts, delayMs: durationOf("retry.delayMs", delayMs ?? 1000) } };
 }
@@ -55,7 +56,7 @@ export function sleepOf(time) {
  * @returns {Awaited}
  */
 export function inboxOf(options) {
-  const waitMs = objectOf("the second argument of inbox", options ?? {}).waitMs ?? 0;
+  const waitMs = optionsOf("the second argument of inbox", options ?? {}, ["waitMs"]).waitMs ?? 0;
   if (waitMs === Infinity) return { inbox: true, until: waitMs };
   const ms = timeLeftOf("waitMs", waitMs);
   return ms === 0 ? { inbox: true } : { inbox: true, until: after(ms) };
@@ -68,10 +69,23 @@ export function inboxOf(options) {
  * @returns {Awaited}
  */
 export function callOf(input, options) {
-  const { agent, limit } = objectOf("the third argument of call", options ?? {});
+  const { agent, limit } = optionsOf("the third argument of call", options ?? {}, ["agent", "limit"]);
   checkName("agent", agent ?? undefined);
-  const copy = objectOf("the input of call", JSON.parse(JSON.stringify(input ?? {}) ?? "null"));
+  const copy = objectOf("the input of call", plainJson("the input of call", input ?? {}));
   return { call: { input: copy, agent: agent ?? undefined, limit: limitOf(limit ?? undefined) } };
+}
+
+/**
+ * optionsOf refuses unknown options. Otherwise `{ wait: 5000 }` would not wait, and nobody would learn why.
+ * @param {string} what
+ * @param {unknown} value
+ * @param {string[]} names
+ */
+function optionsOf(what, value, names) {
+  const options = objectOf(what, value);
+  const unknown = Object.keys(options).some((name) => !names.includes(name) && options[name] !== undefined);
+  if (unknown || options instanceof Date) throw wrong(what, `an object with only ${names.join(" and ")}`, value);
+  return options;
 }
 
 /**

@@ -14,6 +14,7 @@ import { Outbox } from "./outbox.js";
 import { Performer } from "./performer.js";
 import { Place } from "./place.js";
 import { Scope, currentScope, escaped, followsAwait, stepsMember } from "./scope.js";
+import { plainJson } from "./values.js";
 import { Waits } from "./waits.js";
 
 /** Steps is the work of one host in a run with steps, from the reading of the journal to the end of the last step. */
@@ -182,7 +183,7 @@ export class Steps {
    */
   async returnedEvents(result) {
     const value = this.answers.has(result) ? await this.answers.get(result)?.() : result;
-    return value === undefined ? [] : [write(stepRecord({ returned: JSON.parse(JSON.stringify(value) ?? "null") }))];
+    return value === undefined ? [] : [write(stepRecord({ returned: plainJson("the result of a child", value) }))];
   }
 
   /**

@@ -88,3 +88,17 @@ export function decode(parsed, types) {
   }
   return root.value;
 }
+
+/**
+ * plainJson returns a copy of a value for another run, whose host may use another language. It refuses what would lose its content.
+ * @param {string} what
+ * @param {unknown} value
+ * @returns {unknown}
+ */
+export function plainJson(what, value) {
+  return JSON.parse(JSON.stringify(value, function (key, member) {
+    const isLost = Buffer?.isBuffer(this[key]) || ArrayBuffer.isView(member) || [ArrayBuffer, Map, Set, Promise].some((type) => member instanceof type);
+    if (isLost) throw new TypeError(`runlog: ${what} must be JSON, but ${key ? `its member ${JSON.stringify(key)}` : "it"} has the type ${this[key].constructor.name}`);
+    return member;
+  }) ?? "null");
+}
