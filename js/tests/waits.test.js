@@ -222,7 +222,7 @@ describe("retry", { concurrency: true }, () => {
 
   it("does not repeat a function whose value cannot be stored", async () => {
     let calls = 0;
-    const { status } = await recorded((run) => run.step("pay", () => BigInt(++calls), { retry }));
+    const { status } = await recorded((run) => run.step("pay", () => ({ number: ++calls, toJSON: () => assert.fail("no JSON") }), { retry }));
     assert.deepEqual([status, calls], ["failed", 1]);
   });
 
