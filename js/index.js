@@ -112,9 +112,10 @@ export class Runlog {
 
   /**
    * @param {Record<string, unknown>} input
-   * @param {import("./index.js").AskOptions} [options]
+   * @param {import("./index.js").AskOptions} [given]
    */
-  async ask(input, { takeoverMs = this.#takeoverMs, ...options } = {}) {
+  async ask(input, given = {}) {
+    const { takeoverMs = this.#takeoverMs, ...options } = given ?? {};
     return ask(/** @type {any} */ (this), input, { ...options, takeoverMs });
   }
 
@@ -125,7 +126,8 @@ export class Runlog {
   async serve(answer, given = {}) {
     if (typeof answer !== "function") throw wrong("the first argument of serve", "a function", answer);
     if (typeof given !== "object") throw wrong("the second argument of serve", "an object with options", given);
-    const { agent, prefix, concurrency = 1000, idleMs = Infinity, ...options } = given;
+    const { agent, prefix, ...options } = given ?? {};
+    const concurrency = options.concurrency ?? 1000, idleMs = options.idleMs ?? Infinity;
     for (const [option, ms] of Object.entries({ leaseMs: this.#leaseMs, takeoverMs: this.#takeoverMs })) {
       if (typeof ms === "number" && !Number.isFinite(ms)) throw wrong(option, "a finite number of milliseconds", ms);
     }
@@ -248,7 +250,7 @@ export class Runlog {
   /** @param {{ withinMs?: number }} [options] */
   async drain(options = {}) {
     if (typeof options === "number") throw wrong("the argument of drain", "an object with withinMs", options);
-    const { withinMs = 25_000 } = options;
+    const withinMs = options?.withinMs ?? 25_000;
     checkDuration("withinMs", withinMs);
     this.#drained = true;
     const draining = this.#draining;

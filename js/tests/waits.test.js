@@ -205,6 +205,16 @@ describe("steps that wait", { concurrency: true }, () => {
     assert.match(String(error), /the result of a child must be JSON, but its member "image" has the type Uint8Array/);
   });
 
+  it("work with null for the options of their host", async () => {
+    /** @type {any} */
+    const host = runlog(cluster.urls, { tenant: crypto.randomUUID() });
+    const { runId } = await host.ask(question("Hello"), null);
+    const agent = (/** @type {Context} */ run) => run.sleep("night", hourMs);
+    const served = [host.serve(agent, null), host.serve(agent, { concurrency: null, idleMs: null })];
+    await until("the release", async () => (await host.run(runId)).wait?.until).finally(() => host.drain(null));
+    await Promise.all(served);
+  });
+
   it("give a tenant its own ids", async (t) => {
     const { end, runId } = await serving(t, (run) => run.callerRunId ?? run.call("child"), { tenant: "acme" });
     assert.equal((await end()).result, runId);
