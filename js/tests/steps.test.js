@@ -105,7 +105,7 @@ describe("a step", () => {
         run.tool("c1", () => "second"),
         run.step("many", (step) => step.emit(...Array.from({ length: 1000 }, () => ({ type: "CUSTOM", name: "n", value: 1 })))),
         run.tool("c2", () => "x".repeat(17 << 20)),
-        run.step("number", () => 1n),
+        run.step("cycle", () => ((list) => (list.push(list), list))(/** @type {unknown[]} */ ([]))),
         run.step("text", (step) => step.text(/** @type {any} */ (5))),
       ].map(caught))).map(({ message }) => message.split(":")[0]);
     });
