@@ -129,12 +129,16 @@ func TakeRecord(n Ordinal) []byte {
 // maxTakeRecordBytes is the size above which an event is no [TakeRecord]. It leaves room for a host that formats its JSON.
 const maxTakeRecordBytes = 256
 
-// Takes returns the place that a [TakeRecord] names. ok is false for any other event.
+// Takes returns the place that a [TakeRecord] names, bare or wrapped. ok is false for any other event.
 func Takes(e *Event) (n Ordinal, ok bool) {
 	if e.Header.Type != TypeRaw || len(e.Raw) > maxTakeRecordBytes || !bytes.Contains(e.Raw, []byte(`"takes"`)) {
 		return 0, false
 	}
-	number, err := strconv.ParseUint(string(recordMember(e.Raw, "takes")), 10, 64)
+	raw := e.Raw
+	if _, bare, wrapped := Unwrap(raw); wrapped {
+		raw = bare
+	}
+	number, err := strconv.ParseUint(string(recordMember(raw, "takes")), 10, 64)
 	return Ordinal(number), err == nil
 }
 

@@ -45,11 +45,7 @@ func applyAppend(tx *transaction, position int, b *event.Batch) (event.Result, e
 	if refusal != nil || err != nil {
 		return event.Result{Refusal: refusal}, err
 	}
-	taken, refusal, err := checkTakes(tx, r, b.Events)
-	if refusal == nil && err == nil {
-		err = endTaken(tx, r, taken)
-	}
-	if refusal != nil || err != nil {
+	if refusal, err := takeInbox(tx, r, b.Events); refusal != nil || err != nil {
 		return event.Result{Refusal: refusal}, err
 	}
 	return writeBatch(tx, writableRun(tx, r), b, p, walk)

@@ -10,6 +10,15 @@ import (
 // A run takes the messages of a queued run with an ordinary append. That append has the messages, and an [event.TakeRecord].
 // The same command ends the queued run. So a message is either taken or becomes the next turn, and never both.
 
+// takeInbox ends the queued runs that events take. It must be the last check of an append, because it changes the state.
+func takeInbox(tx *transaction, r *stored.Run, events []event.Event) (event.Refusal, error) {
+	taken, refusal, err := checkTakes(tx, r, events)
+	if refusal != nil || err != nil {
+		return refusal, err
+	}
+	return nil, endTaken(tx, r, taken)
+}
+
 // checkTakes returns the queued runs that events take. It refuses the events unless these are the first ones of the inbox.
 func checkTakes(tx *transaction, r *stored.Run, events []event.Event) (taken []*stored.Run, refusal event.Refusal, err error) {
 	for i := range events {

@@ -98,8 +98,8 @@ func openNewRunStream(tx *transaction, position int, c *event.OpenRunStream) (ev
 }
 
 // appendRunStream decides about one append or close. The checks have a fixed order: unknown run, epoch, holder,
-// outdated producer, duplicate, ended, waiting, the producer's sequence, Stream-Seq, framing, grammar. It changes nothing before
-// all checks have passed.
+// outdated producer, duplicate, ended, waiting, the producer's sequence, Stream-Seq, framing, grammar, inbox. It changes
+// nothing before all checks have passed.
 func appendRunStream(tx *transaction, c *event.AppendRunStream) (event.Result, error) {
 	r, refusal, err := existingRun(tx, c.Run)
 	if refusal == nil && err == nil {
@@ -133,6 +133,9 @@ func appendRunStream(tx *transaction, c *event.AppendRunStream) (event.Result, e
 	walk, refusal, err := checkMessages(tx, r, &c.Messages)
 	if refusal == nil && err == nil {
 		refusal, err = checkAnswers(tx, r.Thread, c.Messages.Events)
+	}
+	if refusal == nil && err == nil {
+		refusal, err = takeInbox(tx, r, c.Messages.Events)
 	}
 	if refusal != nil || err != nil {
 		return event.Result{Refusal: refusal}, err

@@ -65,6 +65,32 @@ func TestInboxTakesEachMessageOnce(t *testing.T) {
 	h.has(h.claim(`,"agent":"n"`), "runs.0.messages.#.id", `["a","said","b","p","other"]`)
 }
 
+func TestInboxIsTakenThroughDurableStreams(t *testing.T) {
+	t.Parallel()
+	for _, wrapped := range []bool{false, true} {
+		h := start(t)
+		headers := []string{"Content-Type", "application/json", "Run-Epoch", "1"}
+		var seq uint64
+		body := func(events string) string {
+			var messages []string
+			for _, e := range gjson.Parse(events).Array() {
+				if seq++; wrapped {
+					e.Raw = string(event.Wrap(nil, seq, []byte(e.Raw)))
+				}
+				messages = append(messages, e.Raw)
+			}
+			return "[" + strings.Join(messages, ",") + "]"
+		}
+		h.must(201, "PUT", "/v1/stream/runs/a", body(`[{"type":"RUN_STARTED","threadId":"t","runId":"a"}]`), headers[:2]...)
+		h.claim("")
+		h.ask("b", "t", enqueue)
+		events := eventsOf(h.host(200, 1, "a/inbox", "{}"))
+		h.must(204, "POST", "/v1/stream/runs/a", body(events), headers...)
+		h.has(h.get("/v1/runs/b"), "takenBy", `"a"`)
+		h.has(h.get("/v1/threads/t"), "queued", "[]", "messages.#.id", `["b"]`)
+	}
+}
+
 func TestInboxStopsBeforeATurnOfItsOwn(t *testing.T) {
 	t.Parallel()
 	for _, own := range []string{enqueue + `,"parentRunId":"a"`, enqueue + fmt.Sprint(`,"startAt":`, farAhead), enqueue + `,"agent":"n"`, `,"onBusy":"interrupt"`} {
@@ -222,6 +248,7 @@ func TestWaitsStayWithinTheirGrants(t *testing.T) {
 	inbox := h.must(200, "POST", "/v1/runs/a:1/inbox", "{}", ofThread...)
 	h.problem(403, "forbidden", "POST", "/v1/runs/a:1/inbox", "{}", ofRun...)
 	h.problem(403, "forbidden", "POST", "/v1/runs/a:1/events", eventsOf(inbox), ofRun...)
+	h.must(403, "POST", "/v1/stream/runs/a:1", eventsOf(inbox), append(ofRun, "Content-Type", "application/json")...)
 	h.must(200, "POST", "/v1/runs/a:1/events", eventsOf(inbox), ofThread...)
 }
 

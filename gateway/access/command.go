@@ -129,12 +129,17 @@ func (c *Caller) Append(ctx context.Context, b *event.Batch) error {
 			return err
 		}
 	}
-	if event.AnyTakes(b.Events) { // this ends other runs of the thread
-		if err := c.ThreadOf(ctx, event.MayWrite, b.Run); err != nil {
+	return c.changesThread(ctx, b.Run, b.Events)
+}
+
+// changesThread checks events that change more than their run: they take queued runs, or answer questions.
+func (c *Caller) changesThread(ctx context.Context, id event.RunID, events []event.Event) error {
+	if event.AnyTakes(events) {
+		if err := c.ThreadOf(ctx, event.MayWrite, id); err != nil {
 			return err
 		}
 	}
-	return c.answers(ctx, b.Run, b.Events)
+	return c.answers(ctx, id, events)
 }
 
 // createsByAppend checks an append that creates its run if that does not exist. A caller that may not create the run can
@@ -205,7 +210,7 @@ func (c *Caller) appendRunStream(ctx context.Context, cmd *event.AppendRunStream
 		}
 		cmd.Epoch = epoch
 	}
-	return c.answers(ctx, cmd.Run, cmd.Messages.Events)
+	return c.changesThread(ctx, cmd.Run, cmd.Messages.Events)
 }
 
 // createRun checks POST /v1/runs. If the caller has chosen the run's id, it must cover this id, too.

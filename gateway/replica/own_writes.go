@@ -84,6 +84,9 @@ func runOf(cmd event.Command) event.RunID {
 	case *event.OpenRunStream:
 		return c.Run
 	case *event.AppendRunStream:
+		if event.AnyTakes(c.Messages.Events) {
+			return ""
+		}
 		return c.Run
 	}
 	return ""
