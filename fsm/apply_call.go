@@ -35,6 +35,23 @@ func noteCall(tx *transaction, caller, child *stored.Run) error {
 	return err
 }
 
+// continueCall gives a run the caller of the run whose question it answers. [planRun] has done this for a run that waits for a
+// host, but a host can also write the answer in a run of its own. r must be the active overlay's copy.
+func continueCall(tx *transaction, r *stored.Run, asked stored.StreamID) error {
+	if tx.level < event.LevelClaims || r.Dispatch.OrZero().Caller != "" {
+		return nil
+	}
+	asker, err := tx.state.runLookup.findRun(asked)
+	if err != nil {
+		return err
+	}
+	if caller := asker.Dispatch.OrZero().Caller; caller != "" {
+		r.ChangeDispatch(func(d *event.Dispatch) { d.Caller = caller })
+		runChanged(tx, r)
+	}
+	return nil
+}
+
 // cancelChildren cancels the open runs that r has called.
 func cancelChildren(tx *transaction, r *stored.Run, withinMs int64) error {
 	for _, o := range tx.state.openRuns.Called(r.ID) {

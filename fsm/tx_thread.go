@@ -122,6 +122,9 @@ func noteDialogue(tx *transaction, r *stored.Run, first event.Offset, events []e
 			}
 			r.Answers++
 			setInterrupt(tx, t, r.Thread, all, i)
+			if err := continueCall(tx, r, i.AskedBy); err != nil {
+				return err
+			}
 		}
 		for index, id := range d.Asked {
 			i := stored.Interrupt{ID: id, Asked: r.ID, AskedBy: r.SID, AskedAt: at, Index: uint64(index), Status: event.InterruptPending}

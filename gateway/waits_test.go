@@ -167,6 +167,44 @@ func TestCallWaitsForTheRunThatAnswers(t *testing.T) {
 	h.problem(409, "fenced", "POST", "/v1/runs/a/calls", calls, "Run-Epoch", "1")
 }
 
+func TestCallEndsWithAnAnswerThatNoClaimGets(t *testing.T) {
+	t.Parallel()
+	const (
+		resume = `"input":{"resume":[{"interruptId":"q","status":"resolved"}]}`
+		end    = `{"type":"RUN_FINISHED","result":7}`
+	)
+	thread := event.CallOf("x").Thread("t")
+	whole := fmt.Sprintf(`[{"type":"RUN_STARTED","threadId":%q,"runId":"answer",%s},%s]`, thread, resume, end)
+	for _, answer := range []func(*harness){
+		func(h *harness) {
+			h.must(201, "POST", "/v1/runs", fmt.Sprintf(`{"runId":"answer","threadId":%q,"holder":"h",%s}`, thread, resume))
+			h.end("answer", end)
+		},
+		func(h *harness) { h.must(200, "POST", "/v1/runs/answer/events", whole) },
+		func(h *harness) {
+			h.must(201, "PUT", "/v1/stream/runs/answer", whole, "Content-Type", "application/json", "Stream-Closed", "true")
+		},
+	} {
+		h := askedByChild(t)
+		answer(h)
+		h.has(h.claim(""), "runs.#.runId", `["a"]`)
+		h.has(h.host(200, 2, "a/calls", `{"calls":[{"key":"x"}]}`), "calls.0.runId", `"answer"`, "calls.0.value", "7")
+	}
+}
+
+// askedByChild returns a node on which the run a waits for its call x. The child has asked the question q.
+func askedByChild(t *testing.T) *harness {
+	t.Helper()
+	h := start(t)
+	h.ask("a", "t", "")
+	h.claim("")
+	h.host(200, 1, "a/calls", `{"calls":[{"key":"x"}]}`)
+	h.host(204, 1, "a/wait", `{"calls":["x"]}`)
+	h.claim("")
+	h.end(childOf("t", "x"), asksQuestion)
+	return h
+}
+
 func TestCancelReachesGrandchildren(t *testing.T) {
 	t.Parallel()
 	h := start(t)
@@ -185,13 +223,7 @@ func TestCancelReachesGrandchildren(t *testing.T) {
 
 func TestDeletedChildEndsItsCall(t *testing.T) {
 	t.Parallel()
-	h := start(t)
-	h.ask("a", "t", "")
-	h.claim("")
-	h.host(200, 1, "a/calls", `{"calls":[{"key":"x"}]}`)
-	h.host(204, 1, "a/wait", `{"calls":["x"]}`)
-	h.claim("")
-	h.end(childOf("t", "x"), asksQuestion)
+	h := askedByChild(t)
 	h.must(204, "DELETE", "/v1/runs/"+childOf("t", "x"), "")
 	h.has(h.claim(""), "runs.#.runId", `["a"]`)
 	h.has(h.host(200, 2, "a/calls", `{"calls":[{"key":"x"}]}`), "calls.0.error", `"the child was deleted, or never created"`)
