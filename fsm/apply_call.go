@@ -74,7 +74,12 @@ func wakeCallers(tx *transaction, r *stored.Run) error {
 	if _, ended, err := findCall(tx.state, r.Thread); !ended || err != nil {
 		return err
 	}
-	return wakeInThread(tx, event.CallerThread(r.Thread), func(o *stored.OpenRun) bool { return o.Await().Calls })
+	return wakeInThread(tx, event.CallerThread(r.Thread), func(o *stored.OpenRun) event.Await {
+		if o.Await().Calls {
+			return event.Await{}
+		}
+		return o.Await()
+	})
 }
 
 // findCall returns the run that decides the call with that thread. This is the child or, after a question, the run that

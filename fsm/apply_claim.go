@@ -85,7 +85,7 @@ func startRun(tx *transaction, c *event.StartRun) (event.Result, error) {
 	if refusal != nil || err != nil || r.Ended() || r.Dispatch.OrZero().Await.Until == 0 || r.Dispatch.Await.Until > tx.now {
 		return refuse(event.ErrStaleVerdict), err
 	}
-	wakeRun(tx, r)
+	shortenWait(tx, r, event.Await{})
 	return event.Result{}, nil
 }
 

@@ -53,7 +53,21 @@ func endTaken(tx *transaction, r *stored.Run, taken []*stored.Run) error {
 
 // queueChanged wakes the runs of a thread that wait for a message, and have one now.
 func queueChanged(tx *transaction, thread event.ThreadID) error {
-	return wakeInThread(tx, thread, func(o *stored.OpenRun) bool {
-		return o.Await().Message && len(tx.state.openRuns.Inbox(o.SID, tx.now)) > 0
-	})
+	return wakeInThread(tx, thread, func(o *stored.OpenRun) event.Await { return afterInbox(tx, o.SID, o.Await()) })
+}
+
+// afterInbox returns what is left of a run's wait with its present inbox. No command tells a queued run that its start time
+// has come. So the wait for its message ends at that time.
+func afterInbox(tx *transaction, sid stored.StreamID, await event.Await) event.Await {
+	if !await.Message {
+		return await
+	}
+	switch opens, ok := tx.state.openRuns.InboxOpens(sid); {
+	case !ok:
+	case opens <= tx.now:
+		return event.Await{}
+	case await.Until == 0 || opens < await.Until:
+		await.Until = opens
+	}
+	return await
 }

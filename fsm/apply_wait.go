@@ -35,7 +35,7 @@ func releaseToWait(tx *transaction, c *event.ReleaseToWait) (event.Result, error
 	if over || r.CancelRequested {
 		err = releaseRun(tx, r, nil)
 	} else {
-		r.ChangeDispatch(func(d *event.Dispatch) { d.Await = await })
+		r.ChangeDispatch(func(d *event.Dispatch) { d.Await = afterInbox(tx, r.SID, await) })
 		err = leaveHost(tx, r, nil, event.ChangeSleeping)
 	}
 	leaseChanged(tx, r, false)
@@ -75,29 +75,30 @@ func isOver(tx *transaction, r *stored.Run, c *event.ReleaseToWait) (bool, error
 	return false, nil
 }
 
-// wakeRun ends the wait of a run.
-func wakeRun(tx *transaction, r *stored.Run) {
+// shortenWait replaces the wait of a run by what is left of it. If nothing is left, the run wakes.
+func shortenWait(tx *transaction, r *stored.Run, left event.Await) {
 	d := *r.Dispatch
-	d.Await = event.Await{}
+	d.Await = left
 	moveOn(tx, writableRun(tx, r), d)
 }
 
-// wakeInThread ends the waits in a thread for which over is true. It also tells the hosts that wait there and keep their runs.
-func wakeInThread(tx *transaction, thread event.ThreadID, over func(*stored.OpenRun) bool) error {
+// wakeInThread shortens the waits in a thread to what left returns. It also tells the hosts that wait there and keep their runs.
+func wakeInThread(tx *transaction, thread event.ThreadID, left func(*stored.OpenRun) event.Await) error {
 	open := tx.state.openRuns.InThread(thread)
 	if len(open) == 0 || tx.level < event.LevelClaims {
 		return nil
 	}
 	tx.touch(watchedWaits(thread))
 	for _, o := range open {
-		if !over(o) {
+		await := left(o)
+		if await == o.Await() {
 			continue
 		}
 		r, err := tx.state.runLookup.findRun(o.SID)
 		if err != nil {
 			return err
 		}
-		wakeRun(tx, r)
+		shortenWait(tx, r, await)
 	}
 	return nil
 }

@@ -139,6 +139,19 @@ func TestMessageWakesARun(t *testing.T) {
 	h.has(h.claim(""), "runs.#.runId", `["b"]`)
 }
 
+func TestWaitForAMessageEndsAtItsStartTime(t *testing.T) {
+	t.Parallel()
+	h := start(t)
+	h.ask("a", "t", "")
+	h.claim("")
+	h.ask("b", "t", enqueue+fmt.Sprint(`,"startAt":`, farAhead+2))
+	h.ask("c", "t", enqueue+fmt.Sprint(`,"startAt":`, farAhead+1))
+	h.host(204, 1, "a/wait", `{"message":true}`)
+	h.has(h.get("/v1/runs/a"), "wait", fmt.Sprint(`{"for":"message","until":`, farAhead+2, "}"))
+	h.must(202, "POST", "/v1/runs/b/cancel", "")
+	h.has(h.get("/v1/runs/a"), "wait", fmt.Sprint(`{"for":"message","until":`, farAhead+1, "}"))
+}
+
 func TestCallWaitsForTheRunThatAnswers(t *testing.T) {
 	t.Parallel()
 	h := start(t)

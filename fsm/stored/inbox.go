@@ -1,6 +1,10 @@
 package stored
 
-import "github.com/runlog/runlog/event"
+import (
+	"math"
+
+	"github.com/runlog/runlog/event"
+)
 
 // joins reports whether another run could take the messages of this one. A run with a parent or with an answer has a
 // meaning only as a turn of its own.
@@ -25,4 +29,14 @@ func (o *OpenRuns) Inbox(sid StreamID, now event.Time) (inbox []*OpenRun) {
 		inbox = append(inbox, e)
 	}
 	return inbox
+}
+
+// InboxOpens returns from when on the inbox of an open run is not empty, if the queue stays as it is. ok is false if that
+// time never comes.
+func (o *OpenRuns) InboxOpens(sid StreamID) (at event.Time, ok bool) {
+	inbox := o.Inbox(sid, math.MaxInt64)
+	if len(inbox) == 0 {
+		return 0, false
+	}
+	return inbox[0].dispatch.StartAt, true
 }
