@@ -97,18 +97,30 @@ func findCall(s *state, thread event.ThreadID) (r *stored.Run, ended bool, err e
 	case r.Status != event.StatusWaiting:
 		return r, r.Ended(), nil
 	}
-	t, err := s.findThread(thread)
+	return findAnswerer(s, r)
+}
+
+// findAnswerer is findCall for a child that has asked a question.
+func findAnswerer(s *state, r *stored.Run) (_ *stored.Run, ended bool, err error) {
+	t, err := s.findThread(r.Thread)
+	deleted := false // a run after r is deleted
 	for n := r.Ordinal + 1; n < t.Next && err == nil; n++ {
 		var p stored.Placed
-		if p, err = s.findPlace(stored.Place{Thread: stored.FingerprintOf(thread), Ordinal: n}); err != nil || p.Gone() {
-			return nil, true, err
+		if p, err = s.findPlace(stored.Place{Thread: stored.FingerprintOf(r.Thread), Ordinal: n}); err != nil || p.Gone() {
+			deleted = true
+			continue
 		}
 		var next *stored.Run
 		if next, err = s.findRun(p.SID); err != nil || next.Dispatch.OrZero().Caller == "" || next.Dispatch.Unheard() {
 			continue
 		}
-		if r = next; r.Status != event.StatusWaiting {
+		if r, deleted = next, false; r.Status != event.StatusWaiting {
 			return r, r.Ended(), nil
+		}
+	}
+	if deleted && err == nil {
+		if asks, err := s.asks(r, s.loadInterrupts); !asks { // the deleted run has answered
+			return nil, true, err
 		}
 	}
 	return r, false, err

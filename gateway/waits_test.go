@@ -242,6 +242,22 @@ func TestDeletedChildEndsItsCall(t *testing.T) {
 	h.has(h.host(200, 2, "a/calls", `{"calls":[{"key":"x"}]}`), "calls.0.error", `"the child was deleted, or never created"`)
 }
 
+func TestOnlyADeletedAnswerEndsACall(t *testing.T) {
+	t.Parallel()
+	h, thread := askedByChild(t), string(event.CallOf("x").Thread("t"))
+	h.ask("unrelated", thread, "")
+	h.must(202, "POST", "/v1/runs/unrelated/cancel", "")
+	h.must(204, "DELETE", "/v1/runs/unrelated", "")
+	const call = `{"calls":[{"key":"x"}]}`
+	h.has(h.host(200, 1, "a/calls", call), "calls.0.ended", "false")
+	h.must(201, "POST", "/v1/runs", fmt.Sprintf(`{"runId":"answer","threadId":%q,"input":{"resume":[{"interruptId":"q","status":"resolved"}]}}`, thread))
+	h.claim("")
+	h.end("answer", `{"type":"RUN_FINISHED","result":7}`)
+	h.has(h.host(200, 1, "a/calls", call), "calls.0.value", "7")
+	h.must(204, "DELETE", "/v1/runs/answer", "")
+	h.has(h.host(200, 1, "a/calls", call), "calls.0.error", `"the child was deleted, or never created"`)
+}
+
 func TestChildWithTooLongAnID(t *testing.T) {
 	t.Parallel()
 	h := start(t)
