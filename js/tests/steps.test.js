@@ -125,14 +125,17 @@ describe("a step", () => {
 
   it("stores a tool result of 16 MiB once, in one append with its record", async () => {
     const text = crypto.randomUUID().padEnd(16 << 20, "x");
-    let [calls, bytes] = [0, 0];
-    const counting = runlog(cluster.urls, { fetch: (url, init) => ((bytes += String(init?.body ?? "").length), fetch(url, init)) });
+    let calls = 0;
+    /** The large requests. A repetition after a timeout counts once. */
+    const large = new Set();
+    const note = (/** @type {string} */ body) => body.length > 2 ** 20 && large.add(`${body.length >> 20} MiB, record: ${body.includes('"step":"tool:c1#1"')}`);
+    const counting = runlog(cluster.urls, { fetch: (url, init) => (note(String(init?.body ?? "")), fetch(url, init)) });
     const { result } = await twice("large", async (run, leave) => {
       const read = await run.tool("c1", () => (calls++, text));
       await leave();
       return read === text;
     }, counting);
-    assert.deepEqual([result, calls, Math.floor(bytes / 2 ** 20)], [true, 1, 16]);
+    assert.deepEqual([result, calls, ...large], [true, 1, "16 MiB, record: true"]);
   });
 
   it("is stored once if requests and answers get lost", async () => {
