@@ -129,7 +129,8 @@ export class Hold {
   async release(takeoverMs = this.takeoverMs) {
     this.over = true;
     const init = { headers: { "Run-Epoch": String(this.epoch) }, patienceMs: 5000, attemptMs: 5000 };
-    if (this.wake) return void (await this.#nodes.json(runPath(this.runId, "/wait"), { ...init, method: "POST", json: this.wake }));
+    // If this request fails, the lease expires, and the cluster counts a takeover.
+    if (this.wake) return void (await this.#nodes.json(runPath(this.runId, "/wait"), { ...init, method: "POST", json: this.wake, patienceMs: Math.max(this.leaseMs, 5000) }));
     await (this.#farewell ??= this.appendLast(this.onRelease?.() ?? []).catch(() => {})); // the release matters more
     await this.#nodes.json(runPath(this.runId, `/lease?takeoverMs=${takeoverMs}`), { ...init, method: "DELETE" });
   }
