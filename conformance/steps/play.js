@@ -144,11 +144,19 @@ export class Run {
   /** @param {string} what @param {(event: any) => boolean} is */
   async #untilEvent(what, is) {
     for (let from = 0; ; ) {
-      const { events } = await this.thread.send("GET", `${this.path}/events?from=${from}&waitMs=60000`);
-      assert.ok(events.length > 0, `still waiting for ${what}`);
+      const events = await this.#eventsFrom(from, what);
       if (events.some((/** @type {any} */ { event }) => is(event))) return;
       from += events.length;
     }
+  }
+
+  /** eventsFrom waits for the next events. A parent is silent while its children work. @param {number} from @param {string} what @returns {Promise<any[]>} */
+  async #eventsFrom(from, what) {
+    for (let minutes = 0; minutes < 3; minutes++) {
+      const { events } = await this.thread.send("GET", `${this.path}/events?from=${from}&waitMs=60000`);
+      if (events.length > 0) return events;
+    }
+    assert.fail(`still waiting for ${what}`);
   }
 
   /** kill ends a host with SIGKILL. The next host need not wait for the end of its lease. @param {Job} job */
@@ -204,8 +212,7 @@ export class Run {
       const state = await this.read();
       if (await is(state)) return state;
       assert.ok(!state.ended, `the run has ended without ${what}`);
-      const { events } = await this.thread.send("GET", `${this.path}/events?from=${state.tail}&waitMs=60000`);
-      assert.ok(events.length > 0, `still waiting for ${what}`);
+      await this.#eventsFrom(state.tail, what);
     }
   }
 

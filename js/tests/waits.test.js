@@ -215,6 +215,15 @@ describe("steps that wait", { concurrency: true }, () => {
     await Promise.all(served);
   });
 
+  it("fail a call that the cluster refuses, and no other", async (t) => {
+    const { end } = await serving(t, async (run) => {
+      if (run.callerRunId) return "fine";
+      const calls = [run.call("good"), run.call("long name", {}, { agent: "a".repeat(5000) }), run.call("bad input", { messages: 7 }), run.call("bad key", {}, { limit: { key: "\n", max: 1 } })];
+      return Promise.all(calls.map((call) => call.catch((error) => error.name)));
+    });
+    assert.deepEqual((await end()).result, ["fine", "StepFailed", "StepFailed", "StepFailed"]);
+  });
+
   it("give a tenant its own ids", async (t) => {
     const { end, runId } = await serving(t, (run) => run.callerRunId ?? run.call("child"), { tenant: "acme" });
     assert.equal((await end()).result, runId);

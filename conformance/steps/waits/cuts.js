@@ -1,7 +1,8 @@
 // Programs that wait, with a host that is killed after one of its writes. The conversation is as without the kill.
 import assert from "node:assert/strict";
 import { EventEmitter, once } from "node:events";
-import { random, until } from "../../../js/tests/stage.js";
+import { setTimeout as sleep } from "node:timers/promises";
+import { random } from "../../../js/tests/stage.js";
 import { Office, stop } from "../office.js";
 import { play } from "../play.js";
 import { call, fail, inbox, model, nap, parallel, returns, step, tool } from "../program.js";
@@ -90,10 +91,8 @@ async function playCut(stage, cutter, scenario, first, later, last) {
     await Promise.race([once(cut, "cut"), ended]).finally(() => dying.process.kill(dying));
 
     const host = office.serve({}, "lives", later);
-    let over = false;
-    ended.finally(() => (over = true)).catch(() => {});
-    await until("the end of the run", async () => over || void await freeRuns(run, line.holder));
-    await ended;
+    do await freeRuns(run, line.holder);
+    while (!await Promise.race([ended, sleep(200)]));
     await stop(host);
     await checkSteps({ run, job });
     // A function that was cut off says something else when it runs again, and Python has another name for errors.
@@ -110,7 +109,7 @@ async function playCut(stage, cutter, scenario, first, later, last) {
 async function freeRuns(parent, holder) {
   for (const run of [parent, ...await parent.children()]) {
     const { lease, epoch, ended } = await run.read();
-    if (!ended && lease?.state === "held" && lease.holder === holder) await run.free(epoch);
+    if (!ended && lease?.state === "held" && lease.holder === holder) await run.free(epoch).catch(() => {}); // a write that was on its way can end the lease first
   }
 }
 

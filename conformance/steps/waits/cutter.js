@@ -15,7 +15,7 @@ import { buffer } from "node:stream/consumers";
 /** Cutter forwards requests to a node. It knows a host by the prefix of its claims, and a write by its run. */
 export class Cutter {
   #node;
-  #agent = new Agent();
+  #agent = new Agent({ keepAlive: true, timeout: 5000 });
   #server = createServer({ keepAliveTimeout: 0 }, (asked, answer) => this.#forward(asked, answer).catch(() => answer.destroy()));
   /** By their prefixes. @type {Map<string, Line>} */
   #lines = new Map();
@@ -63,11 +63,11 @@ export class Cutter {
     if (claimer) claimer.holder = claim.holder;
 
     const sent = request(this.#node + url, { method, headers: { ...headers, "accept-encoding": "identity" }, agent: this.#agent }).end(body);
-    answer.on("close", () => sent.destroy());
+    if (isLast) return void sent.on("response", (lost) => lost.resume()).on("error", () => {}).on("close", line.onCut);
+    answer.on("close", () => answer.writableEnded || sent.destroy());
     const [answered] = await once(sent.on("error", () => {}), "response");
     const content = await buffer(answered);
     if (claimer) for (const { runId } of JSON.parse(String(content)).runs ?? []) claimer.runs.add(runId);
-    if (isLast) line.onCut();
-    else answer.writeHead(answered.statusCode, { "Content-Type": answered.headers["content-type"] ?? "text/plain" }).end(content);
+    answer.writeHead(answered.statusCode, { "Content-Type": answered.headers["content-type"] ?? "text/plain" }).end(content);
   }
 }

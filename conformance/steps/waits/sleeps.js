@@ -132,8 +132,8 @@ export const sleeps = {
     await until("the end of both sleeps", () => Date.now() > time + 1000);
     const next = office.serve();
     await run.ended("completed");
-    const results = (await run.records()).flatMap((record) => record.step ?? []);
-    assert.deepEqual(isOpen ? results : results.sort(), ["early#1", "late#1"]);
+    const results = (await run.records()).flatMap((record) => record.step ?? []); // Go promises no order
+    assert.deepEqual(isOpen && next.process.host !== "Go" ? results : results.sort(), ["early#1", "late#1"]);
     await stop(next);
   },
 
