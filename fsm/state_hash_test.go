@@ -151,7 +151,8 @@ func hashedSteps(t *testing.T) []event.Command {
 		event.AcquireLease{Run: "c1", Holder: "h", LeaseMs: 1000},
 		takes,
 		event.CancelRun{Run: "c1"},
-		&event.Subscribe{ID: "ready", Config: event.SubscriptionConfig{Type: event.SubscriptionWebhook, URL: "u", Ready: &event.ReadyRuns{Agent: "a"}}})
+		&event.Subscribe{ID: "ready", Config: event.SubscriptionConfig{Type: event.SubscriptionWebhook, URL: "u", Ready: &event.ReadyRuns{Agent: "a"}}},
+		&event.OwnedSubscribe{Subscribe: event.Subscribe{ID: "owned", Config: event.SubscriptionConfig{Type: event.SubscriptionWebhook, URL: "u", Ready: new(event.ReadyRuns)}}})
 	return steps
 }
 

@@ -51,8 +51,11 @@ function open(threadId, persistence = () => runlogPersistence(cluster.urls)) {
 const texts = (page) => page.getMessages().map(({ role, parts }) => [role, parts.map((/** @type {any} */ part) => part.content).join("")]);
 const whole = [["user", "Count."], ["assistant", words.join("")]];
 
-/** @param {ChatClient<any, any, any, any>} page */
-const isWhole = (page) => until("the whole chat", () => JSON.stringify(texts(page)) === JSON.stringify(whole)).catch(() => assert.deepEqual(texts(page), whole));
+/**
+ * isWhole also waits for the end of the answer. Otherwise its writer and its readers could outlive the cluster.
+ * @param {ChatClient<any, any, any, any>} page
+ */
+const isWhole = (page) => until("the whole chat", () => !page.getIsLoading() && JSON.stringify(texts(page)) === JSON.stringify(whole)).catch(() => assert.deepEqual(texts(page), whole));
 
 it("a chat is there after a reload, during the answer and after it", async () => {
   const first = open("reload");
@@ -89,7 +92,9 @@ it("with access control, a server needs only a key and its tenant", async () => 
     await isWhole(second);
     await isWhole(first);
     await isWhole(open("secure", persistence));
-    const { runs } = /** @type {any} */ (await runlog(secure.urls, { access, fetch: secure.fetch }).thread("acme:secure"));
+    const reader = runlog(secure.urls, { access, fetch: secure.fetch });
+    await until("the run has ended", async () => (await reader.thread("acme:secure")).activeRun === null);
+    const { runs } = /** @type {any} */ (await reader.thread("acme:secure"));
     assert.match(runs[0].runId, /^acme:run-/);
   } finally {
     await secure.stop();

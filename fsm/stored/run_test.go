@@ -13,6 +13,7 @@ func TestHeadRoundTrip(t *testing.T) {
 	roundTrip(t, func(t *rapid.T) *Head {
 		h := draw[Head](t, "head")
 		if d := h.Dispatch; d != nil {
+			d.Place %= event.PlaceWanted + 1
 			if d.Turn = rapid.SampledFrom([]event.Turn{event.TurnCome, event.TurnQueued, event.TurnSkipped}).Draw(t, "turn"); d.Turn != event.TurnQueued {
 				d.NewestAsker = StreamID{}
 			}

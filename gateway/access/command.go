@@ -129,11 +129,11 @@ func (c *Caller) Append(ctx context.Context, b *event.Batch) error {
 			return err
 		}
 	}
-	return c.changesThread(ctx, b.Run, b.Events)
+	return changesThread(ctx, c, b.Run, b.Events)
 }
 
 // changesThread checks events that change more than their run: they take queued runs, or answer questions.
-func (c *Caller) changesThread(ctx context.Context, id event.RunID, events []event.Event) error {
+func changesThread(ctx context.Context, c *Caller, id event.RunID, events []event.Event) error {
 	if event.AnyTakes(events) {
 		if err := c.ThreadOf(ctx, event.MayWrite, id); err != nil {
 			return err
@@ -210,7 +210,7 @@ func (c *Caller) appendRunStream(ctx context.Context, cmd *event.AppendRunStream
 		}
 		cmd.Epoch = epoch
 	}
-	return c.changesThread(ctx, cmd.Run, cmd.Messages.Events)
+	return changesThread(ctx, c, cmd.Run, cmd.Messages.Events)
 }
 
 // createRun checks POST /v1/runs. If the caller has chosen the run's id, it must cover this id, too.

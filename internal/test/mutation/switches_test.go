@@ -24,7 +24,7 @@ var switches = []struct{ file, was, is string }{
 	{"event/alignment/place.go", "within(bound, it *item) error {", `within(bound, it *item) error { if off("alignment checks the end of a text") { return nil }`},
 	{"raftlog/transport/heartbeats.go", "func(raft.RPC)) { h.Matching.SetHeartbeatHandler(h.answer) }", `f func(raft.RPC)) { if !off("own heartbeat handler") { f = h.answer }; h.Matching.SetHeartbeatHandler(f) }`},
 	{"fsm/apply_queue.go", "if len(open) == 0 || !open[0].Queued() {", `if off("the oldest run is next") { open = open[max(0, len(open)-1):] }; if len(open) == 0 || !open[0].Queued() {`},
-	{"fsm/stored/limits.go", "return g != nil && g.placed >= limit.Max", `return g != nil && g.placed >= limit.Max && !off("Apply checks limits")`},
+	{"fsm/stored/limits.go", "return g != nil && g.placed() >= limit.Max", `return g != nil && g.placed() >= limit.Max && !off("Apply checks limits")`},
 	{"lease/offers.go", "e := l.excuses.ofHosts(o)", `e := l.excuses.ofHosts(o); if off("a live host stops the window") { e = nil }`},
 	{"lease/lessor.go", "if sound && elapsed > 0 {", `if (sound || off("lessor ignores gaps")) && elapsed > 0 {`},
 }
