@@ -9,7 +9,7 @@ import pytest
 from comparison import Deaths, Script, plain, to_end, transcript
 from features import LIMA, REFUND, Parts, chain, loop, says
 from graphs import runs
-from langchain.agents.middleware import HumanInTheLoopMiddleware, PIIMiddleware, wrap_tool_call
+from langchain.agents.middleware import HumanInTheLoopMiddleware, PIIMiddleware, after_agent, wrap_tool_call
 from langchain_core.messages import AIMessage
 from langgraph.graph import START, MessagesState, StateGraph
 from langgraph.types import Send, interrupt
@@ -127,6 +127,27 @@ async def test_an_edit_finds_its_message_among_equal_ones(stage: Stage) -> None:
 
     await stage.turn(runs(chain(*[lambda _: {"messages": [AIMessage("OK")]}] * 3, edit).compile()))
     assert await stage.contents("assistant") == ["OK", "Edited", "OK"]
+
+
+@pytest.mark.parametrize("is_subgraph", [False, True])
+async def test_a_guardrail_that_edits_in_place(
+    stage: Stage, is_subgraph: bool, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    @after_agent
+    async def check(state: Any, _: Any) -> None:
+        state["messages"][-1].content = "I cannot say that"
+
+    graph, deaths = features.agent(Script(text="A secret"), check), Deaths(monkeypatch)
+    graph = chain(graph).compile() if is_subgraph else graph
+
+    async def agent(run: runlog.Run) -> Any:
+        deaths.run = run
+        return await invoke(run, graph)
+
+    await to_end(stage, agent, await stage.ask("Hello"))
+    outcome = await stage.turn(runs(graph), "Again")
+    assert texts(outcome) == await stage.contents() == ["Hello", "I cannot say that", "Again", "I cannot say that"]
+    assert last_prompt().endswith("['ai', 'I cannot say that'], ['human', 'Again']]")
 
 
 async def test_an_edit_does_not_disturb_a_text_that_streams(stage: Stage) -> None:

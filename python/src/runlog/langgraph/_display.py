@@ -7,7 +7,7 @@ from dataclasses import dataclass, field
 from typing import Any
 
 from langchain_core.callbacks import BaseCallbackHandler
-from langchain_core.messages import AIMessage, ToolMessage
+from langchain_core.messages import AIMessage, BaseMessage, ToolMessage
 from langchain_core.outputs import ChatGeneration, LLMResult
 from langgraph.constants import START, TAG_NOSTREAM
 from langgraph.errors import ParentCommand
@@ -19,7 +19,7 @@ from .._nodes import run_path
 from ._corrections import Correction, withdrawal_events
 from ._input import is_call
 from ._known import Changes, Known, Lists
-from ._shown import content_of, name_calls, shown_of
+from ._shown import Shown, content_of, name_calls, shown_of
 
 ASIDE = "langgraph.aside"
 """The mark of a model's text that its node has not put into the state. It stays only in a run without an answer."""
@@ -64,6 +64,7 @@ class Display(BaseCallbackHandler):
         self._nodes: dict[uuid.UUID, str] = {}
         self._known = Known()
         self._read: dict[str, Lists] = {}  # the input of each node, by the id of its task
+        self._lent: dict[str, list[tuple[BaseMessage, Shown]]] = {}  # the messages that a hook of middleware has got
         self._has_answer = self._has_asides = False
 
     def on_chat_model_start(self, serialized: Any, messages: Any, *, run_id: uuid.UUID, **details: Any) -> None:
@@ -99,6 +100,9 @@ class Display(BaseCallbackHandler):
             state = inputs if isinstance(inputs, dict) else getattr(inputs, "__dict__", {})
             with self._lock:  # a checkpoint lacks the messages of a DeltaChannel
                 self._read[namespace.rpartition(":")[2]] = self._known.note(namespace.rpartition("|")[0], {**state})
+            node, _, task_id = namespace.rpartition(":")
+            if node.endswith(_MIDDLEWARE_NODES) and isinstance(messages := state.get("messages"), list):
+                self._lent[task_id] = [(one, shown_of(one)) for one in messages if isinstance(one, BaseMessage)]
 
     def on_chain_end(self, outputs: Any, *, run_id: uuid.UUID, **_: Any) -> None:
         is_empty = outputs is None or (isinstance(outputs, dict) and not outputs)
@@ -129,6 +133,10 @@ class Display(BaseCallbackHandler):
     def knows(self, message: Any) -> bool:
         """Reports whether a message was shown, or was in the state before."""
         return message in self._known
+
+    def edited_in_place(self, task_id: str) -> list[BaseMessage]:
+        """Returns the messages that a hook of middleware has changed in its input."""
+        return [message for message, before in self._lent.pop(task_id, ()) if shown_of(message) != before]
 
     def of_writes(self, namespace: str, writes: Sequence[tuple[str, Any]], task_id: str, task_path: str = "") -> Output:
         """Returns what belongs to the writes of a node. `namespace` is that of its graph."""

@@ -45,6 +45,7 @@ class Saver(BaseCheckpointSaver[int]):
         self.has_cache = False
         self.opened: set[str] = set()
         """The namespaces of the graphs that have begun or continued with this checkpointer."""
+        self._edited: set[str] = set()  # the namespaces whose messages have changed without a new version
 
     def dump(self, value: Any) -> Value:
         """Serializes a value for an operation."""
@@ -113,7 +114,9 @@ class Saver(BaseCheckpointSaver[int]):
         parent = self.store.state.checkpoints[thread, namespace].get(parent_id or "")
         told = self._tell(namespace, checkpoint) if self._display else []
         late = await self.late.add(namespace, parent_id, checkpoint) if self.late and parent_id else []
-        kept = parent.values.keys() - {*new_versions, *told, *(["messages"] if late else [])} if parent else set()
+        unversioned = ["messages"] if late or namespace in self._edited else []
+        self._edited.discard(namespace)
+        kept = parent.values.keys() - {*new_versions, *told, *unversioned} if parent else set()
         changed = {channel: value for channel, value in checkpoint["channel_values"].items() if channel not in kept}
         output = self._output_of(namespace, changed, may_be_cached=metadata.get("source") == "loop" and not told)
         values = {
@@ -131,6 +134,7 @@ class Saver(BaseCheckpointSaver[int]):
         self, config: RunnableConfig, writes: Sequence[tuple[str, Any]], task_id: str, task_path: str = ""
     ) -> None:
         namespace = _place_of(config)[1]
+        writes = self._with_edits(namespace, writes, task_id)
         output = self._display.of_writes(namespace, writes, task_id, task_path) if self._display else Output()
         dumped = [
             [WRITES_IDX_MAP.get(channel, index), channel, self.dump(value)]
@@ -170,6 +174,14 @@ class Saver(BaseCheckpointSaver[int]):
         self, config: RunnableConfig, writes: Sequence[tuple[str, Any]], task_id: str, task_path: str = ""
     ) -> None:
         wait_for(self.store.execution.hold.loop, lambda: self.aput_writes(config, writes, task_id, task_path))
+
+    def _with_edits(self, namespace: str, writes: Sequence[tuple[str, Any]], task_id: str) -> Sequence[tuple[str, Any]]:
+        """A guardrail can change a message in place and return nothing. LangGraph's result has that edit."""
+        edited = self._display.edited_in_place(task_id) if self._display else []
+        if not edited or any(channel in ("messages", "__error__", "__interrupt__") for channel, _ in writes):
+            return writes
+        self._edited.add(namespace)
+        return [*writes, ("messages", edited)]
 
     def _output_of(self, namespace: str, values: dict[str, Any], *, may_be_cached: bool) -> Output:
         if self._display and self.has_cache and may_be_cached:
