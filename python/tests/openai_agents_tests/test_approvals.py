@@ -107,6 +107,17 @@ async def test_a_message_beside_the_answer_follows_the_result(stage: Stage) -> N
     assert later[: len(in_the_run)] == in_the_run
 
 
+@pytest.mark.parametrize("old", [{"status": "cancelled"}, {"status": "resolved", "payload": YES}])
+async def test_an_answer_to_an_old_question_does_not_hide_the_new_one(stage: Stage, old: dict[str, Any]) -> None:
+    agent = runs(paying(World()))
+    for _ in range(2):
+        await stage.turn(agent, "Go", "waiting")
+    first, second = await stage.interrupts()
+    await stage.turn(agent, {"resume": [{"interruptId": first["id"], **old}, *answer(second, YES)["resume"]]})
+    [result] = await stage.messages("tool")
+    assert (result["toolCallId"], ledger.entries()) == (second["toolCallId"], ["pay"])
+
+
 async def test_a_provider_that_uses_ids_again(stage: Stage) -> None:
     world = World()
     world.provider.reuses_ids, agent = True, runs(paying(world))

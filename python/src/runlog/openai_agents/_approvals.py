@@ -155,12 +155,15 @@ def _decision_in(answer: Json) -> _Decision:
 
 
 async def _stored_for(execution: Execution) -> list[Json]:
-    """Returns the values that were stored with the questions that a run answers. Each gets the `call` of one."""
+    """Returns the values that were stored with the questions that a run answers. Each gets the `call` of one.
+
+    Those of the newest run come first. A question stays open if the user goes on without an answer.
+    """
     nodes, hold = execution.nodes, execution.hold
     thread = await nodes.read(thread_path(hold.thread_id), messages="false", limit=1)
     answered = {one["interruptId"]: one for one in thread["interrupts"] if one.get("byRunId") == hold.run_id}
     values = []
-    for asker in dict.fromkeys(one["runId"] for one in answered.values()):
+    for asker in reversed(dict.fromkeys(one["runId"] for one in answered.values())):
         records, _ = await read_step_records(nodes, asker, hold.thread_id, answers=False)
         for record in map(members_of, records):
             if record.get("step", "").rpartition("/")[2].startswith(f"{_STEP}#") and "value" in record:
