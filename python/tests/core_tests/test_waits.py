@@ -62,6 +62,8 @@ async def test_wrong_arguments_name_their_cause_and_store_nothing(stage: Stage) 
 
 async def test_a_release_cancels_the_agent_and_forgets_the_run(stage: Stage, caplog: pytest.LogCaptureFixture) -> None:
     executions = []
+    gc.collect()  # asyncio can log errors for the tasks of earlier tests
+    caplog.clear()
 
     async def agent(run: runlog.Run) -> None:
         executions.append(weakref.ref(run._execution))
