@@ -73,8 +73,24 @@ export async function kill(child, signal = "SIGKILL") {
   await gone;
 }
 
+/** The folders of the clusters that have not stopped. @type {Set<string>} */
+const clusters = new Set();
+/** @type {ReturnType<typeof setTimeout> | undefined} */
+let leftoversTimer;
+
+/**
+ * endLeftovers ends a process that outlives its last cluster. Writers and readers repeat their requests without end, so one
+ * that a test has left behind would keep the process alive for ever.
+ */
+function endLeftovers() {
+  console.error(`The last cluster has stopped, but this process still has: ${process.getActiveResourcesInfo().join(", ")}`);
+  process.emit("beforeExit", 0); // node:test now fails the tests that have not ended. `exit` alone would hide them
+  setTimeout(() => process.exit(), 1000).unref();
+}
+
 /**
  * startCluster starts three nodes on free ports, and waits until they are ready. A node that is killed starts again.
+ * A process that has stopped all its clusters must end, or start another one, within 30 s.
  * @param {object} [options]
  * @param {boolean} [options.secure] with HTTPS and access control
  * @param {boolean} [options.archive] with the folder "archive" in `dir` as its archive. It is off at first
@@ -83,6 +99,8 @@ export async function kill(child, signal = "SIGKILL") {
  */
 export async function startCluster({ secure = false, archive = false, single = false, binary: given = process.env.RUNLOG_BINARY } = {}) {
   const dir = mkdtempSync(join(tmpdir(), "runlog-js-"));
+  clusters.add(dir);
+  clearTimeout(leftoversTimer);
   const binary = given ?? join(dir, "runlog");
   if (!given) execFileSync("go", ["build", "-o", binary, "./cmd/runlog"], { cwd: resolve(import.meta.dirname, "../.."), stdio: "inherit" });
   const port = await freePorts();
@@ -126,6 +144,7 @@ export async function startCluster({ secure = false, archive = false, single = f
     async stop() {
       await Promise.all(nodes.map((node) => node.stop()));
       rmSync(dir, { recursive: true, force: true });
+      if (clusters.delete(dir) && clusters.size === 0) leftoversTimer = setTimeout(endLeftovers, 30_000).unref();
     },
   };
   try {
