@@ -29,8 +29,11 @@ const (
 	// LevelRetries adds the kinds from 100 on: retries, the metadata of threads, and who has created a run. From this level
 	// on, questions can expire or need write.
 	LevelRetries Level = 9
+	// LevelEndings adds the kinds from 120 on: timeouts, deferred children, and names that belong to a tenant. From this level
+	// on, a cancel reaches all descendants of a run, and retention keeps what a question or a caller still needs.
+	LevelEndings Level = 10
 	// LevelCurrent is the highest level that this build can apply.
-	LevelCurrent = LevelRetries
+	LevelCurrent = LevelEndings
 )
 
 // ClusterMember is what the cluster stores about one node, in addition to its Raft configuration.
