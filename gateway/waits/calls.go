@@ -13,7 +13,6 @@ import (
 
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/gateway/request"
-	"github.com/runlog/runlog/gateway/response"
 	"github.com/runlog/runlog/gateway/runs"
 	"github.com/runlog/runlog/internal/rawjson"
 )
@@ -151,25 +150,6 @@ func (api *API) create(ctx context.Context, caller *event.Run, calls []calling) 
 		return err
 	}
 	return api.State.Reach(ctx, slices.Max(indexes))
-}
-
-// retryChild continues a child that had failed before its caller was retried, and returns the index of that command. If the
-// child cannot be retried, its failure stays the result of the call.
-func (api *API) retryChild(ctx context.Context, caller *event.Run, id event.RunID) (index uint64, err error) {
-	child, err := api.Runs.RunHead(ctx, id)
-	if err == nil && child.CallerRunID != caller.RunID && *child.EndedAt <= caller.StartedAt {
-		var cmd event.CreateRun
-		if cmd, err = runs.Retry(ctx, api.Runs, api.Folds, &child); err == nil {
-			cmd.Caller, cmd.CallerEpoch = caller.RunID, caller.Epoch
-			var res event.Result
-			res, err = api.Log.Submit(ctx, cmd)
-			index = res.Index
-		}
-	}
-	if _, refused := errors.AsType[event.Refusal](err); refused && !errors.Is(err, event.ErrFenced) && !errors.Is(err, event.ErrRunEnded) || response.IsInvalid(err) {
-		err = nil
-	}
-	return index, err
 }
 
 // endedOf returns the keys of those calls from a thread that have ended.
