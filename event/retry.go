@@ -1,6 +1,9 @@
 package event
 
-import "encoding/json"
+import (
+	"cmp"
+	"encoding/json"
+)
 
 // RetriedSteps is what a retry continues from the failed runs before it. Its host treats the records as those of an earlier
 // host of its own run. The JSON is part of the API.
@@ -19,7 +22,8 @@ type RetriedRecord struct {
 	Event json.RawMessage `json:"event"`
 	// Events are the events directly before the record to which it refers.
 	Events []json.RawMessage `json:"events,omitempty"`
-	// Optional says that the step began after a failure that is tried again. So the agent need not call it.
+	// Optional says that the step began after a failure that is tried again. So the agent need not call it. If the agent
+	// calls it, a stored outcome counts.
 	Optional bool `json:"optional,omitempty"`
 }
 
@@ -39,11 +43,24 @@ const (
 	RetryNoSteps    RetryObstacle = "no_steps"        // it has called tools without steps
 	RetryIncomplete RetryObstacle = "incomplete"      // a run that it continues is deleted
 	RetryOlderHost  RetryObstacle = "older_host"      // the request comes from a package that does not know retries
+	RetryLaterStep  RetryObstacle = "later_step"      // its agent began a step after the failure that has ended it
+	RetryCleanedUp  RetryObstacle = "cleaned_up"      // a deferred child has started after its end
+	RetryChild      RetryObstacle = "child"           // the child whose failure has ended it cannot be retried
+	RetryTooLarge   RetryObstacle = "too_large"       // its step records are more than a retry can get
 )
+
+// Forceable reports whether a retry with force passes the obstacle.
+func (o RetryObstacle) Forceable() bool {
+	return o == RetryLaterStep || o == RetryCleanedUp || o == RetryChild
+}
 
 // NotRetryable: no run can continue this one.
 type NotRetryable struct {
 	Reason RetryObstacle `json:"reason"`
+	// Step is the later step, or the call of the child, by its name in the step records.
+	Step string `json:"step,omitempty"`
+	// ChildRunID is set if the obstacle is in a child whose failure has ended the run.
+	ChildRunID RunID `json:"childRunId,omitempty"`
 }
 
 // Code is not_retryable.
@@ -51,7 +68,26 @@ func (*NotRetryable) Code() string { return CodeNotRetryable }
 
 // Error explains the reason.
 func (e *NotRetryable) Error() string {
+	text := e.explanation()
+	if e.ChildRunID != "" {
+		text = "the child " + string(e.ChildRunID) + " has failed this run: " + text
+	}
+	if e.Reason.Forceable() {
+		text += "; retry with force if that is safe"
+	}
+	return text
+}
+
+func (e *NotRetryable) explanation() string {
 	switch e.Reason {
+	case RetryLaterStep:
+		return "after the failure, the agent began the step " + cmp.Or(e.Step, "that only writers may see") + ", which may have undone earlier work"
+	case RetryCleanedUp:
+		return "a deferred child has started, so stored results may describe things that are gone"
+	case RetryChild:
+		return "the child cannot be retried, so the call would fail again"
+	case RetryTooLarge:
+		return "the results of the finished steps are more than the 64 MiB that a retry can get"
 	case RetryStatus:
 		return "only a failed or lost run can be retried"
 	case RetryMovedOn:
@@ -67,8 +103,18 @@ func (e *NotRetryable) Error() string {
 // Is matches any [NotRetryable].
 func (e *NotRetryable) Is(t error) bool { return sameCode(e, t) }
 
-// RetryKey is a member of the metadata of a retry's RUN_STARTED. Its value is a [Leftover], which projections withdraw.
+// RetryKey is a member of the metadata of a retry's RUN_STARTED. Its value is a [RetryNote].
 const RetryKey = "runlog.retry"
+
+// RetryNote says how a retry continues the failed run. Its JSON is stored.
+type RetryNote struct {
+	Leftover // projections withdraw it
+	// ByCause says that the failure that has ended the agent runs again, and that open waits start again. Retries from
+	// before [LevelEndings] lack it, and keep the records with which they began.
+	ByCause bool `json:"byCause,omitempty"`
+	// Forced says that the retry passes each [RetryObstacle.Forceable] obstacle, also in the children that it continues.
+	Forced bool `json:"forced,omitempty"`
+}
 
 // Leftover has the ids of the messages and calls that a failed run has left unfinished. Its JSON is stored.
 type Leftover struct {
@@ -81,6 +127,13 @@ type RetryPlan struct {
 	// Input is that of the first run, without the messages, which the conversation has already. It can be nil.
 	Input    json.RawMessage
 	Leftover Leftover
+}
+
+// RetriedCalls says how a retry continues the failed children of the runs before it.
+type RetriedCalls struct {
+	Forced bool
+	// Outrun has the calls that have lost a race against a deadline. The agent has gone on, so their children stay failed.
+	Outrun map[CallID]bool
 }
 
 func decodeAcquireAnyLease(w *wire) Command {
