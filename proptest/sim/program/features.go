@@ -1,0 +1,70 @@
+package program
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+)
+
+// Feature is something that programs can have or lack.
+type Feature string
+
+// features says how to find each feature in a program.
+var features = map[Feature]func(*Place) bool{
+	"call":     func(p *Place) bool { return p.Op == OpCall },
+	"crash":    func(p *Place) bool { return p.Crashes },
+	"defer":    func(p *Place) bool { return p.Op == OpDefer },
+	"eager":    func(p *Place) bool { return p.Eager },
+	"expiry":   func(p *Place) bool { return p.ExpiresMs > 0 },
+	"failure":  func(p *Place) bool { return p.Fails || p.Op == OpFail },
+	"flaky":    func(p *Place) bool { return p.Flaky > 0 },
+	"hang":     func(p *Place) bool { return p.Hangs },
+	"inbox":    func(p *Place) bool { return p.Op == OpInbox },
+	"limit":    func(p *Place) bool { return p.Job.Limit != nil },
+	"long":     func(p *Place) bool { return max(p.Ms, p.WaitMs) > keptMs || p.Retry != nil && p.Retry.DelayMs > keptMs },
+	"nap":      func(p *Place) bool { return p.Op == OpNap },
+	"nest":     func(p *Place) bool { return p.HasFunction() && p.Inner != nil },
+	"once":     func(p *Place) bool { return p.Once },
+	"outage":   func(p *Place) bool { return p.Outage },
+	"panic":    func(p *Place) bool { return p.Panics },
+	"parallel": func(p *Place) bool { return p.Op == OpParallel },
+	"question": func(p *Place) bool { return p.Asks },
+	"race":     func(p *Place) bool { return p.Op == OpRace },
+	"think":    func(p *Place) bool { return p.Thinks },
+	"timeout":  func(p *Place) bool { return p.TimeoutMs > 0 || p.Job.TimeoutMs > 0 },
+	"tool":     func(p *Place) bool { return p.Op == OpTool && (!p.Answered || p.Outer != nil || len(p.Before) > 0) },
+	"try":      func(p *Place) bool { return p.Op == OpTry },
+	"when":     func(p *Place) bool { return p.Retry != nil && p.Retry.Unless != "" },
+}
+
+// keptMs is the longest wait for which a host keeps a run.
+const keptMs = 5000
+
+// Features is a list of features, and the value of a flag that separates them by commas.
+type Features []Feature
+
+// String implements flag.Value.
+func (fs *Features) String() string { return fmt.Sprint(*fs) }
+
+// Set implements flag.Value.
+func (fs *Features) Set(list string) error {
+	for name := range strings.FieldsFuncSeq(list, func(r rune) bool { return r == ',' }) {
+		if features[Feature(name)] == nil {
+			return fmt.Errorf("%q is none of %v", name, AllFeatures())
+		}
+		*fs = append(*fs, Feature(name))
+	}
+	return nil
+}
+
+// AllFeatures returns all features in the order of their names.
+func AllFeatures() (all Features) {
+	for f := range features {
+		all = append(all, f)
+	}
+	slices.Sort(all)
+	return all
+}
+
+// In reports whether an instruction has the feature.
+func (f Feature) In(p *Place) bool { return features[f](p) }
