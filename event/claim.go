@@ -114,7 +114,9 @@ type Claimed struct {
 	Takeovers int `json:"takeovers"`
 	// CallerRunID is set if another run waits for the result of this one.
 	CallerRunID RunID `json:"callerRunId,omitempty"`
-	Limit       Limit `json:"limit,omitzero"`
+	// CallerStatus is set for a deferred child.
+	CallerStatus Status `json:"callerStatus,omitempty"`
+	Limit        Limit  `json:"limit,omitzero"`
 	// RetryOf and FirstRunID are those of the [Run]. CreatedBy is that of the first run.
 	RetryOf    RunID   `json:"retryOf,omitempty"`
 	FirstRunID RunID   `json:"firstRunId,omitempty"`

@@ -13,14 +13,7 @@ const CodeHostLost = "host_lost"
 // outcome cancelled. With StatusFailed, it is RUN_ERROR with [CodeTooManyTakeovers]. With StatusCompleted, it is a plain
 // RUN_FINISHED.
 func Closers(p *Progress, run RunID, thread ThreadID, status Status) []Event {
-	c := closers{}
-	if !p.Started {
-		c.add(Header{Type: TypeRunStarted, RunID: run, ThreadID: thread},
-			`"threadId":`, quote(string(thread)), `,"runId":`, quote(string(run)))
-	}
-	c.messages(p)
-	c.calls(p, status)
-	c.steps(p)
+	c := closeSpans(p, run, thread, interruptedBy(status))
 	switch status {
 	case StatusCancelled:
 		c.subagents(p)
@@ -38,7 +31,26 @@ func Closers(p *Progress, run RunID, thread ThreadID, status Status) []Event {
 	return c.events
 }
 
+// TimeoutClosers is [Closers] for a run that has timed out. The terminal event is RUN_ERROR with [CodeRunTimeout].
+func TimeoutClosers(p *Progress, run RunID, thread ThreadID) []Event {
+	c := closeSpans(p, run, thread, "timeout")
+	c.add(Header{Type: TypeRunError}, `"message":"The run has timed out.","code":"`+CodeRunTimeout+`"`)
+	return c.events
+}
+
 type closers struct{ events []Event }
+
+// closeSpans returns the events that every end needs. reason says why tool calls were interrupted.
+func closeSpans(p *Progress, run RunID, thread ThreadID, reason string) (c closers) {
+	if !p.Started {
+		c.add(Header{Type: TypeRunStarted, RunID: run, ThreadID: thread},
+			`"threadId":`, quote(string(thread)), `,"runId":`, quote(string(run)))
+	}
+	c.messages(p)
+	c.calls(p, reason)
+	c.steps(p)
+	return c
+}
 
 // add appends an event. Its JSON consists of its type and the given members.
 func (c *closers) add(h Header, members ...string) {
@@ -70,7 +82,7 @@ func (c *closers) messages(p *Progress) {
 	}
 }
 
-func (c *closers) calls(p *Progress, status Status) {
+func (c *closers) calls(p *Progress, reason string) {
 	for _, s := range p.Spans {
 		if s.Kind == SpanToolCall && !s.Ended && !s.Chunked {
 			c.add(Header{Type: TypeToolCallEnd, ID: s.ID, Lane: s.Lane}, `"toolCallId":`, quote(s.ID))
@@ -80,7 +92,7 @@ func (c *closers) calls(p *Progress, status Status) {
 		if s.Kind == SpanToolCall && !s.Answered {
 			c.add(Header{Type: TypeToolCallResult, ID: s.ID, MessageID: s.ID + "-result", Lane: s.Lane},
 				`"messageId":`, quote(s.ID+"-result"), `,"toolCallId":`, quote(s.ID),
-				`,"content":"{\"status\":\"interrupted\",\"reason\":\"`, interruptedBy(status), `\"}","role":"tool","metadata":{"interrupted":true}`)
+				`,"content":"{\"status\":\"interrupted\",\"reason\":\"`, reason, `\"}","role":"tool","metadata":{"interrupted":true}`)
 		}
 	}
 }

@@ -85,6 +85,8 @@ func genLeaseCommand(t *rapid.T, run RunID) Command {
 		&ReleaseToWait{run, e, Time(n), true, []CallID{{1}, {2}}}, SetPlace{run, e, true}, CreateRun{Run: run, Thread: "t", Caller: "c", CallerEpoch: e},
 		CreateRun{Run: run, Thread: "t", Parent: "p", Retry: true}, CreateRun{Run: run, Thread: "t", Holder: "h", KnowsRetries: true, Sender: &Sender{Creator{"k", "s"}, true}},
 		AcquireLease{Run: run, Holder: "h", KnowsRetries: true}, PatchThread{"t", []byte(`{}`)},
+		TimeOut{run}, CreateRun{Run: run, Thread: "t", Caller: "c", TimeoutMs: 5, DeferOn: EveryEnd},
+		CreateRun{Run: run, Thread: "t", Retry: true, Force: true, Deferred: []DeferredChild{{Run: "d", Started: genEvent().Draw(t, "started"), Limit: Limit{"k", 2}, On: 3}}},
 	}).Draw(t, "lease command")
 }
 
@@ -130,6 +132,10 @@ func TestEntryGolden(t *testing.T) {
 			LeaseMs: 1500, TakeoverMs: ptr(int64(0)), RejectBusy: true, Metadata: []byte(`{}`), Key: IdempotencyKey{1, 2}},
 		"patch_run":  PatchRun{Run: "r1", Epoch: ptr(Epoch(1)), Patch: []byte(`{"a":null}`)},
 		"delete_run": DeleteRun{Run: "r1"},
+
+		"time_out": TimeOut{"r1"},
+		"create_ending_run": CreateRun{Run: "r2", Thread: "t1", Parent: "r1", Metadata: []byte(`{}`), Retry: true, SentAt: 9, TimeoutMs: 5000, DeferOn: 4, Force: true,
+			Deferred: []DeferredChild{{"t1/0011223344556677", e(`{"type":"RUN_STARTED"}`), "cleanup", Limit{"k", 2}, 60_000, EveryEnd}}},
 
 		"acquire_lease":  AcquireLease{Run: "r1", Holder: "h", LeaseMs: 1500, IfEpoch: ptr(Epoch(3)), Steal: true, Key: IdempotencyKey{9}},
 		"revive_lease":   ReviveLease{"r1", 3, 60_000},

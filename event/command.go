@@ -47,6 +47,8 @@ type CreateRun struct {
 	Enqueue, Interrupt bool
 	// StartAt lets the run wait until that time.
 	StartAt Time
+	// SentAt is the caller's clock when it sent StartAt, or 0 if that is not known.
+	SentAt Time
 	// Limit lets the run wait while too many others have a host. Without a key there is none.
 	Limit Limit
 	// Caller is the run whose host creates this one as its child, with CallerEpoch. The ids must be those of [CallID.Thread].
@@ -60,6 +62,26 @@ type CreateRun struct {
 	Sender *Sender
 	// KnowsRetries lets Holder acquire an existing run that is a retry.
 	KnowsRetries bool
+
+	// TimeoutMs is the time that a new run may take, or 0. With a Caller, it is the time of the call.
+	TimeoutMs int64
+	// DeferOn lets a child wait until Caller has ended. If the set lacks that status, the child is skipped.
+	DeferOn StatusSet
+	// Force accepts a Retry although later work may have undone steps of Parent.
+	Force bool
+	// Deferred has a copy of each deferred child of Parent. The host of a Retry does not defer them again, because it finds
+	// those steps finished.
+	Deferred []DeferredChild
+}
+
+// DeferredChild is a deferred child that is created together with a retry of its caller. Its thread has the same id.
+type DeferredChild struct {
+	Run       RunID
+	Started   Event
+	Agent     AgentName
+	Limit     Limit
+	TimeoutMs int64
+	On        StatusSet
 }
 
 // Waits reports whether the command says which hosts get the run, or when.
@@ -97,6 +119,8 @@ func (a *Append) Kind() Kind {
 // Kind returns the command's number.
 func (c CreateRun) Kind() Kind {
 	switch {
+	case c.TimeoutMs != 0 || c.DeferOn != 0 || c.Force || len(c.Deferred) > 0 || c.SentAt != 0:
+		return KindCreateEndingRun
 	case c.Sender != nil || c.Retry || c.KnowsRetries:
 		return KindCreateSignedRun
 	case c.Waits():

@@ -135,8 +135,10 @@ func (c CreateRun) encode(dst []byte) []byte {
 	dst = encoding.AppendBytes(dst, c.Metadata)
 	dst = append(dst, c.Key[:]...)
 	switch c.Kind() {
+	case KindCreateEndingRun:
+		return c.appendEnding(c.appendSigned(dst))
 	case KindCreateSignedRun:
-		return encoding.AppendFlag(encoding.AppendFlag(appendSender(c.appendWaiting(dst), c.Sender), c.Retry), c.KnowsRetries)
+		return c.appendSigned(dst)
 	case KindCreateWaitingRun:
 		return c.appendWaiting(dst)
 	}
@@ -144,6 +146,11 @@ func (c CreateRun) encode(dst []byte) []byte {
 		dst = binary.AppendVarint(dst, *c.RetainMs)
 	}
 	return dst
+}
+
+// appendSigned appends the members of [KindCreateSignedRun].
+func (c *CreateRun) appendSigned(dst []byte) []byte {
+	return encoding.AppendFlag(encoding.AppendFlag(appendSender(c.appendWaiting(dst), c.Sender), c.Retry), c.KnowsRetries)
 }
 
 func (c PatchRun) encode(dst []byte) []byte {

@@ -49,8 +49,8 @@ func interruptCost(_ int, decode func() Command) int {
 	switch c, _ := decode().(CreateRun); {
 	case c.Interrupt:
 		return MaxClosingAtOnce + MaxQueuedRuns*costFixed
-	case c.Retry: // it copies the metadata
-		return MaxMetadataBytes + costFixed
+	case c.Retry: // it copies the metadata and the deferred children
+		return MaxMetadataBytes + costFixed + 2*len(c.Deferred)*costFixed
 	}
 	return costFixed
 }

@@ -35,6 +35,7 @@ const (
 	WaitTime    WaitReason = "time"    // its start time has not come, or it sleeps
 	WaitMessage WaitReason = "message" // it waits for a queued run of its thread
 	WaitCalls   WaitReason = "calls"   // it waits for runs that it has called
+	WaitCaller  WaitReason = "caller"  // it is a deferred child, and its caller is open
 	WaitLimit   WaitReason = "limit"   // its limit is reached
 	WaitHost    WaitReason = "host"    // it is ready, and a claim can get it
 )
@@ -52,7 +53,7 @@ type Turn uint8
 const (
 	TurnCome    Turn = 0 // the run has had its turn, or was never queued
 	TurnQueued  Turn = 1 // it waits for older runs
-	TurnSkipped Turn = 2 // it was cancelled before its turn, or another run has taken its messages
+	TurnSkipped Turn = 2 // it was cancelled before its turn, another run has taken its messages, or it was deferred in vain
 )
 
 // Dispatch is what the cluster keeps about a run to decide which host gets it, and when. Most runs have the zero value,
@@ -81,6 +82,7 @@ type Dispatch struct {
 	// events. HasSteps says that it has seen a step record there.
 	TakenOver, HasSteps bool
 	Suspicion
+	Ending
 }
 
 // OrZero returns the value that d stands for.
@@ -97,14 +99,25 @@ func (d *Dispatch) Limited() bool { return d != nil && d.Limit.Key != "" }
 // Deferred reports whether the run waits for its thread, or for what Await names.
 func (d *Dispatch) Deferred() bool { return d != nil && (d.Turn == TurnQueued || d.Await != Await{}) }
 
-// PlaceWith returns how a run counts in its limit, if its lease is held or has expired. An expired lease always has a place,
-// because the next host needs one.
+// PlacedWith reports whether a run with that lease has a [Place]. Otherwise it must wait for one before it gets a host.
+func (d *Dispatch) PlacedWith(lease LeaseState) bool {
+	return lease == LeaseStateHeld || lease == LeaseStateLapsed && (d == nil || d.Place != PlaceLeft)
+}
+
+// PlaceWith returns how a run counts in its limit, if its lease is held or has expired. An expired lease keeps a place for
+// the next host, unless the run has left it.
 func (d *Dispatch) PlaceWith(lease LeaseState) Place {
-	if lease != LeaseStateHeld {
+	switch {
+	case d.Place == PlaceLeft: // if the lease is held, its host has come back
+		return PlaceYielded
+	case lease != LeaseStateHeld:
 		return PlaceTaken
 	}
 	return d.Place
 }
+
+// TimedOut reports whether the run must end as failed, with [CodeRunTimeout].
+func (d *Dispatch) TimedOut() bool { return d != nil && d.Stop == StopTimeout }
 
 // AwaitStart returns what a run with its turn waits for at that time.
 func (d *Dispatch) AwaitStart(now Time) Await {

@@ -90,6 +90,10 @@ const (
 	KindPatchThread     Kind = 104
 
 	KindClaimNewRuns Kind = 110
+
+	// CreateRun has a further kind, which is used for timeouts, deferred children, forced retries and the caller's clock.
+	KindCreateEndingRun Kind = 120
+	KindTimeOut         Kind = 121
 )
 
 // kind describes a kind of command, except how to apply it. To add a command, add its number above, its row here, its
@@ -188,6 +192,9 @@ var kinds = [...]kind{
 	KindOpenSignedRunStream: {name: "OpenSignedRunStream", level: LevelRetries, decode: decodeOpenSignedRunStream, grows: true, repeatable: keyedOpening},
 	KindAcquireAnyLease:     {name: "AcquireAnyLease", level: LevelRetries, decode: decodeAcquireAnyLease, repeatable: keyedLease},
 	KindPatchThread:         {name: "PatchThread", level: LevelRetries, decode: decodePatchThread, grows: true, cost: metadataCost},
+
+	KindCreateEndingRun: {name: "CreateEndingRun", level: LevelEndings, decode: decodeCreateEndingRun, grows: true, cost: interruptCost, repeatable: keyedCreation},
+	KindTimeOut:         {name: "TimeOut", level: LevelEndings, decode: decodeTimeOut, cost: cancelCost},
 }
 
 // known returns the row of a kind, or nil if this build does not know it.

@@ -29,6 +29,7 @@ const (
 	resultClaimed      = 3
 	resultMetadata     = 4
 	resultOrigins      = 5 // resultClaimed, and then where each run comes from. Only clusters of LevelRetries have it
+	resultDeferred     = 6 // resultOrigins, and then the status of each run's caller. Only clusters of LevelEndings have it
 )
 
 // AppendResult appends the encoding of r to dst.
@@ -71,6 +72,8 @@ func AppendResult(dst []byte, r Result) []byte {
 		dst = encoding.AppendBytes(dst, mustJSON(r.Subscription))
 	case r.Metadata != "":
 		dst = encoding.AppendBytes(append(dst, resultMetadata), r.Metadata)
+	case r.Claim != nil && r.Claim.hasCallerStatus():
+		dst = appendCallerStatuses(appendOrigins(appendClaimed(append(dst, resultDeferred), r.Claim), r.Claim), r.Claim)
 	case r.Claim != nil && r.Claim.hasOrigins():
 		dst = appendOrigins(appendClaimed(append(dst, resultOrigins), r.Claim), r.Claim)
 	case r.Claim != nil:
@@ -125,6 +128,8 @@ func DecodeResult(b []byte) (Result, error) {
 			}
 		case resultMetadata:
 			r.Metadata = w.Text()
+		case resultDeferred:
+			r.Claim = w.callerStatuses(w.origins(w.claimed()))
 		case resultOrigins:
 			r.Claim = w.origins(w.claimed())
 		case resultClaimed:

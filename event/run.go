@@ -100,12 +100,23 @@ type Run struct {
 	Limit   *Limit    `json:"limit,omitempty"`
 	// Wait is set while the run was created for a host to answer, and has none.
 	Wait *Wait `json:"wait,omitempty"`
-	// Skipped says that the run has ended before its turn. It is no part of a history. Either it was cancelled, or TakenBy
-	// is the run that has taken its messages.
+	// Skipped says that the run has ended before its turn. It is no part of a history. It was cancelled, or TakenBy is the
+	// run that has taken its messages, or it is a deferred child that was not needed.
 	Skipped bool  `json:"skipped,omitempty"`
 	TakenBy RunID `json:"takenBy,omitempty"`
 	// CallerRunID is the run that has called this one.
 	CallerRunID RunID `json:"callerRunId,omitempty"`
+	// DeferOn is set for a deferred child: it runs if its caller ends with one of these statuses. CallerStatus is set when
+	// the caller has ended.
+	DeferOn      StatusSet `json:"deferOn,omitempty"`
+	CallerStatus Status    `json:"callerStatus,omitempty"`
+	// TimeoutMs is the time that the run or its call may take. TimeoutAt is set when that time has begun.
+	TimeoutMs int64 `json:"timeoutMs,omitempty"`
+	TimeoutAt Time  `json:"timeoutAt,omitempty"`
+	// StoppedBy is set if the cluster has stopped the run, or has ended its call while it waited for an answer.
+	StoppedBy Stop `json:"stoppedBy,omitempty"`
+	// Forced says that the run is a retry that was requested with force.
+	Forced bool `json:"forced,omitempty"`
 	// RetryOf is the failed run that this one continues. FirstRunID is the run with which the chain of retries began. A host
 	// takes the input, the history and the keys of steps from that run.
 	RetryOf    RunID `json:"retryOf,omitempty"`

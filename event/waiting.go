@@ -5,8 +5,11 @@ import (
 	"crypto/sha256"
 	"encoding/hex"
 	"encoding/json"
+	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/runlog/runlog/event/scan"
 )
 
 // Await says what ends the wait of a run. The first of these things is enough. The zero value waits for nothing.
@@ -14,11 +17,14 @@ type Await struct {
 	Until   Time // 0: no time
 	Message bool // its inbox is not empty
 	Calls   bool // a run that it has called has ended
+	Caller  bool // the run that has deferred it has ended
 }
 
 // Wait returns the wait as readers see it.
 func (a Await) Wait() Wait {
 	switch {
+	case a.Caller:
+		return Wait{For: WaitCaller}
 	case a.Calls:
 		return Wait{WaitCalls, a.Until}
 	case a.Message:
@@ -58,6 +64,7 @@ const (
 	PlaceTaken   Place = 0
 	PlaceYielded Place = 1 // the run only waits for its children, and does not count
 	PlaceWanted  Place = 2 // the run gets the next free place
+	PlaceLeft    Place = 3 // its lease has expired while it had no place, so its next host must wait for one
 )
 
 // WaitingEventName is the name of the CUSTOM event that [ReleaseToWait] appends. Its value is a [Wait].
@@ -94,6 +101,12 @@ func (c CallID) Thread(caller ThreadID) ThreadID {
 	return caller + "/" + ThreadID(hex.EncodeToString(c[:]))
 }
 
+// IsCallThread reports whether a thread's id has the form that [CallID.Thread] gives it.
+func IsCallThread(thread ThreadID) bool {
+	call := len(thread) - hex.EncodedLen(len(CallID{}))
+	return call > 1 && thread[call-1] == '/' && strings.Trim(string(thread[call:]), "0123456789abcdef") == ""
+}
+
 // CallerThread returns the thread from which a child's thread was called.
 func CallerThread(child ThreadID) ThreadID {
 	return child[:max(0, strings.LastIndexByte(string(child), '/'))]
@@ -109,6 +122,31 @@ type Call struct {
 	// An ended call has either Value or Error.
 	Value json.RawMessage `json:"value,omitempty"`
 	Error string          `json:"error,omitempty"`
+	// Code is [CodeStepTimeout], [CodeQuestionExpired], or the code of the child's RUN_ERROR.
+	Code string `json:"code,omitempty"`
+	// Cause is the exception that has ended the child's agent: see [CauseOfFailure]. It comes from a step record, so only the
+	// caller's host gets it.
+	Cause json.RawMessage `json:"cause,omitempty"`
+}
+
+// CauseOfFailure returns the cause in a step record with the failure of an agent, or nil for any other event. If the failure
+// has no cause, it is the cause itself, without its stack.
+func CauseOfFailure(raw []byte) json.RawMessage {
+	failure := recordMember(raw, "failure")
+	if !scan.IsObject(failure) {
+		return nil
+	}
+	if cause := member(failure, "cause"); scan.IsObject(cause) {
+		return cause
+	}
+	var kept [][]byte
+	members := scan.Members(failure)
+	for name, value, ok := members.Next(); ok; name, value, ok = members.Next() {
+		if text := string(scan.Text(name)); text != "stack" && text != "cause" {
+			kept = append(kept, slices.Concat([]byte(`"`), name, []byte(`":`), value))
+		}
+	}
+	return slices.Concat([]byte("{"), bytes.Join(kept, []byte(",")), []byte("}"))
 }
 
 // Returned returns the value in a step record with the result of an agent, or nil for any other event.

@@ -1,0 +1,149 @@
+package event
+
+import (
+	"encoding/json"
+	"fmt"
+	"slices"
+)
+
+// Limits for timeouts and deferred children.
+const (
+	MaxTimeoutMs = MaxStartMs
+	// MaxDeferred is the number of deferred children of one run.
+	MaxDeferred = 1000
+	// MaxDeferredBytes is the size of their RUN_STARTED events together, because a retry copies them in one command.
+	MaxDeferredBytes = 8 << 20
+)
+
+// The codes with which timeouts end runs and calls.
+const (
+	CodeRunTimeout      = "run_timeout"      // of a RUN_ERROR
+	CodeStepTimeout     = "step_timeout"     // of a [Call] whose child has timed out
+	CodeQuestionExpired = "question_expired" // of a [Call] whose child has got no answer in time
+)
+
+// Ending is the part of a [Dispatch] that only clusters of [LevelEndings] have.
+type Ending struct {
+	// Timeout is the run's own. It begins when the first host gets the run.
+	Timeout Timeout
+	// CallTimeout is that of the call. It begins with the call, and passes to the runs that answer the child's questions.
+	CallTimeout Timeout
+	Stop        Stop
+	// Work is set if the run answers a question or is a retry. It is the run with which this chain of answers and retries
+	// began. The runs of a chain share their children.
+	Work RunID
+	// Asks says that the run is a child, and has pending questions. The first of them expires at ExpiresAt, or never if that is 0.
+	Asks      bool
+	ExpiresAt Time
+	// DeferOn is set for a deferred child, and for the runs that continue it. CallerStatus is set when its caller has ended.
+	DeferOn      StatusSet
+	CallerStatus Status
+	// Cleanups is the number of deferred children that became ready because the run had failed, was lost or was cancelled.
+	Cleanups int
+	// Forced says that the run is a retry with [CreateRun.Force].
+	Forced bool
+}
+
+// Timeout is the time that something may take. The zero value is no limit.
+type Timeout struct {
+	Ms int64
+	At Time // 0: the time has not begun
+}
+
+// Begun returns the timeout whose time begins now.
+func (t Timeout) Begun(now Time) Timeout {
+	if t.Ms > 0 {
+		t.At = now + Time(t.Ms)
+	}
+	return t
+}
+
+// FirstTimeout returns the one of the two timeouts that ends first, as far as that is known.
+func (e *Ending) FirstTimeout() Timeout {
+	own, call := e.Timeout, e.CallTimeout
+	if call.Ms == 0 || own.At != 0 && own.At < call.At {
+		return own
+	}
+	return call
+}
+
+// Stop says why the cluster has stopped a run, or has closed the questions of a child. The numbers are stored.
+type Stop uint8
+
+// The reasons. A cancel of the run itself has none.
+const (
+	StopNone    Stop = 0
+	StopCaller  Stop = 1 // a run above it was cancelled
+	StopTimeout Stop = 2 // the run, its call or a run above it has timed out
+	StopExpiry  Stop = 3 // one of its questions has expired
+)
+
+var stopNames = [...]string{StopCaller: "caller", StopTimeout: "timeout", StopExpiry: "expiry"}
+
+// MarshalText returns the name that the API uses.
+func (s Stop) MarshalText() ([]byte, error) { return []byte(s.String()), nil }
+
+// UnmarshalText reads a name. An unknown one comes from a later version, and becomes [StopNone].
+func (s *Stop) UnmarshalText(name []byte) error {
+	*s = Stop(max(0, slices.Index(stopNames[:], string(name))))
+	return nil
+}
+
+// String returns the name that the API uses.
+func (s Stop) String() string {
+	if int(s) >= len(stopNames) {
+		return fmt.Sprintf("stop %d", uint8(s))
+	}
+	return stopNames[s]
+}
+
+// TimeOut is the leader's verdict that a run or its call has timed out, or that a question of a child has expired. Apply
+// refuses it (StaleVerdict) if the log's time is earlier.
+type TimeOut struct{ Run RunID }
+
+// Kind returns the command's number.
+func (TimeOut) Kind() Kind { return KindTimeOut }
+
+// StatusSet is a set of the statuses with which a run can end. Its bits are stored. Its JSON is an array of their names.
+type StatusSet uint8
+
+// endStatuses has the statuses in the order of their bits. Add only at the end.
+var endStatuses = [...]Status{StatusCompleted, StatusWaiting, StatusCancelled, StatusFailed, StatusLost}
+
+// EveryEnd has all statuses with which a run can end.
+const EveryEnd StatusSet = 1<<len(endStatuses) - 1
+
+// SetOf returns the set of these statuses. ok is false if no run ends with one of them.
+func SetOf(statuses ...Status) (set StatusSet, ok bool) {
+	ok = true
+	for _, status := range statuses {
+		if bit := slices.Index(endStatuses[:], status); bit >= 0 {
+			set |= 1 << bit
+		} else {
+			ok = false
+		}
+	}
+	return set, ok
+}
+
+// Has reports whether a status is in the set.
+func (s StatusSet) Has(status Status) bool {
+	one, _ := SetOf(status)
+	return s&one != 0
+}
+
+// Statuses returns the members of the set.
+func (s StatusSet) Statuses() []Status {
+	return slices.DeleteFunc(slices.Clone(endStatuses[:]), func(status Status) bool { return !s.Has(status) })
+}
+
+// MarshalJSON returns the array of names.
+func (s StatusSet) MarshalJSON() ([]byte, error) { return json.Marshal(s.Statuses()) }
+
+// UnmarshalJSON reads an array of names. It leaves out those of a later version.
+func (s *StatusSet) UnmarshalJSON(b []byte) error {
+	var statuses []Status
+	err := json.Unmarshal(b, &statuses)
+	*s, _ = SetOf(statuses...)
+	return err
+}

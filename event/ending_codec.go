@@ -1,0 +1,61 @@
+package event
+
+import (
+	"slices"
+
+	"github.com/runlog/runlog/event/encoding"
+)
+
+func (c TimeOut) encode(dst []byte) []byte { return encoding.AppendBytes(dst, c.Run) }
+func decodeTimeOut(w *wire) Command        { return TimeOut{Run: RunID(w.Text())} }
+
+// appendEnding appends the members that only [KindCreateEndingRun] has.
+func (c *CreateRun) appendEnding(dst []byte) []byte {
+	w := encoding.Writer{B: dst}
+	w.Varint(int64(c.SentAt))
+	w.Varint(c.TimeoutMs)
+	w.Byte(byte(c.DeferOn))
+	w.Flag(c.Force)
+	w.Uvarint(uint64(len(c.Deferred)))
+	for _, child := range c.Deferred {
+		w.Text(string(child.Run))
+		w.B = appendEventBytes(w.B, &child.Started)
+		w.Text(string(child.Agent))
+		w.Text(child.Limit.Key)
+		w.Varint(int64(child.Limit.Max))
+		w.Varint(child.TimeoutMs)
+		w.Byte(byte(child.On))
+	}
+	return w.B
+}
+
+func decodeCreateEndingRun(w *wire) Command {
+	c := decodeCreateSignedRun(w).(CreateRun)
+	c.SentAt, c.TimeoutMs, c.DeferOn, c.Force = Time(w.Varint()), w.Varint(), StatusSet(w.Byte()), w.Flag()
+	for range w.Count(9) {
+		child := DeferredChild{Run: RunID(w.Text())}
+		w.event(&child.Started)
+		child.Agent, child.Limit = AgentName(w.Text()), Limit{Key: w.Text(), Max: int(w.Varint())}
+		child.TimeoutMs, child.On = w.Varint(), StatusSet(w.Byte())
+		c.Deferred = append(c.Deferred, child)
+	}
+	return c
+}
+
+func (c *ClaimResult) hasCallerStatus() bool {
+	return slices.ContainsFunc(c.Runs, func(r Claimed) bool { return r.CallerStatus != "" })
+}
+
+func appendCallerStatuses(dst []byte, c *ClaimResult) []byte {
+	for _, r := range c.Runs {
+		dst = encoding.AppendBytes(dst, r.CallerStatus)
+	}
+	return dst
+}
+
+func (w *wire) callerStatuses(c *ClaimResult) *ClaimResult {
+	for i := range c.Runs {
+		c.Runs[i].CallerStatus = Status(w.Text())
+	}
+	return c
+}
