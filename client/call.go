@@ -31,6 +31,8 @@ type call struct {
 	// heldUntil is how long the server may wait before it answers. The time limits count from then on. It is zero for
 	// most calls.
 	heldUntil time.Time
+	// watches is true for a held call without an effect. It moves on as soon as another call has had to leave its server.
+	watches bool
 	// encode replaces body if each attempt has another one. It can be nil.
 	encode func() ([]byte, error)
 }

@@ -74,13 +74,15 @@ func (r *renewer) knownCancels() []event.RunID {
 // cancels returns the open runs of a holder whose end somebody has requested, except the known ones. It waits for the
 // first one.
 func (c *leases) cancels(ctx context.Context, holder event.HolderID, known []event.RunID) ([]Held, error) {
-	a, err := c.do(ctx, waitingCall("/v1/cancels", cancelsWait, func(waitMs int64) any {
+	r := waitingCall("/v1/cancels", cancelsWait, func(waitMs int64) any {
 		return struct {
 			Holder event.HolderID `json:"holder"`
 			Known  []event.RunID  `json:"known,omitempty"`
 			WaitMs int64          `json:"waitMs"`
 		}{holder, known, waitMs}
-	}))
+	})
+	r.watches = true
+	a, err := c.do(ctx, r)
 	if err != nil {
 		return nil, err
 	}

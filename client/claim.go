@@ -51,8 +51,12 @@ type ClaimedRun struct {
 	// CallerRunID is the run whose call has created this one. Limit is as in [NewRun].
 	CallerRunID event.RunID  `json:"callerRunId,omitempty"`
 	Limit       *event.Limit `json:"limit,omitempty"`
-	// ClockAhead is about how far the cluster's clock was ahead of this machine's at the claim. It can be negative.
+	// CallerStatus is the status with which that run has ended, if this run is a deferred child.
+	CallerStatus event.Status `json:"callerStatus,omitempty"`
+	// ClockAhead is about how far the time of the log was ahead of this machine's clock at the claim, and never more than
+	// that. It can be negative. Clock says more. It is nil if the node has an older version.
 	ClockAhead time.Duration `json:"-"`
+	Clock      *ClaimClock   `json:"-"`
 	// Input is the RunAgentInput of the run, or {}. Messages are those of its branch, up to its question. The cluster
 	// leaves them out if they are large or take long to read. They are then nil: use [Client.Events] and [Client.Branch].
 	Input    json.RawMessage `json:"input,omitempty"`
@@ -68,6 +72,19 @@ type ClaimedRun struct {
 	acquired time.Time
 	asked    time.Time // the lease began at this time or later
 }
+
+// ClaimClock relates the clock of this machine to those of the cluster, at the time of a claim.
+type ClaimClock struct {
+	// MostAhead is the upper bound for what ClaimedRun.ClockAhead estimates. It is at most 2 s more.
+	MostAhead time.Duration
+	// Leaps is how far the time of the log has moved while no leader has measured it. Only differences matter.
+	Leaps time.Duration
+	// ClusterAhead is how far the clock that a majority of the nodes has reached was ahead. Questions expire by that clock.
+	ClusterAhead time.Duration
+}
+
+// maxClaimDelay is the longest time that the clocks allow for the ways of a claim and its answer.
+const maxClaimDelay = 2 * time.Second
 
 // Claim acquires the leases of ready runs, oldest first. The result can be empty, also before the wait is over. The
 // caller must renew or release each lease; [Client.Hold] does the first. Most hosts should use Serve of package steps,
@@ -87,6 +104,7 @@ func (c *leases) Claim(ctx context.Context, claim Claim) ([]ClaimedRun, error) {
 	r.header = http.Header{"Idempotency-Key": {cmp.Or(claim.IdempotencyKey, rand.Text())}}
 	asked := time.Now()
 	a, err := c.do(ctx, r)
+	answered := time.Now()
 	if needsUpgrade(err) {
 		c.current.Store(c.next(c.current.Load(), 1))
 		err = ErrUpgradePending
@@ -96,8 +114,9 @@ func (c *leases) Claim(ctx context.Context, claim Claim) ([]ClaimedRun, error) {
 			ClaimedRun
 			Records, Earlier []json.RawMessage
 		}
-		Now      event.Time
-		WaitedMs int64
+		Now, Clock event.Time
+		Leaps      *int64
+		WaitedMs   int64
 	}
 	if err == nil {
 		err = decode(a, &got)
@@ -113,7 +132,14 @@ func (c *leases) Claim(ctx context.Context, claim Claim) ([]ClaimedRun, error) {
 		run.asked, run.WithoutSteps = asked.Add(time.Duration(got.WaitedMs)*time.Millisecond), one.Records != nil && one.Earlier != nil && len(one.Records)+len(one.Earlier) == 0
 		run.lease, run.acquired = lease, time.Now().Add(time.Duration(run.ExpiresInMs-lease.LeaseMs)*time.Millisecond)
 		if got.Now != 0 {
-			run.ClockAhead = time.Until(time.UnixMilli(int64(got.Now)))
+			run.ClockAhead = time.UnixMilli(int64(got.Now)).Sub(answered)
+		}
+		if got.Leaps != nil {
+			run.Clock = &ClaimClock{
+				MostAhead:    run.ClockAhead + min(max(answered.Sub(run.asked), 0), maxClaimDelay),
+				Leaps:        time.Duration(*got.Leaps) * time.Millisecond,
+				ClusterAhead: time.UnixMilli(int64(got.Clock)).Sub(answered),
+			}
 		}
 	}
 	return runs, nil
@@ -126,7 +152,7 @@ func (c *Client) Hold(ctx context.Context, claimed ClaimedRun) *Handle {
 		RunID: claimed.RunID, ThreadID: claimed.ThreadID, Agent: claimed.Agent, Status: event.StatusRunning,
 		Epoch: claimed.Epoch, Tail: claimed.Tail, Lease: &claimed.lease, TakeoverMs: &claimed.TakeoverMs,
 		CallerRunID: claimed.CallerRunID, Limit: claimed.Limit, RetryOf: claimed.RetryOf, FirstRunID: claimed.FirstRunID,
-		CreatedBy: claimed.CreatedBy,
+		CreatedBy: claimed.CreatedBy, CallerStatus: claimed.CallerStatus,
 	}
 	return c.newHandle(ctx, run, claimed.acquired, claimed.asked)
 }

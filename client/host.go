@@ -15,6 +15,11 @@ import (
 // does not do so in time, the cluster ends the run.
 var ErrCancelRequested = errors.New("the run was asked to end")
 
+// ErrRunTimeout matches the errors that say that a run has failed because of its timeout: those of [Client.Result] and of
+// package steps. A [Handle] hears of a timeout as [ErrCancelRequested]. The cluster then ends the run itself, and refuses
+// the host's terminal event with [event.ErrRunEnded].
+var ErrRunTimeout = errors.New("the run has timed out")
+
 // ErrReleased is the cause of a Handle's ended context when the host itself has released the run.
 var ErrReleased = errors.New("the host released the run")
 
@@ -115,6 +120,7 @@ func (c *Client) newHandle(ctx context.Context, run event.Run, acquired, asked t
 	// that comes back many times still counts as one producer of the run.
 	h.producer = event.Producer{ID: event.ProducerID(run.Lease.Holder), Epoch: uint64(run.Epoch)}
 	h.ctx, h.cancel = context.WithCancelCause(ctx)
+	h.asked(run.CancelRequested)
 	c.renewers.join(ctx, h, acquired)
 	return h
 }
@@ -143,7 +149,7 @@ func (h *Handle) Epoch() event.Epoch { return h.run.Epoch }
 // Context returns the context for the agent's work. It descends from the context that the handle was made with.
 // It ends as soon as the handle learns that the work should stop. context.Cause then gives the reason:
 //
-//   - [ErrCancelRequested], when somebody has requested the end of the run;
+//   - [ErrCancelRequested], when somebody has requested the end of the run, or its time is over;
 //   - a *[event.Fenced], when another host has taken the run over;
 //   - a *[event.RunEnded], when the cluster has ended the run;
 //   - [ErrReleased], when this host has released the run;

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"slices"
 	"time"
 
 	"github.com/runlog/runlog/event"
@@ -23,11 +24,27 @@ type NewCall struct {
 	Input json.RawMessage `json:"input,omitempty"`
 	Agent event.AgentName `json:"agent,omitempty"`
 	Limit *event.Limit    `json:"limit,omitempty"`
+	// TimeoutMs ends the child this long after its creation, and the call then fails with the code step_timeout.
+	TimeoutMs int64 `json:"timeoutMs,omitempty"`
+	// Defer lets the child wait until this run has ended.
+	Defer *Deferral `json:"defer,omitempty"`
+}
+
+// Deferral says when a deferred child runs.
+type Deferral struct {
+	// On lists the statuses of its caller after which it runs. Empty means all.
+	On []event.Status `json:"on,omitempty"`
 }
 
 // Call creates up to 1,000 child runs, each one once. It returns the state of the calls in the same order. A call that
-// the cluster rejects has ended with an error.
+// the cluster rejects has ended with an error. Until all nodes support TimeoutMs and Defer, the error for them is
+// [ErrUpgradePending].
 func (h *Handle) Call(ctx context.Context, calls []NewCall) ([]event.Call, error) {
+	if slices.ContainsFunc(calls, func(c NewCall) bool { return c.TimeoutMs != 0 || c.Defer != nil }) {
+		if err := h.c.RequireLevel(ctx, event.LevelEndings, "a child that is deferred or has a timeout"); err != nil {
+			return nil, fmt.Errorf("create children of run %s: %w", h.run.RunID, err)
+		}
+	}
 	var got struct{ Calls []event.Call }
 	err := h.send(ctx, http.MethodPost, "/calls", map[string]any{"calls": calls}, &got)
 	if err == nil && len(got.Calls) != len(calls) {
@@ -85,6 +102,7 @@ func (h *Handle) Await(ctx context.Context, a Awaited, wait time.Duration) (got 
 			WaitMs int64 `json:"waitMs"`
 		}{a, waitMs}
 	})
+	r.watches = true
 	if err := h.do(ctx, r, &got); err != nil {
 		return Arrived{}, fmt.Errorf("wait in run %s: %w", h.run.RunID, err)
 	}

@@ -27,6 +27,11 @@ func (e *NotCompleted) Error() string {
 	return text
 }
 
+// Is reports whether target is [ErrRunTimeout], and the run has timed out.
+func (e *NotCompleted) Is(target error) bool {
+	return target == ErrRunTimeout && e.Run.Error != nil && e.Run.Error.Code == event.CodeRunTimeout
+}
+
 const (
 	// resultWait is how long a node may hold one request for the end of a run. A node that hangs delays it by this time.
 	resultWait = 20 * time.Second
@@ -41,7 +46,7 @@ func (c *Client) Result(ctx context.Context, id event.RunID) (json.RawMessage, e
 	for {
 		var run event.Run
 		began := time.Now()
-		a, err := c.do(ctx, &call{method: http.MethodGet, path: runPath(id, ""), query: query, repeatable: true, heldUntil: began.Add(resultWait)})
+		a, err := c.do(ctx, &call{method: http.MethodGet, path: runPath(id, ""), query: query, repeatable: true, heldUntil: began.Add(resultWait), watches: true})
 		if err == nil {
 			err = decode(a, &run)
 		}

@@ -15,8 +15,18 @@ import (
 // Refusals: [event.ErrNotRetryable], [event.ErrRunNotFound], [event.ErrRunDeleted]. Until all nodes support retries, the
 // error is [ErrUpgradePending].
 func (c *Client) Retry(ctx context.Context, id event.RunID) (CreatedRun, error) {
+	return c.sendRetry(ctx, id, event.LevelRetries, "a retry", nil)
+}
+
+// ForceRetry is like [Client.Retry]. It also accepts a run whose earlier work may have been undone: by a step that began
+// after its failure, or by a deferred child. The steps that have finished keep their results all the same.
+func (c *Client) ForceRetry(ctx context.Context, id event.RunID) (CreatedRun, error) {
+	return c.sendRetry(ctx, id, event.LevelEndings, "a forced retry", []byte(`{"force":true}`))
+}
+
+func (c *Client) sendRetry(ctx context.Context, id event.RunID, level event.Level, feature string, body []byte) (CreatedRun, error) {
 	var run CreatedRun
-	a, err := c.doSince(ctx, event.LevelRetries, "a retry", &call{method: http.MethodPost, path: runPath(id, "/retry"), repeatable: true})
+	a, err := c.doSince(ctx, level, feature, &call{method: http.MethodPost, path: runPath(id, "/retry"), body: body, repeatable: true})
 	if err == nil {
 		err = decode(a, &run)
 	}

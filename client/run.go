@@ -7,6 +7,8 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"strconv"
+	"time"
 
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/internal/rawjson"
@@ -41,10 +43,13 @@ type NewRun struct {
 	RetainMs *int64 `json:"retainMs,omitempty"`
 	// Agent lets only claims with this name get the run. Agent, StartAt and Limit do not go together with Holder.
 	Agent event.AgentName `json:"agent,omitempty"`
-	// StartAt lets the run wait until that time, at most 400 days ahead.
+	// StartAt lets the run wait until that time, at most 400 days ahead. It is on the clock of this machine.
 	StartAt event.Time `json:"startAt,omitempty"`
 	// Limit lets the run wait while Limit.Max runs with the same key have a host.
 	Limit *event.Limit `json:"limit,omitempty"`
+	// TimeoutMs limits the run, from the moment when its first host gets it. Sleeps count. After this time, the cluster
+	// stops the run with its children, and it fails with the code run_timeout. It can be up to 400 days. 0 means none.
+	TimeoutMs int64 `json:"timeoutMs,omitempty"`
 	// Retries is as in [Takeover]. It matters only if the run exists.
 	Retries bool `json:"retries,omitempty"`
 	// IdempotencyKey identifies the request. A later CreateRun with the same key does not create another run.
@@ -79,16 +84,25 @@ type CreatedRun struct {
 // lease if Holder is set. Refusals: [event.ErrRunExists], [event.ErrThreadBusy], [event.ErrLeaseHeld],
 // [event.ErrRunEnded], [event.ErrRunDeleted], [event.ErrQueueFull], [event.ErrNotReady].
 //
-// Until all nodes support runs that wait, the error for such a run is [ErrUpgradePending].
+// Until all nodes support runs that wait or time out, the error for such a run is [ErrUpgradePending].
 func (c *Client) CreateRun(ctx context.Context, n NewRun) (CreatedRun, error) {
 	if member := n.queueMember(); member != "" {
 		if err := c.RequireLevel(ctx, event.LevelClaims, member); err != nil {
 			return CreatedRun{}, fmt.Errorf("create run %s: %w", n.RunID, err)
 		}
 	}
+	if n.TimeoutMs != 0 {
+		if err := c.RequireLevel(ctx, event.LevelEndings, "timeoutMs"); err != nil {
+			return CreatedRun{}, fmt.Errorf("create run %s: %w", n.RunID, err)
+		}
+	}
 	key := n.IdempotencyKey
 	if key == "" {
 		key = rand.Text()
+	}
+	header := http.Header{"Idempotency-Key": {key}}
+	if n.StartAt != 0 { // the node converts it by the difference of the clocks
+		header.Set("Runlog-Now", strconv.FormatInt(time.Now().UnixMilli(), 10))
 	}
 	body, err := rawjson.Marshal(n)
 	if err != nil {
@@ -97,7 +111,7 @@ func (c *Client) CreateRun(ctx context.Context, n NewRun) (CreatedRun, error) {
 	a, err := c.do(ctx, &call{
 		method:     http.MethodPost,
 		path:       "/v1/runs",
-		header:     http.Header{"Idempotency-Key": {key}},
+		header:     header,
 		body:       body,
 		repeatable: true,
 	})

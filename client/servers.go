@@ -32,6 +32,7 @@ type servers struct {
 	attempt time.Duration // Config.AttemptTimeout
 	idle    time.Duration // Config.IdleTimeout
 	current atomic.Uint32 // index of the server that answered last
+	watches watches
 	own     ownWrites
 	// level is a level that a node has reported for the cluster, or 0.
 	level atomic.Uint64
@@ -101,7 +102,7 @@ func (s *servers) do(ctx context.Context, r *call) (*answer, error) {
 	waiting, cancel := context.WithDeadline(ctx, until)
 	defer cancel()
 	start := s.current.Load()
-	maybe := false
+	maybe, held := false, r.held() > 0
 	var cause error
 	for n := 0; ; n++ {
 		at := s.next(start, n)
@@ -112,6 +113,9 @@ func (s *servers) do(ctx context.Context, r *call) (*answer, error) {
 		if f == nil {
 			if n > 0 || r.heldUntil.IsZero() { // during a long wait, other calls may have found a better server
 				s.current.Store(at)
+			}
+			if !held && at != start {
+				s.watches.leave(start)
 			}
 			s.own.add(a.header)
 			a.repeated = a.repeated || maybe
@@ -181,6 +185,9 @@ func (s *servers) try(ctx context.Context, at uint32, r *call, patience time.Dur
 	defer cancel(nil)
 	watchdog := time.AfterFunc(patience, func() { cancel(errSilent) })
 	defer watchdog.Stop()
+	if r.watches && r.held() > 0 {
+		defer s.watches.add(at, func() { cancel(errSilent) })()
+	}
 	connections := 0
 	ctx = httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{
 		GotConn: func(httptrace.GotConnInfo) { connections++ },

@@ -2,10 +2,14 @@ package steps
 
 import (
 	"errors"
+	"maps"
 	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/runlog/runlog/client"
+	"github.com/runlog/runlog/event"
 )
 
 var errReturned = errors.New("steps: the agent has returned, so no step can begin")
@@ -19,17 +23,18 @@ type activity struct {
 	mu        sync.Mutex
 	exited    sync.Cond // signalled when the last open step of a scope returns
 	open      int
-	enclosing int   // open steps whose function runs, and has an open step inside it
-	heldBack  int   // open steps that a drain does not let start
-	parked    waits // open steps that wait
-	closed    bool  // no step can begin
+	named     map[string]bool // the open steps. A call that is no step has the empty name
+	enclosing int             // open steps whose function runs, and has an open step inside it
+	heldBack  int             // open steps that a drain does not let start
+	parked    waits           // open steps that wait
+	closed    bool            // no step can begin
 	// unanswered counts the results after which no step was called. The goroutines that got them may still work.
 	unanswered int
 	last       time.Time // of the last change
 }
 
 func newActivity(w *writer) *activity {
-	a := &activity{writer: w, changed: make(chan struct{}, 1)}
+	a := &activity{writer: w, changed: make(chan struct{}, 1), named: map[string]bool{}}
 	a.exited.L = &a.mu
 	return a
 }
@@ -55,26 +60,35 @@ func (a *activity) onlyWaits() bool {
 }
 
 // enter opens a step in a scope. If it returns nil, the caller must call exit.
-func (a *activity) enter(s *scope) (err error) {
+func (a *activity) enter(s *scope, name string) (err error) {
 	a.change(func() {
-		if err = a.writer.stopped(); a.closed {
+		if err = s.stopped(); a.closed {
 			err = errReturned
 		}
 		if err == nil {
 			a.count(s, 1)
+			a.named[name] = true
 			a.unanswered = max(a.unanswered-1, 0)
 		}
 	})
 	return err
 }
 
-func (a *activity) exit(s *scope) {
+func (a *activity) exit(s *scope, name string) {
 	a.change(func() {
 		a.count(s, -1)
+		delete(a.named, name)
 		if a.unanswered++; s.open == 0 {
 			a.exited.Broadcast()
 		}
 	})
+}
+
+// names returns the names of the open steps.
+func (a *activity) names() []string {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	return slices.DeleteFunc(slices.Sorted(maps.Keys(a.named)), func(name string) bool { return name == "" })
 }
 
 // count adds n to the open steps of a scope. The caller holds the mutex.
@@ -91,8 +105,9 @@ func (a *activity) count(s *scope, n int) {
 // encloses reports whether the scope is a step that may only wait for the steps inside it.
 func (s *scope) encloses() bool { return s.parent != nil && s.open > 0 && !s.done }
 
-// end notes that the function of a scope has returned. This ends its sleeps, inboxes and calls.
-func (a *activity) end(s *scope) {
+// end notes that the function of a scope has returned or timed out. This ends its sleeps, inboxes and calls.
+func (a *activity) end(s *scope, failed bool) {
+	s.failed.Store(failed)
 	a.change(func() {
 		if s.encloses() {
 			a.enclosing--
@@ -122,6 +137,13 @@ func (a *activity) close() {
 }
 
 func (a *activity) park(w *wait) { a.change(func() { a.parked = append(a.parked, w) }) }
+
+// note is [waits.note] for the parked waits.
+func (a *activity) note(arrived client.Arrived, messageAt event.Time) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.parked.note(arrived, messageAt)
+}
 
 // unpark reports whether the wait was still parked.
 func (a *activity) unpark(w *wait) (found bool) {

@@ -7,13 +7,14 @@ import (
 	"errors"
 	"fmt"
 	"sync"
+	"time"
 
 	"github.com/runlog/runlog/client"
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/internal/rawjson"
 )
 
-// Child describes the run that a [Call] creates.
+// Child describes the run that [Call] or [Defer] creates.
 type Child struct {
 	// Input is its RunAgentInput. It is encoded with encoding/json, and must be an object or nil.
 	Input any
@@ -21,41 +22,80 @@ type Child struct {
 	Agent event.AgentName
 	// Limit lets the run wait while Limit.Max runs with the same key have a host.
 	Limit *event.Limit
+	// Timeout ends the child this long after the call, also while it waits for a host or an answer. The call then fails with
+	// [ErrTimeout]. It can be from 1 ms to 400 days, and 0 means none. Unlike a deadline of ctx, it needs no host.
+	Timeout time.Duration
 }
 
 // Call is a step that creates a child run, once, and returns the value that the child's agent gives to [Return]. If the
-// child does not complete, the result is an [*Error]. If the child asks a question, Call waits for the run that answers
-// it.
+// child does not complete, the result is an [*Error] with its RunID and its Cause. If the child asks a question, Call waits
+// for the run that answers it.
 //
 // The child has its own thread. A cancel of this run cancels the child. The end of ctx or of the agent does not.
 func Call[T any](ctx context.Context, name string, child Child) (T, error) {
-	input, err := rawjson.Marshal(child.Input)
-	switch {
-	case err != nil:
-		return *new(T), fmt.Errorf("steps: the input of the call %s: %w", name, err)
-	case string(input) == "null":
-		input = nil
-	case input[0] != '{':
-		return *new(T), fmt.Errorf("steps: the input of the call %s must be a JSON object", name)
+	call, err := child.newCall(name)
+	if err != nil {
+		return *new(T), err
 	}
-	return performWait[T](ctx, name, func(ctx context.Context, t task, begin record) (record, error) {
+	t, err := nextTask(ctx, name)
+	if err != nil {
+		return *new(T), err
+	}
+	t.timeout = child.Timeout
+	return performWait[T](ctx, t, func(ctx context.Context, t task, begin record) (record, error) {
 		if ctx.Err() != nil {
 			return record{}, cmp.Or(t.beginWait(begin, 0), ctx.Err())
 		}
-		c := &newChild{task: t, begin: begin, call: client.NewCall{Key: t.key, Input: input, Agent: child.Agent, Limit: child.Limit}}
-		if err := t.outer.execution.children.create(c); err != nil {
+		state, err := t.createChild(begin, call)
+		if err != nil {
 			return record{}, err
 		}
-		w := &wait{key: t.key, call: c.state}
+		w := &wait{key: t.key, call: state}
 		defer w.settle()
 		if err := t.park(ctx, w); err != nil {
 			return record{}, err
 		}
-		if w.call.Error != "" {
-			return t.storeWaited(record{Error: &w.call.Error})
+		if c := w.call; c.Error != "" {
+			return t.storeOutcome(record{Error: &c.Error, Cause: c.Cause, Code: c.Code, RunID: c.RunID})
 		}
-		return t.storeWaited(record{Value: w.call.Value})
+		return t.storeOutcome(record{Value: w.call.Value})
 	})
+}
+
+// newCall returns the request for a child, without its key and its timeout.
+func (child Child) newCall(name string) (client.NewCall, error) {
+	input, err := rawjson.Marshal(child.Input)
+	switch {
+	case err != nil:
+		return client.NewCall{}, fmt.Errorf("steps: the input of the call %s: %w", name, err)
+	case string(input) == "null":
+		input = nil
+	case input[0] != '{':
+		return client.NewCall{}, fmt.Errorf("steps: the input of the call %s must be a JSON object", name)
+	}
+	return client.NewCall{Input: input, Agent: child.Agent, Limit: child.Limit}, nil
+}
+
+// createChild stores the begin of the step, and creates its child unless that exists. It returns the state of the call,
+// which has an error if the cluster does not create the child. Any other error means that the work has stopped.
+func (t task) createChild(begin record, call client.NewCall) (event.Call, error) {
+	x := t.outer.execution
+	call.Key, call.TimeoutMs = t.key, t.timeoutMs()
+	// The client checks this, too. But the other calls of the same request must not fail, and this one must not wait for ever.
+	if call.TimeoutMs != 0 || call.Defer != nil {
+		switch err := x.requireLevel(event.LevelEndings, "a child that is deferred or has a timeout"); {
+		case errors.Is(err, client.ErrUpgradePending):
+			return event.Call{Ended: true, Error: err.Error(), Code: "upgrade_pending"}, t.beginWait(begin, 0)
+		case err != nil:
+			x.writer.stop(err)
+		}
+	}
+	if err := t.outer.stopped(); err != nil {
+		return event.Call{}, err
+	}
+	c := &newChild{task: t, begin: begin, call: call}
+	err := x.children.create(c)
+	return c.state, err
 }
 
 // Return sets the result of a run. The parent of a child gets it from [Call], and with Config.Result all readers do. The
@@ -168,7 +208,7 @@ func sendCalls(x *execution, batch []*newChild) error {
 	}
 	for i, c := range batch {
 		if err != nil {
-			c.state = event.Call{Ended: true, Error: *errorText(withCode(err))}
+			c.state = event.Call{Ended: true, Error: withCode(err).Error()}
 		} else {
 			c.state = states[i]
 		}

@@ -41,8 +41,8 @@ func History(ctx context.Context) (c Conversation, err error) {
 		return c, err
 	}
 	x := s.execution
-	if x.activity.enter(s) == nil { // the run does not leave its host during the read
-		defer x.activity.exit(s)
+	if x.activity.enter(s, "") == nil { // the run does not leave its host during the read
+		defer x.activity.exit(s, "")
 	}
 	err = x.writer.retry(func(ctx context.Context) (err error) {
 		c, err = readConversation(ctx, x.handle.Client(), x.handle.Run(), x.claimed)
@@ -119,8 +119,8 @@ func readInput(ctx context.Context, c *client.Client, id event.RunID) (json.RawM
 // CreatedBy returns the credential that has created the run of ctx. In a retry, it is that of the first run. It is the
 // zero value if the cluster is not secure, and in a context that does not descend from the agent's.
 func CreatedBy(ctx context.Context) event.Creator {
-	s, err := scopeOf(ctx)
-	if err != nil {
+	s, ok := ctx.Value(scopeKey{}).(*scope)
+	if !ok {
 		return event.Creator{}
 	}
 	return s.execution.createdBy
@@ -149,17 +149,17 @@ func Interrupt(ctx context.Context, q Question) error {
 	if q.ID == "" {
 		return errors.New("steps: an interrupt needs an id")
 	}
-	if err := s.execution.activity.enter(s); err != nil {
+	if err := s.execution.activity.enter(s, ""); err != nil {
 		return err
 	}
-	defer s.execution.activity.exit(s)
-	q.Reason = cmp.Or(q.Reason, "input_required")
+	defer s.execution.activity.exit(s, "")
+	q.Reason, q.ExpiresAt = cmp.Or(q.Reason, "input_required"), s.execution.clock.expiry(q.ExpiresAt)
 	asked := struct {
 		Question
 		Metadata members `json:"metadata,omitempty"`
 	}{Question: q}
 	if q.NeedsWrite {
-		if err := s.execution.requireRestrictions(); err != nil {
+		if err := s.execution.requireLevel(event.LevelRetries, "a question that needs write"); err != nil {
 			return err
 		}
 		asked.Metadata = members{event.NeedsKey: "write"}
@@ -170,16 +170,4 @@ func Interrupt(ctx context.Context, q Question) error {
 	}
 	s.note(note{Interrupt: raw})
 	return nil
-}
-
-// requireRestrictions returns [client.ErrUpgradePending] if the cluster would let everybody answer a question.
-func (x *execution) requireRestrictions() (tooOld error) {
-	err := x.writer.retry(func(ctx context.Context) error {
-		err := x.handle.Client().RequireLevel(ctx, event.LevelRetries, "a question that needs write")
-		if errors.Is(err, client.ErrUpgradePending) {
-			tooOld, err = err, nil
-		}
-		return err
-	})
-	return cmp.Or(err, tooOld)
 }

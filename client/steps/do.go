@@ -10,8 +10,8 @@ import (
 	"github.com/runlog/runlog/internal/rawjson"
 )
 
-// Option changes how a step runs.
-type Option int
+// Option changes how a step runs: [NoRepeat] or [WithTimeout].
+type Option int64
 
 // NoRepeat says that a step must not run again if its host was lost in it. The step then fails with an [Error] that
 // matches [ErrInterrupted]. Use it for an effect that has no idempotency key.
@@ -26,11 +26,8 @@ const NoRepeat Option = 1
 //
 // The result is stored with encoding/json. The caller gets the decoded value, also the first time. If fn returns an
 // error, or the cluster rejects the step's result or events, that failure is stored and returned as an [*Error]. To try
-// again, use [WithRetry].
+// again, use [WithRetry]. fn runs in a goroutine of its own, where a panic or a runtime.Goexit counts as an error.
 func Do[T any](ctx context.Context, name string, fn func(context.Context, *Step) (T, error), options ...Option) (T, error) {
-	if name == "" {
-		return *new(T), errors.New("steps: a step needs a name")
-	}
 	return performNext(ctx, name, "", fn, options)
 }
 
@@ -54,11 +51,12 @@ const toolPrefix = "tool:"
 
 // performNext performs the next step with a user's name.
 func performNext[T any](ctx context.Context, name, callID string, fn func(context.Context, *Step) (T, error), options []Option) (T, error) {
-	s, err := scopeOf(ctx)
+	t, err := nextTask(ctx, name)
 	if err != nil {
 		return *new(T), err
 	}
-	return perform(ctx, task{outer: s, local: s.number(name), callID: callID, repeat: !slices.Contains(options, NoRepeat)}, fn)
+	t.callID, t.repeat, t.timeout = callID, !slices.Contains(options, NoRepeat), timeoutOf(options)
+	return perform(ctx, t, fn)
 }
 
 func perform[T any](ctx context.Context, t task, fn func(context.Context, *Step) (T, error)) (T, error) {

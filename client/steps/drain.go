@@ -15,15 +15,25 @@ var ErrDrained = errors.New("the host is draining")
 // defaultDrainWithin is a little less than the 30 s that Kubernetes waits after SIGTERM.
 const defaultDrainWithin = 25 * time.Second
 
-// limitDrain stops the work when a drain has used up its time. It returns when ctx ends.
-func (c Config) limitDrain(ctx context.Context, stop context.CancelCauseFunc) {
-	select {
-	case <-c.Drain:
-		if sleep.For(ctx, cmp.Or(c.DrainWithin, defaultDrainWithin)) == nil {
-			stop(ErrDrained)
-		}
-	case <-ctx.Done():
+// limitDrain stops the work when a drain has used up its time. The caller must call the result.
+func (x *execution) limitDrain() (end func()) {
+	if x.config.Drain == nil {
+		return func() {}
 	}
+	ctx, end := context.WithCancel(context.Background()) // the time also counts after the work has stopped
+	overdue := make(chan struct{})
+	x.overdue = overdue
+	x.goroutines.Go(func() {
+		select {
+		case <-x.config.Drain:
+			if sleep.For(ctx, cmp.Or(x.config.DrainWithin, defaultDrainWithin)) == nil {
+				x.writer.stop(ErrDrained)
+				close(overdue)
+			}
+		case <-ctx.Done():
+		}
+	})
+	return end
 }
 
 func (c Config) draining() bool {

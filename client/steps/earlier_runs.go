@@ -123,7 +123,7 @@ func (t *task) inherit() {
 		t.inheritTool()
 	} else if o := t.outer.execution.earlier.steps[t.name()]; o != nil && !t.outer.inTool {
 		t.key = event.StepKey(o.RunID, o.Name)
-		if before := o.pasts.steps[o.Name]; !t.repeat && (before.outcome != nil || !before.rests) {
+		if before := o.pasts.steps[o.Name]; !t.repeat && (before.outcome != nil || !before.rests || before.severed) {
 			t.past.begins, t.earlierOutcome = max(t.past.begins, 1), before.outcome
 		}
 	}

@@ -6,6 +6,8 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"log/slog"
+	"maps"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -18,8 +20,10 @@ import (
 type execution struct {
 	config  Config
 	host    context.Context // the one that the program has passed
+	logger  *slog.Logger
 	handle  *client.Handle
 	claimed *client.ClaimedRun // nil if the program has acquired the run itself
+	clock   clock
 	writer  *writer
 	journal *journal // nil until it is read
 	earlier *earlierRuns
@@ -33,23 +37,26 @@ type execution struct {
 	children   children
 	inboxTurn  turn
 	waiterOnce sync.Once
-	goroutines sync.WaitGroup // they end with the context of the writer
+	goroutines sync.WaitGroup  // they end with the context of the writer
+	overdue    <-chan struct{} // closed when a drain has used up its time
 	returned   atomic.Pointer[json.RawMessage]
 	named      atomic.Bool // a start record has the name of this host
-	unstored   tokens      // of the attempts that were stopped
 
 	mu       sync.Mutex
 	attempts int
-	calls    []string // the ids of the calls whose tools run, or ran when the work was stopped
+	unstored map[*Step]int // the attempts that have no record yet, with their numbers
+	calls    []string      // the ids of the calls whose tools run, or ran when the work was stopped
 }
 
 // newExecution returns the work on a run. p is nil, unless the run comes from a claim.
 func newExecution(host context.Context, c Config, w *writer, p *place) *execution {
 	x := &execution{config: c, host: host, handle: w.handle, writer: w, activity: newActivity(w), inboxTurn: newTurn()}
+	x.logger, x.unstored = slog.Default(), map[*Step]int{}
 	x.yielding.x, x.yielding.onHost, x.yielding.turn, x.children.turn = x, p, newTurn(), newTurn()
 	if p != nil {
-		x.claimed = &p.claimed
+		x.claimed, x.logger = &p.claimed, p.logger
 	}
+	x.clock = newClock(x.claimed)
 	return x
 }
 
@@ -111,11 +118,19 @@ func (x *execution) readRequest(ctx context.Context) (err error) {
 
 // store appends events and then records, in one append. Its errors are those of [writer.append].
 func (x *execution) store(events []event.Event, records ...record) error {
+	return x.storeIf(x.writer.stopped, events, records...)
+}
+
+// storeIf is like store with the check of [writer.appendIf].
+func (x *execution) storeIf(check func() error, events []event.Event, records ...record) error {
 	events = slices.Clip(events)
 	for _, r := range records {
+		if r.Until != 0 {
+			r.Clock = x.clock.stamp
+		}
 		events = append(events, x.withHost(r).event())
 	}
-	if err := x.writer.append(events...); err != nil {
+	if err := x.writer.appendIf(check, events); err != nil {
 		return err
 	}
 	for _, r := range records {
@@ -124,12 +139,45 @@ func (x *execution) store(events []event.Event, records ...record) error {
 	return nil
 }
 
-// nextMessageID returns an id that no other attempt of any host has.
-func (x *execution) nextMessageID() string {
+// newStep begins an attempt. The id of its message differs from those of all other attempts of all hosts.
+func (x *execution) newStep(key string, attempt int) *Step {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	x.attempts++
-	return fmt.Sprintf("%s-%d-%d", x.handle.Run().RunID, x.handle.Epoch(), x.attempts)
+	s := &Step{Key: key, Attempt: attempt, live: newLiveText(x.writer)}
+	s.messageID = fmt.Sprintf("%s-%d-%d", x.handle.Run().RunID, x.handle.Epoch(), x.attempts)
+	x.unstored[s] = x.attempts
+	return s
+}
+
+// stored notes that a record has the tokens of an attempt.
+func (x *execution) stored(s *Step) {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	delete(x.unstored, s)
+}
+
+// unstoredUsage returns the tokens of the attempts that have no record, or nil.
+func (x *execution) unstoredUsage() json.RawMessage {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	var sum tokens
+	for _, s := range slices.SortedFunc(maps.Keys(x.unstored), func(a, b *Step) int { return x.unstored[a] - x.unstored[b] }) {
+		sum.addList(s.tokens.list())
+	}
+	return sum.list()
+}
+
+// requireLevel returns [client.ErrUpgradePending] if the cluster is too old for a feature.
+func (x *execution) requireLevel(level event.Level, feature string) (tooOld error) {
+	err := x.writer.retry(func(ctx context.Context) error {
+		err := x.handle.Client().RequireLevel(ctx, level, feature)
+		if errors.Is(err, client.ErrUpgradePending) {
+			tooOld, err = err, nil
+		}
+		return err
+	})
+	return cmp.Or(err, tooOld)
 }
 
 // toolBegan notes that the tool of a call runs. The caller must call the result when the step has ended.
@@ -146,11 +194,18 @@ func (x *execution) toolBegan(callID string) (ended func()) {
 	}
 }
 
-// answerCalls gives a result to the calls whose tools a cancel has stopped. The cluster answers only the calls that this
-// run has made, and an approved call is from an earlier run. No step may be running.
+// answerCalls gives a result to the calls whose tools a cancel or a timeout has stopped. The cluster answers only the calls
+// that this run has made, and an approved call is from an earlier run.
 func (x *execution) answerCalls(ctx context.Context) {
-	for _, callID := range x.calls {
-		_, err := x.handle.Append(ctx, resultEvent(callID, cancelledResult, "interrupted"))
+	x.mu.Lock()
+	calls := slices.Clone(x.calls)
+	x.mu.Unlock()
+	result := cancelledResult
+	if len(calls) > 0 && x.timedOut(ctx) {
+		result = timeoutResult
+	}
+	for _, callID := range calls {
+		_, err := x.handle.Append(ctx, resultEvent(callID, result, "interrupted"))
 		if err != nil && !isRejected(err) { // rejected: it has a result
 			return // the next run finds the call in its History
 		}
@@ -162,11 +217,10 @@ func (x *execution) finish(notes []note) error {
 	var events []event.Event
 	var result json.RawMessage
 	if value := x.returned.Load(); value != nil {
-		if x.handle.Run().CallerRunID != "" {
-			events = append(events, record{Returned: *value}.event())
-		}
 		if x.config.Result && string(*value) != "null" {
-			result = *value
+			result = *value // a caller gets it, too. Two copies of a large value would not fit into the append
+		} else if x.handle.Run().CallerRunID != "" {
+			events = append(events, record{Returned: *value}.event())
 		}
 	}
 	return x.writer.append(append(events, finishedEvent(x.handle.Run(), notes, x.journal.tokens.total(notes), result))...)
@@ -175,26 +229,34 @@ func (x *execution) finish(notes []note) error {
 // fail ends the run with RUN_ERROR, stores why for its writers, and returns why. If the work was stopped before, it
 // leaves the run.
 func (x *execution) fail(e event.RunError, why error, notes []note) error {
-	err := x.writer.append(record{Failure: failureOf(why)}.event(), errorEvent(e, x.journal.tokens.total(notes)))
+	f := failureOf(why)
+	err := x.writer.append(f.ofAgent().event(), errorEvent(e, x.journal.tokens.total(notes)))
 	if isRejected(err) {
 		err = x.writer.append(errorEvent(e, nil))
 	}
 	if err != nil {
 		return x.leave(err)
 	}
-	return why
+	return f.err
 }
 
 // storeRest stores what the stopped work has left: start records, and the tokens of attempts without an end.
 func (x *execution) storeRest(ctx context.Context) {
 	defer x.writer.turn.take()()
 	events := x.writer.unsent.take()
-	if usage := x.unstored.list(); usage != nil {
+	if usage := x.unstoredUsage(); usage != nil {
 		events = append(events, record{Usage: usage}.event())
 	}
 	if len(events) > 0 {
 		_, _ = x.handle.Append(ctx, events...) // after an error, the run is as after a crash
 	}
+}
+
+// timedOut reports whether the cluster has stopped the run because of its timeout. A host hears of that as of a cancel. It
+// is false if the run cannot be read.
+func (x *execution) timedOut(ctx context.Context) bool {
+	run, err := x.handle.Client().Run(ctx, x.handle.Run().RunID, client.View{Read: client.Read{Linearizable: true}})
+	return err == nil && (run.StoppedBy == event.StopTimeout || run.Error != nil && run.Error.Code == event.CodeRunTimeout)
 }
 
 // stoppedByHost reports whether the program or a drain has stopped the work, and not an error.
@@ -203,10 +265,13 @@ func (x *execution) stoppedByHost() bool { return x.host.Err() != nil || x.confi
 // leave ends the work on a run after it was stopped. It returns the result of Run.
 func (x *execution) leave(why error) error {
 	h := x.handle
+	ctx := context.WithoutCancel(x.writer.ctx) // the client limits the time of each call
+	if errors.Is(why, event.ErrRunEnded) && x.timedOut(ctx) {
+		return fmt.Errorf("%w: %w", client.ErrRunTimeout, why)
+	}
 	if isLost(why) || errors.Is(why, client.ErrReleased) {
 		return why
 	}
-	ctx := context.WithoutCancel(x.writer.ctx) // the client limits the time of each call
 	x.storeRest(ctx)
 	if d, ok := errors.AsType[*departure](why); ok {
 		return x.depart(ctx, d)
@@ -222,6 +287,9 @@ func (x *execution) leave(why error) error {
 		// Without a lease, the cluster ends the run at once and gives each open call a result. If the release fails, it
 		// does so when the time of the cancel is over.
 		_ = h.Release(ctx, new(int64(0)))
+		if x.timedOut(ctx) {
+			return client.ErrRunTimeout
+		}
 		return why
 	}
 	if x.claimed != nil && !x.stoppedByHost() {

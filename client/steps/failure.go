@@ -1,15 +1,20 @@
 package steps
 
 import (
-	"errors"
+	"encoding/json"
 	"fmt"
+	"slices"
 	"strings"
-
-	"github.com/runlog/runlog/event"
 )
 
-// maxFailureBytes limits each text of an agent's failure, and the stack of a step's.
-const maxFailureBytes = 32 << 10
+const (
+	// maxErrorBytes limits the stored text of a step's error, so that its record always fits into an append.
+	maxErrorBytes = 100_000
+	// maxFailureBytes limits a stack, and each text of a cause or of an agent's failure.
+	maxFailureBytes = 32 << 10
+	// maxBy limits the steps that a record names as the reason for a failure.
+	maxBy = 100
+)
 
 func clipped(text string) string {
 	return strings.ToValidUTF8(clip(validText(text), maxFailureBytes), "")
@@ -17,42 +22,75 @@ func clipped(text string) string {
 
 func clip(text string, limit int) string { return text[:min(len(text), limit)] }
 
-// failureOf describes the error of an agent for the writers of its run.
-func failureOf(err error) *event.AgentFailure {
-	named := err
-	for strings.HasPrefix(typeOf(named), "fmt.") && errors.Unwrap(named) != nil {
-		named = errors.Unwrap(named)
-	}
-	return &event.AgentFailure{Name: clipped(typeOf(named)), Message: clipped(err.Error()), Stack: stackOf(err)}
+// failure is all that records keep of an error.
+type failure struct {
+	err   error // its methods do not panic
+	text  string
+	stack string
+	own   cause
+	inner *Error   // the first failed step in the tree of err, or nil
+	by    []string // the names of all of them
 }
 
-func typeOf(err error) string { return strings.TrimPrefix(fmt.Sprintf("%T", err), "*") }
+// failureOf reads an error. The methods of an error are user code, too. A nil pointer in an error is a common mistake.
+func failureOf(err error) (f failure) {
+	broken := isolated(func() error {
+		tree := treeOf(err)
+		f = failure{err: err, text: validText(clip(err.Error(), maxErrorBytes)), stack: stackOf(tree), own: causeOf(tree)}
+		for _, e := range tree {
+			if failed, ok := e.(*Error); ok && len(f.by) < maxBy && !slices.Contains(f.by, failed.Step) {
+				if f.by = append(f.by, failed.Step); f.inner == nil {
+					f.inner = failed
+				}
+			}
+		}
+		return nil
+	})
+	if p, ok := broken.(*panicked); ok {
+		return failureOf(&panicked{text: fmt.Sprintf("%s, in a method of the error %T", p.text, err), stack: p.stack})
+	}
+	return f
+}
 
-// stackOf returns what an error knows beside its text, or "". Errors in Go have no stack, but some libraries print one
-// for %+v. For other errors, it lists the types of the causes.
-func stackOf(err error) string {
-	if detailed := fmt.Sprintf("%+v", err); detailed != err.Error() {
+// ofStep returns r with the failure of its step.
+func (f failure) ofStep(r record) record {
+	r.Error, r.Stack, r.Cause, r.By = &f.text, f.stack, f.own.encode(), f.by
+	if f.inner != nil {
+		r.Cause, r.Code, r.RunID = f.inner.causeWith(f.own.Marks), f.inner.Code, f.inner.RunID
+	}
+	return r
+}
+
+// agentFailure is the stored form of the error with which an agent has ended. Only the writers of its run get it.
+type agentFailure struct {
+	cause
+	Stack string          `json:"stack,omitempty"`
+	Inner json.RawMessage `json:"cause,omitempty"` // of the step that has made the agent fail
+}
+
+// ofAgent returns the record of an agent that has failed.
+func (f failure) ofAgent() record {
+	r := record{Failure: &agentFailure{cause: f.own, Stack: f.stack}, By: f.by}
+	if f.inner != nil {
+		r.Failure.Inner = f.inner.causeWith(f.own.Marks)
+	}
+	return r
+}
+
+// stackOf returns what the first error of a tree knows beside its text, or "". Errors in Go have no stack, but some
+// libraries print one for %+v. For other errors, it lists the types of the causes.
+func stackOf(tree []error) string {
+	if detailed := fmt.Sprintf("%+v", tree[0]); detailed != tree[0].Error() {
 		return clipped(detailed)
 	}
-	var causes strings.Builder
-	addCauses(&causes, err)
-	return clipped(strings.TrimSuffix(causes.String(), "\n"))
-}
-
-func addCauses(to *strings.Builder, err error) {
-	var causes []error
-	switch e := err.(type) {
-	case *Error:
-		fmt.Fprintf(to, "in the step %s\n", e.Step)
-	case interface{ Unwrap() error }:
-		causes = []error{e.Unwrap()}
-	case interface{ Unwrap() []error }:
-		causes = e.Unwrap()
-	}
-	for _, cause := range causes {
-		if cause != nil && to.Len() < maxFailureBytes {
-			fmt.Fprintf(to, "caused by %s: %+v\n", typeOf(cause), cause)
-			addCauses(to, cause)
+	var lines strings.Builder
+	for i := 0; i < len(tree) && lines.Len() < maxFailureBytes; i++ {
+		if i > 0 {
+			fmt.Fprintf(&lines, "caused by %s: %+v\n", typeOf(tree[i]), tree[i])
+		}
+		if failed, ok := tree[i].(*Error); ok {
+			fmt.Fprintf(&lines, "in the step %s\n", failed.Step)
 		}
 	}
+	return clipped(strings.TrimSuffix(lines.String(), "\n"))
 }

@@ -1,15 +1,16 @@
 package steps
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
-	"fmt"
 	"slices"
 	"time"
 
 	"github.com/runlog/runlog/client"
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/internal/sleep"
 )
 
 // Input is the RunAgentInput of a run that an [Inbox] has taken.
@@ -41,22 +42,27 @@ func (in Input) MarshalJSON() ([]byte, error) {
 // own. A message that no inbox takes becomes the next turn of the thread.
 //
 // Inbox stops before a run with a parent, an answer to an interrupt, a future start or another agent. If there is no run
-// to take, it waits up to d for one, and then returns none.
+// to take, it waits up to d for one, and then returns none. A negative d counts as 0.
+//
+// An inbox takes nothing after its context has ended. So if it races other steps, cancel its context as soon as one of
+// them has won. If it returns inputs all the same, it has taken them, and the agent must use them.
 func Inbox(ctx context.Context, name string, d time.Duration) ([]Input, error) {
-	if d < 0 {
-		return nil, fmt.Errorf("steps: the inbox %s has the negative duration %v", name, d)
+	t, err := nextTask(ctx, name)
+	if err != nil {
+		return nil, err
 	}
 	var until event.Time
+	clock := t.outer.execution.clock
 	if d > 0 {
-		until = roundUp(time.Now().Add(d))
+		until = clock.after(d)
 	}
-	return performWait[[]Input](ctx, name, func(ctx context.Context, t task, begin record) (record, error) {
+	return performWait[[]Input](ctx, t, func(ctx context.Context, t task, begin record) (record, error) {
 		until := t.waitsUntil(until)
 		if err := t.beginWait(begin, until); err != nil {
 			return record{}, err
 		}
 		for w := (&wait{message: true}); ; {
-			r, err := t.takeInbox(ctx, time.Now().UnixMilli() >= int64(until))
+			r, err := t.takeInbox(ctx, clock.now().UnixMilli() >= int64(until))
 			if r.Step != "" {
 				t.outer.execution.activity.ended.Store(w) // the first look does not wait for the waiter
 			}
@@ -89,14 +95,27 @@ func (t task) takeInbox(ctx context.Context, last bool) (record, error) {
 			return record{}, err
 		}
 		r := record{Step: t.name(), Value: encode(append([]json.RawMessage{}, inbox.Inputs...)).Raw}
-		err = t.store(r, inbox.Events...)
+		err = t.storeTaken(ctx, r, inbox.Events)
 		if !isRejected(err) {
 			return r, err
 		}
 		same := refused != nil && slices.EqualFunc(refused, inbox.Events, func(a, b event.Event) bool { return string(a.Raw) == string(b.Raw) })
 		if same || len(inbox.Events) == 0 || !errors.Is(err, event.ErrInvalidEvent) {
-			return t.storeWaited(record{Error: errorText(withCode(err))})
+			return t.storeOutcome(failureOf(withCode(err)).ofStep(record{}))
 		}
 		refused = inbox.Events // somebody has cancelled one of the runs
 	}
+}
+
+// storeTaken stores the record of an inbox with the events that take its runs, unless the inbox has lost a race. The result
+// of the winner can be on its way to the goroutine that cancels ctx. So the inbox waits a moment in which no other step can
+// store a result.
+func (t task) storeTaken(ctx context.Context, r record, events []event.Event) error {
+	x := t.outer.execution
+	return x.storeIf(func() error {
+		if len(events) > 0 && ctx.Done() != x.writer.ctx.Done() {
+			_ = sleep.For(ctx, settleFor)
+		}
+		return cmp.Or(t.outer.stopped(), t.outer.abandoned(ctx))
+	}, events, r)
 }

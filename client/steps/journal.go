@@ -159,7 +159,7 @@ func (j *journal) addRecords(stored []event.Record) (map[event.Offset]*record, e
 			firsts[prefix] = s
 		}
 		j.pasts.add(r, s.Offset, time.Duration(s.Time-firsts[prefix].Time)*time.Millisecond)
-		if r.Step != "" {
+		if r.Step != "" && !r.Interrupted { // a step that crashes each host would otherwise count as progress
 			j.excused = s.Epoch
 		}
 		if r.Result != "" {

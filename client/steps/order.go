@@ -70,18 +70,19 @@ func (o *order) next() (c expectedCall, made <-chan struct{}) {
 }
 
 // catchUp waits until the scope has made all calls of the earlier hosts. If one does not come, it stops the work. An
-// error means that the work has stopped.
+// error is that of [scope.stopped].
 func (s *scope) catchUp() error {
 	w := s.execution.writer
-	for c, made := s.order.next(); made != nil && w.stopped() == nil; c, made = s.order.next() {
+	for c, made := s.order.next(); made != nil && s.stopped() == nil; c, made = s.order.next() {
 		select {
 		case <-made:
 		case <-w.ctx.Done():
+		case <-s.expiry():
 		case <-time.After(grace + c.after):
 			w.stop(divergence(s.prefix + c.name))
 		}
 	}
-	return w.stopped()
+	return s.stopped()
 }
 
 // Changed lets new code add, remove or rename steps while runs of the old code are open. It returns false if an earlier

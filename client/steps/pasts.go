@@ -1,6 +1,7 @@
 package steps
 
 import (
+	"cmp"
 	"strings"
 	"time"
 
@@ -11,10 +12,12 @@ import (
 type past struct {
 	begins    int
 	rests     bool          // its last attempt has not been cut off, and another one follows
+	severed   bool          // its last attempt was cut off, and then the step around it has tried again
 	failures  int           // of the attempts after which another one followed
 	forgiven  int           // those failures that were before a retry of the run. They use up no attempts
-	lastError string        // of those failures
+	lastError record        // the last of those failures
 	until     event.Time    // the end of its wait, or the time of its next attempt
+	stamp     *clockStamp   // of the record with until
 	outcome   *record       // nil if the step has not finished. The record of a tool also has its Value
 	cancelled bool          // the agent has cancelled the step
 	first     event.Offset  // of the first record
@@ -32,7 +35,8 @@ func (p past) cutOff() bool { return p.begins > 0 && !p.rests }
 // following returns p with the attempts that the step has had in an earlier run.
 func (p past) following(before past) past {
 	if p.begins == 0 {
-		p.rests, p.until, p.lastError = before.rests, before.until, before.lastError
+		p.rests, p.severed, p.lastError = before.rests, before.severed, before.lastError
+		p.until, p.stamp = before.until, before.stamp
 	}
 	p.begins, p.failures = p.begins+before.begins, p.failures+before.failures
 	return p
@@ -43,12 +47,10 @@ func (p *past) add(r *record) {
 	case r.Step != "":
 		p.outcome = r
 	case r.Begin != "":
-		p.begins, p.rests, p.until = p.begins+1, false, r.Until
+		p.begins, p.rests, p.severed, p.until, p.stamp = p.begins+1, false, false, r.Until, r.Clock
 	case r.Retry != "":
-		p.failures, p.rests, p.until = p.failures+1, true, r.Until
-		if r.Error != nil {
-			p.lastError = *r.Error
-		}
+		p.failures, p.rests, p.until, p.stamp = p.failures+1, true, r.Until, r.Clock
+		p.lastError = record{Error: cmp.Or(r.Error, new("")), Cause: r.Cause, Code: r.Code, RunID: r.RunID, By: r.By}
 	default:
 		p.cancelled = true
 	}
@@ -58,7 +60,7 @@ func (p *past) add(r *record) {
 type pasts struct {
 	steps  map[string]past
 	scopes map[string][]string // the names of the steps, by the prefix of their scope
-	listed map[string]bool     // the names in scopes
+	listed map[string]bool     // the names in scopes. It is true if the agent must call the step
 }
 
 func newPasts() pasts { return pasts{map[string]past{}, map[string][]string{}, map[string]bool{}} }
@@ -73,9 +75,12 @@ func (ps pasts) add(r *record, at event.Offset, after time.Duration) {
 	if !p.called() {
 		p.first = at
 	}
-	if !ps.listed[name] && r.Cancelled == "" && !r.optional {
+	expected, listed := ps.listed[name]
+	if !listed {
+		ps.listed[name], ps.scopes[prefixOf(name)] = false, append(ps.scopes[prefixOf(name)], name)
+	}
+	if !expected && r.Cancelled == "" && !r.optional {
 		p.after, ps.listed[name] = after, true
-		ps.scopes[prefixOf(name)] = append(ps.scopes[prefixOf(name)], name)
 	}
 	if r.Begin != "" {
 		p.after = max(p.after, after, time.Duration(r.Ms)*time.Millisecond)
@@ -89,14 +94,15 @@ func (ps pasts) add(r *record, at event.Offset, after time.Duration) {
 
 // reopen prepares the steps inside a step for its next attempt. That attempt may take another path. Steps that have
 // succeeded keep their result, and those that have failed or were cancelled run again. A failed tool does
-// not, because the conversation has its result.
+// not, because the conversation has its result. A step that was cut off runs again, unless it has [NoRepeat].
 func (ps pasts) reopen(outer string) {
 	prefix := innerPrefix(outer)
 	for _, name := range ps.scopes[prefix] {
 		delete(ps.listed, name)
 		p := ps.steps[name]
 		if p.outcome == nil || p.outcome.Error != nil && !strings.HasPrefix(name[len(prefix):], toolPrefix) {
-			ps.steps[name] = past{begins: p.begins, rests: true, first: p.first}
+			severed := p.outcome == nil && !p.cancelled && (p.severed || p.cutOff())
+			ps.steps[name] = past{begins: p.begins, rests: true, severed: severed, first: p.first}
 			ps.reopen(name)
 		}
 	}
@@ -106,7 +112,9 @@ func (ps pasts) reopen(outer string) {
 // expected returns the calls of one scope.
 func (ps pasts) expected(prefix string) (calls []expectedCall) {
 	for _, name := range ps.scopes[prefix] {
-		calls = append(calls, expectedCall{name[len(prefix):], ps.steps[name].after})
+		if ps.listed[name] {
+			calls = append(calls, expectedCall{name[len(prefix):], ps.steps[name].after})
+		}
 	}
 	return calls
 }

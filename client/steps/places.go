@@ -2,6 +2,7 @@ package steps
 
 import (
 	"context"
+	"log/slog"
 	"slices"
 	"sync"
 	"time"
@@ -29,6 +30,7 @@ type places struct {
 type place struct {
 	of      *places
 	claimed client.ClaimedRun
+	logger  *slog.Logger // of the host
 	stop    context.CancelCauseFunc
 	before  <-chan struct{} // the done of an older epoch on this host, or nil
 	done    chan struct{}

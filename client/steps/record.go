@@ -9,48 +9,21 @@ import (
 	"github.com/runlog/runlog/event"
 )
 
-// ErrInterrupted matches the [Error] of a step with [NoRepeat] whose host was lost while the step ran.
-var ErrInterrupted = errors.New("the step was cut off, and must not run again")
-
-// Error is the stored failure of a step. Each host gets the same. It does not wrap the error that the step's function
-// has returned, because the next host would not have that error. To tell kinds of failures apart, put them into the
-// step's result.
-//
-// Any other error of a step means that the agent must stop and return it.
-type Error struct {
-	// Step is the numbered name of the step, such as "model#2".
-	Step string
-	// Text is the text of the function's error. For a tool, it is the result that the call has got.
-	Text string
-
-	interrupted bool
-}
-
-// Error returns e.Text.
-func (e *Error) Error() string { return e.Text }
-
-// Is reports whether target is [ErrInterrupted] and the step was cut off.
-func (e *Error) Is(target error) bool { return e.interrupted && target == ErrInterrupted }
-
-// interruptedResult is the result of a tool that was cut off and must not run again.
-const interruptedResult = `{"status":"interrupted","reason":"host_lost"}`
-
-// cancelledResult is the result of a tool that ran when somebody cancelled the run. The cluster writes the same.
-const cancelledResult = `{"status":"interrupted","reason":"cancelled"}`
-
 // record is the content of a step record. docs/internals/storage.md describes it. Its JSON must stay stable.
 type record struct {
 	Begin string         `json:"begin,omitempty"`
 	Ms    int64          `json:"ms,omitempty"`   // how long a later host had been in the scope at the call, from 1000
 	Host  event.HolderID `json:"host,omitempty"` // in the first begin of each host
+	Late  bool           `json:"late,omitempty"` // the function of its scope had failed before the call
 
-	Retry string     `json:"retry,omitempty"` // with Until and Error
-	Until event.Time `json:"until,omitempty"` // also in the begin of a wait
+	Retry string      `json:"retry,omitempty"` // with Until and Error
+	Until event.Time  `json:"until,omitempty"` // also in the begin of a wait
+	Clock *clockStamp `json:"clock,omitempty"` // of the host that has written Until
 
-	Cancelled string              `json:"cancelled,omitempty"`
-	Released  bool                `json:"released,omitempty"`
-	Returned  json.RawMessage     `json:"returned,omitempty"`
-	Failure   *event.AgentFailure `json:"failure,omitempty"`
+	Cancelled string          `json:"cancelled,omitempty"`
+	Released  bool            `json:"released,omitempty"`
+	Returned  json.RawMessage `json:"returned,omitempty"`
+	Failure   *agentFailure   `json:"failure,omitempty"`
 
 	Step        string          `json:"step,omitempty"`
 	Value       json.RawMessage `json:"value,omitempty"`
@@ -58,6 +31,12 @@ type record struct {
 	Error       *string         `json:"error,omitempty"`
 	Interrupted bool            `json:"interrupted,omitempty"`
 	Notes       []note          `json:"notes,omitempty"`
+
+	// The following describe an error.
+	Cause json.RawMessage `json:"cause,omitempty"`
+	Code  string          `json:"code,omitempty"`
+	RunID event.RunID     `json:"runId,omitempty"` // of a child
+	By    []string        `json:"by,omitempty"`    // the steps whose errors are in it
 
 	// The following describe the attempt that ends with the record.
 	Stack  string          `json:"stack,omitempty"`
@@ -92,15 +71,10 @@ func (r record) event() event.Event {
 	if r.Result != "" {
 		r.Value = nil // the TOOL_CALL_RESULT has it
 	}
+	if r.Retry != "" {
+		r.Cause, r.Code, r.RunID, r.By = nil, "", "", nil // only an outcome needs them
+	}
 	return encode(recordEvent{"RAW", event.StepRecordSource, r})
-}
-
-// maxErrorBytes limits the stored text of an error, so that its record always fits into an append.
-const maxErrorBytes = 100_000
-
-// errorText returns what a record stores of an error.
-func errorText(err error) *string {
-	return new(validText(clip(err.Error(), maxErrorBytes)))
 }
 
 // withCode puts the code of a refusal before its text.
@@ -151,12 +125,8 @@ func (r *record) takeResult(raw []byte) error {
 // outcome returns the value of a finished step, or its *Error.
 func (r record) outcome(isTool bool) (json.RawMessage, error) {
 	switch {
-	case r.Interrupted && isTool:
-		return nil, &Error{r.Step, interruptedResult, true}
-	case r.Interrupted:
-		return nil, &Error{r.Step, fmt.Sprintf("the step %s was cut off, and must not run again", r.Step), true}
-	case r.Error != nil:
-		return nil, &Error{Step: r.Step, Text: *r.Error}
+	case r.Interrupted || r.Error != nil:
+		return nil, r.failed(isTool)
 	case r.Value == nil:
 		return json.RawMessage("null"), nil
 	}

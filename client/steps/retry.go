@@ -18,9 +18,23 @@ type Retry struct {
 	// hour, and gets up to 25% of jitter. If the error, or one that it wraps, has the method RetryAfter() time.Duration,
 	// a positive result of this method replaces the delay.
 	Delay time.Duration
+
+	when *func(error) bool // a pointer keeps the type comparable
 }
 
-// WithRetry returns a function for [Do] or [Tool] whose step tries again if fn returns an error:
+// When returns r with a condition: the step tries again only if worthIt is true for the error of the function.
+//
+//	retry := steps.Retry{Attempts: 5}.When(func(err error) bool { return !errors.Is(err, ErrDeclined) })
+//
+// After a timeout, the error matches [ErrTimeout]. If worthIt panics, the step does not try again.
+func (r Retry) When(worthIt func(error) bool) Retry {
+	if r.when = nil; worthIt != nil {
+		r.when = &worthIt
+	}
+	return r
+}
+
+// WithRetry returns a function for [Do] or [Tool] whose step tries again if fn fails, panics or times out:
 //
 //	answer, err := steps.Do(ctx, "model", steps.WithRetry(steps.Retry{Attempts: 5}, askModel))
 //
@@ -33,10 +47,9 @@ func WithRetry[T any](r Retry, fn func(context.Context, *Step) (T, error)) func(
 		if r.Attempts < 0 || r.Delay < 0 {
 			return *new(T), errors.New("steps: Attempts and Delay of a retry must not be negative")
 		}
+		s.retryWith(r, false)
 		result, err := fn(ctx, s)
-		if err != nil {
-			s.retry = r
-		}
+		s.retryWith(r, err == nil)
 		return result, err
 	}
 }
@@ -62,10 +75,12 @@ func (t task) attempts(ctx context.Context, begin record, fn work) (record, erro
 	}
 	for {
 		if t.past.failures > 0 && !t.past.cutOff() {
-			w := &wait{until: t.past.until, retries: true}
+			w := &wait{until: t.outer.execution.clock.stored(t.past.until, t.past.stamp), retries: true}
 			err := t.park(ctx, w)
 			if w.settle(); err != nil && ctx.Err() != nil { // if the work has stopped, this stores nothing
-				return t.storeFailure(record{Step: t.name(), Error: &t.past.lastError}, nil, t.past.lastError, "failed")
+				r := t.past.lastError
+				r.Step = t.name()
+				return t.storeFailure(r, nil)
 			}
 			if err == nil {
 				err = t.outer.admit()
@@ -74,7 +89,7 @@ func (t task) attempts(ctx context.Context, begin record, fn work) (record, erro
 				return record{}, err
 			}
 		}
-		r, err := t.attempt(ctx, begin, fn)
+		r, err := t.try(ctx, begin, fn)
 		if err != nil || r.Retry == "" {
 			return r, err
 		}
@@ -83,8 +98,37 @@ func (t task) attempts(ctx context.Context, begin record, fn work) (record, erro
 	}
 }
 
-// mayRetry reports whether a step gets another attempt after an error of its function.
-func (t task) mayRetry(ctx context.Context, s *Step, notes []note) bool {
-	asked := slices.ContainsFunc(notes, func(n note) bool { return n.Interrupt != nil })
-	return t.past.counted()+1 < s.retry.Attempts && ctx.Err() == nil && !asked
+// nextAttempt reports whether the step gets another attempt after an error, and how long it waits for it.
+func (a *attempt) nextAttempt(ctx context.Context, r Retry, why error) (delay time.Duration, again bool) {
+	failures := a.past.counted() + 1
+	asked := slices.ContainsFunc(a.inner.noted(), func(n note) bool { return n.Interrupt != nil })
+	if failures >= r.Attempts || asked || ctx.Err() != nil || a.outer.stopped() != nil {
+		return 0, false
+	}
+	broken := isolated(func() error {
+		delay, again = r.delay(failures, why), r.when == nil || (*r.when)(why)
+		return nil
+	})
+	if broken != nil {
+		x := a.outer.execution
+		x.logger.Warn("runlog: a step does not try again, because When or RetryAfter has not returned", "run", x.handle.Run().RunID, "step", a.name(), "error", broken)
+	}
+	return delay, again
+}
+
+// retryWith notes that the function of [WithRetry] runs or has failed, or else that it has succeeded.
+func (s *Step) retryWith(r Retry, succeeded bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.retry, s.spared = r, succeeded
+}
+
+// retries returns how the step tries again after this attempt has failed or timed out.
+func (s *Step) retries(timedOut bool) Retry {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.spared && !timedOut { // the error is not that of the function
+		return Retry{}
+	}
+	return s.retry
 }

@@ -39,16 +39,18 @@ func Run(ctx context.Context, h *client.Handle, agent func(context.Context) erro
 // [client.Client.Start] or [client.Client.Takeover]. Nothing else may write with h, and Run closes it. To
 // continue a run from [client.Client.Retry], set Retries in those calls.
 //
-// While the cluster cannot be reached, steps wait. The agent's context ends when its work must stop. Run then waits
-// for the agent to return. Steps that end after this moment store nothing.
+// While the cluster cannot be reached, steps wait. The agent's context ends when its work must stop. Steps that end
+// after this moment store nothing. Run then waits up to 5 s for the agent to return. It waits only half a second if the run
+// is cancelled, has timed out or is lost to this host, or if a drain has used up its time.
 //
 // The result says what became of the run:
 //
 //   - nil: it has finished, or it waits for the answer to an [Interrupt].
 //   - the agent's error: it has failed with the code agent_failed. Only writers get the text of the error; see
-//     [client.Client.Steps].
+//     [client.Client.Steps]. A panic or a runtime.Goexit in the agent's goroutine counts as an error.
 //   - [ErrTooManyTakeovers] or [ErrDiverged]: it has failed.
 //   - [client.ErrCancelRequested]: somebody has cancelled it.
+//   - [client.ErrRunTimeout]: it has failed, because its time was over. The agent's context ends as after a cancel.
 //   - [event.ErrFenced]: another host has it.
 //   - [event.ErrRunEnded] or [event.ErrRunDeleted]: the cluster has ended it.
 //   - [client.ErrReleased]: ctx or the context of h has ended, the host has drained, or the cluster has rejected this
@@ -65,11 +67,8 @@ func (c Config) run(host context.Context, h *client.Handle, p *place, agent func
 	defer h.Close()
 	ctx, stop := context.WithCancelCause(host)
 	x := newExecution(host, c, newWriter(ctx, h, stop), p)
-	defer x.goroutines.Wait()
-	defer x.writer.close()
-	if c.Drain != nil {
-		x.goroutines.Go(func() { c.limitDrain(ctx, stop) })
-	}
+	defer x.close()
+	defer x.limitDrain()()
 	defer context.AfterFunc(h.Context(), func() { stop(context.Cause(h.Context())) })()
 
 	if err := x.prepare(); err != nil {
@@ -80,18 +79,40 @@ func (c Config) run(host context.Context, h *client.Handle, p *place, agent func
 		return x.fail(event.RunError{Message: text, Code: "too_many_takeovers"}, ErrTooManyTakeovers, nil)
 	}
 	root := newScope(x, nil, "", source{runID: firstRun(h.Run())})
-	err := agent(root.enter(ctx))
-	if err == nil {
-		err = root.catchUp()
-	}
-	x.activity.end(root)
-	x.activity.close()
+	err := x.awaitAgent(isolate(func() error { return x.callAgent(root, agent) }))
 	if err == nil {
 		if err = x.finish(root.noted()); err == nil {
 			return nil
 		}
 	}
 	return x.fail(event.RunError{Message: "The agent failed.", Code: "agent_failed"}, err, root.noted())
+}
+
+// warnAfter is how long a run waits for steps after its agent has returned, until the host names them.
+const warnAfter = 10 * time.Second
+
+// callAgent returns the error of the agent when no step is open any more.
+func (x *execution) callAgent(root *scope, agent func(context.Context) error) error {
+	err := isolated(func() error { return agent(root.enter(x.writer.ctx)) })
+	if err == nil {
+		err = root.catchUp()
+	}
+	x.activity.end(root, err != nil)
+	defer time.AfterFunc(warnAfter, func() {
+		if x.writer.stopped() == nil {
+			x.logger.Warn("runlog: the agent has returned 10 s ago, but its run still waits for steps. steps.WithTimeout (timeoutMs) limits a step",
+				"run", x.handle.Run().RunID, "steps", x.activity.names())
+		}
+	}).Stop()
+	x.activity.close()
+	return err
+}
+
+// close stops the work, and waits for the goroutines of this package.
+func (x *execution) close() {
+	x.writer.close()
+	x.waiterOnce.Do(func() {}) // an agent that has stayed behind starts none
+	x.goroutines.Wait()
 }
 
 func (c Config) maxTakeovers() int {

@@ -8,6 +8,7 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/runlog/runlog/event"
@@ -24,9 +25,12 @@ type scope struct {
 	inTool    bool
 	once      bool // it is, or is inside, a step with NoRepeat
 	began     time.Time
-	continued bool // earlier hosts have called steps in it
+	deadline  time.Time // the end of its timeout, or of one around it. Zero: none
+	continued bool      // earlier hosts have called steps in it
 	order     *order
 	returned  chan struct{} // closed when its function has returned
+	failed    atomic.Bool   // it has returned an error
+	brake     brake
 
 	// The following are protected by the mutex of the activity.
 	open     int  // steps directly inside it
@@ -69,6 +73,17 @@ func newScope(x *execution, parent *scope, name string, from source) *scope {
 	}
 }
 
+// newScope returns the scope of the step's next attempt.
+func (t task) newScope() *scope {
+	outer := t.outer
+	s := newScope(outer.execution, outer, t.name(), t.source)
+	s.inTool, s.once, s.deadline = outer.inTool || t.callID != "", outer.once || !t.repeat, outer.deadline
+	if own := s.began.Add(t.timeout); t.timeout != 0 && (s.deadline.IsZero() || own.Before(s.deadline)) {
+		s.deadline = own
+	}
+	return s
+}
+
 // past returns what earlier hosts have stored about a step directly in this scope, in this run and in the source.
 func (s *scope) past(local string) past {
 	p, before := s.execution.journal.past(s.prefix+local), s.source.pasts.steps[s.source.inner(local).name]
@@ -84,11 +99,16 @@ func (s *scope) enter(ctx context.Context) context.Context {
 	return context.WithValue(ctx, scopeKey{}, s)
 }
 
+// scopeOf returns the scope for a call of the agent. Each such call begins here, so this is where a loop meets the brake.
 func scopeOf(ctx context.Context) (*scope, error) {
-	if s, ok := ctx.Value(scopeKey{}).(*scope); ok {
-		return s, nil
+	s, ok := ctx.Value(scopeKey{}).(*scope)
+	if !ok {
+		return nil, errNoScope
 	}
-	return nil, errNoScope
+	if s.stopped() != nil {
+		s.brake.apply()
+	}
+	return s, nil
 }
 
 var escaper = strings.NewReplacer("%", "%25", "/", "%2F", "#", "%23")

@@ -17,6 +17,7 @@ import (
 )
 
 // Agent answers one run for [Host.Serve]. It finds the question in its [History]. run has the ids and the epoch.
+// For the child of a [Defer], it also has CallerStatus.
 type Agent func(ctx context.Context, run event.Run) error
 
 // Host says which runs a process answers, and how many at once. The zero value has the defaults.
@@ -54,7 +55,7 @@ func Serve(ctx context.Context, c *client.Client, agent Agent) error {
 // Serve claims the runs that were created for a host to answer, and works on each one like [Config.Run]. This includes
 // the runs of hosts that have died or stopped. Serve waits while the cluster cannot be reached, or has an older version.
 //
-// Serve returns when all of its agents have returned, and
+// Serve returns when the work on all of its runs has ended, and
 //
 //   - ctx has ended. The agents are stopped at once, and their runs are released. The result is nil;
 //   - a drain has ended, or the host was idle. The result is nil;
@@ -243,11 +244,18 @@ func (s *serving) showAlive(ctx context.Context) {
 	}
 }
 
+// isFailure reports whether the result of [Config.Run] says that something went wrong.
+func isFailure(err error) bool {
+	usual := isLost(err) || errors.Is(err, client.ErrReleased) || errors.Is(err, client.ErrCancelRequested)
+	return err != nil && !usual || errors.Is(err, client.ErrRunTimeout)
+}
+
 // begin works on a run in the background.
 func (s *serving) begin(ctx context.Context, claimed client.ClaimedRun) {
 	h := s.client.Hold(context.WithoutCancel(ctx), claimed) // the lease is needed until the run is released
 	ctx, stop := context.WithCancelCause(ctx)
 	p := s.places.take(claimed, stop)
+	p.logger = s.Logger
 	s.goroutines.Go(func() {
 		defer p.leave()
 		defer stop(nil)
@@ -255,8 +263,10 @@ func (s *serving) begin(ctx context.Context, claimed client.ClaimedRun) {
 		err := s.run(ctx, h, p, func(ctx context.Context) error { return s.agent(ctx, h.Run()) })
 		switch {
 		case s.OnEnd != nil:
-			s.OnEnd(h.Run(), err)
-		case err != nil && !isLost(err) && !errors.Is(err, client.ErrReleased) && !errors.Is(err, client.ErrCancelRequested):
+			if broken := isolated(func() error { s.OnEnd(h.Run(), err); return nil }); broken != nil {
+				s.Logger.ErrorContext(ctx, "runlog: OnEnd has not returned", "run", claimed.RunID, "error", broken)
+			}
+		case isFailure(err):
 			s.Logger.WarnContext(ctx, "runlog: the work on a run has failed", "run", claimed.RunID, "error", err)
 		}
 	})

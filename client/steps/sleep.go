@@ -10,13 +10,15 @@ import (
 	"github.com/runlog/runlog/event"
 )
 
-// Sleep is a step that returns after d, never earlier. The time counts from the call on the first host. The run keeps its
-// place in its thread. The package comment says when a run that waits leaves its host.
+// Sleep is a step that returns after d, never earlier. The time counts from the call on the first host. A negative d
+// counts as 0, so it can come from time.Until. The run keeps its place in its thread. The package comment says when a run
+// that waits leaves its host.
 func Sleep(ctx context.Context, name string, d time.Duration) error {
-	if d < 0 {
-		return fmt.Errorf("steps: the sleep %s has the negative duration %v. SleepUntil accepts a time in the past", name, d)
+	t, err := nextTask(ctx, name)
+	if err != nil {
+		return err
 	}
-	return SleepUntil(ctx, name, time.Now().Add(d))
+	return t.sleep(ctx, t.outer.execution.clock.after(max(d, 0)))
 }
 
 // SleepUntil is like [Sleep] for a time. A time in the past ends the sleep at once. Later hosts use the time that the
@@ -25,8 +27,16 @@ func SleepUntil(ctx context.Context, name string, until time.Time) error {
 	if until.IsZero() {
 		return fmt.Errorf("steps: the sleep %s has the zero time", name)
 	}
-	_, err := performWait[any](ctx, name, func(ctx context.Context, t task, begin record) (record, error) {
-		w := &wait{until: t.waitsUntil(roundUp(until))}
+	t, err := nextTask(ctx, name)
+	if err != nil {
+		return err
+	}
+	return t.sleep(ctx, t.outer.execution.clock.at(until))
+}
+
+func (t task) sleep(ctx context.Context, until event.Time) error {
+	_, err := performWait[any](ctx, t, func(ctx context.Context, t task, begin record) (record, error) {
+		w := &wait{until: t.waitsUntil(until)}
 		if err := t.beginWait(begin, w.until); err != nil {
 			return record{}, err
 		}
@@ -34,34 +44,32 @@ func SleepUntil(ctx context.Context, name string, until time.Time) error {
 		if err := t.park(ctx, w); err != nil {
 			return record{}, err
 		}
-		return t.storeWaited(record{Value: json.RawMessage("null")})
+		return t.storeOutcome(record{Value: json.RawMessage("null")})
 	})
 	return err
 }
 
-// performWait performs the next step with a user's name as a wait.
-func performWait[T any](ctx context.Context, name string, do body) (result T, err error) {
-	if name == "" {
-		return result, errors.New("steps: a step needs a name")
-	}
-	s, err := scopeOf(ctx)
-	if err != nil {
-		return result, err
-	}
-	return resultOf[T](ctx, task{outer: s, local: s.number(name), repeat: true, waits: true}, func(ctx context.Context, t task, begin record) (record, error) {
+// performWait performs a step as a wait.
+func performWait[T any](ctx context.Context, t task, do body) (T, error) {
+	t.waits = true
+	result, err := resultOf[T](ctx, t, func(ctx context.Context, t task, begin record) (record, error) {
 		r, err := do(ctx, t, begin)
-		if err == nil || t.outer.execution.writer.stopped() != nil || ctx.Err() == nil {
+		if err == nil || t.outer.stopped() != nil || ctx.Err() == nil {
 			return r, err
 		}
 		return t.giveUp(ctx)
 	})
+	if err == errAbandoned { // the next wait of this goroutine ends at once, too
+		t.outer.brake.apply()
+	}
+	return result, err
 }
 
 // giveUp stores that the context of a wait has ended. An exceeded deadline is a failure, as in any other step. After a
 // cancel, the wait has lost a race or its caller has failed. On later hosts it must not return before its cancel.
 func (t task) giveUp(ctx context.Context) (record, error) {
 	if errors.Is(ctx.Err(), context.DeadlineExceeded) {
-		return t.storeWaited(record{Error: errorText(context.Cause(ctx))})
+		return t.storeOutcome(failureOf(context.Cause(ctx)).ofStep(record{}))
 	}
 	if err := t.store(record{Cancelled: t.name()}); err != nil {
 		return record{}, err
@@ -72,7 +80,7 @@ func (t task) giveUp(ctx context.Context) (record, error) {
 // waitsUntil returns the time that an earlier host has stored for this wait, or else the given one.
 func (t task) waitsUntil(own event.Time) event.Time {
 	if t.past.cutOff() {
-		return t.past.until
+		return t.outer.execution.clock.stored(t.past.until, t.past.stamp)
 	}
 	return own
 }
@@ -84,20 +92,4 @@ func (t task) beginWait(begin record, until event.Time) error {
 	}
 	begin.Until = until
 	return t.store(begin)
-}
-
-// storeWaited stores the outcome of a wait. If the cluster rejects it, that is the step's failure.
-func (t task) storeWaited(r record) (record, error) {
-	r.Step = t.name()
-	err := t.store(r)
-	if isRejected(err) {
-		r = record{Step: t.name(), Error: errorText(withCode(err))}
-		err = t.store(r)
-	}
-	return r, err
-}
-
-// roundUp returns the first time of a record that is not before t. It is never 0, which means no time.
-func roundUp(t time.Time) event.Time {
-	return event.Time(max(t.Add(time.Millisecond-1).UnixMilli(), 1))
 }

@@ -12,7 +12,7 @@ import (
 )
 
 // Step is one attempt at a step. Any goroutine may call its methods. They have no effect after the step's function has
-// returned. If one of them gets something that cannot be stored, the step fails when its function returns.
+// returned or timed out. If one of them gets something that cannot be stored, the step fails when its function returns.
 type Step struct {
 	// Key is different for each step, and the same in each attempt. It also stays the same if a later run repeats the
 	// step after the same answer to an interrupt. Use it as an idempotency key.
@@ -23,15 +23,12 @@ type Step struct {
 	messageID string
 	live      *liveText
 	tokens    tokens
-	retry     Retry // set by the function of [WithRetry] when it returns an error
 
 	mu     sync.Mutex
 	events []event.Event // to be stored with the record
 	fault  error         // the first thing that cannot be stored
-}
-
-func newStep(x *execution, key string, attempt int) *Step {
-	return &Step{Key: key, Attempt: attempt, messageID: x.nextMessageID(), live: newLiveText(x.writer)}
+	retry  Retry         // set by the function of [WithRetry]
+	spared bool          // that function has succeeded
 }
 
 // Text streams a part of the step's assistant message to the readers. It waits only if much text has not been sent

@@ -15,7 +15,7 @@ var errAbandoned = errors.New("steps: the function that has begun this wait has 
 
 // wait is a step that waits for a time, a message or a call. The execution's [waiter] ends it.
 type wait struct {
-	until   event.Time // on this host's clock. 0: none
+	until   event.Time // on the clock of the execution. 0: none
 	message bool
 	key     string // of a call
 	retries bool   // it is a step between two attempts. Such a step goes on when the function around it returns
@@ -36,7 +36,7 @@ type wait struct {
 func (w *wait) overSince(now time.Time) event.Time {
 	switch {
 	case w.call.Ended:
-		return max(w.call.EndedAt, 1)
+		return w.scope.execution.clock.fromLog(w.call.EndedAt)
 	case w.until != 0 && int64(w.until) <= now.UnixMilli():
 		return w.until
 	}
@@ -52,7 +52,9 @@ func (w *wait) settle() {
 }
 
 // unwanted reports whether the step is about to give up.
-func (w *wait) unwanted() bool { return w.ctx.Err() != nil || w.scope.done && !w.retries }
+func (w *wait) unwanted() bool {
+	return w.ctx.Err() != nil || w.scope.expired() || w.scope.done && !w.retries
+}
 
 // park blocks until the wait is over. After nil, the caller must settle the wait. An error means that ctx has ended, that
 // the work has stopped, or that nobody needs the result any more.
@@ -77,13 +79,14 @@ func (t task) park(ctx context.Context, w *wait) error {
 		}
 	case <-ctx.Done():
 	case <-returned:
+	case <-t.outer.expiry():
 	case <-x.writer.ctx.Done():
 	}
 	x.activity.unpark(w)
-	if w.settle(); ctx.Err() != nil {
+	if w.settle(); ctx.Err() != nil && !t.outer.expired() {
 		_ = x.yielding.takeBack() // the caller goes on. An error is that of the writer
 	}
-	return cmp.Or(x.writer.stopped(), t.outer.abandoned(ctx))
+	return cmp.Or(t.outer.stopped(), t.outer.abandoned(ctx))
 }
 
 // abandoned returns an error if nobody needs the result of a wait in this scope.
@@ -113,6 +116,15 @@ func (ws waits) awaited() (a client.Awaited, until event.Time) {
 	return a, until
 }
 
+// rivals returns what the cluster must be asked before w ends because of its time. Such things can have happened earlier,
+// without an answer to the open request.
+func (ws waits) rivals(w *wait) (a client.Awaited) {
+	if !w.call.Ended && w.messageAt == 0 {
+		a, _ = slices.DeleteFunc(slices.Clone(ws), func(other *wait) bool { return other == w || other.unwanted() }).awaited()
+	}
+	return a
+}
+
 // firstOver returns the wait that has been over for the longest time, or nil. It leaves out a scope in which some waits
 // of earlier hosts do not know their state yet.
 func (ws waits) firstOver(now time.Time) (first *wait) {
@@ -124,8 +136,8 @@ func (ws waits) firstOver(now time.Time) (first *wait) {
 	return first
 }
 
-// note gives the waits what the cluster has told.
-func (ws waits) note(arrived client.Arrived) {
+// note gives the waits what the cluster has told. A message counts as having come at messageAt.
+func (ws waits) note(arrived client.Arrived, messageAt event.Time) {
 	ended := map[string]event.Call{}
 	for _, c := range arrived.Calls {
 		ended[c.Key] = c
@@ -135,15 +147,15 @@ func (ws waits) note(arrived client.Arrived) {
 			w.call = c
 		}
 		if w.message && arrived.Message {
-			w.messageAt = cmp.Or(w.messageAt, roundUp(time.Now()))
+			w.messageAt = cmp.Or(w.messageAt, messageAt)
 		}
 	}
 }
 
 // finishInDrain reports whether a drain should let one of the waits finish, so that the step around it can finish, too.
 func (ws waits) finishInDrain() bool {
-	soon := roundUp(time.Now().Add(keepFor))
 	return slices.ContainsFunc(ws, func(w *wait) bool {
+		soon := w.scope.execution.clock.after(keepFor)
 		return w.scope.once || w.scope.parent != nil && (w.call.Ended || w.messageAt != 0 || w.until != 0 && w.until <= soon)
 	})
 }

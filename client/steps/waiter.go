@@ -20,7 +20,7 @@ var ErrWaiting = errors.New("the run waits without a host")
 // departure is what a run waits for when it leaves its host.
 type departure struct {
 	awaited client.Awaited
-	until   event.Time // on this host's clock
+	until   event.Time // on the clock of the execution
 }
 
 func (*departure) Error() string        { return ErrWaiting.Error() }
@@ -49,6 +49,8 @@ type waiter struct {
 	unwatch   context.CancelFunc
 	answered  chan struct{} // closed when that request has ended
 	unwatched time.Time     // since when the request lacks something
+
+	looked event.Time // when it last asked for the rivals of a wait
 }
 
 // startWaiter starts the waiter at the first wait of a run.
@@ -63,6 +65,10 @@ func (wr *waiter) run() {
 	defer timer.Stop()
 	for drain := x.config.Drain; x.writer.stopped() == nil; {
 		v := x.review()
+		if v.over != nil && (v.awaited.Message || len(v.awaited.Calls) > 0) && wr.looked < v.over.until {
+			wr.look(v.awaited, v.over.until)
+			continue
+		}
 		if v.over != nil {
 			wr.handOver(v.over)
 			continue
@@ -86,19 +92,19 @@ func (wr *waiter) run() {
 
 // verdict is what the waiter must do next.
 type verdict struct {
-	over    *wait // end this wait
-	yields  bool  // the run only waits, and at least for one call
-	awaited client.Awaited
-	again   time.Duration // review again after this time
+	over    *wait          // end this wait
+	yields  bool           // the run only waits, and at least for one call
+	awaited client.Awaited // with over, only its rivals
+	again   time.Duration  // review again after this time
 }
 
 // review looks at the waits. If the run should leave this host, it stops the work.
 func (x *execution) review() verdict {
-	a, now := x.activity, time.Now()
+	a, now := x.activity, x.clock.now()
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if w := a.parked.firstOver(now); w != nil {
-		return verdict{over: w}
+		return verdict{over: w, awaited: a.parked.rivals(w)}
 	}
 	awaited, until := a.parked.awaited()
 	v, left := verdict{awaited: awaited, again: clockCheck}, time.UnixMilli(int64(until)).Sub(now)
@@ -108,7 +114,7 @@ func (x *execution) review() verdict {
 	if len(a.parked) == 0 || !a.onlyWaits() {
 		return v
 	}
-	quiet, patience := now.Sub(a.last), settleFor
+	quiet, patience := time.Since(a.last), settleFor
 	if a.unanswered > 0 {
 		patience = lingerFor
 	}
@@ -128,6 +134,21 @@ func (x *execution) review() verdict {
 	}
 	v.yields = len(awaited.Calls) > 0
 	return v
+}
+
+// look asks the cluster about the rivals of a wait that has ended at until. So a time does not win a race only because
+// the open request is at a silent node. Nobody knows when a message has come, so it wins, as it does on a new host.
+func (wr *waiter) look(rivals client.Awaited, until event.Time) {
+	x := wr.x
+	wr.looked = max(until, event.Time(x.clock.now().UnixMilli()))
+	err := x.writer.retry(func(ctx context.Context) error {
+		arrived, err := x.handle.Await(ctx, rivals, 0)
+		x.activity.note(arrived, 1)
+		return err
+	})
+	if err != nil {
+		x.writer.stop(err)
+	}
 }
 
 // handOver lets the step of a wait store its result, and waits for that. So the results have the order of their times.
@@ -183,9 +204,7 @@ func (x *execution) await(ctx context.Context, a client.Awaited) {
 	arrived, err := x.handle.Await(ctx, a, watchFor)
 	switch {
 	case err == nil:
-		x.activity.mu.Lock()
-		defer x.activity.mu.Unlock()
-		x.activity.parked.note(arrived)
+		x.activity.note(arrived, x.clock.after(0))
 	case ctx.Err() != nil:
 	case isTransient(err):
 		_ = sleep.For(ctx, retryPause)
@@ -194,17 +213,11 @@ func (x *execution) await(ctx context.Context, a client.Awaited) {
 	}
 }
 
-// maxSkew is how much the clocks of a host and of the cluster may differ before the host corrects its times.
-const maxSkew = 2 * time.Second
-
 // depart releases a run that waits. It returns the result of Run.
 func (x *execution) depart(ctx context.Context, d *departure) error {
 	until := d.until
 	if until != 0 {
-		until = min(until, roundUp(time.Now().Add(-time.Hour))+event.MaxStartMs) // the next host sleeps again
-		if skew := x.claimed.ClockAhead; skew.Abs() > maxSkew {
-			until += event.Time(skew.Milliseconds())
-		}
+		until = x.clock.toLog(min(until, x.clock.after(-time.Hour)+event.MaxStartMs)) // the next host sleeps again
 	}
 	for unknown := false; ; {
 		err := x.handle.ReleaseUntil(ctx, until, d.awaited)

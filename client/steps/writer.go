@@ -54,9 +54,13 @@ func (w *writer) stopped() error {
 
 // append stores the unsent start records, and then events in one append. If [isRejected] is true for the error, none of
 // the events was stored. After any other error, the work has stopped.
-func (w *writer) append(events ...event.Event) error {
+func (w *writer) append(events ...event.Event) error { return w.appendIf(w.stopped, events) }
+
+// appendIf is like append, but calls check when no other append can come before this one. An error of check is the result.
+// check must also return the error of stopped.
+func (w *writer) appendIf(check func() error, events []event.Event) error {
 	defer w.turn.take()()
-	if err := w.stopped(); err != nil {
+	if err := check(); err != nil {
 		return err
 	}
 	if err := checkSize(events); err != nil {

@@ -25,6 +25,7 @@ type retryCmd struct {
 	Caller event.RunID    `type:"word" help:"Only the children of this run. The other filters skip children, because the retry of a caller continues them." env:"-" file:"-" placeholder:"RUN"`
 	cli.ListFilter
 	Max    int    `help:"Retry nothing if the filters select more runs than this. 0: no limit." default:"100" env:"-" file:"-"`
+	Force  bool   `help:"Also retry runs whose work a later step or a deferred child may have undone. Finished steps keep their results." env:"-" file:"-"`
 	DryRun bool   `help:"Only print the runs that the filters select." env:"-" file:"-"`
 	Yes    bool   `help:"Do not ask. The command asks only for filters, and only in a terminal." env:"-" file:"-"`
 	Output string `short:"o" enum:"text,json" default:"text" help:"text, or json: one run per line."`
@@ -137,7 +138,11 @@ func (c *retryCmd) retry(ctx context.Context, cl *client.Client, id event.RunID)
 	if c.DryRun {
 		return retried{RunID: id, Outcome: "selected"}, nil
 	}
-	run, err := cl.Retry(ctx, id)
+	retry := cl.Retry
+	if c.Force {
+		retry = cl.ForceRetry
+	}
+	run, err := retry(ctx, id)
 	if refusal, ok := errors.AsType[*event.NotRetryable](err); ok {
 		return retried{RunID: id, Outcome: "refused", Reason: string(refusal.Reason), Detail: refusal.Error()}, nil
 	}

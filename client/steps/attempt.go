@@ -1,0 +1,156 @@
+package steps
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"time"
+
+	"github.com/runlog/runlog/event"
+)
+
+// attempt is one call of the function of a step.
+type attempt struct {
+	task
+	inner *scope
+	step  *Step
+
+	// The following are set when the function has ended.
+	ended    record // what each kind of record says about the attempt
+	messages []span // they are open in the log
+}
+
+// try runs the function of the step once. It returns the stored record, which has the outcome or announces a retry. An
+// error means that the work has stopped, or that the step around this one has timed out.
+func (t task) try(ctx context.Context, begin record, fn work) (record, error) {
+	x := t.outer.execution
+	if err := cmp.Or(t.start(begin), t.outer.stopped()); err != nil {
+		return record{}, err
+	}
+	a := &attempt{task: t, inner: t.newScope(), step: x.newStep(t.key, t.past.begins+1)}
+	r, err := a.finish(ctx, fn)
+	switch {
+	case err == nil:
+		x.stored(a.step)
+	case err == errExpired:
+		a.cutOff()
+	}
+	return r, err
+}
+
+// finish calls the function, and stores how it has ended.
+func (a *attempt) finish(ctx context.Context, fn work) (record, error) {
+	activity := a.outer.execution.activity
+	value, err := a.call(ctx, fn)
+	activity.end(a.inner, err != nil)
+	messages, events, fault := a.step.close()
+	a.messages, a.ended = messages, record{TookMs: new(float64(time.Since(a.inner.began).Milliseconds())), Usage: a.step.tokens.list()}
+	if err == errExpired {
+		activity.awaitScope(a.inner) // its steps withdraw their messages
+	}
+	switch {
+	case err == errExpired && !a.repeat:
+		r := a.ended
+		r.Interrupted, r.Code = true, event.CodeStepTimeout
+		return a.storeFailure(a.outcome(r), each(a.messages, span.withdrawal))
+	case err == errExpired:
+		r := a.timedOut(a.ended)
+		return a.fail(ctx, r, a.outcome(r).failed(false), a.step.retries(true))
+	case err != nil:
+		f := failureOf(err)
+		return a.fail(ctx, f.ofStep(a.ended), f.err, a.step.retries(false))
+	case fault != nil:
+		return a.reject(fault)
+	}
+	return a.succeed(value, events)
+}
+
+// call returns the result of the function, or errExpired as soon as its time is over.
+func (a *attempt) call(ctx context.Context, fn work) (json.RawMessage, error) {
+	if a.timeout != 0 {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithDeadlineCause(ctx, a.inner.deadline, ErrTimeout)
+		defer func() {
+			if !a.inner.expired() { // otherwise its timer ends it, with the right cause
+				cancel()
+			}
+		}()
+	}
+	var value json.RawMessage
+	returned := isolate(func() (err error) {
+		if value, err = fn(a.inner.enter(ctx), a.step); err == nil {
+			err = a.inner.catchUp()
+		}
+		return err
+	})
+	select {
+	case err := <-returned:
+		if !a.inner.expired() {
+			return value, err
+		}
+	case <-a.inner.expiry():
+	}
+	return nil, errExpired
+}
+
+// outcome makes r the last record of the step.
+func (a *attempt) outcome(r record) record {
+	r.Step, r.Notes = a.name(), a.inner.noted()
+	return r
+}
+
+// succeed stores the events of the attempt, and then its value.
+func (a *attempt) succeed(value json.RawMessage, events []event.Event) (record, error) {
+	r, all := a.outcome(a.ended), append(each(a.messages, span.end), events...)
+	switch r.Value = value; {
+	case a.callID == "":
+	case value[0] == '"':
+		r.Result, all = textResult, append(all, resultEvent(a.callID, value, ""))
+	default:
+		r.Result, all = jsonResult, append(all, resultEvent(a.callID, string(value), ""))
+	}
+	if err := a.store(r, all...); err != nil {
+		return a.reject(err)
+	}
+	x := a.outer.execution
+	x.earlier.noteCalls(events)
+	x.journal.noteCalls(events)
+	return r, nil
+}
+
+// reject fails a step whose function has succeeded, because its result or its events cannot be stored.
+func (a *attempt) reject(why error) (record, error) {
+	return a.storeFailure(a.outcome(failureOf(withCode(why)).ofStep(a.ended)), each(a.messages, span.withdrawal))
+}
+
+// fail stores the failure in r, as the outcome of the step or with the time of its next attempt.
+func (a *attempt) fail(ctx context.Context, r record, why error, retry Retry) (record, error) {
+	x, withdrawals := a.outer.execution, each(a.messages, span.withdrawal)
+	delay, again := a.nextAttempt(ctx, retry, why)
+	if !again {
+		return a.storeFailure(a.outcome(r), withdrawals)
+	}
+	x.activity.awaitScope(a.inner) // the next attempt uses the same names
+	r.Retry, r.Until = a.name(), x.clock.after(delay)
+	return r, a.store(r, withdrawals...)
+}
+
+// cutOff does for the attempt what a new host does after a crash, because the step around it has timed out.
+func (a *attempt) cutOff() {
+	x := a.outer.execution
+	var usage []record
+	if a.ended.Usage != nil {
+		usage = append(usage, record{Usage: a.ended.Usage})
+	}
+	if x.store(each(a.messages, span.withdrawal), usage...) == nil { // after an error, the work has stopped
+		x.stored(a.step)
+	}
+}
+
+func each(spans []span, eventOf func(span) event.Event) []event.Event {
+	var events []event.Event
+	for _, s := range spans {
+		events = append(events, eventOf(s))
+	}
+	return events
+}

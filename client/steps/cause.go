@@ -1,0 +1,148 @@
+package steps
+
+import (
+	"context"
+	"crypto/sha256"
+	"encoding/hex"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"reflect"
+	"slices"
+	"strings"
+)
+
+// cause is the stored form of a [Cause].
+type cause struct {
+	Name    string   `json:"name"`
+	Message string   `json:"message"`
+	Code    any      `json:"code,omitempty"` // a string or a number
+	Status  int64    `json:"status,omitempty"`
+	Marks   []string `json:"is,omitempty"` // see markOf
+}
+
+// marksMember is the name of cause.Marks in JSON.
+const marksMember = "is"
+
+func (c cause) encode() json.RawMessage { return encode(c).Raw }
+
+// causeOf describes the first error of a tree.
+func causeOf(tree []error) cause {
+	named := tree[0]
+	for _, e := range tree {
+		if name := typeOf(e); !strings.HasPrefix(name, "fmt.") && name != "errors.joinError" {
+			named = e
+			break
+		}
+	}
+	c := cause{Name: clipped(typeOf(named)), Message: clipped(tree[0].Error()), Marks: marksOf(tree)}
+	for _, e := range slices.Backward(tree) {
+		if code := memberOf(e, isCode, "Code", "ErrorCode"); code.CanInt() {
+			c.Code = code.Int()
+		} else if code.CanUint() {
+			c.Code = code.Uint()
+		} else if code.IsValid() {
+			c.Code = clipped(code.String())
+		}
+		if status := memberOf(e, reflect.Value.CanInt, "StatusCode", "HTTPStatusCode", "Status"); status.IsValid() {
+			c.Status = status.Int()
+		}
+	}
+	return c
+}
+
+func typeOf(err error) string {
+	if _, ok := err.(*panicked); ok {
+		return "panic"
+	}
+	return strings.TrimPrefix(fmt.Sprintf("%T", err), "*")
+}
+
+func isCode(v reflect.Value) bool { return v.Kind() == reflect.String || v.CanInt() || v.CanUint() }
+
+// memberOf returns the first method result or field of an error that fits and is not zero. The clients of providers have
+// no common interface for codes, and most use fields. The result is not valid if there is none.
+func memberOf(err error, fits func(reflect.Value) bool, names ...string) reflect.Value {
+	if _, ok := err.(*Error); ok {
+		return reflect.Value{}
+	}
+	for _, name := range names {
+		if v := member(err, name); v.IsValid() && fits(v) && !v.IsZero() {
+			return v
+		}
+	}
+	return reflect.Value{}
+}
+
+func member(err error, name string) reflect.Value {
+	defer func() { _ = recover() }() // it belongs to an embedded pointer that is nil
+	v := reflect.ValueOf(err)
+	if m := v.MethodByName(name); m.IsValid() && m.Type().NumIn() == 0 && m.Type().NumOut() == 1 {
+		return m.Call(nil)[0]
+	}
+	if v = reflect.Indirect(v); v.Kind() == reflect.Struct {
+		return v.FieldByName(name)
+	}
+	return reflect.Value{}
+}
+
+// maxMarks limits the marks of one cause.
+const maxMarks = 32
+
+// matchedByMethods are the errors of the standard library that other errors match with a method Is, as syscall.ENOENT
+// matches fs.ErrNotExist.
+var matchedByMethods = []error{
+	context.Canceled, context.DeadlineExceeded, errors.ErrUnsupported, os.ErrDeadlineExceeded,
+	fs.ErrInvalid, fs.ErrPermission, fs.ErrExist, fs.ErrNotExist, fs.ErrClosed,
+}
+
+// markOf identifies an error in all processes, by its type and its text. Stored marks depend on it.
+func markOf(err error) string {
+	sum := sha256.Sum256(fmt.Appendf(nil, "%s\x00%v", typeOf(err), err))
+	return hex.EncodeToString(sum[:8])
+}
+
+// marksOf returns the marks of the errors that the first error of a tree matches.
+func marksOf(tree []error) (marks []string) {
+	add := func(more ...string) {
+		for _, m := range more {
+			if len(marks) < maxMarks+len(matchedByMethods) && !slices.Contains(marks, m) {
+				marks = append(marks, m)
+			}
+		}
+	}
+	for _, target := range matchedByMethods {
+		if errors.Is(tree[0], target) {
+			add(markOf(target))
+		}
+	}
+	for _, e := range tree {
+		if failed, ok := e.(*Error); ok {
+			add(failed.marks()...)
+		} else {
+			add(markOf(e))
+		}
+	}
+	return marks
+}
+
+// maxTree limits the errors of a tree that the package looks at.
+const maxTree = 1000
+
+// treeOf returns an error and all that it wraps, in the order in which errors.Is visits them.
+func treeOf(err error) (tree []error) {
+	for rest := []error{err}; len(rest) > 0 && len(tree) < maxTree; {
+		if err, rest = rest[0], rest[1:]; err == nil {
+			continue
+		}
+		switch tree = append(tree, err); e := err.(type) {
+		case interface{ Unwrap() error }:
+			rest = slices.Concat([]error{e.Unwrap()}, rest)
+		case interface{ Unwrap() []error }:
+			rest = slices.Concat(e.Unwrap(), rest)
+		}
+	}
+	return tree
+}

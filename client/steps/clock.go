@@ -1,0 +1,92 @@
+package steps
+
+import (
+	"time"
+
+	"github.com/runlog/runlog/client"
+	"github.com/runlog/runlog/event"
+)
+
+const (
+	// maxDrift is how far the wall clock may move away from the monotonic one. More means that somebody has set it.
+	maxDrift = time.Second
+	// maxSkew is how far the cluster's clock may be ahead before the host moves the expiry of a question.
+	maxSkew = 2 * time.Second
+)
+
+// clock is the time of the waits of one execution. It is the wall clock of the host, but does not follow its jumps. It also
+// converts the times of other hosts and of the cluster, so that no wrong clock ends a wait early.
+type clock struct {
+	began    time.Time     // with the monotonic clock
+	logAhead event.Time    // at least so much is the time of the log ahead of this clock
+	ahead    time.Duration // so much is the clock of the cluster ahead
+	stamp    *clockStamp   // nil without a claim, or from an older node
+}
+
+// clockStamp relates the time in a record to the time of the log. Its JSON is stored.
+type clockStamp struct {
+	Skew  event.Time `json:"skew"`  // at most so much was the log ahead of the host
+	Leaps event.Time `json:"leaps"` // see [client.ClaimClock]
+}
+
+// newClock returns the clock for a run. claimed can be nil.
+func newClock(claimed *client.ClaimedRun) clock {
+	c := clock{began: time.Now()}
+	if claimed == nil {
+		return c
+	}
+	c.logAhead = event.Time(claimed.ClockAhead.Milliseconds())
+	if told := claimed.Clock; told != nil {
+		c.ahead, c.stamp = told.ClusterAhead, &clockStamp{event.Time(told.MostAhead.Milliseconds()), event.Time(told.Leaps.Milliseconds())}
+	}
+	return c
+}
+
+// jump returns how far the wall clock was set ahead since the execution began.
+func (c clock) jump(now time.Time) time.Duration {
+	if d := now.Round(0).Sub(c.began.Round(0)) - now.Sub(c.began); d.Abs() > maxDrift {
+		return d
+	}
+	return 0
+}
+
+func (c clock) now() time.Time {
+	now := time.Now()
+	return now.Add(-c.jump(now))
+}
+
+// after returns the time at which d from now has surely passed.
+func (c clock) after(d time.Duration) event.Time { return roundUp(c.now().Add(d)) }
+
+// at converts a time of the wall clock.
+func (c clock) at(t time.Time) event.Time { return roundUp(t.Add(-c.jump(time.Now()))) }
+
+// stored converts the time in a record. The stamp is nil if this host has written the record, or if its host had none.
+func (c clock) stored(until event.Time, stamp *clockStamp) event.Time {
+	if until == 0 || stamp == nil || c.stamp == nil {
+		return until
+	}
+	shift := stamp.Skew - c.logAhead
+	if shift < 0 { // if the time of the log may have jumped, the clocks of the hosts count
+		shift = min(0, shift+max(0, c.stamp.Leaps-stamp.Leaps))
+	}
+	return max(until+shift, 1)
+}
+
+// toLog converts a time to that of the log, and fromLog converts it back.
+func (c clock) toLog(t event.Time) event.Time   { return max(t+c.logAhead, 1) }
+func (c clock) fromLog(t event.Time) event.Time { return max(t-c.logAhead, 1) }
+
+// expiry converts the end of a question from the wall clock to that of the cluster. It never makes it earlier, because the
+// cluster's clock can be the wrong one, and be corrected later.
+func (c clock) expiry(t time.Time) time.Time {
+	if ahead := c.ahead - c.jump(time.Now()); c.stamp != nil && ahead > maxSkew && !t.IsZero() {
+		return t.Add(ahead.Round(time.Millisecond))
+	}
+	return t
+}
+
+// roundUp returns the first time of a record that is not before t. It is never 0, which means no time.
+func roundUp(t time.Time) event.Time {
+	return event.Time(max(t.Add(time.Millisecond-1).UnixMilli(), 1))
+}

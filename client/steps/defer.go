@@ -1,0 +1,47 @@
+package steps
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+
+	"github.com/runlog/runlog/client"
+	"github.com/runlog/runlog/event"
+)
+
+// Defer is a step that creates a child run, once, and returns at once. The child waits until this run has ended. It needs
+// no code of this run, so it also cleans up after a cancel, a timeout or the loss of all hosts:
+//
+//	err := steps.Defer(ctx, "refund", steps.Child{Agent: "refunds", Input: order}, event.StatusCancelled)
+//
+// on lists the statuses of this run after which the child runs. Without it, the child runs after all of them. Its agent
+// finds the status in the field CallerStatus of its run. A cancel of this run does not reach the child. child.Timeout
+// must be 0.
+//
+// Call Defer before the step that creates the thing, with a name for the thing that is known before. If the cluster does
+// not create the child, the result is an [*Error].
+func Defer(ctx context.Context, name string, child Child, on ...event.Status) error {
+	call, err := child.newCall(name)
+	if err != nil {
+		return err
+	}
+	if child.Timeout != 0 {
+		return fmt.Errorf("steps: the deferred child %s cannot have a timeout", name)
+	}
+	call.Defer = &client.Deferral{On: on}
+	t, err := nextTask(ctx, name)
+	if err != nil {
+		return err
+	}
+	_, err = resultOf[any](ctx, t, func(_ context.Context, t task, begin record) (record, error) {
+		state, err := t.createChild(begin, call)
+		if err != nil {
+			return record{}, err
+		}
+		if state.Error != "" {
+			return t.storeOutcome(record{Error: &state.Error, Code: state.Code})
+		}
+		return t.storeOutcome(record{Value: json.RawMessage("null")})
+	})
+	return err
+}

@@ -1,0 +1,74 @@
+package steps
+
+import (
+	"runtime"
+	"sync"
+	"sync/atomic"
+	"time"
+)
+
+// stopped returns why no step in the scope may begin or store an outcome, or nil.
+func (s *scope) stopped() error {
+	if err := s.execution.writer.stopped(); err != nil || !s.expired() {
+		return err
+	}
+	return errExpired
+}
+
+const (
+	// returnWithin is how long a host waits for an agent whose work it has stopped, while nothing is urgent.
+	returnWithin = 5 * time.Second
+	// urgentWithin replaces it if the run is cancelled or belongs to another host, and at the end of a drain's time.
+	urgentWithin = 500 * time.Millisecond
+)
+
+// awaitAgent returns the error of the agent. If the work stops and the agent does not return, it returns why the work has
+// stopped. Go cannot end a goroutine, so the agent's stays behind. It can store nothing.
+func (x *execution) awaitAgent(returned <-chan error) error {
+	select {
+	case err := <-returned:
+		return err
+	case <-x.writer.ctx.Done():
+	}
+	select {
+	case err := <-returned:
+		return err
+	case <-x.handle.Context().Done():
+	case <-x.overdue:
+	case <-time.After(returnWithin - urgentWithin):
+	}
+	select {
+	case err := <-returned:
+		return err
+	case <-time.After(urgentWithin):
+		x.logger.Warn("runlog: the work on a run has stopped, but its agent has not returned", "run", x.handle.Run().RunID, "steps", x.activity.names())
+		return x.writer.stopped()
+	}
+}
+
+const (
+	// freeRefusals is how many calls of a scope are refused at once. Each later one takes refusalPause.
+	freeRefusals = 100
+	refusalPause = 5 * time.Millisecond
+	// brakeFor is how long calls are slowed down. It is less than urgentWithin, so deferred functions run before Run returns.
+	brakeFor = 250 * time.Millisecond
+)
+
+// brake ends a loop that ignores the errors of its steps after the work has stopped.
+type brake struct {
+	refusals atomic.Int64
+	once     sync.Once
+	since    time.Time
+}
+
+// apply counts a call that is refused. It can end the calling goroutine, whose deferred functions then run. Goroutines
+// that make only a few calls each are done before that.
+func (b *brake) apply() {
+	if b.refusals.Add(1) <= freeRefusals {
+		return
+	}
+	if b.once.Do(func() { b.since = time.Now() }); time.Since(b.since) >= brakeFor {
+		runtime.Goexit()
+	}
+	time.Sleep(refusalPause)
+}
