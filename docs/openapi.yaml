@@ -621,8 +621,19 @@ paths:
       description: >-
         The new run waits for a claim. It has the agent, the limit, the caller, the retention and the metadata of the failed run,
         and repeats its answers to questions. If that retry is the newest run of the thread already, the answer is 200 with it.
+        Queued messages that no host has seen wait for the retry.
         409 not_retryable has the reason status (the run has not failed), thread_moved_on, no_steps (it has called tools without
-        steps), or incomplete (a run that it continues is deleted).
+        steps), incomplete (a run that it continues is deleted), or too_large (its step records exceed 64 MiB). With force, three
+        further reasons do not count: later_step (the agent began the step in the member step after the failure that has ended
+        it), cleaned_up (a deferred child has started), and child (a call would fail again, because its child is cancelled,
+        deleted or cannot be retried). childRunId says that the reason is in that child. Only writers get step and childRunId.
+      requestBody:
+        content:
+          application/json:
+            schema:
+              type: object
+              properties:
+                force: {type: boolean, description: "Needs write on the thread. Finished steps keep their results, and the agent need not call them again."}
       responses:
         "201": {$ref: "#/components/responses/Created"}
         "200": {$ref: "#/components/responses/Created"}
@@ -2558,7 +2569,7 @@ components:
         terminalOffset. offset_conflict has expected, tail. producer_gap has expectedSeq, receivedSeq. producer_fenced
         has producerEpoch, currentProducerEpoch. producer_conflict has seq. too_many_producers has limit. invalid_event
         has index, reason. run_exists has run. thread_busy has activeRunId. queue_full has limit. not_ready has wait,
-        agent, retryOf. not_retryable has reason. diverged has offset, stored, replayed, field, hint for common mistakes. lease_held has holder,
+        agent, retryOf. not_retryable has reason, step, childRunId. diverged has offset, stored, replayed, field, hint for common mistakes. lease_held has holder,
         expiresInMs if known. interrupt_not_pending has interruptId, interruptStatus, byRunId. too_large has what,
         limit. offset_out_of_range has offset, tail; of a thread after, cursor. stream_exists has what. stream_closed
         has tail. content_type_conflict has contentType. stream_seq_conflict has lastSeq. producer_reset has

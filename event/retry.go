@@ -112,8 +112,8 @@ type RetryNote struct {
 	// ByCause says that the failure that has ended the agent runs again, and that open waits start again. Retries from
 	// before [LevelEndings] lack it, and keep the records with which they began.
 	ByCause bool `json:"byCause,omitempty"`
-	// Forced says that the retry passes each [RetryObstacle.Forceable] obstacle, also in the children that it continues.
-	Forced bool `json:"forced,omitempty"`
+	// Forced is [Run.Forced]: the retry passes each [RetryObstacle.Forceable] obstacle, also in the children that it continues.
+	Forced bool `json:"-"`
 }
 
 // Leftover has the ids of the messages and calls that a failed run has left unfinished. Its JSON is stored.
@@ -127,13 +127,6 @@ type RetryPlan struct {
 	// Input is that of the first run, without the messages, which the conversation has already. It can be nil.
 	Input    json.RawMessage
 	Leftover Leftover
-}
-
-// RetriedCalls says how a retry continues the failed children of the runs before it.
-type RetriedCalls struct {
-	Forced bool
-	// Outrun has the calls that have lost a race against a deadline. The agent has gone on, so their children stay failed.
-	Outrun map[CallID]bool
 }
 
 func decodeAcquireAnyLease(w *wire) Command {

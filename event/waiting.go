@@ -18,6 +18,8 @@ type Await struct {
 	Message bool // its inbox is not empty
 	Calls   bool // a run that it has called has ended
 	Caller  bool // the run that has deferred it has ended
+	// Retry says that the run had got its turn when the run before it was retried. It waits for the end of that retry.
+	Retry bool
 }
 
 // Wait returns the wait as readers see it.
@@ -25,6 +27,8 @@ func (a Await) Wait() Wait {
 	switch {
 	case a.Caller:
 		return Wait{For: WaitCaller}
+	case a.Retry:
+		return Wait{For: WaitThread}
 	case a.Calls:
 		return Wait{WaitCalls, a.Until}
 	case a.Message:

@@ -59,10 +59,11 @@ func inheritDispatch(tx *transaction, d *event.Dispatch, thread event.ThreadID, 
 		return nil
 	}
 	pending, err := pendingInterrupts(tx, thread)
-	if err != nil {
+	question := pending[stored.FingerprintOf(said.Answers[0].InterruptID)]
+	if question == nil || err != nil { // see takesBack: a retry inherits from the failed run
 		return err
 	}
-	asker, err := tx.state.runLookup.findRun(pending[stored.FingerprintOf(said.Answers[0].InterruptID)].AskedBy)
+	asker, err := tx.state.runLookup.findRun(question.AskedBy)
 	if err == nil {
 		inheritFrom(d, asker.Dispatch.OrZero())
 	}
@@ -109,7 +110,7 @@ func interruptThread(tx *transaction, r *stored.Run) error {
 // passTurnOn is called after a run of the thread has ended. It gives the oldest open run its turn, if that run is queued.
 func passTurnOn(tx *transaction, thread event.ThreadID) error {
 	open := tx.state.openRuns.InThread(thread)
-	if len(open) == 0 || !open[0].Queued() {
+	if len(open) == 0 || !open[0].Queued() && (!open[0].Await().Retry || passedByRetry(tx, open)) {
 		return nil
 	}
 	r, err := tx.state.runLookup.findRun(open[0].SID)
@@ -122,6 +123,9 @@ func passTurnOn(tx *transaction, thread event.ThreadID) error {
 		return err
 	}
 	d.Turn, d.NewestAsker, d.Await = event.TurnCome, stored.StreamID{}, d.AwaitStart(tx.now)
+	if passedByRetry(tx, open) {
+		d.Await = event.Await{Retry: true}
+	}
 	moveOn(tx, writableRun(tx, r), d)
 	return nil
 }
@@ -142,13 +146,17 @@ func dismissQuestions(tx *transaction, r *stored.Run, d *event.Dispatch) error {
 	if err != nil {
 		return err
 	}
+	known := r.Dispatch.NewestAsker
+	if r.Dispatch.Await.Retry { // it has dismissed the older questions at its first turn
+		known = r.SID
+	}
 	for _, id := range stored.SortedKeys(pending) {
 		i := *pending[id]
 		asker, err := tx.state.runLookup.findRun(i.AskedBy)
 		if err != nil {
 			return err
 		}
-		if bytes.Compare(i.AskedBy[:], r.Dispatch.NewestAsker[:]) > 0 || asker.EndedAt > r.StartedAt {
+		if bytes.Compare(i.AskedBy[:], known[:]) > 0 || asker.EndedAt > r.StartedAt {
 			i.Status, i.Answerer = event.InterruptCancelled, r.ID
 			setInterrupt(tx, t, r.Thread, all, i)
 			if from := asker.Dispatch.OrZero(); from.Caller != "" {

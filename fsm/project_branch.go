@@ -63,6 +63,9 @@ func (rd *ProjectionReader) readBranchCandidates(ctx context.Context, id event.R
 // be those of one thread in order of creation. A run follows its parent. With branch, the other rules of
 // [event.ScopeBranch] apply too. missing is the parent at which the chain stopped early.
 func chainTo(runs []*runRead, head event.RunID, branch bool) (chain []*runRead, missing event.RunID) {
+	if branch {
+		runs = inTurnOrder(runs)
+	}
 	places := make(map[event.RunID]int, len(runs))
 	for i, s := range runs {
 		places[s.run.ID] = i
@@ -83,7 +86,27 @@ func chainTo(runs []*runRead, head event.RunID, branch bool) (chain []*runRead, 
 	return chain, missing
 }
 
-// followed returns the run that runs[i] follows on its branch. It is empty if the branch begins there.
+// inTurnOrder returns the runs of a thread with each retry directly after the run that it continues. So a message that was queued
+// behind the failed run follows the retry. It does not change its argument.
+func inTurnOrder(runs []*runRead) []*runRead {
+	ordered := make([]*runRead, 0, len(runs))
+	for _, s := range runs {
+		at := len(ordered)
+		if failed := s.run.RetryOf(); failed != "" {
+			for i, before := range slices.Backward(ordered) {
+				if before.run.ID == failed {
+					at = i + 1
+					break
+				}
+			}
+		}
+		ordered = slices.Insert(ordered, at, s)
+	}
+	return ordered
+}
+
+// followed returns the run that runs[i] follows on its branch. It is empty if the branch begins there. The runs are
+// [inTurnOrder].
 func followed(runs []*runRead, i int) event.RunID {
 	switch r := runs[i].run; {
 	case r.Parent == r.ID:
@@ -106,6 +129,8 @@ func threadRuns(runs []*runRead) (out []projection.ThreadRun) {
 	return out
 }
 
+func byCreation(a, b *runRead) int { return slices.Compare(a.run.SID[:], b.run.SID[:]) }
+
 // NewestBranch returns the transcript of the branch that ends at a cursor of a thread. It is nil if that branch has all
 // runs up to there, or if its beginning is missing. The caller owns the fold.
 func (rd *ProjectionReader) NewestBranch(ctx context.Context, thread event.ThreadID, end event.ThreadCursor) (projection.Fold, error) {
@@ -123,13 +148,14 @@ func (rd *ProjectionReader) newestBranchOnce(ctx context.Context, thread event.T
 		return nil, err
 	}
 	defer releaseAll(all)
-	before := slices.DeleteFunc(slices.Clone(heard(all, "")), func(s *runRead) bool { return s.run.Ordinal > end.Ordinal })
+	before := slices.DeleteFunc(inTurnOrder(heard(all, "")), func(s *runRead) bool { return s.run.Ordinal > end.Ordinal })
 	if len(before) == 0 {
 		return nil, nil
 	}
 	last := before[len(before)-1].run
 	runs, missing := chainTo(all, last.ID, true)
-	if runs = heard(runs, ""); missing != "" || len(runs) == len(before) {
+	runs = slices.DeleteFunc(heard(runs, ""), func(s *runRead) bool { return s.run.Ordinal > end.Ordinal })
+	if missing != "" || len(runs) == len(before) && slices.IsSortedFunc(runs, byCreation) {
 		return nil, nil
 	}
 	to := last.Tail

@@ -109,16 +109,19 @@ func newEarlierLog(ctx context.Context, rd *ProjectionReader, all []*runRead) (*
 		r := earlierRun(s.run)
 		runs[i], byID[r.ID], log.reads[r] = r, r, s
 	}
-	for i, r := range runs {
-		r.Follows = byID[followed(all, i)]
+	turns := inTurnOrder(all)
+	for i, s := range turns {
+		byID[s.run.ID].Follows = byID[followed(turns, i)]
 	}
 	return log, runs
 }
 
 func earlierRun(r *stored.Run) *earlier.Run {
+	d := r.Dispatch.OrZero()
 	return &earlier.Run{
 		ID: r.ID, Status: r.Status, EndedAt: r.EndedAt, Tail: r.Tail, Resumes: r.Answers > 0,
 		First: r.First(), HostsDied: r.Lease == event.LeaseStateLapsed,
+		TimedOut: d.Stop == event.StopTimeout && r.Status == event.StatusFailed, Forced: d.Forced,
 	}
 }
 

@@ -1,6 +1,7 @@
 package fsm
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -12,31 +13,109 @@ import (
 // RetryReader reads what failed runs have left for their retries. It can be called from any goroutine.
 type RetryReader struct{ state *state }
 
-// PlanRetry returns the beginning of the run id, which continues a failed one. If there can be none, the error is an
-// *[event.NotRetryable]. Only Apply knows whether the thread has gone on.
-func (rd *RetryReader) PlanRetry(ctx context.Context, failed, id event.RunID) (plan event.RetryPlan, err error) {
-	err = rd.withChain(ctx, failed, func(log earlier.Log, chain []*earlier.Run) (err error) {
-		plan, err = earlier.PlanRetry(log, chain, id)
+// PlanRetry returns the beginning of the run id, which continues a failed one as note says. If there can be none, the error is an
+// *[event.NotRetryable]. Apply checks the thread again.
+func (rd *RetryReader) PlanRetry(ctx context.Context, failed, id event.RunID, note event.RetryNote) (plan event.RetryPlan, err error) {
+	var causes []string
+	var calls []event.ThreadID
+	err = rd.withChain(ctx, failed, func(log *earlierLog, chain []*earlier.Run) (err error) {
+		last := log.reads[chain[len(chain)-1]].run
+		var after sequel
+		if err = rd.state.look(func() (err error) {
+			after, err = findSequel(rd.state, last, rd.state.roster.Load().Level)
+			return err
+		}); err != nil {
+			return err
+		}
+		if after.movedOn {
+			return &event.NotRetryable{Reason: event.RetryMovedOn}
+		}
+		note.Forced = note.Forced || after.retry != nil // Apply answers with that run
+		plan, causes, err = earlier.PlanRetry(log, chain, id, note)
+		for _, name := range causes {
+			calls = append(calls, event.CallOf(event.StepKey(chain[0].ID, name)).Thread(last.Thread))
+		}
 		return err
 	})
+	for i := 0; i < len(calls) && err == nil && !note.Forced; i++ {
+		err = rd.checkChild(ctx, calls[i], causes[i], note)
+	}
 	return plan, err
 }
 
-// RetriedSteps returns what the retry of a failed run continues; see [earlier.Retried]. It has the content of step records, so
-// only writers of all the returned runs may get it.
-func (rd *RetryReader) RetriedSteps(ctx context.Context, failed event.RunID) (steps event.RetriedSteps, runs []event.RunID, err error) {
-	err = rd.withChain(ctx, failed, func(log earlier.Log, chain []*earlier.Run) (err error) {
+// checkChild refuses the retry of a run whose step has failed, if that step is a call that would get the same failure again.
+func (rd *RetryReader) checkChild(ctx context.Context, thread event.ThreadID, step string, note event.RetryNote) error {
+	var child event.RunID
+	stays := false // the call has an end that no retry changes
+	err := rd.state.look(func() error {
+		if _, err := rd.state.find(event.RunID(thread)); errors.Is(err, event.ErrRunNotFound) { // the step is no call
+			return nil
+		}
+		r, ended, err := findCall(rd.state, thread)
+		if child = event.RunID(thread); r != nil && err == nil {
+			child = r.ID
+		}
+		if stays = ended && (r == nil || !r.Failed()); !ended || r != nil && r.Status == event.StatusCompleted {
+			child = ""
+		}
+		return err
+	})
+	switch {
+	case child == "" || err != nil:
+		return rd.state.noteDamage(err)
+	case stays:
+		return &event.NotRetryable{Reason: event.RetryChild, Step: step, ChildRunID: child}
+	}
+	_, err = rd.PlanRetry(ctx, child, child, note)
+	refusal, refused := errors.AsType[*event.NotRetryable](err)
+	switch {
+	case !refused:
+		return err
+	case !refusal.Reason.Forceable():
+		return &event.NotRetryable{Reason: event.RetryChild, Step: step, ChildRunID: child}
+	}
+	refusal.ChildRunID = cmp.Or(refusal.ChildRunID, child)
+	return refusal
+}
+
+// RetriedSteps returns what a retry continues; see [earlier.Retried]. It has the content of step records, so only writers of all
+// the returned runs may get it.
+func (rd *RetryReader) RetriedSteps(ctx context.Context, retry event.RunID) (steps event.RetriedSteps, runs []event.RunID, err error) {
+	err = rd.withRetry(ctx, retry, func(log earlier.Log, chain []*earlier.Run, retry *earlier.Run) (err error) {
 		for _, r := range chain {
 			runs = append(runs, r.ID)
 		}
-		steps, err = earlier.Retried(log, chain)
+		steps, err = earlier.Retried(log, chain, retry)
 		return err
 	})
 	return steps, runs, err
 }
 
+// OutrunCalls returns the calls whose children a retry does not continue; see [earlier.OutrunCalls].
+func (rd *RetryReader) OutrunCalls(ctx context.Context, retry event.RunID) (calls map[event.CallID]bool, err error) {
+	err = rd.withRetry(ctx, retry, func(log earlier.Log, chain []*earlier.Run, retry *earlier.Run) (err error) {
+		calls, err = earlier.OutrunCalls(log, chain, retry)
+		return err
+	})
+	return calls, err
+}
+
+// withRetry calls use with a retry and the failed runs before it.
+func (rd *RetryReader) withRetry(ctx context.Context, id event.RunID, use func(earlier.Log, []*earlier.Run, *earlier.Run) error) error {
+	s, err := rd.state.read(id)
+	if err != nil {
+		return rd.state.noteDamage(err)
+	}
+	defer s.release()
+	return rd.withChain(ctx, s.run.RetryOf(), func(log *earlierLog, chain []*earlier.Run) error {
+		retry := earlierRun(s.run)
+		log.reads[retry] = s
+		return use(log, chain, retry)
+	})
+}
+
 // withChain calls use with a failed run and the runs that it has retried, the first one first.
-func (rd *RetryReader) withChain(ctx context.Context, id event.RunID, use func(earlier.Log, []*earlier.Run) error) error {
+func (rd *RetryReader) withChain(ctx context.Context, id event.RunID, use func(*earlierLog, []*earlier.Run) error) error {
 	log := &earlierLog{ctx: ctx, reads: map[*earlier.Run]*runRead{}}
 	var chain []*earlier.Run
 	for id != "" {

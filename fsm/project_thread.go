@@ -105,7 +105,7 @@ func (rd *ProjectionReader) readThread(ctx context.Context, thread event.ThreadI
 	for _, r := range listed { // in any order: they are sorted below
 		runs = append(runs, rd.state.openRun(r))
 	}
-	slices.SortFunc(runs, func(a, b *runRead) int { return slices.Compare(a.run.SID[:], b.run.SID[:]) })
+	slices.SortFunc(runs, byCreation)
 	pauseTogether(runs...)
 	return runs, nil
 }

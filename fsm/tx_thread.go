@@ -84,10 +84,13 @@ func checkAnswers(tx *transaction, r *stored.Run, events []event.Event, sender *
 		}
 		for _, answer := range d.Answers {
 			i := all[stored.FingerprintOf(answer.InterruptID)]
-			switch {
-			case i == nil:
+			if i == nil {
 				return &event.InterruptNotPending{InterruptID: answer.InterruptID}, nil
-			case i.Status != event.InterruptPending:
+			}
+			switch again, err := takesBack(tx, r, i); {
+			case err != nil:
+				return nil, err
+			case i.Status != event.InterruptPending && !again:
 				return &event.InterruptNotPending{InterruptID: i.ID, Status: i.Status, ByRunID: i.Answerer}, nil
 			case i.Terms.NeedsWrite && sender != nil && !sender.Writes && (!answer.Cancelled || event.AnswerHasPayload(events[n].Raw, i.ID)):
 				return &event.AnswerForbidden{InterruptID: i.ID, Needs: event.Grant{May: []event.Verb{event.MayWrite}, Thread: thread}}, nil

@@ -40,6 +40,7 @@ type Reader interface {
 	runs.Reader
 	tail.Reader
 	replay.Reader
+	waits.Reader
 }
 
 // Threads is a node's own state of threads and changes. fsm.Machine implements it. It can be behind the

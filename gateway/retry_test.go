@@ -1,8 +1,11 @@
 package gateway
 
 import (
+	"fmt"
 	"net/url"
 	"testing"
+
+	"github.com/tidwall/gjson"
 
 	"github.com/runlog/runlog/event"
 )
@@ -112,6 +115,121 @@ func TestCancelOfARetryReachesTheChildrenOfTheFailedRun(t *testing.T) {
 	h.has(h.get("/v1/threads/t"), "messages.#.id", `["u"]`)
 	h.must(202, "POST", "/v1/runs/"+id+"/cancel", "")
 	h.has(h.get("/v1/runs/"+childOf("t", "k")), "status", `"cancelled"`)
+}
+
+func TestRetryAfterALaterStepNeedsForce(t *testing.T) {
+	t.Parallel()
+	h := start(t)
+	const calls = `{"calls":[{"key":"%s","agent":"child"}]}`
+	key := event.StepKey("a", "call#1")
+	h.ask("a", "t", "")
+	h.claim("")
+	h.host(200, 1, "a/calls", fmt.Sprintf(calls, key))
+	h.claim(`,"agent":"child"`)
+	child := childOf("t", key)
+	h.end(child, records(`{"begin":"ship#1"}`, `{"step":"ship#1","error":"e"}`, `{"begin":"refund#1"}`, `{"step":"refund#1","value":1}`,
+		`{"failure":{"message":"x"},"by":["ship#1"]}`)+agentFailed)
+	h.end("a", records(`{"begin":"call#1"}`, `{"step":"call#1","error":"e"}`, `{"failure":{"message":"e"}}`)+agentFailed)
+	h.has(h.problem(409, "not_retryable", "POST", "/v1/runs/"+child+"/retry", ""), "reason", `"later_step"`, "step", `"refund#1"`, "childRunId", "")
+	h.has(h.problem(409, "not_retryable", "POST", "/v1/runs/a/retry", `{"force":false}`), "reason", `"later_step"`, "step", `"refund#1"`,
+		"childRunId", `"`+string(event.CallOf(key).Thread("t"))+`"`)
+
+	id := url.PathEscape(string(decodeReply[event.Run](t, h.must(201, "POST", "/v1/runs/a/retry", `{"force":true}`)).RunID))
+	h.has(h.must(200, "POST", "/v1/runs/a/retry", ""), "runId", `"`+id+`"`)
+	h.claim("")
+	h.has(h.host(200, 1, id+"/calls", fmt.Sprintf(calls, key)), "calls.0.ended", "false")
+	again := url.PathEscape(string(decodeReply[event.ClaimResult](t, h.claim(`,"agent":"child"`)).Runs[0].RunID))
+	h.has(h.get("/v1/runs/"+again+"/records?earlier=true&retried=true"),
+		"retried.#.event", `[{"begin":"ship#1"},{"begin":"refund#1"},{"step":"refund#1","value":1}]`, "retried.#.optional", "[true,true]")
+}
+
+func TestRetryIsRefusedIfTheChildWouldFailAgain(t *testing.T) {
+	t.Parallel()
+	h := start(t)
+	key := event.StepKey("a", "call#1")
+	h.ask("a", "t", "")
+	h.claim("")
+	h.host(200, 1, "a/calls", `{"calls":[{"key":"`+key+`","agent":"child"}]}`)
+	h.must(202, "POST", "/v1/runs/"+childOf("t", key)+"/cancel", "")
+	h.end("a", records(`{"begin":"call#1"}`, `{"step":"call#1","error":"e"}`, `{"failure":{"message":"x"},"by":["call#1"]}`)+agentFailed)
+	h.has(h.problem(409, "not_retryable", "POST", "/v1/runs/a/retry", ""), "reason", `"child"`, "step", `"call#1"`)
+}
+
+func TestRetryLeavesAChildThatHasMissedItsDeadline(t *testing.T) {
+	t.Parallel()
+	h := start(t)
+	key := event.StepKey("a", "call#1")
+	calls := `{"calls":[{"key":"` + key + `","agent":"child"}]}`
+	h.ask("a", "t", "")
+	h.claim("")
+	h.host(200, 1, "a/calls", calls)
+	h.claim(`,"agent":"child"`)
+	h.end(childOf("t", key), agentFailed)
+	h.end("a", records(`{"begin":"call#1"}`, `{"begin":"deadline#1","until":1}`, `{"step":"deadline#1","value":null}`,
+		`{"begin":"elsewhere#1"}`, `{"step":"elsewhere#1","error":"e"}`, `{"failure":{"message":"e"}}`)+agentFailed)
+	id := h.retry("a")
+	h.claim("")
+	h.has(h.host(200, 1, id+"/calls", calls), "calls.0.ended", "true", "calls.0.runId", `"`+string(event.CallOf(key).Thread("t"))+`"`)
+}
+
+func TestRetryComesBeforeMessagesThatNoHostHasSeen(t *testing.T) {
+	t.Parallel()
+	h := start(t)
+	says := func(text string) string {
+		return records(`{"begin":"`+text+`#1"}`) + `{"type":"TEXT_MESSAGE_CHUNK","messageId":"` + text + `","delta":"x"}` + "\n" + records(`{"step":"`+text+`#1","value":1}`)
+	}
+	h.ask("a", "t", "")
+	h.claim("")
+	for _, id := range []string{"dropped", "b", "c"} {
+		h.ask(id, "t", enqueue)
+	}
+	h.node.skip(1)
+	h.end("a", says("first")+agentFailed)
+	second := h.retry("a")
+	h.has(h.get("/v1/runs/dropped"), "wait.for", `"thread"`)
+	h.must(202, "POST", "/v1/runs/dropped/cancel", "")
+	h.has(h.claim(""), "runs.#.runId", `["`+second+`"]`)
+	h.ask("d", "t", enqueue)
+	h.has(h.host(200, 1, second+"/inbox", "{}"), "inputs.#", "0")
+	h.node.skip(1)
+	h.end(second, says("second")+agentFailed)
+	third := h.retry(second)
+	h.has(h.claim(""), "runs.#.runId", `["`+third+`"]`)
+	h.end(third, says("third")+finished())
+	h.has(h.claim(""), "runs.#.runId", `["b"]`, "runs.0.messages.#.id", `["a","first","second","third","dropped","b"]`)
+	h.end("b", says("fourth")+finished())
+	h.has(h.claim(""), "runs.0.messages.#.id", `["a","first","second","third","dropped","b","fourth","c"]`)
+}
+
+func TestRetryOfLostMessagesKeepsTheirOrder(t *testing.T) {
+	t.Parallel()
+	h := start(t)
+	h.ask("a", "t", `,"takeoverMs":1000`)
+	h.ask("b", "t", enqueue+`,"takeoverMs":1000`)
+	for _, id := range []event.RunID{"a", "b"} {
+		h.node.skip(1e9)
+		h.node.expire(id)
+	}
+	a, b := h.retry("a"), h.retry("b")
+	h.has(h.claim(""), "runs.#.runId", `["`+a+`"]`)
+	h.node.skip(1)
+	h.end(a, `{"type":"TEXT_MESSAGE_CHUNK","messageId":"answer","delta":"x"}`+"\n"+finished())
+	h.has(h.claim(""), "runs.#.runId", `["`+b+`"]`, "runs.0.messages.#.id", `["a","answer","b"]`)
+}
+
+func TestRetryRepeatsAnAnswerThatAnUnseenMessageHasDismissed(t *testing.T) {
+	t.Parallel()
+	h := start(t)
+	h.must(200, "POST", "/v1/runs/asks/events", askRefund("t", ""))
+	question := gjson.GetBytes(h.get("/v1/interrupts").body, "interrupts.0.interruptId").Raw
+	h.must(201, "POST", "/v1/runs", `{"runId":"a","threadId":"t","input":{"resume":[{"interruptId":`+question+`,"status":"resolved"}]}}`)
+	h.claim("")
+	h.ask("b", "t", enqueue)
+	h.node.skip(1)
+	h.end("a", agentFailed)
+	h.has(h.get("/v1/interrupts?status=pending"), "interrupts.#", "0")
+	id := h.retry("a")
+	h.has(h.claim(""), "runs.#.runId", `["`+id+`"]`)
 }
 
 func (c *conformance) retries() {

@@ -12,7 +12,7 @@ func encodeDispatch(e *Encoder, d *event.Dispatch) {
 	e.Uvarint(uint64(d.Limit.Max))
 	e.Varint(int64(d.StartAt))
 	e.Varint(int64(d.Await.Until))
-	e.Flag(d.Await.Message)
+	e.Byte(awaitedTurn(d.Await))
 	e.Flag(d.Await.Calls)
 	e.Byte(byte(d.Place))
 	e.Text(string(d.TakenBy))
@@ -33,7 +33,7 @@ func encodeDispatch(e *Encoder, d *event.Dispatch) {
 func decodeDispatch(d *Decoder) *event.Dispatch {
 	v := &event.Dispatch{
 		Agent: event.AgentName(d.Text()), Limit: event.Limit{Key: d.Text(), Max: int(d.Uvarint())},
-		StartAt: event.Time(d.Varint()), Await: event.Await{Until: event.Time(d.Varint()), Message: d.Flag(), Calls: d.Flag()},
+		StartAt: event.Time(d.Varint()), Await: decodeAwait(d),
 		Place: event.Place(d.Byte()), TakenBy: event.RunID(d.Text()), Caller: event.RunID(d.Text()), NewestChild: d.Uvarint(),
 		Turn: event.Turn(d.Byte()),
 	}
@@ -50,6 +50,30 @@ func decodeDispatch(d *Decoder) *event.Dispatch {
 	v.Hosted, v.TakenOver, v.HasSteps = d.Flag(), d.Flag(), d.Flag()
 	v.Suspicion = event.Suspicion{Deaths: int(d.Uvarint()), Strikes: int(d.Uvarint()), AtOnce: int(d.Uvarint())}
 	return v
+}
+
+// The other run of its thread for which a run waits. The numbers are stored.
+const (
+	awaitsMessage = 1
+	awaitsRetry   = 2 // only clusters of event.LevelEndings have it
+)
+
+func awaitedTurn(a event.Await) byte {
+	switch {
+	case a.Retry:
+		return awaitsRetry
+	case a.Message:
+		return awaitsMessage
+	}
+	return 0
+}
+
+func decodeAwait(d *Decoder) event.Await {
+	until, turn := event.Time(d.Varint()), d.Byte()
+	if turn > awaitsRetry {
+		d.Fail()
+	}
+	return event.Await{Until: until, Message: turn == awaitsMessage, Retry: turn == awaitsRetry, Calls: d.Flag()}
 }
 
 // SetDispatch replaces the run's dispatch.

@@ -20,6 +20,9 @@ func (o *OpenRuns) Inbox(sid StreamID, now event.Time) (inbox []*OpenRun) {
 		return nil
 	}
 	for _, e := range taker.thread.Runs {
+		if e.Await().Retry { // its message is older than all queued ones
+			return nil
+		}
 		if !e.Queued() || bySID(e, taker) < 0 {
 			continue
 		}

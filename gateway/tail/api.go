@@ -28,8 +28,8 @@ type Reader interface {
 	StepRecords(ctx context.Context, id event.RunID, from event.Offset, maxRecords, maxBytes int) (event.StepRecordPage, error)
 	// EarlierSteps returns the steps that a run continues from earlier runs, with the content of their records.
 	EarlierSteps(ctx context.Context, id event.RunID) (event.EarlierSteps, error)
-	// RetriedSteps returns what the retry of a failed run continues, and the runs whose records this contains.
-	RetriedSteps(ctx context.Context, failed event.RunID) (event.RetriedSteps, []event.RunID, error)
+	// RetriedSteps returns what a retry continues, and the runs whose records this contains.
+	RetriedSteps(ctx context.Context, retry event.RunID) (event.RetriedSteps, []event.RunID, error)
 	// Roster returns the level that all members support.
 	Roster() *event.Roster
 	// Watch subscribes to changes of a run. The run need not exist yet.

@@ -63,7 +63,7 @@ func (api *API) appendPast(ctx context.Context, b []byte, id event.RunID, knowsR
 	case !knowsRetries:
 		return nil, &event.NotRetryable{Reason: event.RetryOlderHost}
 	}
-	steps, runs, err := api.Reader.RetriedSteps(ctx, run.RetryOf)
+	steps, runs, err := api.Reader.RetriedSteps(ctx, id)
 	if err == nil {
 		err = checkEarlierRuns(ctx, runs)
 	}

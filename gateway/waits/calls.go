@@ -122,12 +122,12 @@ func parseCall(o *request.Object, caller *event.Run) calling {
 func (api *API) create(ctx context.Context, caller *event.Run, calls []calling) error {
 	var creations errgroup.Group
 	creations.SetLimit(creationsAtOnce)
-	indexes := make([]uint64, len(calls))
+	indexes, retried := make([]uint64, len(calls)), api.retriedCaller(ctx, caller)
 	for i := range calls {
 		c := &calls[i]
 		if id, ended, err := api.Waits.Called(ctx, c.child.Thread); id != "" && err == nil {
 			if c.refused = nil; ended && caller.RetryOf != "" { // an earlier host has made the call
-				creations.Go(func() (err error) { indexes[i], err = api.retryChild(ctx, caller, id); return err })
+				creations.Go(func() (err error) { indexes[i], err = retried.retryChild(ctx, c.key, id); return err })
 			}
 			continue
 		}

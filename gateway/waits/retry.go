@@ -3,27 +3,47 @@ package waits
 import (
 	"context"
 	"errors"
+	"sync"
 
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/gateway/response"
 	"github.com/runlog/runlog/gateway/runs"
 )
 
+// retriedCaller is a retry that makes the calls of the failed runs before it again.
+type retriedCaller struct {
+	api    *API
+	run    *event.Run
+	outrun func() (map[event.CallID]bool, error) // reads the failed runs, once for a request
+}
+
+func (api *API) retriedCaller(ctx context.Context, run *event.Run) retriedCaller {
+	return retriedCaller{api, run, sync.OnceValues(func() (map[event.CallID]bool, error) { return api.Runs.OutrunCalls(ctx, run.RunID) })}
+}
+
 // retryChild continues a child that had failed before its caller was retried, and returns the index of that command. If the
 // child cannot be retried, its failure stays the result of the call.
-func (api *API) retryChild(ctx context.Context, caller *event.Run, id event.RunID) (index uint64, err error) {
-	child, err := api.Runs.RunHead(ctx, id)
-	if err == nil && child.CallerRunID != caller.RunID && *child.EndedAt <= caller.StartedAt {
-		var cmd event.CreateRun
-		if cmd, err = runs.Retry(ctx, api.Runs, api.Folds, &child); err == nil {
-			cmd.Caller, cmd.CallerEpoch = caller.RunID, caller.Epoch
-			var res event.Result
-			res, err = api.Log.Submit(ctx, cmd)
-			index = res.Index
-		}
+func (c retriedCaller) retryChild(ctx context.Context, key string, id event.RunID) (index uint64, err error) {
+	child, err := c.api.Runs.RunHead(ctx, id)
+	if err == nil && child.Status != event.StatusCompleted && child.CallerRunID != c.run.RunID && *child.EndedAt <= c.run.StartedAt {
+		index, err = c.submitRetry(ctx, key, &child)
 	}
 	if _, refused := errors.AsType[event.Refusal](err); refused && !errors.Is(err, event.ErrFenced) && !errors.Is(err, event.ErrRunEnded) || response.IsInvalid(err) {
 		err = nil
 	}
 	return index, err
+}
+
+func (c retriedCaller) submitRetry(ctx context.Context, key string, child *event.Run) (index uint64, err error) {
+	outrun, err := c.outrun()
+	if err != nil || outrun[event.CallOf(key)] {
+		return 0, err
+	}
+	cmd, err := runs.Retry(ctx, c.api.State, c.api.Runs, c.api.Folds, child, c.run.Forced)
+	if err != nil {
+		return 0, err
+	}
+	cmd.Caller, cmd.CallerEpoch = c.run.RunID, c.run.Epoch
+	res, err := c.api.Log.Submit(ctx, cmd)
+	return res.Index, err
 }

@@ -6,8 +6,9 @@
 //
 // The result depends only on what the log contained when the run started. So every host of the run gets the same one.
 //
-// A retry continues all steps of the failed runs before it. [Retried] gives their records to its host, and undo.go decides
-// which failures it tries again.
+// A retry continues all steps of the failed runs before it. [Retried] gives their records to its host, and [PlanRetry] says
+// whether there can be one. trail.go reads the records, scope.go arranges them, cause.go finds the failures that have ended the
+// agent, and undo.go decides what runs again.
 //
 // For Find, questions.go decides which runs count, journal.go reads the records of one run, tools.go finds the calls to which
 // they belong, and step.go merges the records of several runs.

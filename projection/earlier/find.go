@@ -24,6 +24,10 @@ type Run struct {
 	First event.RunID
 	// HostsDied says that the cluster has ended the run after the death of its last host.
 	HostsDied bool
+	// TimedOut says that the cluster has ended the run because its time was over.
+	TimedOut bool
+	// Forced says that the run is a retry with force.
+	Forced bool
 }
 
 // Log gives access to the events of a thread.

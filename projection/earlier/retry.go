@@ -2,9 +2,9 @@ package earlier
 
 import (
 	"encoding/json"
+	"errors"
 	"maps"
 	"slices"
-	"strings"
 
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/event/scan"
@@ -13,22 +13,13 @@ import (
 // Retried returns what a retry continues. chain has the failed runs before it, the first one first.
 //
 // If the result would be larger than [MaxBytes], the error is an *[event.TooLarge].
-func Retried(log Log, chain []*Run) (out event.RetriedSteps, err error) {
-	t, err := readTrail(log, chain)
+func Retried(log Log, chain []*Run, retry *Run) (out event.RetriedSteps, err error) {
+	t, err := readTrailOf(log, chain, retry)
 	if err != nil {
 		return out, err
 	}
-	var x excerpt
-	referred := event.Offset(0)
-	for _, m := range t.marks {
-		if referred += m.refers; referred > maxReferredEvents {
-			return out, errTooLarge
-		}
-		for at := m.offset - m.refers; at <= m.offset; at++ {
-			x.want(m.run, at)
-		}
-	}
-	if err := x.read(log); err != nil {
+	x, err := t.excerpt(log)
+	if err != nil {
 		return out, err
 	}
 	out = event.RetriedSteps{Records: []event.RetriedRecord{}, Calls: sortedIDs(t.calls), Results: sortedIDs(t.results)}
@@ -42,17 +33,38 @@ func Retried(log Log, chain []*Run) (out event.RetriedSteps, err error) {
 	return out, nil
 }
 
-// PlanRetry returns the beginning of the run id, which continues the chain. If that run would repeat effects, the error is an
-// *[event.NotRetryable].
-func PlanRetry(log Log, chain []*Run, id event.RunID) (plan event.RetryPlan, err error) {
-	t, err := readTrail(log, chain)
+// OutrunCalls returns the calls of the chain that have lost a race against a deadline. The agent has gone on, so the retry
+// leaves their children as they are.
+func OutrunCalls(log Log, chain []*Run, retry *Run) (map[event.CallID]bool, error) {
+	t, err := readTrailOf(log, chain, retry)
+	if err != nil {
+		return nil, err
+	}
+	calls := map[event.CallID]bool{}
+	for _, name := range t.outrun {
+		calls[event.CallOf(event.StepKey(chain[0].ID, name))] = true
+	}
+	return calls, nil
+}
+
+// PlanRetry returns the beginning of the run id, which continues the chain as note says. causes are the steps whose failures
+// have ended the last run. If the retry would repeat effects or could not work, the error is an *[event.NotRetryable].
+func PlanRetry(log Log, chain []*Run, id event.RunID, note event.RetryNote) (plan event.RetryPlan, causes []string, err error) {
+	t, err := readTrail(log, chain, note)
+	if err == nil && t.bytes > MaxBytes/2 { // an event can count twice
+		_, err = t.excerpt(log)
+	}
 	switch {
+	case errors.Is(err, errTooLarge):
+		return plan, nil, &event.NotRetryable{Reason: event.RetryTooLarge}
 	case err != nil:
-		return plan, err
+		return plan, nil, err
+	case t.ending.laterStep != "" && !note.Forced:
+		return plan, nil, &event.NotRetryable{Reason: event.RetryLaterStep, Step: t.ending.laterStep}
 	case t.hasSteps:
 		plan.Leftover = event.Leftover{Messages: sortedIDs(t.openMessages), Calls: sortedIDs(t.openCalls)}
 	case t.usedTools:
-		return plan, &event.NotRetryable{Reason: event.RetryNoSteps}
+		return plan, nil, &event.NotRetryable{Reason: event.RetryNoSteps}
 	default: // the agent says everything again
 		plan.Leftover.Messages = sortedIDs(t.answers)
 	}
@@ -69,92 +81,7 @@ func PlanRetry(log Log, chain []*Run, id event.RunID) (plan event.RetryPlan, err
 			return value
 		})
 	}
-	return plan, nil
-}
-
-// trail is what a chain of failed runs has left.
-type trail struct {
-	marks               []*mark         // the records that the next run gets
-	calls, results      map[string]bool // by the id of the call
-	hasSteps, usedTools bool
-	input               []byte // of the first run
-
-	// These are of the last run.
-	openMessages, openCalls map[string]bool
-	answers                 map[string]bool // all messages that its agent has said
-	chunked                 map[string]bool // messages that have no END. A finished step ends them
-}
-
-func readTrail(log Log, chain []*Run) (*trail, error) {
-	t := &trail{calls: map[string]bool{}, results: map[string]bool{}, chunked: map[string]bool{}}
-	for i, r := range chain {
-		end, err := hostEnd(log, r)
-		if err != nil {
-			return nil, err
-		}
-		t.openMessages, t.openCalls, t.answers = map[string]bool{}, map[string]bool{}, map[string]bool{}
-		err = log.Read(r, 0, func(e event.Record) bool {
-			if i == 0 && t.input == nil && textOf(e.Raw, "type") == "RUN_STARTED" {
-				t.input = slices.Clone(scan.Member(e.Raw, "input"))
-			}
-			if e.Offset < end {
-				t.take(r, e)
-			}
-			return e.Offset < end
-		})
-		if err != nil {
-			return nil, err
-		}
-		undo(t.marks)
-		for _, m := range t.marks {
-			if id, isTool := callOf(m.name); isTool && m.kind.isOutcome() {
-				t.results[id] = t.results[id] && !m.undone
-			}
-		}
-		t.marks = slices.DeleteFunc(t.marks, func(m *mark) bool { return m.undone })
-	}
-	return t, nil
-}
-
-// hostEnd returns the offset after the last event of a run's hosts. If the cluster has ended the run, it has closed what was
-// open, and has written all these events at one time.
-func hostEnd(log Log, r *Run) (end event.Offset, err error) {
-	if r.Status != event.StatusLost && !r.HostsDied {
-		return r.Tail, nil
-	}
-	err = log.Read(r, 0, func(e event.Record) bool {
-		if e.Time < r.EndedAt || event.IsStepRecord(e.Raw) {
-			end = e.Offset + 1
-		}
-		return true
-	})
-	return end, err
-}
-
-func (t *trail) take(r *Run, e event.Record) {
-	if event.IsStepRecord(e.Raw) {
-		if m := parseMark(r, scan.Member(e.Raw, "event"), e.Offset); m != nil {
-			if t.marks, t.hasSteps = append(t.marks, m), true; m.kind == success {
-				maps.DeleteFunc(t.openMessages, func(id string, _ bool) bool { return t.chunked[id] })
-			}
-		}
-		return
-	}
-	message, call := textOf(e.Raw, "messageId"), textOf(e.Raw, "toolCallId")
-	switch typ := textOf(e.Raw, "type"); typ {
-	case "TEXT_MESSAGE_START", "REASONING_MESSAGE_START", "TEXT_MESSAGE_CHUNK", "REASONING_MESSAGE_CHUNK":
-		if role := textOf(e.Raw, "role"); role == "" || role == "assistant" || role == "reasoning" {
-			t.answers[message], t.openMessages[message], t.chunked[message] = true, true, strings.HasSuffix(typ, "CHUNK")
-		}
-	case "TEXT_MESSAGE_END", "REASONING_MESSAGE_END":
-		delete(t.openMessages, message)
-	case "TOOL_CALL_START", "TOOL_CALL_CHUNK":
-		t.calls[call], t.openCalls[call], t.usedTools = true, typ == "TOOL_CALL_START", true
-	case "TOOL_CALL_END":
-		delete(t.openCalls, call)
-	case "TOOL_CALL_RESULT":
-		t.results[call], t.usedTools = true, true
-	}
+	return plan, t.ending.causes, nil
 }
 
 // sortedIDs returns the members of a set. The result is never nil.

@@ -2,38 +2,83 @@ package earlier
 
 import (
 	"encoding/json"
+	"errors"
 	"fmt"
+	"maps"
+	"slices"
 	"strings"
 	"testing"
 
 	"github.com/runlog/runlog/event"
 )
 
-// In these tests a record is a word: +a begins the step a, +a:0 does so after no result, =a finishes it, !a fails it, ~a
-// cancels it, and *a fails one attempt of it. A ? before a word says that the record is optional.
-var recordForms = map[byte]string{'+': `"begin":%q`, '=': `"step":%q,"value":1`, '!': `"step":%q,"error":"e"`, '~': `"cancelled":%q`, '*': `"retry":%q`}
+// In these tests a record is a word: +a begins the step a, +a:0 does so after no result, >a does so after its scope has thrown,
+// and @a begins a sleep. =a finishes the step, .a ends the sleep, !a fails the step, ~a cancels it, and *a fails one attempt
+// of it. ^text is the exception of the agent. <a,b after a failure names its causes. A ? before a word says that the record is
+// optional.
+var recordForms = map[byte]string{
+	'+': `"begin":%q`, '>': `"begin":%q,"late":true`, '@': `"begin":%q,"until":1`, '=': `"step":%q,"value":1`, '.': `"step":%q,"value":null`,
+	'!': `"step":%q,"error":"e:%[1]s"`, '~': `"cancelled":%q`, '*': `"retry":%q`, '^': `"failure":{"message":%q}`,
+}
 
 func recordOf(word string) string {
+	word, by, hasCauses := strings.Cut(word, "<")
 	name, seen, hasSeen := strings.Cut(word[1:], ":")
+	if word[0] == '^' {
+		name, hasSeen = word[1:], false
+	}
 	content := fmt.Sprintf(recordForms[word[0]], name)
 	if hasSeen {
 		content += `,"seen":` + seen
 	}
+	if hasCauses {
+		content += `,"by":["` + strings.ReplaceAll(by, ",", `","`) + `"]`
+	}
 	return "{" + content + "}"
 }
 
-func failedRuns(runs [][]string) (memoryLog, []*Run) {
-	log, chain := memoryLog{}, []*Run{}
-	for _, contents := range runs {
-		r := &Run{Status: event.StatusFailed, Tail: event.Offset(len(contents))}
+// failedRuns returns a chain and its retry. All runs but the first have that note.
+func failedRuns(note event.RetryNote, runs ...[]string) (log memoryLog, chain []*Run, retry *Run) {
+	log = memoryLog{}
+	metadata, _ := json.Marshal(map[string]event.RetryNote{event.RetryKey: note})
+	for _, contents := range append(runs, nil) {
+		r := &Run{ID: "first", Status: event.StatusFailed, Forced: note.Forced, Tail: event.Offset(1 + len(contents))}
+		log[r] = []string{`{"type":"RUN_STARTED","metadata":` + string(metadata) + `}`}
 		for _, content := range contents {
 			log[r] = append(log[r], `{"type":"RAW","source":"runlog.record","event":`+content+`}`)
 		}
 		chain = append(chain, r)
 	}
-	return log, chain
+	return log, chain[:len(runs)], chain[len(runs)]
 }
 
+// runsOf reads runs that are written as words, with a | between two runs.
+func runsOf(words string) (runs [][]string) {
+	for run := range strings.SplitSeq(words, "|") {
+		var contents []string
+		for word := range strings.FieldsSeq(run) {
+			contents = append(contents, recordOf(word))
+		}
+		runs = append(runs, contents)
+	}
+	return runs
+}
+
+func checkRetried(t *testing.T, name, words string, log memoryLog, chain []*Run, retry *Run) {
+	t.Helper()
+	want := []event.RetriedRecord{}
+	for word := range strings.FieldsSeq(words) {
+		word, optional := strings.CutPrefix(word, "?")
+		want = append(want, event.RetriedRecord{Event: []byte(recordOf(word)), Optional: optional})
+	}
+	steps, err := Retried(log, chain, retry)
+	got, _ := json.Marshal(steps.Records)
+	if wanted, _ := json.Marshal(want); err != nil || string(got) != string(wanted) {
+		t.Errorf("%s: %v\n got %s\nwant %s", name, err, got, wanted)
+	}
+}
+
+// These cases do not depend on what has ended the agent.
 func TestWhatARetryTriesAgain(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct{ failed, want string }{
@@ -54,48 +99,106 @@ func TestWhatARetryTriesAgain(t *testing.T) {
 		"a retry of a retry":             {"+a !a +b !b | +a =a +b !b +c !c", "+a ?+b +a =a +b ?+c"},
 		"handled only in the retry":      {"+a !a +b !b | +a !a +b =b +c !c", "+a ?+b +a !a +b =b +c"},
 	} {
-		var runs [][]string
-		for run := range strings.SplitSeq(c.failed, "|") {
-			var contents []string
-			for word := range strings.FieldsSeq(run) {
-				contents = append(contents, recordOf(word))
-			}
-			runs = append(runs, contents)
-		}
-		want := []event.RetriedRecord{}
-		for word := range strings.FieldsSeq(c.want) {
-			word, optional := strings.CutPrefix(word, "?")
-			want = append(want, event.RetriedRecord{Event: []byte(recordOf(word)), Optional: optional})
-		}
-		steps, err := Retried(failedRuns(runs))
-		got, _ := json.Marshal(steps.Records)
-		if wanted, _ := json.Marshal(want); err != nil || string(got) != string(wanted) {
-			t.Errorf("%s: %v\n got %s\nwant %s", name, err, got, wanted)
+		for _, byCause := range []bool{false, true} {
+			log, chain, retry := failedRuns(event.RetryNote{ByCause: byCause}, runsOf(c.failed)...)
+			checkRetried(t, name, c.want, log, chain, retry)
 		}
 	}
 }
 
-// Whatever the records are, the result is JSON, has no tokens, and keeps every finished step.
+func TestTheCauseOfAFailureRunsAgain(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct{ failed, laterStep, want string }{
+		"a branch goes on":               {"+a +b !a =b >c =c ^x<a", "", "+a +b =b ?>c ?=c"},
+		"a second failure is unseen":     {"+a +b +d !a !d =b >c =c ^x<a", "", "+a +b +d =b ?>c ?=c"},
+		"a branch of an older host":      {"+a +b !a =b +c =c ^e:a", "c", "+a +b =b ?+c ?=c"},
+		"a refund":                       {"+pay =pay +a !a +refund =refund ^x<a", "refund", "+pay =pay +a ?+refund ?=refund"},
+		"a refund that was cut off":      {"+a !a +refund ^x<a", "refund", "+a ?+refund"},
+		"a refund and a quoted error":    {"+a !a +refund =refund ^sorry-e:a", "refund", "+a ?+refund ?=refund"},
+		"a refund in a step":             {"+a +a/x !a/x +a/r =a/r !a<a/x ^x<a", "a/r", "+a +a/x ?+a/r ?=a/r"},
+		"a refund after a takeover":      {"+a !a +refund =refund | ^x<a", "refund", "+a ?+refund ?=refund"},
+		"a refund that was forced":       {"+a !a +refund =refund ^x<a | +a !a ^x<a", "", "+a ?+refund ?=refund +a"},
+		"called before the failure came": {"+a !a +b:0 =b ^x<a", "", "+a +b:0 =b"},
+		"a fallback, then a failure":     {"+a !a +b =b +c !c ^x<c", "", "+a !a +b =b +c"},
+		"a group of failures":            {"+a +b !a !b ^x<b,a", "", "+a +b"},
+		"a record of a package":          {"+a !a +%changed =%changed ^x<a", "", "+a ?+%changed ?=%changed"},
+		"a fault in the code":            {"+a !a +b =b ^bug", "", "+a !a +b =b"},
+		"the same, and no progress":      {"+a !a +b =b ^bug | ^bug", "", "+a ?+b ?=b"},
+		"a deadline starts again":        {"+a @t !a ^x<a", "", "+a"},
+		"a deadline has come meanwhile":  {"+a @t !a .t ^x<a", "", "+a"},
+		"a cancelled deadline":           {"+a @t !a ~t ^x<a", "", "+a"},
+		"a deadline around a step":       {"+a +a/x @t !a/x !a<a/x ^x<a", "", "+a +a/x"},
+		"an inbox keeps its messages":    {"+a @t !a =t ^x<a", "", "+a @t =t"},
+		"a sleep that was over":          {"@t .t +a !a ^x<a", "", "@t .t +a"},
+		"the loser against a deadline":   {"+a @t .t +b !a !b ^x<b", "", "+a @t .t +b !a"},
+		"a loser that is awaited later":  {"+a @t .t +b =b !a ^x<a", "", "+a @t .t +b =b"},
+	} {
+		log, chain, retry := failedRuns(event.RetryNote{ByCause: true, Forced: true}, runsOf(c.failed)...)
+		checkRetried(t, name, c.want, log, chain, retry)
+		_, _, err := PlanRetry(log, chain, "next", event.RetryNote{ByCause: true})
+		if refusal, _ := errors.AsType[*event.NotRetryable](err); (err != nil) != (c.laterStep != "") || refusal != nil && refusal.Step != c.laterStep {
+			t.Errorf("%s: the plan has the error %v, but the later step is %q", name, err, c.laterStep)
+		}
+	}
+}
+
+// A retry that an older version has created gets the same records after an upgrade.
+func TestOlderRetriesKeepTheirRecords(t *testing.T) {
+	t.Parallel()
+	log, chain, retry := failedRuns(event.RetryNote{}, runsOf("+a @t !a >c =c ^x<a")...)
+	checkRetried(t, "older", "+a @t !a >c =c", log, chain, retry)
+}
+
+func TestALostRunKeepsItsSleep(t *testing.T) {
+	t.Parallel()
+	log, chain, retry := failedRuns(event.RetryNote{ByCause: true}, runsOf("@t")...)
+	chain[0].HostsDied = true
+	checkRetried(t, "lost", "@t", log, chain, retry)
+	chain[0].TimedOut = true
+	checkRetried(t, "timed out", "", log, chain, retry)
+}
+
+func TestACallThatHasLostARaceIsNotContinued(t *testing.T) {
+	t.Parallel()
+	log, chain, retry := failedRuns(event.RetryNote{ByCause: true}, runsOf("+a @t .t +b +c !b ^x<b")...)
+	got, err := OutrunCalls(log, chain, retry)
+	if want := (map[event.CallID]bool{event.CallOf(event.StepKey("first", "a")): true}); err != nil || !maps.Equal(got, want) {
+		t.Errorf("got %v and %v", got, err)
+	}
+}
+
+func TestARetryThatCouldNotGetItsRecordsIsRefused(t *testing.T) {
+	t.Parallel()
+	page := `{"step":"page","value":"` + strings.Repeat("x", MaxBytes/8) + `"}`
+	log, chain, _ := failedRuns(event.RetryNote{}, slices.Repeat([]string{page}, 8))
+	_, _, err := PlanRetry(log, chain, "next", event.RetryNote{Forced: true})
+	if refusal, _ := errors.AsType[*event.NotRetryable](err); refusal == nil || refusal.Reason != event.RetryTooLarge {
+		t.Errorf("got %v", err)
+	}
+}
+
+// Whatever the records are, the result is JSON, has no tokens, and keeps every result.
 func FuzzRetried(f *testing.F) {
 	f.Add(`{"begin":"a#1"}`, `{"step":"a#1","value":1,"usage":[{}],"notes":[{"usage":{}},{"metadata":{}}]}`, `{"step":"/","error":""}`)
 	f.Add(`{"retry":"a#1/b#1"}`, `{"cancelled":"a#1//"}`, `{"step":"tool:c#1","result":"text","notes":3}`)
+	f.Add(`{"step":"a#1","error":"e","by":["a#1",3]}`, `{"begin":"t#1","until":1,"late":true}`, `{"failure":{"message":"e"},"by":{}}`)
 	f.Fuzz(func(t *testing.T, a, b, c string) {
 		finished := 0
 		for _, content := range []string{a, b, c} {
 			if !json.Valid([]byte(content)) {
 				return
 			}
-			if m := parseMark(nil, []byte(strings.TrimSpace(content)), 0); m != nil && m.kind == success {
+			if m := parseMark(nil, []byte(strings.TrimSpace(content)), 0); m != nil && m.kind == success && !m.empty {
 				finished++
 			}
 		}
-		steps, err := Retried(failedRuns([][]string{{a, b}, {c}}))
+		steps, err := Retried(failedRuns(event.RetryNote{ByCause: true, Forced: true}, []string{a, b}, []string{c}))
 		for _, r := range steps.Records {
 			var members map[string]any
 			if json.Unmarshal(r.Event, &members) != nil || members["usage"] != nil {
 				t.Fatalf("%s", r.Event)
 			}
-			if parseMark(nil, r.Event, 0).kind == success {
+			if m := parseMark(nil, r.Event, 0); m.kind == success && !m.empty {
 				finished--
 			}
 		}

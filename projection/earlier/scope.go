@@ -1,0 +1,150 @@
+package earlier
+
+import (
+	"strconv"
+
+	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/scan"
+)
+
+// mark is a step record of a failed run.
+type mark struct {
+	record
+	run      *Run
+	again    bool // it is a "retry" record: the step's function starts anew
+	optional bool // see [event.RetriedRecord]
+
+	// These are of a begin.
+	seen  int  // how many results its call had got, or -1 if it does not say
+	late  bool // the function of its scope had thrown already
+	timer bool // the step waits until a time
+
+	// These are of an outcome.
+	empty  bool      // its value is null or [], as that of a wait whose time is over
+	thrown exception // of a failure
+}
+
+// parseMark returns nil if content has no form that a retry needs.
+func parseMark(run *Run, content []byte, at event.Offset) *mark {
+	if name := textOf(content, "retry"); name != "" {
+		return &mark{record: record{name: name, offset: at}, run: run, again: true}
+	}
+	r := parseRecord(content, at)
+	if r == nil {
+		return nil
+	}
+	m := &mark{record: *r, run: run, seen: -1}
+	switch m.kind {
+	case begin:
+		if seen, err := strconv.Atoi(string(scan.Member(content, "seen"))); err == nil {
+			m.seen = seen
+		}
+		m.late, m.timer = string(scan.Member(content, "late")) == "true", scan.Member(content, "until") != nil
+	case success:
+		value := scan.Member(content, "value")
+		m.empty = string(value) == "null" || string(value) == "[]"
+	case failure:
+		m.thrown = exception{text: textOf(content, "error"), by: namesOf(content)}
+	}
+	return m
+}
+
+// moment is a point in the history of a scope.
+type moment struct {
+	place   int // among all records
+	results int // how many the scope's function had got
+}
+
+// after reports whether a call at m can depend on an outcome. A record can be stored before the function has got it.
+func (m moment) after(outcome moment) bool {
+	return m.place > outcome.place && m.results >= outcome.results
+}
+
+// orLater returns a moment that is after each outcome that m or other is after.
+func (m moment) orLater(other moment) moment {
+	return moment{max(m.place, other.place), max(m.results, other.results)}
+}
+
+// scope has the steps of the agent, or of one attempt of a step's function.
+type scope struct {
+	calls   []*call
+	byName  map[string]*call
+	results int
+}
+
+// call is a step in its scope.
+type call struct {
+	name           string
+	marks          []*mark // its own, and those of the steps inside it
+	in             *scope
+	inner          scope
+	begun, ordered bool // it has a begin; one that is not optional
+	late, timer    bool // as in its begin
+	called, ended  moment
+	failures       []*mark // cancels and interruptions count, too
+	result         *mark   // it has finished with this record
+	built          bool    // it or a step inside it has finished
+}
+
+// maxNameBytes limits the work for one record. Steps with longer names count as steps of the agent.
+const maxNameBytes = 4096
+
+// agentScope arranges the records of failed runs by their scopes.
+func agentScope(marks []*mark) *scope {
+	agent := &scope{}
+	for i, m := range marks {
+		path := agent.pathTo(m.name)
+		c := path[len(path)-1]
+		for _, outer := range path {
+			outer.marks = append(outer.marks, m)
+			outer.built = outer.built || m.kind == success && c.begun
+		}
+		c.take(m, i)
+	}
+	return agent
+}
+
+// pathTo returns the steps around a step of the agent, and that step at the end. It adds those that are new.
+func (s *scope) pathTo(name string) (path []*call) {
+	if outer := scopeOf(name); outer != "" && len(outer) < maxNameBytes {
+		path = s.pathTo(outer)
+		s = &path[len(path)-1].inner
+	}
+	c := s.byName[name]
+	if c == nil {
+		if c = (&call{name: name, in: s}); s.byName == nil {
+			s.byName = map[string]*call{}
+		}
+		s.byName[name], s.calls = c, append(s.calls, c)
+	}
+	return append(path, c)
+}
+
+func (c *call) take(m *mark, place int) {
+	switch {
+	case m.again: // the packages decide what stays of the earlier attempt
+		c.inner = scope{}
+	case m.kind == begin:
+		if c.begun, c.timer = true, c.timer || m.timer; !c.ordered {
+			c.called, c.ordered, c.late = moment{place, c.in.results}, !m.optional, m.late
+			if m.seen >= 0 {
+				c.called.results = m.seen
+			}
+		}
+	default:
+		if c.begun && m.kind != cancel && !m.optional {
+			c.in.results++
+		}
+		if m.kind != success {
+			c.failures = append(c.failures, m)
+		} else if c.result = m; c.failed() {
+			return
+		}
+		c.ended = moment{place, c.in.results}
+	}
+}
+
+func (c *call) failed() bool { return len(c.failures) > 0 }
+
+// open reports whether the step has no end.
+func (c *call) open() bool { return c.result == nil && !c.failed() }

@@ -1,0 +1,181 @@
+package earlier
+
+import (
+	"encoding/json"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/scan"
+)
+
+// trail is what a chain of failed runs has left.
+type trail struct {
+	marks               []*mark         // the records that the next run gets
+	calls, results      map[string]bool // by the id of the call
+	hasSteps, usedTools bool
+	input               []byte // of the first run
+	bytes               int    // of all events
+
+	// These are of the last run.
+	note                    event.RetryNote // of its retry
+	thrown                  *exception      // by its agent
+	cutOff                  string          // the last call with an interrupted result. After a timeout, that result counts only with a record
+	ending                  ending
+	outrun                  []string // see [undoing]
+	openMessages, openCalls map[string]bool
+	answers                 map[string]bool // all messages that its agent has said
+	chunked                 map[string]bool // messages that have no END. A finished step ends them
+}
+
+// readTrailOf is readTrail for a retry that exists.
+func readTrailOf(log Log, chain []*Run, retry *Run) (*trail, error) {
+	note, err := readNote(log, retry)
+	if err != nil {
+		return nil, err
+	}
+	return readTrail(log, chain, note)
+}
+
+// readTrail returns what the chain has left for a retry with that note.
+func readTrail(log Log, chain []*Run, last event.RetryNote) (_ *trail, err error) {
+	t := &trail{calls: map[string]bool{}, results: map[string]bool{}, chunked: map[string]bool{}}
+	for i, r := range chain {
+		if t.note = last; i+1 < len(chain) {
+			t.note, err = readNote(log, chain[i+1])
+		}
+		before := len(t.marks)
+		if err == nil {
+			err = t.read(log, r, i == 0)
+		}
+		if err != nil {
+			return nil, err
+		}
+		t.undo(r, i > 0 && len(t.marks) == before)
+	}
+	return t, nil
+}
+
+// readNote returns the note in the first event of a retry.
+func readNote(log Log, retry *Run) (note event.RetryNote, err error) {
+	err = log.Read(retry, 0, func(e event.Record) bool {
+		_ = json.Unmarshal(scan.Member(scan.Member(e.Raw, "metadata"), event.RetryKey), &note) // without one, the zero value is right
+		return false
+	})
+	note.Forced = retry.Forced
+	return note, err
+}
+
+// read adds what the hosts of the next run of the chain have written.
+func (t *trail) read(log Log, r *Run, isFirst bool) error {
+	end, err := hostEnd(log, r)
+	if err != nil {
+		return err
+	}
+	t.openMessages, t.openCalls, t.answers, t.thrown = map[string]bool{}, map[string]bool{}, map[string]bool{}, nil
+	return log.Read(r, 0, func(e event.Record) bool {
+		if isFirst && t.input == nil && textOf(e.Raw, "type") == "RUN_STARTED" {
+			t.input = slices.Clone(scan.Member(e.Raw, "input"))
+		}
+		if e.Offset < end {
+			t.take(r, e)
+		}
+		return e.Offset < end
+	})
+}
+
+// undo removes the records that the retry of r does not get. stalled says that r was a retry that has stored no step.
+func (t *trail) undo(r *Run, stalled bool) {
+	agent := agentScope(t.marks)
+	var causes []*call
+	if t.note.ByCause && t.thrown != nil {
+		causes = agent.causes(*t.thrown)
+		// An exception without a trace of a step can be a fault in the code, which the user has repaired. If that has not helped,
+		// and the user insists, the agent has turned a failure into its own exception.
+		if len(causes) == 0 && stalled && t.note.Forced {
+			causes = agent.lastFailed(func(c *call) bool { return c.failures[0].kind != cancel })
+		}
+	}
+	t.ending = ending{}
+	agent.addTo(&t.ending, causes)
+	u := undoing{byCause: t.note.ByCause, lost: r.lackedHost()}
+	u.undo(agent, causes)
+	t.outrun = u.outrun
+	for _, m := range t.marks {
+		if id, isTool := callOf(m.name); isTool && m.kind.isOutcome() {
+			t.results[id] = t.results[id] && !m.undone
+		}
+	}
+	t.marks = slices.DeleteFunc(t.marks, func(m *mark) bool { return m.undone })
+}
+
+// excerpt reads the records, and the events to which they refer.
+func (t *trail) excerpt(log Log) (*excerpt, error) {
+	var x excerpt
+	referred := event.Offset(0)
+	for _, m := range t.marks {
+		if referred += m.refers; referred > maxReferredEvents {
+			return nil, errTooLarge
+		}
+		for at := m.offset - m.refers; at <= m.offset; at++ {
+			x.want(m.run, at)
+		}
+	}
+	return &x, x.read(log)
+}
+
+func (r *Run) lackedHost() bool { return r.Status == event.StatusLost || r.HostsDied && !r.TimedOut }
+
+// hostEnd returns the offset after the last event of a run's hosts. If the cluster has ended the run, it has closed what was
+// open, and has written all these events at one time.
+func hostEnd(log Log, r *Run) (end event.Offset, err error) {
+	if !r.lackedHost() && !r.TimedOut {
+		return r.Tail, nil
+	}
+	err = log.Read(r, 0, func(e event.Record) bool {
+		if e.Time < r.EndedAt || event.IsStepRecord(e.Raw) {
+			end = e.Offset + 1
+		}
+		return true
+	})
+	return end, err
+}
+
+func (t *trail) take(r *Run, e event.Record) {
+	if t.bytes += len(e.Raw); event.IsStepRecord(e.Raw) {
+		content := scan.Member(e.Raw, "event")
+		if thrown, ok := parseException(content); ok {
+			t.thrown = &thrown
+		}
+		if m := parseMark(r, content, e.Offset); m != nil {
+			if id, isTool := callOf(m.name); isTool && id == t.cutOff && m.kind.isOutcome() {
+				t.results[id] = true
+			}
+			if t.marks, t.hasSteps = append(t.marks, m), true; m.kind == success {
+				maps.DeleteFunc(t.openMessages, func(id string, _ bool) bool { return t.chunked[id] })
+			}
+		}
+		return
+	}
+	message, call := textOf(e.Raw, "messageId"), textOf(e.Raw, "toolCallId")
+	switch typ := textOf(e.Raw, "type"); typ {
+	case "TEXT_MESSAGE_START", "REASONING_MESSAGE_START", "TEXT_MESSAGE_CHUNK", "REASONING_MESSAGE_CHUNK":
+		if role := textOf(e.Raw, "role"); role == "" || role == "assistant" || role == "reasoning" {
+			t.answers[message], t.openMessages[message], t.chunked[message] = true, true, strings.HasSuffix(typ, "CHUNK")
+		}
+	case "TEXT_MESSAGE_END", "REASONING_MESSAGE_END":
+		delete(t.openMessages, message)
+	case "TOOL_CALL_START", "TOOL_CALL_CHUNK":
+		t.calls[call], t.openCalls[call], t.usedTools = true, typ == "TOOL_CALL_START", true
+	case "TOOL_CALL_END":
+		delete(t.openCalls, call)
+	case "TOOL_CALL_RESULT":
+		t.usedTools = true
+		if r.TimedOut && scan.Member(scan.Member(e.Raw, "metadata"), "interrupted") != nil {
+			t.cutOff = call
+		} else {
+			t.results[call] = true
+		}
+	}
+}
