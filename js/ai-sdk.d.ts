@@ -3,7 +3,7 @@ import type { AgentEvent, History, RecordContext, Runlog, Step } from "./index.j
 
 declare module "ai" {
   interface ToolExecutionOptions<CONTEXT> {
-    /** The step of this call, if `invoke` runs the tool. Its `key` is the same in each attempt. It can `sleep`, `call` and read the `inbox`. */
+    /** The step of this call, if `invoke` runs the tool. Its `key` is the same in each attempt. It can `sleep`, `call`, `defer` and read the `inbox`. */
     step?: Step;
   }
 }
@@ -17,6 +17,8 @@ export type InvokeOptions<Options, Tools extends ToolSet> = Omit<Options, "promp
   messages?: ModelMessage[];
   /** The tools that must not run again if a host was lost while they ran. */
   noRepeat?: Array<NoInfer<keyof Tools & string>>;
+  /** The `timeoutMs` of each tool. The model then reads that the tool has timed out. When a timeout or a signal ends the loop, its tools time out, too. */
+  toolTimeoutMs?: number;
   /** Reads the inbox before each model call. So the model gets the messages that the user sends during the answer. */
   steer?: boolean;
   /** Gives the model the `system` and `developer` messages that a ticket without `write` has sent, too. */

@@ -3,7 +3,7 @@ export type AgentEvent = { type: string };
 
 /**
  * A request that was rejected and that need not be repeated. `code` is from the table of problems in
- * docs/reference/api.md, or `unreachable`, `cancelled`, `released`, `not_completed`, `too_many_takeovers`, `steps_diverged` or `context_lost`.
+ * docs/reference/api.md, or `unreachable`, `cancelled`, `released`, `not_completed`, `run_timeout`, `too_many_takeovers`, `steps_diverged` or `context_lost`.
  */
 export declare class RunlogError extends Error {
   constructor(code: string, message: string, details?: { problem?: Record<string, any>; cause?: unknown });
@@ -14,10 +14,26 @@ export declare class RunlogError extends Error {
   readonly problem?: Record<string, any>;
 }
 
-/** The function of a step has thrown. The message is the same on each host. Only the host where it threw has the `cause`. */
-export declare class StepFailed extends Error {}
+/**
+ * What a step or a child has thrown, made from its record. It is the same on each host, so it has the thrown class only if that is
+ * built in, such as TypeError. Decide by `name`, `code` or `status`. Other members stay if they are numbers, booleans or short texts.
+ */
+export interface Cause extends Error {
+  code?: string | number;
+  status?: number;
+  [member: string]: unknown;
+}
 
-/** A host was lost in a step with `repeat: false`. Nobody knows whether the step had its effect. */
+/** The function of a step has thrown or timed out, or a child has not completed. The error is the same on each host. */
+export declare class StepFailed extends Error {
+  readonly cause: Cause;
+  /** `step_timeout`. For a child also `question_expired`, or the code of its RUN_ERROR. */
+  readonly code?: string;
+  /** The child that has not completed. */
+  readonly runId?: string;
+}
+
+/** A step with `repeat: false` has lost its host, or has timed out. Nobody knows whether it had its effect. */
 export declare class StepInterrupted extends StepFailed {}
 
 export interface Options {
@@ -83,8 +99,14 @@ export interface StepOptions {
   /**
    * Calls the function again after an error, with the same `key`. `attempts` counts the first call, too. The first delay is
    * `delayMs` (default: 1000). It doubles up to one hour, plus up to 25 % at random. An error's `retryAfterMs` replaces it.
+   * With `when`, only the errors for which it is true lead to another attempt. It gets what the function has thrown.
    */
-  retry?: { attempts: number; delayMs?: number };
+  retry?: { attempts: number; delayMs?: number; when?: (error: any) => boolean };
+  /**
+   * Limits each attempt, to at most 400 days. Then `step.signal` aborts, and the attempt fails at once with the code `step_timeout`.
+   * Its later text and result are dropped. With `repeat: false`, the step ends as interrupted and gets no further attempt.
+   */
+  timeoutMs?: number;
 }
 
 export interface CallOptions {
@@ -92,6 +114,16 @@ export interface CallOptions {
   agent?: string;
   /** As in `ask`. */
   limit?: AskOptions["limit"];
+  /** The child times out this long after the call, and the call fails with the code `step_timeout`. It needs a cluster with level 10. */
+  timeoutMs?: number;
+}
+
+/** How a run has ended. */
+export type EndStatus = Exclude<RunStatus, "running">;
+
+export interface DeferOptions extends Omit<CallOptions, "timeoutMs"> {
+  /** The child runs only after one of these statuses, and is skipped otherwise. The default is all of them. */
+  on?: readonly EndStatus[];
 }
 
 /** Starts steps. A new host calls the agent from its start, and each finished step returns its stored result. */
@@ -105,7 +137,7 @@ export interface StepRunner {
   step<T>(name: string, fn: (step: Step) => T | PromiseLike<T>, options?: StepOptions): Promise<T>;
   /**
    * A step whose result or error is also the TOOL_CALL_RESULT of a call. If it was cut off and has `repeat: false`, the
-   * result is the text `{"status":"interrupted","reason":"host_lost"}`.
+   * result is the text `{"status":"interrupted","reason":"host_lost"}`. After a timeout, the reason is `timeout`.
    */
   tool<T>(callId: string, fn: (step: Step) => T | PromiseLike<T>, options?: StepOptions): Promise<T | string>;
   /**
@@ -121,6 +153,7 @@ export interface StepRunner {
   /**
    * Returns the inputs of the runs that are queued behind this one, oldest first. Their messages become part of this run, and
    * those runs end. With `waitMs`, which may be `Infinity`, it waits for the first one as `sleep` does, and returns `[]` after that time.
+   * After it has lost a race, it takes no message until it is awaited again.
    */
   inbox(name: string, options?: { waitMs?: number }): Promise<Array<Record<string, any>>>;
   /**
@@ -128,6 +161,11 @@ export interface StepRunner {
    * Rejects with `StepFailed` if the child does not complete.
    */
   call<T = any>(name: string, input?: Record<string, unknown>, options?: CallOptions): Promise<T>;
+  /**
+   * Creates a child run, once, that waits until this run has ended. Use it to clean up, also after a cancel. Call it before the
+   * step that creates the thing. It needs a cluster with level 10.
+   */
+  defer(name: string, input?: Record<string, unknown>, options?: DeferOptions): Promise<void>;
 }
 
 /** What the function of a step gets. Its methods start steps inside this one, in every runtime. */
@@ -136,6 +174,7 @@ export interface Step extends StepRunner {
   readonly key: string;
   /** Counts from 1. If a host dies in the first moments of a step, the next attempt can have the same number. */
   readonly attempt: number;
+  /** Aborts with the signal of the run, and when this attempt or a step around it times out. */
   readonly signal: AbortSignal;
   /** Streams the text of an assistant message. The text is withdrawn if the step fails or is cut off. */
   text(delta: string): void;
@@ -301,7 +340,7 @@ export interface History {
 
 /** What an agent gets. It either uses steps, or returns events. */
 export interface RecordContext extends StepRunner {
-  /** Aborts when the agent must stop: the run was cancelled, taken over, ended or given up. */
+  /** Aborts when the agent must stop: the run was cancelled, taken over, ended or given up, or has timed out. */
   readonly signal: AbortSignal;
   readonly runId: string;
   readonly threadId: string;
@@ -339,6 +378,8 @@ export interface AskOptions {
   startAt?: Date | number;
   /** The run waits while `max` runs with this key have a host. The key belongs to the tenant of the thread. */
   limit?: { key: string; max: number };
+  /** The run fails with `run_timeout` this long after its first host has got it. Sleeps count. At most 400 days. It needs a cluster with level 10. */
+  timeoutMs?: number;
   parentRunId?: string;
   /** The run follows no other run of its thread. */
   newBranch?: boolean;
@@ -356,6 +397,8 @@ export interface ServeContext extends RecordContext {
   readonly messages: Array<Record<string, any>>;
   /** The run whose `call` has created this one. It gets what the agent returns. */
   readonly callerRunId?: string;
+  /** Of a child from `defer`: how its caller has ended. */
+  readonly callerStatus?: EndStatus;
 }
 
 export interface ServeOptions {
@@ -381,7 +424,7 @@ export type Source<E extends AgentEvent = AgentEvent> = AsyncIterable<E> | Itera
 
 export interface Outcome {
   /**
-   * - `completed`, `waiting` (for an answer of the user), `failed`: the run ended as the source ended.
+   * - `completed`, `waiting` (for an answer of the user), `failed`: the run ended as the source ended, or has timed out.
    * - `cancelled`: somebody requested the end of the run.
    * - `fenced`: another host has the run.
    * - `ended`: the cluster ended the run.
@@ -420,13 +463,18 @@ export interface RunInfo {
   startAt?: number;
   limit?: { key: string; max: number };
   /** Why an open run has no host. `host`: it is ready. `until` is in milliseconds since 1970. */
-  wait?: { for: "thread" | "time" | "limit" | "message" | "calls" | "host"; until?: number };
-  /** The run never had its turn: it was cancelled before, or `takenBy` has its messages. */
+  wait?: { for: "thread" | "time" | "limit" | "message" | "calls" | "caller" | "host"; until?: number };
+  timeoutMs?: number;
+  /** When the run times out, in milliseconds since 1970 on the clock of the log. */
+  timeoutAt?: number;
+  /** The run never had its turn: it was cancelled before, its caller ended with another status than `on` has, or `takenBy` has its messages. */
   skipped?: boolean;
   /** The run whose `inbox` has taken this one. */
   takenBy?: string;
-  /** The run whose `call` has created this one. */
+  /** The run whose `call` or `defer` has created this one. */
   callerRunId?: string;
+  /** Of a child from `defer`: how its caller has ended. */
+  callerStatus?: EndStatus;
   /** The run that this one continues, and the first run of that chain of retries. */
   retryOf?: string;
   firstRunId?: string;
@@ -464,6 +512,8 @@ export interface Grant {
   stream?: string;
   /** Everything whose id begins with it. It ends with `:` or `/`, or is empty. */
   prefix?: string;
+  /** With `create`: the values of each run that the credential creates. A request with another value gets 403. */
+  runs?: Pick<AskOptions, "agent" | "onBusy" | "limit" | "metadata">;
 }
 
 /** A client of a cluster. */
@@ -486,9 +536,10 @@ export declare class Runlog {
   ask(input: Record<string, unknown>, options?: AskOptions): Promise<{ runId: string; threadId: string }>;
   /**
    * Creates the run that continues a failed or lost one. Finished steps do not run again. Two calls make one run. Rejects with
-   * `not_retryable`, for example if the thread has gone on.
+   * `not_retryable`, for example if the thread has gone on. The `problem` has the `reason`. `force` accepts a run whose work may
+   * have been undone: by a step that began after the failure (`later_step`), or by a deferred child (`cleaned_up`).
    */
-  retry(runId: string, options?: { signal?: AbortSignal }): Promise<{ runId: string; threadId: string }>;
+  retry(runId: string, options?: { force?: boolean; signal?: AbortSignal }): Promise<{ runId: string; threadId: string }>;
   /**
    * Claims the runs that were created without a host, and answers them, also if the process that began an answer has died. Any
    * number of processes can serve. Resolves after `drain`, `close` or `idleMs`, or when the signal aborts. Rejects if the
@@ -531,8 +582,8 @@ export declare class Runlog {
   threads(options?: ThreadListOptions): AsyncGenerator<ListedThread, void, void>;
   /** Yields runs, the newest first. */
   runs(options?: RunListOptions): AsyncGenerator<RunInfo, void, void>;
-  /** Yields the questions of all threads whose id begins with `prefix`, the newest first. The default status is `pending`. */
-  interrupts(options?: { prefix?: string; status?: Interrupt["status"]; signal?: AbortSignal }): AsyncGenerator<ListedInterrupt, void, void>;
+  /** Yields the questions of all threads whose id begins with `prefix`, the newest first. The default status is `pending`. `threadId` and `agent` need level 10. */
+  interrupts(options?: { prefix?: string; threadId?: string; agent?: string; status?: Interrupt["status"]; signal?: AbortSignal }): AsyncGenerator<ListedInterrupt, void, void>;
   /**
    * Yields the changes of all runs from an offset on. It does not end by itself. The default is the oldest change that the
    * cluster keeps, and `tail` is the next one that happens. Rejects with `changes_gone` after about a day.

@@ -5,7 +5,7 @@ import { RunlogError, hasCode } from "./src/error.js";
 import { filterQuery } from "./src/filter.js";
 import { readBranch, readQuestion, readThread } from "./src/history.js";
 import { Leases, drop } from "./src/leases.js";
-import { Level, retriesLevel } from "./src/level.js";
+import { Level, endingsLevel, retriesLevel } from "./src/level.js";
 import { changes, list } from "./src/lists.js";
 import { Nodes, runPath, threadPath } from "./src/nodes.js";
 import { checkCount, checkDuration, checkName, wrong } from "./src/options.js";
@@ -91,8 +91,9 @@ export class Runlog {
    * @param {import("./src/hold.js").Hold} hold
    * @param {any} source
    * @param {RecordOptions} options
+   * @param {(steps: Steps) => Promise<object>} [more] returns further members of the agent's context
    */
-  _start(hold, source, options) {
+  _start(hold, source, options, more) {
     const { signal } = options;
     const release = () => hold.stop(new RunlogError("released", "the caller gave the run up", { cause: signal?.reason }));
     signal?.addEventListener("abort", release, { once: true });
@@ -100,13 +101,13 @@ export class Runlog {
     const { epoch, takenOver, createdBy } = hold;
     const { runId, threadId, retryOf } = this._tenant.received({ runId: hold.runId, threadId: hold.threadId, retryOf: hold.retryOf });
     const maxTakeovers = hold.served ? Infinity : this.#maxTakeovers;
-    const steps = new Steps(this._nodes, hold, { input: options.input, maxTakeovers, draining: this.#draining.signal, level: this._level });
+    const steps = new Steps(this._nodes, hold, { input: options.input, maxTakeovers, draining: this.#draining.signal, level: this._level, tenant: this._tenant });
     const history = () => steps.keep(async () => {
       const { messages, interrupts } = await readQuestion(this._nodes, hold, options.input);
       return this._tenant.received({ messages: await steps.completed(messages), interrupts });
     });
     const context = { signal: hold.signal, runId, threadId, epoch, takenOver, retryOf, createdBy, tail: hold.tail, history, ...steps.context() };
-    const start = () => (typeof source === "function" ? steps.call(() => source(context)) : source);
+    const start = () => (typeof source === "function" ? steps.call(source, async () => ({ ...context, ...(await more?.(steps)) })) : source);
     const done = recordRun(this._nodes, hold, steps, start, { ...options, tenant: this._tenant }).finally(() => {
       signal?.removeEventListener("abort", release);
       drop(hold);
@@ -125,10 +126,10 @@ export class Runlog {
 
   /**
    * @param {string} runId
-   * @param {{ signal?: AbortSignal }} [options]
+   * @param {{ force?: boolean, signal?: AbortSignal }} [options]
    */
-  retry(runId, { signal } = {}) {
-    return retry(this.#client, runId, signal);
+  retry(runId, options) {
+    return retry(this.#client, runId, options ?? {});
   }
 
   /**
@@ -255,9 +256,10 @@ export class Runlog {
     return list(this.#client, "runs", options);
   }
 
-  /** @param {{ prefix?: string, status?: string, signal?: AbortSignal }} [options] */
+  /** @param {{ prefix?: string, threadId?: string, agent?: string, status?: string, signal?: AbortSignal }} [options] */
   async *interrupts(options = {}) {
-    await this._level.need(retriesLevel, "interrupts", options.signal);
+    const isFiltered = (options.threadId ?? options.agent ?? undefined) !== undefined;
+    await this._level.need(isFiltered ? endingsLevel : retriesLevel, isFiltered ? "interrupts with threadId or agent" : "interrupts", options.signal);
     yield* list(this.#client, "interrupts", options);
   }
 

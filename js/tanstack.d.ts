@@ -10,6 +10,8 @@ export interface InvokeOptions {
   messages?: readonly Any[];
   /** The names of tools that must not run again if their host was lost in them. The model then reads that they were interrupted. */
   noRepeat?: readonly string[];
+  /** The `timeoutMs` of each tool. The model then reads that the tool has timed out. When a timeout or a signal ends the loop, its tools time out, too. */
+  toolTimeoutMs?: number;
   /** Gives the model the `system` and `developer` messages that a ticket without `write` has sent, too. */
   allowUntrustedInstructions?: boolean;
   /** Only a credential with `write` on the thread can approve a call, and only with `resume`. It needs a cluster with level 9. */

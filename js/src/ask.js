@@ -1,6 +1,6 @@
-import { claimsLevel, retriesLevel } from "./level.js";
+import { claimsLevel, endingsLevel, retriesLevel } from "./level.js";
 import { isTransient, runPath } from "./nodes.js";
-import { checkName, limitOf, wrong } from "./options.js";
+import { checkName, limitOf, timeoutOf, wrong } from "./options.js";
 
 /** @typedef {import("../index.js").AskOptions} AskOptions */
 
@@ -14,13 +14,17 @@ const queueing = ["enqueue", "interrupt"];
  */
 export async function ask({ _nodes: nodes, _tenant: tenant, _level: level }, input, { key = crypto.randomUUID(), signal, ...options }) {
   const waiting = waitingOf(options);
+  const timeoutMs = timeoutOf("timeoutMs", options.timeoutMs);
+  if (timeoutMs !== undefined) await level.need(endingsLevel, "the option timeoutMs", signal);
   const needs = Object.entries(waiting).flatMap(([name, value]) => (value === undefined ? [] : [name]));
   if (queueing.includes(options.onBusy ?? "")) needs.push(`onBusy: "${options.onBusy}"`);
   if (needs.length > 0) await level.need(claimsLevel, `the option ${needs[0]}`, signal);
-  const named = tenant.sent({ ...options, ...waiting });
+  const named = tenant.sent({ ...options, ...waiting, timeoutMs });
   named.runId ??= await tenant.newRun(options.threadId, key, signal);
+  // The node converts `startAt` by the difference of the clocks.
+  const headers = { "Idempotency-Key": key, ...(waiting.startAt !== undefined && { "Runlog-Now": String(Date.now()) }) };
   const { runId, threadId } = await nodes.json("/v1/runs", {
-    method: "POST", headers: { "Idempotency-Key": key }, json: { input, ...named }, signal,
+    method: "POST", headers, json: { input, ...named }, signal,
     repeat: (failure) => isTransient(failure) && failure.code !== "queue_full",
   });
   return tenant.received({ runId, threadId });
@@ -30,12 +34,13 @@ export async function ask({ _nodes: nodes, _tenant: tenant, _level: level }, inp
  * retry creates the run that continues a failed or lost one.
  * @param {import("./client.js").Client} log
  * @param {string} failed
- * @param {AbortSignal | undefined} signal
+ * @param {{ force?: boolean, signal?: AbortSignal }} options
  */
-export async function retry({ _nodes: nodes, _tenant: tenant, _level: level }, failed, signal) {
+export async function retry({ _nodes: nodes, _tenant: tenant, _level: level }, failed, { force, signal }) {
   checkName("the run of retry", failed ?? null);
-  await level.need(retriesLevel, "retry", signal);
-  const { runId, threadId } = await nodes.json(runPath(tenant.inCluster(failed), "/retry"), { method: "POST", signal });
+  if (typeof (force ?? false) !== "boolean") throw wrong("force", "true or false", force);
+  await level.need(force ? endingsLevel : retriesLevel, force ? "the option force" : "retry", signal);
+  const { runId, threadId } = await nodes.json(runPath(tenant.inCluster(failed), "/retry"), { method: "POST", json: force ? { force } : undefined, signal });
   return tenant.received({ runId, threadId });
 }
 

@@ -73,7 +73,7 @@ export class Cancels {
     for (const [runId, { until }] of this.#known) if (until < performance.now()) this.#known.delete(runId);
     try {
       const { runs } = await this.#nodes.json("/v1/cancels", {
-        method: "POST", json: { holder: this.#holder, known: [...this.#known.keys()], waitMs }, signal, patienceMs: Infinity, attemptMs: waitMs + 10_000,
+        method: "POST", json: { holder: this.#holder, known: [...this.#known.keys()], waitMs }, signal, patienceMs: Infinity, attemptMs: waitMs + 10_000, polls: true,
         repeat: (failure) => isTransient(failure) && failure.code !== "upgrade_pending",
       });
       for (const { runId, epoch } of runs) this.#known.set(runId, { epoch, until: performance.now() + waitMs });

@@ -1,4 +1,5 @@
 import { explained } from "./access.js";
+import { Clock } from "./clock.js";
 import { hasCode } from "./error.js";
 import { claimsLevel } from "./level.js";
 import { pause } from "./pause.js";
@@ -10,11 +11,12 @@ import { pause } from "./pause.js";
  * @property {number} epoch
  * @property {number} tail
  * @property {number} takeoverMs
- * @property {number} skewMs how far the clock of the cluster is ahead of this one
+ * @property {Clock} clock
  * @property {number} askedAt the lease has not begun before this time of `performance.now`
  * @property {unknown[]} [records] empty, if the host has nothing to read
  * @property {unknown[]} [earlier] the same
  * @property {string} [callerRunId]
+ * @property {import("../index.js").ServeContext["callerStatus"]} [callerStatus]
  * @property {string} [retryOf]
  * @property {string} [firstRunId]
  * @property {import("../index.js").Creator} [createdBy]
@@ -28,8 +30,6 @@ import { pause } from "./pause.js";
 const maxRuns = 1000;
 /** A claim asks for this many runs, or for half more than the last one has got. So the fastest host does not take a whole burst. */
 const fewRuns = 4;
-/** Up to this, a difference between the clocks may only be the time that the answer has taken. */
-const latencyMs = 2000;
 
 /** Claims asks the cluster for the runs of one `serve`. */
 export class Claims {
@@ -130,8 +130,9 @@ export class Claims {
    */
   async #send(key, max, waitMs, init) {
     const sentAt = max === 0 ? -Infinity : performance.now(); // a repetition gets the runs of an earlier request
-    const { runs, waitedMs = 0, now = Date.now() } = await this.#nodes.json("/v1/claims", { ...init, method: "POST", headers: { "Idempotency-Key": key }, json: { ...this.#wanted, max, waitMs } });
-    const skewMs = Math.abs(now - Date.now()) > latencyMs ? now - Date.now() : 0;
-    return runs.map((/** @type {Claimed} */ run) => ({ ...run, skewMs, askedAt: sentAt + waitedMs }));
+    const { runs, waitedMs = 0, ...reading } = await this.#nodes.json("/v1/claims", { ...init, method: "POST", headers: { "Idempotency-Key": key }, json: { ...this.#wanted, max, waitMs } });
+    const askedAt = sentAt + waitedMs;
+    const clock = new Clock(reading, performance.now() - askedAt);
+    return runs.map((/** @type {Claimed} */ run) => ({ ...run, clock, askedAt }));
   }
 }

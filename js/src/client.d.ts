@@ -1,8 +1,9 @@
-import type { RecordContext, Recording, RecordOptions, Runlog } from "../index.js";
+import type { Recording, RecordOptions, Runlog } from "../index.js";
 import type { Hold } from "./hold.js";
 import type { Leases } from "./leases.js";
 import type { Level } from "./level.js";
 import type { Nodes } from "./nodes.js";
+import type { Steps } from "./steps/steps.js";
 import type { Tenant } from "./tenant.js";
 
 /** A client with the parts that the modules of this package share. */
@@ -10,7 +11,7 @@ export interface Client extends Runlog {
   readonly _nodes: Nodes;
   readonly _tenant: Tenant;
   readonly _level: Level;
-  /** Calls an agent for a run that this process has. */
-  _start(hold: Hold, agent: (context: RecordContext) => unknown, options: RecordOptions): Recording;
+  /** Calls an agent for a run that this process has. `more` returns further members of its context. */
+  _start(hold: Hold, agent: (context: any) => unknown, options: RecordOptions, more?: (steps: Steps) => Promise<object>): Recording;
   readonly _leases: Leases;
 }

@@ -10,7 +10,7 @@ import { batches } from "./written.js";
  * @property {boolean} limited whether the run has a `limit`
  * @property {string} [callerRunId]
  * @property {boolean} blank whether the run has no step records, and continues no steps of other runs
- * @property {number} skewMs how far the clock of the cluster is ahead of this one
+ * @property {import("./clock.js").Clock} clock
  * @typedef {{ until?: number, message?: boolean, calls?: string[] }} Wake the first of these things makes a released run ready
  */
 

@@ -65,7 +65,7 @@ export class Leases {
     if (older) drop(older);
     const takeoverMs = Math.max(run.takeoverMs, this.#defaults.takeoverMs);
     const blank = !retryOf && run.records?.length === 0 && run.earlier?.length === 0;
-    const claim = { seat, blank, limited: Boolean(run.limit), callerRunId: run.callerRunId, skewMs: run.skewMs };
+    const claim = { seat, blank, limited: Boolean(run.limit), callerRunId: run.callerRunId, clock: run.clock };
     const facts = { runId, threadId, holder, epoch, tail, leaseMs, takeoverMs, askedAt, retryOf, firstRunId, createdBy, claim };
     return this.#keep(new Hold(this.#nodes, this.#appends, facts), "written");
   }

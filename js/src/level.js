@@ -5,6 +5,8 @@ import { pause } from "./pause.js";
 export const claimsLevel = 8;
 /** The level of a cluster that has retries, restricted questions, and filters for metadata. */
 export const retriesLevel = 9;
+/** The level of a cluster that has timeouts, deferred children, forced retries, and filters for interrupts. */
+export const endingsLevel = 10;
 /** A new cluster, or one whose last node was just upgraded, needs a moment to raise its level. */
 const graceMs = 3000;
 

@@ -13,6 +13,7 @@ import { pause } from "./pause.js";
  * @property {number} [patienceMs] how long to try, over all nodes
  * @property {boolean} [once] make only one attempt, because the caller repeats the request in another form
  * @property {number} [attemptMs] how long one node may take to answer
+ * @property {boolean} [polls] the node may be silent for long. So the request moves on when another one gets no answer from that node
  * @property {(failure: RunlogError) => boolean} [repeat] which rejections mean: ask again. The default is `isTransient`
  */
 
@@ -42,6 +43,8 @@ export class Nodes {
   #credential;
   /** @type {((error: RunlogError) => void) | undefined} */
   #onRetry;
+  /** The attempts that poll, with their nodes. @type {Map<Attempt, number>} */
+  #polls = new Map();
 
   /**
    * @param {string | readonly string[]} urls
@@ -92,13 +95,14 @@ export class Nodes {
    * @param {(response: import("./node-http.js").Answer, attempt: Attempt) => T | Promise<T>} use
    * @returns {Promise<T>}
    */
-  async send(path, { body, patienceMs = 60_000, attemptMs = timeFor(body?.length ?? 0), repeat = isTransient, once, signal, headers, method, upload, web }, use) {
+  async send(path, { body, patienceMs = 60_000, attemptMs = timeFor(body?.length ?? 0), repeat = isTransient, once, polls, signal, headers, method, upload, web }, use) {
     const deadline = Date.now() + patienceMs;
     let renewed = false;
     for (let failures = 0; ; ) {
       signal?.throwIfAborted();
       const at = this.#at;
       const attempt = new Attempt(signal, attemptMs);
+      if (polls) this.#polls.set(attempt, at);
       const access = this.#authorize();
       let failure;
       let waitMs = 0;
@@ -122,7 +126,9 @@ export class Nodes {
         signal?.throwIfAborted();
         if (error instanceof RunlogError) throw error;
         failure = new RunlogError("unreachable", `${this.#urls[at]} does not answer: ${reasonOf(error)}`, { cause: error });
+        if (error !== silent) this.#movePolls(at);
       } finally {
+        this.#polls.delete(attempt);
         attempt.answered();
       }
       this.#leave(at);
@@ -170,6 +176,11 @@ export class Nodes {
     if (this.#credential === credential) this.#credential = undefined;
   }
 
+  /** movePolls ends the attempts that poll at a node that does not answer. @param {number} at */
+  #movePolls(at) {
+    if (this.#urls.length > 1) for (const [attempt, node] of this.#polls) if (node === at) attempt.abort(silent);
+  }
+
   /** next makes the following requests go to another node. */
   next() {
     this.#leave(this.#at);
@@ -193,6 +204,7 @@ export class Nodes {
   }
 }
 
+const silent = new Error("another request has got no answer");
 const unneeded = new Error("the stream is no longer needed");
 
 /** Attempt is one request to one node. It ends when the caller's signal aborts, or when no answer comes in time. */

@@ -27,6 +27,20 @@ export function checkDuration(option, value) {
   if (typeof value !== "number" || !(value >= 0)) throw wrong(option, "a number of milliseconds that is 0 or more", value);
 }
 
+/** The longest timeout that the cluster and all packages take: 400 days. */
+const longestTimeoutMs = 400 * 86_400_000;
+
+/**
+ * timeoutOf returns a timeout in whole milliseconds. `null` means absent.
+ * @param {string} option
+ * @param {unknown} value
+ */
+export function timeoutOf(option, value) {
+  if (value === undefined || value === null) return undefined;
+  if (typeof value !== "number" || !(value >= 1 && value <= longestTimeoutMs)) throw wrong(option, "a number of milliseconds from 1 to that of 400 days", value);
+  return Math.ceil(value);
+}
+
 /** @param {import("../index.js").AskOptions["limit"]} limit */
 export function limitOf(limit) {
   if (limit === undefined) return undefined;

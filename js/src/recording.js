@@ -4,10 +4,10 @@ import { isRefusedEvent } from "./hold.js";
 import { runPath } from "./nodes.js";
 import { pause, unlessAborted } from "./pause.js";
 import { Queue } from "./queue.js";
-import { isSource, iterate, oneRun } from "./source.js";
+import { isResult, isSource, iterate, oneRun } from "./source.js";
 import { errorEvent } from "./steps/ending.js";
-import { failureOf } from "./steps/errors.js";
 import { stepRecord } from "./steps/events.js";
+import { agentFailureOf } from "./steps/failure.js";
 import { checkOneAppend, write } from "./written.js";
 
 /**
@@ -30,10 +30,13 @@ const ahead = 1000;
  */
 export async function recordRun(nodes, hold, steps, agent, options) {
   const called = (async () => agent())();
+  const settled = unlessAborted(called, steps.halted); // an agent that catches all errors may never end
+  const wantsResult = Boolean(hold.claim?.callerRunId || options.result);
   try {
-    const isValue = await unlessAborted(called.then((result) => !isSource(result), () => false), hold.signal);
-    if (isValue && (hold.claim?.callerRunId || options.result)) void steps.ready(); // such an agent may return a value without any step
-    if (steps.used) return await endSteps(hold, steps, called, options.result);
+    const isValue = await settled.then((result) => (wantsResult ? !isSource(result) : steps.hasAgent && isResult(result)), () => false);
+    hold.signal.throwIfAborted();
+    if (isValue) void steps.ready(); // an agent may return before its first step
+    if (steps.used) return await endSteps(hold, steps, settled, options.result);
   } catch (error) {
     steps.forbid();
     called.then((source) => iterate(source).return?.()).catch(() => {});
@@ -58,7 +61,7 @@ async function endSteps(hold, steps, called, showsResult) {
     if (isSource(result)) throw new TypeError("an agent that uses steps cannot return events. Use `step.emit`");
     const isChild = Boolean(hold.claim?.callerRunId);
     const answer = (isChild || showsResult) && statusOf(finished) === "completed" ? await steps.answerOf(result) : undefined;
-    const returned = isChild && answer !== undefined ? [stepRecord({ returned: answer })] : [];
+    const returned = isChild && !showsResult && answer !== undefined ? [stepRecord({ returned: answer })] : []; // a caller also finds `result`
     await hold.appendWhole(checkOneAppend([...returned, showsResult ? { ...finished, result: answer } : finished].map(write)));
     return { status: statusOf(finished), tail: hold.tail, ...(result !== undefined && { result }) };
   } catch (error) {
@@ -148,7 +151,7 @@ async function fail(hold, error, end, withCause = hold.served) {
   const code = error?.code;
   const events = [end ?? { type: "RUN_ERROR", message: String(error?.message || error || "the agent failed"), ...(typeof code === "string" && { code }) }];
   if (hold.tail === 0) events.unshift({ type: "RUN_STARTED", threadId, runId });
-  if (!withCause || hold.replays || !(await appendUnlessRefused(hold, events.toSpliced(-1, 0, stepRecord({ failure: failureOf(error) }))))) {
+  if (!withCause || hold.replays || !(await appendUnlessRefused(hold, events.toSpliced(-1, 0, stepRecord(agentFailureOf(error)))))) {
     await hold.append(events.map(write));
     await hold.flush();
   }
@@ -183,17 +186,24 @@ function failAtStart(hold, error) {
 async function leave(nodes, hold, error) {
   if (hasCode(error, "cancelled")) {
     await hold.release(0).catch(() => {}); // the cluster closes what is open
-    const { status, tail } = await ended(nodes, hold); // the agent's own end may have been on its way
-    return { status: status === "completed" || status === "waiting" || status === "failed" ? status : "cancelled", tail };
+    const run = await ended(nodes, hold), { status, tail } = run; // the agent's own end may have been on its way
+    return timeoutIn(run) ?? { status: status === "completed" || status === "waiting" || status === "failed" ? status : "cancelled", tail };
   }
   if (hasCode(error, "fenced", "epoch_required")) return { status: "fenced", tail: hold.tail, error };
   if (hasCode(error, "run_ended", "run_deleted")) {
-    const { status, tail } = await ended(nodes, hold);
-    return status === "cancelled" ? { status, tail } : { status: "ended", tail, error };
+    const run = await ended(nodes, hold), { status, tail } = run;
+    return timeoutIn(run) ?? (status === "cancelled" ? { status, tail } : { status: "ended", tail, error });
   }
   await (hold.served && !hasCode(error, "released") ? abandon(hold, error) : hold.release()).catch(() => {});
   return { status: "released", tail: await tailOf(nodes, hold), ...(!hasCode(error, "released") && { error }) };
 }
+
+/**
+ * timeoutIn returns the outcome of a run that has timed out. The cluster stops its host as for a cancel.
+ * @param {Awaited<ReturnType<typeof ended>>} run
+ * @returns {Outcome | undefined}
+ */
+const timeoutIn = ({ error, tail }) => (error?.code === "run_timeout" ? { status: "failed", tail, error: new RunlogError(error.code, error.message) } : undefined);
 
 /**
  * abandon gives up a run of `serve` after an error. A release would bring the run and the error back at once, without an end.
@@ -226,7 +236,7 @@ async function tailOf(nodes, hold) {
  * ended waits for the end that the cluster writes.
  * @param {import("./nodes.js").Nodes} nodes
  * @param {Hold} hold
- * @returns {Promise<{ status?: string, tail: number }>}
+ * @returns {Promise<{ status?: string, tail: number, error?: { code?: string, message: string } }>}
  */
 async function ended(nodes, hold) {
   try {

@@ -14,7 +14,7 @@ const againMs = 200;
  * @param {AbortSignal | undefined} signal
  */
 export async function resultOf({ _nodes: nodes, _tenant: tenant }, runId, signal) {
-  const read = (query = "") => nodes.json(runPath(tenant.inCluster(runId), `?waitMs=${waitMs}${query}`), { signal, patienceMs: Infinity, attemptMs: waitMs + 10_000 });
+  const read = (query = "") => nodes.json(runPath(tenant.inCluster(runId), `?waitMs=${waitMs}${query}`), { signal, patienceMs: Infinity, attemptMs: waitMs + 10_000, polls: true });
   for (;;) {
     const began = performance.now();
     // A follower may not know a new run yet.

@@ -4,7 +4,6 @@ import { drop } from "./leases.js";
 import { pause, turn } from "./pause.js";
 import { Seats } from "./seats.js";
 import { shared } from "./signals.js";
-import { stepsMember } from "./steps/scope.js";
 
 /**
  * @typedef {import("./claims.js").Claimed} Claimed
@@ -115,7 +114,7 @@ export class Serving {
       seat.leave();
       return drop(hold);
     }
-    this.#runs.set(hold, this.#answer(hold, run).catch((error) => console.error("runlog: onEnd failed:", error)).finally(() => {
+    this.#runs.set(hold, this.#answer(hold, run).catch((error) => console.error(`runlog: run ${run.runId} failed:`, error)).finally(() => {
       this.#runs.delete(hold);
       this.#lastWork = performance.now();
       seat.leave();
@@ -128,17 +127,16 @@ export class Serving {
    * @param {Claimed} run
    */
   async #answer(hold, run) {
-    const nodes = this.#log._nodes, agent = this.#agent;
+    const nodes = this.#log._nodes, agent = this.#agent, { tail } = hold;
     const { onTakeover, onEnd, result } = this.#options;
     const input = run.input ?? (await readInput(nodes, hold).catch((error) => hold.stop(error))) ?? {};
-    const { runId, threadId, done } = this.#log._start(hold, async (context) => {
-      const steps = /** @type {import("./steps/steps.js").Steps} */ (/** @type {any} */ (context)[stepsMember]);
+    const { runId, threadId, done } = this.#log._start(hold, agent, { input, onTakeover, result }, async (steps) => {
       const messages = await steps.completed(run.messages ?? (await readMessages(nodes, hold)));
       hold.signal.throwIfAborted();
-      return agent({ ...context, takenOver: context.tail > 1, input, messages, callerRunId: this.#log._tenant.inProgram(run.callerRunId) });
-    }, { input, onTakeover, result });
+      return { takenOver: tail > 1, input, messages, callerRunId: this.#log._tenant.inProgram(run.callerRunId), callerStatus: run.callerStatus };
+    });
     const outcome = await done;
-    onEnd?.({ runId, threadId, ...outcome });
+    (async () => onEnd?.({ runId, threadId, ...outcome }))().catch((error) => console.error("runlog: onEnd failed:", error));
     // The log may not have the text of this error, so nobody would see it.
     if (!onEnd && outcome.error && (outcome.status === "released" || outcome.status === "failed")) console.error(`runlog: run ${runId} failed:`, outcome.error);
   }

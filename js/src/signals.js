@@ -8,6 +8,25 @@ export function sharedController() {
   return controller;
 }
 
+/** @type {WeakMap<AbortSignal, AbortController[]>} */
+const children = new WeakMap();
+
+/**
+ * childController returns a controller that also aborts with a signal of a run. It lives as long as that signal. In Node.js 20, a
+ * signal of `AbortSignal.any` lives for ever if somebody leaves a listener on it.
+ * @param {AbortSignal} parent
+ */
+export function childController(parent) {
+  const child = sharedController();
+  if (parent.aborted) child.abort(parent.reason);
+  if (!children.has(parent)) {
+    children.set(parent, []);
+    parent.addEventListener("abort", () => children.get(parent)?.splice(0).forEach((each) => each.abort(parent.reason)), { once: true });
+  }
+  children.get(parent)?.push(child);
+  return child;
+}
+
 /** @type {WeakMap<AbortSignal, AbortSignal>} */
 const followers = new WeakMap();
 

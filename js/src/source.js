@@ -25,6 +25,16 @@ export function isSource(value) {
 }
 
 /**
+ * isResult reports whether an agent has returned something that cannot be read as events. A collection of events can, also an
+ * empty one, and one with types that AG-UI does not have.
+ * @param {any} value
+ */
+export function isResult(value) {
+  if (isSource(value)) return false;
+  return typeof value !== "object" || !value?.[Symbol.iterator] || [...value].some((item) => typeof item?.type !== "string");
+}
+
+/**
  * readerOf iterates a web stream. The streams of some browsers are not iterable.
  * @param {ReadableStream<any>} stream
  * @returns {AsyncIterator<any>}

@@ -62,10 +62,16 @@ describe("steps that wait", { concurrency: true }, () => {
       [(run) => run.call("c", [1]), /not \[1\]/], [(run) => run.call("c", Promise.resolve({})), /it has the type Promise/],
       [(run) => run.call("c", { file: Buffer.from("a") }), /"file" has the type Buffer/], [(run) => run.call("c", { ids: [new Set([1])] }), /type Set/],
       [(run) => run.inbox("i", { wait: 500 }), /only waitMs/], [(run) => run.inbox("i", new Date()), /only waitMs/],
-      [(run) => run.call("c", {}, { timeoutMs: 5 }), /only agent and limit/], [(run) => run.step("s", () => {}, { retry: { attempts: 2, delay: 5 } }), /only attempts and delayMs/],
+      [(run) => run.call("c", {}, { timeout: 5 }), /only agent, limit and timeoutMs/], [(run) => run.step("s", () => {}, { retry: { attempts: 2, delay: 5 } }), /only attempts, delayMs and when/],
       [(run) => run.call("c", {}, { agent: "" }), /agent must/], [(run) => run.call("c", {}, { limit: { key: "k" } }), /limit.max must/],
       [(run) => run.step("s", () => {}, { retry: 3 }), /retry must be an object/], [(run) => run.step("s", () => {}, { retry: { attempts: 0 } }), /retry.attempts must/],
       [(run) => run.tool("s", () => {}, { retry: { attempts: 2, delayMs: -1 } }), /retry.delayMs must/],
+      [(run) => run.step("s", () => {}, { retry: { attempts: 2, when: true } }), /retry.when must be a function/],
+      ...[0, -1, NaN, Infinity, "5", 400 * 24 * hourMs + 1].flatMap((timeoutMs) => /** @type {typeof cases} */ ([
+        [(run) => run.step("s", () => {}, { timeoutMs }), /timeoutMs must/], [(run) => run.call("c", {}, { timeoutMs }), /timeoutMs must/],
+      ])),
+      ...[[], ["canceled"], "failed"].map((on) => /** @type {typeof cases[0]} */ ([(run) => run.defer("d", {}, { on }), /on must be a list with one or more of completed/])),
+      [(run) => run.defer("d", "text"), /input of defer must be an object/],
     ];
     const { status, error } = await recorded((run) => {
       for (const [call, message] of cases) assert.throws(() => call(run), message);

@@ -19,13 +19,14 @@ const invoking = new WeakSet();
  * @param {any} agent
  * @param {any} [options]
  */
-export async function invoke(run, agent, { noRepeat = [], allowUntrustedInstructions, steer, approvalsNeed, ...options } = {}) {
-  const loop = new Loop(scopeOf(run), approvalsNeed);
+export async function invoke(run, agent, { noRepeat = [], allowUntrustedInstructions, steer, approvalsNeed, toolTimeoutMs, ...options } = {}) {
+  const loop = new Loop(scopeOf(run), { approvalsNeed, toolTimeoutMs });
   const steering = new Steering(run, loop, { steer, allowUntrustedInstructions });
   if (typeof agent !== "function" && !(agent?.settings && agent.stream)) throw new TypeError("invoke: give streamText or a ToolLoopAgent");
   if (typeof agent !== "function" && !agent.version) throw new TypeError("invoke: this agent is from an old version of the package ai. Install version 7");
   if (agent.name === "generateText") throw new TypeError("invoke: give streamText instead of generateText");
   refuseUnrecorded(options);
+  if (loop.scope.isStopped) await loop.scope.ready();
   if (invoking.has(run[stepsMember])) throw new TypeError("invoke: another invoke of this run has not ended. Inside a tool, call the AI SDK directly");
   invoking.add(run[stepsMember]);
   const letGo = loop.scope.keepRun();
@@ -39,19 +40,30 @@ export async function invoke(run, agent, { noRepeat = [], allowUntrustedInstruct
       options.messages = await messagesOf(withNewestAnswers(await history(), run.runId), loop, steering.taken, { tools: options.tools ?? agent.tools, allowUntrustedInstructions });
     }
     for (const name of ["messages", "prompt"]) if (Array.isArray(options[name])) options[name] = await withRealApprovals(options[name], run.runId, history, Boolean(approvalsNeed));
-    options.abortSignal = options.abortSignal ? AbortSignal.any([options.abortSignal, run.signal]) : run.signal;
-    const result = await start(agent, options, (settings) => withSteps(loop, steering, settings, noRepeat));
-    await loop.follow(result.fullStream).catch(async (error) => {
-      run.signal.throwIfAborted();
-      await loop.giveUp(error);
-      throw error;
-    });
+    followTimeouts(loop, options.abortSignal, options.timeout ?? agent.settings?.timeout);
+    const result = await start(agent, { ...options, abortSignal: loop.steps.signal }, (settings) => withSteps(loop, steering, settings, noRepeat));
+    await loop.steps.run(() => loop.follow(result.fullStream));
     loop.scope.answerWith(result, () => ((options.output ?? agent.settings?.output) ? result.output : result.text));
     return result;
   } finally {
     invoking.delete(run[stepsMember]);
+    loop.steps.close();
     letGo();
   }
+}
+
+/**
+ * followTimeouts ends the loop with the caller's signal, and after the total time. The SDK's own timer for that is lost in
+ * Node.js 20 when garbage is collected.
+ * @param {Loop} loop
+ * @param {AbortSignal | undefined} signal
+ * @param {number | { totalMs?: number, toolMs?: number, tools?: object } | undefined} timeout
+ */
+function followTimeouts(loop, signal, timeout) {
+  const { totalMs, toolMs, tools } = typeof timeout === "number" ? { totalMs: timeout } : (timeout ?? {});
+  loop.limitsTools = (toolMs ?? tools) !== undefined;
+  loop.steps.endWith(signal);
+  if (typeof totalMs === "number") loop.steps.endWith(AbortSignal.timeout(totalMs));
 }
 
 /**
@@ -107,6 +119,7 @@ function withSteps(loop, steering, options, noRepeat) {
     if (!tools?.[name]) throw new TypeError(`invoke: noRepeat has the name ${name}, but there is no such tool`);
   }
   loop.tools = tools;
+  loop.limitsTools ||= (options.timeout?.toolMs ?? options.timeout?.tools) !== undefined; // `prepareCall` can set them
   watch(loop, options);
   loop.scope.restoreEarlier(loop.context);
   const repair = repairToolCall && durableRepair(loop, repairToolCall);

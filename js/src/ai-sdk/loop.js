@@ -1,13 +1,11 @@
 import { normal } from "../comparison.js";
 import { needsOf, restricted } from "../questions.js";
 import { Context } from "../steps/context.js";
-import { StepFailed, textOf } from "../steps/errors.js";
+import { textOf } from "../steps/errors.js";
 import { callEvents, resultEvent } from "../steps/events.js";
+import { LoopSteps } from "../steps/loop-steps.js";
 import { encode } from "../steps/values.js";
 import { markOf, marked, outputMetadata, parsed } from "./marks.js";
-
-/** What the error of the step begins with that ends a failed loop. */
-export const gaveUpMark = "The AI SDK has given up: ";
 
 /** Loop is one execution of the SDK's loop. It stores what the SDK decides outside of model calls and tools. */
 export class Loop {
@@ -28,16 +26,17 @@ export class Loop {
   tools;
   /** The objects in which tools can keep something for later ones. */
   context = new Context();
-  /** The failure with which this loop ended on an earlier host. @type {StepFailed | undefined} */
-  earlierFailure;
+  /** Whether the signal of a tool can abort while the loop goes on. */
+  limitsTools = false;
 
   /**
    * @param {import("../steps/scope.js").Scope} scope
-   * @param {unknown} approvalsNeed
+   * @param {{ approvalsNeed?: unknown, toolTimeoutMs?: unknown }} options
    */
-  constructor(scope, approvalsNeed) {
+  constructor(scope, { approvalsNeed, toolTimeoutMs }) {
     this.#needs = needsOf("approvalsNeed", approvalsNeed);
     this.scope = scope;
+    this.steps = new LoopSteps(scope, "The AI SDK", toolTimeoutMs);
   }
 
   /**
@@ -92,22 +91,6 @@ export class Loop {
     for (const interrupt of this.#approvals.values()) this.scope.note({ interrupt: restricted(interrupt, this.#needs) });
   }
 
-  /**
-   * giveUp stores that the loop has failed, in the place of the next model call. The agent may catch the error and go on.
-   * A new host must then fail at the same point, and not try the model again. The step fails, so that a retry of the run does try.
-   * @param {unknown} error
-   */
-  async giveUp(error) {
-    if (this.earlierFailure) return;
-    const failure = new StepFailed(gaveUpMark + textOf(error), { cause: error });
-    await this.scope.step("model", () => Promise.reject(failure)).catch((thrown) => (thrown instanceof StepFailed ? undefined : Promise.reject(thrown)));
-  }
-
-  /** @param {string} text */
-  gaveUpBefore(text) {
-    return (this.earlierFailure = new StepFailed(text));
-  }
-
   /** @param {any} part */
   #take(part) {
     const toolCallId = part.toolCallId ?? part.toolCall?.toolCallId;
@@ -143,7 +126,7 @@ export class Loop {
    */
   #store(toolCallId, value, metadata) {
     this.#open.delete(toolCallId);
-    const stored = this.scope.step(`result:${toolCallId}`, (attempt) => attempt.emit(resultEvent(toolCallId, value, metadata)));
+    const stored = this.steps.step(`result:${toolCallId}`, (attempt) => attempt.emit(resultEvent(toolCallId, value, metadata)));
     this.#results = Promise.allSettled([this.#results, stored]); // the log refuses it only if the call has a result
   }
 }

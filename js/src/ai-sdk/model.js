@@ -1,11 +1,10 @@
 import { unlessAborted } from "../pause.js";
-import { StepFailed } from "../steps/errors.js";
+import { StepFailed, thrownIn } from "../steps/errors.js";
 import { Answer, recall } from "./answer.js";
-import { gaveUpMark } from "./loop.js";
 
 /**
  * @typedef {import("./loop.js").Loop} Loop
- * @typedef {import("./answer.js").Recorded & { gaveUp?: string }} Recorded older versions have stored `gaveUp` in place of a failure
+ * @typedef {import("./answer.js").Recorded} Recorded
  */
 
 /**
@@ -76,14 +75,10 @@ class ModelCall {
     const tokens = (/** @type {Recorded} */ { parts = [] }) => parts.flatMap(({ type, usage }) => (type === "finish" ? usageOf(this.#model, usage) : []));
     for (;;) {
       try {
-        /** @type {Recorded} */
-        const recorded = await this.#loop.scope.step("model", (attempt) => this.#ask(attempt), { recall, streams: true, usageOf: tokens });
-        if (recorded.gaveUp !== undefined) throw this.#loop.gaveUpBefore(recorded.gaveUp);
-        return recorded;
+        return await this.#loop.steps.model((attempt) => this.#ask(attempt), { recall, streams: true, usageOf: tokens });
       } catch (error) {
-        if (!(error instanceof StepFailed) || error === this.#loop.earlierFailure) throw error;
-        if (this.#asked) throw error.cause; // the SDK decides about a retry from the provider's own error
-        if (error.message.startsWith(gaveUpMark)) throw this.#loop.gaveUpBefore(error.message.slice(gaveUpMark.length));
+        if (!(error instanceof StepFailed)) throw error;
+        if (this.#asked) throw thrownIn(error); // the SDK decides about a retry from the provider's own error
         // An earlier host has seen this failure. If its SDK has tried again, the next step has the answer.
       }
     }

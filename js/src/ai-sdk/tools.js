@@ -13,14 +13,18 @@ import { outputMetadata } from "./marks.js";
  */
 export function durableTool(loop, name, tool, repeat) {
   if (!tool?.execute) return tool;
-  const settings = { repeat, exact: tool.toModelOutput !== undefined, metadata: outputMetadata, watch: { context: loop.context, tool: name } };
+  const { steps } = loop, { toolTimeoutMs: timeoutMs } = steps;
+  const settings = { repeat, timeoutMs, endsWith: steps.signal, exact: tool.toModelOutput !== undefined, metadata: outputMetadata, watch: { context: loop.context, tool: name } };
   const execute = (/** @type {unknown} */ input, /** @type {any} */ options) => {
     const { toolCallId } = options;
     loop.executed.add(toolCallId);
-    return loop.scope.tool(toolCallId, (attempt) => {
+    if (!loop.limitsTools) steps.endWith(options.abortSignal);
+    return steps.tool(toolCallId, (attempt) => {
       const json = jsonOf(input);
       if (json) attempt.emit(...loop.changeOf({ toolCallId, toolName: name, input: json }, { parsed: true }));
-      return lastOf(tool.execute(input, { ...options, step: attempt.step }));
+      const { step } = attempt;
+      const abortSignal = timeoutMs === undefined ? options.abortSignal : loop.limitsTools ? AbortSignal.any([options.abortSignal, step.signal]) : step.signal;
+      return lastOf(tool.execute(input, { ...options, abortSignal, step }));
     }, settings).catch(asRecorded);
   };
   return { ...tool, execute };
@@ -34,12 +38,12 @@ export function durableTool(loop, name, tool, repeat) {
 export function durableRepair(loop, repair) {
   return (/** @type {any} */ failure) => {
     const { toolCallId } = failure.toolCall;
-    return loop.scope.step(`repair:${toolCallId}`, async (attempt) => {
+    return loop.steps.step(`repair:${toolCallId}`, async (attempt) => {
       const call = await repair(failure);
       if (!call) return null;
       attempt.emit(...loop.changeOf({ ...call, toolCallId }));
       return { ...call, toolCallId };
-    }).catch(asRecorded);
+    }, { endsWith: loop.steps.signal }).catch(asRecorded);
   };
 }
 

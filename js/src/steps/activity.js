@@ -20,6 +20,7 @@ export class Activity {
   #outbox;
   #place;
   #draining;
+  #clock;
   /** The steps that were called, have no result, and are not in `waits`. @type {Set<Work>} */
   #busy = new Set();
   /** @type {Map<Task, Wait>} */
@@ -39,8 +40,10 @@ export class Activity {
    * @param {import("./outbox.js").Outbox} outbox
    * @param {import("./place.js").Place} place
    * @param {AbortSignal} draining
+   * @param {import("../clock.js").Clock} clock
    */
-  constructor(hold, outbox, place, draining) {
+  constructor(hold, outbox, place, draining, clock) {
+    this.#clock = clock;
     this.#hold = hold;
     this.#outbox = outbox;
     this.#place = place;
@@ -121,14 +124,14 @@ export class Activity {
     const waits = [...this.#waits.values()];
     const { claim } = this.#hold;
     const until = waits.reduce((first, wait) => Math.min(first, wait.until ?? Infinity), Infinity);
-    const isLong = until - Date.now() > shortMs;
+    const isLong = until - this.#clock.now() > shortMs;
     const settlesInMs = this.#resultAt + afterResultMs - performance.now();
-    const canSleep = claim !== undefined && this.#busy.size + this.#loops === 0 && !this.#refused;
+    const canSleep = claim !== undefined && this.#busy.size + this.#loops === 0 && !this.#refused && !waits.every(({ unheard }) => unheard);
     const { aborted: drains } = this.#draining;
     if (canSleep && settlesInMs <= 0 && (isLong || drains)) {
       const calls = waits.flatMap(({ call }) => call ?? []);
       return this.#release("the run waits", {
-        until: until === Infinity ? undefined : Math.ceil(Math.min(until, Date.now() + longestMs)) + claim.skewMs,
+        until: until === Infinity ? undefined : this.#clock.toLog(Math.ceil(Math.min(until, this.#clock.now() + longestMs))),
         message: waits.some(({ message }) => message) || undefined,
         calls: calls.length > 0 ? calls : undefined,
       });

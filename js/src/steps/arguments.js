@@ -1,12 +1,18 @@
 // Checks of what an agent passes to its steps.
-import { checkCount, checkDuration, checkName, limitOf, wrong } from "../options.js";
-import { after } from "./retry.js";
+import { checkCount, checkDuration, checkName, limitOf, timeoutOf, wrong } from "../options.js";
 import { plainJson } from "./values.js";
 
-/** @typedef {import("./waiter.js").Awaited} Awaited */
+/**
+ * @typedef {import("./waiter.js").Awaited} Awaited
+ * @typedef {import("../clock.js").Clock} Clock
+ */
 
 /** A duration of more than 31 years is a time that was meant as a Date. */
 const longestMs = 1e12;
+const endStatuses = ["completed", "waiting", "cancelled", "failed", "lost"];
+
+/** @param {unknown} fn */
+export const isGenerator = (fn) => /GeneratorFunction/.test(Object.prototype.toString.call(fn));
 
 /**
  * workOf returns the function of a step.
@@ -18,7 +24,7 @@ const longestMs = 1e12;
  */
 export function workOf(method, what, name, fn) {
   if (typeof name !== "string" || name === "" || typeof fn !== "function") throw new TypeError(`${method}: give ${what} and a function`);
-  if (/GeneratorFunction/.test(Object.prototype.toString.call(fn))) throw new TypeError(`${method}: a generator function would never run. Use \`step.text\` and \`step.emit\` instead of \`yield\``);
+  if (isGenerator(fn)) throw new TypeError(`${method}: a generator function would never run. Use \`step.text\` and \`step.emit\` instead of \`yield\``);
   return (attempt) => fn(attempt.step);
 }
 
@@ -35,45 +41,74 @@ export function nameOf(method, name) {
 export function stepOptionsOf(options) {
   const repeat = options?.repeat ?? true;
   if (typeof repeat !== "boolean" || typeof (options ?? {}) !== "object") throw new TypeError("the options of a step must be { repeat: true } or { repeat: false }");
-  if ((options?.retry ?? undefined) === undefined) return { repeat };
-  const { attempts, delayMs } = optionsOf("retry", options?.retry, ["attempts", "delayMs"]);
+  const timeoutMs = timeoutOf("timeoutMs", options?.timeoutMs);
+  if ((options?.retry ?? undefined) === undefined) return { repeat, timeoutMs };
+  const { attempts, delayMs, when } = optionsOf("retry", options?.retry, ["attempts", "delayMs", "when"]);
+  if ((when ?? undefined) !== undefined && typeof when !== "function") throw wrong("retry.when", "a function", when);
   if (attempts !== Infinity) checkCount("retry.attempts", attempts);
-  return { repeat, retry: { attempts, delayMs: durationOf("retry.delayMs", delayMs ?? 1000) } };
+  return { repeat, timeoutMs, retry: { attempts, when, delayMs: durationOf("retry.delayMs", delayMs ?? 1000) } };
 }
 
 /**
  * @param {unknown} time
+ * @param {Clock} clock
  * @returns {Awaited}
  */
-export function sleepOf(time) {
-  if (typeof time === "number") return { until: after(timeLeftOf("the duration of sleep", time)) };
+export function sleepOf(time, clock) {
+  if (typeof time === "number") return { until: clock.after(timeLeftOf("the duration of sleep", time)) };
   if (!(time instanceof Date) || Number.isNaN(time.getTime())) throw wrong("the second argument of sleep", "a number of milliseconds or a Date", time);
-  return { until: Math.max(time.getTime(), 0) };
+  return { until: Math.max(clock.fromWall(time.getTime()), 0) };
 }
 
 /**
  * @param {unknown} options
+ * @param {Clock} clock
  * @returns {Awaited}
  */
-export function inboxOf(options) {
+export function inboxOf(options, clock) {
   const waitMs = optionsOf("the second argument of inbox", options ?? {}, ["waitMs"]).waitMs ?? 0;
   if (waitMs === Infinity) return { inbox: true, until: waitMs };
   const ms = timeLeftOf("waitMs", waitMs);
-  return ms === 0 ? { inbox: true } : { inbox: true, until: after(ms) };
+  return ms === 0 ? { inbox: true } : { inbox: true, until: clock.after(ms) };
 }
 
 /**
- * callOf copies the input, because the agent may change it before it is sent.
  * @param {unknown} input
  * @param {unknown} options
  * @returns {Awaited}
  */
 export function callOf(input, options) {
-  const { agent, limit } = optionsOf("the third argument of call", options ?? {}, ["agent", "limit"]);
-  checkName("agent", agent ?? undefined);
-  const copy = objectOf("the input of call", plainJson("the input of call", input ?? {}));
-  return { call: { input: copy, agent: agent ?? undefined, limit: limitOf(limit ?? undefined) } };
+  const { timeoutMs, ...others } = optionsOf("the third argument of call", options ?? {}, ["agent", "limit", "timeoutMs"]);
+  return { call: { ...childOf("call", input, others), timeoutMs: timeoutOf("timeoutMs", timeoutMs) } };
 }
+
+/**
+ * @param {unknown} input
+ * @param {unknown} options
+ * @returns {Awaited}
+ */
+export function deferOf(input, options) {
+  const { on: given, ...others } = optionsOf("the third argument of defer", options ?? {}, ["agent", "limit", "on"]);
+  const on = given ?? undefined;
+  const isList = Array.isArray(on) && on.length > 0 && on.every((status) => endStatuses.includes(status));
+  if (on !== undefined && !isList) throw wrong("on", `a list with one or more of ${listOf(endStatuses)}`, on);
+  return { call: { ...childOf("defer", input, others), defer: { on: on && [...new Set(on)] } } };
+}
+
+/**
+ * childOf copies the input, because the agent may change it before it is sent.
+ * @param {string} method
+ * @param {unknown} input
+ * @param {Record<string, any>} options
+ */
+function childOf(method, input, { agent, limit }) {
+  checkName("agent", agent ?? undefined);
+  const what = `the input of ${method}`;
+  return { input: objectOf(what, plainJson(what, input ?? {})), agent: agent ?? undefined, limit: limitOf(limit ?? undefined) };
+}
+
+/** @param {string[]} names */
+const listOf = (names) => names.join(", ").replace(/, (?=\w+$)/, " and ");
 
 /**
  * optionsOf refuses unknown options. Otherwise `{ wait: 5000 }` would not wait, and nobody would learn why.
@@ -84,7 +119,7 @@ export function callOf(input, options) {
 function optionsOf(what, value, names) {
   const options = objectOf(what, value);
   const unknown = Object.keys(options).some((name) => !names.includes(name) && options[name] !== undefined);
-  if (unknown || options instanceof Date) throw wrong(what, `an object with only ${names.join(" and ")}`, value);
+  if (unknown || options instanceof Date) throw wrong(what, `an object with only ${listOf(names)}`, value);
   return options;
 }
 

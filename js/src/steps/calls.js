@@ -1,7 +1,7 @@
 import { turn } from "../pause.js";
 
 /**
- * @typedef {{ key: string, ended: boolean, endedAt?: number, value?: unknown, error?: string }} Child what the cluster says about a call
+ * @typedef {{ key: string, ended: boolean, endedAt?: number, value?: unknown, error?: string, runId?: string, code?: string, cause?: import("./failure.js").Cause }} Child what the cluster says about a call
  * @typedef {{ json: string, resolve: (child: Child) => void, reject: (why: unknown) => void }} Unsent
  */
 
@@ -24,7 +24,7 @@ export class Calls {
   /**
    * start creates the child with this key, unless it exists.
    * @param {string} key
-   * @param {object} call its input, agent and limit
+   * @param {object} call its input and options
    * @returns {Promise<Child>}
    */
   start(key, call) {

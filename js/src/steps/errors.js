@@ -1,12 +1,41 @@
-/** StepFailed says that the function of a step has thrown. Its message is the same on each host. */
+/** The `code` of a step that has timed out. */
+export const timeoutCode = "step_timeout";
+
+/** StepFailed says that a step has no result. Its message, its cause and its code are the same on each host. */
 export class StepFailed extends Error {
   name = "StepFailed";
+
+  /**
+   * @param {string} [message]
+   * @param {ErrorOptions & { code?: string, runId?: string }} [details]
+   */
+  constructor(message, { code, runId, ...options } = {}) {
+    super(message, options);
+    if (code !== undefined) this.code = code;
+    if (runId !== undefined) this.runId = runId;
+  }
 }
 
-/** StepInterrupted says that a host was lost in a step that must not run again. */
+/** StepInterrupted says that a step that must not run again has lost its host, or has timed out. */
 export class StepInterrupted extends StepFailed {
   name = "StepInterrupted";
 }
+
+/** What the functions of steps have thrown on this host. @type {WeakMap<object, unknown>} */
+const thrown = new WeakMap();
+
+/**
+ * keepThrown remembers what the function of a failed step has thrown. The agent does not get it, because other hosts lack it.
+ * @param {StepFailed} failure
+ * @param {unknown} error
+ */
+export const keepThrown = (failure, error) => (thrown.set(failure, error), failure);
+
+/**
+ * thrownIn returns what an error wraps. For a step that has failed on this host, that is what its function has thrown.
+ * @param {any} error
+ */
+export const thrownIn = (error) => (thrown.has(error) ? thrown.get(error) : error?.cause);
 
 /** Abandoned ends a step that nobody waits for, because its scope has ended. The caller of the step never sees it. */
 export class Abandoned extends Error {}
@@ -32,7 +61,7 @@ const maxBytes = 32 << 10;
 const causedBy = "\nCaused by: ";
 
 /** cut returns the beginning of a text, as valid UTF-8. @param {string} text */
-function cut(text, limit = maxBytes) {
+export function cut(text, limit = maxBytes) {
   const bytes = new Uint8Array(Math.min(3 * text.length, limit));
   return new TextDecoder().decode(bytes.subarray(0, new TextEncoder().encodeInto(text, bytes).written));
 }
@@ -51,22 +80,9 @@ export function stackOf(error) {
       const hasStack = typeof link?.stack === "string";
       // In Firefox and Safari, a stack does not begin with the message.
       stacks.push(hasStack && link.stack.includes(link.message) ? link.stack : hasStack ? `${link}\n${link.stack}` : textOf(link));
-      for (const cause of [link?.cause, ...(Array.isArray(link?.errors) ? link.errors : [])]) if (cause !== undefined && chain.size < 16) chain.add(cause);
+      for (const cause of [thrownIn(link), ...(Array.isArray(link?.errors) ? link.errors : [])]) if (cause !== undefined && chain.size < 16) chain.add(cause);
     }
   } catch {} // a getter has thrown
   const share = Math.floor(maxBytes / stacks.length) - causedBy.length; // a long message must not push the causes out
   return stacks.map((stack) => cut(stack, share)).join(causedBy) || undefined;
-}
-
-/**
- * failureOf returns what the log keeps of the exception of an agent.
- * @param {any} error
- */
-export function failureOf(error) {
-  try {
-    const { name, message } = error ?? {};
-    return { name: cut(typeof name === "string" ? name : "Error"), message: cut(typeof message === "string" ? message : textOf(error)), stack: stackOf(error) };
-  } catch {
-    return { name: "Error", message: "unknown error" };
-  }
 }

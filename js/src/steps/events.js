@@ -1,4 +1,5 @@
 // The events that steps store. The packages for Go and Python store the same.
+import { timeoutCode } from "./errors.js";
 import { encode, typesKey } from "./values.js";
 
 /**
@@ -9,8 +10,11 @@ import { encode, typesKey } from "./values.js";
 /** The `source` of the RAW events that are step records. */
 const recordSource = "runlog.record";
 
-/** The result of a tool that was cut off and must not run again. */
-export const interruptedResult = '{"status":"interrupted","reason":"host_lost"}';
+/**
+ * interruptedResult returns the result of a tool that was cut off or has timed out, and must not run again.
+ * @param {string} [code] of its record
+ */
+export const interruptedResult = (code) => `{"status":"interrupted","reason":"${code === timeoutCode ? "timeout" : "host_lost"}"}`;
 
 /** The result of a tool that ran when somebody cancelled the run. The cluster writes the same. */
 export const cancelledResult = '{"status":"interrupted","reason":"cancelled"}';

@@ -6,6 +6,9 @@ import { stepRecord } from "./events.js";
 
 /** @typedef {import("./performer.js").Task} Task */
 
+/** Unheard says that an inbox has lost a race. */
+class Unheard extends Error {}
+
 /** Inbox takes the messages of the runs that are queued behind a run, for one step after another. */
 export class Inbox {
   #hold;
@@ -24,7 +27,7 @@ export class Inbox {
 
   /**
    * take stores the queued messages and the record of a step in one append, which also ends the queued runs. It returns their
-   * inputs. If there are none, it stores nothing.
+   * inputs. If there are none, it stores nothing. If nobody would hear them, it stores nothing and returns nothing.
    * @param {Task} task
    */
   take(task) {
@@ -35,7 +38,7 @@ export class Inbox {
 
   /**
    * @param {Task} task
-   * @returns {Promise<unknown[]>}
+   * @returns {Promise<unknown[] | undefined>}
    */
   async #take(task) {
     for (let refused; ; ) {
@@ -48,6 +51,7 @@ export class Inbox {
         });
         return inputs;
       } catch (error) {
+        if (error instanceof Unheard) return undefined;
         // One of the runs may have been cancelled since the answer.
         if (!hasCode(error, "invalid_event") || refused === events.join()) throw error;
         refused = events.join();
@@ -57,12 +61,15 @@ export class Inbox {
 }
 
 /**
- * checkWanted lets the agent use the results that are stored. If it then returns, nobody would answer the messages.
+ * checkWanted lets the agent use the results that are stored. If it then returns, or goes on with another winner, nobody
+ * would answer the messages.
  * @param {Task} task
  */
 async function checkWanted(task) {
   await turn();
   await task.scope.order.handedOver;
   await turn();
+  task.scope.throwIfStopped();
   if (task.scope.abandons(task)) throw new Abandoned();
+  if (!task.audience?.wants()) throw new Unheard();
 }

@@ -145,7 +145,7 @@ export class Journal {
     this.hasRecords = true;
     if (typeof record.step !== "string") return;
     for (let back = record.result ? 1 : (record.emitted ?? 0); back > 0; back--) this.#referring.set(offset - back, record);
-    this.#excused = epoch;
+    if (!record.interrupted) this.#excused = epoch;
   }
 
   async #readEvents() {

@@ -22,6 +22,7 @@ export class Order {
   /** The names of the recorded calls, and whether each has a result. @type {Map<string, boolean>} */
   #recorded;
   #path;
+  #scope;
   #mayOmit;
   #entered;
   /** The number of results that were handed over. */
@@ -43,12 +44,14 @@ export class Order {
 
   /**
    * @param {Stored[]} records
-   * @param {Object} scope
-   * @param {AbortController} scope.path aborts when the host stops, or cannot follow the earlier hosts
-   * @param {number} scope.entered when this host entered the scope, as `performance.now` gives it
-   * @param {(name: string) => boolean} scope.mayOmit whether this host need not call a recorded step
+   * @param {Object} facts
+   * @param {import("./scope.js").Scope} facts.scope
+   * @param {AbortController} facts.path aborts when the host stops, or cannot follow the earlier hosts
+   * @param {number} facts.entered when this host entered the scope, as `performance.now` gives it
+   * @param {(name: string) => boolean} facts.mayOmit whether this host need not call a recorded step
    */
-  constructor(records, { path, entered, mayOmit }) {
+  constructor(records, { scope, path, entered, mayOmit }) {
+    this.#scope = scope;
     this.#entries = entriesOf(records);
     this.#recorded = new Map(this.#entries.map(({ name, isCall }) => [name, !isCall]));
     this.#replaying = this.#entries.length > 0;
@@ -97,7 +100,7 @@ export class Order {
   /** replayed resolves when this host has made all recorded calls, and has got all stored results. */
   async replayed() {
     if (this.#replaying) await this.#wait(Symbol());
-    this.#path.signal.throwIfAborted();
+    this.#scope.throwIfStopped();
   }
 
   /** live resolves when it is the turn of a result that was just stored. */
@@ -132,29 +135,29 @@ export class Order {
 
   /** @param {string | symbol} what */
   async #wait(what) {
-    this.#path.signal.throwIfAborted();
+    this.#scope.throwIfStopped();
     const reached = new Promise((resolve) => this.#waiting.set(what, () => resolve(undefined)));
     this.#line ??= this.#replay();
     this.#wake();
     await reached;
-    this.#path.signal.throwIfAborted();
+    this.#scope.throwIfStopped();
   }
 
   async #replay() {
-    const { signal } = this.#path;
+    const signals = [this.#path.signal, this.#scope.signal];
     const wake = () => this.#wake();
-    signal.addEventListener("abort", wake);
+    for (const signal of signals) signal.addEventListener("abort", wake);
     for (const entry of this.#entries) {
       if (entry.isCall) await this.#untilCalled(entry);
       else await turn();
-      if (signal.aborted) break;
+      if (this.#scope.isStopped) break;
       if (entry.isCall) continue;
       this.#seen++;
       this.#passed.add(entry.name);
       this.#waiting.get(entry.name)?.();
       this.#waiting.delete(entry.name);
     }
-    signal.removeEventListener("abort", wake);
+    for (const signal of signals) signal.removeEventListener("abort", wake);
     this.#replaying = false;
     for (const resolve of this.#waiting.values()) resolve();
     this.#waiting.clear();
@@ -168,7 +171,7 @@ export class Order {
     const giveUp = () => this.#path.abort(
       new RunlogError("steps_diverged", `An earlier host has called the step ${name}, and this host does not. If the code has changed, use run.changed.`));
     let timer;
-    while (!this.#called.has(name) && !this.#isOptional(name) && !this.#path.signal.aborted) {
+    while (!this.#called.has(name) && !this.#isOptional(name) && !this.#scope.isStopped) {
       if (this.#waiting.size > 0) timer ??= setTimeout(giveUp, Math.min(ms + graceMs, 2 ** 31 - 1));
       await new Promise((resolve) => (this.#wake = () => resolve(undefined)));
     }

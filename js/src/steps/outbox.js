@@ -51,6 +51,16 @@ export class Outbox {
   }
 
   /**
+   * storeBegin resolves when the start record of a step is in the log.
+   * @param {string} name
+   * @param {object} members
+   */
+  storeBegin(name, members) {
+    const event = this.beginEvent(name, members);
+    return this.store(() => [event]);
+  }
+
+  /**
    * defer writes a start record with the next append, or soon.
    * @param {string} event
    */

@@ -10,6 +10,10 @@ import { typesKey } from "./values.js";
  * @property {any[]} [events] these events. `takeEvents` adds them
  * @property {string} [error]
  * @property {string} [stack] of the error
+ * @property {import("./failure.js").Cause} [cause] of the error
+ * @property {string} [code] says why the step has failed, if its function has not thrown by itself
+ * @property {string} [runId] of the child that has not completed
+ * @property {string[]} [by] the inner steps whose failures have ended the function
  * @property {number} [tookMs] how long the function has run. Older versions do not store it
  * @property {import("./ending.js").Usage[]} [usage] the tokens of this attempt, without those of the steps inside it
  * @property {boolean} [interrupted]
@@ -17,7 +21,7 @@ import { typesKey } from "./values.js";
  * @property {import("./ending.js").Note[]} [notes] what the step has added to the end of the run
  * @property {import("./context.js").Changed} [context] what the step has changed in the context of its framework
  * @typedef {import("./order.js").Stored & { record: any, optional?: boolean }} Stored `optional`: the step began after a failure that a retry
- * tries again, so the agent need not call it
+ * tries again, so the agent need not call it. Its outcome has no place in the order
  * @typedef {import("./earlier.js").EarlierStep} EarlierStep
  */
 
@@ -37,7 +41,7 @@ export class Past {
   #cutOff = new Set();
   /** The number of `retry` records of each step. @type {Map<string, number>} */
   #failures = new Map();
-  /** When a wait ends, or the next attempt begins. @type {Map<string, number | undefined>} */
+  /** The last record of each step. It can say when a wait ends, or the next attempt begins. @type {Map<string, { until?: number, clock?: import("../clock.js").Stamp }>} */
   #until = new Map();
   /** All records. Those of earlier runs have the epoch 0, and those of retried runs -1. @type {Stored[]} */
   #all = [];
@@ -52,7 +56,7 @@ export class Past {
     if (typeof name !== "string") return false;
     this.#all.push(stored);
     if (record.cancelled === name) return this.#cancelled.add(name), true;
-    this.#until.set(name, record.until);
+    this.#until.set(name, record);
     this.#cutOff.delete(name);
     if (record.retry === name) return this.#addRetry(name, record.retried), true;
     if (record.step === name) {
@@ -90,9 +94,13 @@ export class Past {
     return this.#failures.get(name) ?? 0;
   }
 
-  /** @param {string} name */
-  untilOf(name) {
-    return this.#until.get(name) ?? undefined;
+  /**
+   * @param {string} name
+   * @param {import("../clock.js").Clock} clock of this host
+   */
+  untilOf(name, clock) {
+    const { until, clock: stamp } = this.#until.get(name) ?? {};
+    return typeof until === "number" ? clock.fromRecord(until, stamp) : undefined;
   }
 
   /** @param {string} name */

@@ -1,8 +1,9 @@
 // The append that ends a step: the record, and the events that show it.
 import { isRefusedEvent } from "../hold.js";
 import { write } from "../written.js";
-import { StepFailed, StepInterrupted, stackOf, textOf } from "./errors.js";
+import { stackOf, textOf } from "./errors.js";
 import { interruptedResult, resultEvent, stepRecord } from "./events.js";
+import { errorOf, stepFailureOf } from "./failure.js";
 import { decode, encode, typesKey } from "./values.js";
 
 /**
@@ -44,26 +45,41 @@ export async function storeValue(outbox, { name, call, recall, exact, notes, con
  */
 export function storeError(outbox, { name, call, notes, context }, attempt, error) {
   const text = isRefusedEvent(error) ? `${error.code}: ${error.message}` : textOf(error);
-  return storeFailure(outbox, { step: name, error: text, stack: stackOf(error), notes, context, ...attempt?.cost }, call && resultEvent(call.id, text, { failed: true }), attempt);
+  return storeFailure(outbox, { step: name, ...stepFailureOf(error), error: text, notes, context, ...attempt?.cost }, call && resultEvent(call.id, text, { failed: true }), attempt);
 }
 
 /**
  * storeRetry stores the failure of an attempt that is not the last one.
  * @param {Outbox} outbox
  * @param {Attempt} attempt
- * @param {{ name: string, until: number, error: unknown }} failure
+ * @param {{ name: string, until: number, clock?: import("../clock.js").Stamp, error: unknown }} failure
  */
-export function storeRetry(outbox, attempt, { name, until, error }) {
-  return outbox.store(() => [...attempt.withdrawn(), write(stepRecord({ retry: name, until, error: textOf(error), stack: stackOf(error), ...attempt.cost }))]);
+export function storeRetry(outbox, attempt, { name, until, clock, error }) {
+  return outbox.store(() => [...attempt.withdrawn(), write(stepRecord({ retry: name, until, clock, error: textOf(error), stack: stackOf(error), ...attempt.cost }))]);
 }
 
 /**
- * storeInterruption stores that a step was cut off and does not run again.
+ * storeInterruption stores that a step was cut off or has timed out, and does not run again.
  * @param {Outbox} outbox
  * @param {Subject} subject
+ * @param {Attempt} [attempt] that has timed out
+ * @param {string} [code]
  */
-export function storeInterruption(outbox, { name, call }) {
-  return storeFailure(outbox, { step: name, interrupted: true }, call && resultEvent(call.id, interruptedResult, { interrupted: true }));
+export function storeInterruption(outbox, { name, call, notes, context }, attempt, code) {
+  const result = call && resultEvent(call.id, interruptedResult(code), { interrupted: true });
+  return storeFailure(outbox, { step: name, interrupted: true, code, notes, context, ...attempt?.cost }, result, attempt);
+}
+
+/**
+ * storeCutOff withdraws the text of an attempt that gets no record, and stores its tokens.
+ * @param {Outbox} outbox
+ * @param {Attempt} attempt
+ */
+export async function storeCutOff(outbox, attempt) {
+  await outbox.drained();
+  const { usage } = attempt.cost;
+  const events = [...attempt.withdrawn(), ...(usage ? [write(stepRecord({ usage }))] : [])];
+  if (events.length > 0) await outbox.store(() => events);
 }
 
 /**
@@ -73,8 +89,8 @@ export function storeInterruption(outbox, { name, call }) {
  * @param {Finished} earlier
  * @returns {Promise<Finished>}
  */
-export async function storeCopy(outbox, begin, { step, value, types, error, interrupted, notes }) {
-  const record = { step, value, types, error, interrupted, notes: notes?.filter(({ usage }) => !usage) };
+export async function storeCopy(outbox, begin, { step, value, types, error, cause, code, runId, interrupted, notes }) {
+  const record = { step, value, types, error, cause, code, runId, interrupted, notes: notes?.filter(({ usage }) => !usage) };
   const events = [outbox.beginEvent(step, begin), write(stepRecord(record))];
   await outbox.store(() => events);
   return record;
@@ -101,12 +117,11 @@ async function storeFailure(outbox, record, result, attempt) {
  * outcomeOf returns the value of a record, or throws its failure.
  * @param {Finished} record
  * @param {Subject} subject
- * @param {ErrorOptions} [thrown] what the function has thrown on this host
  * @returns {any}
  */
-export function outcomeOf({ value = null, types, events = [], error, interrupted }, { name, call, recall }, thrown) {
-  if (interrupted) throw new StepInterrupted(call ? interruptedResult : `the step ${name} was cut off, and must not run again`);
-  if (typeof error === "string") throw new StepFailed(error, thrown);
+export function outcomeOf(record, subject) {
+  if (record.interrupted || typeof record.error === "string") throw errorOf(record, subject);
+  const { value = null, types, events = [] } = record, { recall } = subject;
   const decoded = types ? decode(structuredClone(value), types) : value;
   return recall ? recall(decoded, events) : decoded;
 }

@@ -1,5 +1,8 @@
-import { callOf, inboxOf, nameOf, sleepOf, stepOptionsOf, workOf } from "./arguments.js";
+import { unlessAborted } from "../pause.js";
+import { callOf, deferOf, inboxOf, nameOf, sleepOf, stepOptionsOf, workOf } from "./arguments.js";
 import { StepInterrupted } from "./errors.js";
+import { Races } from "./races.js";
+import { Refusals } from "./refusals.js";
 
 /**
  * @typedef {import("./steps.js").Steps} Steps
@@ -50,6 +53,9 @@ function synchronousStorage() {
 /** @param {Steps} steps */
 export const currentScope = (steps) => storage.getStore()?.get(steps);
 
+/** innermostScope returns the step or the agent from which the running code stems, in any run that uses steps. */
+export const innermostScope = () => [...(storage.getStore() ?? [])].findLast(([steps]) => steps.used)?.[1];
+
 /**
  * @typedef {Object} Outer the step whose function is a scope
  * @property {Scope} parent
@@ -61,6 +67,8 @@ export const currentScope = (steps) => storage.getStore()?.get(steps);
  * @typedef {Object} Options of a step
  * @property {boolean} [repeat]
  * @property {import("./retry.js").Retry} [retry]
+ * @property {number} [timeoutMs]
+ * @property {AbortSignal} [endsWith] the attempt times out when it aborts
  * @property {boolean} [exact] the result keeps Dates, Maps and similar values
  * @property {boolean} [doubtful] the caller may be inside another step
  * @property {import("./context.js").Watch} [watch]
@@ -84,12 +92,18 @@ export class Scope {
   ended;
   /** The steps of this scope that were called and have not ended. @type {Set<Promise<unknown>>} */
   running = new Set();
+  races = new Races();
+  refusals = new Refusals();
+  /** Ends the code of this scope with an exception that one of its callbacks has thrown. @type {(error: unknown) => void} */
+  crash = () => {};
 
   /**
    * @param {Steps} steps
+   * @param {AbortSignal} signal aborts when the host stops, or when this step or one around it times out
    * @param {Outer} [outer]
    */
-  constructor(steps, outer) {
+  constructor(steps, signal, outer) {
+    this.signal = signal;
     this.#steps = steps;
     this.outer = outer;
     /** What the names of the steps in this scope begin with. */
@@ -111,9 +125,26 @@ export class Scope {
     return this.#counts.size > 0 || this.past.recordsIn(this.prefix).length > 0;
   }
 
+  /** Whether no step may begin in this scope. That is also so if this host cannot follow the earlier ones. */
+  get isStopped() {
+    return this.signal.aborted || this.#steps.halted.aborted;
+  }
+
+  get stopReason() {
+    return (this.signal.aborted ? this.signal : this.#steps.halted).reason;
+  }
+
+  throwIfStopped() {
+    if (this.isStopped) throw this.stopReason;
+  }
+
+  toString() {
+    return `${this.outer ? `the step ${this.outer.name} in ` : ""}run ${this.#steps.runId}`;
+  }
+
   /** ready resolves when RUN_STARTED is in the log, and steps can begin. */
   ready() {
-    return this.#steps.ready();
+    return this.#steps.refusal(this) ?? this.#steps.ready();
   }
 
   /**
@@ -137,8 +168,8 @@ export class Scope {
    * @param {Options & { metadata?: (value: unknown) => import("./events.js").Metadata | undefined }} [options]
    * @returns {Promise<T>}
    */
-  tool(callId, work, { repeat = true, doubtful, watch = this.outer?.watch, exact, metadata, retry } = {}) {
-    return this.#steps.perform({ scope: this, name: this.#number(`tool:${callId}`, doubtful), doubtful, work, repeat, retry, watch, exact, callId, call: { id: callId, metadata } });
+  tool(callId, work, { repeat = true, doubtful, watch = this.outer?.watch, metadata, ...options } = {}) {
+    return this.#steps.perform({ ...options, scope: this, name: this.#number(`tool:${callId}`, doubtful), doubtful, work, repeat, watch, callId, call: { id: callId, metadata } });
   }
 
   /**
@@ -159,10 +190,15 @@ export class Scope {
     return this.ended !== undefined && (awaited !== undefined || this.outer !== undefined || this.ended !== "returned");
   }
 
+  /** stepsEnded resolves when no step of this scope runs. */
+  async stepsEnded() {
+    while (this.running.size > 0) await Promise.all(this.running);
+  }
+
   /** retract ends this scope before a retry. It resolves when its steps have ended, and takes their notes back. */
   async retract() {
     this.ended = "retried";
-    while (this.running.size > 0) await Promise.all(this.running);
+    await this.stepsEnded();
     for (let scope = this.outer?.parent; scope; scope = scope.outer?.parent) scope.notes = scope.notes.filter((note) => !this.notes.includes(note));
   }
 
@@ -186,9 +222,12 @@ export class Scope {
    * @param {string} change
    */
   changed(change) {
+    const refusal = this.#steps.refusal(this);
+    if (refusal) return refusal;
     const name = `${this.prefix}%changed:${escaped(change)}#1`;
     const decide = () => (this.past.attemptsOf(name) > 0 || !this.order.isBehind) && this.#steps.perform({ scope: this, name, work: () => true, repeat: true });
-    const answer = this.#changes.get(name) ?? this.#steps.track(this.ready().then(decide));
+    const answer = this.#changes.get(name) ?? this.ready().then(decide);
+    if (!this.#changes.has(name)) void this.#steps.track(answer);
     this.#changes.set(name, answer);
     return answer;
   }
@@ -222,6 +261,7 @@ export class Scope {
    * @param {Note} note
    */
   note(note) {
+    if (this.signal.aborted) return; // the function has timed out
     this.notes.push(note);
     this.outer?.parent.note(note);
   }
@@ -233,6 +273,18 @@ export class Scope {
    */
   enter(work) {
     return storage.run(new Map(storage.getStore()).set(this.#steps, this), work);
+  }
+
+  /**
+   * run calls the function of a step in this scope. It rejects at once when the signal aborts, or a callback crashes.
+   * @param {() => unknown} work
+   */
+  run(work) {
+    return new Promise((resolve, reject) => {
+      this.signal.throwIfAborted();
+      this.crash = reject;
+      unlessAborted(Promise.resolve(this.enter(work)), this.signal).then(resolve, reject);
+    });
   }
 
   /**
@@ -250,9 +302,10 @@ export class Scope {
         return result;
       },
       changed: (name) => this.changed(nameOf("changed", name)),
-      sleep: (name, time) => this.wait(nameOf("sleep", name), sleepOf(time), doubtful),
-      inbox: (name, options) => this.wait(nameOf("inbox", name), inboxOf(options), doubtful),
+      sleep: (name, time) => this.wait(nameOf("sleep", name), sleepOf(time, this.#steps.clock), doubtful),
+      inbox: (name, options) => this.wait(nameOf("inbox", name), inboxOf(options, this.#steps.clock), doubtful),
       call: (name, input, options) => this.wait(nameOf("call", name), callOf(input, options), doubtful),
+      defer: (name, input, options) => this.wait(nameOf("defer", name), deferOf(input, options), doubtful),
     };
   }
 

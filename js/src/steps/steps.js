@@ -1,3 +1,4 @@
+import { Clock } from "../clock.js";
 import { RunlogError, hasCode } from "../error.js";
 import { retriesLevel } from "../level.js";
 import { pause, turn } from "../pause.js";
@@ -6,7 +7,7 @@ import { sharedController } from "../signals.js";
 import { write } from "../written.js";
 import { Activity } from "./activity.js";
 import { Admission } from "./admission.js";
-import { expiryOf } from "./arguments.js";
+import { expiryOf, isGenerator } from "./arguments.js";
 import { hasOpenCalls, withResults } from "./earlier.js";
 import { counted, finishedEvent } from "./ending.js";
 import { Abandoned } from "./errors.js";
@@ -16,9 +17,15 @@ import { Order } from "./order.js";
 import { Outbox } from "./outbox.js";
 import { Performer } from "./performer.js";
 import { Place } from "./place.js";
+import { Runner } from "./runner.js";
 import { Scope, currentScope, escaped, followsAwait, stepsMember } from "./scope.js";
+import { containStrays } from "./strays.js";
 import { plainJson } from "./values.js";
+import { Waiter } from "./waiter.js";
 import { Waits } from "./waits.js";
+
+/** After this time, the host names the steps that keep the run of an ended agent open. */
+const warnAfterMs = 10_000;
 
 /** Steps is the work of one host in a run with steps, from the reading of the journal to the end of the last step. */
 export class Steps {
@@ -27,36 +34,48 @@ export class Steps {
   #journal;
   #outbox;
   #performer;
+  #runner;
   #activity;
   #waits;
-  /** Aborts when the host stops, or cannot follow the earlier hosts. Then no step begins or returns a record. */
+  /** Aborts when the host stops or cannot follow the earlier hosts, or the agent crashes. Then no step begins or returns a record. */
   #path = sharedController();
-  #root = new Scope(this);
+  #root;
   /** @type {Promise<void> | undefined} */
   #ready;
   /** Why no step may begin. @type {string | undefined} */
   #closed;
-  /** The steps that were called and have not ended. @type {Set<Promise<unknown>>} */
-  #running = new Set();
+  /** The steps that were called and have not ended, with their names. @type {Map<Promise<unknown>, string | undefined>} */
+  #running = new Map();
+  /** Whether the source of the run is a function. */
+  hasAgent = false;
   /** What the caller of the run gets in place of the result of a framework. @type {WeakMap<object, () => unknown>} */
   answers = new WeakMap();
 
   /**
    * @param {import("../nodes.js").Nodes} nodes
    * @param {import("../hold.js").Hold} hold
-   * @param {{ input?: Record<string, any>, maxTakeovers: number, draining: AbortSignal, level: import("../level.js").Level }} options
+   * @param {{ input?: Record<string, any>, maxTakeovers: number, draining: AbortSignal, level: import("../level.js").Level, tenant: import("../tenant.js").Tenant }} options
    */
   constructor(nodes, hold, options) {
     this.#hold = hold;
     this.#options = options;
-    this.#journal = new Journal(nodes, hold, options.input?.resume?.length > 0);
-    this.#outbox = new Outbox(hold);
+    this.runId = hold.runId;
+    this.#root = new Scope(this, hold.signal);
+    const { input, draining, level, tenant } = options, path = this.#path;
+    this.#root.crash = (error) => path.abort(error);
+    /** Aborts when no step of the run may begin. */
+    this.halted = path.signal;
+    const clock = (this.clock = hold.claim?.clock ?? new Clock());
+    const journal = (this.#journal = new Journal(nodes, hold, input?.resume?.length > 0));
+    const outbox = (this.#outbox = new Outbox(hold));
     const place = new Place(hold);
-    this.#activity = new Activity(hold, this.#outbox, place, options.draining);
-    this.#waits = new Waits(hold, this.#path, this.#activity, place);
+    this.#activity = new Activity(hold, outbox, place, draining, clock);
+    const waits = (this.#waits = new Waits(hold, path, this.#activity, place, clock));
     hold.onDrain = () => this.#activity.review();
-    const admission = new Admission(hold, this.#activity, options.draining);
-    this.#performer = new Performer({ steps: this, hold, journal: this.#journal, outbox: this.#outbox, path: this.#path, admission, place, waits: this.#waits });
+    const admission = new Admission(hold, this.#activity, draining);
+    const runner = (this.#runner = new Runner({ steps: this, hold, clock, journal, outbox, admission, place, waits }));
+    const waiter = new Waiter({ hold, clock, level, tenant, outbox, waits });
+    this.#performer = new Performer({ hold, journal, outbox, path, admission, place, waiter, runner });
     const stop = () => this.#path.abort(hold.signal.reason);
     hold.signal.addEventListener("abort", stop, { once: true });
     if (hold.signal.aborted) stop();
@@ -90,7 +109,7 @@ export class Steps {
 
   /** context returns what steps add to the context of an agent. */
   context() {
-    const runner = () => this.scope().forUsers(!followsAwait && !currentScope(this) && this.#performer.working > 0);
+    const runner = () => this.scope().forUsers(!followsAwait && !currentScope(this) && this.#runner.working > 0);
     return /** @satisfies {Partial<import("../../index.js").RecordContext> & Record<symbol, Steps>} */ ({
       [stepsMember]: this,
       step: (name, fn, options) => runner().step(name, fn, options),
@@ -99,9 +118,11 @@ export class Steps {
       sleep: (name, time) => runner().sleep(name, time),
       inbox: (name, options) => runner().inbox(name, options),
       call: (name, input, options) => runner().call(name, input, options),
+      defer: (name, input, options) => runner().defer(name, input, options),
       interrupt: (id, { reason = "input_required", message, toolCallId, expiresAt, needs } = {}) => {
         if (typeof id !== "string" || id === "") throw new TypeError("interrupt: give an id");
-        this.scope().note({ interrupt: restricted({ id, reason, message, toolCallId, expiresAt: expiryOf(expiresAt) }, needsOf("needs", needs)) });
+        if (this.#closed && !this.halted.aborted) throw new TypeError(this.#closed);
+        this.scope().note({ interrupt: restricted({ id, reason, message, toolCallId, expiresAt: this.clock.expiry(expiryOf(expiresAt)) }, needsOf("needs", needs)) });
       },
     });
   }
@@ -109,14 +130,19 @@ export class Steps {
   /**
    * call calls the agent. If an earlier host has used steps, it first prepares them. So an agent that kills each of its
    * hosts is not called for ever.
-   * @param {() => unknown} agent
+   * @template Context
+   * @param {(context: Context) => unknown} agent
+   * @param {() => Context | Promise<Context>} contextOf
    */
-  async call(agent) {
+  async call(agent, contextOf) {
+    this.hasAgent = true;
     if (this.#hold.takenOver && this.#hold.epoch > 1) {
       await this.#journal.peek();
       if (this.#journal.hasRecords) await this.ready();
     }
-    return agent();
+    const context = await contextOf();
+    // A generator returns events, and knowing the current scope makes each promise slower.
+    return isGenerator(agent) ? agent(context) : this.#root.enter(() => agent(context));
   }
 
   /**
@@ -139,27 +165,39 @@ export class Steps {
    * @param {Scope} scope
    * @param {number} entered
    */
-  orderOf({ past, prefix }, entered) {
+  orderOf(scope, entered) {
+    const { past, prefix } = scope;
     // The adapters of commit 06136c83 have closed the calls of earlier runs with these steps.
     const mayOmit = (/** @type {string} */ name) => {
       const [, id] = /^(?:result|interrupted):(.*)#1$/.exec(name.slice(prefix.length)) ?? [];
       const { answers, results, calls } = this.#journal;
       return id !== undefined && (answers || results.size > 0) && ![...calls].some((made) => escaped(made) === id);
     };
-    return new Order(past.recordsIn(prefix), { path: this.#path, entered, mayOmit });
+    return new Order(past.recordsIn(prefix), { scope, path: this.#path, entered, mayOmit });
   }
 
   /** scope returns the scope of the caller. */
   scope() {
-    void this.ready();
+    if (!this.#closed) void this.ready();
     return currentScope(this) ?? this.#root;
   }
 
   /** ready says that the agent uses steps. It resolves when the first one can begin. */
   ready() {
     if (this.#closed) throw this.#hold.signal.reason ?? new TypeError(this.#closed);
-    if (!this.#ready) (this.#ready = this.#begin()).catch(() => {}); // each step and `finish` report it
+    if (!this.#ready) (this.#ready = this.#begin()).catch((error) => this.#path.abort(error));
     return this.#ready;
+  }
+
+  /**
+   * refusal returns the answer to a call from a scope in which no step may begin. For other scopes it returns nothing.
+   * @param {Scope} scope
+   */
+  refusal(scope) {
+    if (!scope.isStopped) return this.#closed ? scope.refusals.refuse(new TypeError(this.#closed)) : undefined;
+    const refusal = scope.refusals.refuse(scope.stopReason);
+    refusal.catch(() => {}); // the agent need not await it
+    return refusal;
   }
 
   /** forbid says that the agent returns events. */
@@ -183,7 +221,8 @@ export class Steps {
    * @param {() => Promise<T>} work
    */
   keep(work) {
-    return this.#activity.during({ name: "", repeat: true }, work);
+    const scope = currentScope(this) ?? this.#root;
+    return scope.isStopped ? scope.refusals.refuse(scope.stopReason) : this.#activity.during({ name: "", repeat: true }, work);
   }
 
   /** loop keeps the run on this host while the loop of a framework runs. It returns the function that says the end. */
@@ -210,10 +249,7 @@ export class Steps {
       await this.#ready;
       if (returned) await this.#root.order.replayed().catch(() => {});
       await turn(); // the code that has got the last stored result may call the next step
-      while (this.#running.size > 0) {
-        await Promise.all(this.#running);
-        await pause(0); // the code that awaits a step may call the next one
-      }
+      if (this.#running.size > 0) await this.#stepsEnded();
       await this.#outbox.drained();
       this.#path.signal.throwIfAborted(); // also if the agent has caught it
     } finally {
@@ -224,6 +260,21 @@ export class Steps {
     return finishedEvent(this.#hold, this.#root.notes, this.usage);
   }
 
+  /** stepsEnded waits for the steps that the agent has left behind, and for those that follow from them. */
+  async #stepsEnded() {
+    /** @type {Set<string | undefined>} */
+    const named = new Set([undefined]);
+    const timer = setInterval(() => {
+      const names = [...this.#running.values()].filter((name) => !named.has(name) && named.add(name));
+      if (names.length > 0) console.warn(`runlog: the agent of run ${this.runId} has ended, but the run still waits for the step ${names.join(", ")}. Give it a timeoutMs.`);
+    }, warnAfterMs);
+    while (this.#running.size > 0) {
+      await Promise.all(this.#running.keys());
+      await pause(0); // the code that awaits a step may call the next one
+    }
+    clearInterval(timer);
+  }
+
   /**
    * perform returns the outcome of a step.
    * @param {import("./performer.js").Task} task
@@ -231,32 +282,36 @@ export class Steps {
    */
   perform(task) {
     const { scope, name, streams } = task;
-    const outcome = this.track(this.ready().then(() => {
-      const place = scope.order.call(name, streams);
+    const refusal = this.refusal(scope);
+    if (refusal) return refusal;
+    const late = scope.ended === "failed" || undefined;
+    const outcome = this.ready().then(() => {
+      const called = { ...scope.order.call(name, streams), late };
       if (scope.past.isCancelled(name)) throw new Abandoned();
-      return this.#activity.during(task, () => this.#performer.perform(task, place));
-    }), scope);
+      return this.#activity.during(task, () => this.#performer.perform(task, called));
+    });
+    const ended = this.track(outcome, task);
     // An abandoned step never returns, and the end of the run does not wait for it.
     const returned = outcome.catch((error) => (error instanceof Abandoned ? new Promise(() => {}) : Promise.reject(error)));
     returned.catch(() => {}); // the log has the failure of a step that nobody awaits
-    return returned;
+    return scope.races.watch(task, ended, returned);
   }
 
   /**
-   * track makes the end of the run wait for a promise.
-   * @template T
-   * @param {Promise<T>} outcome
-   * @param {Scope} [scope] whose step it is
+   * track makes the end of the run wait for a promise. It resolves when that has settled.
+   * @param {Promise<unknown>} outcome
+   * @param {{ scope?: Scope, name?: string }} [step] whose outcome it is
    */
-  track(outcome, scope) {
-    /** @type {Promise<unknown>} */
-    const ended = outcome.catch(() => {}).then(() => {
+  track(outcome, { scope, name } = {}) {
+    const forget = () => {
       this.#running.delete(ended);
       scope?.running.delete(ended);
-    });
-    this.#running.add(ended);
+    };
+    /** @type {Promise<unknown>} */
+    const ended = outcome.then(forget, forget);
+    this.#running.set(ended, name);
     scope?.running.add(ended);
-    return outcome;
+    return ended;
   }
 
   /**
@@ -268,6 +323,7 @@ export class Steps {
   }
 
   async #begin() {
+    containStrays();
     const hold = this.#hold;
     const { input, maxTakeovers } = this.#options;
     hold.onRelease = () => [...this.#outbox.takeUnsent(), ...[...this.#stoppedUsage(), ...this.#lastEvents()].map(write)];
@@ -280,7 +336,7 @@ export class Steps {
 
   /** stoppedUsage returns a record with the tokens of the attempts that get no record of their own. */
   #stoppedUsage() {
-    const usage = counted([...this.#performer.unrecorded].flatMap((attempt) => attempt.usage));
+    const usage = counted([...this.#runner.unrecorded].flatMap((attempt) => attempt.usage));
     return usage.length > 0 ? [stepRecord({ usage })] : [];
   }
 
@@ -290,7 +346,7 @@ export class Steps {
    */
   #lastEvents() {
     const { reason } = this.#hold.signal;
-    if (hasCode(reason, "cancelled")) return [...this.#performer.calls].map((id) => resultEvent(id, cancelledResult, { interrupted: true }));
+    if (hasCode(reason, "cancelled")) return [...this.#runner.calls].map((id) => resultEvent(id, cancelledResult, { interrupted: true }));
     return hasCode(reason, "released") && this.#journal.known ? [stepRecord({ released: true })] : [];
   }
 }

@@ -1,76 +1,92 @@
 import { isRefusedEvent } from "../hold.js";
+import { endingsLevel } from "../level.js";
 import { write } from "../written.js";
 import { Calls } from "./calls.js";
 import { stepRecord } from "./events.js";
 import { Inbox } from "./inbox.js";
 import { storeError } from "./record.js";
+import { endOf } from "./waits.js";
 
 /**
  * @typedef {Object} Awaited what a step without a function waits for
  * @property {number} [until] the end of a sleep, or of the wait for a message
  * @property {boolean} [inbox]
- * @property {{ input?: object, agent?: string, limit?: object }} [call]
+ * @property {Child} [call]
+ * @typedef {{ input?: object, agent?: string, limit?: object, timeoutMs?: number, defer?: { on?: string[] } }} Child
  * @typedef {import("./performer.js").Task} Task
  * @typedef {import("./past.js").Finished} Finished
  */
 
-/** Waiter performs `sleep`, `inbox` and `call`. */
+/** Waiter performs `sleep`, `inbox`, `call` and `defer`. */
 export class Waiter {
-  #outbox;
-  #waits;
+  #parts;
   #calls;
   #inbox;
 
   /**
-   * @param {import("../hold.js").Hold} hold
-   * @param {import("./outbox.js").Outbox} outbox
-   * @param {import("./waits.js").Waits} waits
+   * @param {Object} parts
+   * @param {import("../hold.js").Hold} parts.hold
+   * @param {import("../clock.js").Clock} parts.clock
+   * @param {import("../level.js").Level} parts.level
+   * @param {import("../tenant.js").Tenant} parts.tenant
+   * @param {import("./outbox.js").Outbox} parts.outbox
+   * @param {import("./waits.js").Waits} parts.waits
    */
-  constructor(hold, outbox, waits) {
-    this.#outbox = outbox;
-    this.#waits = waits;
-    this.#calls = new Calls(hold);
-    this.#inbox = new Inbox(hold, outbox);
+  constructor(parts) {
+    this.#parts = parts;
+    this.#calls = new Calls(parts.hold);
+    this.#inbox = new Inbox(parts.hold, parts.outbox);
   }
 
   /**
    * perform waits, and stores the outcome. It returns the record when it is its turn.
    * @param {Task} task
    * @param {Awaited} awaited
-   * @param {object} place what the step's `begin` says about the call
-   * @param {() => Promise<string>} key
+   * @param {import("./performer.js").Start} start
    * @returns {Promise<Finished>}
    */
-  async perform(task, { inbox, call, ...awaited }, place, key) {
-    const { name, scope } = task;
-    const stored = scope.past.untilOf(name);
+  async perform(task, { inbox, call, ...awaited }, { begin, key }) {
+    const { name, scope } = task, { clock, outbox, waits } = this.#parts;
+    const stored = scope.past.untilOf(name, clock);
     const until = stored ?? awaited.until;
     const time = until === Infinity ? undefined : until;
-    const begun = scope.order.hasCall(name) && time === stored ? undefined : this.#outbox.join(this.#outbox.beginEvent(name, { ...place, until: time }));
+    const members = time === undefined ? begin : { ...begin, until: time, clock: clock.stamp };
+    const begun = scope.order.hasCall(name) && time === stored ? undefined : outbox.join(outbox.beginEvent(name, members));
     try {
-      if (call) return await this.#call(task, call, Promise.all([key(), begun]));
+      if (call) return await this.#call(task, call, Promise.all([key(), begun, this.#needLevel(call)]));
       await begun;
       if (inbox) return await this.#read(task, until);
-      await this.#waits.wait(task, { until });
+      await waits.wait(task, { until });
       return await this.#store(task, { value: null });
     } catch (error) {
       if (!isRefusedEvent(error)) throw error;
-      const record = await storeError(this.#outbox, task, undefined, error);
+      const record = await storeError(outbox, task, undefined, error);
       await scope.order.live();
       return record;
     }
   }
 
   /**
+   * needLevel rejects if a node would not know an option of a child.
+   * @param {Child} call
+   */
+  #needLevel({ defer, timeoutMs }) {
+    const { hold, level } = this.#parts;
+    return (defer || timeoutMs !== undefined) && level.need(endingsLevel, defer ? "defer" : "timeoutMs of call", hold.signal, Infinity);
+  }
+
+  /**
    * @param {Task} task
-   * @param {object} call
-   * @param {Promise<[string, unknown]>} begun has the key
+   * @param {Child} call
+   * @param {Promise<[string, ...unknown[]]>} begun has the key
    */
   async #call(task, call, begun) {
-    const started = await this.#waits.look(begun.then(([key]) => this.#calls.start(key, call)));
-    const { child } = await this.#waits.wait(task, { call: started.key }, started.ended ? { at: started.endedAt ?? 0, child: started } : undefined);
-    const { value = null, error } = child ?? {};
-    return this.#store(task, typeof error === "string" ? { error } : { value });
+    const { clock, tenant, waits } = this.#parts;
+    const started = await waits.look(begun.then(([key]) => (task.scope.throwIfStopped(), this.#calls.start(key, call))));
+    if (call.defer) return this.#store(task, typeof started.error === "string" ? { error: started.error } : { value: null });
+    const { child = started } = await waits.wait(task, { call: started.key }, started.ended ? endOf(started, clock) : undefined);
+    const { value = null, error, cause, code, runId } = child;
+    return this.#store(task, typeof error === "string" ? { error, cause, code, runId: tenant.inProgram(runId) } : { value });
   }
 
   /**
@@ -78,22 +94,29 @@ export class Waiter {
    * @param {number | undefined} until
    */
   async #read(task, until) {
-    do {
-      const inputs = await this.#waits.look(this.#inbox.take(task));
-      if (inputs.length === 0) continue;
-      await task.scope.order.live();
-      return { step: task.name, value: inputs };
-    } while (until !== undefined && (await this.#waits.wait(task, { until, message: true })).message);
+    const { waits } = this.#parts;
+    const audience = /** @type {import("./races.js").Audience} */ (task.audience);
+    for (;;) {
+      const inputs = await waits.look(this.#inbox.take(task));
+      if (inputs?.length) {
+        await task.scope.order.live();
+        return { step: task.name, value: inputs };
+      }
+      if (until === undefined || audience.hasWon) break;
+      if (!inputs && audience.hasChanged) continue;
+      audience.onChange = () => inputs || waits.wake(task);
+      if (!(await waits.wait(task, inputs ? { until, message: true } : { until, unheard: true })).message) break;
+    }
     return this.#store(task, { value: [] });
   }
 
   /**
    * @param {Task} task
-   * @param {{ value?: unknown, error?: string }} outcome
+   * @param {Omit<Finished, "step">} outcome
    */
   async #store({ name, scope }, outcome) {
     const record = { step: name, ...outcome };
-    await this.#outbox.join(write(stepRecord(record)));
+    await this.#parts.outbox.join(write(stepRecord(record)));
     await scope.order.live();
     return record;
   }

@@ -3,9 +3,10 @@ import { Abandoned } from "./errors.js";
 
 /**
  * @typedef {Object} Wait ends with the first of these things
- * @property {number} [until] a time, in milliseconds since 1970
+ * @property {number} [until] a time of the run's clock
  * @property {boolean} [message] the inbox is not empty
  * @property {string} [call] the child with this key has ended
+ * @property {boolean} [unheard] it is an inbox that has lost a race. `wake` ends it when somebody waits for it again
  * @typedef {{ at: number, message?: boolean, child?: import("./calls.js").Child }} End when and why a wait has ended
  * @typedef {import("./performer.js").Task} Task
  * @typedef {{ task: Task, wait: Wait, resolve: (end: End) => void, reject: (why: unknown) => void }} Open
@@ -15,15 +16,15 @@ import { Abandoned } from "./errors.js";
 const waitMs = 20_000;
 /** Changes within this time share one request. A run that is released at once needs none. */
 const gatherMs = 10;
-/** A timer does not notice that the clock was set, or that the machine was suspended. So the clock is read again after this time. */
+/** A timer can drift from the clock, and cannot be set far ahead. So the clock is read again after this time. */
 const longestTimerMs = 10_000;
 
 /** Waits ends the waits of a run that this host has. It needs one timer and one request for all of them. */
 export class Waits {
   #hold;
-  #path;
   #activity;
   #place;
+  #clock;
   /** @type {Set<Open>} */
   #open = new Set();
   /** The waits that are over, until their steps go on. @type {Array<Open & { end: End }>} */
@@ -41,13 +42,14 @@ export class Waits {
    * @param {AbortController} path
    * @param {import("./activity.js").Activity} activity
    * @param {import("./place.js").Place} place
+   * @param {import("../clock.js").Clock} clock
    */
-  constructor(hold, path, activity, place) {
+  constructor(hold, path, activity, place, clock) {
+    this.#clock = clock;
     this.#hold = hold;
-    this.#path = path;
     this.#activity = activity;
     this.#place = place;
-    path.signal.addEventListener("abort", () => this.#reject(() => true, path.signal.reason), { once: true });
+    path.signal.addEventListener("abort", () => this.abandon(), { once: true });
   }
 
   /**
@@ -59,11 +61,10 @@ export class Waits {
    */
   wait(task, wait, end) {
     return new Promise((resolve, reject) => {
-      this.#path.signal.throwIfAborted();
-      if (task.scope.abandons(task)) throw new Abandoned();
+      if (isDropped(task)) throw whyDropped(task);
       const open = { task, wait, resolve, reject };
       const { until = Infinity } = wait;
-      if (end || until <= Date.now()) return this.#end(open, end ?? { at: until });
+      if (end || until <= this.#clock.now()) return this.#end(open, end ?? { at: until });
       this.#open.add(open);
       this.#activity.rest(task, wait);
       if (until < this.#timerAt) this.#setTimer(until);
@@ -81,22 +82,20 @@ export class Waits {
     return answer.finally(() => this.#looks.delete(answer));
   }
 
-  /** abandon ends the waits of the scopes that have ended. */
-  abandon() {
-    if (this.#open.size > 0) this.#reject(({ task }) => task.scope.abandons(task), new Abandoned());
+  /** wake ends the wait of an inbox as a message does. @param {Task} task */
+  wake(task) {
+    for (const open of this.#open) if (open.task === task) this.#end(open, { at: 0, message: true });
+    this.#readClock();
   }
 
-  /**
-   * @param {(open: Open) => boolean} which
-   * @param {unknown} why
-   */
-  #reject(which, why) {
-    const rejected = [...this.#open].filter(which);
-    for (const open of rejected) {
+  /** abandon ends the waits of the scopes that have ended or were stopped. */
+  abandon() {
+    const dropped = [...this.#open].filter(({ task }) => isDropped(task));
+    for (const open of dropped) {
       this.#close(open);
-      open.reject(why);
+      open.reject(whyDropped(open.task));
     }
-    if (rejected.length > 0) this.#readClock();
+    if (dropped.length > 0) this.#readClock();
   }
 
   /** @param {Open} open */
@@ -117,13 +116,19 @@ export class Waits {
   async #handOver() {
     await turn();
     await Promise.allSettled(this.#looks);
+    if (this.#over.some(({ end }) => !end.child && !end.message)) await this.#lookAtWatched();
     await turn();
     await this.#place.take();
-    const { signal } = this.#path;
     for (const { task, end, resolve, reject } of this.#over.splice(0).sort((a, b) => a.end.at - b.end.at)) {
-      if (signal.aborted || task.scope.abandons(task)) reject(signal.reason ?? new Abandoned());
+      if (isDropped(task)) reject(whyDropped(task));
       else resolve(end);
     }
+  }
+
+  /** lookAtWatched asks for messages and children before a time wins against them. The open request may be at a silent node. */
+  async #lookAtWatched() {
+    const watched = [...this.#open].filter(isWatched);
+    if (watched.length > 0) await this.#ask(watched, 0).catch((error) => this.#hold.stop(error));
   }
 
   /** readClock ends the waits whose time has come, and sets the timer for the next one. */
@@ -131,7 +136,7 @@ export class Waits {
     let next = Infinity;
     for (const open of this.#open) {
       const { until = Infinity } = open.wait;
-      if (until <= Date.now()) this.#end(open, { at: until });
+      if (until <= this.#clock.now()) this.#end(open, { at: until });
       else next = Math.min(next, until);
     }
     this.#setTimer(next);
@@ -141,7 +146,7 @@ export class Waits {
   #setTimer(until) {
     clearTimeout(this.#timer);
     this.#timerAt = until;
-    if (until < Infinity) this.#timer = setTimeout(() => this.#readClock(), Math.min(until - Date.now(), longestTimerMs));
+    if (until < Infinity) this.#timer = setTimeout(() => this.#readClock(), Math.min(until - this.#clock.now(), longestTimerMs));
   }
 
   #watchAgain() {
@@ -158,26 +163,46 @@ export class Waits {
       const watched = [...this.#open].filter(isWatched);
       if (watched.length === 0) return void (this.#watching = undefined);
       const { signal } = (this.#watching = new AbortController());
-      const json = { message: watched.some(({ wait }) => wait.message), calls: watched.flatMap(({ wait }) => wait.call ?? []), waitMs };
       try {
-        this.#take(await this.#hold.request("/wait", { json, signal, attemptMs: waitMs + 60_000 }));
+        await this.#ask(watched, waitMs, signal);
       } catch (error) {
         if (!signal.aborted) throw error;
       }
     }
   }
 
-  /** @param {{ message?: boolean, calls?: import("./calls.js").Child[] }} answer */
-  #take({ message, calls }) {
+  /**
+   * ask ends the waits that the cluster reports as over.
+   * @param {Open[]} watched
+   * @param {number} waitMs
+   * @param {AbortSignal} [signal]
+   */
+  async #ask(watched, waitMs, signal) {
+    const json = { message: watched.some(({ wait }) => wait.message), calls: watched.flatMap(({ wait }) => wait.call ?? []), waitMs };
+    /** @type {{ message?: boolean, calls?: import("./calls.js").Child[] }} */
+    const { message, calls } = await this.#hold.request("/wait", { json, signal, attemptMs: waitMs + 60_000, polls: true });
     const children = new Map(calls?.map((child) => [child.key, child]));
     for (const open of this.#open) {
       const child = children.get(open.wait.call ?? "");
-      if (child) this.#end(open, { at: child.endedAt ?? 0, child });
+      if (child) this.#end(open, endOf(child, this.#clock));
       else if (message && open.wait.message) this.#end(open, { at: 0, message });
     }
     this.#readClock();
   }
 }
+
+/**
+ * endOf returns the end of the wait for a child that has ended.
+ * @param {import("./calls.js").Child} child
+ * @param {import("../clock.js").Clock} clock
+ */
+export const endOf = (child, clock) => ({ at: child.endedAt ? clock.fromLog(child.endedAt) : 0, child });
+
+/** @param {Task} task */
+const isDropped = (task) => task.scope.isStopped || task.scope.abandons(task);
+
+/** @param {Task} task */
+const whyDropped = ({ scope }) => (scope.isStopped ? scope.stopReason : new Abandoned());
 
 /** @param {Open} open */
 const isWatched = ({ wait }) => wait.message === true || wait.call !== undefined;

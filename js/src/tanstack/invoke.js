@@ -2,9 +2,9 @@
 import { asSent, withNewestAnswers } from "../history.js";
 import { forModel } from "../instructions.js";
 import { isApprovedBy, isRestricted, needsOf, restricted } from "../questions.js";
-import { sharedController } from "../signals.js";
 import { withResults } from "../steps/earlier.js";
 import { callEvents, resultEvent } from "../steps/events.js";
+import { LoopSteps } from "../steps/loop-steps.js";
 import { scopeOf } from "../steps/scope.js";
 import { toChatMessages } from "./chunks.js";
 import { ModelCalls } from "./model-calls.js";
@@ -16,11 +16,12 @@ import { ToolCalls } from "./tool-calls.js";
  * @param {(options: any) => any} chat
  * @param {Record<string, any>} options
  */
-export async function invoke(run, chat, { noRepeat = [], allowUntrustedInstructions, approvalsNeed, ...options }) {
+export async function invoke(run, chat, { noRepeat = [], allowUntrustedInstructions, approvalsNeed, toolTimeoutMs, ...options }) {
   const scope = scopeOf(run); // from here on an error fails the run, so that no other host tries it
   if (typeof chat !== "function" || !options.adapter) throw new TypeError("invoke: give the function chat of TanStack AI, and its options");
   for (const name of ["outputSchema", "subagents"]) if (options[name]) throw new TypeError(`invoke: ${name} does not work with steps. Call chat inside of a step`);
-  const loop = new Loop(scope, run.takenOver || run.retryOf !== undefined, options, noRepeat);
+  const steps = new LoopSteps(scope, "TanStack AI", toolTimeoutMs);
+  const loop = new Loop(scope, steps, run.takenOver || run.retryOf !== undefined, options, noRepeat);
   await scope.ready();
   const history = withNewestAnswers(await run.history(), run.runId);
   loop.restoreContext();
@@ -35,24 +36,17 @@ export async function invoke(run, chat, { noRepeat = [], allowUntrustedInstructi
   const asked = history.interrupts.find(({ interruptId }) => interruptId === resume?.[0]?.interruptId);
   const messages = options.messages ? forModel(options.messages, allowUntrustedInstructions) : toChatMessages(withAskedIds(history.messages, decided), { allowUntrustedInstructions });
   loop.edit(editedCalls(history, resume, decided));
-  const abortController = sharedController();
-  const signal = AbortSignal.any([run.signal, options.abortController?.signal ?? run.signal]);
-  const abort = () => abortController.abort(signal.reason);
-  signal.throwIfAborted();
-  signal.addEventListener("abort", abort);
   const letGo = scope.keepRun();
+  steps.endWith(options.abortController?.signal);
   try {
-    const chunks = chat({
-      ...options, ...loop.options, messages, stream: true, abortController,
+    return await steps.run(() => loop.follow(() => chat({
+      ...options, ...loop.options, messages, stream: true, abortController: steps.controller,
       runId: run.runId, threadId: run.threadId, resume, parentRunId: parentRunId ?? asked?.runId,
-    });
-    for await (const chunk of chunks) await loop.take(chunk);
+    })));
   } finally {
+    steps.close();
     letGo();
-    signal.removeEventListener("abort", abort);
   }
-  signal.throwIfAborted();
-  return loop.end();
 }
 
 /**
@@ -125,6 +119,7 @@ function withAskedIds(messages, decided) {
 /** Loop stores what `chat` yields. So the log has what the middleware lets through, and nothing else. */
 class Loop {
   #scope;
+  #steps;
   #takenOver;
   #model;
   #tools;
@@ -138,15 +133,17 @@ class Loop {
 
   /**
    * @param {import("../steps/scope.js").Scope} scope
+   * @param {LoopSteps} steps
    * @param {boolean} takenOver
    * @param {Record<string, any>} options
    * @param {string[]} noRepeat
    */
-  constructor(scope, takenOver, options, noRepeat) {
+  constructor(scope, steps, takenOver, options, noRepeat) {
+    this.#steps = steps;
     this.#scope = scope;
     this.#takenOver = takenOver;
-    this.#model = new ModelCalls(scope);
-    this.#tools = new ToolCalls(scope, options, noRepeat);
+    this.#model = new ModelCalls(steps);
+    this.#tools = new ToolCalls(scope, steps, options, noRepeat);
     /** The options of `chat` that use steps. */
     this.options = { adapter: this.#model.adapter(options.adapter), ...this.#tools.options };
   }
@@ -197,8 +194,24 @@ class Loop {
     return results;
   }
 
+  /**
+   * follow reads a chat to its end, and returns the text of the model.
+   * @param {() => AsyncIterable<any>} start
+   */
+  async follow(start) {
+    const { signal } = this.#steps;
+    signal.throwIfAborted();
+    try {
+      for await (const chunk of start()) await this.#take(chunk);
+    } catch (error) {
+      if (!signal.aborted) throw error;
+    }
+    signal.throwIfAborted();
+    return this.#end();
+  }
+
   /** @param {any} chunk */
-  async take(chunk) {
+  async #take(chunk) {
     const { type, toolCallId } = chunk;
     if (type === "RUN_FINISHED") this.#finished = chunk;
     if (type === "RUN_ERROR") this.#error = chunk;
@@ -210,7 +223,7 @@ class Loop {
       this.#model.show(type === "TOOL_CALL_RESULT" ? resultOf(chunk) : chunk);
     } else if (type === "TOOL_CALL_RESULT") {
       const events = [...(this.#tools.edits.get(toolCallId) ?? []), resultOf(chunk)];
-      if (!this.#tools.answered.has(toolCallId)) await this.#scope.step(`result:${toolCallId}`, (attempt) => attempt.emit(...events));
+      if (!this.#tools.answered.has(toolCallId)) await this.#steps.step(`result:${toolCallId}`, (attempt) => attempt.emit(...events));
     } else if (!type.startsWith("TOOL_CALL_") && !this.#repeats) {
       this.#scope.stream(chunk);
     }
@@ -222,7 +235,7 @@ class Loop {
   }
 
   /** end notes how the run ends, and returns the text of the model. */
-  end() {
+  #end() {
     if (this.#error) throw Object.assign(new Error(this.#error.message), { code: this.#error.code });
     const { outcome, metadata } = this.#finished ?? {};
     for (const interrupt of outcome?.interrupts ?? []) this.#scope.note({ interrupt: interrupt.metadata?.kind === "approval" ? restricted(interrupt, this.#needs) : interrupt });

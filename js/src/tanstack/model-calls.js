@@ -1,4 +1,6 @@
 import { digest } from "../digest.js";
+import { unlessAborted } from "../pause.js";
+import { iterate } from "../source.js";
 import { StepFailed } from "../steps/errors.js";
 import { callEvents } from "../steps/events.js";
 import { countsOf } from "../usage.js";
@@ -18,7 +20,7 @@ import { countsOf } from "../usage.js";
  * yields while the adapter is `busy` belongs to this step. It starts tools only after the adapter has ended.
  */
 export class ModelCalls {
-  #scope;
+  #steps;
   /** Set while this host calls the model. @type {Answer | undefined} */
   #answer;
   busy = false;
@@ -27,9 +29,9 @@ export class ModelCalls {
   /** The ids of the calls that this run has answers for. `chat` would give such an answer to a new call with that id, too. @type {Set<string>} */
   decided = new Set();
 
-  /** @param {import("../steps/scope.js").Scope} scope */
-  constructor(scope) {
-    this.#scope = scope;
+  /** @param {import("../steps/loop-steps.js").LoopSteps} steps */
+  constructor(steps) {
+    this.#steps = steps;
   }
 
   /**
@@ -71,11 +73,13 @@ export class ModelCalls {
    * @returns {Promise<any[] | OpenStep>}
    */
   async #begin(adapter) {
+    const { signal } = this.#steps;
     for (;;) {
+      signal.throwIfAborted();
       try {
         return await new Promise((begun, failed) => {
           /** @type {Promise<any[]>} */
-          const stored = this.#scope.step("model", (attempt) => new Promise((succeed, fail) => {
+          const stored = this.#steps.model((attempt) => new Promise((succeed, fail) => {
             begun({
               attempt,
               end(chunks) {
@@ -87,7 +91,7 @@ export class ModelCalls {
                 return stored.catch(() => {});
               },
             });
-          }), { streams: true, pulled: true, usageOf: (chunks) => usageOf(adapter, chunks.findLast(isEnd)) });
+          }), { streams: true, pulled: true, endsWith: signal, usageOf: (chunks) => usageOf(adapter, chunks.findLast(isEnd)) });
           stored.then(begun, failed);
         });
       } catch (error) {
@@ -111,7 +115,7 @@ export class ModelCalls {
     let failure;
     const suffix = (await digest(attempt.id)).slice(0, 8); // providers limit the length and the characters of an id
     try {
-      for await (const sent of adapter.chatStream(options)) {
+      for await (const sent of untilAborted(adapter.chatStream(options), attempt.step.signal)) {
         const chunk = this.decided.has(sent.toolCallId) ? { ...sent, toolCallId: `${sent.toolCallId}-${suffix}` } : sent;
         if (isEnd(chunk) && chunk.usage) attempt.usage = usageOf(adapter, chunk);
         if (chunk.type === "RUN_ERROR") {
@@ -131,6 +135,20 @@ export class ModelCalls {
     if (!failure) return;
     if (!failure.chunk) throw failure.error;
     yield failure.chunk; // `chat` can try again now, because the half answer is withdrawn
+  }
+}
+
+/**
+ * untilAborted does not wait for an adapter that ignores its signal.
+ * @param {AsyncIterable<any> | Iterable<any>} chunks
+ * @param {AbortSignal} signal
+ */
+async function* untilAborted(chunks, signal) {
+  const iterator = iterate(chunks);
+  try {
+    for (let next; !(next = await unlessAborted(Promise.resolve(iterator.next()), signal)).done; ) yield next.value;
+  } finally {
+    await unlessAborted(Promise.resolve(iterator.return?.()), signal);
   }
 }
 

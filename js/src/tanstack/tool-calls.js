@@ -12,6 +12,7 @@ const discovery = "__lazy__tool__discovery__";
  */
 export class ToolCalls {
   #scope;
+  #steps;
   #noRepeat;
   /** The names of `noRepeat` that no tool has had so far. */
   #unknown;
@@ -32,14 +33,16 @@ export class ToolCalls {
 
   /**
    * @param {import("../steps/scope.js").Scope} scope
+   * @param {import("../steps/loop-steps.js").LoopSteps} steps
    * @param {Record<string, any>} options of `chat`
    * @param {string[]} noRepeat
    */
-  constructor(scope, { tools = [], middleware = [], context, repairToolInput }, noRepeat) {
+  constructor(scope, steps, { tools = [], middleware = [], context, repairToolInput }, noRepeat) {
     if (!Array.isArray(noRepeat)) throw new TypeError("invoke: noRepeat must be an array with names of tools");
     this.context.objects = { context };
     this.#unknown = new Set(noRepeat);
     this.#scope = scope;
+    this.#steps = steps;
     this.#noRepeat = noRepeat;
     this.#filtered = middleware.some((/** @type {any} */ { onAfterToolCall, onChunk }) => onAfterToolCall || onChunk);
     const wrap = (/** @type {any[]} */ all) => all.map((tool) => this.#wrap(tool));
@@ -54,7 +57,8 @@ export class ToolCalls {
       tools: wrap(tools),
       middleware: [...middleware, { name: "runlog", onConfig }],
       ...(typeof repairToolInput === "function" && {
-        repairToolInput: async (/** @type {any} */ failed) => (await scope.step(`repair:${failed.toolCall.id}`, async () => ({ input: await repairToolInput(failed) }))).input,
+        repairToolInput: async (/** @type {any} */ failed) =>
+          (await steps.step(`repair:${failed.toolCall.id}`, async () => ({ input: await repairToolInput(failed) }), { endsWith: steps.signal })).input,
       }),
     };
   }
@@ -79,14 +83,15 @@ export class ToolCalls {
     if (context.step) return checked(tool, await tool.execute(input, context)); // middleware has wrapped the tool, and that is the step
     const { toolCallId } = context;
     if (tool.needsApproval && !this.isApproved(toolCallId, tool.name)) throw new Error("Nobody who may approve this call has done so.");
-    const settings = { repeat: !this.#noRepeat.includes(tool.name), watch: { context: this.context, tool: tool.name } };
+    const { toolTimeoutMs: timeoutMs, signal } = this.#steps;
+    const settings = { repeat: !this.#noRepeat.includes(tool.name), timeoutMs, endsWith: context.abortSignal ?? signal, watch: { context: this.context, tool: tool.name } };
     /** @type {Record<string, unknown> | undefined} */
     let metadata;
     const run = async (/** @type {import("../steps/attempt.js").Attempt} */ { step }) => {
       this.worked = true;
       const setResultMetadata = (/** @type {object} */ more) => void (metadata = { ...metadata, ...more });
       try {
-        return await checked(tool, await tool.execute(input, { ...context, step, setResultMetadata }));
+        return await checked(tool, await tool.execute(input, { ...context, ...(timeoutMs && { abortSignal: step.signal }), step, setResultMetadata }));
       } catch (cause) {
         throw asksForInput(cause) ? cause : new StepFailed(cause instanceof Error ? cause.message : "Unknown error", { cause }); // the text that TanStack gives the model
       }
@@ -94,16 +99,17 @@ export class ToolCalls {
     try {
       const isEdited = this.edits.has(toolCallId) && this.#scope.past.attemptsOf(`tool:${escaped(toolCallId)}#1`) === 0; // 06136c83 has used this name
       if (this.#filtered || isEdited || tool.resultMetadataSchema || tool.metadata?.mcp) {
-        const stored = await this.#scope.step(`execute:${toolCallId}`, (attempt) => run(attempt).then((output) => ({ output, metadata }), questionOf), { ...settings, exact: true, callId: toolCallId });
+        const stored = await this.#steps.step(`execute:${toolCallId}`, (attempt) => run(attempt).then((output) => ({ output, metadata }), questionOf), { ...settings, exact: true, callId: toolCallId });
         if ("question" in stored) throw stored.question;
         if (stored.metadata) context.setResultMetadata(stored.metadata);
         return stored.output;
       }
-      this.answered.add(toolCallId);
       const describe = (/** @type {unknown} */ output) => (typeof output === "string" ? { ...metadata, tanstack: { toolResultKind: "text" } } : metadata);
-      return await this.#scope.tool(toolCallId, run, { ...settings, metadata: describe });
+      const result = this.#steps.tool(toolCallId, run, { ...settings, metadata: describe });
+      this.answered.add(toolCallId);
+      return await result;
     } catch (error) {
-      if (error instanceof StepInterrupted) return JSON.parse(interruptedResult);
+      if (error instanceof StepInterrupted) return JSON.parse(interruptedResult(error.code));
       throw error;
     }
   }

@@ -1,0 +1,79 @@
+/**
+ * @typedef {Object} Reading what the answer to a claim says about time. An older node sends only `now`
+ * @property {number} [now] the time of the log
+ * @property {number} [clock] the time that a majority of the nodes has reached
+ * @property {number} [leaps] how far `now` has moved while no leader measured it
+ * @typedef {{ skew: number, leaps: number }} Stamp the member `clock` of a record. It relates `until` to the time of the log
+ */
+
+/** A larger difference between the wall clock and the monotonic one means that somebody has set the wall clock. */
+const toleranceMs = 1000;
+/** Up to this, a difference between two machines may only be the time that an answer has taken. */
+const latencyMs = 2000;
+
+/** Clock is the time of the waits of a run on this host, in milliseconds since 1970. Setting the host's clock does not move it. */
+export class Clock {
+  #origin = Date.now() - performance.now();
+  /** How far the log is ahead of this clock, at least. */
+  #skew;
+  /** How far the clocks of the nodes are ahead of this one. @type {number | undefined} */
+  #ahead;
+  /** What goes into each record with `until`. @type {Stamp | undefined} */
+  stamp;
+
+  /**
+   * @param {Reading} [reading]
+   * @param {number} [ageMs] how old the reading can be
+   */
+  constructor({ now, clock, leaps } = {}, ageMs = 0) {
+    this.#skew = now === undefined ? 0 : now - Date.now();
+    if (clock !== undefined) this.#ahead = clock - Date.now();
+    if (leaps !== undefined) this.stamp = { skew: this.#skew + Math.ceil(Math.min(Math.max(ageMs, 0), latencyMs)), leaps };
+  }
+
+  now() {
+    return this.fromWall(Date.now());
+  }
+
+  /** fromWall converts a time of the host's present wall clock. @param {number} time */
+  fromWall(time) {
+    const setBack = this.#origin + performance.now() - Date.now();
+    return Math.abs(setBack) > toleranceMs ? time + Math.floor(setBack) : time;
+  }
+
+  /** after returns the time at which a duration from now has surely passed. `now` rounds down. @param {number} ms */
+  after(ms) {
+    return Math.min(this.now() + (ms > 0 ? Math.ceil(ms) + 1 : 0), Number.MAX_SAFE_INTEGER);
+  }
+
+  /** @param {number} time */
+  toLog(time) {
+    return time + this.#skew;
+  }
+
+  /** @param {number} time */
+  fromLog(time) {
+    return time - this.#skew;
+  }
+
+  /**
+   * fromRecord converts the `until` that any host has stored. If the log's time may have jumped since, it believes the hosts.
+   * @param {number} until
+   * @param {Stamp | undefined} stamp
+   */
+  fromRecord(until, stamp) {
+    if (!stamp || !this.stamp) return until;
+    const shift = stamp.skew - this.#skew;
+    return until + (shift < 0 ? Math.min(0, shift + Math.max(0, this.stamp.leaps - stamp.leaps)) : shift);
+  }
+
+  /**
+   * expiry converts the end of a question to the clock of the nodes.
+   * @param {string | undefined} expiresAt in ISO 8601
+   */
+  expiry(expiresAt) {
+    const ms = this.#ahead === undefined ? 0 : this.fromWall(this.#ahead);
+    const converted = new Date(Date.parse(expiresAt ?? "") + ms);
+    return Math.abs(ms) > latencyMs && !Number.isNaN(converted.getTime()) ? converted.toISOString() : expiresAt;
+  }
+}

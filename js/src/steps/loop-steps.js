@@ -1,0 +1,150 @@
+import { timeoutOf } from "../options.js";
+import { childController } from "../signals.js";
+import { StepFailed, textOf, timeoutCode } from "./errors.js";
+import { blame, causeIn, standInFor } from "./failure.js";
+
+/** @typedef {import("./scope.js").Scope} Scope */
+
+/**
+ * LoopSteps has the steps of one loop of a framework. When a timeout, a signal or an error ends the loop, its running tools time
+ * out, and a failed step in the place of the next model call says that the loop has given up. The agent may catch the error and
+ * go on. A new host must then fail at the same point, and not try the model again. A retry of the run does try.
+ */
+export class LoopSteps {
+  #scope;
+  /** What the error of that step begins with. */
+  #mark;
+  /** @type {Set<Promise<unknown>>} */
+  #running = new Set();
+  /** The signals that end the loop, with their listeners. @type {Map<AbortSignal, () => void>} */
+  #followed = new Map();
+  #hasTimedOut = false;
+  /** The error with which the loop ended on an earlier host. @type {{ error: Error, isReplayed: boolean } | undefined} */
+  #earlier;
+
+  /**
+   * @param {Scope} scope
+   * @param {string} framework its name in stored records
+   * @param {unknown} toolTimeoutMs
+   */
+  constructor(scope, framework, toolTimeoutMs) {
+    this.#scope = scope;
+    this.#mark = `${framework} has given up: `;
+    this.toolTimeoutMs = timeoutOf("toolTimeoutMs", toolTimeoutMs);
+    /** Aborts when the loop must end. */
+    this.controller = childController(scope.signal);
+    this.signal = this.controller.signal;
+  }
+
+  /**
+   * endWith ends the loop when a signal aborts.
+   * @param {AbortSignal | undefined} signal
+   */
+  endWith(signal) {
+    if (!signal || signal === this.signal || this.#followed.has(signal)) return;
+    const abort = () => this.controller.abort(signal.reason);
+    this.#followed.set(signal, abort);
+    signal.addEventListener("abort", abort);
+    if (signal.aborted) abort();
+  }
+
+  /**
+   * run returns the result of the loop, or stores that it has given up.
+   * @template T
+   * @param {() => Promise<T>} loop
+   */
+  async run(loop) {
+    try {
+      const result = await loop();
+      if (this.#hasTimedOut) this.#endAsBefore();
+      if (this.#earlier) throw this.#earlier.error;
+      return result;
+    } catch (error) {
+      throw await this.#giveUp(error);
+    }
+  }
+
+  /** close lets go of the signals. */
+  close() {
+    for (const [signal, abort] of this.#followed) signal.removeEventListener("abort", abort);
+  }
+
+  /**
+   * model is the step of a model call. It throws what the loop has thrown on an earlier host, if it gave up here.
+   * @template T
+   * @param {(attempt: import("./attempt.js").Attempt) => T | PromiseLike<T>} work
+   * @param {Parameters<Scope["step"]>[2]} options
+   * @returns {Promise<T>}
+   */
+  async model(work, options) {
+    if (this.#earlier) throw this.#earlier.error;
+    const name = this.#scope.nextName("model"), gaveUp = this.#storedError();
+    const outcome = this.#track(this.#scope.step("model", work, options));
+    if (!gaveUp) return outcome;
+    await outcome.catch((error) => error instanceof StepFailed || Promise.reject(error));
+    this.#earlier = { error: blame(gaveUp, name), isReplayed: true };
+    throw gaveUp;
+  }
+
+  /** @type {Scope["step"]} */
+  step(name, work, options) {
+    if (this.#isNew(name)) this.#endAsBefore();
+    return this.#track(this.#scope.step(name, work, options));
+  }
+
+  /** @type {Scope["tool"]} */
+  tool(callId, work, options) {
+    if (this.#isNew(`tool:${callId}`)) this.#endAsBefore();
+    return this.#track(this.#scope.tool(callId, work, options));
+  }
+
+  /** @param {string} name */
+  #isNew(name) {
+    return this.#scope.past.attemptsOf(this.#scope.nextName(name)) === 0;
+  }
+
+  /**
+   * @template T
+   * @param {Promise<T>} outcome
+   */
+  #track(outcome) {
+    /** @type {Promise<unknown>} */
+    const ended = outcome.catch((error) => (this.#hasTimedOut ||= error?.code === timeoutCode)).then(() => this.#running.delete(ended));
+    this.#running.add(ended);
+    return outcome;
+  }
+
+  /** endAsBefore ends the loop if it gave up on an earlier host before its next model call. */
+  #endAsBefore() {
+    const error = this.#earlier?.error ?? this.#storedError();
+    if (!error) return;
+    this.#earlier ??= { error, isReplayed: false };
+    this.controller.abort(error);
+    throw error;
+  }
+
+  /** storedError returns the error of a loop that has given up in the place of the next model call. */
+  #storedError() {
+    const { error, cause, stack, value } = this.#scope.past.recordOf(this.#scope.nextName("model")) ?? {};
+    // Older versions have stored the text as a value, and then as an error without a cause.
+    const text = error?.startsWith(this.#mark) ? error.slice(this.#mark.length) : /** @type {any} */ (value)?.gaveUp;
+    return typeof text === "string" ? standInFor(cause ?? causeIn(text), stack) : undefined;
+  }
+
+  /**
+   * giveUp returns the error for the agent.
+   * @param {unknown} error
+   */
+  async #giveUp(error) {
+    const scope = this.#scope;
+    this.controller.abort(error);
+    scope.throwIfStopped();
+    await Promise.all(this.#running);
+    if (this.#earlier?.isReplayed) return this.#earlier.error;
+    if (scope.order.isBehind && !this.#storedError()) return error; // an older version has gone on without that step
+    const name = scope.nextName("model");
+    const failure = new StepFailed(this.#mark + textOf(error), { cause: error });
+    await scope.step("model", () => Promise.reject(failure)).catch((thrown) => thrown instanceof StepFailed || Promise.reject(thrown));
+    return blame(this.#earlier?.error ?? error, name);
+  }
+}

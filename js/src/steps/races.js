@@ -1,0 +1,246 @@
+// Whether anybody still waits for an inbox. One that has lost a race must take no message, because the agent would never hear it.
+// JavaScript does not tell the losers of a race. So the promises of steps note who waits for them.
+
+/**
+ * @typedef {import("./performer.js").Task} Task
+ * @typedef {Object} Consumer one `then` or `await` of the promise of an inbox, or of one that stems from it
+ * @property {Link} [next] what waits for the promise that `then` has returned
+ * @property {Function[]} [settlers] the functions with which the runtime settles another promise, such as that of a race
+ * @property {string} [combinator] the method of Promise that waits
+ * @property {boolean} [listens] it is a function of the agent
+ * @typedef {{ audience: Audience, consumers: Consumer[], promise: Promise<unknown> }} Link
+ */
+
+/** An agent that has called no step for this time is taken to wait for its inbox. The host releases no run before that. */
+const idleMs = 250;
+
+const { then: plainThen } = Promise.prototype;
+/** The settlers that a step has called. All entries of a race get the same ones. @type {WeakSet<Function>} */
+const spent = new WeakSet();
+/** @type {WeakMap<object, Link>} */
+const links = new WeakMap();
+/** Whether this module reads the `constructor` of a promise. Otherwise that means that somebody awaits it. */
+let isOwnRead = false;
+
+/** Races watches the steps of one scope for its open inboxes. */
+export class Races {
+  /** The number of steps that have ended. The steps that are called between two ends are called together. */
+  round = 0;
+  /** @type {Set<Audience>} */
+  #audiences = new Set();
+
+  /**
+   * watch follows a step from its call on.
+   * @template T
+   * @param {Task} task
+   * @param {Promise<unknown>} ended
+   * @param {Promise<T>} promise what the agent gets
+   */
+  watch(task, ended, promise) {
+    const { round } = this;
+    for (const audience of this.#audiences) audience.called(task);
+    const own = task.awaited?.inbox ? (task.audience = new Audience(this, promise)) : undefined;
+    if (own) this.#audiences.add(own);
+    void ended.then(() => {
+      this.round++;
+      if (own) this.#audiences.delete(own.close());
+      for (const audience of this.#audiences) audience.ended(task, round);
+    });
+    return own ? promise : followed(promise);
+  }
+}
+
+/**
+ * Audience is all that waits for one inbox. For promises of steps, and those from their `then`, it knows who has won.
+ * It cannot see who waits for an async function. There it guesses, from what the agent does after a sibling has ended.
+ */
+export class Audience {
+  #races;
+  #root;
+  /** The round in which somebody has last begun to wait. */
+  #round;
+  /**
+   * Set when a wait of that round has ended first. `later`: the steps since then that have not ended.
+   * @type {{ winner: string, later: Set<Task>, loops?: boolean, replaced?: boolean, idle?: boolean } | undefined}
+   */
+  #guess;
+  /** @type {ReturnType<typeof setTimeout> | undefined} */
+  #timer;
+  /** Whether a race has made the inbox its winner, before the messages are stored. */
+  hasWon = false;
+  /** Whether `wants` may give another answer than the last time. */
+  hasChanged = false;
+  onChange = () => {};
+
+  /**
+   * @param {Races} races
+   * @param {Promise<unknown>} promise
+   */
+  constructor(races, promise) {
+    this.#races = races;
+    this.#round = races.round;
+    this.#root = linked(promise, this);
+  }
+
+  /** wants reports whether the agent would hear the messages. If so, the inbox must be the next step that ends. */
+  wants() {
+    this.hasChanged = false;
+    return this.hasWon || this.#isHeard(this.#root);
+  }
+
+  /** joined says that somebody begins to wait. */
+  joined() {
+    clearTimeout(this.#timer);
+    this.#round = this.#races.round;
+    this.#guess = undefined;
+    this.#change();
+  }
+
+  /**
+   * called notes another step. If it is the winner again, and no new inbox, the agent is in a loop beside a listener.
+   * @param {Task} task
+   */
+  called(task) {
+    const guess = this.#guess;
+    if (!guess) return;
+    clearTimeout(this.#timer);
+    guess.idle = false;
+    guess.later.add(task);
+    guess.replaced ||= task.awaited?.inbox;
+    if (guess.loops || stemOf(task) !== guess.winner) return;
+    guess.loops = true;
+    this.#change();
+  }
+
+  /**
+   * @param {Task} task
+   * @param {number} round of its call
+   */
+  ended(task, round) {
+    if (round === this.#round && isRival(task)) this.#guess ??= { winner: stemOf(task), later: new Set() };
+    const guess = this.#guess;
+    guess?.later.delete(task);
+    if (guess?.later.size !== 0 || guess.idle) return;
+    clearTimeout(this.#timer);
+    this.#timer = setTimeout(() => {
+      guess.idle = true;
+      this.#change();
+    }, idleMs);
+  }
+
+  close() {
+    clearTimeout(this.#timer);
+    return this;
+  }
+
+  #change() {
+    this.hasChanged = true;
+    this.onChange();
+  }
+
+  /**
+   * A promise that nobody waits for yet is heard later.
+   * @param {Link} link
+   * @returns {boolean}
+   */
+  #isHeard(link) {
+    return link.consumers.length === 0 || link.consumers.some((consumer) => this.#hears(consumer, link));
+  }
+
+  /**
+   * @param {Consumer} consumer
+   * @param {Link} link
+   */
+  #hears(consumer, link) {
+    const { next, settlers = [], combinator, listens } = consumer;
+    if (next?.consumers.length) return this.#isHeard(next);
+    if (isSpent(consumer)) return false;
+    if (listens || combinator === "all" || combinator === "allSettled") return true;
+    if (combinator && link === this.#root) return (this.hasWon = wins(settlers[0], link.promise));
+    const guess = this.#guess;
+    return !guess || Boolean(guess.idle || (guess.loops && !guess.replaced));
+  }
+}
+
+/**
+ * wins gives a race the outcome of a promise, and reports whether the race was still open. Only then it reads `then`.
+ * @param {Function} resolve of the race
+ * @param {Promise<unknown>} promise
+ */
+function wins(resolve, promise) {
+  let isOpen = false;
+  resolve({
+    get then() {
+      isOpen = true;
+      return plainThen.bind(promise);
+    },
+  });
+  return isOpen;
+}
+
+/**
+ * followed gives a promise the `then` of this module.
+ * @template T
+ * @param {Promise<T>} promise
+ */
+const followed = (promise) => Object.defineProperty(promise, "then", { value: then, writable: true, configurable: true });
+
+/**
+ * linked notes all that waits for a promise. `await` calls no `then`, but it reads the constructor.
+ * @param {Promise<unknown>} promise
+ * @param {Audience} audience
+ */
+function linked(promise, audience) {
+  /** @type {Link} */
+  const link = { audience, consumers: [], promise };
+  links.set(promise, link);
+  const get = () => (isOwnRead || join(link, {}), Promise);
+  Object.defineProperty(followed(promise), "constructor", { get, configurable: true });
+  return link;
+}
+
+/**
+ * @param {Link} link
+ * @param {Consumer} consumer
+ */
+function join(link, consumer) {
+  link.consumers = [...link.consumers.filter((other) => !isSpent(other)), consumer];
+  link.audience.joined();
+}
+
+/**
+ * @this {Promise<unknown>}
+ * @param {any} onValue
+ * @param {any} onError
+ */
+function then(onValue, onError) {
+  const link = links.get(this);
+  const settlers = isSettler(onValue) && isSettler(onError) ? [onValue, onError] : undefined;
+  isOwnRead = true;
+  if (settlers) plainThen.call(this, () => spent.add(onValue), () => spent.add(onError));
+  const next = plainThen.call(this, onValue, onError);
+  isOwnRead = false;
+  if (!link) return followed(next);
+  const combinator = settlers && /^.*\b(?:Function|Promise)\.(race|any|allSettled|all)\b|^(race|any|allSettled|all)@/.exec(callerOfThen())?.findLast(Boolean);
+  if (settlers && link.consumers.at(-1)?.next === undefined) link.consumers.pop(); // the runtime has just read the constructor
+  join(link, { next: linked(next, link.audience), settlers, combinator, listens: !settlers });
+  return next;
+}
+
+/** callerOfThen returns the line of the stack for the caller of `then`, if the runtime shows it. */
+function callerOfThen() {
+  const lines = String(new Error().stack).split("\n");
+  return lines[lines.findIndex((line) => line.includes(callerOfThen.name)) + 2] ?? "";
+}
+
+/** isSettler reports whether the runtime has made a function, to settle a promise. @param {unknown} fn */
+const isSettler = (fn) => typeof fn === "function" && fn.name === "" && Function.prototype.toString.call(fn).includes("[native code]");
+
+/** @param {Consumer} consumer */
+const isSpent = ({ settlers }) => settlers?.some((settler) => spent.has(settler)) ?? false;
+
+/** isRival reports whether a step is a wait that agents race against an inbox. @param {Task} task */
+const isRival = ({ awaited }) => awaited !== undefined && (awaited.call ? !awaited.call.defer : awaited.until !== undefined);
+
+/** stemOf returns what the names of a step in a loop have in common. @param {Task} task */
+const stemOf = ({ name }) => name.replace(/\d+/g, "");

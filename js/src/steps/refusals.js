@@ -1,0 +1,24 @@
+import { turn } from "../pause.js";
+
+/** So many calls that follow one another are rejected. That is enough for nested `finally` blocks. */
+const maxRounds = 20;
+
+/**
+ * Refusals answers the calls that a scope makes after its work has stopped. It rejects them, so that `finally` blocks run.
+ * But a loop that catches all errors would never end, so the later calls never return.
+ */
+export class Refusals {
+  #rounds = 0;
+  /** The calls of parallel branches share a round. @type {Promise<unknown> | undefined} */
+  #round;
+
+  /**
+   * @param {unknown} why
+   * @returns {Promise<never>}
+   */
+  refuse(why) {
+    if (!this.#round && ++this.#rounds > maxRounds) return new Promise(() => {});
+    this.#round ??= turn().then(() => (this.#round = undefined));
+    return this.#round.then(() => Promise.reject(why));
+  }
+}

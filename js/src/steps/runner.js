@@ -1,0 +1,210 @@
+import { Attempt } from "./attempt.js";
+import { keepThrown, timeoutCode } from "./errors.js";
+import { errorOf } from "./failure.js";
+import { storeCutOff, storeError, storeInterruption, storeRetry, storeValue } from "./record.js";
+import { delayOf, triesAgain } from "./retry.js";
+import { Scope } from "./scope.js";
+import { Timeout } from "./timeout.js";
+
+/**
+ * @typedef {import("./performer.js").Task} Task
+ * @typedef {Object} Try one attempt, with all that belongs to it
+ * @property {Task} task
+ * @property {Attempt} attempt
+ * @property {Scope} inner
+ * @property {Timeout} [timeout]
+ * @property {number} failures of the attempts before it
+ * @property {import("./past.js").Finished["context"]} [context] what it has changed
+ * @typedef {{ value?: unknown, retry?: { until: number, hasSteps: boolean } }} End
+ */
+
+/** The log may refuse the start record of a step with a longer name. */
+const longName = 10_000;
+
+/** Runner calls the functions of steps, and stores how each attempt ends. */
+export class Runner {
+  #parts;
+  #attempts = 0;
+  /** The number of functions of steps that run. */
+  working = 0;
+  /** The ids of the calls whose tools run, or ran when the work was stopped. @type {Set<string>} */
+  calls = new Set();
+  /** The attempts that run, or ran when the work was stopped. @type {Set<Attempt>} */
+  unrecorded = new Set();
+
+  /**
+   * @param {Object} parts
+   * @param {import("./steps.js").Steps} parts.steps
+   * @param {import("../hold.js").Hold} parts.hold
+   * @param {import("../clock.js").Clock} parts.clock
+   * @param {import("./journal.js").Journal} parts.journal
+   * @param {import("./outbox.js").Outbox} parts.outbox
+   * @param {import("./admission.js").Admission} parts.admission
+   * @param {import("./place.js").Place} parts.place
+   * @param {import("./waits.js").Waits} parts.waits
+   */
+  constructor(parts) {
+    this.#parts = parts;
+  }
+
+  /**
+   * perform calls the function of a step until an attempt stores its outcome.
+   * @param {Task} task
+   * @param {import("./performer.js").Start} start
+   */
+  async perform(task, { past, origin, begin, key: keyOf }) {
+    const { name, scope, watch } = task, { admission, clock, journal, outbox, waits } = this.#parts;
+    const key = keyOf();
+    let until = past.untilOf(name, clock);
+    for (let attempt = past.attemptsOf(name) + 1, failures = past.failuresOf(name); ; attempt++, failures++, begin = {}) {
+      if (until !== undefined) await waits.wait(task, { until });
+      const end = await admission.admit(task, async () => {
+        const facts = { key: await key, attempt };
+        scope.throwIfStopped();
+        if (this.#mustWaitForBegin(task, attempt)) await outbox.storeBegin(name, begin);
+        else outbox.defer(outbox.beginEvent(name, begin));
+        return this.#attempt(this.#prepare(task, { parent: scope, name, past, origin, watch }, facts, failures));
+      });
+      if (!end.retry) return end.value;
+      until = end.retry.until;
+      if (end.retry.hasSteps) past = past.renewed(await journal.readAgain());
+    }
+  }
+
+  /**
+   * mustWaitForBegin reports whether the start record of a step must be in the log before its function runs.
+   * @param {Task} task
+   * @param {number} attempt
+   */
+  #mustWaitForBegin({ name, repeat, callId }, attempt) {
+    const { hold, journal, outbox } = this.#parts;
+    if (!repeat || !hold.isConfirmed || name.length > longName) return true;
+    // If the question opens again, the next run learns from these records what has begun, and with which keys.
+    if (journal.mayAnswer || (callId !== undefined && !journal.calls.has(callId))) return true;
+    return attempt > 1 || (hold.epoch > 1 && !outbox.hasBegun); // so `attempt` grows if a step kills each of its hosts
+  }
+
+  /**
+   * @param {Task} task
+   * @param {import("./scope.js").Outer} outer
+   * @param {{ key: string, attempt: number }} facts
+   * @param {number} failures
+   * @returns {Try}
+   */
+  #prepare(task, outer, facts, failures) {
+    const { steps, hold: { runId, epoch }, journal, outbox } = this.#parts;
+    task.scope.throwIfStopped();
+    const timeout = task.timeoutMs !== undefined || task.endsWith ? new Timeout(task) : undefined;
+    const { signal } = timeout ?? task.scope;
+    const inner = new Scope(steps, signal, outer);
+    const attempt = new Attempt(outbox, inner, { id: `${runId}-${epoch}-${++this.#attempts}`, calls: journal.calls, ...facts, signal });
+    return { task, attempt, inner, timeout, failures };
+  }
+
+  /**
+   * @param {Try} one
+   * @returns {Promise<End>}
+   */
+  async #attempt(one) {
+    let value;
+    try {
+      value = await this.#work(one);
+      value = await storeValue(this.#parts.outbox, subjectOf(one), one.attempt, value);
+    } catch (error) {
+      return this.#fail(one, one.timeout?.failure ?? error);
+    }
+    await one.task.scope.order.live();
+    return { value };
+  }
+
+  /**
+   * work calls the function. It does not wait for one whose signal has aborted.
+   * @param {Try} one
+   */
+  async #work(one) {
+    const { task: { name, repeat, call, work, watch }, attempt, inner, timeout } = one, { steps, hold, journal, place } = this.#parts;
+    watch?.context.begin(name, repeat);
+    this.working++;
+    this.unrecorded.add(attempt);
+    if (call) this.calls.add(call.id);
+    try {
+      timeout?.start();
+      const value = await inner.run(() => work?.(attempt));
+      timeout?.stop();
+      steps.end(inner, "returned");
+      if (inner.hasSteps) await inner.order.replayed();
+      return value;
+    } finally {
+      timeout?.stop();
+      if (!inner.ended) steps.end(inner, "failed");
+      this.working--;
+      if (call && !hold.signal.aborted) this.calls.delete(call.id);
+      if (!hold.signal.aborted) this.unrecorded.delete(attempt);
+      attempt.close();
+      journal.addUsage(attempt.cost.usage);
+      await place.take();
+      one.context = watch?.context.end(name);
+    }
+  }
+
+  /**
+   * fail ends an attempt that has stored no value.
+   * @param {Try} one
+   * @param {unknown} error
+   * @returns {Promise<End>}
+   */
+  async #fail(one, error) {
+    const { task, attempt, inner, timeout } = one, { outbox } = this.#parts;
+    if (task.scope.signal.aborted || (task.scope.isStopped && inner.hasSteps)) return this.#cutOff(one);
+    if (timeout?.failure) await inner.stepsEnded();
+    if (timeout?.failure && !task.repeat) return this.#throw(task, await storeInterruption(outbox, subjectOf(one), attempt, timeoutCode), error);
+    if (await mayRetry(one, error)) return this.#retry(one, error);
+    return this.#throw(task, await storeError(outbox, subjectOf(one), attempt, error), error);
+  }
+
+  /**
+   * cutOff ends an attempt without an outcome, because the work around it has stopped.
+   * @param {Try} one
+   * @returns {Promise<never>}
+   */
+  async #cutOff({ task, attempt }) {
+    const { hold, outbox } = this.#parts;
+    if (!hold.signal.aborted) await storeCutOff(outbox, attempt); // no takeover will withdraw its text
+    throw task.scope.stopReason;
+  }
+
+  /**
+   * @param {Try} one
+   * @param {unknown} error
+   */
+  async #retry({ task, attempt, inner, failures }, error) {
+    const { clock, outbox } = this.#parts;
+    const until = clock.after(delayOf(/** @type {import("./retry.js").Retry} */ (task.retry), failures + 1, error));
+    await inner.retract();
+    await storeRetry(outbox, attempt, { name: task.name, until, clock: clock.stamp, error });
+    return { retry: { until, hasSteps: inner.hasSteps } };
+  }
+
+  /**
+   * throw throws the failure that was just stored, when it is its turn.
+   * @param {Task} task
+   * @param {import("./past.js").Finished} record
+   * @param {unknown} thrown
+   * @returns {Promise<never>}
+   */
+  async #throw(task, record, thrown) {
+    await task.scope.order.live();
+    throw keepThrown(errorOf(record, task), thrown);
+  }
+}
+
+/** @param {Try} one */
+const subjectOf = ({ task: { name, call, recall, exact }, inner: { notes }, context }) => ({ name, call, recall, exact, context, notes: notes.length > 0 ? notes : undefined });
+
+/**
+ * mayRetry is false for a function that has returned. It has had its effect, even if its value cannot be stored.
+ * @param {Try} one
+ * @param {unknown} error
+ */
+const mayRetry = ({ task: { retry }, inner, failures }, error) =>
+  retry !== undefined && inner.ended === "failed" && !inner.notes.some(({ interrupt }) => interrupt) && triesAgain(retry, failures + 1, error);
