@@ -33,6 +33,7 @@ paths:
         Idempotency-Key gets an id that is computed from the key, and that does not sort by time.
       parameters:
         - $ref: "#/components/parameters/IdempotencyKey"
+        - {name: Runlog-Now, in: header, description: "The caller's clock, in ms since 1970. If it is more than 2 s behind the cluster's, startAt moves by the difference.", schema: {$ref: "#/components/schemas/Number"}}
       requestBody:
         required: false
         content:
@@ -708,6 +709,8 @@ paths:
                 required: [runs]
                 properties:
                   now: {type: integer, description: "The time of the log, if the claim has got a run."}
+                  clock: {type: integer, description: "With now: the time of day, by which questions expire. The log's time can be ahead of it."}
+                  leaps: {type: integer, description: "With now: by how many ms the log's time has moved between the terms of leaders. If this has grown since an earlier claim, up to that much less time may have passed than now says."}
                   waitedMs: {type: integer, description: The leases began at least this long after the request was sent.}
                   runs:
                     type: array
@@ -2345,7 +2348,7 @@ components:
         started: {type: boolean, nullable: true, description: "With false, no RUN_STARTED is written. Default true."}
         onBusy: {type: string, nullable: true, enum: [allow, reject, enqueue, interrupt, null]}
         agent: {type: string, nullable: true, minLength: 1, maxLength: 256, description: Only claims for this name get the run.}
-        startAt: {type: integer, nullable: true, minimum: 0, description: "The run waits until this time, in ms since 1970. At most 400 days ahead."}
+        startAt: {type: integer, nullable: true, minimum: 0, description: "The run waits until this time, in ms since 1970. At most 400 days ahead. The run shows it in the log's time."}
         limit: {nullable: true, allOf: [{$ref: "#/components/schemas/Limit"}]}
         grammar: {type: string, nullable: true, enum: [strict, lenient, null]}
     Limit:

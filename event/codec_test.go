@@ -76,7 +76,7 @@ func genLeaseCommand(t *rapid.T, run RunID) Command {
 		AcquireLease{Run: run, Holder: "h", LeaseMs: 1500, IfEpoch: &e, Steal: true, Key: HashKey("lease", "k")},
 		AcquireLease{Run: run, Holder: "h"}, ReviveLease{run, e, 0}, ReviveLease{run, e, 60_000}, ReleaseLease{run, e, nil}, ReleaseLease{run, e, ptr(int64(0))},
 		LapseLease{run, e, n}, ExpireRun{run, e, n, 7}, CancelRun{run, "reason", 10000}, EnforceCancel{run, e, n, 8},
-		SetMember{ClusterMember{"n", "d", "h", false}}, DropMember{"n"}, RaiseLevel{7}, Refound{"c"},
+		SetMember{ClusterMember{"n", "d", "h", false}}, DropMember{"n"}, RaiseLevel{7}, Refound{"c"}, SetClock{int64(n)},
 		AcquireLock{"l", "h", 2000, IdempotencyKey{3}}, ReleaseLock{"l", e}, LapseLock{"l", e},
 		SetRetention{Retention{MaxRuns: ptr(int64(n))}}, PurgeRun{run, uint64(n)}, PatchRun{Run: run, Patch: []byte(`{}`), Retain: &RetainPatch{ptr(int64(n))}},
 		CreateRun{Run: run, Thread: "t", RetainMs: ptr(int64(n))},
@@ -157,6 +157,7 @@ func TestEntryGolden(t *testing.T) {
 		"raise_level":   RaiseLevel{2},
 		"require_level": RaiseLevel{6},
 		"refound":       Refound{"c-2"},
+		"set_clock":     SetClock{3_600_000},
 
 		"set_retention":       SetRetention{Retention{MaxAgeMs: ptr(int64(86_400_000)), MaxRuns: ptr(int64(1000))}},
 		"set_no_retention":    SetRetention{},

@@ -94,6 +94,8 @@ const (
 	// CreateRun has a further kind, which is used for timeouts, deferred children, forced retries and the caller's clock.
 	KindCreateEndingRun Kind = 120
 	KindTimeOut         Kind = 121
+
+	KindSetClock Kind = 135
 )
 
 // kind describes a kind of command, except how to apply it. To add a command, add its number above, its row here, its
@@ -159,6 +161,8 @@ var kinds = [...]kind{
 	KindDropMember: {name: "DropMember", level: LevelMembers, decode: decodeDropMember},
 	KindRaiseLevel: {name: "RaiseLevel", level: LevelMembers, decode: decodeRaiseLevel},
 	KindRefound:    {name: "Refound", level: LevelMembers, decode: decodeRefound},
+
+	KindSetClock: {name: "SetClock", level: LevelEndings, decode: decodeSetClock},
 
 	KindRequireLevel: {name: "RequireLevel", level: LevelSteps, decode: decodeRaiseLevel},
 

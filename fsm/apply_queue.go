@@ -26,7 +26,7 @@ func planRun(tx *transaction, r *stored.Run, c *event.CreateRun, events []event.
 	if tx.level < event.LevelClaims || c.Holder != "" || len(events) != 1 {
 		return nil
 	}
-	d := event.Dispatch{Agent: c.Agent, Limit: c.Limit, StartAt: c.StartAt, Caller: c.Caller}
+	d := event.Dispatch{Agent: c.Agent, Limit: c.Limit, StartAt: startTime(tx, c), Caller: c.Caller}
 	if err := inheritDispatch(tx, &d, r.Thread, events[0].Header.Dialogue); err != nil {
 		return err
 	}

@@ -171,6 +171,8 @@ func applyCommand(tx *transaction, position int, c event.Command) (event.Result,
 
 	case event.LeaderStart:
 		return leaderStart(tx, &c), nil
+	case event.SetClock:
+		return setClock(tx, &c), nil
 	case event.SetMember:
 		return setMember(tx, &c), nil
 	case event.DropMember:

@@ -9,16 +9,12 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"time"
 
 	"github.com/tidwall/gjson"
 
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/fsm/stored"
 )
-
-// wallTime is the time by which readers see questions expire. The log's time stands still while nothing is written.
-func wallTime() event.Time { return event.Time(time.Now().UnixMilli()) }
 
 // Interrupts returns a page of the interrupts of those threads that shown accepts. It does not set their ToolCall. cursors has
 // the cursor after each interrupt. If q.Cursor is not one of these, the error is [event.ErrBadCursor].
@@ -28,7 +24,7 @@ func (rd *ThreadReader) Interrupts(ctx context.Context, q event.InterruptQuery, 
 		return nil, nil, err
 	}
 	status := cmp.Or(q.Status, event.InterruptPending)
-	now := wallTime()
+	now := rd.state.lockedClock().TimeOfDay()
 	candidates, err := storedInterrupts(rd.state, func(i *stored.Interrupt) bool {
 		return statusAt(i, now) == status && (after == nil || compareInterrupts(after, i) < 0)
 	})
@@ -167,7 +163,7 @@ func (t *threadRead) viewInterrupt(ctx context.Context, i *stored.Interrupt, v *
 	*v = event.Interrupt{InterruptID: i.ID, RunID: i.Asked, Status: i.Status}
 	err := t.want(ctx, i.AskedBy, i.AskedAt, func(raw []byte) {
 		v.Interrupt = element(raw, "outcome.interrupts", "id", i.ID)
-		if i.Status == event.InterruptPending && event.TermsOf(v.Interrupt).Expired(wallTime()) {
+		if i.Status == event.InterruptPending && event.TermsOf(v.Interrupt).Expired(t.timeOfDay) {
 			v.Status = event.InterruptExpired
 		}
 	})
@@ -205,8 +201,8 @@ func element(raw []byte, list, field, id string) []byte {
 // pendingCounts has the number of pending questions of each run of a thread.
 type pendingCounts map[event.RunID]int
 
-func countPending(all map[stored.Fingerprint]*stored.Interrupt) pendingCounts {
-	counts, now := make(pendingCounts), wallTime()
+func countPending(all map[stored.Fingerprint]*stored.Interrupt, now event.Time) pendingCounts {
+	counts := make(pendingCounts)
 	for _, i := range all {
 		if statusAt(i, now) == event.InterruptPending {
 			counts[i.Asked]++
@@ -233,7 +229,7 @@ func showPending(s *state, runs []event.Run) error {
 					return err
 				}
 				all, err := s.loadInterrupts(&head, v.ThreadID)
-				threads[v.ThreadID] = countPending(all)
+				threads[v.ThreadID] = countPending(all, s.clock().TimeOfDay())
 				return err
 			})
 			if err != nil {

@@ -155,7 +155,7 @@ func (t *threadRead) viewRuns(ctx context.Context, runs []*stored.Run) (views []
 	if err != nil {
 		return nil, err
 	}
-	pending := countPending(interrupts)
+	pending := countPending(interrupts, t.timeOfDay)
 	views = slices.Grow(views, len(runs))[:len(runs)]
 	for i, r := range runs {
 		v := &views[i]

@@ -24,6 +24,7 @@ type threadRead struct {
 	interrupts map[stored.Fingerprint]*stored.Interrupt
 	open       []*stored.OpenRun // in order of creation
 	queued     []stored.StreamID // those of them that wait for the thread
+	timeOfDay  event.Time
 	archive    archiveAccess
 	wanted     *wantedEvents // events that are read after the view is closed
 	*stored.View
@@ -51,7 +52,7 @@ func newThreadRead(s *state, id event.ThreadID) (*threadRead, error) {
 				t.queued = append(t.queued, o.SID)
 			}
 		}
-		t.View, t.archive = s.view(), s.archiveAccess()
+		t.View, t.archive, t.timeOfDay = s.view(), s.archiveAccess(), s.clock().TimeOfDay()
 		return nil
 	})
 	if err != nil {

@@ -94,7 +94,7 @@ func checkAnswers(tx *transaction, r *stored.Run, events []event.Event, sender *
 				return &event.InterruptNotPending{InterruptID: i.ID, Status: i.Status, ByRunID: i.Answerer}, nil
 			case i.Terms.NeedsWrite && sender != nil && !sender.Writes && (!answer.Cancelled || event.AnswerHasPayload(events[n].Raw, i.ID)):
 				return &event.AnswerForbidden{InterruptID: i.ID, Needs: event.Grant{May: []event.Verb{event.MayWrite}, Thread: thread}}, nil
-			case i.Terms.Expired(tx.now) && !answer.Cancelled && r.RetryOf() == "":
+			case i.Terms.Expired(tx.clock().TimeOfDay()) && !answer.Cancelled && r.RetryOf() == "":
 				return &event.InterruptNotPending{InterruptID: i.ID, Status: event.InterruptExpired}, nil
 			case seen[i.ID]:
 				return &event.InvalidEvent{Index: n, Reason: "input.resume answers one interrupt twice"}, nil

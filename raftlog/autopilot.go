@@ -17,7 +17,7 @@ const tendEvery = 500 * time.Millisecond
 
 // autopilot manages the membership on the leader, as Consul's autopilot does. It stores who the members are. It
 // raises the level when all members support it. It gives a vote to each member that should have one and has caught
-// up.
+// up. It also compares the clocks of the members.
 type autopilot struct {
 	ending
 	members *membership
@@ -27,6 +27,7 @@ type autopilot struct {
 	}
 	leadership *leadership
 	survey     *survey
+	time       *timekeeper
 	propose    func(context.Context, event.Command) (event.Result, error)
 	level      event.Level   // the newest one that this node supports
 	holdFor    time.Duration // how long a round can take
@@ -73,6 +74,9 @@ func (a *autopilot) tend(ctx context.Context, caughtUp map[string]int) error {
 	if err := a.raiseLevel(ctx, replies); err != nil || a.state.Roster().Level < event.LevelMembers {
 		return err
 	}
+	if err := a.correctClock(ctx, replies); err != nil {
+		return err
+	}
 	for i, s := range conf.Servers {
 		if err := a.remember(ctx, s, replies[i].status); err != nil {
 			return err
@@ -103,6 +107,20 @@ func (a *autopilot) raiseLevel(ctx context.Context, replies []memberReply) error
 	// This command is not proposed like others, because it belongs to the level that it sets.
 	a.logger.Info("all members support a newer level", "level", level)
 	return a.applyNow(ctx, event.RaiseLevel{Level: level})
+}
+
+// correctClock follows the clocks of the members if they were set during this term.
+func (a *autopilot) correctClock(ctx context.Context, replies []memberReply) error {
+	ten := a.leadership.tenure.Load()
+	if ten == nil {
+		return errMoved
+	}
+	c, needed := a.time.correction(ten.now(), replies)
+	if !needed {
+		return nil
+	}
+	_, err := a.propose(ctx, c)
+	return err
 }
 
 // remember updates a member's entry in the roster with what the member says about itself.

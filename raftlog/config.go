@@ -72,7 +72,7 @@ type Config struct {
 	// Level is the newest level of commands that this node supports. Tests lower it to behave like an older version.
 	// The default is event.LevelCurrent.
 	Level event.Level
-	// WallClock returns the time. It is called once per term of leadership. The default is time.Now; tests set wrong
+	// WallClock returns the time. The leader believes it if most members agree. The default is time.Now; tests set wrong
 	// clocks.
 	WallClock func() time.Time
 	// Disk returns the last reading of the disk with Dir. If it is nil, there is always enough space.

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/hashicorp/raft"
 
@@ -24,6 +25,7 @@ type fakeDisk struct {
 type fakeImage struct {
 	Applied, LeaderTerm uint64
 	Time                event.Time
+	AheadMs             int64
 	ClusterID           string
 	Runs                map[event.RunID]*fakeRun
 	Keys                map[event.IdempotencyKey]event.RunID
@@ -47,6 +49,7 @@ type fakeState struct {
 
 	mu      sync.Mutex
 	img     fakeImage
+	timeAt  time.Time // when img.Time was set
 	changed signal
 	// beforeApply is called with each entry, before it is applied.
 	beforeApply atomic.Pointer[func(event.Entry)]
@@ -55,7 +58,7 @@ type fakeState struct {
 }
 
 func openFake(disk *fakeDisk) *fakeState {
-	s := &fakeState{disk: disk}
+	s := &fakeState{disk: disk, timeAt: time.Now()}
 	disk.mu.Lock()
 	defer disk.mu.Unlock()
 	if disk.image != nil {
@@ -110,7 +113,7 @@ func (s *fakeState) ApplyBatch(logs []*raft.Log) []any {
 		}
 		s.mu.Lock()
 		if l.Index > s.img.Applied {
-			s.img.Time = max(s.img.Time, e.Time)
+			s.img.Time, s.timeAt = max(s.img.Time, e.Time), time.Now()
 			results := make([]event.Result, len(e.Commands))
 			for k, c := range e.Commands {
 				results[k] = s.applyOne(c)
@@ -132,6 +135,8 @@ func (s *fakeState) applyOne(c event.Command) event.Result {
 		if s.img.ClusterID == "" {
 			s.img.ClusterID = c.ClusterID
 		}
+	case event.SetClock:
+		s.img.AheadMs = c.AheadMs
 	case event.RaiseLevel:
 		s.img.Roster.Level = c.Level
 	case event.SetMember:
@@ -253,6 +258,12 @@ func (s *fakeState) LogTime() event.Time {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.img.Time
+}
+
+func (s *fakeState) Clock() event.Clock {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return event.Clock{Now: s.img.Time + event.Time(time.Since(s.timeAt).Milliseconds()), AheadMs: s.img.AheadMs}
 }
 
 func (s *fakeState) ClusterID() string {

@@ -27,10 +27,10 @@ type leadership struct {
 		LeaderTerm() uint64
 		LogTime() event.Time
 	}
-	level     func() event.Level // of a cluster that this node creates
-	wallClock func() time.Time   // called once per term
-	ends      *endReport         // learns of a term before its tenure begins
-	announce  func(index uint64) // see Node.announce
+	level    func() event.Level // of a cluster that this node creates
+	time     *timekeeper
+	ends     *endReport         // learns of a term before its tenure begins
+	announce func(index uint64) // see Node.announce
 	ending
 	metrics *metrics
 	logger  *slog.Logger
@@ -180,7 +180,7 @@ func (l *leadership) reconcile(ctx context.Context) bool {
 }
 
 // startTerm proposes LeaderStart and waits until it is applied. Then everything that earlier leaders committed is
-// applied, too. It reads the wall clock once per term. Apply never lets time go back.
+// applied, too. Only this entry lets the log's time leap. Apply never lets it go back.
 func (l *leadership) startTerm(ctx context.Context, term uint64) error {
 	c := event.LeaderStart{Term: term, ClusterID: l.state.ClusterID()}
 	commands := []event.Command{c}
@@ -191,8 +191,8 @@ func (l *leadership) startTerm(ctx context.Context, term uint64) error {
 			commands = append(commands, event.RaiseLevel{Level: level})
 		}
 	}
-	entry := event.AppendEntry(nil, event.Entry{Time: event.Time(l.wallClock().UnixMilli()), Commands: commands})
-	return l.commit(ctx, entry)
+	now, clock := l.time.opening(ctx)
+	return l.commit(ctx, event.AppendEntry(nil, event.Entry{Time: now, Commands: append(commands, clock...)}))
 }
 
 // commit writes an entry without the queue, and waits until it is applied.

@@ -35,8 +35,9 @@ func (n *Node) makeParts(changes *changes, ends *endReport) (loops []func(contex
 	if n.matching != nil {
 		n.failover.Hangups, n.failover.Campaign, n.succession.Campaign = n.network.Hangups(), n.matching.Campaign, n.matching.Campaign
 	}
+	timekeeper := &timekeeper{wallClock: cfg.WallClock, raft: n.raft, survey: n.survey, state: n.state}
 	n.leadership = &leadership{
-		self: n.id, raft: n.raft, announce: n.announce, state: n.state, level: n.greeter.firstLevel, wallClock: cfg.WallClock,
+		self: n.id, raft: n.raft, announce: n.announce, state: n.state, level: n.greeter.firstLevel, time: timekeeper,
 		ends: ends, ending: n.ending, metrics: n.metrics, logger: n.logger,
 	}
 	n.leadership.observe()
@@ -90,7 +91,7 @@ func (n *Node) makeParts(changes *changes, ends *endReport) (loops []func(contex
 	}
 	n.membership.free <- struct{}{}
 	autopilot := &autopilot{
-		ending: n.ending, members: n.membership, raft: n.raft, state: n.state, leadership: n.leadership, survey: n.survey,
+		ending: n.ending, members: n.membership, raft: n.raft, state: n.state, leadership: n.leadership, survey: n.survey, time: timekeeper,
 		propose: n.committer.propose, level: cfg.Level, holdFor: cfg.HoldFor, logger: n.logger,
 		peers: &peerNote{dir: cfg.Dir, raft: n.raft, greeter: n.greeter, logger: n.logger},
 	}

@@ -336,37 +336,3 @@ func TestLogTime(t *testing.T) {
 		}
 	})
 }
-
-// The clocks of the nodes can differ by minutes. After a change of leader, the log time continues from its last value
-// or jumps ahead once. It never goes back.
-func TestClocksApart(t *testing.T) {
-	t.Parallel()
-	off := map[string]time.Duration{"n1": -10 * time.Minute, "n2": 10 * time.Minute, "n3": 0}
-	adjust := func(id string, c *Config) {
-		c.WallClock = func() time.Time { return time.Now().Add(off[id]) }
-	}
-	inBubble(t, adjust, func(t *testing.T, c *cluster) {
-		began := event.Time(time.Now().UnixMilli())
-		var last event.Time
-		led := map[int]bool{}
-		for range 12 {
-			if _, err := c.nodes[0].Propose(t.Context(), appendOf("r", `{}`)); err != nil {
-				t.Fatal(err)
-			}
-			l := c.leader()
-			led[l] = true
-			now := c.nodes[l].fake.LogTime()
-			if now < last {
-				t.Errorf("%d after %d, when %s leads", now, last, c.nodes[l].id)
-			}
-			last = now
-			if err := c.nodes[0].TransferLeadership(t.Context()); err != nil {
-				t.Fatal(err)
-			}
-			time.Sleep(2 * time.Second)
-		}
-		if ahead := time.Duration(last-began) * time.Millisecond; led[1] && (ahead < 9*time.Minute || ahead > 12*time.Minute) || len(led) < 2 {
-			t.Errorf("%v led; the log's time is %v ahead", led, ahead)
-		}
-	})
-}

@@ -25,6 +25,8 @@ type State interface {
 	WaitApplied(ctx context.Context, index uint64) error
 	// LogTime returns the time of the last applied entry. It never decreases.
 	LogTime() event.Time
+	// Clock estimates the log's clock at this moment. It is never ahead of the leader's.
+	Clock() event.Clock
 	// ClusterID returns the id that the first LeaderStart set. It is empty before.
 	ClusterID() string
 	// LeaderTerm returns the term of the last applied LeaderStart.

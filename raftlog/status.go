@@ -42,6 +42,9 @@ type Status struct {
 	Level event.Level `json:"level"`
 	// Version names the node's build, for people.
 	Version string `json:"version,omitempty"`
+	// WallTime is the clock of the node's machine, and LogTime its estimate of the log's time. Older versions send 0.
+	WallTime event.Time `json:"-"`
+	LogTime  event.Time `json:"-"`
 }
 
 // NodeStatus is one node of a [ClusterStatus].
@@ -86,6 +89,7 @@ func (n *Node) Status() Status {
 		NodeID: n.cfg.NodeID, ClusterID: n.state.ClusterID(), HTTP: n.cfg.HTTPAddr, LeaderID: string(leader),
 		Term: n.raft.CurrentTerm(), Commit: n.raft.CommitIndex(), LastIndex: n.raft.LastIndex(), Applied: n.state.Applied(),
 		DirID: n.identity.DirID, Level: n.cfg.Level, Version: n.cfg.Version, Disk: n.cfg.disk().Level,
+		LogTime: n.state.Clock().Now, WallTime: event.Time(n.cfg.WallClock().UnixMilli()),
 	}
 	switch n.raft.State() {
 	case raft.Leader:
@@ -184,25 +188,28 @@ type survey struct {
 type memberReply struct {
 	status   *Status // nil: it did not answer
 	stranger bool    // another data directory answers with its id
+
+	at   time.Time     // when the status came
+	took time.Duration // since the question
 }
 
 // ask asks each server for its status and waits at most a second. The replies have the order of servers.
 func (s *survey) ask(ctx context.Context, servers []raft.Server) []memberReply {
 	ctx, cancel := context.WithTimeout(ctx, statusTimeout)
 	defer cancel()
-	replies := make([]memberReply, len(servers))
+	began, replies := time.Now(), make([]memberReply, len(servers))
 	var asked sync.WaitGroup
 	for i, srv := range servers {
 		if srv.ID == s.self {
 			mine := s.status()
-			replies[i].status = &mine
+			replies[i] = memberReply{status: &mine, at: time.Now()}
 			continue
 		}
 		asked.Go(func() {
 			theirs := new(Status)
 			switch err := s.questions.Ask(ctx, srv.Address, "Status", &Empty{}, theirs); {
 			case err == nil && theirs.NodeID == string(srv.ID):
-				replies[i].status = theirs
+				replies[i] = memberReply{status: theirs, at: time.Now(), took: time.Since(began)}
 			case errors.Is(err, ErrStranger):
 				replies[i].stranger = true
 			}

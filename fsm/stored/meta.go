@@ -30,12 +30,14 @@ type Meta struct {
 	ThreadSum Fingerprint
 	Changes   ChangeLog
 	Retention retention
+	AheadMs   int64 // see [event.Clock]
 }
 
 const (
 	MetaVersion = 3
 
 	metaVersionRetention = 4 // written once there is any retention: only clusters of event.LevelRetention have it
+	metaVersionAhead     = 5 // written while the log's time is ahead: only clusters of event.LevelEndings have it
 )
 
 // MetaKey is the key of [Meta].
@@ -47,6 +49,9 @@ func (m *Meta) Encode() []byte {
 	version := byte(MetaVersion)
 	if m.Retention.Used() {
 		version = metaVersionRetention
+	}
+	if m.AheadMs != 0 {
+		version = metaVersionAhead
 	}
 	e.Byte(version)
 	e.Uvarint(m.Index)
@@ -65,8 +70,11 @@ func (m *Meta) Encode() []byte {
 	e.Uvarint(m.Threads)
 	e.Raw(m.ThreadSum[:])
 	m.Changes.encode(&e)
-	if version == metaVersionRetention {
+	if version >= metaVersionRetention {
 		m.Retention.Encode(&e)
+	}
+	if version >= metaVersionAhead {
+		e.Varint(m.AheadMs)
 	}
 	return e.B
 }
@@ -78,8 +86,8 @@ func decodeMeta(sealed []byte) (Meta, error) {
 	}
 	d := Decoder{encoding.Read(b)}
 	v := d.Byte()
-	if v != MetaVersion && v != metaVersionRetention {
-		return Meta{}, unknownVersion("the state", v, metaVersionRetention)
+	if v < MetaVersion || v > metaVersionAhead {
+		return Meta{}, unknownVersion("the state", v, metaVersionAhead)
 	}
 	m := Meta{Index: d.Uvarint(), Term: d.Uvarint(), Now: event.Time(d.Varint()), StateHash: d.Uint64(), LeaderTerm: d.Uvarint(), ClusterID: d.Text(), Names: d.Uvarint()}
 	copy(m.NameSum[:], d.Take(16))
@@ -91,8 +99,11 @@ func decodeMeta(sealed []byte) (Meta, error) {
 	m.Threads = d.Uvarint()
 	copy(m.ThreadSum[:], d.Take(16))
 	m.Changes.decode(&d)
-	if v == metaVersionRetention {
+	if v >= metaVersionRetention {
 		m.Retention.decode(&d)
+	}
+	if v >= metaVersionAhead {
+		m.AheadMs = d.Varint()
 	}
 	return m, d.done("meta")
 }

@@ -49,11 +49,19 @@ func (api *API) answer(c *gin.Context, got taken, leaseMs int64) error {
 			left -= len(runs[i].Input) + len(runs[i].Messages)
 		}
 	}
-	return response.Value(c, http.StatusOK, struct {
+	clock := api.State.Runs.Clock()
+	clock.Now = got.Now
+	answer := struct {
 		Runs     []claimedRun `json:"runs"`
 		Now      event.Time   `json:"now,omitempty"`
+		Clock    event.Time   `json:"clock,omitempty"`
+		Leaps    *int64       `json:"leaps,omitempty"`
 		WaitedMs int64        `json:"waitedMs,omitempty"`
-	}{runs, got.Now, got.waited.Milliseconds()})
+	}{Runs: runs, Now: got.Now, WaitedMs: got.waited.Milliseconds()}
+	if got.Now != 0 {
+		answer.Clock, answer.Leaps = clock.TimeOfDay(), &clock.LeapsMs
+	}
+	return response.Value(c, http.StatusOK, answer)
 }
 
 // addBeginning adds what an agent gets at its start, if it has at most that many bytes. It reports whether it did.

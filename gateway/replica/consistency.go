@@ -44,6 +44,7 @@ type State struct {
 		Run(ctx context.Context, id event.RunID) (event.Run, error)
 		RunHead(ctx context.Context, id event.RunID) (event.Run, error)
 		Roster() *event.Roster
+		Clock() event.Clock
 	}
 	Wait time.Duration // how long a read waits at most
 

@@ -176,12 +176,15 @@ const (
 	mostSeconds  = 1e11
 )
 
-// Time returns a member that says until when a run waits, or 0 if it is absent.
-func (o *Object) Time(name string) event.Time {
-	const clocksDiffer = time.Minute // so a host can send the limit on its own clock
+// MaxAheadMs is how far ahead a wait can end. It has a minute to spare, so a host can send the limit on its own clock.
+const MaxAheadMs = event.MaxStartMs + 60_000
+
+// Time returns a member that says until when a run waits, or 0 if it is absent. now is the log's time, which can be ahead of
+// this node's clock.
+func (o *Object) Time(name string, now event.Time) event.Time {
 	at := o.NumberOr(name, 0, 0, int64(MaxNumber))
 	switch {
-	case at > time.Now().Add(clocksDiffer).UnixMilli()+event.MaxStartMs:
+	case at > max(int64(now), time.Now().UnixMilli())+MaxAheadMs:
 		o.Fail(name, "must be at most 400 days ahead, in milliseconds since 1970")
 	case at >= leastSeconds && at < mostSeconds:
 		o.Fail(name, "looks like seconds; it must be in milliseconds since 1970")

@@ -33,6 +33,8 @@ type API struct {
 // Reader is the part of a node's own state that has runs and their projections.
 type Reader interface {
 	RetryPlanner
+	// Clock estimates the log's clock at this moment.
+	Clock() event.Clock
 	// Run returns the run as it is now.
 	Run(ctx context.Context, id event.RunID) (event.Run, error)
 	// RunHead is Run without the values from the terminal event. It never waits for the archive.

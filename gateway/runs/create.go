@@ -40,6 +40,9 @@ func (api *API) createRun(c *gin.Context) error {
 	who := access.Of(c.Request.Context())
 	cmd, err := api.parseCreate(b.In, key, who)
 	b.Free() // parseCreate copies
+	if err == nil {
+		err = api.addCallerClock(c, cmd)
+	}
 	if err != nil {
 		return err
 	}
@@ -88,7 +91,7 @@ func (api *API) parseCreate(b []byte, key string, who *access.Caller) (*event.Cr
 	started, newBranch := o.Flag("started", true), o.Flag("newBranch", false)
 	input := o.Raw("input", gjson.Result.IsObject, "an object")
 	cmd.KnowsRetries = o.Flag("retries", false) && cmd.Holder != ""
-	parseWaiting(o, cmd, started)
+	parseWaiting(o, cmd, started, api.Reader.Clock().Now)
 	switch {
 	case lease != nil && cmd.Holder == "":
 		o.Fail("leaseMs", "needs a holder")

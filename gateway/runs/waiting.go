@@ -6,12 +6,12 @@ import (
 )
 
 // parseWaiting reads the members that say which hosts get a new run, and when. started says whether the run gets its
-// RUN_STARTED.
-func parseWaiting(o *request.Object, cmd *event.CreateRun, started bool) {
+// RUN_STARTED. now is the log's time.
+func parseWaiting(o *request.Object, cmd *event.CreateRun, started bool, now event.Time) {
 	busy := o.OneOf("onBusy", "allow", "allow", "reject", "enqueue", "interrupt")
 	cmd.RejectBusy, cmd.Enqueue, cmd.Interrupt = busy == "reject", busy == "enqueue", busy == "interrupt"
 	cmd.Agent = event.AgentName(o.ID("agent"))
-	cmd.StartAt, cmd.Limit = o.Time("startAt"), LimitOf(o)
+	cmd.StartAt, cmd.Limit = o.Time("startAt", now), LimitOf(o)
 	for _, name := range []string{"agent", "startAt", "limit", "onBusy"} {
 		switch _, sent := o.Get(name); {
 		case !sent, name == "onBusy" && !cmd.Enqueue && !cmd.Interrupt:

@@ -25,7 +25,7 @@ func (api *API) wait(c *gin.Context) error {
 	if err != nil {
 		return err
 	}
-	until, message, keys := o.Time("until"), o.Flag("message", false), keysOf(o)
+	until, message, keys := o.Time("until", api.State.Runs.Clock().Now), o.Flag("message", false), keysOf(o)
 	waitMs := o.Number("waitMs", 0, request.MaxWaitMs)
 	switch o.Only([]string{"until", "message", "calls", "waitMs"}); {
 	case until != 0 && waitMs != nil:

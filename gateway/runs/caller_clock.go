@@ -1,0 +1,29 @@
+package runs
+
+import (
+	"github.com/gin-gonic/gin"
+
+	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/gateway/request"
+	"github.com/runlog/runlog/gateway/response"
+)
+
+// nowHeader has the clock by which the caller has computed startAt.
+const nowHeader = "Runlog-Now"
+
+// addCallerClock tells Apply the caller's clock, so that a wrong one starts no run early. The header only improves a
+// request, so a cluster that cannot use it yet takes startAt as it is.
+func (api *API) addCallerClock(c *gin.Context, cmd *event.CreateRun) error {
+	sentAt, err := request.NumberHeader(c.Request.Header, nowHeader)
+	switch {
+	case err != nil || sentAt == nil || cmd.StartAt == 0:
+		return err
+	case int64(cmd.StartAt)-int64(*sentAt) > request.MaxAheadMs:
+		return response.Invalid("header", nowHeader, "must be at most 400 days before startAt, in milliseconds since 1970")
+	}
+	known, err := api.State.HasLevel(c.Request.Context(), event.LevelEndings)
+	if known {
+		cmd.SentAt = event.Time(*sentAt)
+	}
+	return err
+}

@@ -1,0 +1,122 @@
+package raftlog
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/internal/sleep"
+)
+
+const (
+	// sameClockMs is how much two clocks can differ and still count as one.
+	sameClockMs = 250
+	// correctionMs is the error from which a leader corrects a clock during its term. It is above the error of a reading, so
+	// an idle cluster writes nothing.
+	correctionMs = 1000
+)
+
+// timekeeper decides what time it is; see [event.Clock]. It believes the majority of the members. If a leader believed only
+// its own clock, one wrong clock would end all waits.
+type timekeeper struct {
+	wallClock func() time.Time
+	raft      *raft.Raft
+	survey    *survey
+	state     interface {
+		Applied() uint64
+		Clock() event.Clock
+		Roster() *event.Roster
+	}
+}
+
+// opening returns the log's time at the start of a term, and the commands that its first entry needs for that. It asks the
+// other members only if this node's clock differs from the log's, so a usual change of leader does not wait for them.
+func (k *timekeeper) opening(ctx context.Context) (event.Time, []event.Command) {
+	var replies []memberReply
+	if distance(k.state.Clock().TimeOfDay(), k.own()) > sameClockMs {
+		replies = k.askMajority(ctx)
+	}
+	was := k.state.Clock()
+	agreed := k.own()
+	if readings := readClocks(replies); len(readings) > 0 {
+		agreed = median(readings, was.TimeOfDay())
+	}
+	now := max(was.Now, agreed)
+	if ahead := aheadMs(now, agreed); ahead != was.AheadMs && k.state.Roster().Level >= event.LevelEndings {
+		return now, []event.Command{event.SetClock{AheadMs: ahead}}
+	}
+	return now, nil
+}
+
+// askMajority asks the members until most of them answer, for about a second. A node votes before it answers questions.
+func (k *timekeeper) askMajority(ctx context.Context) (replies []memberReply) {
+	conf, err := configuration(k.raft)
+	for began := time.Now(); err == nil && time.Since(began) < statusTimeout; err = sleep.For(ctx, retryEvery) {
+		replies = slices.DeleteFunc(k.survey.ask(ctx, conf.Servers), func(r memberReply) bool { return r.status == nil })
+		if len(replies) > len(conf.Servers)/2 {
+			break
+		}
+	}
+	return replies
+}
+
+// correction returns the command that a leader must propose after these replies of all members, if there is one. now is the
+// log's time.
+func (k *timekeeper) correction(now event.Time, replies []memberReply) (_ event.SetClock, needed bool) {
+	stored, readings := k.state.Clock().AheadMs, readClocks(replies)
+	if k.state.Roster().Level < event.LevelEndings || len(readings) <= len(replies)/2 {
+		return event.SetClock{}, false
+	}
+	if ahead := aheadMs(now, median(readings, now-event.Time(stored))); max(ahead-stored, stored-ahead) > correctionMs {
+		return event.SetClock{AheadMs: ahead}, true
+	}
+	// A node counts the log's time from the moment at which it applied the last entry. After a restart, that is too late.
+	return event.SetClock{AheadMs: stored}, slices.ContainsFunc(replies, func(r memberReply) bool {
+		return r.hasClocks() && r.status.Applied == k.state.Applied() && now-r.byNow(r.status.LogTime) > correctionMs
+	})
+}
+
+func (k *timekeeper) own() event.Time { return event.Time(k.wallClock().UnixMilli()) }
+
+// readClocks returns what the clocks of the members show now.
+func readClocks(replies []memberReply) (readings []event.Time) {
+	for _, r := range replies {
+		if r.hasClocks() {
+			readings = append(readings, r.byNow(r.status.WallTime))
+		}
+	}
+	return readings
+}
+
+// hasClocks reports whether the member has told its clocks, and quickly enough. Older versions do not tell them.
+func (r memberReply) hasClocks() bool {
+	return r.status != nil && r.status.WallTime != 0 && r.took < correctionMs*time.Millisecond/2
+}
+
+// byNow adds the time since the reply to one of its clocks.
+func (r memberReply) byNow(clock event.Time) event.Time {
+	return clock + event.Time(time.Since(r.at).Milliseconds())
+}
+
+// median returns the middle reading. If there are two, it is the one that is closer to the expected time.
+func median(readings []event.Time, expected event.Time) event.Time {
+	slices.Sort(readings)
+	low, high := readings[(len(readings)-1)/2], readings[len(readings)/2]
+	if distance(high, expected) < distance(low, expected) {
+		return high
+	}
+	return low
+}
+
+// aheadMs returns [event.Clock.AheadMs] for these times.
+func aheadMs(logTime, timeOfDay event.Time) int64 {
+	if ahead := int64(logTime - timeOfDay); ahead > sameClockMs {
+		return ahead
+	}
+	return 0
+}
+
+func distance(a, b event.Time) event.Time { return max(a-b, b-a) }
