@@ -1,6 +1,8 @@
 package fsm
 
 import (
+	"slices"
+
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/fsm/stored"
 )
@@ -31,14 +33,54 @@ func purgeRun(tx *transaction, c *event.PurgeRun) (event.Result, error) {
 	if refusal != nil || err != nil {
 		return refuse(event.ErrStaleVerdict), err
 	}
-	over, err := tx.state.judge.outlived(r, tx.now, c.Newer, tx.state.judge.threads.interruptsOf)
+	over, err := tx.state.judge.outlived(r, tx.now, c.Newer, tx.state.interruptsOf)
 	if err != nil {
 		return event.Result{}, err
 	}
 	if !over {
 		return refuse(event.ErrStaleVerdict), nil
 	}
-	return event.Result{}, dropRun(tx, r, true)
+	return dropEvidence(tx, r, true)
+}
+
+// dropEvidence is [dropRun] for a single run of a thread. It cancels the pending questions that need the run, because another
+// answer could repeat an effect. If a run is at work on such an answer, it refuses.
+func dropEvidence(tx *transaction, r *stored.Run, purged bool) (event.Result, error) {
+	if tx.level < event.LevelEndings {
+		return event.Result{}, dropRun(tx, r, purged)
+	}
+	n := needs{state: tx.state, interrupts: tx.state.interruptsOf}
+	questions, err := n.questionsFor(r)
+	if err != nil {
+		return event.Result{}, err
+	}
+	if slices.ContainsFunc(questions, n.atWork) {
+		return refuse(&event.RunActive{}), nil
+	}
+	if len(questions) > 0 {
+		if err := cancelUnprovable(tx, r.Thread, questions); err != nil {
+			return event.Result{}, err
+		}
+	}
+	return event.Result{}, dropRun(tx, r, purged)
+}
+
+// cancelUnprovable cancels questions of a thread. No run has given these answers, so no run can give them back.
+func cancelUnprovable(tx *transaction, thread event.ThreadID, questions []*stored.Interrupt) error {
+	t, err := writableThread(tx, thread)
+	if err != nil {
+		return err
+	}
+	all, err := tx.state.interruptsOf(&t.ThreadHead, thread)
+	if err != nil {
+		return err
+	}
+	for _, q := range questions {
+		i := *q
+		i.Status, i.Answerer = event.InterruptCancelled, ""
+		setInterrupt(tx, t, thread, all, i)
+	}
+	return nil
 }
 
 // own returns a copy of an optional number.

@@ -183,7 +183,7 @@ func deleteRun(tx *transaction, c *event.DeleteRun) (event.Result, error) {
 	case !r.Ended(), tx.state.openRuns.MayContinue(r):
 		return refuse(&event.RunActive{}), nil
 	}
-	return event.Result{}, dropRun(tx, r, false)
+	return dropEvidence(tx, r, false)
 }
 
 // deleteThread deletes all runs of a thread in the same way as deleteRun.

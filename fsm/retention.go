@@ -7,16 +7,13 @@ import (
 
 // retentionJudge decides which ended runs are kept. The leader uses it to find runs to purge, and Apply uses it to
 // check them. The caller must hold the state's lock.
-type retentionJudge struct {
-	threads *threadLookup // for the interrupts of the runs
-	open    *stored.OpenRuns
-}
+type retentionJudge struct{ state *state }
 
 // retained returns the number of ended runs to which the cluster's retention applies: those without their own retention
 // time.
 func (j *retentionJudge) retained() uint64 {
-	mt := &j.threads.active.Meta
-	return mt.Runs - uint64(len(j.open.BySID)) - mt.Retention.Own
+	mt := &j.state.active.Meta
+	return mt.Runs - uint64(len(j.state.openRuns.BySID)) - mt.Retention.Own
 }
 
 // outlived reports whether a run's retention time is over at the time now. newer is the number of runs without their
@@ -24,24 +21,28 @@ func (j *retentionJudge) retained() uint64 {
 //
 // If a run has its own retention time, only this counts. Otherwise a run is purged because of its age or because of the
 // number of runs. A run with an unanswered question is not purged because of the number, but it is purged because of
-// its age. A child stays while a run of its caller's thread is open, because that run can still need its result. A
-// failed run stays while a retry needs its steps.
+// its age. Whatever its time is, a run stays while a retry, a question or a caller needs it.
 func (j *retentionJudge) outlived(r *stored.Run, now event.Time, newer uint64, interrupts interruptReader) (bool, error) {
-	rt := &j.threads.active.Meta.Retention
+	mt := &j.state.active.Meta
+	rt, n := &mt.Retention, needs{j.state, interrupts, now - event.Time(mt.AheadMs)}
+	old, surplus := false, false
 	switch {
-	case !r.Ended(), rt.Suspended, j.open.MayContinue(r):
-		return false, nil
-	case r.Dispatch != nil && r.Dispatch.Caller != "" && len(j.open.InThread(event.CallerThread(r.Thread))) > 0:
-		return false, nil
+	case !r.Ended(), rt.Suspended, j.state.openRuns.MayContinue(r):
 	case r.RetainMs != nil:
-		return *r.RetainMs >= 0 && r.EndedAt+event.Time(*r.RetainMs) <= now, nil
-	case rt.MaxAgeMs != nil && r.EndedAt+event.Time(*rt.MaxAgeMs) <= now:
-		return true, nil
-	case rt.MaxRuns == nil || newer < uint64(*rt.MaxRuns) || j.retained() <= uint64(*rt.MaxRuns):
+		old = *r.RetainMs >= 0 && r.EndedAt+event.Time(*r.RetainMs) <= now
+	default:
+		old = rt.MaxAgeMs != nil && r.EndedAt+event.Time(*rt.MaxAgeMs) <= now
+		surplus = rt.MaxRuns != nil && newer >= uint64(*rt.MaxRuns) && j.retained() > uint64(*rt.MaxRuns)
+	}
+	if !old && !surplus {
 		return false, nil
 	}
-	asks, err := j.threads.asks(r, interrupts)
-	return !asks, err
+	stays := n.stays
+	if j.state.roster.Load().Level < event.LevelEndings {
+		stays = n.stayedBeforeEndings
+	}
+	needed, err := stays(r, old)
+	return !needed, err
 }
 
 // interruptReader is interruptsOf of [threadLookup], or a function that returns what a [purge] has already read.

@@ -21,6 +21,9 @@ const (
 	// searchAgain is the time after which skipped runs are checked again, because their questions may have been
 	// answered, or their callers may have ended.
 	searchAgain = 10 * time.Minute
+	// They are checked again after searchSoon, if the searches since the last time have taken less than 1/searchShare of it.
+	searchSoon  = 5 * time.Second
+	searchShare = 50
 	// mostSeen is the maximum number of runs or streams that one search checks.
 	mostSeen = 1000
 )
@@ -33,22 +36,28 @@ type retentionSearch struct {
 
 	ended upkeep.EndedIndex
 
-	mu     sync.Mutex
-	store  *stored.Store // the store that was searched
-	by     event.Retention
-	began  time.Time
-	from   [2][]byte // for each part of the index, the first entry to check
-	passed uint64    // the number of entries before that in the first part whose runs stay
+	mu      sync.Mutex
+	store   *stored.Store // the store that was searched
+	by      event.Retention
+	began   time.Time
+	worked  time.Duration // by the searches since then
+	skipped bool          // they have passed a run that stays
+	from    [2][]byte     // for each part of the index, the first entry to check
+	passed  uint64        // the number of entries before that in the first part whose runs stay
 }
 
 // begin starts the search from the beginning if its data is outdated.
 func (s *retentionSearch) begin(st *stored.Store, by event.Retention) {
 	moved := s.ended.Moved.Swap(false)
 	same := s.store == st && equal(s.by.MaxAgeMs, by.MaxAgeMs) && equal(s.by.MaxRuns, by.MaxRuns)
-	if same && !moved && time.Since(s.began) < searchAgain {
+	again := searchAgain
+	if s.skipped {
+		again = min(again, max(searchSoon, searchShare*s.worked))
+	}
+	if same && !moved && time.Since(s.began) < again {
 		return
 	}
-	s.store, s.by, s.began, s.passed = st, by, time.Now(), 0
+	s.store, s.by, s.began, s.worked, s.skipped, s.passed = st, by, time.Now(), 0, false, 0
 	s.from = [2][]byte{{stored.KeyEnded, stored.EndedByEnd}, {stored.KeyEnded, stored.EndedByTerm}}
 }
 
@@ -63,6 +72,7 @@ func (s *retentionSearch) overdueRuns(limit int) (due []event.Command, unreadabl
 	}
 	defer st.Release()
 	s.begin(st, p.by)
+	defer func(began time.Time) { s.worked += time.Since(began) }(time.Now())
 	err := st.ViewWhole(func(txn *badger.Txn) error {
 		return errors.Join(p.part(txn, s, stored.EndedByTerm), p.part(txn, s, stored.EndedByEnd))
 	})
@@ -152,6 +162,7 @@ func (p *purge) part(txn *badger.Txn, s *retentionSearch, part byte) error {
 		if err != nil {
 			p.unreadable = append(p.unreadable, fmt.Errorf("run %s: %w", id, p.state.noteDamage(err)))
 		}
+		s.skipped = s.skipped || what == entryStays && err == nil
 		if what == entryStays || what == entryDue {
 			older++
 		}
@@ -203,22 +214,19 @@ func (p *purge) look(key []byte, id event.RunID, newer uint64) (entryIs, error) 
 		p.stale = append(p.stale, slices.Clone(key))
 		return entryGone, nil
 	}
-	var interrupts map[stored.Fingerprint]*stored.Interrupt
-	if r.Status == event.StatusWaiting {
-		if interrupts, err = p.interruptsOf(r.Thread); err != nil {
+	interrupts := make(map[event.ThreadID]map[stored.Fingerprint]*stored.Interrupt)
+	for _, thread := range threadsOf(&r) {
+		if interrupts[thread], err = p.interruptsOf(thread); err != nil {
 			return entryStays, err
 		}
 	}
 	over := false
 	err = s.look(func() (err error) {
-		over, err = s.judge.outlived(&r, p.now, newer, func(*stored.ThreadHead, event.ThreadID) (map[stored.Fingerprint]*stored.Interrupt, error) {
-			return interrupts, nil
+		over, err = s.judge.outlived(&r, p.now, newer, func(_ *stored.ThreadHead, id event.ThreadID) (map[stored.Fingerprint]*stored.Interrupt, error) {
+			return interrupts[id], nil
 		})
 		return err
 	})
-	if err == nil && over {
-		_, err = p.interruptsOf(r.Thread)
-	}
 	if err != nil || !over {
 		return entryStays, err
 	}

@@ -51,7 +51,7 @@ func newState(onFatal func(error)) *state {
 	s := &state{onFatal: onFatal, accessKeys: &accessKeys{byID: map[event.KeyID]*event.Key{}}}
 	s.changed.L = &s.mu
 	s.runLookup.layers, s.threadLookup.layers, s.streamLookup.layers = &s.layers, &s.layers, &s.layers
-	s.judge = retentionJudge{&s.threadLookup, &s.openRuns}
+	s.judge = retentionJudge{s}
 	return s
 }
 
