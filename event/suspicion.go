@@ -1,10 +1,6 @@
 package event
 
-import (
-	"slices"
-
-	"github.com/runlog/runlog/event/scan"
-)
+import "github.com/runlog/runlog/event/scan"
 
 // DefaultMaxTakeovers is how many deaths of hosts can count against a run in a row.
 const DefaultMaxTakeovers = 5
@@ -12,7 +8,7 @@ const DefaultMaxTakeovers = 5
 // CodeTooManyTakeovers is the code of the RUN_ERROR for a run that crashes its hosts.
 const CodeTooManyTakeovers = "too_many_takeovers"
 
-// Suspicion is the evidence that a run crashes its hosts. Progress of the run sets it back to zero.
+// Suspicion is the evidence that a run crashes its hosts. Progress of the run clears it, except for its [Streak].
 //
 // A death does not say which run has caused it. So each further death gives a host fewer suspects at once, until a
 // suspect is alone. Only then does a death count against it.
@@ -23,7 +19,34 @@ type Suspicion struct {
 	Strikes int
 	// AtOnce is how many suspects the run's host may have, including this one. 0: any number.
 	AtOnce int
+
+	// Only clusters of [LevelEndings] have the rest.
+
+	// LateDeaths is the number of those deaths for which the company is not known. Most of them came after the leader had let
+	// other suspects join the run, so each one makes the leader wait longer with that.
+	LateDeaths int
+	// Owed is how many steps must finish before the next one clears the suspicion.
+	Owed   int
+	Streak Streak
 }
+
+// Streak counts the deaths of a run's hosts that were less than an hour apart, with or without progress between them. It finds
+// a loop that finishes some steps on each host, and then crashes it.
+type Streak struct {
+	Deaths int
+	Last   Time // of the takeover after the last one
+}
+
+const (
+	streakGapMs = 60 * 60 * 1000
+	// streakGrace times maxTakeovers is the length up to which a streak counts as bad luck.
+	streakGrace = 8
+	// owedAfterInterruption is Owed after a death in a step that must not repeat. An agent that learns of it often calls the
+	// step again, and asks its model before that.
+	owedAfterInterruption = 3
+	// maxDoublings keeps doubled numbers from overflowing.
+	maxDoublings = 30
+)
 
 // suspectsDivisor says how quickly suspects are separated: from 1,000 to one in five deaths.
 const suspectsDivisor = 4
@@ -41,24 +64,66 @@ func (s Suspicion) AfterDeath(company int) Suspicion {
 	return s
 }
 
-// AfterEvents returns the dispatch of a run that was taken over, after an append. Progress is a finished step. For an
-// agent without steps it is a new event, except those with which a host closes what the last one left open.
-func (d Dispatch) AfterEvents(events []Event) Dispatch {
-	finished := false
-	for i := range events {
-		if IsStepRecord(events[i].Raw) {
-			d.HasSteps = true
-			finished = finished || finishesStep(events[i].Raw)
-		}
+// AfterTakeover completes [Suspicion.AfterDeath] from [LevelEndings] on. In a long streak, each death doubles the progress that
+// clears the suspicion. So no loop can keep up with it. Apply uses this rule, so it must stay stable.
+func (s Suspicion) AfterTakeover(company, maxTakeovers int, now Time) Suspicion {
+	if company == 0 {
+		s.LateDeaths = min(s.LateDeaths+1, maxDoublings)
 	}
-	if finished || !d.HasSteps && slices.ContainsFunc(events, addsContent) {
+	if s.Streak.over(now) {
+		s.Streak.Deaths = 0
+	}
+	s.Streak = Streak{s.Streak.Deaths + 1, now}
+	s.Owed = 1<<min(max(0, s.Streak.Deaths-streakGrace*max(1, maxTakeovers)), maxDoublings) - 1
+	return s
+}
+
+func (s Streak) over(now Time) bool { return now-s.Last >= streakGapMs }
+
+// AfterProgress returns the dispatch of a run that was taken over, after an append. Progress is a finished step. For an agent
+// without steps it is a new event, except those with which a host closes what the last one left open.
+func (d Dispatch) AfterProgress(events []Event, now Time) Dispatch {
+	finished, interrupted := d.countProgress(events)
+	if interrupted > 0 && d.Deaths > 0 {
+		d.Owed = max(d.Owed, owedAfterInterruption)
+	}
+	if d.Owed -= finished; d.Owed < 0 || finished > 0 && d.Streak.over(now) {
+		d.Suspicion = Suspicion{Streak: d.Streak}
+	}
+	return d
+}
+
+// AfterEvents is [Dispatch.AfterProgress] before [LevelEndings]. One step is always enough, even an interrupted one.
+func (d Dispatch) AfterEvents(events []Event) Dispatch {
+	if finished, interrupted := d.countProgress(events); finished+interrupted > 0 {
 		d.Suspicion = Suspicion{}
 	}
 	return d
 }
 
-// finishesStep reports whether a step record has the outcome of a step.
-func finishesStep(record []byte) bool { return scan.IsString(recordMember(record, "step")) }
+// countProgress counts the outcomes of steps. For an agent without steps, new events count as finished. It also sets HasSteps.
+func (d *Dispatch) countProgress(events []Event) (finished, interrupted int) {
+	added := 0
+	for _, e := range events {
+		if !IsStepRecord(e.Raw) {
+			if addsContent(e) {
+				added++
+			}
+			continue
+		}
+		switch d.HasSteps = true; {
+		case !scan.IsString(recordMember(e.Raw, "step")):
+		case string(recordMember(e.Raw, "interrupted")) == "true":
+			interrupted++
+		default:
+			finished++
+		}
+	}
+	if !d.HasSteps {
+		return added, 0
+	}
+	return finished, interrupted
+}
 
 func addsContent(e Event) bool {
 	switch e.Header.Type {

@@ -61,6 +61,9 @@ func claimRun(tx *transaction, r *stored.Run, c *event.ClaimRuns, p event.Pick) 
 	if r.Lease == event.LeaseStateLapsed {
 		d := r.Dispatch.OrZero()
 		d.TakenOver, d.Suspicion = true, d.AfterDeath(p.Company)
+		if tx.level >= event.LevelEndings {
+			d.Suspicion = d.AfterTakeover(p.Company, c.MaxTakeovers, tx.now)
+		}
 		if r.SetDispatch(d); d.Strikes > c.MaxTakeovers {
 			_, err := endByCluster(tx, r, event.StatusFailed, math.MaxUint64)
 			return nil, err
@@ -82,10 +85,35 @@ func checkReady(tx *transaction, r *stored.Run, agent event.AgentName) event.Ref
 	switch d := r.Dispatch; {
 	case agent != r.Agent():
 		return &event.NotReady{Agent: r.Agent()}
-	case d.Limited() && !r.Lease.Placed() && tx.state.openRuns.Reached(r.Thread, d.Limit):
+	case d.Limited() && !hasRoom(tx, r):
 		return &event.NotReady{Wait: &event.Wait{For: event.WaitLimit}, Agent: d.Agent}
 	}
 	return nil
+}
+
+// hasRoom reports whether the limit of a run allows it a new host. That host begins with a place.
+func hasRoom(tx *transaction, r *stored.Run) bool {
+	switch d, open := r.Dispatch, &tx.state.openRuns; {
+	case !d.PlacedWith(r.Lease):
+		return !open.Reached(r.Thread, d.Limit)
+	case d.PlaceWith(r.Lease) != event.PlaceTaken && tx.level >= event.LevelEndings: // a steal
+		return open.PlaceAfterYield(r) == event.PlaceTaken
+	}
+	return true
+}
+
+// leavePlace is called when a lease has expired. If the run had given up its place, it does not get one back by the death of
+// its host. r must be the active overlay's copy.
+func leavePlace(tx *transaction, r *stored.Run) error {
+	was := r.Dispatch.OrZero().Place
+	if was == event.PlaceTaken || tx.level < event.LevelEndings {
+		return nil
+	}
+	r.ChangeDispatch(func(d *event.Dispatch) { d.Place = event.PlaceLeft })
+	if tx.state.openRuns.Change(r); was != event.PlaceWanted {
+		return nil
+	}
+	return passPlaceOn(tx, r)
 }
 
 // checkDeferred refuses to work on a run that waits for its thread, a time, a message or a call.
@@ -151,11 +179,18 @@ func noteWriter(tx *transaction, r *stored.Run, first event.Offset, events []eve
 	case first == 1 && !concernsLessor(r):
 		tx.tellLessor(r, false) // the run was offered until now
 	case d != nil && d.TakenOver && (d.Deaths > 0 || !d.HasSteps):
-		if after := d.AfterEvents(events); after != *d {
+		if after := afterEvents(tx, d, events); after != *d {
 			r.SetDispatch(after)
 			runChanged(tx, r)
 		}
 	}
+}
+
+func afterEvents(tx *transaction, d *event.Dispatch, events []event.Event) event.Dispatch {
+	if tx.level < event.LevelEndings {
+		return d.AfterEvents(events)
+	}
+	return d.AfterProgress(events, tx.now)
 }
 
 func markHosted(tx *transaction, r *stored.Run) {

@@ -149,8 +149,9 @@ func lapseLease(tx *transaction, c *event.LapseLease) (event.Result, error) {
 	r = writableRun(tx, r)
 	r.Lease = event.LeaseStateLapsed
 	tx.announce(event.ChangeLapsed, r)
+	err = leavePlace(tx, r)
 	leaseChanged(tx, r, false)
-	return event.Result{Run: r.View()}, nil
+	return event.Result{Run: r.View()}, err
 }
 
 // findJudged finds the run of a verdict. stale says that the verdict came too late: since the lessor decided, another

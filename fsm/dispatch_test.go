@@ -2,6 +2,7 @@ package fsm
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
 	"io"
 	"maps"
@@ -22,7 +23,7 @@ type dispatchWorld struct {
 	created          int
 	calls            map[event.RunID][]event.CallID
 	waits            map[event.RunID]*event.ReleaseToWait // the last one of each run
-	yielded          map[event.RunID]event.Epoch          // the runs without their place. If the host dies meanwhile, the run goes on beyond the limit
+	yielded          map[event.RunID]event.Epoch          // the epoch in which a run is without its place
 }
 
 func (w *dispatchWorld) do(t *rapid.T, c event.Command) event.Result {
@@ -100,7 +101,7 @@ func (w *dispatchWorld) disturb(t *rapid.T) {
 	w.do(t, rapid.SampledFrom([]event.Command{
 		end, end, event.CancelRun{Run: r.RunID}, event.StartRun{Run: r.RunID}, event.ReleaseLease{Run: r.RunID, Epoch: r.Epoch},
 		event.LapseLease{Run: r.RunID, Epoch: r.Epoch, Tail: r.Tail}, event.ReviveLease{Run: r.RunID, Epoch: r.Epoch},
-		event.AcquireLease{Run: r.RunID, Holder: "by hand", LeaseMs: 1000, Agent: r.Agent},
+		event.AcquireLease{Run: r.RunID, Holder: "by hand", LeaseMs: 1000, Agent: r.Agent, Steal: true},
 	}).Draw(t, "command"))
 }
 
@@ -138,9 +139,9 @@ func (w *dispatchWorld) wait(t *rapid.T) {
 	case "place":
 		c := event.SetPlace{Run: r.RunID, Epoch: r.Epoch, Yield: rapid.Bool().Draw(t, "yield")}
 		switch got := w.do(t, c); {
-		case c.Yield && w.yielded[r.RunID] == 0:
+		case c.Yield:
 			w.yielded[r.RunID] = r.Epoch
-		case !c.Yield && got.Run.Wait == nil && w.yielded[r.RunID] == r.Epoch:
+		case got.Run.Wait == nil:
 			delete(w.yielded, r.RunID)
 		}
 	}
@@ -185,7 +186,7 @@ func (w *dispatchWorld) check(t *rapid.T) {
 			t.Fatalf("%s waits for its thread, and no older run is open", r.RunID)
 		}
 		w.checkAsleep(t, r)
-		if seen[r.ThreadID] = true; r.Limit != nil && r.Lease != nil && r.Lease.State.Placed() && w.yielded[r.RunID] == 0 {
+		if seen[r.ThreadID] = true; r.Limit != nil && r.Lease != nil && r.Lease.State.Placed() && w.yielded[r.RunID] != r.Epoch {
 			key := r.Limit.In(r.ThreadID)
 			placed[key], most[key] = placed[key]+1, map[string]int{"k": 2, "l": 1}[key.Key]
 		}
@@ -206,7 +207,7 @@ func TestReadyRunsAreTheSameEverywhere(t *testing.T) {
 		defer w.steady.close(t)
 		defer w.restored.close(t)
 		w.steady.OnLease(func(_ uint64, views []event.LeaseView) { w.lessor.Changed(views) })
-		w.do(t, event.RaiseLevel{Level: event.LevelClaims})
+		w.do(t, event.RaiseLevel{Level: event.LevelCurrent})
 		actions := []func(*rapid.T){w.create, w.create, w.claim, w.claim, w.disturb, w.disturb, w.wait, w.wait, w.wait}
 		t.Repeat(map[string]func(*rapid.T){
 			"commands": func(t *rapid.T) {
@@ -224,6 +225,31 @@ func TestReadyRunsAreTheSameEverywhere(t *testing.T) {
 			"": w.check,
 		})
 	})
+}
+
+// The caller has given its place to another run. In whatever way it loses its host, the next one must wait for a place.
+func TestYieldedPlaceDoesNotComeBackWithANewHost(t *testing.T) {
+	t.Parallel()
+	lapse, rejoin := event.LapseLease{Run: "caller", Epoch: 1, Tail: 1}, event.SetPlace{Run: "caller", Epoch: 1}
+	for name, commands := range map[string][]event.Command{
+		"its host lives":               {},
+		"its host dies":                {lapse},
+		"it wants its place, and dies": {rejoin, lapse},
+		"its host comes back":          {lapse, event.ReviveLease{Run: "caller", Epoch: 1}},
+		"it comes back for its place":  {lapse, rejoin},
+	} {
+		m, steal := open(t, ""), event.AcquireLease{Run: "caller", Holder: "next", LeaseMs: 1000, Steal: true}
+		m.do(t, event.RaiseLevel{Level: event.LevelEndings})
+		for _, id := range []event.RunID{"caller", "other"} {
+			m.do(t, event.CreateRun{Run: id, Thread: "t", Started: ptr(ev(t, started)), Limit: event.Limit{Key: "k", Max: 1}},
+				event.AcquireLease{Run: id, Holder: "h", LeaseMs: 1000}, event.SetPlace{Run: id, Epoch: 1, Yield: id == "caller"})
+		}
+		results := m.do(t, append(commands, steal, event.ReleaseLease{Run: "other", Epoch: 1}, steal)...)[len(commands):]
+		if !errors.Is(results[0].Refusal, event.ErrNotReady) || results[2].Refusal != nil {
+			t.Errorf("%s: the next host gets %v while the limit is full, and then %v", name, results[0].Refusal, results[2].Refusal)
+		}
+		m.close(t)
+	}
 }
 
 // A client that has read a run as ready must get it with its next claim.
@@ -273,46 +299,6 @@ func TestRunsFromBeforeClaims(t *testing.T) {
 			t.Errorf("%s: claims can get %v", where, got)
 		}
 	})
-}
-
-func TestProgressClearsSuspicion(t *testing.T) {
-	t.Parallel()
-	const (
-		begin  = `{"type":"RAW","source":"runlog.record","event":{"begin":"a"}}`
-		result = `{"type":"RAW","source":"runlog.record","event":{"step":"a","value":1}}`
-	)
-	for name, c := range map[string]struct {
-		events []string
-		fails  bool
-	}{
-		"nothing":                   {nil, true},
-		"a step that begins":        {[]string{begin, custom(1)}, true},
-		"a step that finishes":      {[]string{begin, result}, false},
-		"an agent without any step": {[]string{custom(1)}, false},
-	} {
-		m := open(t, "")
-		m.do(t, event.RaiseLevel{Level: event.LevelClaims}, event.CreateRun{Run: "r", Thread: "t", Started: ptr(ev(t, started))})
-		claims := 0
-		for ; claims < 10; claims++ {
-			pick := event.Pick{Run: "r", Epoch: event.Epoch(claims), Company: 1}
-			got := m.do(t, &event.ClaimRuns{Holder: "h", LeaseMs: 1000, MaxTakeovers: 2, Key: event.IdempotencyKey{byte(claims + 1)}, Picks: []event.Pick{pick}})[0].Claimed()
-			if len(got) == 0 {
-				break
-			}
-			for _, raw := range c.events {
-				a := batch(t, "r", raw)
-				a.Epoch = &got[0].Epoch
-				m.do(t, a)
-			}
-			m.do(t, event.LapseLease{Run: "r", Epoch: got[0].Epoch, Tail: got[0].Tail + event.Offset(len(c.events))})
-		}
-		run, err := m.Run(t.Context(), "r")
-		failed := run.Status == event.StatusFailed && run.Error.Code == event.CodeTooManyTakeovers && claims == 3
-		if err != nil || failed != c.fails || !c.fails && run.Ended {
-			t.Errorf("%s: after %d claims: %s, %v", name, claims, run.Status, err)
-		}
-		m.close(t)
-	}
 }
 
 func TestChildrenAreListedAndKept(t *testing.T) {

@@ -15,7 +15,7 @@ type offer struct {
 	lease    *tenancy // while its lease is held or has expired
 
 	filed    bool    // it is in a tree
-	company  int32   // see [event.Suspicion.AfterDeath]; 0: its host is not known to be dead
+	company  int32   // see [event.Suspicion.AfterDeath]; 0: its host is not known to be dead. It can be [unclear]
 	promised *Waiter // it was picked, and the claim is not applied yet
 	parked   *excuse
 }
@@ -79,14 +79,14 @@ func newBoard(e *excuses) *board {
 
 // add enters a run as its item describes it.
 func (b *board) add(o *offer) {
-	if o.lease != nil {
+	if o.hasPlace() {
 		b.place(o, +1)
-		if key := o.lease.key; key != (event.IdempotencyKey{}) {
-			b.byKey[key] = append(b.byKey[key], o)
-		}
+	}
+	if o.lease != nil && o.lease.key != (event.IdempotencyKey{}) {
+		b.byKey[o.lease.key] = append(b.byKey[o.lease.key], o)
 	}
 	if o.item.state == event.LeaseStateHeld {
-		b.holders.add(o.lease.holder, o, o.dispatch.OrZero().Suspicion)
+		b.holders.add(o.lease.holder, o, o.watched())
 	}
 	if o.claimable() {
 		b.file(o)
@@ -100,10 +100,12 @@ func (b *board) remove(o *offer) {
 	if o.item.state == event.LeaseStateHeld {
 		b.leaveHolder(o.lease.holder, o)
 	}
+	if o.hasPlace() {
+		b.place(o, -1)
+	}
 	if o.lease == nil {
 		return
 	}
-	b.place(o, -1)
 	if others := slices.DeleteFunc(b.byKey[o.lease.key], func(p *offer) bool { return p == o }); len(others) > 0 {
 		b.byKey[o.lease.key] = others
 	} else {
@@ -121,7 +123,14 @@ func (b *board) leaveHolder(holder event.HolderID, o *offer) {
 }
 
 // needsPlace reports whether the run must get a place in a limit before it gets a host.
-func (o *offer) needsPlace() bool { return o.dispatch.Limited() && o.lease == nil }
+func (o *offer) needsPlace() bool {
+	return o.dispatch.Limited() && !o.dispatch.PlacedWith(o.item.state)
+}
+
+// hasPlace reports whether the run counts in a limit.
+func (o *offer) hasPlace() bool {
+	return o.dispatch.Limited() && !o.needsPlace() && o.dispatch.PlaceWith(o.item.state) != event.PlaceYielded
+}
 
 func (b *board) file(o *offer) {
 	o.filed = true
@@ -190,12 +199,10 @@ func (b *board) cohortOf(o *offer) *cohort {
 	return l
 }
 
-// place changes the count of the run's limit, if it has one.
+// place changes the count of the run's limit.
 func (b *board) place(o *offer, by int) {
-	if o.dispatch.Limited() && o.dispatch.PlaceWith(o.item.state) != event.PlaceYielded {
-		b.limitOf(o).placed += by
-		b.review(o.limitKey())
-	}
+	b.limitOf(o).placed += by
+	b.review(o.limitKey())
 }
 
 // review lists the cohorts of a limit that have runs and a place, and forgets what is empty.

@@ -160,7 +160,7 @@ func (cs *Claims) Unserved(runs event.ReadyRuns) bool {
 }
 
 func (o *offer) pick() event.Pick {
-	return event.Pick{Run: o.item.id, Epoch: o.item.epoch, Company: int(o.company)}
+	return event.Pick{Run: o.item.id, Epoch: o.item.epoch, Company: int(max(0, o.company))}
 }
 
 func (cs *Claims) stopWaiting(w *Waiter) {

@@ -46,7 +46,7 @@ func (s *stage) take(w *Waiter) (got []event.RunID) {
 		got = append(got, p.Run)
 		s.change(p.Run, func(v *event.LeaseView) {
 			if d := v.Offer.Dispatch.OrZero(); v.State == event.LeaseStateLapsed {
-				d.Suspicion = d.AfterDeath(p.Company)
+				d.TakenOver, d.Suspicion = true, d.AfterDeath(p.Company).AfterTakeover(p.Company, event.DefaultMaxTakeovers, 0)
 				v.Offer.Dispatch = &d
 			}
 			v.Epoch, v.State, v.Holder, v.LeaseMs, v.Offer.Key = v.Epoch+1, event.LeaseStateHeld, w.claim.Holder, w.claim.LeaseMs, w.claim.Key

@@ -1,10 +1,24 @@
 package lease
 
-import "github.com/runlog/runlog/event"
+import (
+	"time"
+
+	"github.com/runlog/runlog/event"
+)
 
 // holders has the offered runs of each host: those with a live lease, and those that a claim is about to get. It keeps
 // suspects apart; see [event.Suspicion].
+//
+// A suspect can wait for another one: for its child, for a place in a limit, or in code that the cluster cannot see. So it keeps
+// others from its host only for the time of its probe. If the host is alive after that, the suspect gives way, and counts like
+// any other run. If the host then dies, the next probe is twice as long. So in the end, even a slow crash falls into a probe.
 type holders map[event.HolderID]*holder
+
+// firstProbe is the length of a probe, until a death has come after one.
+const firstProbe = 3 * time.Second
+
+// unclear is the company of a suspect whose host has died after its probe.
+const unclear = -1
 
 type holder struct {
 	runs     map[*offer]event.Suspicion
@@ -59,10 +73,19 @@ func (hs holders) admits(id event.HolderID, s event.Suspicion) bool {
 // died notes the company of all runs of a host. It is called when the first lease expires, because the others follow one by
 // one.
 func (hs holders) died(id event.HolderID) {
-	h := hs[id]
+	h, takenOver := hs[id], 0
+	for o := range h.runs {
+		if o.dispatch.OrZero().TakenOver {
+			takenOver++
+		}
+	}
 	for o, s := range h.runs {
 		switch {
-		case o.company > 0 || o.promised != nil:
+		case o.company != 0 || o.promised != nil:
+		case o.gaveWay() && takenOver == 1:
+			o.company = 1
+		case o.gaveWay():
+			o.company = unclear
 		case s.Deaths > 0:
 			o.company = int32(h.suspects)
 		default:
@@ -75,7 +98,48 @@ func (hs holders) died(id event.HolderID) {
 func (o *offer) suspicion() event.Suspicion {
 	s := o.dispatch.OrZero().Suspicion
 	if o.item.state == event.LeaseStateLapsed {
-		return s.AfterDeath(int(o.company))
+		return s.AfterDeath(int(max(0, o.company)))
 	}
 	return s
+}
+
+// gaveWay reports whether the run is a suspect that has passed its probe on its present host.
+func (o *offer) gaveWay() bool { return o.item.probed && o.dispatch.OrZero().Deaths > 0 }
+
+// watched returns the suspicion with which a run counts on its present host.
+func (o *offer) watched() event.Suspicion {
+	if o.gaveWay() {
+		return event.Suspicion{}
+	}
+	return o.dispatch.OrZero().Suspicion
+}
+
+// alive is called when the host of a run has shown that it lives. That can end the probe of a suspect.
+func (b *board) alive(it *item, now time.Duration) {
+	it.deferred = false
+	o := it.offer
+	if o == nil || it.probed || it.state != event.LeaseStateHeld {
+		return
+	}
+	if s := o.watched(); s.Deaths > 0 && now-it.since >= firstProbe<<s.LateDeaths {
+		b.leaveHolder(o.lease.holder, o)
+		it.probed = true
+		b.holders.add(o.lease.holder, o, o.watched())
+	}
+}
+
+// deferLapse lets the lease of a suspect that gave way expire after those that are still probed on its host. It reports whether
+// it has extended the lease. Otherwise the suspect would get the next host first, and hold up the more likely cause again.
+func (hs holders) deferLapse(it *item) bool {
+	if it.offer == nil || !it.offer.gaveWay() || it.deferred {
+		return false
+	}
+	it.deferred = true
+	end := it.leaseEnd
+	for other, s := range hs[it.offer.lease.holder].runs {
+		if s.Deaths > 0 && other.promised == nil {
+			it.leaseEnd = max(it.leaseEnd, other.item.leaseEnd+1)
+		}
+	}
+	return it.leaseEnd > end
 }

@@ -19,6 +19,10 @@ type item struct {
 	withinMs int64
 	offer    *offer // nil: no claim can get it
 
+	since    time.Duration // when the epoch began
+	probed   bool          // as a suspect, it has passed its probe in this epoch: see [holders]
+	deferred bool          // since the last renewal: see [holders.deferLapse]
+
 	leaseEnd  time.Duration // valid while the lease is held
 	windowEnd time.Duration // valid while the lease is not held and windowMs is not nil
 	cancelEnd time.Duration // valid while cancel is set
@@ -34,7 +38,7 @@ func ms(n int64) time.Duration { return time.Duration(n) * time.Millisecond }
 
 // newItem returns an item whose lease and windows start at now. Each lasts at least the time in least.
 func newItem(v *event.LeaseView, now, least time.Duration) *item {
-	it := &item{name: name{v.Run, v.Lock}, index: -1}
+	it := &item{name: name{v.Run, v.Lock}, since: now, index: -1}
 	it.set(v)
 	it.leaseEnd = now + max(ms(it.leaseMs), least)
 	if it.windowMs != nil {
@@ -56,6 +60,9 @@ func (it *item) change(v *event.LeaseView, now time.Duration) {
 	was := *it
 	it.set(v)
 	it.changed, it.notBefore = it.pending, 0
+	if it.epoch != was.epoch {
+		it.since, it.probed = now, false
+	}
 	held := it.state == event.LeaseStateHeld
 	switch fresh := it.epoch != was.epoch || it.state != was.state; {
 	case held && (fresh || it.leaseMs != was.leaseMs):

@@ -119,6 +119,9 @@ func (l *Lessor) change(v *event.LeaseView) {
 		}
 		l.offer(it, v, company)
 	}
+	if v.Renewed {
+		l.board.alive(it, l.start())
+	}
 	l.schedule(it)
 }
 
@@ -158,6 +161,7 @@ func (l *Lessor) renew(n name, epoch event.Epoch, leaseMs int64) (Renewal, error
 		return Renewal{}, ErrJudged
 	}
 	left := it.renew(leaseMs, l.start())
+	l.board.alive(it, l.start())
 	l.schedule(it)
 	return Renewal{
 		Left: left, CancelRequested: it.cancel,
@@ -213,6 +217,7 @@ func (l *Lessor) due(limit int, now time.Duration) []event.Command {
 			it.key = at
 			heap.Fix(&l.queue, 0)
 		case verdict == event.KindExpireRun && l.postpone(it): // the item stays first, and is judged again
+		case verdict == event.KindLapseLease && l.board.holders.deferLapse(it): // the same
 		default:
 			if verdict == event.KindExpireRun && it.state == event.LeaseStateHeld && l.awaited(it) {
 				verdict = event.KindLapseLease // even without a window

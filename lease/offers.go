@@ -43,6 +43,9 @@ func (l *Lessor) retract(it *item, v *event.LeaseView) (company int32) {
 // each step would always come first. It is no suspect by then, so its crashes would count against the others.
 const notSeparated = 1 << 63
 
+// noStrike puts a suspect behind those against which a death has counted. They need only one more probe each, or end soon.
+const noStrike = 1 << 62
+
 // offer puts an item on the board if claims can get its run.
 func (l *Lessor) offer(it *item, v *event.LeaseView, company int32) {
 	if v.Offer.Order == 0 {
@@ -50,8 +53,11 @@ func (l *Lessor) offer(it *item, v *event.LeaseView, company int32) {
 	}
 	o := &offer{item: it, dispatch: v.Offer.Dispatch, since: v.Offer.Since, company: company}
 	o.node = node{name: string(v.Offer.Thread), order: v.Offer.Order, offer: o}
-	if o.suspicion().AtOnce == 0 {
+	switch s := o.suspicion(); {
+	case s.AtOnce == 0:
 		o.order |= notSeparated
+	case s.Strikes == 0:
+		o.order |= noStrike
 	}
 	if v.State.Placed() {
 		o.lease = &tenancy{v.Holder, v.Offer.Key}

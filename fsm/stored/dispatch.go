@@ -23,7 +23,7 @@ func encodeDispatch(e *Encoder, d *event.Dispatch) {
 		e.Raw(d.NewestAsker[:])
 	}
 	e.Flag(d.Hosted)
-	e.Flag(d.TakenOver)
+	encodeTakeover(e, d)
 	e.Flag(d.HasSteps)
 	e.Uvarint(uint64(d.Deaths))
 	e.Uvarint(uint64(d.Strikes))
@@ -37,7 +37,7 @@ func decodeDispatch(d *Decoder) *event.Dispatch {
 		Place: event.Place(d.Byte()), TakenBy: event.RunID(d.Text()), Caller: event.RunID(d.Text()), NewestChild: d.Uvarint(),
 		Turn: event.Turn(d.Byte()),
 	}
-	if v.Place > event.PlaceWanted {
+	if v.Place > event.PlaceLeft {
 		d.Fail()
 	}
 	switch v.Turn {
@@ -47,8 +47,9 @@ func decodeDispatch(d *Decoder) *event.Dispatch {
 	default:
 		d.Fail()
 	}
-	v.Hosted, v.TakenOver, v.HasSteps = d.Flag(), d.Flag(), d.Flag()
-	v.Suspicion = event.Suspicion{Deaths: int(d.Uvarint()), Strikes: int(d.Uvarint()), AtOnce: int(d.Uvarint())}
+	v.Hosted = d.Flag()
+	decodeTakeover(d, v)
+	v.HasSteps, v.Deaths, v.Strikes, v.AtOnce = d.Flag(), int(d.Uvarint()), int(d.Uvarint()), int(d.Uvarint())
 	return v
 }
 

@@ -31,7 +31,7 @@ func (l limits) add(e *OpenRun) {
 		g = &limitGroup{waiting: make(map[int][]*OpenRun)}
 		l[limit.In(e.thread.ID)] = g
 	}
-	if e.lease.Placed() {
+	if e.dispatch.PlacedWith(e.lease) {
 		g.hosted[e.dispatch.PlaceWith(e.lease)]++
 		return
 	}
@@ -46,7 +46,7 @@ func (l limits) remove(e *OpenRun) {
 	limit := e.dispatch.Limit
 	g := l[limit.In(e.thread.ID)]
 	switch list := g.waiting[limit.Max]; {
-	case e.lease.Placed():
+	case e.dispatch.PlacedWith(e.lease):
 		g.hosted[e.dispatch.PlaceWith(e.lease)]--
 	case len(list) == 1:
 		delete(g.waiting, limit.Max)
@@ -70,7 +70,7 @@ func (o *OpenRuns) Reached(thread event.ThreadID, limit event.Limit) bool {
 // PlaceAfterYield returns the place of a run that has given up its place, and wants it back.
 func (o *OpenRuns) PlaceAfterYield(r *Run) event.Place {
 	limit := r.Dispatch.Limit
-	if r.Lease == event.LeaseStateLapsed || o.limits[limit.In(r.Thread)].hosted[event.PlaceTaken] < limit.Max {
+	if r.Dispatch.PlaceWith(r.Lease) == event.PlaceTaken || o.limits[limit.In(r.Thread)].hosted[event.PlaceTaken] < limit.Max {
 		return event.PlaceTaken
 	}
 	return event.PlaceWanted
@@ -78,14 +78,21 @@ func (o *OpenRuns) PlaceAfterYield(r *Run) event.Place {
 
 // ShowLimit corrects the view of a run that seems ready, if its limit is reached. v can be nil.
 func (o *OpenRuns) ShowLimit(v *event.Run) {
-	if MayBeLimited(v) && o.Reached(v.ThreadID, *v.Limit) {
+	if MayBeLimited(v) && o.Reached(v.ThreadID, *v.Limit) && !o.keepsPlace(v) {
 		v.Wait.For = event.WaitLimit
 	}
 }
 
 // MayBeLimited reports whether [OpenRuns.ShowLimit] can change a view.
 func MayBeLimited(v *event.Run) bool {
-	return v != nil && v.Limit != nil && v.Wait != nil && v.Wait.For == event.WaitHost && (v.Lease == nil || !v.Lease.State.Placed())
+	return v != nil && v.Limit != nil && v.Wait != nil && v.Wait.For == event.WaitHost
+}
+
+// keepsPlace reports whether a run has a place for its next host.
+func (o *OpenRuns) keepsPlace(v *event.Run) bool {
+	return v.Lease != nil && v.Lease.State.Placed() && !slices.ContainsFunc(o.InThread(v.ThreadID), func(e *OpenRun) bool {
+		return e.ID == v.RunID && !e.dispatch.PlacedWith(e.lease)
+	})
 }
 
 // LastFitting returns the waiting run that gets the last free place of a key, if places go to the oldest runs. It is nil

@@ -222,7 +222,7 @@ func (o *OpenRuns) Matching(q *event.RunQuery) (runs []*OpenRun) {
 
 func (o *OpenRuns) waitOf(e *OpenRun) event.WaitReason {
 	d := e.dispatch
-	if d.Limited() && !d.Deferred() && !e.lease.Placed() && o.Reached(e.thread.ID, d.Limit) {
+	if d.Limited() && !d.Deferred() && !d.PlacedWith(e.lease) && o.Reached(e.thread.ID, d.Limit) {
 		return event.WaitLimit
 	}
 	return d.Wait().For

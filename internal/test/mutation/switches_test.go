@@ -26,6 +26,9 @@ var switches = []struct{ file, was, is string }{
 	{"fsm/apply_queue.go", "if len(open) == 0 || !open[0].Queued() {", `if off("the oldest run is next") { open = open[max(0, len(open)-1):] }; if len(open) == 0 || !open[0].Queued() {`},
 	{"fsm/stored/limits.go", "return g != nil && g.placed() >= limit.Max", `return g != nil && g.placed() >= limit.Max && !off("Apply checks limits")`},
 	{"lease/offers.go", "e := l.excuses.ofHosts(o)", `e := l.excuses.ofHosts(o); if off("a live host stops the window") { e = nil }`},
+	{"lease/holders.go", "if o == nil || it.probed ||", `if o == nil || it.probed || off("a suspect that lives gives way") ||`},
+	{"fsm/retention.go", "stays := n.stays\n", `stays := n.stays; if off("retention keeps evidence") { stays = n.stayedBeforeEndings }` + "\n"},
+	{"fsm/apply_retention.go", "if tx.level < event.LevelEndings {", `if tx.level < event.LevelEndings || off("retention keeps evidence") {`},
 	{"lease/lessor.go", "if sound && elapsed > 0 {", `if (sound || off("lessor ignores gaps")) && elapsed > 0 {`},
 }
 
