@@ -49,8 +49,10 @@ func interruptCost(_ int, decode func() Command) int {
 	switch c, _ := decode().(CreateRun); {
 	case c.Interrupt:
 		return MaxClosingAtOnce + MaxQueuedRuns*costFixed
-	case c.Retry: // it copies the metadata and the deferred children
-		return MaxMetadataBytes + costFixed + 2*len(c.Deferred)*costFixed
+	case len(c.Deferred) > 0: // it needs an entry of its own, so that runs are created in the order of their stream ids
+		return MaxEntryCost
+	case c.Retry: // it copies the metadata
+		return MaxMetadataBytes + costFixed
 	}
 	return costFixed
 }

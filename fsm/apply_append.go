@@ -42,6 +42,9 @@ func applyAppend(tx *transaction, position int, b *event.Batch) (event.Result, e
 		return event.Result{Refusal: refusal}, nil
 	}
 	walk, refusal, err := checkEvents(tx, r, b.Events, nil)
+	if refusal == nil && err == nil {
+		refusal, err = checkLateEnd(tx, r, walk)
+	}
 	if refusal != nil || err != nil {
 		return event.Result{Refusal: refusal}, err
 	}

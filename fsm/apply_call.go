@@ -1,6 +1,7 @@
 package fsm
 
 import (
+	"cmp"
 	"errors"
 
 	"github.com/runlog/runlog/event"
@@ -19,45 +20,78 @@ func checkCall(tx *transaction, c *event.CreateRun) (*stored.Run, event.Refusal,
 	if refusal == nil && err == nil && tx.state.openRuns.CountCalled(c.Caller) >= event.MaxOpenCalls {
 		refusal = &event.TooLarge{What: "open calls of one run", Limit: event.MaxOpenCalls}
 	}
+	if refusal == nil && err == nil {
+		refusal = checkDefer(tx, c)
+	}
 	return caller, refusal, err
 }
 
 // noteCall is called after a child was created. Both runs have been added to the state.
 func noteCall(tx *transaction, caller, child *stored.Run) error {
+	if child.Dispatch.DeferOn != 0 {
+		return nil
+	}
 	caller = writableRun(tx, caller)
 	caller.ChangeDispatch(func(d *event.Dispatch) { d.NewestChild = child.SID.Order() })
 	runChanged(tx, caller)
 	tx.noteLease(caller, false)
-	if !caller.CancelRequested {
+	if callChanged(tx, child.Thread); !caller.CancelRequested || tx.level >= event.LevelEndings {
 		return nil
 	}
 	_, err := requestCancel(tx, child, caller.CancelWithinMs)
 	return err
 }
 
-// continueCall gives a run the caller of the run whose question it answers. [planRun] has done this for a run that waits for a
-// host, but a host can also write the answer in a run of its own. r must be the active overlay's copy.
+// continueCall gives a run the caller and the work of the run whose question it answers. [planRun] has given the caller to a run
+// that waits for a host, but a host can also write the answer in a run of its own. r must be the active overlay's copy.
 func continueCall(tx *transaction, r *stored.Run, asked stored.StreamID) error {
-	if tx.level < event.LevelClaims || r.Dispatch.OrZero().Caller != "" {
+	if tx.level < event.LevelClaims {
 		return nil
 	}
 	asker, err := tx.state.runLookup.findRun(asked)
 	if err != nil {
 		return err
 	}
-	if caller := asker.Dispatch.OrZero().Caller; caller != "" {
-		r.ChangeDispatch(func(d *event.Dispatch) { d.Caller = caller })
+	d := r.Dispatch.OrZero()
+	if d.Caller == "" {
+		joinCall(&d, asker.Dispatch.OrZero())
+	}
+	if d.Work == "" && tx.level >= event.LevelEndings {
+		d.Work = asker.Work()
+	}
+	if d != r.Dispatch.OrZero() {
+		r.SetDispatch(d)
 		runChanged(tx, r)
 	}
 	return nil
 }
 
-// cancelChildren cancels the open runs that r has called. A retry continues the calls of the failed runs before it.
+// joinCall lets a run continue the call of another one, if that is a child.
+func joinCall(d *event.Dispatch, from event.Dispatch) {
+	d.Caller, d.CallTimeout = cmp.Or(d.Caller, from.Caller), cmp.Or(d.CallTimeout, from.CallTimeout)
+	d.DeferOn, d.CallerStatus = cmp.Or(d.DeferOn, from.DeferOn), cmp.Or(d.CallerStatus, from.CallerStatus)
+}
+
+// cancelChildren passes the cancel or the timeout of r on to its descendants.
 func cancelChildren(tx *transaction, r *stored.Run, withinMs int64) error {
+	switch {
+	case tx.level < event.LevelEndings:
+		return cancelOpenChildren(tx, r, withinMs)
+	case r.Dispatch.Unheard(): // it has continued nothing
+		return nil
+	case r.Dispatch.TimedOut():
+		return stopCalls(tx, r.Thread, r.Work(), event.StopTimeout, withinMs)
+	}
+	return stopCalls(tx, r.Thread, r.Work(), event.StopCaller, withinMs)
+}
+
+// cancelOpenChildren is the rule of clusters below [event.LevelEndings]. It cancels the open runs that r has called. A retry
+// continues the calls of the failed runs before it.
+func cancelOpenChildren(tx *transaction, r *stored.Run, withinMs int64) error {
 	if id := r.RetryOf(); id != "" {
 		failed, gone, err := existingRun(tx, id)
 		if gone == nil && err == nil {
-			err = cancelChildren(tx, failed, withinMs)
+			err = cancelOpenChildren(tx, failed, withinMs)
 		}
 		if err != nil {
 			return err
@@ -77,7 +111,7 @@ func cancelChildren(tx *transaction, r *stored.Run, withinMs int64) error {
 
 // wakeCallers is called after a run has ended or was deleted. If that ends a call, it wakes the runs that wait for calls.
 func wakeCallers(tx *transaction, r *stored.Run) error {
-	if r.Dispatch.OrZero().Caller == "" {
+	if r.Caller() == "" || r.Dispatch.DeferOn != 0 {
 		return nil
 	}
 	if _, ended, err := findCall(tx.state, r.Thread); !ended || err != nil {
@@ -92,8 +126,8 @@ func wakeCallers(tx *transaction, r *stored.Run) error {
 }
 
 // findCall returns the run that decides the call with that thread. This is the child or, after a question, the run that
-// answers it, or the retry of such a run. If that run is deleted or was never created, the call has ended without a run. Apply and readers use it, so
-// that they agree.
+// answers it, or the retry of such a run. If that run is deleted or was never created, the call has ended without a run. Apply
+// and readers use it, so that they agree.
 func findCall(s *state, thread event.ThreadID) (r *stored.Run, ended bool, err error) {
 	r, err = s.find(event.RunID(thread))
 	switch {
@@ -110,8 +144,18 @@ func findCall(s *state, thread event.ThreadID) (r *stored.Run, ended bool, err e
 				return r, ended, err
 			}
 		}
+		if givesBackAnswers(r) && s.roster.Load().Level >= event.LevelEndings { // its question can have got another answer
+			next, _, err := findAnswerer(s, r)
+			if next == nil || err != nil {
+				return nil, true, err
+			}
+			if next.SID != r.SID {
+				r = next
+				continue
+			}
+		}
 		if !r.Failed() {
-			return r, r.Ended() && r.Status != event.StatusWaiting, nil
+			return r, r.Ended() && (r.Status != event.StatusWaiting || r.Dispatch.Stop != event.StopNone), nil
 		}
 		next, _, err := findNext(s, r)
 		if next == nil || !next.Retries(r) {

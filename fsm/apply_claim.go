@@ -23,7 +23,7 @@ func claimRuns(tx *transaction, c *event.ClaimRuns) (event.Result, error) {
 			runs = append(runs, event.Claimed{
 				RunID: r.ID, ThreadID: r.Thread, Agent: d.Agent, Epoch: r.Epoch, Tail: r.Tail,
 				TakeoverMs: stored.OrZero(r.TakeoverMs), Takeovers: d.Strikes, CallerRunID: d.Caller, Limit: d.Limit,
-				RetryOf: r.RetryOf(), FirstRunID: r.First(), CreatedBy: r.Author(),
+				RetryOf: r.RetryOf(), FirstRunID: r.First(), CreatedBy: r.Author(), CallerStatus: d.CallerStatus,
 			})
 		}
 	}

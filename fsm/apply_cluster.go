@@ -48,6 +48,12 @@ func raiseLevel(tx *transaction, c *event.RaiseLevel) (event.Result, error) {
 			return event.Result{}, err
 		}
 	}
+	if r.Level < event.LevelEndings && c.Level >= event.LevelEndings {
+		tx.level = c.Level
+		if err := markOlderAskers(tx); err != nil {
+			return event.Result{}, err
+		}
+	}
 	r.Level = max(r.Level, c.Level)
 	return keepRoster(tx, &r), nil
 }

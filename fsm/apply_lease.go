@@ -72,6 +72,7 @@ func holdRun(tx *transaction, r *stored.Run, holder event.HolderID, leaseMs int6
 	if r.TakeoverMs == nil {
 		r.TakeoverMs = new(int64)
 	}
+	beginTimeout(tx, r)
 	tx.announce(event.ChangeAcquired, r)
 }
 
@@ -188,16 +189,23 @@ func cancelRun(tx *transaction, c *event.CancelRun) (event.Result, error) {
 	return event.Result{Run: r.View()}, nil
 }
 
-// requestCancel cancels an open run and its children, and returns it. A run that waits has no host to ask, so it ends at
-// once.
+// requestCancel cancels an open run and its descendants, and returns it.
 func requestCancel(tx *transaction, r *stored.Run, withinMs int64) (*stored.Run, error) {
+	return requestStop(tx, r, event.StopNone, withinMs)
+}
+
+// requestStop is requestCancel with a reason. The first request decides. A run that waits has no host to ask, so it ends at once.
+func requestStop(tx *transaction, r *stored.Run, why event.Stop, withinMs int64) (*stored.Run, error) {
 	if r.CancelRequested {
 		return r, nil
 	}
 	r = writableRun(tx, r)
 	r.CancelRequested, r.CancelWithinMs = true, withinMs
 	r.UpdatedAt = tx.now
-	if r.Dispatch.Unheard() {
+	if why != event.StopNone {
+		r.ChangeDispatch(func(d *event.Dispatch) { d.Stop = why })
+	}
+	if r.Dispatch.Unheard() || r.Dispatch.OrZero().Await.Caller {
 		d := *r.Dispatch
 		d.Turn, d.NewestAsker = event.TurnSkipped, stored.StreamID{}
 		r.SetDispatch(d) // openRuns does not learn this before the end, so the run never joins its limit
@@ -231,14 +239,14 @@ func enforceCancel(tx *transaction, c *event.EnforceCancel) (event.Result, error
 // endByCluster writes the closing events and the terminal event. If they need more than maxBytes, it refuses the
 // verdict, because the verdict was made when less was open, and the size of one entry is limited.
 func endByCluster(tx *transaction, r *stored.Run, status event.Status, maxBytes uint64) (event.Result, error) {
-	p := r.Progress()
 	if r.ClosingBytes(status) > maxBytes {
 		return refuse(event.ErrStaleVerdict), nil
 	}
 	r = writableRun(tx, r)
 	first := r.Tail
-	walk := event.NewWalk(p, event.Rules{})
-	for _, e := range event.Closers(&p, r.ID, r.Thread, status) {
+	walk := event.NewWalk(r.Progress(), event.Rules{})
+	closers, status := r.Closers(status)
+	for _, e := range closers {
 		if reason := walk.Take(&e.Header); reason != "" {
 			return event.Result{}, errClosers(r, reason)
 		}
@@ -252,8 +260,10 @@ func endByCluster(tx *transaction, r *stored.Run, status event.Status, maxBytes 
 	if err := advanceRun(tx, r, walk); err != nil {
 		return event.Result{}, err
 	}
-	leaseChanged(tx, r, false)
-	if n := len(tx.leaseViews); n > 0 { // the lessor learns of every run that the cluster ends
+	runChanged(tx, r)
+	tx.touchRun(r)
+	tx.tellLessor(r, false) // it learns of every run that the cluster ends
+	if n := len(tx.leaseViews); n > 0 {
 		tx.leaseViews[n-1].EndedBy = status
 	}
 	return event.Result{Appended: event.Appended{FirstOffset: first, Tail: r.Tail}, Run: r.View()}, nil

@@ -60,7 +60,7 @@ func inheritDispatch(tx *transaction, d *event.Dispatch, thread event.ThreadID, 
 	}
 	pending, err := pendingInterrupts(tx, thread)
 	question := pending[stored.FingerprintOf(said.Answers[0].InterruptID)]
-	if question == nil || err != nil { // see takesBack: a retry inherits from the failed run
+	if question == nil || err != nil { // see repeatsAnswer: a retry inherits from the failed run
 		return err
 	}
 	asker, err := tx.state.runLookup.findRun(question.AskedBy)
@@ -72,7 +72,8 @@ func inheritDispatch(tx *transaction, d *event.Dispatch, thread event.ThreadID, 
 
 // inheritFrom adds what the run has not chosen itself.
 func inheritFrom(d *event.Dispatch, from event.Dispatch) {
-	d.Agent, d.Limit, d.Caller = cmp.Or(d.Agent, from.Agent), cmp.Or(d.Limit, from.Limit), cmp.Or(d.Caller, from.Caller)
+	d.Agent, d.Limit = cmp.Or(d.Agent, from.Agent), cmp.Or(d.Limit, from.Limit)
+	joinCall(d, from)
 }
 
 // pendingInterrupts returns the open questions of a thread by the hash of their ids.

@@ -59,15 +59,24 @@ func createNewRun(tx *transaction, position int, c *event.CreateRun, retried *st
 		return refuse(&event.TooLarge{What: "metadata bytes", Limit: event.MaxMetadataBytes}), nil
 	}
 	caller, refusal, err := checkCall(tx, c)
+	if refusal == nil && err == nil {
+		refusal, err = checkCopies(tx, c, retried)
+	}
 	if refusal != nil || err != nil {
 		return event.Result{Refusal: refusal}, err
 	}
+	return startNewRun(tx, position, c, caller, retried)
+}
+
+// startNewRun adds a run to the state, unless its RUN_STARTED is refused. caller and retried can be nil.
+func startNewRun(tx *transaction, position int, c *event.CreateRun, caller, retried *stored.Run) (_ event.Result, err error) {
 	r := newRun(tx, position, c.Run, c.Thread, c.Parent, c.Grammar != event.GrammarLenient)
 	r.SetOrigin(c.Sender, retried)
 	var events []event.Event
 	var walk *event.Walk
 	if c.Started != nil {
 		events = []event.Event{*c.Started}
+		var refusal event.Refusal
 		if walk, refusal, err = checkEvents(tx, r, events, c.Sender); refusal != nil || err != nil {
 			return event.Result{Refusal: refusal}, err
 		}
@@ -75,9 +84,7 @@ func createNewRun(tx *transaction, position int, c *event.CreateRun, retried *st
 	if err := planRun(tx, r, c, events); err != nil {
 		return event.Result{}, err
 	}
-	if retried != nil {
-		r.ChangeDispatch(func(d *event.Dispatch) { inheritFrom(d, retried.Dispatch.OrZero()) })
-	}
+	planEnding(tx, r, c, retried)
 	if err := addRun(tx, r); err != nil {
 		return event.Result{}, err
 	}
@@ -107,7 +114,30 @@ func createNewRun(tx *transaction, position int, c *event.CreateRun, retried *st
 	case caller != nil:
 		err = noteCall(tx, caller, r)
 	}
+	if retried != nil && tx.level >= event.LevelEndings && err == nil {
+		callChanged(tx, r.Thread)
+		if err = takeOverCalls(tx, r); err == nil {
+			err = deferAgain(tx, r, retried, c.Deferred)
+		}
+	}
 	return event.Result{Created: true, Run: r.View()}, err
+}
+
+// planEnding gives a new run what it inherits as a retry, its timeouts, and its wait for the caller.
+func planEnding(tx *transaction, r *stored.Run, c *event.CreateRun, retried *stored.Run) {
+	if retried == nil && c.TimeoutMs == 0 && c.DeferOn == 0 {
+		return
+	}
+	r.ChangeDispatch(func(d *event.Dispatch) {
+		if retried != nil {
+			from := retried.Dispatch.OrZero()
+			inheritFrom(d, from)
+			d.Work, d.Forced = from.Work, c.Force
+		} else if c.DeferOn != 0 {
+			d.DeferOn, d.Await = c.DeferOn, event.Await{Caller: true}
+		}
+		planTimeouts(tx, d, c, retried)
+	})
 }
 
 // patchRun merges a JSON merge patch (RFC 7396) into the run's metadata, changes how long it is kept, or both.

@@ -136,6 +136,9 @@ func appendRunStream(tx *transaction, c *event.AppendRunStream) (event.Result, e
 		refusal, err = checkAnswers(tx, r, c.Messages.Events, nil)
 	}
 	if refusal == nil && err == nil {
+		refusal, err = checkLateEnd(tx, r, walk)
+	}
+	if refusal == nil && err == nil {
 		refusal, err = takeInbox(tx, r, c.Messages.Events)
 	}
 	if refusal != nil || err != nil {

@@ -22,8 +22,12 @@ func applyEntry(tx *transaction, l *raft.Log, decoded event.Entry) []event.Resul
 	tx.effects.Reset()
 	tx.effect(mt.StateHash, l.Index, uint64(mt.Now))
 	results := make([]event.Result, len(decoded.Commands))
+	tx.freePosition = len(decoded.Commands)
 	for i, c := range decoded.Commands {
 		r, err := applyCommand(tx, i, c)
+		if err == nil {
+			err = settleCalls(tx)
+		}
 		if err != nil {
 			panic(fmt.Errorf("fsm: command %d of index %d, term %d: %w", i, l.Index, l.Term, err))
 		}
@@ -98,6 +102,8 @@ func applyCommand(tx *transaction, position int, c event.Command) (event.Result,
 		return cancelRun(tx, &c)
 	case event.EnforceCancel:
 		return enforceCancel(tx, &c)
+	case event.TimeOut:
+		return timeOut(tx, &c)
 
 	// Runs that wait.
 	case *event.ClaimRuns:

@@ -3,25 +3,49 @@ package fsm
 import (
 	"container/heap"
 	"errors"
+	"fmt"
+	"slices"
 
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/fsm/stored"
 )
 
-// Deadlines finds what is over according to the log's clocks: streams, runs whose retention time is over, and wakes of
-// subscriptions. The leader asks regularly and proposes the returned commands. Apply then checks them with its own
+// Deadlines finds what is over according to the log's clocks: timeouts, streams, runs whose retention time is over, and
+// wakes of subscriptions. The leader asks regularly and proposes the returned commands. Apply then checks them with its own
 // clocks.
 type Deadlines struct {
 	state  *state
 	search *retentionSearch
 }
 
-// Overdue returns commands that delete streams whose TTL or end time is over, and commands that purge runs whose
+// Overdue returns commands that time out runs, that delete streams whose TTL or end time is over, and that purge runs whose
 // retention time is over: at most limit of each. If a stream's command had no effect, the stream is returned again a
 // second later. A run that cannot be read is reported in unreadable and does not affect the others.
 func (d *Deadlines) Overdue(limit int) (due []event.Command, unreadable []error) {
-	runs, unreadable := d.search.overdueRuns(limit)
-	return append(d.overdueStreams(limit), runs...), unreadable
+	timeouts, unreadable := d.overdueTimeouts(limit)
+	purges, more := d.search.overdueRuns(limit)
+	return slices.Concat(timeouts, d.overdueStreams(limit), purges), append(unreadable, more...)
+}
+
+// overdueTimeouts reads the head of each run, because the verdict about an unreadable one would stop every node.
+func (d *Deadlines) overdueTimeouts(limit int) (due []event.Command, unreadable []error) {
+	s := d.state
+	s.mu.RLock()
+	runs := s.openRuns.Timeouts.Due(s.clocksNow().Now, limit)
+	s.mu.RUnlock()
+	for _, sid := range runs {
+		err := s.look(func() error {
+			r, err := s.findRun(sid)
+			if err == nil {
+				due = append(due, event.TimeOut{Run: r.ID})
+			}
+			return err
+		})
+		if err != nil && !errors.Is(err, errClosed) && !errors.Is(err, event.ErrRunDeleted) {
+			unreadable = append(unreadable, fmt.Errorf("run %s: %w", sid, err))
+		}
+	}
+	return due, unreadable
 }
 
 // OverdueWakes returns the commands that end wakes whose consumer did not renew its lease in time.

@@ -21,8 +21,10 @@ func (rd *RetryReader) PlanRetry(ctx context.Context, failed, id event.RunID, no
 	err = rd.withChain(ctx, failed, func(log *earlierLog, chain []*earlier.Run) (err error) {
 		last := log.reads[chain[len(chain)-1]].run
 		var after sequel
+		var cleaned bool
 		if err = rd.state.look(func() (err error) {
 			after, err = findSequel(rd.state, last, rd.state.roster.Load().Level)
+			cleaned = cleanedUp(rd.state, last)
 			return err
 		}); err != nil {
 			return err
@@ -31,6 +33,9 @@ func (rd *RetryReader) PlanRetry(ctx context.Context, failed, id event.RunID, no
 			return &event.NotRetryable{Reason: event.RetryMovedOn}
 		}
 		note.Forced = note.Forced || after.retry != nil // Apply answers with that run
+		if cleaned && !note.Forced {
+			return &event.NotRetryable{Reason: event.RetryCleanedUp}
+		}
 		plan, causes, err = earlier.PlanRetry(log, chain, id, note)
 		for _, name := range causes {
 			calls = append(calls, event.CallOf(event.StepKey(chain[0].ID, name)).Thread(last.Thread))

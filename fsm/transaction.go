@@ -25,6 +25,9 @@ type transaction struct {
 	effects xxhash.Digest // a hash of all changes: the next state hash
 
 	asked map[event.ThreadID]askedBy // interrupts of threads from which this entry has deleted runs
+	calls []event.ThreadID           // see [callChanged]
+
+	freePosition int // the first one after the entry's commands, for a command that creates several runs
 
 	touched        []event.RunID // names whose watches must be woken
 	touchedThreads []event.ThreadID

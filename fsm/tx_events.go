@@ -71,7 +71,9 @@ func concludeEvents(tx *transaction, r *stored.Run, first event.Offset, events [
 	if err := noteDialogue(tx, r, first, events); err != nil {
 		return err
 	}
-	noteWriter(tx, r, first, events)
+	if noteWriter(tx, r, first, events); r.Tail > 1 { // a host without a lease has got it
+		beginTimeout(tx, r)
+	}
 	return advanceRun(tx, r, walk)
 }
 
@@ -145,6 +147,9 @@ func noteEnd(tx *transaction, r *stored.Run) error {
 		tx.announce(event.ChangeWaiting, r)
 	} else {
 		tx.announce(event.ChangeEnded, r)
+	}
+	if err := startDeferred(tx, r); err != nil {
+		return err
 	}
 	if err := giveBackAnswers(tx, r); err != nil {
 		return err

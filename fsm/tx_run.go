@@ -116,6 +116,7 @@ func dropRun(tx *transaction, r *stored.Run, purged bool) error {
 	tx.effects.WriteString("deleted")
 	tx.effects.Write(r.SID[:])
 	tx.touchRun(r)
+	tx.state.openRuns.ForgetAsker(r)
 	if err := wakeCallers(tx, r); err != nil {
 		return err
 	}

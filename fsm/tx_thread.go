@@ -87,7 +87,7 @@ func checkAnswers(tx *transaction, r *stored.Run, events []event.Event, sender *
 			if i == nil {
 				return &event.InterruptNotPending{InterruptID: answer.InterruptID}, nil
 			}
-			switch again, err := takesBack(tx, r, i); {
+			switch again, err := repeatsAnswer(tx, r, i); {
 			case err != nil:
 				return nil, err
 			case i.Status != event.InterruptPending && !again:
@@ -103,6 +103,23 @@ func checkAnswers(tx *transaction, r *stored.Run, events []event.Event, sender *
 		}
 	}
 	return nil, nil
+}
+
+// repeatsAnswer reports whether a retry may repeat its answer to a question that has not opened again. The answer of a
+// run that it continues has stayed, a timeout has closed the question, or the retry [takesBack] its turn.
+func repeatsAnswer(tx *transaction, r *stored.Run, i *stored.Interrupt) (bool, error) {
+	if tx.level < event.LevelEndings || r.RetryOf() == "" {
+		return false, nil
+	}
+	switch {
+	case i.Answerer == "":
+		asker, err := tx.state.runLookup.findRun(i.AskedBy)
+		return err == nil && asker.Unanswered(), err
+	case i.Answered == (stored.StreamID{}):
+		return takesBack(tx, r, i)
+	}
+	by, gone, err := existingRun(tx, i.Answerer)
+	return gone == nil && err == nil && (by.ID == r.First() || by.First() == r.First()), err
 }
 
 // noteDialogue records the questions and answers in events. The events begin at offset first of the run, and
@@ -124,11 +141,13 @@ func noteDialogue(tx *transaction, r *stored.Run, first event.Offset, events []e
 		at := first + event.Offset(n)
 		for _, answer := range d.Answers {
 			i := *all[stored.FingerprintOf(answer.InterruptID)]
+			if r.Answers++; i.Answered != (stored.StreamID{}) { // a retry repeats an answer that has stayed
+				continue
+			}
 			i.Status, i.Answerer, i.Answered, i.AnswerAt = event.InterruptResolved, r.ID, r.SID, at
 			if answer.Cancelled {
 				i.Status = event.InterruptCancelled
 			}
-			r.Answers++
 			setInterrupt(tx, t, r.Thread, all, i)
 			if err := continueCall(tx, r, i.AskedBy); err != nil {
 				return err
@@ -152,8 +171,9 @@ func givesBackAnswers(r *stored.Run) bool {
 }
 
 // giveBackAnswers makes the interrupts that a run answered pending again, because the run did not succeed.
+// After a cleanup they stay answered, because another answer would build on things that are gone.
 func giveBackAnswers(tx *transaction, r *stored.Run) error {
-	if !givesBackAnswers(r) {
+	if !givesBackAnswers(r) || r.Dispatch.OrZero().Cleanups > 0 {
 		return nil
 	}
 	t, err := writableThread(tx, r.Thread)
@@ -227,4 +247,5 @@ func setInterrupt(tx *transaction, t *stored.ThreadChange, thread event.ThreadID
 	}
 	tx.changes.SetInterrupt(stored.InterruptKey{Thread: stored.FingerprintOf(thread), ID: id}, &i)
 	tx.effects.Write(i.Encode())
+	callChanged(tx, thread)
 }

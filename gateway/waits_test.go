@@ -264,7 +264,7 @@ func TestChildWithTooLongAnID(t *testing.T) {
 	h.ask("a", strings.Repeat("t", event.MaxIDBytes-1), "")
 	h.claim("")
 	h.has(h.host(200, 1, "a/calls", `{"calls":[{"key":"x"}]}`), "calls.0.error",
-		`"the child was not created: the id of its thread would have 272 bytes, and 256 are allowed"`)
+		`"the child was not created: calls are nested too deeply, or the id of the first thread is too long: each call adds 17 bytes to that id, and 256 are allowed"`)
 }
 
 func TestKeptCallerYieldsItsPlace(t *testing.T) {
@@ -305,7 +305,9 @@ func TestWaitsStayWithinTheirGrants(t *testing.T) {
 		h.ask(run, "a:t", enqueue, "Authorization", "Bearer "+root.Text())
 	}
 	h.claim("", ofThread...)
-	h.has(h.must(200, "POST", "/v1/runs/a:1/calls", `{"calls":[{"key":"x","limit":{"key":"k","max":1}}]}`, ofRun...), "calls.0.ended", "false")
+	h.has(h.must(200, "POST", "/v1/runs/a:1/calls", `{"calls":[{"key":"x","limit":{"key":"k","max":1}}]}`, ofThread...), "calls.0.ended", "false")
+	h.problem(403, "forbidden", "POST", "/v1/runs/a:1/calls", `{"calls":[{"key":"x"}]}`, ofRun...)
+	h.problem(403, "forbidden", "POST", "/v1/runs/a:1/wait", `{"calls":["x"],"waitMs":1}`, ofRun...)
 	inbox := h.must(200, "POST", "/v1/runs/a:1/inbox", "{}", ofThread...)
 	h.problem(403, "forbidden", "POST", "/v1/runs/a:1/inbox", "{}", ofRun...)
 	h.problem(403, "forbidden", "POST", "/v1/runs/a:1/events", eventsOf(inbox), ofRun...)

@@ -25,11 +25,21 @@ func (f *framing) decode(d *Decoder) {
 	*f = framing{Records: d.Flag(), Seq: d.Uvarint(), StreamSeq: d.Text()}
 }
 
+// Closers returns the events with which the cluster ends the run, and the status that they give it. This is the wanted one, unless
+// the run has timed out.
+func (r *Run) Closers(wanted event.Status) ([]event.Event, event.Status) {
+	p := r.Progress()
+	if r.Dispatch.TimedOut() {
+		return event.TimeoutClosers(&p, r.ID, r.Thread), event.StatusFailed
+	}
+	return event.Closers(&p, r.ID, r.Thread, wanted), wanted
+}
+
 // ClosingBytes is how many bytes of JSON ending the run would write.
 func (r *Run) ClosingBytes(status event.Status) uint64 {
-	p := r.Progress()
+	closers, _ := r.Closers(status)
 	n := uint64(0)
-	for _, e := range event.Closers(&p, r.ID, r.Thread, status) {
+	for _, e := range closers {
 		n += uint64(len(e.Raw))
 		if r.Framing.Records {
 			n += event.WrapBytes

@@ -19,7 +19,7 @@ const (
 	KeyUsed     = 'u' // u <sid> <hash 16>      → nothing: an id the run has used
 	KeyProducer = 'p' // p <sid> <hash 16>      → one producer's record
 	KeyThread   = 't' // t <thread hash 16> <sid> → nothing: the thread's runs in order of creation
-	KeyOpenRun  = 'r' // r <sid>                → nothing: a run that has not ended
+	KeyOpenRun  = 'r' // r <sid>                → nothing: a run that has not ended, or a child with a pending question
 	keyLock     = 'l' // l <name>               → who holds a lock; a free one may be left over
 	keyRoster   = 'v' // v                      → the roster: level and members of the cluster
 

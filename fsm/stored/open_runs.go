@@ -21,6 +21,10 @@ type OpenRuns struct {
 	Order    []*OpenRun // of creation; those that have ended are taken out now and then
 	Recent   *list.List // of byThread, the latest activity first
 
+	// These also have the ended children with pending questions.
+	Calls    LiveCalls
+	Timeouts Timeouts
+
 	limits    limits
 	cancelled map[*OpenRun]struct{}                 // the runs with a requested cancel
 	called    map[event.RunID]map[*OpenRun]struct{} // the runs with a caller, by this caller
@@ -44,7 +48,8 @@ type OpenRun struct {
 	Retry    bool // it continues a failed run
 	Gone     bool
 	waits    bool
-	joins    bool // an inbox can take it while it is queued
+	bytes    uint64 // of its records
+	joins    bool   // an inbox can take it while it is queued
 	thread   *OpenThread
 	dispatch *event.Dispatch
 }
@@ -60,7 +65,8 @@ func (e *OpenRun) Await() event.Await {
 	return e.dispatch.Await
 }
 
-func (e *OpenRun) caller() event.RunID {
+// Caller returns the run that has called this one, or "".
+func (e *OpenRun) Caller() event.RunID {
 	if e.dispatch == nil {
 		return ""
 	}
@@ -71,6 +77,8 @@ func newOpenRuns() OpenRuns {
 	return OpenRuns{
 		ByThread: make(map[event.ThreadID]*OpenThread), BySID: make(map[StreamID]*OpenRun), Recent: list.New(),
 		limits: make(limits), cancelled: make(map[*OpenRun]struct{}), called: make(map[event.RunID]map[*OpenRun]struct{}),
+		Calls:    LiveCalls{make(map[event.ThreadID]map[event.ThreadID]int), make(map[event.ThreadID][]StreamID)},
+		Timeouts: Timeouts{bySID: make(map[StreamID]*deadline)},
 	}
 }
 
@@ -115,9 +123,12 @@ func (o *OpenRuns) Change(r *Run) {
 func (o *OpenRuns) update(e *OpenRun, r *Run) {
 	if e.lease != r.Lease || e.dispatch != r.Dispatch {
 		o.limits.remove(e)
+		wasChild := e.Caller() != ""
 		e.lease, e.dispatch = r.Lease, r.Dispatch
 		o.limits.add(e)
-		if caller := e.caller(); caller != "" { // a run can get a caller, but never loses it
+		o.Timeouts.note(r)
+		if caller := e.Caller(); caller != "" && !wasChild { // a run can get a caller, but never loses it
+			o.Calls.count(r.Thread, +1)
 			if o.called[caller] == nil {
 				o.called[caller] = make(map[*OpenRun]struct{})
 			}
@@ -126,8 +137,9 @@ func (o *OpenRuns) update(e *OpenRun, r *Run) {
 	}
 	if r.CancelRequested {
 		o.cancelled[e] = struct{}{}
+		o.Timeouts.forget(r.SID)
 	}
-	e.holder, e.waits, e.joins = r.Holder, r.Waits(), r.joins()
+	e.holder, e.waits, e.joins, e.bytes = r.Holder, r.Waits(), r.joins(), r.Bytes
 	o.active(e.thread, r.UpdatedAt)
 }
 
@@ -139,7 +151,9 @@ func (o *OpenRuns) Remove(r *Run) {
 	}
 	delete(o.BySID, r.SID)
 	delete(o.cancelled, e)
-	if caller := e.caller(); caller != "" {
+	o.Timeouts.forget(r.SID)
+	if caller := e.Caller(); caller != "" {
+		o.Calls.count(r.Thread, -1)
 		if delete(o.called[caller], e); len(o.called[caller]) == 0 {
 			delete(o.called, caller)
 		}

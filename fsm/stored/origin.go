@@ -72,8 +72,10 @@ func (h *Head) Author() event.Creator {
 	return h.Origin.By
 }
 
-// Failed reports whether the run has failed or is lost.
-func (h *Head) Failed() bool { return h.Status == event.StatusFailed || h.Status == event.StatusLost }
+// Failed reports whether a retry can continue the run: it has failed, is lost, or is [Head.Unanswered].
+func (h *Head) Failed() bool {
+	return h.Status == event.StatusFailed || h.Status == event.StatusLost || h.Unanswered()
+}
 
 // MayContinue reports whether an open retry can need the steps of an ended run.
 func (o *OpenRuns) MayContinue(r *Run) bool {

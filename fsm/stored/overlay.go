@@ -56,6 +56,7 @@ const (
 	ChangeEnded
 	changeDeleted
 	ChangeRetained // how long it is kept
+	ChangeAsks     // whether an ended child has pending questions
 )
 
 // doomed has the ids that are needed to find the keys of a deleted run.

@@ -102,6 +102,8 @@ func (res *Resident) loadOpenRuns(txn *badger.Txn) error {
 		}
 		if r := (&Run{Head: h}); !r.Ended() {
 			res.OpenRuns.Add(r)
+		} else if r.Asks() {
+			res.OpenRuns.ChangeAsker(r)
 		}
 	}
 	for _, t := range res.OpenRuns.ByThread {

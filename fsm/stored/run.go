@@ -91,6 +91,7 @@ const (
 	headVersionTaken    = 5 // of a run with earlier holders: only clusters of event.LevelAccess have it
 	headVersionWaiting  = 6 // of a run with a dispatch: only clusters of event.LevelClaims have it
 	headVersionOrigin   = 7 // of a run with an origin: only clusters of event.LevelRetries have it
+	headVersionEnding   = 8 // of a run with an event.Ending: only clusters of event.LevelEndings have it
 )
 
 // Statuses are the numbers under which statuses are stored. Add only at the end.
@@ -105,7 +106,10 @@ func IsDeleted(value []byte) bool { return len(value) == 1 && value[0] == headDe
 
 func (h *Head) encode() []byte {
 	e := Encoder{encoding.Writer{B: make([]byte, 0, 256)}}
+	ending := hasEnding(h.Dispatch)
 	switch {
+	case ending:
+		e.Byte(headVersionEnding)
 	case h.Origin != nil:
 		e.Byte(headVersionOrigin)
 	case h.Dispatch != nil:
@@ -170,12 +174,18 @@ func (h *Head) encode() []byte {
 	} else if h.RetainMs != nil {
 		e.Varint(*h.RetainMs)
 	}
+	if ending {
+		e.Flag(h.Origin != nil)
+	}
 	if h.Origin != nil {
 		h.Origin.encode(&e)
 		e.Flag(h.Dispatch != nil)
 	}
 	if h.Dispatch != nil {
 		encodeDispatch(&e, h.Dispatch)
+	}
+	if ending {
+		encodeEnding(&e, h.Dispatch)
 	}
 	return e.B
 }
@@ -184,8 +194,8 @@ func (h *Head) encode() []byte {
 func DecodeHead(b []byte) (Head, error) {
 	d := Decoder{encoding.Read(b)}
 	v := d.Byte()
-	if v < HeadVersion || v > headVersionOrigin {
-		return Head{}, unknownVersion("a run", v, headVersionOrigin)
+	if v < HeadVersion || v > headVersionEnding {
+		return Head{}, unknownVersion("a run", v, headVersionEnding)
 	}
 	var h Head
 	h.ID = event.RunID(d.Text())
@@ -242,7 +252,7 @@ func DecodeHead(b []byte) (Head, error) {
 	case headVersionRetained:
 		ms := d.Varint()
 		h.RetainMs = &ms
-	case headVersionTaken, headVersionWaiting, headVersionOrigin:
+	case headVersionTaken, headVersionWaiting, headVersionOrigin, headVersionEnding:
 		h.RetainMs = d.optIv()
 		n := d.Uvarint()
 		if n == 0 && v == headVersionTaken || n > MaxEarlier {
@@ -253,11 +263,16 @@ func DecodeHead(b []byte) (Head, error) {
 			h.Earlier = append(h.Earlier, event.EpochHolder{Epoch: event.Epoch(d.Uvarint()), Holder: event.HolderID(d.Text())})
 		}
 	}
-	if v == headVersionOrigin {
+	hasDispatch := v == headVersionWaiting || v == headVersionEnding
+	if v == headVersionOrigin || v == headVersionEnding && d.Flag() {
 		h.Origin = decodeOrigin(&d)
+		hasDispatch = d.Flag() || hasDispatch
 	}
-	if v == headVersionWaiting || v == headVersionOrigin && d.Flag() {
+	if hasDispatch {
 		h.Dispatch = decodeDispatch(&d)
+	}
+	if v == headVersionEnding {
+		decodeEnding(&d, h.Dispatch)
 	}
 	return h, d.done("head")
 }
@@ -322,6 +337,7 @@ func (r *Run) View() *event.Run {
 		v.EndedAt, v.TerminalOffset = &endedAt, &terminal
 	}
 	r.showDispatch(v)
+	r.showEnding(v)
 	r.showOrigin(v)
 	return v
 }

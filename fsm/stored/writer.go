@@ -191,15 +191,17 @@ func (w *Writer) run(s StreamID, r *Run, c change) {
 			w.Put(parentKey(r.Parent, s), nil)
 		}
 	}
-	switch {
-	case c&ChangeEnded != 0:
-		if c&ChangeCreated == 0 { // otherwise it was never stored as open, and its segments are as large as they can be
-			w.del(LogKey(KeyOpenRun, s))
+	switch live := !r.Ended() || r.Asks(); {
+	case live && c&(ChangeCreated|ChangeAsks) != 0:
+		w.Put(LogKey(KeyOpenRun, s), nil)
+	case !live && c&ChangeCreated == 0 && c&(ChangeEnded|ChangeAsks) != 0:
+		w.del(LogKey(KeyOpenRun, s))
+	}
+	if c&ChangeEnded != 0 {
+		if c&ChangeCreated == 0 { // otherwise its segments are as large as they can be
 			w.Put(LogKey(KeyUnmerged, s), nil)
 		}
 		w.Put(statusKey(r.Status, s), nil)
-	case c&ChangeCreated != 0:
-		w.Put(LogKey(KeyOpenRun, s), nil)
 	}
 	if c&(ChangeEnded|ChangeRetained) != 0 {
 		w.Ended(r)

@@ -19,6 +19,7 @@ import (
 
 // RetryPlanner is the part of a node's own state that knows what a failed run has left.
 type RetryPlanner interface {
+	ChildReader
 	// PlanRetry returns the beginning of the run id, which continues a failed one as note says, or an *event.NotRetryable.
 	PlanRetry(ctx context.Context, failed, id event.RunID, note event.RetryNote) (event.RetryPlan, error)
 }
@@ -101,6 +102,9 @@ func Retry(ctx context.Context, state *replica.State, planner RetryPlanner, fold
 	metadata, err := json.Marshal(map[string]event.RetryNote{event.RetryKey: note})
 	if err == nil {
 		cmd.Started, err = startedWith(&cmd, plan.Input, metadata)
+	}
+	if err == nil && note.ByCause { // older clusters have no deferred children
+		err = copyDeferred(ctx, planner, &cmd)
 	}
 	return cmd, err
 }

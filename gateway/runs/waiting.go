@@ -11,7 +11,7 @@ func parseWaiting(o *request.Object, cmd *event.CreateRun, started bool, now eve
 	busy := o.OneOf("onBusy", "allow", "allow", "reject", "enqueue", "interrupt")
 	cmd.RejectBusy, cmd.Enqueue, cmd.Interrupt = busy == "reject", busy == "enqueue", busy == "interrupt"
 	cmd.Agent = event.AgentName(o.ID("agent"))
-	cmd.StartAt, cmd.Limit = o.Time("startAt", now), LimitOf(o)
+	cmd.StartAt, cmd.Limit, cmd.TimeoutMs = o.Time("startAt", now), LimitOf(o), TimeoutOf(o)
 	for _, name := range []string{"agent", "startAt", "limit", "onBusy"} {
 		switch _, sent := o.Get(name); {
 		case !sent, name == "onBusy" && !cmd.Enqueue && !cmd.Interrupt:
@@ -22,6 +22,9 @@ func parseWaiting(o *request.Object, cmd *event.CreateRun, started bool, now eve
 		}
 	}
 }
+
+// TimeoutOf reads the member timeoutMs of a new run. It is 0 if there is none.
+func TimeoutOf(o *request.Object) int64 { return o.NumberOr("timeoutMs", 0, 1, event.MaxTimeoutMs) }
 
 // LimitOf reads the member limit of a new run.
 func LimitOf(o *request.Object) (l event.Limit) {

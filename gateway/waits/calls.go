@@ -12,6 +12,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/gateway/access"
 	"github.com/runlog/runlog/gateway/request"
 	"github.com/runlog/runlog/gateway/runs"
 	"github.com/runlog/runlog/internal/rawjson"
@@ -26,6 +27,7 @@ const maxValuesBytes = 4 << 20
 // calling is one call in a request.
 type calling struct {
 	key     string
+	input   []byte
 	child   event.CreateRun
 	refused error // why there is no child
 }
@@ -43,6 +45,9 @@ func (api *API) call(c *gin.Context) error {
 	}
 	defer b.Free()
 	caller, err := api.fresh(ctx, h)
+	if err == nil {
+		err = mayCall(ctx, &caller)
+	}
 	if err != nil {
 		return err
 	}
@@ -54,23 +59,37 @@ func (api *API) call(c *gin.Context) error {
 		return err
 	}
 	return api.answer(c, func(ctx context.Context) ([]byte, error) {
-		keys := make([]string, len(wanted))
-		for i := range wanted {
-			keys[i] = wanted[i].key
-		}
-		calls, err := api.describe(ctx, caller.ThreadID, keys)
+		calls, err := api.states(ctx, wanted)
 		if err != nil {
 			return nil, err
-		}
-		for i := range wanted {
-			if why := wanted[i].refused; why != nil {
-				calls[i].Error = "the child was not created: " + why.Error()
-			}
 		}
 		return rawjson.Marshal(struct {
 			Calls []event.Call `json:"calls"`
 		}{calls})
 	})
+}
+
+// mayCall refuses a host that may write only its own run. Children and their results belong to the thread.
+func mayCall(ctx context.Context, caller *event.Run) error {
+	return access.Of(ctx).Thread(event.MayWrite, caller.ThreadID)
+}
+
+// states returns the answer to each call of a request. Nobody waits for a deferred child, so its state is left out.
+func (api *API) states(ctx context.Context, wanted []calling) ([]event.Call, error) {
+	calls, size := make([]event.Call, len(wanted)), 0
+	for i := range wanted {
+		c, w := &calls[i], &wanted[i]
+		*c = event.Call{Key: w.key, RunID: w.child.Run, ThreadID: w.child.Thread}
+		switch {
+		case w.refused != nil:
+			c.Ended, c.Error = true, "the child was not created: "+w.refused.Error()
+		case w.child.DeferOn == 0:
+			if err := api.addState(ctx, c, &size); err != nil {
+				return nil, err
+			}
+		}
+	}
+	return calls, nil
 }
 
 // parseCalls reads the request. A fault in one call is that call's result, because the others belong to other steps.
@@ -96,26 +115,29 @@ func parseCalls(body []byte, caller *event.Run) ([]calling, error) {
 }
 
 func parseCall(o *request.Object, caller *event.Run) calling {
-	key := o.Required("key")
-	thread := event.CallOf(key).Thread(caller.ThreadID)
-	c := calling{key: key, child: event.CreateRun{
-		Run: event.RunID(thread), Thread: thread, Grammar: event.GrammarStrict, Key: event.HashKey("call", string(thread)),
-		Caller: caller.RunID, CallerEpoch: caller.Epoch, Agent: event.AgentName(o.ID("agent")), Limit: runs.LimitOf(o),
-		RetainMs: caller.RetainMs,
+	c := calling{key: o.Required("key"), input: o.Raw("input", gjson.Result.IsObject, "an object"), child: event.CreateRun{
+		Grammar: event.GrammarStrict, Caller: caller.RunID, CallerEpoch: caller.Epoch, RetainMs: caller.RetainMs,
+		Agent: event.AgentName(o.ID("agent")), Limit: runs.LimitOf(o), TimeoutMs: runs.TimeoutOf(o), DeferOn: deferOf(o),
 	}}
-	if window := caller.TakeoverMs; window != nil && *window > 0 {
+	if window := caller.TakeoverMs; window != nil && *window > 0 && c.child.DeferOn == 0 {
 		c.child.TakeoverMs = window
 	}
-	input := o.Raw("input", gjson.Result.IsObject, "an object")
-	switch o.Only([]string{"key", "input", "agent", "limit"}); {
-	case o.Err != nil:
+	c.place(event.CallOf(c.key).Thread(caller.ThreadID))
+	if o.Only([]string{"key", "input", "agent", "limit", "timeoutMs", "defer"}); o.Err != nil {
 		c.refused = o.Err
-	case len(thread) > event.MaxIDBytes:
-		c.refused = fmt.Errorf("the id of its thread would have %d bytes, and %d are allowed", len(thread), event.MaxIDBytes)
-	default:
-		c.child.Started, c.refused = runs.Started(&c.child, input)
 	}
 	return c
+}
+
+// place gives the child its thread, and all that follows from it.
+func (c *calling) place(thread event.ThreadID) {
+	c.child.Run, c.child.Thread, c.child.Key = event.RunID(thread), thread, event.HashKey("call", string(thread))
+	if len(thread) <= event.MaxIDBytes {
+		c.child.Started, c.refused = runs.Started(&c.child, c.input)
+		return
+	}
+	c.refused = fmt.Errorf("calls are nested too deeply, or the id of the first thread is too long: each call adds %d bytes to that id, and %d are allowed",
+		len(thread)-len(event.CallerThread(thread)), event.MaxIDBytes)
 }
 
 // create creates the children that do not exist, and waits until this node has them.
@@ -125,31 +147,38 @@ func (api *API) create(ctx context.Context, caller *event.Run, calls []calling) 
 	indexes, retried := make([]uint64, len(calls)), api.retriedCaller(ctx, caller)
 	for i := range calls {
 		c := &calls[i]
+		if c.child.DeferOn != 0 {
+			if c.refused == nil {
+				creations.Go(func() (err error) { indexes[i], err = api.createDeferred(ctx, caller, c); return err })
+			}
+			continue
+		}
 		if id, ended, err := api.Waits.Called(ctx, c.child.Thread); id != "" && err == nil {
 			if c.refused = nil; ended && caller.RetryOf != "" { // an earlier host has made the call
 				creations.Go(func() (err error) { indexes[i], err = retried.retryChild(ctx, c.key, id); return err })
 			}
 			continue
 		}
-		if c.refused != nil {
-			continue
+		if c.refused == nil {
+			creations.Go(func() (err error) { indexes[i], err = api.createChild(ctx, c); return err })
 		}
-		creations.Go(func() error {
-			res, err := api.Log.Submit(ctx, c.child)
-			indexes[i] = res.Index
-			if res.Refusal == nil || errors.Is(err, event.ErrFenced) || errors.Is(err, event.ErrRunEnded) {
-				return err
-			}
-			if !errors.Is(err, event.ErrRunDeleted) {
-				c.refused = err
-			}
-			return nil
-		})
 	}
 	if err := creations.Wait(); err != nil {
 		return err
 	}
 	return api.State.Reach(ctx, slices.Max(indexes))
+}
+
+// createChild proposes a child, and returns the index of that command. A refusal that concerns only this call becomes its result.
+func (api *API) createChild(ctx context.Context, c *calling) (index uint64, err error) {
+	res, err := api.Log.Submit(ctx, c.child)
+	if res.Refusal == nil || errors.Is(err, event.ErrFenced) || errors.Is(err, event.ErrRunEnded) {
+		return res.Index, err
+	}
+	if !errors.Is(err, event.ErrRunDeleted) {
+		c.refused = err
+	}
+	return res.Index, nil
 }
 
 // endedOf returns the keys of those calls from a thread that have ended.
@@ -169,22 +198,29 @@ func (api *API) endedOf(ctx context.Context, caller event.ThreadID, keys []strin
 func (api *API) describe(ctx context.Context, caller event.ThreadID, keys []string) ([]event.Call, error) {
 	calls, size := make([]event.Call, len(keys)), 0
 	for i, key := range keys {
-		c := &calls[i]
-		c.Key, c.ThreadID = key, event.CallOf(key).Thread(caller)
-		id, ended, err := api.Waits.Called(ctx, c.ThreadID)
-		switch c.RunID = id; {
-		case err != nil:
-		case id == "":
-			c.RunID, c.Ended, c.Error = event.RunID(c.ThreadID), true, "the child was deleted, or never created"
-		case ended && size < maxValuesBytes:
-			err = api.addOutcome(ctx, c)
-			size += len(c.Value) + len(c.Error)
-		}
-		if err != nil && !errors.Is(err, event.ErrRunDeleted) { // the next request shows a child that was deleted just now
+		calls[i] = event.Call{Key: key, ThreadID: event.CallOf(key).Thread(caller)}
+		if err := api.addState(ctx, &calls[i], &size); err != nil {
 			return nil, err
 		}
 	}
 	return calls, nil
+}
+
+// addState completes a call that has its thread. size counts the bytes of the outcomes in one answer.
+func (api *API) addState(ctx context.Context, c *event.Call, size *int) error {
+	id, ended, err := api.Waits.Called(ctx, c.ThreadID)
+	switch c.RunID = id; {
+	case err != nil:
+	case id == "":
+		c.RunID, c.Ended, c.Error = event.RunID(c.ThreadID), true, "the child was deleted, or never created"
+	case ended && *size < maxValuesBytes:
+		err = api.addOutcome(ctx, c)
+		*size += len(c.Value) + len(c.Error) + len(c.Cause)
+	}
+	if errors.Is(err, event.ErrRunDeleted) { // the next request shows a child that was deleted just now
+		return nil
+	}
+	return err
 }
 
 // addOutcome adds the result of the ended run that decides a call.
@@ -193,28 +229,48 @@ func (api *API) addOutcome(ctx context.Context, c *event.Call) error {
 	if err != nil {
 		return err
 	}
-	switch {
-	case run.Error != nil:
-		c.Error = "the child has failed: " + run.Error.Message
-	case run.Status != event.StatusCompleted:
-		c.Error = "the child was " + string(run.Status)
-	default:
-		last, err := api.Runs.StepRecords(ctx, c.RunID, *run.TerminalOffset-1, 1, 1)
-		if err != nil {
+	var record []byte
+	if run.Status == event.StatusCompleted || run.Status == event.StatusFailed {
+		if record, err = api.lastRecord(ctx, &run); err != nil {
 			return err
 		}
-		if len(last.Records) > 0 {
-			c.Value = event.Returned(last.Records[0].Raw)
-		}
-		if c.Value == nil {
+	}
+	c.Ended, c.EndedAt = true, callEnd(&run)
+	switch {
+	case run.StoppedBy == event.StopTimeout:
+		c.Error, c.Code = "the child has timed out", event.CodeStepTimeout
+	case run.StoppedBy == event.StopExpiry:
+		c.Error, c.Code = "a question of the child has expired", event.CodeQuestionExpired
+	case run.Error != nil:
+		c.Error, c.Code, c.Cause = "the child has failed: "+run.Error.Message, run.Error.Code, event.CauseOfFailure(record)
+	case run.Status != event.StatusCompleted:
+		c.Error = "the child was cancelled"
+	default:
+		if c.Value = event.Returned(record); c.Value == nil {
 			c.Value = run.Result
 		}
 		if c.Value == nil {
 			c.Value = []byte("null")
 		}
 	}
-	c.Ended, c.EndedAt = true, *run.EndedAt
 	return nil
+}
+
+// callEnd returns when a run has ended its call. For a child that has asked, this is when the cluster closed its questions.
+func callEnd(run *event.Run) event.Time {
+	if run.Status == event.StatusWaiting {
+		return run.UpdatedAt
+	}
+	return *run.EndedAt
+}
+
+// lastRecord returns the step record directly before the terminal event of a run, or nil.
+func (api *API) lastRecord(ctx context.Context, run *event.Run) ([]byte, error) {
+	last, err := api.Runs.StepRecords(ctx, run.RunID, *run.TerminalOffset-1, 1, 1)
+	if err != nil || len(last.Records) == 0 {
+		return nil, err
+	}
+	return last.Records[0].Raw, nil
 }
 
 func onlyEnded(calls []event.Call) []event.Call {

@@ -25,7 +25,7 @@ func (api *API) retriedCaller(ctx context.Context, run *event.Run) retriedCaller
 // child cannot be retried, its failure stays the result of the call.
 func (c retriedCaller) retryChild(ctx context.Context, key string, id event.RunID) (index uint64, err error) {
 	child, err := c.api.Runs.RunHead(ctx, id)
-	if err == nil && child.Status != event.StatusCompleted && child.CallerRunID != c.run.RunID && *child.EndedAt <= c.run.StartedAt {
+	if err == nil && child.Status != event.StatusCompleted && child.CallerRunID != c.run.RunID && callEnd(&child) <= c.run.StartedAt {
 		index, err = c.submitRetry(ctx, key, &child)
 	}
 	if _, refused := errors.AsType[event.Refusal](err); refused && !errors.Is(err, event.ErrFenced) && !errors.Is(err, event.ErrRunEnded) || response.IsInvalid(err) {

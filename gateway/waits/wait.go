@@ -67,6 +67,9 @@ func keysOf(o *request.Object) (keys []string) {
 func (api *API) poll(c *gin.Context, h host, message bool, keys []string, wait time.Duration) error {
 	ctx := c.Request.Context()
 	run, err := api.fresh(ctx, h)
+	if err == nil && len(keys) > 0 {
+		err = mayCall(ctx, &run)
+	}
 	if err != nil {
 		return err
 	}

@@ -1,0 +1,85 @@
+package stored
+
+import (
+	"cmp"
+
+	"github.com/runlog/runlog/event"
+)
+
+// hasEnding reports whether a dispatch needs [headVersionEnding].
+func hasEnding(d *event.Dispatch) bool {
+	return d != nil && (d.Ending != event.Ending{} || d.Await.Caller)
+}
+
+func encodeEnding(e *Encoder, d *event.Dispatch) {
+	for _, t := range [...]event.Timeout{d.Timeout, d.CallTimeout} {
+		e.Varint(t.Ms)
+		e.Varint(int64(t.At))
+	}
+	e.Byte(byte(d.Stop))
+	e.Text(string(d.Work))
+	e.Flag(d.Asks)
+	e.Varint(int64(d.ExpiresAt))
+	e.Byte(byte(d.DeferOn))
+	e.Flag(d.Await.Caller)
+	e.Byte(NumberOf(Statuses, cmp.Or(d.CallerStatus, event.StatusRunning)))
+	e.Uvarint(uint64(d.Cleanups))
+	e.Flag(d.Forced)
+}
+
+func decodeEnding(d *Decoder, v *event.Dispatch) {
+	for _, t := range [...]*event.Timeout{&v.Timeout, &v.CallTimeout} {
+		t.Ms, t.At = d.Varint(), event.Time(d.Varint())
+	}
+	if v.Stop = event.Stop(d.Byte()); v.Stop > event.StopExpiry {
+		d.Fail()
+	}
+	v.Work, v.Asks, v.ExpiresAt = event.RunID(d.Text()), d.Flag(), event.Time(d.Varint())
+	v.DeferOn, v.Await.Caller = event.StatusSet(d.Byte()), d.Flag()
+	if status := at(d, Statuses); status != event.StatusRunning {
+		v.CallerStatus = status
+	}
+	v.Cleanups, v.Forced = int(d.Uvarint()), d.Flag()
+}
+
+// Caller returns the run that has called this one, or "".
+func (h *Head) Caller() event.RunID {
+	if h.Dispatch == nil {
+		return ""
+	}
+	return h.Dispatch.Caller
+}
+
+// Work returns the run with which the chain of answers and retries began. For most runs, this is the run itself.
+func (h *Head) Work() event.RunID { return cmp.Or(h.Dispatch.OrZero().Work, h.First(), h.ID) }
+
+// Asks reports whether the run is a child with pending questions.
+func (h *Head) Asks() bool { return h.Dispatch != nil && h.Dispatch.Asks }
+
+// Unanswered reports whether the run is a child that got no answer in time, so that its call has failed.
+func (h *Head) Unanswered() bool {
+	return h.Status == event.StatusWaiting && h.Dispatch != nil && (h.Dispatch.Stop == event.StopTimeout || h.Dispatch.Stop == event.StopExpiry)
+}
+
+// Deadline returns when the cluster must stop the run or close its questions, and why. The time is 0 if it never comes.
+func (h *Head) Deadline() (event.Time, event.Stop) {
+	switch d := h.Dispatch; {
+	case d == nil:
+	case h.Status == event.StatusRunning && !h.CancelRequested:
+		return d.FirstTimeout().At, event.StopTimeout
+	case d.Asks && d.ExpiresAt != 0 && (d.CallTimeout.At == 0 || d.ExpiresAt < d.CallTimeout.At):
+		return d.ExpiresAt, event.StopExpiry
+	case d.Asks:
+		return d.CallTimeout.At, event.StopTimeout
+	}
+	return 0, event.StopNone
+}
+
+// showEnding adds to a view what can end the run, and what has stopped it.
+func (h *Head) showEnding(v *event.Run) {
+	if d := h.Dispatch; d != nil {
+		t := d.FirstTimeout()
+		v.TimeoutMs, v.TimeoutAt, v.StoppedBy = t.Ms, t.At, d.Stop
+		v.DeferOn, v.CallerStatus, v.Forced = d.DeferOn, d.CallerStatus, d.Forced
+	}
+}

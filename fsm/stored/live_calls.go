@@ -1,0 +1,87 @@
+package stored
+
+import (
+	"maps"
+	"slices"
+
+	"github.com/runlog/runlog/event"
+)
+
+// LiveCalls is the tree of the calls in which something can still happen: a child is open or has a pending question, or this is
+// so in a call below it. It follows from the heads of runs. So a cancel finds its descendants without reading ended children.
+type LiveCalls struct {
+	below  map[event.ThreadID]map[event.ThreadID]int // by a caller's thread: the number of such children in and below each call
+	askers map[event.ThreadID][]StreamID             // in order of creation
+}
+
+// Below returns the threads of the live calls from a thread, sorted.
+func (l *LiveCalls) Below(thread event.ThreadID) []event.ThreadID {
+	if len(l.below[thread]) == 0 {
+		return nil
+	}
+	return slices.Sorted(maps.Keys(l.below[thread]))
+}
+
+// Askers returns the runs of a call's thread that have pending questions. The result is never changed in place.
+func (l *LiveCalls) Askers(thread event.ThreadID) []StreamID { return l.askers[thread] }
+
+func (l *LiveCalls) count(thread event.ThreadID, by int) {
+	for ; event.IsCallThread(thread); thread = event.CallerThread(thread) {
+		caller := event.CallerThread(thread)
+		calls := l.below[caller]
+		if calls == nil {
+			calls = make(map[event.ThreadID]int)
+			l.below[caller] = calls
+		}
+		if calls[thread] += by; calls[thread] == 0 {
+			delete(calls, thread)
+		}
+		if len(calls) == 0 {
+			delete(l.below, caller)
+		}
+	}
+}
+
+func (l *LiveCalls) setAsker(r *Run, asks bool) {
+	list := l.askers[r.Thread]
+	at, listed := slices.BinarySearchFunc(list, r.SID, func(a, b StreamID) int { return slices.Compare(a[:], b[:]) })
+	switch {
+	case asks && !listed:
+		l.askers[r.Thread] = slices.Insert(slices.Clone(list), at, r.SID)
+		l.count(r.Thread, +1)
+	case !asks && listed:
+		if l.askers[r.Thread] = slices.Delete(slices.Clone(list), at, at+1); len(list) == 1 {
+			delete(l.askers, r.Thread)
+		}
+		l.count(r.Thread, -1)
+	}
+}
+
+// ChangeAsker takes note of an ended child whose questions or whose deadline have changed.
+func (o *OpenRuns) ChangeAsker(r *Run) {
+	o.Calls.setAsker(r, r.Asks())
+	o.Timeouts.note(r)
+}
+
+// ForgetAsker takes note of a deleted run.
+func (o *OpenRuns) ForgetAsker(r *Run) {
+	o.Calls.setAsker(r, false)
+	o.Timeouts.forget(r.SID)
+}
+
+// CountDeferred returns the number of the children that wait for a caller's end, and the bytes of their records.
+func (o *OpenRuns) CountDeferred(caller event.RunID) (children int, bytes uint64) {
+	for e := range o.called[caller] {
+		if e.dispatch.Await.Caller {
+			children, bytes = children+1, bytes+e.bytes
+		}
+	}
+	return children, bytes
+}
+
+// UnstartedCleanups returns the deferred children of an ended caller that are ready, and that no host has got yet.
+func (o *OpenRuns) UnstartedCleanups(caller event.RunID) []*OpenRun {
+	return slices.DeleteFunc(o.Called(caller), func(e *OpenRun) bool {
+		return e.dispatch.CallerStatus == "" || e.Ordinal > 0 || e.lease != "" || !e.waits
+	})
+}

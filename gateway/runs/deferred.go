@@ -1,0 +1,59 @@
+package runs
+
+import (
+	"context"
+	"errors"
+
+	"github.com/tidwall/gjson"
+
+	"github.com/runlog/runlog/event"
+)
+
+// ChildReader is the part of a node's own state that has the children of a run.
+type ChildReader interface {
+	Runs(ctx context.Context, q event.RunQuery) (runs []event.Run, next string, err error)
+	Records(ctx context.Context, id event.RunID, from event.Offset, maxRecords, maxBytes int) (event.Page, error)
+}
+
+// copyDeferred adds the deferred children of the failed run to the command that creates its retry. It leaves out a child that
+// somebody had cancelled before the failure.
+func copyDeferred(ctx context.Context, reader ChildReader, retry *event.CreateRun) error {
+	for q := (event.RunQuery{Caller: retry.Parent, Ascending: true, Limit: event.MaxRunLimit}); ; {
+		children, next, err := reader.Runs(ctx, q)
+		if err != nil {
+			return err
+		}
+		for i := range children {
+			if child := &children[i]; child.CallerStatus != "" && child.RunID == event.RunID(child.ThreadID) {
+				if err := addCopy(ctx, reader, retry, child); err != nil && !errors.Is(err, event.ErrRunDeleted) {
+					return err
+				}
+			}
+		}
+		if q.Cursor = next; next == "" {
+			return nil
+		}
+	}
+}
+
+func addCopy(ctx context.Context, reader ChildReader, retry *event.CreateRun, child *event.Run) error {
+	page, err := reader.Records(ctx, child.RunID, 0, 1, 1)
+	if err != nil {
+		return err
+	}
+	var input []byte
+	if given := gjson.GetBytes(page.Records[0].Raw, "input"); given.Exists() {
+		input = []byte(given.Raw)
+	}
+	thread := event.CallOf(string(retry.Run) + "\x00" + string(child.RunID)).Thread(retry.Thread)
+	started, err := Started(&event.CreateRun{Run: event.RunID(thread), Thread: thread}, input)
+	if err != nil {
+		return err
+	}
+	copied := event.DeferredChild{Run: event.RunID(thread), Started: *started, Agent: child.Agent, TimeoutMs: child.TimeoutMs, On: child.DeferOn}
+	if child.Limit != nil {
+		copied.Limit = *child.Limit
+	}
+	retry.Deferred = append(retry.Deferred, copied)
+	return nil
+}

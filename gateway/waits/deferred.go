@@ -1,0 +1,55 @@
+package waits
+
+import (
+	"cmp"
+	"context"
+	"errors"
+
+	"github.com/tidwall/gjson"
+
+	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/gateway/request"
+)
+
+// deferOf reads the member defer of a call. The set is empty if the child is not deferred.
+func deferOf(o *request.Object) (on event.StatusSet) {
+	const statuses = "an array with one or more of completed, waiting, cancelled, failed and lost"
+	o.Nested("defer", func(d *request.Object) {
+		d.Only([]string{"on"})
+		list := d.Raw("on", gjson.Result.IsArray, statuses)
+		if on = event.EveryEnd; list == nil {
+			return
+		}
+		var names []event.Status
+		for _, name := range gjson.ParseBytes(list).Array() {
+			names = append(names, event.Status(name.Str))
+		}
+		var known bool
+		if on, known = event.SetOf(names...); !known || on == 0 {
+			d.Fail("on", "must be "+statuses)
+		}
+	})
+	return on
+}
+
+// createDeferred is [API.createChild] for a deferred child.
+//
+// A run that answers a question again repeats the keys of the run that had failed with that answer. The child of that run no
+// longer waits, so the new run needs its own. A retry has got a copy from the cluster.
+func (api *API) createDeferred(ctx context.Context, caller *event.Run, c *calling) (index uint64, err error) {
+	first := cmp.Or(caller.FirstRunID, caller.RunID)
+	by, err := api.Runs.RunHead(ctx, c.child.Run)
+	if errors.Is(err, event.ErrRunNotFound) {
+		return api.createChild(ctx, c)
+	}
+	if err == nil && by.CallerRunID != "" {
+		if by, err = api.Runs.RunHead(ctx, by.CallerRunID); err == nil && cmp.Or(by.FirstRunID, by.RunID) == first {
+			return 0, nil
+		}
+	}
+	if err != nil && !errors.Is(err, event.ErrRunDeleted) {
+		return 0, err
+	}
+	c.place(event.CallOf(string(first) + "\x00" + c.key).Thread(caller.ThreadID))
+	return api.createChild(ctx, c)
+}
