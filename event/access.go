@@ -98,11 +98,11 @@ type KeyHalf struct {
 	Until  Time // when a replaced half becomes invalid; 0: it is the current one
 }
 
-// Limits of keys.
+// Limits of keys. MaxKeys counts the keys of one creator.
 const (
 	MaxKeys       = 10_000
 	MaxKeyHalves  = 8
 	MaxKeyName    = 256
 	MaxGrants     = 16
-	maxGrantBytes = MaxStreamNameBytes + 32
+	maxGrantBytes = MaxStreamNameBytes + maxFixedRunsBytes + 32
 )

@@ -39,7 +39,12 @@ type OwnedSubscribe struct {
 }
 
 // Kind returns the command's number.
-func (*CreateKey) Kind() Kind { return KindCreateKey }
+func (c *CreateKey) Kind() Kind {
+	if AnyFixesRuns(c.Grants) {
+		return KindCreateFixingKey
+	}
+	return KindCreateKey
+}
 
 // Kind returns the command's number.
 func (RotateKey) Kind() Kind { return KindRotateKey }

@@ -18,21 +18,30 @@ func someGrants() []Grant {
 	}
 }
 
+func fixingGrants() []Grant {
+	runs := FixedRuns{Agent: ptr(AgentName("support")), OnBusy: "enqueue", Limit: &Limit{Key: "user-7", Max: 2}, Metadata: []byte(`{"plan":"free"}`)}
+	return []Grant{
+		{May: []Verb{MayCreate}, Thread: "acme:42", Runs: &runs}, {May: []Verb{MayRead}, Prefix: ptr("")},
+		{May: []Verb{MayCreate}, Prefix: ptr("acme:"), Runs: &FixedRuns{Agent: ptr(AgentName(""))}}, {May: []Verb{MayCreate}, Thread: "t", Runs: &FixedRuns{}},
+	}
+}
+
 func genAccessCommand(t *rapid.T) Command {
 	at := Time(rapid.Int64().Draw(t, "time"))
 	return rapid.SampledFrom([]Command{
 		&CreateKey{ID: "k", Name: "n", Grants: someGrants(), Creator: "c", Public: PublicKey{1}, ExpiresAt: &at}, &CreateKey{ID: "k", Grants: []Grant{}},
-		RotateKey{"k", PublicKey{2}, at}, RevokeKey{"k"}, ForgetKeys{}, &OwnedSubscribe{Subscribe{ID: "s", Config: subscriptionConfig()}, "k"},
+		&CreateKey{ID: "k", Grants: fixingGrants()}, RotateKey{"k", PublicKey{2}, at}, RevokeKey{"k"}, ForgetKeys{}, &OwnedSubscribe{Subscribe{ID: "s", Config: subscriptionConfig()}, "k"},
 	}).Draw(t, "access command")
 }
 
 func goldenAccessCommands() map[string]Command {
 	return map[string]Command{
-		"create_key":      &CreateKey{ID: "0123456789abcdef", Name: "acme-backend", Grants: someGrants(), Creator: "fedcba9876543210", Public: PublicKey{1, 2}, ExpiresAt: ptr(Time(1_700_000_000_000))},
-		"rotate_key":      RotateKey{"0123456789abcdef", PublicKey{3}, 1_700_000_000_000},
-		"revoke_key":      RevokeKey{"0123456789abcdef"},
-		"forget_keys":     ForgetKeys{},
-		"owned_subscribe": &OwnedSubscribe{Subscribe{ID: "s1", Config: subscriptionConfig(), Base: "https://h", Keys: SigningKeys{Seed: [32]byte{1}}, Key: IdempotencyKey{3}}, "0123456789abcdef"},
+		"create_key":        &CreateKey{ID: "0123456789abcdef", Name: "acme-backend", Grants: someGrants(), Creator: "fedcba9876543210", Public: PublicKey{1, 2}, ExpiresAt: ptr(Time(1_700_000_000_000))},
+		"create_fixing_key": &CreateKey{ID: "0123456789abcdef", Grants: fixingGrants(), Public: PublicKey{1, 2}},
+		"rotate_key":        RotateKey{"0123456789abcdef", PublicKey{3}, 1_700_000_000_000},
+		"revoke_key":        RevokeKey{"0123456789abcdef"},
+		"forget_keys":       ForgetKeys{},
+		"owned_subscribe":   &OwnedSubscribe{Subscribe{ID: "s1", Config: subscriptionConfig(), Base: "https://h", Keys: SigningKeys{Seed: [32]byte{1}}, Key: IdempotencyKey{3}}, "0123456789abcdef"},
 	}
 }
 

@@ -2,6 +2,7 @@ package event
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/binary"
 	"encoding/json"
 	"errors"
@@ -45,10 +46,16 @@ type Grant struct {
 	Stream StreamName `json:"stream,omitempty"` // a plain stream
 	// Epoch is the only epoch at which the grant writes to the run. nil: no limit.
 	Epoch *Epoch `json:"epoch,omitempty"`
+	// Runs fixes values of the runs that the grant creates. nil: the caller chooses.
+	Runs *FixedRuns `json:"runs,omitempty"`
 }
 
 // String describes the grant, such as "read,write on acme:".
 func (g Grant) String() string {
+	if runs := g.Runs; runs != nil {
+		g.Runs = nil
+		return g.String() + " with runs " + runs.String()
+	}
 	text := joinVerbs(g.May)
 	switch {
 	case g.Prefix != nil && *g.Prefix == "":
@@ -82,14 +89,17 @@ func ParseGrants(raw []byte) ([]Grant, error) {
 	var grants []Grant
 	if err := d.Decode(&grants); err != nil {
 		if member, unknown := strings.CutPrefix(err.Error(), "json: unknown field "); unknown {
-			return nil, fmt.Errorf("have the unknown member %s; a grant has may, and prefix, thread, run or stream", member)
+			return nil, fmt.Errorf("have the unknown member %s; a grant has may, and prefix, thread, run or stream. It can have runs, with agent, onBusy, limit and metadata", member)
+		}
+		if wrong, ok := errors.AsType[*json.UnmarshalTypeError](err); ok && strings.HasPrefix(wrong.Field, "runs") {
+			return nil, fmt.Errorf("have a wrong type in %s", wrong.Field)
 		}
 		return nil, errors.New("must be an array of grants, such as [{\"may\":[\"read\"],\"prefix\":\"acme:\"}]")
 	}
 	if _, err := d.Token(); !errors.Is(err, io.EOF) {
 		return nil, errors.New("must be one array of grants")
 	}
-	return grants, CheckGrants(grants)
+	return grants, cmp.Or(checkUnsetRuns(raw), CheckGrants(grants))
 }
 
 // CheckGrants returns the reason why a key or a ticket cannot have these grants, or nil.
@@ -130,6 +140,14 @@ func (g *Grant) check() error {
 	if g.Epoch != nil && (g.Run == "" || *g.Epoch == 0 || *g.Epoch > Epoch(MaxOffset)) {
 		return errors.New("an epoch needs a run, and is at least 1")
 	}
+	if g.Runs != nil {
+		if !slices.Contains(g.May, MayCreate) || g.Prefix == nil && g.Thread == "" {
+			return errors.New("runs needs create on a prefix or a thread")
+		}
+		if err := g.Runs.check(); err != nil {
+			return err
+		}
+	}
 	switch {
 	case g.Prefix != nil:
 		return checkPrefix(*g.Prefix)
@@ -164,10 +182,13 @@ const (
 	objectThread
 	objectRun
 	objectStream
+
+	objectWithRuns byte = 0x80 // a bit: the grant ends with its [FixedRuns]
 )
 
 // AppendGrants appends the encoding of grants that [CheckGrants] accepts. It is also stored, so it must stay stable:
-// the number of grants, and for each the verbs as bits, the kind of object, the object, and the epoch or 0.
+// the number of grants, and for each the verbs as bits, the kind of object, the object, the epoch or 0, and its runs
+// if it has some.
 func AppendGrants(dst []byte, grants []Grant) []byte {
 	dst = binary.AppendUvarint(dst, uint64(len(grants)))
 	for i := range grants {
@@ -187,12 +208,17 @@ func AppendGrants(dst []byte, grants []Grant) []byte {
 		case g.Stream != "":
 			object, text = objectStream, string(g.Stream)
 		}
+		if g.Runs != nil {
+			object |= objectWithRuns
+		}
 		dst = encoding.AppendBytes(append(dst, may, object), text)
 		epoch := uint64(0)
 		if g.Epoch != nil {
 			epoch = uint64(*g.Epoch)
 		}
-		dst = binary.AppendUvarint(dst, epoch)
+		if dst = binary.AppendUvarint(dst, epoch); g.Runs != nil {
+			dst = g.Runs.encode(dst)
+		}
 	}
 	return dst
 }
@@ -214,7 +240,7 @@ func (w *wire) grants() []Grant {
 			}
 		}
 		object, text := w.Byte(), w.Text()
-		switch object {
+		switch object &^ objectWithRuns {
 		case objectNone:
 		case objectPrefix:
 			g.Prefix = &text
@@ -229,6 +255,9 @@ func (w *wire) grants() []Grant {
 		}
 		if epoch := Epoch(w.Uvarint()); epoch > 0 {
 			g.Epoch = &epoch
+		}
+		if object&objectWithRuns != 0 {
+			g.Runs = w.fixedRuns()
 		}
 	}
 	return grants

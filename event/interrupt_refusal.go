@@ -40,17 +40,22 @@ func (e *InterruptNotPending) Is(t error) bool { return sameCode(e, t) }
 // CodeForbidden is the code of [AnswerForbidden]. The gateway uses it for its own checks of credentials, too.
 const CodeForbidden = "forbidden"
 
-// AnswerForbidden: an interrupt needs write, and the credential of the answer lacks it. See [NeedsKey].
+// AnswerForbidden: an answer needs write, and its credential lacks it. See [NeedsKey].
 type AnswerForbidden struct {
-	InterruptID string `json:"interruptId"`
+	InterruptID string `json:"interruptId,omitempty"`
 	Needs       Grant  `json:"needs"`
+	// Member is set if only this member of the request needs write.
+	Member string `json:"member,omitempty"`
 }
 
 // Code is forbidden.
 func (*AnswerForbidden) Code() string { return CodeForbidden }
 
 // Error names the missing verb.
-func (*AnswerForbidden) Error() string {
+func (e *AnswerForbidden) Error() string {
+	if e.Member != "" {
+		return "only a credential with write on the thread can give another " + e.Member + " to a run that answers a question or continues a call"
+	}
 	return "only a credential with write on the thread can answer this interrupt"
 }
 

@@ -95,6 +95,9 @@ const (
 	KindCreateEndingRun Kind = 120
 	KindTimeOut         Kind = 121
 
+	// CreateKey has a second kind, which is used if a grant fixes runs.
+	KindCreateFixingKey Kind = 130
+
 	KindSetClock Kind = 135
 )
 
@@ -199,6 +202,8 @@ var kinds = [...]kind{
 
 	KindCreateEndingRun: {name: "CreateEndingRun", level: LevelEndings, decode: decodeCreateEndingRun, grows: true, cost: interruptCost, repeatable: keyedCreation},
 	KindTimeOut:         {name: "TimeOut", level: LevelEndings, decode: decodeTimeOut, cost: cancelCost},
+
+	KindCreateFixingKey: {name: "CreateFixingKey", level: LevelEndings, decode: decodeCreateKey},
 }
 
 // known returns the row of a kind, or nil if this build does not know it.

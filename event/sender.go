@@ -17,6 +17,11 @@ type Sender struct {
 	Writes bool
 }
 
+// UnscopedID is the LeaseMs of a [CreateRun] without a holder whose id follows from an Idempotency-Key without its scope. From
+// [LevelEndings] on, Apply refuses to create such a run with [ErrStaleVerdict], because a repetition of the request can have
+// got the id with the scope. The mark has no member of its own, because older nodes must be able to apply the command.
+const UnscopedID = -1
+
 func appendSender(dst []byte, s *Sender) []byte {
 	w := encoding.Writer{B: dst}
 	if w.Flag(s != nil); s != nil {

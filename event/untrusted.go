@@ -49,6 +49,14 @@ func MarkUntrusted(events []Event) ([]Event, error) {
 	return marked, nil
 }
 
+// HasResult reports whether events, bare or wrapped, have the result of a run or of a tool.
+func HasResult(events []Event) bool {
+	return slices.ContainsFunc(events, func(e Event) bool {
+		return e.Header.Type == TypeToolCallResult || e.Header.Type == TypeRunFinished &&
+			slices.ContainsFunc(spellings(bareOf(e.Raw), "result"), func(s spelling) bool { return !scan.IsNull(s.value) })
+	})
+}
+
 // spelling is a member that some parser finds under a name.
 type spelling struct {
 	value []byte

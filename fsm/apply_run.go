@@ -47,6 +47,9 @@ func createRun(tx *transaction, position int, c *event.CreateRun) (event.Result,
 
 // createNewRun creates a run whose id was never used. retried is nil unless the run is a retry.
 func createNewRun(tx *transaction, position int, c *event.CreateRun, retried *stored.Run) (event.Result, error) {
+	if refusal, err := checkCreator(tx, c); refusal != nil || err != nil {
+		return event.Result{Refusal: refusal}, err
+	}
 	if c.RejectBusy {
 		if busy, ok := tx.state.openRuns.Newest(c.Thread); ok {
 			return refuse(&event.ThreadBusy{ActiveRunID: busy}), nil

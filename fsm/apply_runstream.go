@@ -76,6 +76,11 @@ func openNewRunStream(tx *transaction, position int, c *event.OpenRunStream) (ev
 	if refusal, err := checkAnswers(tx, r, c.Messages.Events, c.Sender); refusal != nil || err != nil {
 		return event.Result{Refusal: refusal}, err
 	}
+	if events := c.Messages.Events; len(events) > 0 {
+		if refusal, err := checkCreator(tx, &event.CreateRun{Thread: thread, Started: &events[0], Sender: c.Sender}); refusal != nil || err != nil {
+			return event.Result{Refusal: refusal}, err
+		}
+	}
 	if err := planRun(tx, r, &event.CreateRun{Holder: c.Holder}, c.Messages.Events); err != nil {
 		return event.Result{}, err
 	}

@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"encoding/base64"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -35,6 +36,7 @@ type grantFlags struct {
 	Run    string   `help:"For a run." type:"word" placeholder:"ID"`
 	Stream string   `help:"For a plain stream." type:"word" placeholder:"NAME"`
 	Epoch  uint64   `help:"With --run: only at this epoch of the run." placeholder:"NUMBER"`
+	Runs   string   `help:"With create: the values of each run that it creates, as a JSON object with agent, onBusy, limit and metadata." placeholder:"JSON"`
 }
 
 // grants returns the grants of the flags. Verbs for the whole cluster get a grant of their own, without an object.
@@ -50,6 +52,12 @@ func (f *grantFlags) grants() ([]event.Grant, error) {
 	if f.Epoch > 0 {
 		object.Epoch = (*event.Epoch)(&f.Epoch)
 	}
+	if f.Runs != "" {
+		var err error
+		if object.Runs, err = fixedRuns(f.Runs); err != nil {
+			return nil, err
+		}
+	}
 	var whole event.Grant
 	for _, v := range f.May {
 		if verb := event.Verb(v); verb.Whole() {
@@ -59,7 +67,7 @@ func (f *grantFlags) grants() ([]event.Grant, error) {
 		}
 	}
 	var grants []event.Grant
-	limited := object.Prefix != nil || object.Thread != "" || object.Run != "" || object.Stream != "" || object.Epoch != nil
+	limited := object.Prefix != nil || object.Thread != "" || object.Run != "" || object.Stream != "" || object.Epoch != nil || object.Runs != nil
 	switch {
 	case len(object.May) > 0:
 		grants = append(grants, object)
@@ -73,6 +81,18 @@ func (f *grantFlags) grants() ([]event.Grant, error) {
 		return nil, cli.UsageError("the flags " + err.Error())
 	}
 	return grants, nil
+}
+
+// fixedRuns reads --runs with the rules of a grant.
+func fixedRuns(text string) (*event.FixedRuns, error) {
+	if !json.Valid([]byte(text)) {
+		return nil, cli.UsageError(`--runs must be a JSON object, such as {"agent":"support"}`)
+	}
+	grants, err := event.ParseGrants([]byte(`[{"may":["create"],"prefix":"","runs":` + text + `}]`))
+	if err != nil {
+		return nil, cli.UsageError("the flags " + err.Error())
+	}
+	return grants[0].Runs, nil
 }
 
 type keyCreateCmd struct {

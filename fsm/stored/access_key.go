@@ -10,7 +10,11 @@ import (
 	"github.com/runlog/runlog/fsm/badgerdb"
 )
 
-const accessKeyVersion = 1
+const (
+	accessKeyVersion = 1
+
+	accessKeyVersionFixing = 2 // of a key whose grants fix runs: only clusters of event.LevelEndings have it
+)
 
 // AccessKeyKey is the key of an access key. A revoked one is overwritten with [Forgotten].
 func AccessKeyKey(id event.KeyID) []byte { return append([]byte{keyAccessKey}, id...) }
@@ -18,7 +22,11 @@ func AccessKeyKey(id event.KeyID) []byte { return append([]byte{keyAccessKey}, i
 // EncodeAccessKey returns the stored form. The id is in the key.
 func EncodeAccessKey(k *event.Key) []byte {
 	var e Encoder
-	e.Byte(accessKeyVersion)
+	if event.AnyFixesRuns(k.Grants) {
+		e.Byte(accessKeyVersionFixing)
+	} else {
+		e.Byte(accessKeyVersion)
+	}
 	e.Text(k.Name)
 	e.Bytes(event.AppendGrants(nil, k.Grants))
 	e.Text(string(k.Creator))
@@ -34,8 +42,8 @@ func EncodeAccessKey(k *event.Key) []byte {
 
 func decodeAccessKey(id event.KeyID, b []byte) (*event.Key, error) {
 	d := Decoder{encoding.Read(b)}
-	if v := d.Byte(); v != accessKeyVersion {
-		return nil, unknownVersion("an access key", v, accessKeyVersion)
+	if v := d.Byte(); v != accessKeyVersion && v != accessKeyVersionFixing {
+		return nil, unknownVersion("an access key", v, accessKeyVersionFixing)
 	}
 	k := &event.Key{ID: id, Name: d.Text()}
 	var err error

@@ -1,6 +1,7 @@
 package access
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -26,7 +27,8 @@ type Caller struct {
 	root        bool
 	created     bool        // by a key that is no root key
 	woken       bool        // by a subscription, whose token was checked
-	generated   event.RunID // see NewRun
+	generated   event.RunID // see Generated
+	fixed       fixing      // see FixRun
 	permissions []permission
 	checker     *Checker
 }
@@ -186,11 +188,11 @@ func (c *Caller) List(prefix string) (longest string, shown func(id string) bool
 	}, nil
 }
 
-// NewRun returns the id of a new run that the caller did not name. generate returns an id that begins with a prefix: the
-// tenant of the thread, or else of the caller. If the caller covers only a longer prefix, the id begins with that.
-func (c *Caller) NewRun(thread event.ThreadID, generate func(prefix string) event.RunID) event.RunID {
+// RunPrefix returns how the id of a new run begins that the caller did not name: with the tenant of the thread, or else of the
+// caller. If the caller covers only a longer prefix, the id begins with that.
+func (c *Caller) RunPrefix(thread event.ThreadID) string {
 	if c == nil {
-		return generate("")
+		return ""
 	}
 	best := event.Tenant(thread)
 	prefixes, _ := c.Prefixes(event.MayCreate) // none: then the thread's grant counts
@@ -203,8 +205,27 @@ func (c *Caller) NewRun(thread event.ThreadID, generate func(prefix string) even
 			best = p
 		}
 	}
-	c.generated = generate(best)
-	return c.generated
+	return best
+}
+
+// Generated says that the node has chosen the id of the request's run. So a grant for its thread is enough.
+func (c *Caller) Generated(id event.RunID) {
+	if c != nil {
+		c.generated = id
+	}
+}
+
+// KeyScope names those who share the caller's Idempotency-Keys for new runs in a thread. These are the callers of the tenant.
+// A ticket without write has the keys of its thread, so that a page cannot use those of its backend. The result must stay
+// stable, because ids follow from it.
+func (c *Caller) KeyScope(thread event.ThreadID) string {
+	switch {
+	case c == nil:
+		return "tenant " + event.Tenant(thread)
+	case c.Ticket && c.Thread(event.MayWrite, cmp.Or(thread, event.ThreadID(c.RunPrefix("")))) != nil:
+		return "thread " + string(thread)
+	}
+	return "prefix" // the id begins with the tenant
 }
 
 // Joins checks that the caller may add a node with this id. A node may add itself with its certificate.

@@ -1,6 +1,7 @@
 package access
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"strings"
@@ -29,8 +30,8 @@ func (c *Caller) Command(ctx context.Context, cmd event.Command) (event.Command,
 		return cmd, c.appendRunStream(ctx, cmd)
 	case event.CreateRun:
 		var err error
-		if cmd.Caller != "" { // the gateway has chosen the child's ids
-			err = writesAt(ctx, c, cmd.Caller, &cmd.CallerEpoch)
+		if cmd.Caller != "" {
+			err = createsChild(ctx, c, &cmd)
 		} else {
 			cmd, err = c.createRun(cmd)
 		}
@@ -85,6 +86,17 @@ func writesAt(ctx context.Context, c *Caller, id event.RunID, epoch *event.Epoch
 		*epoch = *prescribed
 	}
 	return err
+}
+
+// createsChild checks a call. The gateway has chosen the child's ids.
+func createsChild(ctx context.Context, c *Caller, cmd *event.CreateRun) error {
+	if err := writesAt(ctx, c, cmd.Caller, &cmd.CallerEpoch); err != nil {
+		return err
+	}
+	if err := c.Thread(event.MayWrite, event.CallerThread(cmd.Thread)); err != nil {
+		return err
+	}
+	return fixChild(c, cmd)
 }
 
 // control checks commands about subscriptions and about the cluster.
@@ -159,11 +171,27 @@ func (c *Caller) createsByAppend(ctx context.Context, id event.RunID, thread eve
 		thread = event.ThreadID(id)
 	}
 	refused := c.creates(id, thread)
+	if refused == nil && thread != event.ThreadID(id) {
+		refused = c.Thread(event.MayWrite, thread) // the events are not marked
+	}
+	if refused == nil {
+		return checkUnfixedOrExists(ctx, c, id, thread)
+	}
+	_, err := c.find(ctx, id, func(event.ThreadID) bool { return true })
+	if errors.Is(err, event.ErrRunNotFound) && response.IsInvalid(refused) {
+		return refused
+	}
+	return err
+}
+
+// checkUnfixedOrExists checks a command that creates its run if that does not exist, and cannot carry the values of a grant.
+func checkUnfixedOrExists(ctx context.Context, c *Caller, id event.RunID, thread event.ThreadID) error {
+	refused := checkUnfixed(c, thread)
 	if refused == nil {
 		return nil
 	}
 	_, err := c.find(ctx, id, func(event.ThreadID) bool { return true })
-	if errors.Is(err, event.ErrRunNotFound) && response.IsInvalid(refused) {
+	if errors.Is(err, event.ErrRunNotFound) {
 		return refused
 	}
 	return err
@@ -188,25 +216,23 @@ func SameTenant(id event.RunID, thread event.ThreadID) error {
 	return nil
 }
 
-// answers checks events that answer an interrupt: this continues a conversation, as a new run does.
+// answers checks events that answer an interrupt. This continues a conversation, as a new run does. The caller also writes the
+// rest of that run, which can decide a call.
 func (c *Caller) answers(ctx context.Context, id event.RunID, events []event.Event) error {
-	for i := range events {
-		if d := events[i].Header.Dialogue; d == nil || len(d.Answers) == 0 {
-			continue
-		}
-		if err := c.Some(event.MayCreate); err != nil {
-			return err
-		}
-		thread, err := c.find(ctx, id, func(event.ThreadID) bool { return true })
-		if errors.Is(err, event.ErrRunNotFound) {
-			return nil // a new run, whose creation was checked
-		}
-		if err != nil {
-			return err
-		}
-		return c.Thread(event.MayCreate, thread)
+	if !answersIn(events) {
+		return nil
 	}
-	return nil
+	if err := c.Some(event.MayCreate); err != nil {
+		return err
+	}
+	thread, err := c.find(ctx, id, func(event.ThreadID) bool { return true })
+	if errors.Is(err, event.ErrRunNotFound) {
+		return nil // a new run, whose creation was checked
+	}
+	if err != nil {
+		return err
+	}
+	return cmp.Or(c.Thread(event.MayCreate, thread), c.Thread(event.MayWrite, thread))
 }
 
 func (c *Caller) appendRunStream(ctx context.Context, cmd *event.AppendRunStream) error {
@@ -232,13 +258,18 @@ func (c *Caller) createRun(cmd event.CreateRun) (event.CreateRun, error) {
 	if err := errors.Join(c.Thread(event.MayCreate, cmd.Thread), covered(event.MayCreate)); err != nil {
 		return cmd, err
 	}
+	if cmd.Run != c.fixed.run && !cmd.Retry {
+		if err := checkUnfixed(c, cmd.Thread); err != nil {
+			return cmd, err
+		}
+	}
 	if cmd.Holder != "" {
 		if err := covered(event.MayWrite); err != nil {
 			return cmd, err
 		}
 	}
 	if cmd.Limit.Key != "" {
-		if err := c.limits(cmd.Thread); err != nil {
+		if err := checkLimit(c, cmd.Thread); err != nil {
 			return cmd, err
 		}
 	}
@@ -250,7 +281,7 @@ func (c *Caller) createRun(cmd event.CreateRun) (event.CreateRun, error) {
 	if err := SameTenant(cmd.Run, cmd.Thread); err != nil || cmd.Started == nil {
 		return cmd, err
 	}
-	events, err := c.firstEvents(cmd.Thread, []event.Event{*cmd.Started})
+	events, err := c.firstEvents(cmd.Run, cmd.Thread, []event.Event{*cmd.Started})
 	if err == nil {
 		cmd.Started = &events[0]
 	}
@@ -271,7 +302,10 @@ func (c *Caller) openRunStream(ctx context.Context, cmd *event.OpenRunStream) er
 		err = c.ID(event.MayWrite, string(cmd.Run))
 	}
 	if err == nil {
-		cmd.Messages.Events, err = c.firstEvents(thread, cmd.Messages.Events)
+		err = checkUnfixedOrExists(ctx, c, cmd.Run, thread)
+	}
+	if err == nil {
+		cmd.Messages.Events, err = c.firstEvents(cmd.Run, thread, cmd.Messages.Events)
 	}
 	if err == nil {
 		cmd.Sender, err = senderOf(ctx, c, thread)
@@ -283,6 +317,9 @@ func (c *Caller) patchRun(ctx context.Context, cmd event.PatchRun) (event.Comman
 	epoch, err := c.Write(ctx, cmd.Run)
 	if err == nil && cmd.Retain != nil {
 		err = c.Run(ctx, event.MayDelete, cmd.Run)
+	}
+	if err == nil {
+		err = checkFixedPatch(ctx, c, &cmd)
 	}
 	if epoch != nil {
 		cmd.Epoch = epoch

@@ -297,15 +297,13 @@ func cutLast(s string, sep byte) (before, after string, found bool) {
 	return s, "", false
 }
 
-// OpenTicket is the ticket of a node without access control. No node checks it.
-const OpenTicket = "open"
-
 // Sign signs a ticket with the key that the request was sent with.
 func Sign(c *gin.Context, grants []event.Grant, subject string, life time.Duration) (ticket string, expires time.Time, err error) {
 	who := Of(c.Request.Context())
 	now := time.Now()
 	if who == nil {
-		return OpenTicket, now.Add(life), nil
+		ticket, err = openTicket(grants)
+		return ticket, now.Add(life), err
 	}
 	if who.Ticket || who.Key == "" {
 		return "", expires, errNeedsKey
@@ -318,7 +316,10 @@ func Sign(c *gin.Context, grants []event.Grant, subject string, life time.Durati
 	if err != nil {
 		return "", expires, errInvalid
 	}
-	return NewTicket(key, grants, subject, now, life)
+	if ticket, expires, err = NewTicket(key, grants, subject, now, life); len(ticket) > maxCredentialBytes {
+		return "", expires, &event.TooLarge{What: "bytes of a ticket", Limit: maxCredentialBytes}
+	}
+	return ticket, expires, err
 }
 
 // NewTicket signs a ticket. Its times are in whole seconds, so it can be valid for up to a second more than life.

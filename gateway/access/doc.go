@@ -4,6 +4,8 @@
 //   - permission.go decides what a set of grants allows
 //   - caller.go answers the questions of handlers: may this caller read this run?
 //   - command.go checks every command before it is proposed, whatever route it comes from
+//   - fixed.go gives a new run the values that a grant fixes
+//   - untrusted.go limits the first events of a caller without write
 //   - need.go has the permission checks. Each route names one of them
 //   - session.go belongs to one request: it ends when the credential ends
 //   - wake.go ends the token of a wake together with the credential for which it was made

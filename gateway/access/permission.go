@@ -94,6 +94,26 @@ func (p permission) prefixes(verb event.Verb) (list []string) {
 	return list
 }
 
+// tenant returns the tenant of all objects that the permission covers, or "" if they have no common one.
+func (p permission) tenant() (only string) {
+	for i := range p {
+		g := &p[i]
+		if g.May[0].Whole() {
+			continue
+		}
+		object := string(g.Thread) + string(g.Run) + string(g.Stream)
+		if g.Prefix != nil {
+			object = *g.Prefix
+		}
+		tenant := event.Tenant(object)
+		if tenant == "" || only != "" && only != tenant {
+			return ""
+		}
+		only = tenant
+	}
+	return only
+}
+
 // common returns the prefixes that both lists cover.
 func common(a, b []string) (both []string) {
 	for _, x := range a {

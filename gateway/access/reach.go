@@ -85,10 +85,13 @@ func (c *Caller) claimRuns(ctx context.Context, cmd *event.ClaimRuns) error {
 	return nil
 }
 
-// limits checks a limit for a new run. Its key belongs to the whole tenant, so a page must not take the places of others.
-func (c *Caller) limits(thread event.ThreadID) error {
-	if c.ID(event.MayCreate, event.Tenant(thread)) == nil {
-		return nil
+// checkLimit checks the limit of a new run. Its key belongs to the whole tenant, so a page must not take the places of others.
+// A limit from a grant needs this only of the keys above that grant.
+func checkLimit(c *Caller, thread event.ThreadID) error {
+	for _, p := range c.permissions[c.fixed.limitFrom:] {
+		if !p.id(event.MayCreate, event.Tenant(thread)) && !p.thread(event.MayWrite, thread) {
+			return lacksThread(event.MayWrite, thread)
+		}
 	}
-	return c.Thread(event.MayWrite, thread)
+	return nil
 }

@@ -47,10 +47,16 @@ func (e *Unauthenticated) Problem() (code string, fields any) { return response.
 // the credential.
 type Forbidden struct {
 	Needs any `json:"needs"` // an event.Grant, or "key"
+	// Member is set if the runs of a grant do not allow this member of the request.
+	Member string `json:"member,omitempty"`
+	reason string // only with Member
 }
 
 // Error returns what is missing.
 func (e *Forbidden) Error() string {
+	if e.reason != "" {
+		return e.reason
+	}
 	g, ok := e.Needs.(event.Grant)
 	if !ok {
 		return "this needs a key; a ticket is not enough"
@@ -68,11 +74,11 @@ func Hidden(err error) bool {
 
 const needsKey = "key"
 
-var errNeedsKey = &Forbidden{needsKey}
+var errNeedsKey = &Forbidden{Needs: needsKey}
 
 func lacks(g event.Grant, verb event.Verb) error {
 	g.May = []event.Verb{verb}
-	return &Forbidden{g}
+	return &Forbidden{Needs: g}
 }
 
 func lacksWhole(verb event.Verb) error               { return lacks(event.Grant{}, verb) }

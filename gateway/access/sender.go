@@ -2,7 +2,6 @@ package access
 
 import (
 	"context"
-	"slices"
 
 	"github.com/runlog/runlog/event"
 )
@@ -18,15 +17,4 @@ func senderOf(ctx context.Context, c *Caller, thread event.ThreadID) (*event.Sen
 		return nil, err
 	}
 	return &event.Sender{Creator: event.Creator{Key: c.Key, Sub: c.Subject}, Writes: c.Thread(event.MayWrite, thread) == nil}, nil
-}
-
-// asks reports whether events ask a question. Only writers may do that: a new question replaces one with the same id, so
-// others could replace a question that needs write by their own, and answer it.
-func asks(events []event.Event) bool {
-	return slices.ContainsFunc(events, func(e event.Event) bool { return e.Header.Dialogue != nil && len(e.Header.Dialogue.Asked) > 0 })
-}
-
-// hidesAnswers reports whether a host could find an answer in the events that the cluster has not checked.
-func hidesAnswers(events []event.Event) bool {
-	return slices.ContainsFunc(events, func(e event.Event) bool { return !event.HasPlainAnswers(&e) })
 }

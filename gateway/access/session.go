@@ -5,6 +5,7 @@ import (
 	"errors"
 	"net/http"
 	"net/url"
+	"slices"
 	"strings"
 
 	"github.com/gin-gonic/gin"
@@ -271,6 +272,19 @@ func (s *session) CloseStream() {
 	if s.credential != nil && s.credential.ticket != nil {
 		s.checker.streams.free(s.credential.id)
 	}
+}
+
+// Tenant implements [flow.Client].
+func (s *session) Tenant() string {
+	if s.caller == nil {
+		return ""
+	}
+	for _, p := range slices.Backward(s.caller.permissions) { // a key cannot become several tenants by its tickets
+		if tenant := p.tenant(); tenant != "" {
+			return tenant
+		}
+	}
+	return ""
 }
 
 // wrongForm stands for a credential that is neither a key nor a ticket in the right place.

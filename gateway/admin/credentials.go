@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"cmp"
 	"net/http"
 	"time"
 
@@ -11,6 +12,7 @@ import (
 	"github.com/runlog/runlog/gateway/access"
 	"github.com/runlog/runlog/gateway/request"
 	"github.com/runlog/runlog/gateway/response"
+	"github.com/runlog/runlog/raftlog"
 )
 
 // secured returns a handler that exists only with access control. So nobody can create a key before the cluster is
@@ -69,6 +71,11 @@ func (api *API) createTicket(c *gin.Context) error {
 	grants, subject := grantsOf(o), o.Text("sub", access.MaxSubjectBytes)
 	if o.Err != nil {
 		return o.Err
+	}
+	if event.AnyFixesRuns(grants) { // an older node would reject the ticket
+		if has, err := api.State.HasLevel(c.Request.Context(), event.LevelEndings); !has {
+			return cmp.Or(err, raftlog.ErrUpgrading)
+		}
 	}
 	ticket, expires, err := access.Sign(c, grants, subject, time.Duration(life)*time.Millisecond)
 	if err != nil {

@@ -39,6 +39,8 @@ type Reader interface {
 	Run(ctx context.Context, id event.RunID) (event.Run, error)
 	// RunHead is Run without the values from the terminal event. It never waits for the archive.
 	RunHead(ctx context.Context, id event.RunID) (event.Run, error)
+	// Asker returns the run that has asked a question in a thread, or nil.
+	Asker(ctx context.Context, thread event.ThreadID, interruptID string) (*event.Run, error)
 	// Watch subscribes to the changes of a run.
 	Watch(id event.RunID) flow.Watch
 	// RunAt returns the run as it was when it had only the events before at.

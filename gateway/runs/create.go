@@ -1,6 +1,7 @@
 package runs
 
 import (
+	"context"
 	"errors"
 	"net/http"
 	"net/url"
@@ -37,24 +38,49 @@ func (api *API) createRun(c *gin.Context) error {
 	if err != nil {
 		return err
 	}
-	who := access.Of(c.Request.Context())
-	cmd, err := api.parseCreate(b.In, key, who)
-	b.Free() // parseCreate copies
-	if err == nil {
-		err = api.addCallerClock(c, cmd)
-	}
+	o, err := request.ParseObject(b.In)
+	b.Free() // ParseObject copies
 	if err != nil {
 		return err
 	}
-	res, err := api.Log.Write(c, *cmd)
-	var exists *event.RunExists
-	if errors.As(err, &exists) && exists.Run != nil && who.Run(c.Request.Context(), event.MayRead, exists.Run.RunID) != nil {
-		return event.ErrRunExists // without the run, which the caller may not read
+	res, err := api.create(c, o, key)
+	if errors.Is(err, event.ErrStaleVerdict) { // the cluster was upgraded meanwhile: see event.UnscopedID
+		res, err = api.create(c, o, key)
 	}
 	if err != nil {
 		return err
 	}
 	return api.answerCreation(c, res)
+}
+
+// create proposes the run that a request object describes.
+func (api *API) create(c *gin.Context, o *request.Object, key string) (res event.Result, err error) {
+	ctx := c.Request.Context()
+	cmd, err := api.parseCreate(ctx, o, key)
+	if err == nil {
+		err = api.addCallerClock(c, cmd)
+	}
+	if err != nil {
+		return res, err
+	}
+	onBusy, _ := o.Get("onBusy")
+	if err := access.FixRun(c, cmd, onBusy.Str, api.asker); err != nil {
+		return res, err
+	}
+	res, err = api.Log.Write(c, *cmd)
+	if exists, ok := errors.AsType[*event.RunExists](err); ok {
+		named := o.ID("runId") // the packages name a run after its key if they have a tenant
+		err = explainExists(ctx, exists, key != "" && (named == "" || named == event.Tenant(named)+key))
+	}
+	return res, err
+}
+
+// asker implements [access.Asker].
+func (api *API) asker(ctx context.Context, thread event.ThreadID, interruptID string) (*event.Run, error) {
+	if err := api.State.Freshen(ctx); err != nil { // the run can have asked a moment ago
+		return nil, err
+	}
+	return api.Reader.Asker(ctx, thread, interruptID)
 }
 
 // answerCreation answers with the run that a command has created or found.
@@ -74,11 +100,7 @@ func (api *API) answerCreation(c *gin.Context, res event.Result) error {
 
 // parseCreate reads the request object. Values that would differ between two nodes, such as a new id, are
 // chosen here, before the command goes into the log.
-func (api *API) parseCreate(b []byte, key string, who *access.Caller) (*event.CreateRun, error) {
-	o, err := request.ParseObject(b)
-	if err != nil {
-		return nil, err
-	}
+func (api *API) parseCreate(ctx context.Context, o *request.Object, key string) (_ *event.CreateRun, err error) {
 	cmd := &event.CreateRun{
 		Run: event.RunID(o.ID("runId")), Thread: event.ThreadID(o.ID("threadId")),
 		Parent: event.RunID(o.ID("parentRunId")), Holder: event.HolderID(o.ID("holder")),
@@ -108,7 +130,9 @@ func (api *API) parseCreate(b []byte, key string, who *access.Caller) (*event.Cr
 		return nil, o.Err
 	}
 	if cmd.Run == "" {
-		cmd.Run = who.NewRun(cmd.Thread, func(prefix string) event.RunID { return NewID(prefix, key) })
+		if err := api.nameRun(ctx, cmd, key); err != nil {
+			return nil, err
+		}
 	}
 	if cmd.Thread == "" {
 		cmd.Thread = event.ThreadID(cmd.Run)
@@ -132,9 +156,7 @@ func NewID(prefix, key string) event.RunID {
 	if key == "" {
 		return event.RunID(prefix + ulid.MustNew(ulid.Timestamp(time.Now()), ulid.DefaultEntropy()).String())
 	}
-	id := ulid.ULID(event.HashKey("run id"+prefix, key))
-	id[0] &= 0x7f // the first character of a ULID holds only three bits of time
-	return event.RunID(prefix + id.String())
+	return keyedID(prefix, "", key)
 }
 
 // Started builds the RUN_STARTED event of a new run. The input keeps its original bytes.

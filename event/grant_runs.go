@@ -1,0 +1,120 @@
+package event
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"slices"
+	"unicode/utf8"
+
+	"github.com/runlog/runlog/event/encoding"
+	"github.com/runlog/runlog/event/scan"
+)
+
+// FixedRuns has the values that a grant gives to each run that its credential creates. A request with another value is
+// refused. Members that are not set stay the caller's choice. Its JSON is part of the API.
+type FixedRuns struct {
+	// Agent is nil if the caller chooses. An empty name stands for the hosts without one.
+	Agent *AgentName `json:"agent,omitempty"`
+	// OnBusy is "allow", "reject", "enqueue" or "interrupt". The caller can always choose "reject".
+	OnBusy string `json:"onBusy,omitempty"`
+	Limit  *Limit `json:"limit,omitempty"`
+	// Metadata is a JSON object. The caller can add other members.
+	Metadata json.RawMessage `json:"metadata,omitempty"`
+}
+
+// MaxFixedMetadataBytes limits [FixedRuns.Metadata].
+const MaxFixedMetadataBytes = 4 << 10
+
+// maxFixedRunsBytes is the size of the largest encoded [FixedRuns].
+const maxFixedRunsBytes = MaxFixedMetadataBytes + 2*MaxIDBytes + 32
+
+// String returns the values as JSON.
+func (f *FixedRuns) String() string {
+	text, _ := json.Marshal(f) // fails only for metadata that check rejects
+	return string(text)
+}
+
+// AnyFixesRuns reports whether one of the grants has Runs. Such grants need [LevelEndings].
+func AnyFixesRuns(grants []Grant) bool {
+	return slices.ContainsFunc(grants, func(g Grant) bool { return g.Runs != nil })
+}
+
+func (f *FixedRuns) check() error {
+	switch {
+	case !slices.Contains([]string{"", "allow", "reject", "enqueue", "interrupt"}, f.OnBusy):
+		return errors.New("runs.onBusy must be allow, reject, enqueue or interrupt")
+	case f.Limit != nil && (f.Limit.Max < 1 || f.Limit.Max > MaxLimit):
+		return fmt.Errorf("runs.limit.max must be between 1 and %d", MaxLimit)
+	case len(f.Metadata) > MaxFixedMetadataBytes:
+		return fmt.Errorf("runs.metadata has more than %d bytes", MaxFixedMetadataBytes)
+	}
+	if f.Agent != nil && *f.Agent != "" {
+		if err := CheckID("runs.agent", string(*f.Agent)); err != nil {
+			return err
+		}
+	}
+	if f.Limit != nil {
+		if err := CheckID("runs.limit.key", f.Limit.Key); err != nil {
+			return err
+		}
+	}
+	if f.Metadata == nil {
+		return nil
+	}
+	var members map[string]json.RawMessage
+	if err := json.Unmarshal(f.Metadata, &members); err != nil || members == nil || !utf8.Valid(f.Metadata) || scan.Depth(f.Metadata) > MaxDepth {
+		return errors.New("runs.metadata must be a JSON object")
+	}
+	return nil
+}
+
+// checkUnsetRuns rejects grants in which runs or one of its members is null, or onBusy is empty. That is usually a variable
+// without a value, and the grant would allow more than its author meant.
+func checkUnsetRuns(raw []byte) error {
+	var grants []struct{ Runs json.RawMessage }
+	if err := json.Unmarshal(raw, &grants); err != nil {
+		return err
+	}
+	for _, g := range grants {
+		if scan.IsNull(g.Runs) {
+			return errors.New("have runs without a value; leave the member out to fix nothing")
+		}
+		members := scan.Members(g.Runs)
+		for name, value, ok := members.Next(); ok; name, value, ok = members.Next() {
+			if scan.IsNull(value) || string(name) == "onBusy" && string(value) == `""` {
+				return fmt.Errorf("have runs.%s without a value; leave the member out to let the caller choose", name)
+			}
+		}
+	}
+	return nil
+}
+
+func (f *FixedRuns) encode(dst []byte) []byte {
+	w := encoding.Writer{B: dst}
+	if w.Flag(f.Agent != nil); f.Agent != nil {
+		w.Text(string(*f.Agent))
+	}
+	w.Text(f.OnBusy)
+	if w.Flag(f.Limit != nil); f.Limit != nil {
+		w.Text(f.Limit.Key)
+		w.Uvarint(uint64(f.Limit.Max))
+	}
+	w.Bytes(f.Metadata)
+	return w.B
+}
+
+func (w *wire) fixedRuns() *FixedRuns {
+	var f FixedRuns
+	if w.Flag() {
+		f.Agent = new(AgentName(w.Text()))
+	}
+	f.OnBusy = w.Text()
+	if w.Flag() {
+		f.Limit = &Limit{Key: w.Text(), Max: int(w.Uvarint())}
+	}
+	if metadata := w.Text(); metadata != "" { // a copy, because keys outlive their entry
+		f.Metadata = []byte(metadata)
+	}
+	return &f
+}

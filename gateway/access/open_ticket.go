@@ -1,0 +1,36 @@
+package access
+
+import (
+	"encoding/base64"
+	"encoding/json"
+	"net/http"
+	"strings"
+
+	"github.com/runlog/runlog/event"
+)
+
+// OpenTicket is the ticket of a node without access control. No node checks it.
+const OpenTicket = "open"
+
+// openTicket returns the ticket of a node without access control. If the grants fix runs, it carries them, so that a page's
+// runs get the same agent and limit as on a secure node. It protects nothing.
+func openTicket(grants []event.Grant) (string, error) {
+	if !event.AnyFixesRuns(grants) {
+		return OpenTicket, nil
+	}
+	raw, err := json.Marshal(grants)
+	return OpenTicket + "." + base64.RawURLEncoding.EncodeToString(raw), err
+}
+
+// holderOfOpenTicket returns a caller with the grants in the request's open ticket. Without one, the caller has none.
+func holderOfOpenTicket(r *http.Request) *Caller {
+	who := new(Caller)
+	_, ticket, _ := strings.Cut(r.Header.Get("Authorization"), " ")
+	if content, ok := strings.CutPrefix(ticket, OpenTicket+"."); ok && len(content) <= maxCredentialBytes {
+		raw, _ := base64.RawURLEncoding.DecodeString(content) // ParseGrants fails, too
+		if grants, err := event.ParseGrants(raw); err == nil {
+			who.permissions = []permission{grants}
+		}
+	}
+	return who
+}

@@ -1,0 +1,79 @@
+package runs
+
+import (
+	"context"
+	"errors"
+
+	"github.com/oklog/ulid/v2"
+
+	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/gateway/access"
+)
+
+// The id of a run that a request does not name follows from its Idempotency-Key, so that a repetition on any node names the
+// same run. From [event.LevelEndings] on, it also follows from the scope of the key: see [access.Caller.KeyScope].
+
+// nameRun sets the id of a run that the request does not name.
+func (api *API) nameRun(ctx context.Context, cmd *event.CreateRun, key string) error {
+	who := access.Of(ctx)
+	prefix := who.RunPrefix(cmd.Thread)
+	if cmd.Run = NewID(prefix, key); key != "" {
+		scoped, err := api.State.HasLevel(ctx, event.LevelEndings)
+		switch {
+		case scoped:
+			cmd.Run, err = api.scopedID(ctx, prefix, cmd.Thread, key)
+		case cmd.Holder == "":
+			cmd.LeaseMs = event.UnscopedID
+		}
+		if err != nil {
+			return err
+		}
+	}
+	who.Generated(cmd.Run)
+	return nil
+}
+
+// scopedID returns the id for a key in its scope. If the first attempt came before the upgrade, its run has the id without a
+// scope. This node has all such runs, because it has the level.
+func (api *API) scopedID(ctx context.Context, prefix string, thread event.ThreadID, key string) (event.RunID, error) {
+	who, unscoped := access.Of(ctx), NewID(prefix, key)
+	scope := who.KeyScope(thread)
+	switch run, err := api.Reader.RunHead(ctx, unscoped); {
+	case errors.Is(err, event.ErrRunDeleted): // its thread is not known, and the request must not run again
+		return unscoped, nil
+	case errors.Is(err, event.ErrRunNotFound):
+	case err != nil:
+		return "", err
+	case run.ThreadID == event.ThreadID(unscoped) && who.KeyScope("") == scope, who.KeyScope(run.ThreadID) == scope:
+		return unscoped, nil
+	}
+	return keyedID(prefix, "\n"+scope, key), nil
+}
+
+// keyedID returns a ULID after the prefix that follows from the three texts.
+func keyedID(prefix, scope, key string) event.RunID {
+	id := ulid.ULID(event.HashKey("run id"+prefix+scope, key))
+	id[0] &= 0x7f // the first character of a ULID holds only three bits of time
+	return event.RunID(prefix + id.String())
+}
+
+// keyInUse is [event.RunExists] for a run whose id follows from the request's Idempotency-Key.
+type keyInUse struct{ *event.RunExists }
+
+func (keyInUse) Error() string {
+	return "the Idempotency-Key is in use for a run in another thread; give each new run its own key"
+}
+
+// Problem returns the problem's code and fields.
+func (e keyInUse) Problem() (code string, fields any) { return e.Code(), e.RunExists }
+
+// explainExists returns the error for an id that a run in another thread has. It leaves out a run that the caller may not read.
+func explainExists(ctx context.Context, exists *event.RunExists, fromKey bool) error {
+	if exists.Run != nil && access.Of(ctx).Run(ctx, event.MayRead, exists.Run.RunID) != nil {
+		exists = new(event.RunExists)
+	}
+	if fromKey {
+		return keyInUse{exists}
+	}
+	return exists
+}
