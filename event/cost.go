@@ -75,9 +75,10 @@ const (
 	wakeCost = MaxSubscriptionBytes + 3<<10
 )
 
-// noticeCost is the additional cost of a change to a stream: it can change every subscription.
+// noticeCost is the additional cost of a change to a stream: it can change every subscription of its tenant, and every one
+// without a tenant.
 func noticeCost(size int, _ func() Command) int {
-	return MaxSubscriptions * (linkCost + min(size, MaxStreamNameBytes))
+	return 2 * MaxSubscriptions * (linkCost + min(size, MaxStreamNameBytes))
 }
 
 // wakingCost is the additional cost of a command that can wake a subscription. The command also writes for each stream
@@ -102,7 +103,7 @@ func keyCost(int, func() Command) int {
 	return MaxKeyName + MaxGrants*maxGrantBytes + MaxKeyHalves*64
 }
 
-// revokingCost is the additional cost of removing keys: it can remove all keys and subscriptions.
+// revokingCost is the additional cost of removing keys: it can remove all keys of a creator, and the subscriptions of a tenant.
 func revokingCost(int, func() Command) int { return MaxKeys*128 + MaxSubscriptions*(MaxIDBytes+128) }
 
 // archiveCost is the additional cost of a command of the archive. It writes the archive's state, and a few keys for each

@@ -1,5 +1,10 @@
 package event
 
+import (
+	"slices"
+	"strings"
+)
+
 // SubscriptionID is the id of a subscription. Subscriptions use the control routes that the Durable Streams protocol
 // reserves. The id has the same form as a [RunID].
 type SubscriptionID string
@@ -14,9 +19,9 @@ const (
 	SubscriptionPullWake SubscriptionType = "pull-wake"
 )
 
-// Limits for subscriptions: their number, the encoded size of one configuration, the streams of one subscription and of
-// one request, and the lease of a wake. [Cost] depends on them: a write to a stream can add the stream to every
-// subscription, and one entry can wake all subscriptions.
+// Limits for subscriptions: their number in one tenant, the encoded size of one configuration, the streams of one
+// subscription and of one request, and the lease of a wake. [Cost] depends on them: a write to a stream can add the stream to
+// every subscription of its tenant, and to every one without a tenant.
 const (
 	MaxSubscriptions     = 100
 	MaxSubscriptionBytes = 2 << 10
@@ -48,6 +53,18 @@ type SubscriptionConfig struct {
 type ReadyRuns struct {
 	Agent  AgentName `json:"agent,omitempty"`
 	Prefix string    `json:"prefix,omitempty"` // of the ids of their threads
+}
+
+// Tenant returns the tenant in whose limit a subscription with that id counts. It is empty if the id has none, or if the
+// subscription watches streams outside of it. It is also empty for a tenant with "/", because one grant can cover any
+// number of those.
+func (c *SubscriptionConfig) Tenant(id SubscriptionID) string {
+	tenant := Tenant(id)
+	outside := func(name StreamName) bool { return !strings.HasPrefix(string(name), tenant) }
+	if strings.Contains(tenant, "/") || c.Pattern != "" && outside(StreamName(c.Pattern)) || slices.ContainsFunc(c.Streams, outside) {
+		return ""
+	}
+	return tenant
 }
 
 // Equal reports whether two configurations are the same.

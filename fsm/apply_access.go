@@ -17,7 +17,7 @@ func createKey(tx *transaction, c *event.CreateKey) event.Result {
 		return refuse(event.ErrStaleVerdict) // ids are random
 	case c.Creator != "" && keys.find(c.Creator) == nil:
 		return refuse(event.ErrKeyNotFound)
-	case len(keys.byID) >= event.MaxKeys:
+	case countKeys(tx, c.Creator) >= event.MaxKeys:
 		return refuse(&event.TooLarge{What: "keys", Limit: event.MaxKeys})
 	}
 	keepKey(tx, &event.Key{
@@ -25,6 +25,16 @@ func createKey(tx *transaction, c *event.CreateKey) event.Result {
 		Halves: []event.KeyHalf{{Public: c.Public}},
 	})
 	return event.Result{Created: true}
+}
+
+// countKeys returns how many keys count in the limit of a creator.
+func countKeys(tx *transaction, creator event.KeyID) (n int) {
+	for _, k := range tx.state.accessKeys.byID {
+		if tx.level < event.LevelEndings || k.Creator == creator {
+			n++
+		}
+	}
+	return n
 }
 
 // rotateKey replaces the current half of a key.

@@ -20,7 +20,7 @@ func subscribe(tx *transaction, position int, c *event.Subscribe, owner event.Ke
 		}
 		return event.Result{Created: repeated, Subscription: s.View()}, nil
 	}
-	if len(tx.state.subs.List) >= event.MaxSubscriptions {
+	if countSubscriptions(tx, c) >= event.MaxSubscriptions {
 		return refuse(&event.TooManySubscriptions{What: "subscriptions", Limit: event.MaxSubscriptions}), nil
 	}
 	if n := len(event.AppendSubscriptionConfig(nil, &c.Config)); n > event.MaxSubscriptionBytes {
@@ -44,6 +44,17 @@ func subscribe(tx *transaction, position int, c *event.Subscribe, owner event.Ke
 	}
 	subscriptionChanged(tx, s)
 	return event.Result{Created: true, Subscription: s.View()}, nil
+}
+
+// countSubscriptions returns how many subscriptions count in the same limit as a new one.
+func countSubscriptions(tx *transaction, c *event.Subscribe) (n int) {
+	tenant := c.Config.Tenant(c.ID)
+	for _, s := range tx.state.subs.List {
+		if tx.level < event.LevelEndings || s.Config.Tenant(s.ID) == tenant {
+			n++
+		}
+	}
+	return n
 }
 
 // unsubscribe deletes a subscription. It is no error if the subscription does not exist.

@@ -133,7 +133,13 @@ func Segments(path string) []string {
 // Watches reports whether the pattern selects a stream. A subscription never watches the stream
 // that its own wakes are written to.
 func (s *Subscription) Watches(name event.StreamName) bool {
-	return len(s.pattern) > 0 && name != s.Config.WakeStream && MatchSegments(s.pattern, Segments(string(name)))
+	if len(s.pattern) == 0 || name == s.Config.WakeStream {
+		return false
+	}
+	if first := s.pattern[0]; first != "*" && first != "**" && !strings.HasPrefix(strings.TrimLeft(string(name), "/"), first) {
+		return false // most subscriptions are those of other tenants, and must cost little
+	}
+	return MatchSegments(s.pattern, Segments(string(name)))
 }
 
 // MatchSegments matches "*" with one segment and "**" with any number of them. Where the path goes on differently, only

@@ -36,11 +36,11 @@ type Config struct {
 // API serves appends to runs.
 type API struct {
 	Config
-	open flow.Slots // streams
+	open *flow.Slots // streams
 }
 
 // New returns the API.
-func New(cfg *Config) *API { return &API{*cfg, make(flow.Slots, maxOpen)} }
+func New(cfg *Config) *API { return &API{*cfg, flow.NewSlots(maxOpen)} }
 
 // Routes registers the handlers of this package.
 func (api *API) Routes(route request.Router) {

@@ -89,10 +89,10 @@ func (api *API) postStream(c *gin.Context) error {
 	if api.Live.Drain.Begun() {
 		return response.ErrUnavailable
 	}
-	if err := api.open.Take(); err != nil {
+	if err := api.open.Take(c.Request.Context()); err != nil {
 		return err
 	}
-	defer api.open.Free()
+	defer api.open.Free(c.Request.Context())
 	body := io.Reader(c.Request.Body)
 	whole := c.Request.ContentLength >= 0 && c.Request.ContentLength <= maxWholeBytes
 	if whole {

@@ -5,8 +5,6 @@ import (
 	"sync/atomic"
 
 	"golang.org/x/sync/semaphore"
-
-	"github.com/runlog/runlog/gateway/response"
 )
 
 // Budget limits the memory that requests of one kind use together until their readers have taken the data. Use
@@ -49,19 +47,3 @@ func (b *Budget) use(weight int64) (free func()) {
 		b.left.Release(weight)
 	}
 }
-
-// Slots limits how many of something are open at the same time. It has one element for each open one.
-type Slots chan struct{}
-
-// Take reserves a slot until Free is called, or returns an error if all are in use.
-func (s Slots) Take() error {
-	select {
-	case s <- struct{}{}:
-		return nil
-	default:
-		return response.ErrOverloaded
-	}
-}
-
-// Free returns a slot.
-func (s Slots) Free() { <-s }

@@ -22,7 +22,7 @@ type Live struct {
 
 	Metrics
 
-	tails        Slots // one for each tail and each long poll
+	tails        *Slots // one for each tail and each long poll
 	large        largeEvents
 	flushTimeout time.Duration // how long a reader may take to accept one write
 	logger       *slog.Logger
@@ -43,7 +43,7 @@ func New(cfg Config) (*Live, error) {
 	m, err := newMetrics(cfg.Registry)
 	return &Live{
 		Drain: cfg.Drain, Heartbeat: cfg.Heartbeat, Pieces: NewBudget(piecesBytes), Metrics: m,
-		tails: make(Slots, cfg.MaxTails), large: largeEvents{events: map[string]*largeEvent{}}, flushTimeout: cfg.FlushTimeout, logger: cfg.Logger,
+		tails: NewSlots(cfg.MaxTails), large: largeEvents{events: map[string]*largeEvent{}}, flushTimeout: cfg.FlushTimeout, logger: cfg.Logger,
 	}, err
 }
 
@@ -64,6 +64,8 @@ func (l *Live) Piece(most int) (bytes int, free func()) {
 type Client interface {
 	OpenStream() error
 	CloseStream()
+	// Tenant returns the only tenant that the client can use, or "". It stays the same during a request.
+	Tenant() string
 }
 
 // ClientKey is the key of a [Client] in a context.
@@ -76,7 +78,7 @@ func (l *Live) Enter(ctx context.Context) error {
 			return err
 		}
 	}
-	if err := l.tails.Take(); err != nil {
+	if err := l.tails.Take(ctx); err != nil {
 		leaveClient(ctx)
 		return err
 	}
@@ -87,7 +89,7 @@ func (l *Live) Enter(ctx context.Context) error {
 // Leave ends what Enter began.
 func (l *Live) Leave(ctx context.Context) {
 	l.openTails.Dec()
-	l.tails.Free()
+	l.tails.Free(ctx)
 	leaveClient(ctx)
 }
 

@@ -44,12 +44,12 @@ type Reader interface {
 type API struct {
 	Config
 	Patience time.Duration // how long a replay retries while no leader accepts its appends
-	open     flow.Slots
+	open     *flow.Slots
 }
 
 // New returns the API.
 func New(cfg *Config) *API {
-	return &API{*cfg, patience, make(flow.Slots, maxOpen)}
+	return &API{*cfg, patience, flow.NewSlots(maxOpen)}
 }
 
 // Routes registers the handlers of this package.
@@ -107,10 +107,10 @@ func (api *API) postReplay(c *gin.Context) error {
 	if err := request.CheckEncoding(c.Request.Header); err != nil {
 		return err
 	}
-	if err := api.open.Take(); err != nil {
+	if err := api.open.Take(c.Request.Context()); err != nil {
 		return err
 	}
-	defer api.open.Free()
+	defer api.open.Free(c.Request.Context())
 	if err := flow.LiftDeadlines(c); err != nil {
 		return err
 	}

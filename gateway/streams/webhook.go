@@ -21,7 +21,7 @@ import (
 
 // Limits of webhook deliveries.
 const (
-	maxDeliveries  = 16 // at the same time
+	maxDeliveries  = 16 // of one tenant at the same time, so that its slow receivers delay no other tenant
 	maxRetryDelay  = time.Minute
 	maxHookAnswer  = 64 << 10
 	webhookLookout = time.Second // how often the leader checks for wakes even without a signal
@@ -40,7 +40,7 @@ type Webhooks struct {
 
 	mu      sync.Mutex
 	tries   map[event.SubscriptionID]*delivery
-	running int
+	running map[string]int // deliveries by tenant
 }
 
 // delivery is the state of sending a subscription's current wake.
@@ -56,7 +56,7 @@ type delivery struct {
 func NewWebhooks(subscriptions Subscriptions, log replica.Proposer, targets WebhookTargets, logger *slog.Logger) *Webhooks {
 	return &Webhooks{
 		subscriptions: subscriptions, log: replica.Log{Proposer: log}, targets: targets, logger: logger,
-		client: targets.client(), tries: make(map[event.SubscriptionID]*delivery),
+		client: targets.client(), tries: make(map[event.SubscriptionID]*delivery), running: make(map[string]int),
 	}
 }
 
@@ -113,11 +113,12 @@ func (w *Webhooks) due(ready ...event.Subscription) (due []event.Subscription) {
 			d.follow(s.Failing, now)
 			continue
 		}
-		if d.posted || d.busy || now.Before(d.earlier) || w.running == maxDeliveries {
+		tenant := s.Config.Tenant(s.ID)
+		if d.posted || d.busy || now.Before(d.earlier) || w.running[tenant] == maxDeliveries {
 			continue
 		}
 		d.busy = true
-		w.running++
+		w.running[tenant]++
 		due = append(due, s)
 	}
 	w.tries = known
@@ -160,7 +161,10 @@ func (w *Webhooks) post(ctx context.Context, s event.Subscription) {
 		return
 	}
 	w.mu.Lock()
-	w.running--
+	tenant := s.Config.Tenant(s.ID)
+	if w.running[tenant]--; w.running[tenant] == 0 {
+		delete(w.running, tenant)
+	}
 	if d := w.tries[s.ID]; d != nil && d.wakeID == s.WakeID { // ignore the result if another wake began while this node was not the leader
 		d.busy, d.posted = false, err == nil
 		if err == nil {
