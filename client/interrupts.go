@@ -17,13 +17,19 @@ func (c *threads) Interrupts(ctx context.Context, q event.InterruptQuery) iter.S
 		v := url.Values{}
 		setText(v, "status", string(q.Status))
 		setText(v, "prefix", q.Prefix)
+		setText(v, "threadId", string(q.ThreadID))
+		setText(v, "agent", string(q.Agent))
 		setText(v, "cursor", q.Cursor)
+		level, what := event.LevelRetries, "the list of interrupts"
+		if q.ThreadID != "" || q.Agent != "" { // an older node would ignore them
+			level, what = event.LevelEndings, "the filters threadId and agent of interrupts"
+		}
 		if q.Limit > 0 {
 			v.Set("limit", strconv.Itoa(q.Limit))
 		}
 		for {
 			var page event.InterruptPage
-			err := c.RequireLevel(ctx, event.LevelRetries, "the list of interrupts")
+			err := c.RequireLevel(ctx, level, what)
 			if err == nil {
 				err = c.scan(ctx, "/v1/interrupts", v, &page)
 			}

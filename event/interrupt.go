@@ -37,6 +37,9 @@ type InterruptQuery struct {
 	Prefix string          // of the thread's id
 	Limit  int             // 0: DefaultRunLimit; at most MaxRunLimit
 	Cursor string          // InterruptPage.NextCursor of the previous page
+
+	ThreadID ThreadID  // empty: all threads
+	Agent    AgentName // of the run that asked; empty: all agents
 }
 
 // InterruptPage is one page of interrupts. NextCursor is empty on the last page.

@@ -25,7 +25,7 @@ func (rd *ThreadReader) Interrupts(ctx context.Context, q event.InterruptQuery, 
 	}
 	status := cmp.Or(q.Status, event.InterruptPending)
 	now := rd.state.lockedClock().TimeOfDay()
-	candidates, err := storedInterrupts(rd.state, func(i *stored.Interrupt) bool {
+	candidates, err := storedInterrupts(rd.state, q.ThreadID, func(i *stored.Interrupt) bool {
 		return statusAt(i, now) == status && (after == nil || compareInterrupts(after, i) < 0)
 	})
 	limit := min(cmp.Or(q.Limit, event.DefaultRunLimit), event.MaxRunLimit)
@@ -37,7 +37,7 @@ func (rd *ThreadReader) Interrupts(ctx context.Context, q event.InterruptQuery, 
 		if err = cmp.Or(err, ctx.Err()); err != nil || len(page) > limit {
 			break
 		}
-		if asker == nil || !strings.HasPrefix(string(asker.Thread), q.Prefix) || !shown(asker.Thread) {
+		if asker == nil || !strings.HasPrefix(string(asker.Thread), q.Prefix) || q.Agent != "" && q.Agent != asker.Agent() || !shown(asker.Thread) {
 			continue
 		}
 		var v *event.ListedInterrupt
@@ -84,8 +84,25 @@ func compareInterrupts(a, b *stored.Interrupt) int {
 	return cmp.Or(slices.Compare(b.AskedBy[:], a.AskedBy[:]), cmp.Compare(a.Index, b.Index))
 }
 
-// storedInterrupts returns the wanted interrupts of all threads at one moment, sorted. It reads no runs.
-func storedInterrupts(s *state, wanted func(*stored.Interrupt) bool) ([]*stored.Interrupt, error) {
+// threadInterrupts returns the wanted interrupts of one thread, sorted.
+func threadInterrupts(s *state, thread event.ThreadID, wanted func(*stored.Interrupt) bool) ([]*stored.Interrupt, error) {
+	var all map[stored.Fingerprint]*stored.Interrupt
+	err := s.look(func() error {
+		head, err := s.findThread(thread)
+		if err == nil {
+			all, err = s.loadInterrupts(&head, thread)
+		}
+		return err
+	})
+	return slices.DeleteFunc(slices.SortedFunc(maps.Values(all), compareInterrupts), func(i *stored.Interrupt) bool { return !wanted(i) }), err
+}
+
+// storedInterrupts returns the wanted interrupts of a thread at one moment, sorted. Without a thread, it returns those of all.
+// It reads no runs.
+func storedInterrupts(s *state, thread event.ThreadID, wanted func(*stored.Interrupt) bool) ([]*stored.Interrupt, error) {
+	if thread != "" {
+		return threadInterrupts(s, thread, wanted)
+	}
 	changed := make(map[stored.InterruptKey]*stored.Interrupt)
 	var view *stored.View
 	err := s.look(func() error {

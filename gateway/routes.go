@@ -33,12 +33,13 @@ func (g *Gateway) routes() (all []route) {
 
 // guarded returns the handler of a route. On a secure node it first checks what the route needs.
 func (g *Gateway) guarded(r *route) request.Handler {
+	handler := filtered(r)
 	if g.access == nil {
-		return r.handler
+		return handler
 	}
 	name, needs := r.method+" "+r.path, r.needs
 	g.access.AddRoute(name)
-	return func(c *gin.Context) error { return g.access.Serve(c, name, needs, r.handler) }
+	return func(c *gin.Context) error { return g.access.Serve(c, name, needs, handler) }
 }
 
 // handle adds to a handler what every request needs: recovery from panics, metrics, and a problem for an

@@ -6,8 +6,71 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/gin-gonic/gin"
+
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/gateway/response"
 )
+
+// LabelFilter stands for all parameters of the form metadata.NAME.
+const LabelFilter = "metadata.NAME"
+
+// filterWords are the names of the filters of all routes, and names that programs try in their place. They are in lower case,
+// and have no "_" and no "-".
+var filterWords = []string{
+	"agent", "caller", "callerrun", "expireswithinms", "filter", "holder", "id", "interrupt", "label", "lease", "meta", "name", "parent", "parentrun",
+	"prefix", "q", "query", "run", "search", "since", "status", "tenant", "thread", "tool", "type", "until", "user", "wait", "where",
+}
+
+var separators = strings.NewReplacer("_", "", "-", "", " ", "")
+
+// isFilter reports whether a parameter looks like a filter, also in the forms that libraries give to lists and objects.
+func isFilter(parameter string) bool {
+	name := strings.ToLower(separators.Replace(parameter))
+	if strings.Contains(name, "[") || strings.HasPrefix(name, "metadata") {
+		return true
+	}
+	name, _, _ = strings.Cut(name, ".")
+	return slices.ContainsFunc(filterWords, func(word string) bool {
+		suffix, ok := strings.CutPrefix(name, word)
+		return ok && slices.Contains([]string{"", "s", "es", "id", "ids", "name"}, suffix)
+	})
+}
+
+// RefuseFilters returns an error for a parameter that looks like a filter, unless it is one of those that the route applies.
+// Other parameters that a route does not know are ignored.
+func RefuseFilters(c *gin.Context, applied []string) error {
+	if c.Request.URL.RawQuery == "" {
+		return nil
+	}
+	q := NewQuery(c.Request)
+	if q.Err != nil && applied != nil {
+		return q.Err
+	}
+	for _, name := range slices.Sorted(maps.Keys(q.values)) {
+		switch {
+		case !isFilter(name), slices.Contains(applied, name), namesObject(c, name, q.values[name]):
+		case strings.HasPrefix(name, "metadata.") && slices.Contains(applied, LabelFilter):
+		case applied == nil:
+			return response.Invalid("query", name, "looks like a filter, and this route has none")
+		default:
+			return response.Invalid("query", name, "is not a filter of this route; its filters are "+strings.Join(applied, ", "))
+		}
+	}
+	return nil
+}
+
+// namesObject reports whether a parameter only tells about the one object in the path, as some clients do.
+func namesObject(c *gin.Context, name string, values []string) bool {
+	if stream := c.Param("name"); stream != "" {
+		return stream != "/_runs" // the clients of Durable Streams send the parameters of their applications
+	}
+	if name == "threadId" && c.Param("runId") != "" {
+		return true
+	}
+	id, err := PathID(c, name)
+	return err == nil && slices.Equal(values, []string{id})
+}
 
 // maxLabels limits the filters for metadata in one request.
 const maxLabels = 16

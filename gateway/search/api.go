@@ -100,6 +100,9 @@ func filterOf(q *request.Query) event.RunFilter {
 		Status: event.Status(q.OneOf("status", "", "running", "completed", "waiting", "cancelled", "failed", "lost")),
 		Since:  q.Time("since"), Until: q.Time("until"), Agent: event.AgentName(q.ID("agent")), Metadata: q.Labels(),
 	}
+	if q.Has("tool") && f.Tool == "" {
+		q.Fail("tool", "is empty")
+	}
 	if len(f.Prefix) > event.MaxIDBytes {
 		q.Fail("prefix", "is longer than any id")
 	}

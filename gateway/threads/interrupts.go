@@ -25,11 +25,12 @@ func (api *API) listInterrupts(c *gin.Context) error {
 	q := event.InterruptQuery{
 		Status: event.InterruptStatus(r.q.OneOf("status", "pending", "pending", "resolved", "cancelled", "expired")),
 		Prefix: r.q.Text("prefix"), Cursor: r.q.Text("cursor"), Limit: r.q.Count("limit", event.DefaultRunLimit, 1, event.MaxRunLimit),
+		ThreadID: event.ThreadID(r.q.ID("threadId")), Agent: event.AgentName(r.q.ID("agent")),
 	}
 	if err := r.finish(api.State, c); err != nil {
 		return err
 	}
-	_, shown, err := access.Of(c.Request.Context()).List(q.Prefix)
+	shown, err := interruptFilter(access.Of(c.Request.Context()), &q)
 	if err != nil {
 		return err
 	}
@@ -50,6 +51,15 @@ func (api *API) listInterrupts(c *gin.Context) error {
 	defer free()
 	response.NoCache(c.Writer.Header())
 	return response.JSON(c, http.StatusOK, b)
+}
+
+// interruptFilter returns whose questions the caller may see. Somebody who may read a thread may list its questions.
+func interruptFilter(who *access.Caller, q *event.InterruptQuery) (shown func(thread string) bool, err error) {
+	if q.ThreadID != "" && who.Thread(event.MayRead, q.ThreadID) == nil {
+		return func(string) bool { return true }, nil
+	}
+	_, shown, err = who.List(q.Prefix)
+	return shown, err
 }
 
 func (api *API) interruptPage(ctx context.Context, q event.InterruptQuery, shown func(event.ThreadID) bool) (event.InterruptPage, error) {

@@ -1,0 +1,36 @@
+package gateway
+
+import (
+	"strings"
+
+	"github.com/gin-gonic/gin"
+
+	"github.com/runlog/runlog/gateway/request"
+)
+
+// appliedFilters has the filters that routes apply. A route that ignored another one would answer with too much, or change
+// too much. So it refuses them.
+var appliedFilters = map[string][]string{
+	"GET /v1/runs": {
+		"prefix", "threadId", "status", "agent", "since", "until", request.LabelFilter,
+		"lease", "holder", "wait", "parentRunId", "callerRunId", "expiresWithinMs",
+	},
+	"GET /v1/threads":    {"prefix", "agent", "since", "until", request.LabelFilter},
+	"GET /v1/interrupts": {"prefix", "threadId", "status", "agent"},
+	"GET /v1/search":     {"q", "prefix", "threadId", "status", "tool", "agent", "since", "until", request.LabelFilter},
+	"GET /v1/stats":      {"prefix", "threadId", "status", "tool", "agent", "since", "until", request.LabelFilter},
+}
+
+// filtered returns the handler of a route. It first refuses the filters that the route does not apply.
+func filtered(r *route) request.Handler {
+	if !strings.HasPrefix(r.path, "/v1/") {
+		return r.handler
+	}
+	applied, handler := appliedFilters[r.method+" "+r.path], r.handler
+	return func(c *gin.Context) error {
+		if err := request.RefuseFilters(c, applied); err != nil {
+			return err
+		}
+		return handler(c)
+	}
+}
