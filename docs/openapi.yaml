@@ -30,7 +30,7 @@ paths:
         happens if the thread has an open run: allow (default), reject, enqueue (wait until all older runs have ended),
         or interrupt (the same, and cancel them). agent, startAt, limit, enqueue and interrupt do not go with holder or
         started false. They need level 8, and older nodes ignore them. Without a runId, a request with an
-        Idempotency-Key gets an id that is computed from the key, and that does not sort by time.
+        Idempotency-Key gets an id that is computed from the key, and that does not sort by time. The key belongs to the tenant, or to the thread for a ticket without write.
       parameters:
         - $ref: "#/components/parameters/IdempotencyKey"
         - {name: Runlog-Now, in: header, description: "The caller's clock, in ms since 1970. If it is more than 2 s behind the cluster's, startAt moves by the difference.", schema: {$ref: "#/components/schemas/Number"}}
@@ -1322,10 +1322,12 @@ paths:
     get:
       operationId: listInterrupts
       tags: [threads]
-      summary: List the questions of all threads, newest first. Needs read on a prefix.
+      summary: List questions, newest first. Needs read on a prefix, or on the thread in threadId.
       parameters:
         - {name: status, in: query, schema: {type: string, enum: [pending, resolved, cancelled, expired], default: pending}}
         - {name: prefix, in: query, description: The beginning of the thread id., schema: {type: string}}
+        - {name: threadId, in: query, description: Only the questions of this thread., schema: {$ref: "#/components/schemas/Id"}}
+        - {name: agent, in: query, description: Only the questions that runs of this agent have asked., schema: {$ref: "#/components/schemas/Id"}}
         - {name: limit, in: query, description: A page also ends after 4 MiB., schema: {type: integer, minimum: 1, maximum: 1000, default: 100}}
         - {name: cursor, in: query, description: The nextCursor of the previous page., schema: {type: string}}
         - $ref: "#/components/parameters/MinToken"
@@ -2157,6 +2159,17 @@ components:
         run: {type: string}
         stream: {type: string}
         epoch: {type: integer, minimum: 1}
+        runs:
+          type: object
+          description: >-
+            The values of each run that the credential creates. Needs create on a prefix or a thread. A request with another
+            value, or with startAt, gets 403. Answers and retries keep the values of the run that they continue.
+          additionalProperties: false
+          properties:
+            agent: {type: string, description: An empty name stands for the hosts without one.}
+            onBusy: {type: string, enum: [allow, reject, enqueue, interrupt], description: A request can always choose reject.}
+            limit: {type: object, required: [key, max], properties: {key: {$ref: "#/components/schemas/Id"}, max: {type: integer, minimum: 1, maximum: 1000000}}}
+            metadata: {type: object, description: At most 4 KiB. A request can add other members.}
     NewKey:
       type: object
       required: [id, key]
@@ -2579,7 +2592,7 @@ components:
         producerEpoch. fork_source has gone. fork_offset has tail. wake_fenced has generation. wake_claimed has holder,
         generation. bad_ack has stream, reason. too_many_subscriptions has what, limit. changes_gone has from, first,
         tail. unauthenticated has reason: missing, invalid or expired. forbidden has needs: the missing grant, or key if
-        a ticket is not enough. origin_refused has header. bad_request has in, name. archive_mismatch has node.
+        a ticket is not enough. It has member if only that member of the request is refused. origin_refused has header. bad_request has in, name. archive_mismatch has node.
       properties:
         type: {type: string, pattern: "^urn:runlog:problem:"}
         title: {type: string}

@@ -73,6 +73,30 @@ func TestAccessKey(t *testing.T) {
 	}
 }
 
+func TestGrantsWithRuns(t *testing.T) {
+	t.Parallel()
+	raw, err := json.Marshal(fixingGrants())
+	if err != nil {
+		t.Fatal(err)
+	}
+	if got, err := ParseGrants(raw); err != nil || !reflect.DeepEqual(got, fixingGrants()) {
+		t.Errorf("%s is read as %+v, %v", raw, got, err)
+	}
+	const create = `"may":["create"],"thread":"t","runs":`
+	for grant, reason := range map[string]string{
+		`"may":["read"],"thread":"t","runs":{}`: "needs create", `"may":["create"],"run":"r","runs":{}`: "needs create", `"may":["keys"],"runs":{}`: "needs create",
+		create + `null`: "runs without a value", create + `{"agent":null}`: "runs.agent without", create + `{"onBusy":""}`: "runs.onBusy without",
+		create + `{"startAt":1}`: `member "startAt"`, create + `{"limit":{"key":"k","max":1,"min":1}}`: `member "min"`, create + `{"agent":7}`: "runs.agent",
+		create + `{"agent":".."}`: "runs.agent", create + `{"onBusy":"queue"}`: "runs.onBusy", create + `{"limit":{"key":"k"}}`: "runs.limit.max",
+		create + `{"limit":{"max":1}}`: "runs.limit.key", create + `{"metadata":[]}`: "runs.metadata",
+		create + `{"metadata":{"a":"` + strings.Repeat("x", MaxFixedMetadataBytes) + `"}}`: "runs.metadata",
+	} {
+		if _, err := ParseGrants([]byte("[{" + grant + "}]")); err == nil || !strings.Contains(err.Error(), reason) {
+			t.Errorf("%.80s: %v, want %q", grant, err, reason)
+		}
+	}
+}
+
 func TestGrants(t *testing.T) {
 	t.Parallel()
 	raw, err := json.Marshal(someGrants())

@@ -57,24 +57,30 @@ func checkAnswerer(tx *transaction, c *event.CreateRun, answers []event.Answer) 
 			agent = asker.Agent()
 		}
 		dismissed := answer.Cancelled && !event.AnswerHasPayload(c.Started.Raw, i.ID)
-		if c.Agent != "" && c.Agent != agent || asker.Agent() != agent && !dismissed {
+		switch {
+		case c.Agent != "" && c.Agent != agent, asker.Agent() != agent && !dismissed:
 			return needsWriter(c, i.ID, "agent"), nil
+		case c.TimeoutMs != 0 && asker.Dispatch.OrZero().Caller != "": // the time of a call is that of its caller
+			return needsWriter(c, i.ID, "timeoutMs"), nil
 		}
 	}
 	return nil, nil
 }
 
-// checkMessageToChild keeps the queue of a child's thread with the child's agent. A queued run goes on with the call if the
-// child asks a question.
+// checkMessageToChild keeps the queue of a child's thread with the child's agent and time. A queued run goes on with the call
+// if the child asks a question.
 func checkMessageToChild(tx *transaction, c *event.CreateRun) (event.Refusal, error) {
-	if c.Agent == "" || !c.Enqueue && !c.Interrupt {
+	if c.Agent == "" && c.TimeoutMs == 0 || !c.Enqueue && !c.Interrupt {
 		return nil, nil
 	}
 	switch child, err := findRun(tx, event.RunID(c.Thread)); {
 	case errors.Is(err, event.ErrRunNotFound), errors.Is(err, event.ErrRunDeleted):
 	case err != nil:
 		return nil, err
-	case child.Thread == c.Thread && child.Dispatch.OrZero().Caller != "" && child.Agent() != c.Agent:
+	case child.Thread != c.Thread || child.Dispatch.OrZero().Caller == "":
+	case c.TimeoutMs != 0:
+		return needsWriter(c, "", "timeoutMs"), nil
+	case child.Agent() != c.Agent:
 		return needsWriter(c, "", "agent"), nil
 	}
 	return nil, nil

@@ -484,8 +484,8 @@ func TestAnswersShowOnlyWhatTheCallerMayRead(t *testing.T) {
 	})
 }
 
-// A generated id cannot be the same as one of another tenant, also if both send the same Idempotency-Key. Within a tenant, the
-// Idempotency-Key decides alone, whatever credential sends it.
+// A generated id cannot be the same as one of another tenant, also if both send the same Idempotency-Key. The keys of a tenant
+// share their Idempotency-Keys.
 func TestGeneratedIDsOfTenants(t *testing.T) {
 	secured(t, func(s *secure) {
 		type created struct{ RunID event.RunID }
@@ -518,8 +518,8 @@ func TestGeneratedIDsOfTenants(t *testing.T) {
 		if a, run := create(second, `{}`); a.status != 201 || run.RunID != first.RunID {
 			s.Errorf("another key of the tenant: %d %s, want %s", a.status, run.RunID, first.RunID)
 		}
-		page := s.ticket(s.root.Text(), `[{"may":["create"],"thread":"acme:42"}]`, time.Hour)
-		if a, _ := create(page, `{"threadId":"acme:42"}`); a.status != 409 || strings.Contains(a.body, string(first.RunID)) {
+		host := s.ticket(s.root.Text(), `[{"may":["create","write"],"thread":"acme:42"}]`, time.Hour)
+		if a, _ := create(host, `{"threadId":"acme:42"}`); a.status != 409 || strings.Contains(a.body, string(first.RunID)) {
 			s.Errorf("another thread of the tenant: %d %s", a.status, a.body)
 		}
 	})

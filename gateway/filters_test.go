@@ -1,0 +1,111 @@
+package gateway
+
+import (
+	"fmt"
+	"net/url"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/runlog/runlog/event"
+)
+
+// Each filter that a route accepts can leave out the data of Bob, alone and together with each other filter.
+func TestFiltersAreApplied(t *testing.T) {
+	t.Parallel()
+	h := start(t)
+	h.must(201, "POST", "/v1/runs", `{"runId":"bob:1","threadId":"bob:t","agent":"bob","metadata":{"user":"bob"},"input":{"messages":[{"id":"m","role":"user","content":"hello"}]}}`)
+	h.claim(`,"agent":"bob"`)
+	h.end("bob:1", `{"type":"TOOL_CALL_CHUNK","toolCallId":"c","toolCallName":"bob:tool","delta":"{}"}`+asksQuestion)
+	h.must(200, "PATCH", "/v1/threads/bob:t", `{"metadata":{"user":"bob"}}`)
+	keeps := map[string]string{"prefix": "bob:", "threadId": "bob:t", "agent": "bob", "metadata.NAME": "bob", "tool": "bob:tool", "until": "9000000000000", "q": "hello"}
+	drops := map[string]string{"status": "cancelled", "since": "9000000000000", "until": "1", "lease": "held", "wait": "host"}
+	for route, filters := range appliedFilters {
+		shows := func(values map[string]string) bool {
+			query := url.Values{}
+			if strings.HasSuffix(route, "search") {
+				query.Set("q", "hello")
+			}
+			if strings.HasSuffix(route, "stats") {
+				query.Set("since", "1")
+			}
+			for name, value := range values {
+				query.Set(strings.Replace(name, "NAME", "user", 1), value)
+			}
+			return strings.Contains(string(h.must(200, "GET", route[len("GET "):]+"?"+query.Encode(), "").body), "bob:")
+		}
+		for _, kept := range filters {
+			if keeps[kept] == "" {
+				continue
+			}
+			if !shows(map[string]string{kept: keeps[kept]}) {
+				t.Errorf("%s with %s lacks what it selects", route, kept)
+			}
+			for _, name := range filters {
+				values := map[string]string{kept: keeps[kept]}
+				if values[name] = drops[name]; values[name] == "" {
+					values[name] = "ana"
+				}
+				if name != "expiresWithinMs" && shows(values) { // only a leader applies that one
+					t.Errorf("%s ignores %s in %v", route, name, values)
+				}
+			}
+		}
+	}
+}
+
+// Each route refuses the filters that its description lacks, in each spelling, and no parameter that it has.
+func TestOtherFiltersAreRefused(t *testing.T) {
+	t.Parallel()
+	h := start(t)
+	doc, param := loadOpenAPI(t), regexp.MustCompile(`[:*](\w+)`)
+	filters := slices.Concat(appliedFilters["GET /v1/runs"], appliedFilters["GET /v1/search"], []string{
+		"metadata[user]", "Metadata.user", "metadata", "metadata_user", "meta.user", "status[]", "statuses", "thread_id", "threadID", "thread", "threadIds",
+		"agentName", "filter[agent]", "filter.agent", "tenant", "userId", "runId", "type",
+	})
+	for _, r := range h.gw.routes() {
+		if !strings.HasPrefix(r.path, "/v1/") || strings.HasSuffix(r.path, "name") {
+			continue
+		}
+		item := doc.Paths.Find(param.ReplaceAllString(r.path, "{$1}"))
+		described := []string{"_", "cacheBuster"}
+		for _, p := range slices.Concat(item.Parameters, item.GetOperation(r.method).Parameters) {
+			if p.Value.In == "query" {
+				described = append(described, p.Value.Name)
+			}
+		}
+		if strings.Contains(r.path, ":runId") {
+			described = append(described, "threadId")
+		}
+		for _, name := range slices.Concat(filters, described) {
+			if r.path == "/v1/backup" && slices.Contains(described, name) {
+				continue // the node has none
+			}
+			path := param.ReplaceAllString(r.path, "x") + "?live=false&" + url.QueryEscape(name) + "=ana"
+			got := h.do(r.method, path, "")
+			if refused := got.status == 400 && strings.Contains(string(got.body), "filter"); refused == slices.Contains(described, name) {
+				t.Errorf("%s %s: %s", r.method, path, got)
+			}
+		}
+	}
+	h.problem(400, "bad_request", "GET", "/v1/stream/_runs?prefix=acme:", "")
+	h.problem(400, "bad_request", "GET", "/v1/stats?tool=", "")
+	h.must(201, "PUT", "/v1/stream/s?userId=7", "")
+	h.must(200, "GET", "/v1/threads/t?threadId=t", "")
+}
+
+func TestInterruptsOfAThread(t *testing.T) {
+	t.Parallel()
+	root := event.NewAccessKey()
+	h := start(t, secured(root))
+	for i, thread := range []string{"a:t", "a:u", "a:t"} {
+		events := strings.Replace(askRefund(thread, ""), `"id":"q"`, fmt.Sprintf(`"id":"q%d"`, i), 1)
+		h.must(200, "POST", fmt.Sprintf("/v1/runs/a:%d/events", i), events, bearer(root.Text())...)
+	}
+	page := bearer(ticketOf(t, root, `[{"may":["read"],"thread":"a:t"}]`))
+	first := h.must(200, "GET", "/v1/interrupts?threadId=a:t&limit=1", "", page...)
+	h.has(first, "interrupts.#.interruptId", `["q2"]`)
+	h.has(h.get("/v1/interrupts?threadId=a:t&cursor="+first.json(t, "nextCursor").(string), page...), "interrupts.#.interruptId", `["q0"]`)
+	h.problem(403, "forbidden", "GET", "/v1/interrupts?threadId=a:u", "", page...)
+}
