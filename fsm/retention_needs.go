@@ -18,7 +18,7 @@ type needs struct {
 
 // threadsOf returns the threads whose questions can need a run.
 func threadsOf(r *stored.Run) []event.ThreadID {
-	if r.Dispatch.OrZero().Caller == "" {
+	if r.Caller() == "" {
 		return []event.ThreadID{r.Thread}
 	}
 	return []event.ThreadID{r.Thread, event.CallerThread(r.Thread)}
@@ -34,7 +34,7 @@ func (n needs) stays(r *stored.Run, old bool) (bool, error) {
 
 // stayedBeforeEndings is stays before [event.LevelEndings].
 func (n needs) stayedBeforeEndings(r *stored.Run, old bool) (bool, error) {
-	if r.Dispatch.OrZero().Caller != "" && len(n.state.openRuns.InThread(event.CallerThread(r.Thread))) > 0 {
+	if r.Caller() != "" && len(n.state.openRuns.InThread(event.CallerThread(r.Thread))) > 0 {
 		return true, nil
 	}
 	if old {
@@ -43,45 +43,69 @@ func (n needs) stayedBeforeEndings(r *stored.Run, old bool) (bool, error) {
 	return n.state.asks(r, n.interrupts)
 }
 
-// byCaller reports whether the run is a child whose call can still be continued: by its caller, by a retry of the caller, or by
-// the run that answers a question.
+// byCaller reports whether the run is a child whose call can still be continued.
 func (n needs) byCaller(r *stored.Run) (bool, error) {
-	id := r.Dispatch.OrZero().Caller
-	if id == "" {
+	if r.Caller() == "" {
 		return false, nil
 	}
-	caller, err := n.state.find(id)
-	switch {
-	case errors.Is(err, event.ErrRunDeleted):
-		return false, nil
-	case err != nil || !caller.Ended() || n.state.openRuns.MayContinue(caller):
-		return true, err
+	caller, err := n.find(r.Caller())
+	if err != nil || caller != nil && caller.Status == event.StatusCompleted {
+		return false, err
 	}
-	if needed, err := n.byQuestion(caller, true); needed || err != nil {
-		return true, err
+	unfinished, err := n.unfinished(event.CallerThread(r.Thread))
+	for _, work := range unfinished { // by their order, because the caller itself can be purged
+		if began, err := n.state.findName(work); err != nil || began.SID.Order() < r.SID.Order() {
+			return true, err
+		}
 	}
-	for caller.Failed() {
-		after, err := findSequel(n.state, caller, event.LevelEndings)
-		if after.retry == nil || err != nil {
+	for err == nil && caller != nil && caller.Failed() {
+		var after sequel
+		if after, err = findSequel(n.state, caller, event.LevelEndings); after.retry == nil {
 			return !after.movedOn, err
 		}
 		caller = after.retry
 	}
-	return false, nil
+	return false, err
+}
+
+// unfinished returns the [stored.Head.Work] of the runs of a thread that are open or wait for an answer.
+func (n needs) unfinished(thread event.ThreadID) (work []event.RunID, err error) {
+	questions, err := n.undecided(thread)
+	if err != nil {
+		return nil, err
+	}
+	var ids []event.RunID
+	for _, o := range n.state.openRuns.InThread(thread) {
+		ids = append(ids, o.ID)
+	}
+	for _, i := range questions {
+		if n.isOpen(i) {
+			ids = append(ids, i.Asked)
+		}
+	}
+	for _, id := range ids {
+		r, err := n.find(id)
+		if err != nil {
+			return nil, err
+		}
+		if r != nil {
+			work = append(work, r.Work())
+		}
+	}
+	return work, nil
 }
 
 // byQuestion reports whether an open question needs the run. The run's own pending questions count only with own.
 func (n needs) byQuestion(r *stored.Run, own bool) (bool, error) {
-	questions, err := n.undecided(r)
+	questions, err := n.concerning(r)
 	for _, i := range questions {
-		answered := n.atWork(i)
 		switch {
-		case !answered && statusAt(i, n.timeOfDay) != event.InterruptPending:
+		case !n.isOpen(i):
 		case i.AskedBy != r.SID:
 			if needed, err := n.isEvidence(r, i); needed || err != nil {
 				return true, err
 			}
-		case own || answered:
+		case own || n.atWork(i):
 			return true, nil
 		}
 	}
@@ -90,7 +114,7 @@ func (n needs) byQuestion(r *stored.Run, own bool) (bool, error) {
 
 // questionsFor returns the questions whose answers could repeat an effect without the run.
 func (n needs) questionsFor(r *stored.Run) (questions []*stored.Interrupt, err error) {
-	all, err := n.undecided(r)
+	all, err := n.concerning(r)
 	for _, i := range all {
 		needed, err := n.isEvidence(r, i)
 		if err != nil {
@@ -106,25 +130,35 @@ func (n needs) questionsFor(r *stored.Run) (questions []*stored.Interrupt, err e
 // atWork reports whether the run that has answered a question is open. It can still give the answer back.
 func (n needs) atWork(i *stored.Interrupt) bool { return n.state.openRuns.BySID[i.Answered] != nil }
 
-// undecided returns the questions of the run's thread that can still get an answer, if only from a retry: see [takesBack]. They
-// are sorted, so that each node reads the same runs. A completed run matters to none of them.
-func (n needs) undecided(r *stored.Run) (questions []*stored.Interrupt, err error) {
+// isOpen reports whether retention keeps runs for a question.
+func (n needs) isOpen(i *stored.Interrupt) bool {
+	return n.atWork(i) || statusAt(i, n.timeOfDay) == event.InterruptPending
+}
+
+// concerning returns the questions that can need a run. A completed run has closed its tools, and no later run continues it.
+func (n needs) concerning(r *stored.Run) ([]*stored.Interrupt, error) {
 	if r.Status == event.StatusCompleted {
 		return nil, nil
 	}
-	t, err := n.state.findThread(r.Thread)
+	return n.undecided(r.Thread)
+}
+
+// undecided returns the questions of a thread that can still get an answer, if only from a retry: see [takesBack]. They
+// are sorted, so that each node reads the same runs.
+func (n needs) undecided(thread event.ThreadID) (questions []*stored.Interrupt, err error) {
+	t, err := n.state.findThread(thread)
 	if err != nil || t.Interrupts == 0 {
 		return nil, err
 	}
-	all, err := n.interrupts(&t, r.Thread)
+	all, err := n.interrupts(&t, thread)
 	for _, i := range all {
 		open := i.Status == event.InterruptPending || n.atWork(i)
 		if !open && i.Answerer != "" && i.Answered == (stored.StreamID{}) {
-			by, err := n.state.find(i.Answerer)
-			if err != nil && !errors.Is(err, event.ErrRunDeleted) {
+			by, err := n.find(i.Answerer)
+			if err != nil {
 				return nil, err
 			}
-			open = err == nil && unseen(by)
+			open = by != nil && unseen(by)
 		}
 		if open {
 			questions = append(questions, i)
@@ -148,16 +182,25 @@ func (n needs) isEvidence(r *stored.Run, i *stored.Interrupt) (bool, error) {
 		gaveBack, _, err := n.lookBetween(r, answerer.Ordinal)
 		return gaveBack, err
 	}
-	asker, err := n.state.find(i.Asked)
+	asker, err := n.find(i.Asked)
 	switch {
-	case errors.Is(err, event.ErrRunDeleted): // since the search has read the question
-		return false, nil
-	case err != nil || r.Failed() && asker.First() == cmp.Or(r.First(), r.ID):
-		return true, err
+	case asker == nil: // the search reads questions before it takes the lock
+		return false, err
+	case r.Failed() && asker.First() == cmp.Or(r.First(), r.ID):
+		return true, nil
 	}
 	// Until a run completes, a question can be the repetition of an older one.
 	gaveBack, completed, err := n.lookBetween(r, asker.Ordinal)
 	return gaveBack && !completed, err
+}
+
+// find returns nil for a deleted run.
+func (n needs) find(id event.RunID) (*stored.Run, error) {
+	r, err := n.state.find(id)
+	if errors.Is(err, event.ErrRunDeleted) {
+		return nil, nil
+	}
+	return r, err
 }
 
 // startAndEnd is the number of events of a run in which nothing has happened.

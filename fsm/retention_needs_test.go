@@ -8,8 +8,8 @@ import (
 	"github.com/runlog/runlog/event"
 )
 
-// history builds the commands of a thread, by the name of each step.
-func history(t *testing.T, steps ...string) (commands []event.Command) {
+// commandsOf builds the commands of a thread, by the name of each step.
+func commandsOf(t *testing.T, steps ...string) (commands []event.Command) {
 	child, approves := event.CallOf("k").Thread("t"), answers("resolved", "q")
 	held := func(run event.RunID, raws ...string) event.Command {
 		a := batch(t, run, raws...)
@@ -38,6 +38,8 @@ func history(t *testing.T, steps ...string) (commands []event.Command) {
 			"calls":           calls("caller", started),
 			"approves, calls": calls("caller", approves),
 			"caller ends":     {held("caller", finished)},
+			"caller asks":     {held("caller", asks("q"))},
+			"answer asks":     {batch(t, "second", approves, asks("next"))},
 			"caller fails":    {held("caller", failed)},
 		}[step]...)
 	}
@@ -46,7 +48,7 @@ func history(t *testing.T, steps ...string) (commands []event.Command) {
 
 func (m *machine) play(t *testing.T, steps ...string) {
 	m.doAt(noon, event.RaiseLevel{Level: event.LevelEndings})
-	for _, c := range history(t, steps...) {
+	for _, c := range commandsOf(t, steps...) {
 		if r := m.do(t, c)[0]; r.Refusal != nil {
 			t.Fatalf("%v: %T: %v", steps, c, r.Refusal)
 		}
@@ -90,6 +92,7 @@ func TestRetentionKeepsWhatIsNeeded(t *testing.T) {
 		{steps: []string{"fails", "asks"}, kept: []string{"asker"}},
 		{steps: []string{"calls"}, kept: []string{"child"}, then: tooOld},
 		{steps: []string{"calls", "caller ends", "begins"}},
+		{steps: []string{"calls", "caller asks", "answer asks"}, kept: []string{"child", "second"}},
 		{steps: []string{"calls", "caller fails"}},
 		{steps: []string{"calls", "caller fails"}, kept: []string{"caller", "child"}, then: forever},
 		{steps: []string{"calls", "caller fails", "chats"}, kept: []string{"caller"}, then: forever},
