@@ -68,12 +68,12 @@ export class Clock {
   }
 
   /**
-   * expiry converts the end of a question to the clock of the nodes.
+   * expiry converts the end of a question to the clock of the nodes. It never makes it earlier, because that clock may be the wrong one.
    * @param {string | undefined} expiresAt in ISO 8601
    */
   expiry(expiresAt) {
     const ms = this.#ahead === undefined ? 0 : this.fromWall(this.#ahead);
     const converted = new Date(Date.parse(expiresAt ?? "") + ms);
-    return Math.abs(ms) > latencyMs && !Number.isNaN(converted.getTime()) ? converted.toISOString() : expiresAt;
+    return ms > latencyMs && !Number.isNaN(converted.getTime()) ? converted.toISOString() : expiresAt;
   }
 }

@@ -1,0 +1,42 @@
+// A host whose agents leave errors unhandled. node:test has its own listeners for those, so this needs a process of its own.
+import { closeSync } from "node:fs";
+import { runlog } from "../index.js";
+import { gate, options } from "./gate.js";
+
+const never = () => new Promise(() => {});
+const throwSoon = () => void setImmediate(() => {
+  throw new RangeError("from a callback");
+});
+
+/** @type {Record<string, (run: import("../index.js").ServeContext) => unknown>} */
+const agents = {
+  async "awaits waits late"(run) {
+    const order = () => run.inbox("go", { waitMs: Infinity }).catch(() => Promise.reject(new Error("no order")));
+    const first = order(), second = order();
+    await first;
+    await second;
+  },
+  async "awaits failures late"(run) {
+    const thrown = (async () => JSON.parse("{"))();
+    const failed = (async () => run.step("fails", () => Promise.reject(new Error("busy"))))();
+    await run.sleep("meanwhile", 50);
+    return (await Promise.allSettled([failed, thrown])).map(({ status }) => status);
+  },
+  "crashes in a step": (run) => run.step("parse", () => (throwSoon(), never())).catch((error) => error.cause.name),
+  "crashes outside steps": (run) => run.step("first", () => 1).then(throwSoon).then(never),
+  "calls a step after its end": (run) => run.step("first", () => {}).then(() => void setTimeout(() => run.step("late", () => 1), 200)),
+};
+
+process.on("disconnect", () => process.exit());
+process.on("message", (how) => {
+  closeSync(2); // the report of the crash would look like a failed test
+  return how === "throw" ? throwSoon() : Promise.reject(new Error("not from an agent"));
+});
+console.error = () => {};
+await runlog(options.urls).serve((run) => agents[run.input.name](run), {
+  prefix: options.prefix,
+  onEnd: async ({ threadId, status, result, error }) => {
+    await gate(threadId, [status, result ?? /** @type {any} */ (error)?.message ?? null]);
+    throw new Error("onEnd fails, too");
+  },
+});
