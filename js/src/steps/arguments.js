@@ -11,9 +11,6 @@ import { plainJson } from "./values.js";
 const longestMs = 1e12;
 const endStatuses = ["completed", "waiting", "cancelled", "failed", "lost"];
 
-/** @param {unknown} fn */
-export const isGenerator = (fn) => /GeneratorFunction/.test(Object.prototype.toString.call(fn));
-
 /**
  * workOf returns the function of a step.
  * @param {string} method
@@ -24,7 +21,7 @@ export const isGenerator = (fn) => /GeneratorFunction/.test(Object.prototype.toS
  */
 export function workOf(method, what, name, fn) {
   if (typeof name !== "string" || name === "" || typeof fn !== "function") throw new TypeError(`${method}: give ${what} and a function`);
-  if (isGenerator(fn)) throw new TypeError(`${method}: a generator function would never run. Use \`step.text\` and \`step.emit\` instead of \`yield\``);
+  if (/GeneratorFunction/.test(Object.prototype.toString.call(fn))) throw new TypeError(`${method}: a generator function would never run. Use \`step.text\` and \`step.emit\` instead of \`yield\``);
   return (attempt) => fn(attempt.step);
 }
 

@@ -34,20 +34,20 @@ export class Attempt {
    * @param {{ id: string, calls: Set<string>, key: string, attempt: number, signal: AbortSignal }} facts `calls` gets the ids of
    * the calls that the step makes
    */
-  constructor(outbox, scope, { id, calls, ...facts }) {
+  constructor(outbox, scope, { id, calls, key, attempt, signal }) {
     this.#calls = calls;
     this.#outbox = outbox;
     /** The ids of the attempt's messages begin with it. No other attempt of any host has the same. */
     this.id = id;
     /** What the function of a user gets. @type {import("../../index.js").Step} */
     this.step = {
-      ...facts,
-      ...scope.forUsers(),
+      key, attempt, signal,
       text: (delta) => void (delta !== "" && this.say("TEXT", id, delta)),
       reasoning: (delta) => void (delta !== "" && this.say("REASONING", `${id}-reasoning`, delta)),
       toolCall: (toolCallId, toolCallName, args) => this.emit(...callEvents({ parentMessageId: id, toolCallId, toolCallName, args })),
       emit: (...events) => this.emit(...events),
       usage: (tokens) => void this.usage.push(usageOf(tokens)),
+      ...scope.forUsers(), // V8 is several times slower with members after a spread
     };
   }
 

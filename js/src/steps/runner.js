@@ -59,11 +59,11 @@ export class Runner {
     for (let attempt = past.attemptsOf(name) + 1, failures = past.failuresOf(name); ; attempt++, failures++, begin = {}) {
       if (until !== undefined) await waits.wait(task, { until });
       const end = await admission.admit(task, async () => {
-        const facts = { key: await key, attempt };
+        const facts = { key: await key, number: attempt, failures };
         scope.throwIfStopped();
         if (this.#mustWaitForBegin(task, attempt)) await outbox.storeBegin(name, begin);
         else outbox.defer(outbox.beginEvent(name, begin));
-        return this.#attempt(this.#prepare(task, { parent: scope, name, past, origin, watch }, facts, failures));
+        return this.#attempt(this.#prepare(task, { parent: scope, name, past, origin, watch }, facts));
       });
       if (!end.retry) return end.value;
       until = end.retry.until;
@@ -87,17 +87,16 @@ export class Runner {
   /**
    * @param {Task} task
    * @param {import("./scope.js").Outer} outer
-   * @param {{ key: string, attempt: number }} facts
-   * @param {number} failures
+   * @param {{ key: string, number: number, failures: number }} facts
    * @returns {Try}
    */
-  #prepare(task, outer, facts, failures) {
+  #prepare(task, outer, { key, number, failures }) {
     const { steps, hold: { runId, epoch }, journal, outbox } = this.#parts;
     task.scope.throwIfStopped();
     const timeout = task.timeoutMs !== undefined || task.endsWith ? new Timeout(task) : undefined;
     const { signal } = timeout ?? task.scope;
     const inner = new Scope(steps, signal, outer);
-    const attempt = new Attempt(outbox, inner, { id: `${runId}-${epoch}-${++this.#attempts}`, calls: journal.calls, ...facts, signal });
+    const attempt = new Attempt(outbox, inner, { id: `${runId}-${epoch}-${++this.#attempts}`, calls: journal.calls, key, attempt: number, signal });
     return { task, attempt, inner, timeout, failures };
   }
 

@@ -1,4 +1,3 @@
-import { unlessAborted } from "../pause.js";
 import { callOf, deferOf, inboxOf, nameOf, sleepOf, stepOptionsOf, workOf } from "./arguments.js";
 import { StepInterrupted } from "./errors.js";
 import { Races } from "./races.js";
@@ -30,7 +29,7 @@ const AsyncLocalStorage = runtime.AsyncLocalStorage ?? runtime.process?.getBuilt
 /** Whether the runtime knows the current step also after an `await`. Browsers do not. */
 export const followsAwait = AsyncLocalStorage !== undefined;
 
-/** @type {{ getStore(): Current | undefined, run<T>(store: Current, work: () => T): T }} */
+/** @type {{ getStore(): Current | undefined, run<T>(store: Current, work: () => T): T, disable?(): void }} */
 const storage = followsAwait ? new AsyncLocalStorage() : synchronousStorage();
 
 function synchronousStorage() {
@@ -48,6 +47,18 @@ function synchronousStorage() {
       }
     },
   };
+}
+
+/** The agents that use steps, or still may. */
+let agents = 0;
+
+/**
+ * followAgent counts an agent, and returns the function that says that it uses no steps. Knowing the current scope makes each
+ * promise of the process slower, so a process whose agents only return events does without it.
+ */
+export function followAgent() {
+  agents++;
+  return () => void (--agents === 0 && storage.disable?.());
 }
 
 /** @param {Steps} steps */
@@ -157,7 +168,7 @@ export class Scope {
    * @returns {Promise<T>}
    */
   step(name, work, { repeat = true, doubtful, watch = this.outer?.watch, ...options } = {}) {
-    return this.#steps.perform({ ...options, scope: this, name: this.#number(name, doubtful), doubtful, work, repeat, watch });
+    return this.#steps.perform({ scope: this, name: this.#number(name, doubtful), doubtful, work, repeat, watch, ...options });
   }
 
   /**
@@ -169,7 +180,7 @@ export class Scope {
    * @returns {Promise<T>}
    */
   tool(callId, work, { repeat = true, doubtful, watch = this.outer?.watch, metadata, ...options } = {}) {
-    return this.#steps.perform({ ...options, scope: this, name: this.#number(`tool:${callId}`, doubtful), doubtful, work, repeat, watch, callId, call: { id: callId, metadata } });
+    return this.#steps.perform({ scope: this, name: this.#number(`tool:${callId}`, doubtful), doubtful, work, repeat, watch, callId, call: { id: callId, metadata }, ...options });
   }
 
   /**
@@ -280,10 +291,16 @@ export class Scope {
    * @param {() => unknown} work
    */
   run(work) {
+    const { signal } = this;
     return new Promise((resolve, reject) => {
-      this.signal.throwIfAborted();
+      signal.throwIfAborted();
+      const abort = () => reject(signal.reason);
+      const ended = () => signal.removeEventListener("abort", abort);
       this.crash = reject;
-      unlessAborted(Promise.resolve(this.enter(work)), this.signal).then(resolve, reject);
+      const outcome = Promise.resolve(this.enter(work));
+      outcome.then((value) => (ended(), resolve(value)), (error) => (ended(), reject(error)));
+      if (signal.aborted) abort();
+      else signal.addEventListener("abort", abort, { once: true });
     });
   }
 
@@ -294,9 +311,9 @@ export class Scope {
    */
   forUsers(doubtful) {
     return {
-      step: (name, fn, options) => this.step(name, workOf("step", "a name", name, fn), { ...stepOptionsOf(options), doubtful }),
+      step: (name, fn, options) => this.step(name, workOf("step", "a name", name, fn), { doubtful, ...stepOptionsOf(options) }),
       tool: (callId, fn, options) => {
-        const result = this.tool(callId, workOf("tool", "the id of a call", callId, fn), { ...stepOptionsOf(options), doubtful })
+        const result = this.tool(callId, workOf("tool", "the id of a call", callId, fn), { doubtful, ...stepOptionsOf(options) })
           .catch((error) => (error instanceof StepInterrupted ? error.message : Promise.reject(error)));
         result.catch(() => {}); // the log has the failure of a tool that nobody awaits
         return result;

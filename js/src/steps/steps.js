@@ -7,7 +7,7 @@ import { sharedController } from "../signals.js";
 import { write } from "../written.js";
 import { Activity } from "./activity.js";
 import { Admission } from "./admission.js";
-import { expiryOf, isGenerator } from "./arguments.js";
+import { expiryOf } from "./arguments.js";
 import { hasOpenCalls, withResults } from "./earlier.js";
 import { counted, finishedEvent } from "./ending.js";
 import { Abandoned } from "./errors.js";
@@ -18,7 +18,7 @@ import { Outbox } from "./outbox.js";
 import { Performer } from "./performer.js";
 import { Place } from "./place.js";
 import { Runner } from "./runner.js";
-import { Scope, currentScope, escaped, followsAwait, stepsMember } from "./scope.js";
+import { Scope, currentScope, escaped, followAgent, followsAwait, stepsMember } from "./scope.js";
 import { containStrays } from "./strays.js";
 import { plainJson } from "./values.js";
 import { Waiter } from "./waiter.js";
@@ -48,6 +48,8 @@ export class Steps {
   #running = new Map();
   /** Whether the source of the run is a function. */
   hasAgent = false;
+  /** @type {(() => void) | undefined} */
+  #unfollow;
   /** What the caller of the run gets in place of the result of a framework. @type {WeakMap<object, () => unknown>} */
   answers = new WeakMap();
 
@@ -141,8 +143,8 @@ export class Steps {
       if (this.#journal.hasRecords) await this.ready();
     }
     const context = await contextOf();
-    // A generator returns events, and knowing the current scope makes each promise slower.
-    return isGenerator(agent) ? agent(context) : this.#root.enter(() => agent(context));
+    this.#unfollow = followAgent();
+    return this.#root.enter(() => agent(context));
   }
 
   /**
@@ -202,6 +204,7 @@ export class Steps {
 
   /** forbid says that the agent returns events. */
   forbid() {
+    if (!this.#closed && !this.used) this.#unfollow?.();
     this.#closed ??= "an agent that returns events cannot use steps. Make it an async function that calls `step.text` and `step.emit`";
   }
 
@@ -286,7 +289,7 @@ export class Steps {
     if (refusal) return refusal;
     const late = scope.ended === "failed" || undefined;
     const outcome = this.ready().then(() => {
-      const called = { ...scope.order.call(name, streams), late };
+      const called = { late, ...scope.order.call(name, streams) };
       if (scope.past.isCancelled(name)) throw new Abandoned();
       return this.#activity.during(task, () => this.#performer.perform(task, called));
     });
