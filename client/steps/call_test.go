@@ -134,3 +134,15 @@ func TestResultsOfCalls(t *testing.T) {
 		s.wantLines(got, "null", "12345678901234567890", "the child has failed", "the child has failed", "the child was not created", "too_large")
 	})
 }
+
+func TestLargeResultReachesCallerAndReaders(t *testing.T) {
+	report := strings.Repeat("x", 1_500_000)
+	onStage(t, func(s *stage) {
+		v := s.serve(steps.Host{Config: steps.Config{Result: true}}, func(ctx context.Context, _ event.Run) error { return steps.Return(ctx, report) })
+		s.host(nil, func(ctx context.Context) error {
+			s.wantLines([]string{must(steps.Call[string](ctx, "child", steps.Child{}))}, report)
+			return nil
+		})
+		s.close(v)
+	})
+}

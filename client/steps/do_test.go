@@ -29,7 +29,7 @@ func TestStoredForm(t *testing.T) {
 			b := must(steps.Tool(ctx, "b", returning(sum{N: n}, nil)))
 			_, err := steps.Tool(ctx, "c", returning(0, errors.New(text+"\xff")))
 			failed, _ := errors.AsType[*steps.Error](err)
-			s.wantLines([]string{fmt.Sprint(got, a, b, *failed)}, "{12345678901234567890 0}[\"<\"]{12345678901234567890 0} {tool:c#1 [\"<\"]\uFFFD false}")
+			s.wantLines([]string{fmt.Sprint(got, a, b, []string{failed.Step, failed.Text})}, "{12345678901234567890 0}[\"<\"]{12345678901234567890 0} [tool:c#1 [\"<\"]\uFFFD]")
 		}
 		s.host(event.ErrFenced, func(ctx context.Context) error {
 			agent(ctx, 12345678901234567890, `["<"]`)

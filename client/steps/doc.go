@@ -19,10 +19,23 @@
 // same holds for the steps inside a step. If such a call does not come, the run fails with [ErrDiverged]. So an agent
 // that takes a path with other names fails before it has a new effect. [Changed] lets new code take another path.
 //
+// # Errors and timeouts
+//
+// The failure of a step is stored like a result, and each host gets the same [*Error]. [WithRetry] tries again, and
+// [WithTimeout] limits each attempt. A panic or a runtime.Goexit fails the step, or outside a step the run. The package
+// cannot catch a panic in a goroutine that the agent has started, unless it is inside a step that this goroutine calls.
+//
+// Any other error of a step means that the work on the run has stopped: the run was cancelled, has timed out, or leaves this
+// host. The agent must then return, and no further step begins. So cleanup after a cancel needs [Defer]. If the agent
+// ignores these errors and keeps calling steps, the package ends the calling goroutine with runtime.Goexit. If the agent or
+// a step hangs, the host goes on without it; see [Config.Run].
+//
 // # Failed runs
 //
 // [client.Client.Retry] continues a run that has failed or is lost. The host of the new run behaves as after a takeover,
-// but the steps that failed after the last finished one run again, with their old keys.
+// but the step whose failure has ended the agent runs again, with its old key. So return or wrap the error of that step.
+// If the agent has begun another step between that failure and its return, that step may have undone earlier work. Only
+// [client.Client.ForceRetry] continues such a run. This includes the steps of other goroutines for which the agent has waited.
 //
 // # Waits
 //
@@ -44,7 +57,8 @@
 //   - Do slow work inside steps. The host cannot see a goroutine outside steps. If all other goroutines wait, the run
 //     can leave its host, and that goroutine then continues only after the wait.
 //   - If waits race in a select, cancel the context of the losers at once. A cancelled wait also loses on later hosts.
-//     Only a race inside one step is safe if the loser can store its result before the cancel.
+//     An [Inbox] that is not cancelled still takes messages. Only a race inside one step is safe if the loser can store
+//     its result before the cancel.
 //
 // The packages for JavaScript and Python store the same records, so a host in one language can continue the run of
 // another.

@@ -38,3 +38,26 @@ func ExampleCall() {
 	}
 	_ = research // give it to Serve
 }
+
+// The agent limits a slow provider, does not try a declined card again, and lets another agent refund the order after a
+// cancel.
+func ExampleDefer() {
+	errDeclined := errors.New("card declined")
+	charge := func(ctx context.Context, s *steps.Step) (string, error) { return "receipt " + s.Key, ctx.Err() }
+	var order steps.Agent = func(ctx context.Context, run event.Run) error {
+		refund := steps.Child{Agent: "refunds", Input: map[string]any{"state": run.ThreadID}}
+		if err := steps.Defer(ctx, "refund", refund, event.StatusCancelled); err != nil {
+			return err
+		}
+		retry := steps.Retry{Attempts: 4}.When(func(err error) bool { return !errors.Is(err, errDeclined) })
+		receipt, err := steps.Do(ctx, "charge", steps.WithRetry(retry, charge), steps.WithTimeout(30*time.Second))
+		switch {
+		case errors.Is(err, errDeclined): // also on a later host
+			return steps.Return(ctx, "Please use another card.")
+		case err != nil:
+			return err
+		}
+		return steps.Return(ctx, receipt)
+	}
+	_ = order // give it to Serve
+}

@@ -247,7 +247,7 @@ func TestCancelReachesASilentStep(t *testing.T) {
 			_, err := steps.Do(ctx, "silent", func(ctx context.Context, _ *steps.Step) (any, error) {
 				<-ctx.Done()
 				stopped <- context.Cause(ctx)
-				time.Sleep(3 * time.Second) // the run stays open, and the cluster must not name it again
+				time.Sleep(400 * time.Millisecond) // the run stays open, and the cluster must not name it again
 				return nil, ctx.Err()
 			})
 			return err

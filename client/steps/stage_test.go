@@ -108,8 +108,8 @@ func lines(messages []client.Message) (all []string) {
 	return all
 }
 
-// circumstances matches the members of records that tell where and how long an attempt ran.
-var circumstances = regexp.MustCompile(`,"host":"[^"]*"|,"stack":"[^"]*"|,"tookMs":\d+`)
+// circumstances matches the members of records that tell where and how long an attempt ran, and the cause of its error.
+var circumstances = regexp.MustCompile(`,"host":"[^"]*"|,"stack":"[^"]*"|,"tookMs":\d+|,"(clock|cause)":\{[^}]*\}`)
 
 // records returns the content of the run's step records, without the circumstances.
 func (s *stage) records() (all []string) {

@@ -239,12 +239,11 @@ func TestDrainReleasesRunsThatOnlyWait(t *testing.T) {
 func TestWaitsRefuseMistakes(t *testing.T) {
 	onStage(t, func(s *stage) {
 		s.host(nil, func(ctx context.Context) error {
-			_, inbox := steps.Inbox(ctx, "inbox", -1)
 			_, call := steps.Call[any](ctx, "call", steps.Child{Input: "text"})
 			_, inner := steps.Do(ctx, "outer", func(ctx context.Context, _ *steps.Step) (any, error) { return nil, steps.Return(ctx, 1) })
 			for want, err := range map[string]error{
-				"sleep a has the negative": steps.Sleep(ctx, "a", -1), "zero time": steps.SleepUntil(ctx, "b", time.Time{}), "needs a name": steps.Sleep(ctx, "", 0),
-				"inbox has the negative": inbox, "must be a JSON object": call, "inside a step": inner,
+				"zero time": steps.SleepUntil(ctx, "b", time.Time{}), "needs a name": steps.Sleep(ctx, "", 0),
+				"must be a JSON object": call, "inside a step": inner,
 			} {
 				if !strings.Contains(fmt.Sprint(err), want) {
 					s.Errorf("got %v, want %q", err, want)

@@ -1,0 +1,66 @@
+package steps_test
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/runlog/runlog/client"
+	"github.com/runlog/runlog/client/steps"
+	"github.com/runlog/runlog/event"
+)
+
+func TestDeferredChildrenRunAfterACancelInASleep(t *testing.T) {
+	onStage(t, func(s *stage) {
+		s.create("r", client.NewRun{})
+		ran := make(chan string, 10)
+		v := s.serve(steps.Host{}, func(ctx context.Context, run event.Run) error {
+			if run.CallerRunID != "" {
+				ran <- fmt.Sprint(must(state(ctx)), " ", run.CallerStatus)
+				return nil
+			}
+			for n, on := range [][]event.Status{nil, {event.StatusCancelled}, {event.StatusCompleted, event.StatusFailed}} {
+				if err := steps.Defer(ctx, "clean", childWith(n), on...); err != nil {
+					return err
+				}
+			}
+			if err := steps.Sleep(ctx, "replay", 6*time.Second); err != nil {
+				return err
+			}
+			return second(steps.Inbox(ctx, "long", time.Hour))
+		})
+		if s.wantWait("r", event.WaitMessage); len(ran) > 0 {
+			s.Errorf("a child has run before the end: %s", <-ran)
+		}
+		must(s.client.Cancel(s.Context(), "r", "", 0))
+		time.Sleep(2 * time.Second)
+		s.close(v)
+		var got []string
+		for len(ran) > 0 {
+			got = append(got, <-ran)
+		}
+		slices.Sort(got)
+		s.wantLines(got, "0 cancelled", "1 cancelled")
+		s.wantLines(s.records()[:2], `{"begin":"clean#1"}`, `{"step":"clean#1","value":null}`)
+	})
+}
+
+func TestDeferRefusesMistakes(t *testing.T) {
+	onStage(t, func(s *stage) {
+		s.host(nil, func(ctx context.Context) error {
+			for want, err := range map[string]error{
+				"cannot have a timeout": steps.Defer(ctx, "a", steps.Child{Timeout: time.Second}),
+				"must be a JSON object": steps.Defer(ctx, "b", steps.Child{Input: 1}),
+				"was not created":       steps.Defer(ctx, "c", steps.Child{}, event.StatusRunning),
+			} {
+				if !strings.Contains(fmt.Sprint(err), want) {
+					s.Errorf("got %v, want %q", err, want)
+				}
+			}
+			return nil
+		})
+	})
+}
