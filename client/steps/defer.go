@@ -4,19 +4,23 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"slices"
 
 	"github.com/runlog/runlog/client"
 	"github.com/runlog/runlog/event"
 )
+
+// endings are the statuses with which a run can end.
+var endings = []event.Status{event.StatusCompleted, event.StatusWaiting, event.StatusCancelled, event.StatusFailed, event.StatusLost}
 
 // Defer is a step that creates a child run, once, and returns at once. The child waits until this run has ended. It needs
 // no code of this run, so it also cleans up after a cancel, a timeout or the loss of all hosts:
 //
 //	err := steps.Defer(ctx, "refund", steps.Child{Agent: "refunds", Input: order}, event.StatusCancelled)
 //
-// on lists the statuses of this run after which the child runs. Without it, the child runs after all of them. Its agent
-// finds the status in the field CallerStatus of its run. A cancel of this run does not reach the child. child.Timeout
-// must be 0.
+// on lists the statuses of this run after which the child runs. Without it, the child runs after all of them. That
+// includes waiting, with which a run ends after an [Interrupt]. The child's agent finds the status in the field
+// CallerStatus of its run. A cancel of this run does not reach the child. child.Timeout must be 0.
 //
 // Call Defer before the step that creates the thing, with a name for the thing that is known before. If the cluster does
 // not create the child, the result is an [*Error].
@@ -27,6 +31,11 @@ func Defer(ctx context.Context, name string, child Child, on ...event.Status) er
 	}
 	if child.Timeout != 0 {
 		return fmt.Errorf("steps: the deferred child %s cannot have a timeout", name)
+	}
+	for _, status := range on {
+		if !slices.Contains(endings, status) {
+			return fmt.Errorf("steps: the deferred child %s waits for the status %q, but a run ends only as one of %v", name, status, endings)
+		}
 	}
 	call.Defer = &client.Deferral{On: on}
 	t, err := nextTask(ctx, name)

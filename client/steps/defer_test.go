@@ -54,7 +54,8 @@ func TestDeferRefusesMistakes(t *testing.T) {
 			for want, err := range map[string]error{
 				"cannot have a timeout": steps.Defer(ctx, "a", steps.Child{Timeout: time.Second}),
 				"must be a JSON object": steps.Defer(ctx, "b", steps.Child{Input: 1}),
-				"was not created":       steps.Defer(ctx, "c", steps.Child{}, event.StatusRunning),
+				"ends only as one of":   steps.Defer(ctx, "c", steps.Child{}, "canceled"),
+				"was not created":       steps.Defer(ctx, "d", steps.Child{Limit: &event.Limit{Key: "k"}}),
 			} {
 				if !strings.Contains(fmt.Sprint(err), want) {
 					s.Errorf("got %v, want %q", err, want)

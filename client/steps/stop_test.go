@@ -113,7 +113,7 @@ func TestHangingAgentKeepsNoPlaceAfterACancel(t *testing.T) {
 			s.create(id, client.NewRun{})
 			time.Sleep(time.Second)
 			began := time.Now()
-			must(s.client.Cancel(s.Context(), id, "", time.Hour))
+			must(s.client.Cancel(s.Context(), id, "", time.Minute))
 			if err := await.Receive(s, "the end of the work", ends); !errors.Is(err, client.ErrCancelRequested) || time.Since(began) > time.Second {
 				s.Errorf("%s has ended after %v with %v", id, time.Since(began), err)
 			}

@@ -167,7 +167,7 @@ func TestTimeoutOfACallNeedsNoHost(t *testing.T) {
 			}
 			return nil
 		})
-		s.wantWait("r", event.WaitCall)
+		s.wantWait("r", event.WaitCalls)
 		err := await.Receive(s, "the end of the call", errs)
 		if s.close(v); !errors.Is(err, steps.ErrTimeout) || s.read(stepError(err).RunID).Status != event.StatusFailed {
 			s.Errorf("the error is %#v", err)
@@ -187,7 +187,8 @@ func TestRunThatTimesOutKeepsNoPlaceAndCanBeRetried(t *testing.T) {
 			return second(steps.Tool(ctx, "c", returning("done", nil)))
 		})
 		defer s.close(v)
-		if result, ended := second(s.client.Result(s.Context(), "r")), <-ends; !errors.Is(result, client.ErrRunTimeout) || !errors.Is(ended, client.ErrRunTimeout) {
+		s.wantStatus("r", event.StatusFailed)
+		if result, ended := second(s.client.Result(s.Context(), "r")), await.Receive(s, "the end of the work", ends); !errors.Is(result, client.ErrRunTimeout) || !errors.Is(ended, client.ErrRunTimeout) {
 			s.Fatalf("the client gets %v, and the host %v", result, ended)
 		}
 		s.run = must(s.client.Retry(s.Context(), "r")).RunID
