@@ -15,7 +15,7 @@ import (
 )
 
 // shop answers the oldest ready run at a node. Its agent charges a card, and then calls a model. With the second argument
-// "outage", the model fails twice.
+// "outage", the model fails twice. With "refund", the agent then also refunds the charge.
 func shop(ts *testscript.TestScript, neg bool, args []string) {
 	c, err := client.New(client.Config{Servers: args[:1], RetryFor: time.Minute})
 	ts.Check(err)
@@ -26,7 +26,7 @@ func shop(ts *testscript.TestScript, neg bool, args []string) {
 	}
 	model := func(_ context.Context, s *steps.Step) (string, error) {
 		s.Usage(steps.Usage{Model: "m", InputTokens: 100, CachedInputTokens: 80, OutputTokens: 1})
-		if args[1] == "outage" {
+		if args[1] != "up" {
 			return "", errors.New("429 \x1b]0;title\a")
 		}
 		return "done", nil
@@ -37,6 +37,10 @@ func shop(ts *testscript.TestScript, neg bool, args []string) {
 		})
 		if err == nil {
 			_, err = steps.Do(ctx, "model", steps.WithRetry(steps.Retry{Attempts: 2, Delay: time.Millisecond}, model))
+		}
+		if err != nil && args[1] == "refund" {
+			_, failed := steps.Do(ctx, "refund", func(context.Context, *steps.Step) (any, error) { return nil, nil })
+			return errors.Join(err, failed)
 		}
 		return err
 	})
