@@ -136,7 +136,7 @@ func (c *leases) Claim(ctx context.Context, claim Claim) ([]ClaimedRun, error) {
 		}
 		if got.Leaps != nil {
 			run.Clock = &ClaimClock{
-				MostAhead:    run.ClockAhead + min(max(answered.Sub(run.asked), 0), maxClaimDelay),
+				MostAhead:    run.ClockAhead + min(max(answered.Sub(run.asked), 0)+time.Millisecond, maxClaimDelay), // now is rounded down
 				Leaps:        time.Duration(*got.Leaps) * time.Millisecond,
 				ClusterAhead: time.UnixMilli(int64(got.Clock)).Sub(answered),
 			}

@@ -35,12 +35,15 @@ func newClock(claimed *client.ClaimedRun) clock {
 	if claimed == nil {
 		return c
 	}
-	c.logAhead = event.Time(claimed.ClockAhead.Milliseconds())
+	c.logAhead = floorMs(claimed.ClockAhead)
 	if told := claimed.Clock; told != nil {
-		c.ahead, c.stamp = told.ClusterAhead, &clockStamp{event.Time(told.MostAhead.Milliseconds()), event.Time(told.Leaps.Milliseconds())}
+		c.ahead, c.stamp = told.ClusterAhead, &clockStamp{-floorMs(-told.MostAhead), floorMs(told.Leaps)}
 	}
 	return c
 }
+
+// floorMs rounds down, also a negative duration.
+func floorMs(d time.Duration) event.Time { return event.Time(time.Unix(0, int64(d)).UnixMilli()) }
 
 // jump returns how far the wall clock was set ahead since the execution began.
 func (c clock) jump(now time.Time) time.Duration {

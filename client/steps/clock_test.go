@@ -25,7 +25,7 @@ func TestSleepOfAHostWithAWrongClockKeepsItsLength(t *testing.T) {
 			claimed := must(s.client.Claim(s.Context(), client.Claim{Holder: "wrong", Max: 1, Wait: time.Second}))[0]
 			began := time.Now()
 			s.store(s.client.Hold(s.Context(), claimed), fmt.Sprintf(`{"begin":"nap#1","until":%d,"clock":{"skew":%d,"leaps":%d}}`,
-				began.Add(wrong+3*time.Second).UnixMilli()+1, (claimed.Clock.MostAhead-wrong).Milliseconds(), claimed.Clock.Leaps.Milliseconds()))
+				began.Add(wrong+3*time.Second).UnixMilli()+1, (claimed.Clock.MostAhead-wrong).Milliseconds()+1, claimed.Clock.Leaps.Milliseconds()))
 			must(0, s.client.Release(s.Context(), s.run, claimed.Epoch, nil))
 			v := s.serve(steps.Host{}, func(ctx context.Context, _ event.Run) error {
 				err := steps.Sleep(ctx, "nap", 0)
