@@ -1,5 +1,6 @@
 """The fixtures of all tests. RUNLOG_BINARY names the runlog program; without it, the program is built."""
 
+import asyncio
 import os
 import subprocess
 from collections.abc import AsyncIterator, Iterator
@@ -37,6 +38,15 @@ def secure_cluster(binary: str, tmp_path_factory: pytest.TempPathFactory) -> Ite
 def _ledger(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     (tmp_path / "ledger").touch()
     monkeypatch.setenv("LEDGER", str(tmp_path / "ledger"))
+
+
+@pytest.fixture
+async def test_over(monkeypatch: pytest.MonkeyPatch) -> AsyncIterator[asyncio.Event]:
+    """Ends the functions that ignore cancels. Until then, hosts give them up without waiting long."""
+    monkeypatch.setattr("runlog._leases._CLEANUP_TIME", 0.05)
+    yield (over := asyncio.Event())
+    over.set()
+    await asyncio.sleep(0)
 
 
 @pytest.fixture

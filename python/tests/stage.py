@@ -9,7 +9,7 @@ import sys
 import time
 import uuid
 from collections.abc import AsyncIterator, Callable
-from contextlib import asynccontextmanager
+from contextlib import asynccontextmanager, suppress
 from pathlib import Path
 from typing import Any, NamedTuple
 
@@ -20,6 +20,8 @@ from cluster import Cluster
 
 TESTS = Path(__file__).parent
 INTERRUPTED = '{"status":"interrupted","reason":"host_lost"}'
+TIMED_OUT = '{"status":"interrupted","reason":"timeout"}'
+DAY = 86_400
 
 
 async def until(condition: Callable[[], Any]) -> Any:
@@ -31,6 +33,23 @@ async def until(condition: Callable[[], Any]) -> Any:
             return value
         assert time.monotonic() < deadline, f"still waiting for {inspect.getsource(condition).strip()}"
         await asyncio.sleep(0.02)
+
+
+def expire_timeouts() -> None:
+    """Lets the timers of a day or more expire now. So a test decides where a timeout meets its agent."""
+    loop: Any = asyncio.get_running_loop()
+    for timer in [*loop._scheduled]:
+        if not timer.cancelled() and timer.when() > loop.time() + DAY / 2:
+            timer._run()
+            timer.cancel()
+
+
+async def resist(point: str, until: asyncio.Event) -> None:
+    """Notes a point, and ignores all cancels until an event is set."""
+    ledger.note(point)
+    while not until.is_set():
+        with suppress(asyncio.CancelledError):
+            await until.wait()
 
 
 def question(text: Any) -> dict[str, Any]:

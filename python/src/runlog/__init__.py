@@ -8,13 +8,14 @@ from typing import TYPE_CHECKING
 
 from ._asking import Limit
 from ._client import Client
-from ._errors import RunlogError, StepFailed, StepInterrupted
+from ._errors import Cause, RunlogError, StepFailed, StepInterrupted
 from ._hosting import Outcome
 from ._retry import Retry
 from ._run import Run
 from ._step import Step, current_step
 
 __all__ = [
+    "Cause",
     "Client",
     "Limit",
     "Outcome",

@@ -4,8 +4,10 @@ import uuid
 from datetime import datetime
 from typing import Literal, TypedDict
 
+from ._clock import wall_time
+from ._errors import RunlogError
 from ._events import Json
-from ._levels import DAILY_WORK, QUEUES, Levels
+from ._levels import DAILY_WORK, ENDINGS, QUEUES, Levels
 from ._nodes import Nodes, milliseconds, run_path
 
 OnBusy = Literal["reject", "allow", "enqueue", "interrupt"]
@@ -31,14 +33,29 @@ class Asking:
         new += [f"onBusy: {body['onBusy']}"] if body.get("onBusy") in ("enqueue", "interrupt") else []
         if new:
             await self._levels.require(QUEUES, ", ".join(new))
-        headers = {"Idempotency-Key": key or uuid.uuid4()}
-        run = await self._nodes.send("POST", "/v1/runs", body, headers=headers, final=["queue_full"])
-        return str(run["runId"])
+        if "timeoutMs" in body:
+            await self._levels.require(ENDINGS, "the timeout of a run")
+        headers: Json = {"Idempotency-Key": key or uuid.uuid4()}
+        if "startAt" in body:  # the node converts the time to its own clock
+            headers["Runlog-Now"] = round(wall_time())
+        try:
+            return await self._create({"onBusy": "reject"} | body, headers)
+        except RunlogError as error:
+            if error.code != "forbidden" or "onBusy" in body:
+                raise
+        return await self._create(body, headers)  # the credential can have another value than this package's default
 
-    async def retry(self, run_id: str) -> str:
+    async def retry(self, run_id: str, *, force: bool) -> str:
         """Creates the retry of a run, unless it exists, and returns its id."""
         await self._levels.require(DAILY_WORK, "a retry")
-        return str((await self._nodes.send("POST", run_path(run_id, "/retry")))["runId"])
+        if force:
+            await self._levels.require(ENDINGS, "force")
+        run = await self._nodes.send("POST", run_path(run_id, "/retry"), {"force": True} if force else None)
+        return str(run["runId"])
+
+    async def _create(self, body: Json, headers: Json) -> str:
+        run = await self._nodes.send("POST", "/v1/runs", body, headers=headers, final=["queue_full"])
+        return str(run["runId"])
 
 
 def start_time(start_at: datetime | float | None) -> int | None:

@@ -4,28 +4,31 @@ import asyncio
 import math
 import time
 from collections.abc import Mapping
-from typing import TYPE_CHECKING
+from typing import Protocol
 
 from ._errors import RunlogError
 from ._nodes import POLL_TIME, Nodes, milliseconds
-
-if TYPE_CHECKING:
-    from ._leases import Hold
 
 _SHORT_RUN = 0.05  # a run that ends within this time causes no request
 _AFTER_NOTHING = 0.1  # a node that shuts down answers early
 _AFTER_REJECTION = 60.0
 
 
+class _Hold(Protocol):
+    run_id: str
+
+    def cancel(self) -> None: ...
+
+
 class Cancels:
     """Keeps one request open while the client has runs. On an old cluster, only appends and renewals report cancels."""
 
-    def __init__(self, nodes: Nodes, holder: str, holds: Mapping[str, "Hold"]) -> None:
+    def __init__(self, nodes: Nodes, holder: str, holds: Mapping[str, _Hold]) -> None:
         self._nodes, self._holder, self._holds = nodes, holder, holds
         self._known: dict[str, float] = {}  # when the cluster has named each cancelled run
         self._task: asyncio.Task[None] | None = None
 
-    def watch(self, hold: "Hold") -> None:
+    def watch(self, hold: _Hold) -> None:
         """Begins to watch a new hold."""
         if hold.run_id in self._known:  # the cancel has overtaken the answer with the lease
             hold.cancel()

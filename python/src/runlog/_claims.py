@@ -81,4 +81,5 @@ class Claims:
         answer = await self._nodes.send(
             "POST", "/v1/claims", body, headers=headers, patience=patience, wait=wait, final=_OLD_CLUSTER
         )
-        return [run | {"now": answer.get("now"), "waitedMs": answer.get("waitedMs") or 0} for run in answer["runs"]]
+        times = {name: answer.get(name) for name in ("now", "clock", "leaps")}
+        return [run | times | {"waitedMs": answer.get("waitedMs") or 0} for run in answer["runs"]]

@@ -7,7 +7,7 @@ import os
 import uuid
 import weakref
 from collections.abc import AsyncIterator, Iterable, Sequence
-from datetime import datetime
+from datetime import datetime, timedelta
 from typing import Any
 
 from ._access import read_access
@@ -19,12 +19,13 @@ from ._events import to_bytes
 from ._following import follow_thread
 from ._hosting import Host, Hosting, Outcome
 from ._leases import Leases
-from ._levels import DAILY_WORK, Levels
+from ._levels import DAILY_WORK, ENDINGS, Levels
 from ._lists import Filter, Metadata, follow_changes, period_of, query_of, read_list
 from ._nodes import Nodes, milliseconds, run_path, thread_path
 from ._reading import find_run, read_events, read_result
 from ._run import Agent
 from ._serving import Serving
+from ._times import timeout_ms
 
 
 class Client:
@@ -149,31 +150,35 @@ class Client:
         thread_id: str | None = None,
         key: str | None = None,
         agent: str | None = None,
-        on_busy: OnBusy = "reject",
+        on_busy: OnBusy | None = None,
         start_at: datetime | float | None = None,
         limit: Limit | None = None,
+        timeout: float | timedelta | None = None,
     ) -> str:
         """Creates a run for `serve` to answer, and returns its id. The same `key` gives the same run.
 
         - `agent` is a name. Only a `serve` with this name gets the run.
         - `on_busy` says what happens if the thread has open runs. `reject` raises, `enqueue` waits for their end,
-          `interrupt` also cancels them, and `allow` begins beside them.
+          `interrupt` also cancels them, and `allow` begins beside them. The default is `reject`, unless the credential
+          has a value of its own.
         - `start_at` makes the run wait until a datetime, or until a time in seconds since 1970.
         - `limit` makes the run wait while `max` runs with this `key` have a host.
+        - `timeout` makes the run fail with the code `run_timeout` this long after its first host has got it.
 
         If a node is too old for one of these, it raises RunlogError with the code `upgrade_pending`.
         """
         members = {"input": input, "takeoverMs": milliseconds(self._leases.takeover), "onBusy": on_busy}
         members |= {"threadId": thread_id, "agent": agent, "startAt": start_time(start_at), "limit": limit}
-        return await self._asking.ask(members, key)
+        return await self._asking.ask(members | {"timeoutMs": timeout_ms(timeout)}, key)
 
-    async def retry(self, run_id: str) -> str:
+    async def retry(self, run_id: str, *, force: bool = False) -> str:
         """Creates a run that continues a failed or lost one, and returns its id. Finished steps do not run again.
 
         A second call returns the same run. If the run has another status, or its thread has gone on, this raises
-        RunlogError with the code `not_retryable`.
+        RunlogError with the code `not_retryable`. It does the same if a later step or a deferred child may have undone
+        earlier work, unless `force` is set.
         """
-        return await self._asking.retry(run_id)
+        return await self._asking.retry(run_id, force=force)
 
     async def result(self, run_id: str) -> Any:
         """Waits for the end of a run, and returns what its agent has returned to a host with `result=True`.
@@ -268,10 +273,22 @@ class Client:
         query = {"prefix": prefix, "threadId": thread_id, "status": status, "summary": summary or None}
         return read_list(self._nodes, self._levels, "runs", Filter(metadata, since, until, agent), query)
 
-    async def interrupts(self, *, prefix: str | None = None, status: str = "pending") -> AsyncIterator[dict[str, Any]]:
-        """Yields the questions of all threads whose id begins with `prefix`, each with its `threadId` and `runId`."""
+    async def interrupts(
+        self,
+        *,
+        prefix: str | None = None,
+        status: str = "pending",
+        thread_id: str | None = None,
+        agent: str | None = None,
+    ) -> AsyncIterator[dict[str, Any]]:
+        """Yields the questions of all threads whose id begins with `prefix`, each with its `threadId` and `runId`.
+
+        `thread_id` selects those of one thread, and `agent` those that the runs of an agent have asked.
+        """
         await self._levels.require(DAILY_WORK, "a request for the list of questions")
-        query = {"prefix": prefix, "status": status}
+        if thread_id is not None or agent is not None:
+            await self._levels.require(ENDINGS, "the thread or the agent in a request for questions")
+        query = {"prefix": prefix, "status": status, "threadId": thread_id, "agent": agent}
         async for interrupt in read_list(self._nodes, self._levels, "interrupts", Filter(), query):
             yield interrupt
 

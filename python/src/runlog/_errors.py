@@ -1,9 +1,10 @@
 """The exceptions of the package."""
 
-import traceback
+from dataclasses import dataclass
 from typing import Any
 
-_MAX_TEXT_BYTES = 32 << 10
+STEP_TIMEOUT = "step_timeout"
+RUN_TIMEOUT = "run_timeout"
 
 
 class RunlogError(Exception):
@@ -22,47 +23,68 @@ class RunlogError(Exception):
         return f"{self.code}: {self.detail}" if self.detail else self.code
 
 
-class StepFailed(Exception):
-    """The function of a step raised an exception.
+@dataclass(frozen=True)
+class Cause:
+    """What has made a step fail. It is the same on every host, and in every language."""
 
-    Every host gets the same text. On the host that ran the function, `__cause__` is the exception.
+    name: str
+    """The name of the exception's class."""
+    message: str
+    code: str | float | None = None
+    """The exception's `code`."""
+    status: int | None = None
+    """The exception's `status` or `status_code`, or that of its `response`."""
+
+
+class StepFailed(Exception):
+    """A step has failed: its function has raised an exception or has timed out, or its child has not completed.
+
+    Every host gets the same text and attributes. On the host that ran the function, `__cause__` is the exception. Other
+    hosts make it again from its class, its `args`, and its public attributes that are JSON. If they have not imported
+    the class, they use the nearest base class.
     """
+
+    cause: Cause = Cause("StepFailed", "")
+    code: str | None = None
+    """`step_timeout`, `question_expired`, or the code with which a child has failed."""
+    run_id: str | None = None
+    """The child that has not completed."""
 
 
 class StepInterrupted(StepFailed):
-    """A host died during a step with `repeat=False`. Nobody knows whether the step had its effect."""
+    """A step with `repeat=False` was cut off or has timed out. Nobody knows whether it had its effect."""
+
+
+class Exited(RuntimeError):
+    """Carries an exception like SystemExit out of user code. asyncio would end the whole process for it."""
+
+    def __init__(self, error: BaseException) -> None:
+        super().__init__(describe(error))
+        self.__cause__ = error
+
+
+def original_of(error: BaseException) -> BaseException:
+    """Returns the exception that user code has raised."""
+    return error.__cause__ or error if isinstance(error, Exited) else error
 
 
 def describe(error: BaseException) -> str:
     """Returns the text that the log keeps of an exception."""
-    return f"{type(error).__name__}: {_message_of(error)}"[:10_000]
+    error = original_of(error)
+    return f"{type(error).__name__}: {message_of(error)}"[:10_000]
 
 
-def error_members(error: BaseException) -> dict[str, str]:
-    """Returns what the record of a failed attempt says about its exception."""
-    return {"error": describe(error), "stack": _stack_of(error)}
-
-
-def failure_of(error: BaseException) -> dict[str, str]:
-    """Returns what a step record says about the exception with which a run has failed."""
-    return {"name": _cut(type(error).__name__), "message": _cut(_message_of(error)), "stack": _stack_of(error)}
-
-
-def _message_of(error: BaseException) -> str:
+def message_of(error: BaseException) -> str:
+    """Returns the text of an exception. That of a group also names the exceptions inside it."""
     try:
-        return str(error)
+        text = str(error)
     except Exception:
         return "<exception str() failed>"
+    inside = "; ".join(describe(one) for one in members_of(error)[:10])
+    return f"{text}: {inside}" if inside else text
 
 
-def _stack_of(error: BaseException) -> str:
-    """A traceback begins with the first cause and ends with the exception. So a long one loses its middle."""
-    data = "".join(traceback.format_exception(error)).encode(errors="backslashreplace")
-    if len(data) > _MAX_TEXT_BYTES:
-        half = _MAX_TEXT_BYTES // 2 - 8
-        data = data[:half] + b"\n[...]\n" + data[-half:]
-    return data.decode(errors="ignore")
-
-
-def _cut(text: str) -> str:
-    return text.encode(errors="backslashreplace")[:_MAX_TEXT_BYTES].decode(errors="ignore")
+def members_of(error: BaseException) -> tuple[BaseException, ...]:
+    """Returns the exceptions in a group. In Python 3.10, groups come from the package `exceptiongroup`."""
+    is_group = any(cls.__name__ == "BaseExceptionGroup" for cls in type(error).__mro__)
+    return tuple(getattr(error, "exceptions", ())) if is_group else ()

@@ -14,6 +14,9 @@ NEEDS = "runlog.needs"
 INTERRUPTED = '{"status":"interrupted","reason":"host_lost"}'
 """The result of a tool call that was cut off and must not run again."""
 
+TIMED_OUT = '{"status":"interrupted","reason":"timeout"}'
+"""The result of a tool call that has timed out and must not run again."""
+
 CANCELLED = '{"status":"interrupted","reason":"cancelled"}'
 """The result of a tool call whose run was cancelled."""
 

@@ -1,133 +1,112 @@
 """A step that runs a function of the user."""
 
+import asyncio
+import functools
 import json
-from collections.abc import Callable
-from typing import TYPE_CHECKING, Any
+from collections.abc import Awaitable, Callable
+from dataclasses import dataclass, field
+from typing import Any
 
-from ._calling import call
-from ._earlier import value_of
-from ._errors import RunlogError, StepInterrupted, error_members
-from ._events import INTERRUPTED, Json, result_event, step_record, to_text
+from ._calling import attached, call, detached
+from ._errors import RunlogError
+from ._events import Json, result_event, to_text
+from ._execution import Execution
+from ._failures import attempt_members, error_members, timeout_members
 from ._order import Order
 from ._retry import Backoff
+from ._scopes import current_framework
 from ._step import Attempt, Step
 from ._task import Task
-from ._times import after
 from ._wait import Wait
 
-if TYPE_CHECKING:
-    from ._execution import Execution
+
+@dataclass(frozen=True)
+class Options:
+    """How a step runs its function."""
+
+    repeat: bool = True
+    call_id: str | None = None
+    """It makes the step a tool."""
+    backoff: Backoff = field(default_factory=Backoff)
+    timeout: float | None = None
+    may_be_left: bool = False
+    """Whether the step ends after a cancel even if its function does not. One with a timeout always does."""
+    recall: Callable[[Json], None] = lambda _: None
+    """Gets the record with which the step has ended on another host, or in an earlier run."""
 
 
-class FunctionTask(Task):
-    """Runs the function, unless another host or an earlier run has stored its outcome."""
+async def perform(execution: Execution, escaped: str, fn: Callable[[Step], Any], options: Options | None = None) -> Any:
+    """Returns the result of the next step with an escaped name."""
+    if not callable(fn):
+        raise TypeError(f"a step needs a function that takes the step, not {type(fn).__name__}")
+    return await _FunctionTask(execution, escaped, fn, options or Options()).run()
 
-    def __init__(
-        self,
-        execution: "Execution",
-        escaped: str,
-        recall: Callable[[Json], None],
-        *,
-        fn: Callable[[Step], Any],
-        repeat: bool,
-        call_id: str | None,
-        backoff: Backoff,
-        pauses: tuple[type[BaseException], ...],
-    ) -> None:
-        """Only a tool has a `call_id`. The exceptions in `pauses` are no outcome."""
-        super().__init__(execution, escaped, recall)
-        self._fn, self._repeat, self._call_id, self._backoff, self._pauses = fn, repeat, call_id, backoff, pauses
-        self._earlier = execution.earlier_step(self.name, call_id, repeat=repeat)
+
+async def changed(execution: Execution, escaped: str) -> bool:
+    """Returns False if a host has passed this place in the caller's scope without this question."""
+    order, name = execution.scopes.order(), f"%changed:{escaped}"
+    if name not in order.changes:
+        order.changes[name] = execution.scopes.is_next(name)
+        if order.changes[name]:
+            await perform(execution, name, _true)
+    return order.changes[name]
+
+
+class _FunctionTask(Task):
+    """Runs the function until an attempt has an outcome."""
+
+    def __init__(self, execution: Execution, escaped: str, fn: Callable[[Step], Any], options: Options) -> None:
+        super().__init__(execution, escaped, options.recall, repeat=options.repeat, call_id=options.call_id)
+        self._fn, self._options, self._pauses = fn, options, current_framework.get().pauses
 
     async def _produce(self, begin: Json) -> Any:
-        execution, earlier = self.execution, self._earlier
-        if earlier and (record := earlier.copy_of_outcome(self.name)):
-            await execution.commit([step_record(execution.with_host(begin))], record)
-            await self.order.new_result(self.name)
-            return self._recalled(record)
-        journal = execution.journal
-        if not self._repeat and (journal.is_cut_off(self.name) or (earlier and not journal.failures[self.name])):
-            record = {"step": self.name, "interrupted": True}
-            unanswered = None if earlier and earlier.answered else self._call_id
-            begins = [step_record(execution.with_host(begin))] if earlier else []
-            await execution.store_failure(begins, record, unanswered)
-            return await self._hand_over(record)
+        execution = self.execution
         while True:
-            if (until := journal.retry_times.pop(self.name, None)) is not None:
+            if (until := execution.journal.retry_times.pop(self.name, None)) is not None:
                 await execution.waits.wait(Wait(self.name, execution.surroundings(), until, is_retry=True))
             await execution.admit()
             attempt = execution.new_attempt(self.name)
             attempt.repeat = self._repeat
             with execution.gate.running(attempt):
-                record, cause = await self._attempt(attempt, begin)
+                record, raised = await self._attempt(attempt, begin)
             if "retry" not in record:
-                return await self._hand_over(record, cause)
+                return await self._hand_over(record, raised)
             begin = {"begin": self.name}
 
     async def _attempt(self, attempt: Attempt, begin: Json) -> tuple[Json, Exception | None]:
-        """Runs the function and stores its outcome. It returns the record, and the function's exception."""
-        execution, call_id = self.execution, self._call_id
+        """Runs the function once. It returns the stored record, and the function's exception."""
         self._members = attempt.members
         # A place in a graph is part of the key. It comes from a checkpoint, which can still be on its way to the log.
-        await execution.begin(begin, call_id, may_defer=self._repeat and not attempt.place)
-        succeeded = storing = False
+        await self.execution.begin(begin, self._call_id, may_defer=self._repeat and not attempt.place)
         try:
             value = await self._call(attempt)
-            succeeded = True  # another attempt would repeat the effect, and its value could not be stored either
-            text = value if call_id is not None and isinstance(value, str) else to_text(value)
-            events = attempt.success_events()
-            if call_id is None or attempt.holds_result:
-                record = attempt.record(value=json.loads(text))
-            else:
-                record = attempt.record(result="text" if isinstance(value, str) else "json")
-                events.append(result_event(call_id, text, attempt.result_metadata))
-            storing, self._members = True, _without_usage(attempt.members)
-            await execution.commit(events, record)
         except BaseException as error:
-            if isinstance(error, Exception) and not (
-                isinstance(error, self._pauses) or error is execution.verdict.error
-            ):
-                if not succeeded and self._may_retry(attempt):
-                    return await self._store_retry(attempt, error), error
-                record = attempt.record(**error_members(error))
-                self._members = _without_usage(attempt.members)
-                await execution.store_failure(attempt.failure_events(), record, call_id)
-                return record, error
-            if not storing:  # otherwise the append goes on, and it ends the messages
+            if not isinstance(error, Exception) or not self._is_outcome(error):
                 attempt.abandon()
-            raise
-        record["content"] = text
-        return record, None
-
-    def _may_retry(self, attempt: Attempt) -> bool:
-        is_last = self.execution.journal.failures[self.name] + 1 >= self._backoff.attempts
-        return not (is_last or self.execution.verdict.error or any("interrupt" in note for note in attempt.notes))
-
-    async def _store_retry(self, attempt: Attempt, error: Exception) -> Json:
-        execution, measures = self.execution, attempt.measures()
+                raise
+            store = self._store_retry if self._may_retry(attempt, error) else self._store_failure
+            return await store(attempt, error), error
         try:
-            await execution.retire(attempt)
-        except BaseException:
-            attempt.abandon()
-            raise
-        until = after(self._backoff.pause(execution.journal.failures[self.name] + 1, error))
-        record = {"retry": self.name, "until": until, **error_members(error), **measures}
-        self._members = _without_usage(attempt.members)
-        await execution.commit(attempt.failure_events(), record)
-        execution.journal.note_record(record)
-        return record
+            return await self._store_value(attempt, value), None
+        except Exception as error:  # another attempt would repeat the effect, and its value could not be stored either
+            return await self._store_failure(attempt, error), error
 
     async def _call(self, attempt: Attempt) -> Any:
-        execution, call_id = self.execution, self._call_id
+        execution, call_id, options = self.execution, self._call_id, self._options
         execution.verdict.check()
         if call_id and execution.calls.get(call_id):  # the log would reject the result after the effect
             raise RunlogError("invalid_event", f"call {call_id} has a result. To try again, use the option retry")
         if isinstance(self.order, Order):
-            attempt.order = execution.new_order(f"{self.name}/")
+            attempt.order = execution.scopes.new_order(f"{self.name}/")
+        work = functools.partial(call, self._fn, attempt.step)
         try:
-            with attempt.as_current():
-                value = await call(self._fn, attempt.step)
+            if options.timeout or options.may_be_left or (attempt.outer and attempt.outer.is_detached):
+                value = await detached(execution.progress, execution.hold, attempt, work, options.timeout)
+            else:
+                value = await attached(attempt, work)
         except Exception:
+            if execution.hold.stopped.done():  # the function has made an error of its cancel
+                raise asyncio.CancelledError from None
             if attempt.spoiled:
                 execution.verdict.check()
             raise
@@ -137,14 +116,59 @@ class FunctionTask(Task):
             execution.verdict.check()
         return value
 
-    def _result_of(self, record: Json) -> Any:
-        if record.get("interrupted"):
-            if self._call_id is None:
-                raise StepInterrupted(f"a host died during the step {self.name}")
-            return INTERRUPTED
-        return value_of(record) if "result" in record else super()._result_of(record)
+    def _is_outcome(self, error: Exception) -> bool:
+        return not isinstance(error, self._pauses) and error is not self.execution.verdict.error
+
+    def _may_retry(self, attempt: Attempt, error: Exception) -> bool:
+        if attempt.timeout and not self._repeat:  # the function may still have its effect
+            return False
+        if self.execution.verdict.error or any("interrupt" in note for note in attempt.notes):
+            return False
+        return self._options.backoff.allows(self.execution.journal.failures[self.name] + 1, error)
+
+    async def _store_value(self, attempt: Attempt, value: Any) -> Json:
+        call_id = self._call_id
+        text = value if call_id is not None and isinstance(value, str) else to_text(value)
+        events = attempt.success_events()
+        if call_id is None or attempt.holds_result:
+            record = attempt.record(value=json.loads(text))
+        else:
+            record = attempt.record(result="text" if isinstance(value, str) else "json")
+            events.append(result_event(call_id, text, attempt.result_metadata))
+        return await self._storing(attempt, record | {"content": text}, self.execution.commit(events, record))
+
+    async def _store_failure(self, attempt: Attempt, error: Exception) -> Json:
+        if attempt.timeout:
+            record = attempt.record(**timeout_members(attempt.timeout, repeat=self._repeat))
+        else:
+            record = attempt.record(**error_members(error, self.execution.hold.run_id))
+        storing = self.execution.store_failure(attempt.failure_events(), record, self._call_id)
+        return await self._storing(attempt, record, storing)
+
+    async def _store_retry(self, attempt: Attempt, error: Exception) -> Json:
+        execution, clock, measures = self.execution, self.execution.hold.clock, attempt.measures()
+        try:
+            await execution.retire(attempt)
+        except BaseException:
+            attempt.abandon()
+            raise
+        until = clock.after(self._options.backoff.pause(execution.journal.failures[self.name] + 1, error))
+        record = {"retry": self.name, **clock.members(until), **attempt_members(error), **measures}
+        await self._storing(attempt, record, execution.commit(attempt.failure_events(), record))
+        execution.journal.note_record(record)
+        return record
+
+    async def _storing(self, attempt: Attempt, record: Json, append: Awaitable[None]) -> Json:
+        """Awaits the append with a record. It goes on if the step is cancelled or cut off meanwhile."""
+        self._members = {name: value for name, value in attempt.members.items() if name != "usage"}  # it counts once
+        try:
+            await append
+        except asyncio.CancelledError:
+            if self._is_cut_off() and "step" in record:  # the next attempt of the outer step must find it
+                self.execution.journal.note_inner_outcome(record)
+            raise
+        return record
 
 
-def _without_usage(members: Json) -> Json:
-    """A step can be cancelled while its record is on its way. The cancel must not count the tokens again."""
-    return {name: value for name, value in members.items() if name != "usage"}
+async def _true(_: Step) -> bool:
+    return True

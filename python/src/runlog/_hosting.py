@@ -2,27 +2,28 @@
 
 import asyncio
 import contextlib
-from collections.abc import Coroutine
+from contextvars import copy_context
 from dataclasses import dataclass
-from typing import Any, TypeVar
+from typing import Any
 
+from ._agent_tasks import current_run, watch_tasks
 from ._appends import Appends
+from ._calling import uninterrupted
 from ._ending import error_event, finished_event, usage_member
-from ._errors import RunlogError, failure_of
+from ._errors import RUN_TIMEOUT, RunlogError, original_of
 from ._events import CANCELLED, NEEDS, Json, result_event, step_record
 from ._execution import Execution
+from ._exits import contained
+from ._failures import failure_of
 from ._journal import Journal, read_branch, read_journal
 from ._leases import Hold, Leases
 from ._levels import DAILY_WORK, Levels
 from ._nodes import Nodes, run_path
 from ._reading import find_run
 from ._run import Agent, Run
-from ._timeouts import current_run
+from ._threads import watch_threads
 from ._writer import REJECTIONS, Writer
 
-T = TypeVar("T")
-
-_AGENT_STOP_TIME = 2.0  # for the cleanup of a cancelled agent
 LEAVE_TIME = 10.0  # for the last requests. If they fail, the lease expires
 _NOT_THE_AGENTS_FAULT = ("unreachable", "unavailable", "overloaded", "closed")
 
@@ -36,7 +37,7 @@ class Outcome:
     """
     - `completed`: the agent returned.
     - `waiting`: the agent returned after an interrupt.
-    - `failed`: the agent raised `error`.
+    - `failed`: the agent raised `error`, or that is a RunlogError with the code `run_timeout`.
     - `cancelled`: somebody cancelled the run.
     - `fenced`: another host took the run over.
     - `ended`: the run ended without this host, for example as lost.
@@ -74,7 +75,11 @@ class Hosting:
 
     async def run(self, agent: Agent) -> Outcome:
         """Returns when this host is done. If its task is cancelled, it releases the run."""
-        work = asyncio.create_task(self._work(agent))
+        watch_tasks(self._hold.loop)
+        watch_threads()
+        context = copy_context()
+        context.run(current_run.set, self._hold)
+        work = context.run(asyncio.create_task, self._work(agent))
         try:
             await _WorkOrStop(work, self._hold)
             if self._ending:  # the answer to that append tells best how the run has ended
@@ -95,9 +100,8 @@ class Hosting:
 
     async def _work(self, agent: Agent) -> Outcome:
         result, failure = None, None
-        current_run.set(self._hold)
         try:
-            result = await agent(Run(await self._prepare()))
+            result = await contained(self._call(agent))
         except Exception as error:
             failure = error
         except asyncio.CancelledError as error:
@@ -116,9 +120,12 @@ class Hosting:
                 return await self._complete(result)
             except (RunlogError, TypeError, ValueError) as error:  # for example, the agent has left a message open
                 failure = error
-        self._ending = Outcome(self._hold.run_id, "failed", error=failure)
+        self._ending = Outcome(self._hold.run_id, "failed", error=original_of(failure))
         await self._fail(failure)
         return self._ending
+
+    async def _call(self, agent: Agent) -> Any:
+        return await agent(Run(await self._prepare()))
 
     async def _prepare(self) -> Execution:
         hold = self._hold
@@ -137,7 +144,7 @@ class Hosting:
             raise RunlogError("too_many_takeovers", f"{journal.takeovers} hosts in a row died without finishing a step")
         if hold.is_retry and not claim:
             hold.created_by = (await find_run(self._nodes, hold.first_run_id) or {}).get("createdBy")
-        execution = Execution(self._nodes, hold, self._writer, journal, await self._branch())
+        execution = Execution(self._nodes, self._host.levels, hold, self._writer, journal, await self._branch())
         execution.result_is_stored |= self._host.shows_result
         await execution.show_earlier_results()
         self._execution = execution
@@ -158,9 +165,11 @@ class Hosting:
         if any(NEEDS in interrupt.get("metadata", ()) for interrupt in interrupts):
             await self._host.levels.require(DAILY_WORK, "who may answer a question")
         returned = None if interrupts or not execution.result_is_stored else execution.for_caller(result)
-        records = [step_record({"returned": returned})] if returned is not None and hold.is_child else []
-        if returned is not None and self._host.shows_result:
+        records = []
+        if returned is not None and self._host.shows_result:  # a caller gets this, too
             event["result"] = returned
+        elif returned is not None:
+            records.append(step_record({"returned": returned}))
         self._ending = Outcome(hold.run_id, "waiting" if interrupts else "completed", result)
         await self._writer.end(*records, event)
         return self._ending
@@ -168,7 +177,7 @@ class Hosting:
     async def _fail(self, failure: Exception) -> None:
         if self._journal:  # then all nodes hide step records from readers
             try:
-                record = step_record({"failure": failure_of(failure)})
+                record = step_record(failure_of(failure, self._hold.run_id))
                 return await self._writer.end(record, error_event(failure) | self._usage())
             except RunlogError as error:
                 if error.code not in REJECTIONS:
@@ -182,29 +191,34 @@ class Hosting:
     async def _leave(self, work: asyncio.Task[Outcome]) -> Outcome:
         """Cancels the agent, and tells the cluster what it needs to know after the hold has stopped."""
         _release(self._hold)
-        tasks = {work, *(self._execution.tasks if self._execution else ())}
+        tasks = {work, *(self._execution.progress.tasks if self._execution else ())}
         for task in tasks:
             task.cancel()
-        await asyncio.wait(tasks, timeout=_AGENT_STOP_TIME)
+        await asyncio.wait(tasks, timeout=self._hold.cleanup_time)
 
         run_id, reason = self._hold.run_id, self._hold.stopped.result()
         if reason.code in ("fenced", "producer_fenced"):
             return Outcome(run_id, "fenced", error=reason)
+        if self._execution and reason is self._execution.verdict.error:
+            with contextlib.suppress(RunlogError, asyncio.TimeoutError):  # then the next host comes to the same end
+                await asyncio.wait_for(self._fail(reason), LEAVE_TIME)
+            return Outcome(run_id, "failed", error=reason)
         ended = reason.code in ("run_ended", "run_deleted")
-        status = None
+        run: Json = {}
         with contextlib.suppress(RunlogError, asyncio.TimeoutError):
-            status = await asyncio.wait_for(self._final_status() if ended else self._give_up(reason), LEAVE_TIME)
-        if "cancelled" in (status, reason.code):
+            run = await asyncio.wait_for(self._ended_run() if ended else self._give_up(reason), LEAVE_TIME)
+        if (run.get("error") or {}).get("code") == RUN_TIMEOUT:  # it reaches a host as a cancel does
+            return Outcome(run_id, "failed", error=RunlogError(RUN_TIMEOUT, f"run {run_id} has timed out", run))
+        if "cancelled" in (run.get("status"), reason.code):
             return Outcome(run_id, "cancelled")
         return Outcome(run_id, "ended" if ended else "released", error=None if reason.code == "released" else reason)
 
-    async def _give_up(self, reason: RunlogError) -> str | None:
+    async def _give_up(self, reason: RunlogError) -> Json:
+        """Returns the run if this ends it."""
         if self._hold.waits_for and self._execution:
             await self._writer.drain()
-            await self._execution.requests.release(
-                self._hold.waits_for
-            )  # a repetition can find the run with a new host
-            return None
+            await self._execution.requests.release(self._hold.waits_for)
+            return {}
         if reason.code == "released" and self._execution:
             self._writer.add_after_stop(step_record({"released": True}))  # the next host does not count this one
         if reason.code == "cancelled" and self._execution:
@@ -215,14 +229,18 @@ class Hosting:
                 self._writer.add_after_stop(result_event(call_id, CANCELLED, {"interrupted": True}))
         await self._writer.drain()
         if self._hold.claim and reason.code not in ("released", "cancelled"):
-            return None  # the lease expires. After a release, a claim would get the run and the error again at once
-        await self._leases.release(self._hold, end=reason.code == "cancelled")  # the cluster closes what is open
-        return await self._final_status() if reason.code == "cancelled" else None
+            return {}  # the lease expires. After a release, a claim would get the run and the error again at once
+        try:
+            await self._leases.release(self._hold, end=reason.code == "cancelled")  # the cluster closes what is open
+        except RunlogError as error:
+            if error.code != "run_ended":
+                raise
+        return await self._ended_run() if reason.code == "cancelled" else {}
 
-    async def _final_status(self) -> str:
+    async def _ended_run(self) -> Json:
         while not (run := await self._nodes.read(run_path(self._hold.run_id)))["ended"]:
             await asyncio.sleep(0.02)
-        return str(run["status"])
+        return run
 
 
 class _WorkOrStop(asyncio.Future[None]):
@@ -249,16 +267,3 @@ class _WorkOrStop(asyncio.Future[None]):
 
 def _release(hold: Hold) -> None:
     hold.release("the caller gave the run up")
-
-
-async def uninterrupted(work: Coroutine[Any, Any, T]) -> T:
-    """Finishes work even if the caller is cancelled again, as it is when asyncio.run and `serve` both end."""
-    task, cancel = asyncio.create_task(work), None
-    while not task.done():
-        try:
-            await asyncio.wait([task])
-        except asyncio.CancelledError as error:
-            cancel = error
-    if cancel:
-        raise cancel
-    return task.result()

@@ -64,6 +64,8 @@ class Journal:
             record = with_content(stored) | {"retried": True}  # tokens in its value do not count for this run
             if not (name := name_of(record)):
                 continue
+            if stored.get("optional"):
+                record["optional"] = True
             self.note_record(record, -2)  # a tool that has begun there is not the tool of a later call
             if stored.get("optional"):
                 self.begins.pop(name, None)
@@ -107,6 +109,10 @@ class Journal:
             self._failed_here.add(record["step"])
         else:
             self.finished[record["step"]] = record
+
+    def is_optional(self, name: str) -> bool:
+        """Returns whether a step has an outcome from a failed run that the agent of the retry need not ask for."""
+        return name in self.finished and "optional" in self.finished[name]
 
     def is_cut_off(self, name: str) -> bool:
         """Returns whether nobody knows how the last attempt at a step without an outcome has ended."""
@@ -187,16 +193,18 @@ async def read_journal(nodes: Nodes, hold: Hold) -> Journal:
         read = StepRecords()
     else:
         read = await read_step_records(nodes, run_id, hold.thread_id, answers=journal.has_answers)
+    for stored in (*read.retried, *(one for step in read.earlier for one in step.get("records") or ())):
+        hold.clock.convert(stored["event"])
     journal.earlier = Earlier(read.earlier)
     journal.note_retried(read)
     last_result = -1
     for stored in read.own:
-        record = members_of(stored)
+        hold.clock.convert(record := members_of(stored))
         journal.note_record(record, stored["offset"])
         journal.usage += _tokens_in(record)
         if name := name_of(record):
             journal.scopes[scope_of(name)].append(Timed(record, stored["epoch"], stored["time"]))
-        if "step" in record:
+        if "step" in record and not record.get("interrupted"):  # a host that dies in each step gets nowhere
             journal.takeovers, last_result = epoch - stored["epoch"], stored["offset"]
             if "result" in record and stored["offset"] - 1 in contents:
                 record["content"] = contents[stored["offset"] - 1]

@@ -12,15 +12,15 @@ from collections.abc import Iterator
 import httpx
 
 from ._cancels import Cancels
+from ._clock import Clock
 from ._errors import RunlogError
 from ._events import Json, to_bytes
 from ._nodes import Nodes, milliseconds, run_path
 from ._reading import find_run
 from ._slots import Slots
-from ._times import now
 
 _RENEWALS_PER_REQUEST = 1000
-_CLOCK_TOLERANCE = 2000  # a smaller difference in milliseconds can be the time that the answer has needed
+_CLEANUP_TIME, _CLEANUP_TIME_AFTER_DRAIN = 2.0, 0.5
 
 
 class Hold:
@@ -41,9 +41,10 @@ class Hold:
         """What the answer to a claim says about the run."""
         self.loop = asyncio.get_running_loop()
         self.is_child, self.has_limit = bool(run.get("callerRunId")), bool(run.get("limit"))
-        skew = run["now"] - now() if run.get("now") else 0
-        self.skew: float = skew if abs(skew) > _CLOCK_TOLERANCE else 0
-        """How many milliseconds the cluster's clock is ahead."""
+        self.caller_status: str | None = run.get("callerStatus")
+        self.clock = Clock(run, asked)
+        self.cleanup_time = _CLEANUP_TIME
+        """For so long, the host waits for user code that it has cancelled."""
         self.slots: Slots | None = None
         """Those of the `serve` that has claimed the run."""
         self.waits_for: Json | None = None
@@ -195,7 +196,7 @@ class Leases:
         """Takes no more runs, and starts no more steps. It releases the runs that are left after `within`."""
         self._stop("draining")
         if within < math.inf:  # this also happens if the caller is cancelled
-            asyncio.get_running_loop().call_later(within, self._release_all)
+            asyncio.get_running_loop().call_later(within, self._end_drain)
         await self.all_dropped()
 
     async def close(self) -> None:
@@ -207,14 +208,19 @@ class Leases:
         finally:
             self._closed.set()
             await self._cancels.close()
-        if self._renewer:
-            await asyncio.to_thread(self._renewer.join)
+        while self._renewer and self._renewer.is_alive():  # user code can occupy all threads of the loop's executor
+            await asyncio.sleep(0.002)
 
     def _stop(self, state: str) -> None:
         if not self.stopping.done():
             self.stopping.set_result(state)
         for hold in self._holds.values():
             hold.drain()
+
+    def _end_drain(self) -> None:
+        for hold in self._holds.values():
+            hold.cleanup_time = _CLEANUP_TIME_AFTER_DRAIN
+        self._release_all()
 
     def _release_all(self) -> None:
         self._releasing = True

@@ -10,6 +10,8 @@ QUEUES = 8
 """The level with queues and claims."""
 DAILY_WORK = 9
 """The level with retries, filters, the metadata of threads, and restricted questions."""
+ENDINGS = 10
+"""The level with the timeouts of runs, deferred children and forced retries."""
 
 _UPGRADE_TIME = 3.0  # a new cluster needs a moment to learn the versions of its nodes
 

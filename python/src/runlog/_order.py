@@ -20,6 +20,8 @@ class Verdict:
 
     def __init__(self) -> None:
         self.error: RunlogError | None = None
+        self.late_calls = 0
+        """The number of steps that the agent has called after the error."""
         self.waiting: set[asyncio.Future[None]] = set()
         """The futures that get their result when the run must fail."""
 
@@ -59,6 +61,10 @@ class ByName:
     def cancel(self, name: str) -> Json | None:
         """Notes that the code has cancelled a step. It returns the record for that, if one is needed."""
         return None
+
+    def forget(self, name: str) -> None:
+        """Takes a step out of the order, because a framework performs it, or its outcome is optional."""
+        self._unused -= {(kind, name) for kind in ("call", "cancel", "result")}
 
     async def stored_result(self, name: str, *, finished: bool) -> None:
         """Returns when a step may hand over its stored result, or may run if it has none."""
@@ -104,8 +110,7 @@ class Order(ByName):
         return None if name in self._ended else {"cancelled": name, "seen": self._seen} | self._time()
 
     def forget(self, name: str) -> None:
-        """Takes a step out of the order, because a framework performs it."""
-        self._unused -= {(kind, name) for kind in ("call", "cancel", "result")}
+        super().forget(name)
         self._advance()
 
     async def stored_result(self, name: str, *, finished: bool) -> None:

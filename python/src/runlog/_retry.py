@@ -1,11 +1,16 @@
 """When a step that has raised an exception runs again."""
 
+import inspect
 import math
 import random
+from collections.abc import Callable
 from dataclasses import dataclass
 from datetime import timedelta
-from typing import TypedDict
+from typing import Any, TypedDict
 
+from ._errors import original_of
+from ._exits import is_accident
+from ._nodes import logger
 from ._times import seconds_of
 
 _MAX_DELAY = 3600.0
@@ -19,9 +24,13 @@ class Retry(_Attempts, total=False):
     """A step has up to `attempts` attempts, with the first one. `delay` is the first pause, by default 1 second.
 
     The pause doubles, with jitter, up to one hour. The attribute `retry_after_ms` of an exception replaces it.
+
+    With `when`, the step tries again only if that function returns True for the exception. After a timeout, it gets a
+    TimeoutError whose `code` is `step_timeout`.
     """
 
     delay: float | timedelta
+    when: Callable[[Any], object]
 
 
 @dataclass(frozen=True)
@@ -30,18 +39,33 @@ class Backoff:
 
     attempts: int = 1
     delay: float = 1.0
+    when: Callable[[Any], object] | None = None
 
     @classmethod
     def of(cls, retry: Retry | None) -> "Backoff":
         """Raises TypeError or ValueError for a wrong option."""
         if retry is None:
             return cls()
-        if not isinstance(retry, dict) or retry.keys() - {"attempts", "delay"}:
-            raise TypeError(f"retry must be a dict with `attempts` and optionally `delay`, not {retry!r}")
-        attempts, delay = retry.get("attempts"), retry.get("delay")
+        if not isinstance(retry, dict) or retry.keys() - {"attempts", "delay", "when"}:
+            raise TypeError(f"retry must be a dict with `attempts` and optionally `delay` and `when`, not {retry!r}")
+        attempts, delay, when = retry.get("attempts"), retry.get("delay"), retry.get("when")
         if isinstance(attempts, bool) or not isinstance(attempts, int) or attempts < 1:
             raise ValueError(f"the attempts of retry must be a whole number from 1, not {attempts!r}")
-        return cls(attempts) if delay is None else cls(attempts, seconds_of(delay, "the delay of retry"))
+        if when is not None and (not callable(when) or isinstance(when, type) or inspect.iscoroutinefunction(when)):
+            raise TypeError(
+                f"the `when` of retry must be a function that takes the exception and is not async: {when!r}"
+            )
+        return cls(attempts, cls.delay if delay is None else seconds_of(delay, "the delay of retry"), when)
+
+    def allows(self, failures: int, error: Exception) -> bool:
+        """Returns whether another attempt follows a failed one."""
+        try:
+            return failures < self.attempts and (self.when is None or bool(self.when(original_of(error))))
+        except BaseException as raised:
+            if not is_accident(raised):
+                raise
+            logger.exception("the `when` of a retry has raised, so its step does not try again")
+            return False
 
     def pause(self, failures: int, error: Exception) -> float:
         """Returns the seconds between a failed attempt and the next one."""

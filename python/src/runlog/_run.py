@@ -1,20 +1,28 @@
 """A run, as its agent sees it."""
 
-from collections.abc import Awaitable, Callable, Coroutine
+import asyncio
+from collections.abc import Awaitable, Callable, Collection, Coroutine
 from datetime import datetime, timedelta
-from typing import Any, Literal, TypeVar
+from typing import Any, Literal, TypeVar, get_args
 
 from ._asking import Limit
 from ._calling import in_loop
-from ._events import needs_metadata, with_metadata
-from ._execution import Execution, escape
-from ._retry import Retry
+from ._events import Json, needs_metadata, with_metadata
+from ._execution import Execution
+from ._function_task import Options, changed, perform
+from ._retry import Backoff, Retry
+from ._scopes import escape
 from ._step import Step
 from ._task import Task
-from ._times import end_of, iso_text, seconds_left
-from ._wait_tasks import CallTask, SleepTask
+from ._threads import context_of_caller
+from ._times import end_of, iso_text, seconds_left, timeout_ms, timeout_of
+from ._wait_tasks import CallTask, SleepTask, take_inbox
 
 T = TypeVar("T")
+
+Status = Literal["completed", "waiting", "failed", "cancelled", "lost"]
+
+_REFUSAL_TIME = 0.02  # a thread that catches all exceptions in a loop must not spin
 
 
 class Run:
@@ -40,6 +48,8 @@ class Run:
     """On a secure cluster: the `key` that has created the run, and the `sub` of its ticket."""
     retry_of: str | None
     """The failed or lost run that this one continues."""
+    caller_status: str | None
+    """In a deferred child: the status with which its caller has ended."""
 
     def __init__(self, execution: Execution) -> None:
         self._execution = execution
@@ -49,26 +59,45 @@ class Run:
         self.input = (execution.journal.started or {}).get("input") or {}
         self.messages = execution.branch["messages"]
         self.created_by, self.retry_of = hold.created_by, hold.retry_of
+        self.caller_status = hold.caller_status
 
     async def step(
-        self, name: str, fn: Callable[[Step], Any], *, repeat: bool = True, retry: Retry | None = None
+        self,
+        name: str,
+        fn: Callable[[Step], Any],
+        *,
+        repeat: bool = True,
+        retry: Retry | None = None,
+        timeout: float | timedelta | None = None,
     ) -> Any:
         """Calls `fn` and stores its result, which must be JSON. If the result is stored already, it only returns it.
 
         A step is found by its name, and by how often the run has used that name. A new host gets stored results in the
         order of the log. If `fn` raises, this raises StepFailed. With `repeat=False`, a step that was cut off does not
         run again, and this raises StepInterrupted. With `retry`, only the exception of the last attempt counts.
+
+        `timeout` limits each attempt. `fn` is then cancelled, and the attempt fails with the code `step_timeout`, also
+        if `fn` goes on. With `repeat=False`, no further attempt follows, and this raises StepInterrupted.
         """
-        return await self._on_host(self._execution.perform(escape(name), fn, repeat, None, retry=retry))
+        options = Options(repeat, None, Backoff.of(retry), timeout_of(timeout))
+        return await self._on_host(perform(self._execution, escape(name), fn, options))
 
     async def tool(
-        self, call_id: str, fn: Callable[[Step], Any], *, repeat: bool = True, retry: Retry | None = None
+        self,
+        call_id: str,
+        fn: Callable[[Step], Any],
+        *,
+        repeat: bool = True,
+        retry: Retry | None = None,
+        timeout: float | timedelta | None = None,
     ) -> Any:
         """Performs a step whose result is also the result of a tool call.
 
         With `repeat=False`, a call that was cut off returns the text `{"status":"interrupted","reason":"host_lost"}`.
+        After a timeout, its `reason` is `timeout`.
         """
-        return await self._on_host(self._execution.perform(f"tool:{escape(call_id)}", fn, repeat, call_id, retry=retry))
+        options = Options(repeat, call_id, Backoff.of(retry), timeout_of(timeout))
+        return await self._on_host(perform(self._execution, f"tool:{escape(call_id)}", fn, options))
 
     async def sleep(self, name: str, time: float | timedelta | datetime) -> None:
         """Waits for a number of seconds, a timedelta, or until a datetime with a time zone. It never ends earlier.
@@ -76,39 +105,61 @@ class Run:
         This is a step, so a new host waits only for the rest. If a run of `serve` only waits, and for more than 5
         seconds, the host releases it and cancels the agent. Any host calls the agent again when the wait is over.
         """
-        until = end_of(time)
+        until = end_of(time, self._execution.hold.clock)
         await self._on_host(self._perform(lambda: SleepTask(self._execution, escape(name), until)))
 
     async def inbox(self, name: str, *, wait: float | timedelta = 0.0) -> list[dict[str, Any]]:
         """Takes the runs that are queued behind this one, and returns their inputs, oldest first.
 
         Their messages become part of this run's transcript, and they get no answer of their own. If there is none,
-        this step waits for up to `wait` seconds, as `sleep` does, and then returns an empty list.
+        this step waits for up to `wait` seconds, as `sleep` does, and then returns an empty list. An inbox that has
+        lost a race takes nothing until it is awaited again.
         """
         seconds = seconds_left(wait, "wait")
-        return await self._on_host(self._execution.inbox(escape(name), seconds))
+        return await self._on_host(take_inbox(self._execution, escape(name), seconds))
 
     async def call(
-        self, name: str, input: dict[str, Any], *, agent: str | None = None, limit: Limit | None = None
+        self,
+        name: str,
+        input: dict[str, Any],
+        *,
+        agent: str | None = None,
+        limit: Limit | None = None,
+        timeout: float | timedelta | None = None,
     ) -> Any:
         """Creates a child run, once, and returns what its agent returns. It waits as `sleep` does.
 
-        `agent` and `limit` are those of `Client.ask`. If the child does not complete, this raises StepFailed.
+        `agent` and `limit` are those of `Client.ask`. If the child does not complete, this raises StepFailed with the
+        child's `run_id` and `cause`. After `timeout`, the child is stopped, and that error has the code `step_timeout`.
         """
-        if not isinstance(input, dict):
-            raise TypeError(f"the input of a call must be a dict, not {type(input).__name__}")
-        if not isinstance(agent, str | None):
-            raise TypeError(f"the name of an agent must be a str, not {type(agent).__name__}")
-        members = {"input": input, "agent": agent, "limit": limit}
-        given = {member: value for member, value in members.items() if value is not None}
-        return await self._on_host(self._perform(lambda: CallTask(self._execution, escape(name), given)))
+        members = _child(input, agent, limit=limit, timeoutMs=timeout_ms(timeout))
+        return await self._on_host(self._perform(lambda: CallTask(self._execution, escape(name), members)))
+
+    async def defer(
+        self,
+        name: str,
+        input: dict[str, Any],
+        *,
+        agent: str | None = None,
+        on: Collection[Status] | None = None,
+        limit: Limit | None = None,
+    ) -> None:
+        """Creates a child run, once, that begins when this run has ended, also after a cancel. It returns at once.
+
+        `on` has the statuses after which the child runs, by default all. The child finds the status in `caller_status`.
+        Call this before the step that creates what the child removes.
+        """
+        if on is not None and (isinstance(on, str) or not on or any(one not in get_args(Status) for one in on)):
+            raise ValueError(f"on must be a list with some of the statuses {get_args(Status)}, not {on!r}")
+        members = _child(input, agent, limit=limit, defer={} if on is None else {"on": sorted({*on})})
+        await self._on_host(self._perform(lambda: CallTask(self._execution, escape(name), members)))
 
     async def changed(self, name: str) -> bool:
         """Returns whether this run takes the new path at a place where the agent's steps have changed.
 
         It is False if a host with the old code has passed this place. All later hosts get the same answer.
         """
-        return await self._on_host(self._execution.changed(escape(name)))
+        return await self._on_host(changed(self._execution, escape(name)))
 
     def interrupt(
         self,
@@ -125,18 +176,32 @@ class Run:
         `tool_call_id` names the call that the person is asked to approve. With `needs`, only a credential that may
         write to the thread can answer. After `expires_at`, the question can only be cancelled.
         """
-        given = {"message": message, "toolCallId": tool_call_id, "expiresAt": expires_at and iso_text(expires_at)}
+        expiry = expires_at and iso_text(self._execution.hold.clock.for_cluster(expires_at))
+        given = {"message": message, "toolCallId": tool_call_id, "expiresAt": expiry}
         details = {name: value for name, value in given.items() if value}
-        self._execution.note(
-            {"interrupt": with_metadata({"id": id, "reason": reason, **details}, needs_metadata(needs))}
-        )
+        question = with_metadata({"id": id, "reason": reason, **details}, needs_metadata(needs))
+        context_of_caller().run(self._execution.note, {"interrupt": question})
 
     async def _on_host(self, work: Coroutine[Any, Any, T]) -> T:
-        return await in_loop(self._execution.hold.loop, work)
+        loop = self._execution.hold.loop
+        if asyncio.get_running_loop() is not loop and (refusal := self._execution.progress.refusal(None)):
+            work.close()  # the host's event loop can end at any moment
+            await asyncio.sleep(_REFUSAL_TIME)
+            raise refusal
+        return await in_loop(loop, work)
 
     async def _perform(self, task: Callable[[], Task]) -> Any:
         """A task gets its name when it is made, so that must happen in the host's event loop."""
-        return await self._execution.run(task())
+        return await task().run()
+
+
+def _child(input: Json, agent: str | None, **more: object) -> Json:
+    """Returns the members that create a child."""
+    if not isinstance(input, dict):
+        raise TypeError(f"the input of a child must be a dict, not {type(input).__name__}")
+    if not isinstance(agent, str | None):
+        raise TypeError(f"the name of an agent must be a str, not {type(agent).__name__}")
+    return {name: value for name, value in {"input": input, "agent": agent, **more}.items() if value is not None}
 
 
 Agent = Callable[[Run], Awaitable[Any]]

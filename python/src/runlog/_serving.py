@@ -7,9 +7,10 @@ import time
 from collections.abc import Awaitable, Callable
 from typing import Any
 
+from ._calling import uninterrupted
 from ._claims import Claims
 from ._errors import RunlogError
-from ._hosting import LEAVE_TIME, Outcome, uninterrupted
+from ._hosting import LEAVE_TIME, Outcome
 from ._leases import Hold, Leases
 from ._nodes import POLL_TIME, logger
 from ._slots import Slots

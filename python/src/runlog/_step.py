@@ -48,13 +48,40 @@ class Attempt:
         """Whether a new host runs the step again if it is cut off."""
         self.returned = False
         """Whether the function has returned or raised."""
+        self.raised = False
+        """Whether the function has raised."""
+        self.is_detached = False
+        """Whether the function runs in a task of its own, so that the attempt can end without it."""
+        self.is_cancelled = False
+        """Whether the caller of a detached attempt was cancelled."""
+        self.timeout: TimeoutError | None = None
+        """The error of an attempt that has timed out."""
         self.retired = False
         """Whether another attempt follows. Then no step begins inside this one."""
         self.run_usage: list[Json] = []
         """The tokens of the whole run."""
         self._began = time.monotonic()
+        self._is_cut_off = False
         self._reasoning: dict[int, LiveMessage] = {}
         self.step = Step(self, key_of(origin), number)
+
+    @property
+    def is_cut_off(self) -> bool:
+        """Whether this attempt, or one around it, has ended without its function."""
+        return self._is_cut_off or (self.outer is not None and self.outer.is_cut_off)
+
+    @property
+    def is_given_up(self) -> bool:
+        """Whether nobody needs the outcome of the function any more."""
+        return self.is_cancelled or self.is_cut_off
+
+    def cut_off(self) -> None:
+        """Notes that the attempt ends although its function has not."""
+        self._is_cut_off = self.returned = True
+
+    def is_inside(self, other: "Attempt") -> bool:
+        """Returns whether this attempt is another one, or runs inside it."""
+        return self is other or (self.outer is not None and self.outer.is_inside(other))
 
     def reasoning(self, index: int) -> LiveMessage:
         """Returns one of the step's reasoning messages."""
@@ -103,6 +130,9 @@ class Attempt:
         token = current_attempt.set(self)
         try:
             yield
+        except BaseException:
+            self.raised = True
+            raise
         finally:
             self.returned = True
             current_attempt.reset(token)

@@ -1,21 +1,26 @@
-"""Finds the timeouts of asyncio that an agent has set. They would never expire if the host released the run.
+"""Finds the timeouts that an agent has set. They would never expire if the host released the run.
 
 asyncio has no public list of its timers. In another event loop, such as uvloop, this finds nothing.
 """
 
 import asyncio
-from contextvars import ContextVar
+from typing import Any
 
-current_run: ContextVar[object] = ContextVar("runlog_run")
-"""A timer keeps the context of the code that has set it. So this tells to which run the timer belongs."""
+from ._agent_tasks import current_run, is_cancel_of_task
+from ._leases import Hold
 
-_CALLBACKS = ("_on_timeout", "_release_waiter", "_handle_timeout")  # of timeout, wait_for, wait and as_completed
+# Those of timeout and async_timeout; of wait_for and wait; of as_completed; of the cancel scopes of anyio.
+_CALLBACKS = ("_on_timeout", "_release_waiter", "_handle_timeout", "_timeout")
 
 
-def has_timeout(run: object) -> bool:
-    """Returns whether a timeout is pending in the agent of a run."""
+def has_timeout(hold: Hold) -> bool:
+    """Returns whether a timeout is pending in the agent of a run. A timer keeps the context of the code that set it."""
     return any(
-        getattr(timer._callback, "__name__", None) in _CALLBACKS and timer._context.get(current_run) is run
+        timer._context.get(current_run) is hold and _ends_a_wait(timer._callback)
         for timer in getattr(asyncio.get_running_loop(), "_scheduled", ())
         if not timer.cancelled()
     )
+
+
+def _ends_a_wait(callback: Any) -> bool:
+    return getattr(callback, "__name__", None) in _CALLBACKS or is_cancel_of_task(callback)

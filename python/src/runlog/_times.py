@@ -1,20 +1,12 @@
-"""The times that steps wait for. The package takes seconds, and the log has milliseconds since 1970."""
+"""The times that users give. The package takes seconds, and the log has milliseconds since 1970."""
 
 import math
-import time
 from datetime import datetime, timedelta, timezone
 
+from ._clock import Clock
+
 _MAX_SECONDS = 1e9  # a larger number is a time since 1970 that was given by mistake
-
-
-def now() -> float:
-    """Returns the time of this host's clock."""
-    return time.time() * 1000
-
-
-def after(seconds: float) -> int:
-    """Returns the time after a duration. It is rounded up, so that no wait ends early."""
-    return math.ceil(now() + min(seconds, _MAX_SECONDS) * 1000)
+_MAX_TIMEOUT = 400 * 86_400
 
 
 def seconds_of(duration: float | timedelta, what: str) -> float:
@@ -33,11 +25,26 @@ def seconds_left(duration: float | timedelta, what: str) -> float:
     return 0.0 if isinstance(seconds, int | float) and seconds < 0 else seconds_of(duration, what)
 
 
-def end_of(time: float | timedelta | datetime) -> int:
+def timeout_of(timeout: float | timedelta | None, what: str = "timeout") -> float | None:
+    """Checks a timeout that the user has given as `what`, and returns its seconds."""
+    seconds = timeout.total_seconds() if isinstance(timeout, timedelta) else timeout
+    if seconds is None:
+        return None
+    if isinstance(seconds, int | float) and not 0.001 <= seconds <= _MAX_TIMEOUT:
+        raise ValueError(f"{what} must be from 0.001 seconds to 400 days, not {timeout}")
+    return seconds_of(seconds, what)
+
+
+def timeout_ms(timeout: float | timedelta | None) -> int | None:
+    """Checks a timeout, and returns it as the HTTP API takes it."""
+    return None if (seconds := timeout_of(timeout)) is None else round(seconds * 1000)
+
+
+def end_of(time: float | timedelta | datetime, clock: Clock) -> int:
     """Returns the end of a sleep that begins now."""
     if not isinstance(time, datetime):
-        return after(seconds_left(time, "the time of a sleep, unless it is a datetime,"))
-    return max(0, math.ceil(_with_zone(time).timestamp() * 1000))
+        return clock.after(seconds_left(time, "the time of a sleep, unless it is a datetime,"))
+    return max(0, math.ceil(clock.of_wall_time(_with_zone(time).timestamp() * 1000)))
 
 
 def iso_text(time: datetime) -> str:

@@ -34,7 +34,8 @@ class Wait:
     name: str
     around: Surroundings
     until: int | None = None
-    message: bool = False
+    has_lost: Callable[[], bool] | None = None
+    """Only an inbox has this. It returns whether the inbox has lost a race, and so must take nothing."""
     call: Json | None = None
     """What creates the child."""
     is_retry: bool = False
@@ -49,12 +50,22 @@ class Wait:
     """Gets False if the wait is abandoned."""
 
     @property
+    def message(self) -> bool:
+        """Whether a message ends the wait."""
+        return self.has_lost is not None and not self.has_lost()
+
+    @property
+    def is_deaf(self) -> bool:
+        """Whether it is an inbox that nobody awaits at the moment."""
+        return self.has_lost is not None and self.has_lost()
+
+    @property
     def time(self) -> float:
         """When the wait is over, as far as this host knows."""
         return self.happened if self.until is None else min(self.until, self.happened)
 
     def is_due(self, now: float) -> bool:
-        """Returns whether the wait is over. The end of a child has the cluster's time, which can be ahead."""
+        """Returns whether the wait is over. The end of a child has the log's time, which can be ahead."""
         return self.happened < math.inf or (self.until is not None and self.until <= now)
 
 

@@ -7,8 +7,8 @@ from collections.abc import Iterator, Sequence
 from ._errors import RunlogError
 from ._events import Json, to_bytes
 from ._leases import Hold
+from ._levels import ENDINGS, Levels
 from ._nodes import Nodes, logger, milliseconds, run_path
-from ._times import now
 
 _MAX_CALLS, _MAX_BYTES = 1000, 500_000  # of one request
 _MAX_AHEAD = 399 * 86_400_000  # the cluster takes 400 days. For a later time, the run is released again
@@ -19,8 +19,24 @@ _WRONG_CALL = ("bad_request", "invalid_event", "too_large")
 class WaitRequests:
     """Repeats each request until it has an answer. If the cluster rejects the host, the work on the run stops."""
 
-    def __init__(self, nodes: Nodes, hold: Hold) -> None:
-        self._nodes, self._hold = nodes, hold
+    def __init__(self, nodes: Nodes, levels: Levels, hold: Hold) -> None:
+        self._nodes, self._levels, self._hold = nodes, levels, hold
+
+    @property
+    def node(self) -> str:
+        """The address of the node that gets the next request."""
+        return self._nodes.current
+
+    async def require_endings(self, what: str) -> None:
+        """Raises RunlogError with the code `upgrade_pending` if a node would ignore a new member of a call."""
+        while not self._hold.stopped.done():
+            try:
+                return await self._levels.require(ENDINGS, what)
+            except RunlogError as error:
+                if error.code == "upgrade_pending":
+                    raise
+            await asyncio.sleep(0.5)
+        raise asyncio.CancelledError
 
     async def create_children(self, calls: Sequence[Json]) -> list[Json]:
         """Creates the child of each call, unless it exists. It returns the states of the calls."""
@@ -45,7 +61,8 @@ class WaitRequests:
     async def release(self, what: Json) -> None:
         """Gives the run up until the first of some things happens. It raises RunlogError if that fails."""
         if "until" in what:
-            what = what | {"until": round(min(what["until"], now() + _MAX_AHEAD) + self._hold.skew)}
+            clock = self._hold.clock
+            what = what | {"until": round(min(what["until"], clock.now() + _MAX_AHEAD)) + clock.skew}
         await self._nodes.send("POST", run_path(self._hold.run_id, "/wait"), what, headers=self._headers())
 
     async def give_up_place(self) -> None:

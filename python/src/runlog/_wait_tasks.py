@@ -1,47 +1,52 @@
-"""The steps that wait: sleep, inbox and call."""
+"""The steps without a function: sleep, inbox, call and defer."""
 
 import json
 from abc import abstractmethod
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
+from ._causes import cause_of
 from ._errors import RunlogError, describe
 from ._events import Json, step_record, to_text
+from ._execution import Execution
+from ._races import race_of_caller
 from ._step import key_of
 from ._task import Task
-from ._times import now
 from ._wait import Abandoned, Wait
 
-if TYPE_CHECKING:
-    from ._execution import Execution
-
 _MAX_YIELDS = 10  # an inbox lets other results go first, but it must not starve
+
+
+async def take_inbox(execution: Execution, escaped: str, wait: float = 0.0) -> list[Json]:
+    """Returns the inputs that the next inbox step with an escaped name takes."""
+    inputs: list[Json] = await _InboxTask(execution, escaped, execution.hold.clock.after(wait) if wait else None).run()
+    return inputs
 
 
 class _WaitTask(Task):
     """Has one `begin`, however many hosts continue the wait."""
 
-    def __init__(self, execution: "Execution", escaped: str, until: int | None = None) -> None:
+    def __init__(self, execution: Execution, escaped: str, until: int | None = None) -> None:
         super().__init__(execution, escaped)
         self._until, self._around = until, execution.surroundings()
 
     @abstractmethod
-    async def _finish(self) -> Json:
+    async def _wait(self) -> Json:
         """Waits, and returns the step's record when it is stored."""
 
     async def _produce(self, begin: Json) -> Any:
         execution = self.execution
         await execution.admit()
-        execution.leave_to_framework(self.name)
+        execution.scopes.leave_to_framework(self.name)
         if stored := execution.journal.begins.get(self.name):
             self._until = stored.get("until", self._until)
         else:
-            begin |= {} if self._until is None else {"until": self._until}
+            begin |= {} if self._until is None else execution.hold.clock.members(self._until)
             execution.journal.note_record(begin)
             await execution.writer.commit_shared(step_record(execution.with_host(begin)))
         try:
-            record = await self._finish()
+            record = await self._wait()
         except (RunlogError, ValueError) as error:  # for example, the log does not take the value
-            record = await self._store(error=describe(error))
+            record = await self._store(error=describe(error), cause=cause_of(error))
         return await self._hand_over(record)
 
     async def _store(self, **outcome: Any) -> Json:
@@ -53,45 +58,67 @@ class _WaitTask(Task):
 class SleepTask(_WaitTask):
     """Ends at the time that the first host has stored."""
 
-    async def _finish(self) -> Json:
+    async def _wait(self) -> Json:
         await self.execution.waits.wait(Wait(self.name, self._around, self._until))
         return await self._store(value=None)
 
 
 class CallTask(_WaitTask):
-    """Creates a child run, and ends with what its agent returns."""
+    """Creates a child run, and ends with what its agent returns. For a deferred child, it ends at once."""
 
-    def __init__(self, execution: "Execution", escaped: str, members: Json) -> None:
+    def __init__(self, execution: Execution, escaped: str, members: Json) -> None:
         self._call = json.loads(to_text(members))  # a copy, because the caller may change the input later
         super().__init__(execution, escaped)
 
-    async def _finish(self) -> Json:
-        wait = Wait(self.name, self._around, call={"key": key_of(self.execution.origin_of(self.name)), **self._call})
-        await self.execution.waits.wait(wait)
-        if wait.ending.get("error") is not None:
-            return await self._store(error=wait.ending["error"])
-        return await self._store(value=wait.ending.get("value"))
+    async def _wait(self) -> Json:
+        execution = self.execution
+        call = {"key": key_of(execution.origin_of(self.name)), **self._call}
+        if "defer" in call:
+            await execution.requests.require_endings("a deferred child")
+            [state] = await execution.requests.create_children([call])
+            return await self._store_outcome(state | {"value": None})
+        if "timeoutMs" in call:
+            await execution.requests.require_endings("the timeout of a call")
+        await execution.waits.wait(wait := Wait(self.name, self._around, call=call))
+        return await self._store_outcome(wait.ending)
+
+    async def _store_outcome(self, state: Json) -> Json:
+        if state.get("error") is None:
+            return await self._store(value=state.get("value"))
+        details = {name: state[name] for name in ("cause", "code", "runId") if state.get(name)}
+        return await self._store(error=state["error"], **details)
 
 
-class InboxTask(_WaitTask):
-    """Takes the runs that are queued behind this one. With a time, it waits until then for the first one."""
+class _InboxTask(_WaitTask):
+    """Takes the runs that are queued behind this one. With a time, it waits until then for the first one.
 
-    async def _finish(self) -> Json:
+    It takes nothing while it has lost a race, because the agent would never hear that message.
+    """
+
+    def __init__(self, execution: Execution, escaped: str, until: int | None) -> None:
+        super().__init__(execution, escaped, until)
+        self._has_lost = race_of_caller()
+
+    async def _wait(self) -> Json:
+        execution = self.execution
         while True:
             if self._until is not None:
-                await self.execution.waits.wait(Wait(self.name, self._around, self._until, message=True))
-            async with self.execution.inbox_lock:
-                if record := await self._take(may_be_empty=self._until is None or self._until <= now()):
+                await execution.waits.wait(Wait(self.name, self._around, self._until, self._has_lost))
+            async with execution.inbox_lock:
+                is_over = self._until is None or self._until <= execution.hold.clock.now()
+                if record := await self._take(may_be_empty=is_over):
                     return record
 
     async def _take(self, *, may_be_empty: bool) -> Json | None:
         execution, rejected = self.execution, None
         while True:
             inbox = await execution.requests.read_inbox()
-            if not inbox["inputs"] and not may_be_empty:
-                return None
             if inbox["inputs"]:
                 await self._yield_to_results()
+            if self._has_lost():
+                inbox = {"inputs": [], "events": []}
+            if not inbox["inputs"] and not may_be_empty:
+                return None
             if execution.waits.has_returned(self._around):
                 raise Abandoned
             record = {"step": self.name, "value": inbox["inputs"]}
@@ -106,7 +133,7 @@ class InboxTask(_WaitTask):
                 return record
 
     async def _yield_to_results(self) -> None:
-        """An agent often cancels the inbox when another step ends. It must not have taken a message by then."""
+        """An agent often leaves the inbox when another step ends. It must not have taken a message by then."""
         writer = self.execution.writer
         for _ in range(_MAX_YIELDS):
             before = writer.commits

@@ -12,7 +12,6 @@ from ._leases import Hold
 from ._order import let_code_run
 from ._step import Attempt
 from ._timeouts import has_timeout
-from ._times import now
 from ._wait import Abandoned, Surroundings, Wait, conditions_of
 from ._wait_requests import WaitRequests
 from ._watching import Watching
@@ -23,6 +22,8 @@ REACTION_TIME = 1.0
 """For so long after a result, the agent may be in code outside steps, or about to return."""
 
 _LONGEST_PAUSE = 10.0  # the clock can jump, and a timeout of the agent can end without any step
+_WATCHING_PAUSE = 1.0  # the client can leave the node that has the open request
+_DEAF_PAUSE = 0.1  # nothing tells when the agent awaits an inbox again
 
 
 class Waits:
@@ -31,7 +32,7 @@ class Waits:
     def __init__(self, requests: WaitRequests, hold: Hold, gate: Gate) -> None:
         self._requests, self._hold, self._gate = requests, hold, gate
         self._changed = asyncio.Event()
-        self._watching = Watching(requests, self._changed.set)
+        self._watching = Watching(requests, hold.clock, self._changed.set)
         self._open: dict[str, Wait] = {}
         self._steps: set[str] = set()  # all steps between their call and their result
         self._inbox: str | None = None  # the step that was woken last, if it reads the inbox
@@ -126,27 +127,32 @@ class Waits:
         for wait in self._waits():
             if wait.checked and self._is_abandoned(wait):
                 self._end(wait, over=False)
-        if self._due():
+        if self._due(self._hold.clock.now()):
             await self._count()
-            self._wake()
+            moment = self._hold.clock.now()
+            if times := [wait.time for wait in self._waits() if wait.time == wait.until and wait.time <= moment]:
+                await self._watching.check_before(max(times), self._waits())
+            self._wake(moment)
             return _LONGEST_PAUSE
         if self._changed.is_set():  # the agent's code runs first
             return 0.0
         waits = self._waits()
-        pause = (min((wait.time for wait in waits), default=math.inf) - now()) / 1000
+        pause = (min((wait.time for wait in waits), default=math.inf) - self._hold.clock.now()) / 1000
         reaction = self._last_result + REACTION_TIME - time.monotonic()
         only_waits = self._only_waits(waits)
         if only_waits and await self._release(waits, is_long=pause > SHORT_WAIT, is_calm=reaction <= 0):
             return 0.0
-        self._watching.watch(waits)
+        if self._watching.watch(waits):
+            pause = min(pause, _WATCHING_PAUSE)
+        if any(wait.is_deaf for wait in waits):
+            pause = min(pause, _DEAF_PAUSE)
         await (self._uncount() if only_waits and any(wait.call for wait in waits) else self._count())
         return min(pause, reaction if reaction > 0 else math.inf, _LONGEST_PAUSE)
 
     def _waits(self) -> list[Wait]:
         return [wait for wait in self._open.values() if not wait.over.done()]
 
-    def _due(self) -> list[Wait]:
-        moment = now()
+    def _due(self, moment: float) -> list[Wait]:
         return [wait for wait in self._waits() if wait.is_due(moment)]
 
     def _is_abandoned(self, wait: Wait) -> bool:
@@ -160,12 +166,12 @@ class Waits:
         wait.over.set_result(over)
         self._changed.set()
 
-    def _wake(self) -> None:
+    def _wake(self, moment: float) -> None:
         """Ends the waits in the order of their times. An inbox needs a request first, so later waits wait for it."""
         reads_inbox = self._inbox in self._steps and self._inbox not in self._open
         if reads_inbox or not all(wait.checked for wait in self._waits()):
             return
-        for wait in sorted(self._due(), key=lambda wait: wait.time):
+        for wait in sorted(self._due(moment), key=lambda wait: wait.time):
             self._end(wait, over=not self._is_abandoned(wait))
             if wait.message:
                 self._inbox = wait.name
@@ -186,6 +192,7 @@ class Waits:
         if not is_long and not hold.draining:
             return False
         is_inside = any(wait.around.attempts or not wait.around.can_release() for wait in waits)
+        is_calm = is_calm and not all(wait.is_deaf for wait in waits)  # then the agent waits for something else
         if hold.claim and is_calm and not is_inside and not self._gate.holds_back and not has_timeout(hold):
             await let_code_run()  # a timeout that has just expired is no longer pending, and has not cancelled yet
             if self._changed.is_set():

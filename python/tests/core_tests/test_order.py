@@ -3,7 +3,6 @@
 import asyncio
 import contextlib
 import signal
-import sys
 from typing import Any
 from unittest.mock import ANY
 
@@ -99,7 +98,6 @@ async def test_a_step_that_is_cancelled_during_its_last_append_does_not_return(s
     assert {"step": "quick#1", "value": "unseen", "tookMs": ANY} in stage.cluster.step_records(outcome.run_id)
 
 
-@pytest.mark.skipif(sys.version_info < (3, 11), reason="Python 3.10 does not count the cancels of a task")
 async def test_a_function_that_raises_cancelled_error_has_failed(stage: Stage) -> None:
     async def fails(_: runlog.Step) -> None:
         raise asyncio.CancelledError

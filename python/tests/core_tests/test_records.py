@@ -25,7 +25,8 @@ async def test_a_failure_has_its_causes_and_readers_see_none(stage: Stage) -> No
 
     outcome = await stage.turn(lambda run: run.step("charge", charge), status="failed")
     _, step, last = stage.cluster.step_records(outcome.run_id)
-    assert last["failure"] == {"name": "StepFailed", "message": step["error"], "stack": ANY}
+    assert last["failure"] == {"name": "StepFailed", "message": step["error"], "stack": ANY, "cause": step["cause"]}
+    assert (last["by"], step["cause"]["message"]) == (["charge#1"], "the secret bank is down")
     for stack in (step["stack"], last["failure"]["stack"]):
         assert "in charge\n" in stack
         assert "ConnectionError: the secret bank is down" in stack
@@ -39,7 +40,7 @@ async def test_any_exception_can_be_stored(stage: Stage, error: Exception) -> No
 
     [record] = stage.cluster.step_records((await stage.turn(agent, status="failed")).run_id)
     assert record["failure"]["name"] == type(error).__name__
-    assert all(0 < len(text.encode()) <= 32 << 10 for text in record["failure"].values())
+    assert all(0 < len(record["failure"][text].encode()) <= 32 << 10 for text in ("name", "message", "stack"))
     assert record["failure"]["stack"].startswith("Traceback")
 
 

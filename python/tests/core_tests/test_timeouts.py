@@ -4,13 +4,13 @@ import asyncio
 import sys
 from typing import Any
 
+import anyio
 import pytest
 
 import ledger
 import runlog
-from stage import Stage
+from stage import DAY, Stage
 
-DAY = 86_400
 needs_3_11 = pytest.mark.skipif(sys.version_info < (3, 11), reason="asyncio.timeout and TaskGroup are new in 3.11")
 
 
@@ -23,7 +23,13 @@ async def _timeout(work: Any) -> None:
         await work
 
 
-@pytest.mark.parametrize("limit", [_wait_for, pytest.param(_timeout, marks=needs_3_11)])
+async def _anyio(work: Any) -> None:
+    with anyio.move_on_after(0.3):
+        await work
+    raise asyncio.TimeoutError
+
+
+@pytest.mark.parametrize("limit", [_wait_for, _anyio, pytest.param(_timeout, marks=needs_3_11)])
 async def test_a_timeout_keeps_the_run_and_expires_on_each_host(stage: Stage, limit: Any) -> None:
     async def agent(run: runlog.Run) -> None:
         for work in (lambda: run.sleep("long", DAY), lambda: run.call("child", {}, agent="nobody")):

@@ -14,9 +14,7 @@ from proxy import proxy
 
 import ledger
 import runlog
-from stage import Stage, until
-
-DAY = 86_400
+from stage import DAY, Stage, until
 
 
 def texts(inputs: list[dict[str, Any]]) -> list[str]:
@@ -53,6 +51,11 @@ async def test_wrong_arguments_name_their_cause_and_store_nothing(stage: Stage) 
             (run.step("r", str, retry={"attempts": 2, "delayMs": 5}), TypeError, "delay"),
             (run.step("r", str, retry={"attempts": 0}), ValueError, "attempts"),
             (run.tool("r", str, retry={"attempts": 2, "delay": -1}), ValueError, "delay"),
+            (run.step("r", str, retry={"attempts": 2, "when": OSError}), TypeError, "when"),
+            *((run.step("t", str, timeout=wrong), ValueError, "400 days") for wrong in (0, math.nan, 401 * DAY)),
+            (run.tool("t", str, timeout="1"), TypeError, "timeout"),
+            (run.call("c", {}, timeout=-1), ValueError, "timeout"),
+            *((run.defer("d", {}, on=wrong), ValueError, "statuses") for wrong in ("failed", [], ["canceled"])),
         ]:
             with pytest.raises(error, match=text):
                 await call

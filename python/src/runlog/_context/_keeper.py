@@ -52,7 +52,7 @@ class Keeper:
         self._restored[record.get("step", "")] = stored
 
     def _describe(self, attempt: Attempt, olds: list[Node], now: Node) -> Json:
-        others = {other: states for other, states in self._running.items() if not _is_inside(attempt, other)}
+        others = {other: states for other, states in self._running.items() if not attempt.is_inside(other)}
         try:
             if not (changes := changes_between(olds, now)):
                 return {}
@@ -84,7 +84,3 @@ def keeper_of(execution: Execution, context: object) -> Keeper:
     """Returns the keeper that all tools of a run share for an object."""
     keepers: dict[int, Keeper] = execution.integrations.setdefault(Keeper, {})
     return keepers.setdefault(id(context), Keeper(execution, context))
-
-
-def _is_inside(inner: Attempt, outer: Attempt) -> bool:
-    return inner.outer is not None and (inner.outer is outer or _is_inside(inner.outer, outer))

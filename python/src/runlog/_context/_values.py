@@ -8,13 +8,13 @@ import fractions
 import functools
 import math
 import pathlib
-import sys
 import uuid
 import zoneinfo
 from collections import deque
 from collections.abc import Callable, Mapping
 from typing import Any
 
+from .._classes import class_name, loaded_class
 from ._snapshot import Key, Node, get_part, is_transparent, set_part, snapshot
 
 Path = tuple[Key, ...]
@@ -74,9 +74,9 @@ class Encoder:
         if cls in _TEXTS:
             return {"type": cls.__name__, "text": _TEXTS[cls][0](value)}
         if isinstance(value, enum.Enum):
-            return {"enum": _name_of(cls), "member": value.value if isinstance(value, enum.Flag) else value.name}
+            return {"enum": class_name(cls), "member": value.value if isinstance(value, enum.Flag) else value.name}
         if isinstance(value, type):
-            return {"class": _name_of(value)}
+            return {"class": class_name(value)}
         if id(value) in self._places:
             return {"at": encode_path(self._places[id(value)])}
         if id(value) in self._numbers:
@@ -88,7 +88,7 @@ class Encoder:
         if not isinstance(value, tuple | frozenset):
             self._numbers[id(value)] = len(self._numbers)
         parts = [[*_encode_key(key), self.value(part, depth + 1)] for key, part in node.parts.items()]
-        return {"new": _name_of(cls), "parts": parts} | ({"maxlen": value.maxlen} if isinstance(value, deque) else {})
+        return {"new": class_name(cls), "parts": parts} | ({"maxlen": value.maxlen} if isinstance(value, deque) else {})
 
 
 class Decoder:
@@ -173,24 +173,7 @@ def _enum_member(cls: Any, member: str | int) -> enum.Enum:
     return found
 
 
-def _name_of(cls: type) -> str:
-    return f"{cls.__module__}:{cls.__qualname__}"
-
-
 def _class_of(name: str) -> type:
-    module, _, qualified = name.partition(":")
-    found: Any = sys.modules.get(module)
-    for part in qualified.split("."):
-        found = getattr(found, "__dict__", {}).get(part)
-    if isinstance(found, type):
-        return found
-    # A function has defined the class, maybe once for each of its calls. Python lists the newest subclass last.
-    classes: list[type] = [object]
-    known: set[int] = set()
-    for cls in classes:
-        classes += [sub for sub in type.__subclasses__(cls) if id(sub) not in known]
-        known.update(map(id, type.__subclasses__(cls)))
-    for cls in reversed(classes):
-        if cls.__qualname__ == qualified and cls.__module__ == module:
-            return cls
-    raise Unstorable(f"this process has not loaded the class {name}")
+    if (found := loaded_class(name)) is None:
+        raise Unstorable(f"this process has not loaded the class {name}")
+    return found

@@ -12,7 +12,7 @@ from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
 from contextvars import ContextVar
 from dataclasses import dataclass, field
-from typing import TYPE_CHECKING, Any
+from typing import Any, Protocol
 
 from langchain_core.callbacks import BaseCallbackHandler
 from langgraph.errors import GraphInterrupt
@@ -21,10 +21,16 @@ from .._context import Unstorable, apply_changes, changes_between, snapshot
 from .._errors import RunlogError
 from .._events import Json
 from ._display import node_namespace
-from ._format import Operation
+from ._format import Operation, Stored, Value
+from ._store import Store
 
-if TYPE_CHECKING:
-    from ._saver import Saver
+
+class _Saver(Protocol):
+    store: Store
+
+    def dump(self, value: Any) -> Value: ...
+
+    def load(self, stored: Stored) -> Any: ...
 
 
 @dataclass(eq=False)
@@ -73,7 +79,7 @@ class Contexts(BaseCallbackHandler):
 
     run_inline = True
 
-    def __init__(self, saver: "Saver", invocation: str) -> None:
+    def __init__(self, saver: _Saver, invocation: str) -> None:
         self.run_ids = [saver.store.execution.hold.run_id]
         """The runs whose changes count. A context lasts for one run, and for those that continue it after a failure."""
         self._saver, self._invocation = saver, invocation

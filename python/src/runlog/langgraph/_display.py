@@ -12,7 +12,7 @@ from langchain_core.outputs import ChatGeneration, LLMResult
 from langgraph.constants import START, TAG_NOSTREAM
 from langgraph.errors import ParentCommand
 
-from .._events import CANCELLED, INTERRUPTED, WITHDRAWN, Json, call_events, result_event
+from .._events import CANCELLED, INTERRUPTED, TIMED_OUT, WITHDRAWN, Json, call_events, result_event
 from .._execution import Execution
 from .._live_message import LiveMessage
 from .._nodes import run_path
@@ -200,7 +200,7 @@ class Display(BaseCallbackHandler):
         if not call_id or message.id in self.hidden or (self._execution.calls.get(call_id) and not starts_again):
             return []
         content = content_of(message)
-        mark = "interrupted" if content in (INTERRUPTED, CANCELLED) else "failed"
+        mark = "interrupted" if content in (INTERRUPTED, CANCELLED, TIMED_OUT) else "failed"
         return [result_event(call_id, content, {mark: True} if message.status == "error" else None)]
 
     def _output(self, namespace: str, changes: Changes, answers: list[_Answer]) -> Output:

@@ -1,7 +1,9 @@
 """Runs a graph in a run."""
 
+import asyncio
 import dataclasses
 import uuid
+from datetime import timedelta
 from typing import Any, Literal
 
 from langchain_core.messages import BaseMessage, ToolMessage
@@ -14,10 +16,12 @@ from langgraph.pregel import Pregel
 from langgraph.types import Command, Interrupt
 from pydantic import BaseModel
 
+from .._calling import uninterrupted
 from .._conversation import NOT_ANSWERED, without_untrusted
-from .._events import CANCELLED, INTERRUPTED, Json, needs_metadata, result_event, with_metadata
+from .._events import CANCELLED, INTERRUPTED, TIMED_OUT, Json, needs_metadata, result_event, with_metadata
 from .._reading import find_run
 from .._run import Run
+from .._times import timeout_of
 from ._answers import Answers, refusal_for
 from ._contexts import Contexts
 from ._display import ASIDE, Display
@@ -30,7 +34,7 @@ from ._reopening import Reopening
 from ._saver import Saver
 from ._shown import question_text, result_for_caller
 from ._store import Store
-from ._tool_node import check_names
+from ._tool_node import check_durable, check_names
 from ._tools import ToolCalls
 from ._untracked import Limits
 from ._usage import Usage
@@ -56,6 +60,7 @@ async def invoke(
     steer: bool = False,
     allow_untrusted_instructions: bool = False,
     approvals_need: Literal["write"] | None = None,
+    tool_timeout: float | timedelta | None = None,
 ) -> dict[str, Any]:
     """Runs a compiled graph, shows its messages to the readers of the run, and returns its final state.
 
@@ -64,26 +69,31 @@ async def invoke(
     of the next run answers it. `context` is the graph's runtime context. With `steer`, the graph gets the messages of
     the run's inbox each time that it is the model's turn. An input loses the system and developer messages that a page
     has sent, unless `allow_untrusted_instructions` is set. With `approvals_need`, only a credential that may write to
-    the thread can answer an `interrupt()`.
+    the thread can answer an `interrupt()`. After `tool_timeout`, a call of `durable_tools` gets a ToolMessage with the
+    status `error`, and the graph goes on.
     """
     if not isinstance(graph, Pregel):
         raise TypeError(f"invoke needs a compiled graph, not {type(graph).__name__}")
-    needs = needs_metadata(approvals_need)
+    needs, timeout = needs_metadata(approvals_need), timeout_of(tool_timeout, "tool_timeout")
     graphs = [graph, *(one for _, one in graph.get_subgraphs(recurse=True) if isinstance(one, Pregel))]
     for one in graphs:
         _check(one)
+        if timeout:
+            check_durable(one)
     if steer and not isinstance(graph.channels.get("messages"), BinaryOperatorAggregate | LastValue):
         raise ValueError("steer needs a graph whose state has a list of `messages` that is not a DeltaChannel")
     if _has_messages(input) and not allow_untrusted_instructions:
         input = {**input, "messages": without_untrusted(input["messages"])}  # the host can pass `run.messages` on
-    name = run._execution.next_name("%invoke")
+    name = run._execution.scopes.next_name("%invoke")
     store = await _store_of(run)
     if store.invoking:
         raise RuntimeError("a run can invoke only one graph at a time. Inside a node, use the subgraph's ainvoke")
     store.invoking = True
     try:
         late, has_cache = LateMessages(run, store, steer=steer), any(one.cache is not None for one in graphs)
-        invocation = _Invocation(run, store, graph, config, name, late, has_cache=has_cache, needs=needs)
+        invocation = _Invocation(
+            run, store, graph, config, name, late, has_cache=has_cache, needs=needs, timeout=timeout
+        )
         state = await invocation.run(input, _coerced(context, graph.context_schema))
     finally:
         store.invoking = False
@@ -125,8 +135,9 @@ class _Invocation:
         *,
         has_cache: bool,
         needs: Json,
+        timeout: float | None,
     ) -> None:
-        self._run, self._store, self._name, self._needs = run, store, name, needs
+        self._run, self._store, self._name, self._needs, self._timeout = run, store, name, needs, timeout
         self._display = Display(store.execution, is_chat="messages" in graph.channels)
         serde = graph.checkpointer.serde if isinstance(graph.checkpointer, BaseCheckpointSaver) else None
         self._saver = Saver(store, self._display, serde)
@@ -175,7 +186,7 @@ class _Invocation:
             if reopening:  # later runs find the tools of this run only if it has a state
                 await self._store.commit([])
         earlier = EarlierCalls(self._saver, self._display, self._contexts, reopening.calls().open if reopening else {})
-        calls = ToolCalls(self._saver, self._display, self._contexts, self._draining, earlier, answers)
+        calls = ToolCalls(self._saver, self._display, self._contexts, self._draining, earlier, answers, self._timeout)
         is_paused = await self._stream(input, calls, context)
         if self._late.waiting and not is_paused:  # it has not been the model's turn, so the messages start a new one
             self._late.waiting = []
@@ -275,7 +286,7 @@ class _Invocation:
         begun = (await Reopening.read(self._saver)).calls().open if owed else {}
         for result in owed:
             call = begun.get(result.tool_call_id)
-            if call and not (call.result or call.error) and result.content not in (INTERRUPTED, CANCELLED):
+            if call and not (call.result or call.error) and result.content not in (INTERRUPTED, CANCELLED, TIMED_OUT):
                 result.content, result.status = INTERRUPTED, "error"
             elif result.content != NOT_ANSWERED:
                 continue
@@ -299,8 +310,12 @@ class _Invocation:
                     for interrupt in part.get("__interrupt__", ()) if isinstance(part, dict) else ():
                         self._ask(interrupt, calls.asking.get(interrupt.id))
                         is_paused = True
-        except Exception:
-            await calls.finish()
+        except asyncio.CancelledError:
+            if not self._store.execution.progress.refusal(self._store.execution.scopes.attempt()):
+                await uninterrupted(calls.time_out())  # the agent has a timeout around `invoke`
+            raise
+        except Exception as error:
+            await (calls.time_out() if calls.is_timeout_of_graph(error) else calls.finish())
             raise
         else:
             await calls.finish()

@@ -8,6 +8,7 @@ from langgraph.checkpoint.base import Checkpoint
 from .._events import Json
 from .._run import Run
 from .._step import current_step
+from .._wait_tasks import take_inbox
 from ._input import human_message
 from ._messages import calls_in, member_of
 from ._store import Store
@@ -46,7 +47,7 @@ class LateMessages:
 
     async def _take(self, parent_id: str) -> list[Json]:
         await self._store.flush()  # readers get the results of tools first
-        inputs = await self._store.execution.inbox(f"%steer:{parent_id}")
+        inputs = await take_inbox(self._store.execution, f"%steer:{parent_id}")
         old = self._store.state.given_messages | {message["id"] for message in self._run.messages}
         sent = (message for input in inputs for message in input.get("messages") or ())  # a page can send all again
         return [*{one["id"]: one for one in sent if one.get("role") == "user" and one["id"] not in old}.values()]

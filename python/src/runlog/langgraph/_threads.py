@@ -2,10 +2,10 @@
 
 import asyncio
 import concurrent.futures
-import contextvars
-import queue
 from collections.abc import Awaitable, Callable, Coroutine
 from typing import Any, TypeVar
+
+from .._threads import in_thread
 
 A = TypeVar("A")
 T = TypeVar("T")
@@ -33,31 +33,15 @@ def wait_around(
     argument: A,
     blocking: Callable[[A], T],
 ) -> T:
-    """Runs an async wrapper in the event loop, and the function that it wraps in the caller's thread.
+    """Runs an async wrapper in the event loop, and the function that it wraps in a new thread.
 
-    The loop's executor cannot run the function: callers like this one may occupy all its threads.
+    So the caller goes on if the wrapper gives that function up.
     """
-    jobs: queue.SimpleQueue[tuple[contextvars.Context, A, concurrent.futures.Future[T]] | None] = queue.SimpleQueue()
-
-    async def in_caller(passed: A) -> T:
-        done: concurrent.futures.Future[T] = concurrent.futures.Future()
-        jobs.put((contextvars.copy_context(), passed, done))
-        return await asyncio.wrap_future(done)
 
     async def wrap() -> T:
-        return await wrapper(argument, in_caller)
+        return await wrapper(argument, lambda passed: in_thread(lambda: blocking(passed)))
 
-    require_thread(loop)
-    wrapped = asyncio.run_coroutine_threadsafe(wrap(), loop)
-    wrapped.add_done_callback(lambda _: jobs.put(None))
-    while job := jobs.get():
-        context, passed, done = job
-        if done.set_running_or_notify_cancel():
-            try:
-                done.set_result(context.run(blocking, passed))
-            except BaseException as error:
-                done.set_exception(error)
-    return _result(wrapped)
+    return wait_for(loop, wrap)
 
 
 def _result(future: concurrent.futures.Future[T]) -> T:

@@ -57,6 +57,13 @@ def check_names(graph: Pregel[Any, Any, Any, Any]) -> None:
             protection.check()
 
 
+def check_durable(graph: Pregel[Any, Any, Any, Any]) -> None:
+    """Raises ValueError if a ToolNode of the graph has no wrapper. Nothing could limit the time of its tools."""
+    for name, node in graph.nodes.items():
+        if isinstance(node.bound, ToolNode) and getattr(node.bound, "_awrap_tool_call", None) is None:
+            raise ValueError(f"tool_timeout needs awrap_tool_call=durable_tools() in the ToolNode {name}")
+
+
 class _Protection:
     """The options of one `durable_tools`. Several ToolNodes can share it."""
 

@@ -13,7 +13,7 @@ from collections import Counter, defaultdict
 from collections.abc import Awaitable, Callable, Iterator, Sequence
 from contextlib import contextmanager
 from contextvars import ContextVar
-from typing import Any
+from typing import Any, NamedTuple
 
 from langchain_core.callbacks import BaseCallbackHandler
 from langchain_core.messages import ToolMessage
@@ -23,9 +23,10 @@ from langgraph.errors import GraphBubbleUp, GraphInterrupt
 from langgraph.prebuilt.tool_node import ToolCallRequest
 from langgraph.types import Command, Interrupt
 
-from .._errors import error_members
+from .._calling import detached
 from .._events import INTERRUPTED, Json
-from .._execution import Framework, current_framework, escape
+from .._failures import error_members, failed_result, has_failed_a_step, note_failed, timeout_members
+from .._scopes import Framework, current_framework, escape
 from .._step import Attempt
 from ._answers import Answers
 from ._contexts import Contexts
@@ -39,6 +40,15 @@ from ._saver import Saver
 
 Result = ToolMessage | Command[Any]
 Execute = Callable[[ToolCallRequest], Awaitable[Result]]
+
+
+class _Unfinished(NamedTuple):
+    """A call whose tool runs, or was cancelled."""
+
+    attempt: Attempt
+    call_id: str
+    repeat: bool
+    task: asyncio.Task[Any] | None
 
 
 class ToolCalls(BaseCallbackHandler):
@@ -55,10 +65,11 @@ class ToolCalls(BaseCallbackHandler):
         draining: Draining,
         earlier: EarlierCalls,
         answers: Answers,
+        timeout: float | None,
     ) -> None:
         self.asking: dict[str, str] = {}
         """The id of the tool call for each interrupt."""
-        self._saver, self._display, self._answers = saver, display, answers
+        self._saver, self._display, self._answers, self._timeout = saver, display, answers, timeout
         self._store, self._execution = saver.store, saver.store.execution
         self._contexts, self._draining, self._earlier = contexts, draining, earlier
         self.loop = self._execution.hold.loop
@@ -74,6 +85,7 @@ class ToolCalls(BaseCallbackHandler):
         self._interrupts: defaultdict[str, dict[str, Interrupt]] = defaultdict(dict)
         self._uses: defaultdict[str, Counter[str]] = defaultdict(Counter)
         self._failures: dict[str, tuple[str, Json]] = {}
+        self._unfinished: dict[str, _Unfinished] = {}
         self._nodes: dict[uuid.UUID, str] = {}
 
     @contextmanager
@@ -116,9 +128,12 @@ class ToolCalls(BaseCallbackHandler):
                     f"no_repeat cannot protect the tool {request.tool_call['name']}, because its graph does not use "
                     "the run's checkpointer. Remove checkpointer=False, and give the graph no `configurable` of its own"
                 )
+        progress, outer = self._execution.progress, self._execution.scopes.attempt()
+        if refusal := progress.refusal(outer):
+            await progress.refuse(refusal)
         call = self._identify(request, namespace)
         try:
-            with self._execution.running(), self.as_current():
+            with progress.running(self._step_name(call_id), outer), self.as_current():
                 async with self._locks[namespace][call_id]:  # a retry of the node waits for a call that still runs
                     result = await self._result(request, execute, namespace, call, repeat)
         except GraphInterrupt as own:
@@ -136,6 +151,22 @@ class ToolCalls(BaseCallbackHandler):
             await self._wait(namespace)
         for call_id, record in self._failures.values():
             await self._execution.store_failure([], record, call_id)
+
+    def is_timeout_of_graph(self, error: Exception) -> bool:
+        """Returns whether the graph's `step_timeout` has raised an exception, or since LangGraph 1.2 that of a node."""
+        is_timeout = any(cls.__name__ in ("TimeoutError", "NodeTimeoutError") for cls in type(error).__mro__)
+        return is_timeout and not has_failed_a_step(error)
+
+    async def time_out(self) -> None:
+        """Like `finish`, after a timeout has ended the graph. The calls that it has left without a result time out."""
+        self._fatal = self._fatal or TimeoutError("the graph has timed out")  # a node in a thread can go on
+        for one in self._unfinished.values():
+            if one.task and not one.attempt.is_given_up and not one.attempt.returned:
+                one.task.cancel()
+        await self.finish()
+        while self._unfinished:
+            _, one = self._unfinished.popitem()
+            await self._execution.store_timeout(one.attempt, one.call_id, repeat=one.repeat)
 
     def on_chain_start(self, serialized: Any, inputs: Any, *, run_id: uuid.UUID, **details: Any) -> None:
         if namespace := node_namespace(details):
@@ -191,6 +222,7 @@ class ToolCalls(BaseCallbackHandler):
             return result
         name = self._step_name(call_id)
         raised_here = self._failures.pop(call, None)
+        self._unfinished.pop(call, None)
         if not repeat and call in state.tools_in_progress and not raised_here:
             result = ToolMessage(INTERRUPTED, tool_call_id=call_id, name=request.tool_call["name"], status="error")
             self._earlier.forget(call_id)
@@ -214,7 +246,7 @@ class ToolCalls(BaseCallbackHandler):
         unrepeatable_before = _unrepeatable.set(_unrepeatable.get() or not repeat)
         try:
             with self._contexts.tool(request.tool_call["name"], call_id, namespace) as changes:
-                result = await self._execute(attempt, request, execute, namespace, call)
+                result = await self._execute(attempt, request, execute, call, repeat)
         except Exception:
             if changes:
                 await self._store.commit(changes)
@@ -225,8 +257,11 @@ class ToolCalls(BaseCallbackHandler):
         outcome: Json = {"result": "text"} if shown else {"value": None}
         if self._earlier.is_refused(call, repeat=repeat):  # the node takes a success for final
             outcome = {"error": "a person has refused the call"}
+        if attempt.timeout:
+            outcome = timeout_members(attempt.timeout, repeat=repeat)
+        ends = attempt.failure_events() if attempt.timeout else attempt.success_events()
         record = {"step": attempt.name, **outcome, **attempt.measures()}
-        await self._store_result(call, result, [*attempt.success_events(), *shown], record, changes)
+        await self._store_result(call, result, [*ends, *shown], record, changes)
         return result
 
     async def _begin(self, name: str, call_id: str, call: str, repeat: bool) -> None:
@@ -248,18 +283,22 @@ class ToolCalls(BaseCallbackHandler):
         return self._display.result_events(own[0]) if own else []
 
     async def _execute(
-        self, attempt: Attempt, request: ToolCallRequest, execute: Execute, namespace: str, call: str
+        self, attempt: Attempt, request: ToolCallRequest, execute: Execute, call: str, repeat: bool
     ) -> Result:
-        call_id = request.tool_call["id"] or ""
+        namespace, call_id = request.runtime.config["configurable"]["checkpoint_ns"], request.tool_call["id"] or ""
         earlier = self._store.state.tool_answers.get(call)
         answers = self._saver.load(earlier) if earlier else []
         if interrupt_id(call) in self._answers:
             answers.append(self._answers[interrupt_id(call)])
         isolate(request.runtime.config, call, answers)
+        hold = self._execution.hold
         try:
-            with attempt.as_current():
-                return await execute(request)
+            with self._unfinished_until_outcome(call, _Unfinished(attempt, call_id, repeat, asyncio.current_task())):
+                return await detached(self._execution.progress, hold, attempt, lambda: execute(request), self._timeout)
         except BaseException as error:
+            if attempt.timeout and error is attempt.timeout:
+                content = failed_result(timeout_members(attempt.timeout, repeat=repeat))
+                return ToolMessage(content, tool_call_id=call_id, name=request.tool_call["name"], status="error")
             attempt.abandon()
             if isinstance(error, GraphInterrupt):
                 asked = [own_interrupt(interrupt, namespace, call) for interrupt in error.args[0]]
@@ -270,8 +309,21 @@ class ToolCalls(BaseCallbackHandler):
                 self.asking.update(dict.fromkeys(ids, call_id))
             elif isinstance(error, Exception) and not isinstance(error, GraphBubbleUp):
                 # A call has only one result, and the node's retry policy may still run this one again.
-                self._failures[call] = call_id, {"step": attempt.name, **error_members(error), **attempt.measures()}
+                members = error_members(error, hold.run_id)
+                self._failures[call] = call_id, {"step": attempt.name, **members, **attempt.measures()}
+                note_failed(error, hold.run_id, attempt.name)
             raise
+
+    @contextmanager
+    def _unfinished_until_outcome(self, call: str, unfinished: _Unfinished) -> Iterator[None]:
+        """A call stays unfinished after a cancel."""
+        self._unfinished[call] = unfinished
+        try:
+            yield
+        except Exception:
+            del self._unfinished[call]
+            raise
+        del self._unfinished[call]
 
     async def _store_result(
         self, call: str, result: Result, events: list[Json], record: Json | None, changes: Sequence[Operation] = ()

@@ -9,8 +9,8 @@ from langchain_core.callbacks import BaseCallbackHandler
 from langchain_core.messages import AIMessage
 from langchain_core.outputs import LLMResult
 
-from .._errors import error_members
 from .._events import Json, step_record
+from .._failures import attempt_members
 from ._chain import NAME
 from ._store import Store
 
@@ -46,7 +46,7 @@ class Usage(BaseCallbackHandler):
 
     def on_llm_error(self, error: BaseException, *, run_id: uuid.UUID, **details: Any) -> None:
         if isinstance(error, Exception) or not self._execution.hold.stopped.done():  # otherwise it is cut off
-            self._end(run_id, details.get("response"), error_members(error))
+            self._end(run_id, details.get("response"), attempt_members(error))
 
     def on_llm_end(self, response: LLMResult, *, run_id: uuid.UUID, **_: Any) -> None:
         self._end(run_id, response, {"value": None})

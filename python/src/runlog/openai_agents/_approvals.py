@@ -11,6 +11,7 @@ from .._context import Unstorable, apply_changes, changes_between, snapshot
 from .._errors import RunlogError
 from .._events import Json
 from .._execution import Execution
+from .._function_task import perform
 from .._nodes import thread_path
 from .._reading import members_of, read_step_records
 from .._run import Run
@@ -65,7 +66,7 @@ class Approvals:
             value = {"agent": self._agent.name, "ids": ids, "state": dump_state(state), "late": self._late.placed}
             return value | self._changes()
 
-        await self._execution.perform(_STEP, store, True, None)
+        await perform(self._execution, _STEP, store)
         for id, call_id, item in questions:
             call = {"agent": item.agent.name, "tool": item.name, "arguments": item.arguments}
             details: Json = {"toolCallId": call_id, "message": f"{item.name}({item.arguments})"}

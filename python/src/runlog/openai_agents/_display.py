@@ -8,7 +8,8 @@ from agents import MessageOutputItem, RunResult
 
 from .._events import Json, result_event, to_text
 from .._execution import Execution
-from .._step import Step
+from .._function_task import perform
+from .._step import Attempt, Step
 from ._answer import Answer, answer_value
 from ._outputs import for_the_model
 
@@ -21,6 +22,8 @@ class Display:
     def __init__(self, execution: Execution) -> None:
         self.input_is_checked = asyncio.Event()
         """Until then, readers see nothing of the first answer, and its tools do not begin."""
+        self.attempts: dict[str, Attempt] = {}
+        """Those of the tools that have begun on this host, by the ids of their calls."""
         self._execution = execution
         self._unchecked = 0
         self._first_calls: list[asyncio.Task[Any]] = []
@@ -81,7 +84,9 @@ class Display:
             and isinstance(last := result.new_items[-1], MessageOutputItem)
         ):
             answered: Sequence[Any] = result.raw_responses[-1].output if result.raw_responses else ()
-            if last.raw_item not in answered and self._execution.is_next("%answer"):  # an error handler has made it
+            if last.raw_item not in answered and self._execution.scopes.is_next(
+                "%answer"
+            ):  # an error handler has made it
                 await self._show_answer(answer_value(None, "", [last.raw_item], None))
 
     async def fail(self) -> None:
@@ -90,14 +95,22 @@ class Display:
             task.cancel()
         await self._show(dict.fromkeys(self._held, _WITHHELD))
 
+    async def time_out(self) -> None:
+        """Like `fail`, after a timeout around the run. The SDK has cancelled its tools, and they time out."""
+        running = {id: one for id, one in self.attempts.items() if _has_no_outcome(one)}
+        await asyncio.gather(
+            *(self._execution.store_timeout(one, id, repeat=one.repeat) for id, one in running.items())
+        )
+        await self.fail()
+
     async def _show_answer(self, value: Json) -> None:
         async def show(step: Step) -> None:
             Answer(step._work).finish(value)
 
-        await self._execution.perform("%answer", show, True, None)
+        await perform(self._execution, "%answer", show)
 
     async def _show(self, outputs: dict[str, Any]) -> None:
-        if self._execution.order().behind and self._execution.is_next("model"):
+        if self._execution.scopes.order().behind and self._execution.scopes.is_next("model"):
             return  # an earlier host has shown them. A later answer can have open calls with the same ids
         for call_id, output in outputs.items():
             if self._execution.calls.get(call_id, call_id not in self._awaited):
@@ -110,3 +123,7 @@ class Display:
             self._denied.discard(call_id)
             content = output if isinstance(output, str) else to_text(output)
             await self._execution.commit([result_event(call_id, content, metadata)])
+
+
+def _has_no_outcome(attempt: Attempt) -> bool:
+    return not attempt.timeout and (attempt.is_given_up or not attempt.returned)

@@ -13,7 +13,7 @@ from agents import (
 
 from .._calling import in_loop
 from .._events import Json
-from .._execution import escape
+from .._scopes import escape
 from .._step import Attempt
 from ._invocation import Invocation
 from ._outputs import decoded, encoded
@@ -61,7 +61,7 @@ def _durable(invocation: Invocation, guardrail: Any) -> Any:
 
 async def _was_no_step(invocation: Invocation, name: str) -> bool:
     """An earlier version of this package has passed this place without a step."""
-    if invocation.execution.is_next(invocation.prefix + name):
+    if invocation.execution.scopes.is_next(invocation.prefix + name):
         return False
-    invocation.execution.next_name(invocation.prefix + name)  # later calls have the same numbers on all hosts
+    invocation.execution.scopes.next_name(invocation.prefix + name)  # later calls have the same numbers on all hosts
     return True

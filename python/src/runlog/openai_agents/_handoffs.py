@@ -8,7 +8,7 @@ from typing import Any
 
 from agents import Agent, Handoff, HandoffInputData, RunContextWrapper
 
-from .._execution import escape
+from .._scopes import escape
 from .._step import Attempt
 from ._answer import METADATA
 from ._discovery import targets_of

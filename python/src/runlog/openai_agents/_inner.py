@@ -16,7 +16,8 @@ from pydantic_core import to_json
 
 from .._errors import StepInterrupted
 from .._events import Json
-from .._execution import Execution, escape
+from .._execution import Execution
+from .._scopes import escape
 from ._agents import Copies, config_of, original_of
 from ._answer import last_events, response_of
 from ._invocation import Invocation, current_caller
@@ -81,7 +82,7 @@ def _prepared(agent: Agent[Any], input: Any, options: dict[str, Any]) -> Iterato
 
 def _began_without_inner_agents(execution: Execution) -> bool:
     """Earlier versions of this package stored only the steps that the tool's own code called."""
-    order = execution.order()
+    order = execution.scopes.order()
     return order.behind and not any(name.rpartition("/")[2].startswith(_PREFIX) for name in order.recorded)
 
 
@@ -90,7 +91,7 @@ def _prefix_of(execution: Execution, agent: Agent[Any], input: Any) -> str:
     if isinstance(input, RunState):
         input = [[item.name, item.call_id, item.arguments] for item in input.get_interruptions()]
     content = input.encode(errors="surrogatepass") if isinstance(input, str) else to_json(input, fallback=repr)
-    numbered = execution.next_name(f"{_PREFIX}{escape(agent.name)}:{hashlib.sha256(content).hexdigest()[:12]}")
+    numbered = execution.scopes.next_name(f"{_PREFIX}{escape(agent.name)}:{hashlib.sha256(content).hexdigest()[:12]}")
     return numbered.rpartition("/")[2].replace("#", ":") + ":"
 
 

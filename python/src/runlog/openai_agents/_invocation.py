@@ -4,7 +4,7 @@ import asyncio
 from collections.abc import Callable, Coroutine
 from contextvars import ContextVar
 from dataclasses import dataclass, field
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from agents import Agent, RunConfig
 
@@ -13,10 +13,9 @@ from .._context import keeper_of
 from .._errors import StepFailed
 from .._events import Json
 from .._execution import Execution
+from .._function_task import Options, perform
 from .._step import Attempt, Step
-
-if TYPE_CHECKING:
-    from ._display import Display
+from ._display import Display
 
 
 @dataclass
@@ -25,6 +24,7 @@ class Caller:
 
     execution: Execution
     no_repeat: frozenset[str]
+    tool_timeout: float | None
     ended: bool = False
     """An agent in a task can outlive its caller, and even the run. It then has no more steps."""
 
@@ -43,7 +43,7 @@ class Invocation:
     """The agent that has the turn, as the user has given it."""
     prefix: str = ""
     """The beginning of the names of its steps."""
-    display: "Display | None" = None
+    display: Display | None = None
     """Readers do not see inner agents, so these have none."""
     calls: list[Any] = field(default_factory=list)
     """The function calls in the newest answer of a model."""
@@ -67,6 +67,7 @@ class Invocation:
         context: object = None,
         repeat: bool = True,
         call_id: str | None = None,
+        timeout: float | None = None,
         recall: Callable[[Json], None] = lambda _: None,
     ) -> Any:
         """Returns the stored value of a step, or runs the user's code in it. It keeps the changes of `context`.
@@ -78,26 +79,30 @@ class Invocation:
         keeper = keeper_of(execution, context)
 
         async def call(step: Step) -> Any:
-            running = Caller(execution, self.caller.no_repeat)
+            running = Caller(execution, self.caller.no_repeat, self.caller.tool_timeout)
             token, cancelled = current_caller.set(running), False
             try:
                 with keeper.watching(step._work, label):
                     return await in_loop(loop, work(step._work))
             except asyncio.CancelledError:
-                cancelled = (
-                    True  # a thread goes on. Its agent must keep its steps, which stop it if the run has stopped
-                )
+                # A thread goes on. Its agent must keep its steps, which stop it if the run has stopped.
+                cancelled = True
                 raise
             finally:
-                running.ended = not cancelled
+                running.ended = not cancelled and not step._work.is_given_up
                 current_caller.reset(token)
 
         def restore(record: Json) -> None:
             keeper.restore(record)
             recall(record)
 
+        options = Options(repeat, call_id, timeout=timeout, may_be_left=True, recall=restore)
         try:
-            performing = execution.perform(self.prefix + name, call, repeat, call_id, restore)
-            return await in_loop(execution.hold.loop, performing)
+            return await in_loop(execution.hold.loop, perform(execution, self.prefix + name, call, options))
         except StepFailed as failure:
-            raise failure.__cause__ or failure from None
+            raise for_the_sdk(failure) from None
+
+
+def for_the_sdk(failure: StepFailed) -> Exception:
+    """The SDK, and the code around it, decide by the class of the exception that a step's function has raised."""
+    return failure.__cause__ if isinstance(failure.__cause__, Exception) and not failure.code else failure

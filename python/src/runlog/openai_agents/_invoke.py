@@ -1,17 +1,22 @@
 """Runs an agent of the SDK in a run."""
 
+import asyncio
 import inspect
 from collections.abc import Collection
+from datetime import timedelta
 from typing import Any, Literal
 
 from agents import Agent, FunctionTool, RunConfig, RunContextWrapper, Runner, RunResult, RunState
 from agents.run import CallModelData
 from pydantic_core import to_jsonable_python
 
+from .._calling import uninterrupted
 from .._conversation import without_untrusted
 from .._events import needs_metadata
+from .._execution import Execution
 from .._run import Run
 from .._step import current_step
+from .._times import timeout_of
 from ._agents import Copies, config_of, original_of
 from ._approvals import Approvals
 from ._discovery import team_of
@@ -33,6 +38,7 @@ async def invoke(
     steer: bool = False,
     allow_untrusted_instructions: bool = False,
     approvals_need: Literal["write"] | None = None,
+    tool_timeout: float | timedelta | None = None,
     **options: Any,
 ) -> RunResult:
     """Runs an agent with the conversation of the run, and returns the result of `Runner.run`.
@@ -41,7 +47,7 @@ async def invoke(
     to inner agents and MCP servers. With `start_with_last_agent`, the agent that the last handoff of the conversation
     has led to answers first. With `steer`, each model call also gets the user's messages from the inbox. With
     `allow_untrusted_instructions`, the model also gets the system and developer messages of tickets that may not write.
-    `options` go to `Runner.run`.
+    After `tool_timeout`, a call of a tool fails, and the model gets that as its result. `options` go to `Runner.run`.
 
     If the result has `interruptions`, the run ends as `waiting`. In the run with the answers, `invoke` continues there.
     With `approvals_need`, only a credential that may write to the thread can give these answers.
@@ -50,9 +56,9 @@ async def invoke(
     """
     agent, config = original_of(agent), config_of(options.pop("run_config", None))
     check_run(agent, config, options)
-    needs = needs_metadata(approvals_need)
+    needs, timeout = needs_metadata(approvals_need), timeout_of(tool_timeout, "tool_timeout")
     context = given.context if isinstance(given := options.get("context"), RunContextWrapper) else given
-    caller = Caller(run._execution, await checked_names(no_repeat, agent, context))
+    caller = Caller(run._execution, await checked_names(no_repeat, agent, context), timeout)
     display, outer = Display(run._execution), current_step()
     invocation = Invocation(caller, config, agent, display=display)
     copies = Copies(invocation, lambda model: DurableModel(model, invocation, display, outer))
@@ -81,18 +87,24 @@ async def invoke(
     guardrails = [] if isinstance(input, RunState) else [*first.input_guardrails, *(config.input_guardrails or ())]
     display.await_input_guardrails(len(guardrails))
     options["run_config"] = _preparing_input(copies.config(), display, late)
-    result = await _run(copies.agent(first), input, options, display)
+    result = await _run(run._execution, copies.agent(first), input, options, display)
     if result.interruptions:
         await approvals.ask(result, needs)
     run._execution.return_as(result, lambda: to_jsonable_python(result.final_output, fallback=str))
     return result
 
 
-async def _run(agent: Agent[Any], input: Any, options: dict[str, Any], display: Display) -> RunResult:
+async def _run(
+    execution: Execution, agent: Agent[Any], input: Any, options: dict[str, Any], display: Display
+) -> RunResult:
     watch_runner()
     token = current_caller.set(None)  # if a tool calls `invoke`, this is still no inner agent
     try:
         result = await Runner.run(agent, input, **options)
+    except asyncio.CancelledError:
+        if not execution.progress.refusal(execution.scopes.attempt()):
+            await uninterrupted(display.time_out())
+        raise
     except Exception:
         await display.fail()
         raise

@@ -5,6 +5,7 @@ from typing import Any
 from agents import InputGuardrail, InputGuardrailTripwireTriggered, RunContextWrapper
 
 from .._events import Json
+from .._wait_tasks import take_inbox
 from ._guardrails import durable_guardrails
 from ._history import input_items
 from ._invocation import Invocation
@@ -49,7 +50,7 @@ class LateMessages:
         execution = self._invocation.execution
         if not self._steer:
             return []
-        sent = (message for input in await execution.inbox("%steer") for message in input.get("messages") or ())
+        sent = (message for input in await take_inbox(execution, "%steer") for message in input.get("messages") or ())
         new = {one["id"]: one for one in sent if one.get("role") == "user" and one["id"] not in self._known}
         self._known |= new.keys()  # a page can send all messages again
         return [*new.values()]

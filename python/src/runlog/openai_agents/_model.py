@@ -10,10 +10,11 @@ from agents.items import TResponseOutputItem, TResponseStreamEvent
 from .._calling import in_loop
 from .._errors import StepFailed
 from .._events import Json
+from .._function_task import Options, perform
 from .._step import Step, current_attempt, current_step
 from ._answer import Answer, answer_value, response_of, tokens_of
 from ._display import Display
-from ._invocation import Invocation
+from ._invocation import Invocation, for_the_sdk
 
 Ask = Callable[["Stream"], Coroutine[Any, Any, Json]]
 """Makes a model call, and returns the value of its step. It tells the stream what the model has reported."""
@@ -23,8 +24,10 @@ async def model_step(invocation: Invocation, model: Model, ask: Ask) -> Json:
     """Returns the stored answer of a model call, or makes the call. The caller can have an event loop of its own."""
     execution, name, caller = invocation.execution, f"{invocation.prefix}model", asyncio.get_running_loop()
 
+    made: list[Stream] = []
+
     async def call(step: Step) -> Json:
-        stream = Stream(model)
+        made.append(stream := Stream(model))
         try:
             return await in_loop(caller, ask(stream))
         finally:
@@ -36,20 +39,18 @@ async def model_step(invocation: Invocation, model: Model, ask: Ask) -> Json:
         if not record.keys() & {"tookMs", "retried"} and (value := record.get("value")) and value["usage"]:
             execution.note({"usage": _usage_of(value["model"], value["usage"])})
 
-    async def perform() -> Json:
+    async def answer() -> Json:
         while True:
             try:
-                value: Json = await execution.perform(name, call, True, None, recall)
+                value: Json = await perform(execution, name, call, Options(recall=recall))
             except StepFailed as failure:
-                if failure.__cause__:  # the SDK decides by the type of the exception whether it tries again
-                    raise failure.__cause__ from None
-                # The failure is that of an earlier host. The call is made again, unless that host went another way.
-                if not execution.is_next(name):
-                    raise
+                # After the failure of an earlier host, the call is made again, unless that host went another way.
+                if made or not execution.scopes.is_next(name):
+                    raise for_the_sdk(failure) from None
             else:
                 return value
 
-    value = await in_loop(execution.hold.loop, perform())
+    value = await in_loop(execution.hold.loop, answer())
     invocation.calls = [item for item in response_of(value).output if item.type == "function_call"]
     return value
 

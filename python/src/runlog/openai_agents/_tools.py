@@ -1,6 +1,7 @@
 """Calls of function tools as steps. The SDK also makes function tools of the tools of MCP servers."""
 
 import copy
+import inspect
 from typing import Any
 
 from agents import FunctionTool, Usage
@@ -19,9 +20,10 @@ from agents.tool import (
 )
 from agents.tool_context import ToolContext
 
-from .._errors import StepInterrupted
-from .._events import INTERRUPTED, Json
-from .._execution import escape
+from .._errors import STEP_TIMEOUT, Exited, StepFailed, StepInterrupted
+from .._events import INTERRUPTED, TIMED_OUT, Json
+from .._exits import contained
+from .._scopes import escape
 from .._step import Attempt
 from ._answer import METADATA, tokens_of, usage_of
 from ._guardrails import durable_guardrails
@@ -30,6 +32,7 @@ from ._outputs import HELD, decoded, encoded, for_the_model, has_parts, storable
 from ._state import Paused, dump_state, load_state
 
 _INNER_USAGE = "innerUsage"  # the `usage` of a record counts for the run, and the inner steps have these tokens already
+_CANCEL_TIME = 2.0  # after a tool's own timeout, the SDK waits for as long as the tool ignores the cancel
 
 
 def durable_tool(invocation: Invocation, tool: FunctionTool) -> FunctionTool:
@@ -73,10 +76,16 @@ class _Call:
                 context=context.context,
                 repeat=self._tool.name not in invocation.caller.no_repeat,
                 call_id=context.tool_call_id if display else None,
+                timeout=self._timeout(),
                 recall=self._record.update,
             )
-        except StepInterrupted:
-            value = {"output": INTERRUPTED}
+        except StepFailed as failure:
+            if failure.code != STEP_TIMEOUT and not isinstance(failure, StepInterrupted):
+                raise
+            text = str(failure)
+            if isinstance(failure, StepInterrupted):
+                text = TIMED_OUT if failure.code else INTERRUPTED
+            value = text if display else {"output": text}
         if not display:
             outcome = value
         elif isinstance(value, dict) and HELD in value:
@@ -88,18 +97,25 @@ class _Call:
             display.has_result(context.tool_call_id)
         return self._outputs[0] if self._outputs else await self._recalled(outcome)
 
+    def _timeout(self) -> float | None:
+        own = self._tool.timeout_seconds
+        return min(filter(None, (self._invocation.caller.tool_timeout, own and own + _CANCEL_TIME)), default=None)
+
     async def _run(self, attempt: Attempt) -> Any:
         tool, context = self._tool, self._context
+        if display := self._invocation.display:
+            display.attempts[context.tool_call_id] = attempt
         shared, context.usage = context.usage, copy.deepcopy(context.usage)  # parallel tools add to it, too
         known = len(shared.request_usage_entries)
         if waiting := self._paused_agent():
             waiting.to_state()._context.usage = context.usage
         try:
-            marking = _marking_failures(tool, attempt)
-            output = await invoke_function_tool(function_tool=marking, context=context, arguments=self._arguments)
+            output = await self._invoke(_marking_failures(tool, attempt))
         finally:
             usage = [tokens_of(request) for request in context.usage.request_usage_entries[known:]]
             context.usage = _with_added(shared, usage)
+        if attempt.is_given_up:
+            return None
         self._outputs.append(output)
 
         stored = storable(tool, output)
@@ -118,6 +134,17 @@ class _Call:
             return {HELD: {"output": stored, "metadata": attempt.result_metadata, **rest}}
         attempt.members.update({_INNER_USAGE if name == "usage" else name: value for name, value in rest.items()})
         return stored
+
+    async def _invoke(self, tool: FunctionTool) -> Any:
+        """The SDK gives the model the exceptions of a tool, but not its SystemExit."""
+        context = self._context
+        try:
+            return await contained(invoke_function_tool(function_tool=tool, context=context, arguments=self._arguments))
+        except Exited as error:
+            if not (describe := resolve_function_tool_failure_error_function(tool)):
+                raise
+            text = describe(context, error)
+            return await text if inspect.isawaitable(text) else text
 
     def _paused_agent(self) -> Any:
         """Returns the result of the agent that is this tool, if it waits for approvals."""

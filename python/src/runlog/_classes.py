@@ -1,0 +1,26 @@
+"""The names under which records store classes. A name never makes this process import anything."""
+
+import sys
+from typing import Any
+
+
+def class_name(cls: type) -> str:
+    """Returns the name with which another process finds a class."""
+    return f"{cls.__module__}:{cls.__qualname__}"
+
+
+def loaded_class(name: str, base: type = object) -> type | None:
+    """Returns the subclass of `base` with a name, if this process has it."""
+    module, _, qualified = name.partition(":")
+    found: Any = sys.modules.get(module)
+    for part in qualified.split("."):
+        found = getattr(found, "__dict__", {}).get(part)
+    if isinstance(found, type):
+        return found if issubclass(found, base) else None
+    # A function has defined the class, maybe once for each of its calls. Python lists the newest subclass last.
+    classes: list[type] = [base]
+    known: set[int] = set()
+    for cls in classes:
+        classes += [sub for sub in type.__subclasses__(cls) if id(sub) not in known]
+        known.update(map(id, type.__subclasses__(cls)))
+    return next((cls for cls in reversed(classes) if cls.__qualname__ == qualified and cls.__module__ == module), None)

@@ -1,0 +1,65 @@
+"""The clock by which the steps of one run wait. Its times are milliseconds since 1970."""
+
+import math
+import time
+from datetime import datetime, timedelta
+
+from ._events import Json
+
+_MAX_SECONDS = 1e9
+_MAX_DRIFT = 1000  # after a larger difference, somebody has set the clock of this host
+_MAX_ANSWER_TIME = 2000
+
+
+def wall_time() -> float:
+    """Returns the time of this host's clock."""
+    return time.time() * 1000
+
+
+class Clock:
+    """Follows the clock of this host, unless that is set during the run. No wait ends early because of any clock."""
+
+    def __init__(self, run: Json, asked: float) -> None:
+        """The cluster has answered with `run` after the monotonic time `asked`."""
+        self._wall, self._monotonic = wall_time(), time.monotonic()
+        now = run.get("now")
+        self.skew: int = math.floor(now - self._wall) if now else 0
+        """The log's time is at least so far ahead."""
+        self._most_skew = self.skew + math.ceil(min(max(self._monotonic - asked, 0) * 1000, _MAX_ANSWER_TIME))
+        self._leaps: int | None = run.get("leaps")  # how far the log's time has moved while no leader measured it
+        self._cluster_ahead: float | None = run["clock"] - self._wall if run.get("clock") else None
+
+    def now(self) -> float:
+        """Returns the time."""
+        return self.of_wall_time(wall_time())
+
+    def after(self, seconds: float) -> int:
+        """Returns the time after a duration. It is rounded up, so that no wait ends early."""
+        return math.ceil(self.now() + min(seconds, _MAX_SECONDS) * 1000)
+
+    def of_wall_time(self, moment: float) -> float:
+        """Converts a time that the agent has named."""
+        difference = self._wall + (time.monotonic() - self._monotonic) * 1000 - wall_time()
+        return moment + difference if abs(difference) > _MAX_DRIFT else moment
+
+    def for_cluster(self, moment: datetime) -> datetime:
+        """Converts a time that the agent has named to the clock on which the nodes agree. It never gets earlier."""
+        ahead = 0 if self._cluster_ahead is None else self._cluster_ahead + self.of_wall_time(0)
+        return moment + timedelta(milliseconds=ahead) if ahead > _MAX_ANSWER_TIME else moment
+
+    def members(self, until: int) -> Json:
+        """Returns the members of a record from which a host with another clock learns when a wait ends."""
+        return {"until": until} | ({} if self._leaps is None else {"clock": self._description()})
+
+    def convert(self, record: Json) -> None:
+        """Changes the `until` in the record of another host to this clock."""
+        clock = record.get("clock")
+        if self._leaps is None or not isinstance(clock, dict) or not record.get("until"):
+            return
+        shift = clock["skew"] - self.skew
+        if shift < 0:  # the log's time may have jumped. Then the hosts are right
+            shift = min(0, shift + max(0, self._leaps - clock["leaps"]))
+        record["until"] += shift
+
+    def _description(self) -> Json:
+        return {"skew": self._most_skew, "leaps": self._leaps}

@@ -1,0 +1,61 @@
+"""Tells whether a task has lost a race: somebody has stopped waiting for it, and nobody waits for it now.
+
+A task that nobody has ever waited for is a listener, and has lost nothing. asyncio has no public list of the callbacks
+of a task, so this module reads private members. Without them, no task has lost.
+"""
+
+import asyncio
+import weakref
+from collections.abc import Callable
+from typing import Any
+
+
+class _Watch:
+    """Takes the place of a task's method `remove_done_callback`. `asyncio.wait` calls that when it stops waiting."""
+
+    def __init__(self, task: asyncio.Task[Any], creator: asyncio.Task[Any] | None) -> None:
+        self.task, self.creator = weakref.ref(task), creator and weakref.ref(creator)
+        self._was_left = False
+
+    def __call__(self, callback: Any) -> int:
+        self._was_left, task = True, self.task()
+        return type(task).remove_done_callback(task, callback) if task else 0
+
+    def has_lost(self) -> bool:
+        task, was_left = self.task(), self._was_left
+        if not task or task.done() or not hasattr(task, "_callbacks"):
+            return False
+        for callback, _ in task._callbacks or ():
+            if (results := _queue_of_as_completed(callback)) is not None:
+                if getattr(results, "_getters", True):
+                    return False
+                was_left = True
+            elif not isinstance(getattr(callback, "__self__", None), set | list | dict):  # these only keep the task
+                return False
+        return was_left
+
+
+def watch_races(task: Any) -> None:
+    """Begins to watch a new task."""
+    task.remove_done_callback = _Watch(task, asyncio.current_task(task.get_loop()))
+
+
+def race_of_caller() -> Callable[[], bool]:
+    """Returns a function that tells whether the current task has lost a race, or a task that has created it."""
+    watches: list[_Watch] = []
+    task: Any = asyncio.current_task()
+    while task and isinstance(watch := task.remove_done_callback, _Watch):
+        watches.append(watch)
+        task = watch.creator and watch.creator()
+    return lambda: any(watch.has_lost() for watch in watches)
+
+
+def _queue_of_as_completed(callback: Any) -> "asyncio.Queue[Any] | None":
+    """`as_completed` never removes its callbacks. It waits for its tasks only while somebody waits at this queue."""
+    if "ascompleted" not in getattr(callback, "__qualname__", "").lower().replace("_", ""):
+        return None
+    if owner := getattr(callback, "__self__", None):  # since Python 3.13
+        used = [*vars(owner).values()]
+    else:
+        used = [cell.cell_contents for cell in callback.__closure__ or ()]
+    return next((one for one in used if isinstance(one, asyncio.Queue)), None)

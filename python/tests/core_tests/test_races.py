@@ -1,0 +1,86 @@
+"""Inboxes in the races of asyncio, and races at a node that has gone silent."""
+
+import asyncio
+from collections.abc import Iterable
+from typing import Any
+
+import pytest
+from proxy import proxy
+
+import ledger
+import runlog
+from stage import DAY, Stage, until
+
+
+async def with_wait(tasks: Iterable[asyncio.Task[Any]]) -> None:
+    await asyncio.wait(tasks, return_when=asyncio.FIRST_COMPLETED)
+
+
+async def with_as_completed(tasks: Iterable[asyncio.Task[Any]]) -> None:
+    await next(asyncio.as_completed([*tasks]))
+
+
+async def say(stage: Stage, run: runlog.Run) -> None:
+    """Sends a message during a step, and gives an inbox the time to take it."""
+    await run.step("say", lambda _: stage.ask("No, stop", on_busy="enqueue"))
+    await run.sleep("meanwhile", 0.3)
+
+
+@pytest.mark.parametrize("race", [with_wait, with_as_completed])
+@pytest.mark.parametrize("is_awaited_again", [False, True])
+@pytest.mark.parametrize("is_wrapped", [False, True])
+async def test_an_inbox_that_has_lost_takes_nothing_until_it_is_awaited(
+    stage: Stage, race: Any, is_awaited_again: bool, is_wrapped: bool
+) -> None:
+    kept: set[asyncio.Task[Any]] = set()
+
+    async def agent(run: runlog.Run) -> Any:
+        async def wrapped() -> Any:
+            return (await asyncio.gather(run.inbox("more", wait=DAY)))[0]
+
+        kept.add(inbox := asyncio.create_task(wrapped() if is_wrapped else run.inbox("more", wait=DAY)))
+        inbox.add_done_callback(kept.discard)
+        await race([inbox, asyncio.create_task(run.sleep("deadline", 0.01))])
+        await say(stage, run)
+        assert not inbox.done()
+        return len(await inbox) if is_awaited_again else 0
+
+    outcome = await stage.twice(agent)
+    assert outcome.result == ("No, stop" in str(await stage.log.transcript(outcome.run_id))) == is_awaited_again
+
+
+async def test_a_listener_and_gather_still_get_messages(stage: Stage) -> None:
+    async def agent(run: runlog.Run) -> list[int]:
+        listener = asyncio.create_task(run.inbox("listener", wait=DAY))
+        await say(stage, run)
+        await until(listener.done)
+        gathered, _ = await asyncio.gather(run.inbox("gathered", wait=DAY), say(stage, run))
+        return [len(listener.result()), len(gathered)]
+
+    assert (await stage.twice(agent)).result == [1, 1]
+
+
+async def test_a_child_that_has_ended_wins_although_its_request_gets_no_answer(
+    stage: Stage, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    def silence_first_wait(_: str, path: str) -> None:
+        if path.endswith("/wait") and not ledger.entries():
+            ledger.reach_blocking("silent")
+
+    async def agent(run: runlog.Run) -> bool:
+        async def tool(_: runlog.Step) -> bool:
+            child = asyncio.create_task(run.call("child", {}, agent="child"))
+            await with_wait([child, asyncio.create_task(run.sleep("deadline", DAY))])
+            return child.done()
+
+        clocks.append(run._execution.hold.clock)
+        return await run.step("tool", tool)
+
+    clocks: list[Any] = []
+    with proxy(stage.cluster.urls[0], silence_first_wait) as url, ledger.holding(["silent"]):
+        served = asyncio.create_task(stage.served(agent, urls=url))
+        await until(ledger.entries)
+        await stage.log.serve(lambda _: asyncio.sleep(0), agent="child", prefix=stage.thread_id, idle=0)
+        now = clocks[0].now
+        monkeypatch.setattr(clocks[0], "now", lambda: now() + DAY * 1000)
+        assert await served
