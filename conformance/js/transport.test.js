@@ -65,8 +65,8 @@ function tab(id, { client = log, watched = true, messages = [], ...init } = {}) 
  * @param {any} settings
  * @param {Runlog} [host]
  */
-function serve(prefix, settings, host = runlog(cluster.urls)) {
-  const serving = host.serve((run) => invoke(run, streamText, { stopWhen: stepCountIs(5), ...settings }), { prefix, onEnd() {} });
+function serve(prefix, settings, host = runlog(cluster.urls), agent = /** @type {string | undefined} */ (undefined)) {
+  const serving = host.serve((run) => invoke(run, streamText, { stopWhen: stepCountIs(5), ...settings }), { prefix, agent, onEnd() {} });
   cleanups.push(() => host.close().then(() => serving));
   return host;
 }
@@ -811,13 +811,15 @@ describe("a call that waits for the page", () => {
   });
 });
 
-it("a page with a ticket for its thread asks, approves, regenerates and stops on a secure cluster", async () => {
+it("a page whose ticket fixes its runs asks, approves, regenerates and stops on a secure cluster", async () => {
   const secure = await startCluster({ secure: true, binary: cluster.binary });
   cleanups.push(() => secure.stop());
   const options = { fetch: secure.fetch, tenant: "acme" };
   const host = runlog(secure.urls, { ...options, access: secure.key("--may", "read,write,create", "--prefix", "acme:") });
-  serve("", { model: inTurn([call("pay")], text("paid"), text("again", gate())), tools: { pay: tool({ inputSchema, needsApproval: true, execute: () => "ok" }) } }, host);
-  const access = await host.ticket([{ may: ["read", "create"], thread: "chat" }]);
+  const model = inTurn([call("pay")], text("paid"), text("again", gate()), text("hello"));
+  serve("", { model, tools: { pay: tool({ inputSchema, needsApproval: true, execute: () => "ok" }) } }, host, "support");
+  const fixed = { agent: "support", limit: { key: "user-7", max: 1 }, metadata: { plan: "free" } };
+  const access = await host.ticket([{ may: ["read", "create"], thread: "chat", runs: { ...fixed, onBusy: "enqueue" } }]);
   const chat = tab("chat", { client: runlog(secure.urls, { ...options, access }), sendAutomaticallyWhen: lastAssistantMessageIsCompleteWithApprovalResponses });
   await chat.sendMessage({ text: "Pay" });
   await chat.addToolApprovalResponse({ id: lastCall(chat).approval.id, approved: true });
@@ -828,4 +830,10 @@ it("a page with a ticket for its thread asks, approves, regenerates and stops on
   const { runs } = await until("the cancel", async () => host.thread("chat").then((thread) => (thread.activeRun ? undefined : /** @type {any} */ (thread))));
   const records = await secure.fetch(`${secure.urls[0]}/v1/runs/acme:${runs[0].runId}/records`, { headers: { Authorization: `Bearer ${access}` } });
   assert.deepEqual([runs[0].status, records.status], ["cancelled", 403]);
+  for (const { agent, limit, metadata } of runs) assert.deepEqual({ agent, limit, metadata }, fixed);
+
+  const interrupting = await host.ticket([{ may: ["read", "create"], thread: "other", runs: { agent: "support", onBusy: "interrupt" } }]);
+  const other = tab("other", { client: runlog(secure.urls, { ...options, access: interrupting }) });
+  await other.sendMessage({ text: "Hi" });
+  await shows(other, "Hi|hello");
 });

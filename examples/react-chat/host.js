@@ -28,7 +28,8 @@ export async function ticket(request, response) {
   const thread = new URL(request.url, "http://page").searchParams.get("thread");
   try {
     if (problem) throw problem;
-    response.end(await log.ticket([{ may: ["read", "create"], thread }]));
+    // The page reaches only the hosts without an agent name. In an application, the key of the limit is the user's id.
+    response.end(await log.ticket([{ may: ["read", "create"], thread, runs: { agent: "", onBusy: "enqueue", limit: { key: thread, max: 1 } } }]));
   } catch (error) {
     response.writeHead(403).end(error.message);
   }

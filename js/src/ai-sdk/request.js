@@ -61,7 +61,11 @@ export async function cancel(log, runId) {
  * @param {import("../../index.js").AskOptions} options
  */
 async function ask(log, { chatId, body }, input, options) {
-  const { runId } = await log.ask({ ...input, forwardedProps: body }, { threadId: chatId, onBusy: "reject", ...options });
+  const create = (/** @type {typeof options} */ more) => log.ask({ ...input, forwardedProps: body }, { threadId: chatId, onBusy: "reject", ...options, ...more });
+  const { runId } = await create({}).catch((error) => {
+    if (hasCode(error, "forbidden") && error.problem?.member === "onBusy") return create({ onBusy: undefined }); // the ticket has its own value
+    throw error;
+  });
   return log._tenant.inCluster(runId);
 }
 
