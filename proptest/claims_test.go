@@ -35,5 +35,5 @@ func claimSchedule(t *testing.T, seed uint64) {
 	w.blow(ctx, rnd)
 
 	t.Log(play.Check(5 * time.Minute))
-	checkSameState(t, w.c)
+	w.c.RequireSameState()
 }

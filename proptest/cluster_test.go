@@ -4,13 +4,11 @@ import (
 	"context"
 	"fmt"
 	"math/rand/v2"
-	"slices"
 	"sync"
 	"testing"
 	"time"
 
 	"github.com/runlog/runlog/event"
-	"github.com/runlog/runlog/internal/test/await"
 	"github.com/runlog/runlog/internal/test/testcluster"
 )
 
@@ -72,7 +70,7 @@ func clusterSchedule(t *testing.T, seed uint64) {
 			t.Errorf("reader %d: %d events, want %d:\n%v\n%v", r, len(got), len(want), got, want)
 		}
 	}
-	checkSameState(t, c)
+	c.RequireSameState()
 }
 
 func runOf(w int) event.RunID { return event.RunID(fmt.Sprint("run-", w)) }
@@ -216,31 +214,5 @@ func checkWritten(t *testing.T, c *testcluster.Cluster, run event.RunID, log wri
 		if got := stored(t, c, i, run); fmt.Sprint(got) != fmt.Sprint(log.acked) {
 			t.Errorf("n%d holds of %s:\n%v\nacknowledged:\n%v", i+1, run, got, log.acked)
 		}
-	}
-}
-
-// checkSameState compares the nodes at one index. The cluster writes entries of its own after an election or a restart,
-// so the comparison is repeated if an entry arrives meanwhile.
-func checkSameState(t *testing.T, c *testcluster.Cluster) {
-	t.Helper()
-	type sums struct{ before, index, hash, digest uint64 }
-	all := await.Value(t, "all nodes are at one index", func() (all [3]sums) {
-		c.Settle()
-		for i := range all {
-			s := c.Node(i).State
-			all[i].before = s.Applied()
-			digest, err := s.Digest(t.Context())
-			if err != nil {
-				t.Fatal(err)
-			}
-			all[i].index, all[i].hash = s.StateHash()
-			all[i].digest = digest
-		}
-		return all
-	}, func(all [3]sums) bool {
-		return !slices.ContainsFunc(all[:], func(s sums) bool { return s.before != all[0].index || s.index != all[0].index })
-	})
-	if all[0] != all[1] || all[1] != all[2] {
-		t.Errorf("the nodes differ: %x", all)
 	}
 }

@@ -56,7 +56,7 @@ func TestPurgeThroughLeaderChanges(t *testing.T) {
 				t.Errorf("n%d: %d runs, %v", i+1, left(i), err)
 			}
 		}
-		checkSameState(t, c)
+		c.RequireSameState()
 	})
 }
 

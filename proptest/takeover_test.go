@@ -61,7 +61,7 @@ func takeoverSchedule(t *testing.T, seed uint64) {
 	wg.Wait()
 	stop()
 	faults.Wait()
-	checkSameState(t, c)
+	c.RequireSameState()
 }
 
 // story is one run and its hosts.

@@ -29,7 +29,7 @@ type Node struct {
 	port   *pipes.Listener
 }
 
-// Cluster is the nodes 0, 1 and 2, with the ids n1, n2 and n3. Its methods may be called from any goroutine.
+// Cluster is the nodes 0, 1 and 2, with the ids n1, n2 and n3, or only the first of them. Its methods may be called from any goroutine.
 type Cluster struct {
 	Fabric *fabric.Fabric // the links between the nodes
 	HTTP   *http.Client   // reaches [Cluster.URLs]. Each request has its own connection, so a restart breaks no later request
@@ -39,7 +39,7 @@ type Cluster struct {
 	options []Option
 
 	mu    sync.Mutex
-	nodes [3]*Node // nil while stopped
+	nodes []*Node // nil while stopped
 }
 
 // Run runs a test with a new cluster in a bubble, in parallel with other tests.
@@ -53,7 +53,18 @@ func Run(t *testing.T, test func(*testing.T, *Cluster), options ...Option) {
 // the test ends.
 func Start(t testing.TB, options ...Option) *Cluster {
 	t.Helper()
-	c := &Cluster{Fabric: fabric.New(), t: t, dir: t.TempDir(), options: options}
+	return start(t, 3, options)
+}
+
+// StartOne is like [Start] for a cluster of one node, which needs much less CPU.
+func StartOne(t testing.TB, options ...Option) *Cluster {
+	t.Helper()
+	return start(t, 1, options)
+}
+
+func start(t testing.TB, nodes int, options []Option) *Cluster {
+	t.Helper()
+	c := &Cluster{Fabric: fabric.New(), t: t, dir: t.TempDir(), options: options, nodes: make([]*Node, nodes)}
 	c.HTTP = &http.Client{Transport: &http.Transport{DialContext: c.Dial, DisableKeepAlives: true, DisableCompression: true}}
 	t.Cleanup(c.close)
 	for i := range c.nodes {

@@ -11,7 +11,7 @@ import (
 
 // connected returns node i, or nil while it is stopped or isolated.
 func (c *Cluster) connected(i int) *Node {
-	if c.Fabric.Isolated(addr(i)) {
+	if len(c.nodes) > 1 && c.Fabric.Isolated(addr(i)) {
 		return nil
 	}
 	return c.Node(i)

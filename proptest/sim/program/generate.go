@@ -105,7 +105,7 @@ func (g *Generator) question(j *Job, at position) {
 	ask := g.named(OpStep, at)
 	ask.Asks, ask.Calls = true, []string{pay.Name}
 	if g.has("expiry", 0.3) {
-		ask.ExpiresMs = g.ms(1000, 5000)
+		ask.ExpiresMs = g.ms(300, 3000)
 	}
 	at = g.inside(at)
 	j.Program, j.Answered = append(j.Program, ask), append(Program{pay}, g.sequence(at)...)

@@ -1,0 +1,94 @@
+package sim
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/runlog/runlog/client"
+	"github.com/runlog/runlog/event"
+)
+
+var latest = client.View{Read: client.Read{Linearizable: true}}
+
+// observe notes the changes of all runs. It reads each run at its end, before retention removes it.
+func (s *simulation) observe() {
+	for c, err := range s.client.Changes(s.ctx, client.ChangesFrom{}) {
+		if err != nil {
+			s.expect("", err)
+			return
+		}
+		text, ended := fmt.Sprintf("%s is %s, epoch %d %s", c.RunID, c.Change.Change, c.Epoch, c.Holder), c.Status != event.StatusRunning
+		if ended {
+			text = fmt.Sprintf("%s ends as %s", c.RunID, c.Status)
+		}
+		var r *run
+		s.note(c.ThreadID, text, func(now moment) {
+			if r = s.history.run(c.RunID); r.changes == nil {
+				r.thread, s.created = c.ThreadID, append(s.created, r)
+			}
+			r.changes = append(r.changes, change{c, now})
+		})
+		if c.Change.Change == event.ChangeEnded || c.Change.Change == event.ChangeWaiting {
+			s.noteEnd(r)
+		}
+		s.locked(func() { s.observed = c.Offset + 1 })
+	}
+}
+
+func (s *simulation) noteEnd(r *run) {
+	defer close(r.over)
+	s.read(r)
+	s.locked(func() {
+		if job := r.job; r.isChild() && r.status() == event.StatusWaiting {
+			s.act(func() { s.follow(r, job) })
+		}
+	})
+}
+
+func (s *simulation) read(r *run) {
+	last, err := s.client.Run(s.ctx, r.id, latest)
+	s.expect(r.thread, err)
+	s.locked(func() { r.last = last })
+	if last.Error != nil {
+		s.note(r.thread, fmt.Sprintf("%s has the error %s: %s", r.id, last.Error.Code, last.Error.Message), nil)
+	}
+}
+
+// awaitQuiet waits until no run is open and no user will act, but not beyond the patience.
+func (s *simulation) awaitQuiet() {
+	quiet := func(tail event.Offset) (is bool) {
+		s.locked(func() {
+			is = s.observed >= tail && s.busy.Load() == 0 && !slices.ContainsFunc(s.created, func(r *run) bool { return r.end() == nil })
+		})
+		return is
+	}
+	for time.Since(s.began) < stormTime+patience {
+		if quiet(0) {
+			if tail, err := s.client.ChangesTail(s.ctx); err == nil && quiet(tail) {
+				return
+			}
+		}
+		time.Sleep(200 * time.Millisecond)
+	}
+}
+
+// readResults reads the runs that have not ended, and what readers get of the finished ones.
+func (s *simulation) readResults() {
+	var open, finished []*run
+	s.locked(func() {
+		open = where(s.created, func(r *run) bool { return r.end() == nil })
+		finished = where(s.created, func(r *run) bool { return r.finished() && !r.last.Skipped && !s.retention })
+	})
+	for _, r := range open {
+		s.read(r)
+	}
+	for _, r := range finished {
+		branch, err1 := s.client.Branch(s.ctx, r.id, latest)
+		tools, err2 := s.client.Tools(s.ctx, r.id, latest)
+		state, err3 := s.client.State(s.ctx, r.id, latest)
+		s.expect(r.thread, errors.Join(err1, err2, err3))
+		s.locked(func() { r.result = &result{branch.Messages, tools.ToolCalls, string(state.State)} })
+	}
+}

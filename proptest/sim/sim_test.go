@@ -1,0 +1,185 @@
+package sim
+
+import (
+	"context"
+	"crypto/sha256"
+	"flag"
+	"fmt"
+	"math/rand/v2"
+	"net/http"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/runlog/runlog/client"
+	"github.com/runlog/runlog/internal/test/testcluster"
+	"github.com/runlog/runlog/internal/test/tier"
+	"github.com/runlog/runlog/proptest/sim/program"
+)
+
+var (
+	firstSeed = flag.Uint64("first", 0, "the first seed")
+	seedCount = flag.Uint64("seeds", 0, "how many seeds to play; 0: the tier decides")
+	without   program.Features
+)
+
+func init() {
+	flag.Var(&without, "without", fmt.Sprint("leave out some of ", program.AllFeatures(), ", separated by commas"))
+}
+
+func seeds() (all []uint64) {
+	if *seedCount == 0 {
+		return tier.Seeds(10, 3000)
+	}
+	for n := range *seedCount {
+		all = append(all, *firstSeed+n)
+	}
+	return all
+}
+
+// TestSimulation plays some seeds, and checks the laws. With -v, it counts what has occurred.
+func TestSimulation(t *testing.T) {
+	var seen tally
+	t.Cleanup(func() { t.Log(&seen) })
+	for _, seed := range seeds() {
+		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
+			t.Parallel()
+			seen.add(play(t, seed))
+		})
+	}
+}
+
+// toldStory is set when a failure has printed its programs and its history. Later ones print only the broken laws.
+var toldStory atomic.Bool
+
+// play runs one seed and checks the laws.
+func play(t *testing.T, seed uint64) *history {
+	var h *history
+	synctest.Test(t, func(t *testing.T) {
+		s := start(t, seed)
+		h = s.history
+		defer func() { // also after a fatal error of the cluster
+			s.stop()
+			report(t, h)
+		}()
+		s.run()
+	})
+	return h
+}
+
+func report(t *testing.T, h *history) {
+	broken := h.judge()
+	if len(broken) == 0 && !t.Failed() {
+		return
+	}
+	var text strings.Builder
+	for _, all := range groups(broken, func(v violation) string { return v.law }) {
+		fmt.Fprintf(&text, "broken law: %s (%dx): %s\n", all[0].law, len(all), all[0].text)
+	}
+	fmt.Fprintf(&text, "A seed does not decide the order of goroutines, so repeat it several times:\n")
+	fmt.Fprintf(&text, "    go test ./proptest/sim -run Simulation -first %d -seeds 1 -count 20 -failfast", h.seed)
+	for _, f := range without {
+		fmt.Fprint(&text, " -without ", f)
+	}
+	if !toldStory.Swap(true) {
+		fmt.Fprintf(&text, "\n\n%s", h.story(broken))
+	}
+	t.Error(text.String())
+}
+
+const (
+	// stormTime is how long users ask and faults begin.
+	stormTime = 10 * time.Second
+	// patience is how long the runs may take after that.
+	patience = 3 * time.Minute
+)
+
+// setting is what a seed decides apart from programs and moments.
+type setting struct {
+	seed                                      uint64
+	nodes, hosts, concurrency, maxTakeovers   int
+	lease                                     time.Duration
+	hostFaults, nodeFaults, retention, clocks bool
+}
+
+func newSetting(seed uint64) setting {
+	d := roll(seed, "setting")
+	s := setting{
+		seed: seed, nodes: 1, hosts: pick(d, 1, 1, 2), concurrency: pick(d, 1, 2, 100, 100), maxTakeovers: pick(d, 2, 3),
+		lease: pick(d, time.Second, 2*time.Second), hostFaults: d.chance(0.8), nodeFaults: d.chance(0.15), retention: d.chance(0.3),
+		clocks: d.chance(0.15),
+	}
+	if seed%10 == 9 { // three nodes need several times as much CPU
+		s.nodes, s.nodeFaults, s.clocks = 3, true, d.chance(0.5)
+	}
+	return s
+}
+
+// simulation is one seed while it runs.
+type simulation struct {
+	*history
+	t       *testing.T
+	cluster *testcluster.Cluster
+	client  *client.Client // of the users
+	skews   [3]atomic.Int64
+
+	ctx        context.Context // ends with the simulation
+	cancel     context.CancelFunc
+	goroutines sync.WaitGroup
+	busy       atomic.Int64 // users who will still do something
+	repaired   sync.Map     // by the labels of steps with an outage
+	words      atomic.Int64
+}
+
+func start(t *testing.T, seed uint64) *simulation {
+	s := &simulation{history: newHistory(newSetting(seed)), t: t}
+	s.ctx, s.cancel = context.WithCancel(t.Context())
+	s.plan(program.New(seed, without))
+	s.startCluster()
+	s.client = s.cluster.Client(client.Config{HTTPClient: &http.Client{Transport: s.cluster.Transport()}, RetryFor: time.Minute})
+	s.began = time.Now()
+	return s
+}
+
+// run returns when all users are done and all runs have ended, or when that takes too long.
+func (s *simulation) run() {
+	if s.retention {
+		s.limitRuns()
+	}
+	s.goroutines.Go(s.observe)
+	for n := range s.hosts {
+		s.goroutines.Go(func() { s.keepHost(fmt.Sprint("host", n+1)) })
+	}
+	s.startUsers()
+	s.disturbNodes()
+	s.awaitQuiet()
+	s.readResults()
+	if s.nodes > 1 {
+		s.cluster.RequireSameState()
+	}
+}
+
+func (s *simulation) stop() {
+	s.cancel()
+	s.goroutines.Wait()
+}
+
+// dice are the random numbers of one actor. They do not depend on the order in which the actors run.
+type dice struct{ *rand.Rand }
+
+func roll(seed uint64, actor ...any) dice {
+	return dice{rand.New(rand.NewChaCha8(sha256.Sum256(fmt.Append(nil, seed, actor))))}
+}
+
+func (d dice) chance(p float64) bool { return d.Float64() < p }
+
+func (d dice) upTo(most time.Duration) time.Duration {
+	return millis(d.Int64N(most.Milliseconds() + 1))
+}
+
+func pick[T any](d dice, choices ...T) T { return choices[d.IntN(len(choices))] }
+
+func millis(n int64) time.Duration { return time.Duration(n) * time.Millisecond }
