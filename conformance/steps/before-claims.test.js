@@ -35,7 +35,7 @@ for (const language of /** @type {const} */ (["JavaScript", "Python"])) {
     await ask("limited-1", { limit });
     await ask("named", { agent: "other" });
 
-    const { program, args, env } = oldAnswerer(cluster.dir, language);
+    const { program, args, env } = oldAnswerer(language);
     const host = spawn(program, [...args, ...cluster.urls], { stdio: "inherit", env: { ...process.env, ...env } });
     try {
       await ask("plain");

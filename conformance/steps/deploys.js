@@ -67,8 +67,7 @@ export const deploys = {
 export const playDeploy = (stage, { before, between, after, ran, missing, slow }, first, later) => play(stage, async (thread) => {
   const run = await thread.ask();
   for (const program of between ? [before, between] : [before]) {
-    const sleeps = program.some(({ op }) => op === "sleep"); // other tests would wait for its kill
-    const dead = run.start(program === before ? first : later, sleeps ? "alone" : "dies", program).openAll("deploy", "held");
+    const dead = run.start(program === before ? first : later, "dies", program).openAll("deploy", "held");
     await run.reach(dead, "deploy");
     await run.kill(dead);
   }

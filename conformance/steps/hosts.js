@@ -1,6 +1,7 @@
 // The commands that start the hosts: one for each language, with the present packages and with old ones.
 import { execFileSync } from "node:child_process";
-import { cpSync, mkdirSync } from "node:fs";
+import { existsSync, mkdirSync, mkdtempSync, renameSync, rmSync } from "node:fs";
+import { homedir } from "node:os";
 import { join, resolve } from "node:path";
 import { pathToFileURL } from "node:url";
 
@@ -14,56 +15,74 @@ import { pathToFileURL } from "node:url";
 export const allLanguages = ["Go", "JavaScript", "Python"];
 
 /** The last commit whose packages did not repeat the order of steps. Their runs must go on. */
-const oldCommit = "06136c83";
+const oldPackages = "06136c83";
+/** The last commit whose hosts work with those packages. */
+const oldHosts = "05d2caab";
 
 const repository = resolve(import.meta.dirname, "../..");
-const hosts = join(import.meta.dirname, "hosts");
+const hosts = "conformance/steps/hosts";
+const cache = join(process.env.XDG_CACHE_HOME ?? join(homedir(), ".cache"), "runlog/steps");
 
 /**
  * buildHosts returns the command of each host. The addresses of the nodes must follow its arguments.
- * @param {string} dir for the old packages and the Go programs
+ * @param {string} dir for the Go program
  * @param {Language[]} languages
  * @returns {Record<string, Command>}
  */
 export function buildHosts(dir, languages) {
-  const old = unpackOld(dir);
-  cpSync(join(hosts, "go"), join(old, "conformance/steps/hosts/go"), { recursive: true, filter: (file) => !/(changed|reports|serve|waits)\.go$/.test(file) });
-  return Object.fromEntries(languages.flatMap((language) => [
-    [language, commands[language](repository, join(dir, "host"))],
-    [`old ${language}`, commands[language](old, join(dir, "old-host"))],
-  ]));
+  const old = unpackOld();
+  if (languages.includes("Go")) buildGo(repository, `./${hosts}/go`, join(dir, "host"));
+  return {
+    "Go": { program: join(dir, "host"), args: [] },
+    "old Go": { program: join(old, "host"), args: [] },
+    "JavaScript": inJavaScript(repository, "host.js"),
+    "old JavaScript": inJavaScript(old, "host.js", pathToFileURL(join(old, "js/index.js")).href),
+    ...(languages.includes("Python") && { "Python": inPython(repository, "host.py"), "old Python": inPython(old, "host.py") }),
+  };
 }
 
-/**
- * oldAnswerer returns the command of a host that only serves, with the old package.
- * @param {string} dir for the old packages
- * @param {"JavaScript" | "Python"} language
- * @returns {Command}
- */
-export function oldAnswerer(dir, language) {
-  const { args: [, ...args], ...command } = commands[language](unpackOld(dir), "");
-  return { ...command, args: [join(hosts, language === "Python" ? "answer.py" : "answer.js"), ...args] };
+/** oldAnswerer returns the command of a host that only serves, with the old package. @param {"JavaScript" | "Python"} language */
+export function oldAnswerer(language) {
+  const old = unpackOld();
+  return language === "Python" ? inPython(old, "answer.py") : inJavaScript(old, "answer.js", pathToFileURL(join(old, "js/index.js")).href);
 }
 
-/** @param {string} dir @returns {string} the folder with the old packages */
-function unpackOld(dir) {
-  const old = join(dir, oldCommit);
-  mkdirSync(old);
-  const packages = ["go.mod", "go.sum", "client", "event", "internal", "js", "python/src"];
-  execFileSync("git", ["archive", "--output", `${old}.tar`, oldCommit, ...packages], { cwd: repository });
-  execFileSync("tar", ["-xf", `${old}.tar`, "-C", old]);
+/** @param {string} root @param {string} main its package @param {string} binary */
+function buildGo(root, main, binary) {
+  execFileSync("go", ["build", "-buildvcs=false", "-o", binary, main], { cwd: root, stdio: "inherit" });
+}
+
+/** unpackOld returns the folder with the old packages and hosts. They never change, so it is made once. */
+function unpackOld() {
+  const old = join(cache, `${oldPackages}-${oldHosts}`);
+  if (existsSync(old)) return old;
+  mkdirSync(cache, { recursive: true });
+  const draft = mkdtempSync(`${old}-`);
+  const unpack = (/** @type {string[]} */ ...what) =>
+    execFileSync("tar", ["-x", "-C", draft], { input: execFileSync("git", ["archive", ...what], { cwd: repository, maxBuffer: Infinity }) });
+  try {
+    unpack(oldPackages, "go.mod", "go.sum", "client", "event", "internal", "js", "python/src");
+    unpack(oldHosts, hosts, ...["changed", "reports", "serve", "waits"].map((name) => `:!${hosts}/go/${name}.go`));
+    buildGo(draft, `./${hosts}/go`, join(draft, "host"));
+    renameSync(draft, old);
+  } catch (error) {
+    rmSync(draft, { recursive: true });
+    if (!existsSync(old)) throw error; // another process may have been faster
+  }
   return old;
 }
 
-/** `root` has the packages. @type {Record<Language, (root: string, binary: string) => Command>} */
-const commands = {
-  Go(root, binary) {
-    execFileSync("go", ["build", "-buildvcs=false", "-o", binary, "./conformance/steps/hosts/go"], { cwd: root, stdio: "inherit" });
-    return { program: binary, args: [] };
-  },
-  JavaScript: (root) => ({ program: process.execPath, args: [join(hosts, "host.js"), pathToFileURL(join(root, "js/index.js")).href] }),
-  Python(root) {
-    const program = execFileSync(join(repository, "python/check"), ["openai-agents", "sh", "-c", "command -v python"], { encoding: "utf8" }).trim();
-    return { program, args: [join(hosts, "host.py")], env: { PYTHONPATH: join(root, "python/src") } };
-  },
-};
+/** Much of the suite's time goes into starts. So hosts load no certificates, and Python compiles each module only once. */
+const quickStart = { NODE_EXTRA_CA_CERTS: "", SSL_CERT_FILE: "", SSL_CERT_DIR: cache, PYTHONDONTWRITEBYTECODE: "", PYTHONPYCACHEPREFIX: join(cache, "python") };
+
+/** @type {(root: string, file: string, ...args: string[]) => Command} */
+const inJavaScript = (root, file, ...args) => ({ program: process.execPath, args: [join(root, hosts, file), ...args], env: quickStart });
+
+/** @type {string | undefined} */
+let python;
+
+/** @param {string} root @param {string} file @returns {Command} */
+function inPython(root, file) {
+  python ??= execFileSync(join(repository, "python/check"), ["openai-agents", "sh", "-c", "command -v python"], { encoding: "utf8" }).trim();
+  return { program: python, args: [join(root, hosts, file)], env: { ...quickStart, PYTHONPATH: join(root, "python/src") } };
+}

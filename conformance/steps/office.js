@@ -15,6 +15,7 @@ import { step } from "./program.js";
 /** Office has the runs and the hosts of one scenario. The ids of its threads begin with the id of the first one. */
 export class Office {
   #thread;
+  #threads = 0;
 
   /** @param {Thread} thread @param {Host} host */
   constructor(thread, host) {
@@ -29,7 +30,7 @@ export class Office {
 
   /** ask creates a run in a thread of its own. Its gates are closed. @param {Program} program @param {Options} [options] */
   ask(program, options) {
-    return this.askIn(new Thread(this.#thread.stage, `${this.prefix}${this.#thread.runs.length}`), program, options);
+    return this.askIn(new Thread(this.#thread.stage, `${this.prefix}${this.#threads++}`), program, options);
   }
 
   /** @param {Thread} thread @param {Program} program @param {Options} [options] @returns {Promise<Asked>} */
@@ -37,7 +38,7 @@ export class Office {
     const job = thread.stage.processes.expect(thread.nextWord);
     const run = await thread.ask({ ...options, forwardedProps: { job: job.number, program, versions } });
     run.jobs.push(job);
-    this.#thread.runs.push(run);
+    if (!this.#thread.runs.includes(run)) this.#thread.runs.push(run);
     return { run, job };
   }
 
@@ -52,12 +53,13 @@ export class Office {
   child(program) {
     const { stage, nextWord } = this.#thread;
     const job = stage.processes.expect(nextWord);
+    this.#thread.children.push(job);
     return { job, input: { forwardedProps: { job: job.number, program } } };
   }
 
   /** @param {Partial<Service>} [options] @param {import("./processes.js").Fate} [fate] */
   serve(options, fate = "lives", host = this.host) {
-    return this.#thread.stage.processes.serve(host, fate, { prefix: this.prefix, concurrency: 1000, leaseMs: 600_000, maxTakeovers: 5, ...options });
+    return this.#thread.assign(host, fate, { serve: { prefix: this.prefix, concurrency: 1000, leaseMs: 600_000, maxTakeovers: 5, ...options } });
   }
 
   /**
@@ -76,10 +78,36 @@ export class Office {
 }
 
 /** stop drains a host. @param {Job} host */
-export async function stop(host) {
-  host.drain(60_000);
+export const stop = (host) => drain(host, 60_000);
+
+/** cutOff drains a host, and gives its steps no time. @param {Job} host */
+export const cutOff = (host) => drain(host, 1);
+
+/** @param {Job} host @param {number} withinMs */
+async function drain(host, withinMs) {
+  host.drain(withinMs);
   assert.equal((await host.message("done")).status, "served");
 }
+
+/**
+ * withEnoughTime doubles a time until something happens within it. A busy machine can need seconds for any request.
+ * @template T
+ * @param {(ms: number) => Promise<T | false | undefined>} attempt returns a falsy value if the time was too short
+ * @returns {Promise<T>}
+ */
+export async function withEnoughTime(attempt) {
+  for (let ms = 2000; ms < 100_000; ms *= 2) {
+    const value = await attempt(ms);
+    if (value) return value;
+  }
+  assert.fail("no time is enough");
+}
+
+/** @param {string} interruptId */
+export const approval = (interruptId) => ({ resume: [{ interruptId, status: "resolved", payload: true }] });
+
+/** contentsOf returns the texts of a run's own messages. @param {Run} run */
+export const contentsOf = async (run) => (await run.messages()).flatMap(({ content }) => content || []);
 
 /** @param {Job} job */
 export const attemptsOf = (job) => job.all("began").map(({ label, attempt }) => `${label} ${attempt}`);

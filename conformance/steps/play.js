@@ -4,14 +4,15 @@ import { createHash, randomUUID } from "node:crypto";
 import { once } from "node:events";
 import { Agent, request } from "node:http";
 import { text } from "node:stream/consumers";
+import { until } from "../../js/tests/stage.js";
 import { stepsOf } from "./program.js";
 
 /**
  * @import { Host } from "./hosts.js"
- * @import { Fate, Job, Processes } from "./processes.js"
+ * @import { Assignment, Fate, Job, Processes, Service } from "./processes.js"
  * @import { Program } from "./program.js"
  * @typedef {{ urls: string[], processes: Processes }} Stage
- * @typedef {{ onBusy?: string, startAt?: number, limit?: { key: string, max: number } }} Queueing
+ * @typedef {{ onBusy?: string, startAt?: number, timeoutMs?: number, takeoverMs?: number, limit?: { key: string, max: number } }} Queueing
  * @typedef {{ epoch: number, begin?: string, step?: string, cancelled?: string, [member: string]: unknown }} StepRecord
  */
 
@@ -40,6 +41,9 @@ async function answerTo(url, options, body) {
   }
 }
 
+/** problemOf returns why the cluster refuses a request. @param {Promise<unknown>} request @returns {Promise<any>} */
+export const problemOf = (request) => request.then(() => assert.fail("the request was accepted"), (error) => error.problem ?? Promise.reject(error));
+
 /** @param {string} runId @param {string} name */
 export const keyOf = (runId, name) => createHash("sha256").update(`${runId}\0${name}`).digest("hex").slice(0, 32);
 
@@ -54,25 +58,37 @@ export const localNameOf = ({ op, name }) => `${op === "tool" ? "tool:" : ""}${n
 export async function play(stage, test) {
   const thread = new Thread(stage);
   try {
-    await test(thread);
+    await Promise.race([test(thread), thread.crash]);
   } catch (error) {
-    const story = await Promise.all(thread.runs.map((run) => run.describe()));
+    const story = [...await Promise.all(thread.runs.map((run) => run.describe())), "children", ...thread.children.slice(0, 20).map(storyOf)];
     throw new Error(`${/** @type {Error} */ (error).message}\n${story.join("\n")}`, { cause: error });
   } finally {
-    await Promise.all(thread.runs.flatMap(({ mortal }) => mortal.map((job) => job.process.kill(job)))); // other tests wait for this
+    await Promise.all(thread.mortal.map((job) => job.process.kill(job))); // other tests wait for this
   }
 }
 
+/** @param {Job} job */
+const storyOf = ({ process, messages }) => `  ${process?.host}: ${messages.slice(0, 200).map((message) => Object.entries(message)
+  .flatMap(([name, value]) => (["id", "key", "messages"].includes(name) ? [] : [typeof value === "string" ? value : JSON.stringify(value)])).join(" ")).join("; ")}`;
+
 export class Thread {
-  /** @type {Run[]} */
-  runs = [];
+  /** The jobs of the runs that agents create. @type {Job[]} */
+  children = [];
+  /** The jobs whose processes must be killed. @type {Job[]} */
+  mortal = [];
   /** @type {Map<string, number>} */
   #calls = new Map();
+  /** @type {(error: Error) => void} */
+  #crashed = () => {};
+  /** It rejects if the process of one of the jobs ends by itself. @type {Promise<never>} */
+  crash = new Promise((_, reject) => (this.#crashed = reject));
 
-  /** @param {Stage} stage @param {string} [id] */
-  constructor(stage, id = randomUUID()) {
+  /** @param {Stage} stage @param {string} [id] @param {Run[]} [runs] gets the runs that the test creates */
+  constructor(stage, id = randomUUID(), runs = []) {
     this.id = id;
+    this.runs = runs;
     this.stage = stage;
+    this.crash.catch(() => {});
   }
 
   /** nextWord returns the result of a step's function. It is different in each call: "pay 1", "pay 2". @param {string} label */
@@ -81,11 +97,19 @@ export class Thread {
     return `${label} ${this.#calls.get(label)}`;
   };
 
-  /** ask creates a run without a host. @param {{ resume?: object[], parentRunId?: string, agent?: string, forwardedProps?: object, content?: string } & Queueing} [options] */
-  async ask({ resume, forwardedProps, content = "Hello", ...options } = {}) {
-    const run = new Run(this, `${this.id.replaceAll("/", "-")}-${this.runs.length}`);
+  /** assign gives a job to a host. @param {Host} host @param {Fate} fate @param {Assignment | { serve: Service }} assignment */
+  assign(host, fate, assignment) {
+    const job = this.stage.processes.assign(host, fate, assignment, this.nextWord);
+    job.process.crash.catch(this.#crashed);
+    if (fate !== "lives") this.mortal.push(job);
+    return job;
+  }
+
+  /** ask creates a run without a host. @param {{ runId?: string, resume?: object[], parentRunId?: string, agent?: string, forwardedProps?: object, content?: string } & Queueing} [options] */
+  async ask({ resume, forwardedProps, content = "Hello", runId = `${this.id.replaceAll("/", "-")}-${this.runs.length}`, ...options } = {}) {
+    const run = new Run(this, runId);
     const input = { messages: resume ? [] : [{ id: `${run.id}-question`, role: "user", content }], resume, forwardedProps };
-    await this.send("POST", "/v1/runs", { runId: run.id, threadId: this.id, takeoverMs: 600_000, input, ...options });
+    await this.send("POST", "/v1/runs", { runId, threadId: this.id, takeoverMs: 600_000, input, ...options });
     this.runs.push(run);
     return run;
   }
@@ -94,7 +118,7 @@ export class Thread {
   async send(method, path, body, headers) {
     const answer = await answerTo(this.stage.urls[0] + path, { method, headers }, JSON.stringify(body));
     const content = await text(answer);
-    assert.ok(answer.statusCode < 300, `${method} ${path}: ${content}`);
+    if (answer.statusCode >= 300) throw Object.assign(new Error(`${method} ${path}: ${content}`), { problem: JSON.parse(content) });
     return content && JSON.parse(content);
   }
 }
@@ -102,8 +126,6 @@ export class Thread {
 export class Run {
   /** @type {Job[]} */
   jobs = [];
-  /** The jobs whose processes must be killed. @type {Job[]} */
-  mortal = [];
   /** The steps of all programs of the run, by their labels. @type {Map<string, import("./program.js").Step>} */
   steps = new Map();
 
@@ -145,10 +167,9 @@ export class Run {
    * @param {{ leaseMs?: number, maxTakeovers?: number }} [options]
    */
   start(host, fate, program, { leaseMs = 600_000, maxTakeovers = 100 } = {}) {
-    const job = this.thread.stage.processes.assign(host, fate, { runId: this.id, program, leaseMs, maxTakeovers }, this.thread.nextWord);
+    const job = this.thread.assign(host, fate, { runId: this.id, program, leaseMs, maxTakeovers });
     for (const step of stepsOf(program)) this.steps.set(step.label, step);
     this.jobs.push(job);
-    if (fate !== "lives") this.mortal.push(job);
     return job;
   }
 
@@ -169,8 +190,8 @@ export class Run {
   }
 
   /** @param {string} what @param {(event: any) => boolean} is */
-  async #untilEvent(what, is) {
-    for (let from = 0; ; ) {
+  async #untilEvent(what, is, from = 0) {
+    for (;;) {
       const events = await this.#eventsFrom(from, what);
       if (events.some((/** @type {any} */ { event }) => is(event))) return;
       from += events.length;
@@ -208,9 +229,15 @@ export class Run {
     return job;
   }
 
-  /** retry returns the run that continues this one. It has no host yet. */
-  async retry() {
-    const run = new Run(this.thread, (await this.thread.send("POST", `${this.path}/retry`)).runId);
+  /** steal takes the run from its host, which lives on, and frees it for the next one. */
+  async steal() {
+    const { epoch } = await this.thread.send("POST", `${this.path}/lease`, { holder: "test", steal: true, ifEpoch: (await this.read()).epoch });
+    await this.free(epoch);
+  }
+
+  /** retry returns the run that continues this one. It has no host yet. @param {{ force: boolean }} [options] */
+  async retry(options) {
+    const run = new Run(this.thread, (await this.thread.send("POST", `${this.path}/retry`, options)).runId);
     this.thread.runs.push(run);
     return run;
   }
@@ -219,15 +246,30 @@ export class Run {
     return this.thread.send("POST", `${this.path}/cancel`, { withinMs });
   }
 
-  /** ended waits for the end of the run, and checks its status. @param {string} status */
-  async ended(status) {
-    let state = await this.read();
-    if (!state.ended) {
-      await this.#untilEvent("the end of the run", ({ type }) => type === "RUN_FINISHED" || type === "RUN_ERROR");
-      state = await this.read();
-    }
-    assert.equal(state.status, status);
+  /** end waits for the end of the run, and returns its state. */
+  async end() {
+    const state = await this.read();
+    if (state.ended) return state;
+    await this.#untilEvent("the end of the run", ({ type }) => type === "RUN_FINISHED" || type === "RUN_ERROR", state.tail);
+    return this.read();
+  }
+
+  /** ended waits for the end of the run, and checks it. @param {string} status @param {string} [code] of its error */
+  async ended(status, code) {
+    const state = await this.end();
+    assert.deepEqual([state.status, code && state.error?.code], [status, code], `the run has ended as ${state.status} ${state.error?.code ?? ""}, not as ${status} ${code ?? ""}`);
     return state;
+  }
+
+  /** failure returns the record of the exception that has ended the agent. @returns {Promise<any>} */
+  async failure() {
+    return (await this.records()).find((record) => record.failure)?.failure;
+  }
+
+  /** questions returns the statuses of the questions of the run's thread. @returns {Promise<string[]>} */
+  async questions() {
+    const { interrupts } = await this.thread.send("GET", `/v1/threads/${encodeURIComponent(this.thread.id)}?messages=false&consistency=linearizable`);
+    return interrupts.map((/** @type {any} */ { status }) => status);
   }
 
   /** asleep waits until the run has no host, and waits for this. @param {"time" | "message" | "calls"} what */
@@ -256,6 +298,11 @@ export class Run {
     return runs.map((/** @type {any} */ { runId, threadId }) => new Run(new Thread(this.thread.stage, threadId), runId));
   }
 
+  /** child waits for the first run that this one calls. */
+  child() {
+    return until("a child", async () => (await this.children())[0]);
+  }
+
   /** done waits for the end of a job that ends the run. @param {Job} job */
   async done(job, status = "completed") {
     const told = status === "waiting" && job.process.host.endsWith("Go") ? "completed" : status;
@@ -264,8 +311,8 @@ export class Run {
   }
 
   async describe() {
-    const told = this.jobs.map(({ process, messages }) => `  ${process?.host}: ${messages.map((message) => Object.entries(message)
-      .flatMap(([name, value]) => (["id", "key", "messages"].includes(name) ? [] : [typeof value === "string" ? value : JSON.stringify(value)])).join(" ")).join("; ")}`);
-    return [`run ${this.thread.runs.indexOf(this)}`, ...told, `  records: ${JSON.stringify(await this.records())}`].join("\n");
+    const { status, wait, error } = await this.read();
+    const records = JSON.stringify(await this.records(), (name, value) => (name === "stack" ? undefined : typeof value === "string" ? value.slice(0, 300) : value));
+    return [`run ${this.id}: ${JSON.stringify({ status, wait, error })}`, ...this.jobs.map(storyOf), `  records: ${records}`].join("\n");
   }
 }

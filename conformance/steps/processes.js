@@ -18,17 +18,24 @@ import { kill } from "../../js/tests/stage.js";
  * @typedef {{ runId: string, program: import("./program.js").Program, leaseMs: number, maxTakeovers: number }} Assignment
  * @typedef {{ agent?: string, prefix: string, concurrency: number, leaseMs: number, maxTakeovers: number, version?: string, result?: boolean }} Service
  *
+ * @typedef {"pass" | "fail" | "hold"} Verdict what happens at a gate
+ *
  * @typedef {object} Message
- * @property {"called" | "began" | "gate" | "stopped" | "got" | "chose" | "history" | "draining" | "done"} kind
+ * @property {"called" | "began" | "gate" | "stopped" | "got" | "chose" | "note" | "history" | "draining" | "done"} kind
  * @property {string} label of the instruction
- * @property {number} id began, gate: the host waits for an answer
+ * @property {number} id began, gate: the host waits for an answer. stopped: it waits no more
  * @property {number} epoch called: the agent was called
+ * @property {string} [callerStatus] called
  * @property {string} key began: the function of a step was called
  * @property {number} attempt began
  * @property {string} word began: what the test has answered
- * @property {unknown} [value] got: a step has returned
+ * @property {unknown} [value] got: a step has returned. A text of more than 100,000 characters is replaced by `{ bytes }`
  * @property {string} [error] got, done
  * @property {boolean} [interrupted] got
+ * @property {string} [code] got: of the error
+ * @property {string} [runId] got: of the child that has not completed
+ * @property {{ name: string, message: string, code?: string, status?: number }} [cause] got
+ * @property {boolean} [refusal] got: whether the usual test of the language finds a `Refusal` in the error
  * @property {number} at got: the clock of the host after a sleep
  * @property {number} branch chose: of a race or of `changed`
  * @property {any[]} messages history
@@ -45,8 +52,8 @@ export class Job {
   /** The gates at which the host waits. @type {Map<string, Message>} */
   held = new Map();
   #changes = new EventEmitter().setMaxListeners(0);
-  /** @type {(label: string) => boolean} */
-  #opens = () => false;
+  /** @type {(label: string) => Verdict} */
+  #verdictOf = () => "hold";
   #nextWord;
 
   /**
@@ -70,7 +77,8 @@ export class Job {
     this.messages.push(message);
     if (message.kind === "began") this.process.send({ id: message.id, word: (message.word = this.#nextWord(message.label)) });
     if (message.kind === "gate") this.held.set(message.label, message);
-    if (message.kind === "gate" && this.#opens(message.label)) this.open(message.label);
+    if (message.kind === "gate") this.#judge(message.label);
+    if (message.kind === "stopped" && this.held.get(message.label)?.id === message.id) this.held.delete(message.label);
     this.#changes.emit("message");
   }
 
@@ -101,7 +109,7 @@ export class Job {
   }
 
   /** @param {string} label of a gate at which the host waits */
-  open(label, word = "") {
+  open(label, word = "pass") {
     this.process.send({ id: this.held.get(label)?.id, word });
     this.held.delete(label);
   }
@@ -121,9 +129,20 @@ export class Job {
 
   /** openAll opens the gates from now on. @param {string[]} except */
   openAll(...except) {
-    this.#opens = (label) => !except.includes(label);
-    for (const label of [...this.held.keys()].filter(this.#opens)) this.open(label);
+    return this.decide((label) => (except.includes(label) ? "hold" : "pass"));
+  }
+
+  /** decide asks a function about each gate from now on. @param {(label: string) => Verdict} verdictOf */
+  decide(verdictOf) {
+    this.#verdictOf = verdictOf;
+    for (const label of [...this.held.keys()]) this.#judge(label);
     return this;
+  }
+
+  /** @param {string} label */
+  #judge(label) {
+    const verdict = this.#verdictOf(label);
+    if (verdict !== "hold") this.open(label, verdict);
   }
 
   release() {
@@ -142,21 +161,27 @@ class HostProcess {
   jobs = new Map();
   /** The jobs that are not ready for the kill. @type {Set<Job>} */
   living = new Set();
+  /** What the process has written to its standard error. */
+  log = "";
 
   /** @param {Host} host @param {Command} command @param {string[]} urls @param {Map<number, Job>} claimable */
   constructor(host, { program, args, env }, urls, claimable) {
     this.host = host;
-    this.child = spawn(program, [...args, ...urls], { stdio: ["pipe", "pipe", "inherit"], env: { ...process.env, ...env } });
+    this.child = spawn(program, [...args, ...urls], { stdio: "pipe", env: { ...process.env, ...env } });
     this.child.stdin.on("error", () => {}); // an answer can cross the kill
+    this.child.stderr.setEncoding("utf8").on("data", (text) => (this.log += text));
     createInterface(this.child.stdout).on("line", (line) => {
       const { job, ...message } = JSON.parse(line);
       const claimed = claimable.get(job);
       if (claimed) claimed.process = this;
       (claimed ?? this.jobs.get(job))?.receive(message);
     });
-    this.closed = once(this.child, "close").then(([code, signal]) => {
-      for (const job of this.living) job.receive(/** @type {Message} */ ({ kind: "done", status: `the process has ended with ${code ?? signal}` }));
-    });
+    this.closed = once(this.child, "close");
+    /** It rejects if the process ends by itself. @type {Promise<never>} */
+    this.crash = new Promise((_, reject) => void this.closed.then(([code, signal]) => {
+      if (!this.child.killed || signal !== "SIGKILL") reject(new Error(`the process of ${host} has ended with ${code ?? signal}:\n${this.log.slice(-4000)}`));
+    }));
+    this.crash.catch(() => {});
   }
 
   /** @param {object} message */
@@ -206,7 +231,7 @@ export class Processes {
    */
   assign(host, fate, assignment, nextWord) {
     let process = this.#taking.get(`${host} ${fate}`);
-    if (!process || process.child.killed || process.child.exitCode !== null || fate === "alone") {
+    if (!process || process.child.killed || (process.child.exitCode ?? process.child.signalCode) !== null || fate === "alone") {
       process = new HostProcess(host, this.#commands[host], fate === "cut" ? [this.#cutter] : this.#urls, this.#claimable);
       this.#all.push(process);
       this.#taking.set(`${host} ${fate}`, process);
@@ -216,11 +241,6 @@ export class Processes {
     process.living.add(job);
     process.send({ job: job.number, ...assignment });
     return job;
-  }
-
-  /** @param {Host} host @param {Fate} fate @param {Service} serve */
-  serve(host, fate, serve) {
-    return this.assign(host, fate, { serve }, () => "");
   }
 
   /** expect returns the job of a run that a host will claim. @param {(label: string) => string} nextWord */

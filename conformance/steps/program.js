@@ -2,7 +2,7 @@
 
 /**
  * @typedef {Instruction[]} Program
- * @typedef {Step | Quick | Pause | Sleep | Parallel | Race | Changed | Ignore | Wait | Return | { op: "history" | "fail" }} Instruction
+ * @typedef {Step | Quick | Pause | Sleep | Parallel | Race | Changed | Ignore | Try | Wait | Return | Fail | Native | { op: "history" }} Instruction
  *
  * @typedef {object} Step Its function gets a new word from the test, performs `inner`, waits at its gate and returns the word.
  * It throws the word if the test opens the gate with "fail".
@@ -12,7 +12,11 @@
  * @property {Program} [inner]
  * @property {boolean} [once] `repeat: false`
  * @property {boolean} [fails] throws the word
- * @property {{ attempts: number, delayMs: number }} [retry]
+ * @property {string} [code] what it throws is a `Refusal` with this code and the status 402
+ * @property {boolean} [panics] instead of throwing an error, it panics in Go, exits in Python, and throws a text in JavaScript
+ * @property {{ attempts: number, delayMs: number, unless?: string }} [retry] `when` is false for the code `unless`
+ * @property {number} [timeoutMs]
+ * @property {boolean} [deaf] ignores its signal, and notes its label when it has passed its gate
  * @property {number} [retryAfterMs] of what it throws
  * @property {boolean} [json] returns `{ word }`
  * @property {boolean} [speaks] streams the word before its gate, and a full stop after it
@@ -20,23 +24,30 @@
  * @property {string[]} [calls] the ids of the tool calls that it makes
  * @property {boolean} [asks] interrupts the run with the word
  * @property {"write"} [needs] of its question
+ * @property {number} [expiresMs] of its question
  * @property {boolean} [uncaught] the caller throws the step's failure on
  * @property {number} [tokens] each attempt reports a call of the model "m" of "p": these input tokens, 2 cached, and 1 of output
  *
- * @typedef {{ op: "quick", label: string, name: string, once?: boolean }} Quick a step that returns its label at once
+ * @typedef {{ op: "quick", label: string, name: string, once?: boolean, bytes?: number }} Quick a step that returns its label or so many bytes at once
  * @typedef {{ op: "pause", label: string }} Pause
  * @typedef {{ op: "sleep", ms: number }} Sleep
- * @typedef {{ op: "parallel", branches: Program[] }} Parallel
+ * @typedef {{ op: "parallel", branches: Program[], eager?: boolean, cancels?: boolean }} Parallel
  * @typedef {{ op: "race", label: string, branches: Program[], cancels: boolean }} Race
  * @typedef {{ op: "changed", label: string, name: string, branches: [Program, Program] }} Changed
  * @typedef {{ op: "ignore", inner: Program }} Ignore
- * @typedef {{ op: "return", value: unknown }} Return what the agent returns after its program
+ * @typedef {{ op: "try", inner: Program, catch: Program, rethrows?: boolean, wraps?: boolean }} Try
+ * @typedef {{ op: "return", value?: unknown, bytes?: number }} Return what the agent returns after its program
+ * @typedef {{ op: "fail", panics?: boolean }} Fail
+ * @typedef {{ op: "native", name: string }} Native
  *
- * @typedef {{ label: string, name: string, uncaught?: boolean } & (Nap | Inbox | Call)} Wait only the present packages have these steps
+ * @typedef {{ label: string, name: string, uncaught?: boolean } & (Nap | Inbox | Call | Defer)} Wait only the present packages have these steps
  * @typedef {{ op: "nap", ms?: number, until?: number }} Nap `run.sleep`, with a duration or a date
  * @typedef {{ op: "inbox", waitMs?: number }} Inbox
  * @typedef {{ op: "call", input: Record<string, unknown> } & CallOptions} Call
- * @typedef {{ agent?: string, limit?: { key: string, max: number } }} CallOptions
+ * @typedef {{ op: "defer", input: Record<string, unknown> } & DeferOptions} Defer
+ * @typedef {{ agent?: string, limit?: { key: string, max: number } }} ChildOptions
+ * @typedef {ChildOptions & { timeoutMs?: number }} CallOptions
+ * @typedef {ChildOptions & { on?: string[] }} DeferOptions
  */
 
 /** @type {(label: string, options?: Partial<Step>) => Step} */
@@ -66,11 +77,23 @@ export const inbox = (label, waitMs) => ({ op: "inbox", label, name: label, wait
 /** @type {(label: string, child: { input: Record<string, unknown> }, options?: CallOptions) => Wait} */
 export const call = (label, { input }, options) => ({ op: "call", label, name: label, input, ...options });
 
+/** @type {(label: string, child: { input: Record<string, unknown> }, options?: DeferOptions) => Wait} */
+export const defer = (label, { input }, options) => ({ op: "defer", label, name: label, input, ...options });
+
+/** @type {<T extends Step | Wait>(it: T) => T} */
+export const uncaught = (it) => ({ ...it, uncaught: true });
+
 /** @type {(value: unknown) => Return} */
 export const returns = (value) => ({ op: "return", value });
 
-/** @type {(...branches: Program[]) => Parallel} */
+/** Waits for all branches, and then throws the first of their failures. @type {(...branches: Program[]) => Parallel} */
 export const parallel = (...branches) => ({ op: "parallel", branches });
+
+/** Throws at the first failure, while the other branches go on, as `Promise.all` does. @type {typeof parallel} */
+export const eager = (...branches) => ({ ...parallel(...branches), eager: true });
+
+/** Cancels the other branches at the first failure, as a `TaskGroup` or an errgroup does. JavaScript cannot cancel. @type {typeof parallel} */
+export const group = (...branches) => ({ ...eager(...branches), cancels: true });
 
 /**
  * Starts the first instruction of each branch, and goes on with the branch whose instruction ends first.
@@ -78,7 +101,7 @@ export const parallel = (...branches) => ({ op: "parallel", branches });
  */
 export const race = (label, ...branches) => ({ op: "race", label, branches, cancels: false });
 
-/** A race that cancels its losers, as `asyncio.wait_for` does. JavaScript cannot cancel. @type {typeof race} */
+/** A race that cancels its losers, as `asyncio.wait_for` does. JavaScript cannot cancel, and Go cancels only waits. @type {typeof race} */
 export const timeout = (label, ...branches) => ({ ...race(label, ...branches), cancels: true });
 
 /** @type {(label: string, now: Program, before: Program, name?: string) => Changed} */
@@ -87,10 +110,16 @@ export const changed = (label, now, before, name = label) => ({ op: "changed", l
 /** Catches every error. @type {(...inner: Program) => Ignore} */
 export const ignore = (...inner) => ({ op: "ignore", inner });
 
+/** If a step of `inner` fails, it performs `undo` and throws that failure on. @type {(inner: Program, undo: Program) => Try} */
+export const compensate = (inner, undo) => ({ op: "try", inner, catch: undo, rethrows: true });
+
+/** Calls a program that each host has in its own language: see endings/habits.js. @type {(name: string) => Native} */
+export const native = (name) => ({ op: "native", name });
+
 /** Reports the conversation that the agent gets. @type {Instruction} */
 export const history = { op: "history" };
 
-/** Makes the agent throw. @type {Instruction} */
+/** Makes the agent throw. @type {Fail} */
 export const fail = { op: "fail" };
 
 /**
@@ -100,6 +129,7 @@ export const fail = { op: "fail" };
  */
 export const instructionsOf = (program) => program.flatMap((it) => [
   ...instructionsOf("branches" in it ? it.branches.flat() : "inner" in it ? (it.inner ?? []) : []),
+  ...instructionsOf("catch" in it ? it.catch : []),
   it,
 ]);
 

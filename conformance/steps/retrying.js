@@ -2,13 +2,13 @@
 import assert from "node:assert/strict";
 import { attemptsOf, stop } from "./office.js";
 import { keyOf, play } from "./play.js";
-import { call, fail, history, model, nap, parallel, pause, returns, step, tool } from "./program.js";
+import { call, fail, history, model, nap, parallel, pause, returns, step, tool, uncaught } from "./program.js";
 import { textOf } from "./promises.js";
 
 /**
  * @import { Host } from "./hosts.js"
  * @import { Run } from "./play.js"
- * @import { Program, Step } from "./program.js"
+ * @import { Program } from "./program.js"
  *
  * @typedef {object} Try one run of a chain. The last one completes, and the others fail or are lost
  * @property {Program} [program] the default is that of the run before
@@ -24,9 +24,6 @@ import { textOf } from "./promises.js";
  * @property {Try[]} tries
  * @property {string[]} [conversation] at the end, after the question
  */
-
-/** @type {(it: Step) => Step} */
-const uncaught = (it) => ({ ...it, uncaught: true });
 
 const answer = uncaught(model("answer"));
 const shop = [history, model("plan", "pay"), tool("pay"), answer];
@@ -175,7 +172,7 @@ export const claimedRetries = {
   async "a failed child goes on, and a finished one does not run again"(office) {
     const good = office.child([step("good"), returns("one")]);
     const bad = office.child([step("before"), uncaught(step("bad")), returns("two")]);
-    const { run, job } = await office.ask([call("good", good), { ...call("bad", bad), uncaught: true }]);
+    const { run, job } = await office.ask([call("good", good), uncaught(call("bad", bad))]);
     const host = office.serve();
     good.job.openAll();
     await bad.job.openAll("bad").fail("bad");

@@ -1,7 +1,8 @@
 // The rules of steps, checked with real hosts in Go, JavaScript and Python.
 //
 //   STEPS_LANGUAGES=Go,Python  only these languages
-//   STEPS_SEEDS=500            more random programs for each group of languages
+//   STEPS_SEEDS=500            more random programs of each kind
+//   STEPS_ONLY='habits.*drain' only the tests whose group and name match
 //   STEPS_PAIRS=all            all scenarios for all pairs of languages
 //   STEPS_WAITS=all            a kill after each write of the programs that wait, and 1,000 calls at once
 //   STEPS_LATER=old            the old packages continue the runs. This must fail
@@ -9,11 +10,19 @@ import { after, before, describe, it } from "node:test";
 import { startCluster } from "../../js/tests/stage.js";
 import { approvals, playApproval } from "./approvals.js";
 import { deploys, playDeploy } from "./deploys.js";
+import { cancels } from "./endings/cancels.js";
+import { continuing } from "./endings/continuing.js";
+import { defers } from "./endings/defers.js";
+import { errors, playCauses } from "./endings/errors.js";
+import { habits, meetings, playHabit } from "./endings/habits.js";
+import { limits } from "./endings/limits.js";
+import { timeouts } from "./endings/timeouts.js";
+import { generate, playGenerated } from "./generated.js";
 import { allLanguages, buildHosts } from "./hosts.js";
 import { Office } from "./office.js";
+import { playOrders } from "./orders.js";
 import { play } from "./play.js";
 import { Processes } from "./processes.js";
-import { playRandom } from "./random.js";
 import { reports } from "./reports.js";
 import { chains, claimedRetries, playChain } from "./retrying.js";
 import { servings } from "./serving.js";
@@ -26,9 +35,13 @@ import { inboxes } from "./waits/inboxes.js";
 import { retries } from "./waits/retries.js";
 import { sleeps } from "./waits/sleeps.js";
 
-/** @import { Host, Language } from "./hosts.js" */
+/**
+ * @import { Host, Language } from "./hosts.js"
+ * @import { Stage } from "./play.js"
+ * @typedef {[name: string, test: (stage: Stage) => Promise<void>]} Case
+ */
 
-const { STEPS_LANGUAGES, STEPS_SEEDS = "20", STEPS_PAIRS, STEPS_WAITS, STEPS_LATER } = process.env;
+const { STEPS_LANGUAGES, STEPS_SEEDS = "20", STEPS_ONLY = "", STEPS_PAIRS, STEPS_WAITS, STEPS_LATER } = process.env;
 const languages = allLanguages.filter((language) => STEPS_LANGUAGES?.includes(language) ?? true);
 
 /** @type {(language: Language) => Host} */
@@ -48,20 +61,49 @@ const cutPairs = pairs.filter(([first, next]) => !first.startsWith("old") && (fi
 
 /** @type {import("../../js/tests/stage.js").Cluster} */
 let cluster;
-/** @type {import("./play.js").Stage} */
-let stage;
 /** @type {Cutter} */
 let cutter;
+/** @type {Record<string, import("./hosts.js").Command>} */
+let commands;
 before(async () => {
   cluster = await startCluster({ single: true });
   cutter = await Cutter.start(cluster.urls[0]);
-  stage = { urls: cluster.urls, processes: new Processes(buildHosts(cluster.dir, languages), cluster.urls, cutter.url) };
+  commands = buildHosts(cluster.dir, languages);
 });
 after(async () => {
-  await stage?.processes.stop();
   cutter?.stop();
   await cluster.stop();
 });
+
+/**
+ * group runs cases with processes of their own. A kill waits until all jobs of its process are ready for it. So more cases
+ * at once need fewer starts, and cases that wait long before a kill must not share a group with quick ones.
+ * @param {string} title @param {number} concurrency @param {Iterable<Case>} cases
+ */
+function group(title, concurrency, cases) {
+  const chosen = [...cases].filter(([name]) => new RegExp(STEPS_ONLY).test(`${title}: ${name}`));
+  if (chosen.length === 0) return;
+  describe(title, { concurrency }, () => {
+    /** @type {Stage | undefined} */
+    let stage;
+    for (const [name, test] of chosen) it(name, () => test((stage ??= { urls: cluster.urls, processes: new Processes(commands, cluster.urls, cutter.url) })));
+    after(() => stage?.processes.stop());
+  });
+}
+
+/** inEachLanguage returns the cases of tables whose hosts claim their runs. @param {Record<string, typeof reports>} tables @returns {Generator<Case>} */
+function* inEachLanguage(tables) {
+  for (const [subject, table] of Object.entries(tables)) {
+    for (const [name, test] of Object.entries(table)) {
+      for (const language of languages) yield [`${language}, ${subject}: ${name}`, (stage) => play(stage, (thread) => test(new Office(thread, language), cutter))];
+    }
+  }
+}
+
+/** @param {(first: Host, next: Host) => Iterable<Case>} casesOf @param {[Host, Host][]} chosen @returns {Generator<Case>} */
+function* inPairs(casesOf, chosen = pairs) {
+  for (const [first, next] of chosen) for (const [name, test] of casesOf(first, next)) yield [`${first}, then ${next}: ${name}`, test];
+}
 
 /** @param {import("./deploys.js").Deploy} scenario */
 const waits = ({ missing, slow }) => missing !== undefined || slow;
@@ -69,69 +111,60 @@ const waits = ({ missing, slow }) => missing !== undefined || slow;
 /** Whether a pair also gets the scenarios in which the first language hardly matters. @param {Host} first @param {Host} next */
 const inFull = (first, next) => first === next.replace("old ", "") || STEPS_PAIRS === "all";
 
+/** @param {Host} first @param {Host} next @returns {Generator<Case>} */
+function* slowDeploys(first, next) {
+  for (const [name, scenario] of Object.entries(deploys)) {
+    if (waits(scenario) && (inFull(first, next) || name === "a step is renamed")) yield [name, (stage) => playDeploy(stage, scenario, first, next)];
+  }
+}
+
+/** @param {Host} first @param {Host} next @returns {Generator<Case>} */
+function* kills(first, next) {
+  const isOld = first.startsWith("old");
+  for (const [name, test] of Object.entries(stops)) {
+    if (!isOld && (inFull(first, next) || name.includes("takeover"))) yield [name, (stage) => play(stage, (thread) => test(thread, first, next))];
+  }
+  for (const [name, scenario] of Object.entries(takeovers)) {
+    if (!(scenario.first?.test(first) ?? true) || !(scenario.later?.test(next) ?? true)) continue;
+    for (const gate of orderOf(scenario)) yield [`${name}: killed at ${gate}`, (stage) => playTakeover(stage, scenario, gate, first, next)];
+  }
+  for (const [name, scenario] of Object.entries(deploys)) if (!waits(scenario)) yield [name, (stage) => playDeploy(stage, scenario, first, next)];
+  for (const [name, scenario] of Object.entries(approvals)) {
+    yield [name, (stage) => playApproval(stage, scenario, first, next, false)];
+    if (inFull(first, next)) yield [`${name}, on another branch`, (stage) => playApproval(stage, scenario, first, next, true)];
+  }
+  for (const [name, chain] of Object.entries(chains).slice(0, isOld ? 2 : Infinity)) yield [`the retry of a run: ${name}`, (stage) => playChain(stage, chain, first, next)];
+  yield ["errors have the same cause", (stage) => playCauses(stage, first, next)];
+}
+
+/** @returns {Generator<Case>} */
+function* orders() {
+  for (const [n, hosts] of /** @type {Language[][]} */ ([["JavaScript"], ["Python"], ["JavaScript", "Python"]]).entries()) {
+    if (!hosts.every((language) => languages.includes(language))) continue;
+    for (let seed = (n + 1) * 1e6; seed < (n + 1) * 1e6 + Number(STEPS_SEEDS); seed++) yield [`random orders in ${hosts.join(" and ")}: seed ${seed}`, (stage) => playOrders(stage, seed, hosts.map(later))];
+  }
+}
+
+/** @param {Host} first @param {Host} next @returns {Case[]} */
+function cutsOf(first, next) {
+  const seed = STEPS_WAITS === "all" ? undefined : cutPairs.findIndex((pair) => pair[0] === first && pair[1] === next);
+  return Object.entries(cuts).map(([name, scenario]) => [name, (stage) => playCuts(stage, cutter, scenario, first, next, seed)]);
+}
+
+/** @returns {Generator<Case>} */
+function* habitCells() {
+  for (const [name, { only = allLanguages }] of Object.entries(habits)) {
+    for (const language of languages.filter((it) => only.includes(it))) {
+      for (const [what, meeting] of Object.entries(meetings)) yield [`${language} ${name}, and meets ${what}`, (stage) => playHabit(stage, language, name, meeting)];
+    }
+  }
+}
+
 describe("steps", { concurrency: true }, () => {
-  // These hosts have no work for ten seconds, so the other tests run meanwhile.
-  describe("with long waits", { concurrency: 24 }, () => {
-    for (const [first, next] of pairs) {
-      for (const [name, scenario] of Object.entries(deploys).filter(([, scenario]) => waits(scenario))) {
-        if (inFull(first, next) || name === "a step is renamed") it(`${first}, then ${next}: ${name}`, () => playDeploy(stage, scenario, first, next));
-      }
-    }
-  });
-
-  describe("a host that serves", { concurrency: 6 }, () => {
-    for (const [name, test] of Object.entries(servings)) {
-      for (const language of languages) it(`${language} serves: ${name}`, () => play(stage, (thread) => test(new Office(thread, language))));
-    }
-  });
-
-  describe("reports, and retries that a host claims", { concurrency: 6 }, () => {
-    for (const language of languages) {
-      for (const [name, test] of Object.entries(reports)) it(`${language} reports: ${name}`, () => play(stage, (thread) => test(new Office(thread, language), cutter)));
-      for (const [name, test] of Object.entries(claimedRetries)) it(`${language} claims the retry of a run: ${name}`, () => play(stage, (thread) => test(new Office(thread, language))));
-    }
-  });
-
-  describe("steps that wait", { concurrency: 12 }, () => {
-    for (const [name, test] of Object.entries({ ...sleeps, ...inboxes, ...retries, ...calls })) {
-      for (const language of languages) it(`${language} waits: ${name}`, () => play(stage, (thread) => test(new Office(thread, language))));
-    }
-  });
-
-  describe("steps that wait, with a kill after a write", { concurrency: 4 }, () => {
-    for (const [seed, [first, next]] of cutPairs.entries()) {
-      for (const [name, scenario] of Object.entries(cuts)) {
-        it(`${first} is cut, then ${next}: ${name}`, () => playCuts(stage, cutter, scenario, first, next, STEPS_WAITS === "all" ? undefined : seed));
-      }
-    }
-  });
-
-  describe("without long waits", { concurrency: 1 }, () => {
-    for (const [first, next] of pairs) {
-      describe(`${first}, then ${next}`, { concurrency: 24 }, () => {
-        for (const [name, scenario] of Object.entries(takeovers)) {
-          if (!(scenario.first?.test(first) ?? true) || !(scenario.later?.test(next) ?? true)) continue;
-          for (const gate of orderOf(scenario)) it(`${name}: killed at ${gate}`, () => playTakeover(stage, scenario, gate, first, next));
-        }
-        for (const [name, scenario] of Object.entries(deploys).filter(([, scenario]) => !waits(scenario))) it(name, () => playDeploy(stage, scenario, first, next));
-        for (const [name, scenario] of Object.entries(approvals)) {
-          it(name, () => playApproval(stage, scenario, first, next, false));
-          if (inFull(first, next)) it(`${name}, on another branch`, () => playApproval(stage, scenario, first, next, true));
-        }
-        for (const [n, [name, chain]] of Object.entries(chains).entries()) {
-          if (!first.startsWith("old") || n < 2) it(`the retry of a run: ${name}`, () => playChain(stage, chain, first, next));
-        }
-        for (const [name, test] of Object.entries(stops)) {
-          if (!first.startsWith("old") && (inFull(first, next) || name.includes("takeover"))) it(name, () => play(stage, (thread) => test(thread, first, next)));
-        }
-      });
-    }
-
-    for (const [n, group] of /** @type {Language[][]} */ ([["Go"], ["JavaScript"], ["Python"], ["JavaScript", "Python"], allLanguages]).entries()) {
-      if (!group.every((language) => languages.includes(language))) continue;
-      describe(`random programs in ${group.join(", ")}`, { concurrency: 24 }, () => {
-        for (let seed = n * 1e6; seed < n * 1e6 + Number(STEPS_SEEDS); seed++) it(`seed ${seed}`, () => playRandom(stage, seed, group.map(later)));
-      });
-    }
-  });
+  group("kills", 72, [...inPairs(kills), ...orders()]);
+  group("deploys with long waits", 72, inPairs(slowDeploys));
+  group("a kill after a write", STEPS_WAITS === "all" ? 4 : 12, inPairs(cutsOf, cutPairs));
+  group("claims", 36, inEachLanguage({ servings, reports, claimedRetries, sleeps, timeouts, inboxes, retries, calls, errors, continuing, defers, cancels, limits }));
+  group("habits", 24, habitCells());
+  group("generated programs", 30, generate(Number(STEPS_SEEDS)).map((it) => [`seed ${it.seed}`, (stage) => playGenerated(stage, it, languages)]));
 });

@@ -1,7 +1,7 @@
 // Programs whose first host is killed at each of its gates. promises.js has what must hold at the end.
 import assert from "node:assert/strict";
 import { play } from "./play.js";
-import { changed, gatesOf, model, parallel, pause, race, sleep, step, timeout, tool } from "./program.js";
+import { changed, gatesOf, model, nap, parallel, pause, race, sleep, step, timeout, tool } from "./program.js";
 import { checkPromises } from "./promises.js";
 
 /**
@@ -100,6 +100,11 @@ export const takeovers = {
   "a step that was in time is in time again": {
     program: [timeout("limit", [step("quick"), step("use")], [sleep(600_000), step("fallback")]), pause("last")],
     order: ["quick", "use", "last"],
+  },
+  "a race of waits keeps its winner, also if only the later host cancels the loser": {
+    first: present,
+    program: [timeout("limit", [nap("night", 600_000), step("late")], [nap("moment", 10), step("soon")]), pause("last")],
+    order: ["soon", "last"],
   },
   "changed is true in a new run": {
     first: present,

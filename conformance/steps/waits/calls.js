@@ -1,14 +1,10 @@
 // run.call: children, their results, and runs that only wait for them.
 import assert from "node:assert/strict";
-import { until } from "../../../js/tests/stage.js";
-import { attemptsOf, stop } from "../office.js";
+import { approval, attemptsOf, stop } from "../office.js";
 import { call, fail, nap, parallel, race, returns, step } from "../program.js";
 import { hourMs } from "./sleeps.js";
 
 const manyCalls = process.env.STEPS_WAITS === "all" ? 1000 : 100;
-
-/** @param {import("../play.js").Run} run */
-const childOf = (run) => until("a child", async () => (await run.children())[0]);
 
 /** @type {import("./sleeps.js").Scenarios} */
 export const calls = {
@@ -44,7 +40,7 @@ export const calls = {
     const options = { agent: "other", limit: { key: office.prefix, max: 3 } };
     const { run, job } = await office.ask([call("child", office.child([]), options)]);
     const host = office.serve();
-    const child = await childOf(run);
+    const child = await run.child();
     const { agent, limit, epoch } = await child.read();
     assert.deepEqual({ agent, limit, epoch }, { ...options, epoch: 0 });
     await child.cancel();
@@ -58,10 +54,10 @@ export const calls = {
     asking.job.openAll();
     const { run, job } = await office.ask([call("child", asking)]);
     const host = office.serve();
-    const child = await childOf(run);
+    const child = await run.child();
     await child.ended("waiting");
     await run.asleep("calls");
-    const answer = await office.askIn(child.thread, [returns("answered")], { resume: [{ interruptId: "question", status: "resolved", payload: true }] });
+    const answer = await office.askIn(child.thread, [returns("answered")], approval("question"));
     await run.ended("completed");
     assert.deepEqual([(await job.message("got", "child")).value, (await answer.run.read()).callerRunId], ["answered", run.id]);
     await stop(host);
@@ -76,13 +72,13 @@ export const calls = {
       await grandchild.job.message("gate", "work");
       await run.cancel();
       await grandchild.job.message("stopped", "work");
-      const child = await childOf(run);
-      for (const each of [run, child, await childOf(child)]) await each.ended("cancelled");
+      const child = await run.child();
+      for (const each of [run, child, await child.child()]) await each.ended("cancelled");
     }
     await stop(host);
   },
 
-  async "a sleep is the timeout of a call"(office) {
+  async "a sleep can win a race against a call"(office) {
     const slow = office.child([nap("night", hourMs)]);
     const { run, job } = await office.ask([race("first", [call("child", slow)], [nap("timeout", 500)])]);
     const host = office.serve();
@@ -115,7 +111,7 @@ export const calls = {
     const hosts = [office.serve({ concurrency: 1 }), office.serve({ agent: "other" })];
     await filler.job.message("gate", "work");
     child.job.openAll();
-    await (await childOf(parent.run)).ended("completed");
+    await (await parent.run.child()).ended("completed");
     assert.deepEqual(parent.job.all("got"), []);
     filler.job.openAll();
     await parent.job.message("gate", "outer");

@@ -1,7 +1,8 @@
 // run.inbox: a message is taken exactly once, or becomes the next turn.
 import assert from "node:assert/strict";
-import { stop } from "../office.js";
-import { fail, inbox, model, nap, parallel, race, step } from "../program.js";
+import { setTimeout as sleep } from "node:timers/promises";
+import { cutOff, stop } from "../office.js";
+import { fail, inbox, model, nap, native, parallel, race, step, timeout } from "../program.js";
 import { hourMs } from "./sleeps.js";
 
 /** @param {any} inputs @returns {string[]} */
@@ -14,6 +15,26 @@ const taken = async (job, label) => textsOf((await job.message("got", label)).va
 async function conversation({ thread }) {
   const { messages } = await thread.send("GET", `/v1/threads/${thread.id}?consistency=linearizable`);
   return messages.map((/** @type {any} */ { content }) => content);
+}
+
+/**
+ * atWork sends a message while a native program is in its step "work". In each second case, another host has taken over.
+ * @param {import("../office.js").Office} office @param {string} name
+ * @param {(asked: import("../office.js").Asked, message: import("../play.js").Run) => Promise<void>} check
+ */
+async function atWork(office, name, check) {
+  for (const takeover of [false, true]) {
+    const { run, job } = await office.ask([native(name)]);
+    let host = office.serve();
+    await job.openAll("work").message("gate", "work");
+    if (takeover) {
+      await cutOff(host);
+      host = office.serve();
+      await job.until("the second attempt", () => job.all("gate", "work").length > 1);
+    }
+    await check({ run, job }, (await office.say(run, "No, stop")).run);
+    await stop(host);
+  }
 }
 
 /** @type {import("./sleeps.js").Scenarios} */
@@ -80,6 +101,51 @@ export const inboxes = {
     await run.ended("completed");
     const next = await office.say(run, "late");
     assert.equal((await next.run.ended("completed")).takenBy, undefined);
+    await stop(host);
+  },
+
+  "an inbox that has lost a race takes nothing": (office) => atWork(office, "an inbox loses a race", async ({ run, job }, message) => {
+    await sleep(500); // the time for a wrong take
+    job.openAll();
+    await run.ended("completed");
+    assert.deepEqual([(await message.ended("completed")).takenBy, job.all("note")], [undefined, []]);
+  }),
+
+  async "an inbox that has lost a race takes a message when it is awaited again"(office) {
+    if (office.host === "Go") return; // a race ends the context of its loser
+    await atWork(office, "an inbox loses a race, and is awaited again", async ({ run, job }, message) => {
+      job.openAll();
+      await Promise.all([run.ended("completed"), job.message("note", "No, stop")]);
+      assert.equal((await message.ended("completed")).takenBy, run.id);
+    });
+  },
+
+  "an inbox that listens beside steps takes a message at once": (office) => atWork(office, "an inbox listens beside steps", async ({ run, job }, message) => {
+    await job.message("note", "No, stop");
+    job.openAll();
+    await run.ended("completed");
+    assert.equal((await message.ended("completed")).takenBy, run.id);
+  }),
+
+  async "an inbox in a function that has lost a race takes nothing"(office) {
+    const { run, job } = await office.ask([timeout("first", [inbox("loser", hourMs)], [nap("deadline", 50)]), step("work"), step("last")]);
+    const host = office.serve();
+    await job.message("gate", "work");
+    const next = await office.say(run, "No, stop");
+    await sleep(500); // the time for a wrong take
+    job.openAll();
+    await run.ended("completed");
+    assert.equal((await next.run.ended("completed")).takenBy, undefined);
+    await stop(host);
+  },
+
+  async "an inbox still takes a message after the waits and steps beside it have ended"(office) {
+    const { run, job } = await office.ask([parallel([inbox("message", hourMs)], [nap("nap", 50), step("work")])]);
+    const host = office.serve();
+    await job.openAll().message("got", "work");
+    await office.say(run, "late");
+    await run.ended("completed");
+    assert.deepEqual(await taken(job, "message"), ["late"]);
     await stop(host);
   },
 

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"log"
+	"maps"
 	"os"
 	"sync"
 	"sync/atomic"
@@ -36,9 +37,6 @@ type serveOptions struct {
 	LeaseMs                   int64
 	Result                    bool
 }
-
-// serve is startServing.
-var serve func(job, serveOptions) (drain func(within time.Duration))
 
 func connect() *client.Client {
 	// On a busy machine, the suite's proxy needs more than the default time for an attempt.
@@ -82,6 +80,12 @@ type job int
 
 type details map[string]any
 
+// given removes the members that the other languages leave out.
+func (d details) given() details {
+	maps.DeleteFunc(d, func(_ string, v any) bool { return v == "" || v == 0 || v == event.RunID("") })
+	return d
+}
+
 var (
 	questions   sync.Map // a channel for the answer, by the id of the question
 	questionIDs atomic.Int64
@@ -115,12 +119,8 @@ func encode(d details) []byte {
 	return text
 }
 
-// takeover has what all takeovers of this host share.
-var takeover = client.Takeover{Wait: time.Minute}
-
 func (j job) record(ctx context.Context, c *client.Client, m message) {
-	t := takeover
-	t.Holder, t.LeaseMs = event.HolderID(fmt.Sprint("go-", j)), m.LeaseMs
+	t := client.Takeover{Holder: event.HolderID(fmt.Sprint("go-", j)), LeaseMs: m.LeaseMs, Wait: time.Minute, Retries: true}
 	h, err := c.Takeover(context.WithoutCancel(ctx), m.RunID, t)
 	if err == nil {
 		err = steps.Config{MaxTakeovers: m.MaxTakeovers}.Run(ctx, h, func(ctx context.Context) error {
@@ -138,6 +138,8 @@ func statusOf(err error) string {
 		return "completed"
 	case errors.Is(err, client.ErrReleased):
 		return "released"
+	case errors.Is(err, client.ErrRunTimeout):
+		return "failed"
 	case errors.Is(err, client.ErrCancelRequested):
 		return "cancelled"
 	case errors.Is(err, event.ErrFenced):

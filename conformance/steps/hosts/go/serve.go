@@ -9,11 +9,8 @@ import (
 	"github.com/runlog/runlog/event"
 )
 
-// The host with the old package is built without this file.
-func init() { serve = startServing }
-
-// startServing calls Serve in the background, and returns the function that drains it.
-func startServing(j job, o serveOptions) (drain func(within time.Duration)) {
+// serve calls Serve in the background, and returns the function that drains it.
+func serve(j job, o serveOptions) (drain func(within time.Duration)) {
 	ctx, stop := context.WithCancel(context.Background())
 	draining := make(chan struct{})
 	host := steps.Host{
@@ -56,6 +53,6 @@ func (o serveOptions) answer(ctx context.Context, run event.Run) error {
 	if program, ok := work.Versions[o.Version]; ok {
 		work.Program = program
 	}
-	work.Job.tell("called", details{"epoch": run.Epoch})
+	work.Job.tell("called", details{"epoch": run.Epoch, "callerStatus": run.CallerStatus})
 	return work.Job.perform(ctx, work.Program)
 }

@@ -1,4 +1,5 @@
-// Random programs of sequential, parallel and raced steps, whose hosts are killed at random points.
+// Random programs of parallel and raced steps, whose hosts are killed at random points. The next host must repeat the order
+// of their results. Go does not promise that, so the programs of ./generated.js do not depend on it.
 import { random } from "../../js/tests/stage.js";
 import { play } from "./play.js";
 import { model, parallel, pause, race, step, tool } from "./program.js";
@@ -11,10 +12,10 @@ import { checkPromises } from "./promises.js";
 
 /**
  * @param {(n: number) => number} below returns a random number from 0 to n - 1
- * @param {{ races: boolean, sharedNames: boolean }} allowed
+ * @param {boolean} sharedNames
  * @returns {Program}
  */
-function randomProgram(below, { races, sharedNames }) {
+function randomProgram(below, sharedNames) {
   let labels = 0;
   /** @type {string[]} */
   const calls = [];
@@ -30,7 +31,7 @@ function randomProgram(below, { races, sharedNames }) {
 
   /** @param {number} depth @param {string} branch @returns {Instruction} */
   const instruction = (depth, branch) => {
-    const kind = depth === 0 || labels > 14 ? "step" : ["step", "parallel", races ? "race" : "step"][below(3)];
+    const kind = depth === 0 || labels > 14 ? "step" : ["step", "parallel", "race"][below(3)];
     if (kind === "step") return randomStep(depth, branch);
     const branches = Array.from({ length: 2 + below(2) }, (_, n) => (sharedNames ? "" : `${branch}${n}`));
     if (kind === "parallel") return parallel(...branches.map((name) => sequence(depth - 1, name)));
@@ -45,18 +46,17 @@ function randomProgram(below, { races, sharedNames }) {
 }
 
 /**
- * playRandom lets three hosts die, and a fourth one end the run. The seed decides the program and the choices. Which gates
+ * playOrders lets three hosts die, and a fourth one end the run. The seed decides the program and the choices. Which gates
  * are there to choose from also depends on timing.
  * @param {import("./play.js").Stage} stage
  * @param {number} seed
  * @param {Host[]} hosts take turns
  */
-export function playRandom(stage, seed, hosts) {
+export function playOrders(stage, seed, hosts) {
   const next = random(seed);
   const below = (/** @type {number} */ n) => Math.floor(next() * n);
-  const races = !hosts.some((host) => host.endsWith("Go"));
   // JavaScript starts nested branches depth first, and Python level by level. So they would count a shared name differently.
-  const program = randomProgram(below, { races, sharedNames: races && hosts.length === 1 });
+  const program = randomProgram(below, hosts.length === 1);
   return play(stage, async (thread) => {
     const run = await thread.ask();
     for (let n = 0; n < 3; n++) {
