@@ -32,6 +32,22 @@ def cancels() -> int | None:
     return task.cancel.count if task and isinstance(task.cancel, _Cancel) else None
 
 
+def cancel_again(cancel: asyncio.CancelledError) -> None:
+    """Repeats a cancel that the current task has caught, at its next `await`. That of a timeout ends with its block."""
+    task = asyncio.current_task()
+    assert task is not None
+
+    def repeat() -> None:
+        if sys.version_info >= (3, 11):
+            if task.cancelling():
+                task.uncancel()
+                task.cancel(*cancel.args)
+        elif not cancel.args:  # the cancels of anyio have a text, and it repeats them itself
+            task.cancel()
+
+    task.get_loop().call_soon(repeat)
+
+
 async def freeze() -> NoReturn:
     """Ends the current task as cancelled, without running any more of its code."""
     task = asyncio.current_task()

@@ -1,7 +1,7 @@
 """An exception as JSON, and the exception that another host makes of that.
 
 All languages know `name`, `message`, `code` and `status`. Python adds `class`, `bases`, `args`, `attributes`, and the
-`members` of a group. A host calls no constructor of a class that a record names, only that of its built-in base.
+`exceptions` of a group. A host calls no constructor of a class that a record names, only that of its built-in base.
 """
 
 import contextlib
@@ -38,7 +38,7 @@ def cause_of(error: BaseException, room: int = _MAX_EXCEPTIONS) -> Json:
         "bases": None if cls.__module__ == "builtins" else [class_name(base) for base in bases],
         "args": _args_of(error),
         "attributes": _attributes_of(error) or None,
-        "members": members or None,
+        "exceptions": members or None,
     }
     return {name: value for name, value in cause.items() if value is not None}
 
@@ -60,8 +60,8 @@ def cut(text: str) -> str:
 
 def _made(cls: Any, cause: Json, *, is_base: bool) -> BaseException:
     message = cause["message"]
-    if cause.get("members") and cls.__module__ in _GROUP_MODULES and cls.__name__.endswith("ExceptionGroup"):
-        group: BaseException = cls(cause.get("args", [message])[0], [exception_of(one) for one in cause["members"]])
+    if cause.get("exceptions") and cls.__module__ in _GROUP_MODULES and cls.__name__.endswith("ExceptionGroup"):
+        group: BaseException = cls(cause.get("args", [message])[0], [exception_of(one) for one in cause["exceptions"]])
         return group
     if not is_base and cut(message_of(error := _instance(cls, cause))) == message:
         return error

@@ -89,11 +89,16 @@ class Execution:
         else:
             await self.commit([], self.with_host(record))
 
-    async def retire(self, attempt: Attempt) -> None:
+    async def retire(self, attempt: Attempt, time_left: float | None) -> None:
         """Ends a failed attempt. The next one uses the same names, so no step inside it may be in progress."""
         attempt.retired = True
         self.waits.look_again()
-        await self.progress.wait_until(lambda: not self.waits.has_steps_inside(attempt.name))
+        limit = None if time_left is None else self.hold.loop.call_later(time_left, self.progress.cut_off, attempt)
+        try:
+            await self.progress.wait_until(lambda: not self.waits.has_steps_inside(attempt.name))
+        finally:
+            if limit:
+                limit.cancel()
         gone = {id(note) for note in attempt.notes}  # a new host would not have them
         for notes in (self.notes, *(outer.notes for outer in self.scopes.enclosing())):
             notes[:] = [note for note in notes if id(note) not in gone]

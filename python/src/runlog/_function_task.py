@@ -148,7 +148,8 @@ class _FunctionTask(Task):
     async def _store_retry(self, attempt: Attempt, error: Exception) -> Json:
         execution, clock, measures = self.execution, self.execution.hold.clock, attempt.measures()
         try:
-            await execution.retire(attempt)
+            timeout = self._options.timeout
+            await execution.retire(attempt, None if timeout is None else timeout - measures["tookMs"] / 1000)
         except BaseException:
             attempt.abandon()
             raise

@@ -1,9 +1,11 @@
 """The steps without a function: sleep, inbox, call and defer."""
 
+import asyncio
 import json
 from abc import abstractmethod
 from typing import Any
 
+from ._agent_tasks import cancel_again
 from ._causes import cause_of
 from ._errors import RunlogError, describe
 from ._events import Json, step_record, to_text
@@ -92,12 +94,20 @@ class CallTask(_WaitTask):
 class _InboxTask(_WaitTask):
     """Takes the runs that are queued behind this one. With a time, it waits until then for the first one.
 
-    It takes nothing while it has lost a race, because the agent would never hear that message.
+    It takes nothing while it has lost a race, because the agent would never hear that message. For the same reason,
+    it returns the messages that it has begun to take when a cancel arrives.
     """
 
     def __init__(self, execution: Execution, escaped: str, until: int | None) -> None:
         super().__init__(execution, escaped, until)
         self._has_lost = race_of_caller()
+        self._cancel: asyncio.CancelledError | None = None
+
+    async def _produce(self, begin: Json) -> Any:
+        inputs = await super()._produce(begin)
+        if self._cancel:
+            cancel_again(self._cancel)
+        return inputs
 
     async def _wait(self) -> Json:
         execution = self.execution
@@ -122,9 +132,12 @@ class _InboxTask(_WaitTask):
             if execution.waits.has_returned(self._around):
                 raise Abandoned
             record = {"step": self.name, "value": inbox["inputs"]}
-            events = [text.encode() for text in inbox["events"]]
+            events = [*(text.encode() for text in inbox["events"]), step_record(record)]
             try:
-                await execution.writer.commit([*events, step_record(record)], takes=bool(events))
+                if inbox["events"]:
+                    self._cancel = await execution.writer.take(events)
+                else:
+                    await execution.writer.commit(events)
             except RunlogError as error:
                 if error.code != "invalid_event" or inbox == rejected:
                     raise

@@ -84,9 +84,7 @@ class Watching:
         now = self._clock.now()
         for wait in waits:
             if wait.call and (ending := ended.get(wait.call["key"])):
-                wait.ending, wait.happened = (
-                    ending,
-                    ending["endedAt"] - self._clock.skew if "endedAt" in ending else now,
-                )
+                wait.ending = ending
+                wait.happened = ending["endedAt"] - self._clock.skew if ending.get("endedAt") else now
             elif wait.message and answer.get("message"):
                 wait.happened = min(wait.happened, now, latest)

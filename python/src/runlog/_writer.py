@@ -83,19 +83,36 @@ class Writer:
         if self._hold.stopped.done():
             raise asyncio.CancelledError
 
-    async def commit(
-        self, events: Sequence[Json | bytes], first: FirstEvents | None = None, *, takes: bool = False
-    ) -> None:
+    async def commit(self, events: Sequence[Json | bytes], first: FirstEvents | None = None) -> None:
         """Stores events in one append, after all earlier ones. An event in bytes stays as it is.
 
         If the log rejects them, it raises a RunlogError with one of the REJECTIONS. If the hold has stopped, it raises
-        CancelledError, so that no handler of the agent carries on. An append that `takes` queued runs can have several
-        large events.
+        CancelledError, so that no handler of the agent carries on.
         """
         if not self._hold.stopped.done():
-            await self._enqueue(events, first, takes=takes)
+            await self._enqueue(events, first)
         if self._hold.stopped.done():
             raise asyncio.CancelledError
+
+    async def take(self, events: Sequence[Json | bytes]) -> asyncio.CancelledError | None:
+        """Like `commit`, for an append that takes queued runs. It can have several large events.
+
+        If the caller is cancelled meanwhile, this returns that cancel when the events are stored.
+        """
+        if self._hold.stopped.done():
+            raise asyncio.CancelledError
+        stored, cancel = self._enqueue(events, takes=True), None
+        while not stored.done() and not self._hold.stopped.done():
+            try:
+                await asyncio.wait([stored])
+            except asyncio.CancelledError as error:
+                cancel = error
+        if self._hold.stopped.done():
+            stored.cancel()
+            raise asyncio.CancelledError
+        if rejection := stored.exception():
+            raise cancel or rejection
+        return cancel
 
     async def commits_stored(self) -> None:
         """Returns when the appends for which somebody waits now have their answers."""

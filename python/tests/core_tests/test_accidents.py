@@ -12,6 +12,7 @@ from concurrent.futures import ThreadPoolExecutor
 from multiprocessing.pool import ThreadPool
 from typing import Any
 
+import anyio
 import pytest
 
 import ledger
@@ -83,6 +84,19 @@ async def test_an_accident_outside_steps_fails_the_run(stage: Stage) -> None:
         outcome = await stage.turn(agent, status="failed")
         [record] = stage.cluster.step_records(outcome.run_id)
         assert (type(outcome.error), record["failure"]["name"]) == (kind, kind.__name__)
+
+
+async def test_an_exit_in_a_task_group_of_anyio_cancels_the_group_and_fails_the_step(stage: Stage) -> None:
+    async def group(_: runlog.Step) -> None:
+        async with anyio.create_task_group() as tasks:
+            tasks.start_soon(anyio.sleep, DAY)
+            tasks.start_soon(exits)
+
+    async def agent(run: runlog.Run) -> None:
+        with pytest.raises(runlog.StepFailed, match="SystemExit: 2"):
+            await run.step("group", group)
+
+    await stage.twice(agent)
 
 
 async def test_the_task_factory_of_the_program_still_makes_the_tasks(stage: Stage) -> None:
@@ -303,6 +317,33 @@ async def test_a_timeout_cuts_inner_steps_off(stage: Stage, test_over: asyncio.E
     outcome = await running
     assert (outcome.result, ledger.entries()) == (["again", "StepInterrupted"], ["done", "inner", "inner"])
     assert not [record for record in stage.cluster.step_records(outcome.run_id) if "cancelled" in record]
+
+
+async def test_a_timeout_also_ends_the_steps_that_a_failed_attempt_has_left(stage: Stage) -> None:
+    async def agent(run: runlog.Run) -> int:
+        async def fails() -> None:
+            await until(ledger.entries)
+            raise ConnectionError
+
+        async def hangs(_: runlog.Step) -> None:
+            ledger.note("hangs")
+            await asyncio.Event().wait()
+
+        async def outer(step: runlog.Step) -> int:
+            if step.attempt == 1:
+                await asyncio.gather(run.step("hangs", hangs), fails())
+            return step.attempt
+
+        return await run.step("outer", outer, timeout=DAY, retry={"attempts": 2, "delay": 0, "when": note_failure})
+
+    def note_failure(error: Exception) -> bool:
+        ledger.note("failed")
+        return isinstance(error, ConnectionError)
+
+    running = asyncio.create_task(stage.turn(agent))
+    await until(lambda: ledger.entries("failed"))
+    expire_timeouts()
+    assert (await running).result == 2
 
 
 async def test_a_release_runs_the_cleanup_of_a_step_with_a_timeout(stage: Stage) -> None:

@@ -1,6 +1,7 @@
 """Inboxes in the races of asyncio, and races at a node that has gone silent."""
 
 import asyncio
+import threading
 from collections.abc import Iterable
 from typing import Any
 
@@ -9,7 +10,8 @@ from proxy import proxy
 
 import ledger
 import runlog
-from stage import DAY, Stage, until
+from runlog._order import let_code_run
+from stage import DAY, Stage, expire_timeouts, until
 
 
 async def with_wait(tasks: Iterable[asyncio.Task[Any]]) -> None:
@@ -58,6 +60,43 @@ async def test_a_listener_and_gather_still_get_messages(stage: Stage) -> None:
         return [len(listener.result()), len(gathered)]
 
     assert (await stage.twice(agent)).result == [1, 1]
+
+
+@pytest.mark.parametrize("way", ["timeout", "cancel"])
+async def test_an_inbox_that_is_cancelled_while_it_takes_a_message_returns_it(stage: Stage, way: str) -> None:
+    has_read = threading.Event()
+
+    def hold_the_taking(_: str, path: str) -> None:
+        if path.endswith("/inbox"):
+            has_read.set()
+        elif path.endswith("/events") and has_read.is_set():
+            ledger.reach_blocking("takes")
+
+    async def agent(run: runlog.Run) -> int:
+        heard = []
+
+        async def listen() -> None:
+            heard.extend(await run.inbox("more"))
+            await asyncio.Event().wait()
+
+        await stage.ask("No, stop", on_busy="enqueue")
+        if way == "timeout":
+            heard = await asyncio.wait_for(run.inbox("more"), DAY)
+        else:
+            await asyncio.wait([listener := asyncio.create_task(listen())], timeout=DAY)
+            listener.cancel()
+            ledger.note("cancelled")
+            await asyncio.wait([listener])
+        return await run.step("count", lambda _: len(heard))
+
+    with proxy(stage.cluster.urls[0], hold_the_taking) as url, ledger.holding(["takes"]) as go_on:
+        served = asyncio.create_task(stage.served(agent, urls=url))
+        await until(ledger.entries)
+        expire_timeouts()
+        await until(lambda: way == "timeout" or ledger.entries("cancelled"))
+        await let_code_run()
+        go_on.set()
+        assert await served == 1
 
 
 async def test_a_child_that_has_ended_wins_although_its_request_gets_no_answer(

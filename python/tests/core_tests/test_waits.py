@@ -213,6 +213,13 @@ async def test_functions_in_threads_wait_with_asyncio_run(stage: Stage) -> None:
     assert await stage.served(agent, concurrency=1) == [[], {"from": "child"}]
 
 
+async def test_a_large_result_reaches_a_caller_also_if_readers_get_it(stage: Stage) -> None:
+    async def agent(run: runlog.Run) -> Any:
+        return "x" * 1_500_000 if "child" in run.input else len(await run.call("child", {"child": True}))
+
+    assert await stage.served(agent, result=True) == 1_500_000
+
+
 async def test_a_wrong_call_or_result_fails_only_that_call(stage: Stage) -> None:
     async def agent(run: runlog.Run) -> Any:
         if "child" in run.input:
