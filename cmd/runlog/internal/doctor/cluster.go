@@ -116,7 +116,7 @@ func Ready(ctx context.Context, r *Report, hc *http.Client, url string) {
 	}
 	if theirs, err := http.ParseTime(resp.Header.Get("Date")); err == nil {
 		if off := clockOffset(began, time.Now(), theirs); off != 0 {
-			r.add(Warning, url, "timedatectl status", "its clock is %s. Times of events and the age of runs follow the leader's clock", describe(off))
+			r.add(Warning, url, "timedatectl status", "its clock is %s. Times of events and the age of runs follow the clocks of most nodes", describe(off))
 		}
 	}
 }
