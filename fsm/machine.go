@@ -168,7 +168,7 @@ func newMachine(cfg Config) *Machine {
 	m.SubscriptionReader = SubscriptionReader{s, &m.watches}
 	m.LeaseReader = LeaseReader{s, &m.watches}
 	m.WaitReader = WaitReader{s, &m.watches}
-	m.RetryReader = RetryReader{s}
+	m.RetryReader = RetryReader{s, &m.ProjectionReader}
 	m.AccessReader = AccessReader{s.accessKeys}
 	m.ProjectionReader = ProjectionReader{s, &checkpoints{every: cfg.CheckpointBytes, tasks: todo, log: cfg.Logger, left: m.metrics.checkpoints}}
 	m.Finder = newFinder(s, &m.cfg, &m.applied)

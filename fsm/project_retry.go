@@ -11,13 +11,17 @@ import (
 )
 
 // RetryReader reads what failed runs have left for their retries. It can be called from any goroutine.
-type RetryReader struct{ state *state }
+type RetryReader struct {
+	state       *state
+	projections *ProjectionReader
+}
 
 // PlanRetry returns the beginning of the run id, which continues a failed one as note says. If there can be none, the error is an
 // *[event.NotRetryable]. Apply checks the thread again.
 func (rd *RetryReader) PlanRetry(ctx context.Context, failed, id event.RunID, note event.RetryNote) (plan event.RetryPlan, err error) {
 	var causes []string
-	var calls []event.ThreadID
+	var calls []event.CallID
+	var thread event.ThreadID
 	err = rd.withChain(ctx, failed, func(log *earlierLog, chain []*earlier.Run) (err error) {
 		last := log.reads[chain[len(chain)-1]].run
 		var after sequel
@@ -36,16 +40,28 @@ func (rd *RetryReader) PlanRetry(ctx context.Context, failed, id event.RunID, no
 		if cleaned && !note.Forced {
 			return &event.NotRetryable{Reason: event.RetryCleanedUp}
 		}
-		plan, causes, err = earlier.PlanRetry(log, chain, id, note)
-		for _, name := range causes {
-			calls = append(calls, event.CallOf(event.StepKey(chain[0].ID, name)).Thread(last.Thread))
+		if plan, causes, err = earlier.PlanRetry(log, chain, id, note); err == nil && !note.Forced {
+			thread = last.Thread
+			calls, err = rd.callsOf(ctx, chain[0].ID, causes)
 		}
 		return err
 	})
-	for i := 0; i < len(calls) && err == nil && !note.Forced; i++ {
-		err = rd.checkChild(ctx, calls[i], causes[i], note)
+	for i := 0; i < len(calls) && err == nil; i++ {
+		err = rd.checkChild(ctx, calls[i].Thread(thread), causes[i], note)
 	}
 	return plan, err
+}
+
+// callsOf returns the calls that these steps have made, if they are calls. first is the run with which the retries began.
+func (rd *RetryReader) callsOf(ctx context.Context, first event.RunID, steps []string) (calls []event.CallID, err error) {
+	if len(steps) == 0 {
+		return nil, nil
+	}
+	continued, err := rd.projections.EarlierSteps(ctx, first)
+	for _, name := range steps {
+		calls = append(calls, event.CallOf(earlier.Key(first, continued.Steps, name)))
+	}
+	return calls, err
 }
 
 // checkChild refuses the retry of a run whose step has failed, if that step is a call that would get the same failure again.
@@ -96,10 +112,13 @@ func (rd *RetryReader) RetriedSteps(ctx context.Context, retry event.RunID) (ste
 	return steps, runs, err
 }
 
-// OutrunCalls returns the calls whose children a retry does not continue; see [earlier.OutrunCalls].
-func (rd *RetryReader) OutrunCalls(ctx context.Context, retry event.RunID) (calls map[event.CallID]bool, err error) {
-	err = rd.withRetry(ctx, retry, func(log earlier.Log, chain []*earlier.Run, retry *earlier.Run) (err error) {
-		calls, err = earlier.OutrunCalls(log, chain, retry)
+// OutrunCalls returns the calls whose children a retry does not continue; see [earlier.Outrun].
+func (rd *RetryReader) OutrunCalls(ctx context.Context, retry event.RunID) (calls []event.CallID, err error) {
+	err = rd.withRetry(ctx, retry, func(log earlier.Log, chain []*earlier.Run, retry *earlier.Run) error {
+		steps, err := earlier.Outrun(log, chain, retry)
+		if err == nil {
+			calls, err = rd.callsOf(ctx, chain[0].ID, steps)
+		}
 		return err
 	})
 	return calls, err
@@ -140,7 +159,7 @@ func (rd *RetryReader) withChain(ctx context.Context, id event.RunID, use func(*
 	}
 	slices.Reverse(chain)
 	err := use(log, chain)
-	if errors.Is(err, event.ErrNotRetryable) {
+	if _, refused := errors.AsType[event.Refusal](err); refused {
 		return err
 	}
 	return rd.state.noteDamage(err)

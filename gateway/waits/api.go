@@ -42,7 +42,7 @@ type Node interface {
 // Reader is the part of a node's own state that has the runs.
 type Reader interface {
 	runs.RetryPlanner
-	OutrunCalls(ctx context.Context, retry event.RunID) (map[event.CallID]bool, error)
+	OutrunCalls(ctx context.Context, retry event.RunID) ([]event.CallID, error)
 	Run(ctx context.Context, id event.RunID) (event.Run, error)
 	RunHead(ctx context.Context, id event.RunID) (event.Run, error)
 	Records(ctx context.Context, id event.RunID, from event.Offset, maxRecords, maxBytes int) (event.Page, error)

@@ -3,6 +3,7 @@ package waits
 import (
 	"context"
 	"errors"
+	"slices"
 	"sync"
 
 	"github.com/runlog/runlog/event"
@@ -14,11 +15,11 @@ import (
 type retriedCaller struct {
 	api    *API
 	run    *event.Run
-	outrun func() (map[event.CallID]bool, error) // reads the failed runs, once for a request
+	outrun func() ([]event.CallID, error) // reads the failed runs, once for a request
 }
 
 func (api *API) retriedCaller(ctx context.Context, run *event.Run) retriedCaller {
-	return retriedCaller{api, run, sync.OnceValues(func() (map[event.CallID]bool, error) { return api.Runs.OutrunCalls(ctx, run.RunID) })}
+	return retriedCaller{api, run, sync.OnceValues(func() ([]event.CallID, error) { return api.Runs.OutrunCalls(ctx, run.RunID) })}
 }
 
 // retryChild continues a child that had failed before its caller was retried, and returns the index of that command. If the
@@ -36,7 +37,7 @@ func (c retriedCaller) retryChild(ctx context.Context, key string, id event.RunI
 
 func (c retriedCaller) submitRetry(ctx context.Context, key string, child *event.Run) (index uint64, err error) {
 	outrun, err := c.outrun()
-	if err != nil || outrun[event.CallOf(key)] {
+	if err != nil || slices.Contains(outrun, event.CallOf(key)) {
 		return 0, err
 	}
 	cmd, err := runs.Retry(ctx, c.api.State, c.api.Runs, c.api.Folds, child, c.run.Forced)

@@ -33,18 +33,14 @@ func Retried(log Log, chain []*Run, retry *Run) (out event.RetriedSteps, err err
 	return out, nil
 }
 
-// OutrunCalls returns the calls of the chain that have lost a race against a deadline. The agent has gone on, so the retry
-// leaves their children as they are.
-func OutrunCalls(log Log, chain []*Run, retry *Run) (map[event.CallID]bool, error) {
+// Outrun returns the steps of the chain that have lost a race against a deadline, and have no end. The agent has gone on, so the
+// retry leaves their children as they are.
+func Outrun(log Log, chain []*Run, retry *Run) ([]string, error) {
 	t, err := readTrailOf(log, chain, retry)
 	if err != nil {
 		return nil, err
 	}
-	calls := map[event.CallID]bool{}
-	for _, name := range t.outrun {
-		calls[event.CallOf(event.StepKey(chain[0].ID, name))] = true
-	}
-	return calls, nil
+	return t.outrun, nil
 }
 
 // PlanRetry returns the beginning of the run id, which continues the chain as note says. causes are the steps whose failures

@@ -4,7 +4,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"maps"
 	"slices"
 	"strings"
 	"testing"
@@ -161,9 +160,24 @@ func TestALostRunKeepsItsSleep(t *testing.T) {
 func TestACallThatHasLostARaceIsNotContinued(t *testing.T) {
 	t.Parallel()
 	log, chain, retry := failedRuns(event.RetryNote{ByCause: true}, runsOf("+a @t .t +b +c !b ^x<b")...)
-	got, err := OutrunCalls(log, chain, retry)
-	if want := (map[event.CallID]bool{event.CallOf(event.StepKey("first", "a")): true}); err != nil || !maps.Equal(got, want) {
+	got, err := Outrun(log, chain, retry)
+	if err != nil || !slices.Equal(got, []string{"a"}) {
 		t.Errorf("got %v and %v", got, err)
+	}
+}
+
+func TestAStepKeepsTheKeyOfAnEarlierRun(t *testing.T) {
+	t.Parallel()
+	steps := []event.EarlierStep{{RunID: "old", Name: "outer#1/tool:c#1", ToolCallID: "c--2", OriginalID: "c"}, {RunID: "older", Name: "plan#1"}}
+	for name, want := range map[string]string{
+		"tool:c--2#1/call#1": event.StepKey("old", "outer#1/tool:c#1/call#1"),
+		"plan#1":             event.StepKey("older", "plan#1"),
+		"plan#1/call#1":      event.StepKey("now", "plan#1/call#1"),
+		"tool:d#1":           event.StepKey("now", "tool:d#1"),
+	} {
+		if got := Key("now", steps, name); got != want {
+			t.Errorf("%s has the key %s, not %s", name, got, want)
+		}
 	}
 }
 
