@@ -44,7 +44,7 @@ func (api *API) createRun(c *gin.Context) error {
 		return err
 	}
 	res, err := api.create(c, o, key)
-	if errors.Is(err, event.ErrStaleVerdict) { // the cluster was upgraded meanwhile: see event.UnscopedID
+	if errors.Is(res.Refusal, event.ErrStaleVerdict) { // the cluster was upgraded meanwhile: see event.UnscopedID
 		res, err = api.create(c, o, key)
 	}
 	if err != nil {
@@ -68,7 +68,7 @@ func (api *API) create(c *gin.Context, o *request.Object, key string) (res event
 		return res, err
 	}
 	res, err = api.Log.Write(c, *cmd)
-	if exists, ok := errors.AsType[*event.RunExists](err); ok {
+	if exists, ok := res.Refusal.(*event.RunExists); ok { // not in an unknown outcome
 		named := o.ID("runId") // the packages name a run after its key if they have a tenant
 		err = explainExists(ctx, exists, key != "" && (named == "" || named == event.Tenant(named)+key))
 	}
