@@ -70,7 +70,7 @@ func earlierRunsBegin(ctx context.Context, s *state, present *stored.Run) (first
 		switch {
 		case !older(i.AskedBy, present.SID):
 			oldestOpen, oldestAnswered = stored.StreamID{}, stored.StreamID{} // it may have replaced any question
-		case i.Status != event.InterruptPending && older(i.Answered, present.SID):
+		case i.Status != event.InterruptPending && older(i.Answered, present.SID) && !i.Stays: // its tool can be unfinished
 			continue
 		case i.Answered == present.SID && older(i.AskedBy, oldestAnswered):
 			oldestAnswered = i.AskedBy
@@ -119,7 +119,7 @@ func newEarlierLog(ctx context.Context, rd *ProjectionReader, all []*runRead) (*
 func earlierRun(r *stored.Run) *earlier.Run {
 	d := r.Dispatch.OrZero()
 	return &earlier.Run{
-		ID: r.ID, Status: r.Status, EndedAt: r.EndedAt, Tail: r.Tail, Resumes: r.Answers > 0,
+		ID: r.ID, Status: r.Status, StartedAt: r.StartedAt, EndedAt: r.EndedAt, Tail: r.Tail, Resumes: r.Answers > 0,
 		First: r.First(), HostsDied: r.Lease == event.LeaseStateLapsed,
 		TimedOut: d.Stop == event.StopTimeout && r.Status == event.StatusFailed, Forced: d.Forced,
 	}

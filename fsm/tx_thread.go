@@ -173,7 +173,7 @@ func givesBackAnswers(r *stored.Run) bool {
 // giveBackAnswers makes the interrupts that a run answered pending again, because the run did not succeed.
 // After a cleanup they stay answered, because another answer would build on things that are gone.
 func giveBackAnswers(tx *transaction, r *stored.Run) error {
-	if !givesBackAnswers(r) || r.Dispatch.OrZero().Cleanups > 0 {
+	if !givesBackAnswers(r) {
 		return nil
 	}
 	t, err := writableThread(tx, r.Thread)
@@ -192,7 +192,9 @@ func giveBackAnswers(tx *transaction, r *stored.Run) error {
 	}
 	for _, id := range stored.SortedKeys(answered) {
 		i := *answered[id]
-		i.Status, i.Answerer, i.Answered, i.AnswerAt = event.InterruptPending, "", stored.StreamID{}, 0
+		if i.Stays = r.Dispatch.OrZero().Cleanups > 0; !i.Stays {
+			i.Status, i.Answerer, i.Answered, i.AnswerAt = event.InterruptPending, "", stored.StreamID{}, 0
+		}
 		setInterrupt(tx, t, r.Thread, all, i)
 	}
 	return nil

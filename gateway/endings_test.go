@@ -419,6 +419,19 @@ func TestRetryDefersAgain(t *testing.T) {
 	h.questionIs("t", "resolved")
 }
 
+func TestNextMessageLearnsOfAToolWhoseAnswerHasStayed(t *testing.T) {
+	t.Parallel()
+	h := start(t)
+	h.play("t", "a call:c:{} ask:q:c")
+	h.answer(201, "b", "t")
+	h.claimOne("")
+	h.host(200, 1, "b/calls", defers)
+	h.end("b", records(`{"begin":"tool:c#1"}`)+cancelled)
+	h.answer(409, "again", "t")
+	h.ask("next", "t", "")
+	h.has(h.get("/v1/runs/next/records?earlier=true"), "earlier.#.name", `["tool:c#1"]`)
+}
+
 func TestSecondAnswerDefersItsOwnChild(t *testing.T) {
 	t.Parallel()
 	const refund = `{"calls":[{"key":"refund","agent":"refund","defer":{"on":["cancelled"]}}]}`

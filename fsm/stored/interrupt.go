@@ -24,11 +24,14 @@ type Interrupt struct {
 	Answerer event.RunID // while it is not pending
 	Answered StreamID    // zero if no event has the answer: the cluster has cancelled the question for a queued run
 	AnswerAt event.Offset
+	// Stays says that the run with the answer did not succeed, and that its cleanup keeps the question from opening again.
+	Stays bool
 }
 
 const (
 	interruptVersion      = 1
 	interruptVersionTerms = 2 // of an interrupt with terms: only clusters of event.LevelRetries have it
+	interruptVersionStays = 3 // of an interrupt whose answer stays: only clusters of event.LevelEndings have it
 )
 
 var interruptStatuses = []event.InterruptStatus{event.InterruptPending, event.InterruptResolved, event.InterruptCancelled}
@@ -36,10 +39,14 @@ var interruptStatuses = []event.InterruptStatus{event.InterruptPending, event.In
 // Encode returns the stored form.
 func (i *Interrupt) Encode() []byte {
 	e := Encoder{encoding.Writer{B: make([]byte, 0, 64+len(i.ID)+len(i.Asked)+len(i.Answerer))}}
-	if i.Terms == (event.Terms{}) {
-		e.Byte(interruptVersion)
-	} else {
-		e.Byte(interruptVersionTerms)
+	version := byte(interruptVersion)
+	switch {
+	case i.Stays:
+		version = interruptVersionStays
+	case i.Terms != event.Terms{}:
+		version = interruptVersionTerms
+	}
+	if e.Byte(version); version != interruptVersion {
 		e.Varint(int64(i.Terms.ExpiresAt))
 		e.Flag(i.Terms.NeedsWrite)
 	}
@@ -60,10 +67,10 @@ func decodeInterrupt(b []byte) (*Interrupt, error) {
 	i := new(Interrupt)
 	switch v := d.Byte(); v {
 	case interruptVersion:
-	case interruptVersionTerms:
-		i.Terms = event.Terms{ExpiresAt: event.Time(d.Varint()), NeedsWrite: d.Flag()}
+	case interruptVersionTerms, interruptVersionStays:
+		i.Terms, i.Stays = event.Terms{ExpiresAt: event.Time(d.Varint()), NeedsWrite: d.Flag()}, v == interruptVersionStays
 	default:
-		return nil, unknownVersion("an interrupt", v, interruptVersionTerms)
+		return nil, unknownVersion("an interrupt", v, interruptVersionStays)
 	}
 	i.ID, i.Asked = d.Text(), event.RunID(d.Text())
 	copy(i.AskedBy[:], d.Take(16))

@@ -14,10 +14,10 @@ const MaxBytes = 64 << 20
 type Run struct {
 	ID event.RunID
 	// Follows is the run before this one on its branch, or nil; see [event.ScopeBranch].
-	Follows *Run
-	Status  event.Status
-	EndedAt event.Time
-	Tail    event.Offset
+	Follows            *Run
+	Status             event.Status
+	StartedAt, EndedAt event.Time
+	Tail               event.Offset
 	// Resumes says that the run has answered a question.
 	Resumes bool
 	// First is set if the run is a retry. The keys of its steps are computed from this id.

@@ -24,7 +24,8 @@ func Retried(log Log, chain []*Run, retry *Run) (out event.RetriedSteps, err err
 	}
 	out = event.RetriedSteps{Records: []event.RetriedRecord{}, Calls: sortedIDs(t.calls), Results: sortedIDs(t.results)}
 	for _, m := range t.marks {
-		r := event.RetriedRecord{Event: withoutUsage(scan.Member(x.events[place{m.run, m.offset}], "event")), Optional: m.optional}
+		content := withoutUsage(scan.Member(x.events[place{m.run, m.offset}], "event"))
+		r := event.RetriedRecord{Event: withTimeAgain(content, m.time, retry.StartedAt), Optional: m.optional}
 		for at := m.offset - m.refers; at < m.offset; at++ {
 			r.Events = append(r.Events, x.events[place{m.run, at}])
 		}

@@ -11,6 +11,7 @@ import (
 type mark struct {
 	record
 	run      *Run
+	time     event.Time
 	again    bool // it is a "retry" record: the step's function starts anew
 	optional bool // see [event.RetriedRecord]
 

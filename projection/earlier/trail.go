@@ -149,6 +149,7 @@ func (t *trail) take(r *Run, e event.Record) {
 			t.thrown = &thrown
 		}
 		if m := parseMark(r, content, e.Offset); m != nil {
+			m.time = e.Time
 			if id, isTool := callOf(m.name); isTool && id == t.cutOff && m.kind.isOutcome() {
 				t.results[id] = true
 			}
