@@ -165,6 +165,17 @@ func hashedSteps(t *testing.T) []event.Command {
 		event.CreateRun{Run: "o4", Thread: "o3", Parent: "o3", Retry: true, Started: ptr(ev(t, started))},
 		event.AcquireLease{Run: "o4", Holder: "h", LeaseMs: 1000, KnowsRetries: true},
 		&event.ClaimNewRuns{Holder: "h", LeaseMs: 1000, Runs: []event.NewRun{{Run: "w4"}}})
+	timed, deferred, copied := event.CallOf("timed").Thread("e"), event.CallOf("deferred").Thread("e"), event.CallOf("copied").Thread("e")
+	add(event.RaiseLevel{Level: event.LevelEndings},
+		event.CreateRun{Run: "e1", Thread: "e", Started: ptr(ev(t, started)), Holder: "h", LeaseMs: 1000, TimeoutMs: 4},
+		event.CreateRun{Run: event.RunID(timed), Thread: timed, Started: ptr(ev(t, started)), Caller: "e1", CallerEpoch: 1, TimeoutMs: 1000},
+		event.CreateRun{Run: event.RunID(deferred), Thread: deferred, Started: ptr(ev(t, started)), Caller: "e1", CallerEpoch: 1, DeferOn: event.EveryEnd},
+		batch(t, event.RunID(timed), `{"type":"RUN_FINISHED","outcome":{"type":"interrupt","interrupts":[{"id":"q","reason":"r"}]}}`),
+		event.TimeOut{Run: "e1"},
+		event.EnforceCancel{Run: "e1", Epoch: 1, MaxBytes: 4096},
+		event.CreateRun{Run: "e2", Thread: "e", Parent: "e1", Retry: true, Force: true, Started: ptr(ev(t, started)),
+			Deferred: []event.DeferredChild{{Run: event.RunID(copied), Started: ev(t, started), On: event.EveryEnd}}},
+		event.SetClock{AheadMs: 5})
 	return steps
 }
 
