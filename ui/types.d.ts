@@ -23,6 +23,11 @@ export interface Run {
   skipped?: boolean;
   takenBy?: string;
   callerRunId?: string;
+  deferOn?: string[];
+  callerStatus?: string;
+  timeoutMs?: number;
+  timeoutAt?: number;
+  stoppedBy?: string;
   open?: { messages: string[]; toolCalls: string[] };
   metadata?: Metadata & { import?: { file?: string; digest?: string; durationMs?: number } } | null;
   summary?: Summary;

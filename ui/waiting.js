@@ -8,24 +8,29 @@ import { ago, count, counting, dateAndTime, pill } from "./text/words.js";
 /** @import { Queued, Run } from "./types.d.ts" */
 
 /** What a run can wait for, by the values of `wait.for`. @type {Record<string, string>} */
-export const waits = { host: "a host", thread: "its turn", time: "a time", limit: "a limit", message: "a message", calls: "its children" };
+export const waits = { host: "a host", thread: "its turn", time: "a time", limit: "a limit", message: "a message", calls: "its children", caller: "its caller" };
 
 /** Names what a run waits for, as in "waits for a message". @param {string} reason */
 export const awaited = (reason) => Object.hasOwn(waits, reason) ? waits[reason] : reason;
+
+/** Names alternatives, as in "failed or lost". @param {string[]} words */
+export const either = (words) => new Intl.ListFormat("en-GB", { type: "disjunction" }).format(words);
 
 /**
  * The status of a run. An open run without a host does not look like one that works, and a run whose questions are closed
  * does not look like one that waits.
  * @param {Run} run
  */
-export function status({ status, ended, wait, skipped, takenBy, pendingInterrupts }) {
+export function status({ status, ended, wait, skipped, takenBy, pendingInterrupts, stoppedBy }) {
+  if (status === "failed" && stoppedBy === "timeout") return html`<span class="pill" data-status="failed">timed out</span>`;
   if (status === "waiting" && pendingInterrupts === 0) return html`<span class="pill" data-status="closed" title="Its questions were answered or withdrawn, or have expired">closed</span>`;
   if (ended || !wait) return pill(takenBy ? "taken" : skipped ? "skipped" : status);
   return html`<span class="pill" data-wait=${wait.for}>waits for ${awaited(wait.for)}</span>`;
 }
 
 /** Says in a few words what exactly a run waits for. It is empty if the status says all. @param {Run} run */
-export function waitDetail({ wait, limit, epoch }) {
+export function waitDetail({ wait, limit, epoch, deferOn }) {
+  if (wait?.for === "caller" && deferOn) return `runs if ${either(deferOn)}`;
   if (wait?.until) return `${wait.for !== "time" ? "at most" : epoch > 0 ? "continues in" : "starts in"} ${counting(wait.until - Date.now())}`;
   return wait?.for === "limit" && limit ? `${limit.key}, at most ${limit.max}` : "";
 }
@@ -41,6 +46,7 @@ export function whyItWaits({ wait, limit, agent, epoch }) {
     case "time": return !when ? "Waits for its time." : epoch > 0 ? `Sleeps, and continues ${when}.` : `Starts ${when}.`;
     case "message": return `Waits for a message in its thread.${latest}`;
     case "calls": return `Waits for its child runs.${latest}`;
+    case "caller": return "Waits until its caller has ended.";
     case "limit": return limit ? `Waits for a place in the limit ${limit.key}, which allows ${count(limit.max, "run")} at once.` : "Waits for a place in its limit.";
     case "host": return agent ? `Is ready, and waits for a host of the agent ${agent}.` : "Is ready, and waits for a host.";
     default: return `Waits for ${wait?.for}.`;

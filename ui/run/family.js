@@ -4,7 +4,7 @@ import { repeat } from "../vendor/lit-html/directives/repeat.js";
 import { get, Problem } from "../node/request.js";
 import { named } from "../summary.js";
 import { ago, count } from "../text/words.js";
-import { status } from "../waiting.js";
+import { either, status } from "../waiting.js";
 
 /** @import { Run } from "../types.d.ts" */
 
@@ -39,5 +39,5 @@ export function childrenTable(id, children, until, live) {
     <h2><a href="/ui/runs?${new URLSearchParams({ callerRunId: id })}" title="List all children of this run">${more ? `The first ${most} child runs. Show all` : count(runs.length, "child run")}</a></h2>
     <table class="list"><thead><tr><th scope="col">Run</th><th scope="col">${live ? "Status" : "Status now"}</th><th scope="col">Last event</th></tr></thead>
     <tbody>${repeat(runs, (r) => r.runId, (r) => html`<tr data-child-run-id=${r.runId} data-status=${r.status}>
-      ${named(address(r.runId), r.runId, r.summary)}<td>${status(r)}</td><td>${ago(r.updatedAt)}</td></tr>`)}</tbody></table></section>`;
+      ${named(address(r.runId), r.runId, r.summary)}<td>${status(r)}${r.deferOn ? html` <small class="dim" title="Runs if its caller ends as ${either(r.deferOn)}">deferred</small>` : nothing}</td><td>${ago(r.updatedAt)}</td></tr>`)}</tbody></table></section>`;
 }

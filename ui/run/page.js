@@ -11,6 +11,7 @@ import { ago, count, epochMark, exactClock, number } from "../text/words.js";
 import { tokensInWords } from "../tokens.js";
 import { agentLink, status } from "../waiting.js";
 import { cause } from "./cause.js";
+import { endingFacts } from "./ending.js";
 import { childrenTable, relatives } from "./family.js";
 import { importOf } from "./imported.js";
 import { keyList, showKeys, tabs } from "./keys.js";
@@ -44,7 +45,7 @@ export function runPage(view) {
       ${downloadMarkdown(frame, `${runPath(view.id)}/markdown`, view.id)}
       ${copyCurl(() => curl(shownPath(view, tab)))}
       ${view.retry.draw(view.run)}
-      ${view.run.ended || run.ended || !may("create", view.run) ? nothing : html`<button class="danger" ?disabled=${view.run.cancelRequested} @click=${() => cancel(view)}>${view.run.cancelRequested ? "Cancelling…" : "Cancel run"}</button>`}
+      ${view.run.ended || run.ended || !may("create", view.run) ? nothing : html`<button class="danger" ?disabled=${view.run.cancelRequested} @click=${() => cancel(view)}>${view.run.stoppedBy === "timeout" ? "Stopping…" : view.run.cancelRequested ? "Cancelling…" : "Cancel run"}</button>`}
     </div>
     ${found ? cause(found, calls(view), (name) => view.openStep(name)) : nothing}
     <div class="now">
@@ -82,10 +83,11 @@ function withQuestions(view) {
   return { moment: { ...moment, tools, run: { ...moment.run, pendingInterrupts } }, questions };
 }
 
-/** Who has created the run, its tokens and its metadata. @param {RunView} view @param {Step[]} steps at the shown moment */
-function facts({ run: { createdBy, usage, metadata }, moment }, steps) {
+/** Who has created the run, what can end it, its tokens and its metadata. @param {RunView} view @param {Step[]} steps at the shown moment */
+function facts({ run, moment }, steps) {
+  const { createdBy, usage, metadata } = run;
   const tokens = tokensInWords(moment.run.ended && Array.isArray(usage) ? usage : steps.flatMap((s) => s.usage ?? []));
-  return html`<div class="facts">${createdBy ? html`<p>Created by <b>${whoIs(createdBy)}</b></p>` : nothing}${tokens ? html`<p>${tokens}</p>` : nothing}${metadataChips(metadata, "/ui/runs")}</div>`;
+  return html`<div class="facts">${createdBy ? html`<p>Created by <b>${whoIs(createdBy)}</b></p>` : nothing}${endingFacts(run)}${tokens ? html`<p>${tokens}</p>` : nothing}${metadataChips(metadata, "/ui/runs")}</div>`;
 }
 
 /** @param {RunView} view @param {string} tab @param {Moment} moment @param {Step[]} steps at that moment @param {number} now */

@@ -2,6 +2,7 @@
 import { counting, duration, roughly } from "../text/words.js";
 import { awaited, whyItWaits } from "../waiting.js";
 import { isRunning, took } from "./call.js";
+import { whyItStopped } from "./ending.js";
 import { lasted } from "./imported.js";
 
 /** @import { Call } from "../types.d.ts" */
@@ -17,7 +18,8 @@ const quiet = 3000, long = 10_000;
  * @returns {{text: string, tone: "" | "good" | "warn" | "bad"}}
  */
 export function sentence({ run, tools }, live, waitsFor, explained) {
-  const now = live ? Date.now() : run.updatedAt;
+  const now = live ? Date.now() : run.updatedAt, stopped = live ? whyItStopped(run) : undefined;
+  if (stopped) return { text: stopped, tone: run.ended ? "" : "warn" };
   if (run.status === "waiting") return run.pendingInterrupts === 0 ? { text: "Ended with a question, which is no longer open.", tone: "" } : { text: "Waits for an answer.", tone: "warn" };
   if (run.takenBy && run.ended) return { text: "An older run of its thread has taken its messages. They are in the transcript of that run.", tone: "" };
   if (run.skipped && run.ended) return { text: "Was cancelled before its turn. Its messages are in no history.", tone: "" };

@@ -189,12 +189,13 @@ export class RunView {
     await this.#poll();
   }
 
-  /** Reads what no event tells: the lease, what the run waits for, its children, and whether somebody cancelled the run. */
+  /** Reads what no event tells: the lease, what the run waits for, its children, and whether the run was stopped. */
   async #poll() {
     if (document.hidden) return;
     const run = await getExact(runPath(this.id)), live = /** @type {Live} */ (this.live);
     this.run = run;
-    Object.assign(live.moment.run, { lease: run.lease, wait: run.wait, skipped: run.skipped, takenBy: run.takenBy, cancelRequested: run.cancelRequested });
+    const { lease, wait, skipped, takenBy, cancelRequested, stoppedBy, callerStatus } = run;
+    Object.assign(live.moment.run, { lease, wait, skipped, takenBy, cancelRequested, stoppedBy, callerStatus });
     live.outline.name(run);
     this.children.again();
     this.frame.draw();
