@@ -727,6 +727,7 @@ paths:
                         takeoverMs: {$ref: "#/components/schemas/Number"}
                         takeovers: {type: integer, description: The deaths of hosts that count against the run.}
                         callerRunId: {$ref: "#/components/schemas/Id"}
+                        callerStatus: {$ref: "#/components/schemas/Status"}
                         limit: {$ref: "#/components/schemas/Limit"}
                         retryOf: {type: string, description: "The failed run that this one continues. Then input, messages and createdBy are those of firstRunId."}
                         firstRunId: {type: string}
@@ -851,8 +852,8 @@ paths:
         The run and the thread of a child have the same id: that of the caller's thread, a slash, and 16 characters. The
         child inherits takeoverMs and retainMs. Its value is that of the step record returned directly before its
         terminal event, or else the result of RUN_FINISHED, or null. After 4 MiB of results, further calls show as not
-        ended. If the child asks a question, the call goes on in the run that answers or dismisses it. Only a cancel of
-        the caller cancels its children. Retention keeps a child while a run of the caller's thread is open.
+        ended. If the child asks a question, the call goes on in the run that answers or dismisses it. Only a cancel or a
+        timeout of the caller stops its children. The host needs write on the caller's thread.
       requestBody:
         required: true
         content:
@@ -874,6 +875,15 @@ paths:
                       input: {type: object, nullable: true}
                       agent: {$ref: "#/components/schemas/Id"}
                       limit: {$ref: "#/components/schemas/Limit"}
+                      timeoutMs: {type: integer, minimum: 1, maximum: 34560000000, description: "Counts from the call, or for a deferred child from its caller's end. It includes the runs that answer the child. Needs level 10."}
+                      defer:
+                        type: object
+                        description: >-
+                          The child waits until the caller has ended, and has no takeover window. The answer has an error only if
+                          the child was not created. A retry of the caller gets a copy of it. Needs level 10.
+                        additionalProperties: false
+                        properties:
+                          "on": {type: array, minItems: 1, items: {$ref: "#/components/schemas/Status"}, description: "After another status, the child is skipped. Default: every end."}
       responses:
         "200":
           description: The state of each call, in the same order.
@@ -2363,6 +2373,14 @@ components:
         agent: {type: string, nullable: true, minLength: 1, maxLength: 256, description: Only claims for this name get the run.}
         startAt: {type: integer, nullable: true, minimum: 0, description: "The run waits until this time, in ms since 1970. At most 400 days ahead. The run shows it in the log's time."}
         limit: {nullable: true, allOf: [{$ref: "#/components/schemas/Limit"}]}
+        timeoutMs:
+          type: integer
+          nullable: true
+          minimum: 1
+          maximum: 34560000000
+          description: >-
+            A new run fails with run_timeout this long after its first host has got it. The host is told as of a cancel. If it
+            then appends a terminal event, the cluster writes the end instead, and answers run_ended. Needs level 10.
         grammar: {type: string, nullable: true, enum: [strict, lenient, null]}
     Limit:
       type: object
@@ -2383,7 +2401,9 @@ components:
         endedAt: {$ref: "#/components/schemas/Number"}
         value: {nullable: true, description: What the child's agent has returned.}
         error: {type: string, description: Why the call has no value.}
-    WaitReason: {type: string, enum: [thread, time, message, calls, limit, host]}
+        code: {type: string, description: "step_timeout, question_expired, or the code of the child's RUN_ERROR."}
+        cause: {type: object, description: "The cause in the child's failure record, or else that failure without its stack."}
+    WaitReason: {type: string, enum: [thread, time, message, calls, caller, limit, host]}
     Run:
       type: object
       required: [runId, threadId, status, ended, epoch, tail, lease, takeoverMs, startedAt, updatedAt, grammar]
@@ -2436,7 +2456,13 @@ components:
           properties:
             for: {$ref: "#/components/schemas/WaitReason"}
             until: {type: integer, description: "With time: ms since 1970."}
-        skipped: {type: boolean, description: "The run has ended before its turn: it was cancelled, or its messages were taken."}
+        skipped: {type: boolean, description: "The run has ended before its turn: it was cancelled, its messages were taken, or it was deferred and not needed."}
+        timeoutMs: {type: integer, description: The timeout of the run or of its call.}
+        timeoutAt: {type: integer, description: "When it is over, in the log's time. Absent until the time has begun."}
+        stoppedBy: {type: string, enum: [timeout, caller, expiry], description: "Why the cluster has stopped the run, or has closed the questions of a child: a timeout, a cancel above it, or an expired question."}
+        forced: {type: boolean, description: The run is a retry with force.}
+        deferOn: {type: array, items: {$ref: "#/components/schemas/Status"}, description: The ends of its caller after which a deferred child runs.}
+        callerStatus: {$ref: "#/components/schemas/Status"}
         retryOf: {type: string, description: The failed run that this one continues.}
         firstRunId: {type: string, description: "The run with which the chain of retries began. It gives a host the input, the history and the keys of steps."}
         createdBy: {$ref: "#/components/schemas/Creator"}
