@@ -135,9 +135,10 @@ func (n needs) isOpen(i *stored.Interrupt) bool {
 	return n.atWork(i) || statusAt(i, n.timeOfDay) == event.InterruptPending
 }
 
-// concerning returns the questions that can need a run. A completed run has closed its tools, and no later run continues it.
+// concerning returns the questions that can need a run. No later run continues a completed one. But without an answer, it
+// can have run the tool of a question that is still pending.
 func (n needs) concerning(r *stored.Run) ([]*stored.Interrupt, error) {
-	if r.Status == event.StatusCompleted {
+	if hasResults := r.Used > 0 || !r.Strict && r.Tail > startAndEnd; r.Status == event.StatusCompleted && !hasResults {
 		return nil, nil
 	}
 	return n.undecided(r.Thread)
@@ -171,6 +172,9 @@ func (n needs) undecided(thread event.ThreadID) (questions []*stored.Interrupt, 
 // isEvidence reports whether the run that answers a question needs r to learn what has been done already; see
 // [earlierRunsBegin].
 func (n needs) isEvidence(r *stored.Run, i *stored.Interrupt) (bool, error) {
+	if r.Status == event.StatusCompleted {
+		return n.mayHaveClosed(r, i)
+	}
 	if r.SID.Order() > i.AskedBy.Order() { // an agent can also begin a tool without an answer
 		return givesBackAnswers(r) || r.Status != event.StatusWaiting && r.Tail > startAndEnd, nil
 	}
@@ -192,6 +196,17 @@ func (n needs) isEvidence(r *stored.Run, i *stored.Interrupt) (bool, error) {
 	// Until a run completes, a question can be the repetition of an older one.
 	gaveBack, completed, err := n.lookBetween(r, asker.Ordinal)
 	return gaveBack && !completed, err
+}
+
+// mayHaveClosed reports whether a completed run can have the result of a question's tool. Only the first one after the question
+// can, because later ones have found the call as that one has left it.
+func (n needs) mayHaveClosed(r *stored.Run, i *stored.Interrupt) (bool, error) {
+	asker, err := n.find(i.Asked)
+	if asker == nil || asker.Ordinal > r.Ordinal || r.Ordinal-asker.Ordinal > mostBetween {
+		return false, err
+	}
+	_, completed, err := n.lookBetween(asker, r.Ordinal)
+	return !completed, err
 }
 
 // find returns nil for a deleted run.
