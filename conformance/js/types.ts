@@ -2,7 +2,7 @@
 import type { LockStore } from "@tanstack/ai/locks";
 import type { RunStore, StreamChunk, StreamDurability } from "@tanstack/ai";
 import { type ChatInit, type LanguageModel, type UIMessage, Output, ToolLoopAgent, jsonSchema, stepCountIs, streamText, tool } from "ai";
-import { type Outcome, RunlogError, runlog } from "@runlog/client";
+import { type Outcome, RunlogError, StepFailed, runlog } from "@runlog/client";
 import { agentEvents, chatTransport, invoke, toModelMessages, toUIMessages } from "@runlog/client/ai-sdk";
 import { runlogPersistence } from "@runlog/client/tanstack";
 
@@ -27,12 +27,24 @@ export const stepped = log.serve(async (run) => {
   await run.step("show", (step) => step.emit({ type: "CUSTOM", name: "n", value: 1 }, { type: "STATE_SNAPSHOT", snapshot: {} }));
 });
 
+export const ending = log.serve(async (run) => {
+  await run.defer("refund", { order: 1 }, { agent: "refunds", on: ["cancelled", "lost"] });
+  try {
+    await run.step("pay", ({ signal }) => fetch("http://bank", { signal }), { timeoutMs: 5000, retry: { attempts: 3, when: (error) => error.status !== 402 } });
+    await run.call("ship", {}, { timeoutMs: 5000 });
+  } catch (error) {
+    if (error instanceof StepFailed && error.cause.status === 402) await log.retry(error.runId ?? run.runId, { force: run.callerStatus === "failed" });
+  }
+  // @ts-expect-error: a run that is running has not ended
+  await run.defer("early", {}, { on: ["running"] });
+});
+
 const tools = { pay: tool({ inputSchema: jsonSchema<{ sum: number }>({}), execute: ({ sum }, { step }) => ({ sum, key: step?.key.toUpperCase() }) }) };
 
 export function invoked(model: LanguageModel) {
   void log.serve((run) => invoke(run, streamText, { model }));
   return log.serve(async (run) => {
-    const result = await invoke(run, streamText, { model, tools, stopWhen: stepCountIs(5), noRepeat: ["pay"], onStepFinish: ({ staticToolCalls }) => void staticToolCalls[0].input.sum.toFixed() });
+    const result = await invoke(run, streamText, { model, tools, stopWhen: stepCountIs(5), noRepeat: ["pay"], toolTimeoutMs: 5000, onStepFinish: ({ staticToolCalls }) => void staticToolCalls[0].input.sum.toFixed() });
     (await result.staticToolResults)[0].output.sum.toFixed();
     const typed = await invoke(run, streamText, { model, output: Output.object({ schema: jsonSchema<{ n: number }>({}) }), messages: await toModelMessages(await run.history(), { tools }) });
     (await typed.output).n.toFixed();

@@ -221,16 +221,19 @@ function then(onValue, onError) {
   const next = plainThen.call(this, onValue, onError);
   isOwnRead = false;
   if (!link) return followed(next);
-  const combinator = settlers && /^.*\b(?:Function|Promise)\.(race|any|allSettled|all)\b|^(race|any|allSettled|all)@/.exec(callerOfThen())?.findLast(Boolean);
+  const combinator = settlers && combinatorIn(new Error());
   if (settlers && link.consumers.at(-1)?.next === undefined) link.consumers.pop(); // the runtime has just read the constructor
   join(link, { next: linked(next, link.audience), settlers, combinator, listens: !settlers });
   return next;
 }
 
-/** callerOfThen returns the line of the stack for the caller of `then`, if the runtime shows it. */
-function callerOfThen() {
-  const lines = String(new Error().stack).split("\n");
-  return lines[lines.findIndex((line) => line.includes(callerOfThen.name)) + 2] ?? "";
+/**
+ * combinatorIn returns the method of Promise that has called `then`, if the stack of the runtime shows it.
+ * @param {Error} error made in `then`
+ */
+function combinatorIn({ stack = "" }) {
+  const [, caller = ""] = String(stack).replace(/^Error.*\n/, "").split("\n");
+  return /^\s*(?:at )?(?:Function\.|Promise\.)?(race|any|allSettled|all)(?: \(|@)/.exec(caller)?.[1];
 }
 
 /** isSettler reports whether the runtime has made a function, to settle a promise. @param {unknown} fn */

@@ -19,6 +19,7 @@ export function containStrays() {
   installed = true;
   runtime.addEventListener?.("unhandledrejection", (/** @type {any} */ event) => isExpected(event.reason) && event.preventDefault());
   const { process } = runtime;
+  if (runtime.Bun) return void process.on("unhandledRejection", onRejectionInBun);
   const emit = process?.emit;
   if (typeof emit !== "function") return;
   Reflect.set(process, "emit", function (/** @type {unknown} */ name, /** @type {any[]} */ ...details) {
@@ -55,6 +56,14 @@ function onRejection(error, promise, tell) {
   }
   hidden.add(promise);
   return true;
+}
+
+/**
+ * onRejectionInBun is a listener, because Bun calls no `process.emit`. It does not tell from which code a promise stems, either.
+ * @param {unknown} error
+ */
+function onRejectionInBun(error) {
+  if (!isExpected(error) && runtime.process.listenerCount("unhandledRejection") === 1) throw error;
 }
 
 /**
