@@ -1,7 +1,6 @@
 package steps
 
 import (
-	"cmp"
 	"strings"
 	"time"
 
@@ -15,7 +14,7 @@ type past struct {
 	severed   bool          // its last attempt was cut off, and then the step around it has tried again
 	failures  int           // of the attempts after which another one followed
 	forgiven  int           // those failures that were before a retry of the run. They use up no attempts
-	lastError record        // the last of those failures
+	lastError *record       // the last of those failures
 	until     event.Time    // the end of its wait, or the time of its next attempt
 	stamp     *clockStamp   // of the record with until
 	outcome   *record       // nil if the step has not finished. The record of a tool also has its Value
@@ -50,7 +49,7 @@ func (p *past) add(r *record) {
 		p.begins, p.rests, p.severed, p.until, p.stamp = p.begins+1, false, false, r.Until, r.Clock
 	case r.Retry != "":
 		p.failures, p.rests, p.until, p.stamp = p.failures+1, true, r.Until, r.Clock
-		p.lastError = record{Error: cmp.Or(r.Error, new("")), Cause: r.Cause, Code: r.Code, RunID: r.RunID, By: r.By}
+		p.lastError = &record{Error: r.Error, Cause: r.Cause, Code: r.Code, RunID: r.RunID, By: r.By}
 	default:
 		p.cancelled = true
 	}

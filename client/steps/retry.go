@@ -78,8 +78,8 @@ func (t task) attempts(ctx context.Context, begin record, fn work) (record, erro
 			w := &wait{until: t.outer.execution.clock.stored(t.past.until, t.past.stamp), retries: true}
 			err := t.park(ctx, w)
 			if w.settle(); err != nil && ctx.Err() != nil { // if the work has stopped, this stores nothing
-				r := t.past.lastError
-				r.Step = t.name()
+				r := *cmp.Or(t.past.lastError, &record{})
+				r.Step, r.Error = t.name(), cmp.Or(r.Error, new(context.Cause(ctx).Error()))
 				return t.storeFailure(r, nil)
 			}
 			if err == nil {
