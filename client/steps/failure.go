@@ -73,6 +73,9 @@ func (f failure) ofAgent() record {
 	r := record{Failure: &agentFailure{cause: f.own, Stack: f.stack}, By: f.by}
 	if f.inner != nil {
 		r.Failure.Inner = f.inner.causeWith(f.own.Marks)
+		if f.own.Code == nil && f.inner.Code != "" {
+			r.Failure.Code = f.inner.Code
+		}
 	}
 	return r
 }

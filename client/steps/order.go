@@ -71,13 +71,18 @@ func (o *order) next() (c expectedCall, made <-chan struct{}) {
 
 // catchUp waits until the scope has made all calls of the earlier hosts. If one does not come, it stops the work. An
 // error is that of [scope.stopped].
-func (s *scope) catchUp() error {
+func (s *scope) catchUp() error { return s.catchUpUnless(nil) }
+
+// catchUpUnless is like catchUp, but also returns when ended is closed.
+func (s *scope) catchUpUnless(ended <-chan struct{}) error {
 	w := s.execution.writer
 	for c, made := s.order.next(); made != nil && s.stopped() == nil; c, made = s.order.next() {
 		select {
 		case <-made:
 		case <-w.ctx.Done():
 		case <-s.expiry():
+		case <-ended:
+			return s.stopped()
 		case <-time.After(grace + c.after):
 			w.stop(divergence(s.prefix + c.name))
 		}

@@ -97,3 +97,19 @@ func TestWaitFollowsOtherRequestsAwayFromASilentNode(t *testing.T) {
 		}
 	})
 }
+
+// A host in JavaScript stores no cancel for the loser of a race.
+func TestLoserWithoutAStoredCancelReturnsBeforeTheNextStep(t *testing.T) {
+	onStage(t, func(s *stage) {
+		s.store(s.acquire(), `{"begin":"loser#1"}`, `{"begin":"winner#1","until":1}`, `{"step":"winner#1","value":null}`, `{"begin":"say#1"}`)
+		s.host(nil, func(ctx context.Context) error {
+			race, cancel := context.WithCancel(ctx)
+			lost := make(chan error)
+			go func() { lost <- second(steps.Call[any](race, "loser", steps.Child{})) }()
+			must(0, steps.Sleep(race, "winner", 0))
+			cancel()
+			<-lost
+			return say(ctx, "next")
+		})
+	})
+}

@@ -76,7 +76,7 @@ func (t task) finish(ctx context.Context, do body) (record, error) {
 	}
 	err := t.checkTimeout()
 	if err == nil {
-		err = t.outer.catchUp()
+		err = t.catchUp(ctx)
 	}
 	if err == nil && !t.repeat && (t.past.cutOff() || t.past.severed) {
 		return t.interrupt(begin)
@@ -88,6 +88,15 @@ func (t task) finish(ctx context.Context, do body) (record, error) {
 		return record{}, err
 	}
 	return do(ctx, t, begin)
+}
+
+// catchUp holds the step back until its scope has repeated the calls of earlier hosts. A wait whose context has ended only
+// gives up, so it has no effect. It must not be held back, because the agent can wait for it before its next call.
+func (t task) catchUp(ctx context.Context) error {
+	if t.waits {
+		return t.outer.catchUpUnless(ctx.Done())
+	}
+	return t.outer.catchUp()
 }
 
 // awaitCancel is a step that an earlier host has cancelled. It returns when this host does the same.
