@@ -264,7 +264,8 @@ func endByCluster(tx *transaction, r *stored.Run, status event.Status, maxBytes 
 	tx.touchRun(r)
 	tx.tellLessor(r, false) // it learns of every run that the cluster ends
 	if n := len(tx.leaseViews); n > 0 {
-		tx.leaseViews[n-1].EndedBy = status
+		v := &tx.leaseViews[n-1]
+		v.EndedBy, v.Offer.Dispatch = status, r.Dispatch // the dispatch says whether it has timed out
 	}
 	return event.Result{Appended: event.Appended{FirstOffset: first, Tail: r.Tail}, Run: r.View()}, nil
 }

@@ -219,7 +219,7 @@ func TestExpiredQuestionEndsItsCall(t *testing.T) {
 	h.shows("a", "wait.for", `"calls"`)
 	h.node.elapse(time.Minute)
 	h.claimOne("")
-	h.has(h.host(200, 2, "a/calls", callX), "calls.0.code", `"question_expired"`)
+	h.has(h.host(200, 2, "a/calls", callX), "calls.0.code", `"question_expired"`, "calls.0.cause.code", `"question_expired"`)
 	h.has(h.get("/v1/threads/"+child), "interrupts.#.status", `["cancelled","expired"]`)
 }
 

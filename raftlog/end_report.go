@@ -25,12 +25,14 @@ func (r *endReport) applied(term uint64, views []leaseView) {
 	for i := range views {
 		v := &views[i]
 		reason := ""
-		switch v.EndedBy {
-		case event.StatusLost:
+		switch d := v.Offer.Dispatch; {
+		case v.EndedBy == event.StatusLost:
 			reason = endedLost
-		case event.StatusCancelled:
+		case v.EndedBy == event.StatusCancelled && v.CancelRequested: // otherwise it is a deferred child that was not needed
 			reason = endedCancelled
-		case event.StatusFailed:
+		case v.EndedBy == event.StatusFailed && d.TimedOut():
+			reason = endedTimeout
+		case v.EndedBy == event.StatusFailed:
 			reason = endedPoison
 		default:
 			continue
@@ -45,4 +47,5 @@ const (
 	endedLost      = event.CodeHostLost
 	endedCancelled = "cancelled"
 	endedPoison    = event.CodeTooManyTakeovers
+	endedTimeout   = event.CodeRunTimeout
 )

@@ -238,9 +238,9 @@ func (api *API) addOutcome(ctx context.Context, c *event.Call) error {
 	c.Ended, c.EndedAt = true, callEnd(&run)
 	switch {
 	case run.StoppedBy == event.StopTimeout:
-		c.Error, c.Code = "the child has timed out", event.CodeStepTimeout
+		timedOut(c, "the child has timed out", event.CodeStepTimeout)
 	case run.StoppedBy == event.StopExpiry:
-		c.Error, c.Code = "a question of the child has expired", event.CodeQuestionExpired
+		timedOut(c, "a question of the child has expired", event.CodeQuestionExpired)
 	case run.Error != nil:
 		c.Error, c.Code, c.Cause = "the child has failed: "+run.Error.Message, run.Error.Code, event.CauseOfFailure(record)
 	case run.Status != event.StatusCompleted:
@@ -254,6 +254,12 @@ func (api *API) addOutcome(ctx context.Context, c *event.Call) error {
 		}
 	}
 	return nil
+}
+
+// timedOut gives a call the error and the cause that a step has after its timeout.
+func timedOut(c *event.Call, message, code string) {
+	c.Error, c.Code = message, code
+	c.Cause = fmt.Appendf(nil, `{"name":"TimeoutError","message":%q,"code":%q}`, message, code)
 }
 
 // callEnd returns when a run has ended its call. For a child that has asked, this is when the cluster closed its questions.
