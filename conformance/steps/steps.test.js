@@ -56,6 +56,10 @@ const pairs = languages.flatMap((first, n) => {
   return /** @type {[Host, Host][]} */ ([...next.map((it) => [first, later(it)]), ...(all ? languages : [first]).map((it) => [old(first), later(it)])]);
 });
 
+/** The other pairs of languages get only the few scenarios that depend on both. */
+const otherPairs = languages.flatMap((first) => languages.map((next) => /** @type {[Host, Host]} */ ([first, later(next)])))
+  .filter((pair) => !pairs.some((it) => String(it) === String(pair)));
+
 /** A release also makes a host continue its own language, so a cut usually changes the language. */
 const cutPairs = pairs.filter(([first, next]) => !first.startsWith("old") && (first !== next || STEPS_PAIRS === "all" || languages.length === 1));
 
@@ -124,17 +128,27 @@ function* kills(first, next) {
   for (const [name, test] of Object.entries(stops)) {
     if (!isOld && (inFull(first, next) || name.includes("takeover"))) yield [name, (stage) => play(stage, (thread) => test(thread, first, next))];
   }
-  for (const [name, scenario] of Object.entries(takeovers)) {
-    if (!(scenario.first?.test(first) ?? true) || !(scenario.later?.test(next) ?? true)) continue;
-    for (const gate of orderOf(scenario)) yield [`${name}: killed at ${gate}`, (stage) => playTakeover(stage, scenario, gate, first, next)];
-  }
+  yield* takeoversOf(first, next, false);
   for (const [name, scenario] of Object.entries(deploys)) if (!waits(scenario)) yield [name, (stage) => playDeploy(stage, scenario, first, next)];
   for (const [name, scenario] of Object.entries(approvals)) {
     yield [name, (stage) => playApproval(stage, scenario, first, next, false)];
     if (inFull(first, next)) yield [`${name}, on another branch`, (stage) => playApproval(stage, scenario, first, next, true)];
   }
   for (const [name, chain] of Object.entries(chains).slice(0, isOld ? 2 : Infinity)) yield [`the retry of a run: ${name}`, (stage) => playChain(stage, chain, first, next)];
+}
+
+/** @param {Host} first @param {Host} next @returns {Generator<Case>} */
+function* forEveryPair(first, next) {
+  yield* takeoversOf(first, next, true);
   yield ["errors have the same cause", (stage) => playCauses(stage, first, next)];
+}
+
+/** @param {Host} first @param {Host} next @param {boolean} everyPair @returns {Generator<Case>} */
+function* takeoversOf(first, next, everyPair) {
+  for (const [name, scenario] of Object.entries(takeovers)) {
+    if (Boolean(scenario.everyPair) !== everyPair || !(scenario.first?.test(first) ?? true) || !(scenario.later?.test(next) ?? true)) continue;
+    for (const gate of orderOf(scenario)) yield [`${name}: killed at ${gate}`, (stage) => playTakeover(stage, scenario, gate, first, next)];
+  }
 }
 
 /** @returns {Generator<Case>} */
@@ -161,7 +175,7 @@ function* habitCells() {
 }
 
 describe("steps", { concurrency: true }, () => {
-  group("kills", 72, [...inPairs(kills), ...orders()]);
+  group("kills", 72, [...inPairs(kills), ...inPairs(forEveryPair, [...pairs, ...otherPairs]), ...orders()]);
   group("deploys with long waits", 72, inPairs(slowDeploys));
   group("a kill after a write", STEPS_WAITS === "all" ? 4 : 12, inPairs(cutsOf, cutPairs));
   group("claims", 36, inEachLanguage({ servings, reports, claimedRetries, sleeps, timeouts, inboxes, retries, calls, errors, continuing, defers, cancels, limits }));

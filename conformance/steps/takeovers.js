@@ -12,6 +12,7 @@ import { checkPromises } from "./promises.js";
  * @property {string[]} [slow] steps whose gates the first host must reach before it passes a gate
  * @property {RegExp} [first] matches the hosts that can begin the run. The default is all
  * @property {RegExp} [later] matches the hosts that can continue it
+ * @property {boolean} [everyPair] it is played with all pairs of languages, also without STEPS_PAIRS
  * @property {string} [status] at the end. The default is completed
  */
 
@@ -103,6 +104,7 @@ export const takeovers = {
   },
   "a race of waits keeps its winner, also if only the later host cancels the loser": {
     first: present,
+    everyPair: true,
     program: [timeout("limit", [nap("night", 600_000), step("late")], [nap("moment", 10), step("soon")]), pause("last")],
     order: ["soon", "last"],
   },

@@ -1,5 +1,6 @@
 // A retry is never accepted only to fail with a stored error. ../retrying.js has the retries of sequential programs.
 import assert from "node:assert/strict";
+import { until } from "../../../js/tests/stage.js";
 import { approval, attemptsOf, stop, withEnoughTime } from "../office.js";
 import { problemOf } from "../play.js";
 import { call, compensate, eager, group, model, nap, parallel, returns, step, timeout, tool, uncaught } from "../program.js";
@@ -110,6 +111,35 @@ export const continuing = {
     await (await run.retry({ force: true })).ended("completed");
     await stop(host);
     assert.deepEqual([attemptsOf(child.job), job.all("got").at(-1)?.value], [["pay 1", "ship 1", "refund 1", "ship 2"], "shipped"]);
+  },
+
+  async "a retry is refused if it would find the same cancelled child"(office) {
+    const { run } = await office.ask([uncaught(call("child", office.child([]), { agent: "nobody" }))]);
+    const host = office.serve();
+    await (await run.child()).cancel();
+    await run.ended("failed");
+    assert.equal((await problemOf(run.retry())).code, "not_retryable");
+    await stop(host);
+  },
+
+  async "a retry after question_expired lets the child ask again, with its whole time"(office) {
+    const host = office.serve();
+    await withEnoughTime(async (expiresMs) => {
+      const asking = office.child([step("question", { asks: true, expiresMs })]);
+      asking.job.openAll();
+      const { run, job } = await office.ask([uncaught(call("child", asking))]);
+      await run.ended("failed");
+      const child = await run.child();
+      const retried = Date.now(), retry = await run.retry();
+      await until("a second question", async () => (await child.questions()).includes("pending") || (await retry.read()).ended);
+      if (!await office.askIn(child.thread, [returns("approved")], approval("question")).catch(() => false)) {
+        assert.ok((await retry.end()).endedAt >= retried + expiresMs / 2, "the question has expired at once");
+        return false;
+      }
+      await retry.ended("completed");
+      return job.until("the result", () => job.all("got").some(({ value }) => value === "approved"));
+    });
+    await stop(host);
   },
 
   async "a queued message that no host has seen does not prevent a retry"(office) {

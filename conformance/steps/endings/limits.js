@@ -1,7 +1,7 @@
 // The three languages accept the same times and sizes, and refuse the others before any effect.
 import assert from "node:assert/strict";
 import { attemptsOf, stop } from "../office.js";
-import { call, defer, inbox, nap, quick, step } from "../program.js";
+import { call, defer, inbox, nap, quick, step, uncaught } from "../program.js";
 import { hourMs } from "../waits/sleeps.js";
 
 const dayMs = 24 * hourMs;
@@ -46,6 +46,16 @@ export const limits = {
     const host = office.serve();
     await run.ended("completed");
     assert.deepEqual((await job.message("got", "inbox")).value, []);
+    await stop(host);
+  },
+
+  async "a call that is too deep fails with that reason"(office) {
+    /** @type {(levels: number) => import("../program.js").Instruction} */
+    const descend = (levels) => uncaught(call("child", office.child(levels > 1 ? [descend(levels - 1)] : [])));
+    const { run } = await office.ask([descend(16)]);
+    const host = office.serve();
+    await run.ended("failed", "agent_failed");
+    assert.match((await run.failure()).cause.message, /deep|depth/);
     await stop(host);
   },
 
