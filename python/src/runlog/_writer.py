@@ -5,6 +5,7 @@ import threading
 import time
 from collections import deque
 from collections.abc import Awaitable, Callable, Sequence
+from contextvars import copy_context
 from dataclasses import dataclass, field
 
 from ._appends import Appends
@@ -53,6 +54,7 @@ class Writer:
         self._sender: asyncio.Task[None] | None = None
         self._timer: asyncio.TimerHandle | None = None  # for deferred events
         self._loop_thread = threading.get_ident()
+        self._context = copy_context()  # the sender is no task of the agent, which would cost more
         self._broken = False
 
     @property
@@ -184,7 +186,7 @@ class Writer:
             self._timer.cancel()
             self._timer = None
         if self._queue and not self._broken and (self._sender is None or self._sender.done()):
-            self._sender = self._hold.loop.create_task(self._send_all())
+            self._sender = self._context.copy().run(self._hold.loop.create_task, self._send_all())
 
     async def _send_all(self) -> None:
         # An append leaves the queue only after its answer. asyncio.run cancels all tasks at its end, also this one.
