@@ -10,6 +10,7 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/runlog/runlog/client"
@@ -175,6 +176,7 @@ func TestWarningNamesTheStepThatKeepsARun(t *testing.T) {
 			time.Sleep(time.Millisecond)
 			return nil
 		})
+		synctest.Wait() // for the goroutine that has logged
 		if got := log.String(); err != nil || strings.Count(got, "\n") != 1 || !strings.Contains(got, "steps=[slow#1]") || !strings.Contains(got, "WithTimeout") {
 			s.Errorf("%v, and the log has %s", err, got)
 		}
