@@ -79,6 +79,13 @@ func cancelUnprovable(tx *transaction, thread event.ThreadID, questions []*store
 		i := *q
 		i.Status, i.Answerer = event.InterruptCancelled, ""
 		setInterrupt(tx, t, thread, all, i)
+		asker, err := tx.state.runLookup.findRun(i.AskedBy)
+		if err == nil && asker.Asks() { // its caller must not wait for an answer that cannot come
+			err = closeQuestions(tx, asker, event.StopCaller)
+		}
+		if err != nil {
+			return err
+		}
 	}
 	return nil
 }

@@ -87,14 +87,18 @@ func checkAnswers(tx *transaction, r *stored.Run, events []event.Event, sender *
 			if i == nil {
 				return &event.InterruptNotPending{InterruptID: answer.InterruptID}, nil
 			}
-			switch again, err := repeatsAnswer(tx, r, i); {
+			again, err := repeatsAnswer(tx, r, i)
+			if err != nil {
+				return nil, err
+			}
+			switch late, err := comesLate(tx, r, i, answer); {
 			case err != nil:
 				return nil, err
 			case i.Status != event.InterruptPending && !again:
 				return &event.InterruptNotPending{InterruptID: i.ID, Status: i.Status, ByRunID: i.Answerer}, nil
 			case i.Terms.NeedsWrite && sender != nil && !sender.Writes && (!answer.Cancelled || event.AnswerHasPayload(events[n].Raw, i.ID)):
 				return &event.AnswerForbidden{InterruptID: i.ID, Needs: event.Grant{May: []event.Verb{event.MayWrite}, Thread: thread}}, nil
-			case i.Terms.Expired(tx.clock().TimeOfDay()) && !answer.Cancelled && r.RetryOf() == "":
+			case late:
 				return &event.InterruptNotPending{InterruptID: i.ID, Status: event.InterruptExpired}, nil
 			case seen[i.ID]:
 				return &event.InvalidEvent{Index: n, Reason: "input.resume answers one interrupt twice"}, nil
@@ -103,6 +107,19 @@ func checkAnswers(tx *transaction, r *stored.Run, events []event.Event, sender *
 		}
 	}
 	return nil, nil
+}
+
+// comesLate reports whether a question has expired before an answer. A user may still dismiss it, unless its expiry has failed a
+// call: the child must not go on then.
+func comesLate(tx *transaction, r *stored.Run, i *stored.Interrupt, answer event.Answer) (bool, error) {
+	if !i.Terms.Expired(tx.clock().TimeOfDay()) || r.RetryOf() != "" {
+		return false, nil
+	}
+	if !answer.Cancelled || tx.level < event.LevelEndings {
+		return !answer.Cancelled, nil
+	}
+	asker, err := tx.state.runLookup.findRun(i.AskedBy)
+	return err == nil && asker.Unanswered(), err
 }
 
 // repeatsAnswer reports whether a retry may repeat its answer to a question that has not opened again. The answer of a

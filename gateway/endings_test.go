@@ -221,6 +221,40 @@ func TestExpiredQuestionEndsItsCall(t *testing.T) {
 	h.claimOne("")
 	h.has(h.host(200, 2, "a/calls", callX), "calls.0.code", `"question_expired"`, "calls.0.cause.code", `"question_expired"`)
 	h.has(h.get("/v1/threads/"+child), "interrupts.#.status", `["cancelled","expired"]`)
+	h.problem(409, "interrupt_not_pending", "POST", "/v1/runs",
+		`{"threadId":"`+string(event.CallOf("x").Thread("t"))+`","input":{"resume":[{"interruptId":"q","status":"cancelled"}]}}`)
+}
+
+func TestDeletingTheEvidenceOfAChildEndsItsCall(t *testing.T) {
+	t.Parallel()
+	h, child := calledWith(t, "")
+	const asks = `{"type":"RUN_FINISHED","outcome":{"type":"interrupt","interrupts":[{"id":"q","reason":"r"}]}}`
+	h.end(child, asks)
+	for _, answer := range [][2]string{{"failed", agentFailed}, {"again", asks}} {
+		h.must(201, "POST", "/v1/runs", `{"runId":"`+answer[0]+`","threadId":"`+string(event.CallOf("x").Thread("t"))+`",`+answersQ+"}")
+		h.must(200, "POST", "/v1/runs/"+answer[0]+"/events", answer[1])
+	}
+	h.claimOne("")
+	h.has(h.host(200, 2, "a/calls", callX), "calls.0.ended", "false")
+	h.must(204, "DELETE", "/v1/runs/failed", "")
+	h.has(h.host(200, 2, "a/calls", callX), "calls.0.ended", "true")
+}
+
+func TestRetryAfterATimeoutNeedsForceIfAChildHasCleanedUp(t *testing.T) {
+	t.Parallel()
+	h := start(t)
+	key := event.StepKey("a", "call#1")
+	h.ask("a", "t", `,"timeoutMs":60000`)
+	h.claimOne("")
+	h.end("a", records(`{"begin":"call#1"}`))
+	h.host(200, 1, "a/calls", `{"calls":[{"key":"`+key+`","agent":"n"}]}`)
+	h.host(204, 1, "a/wait", `{"calls":["`+key+`"]}`)
+	child := h.claimOne("n")
+	h.host(200, 1, child+"/calls", `{"calls":[{"key":"d","agent":"cleanup","defer":{}}]}`)
+	h.host(204, 1, child+"/wait", `{"message":true}`)
+	h.node.elapse(time.Minute)
+	h.claimOne("cleanup")
+	h.has(h.problem(409, "not_retryable", "POST", "/v1/runs/a/retry", ""), "reason", `"cleaned_up"`, "childRunId", `"`+string(event.CallOf(key).Thread("t"))+`"`)
 }
 
 func TestOnlyTheCallerGetsTheCauseOfAFailure(t *testing.T) {

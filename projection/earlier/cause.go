@@ -71,7 +71,7 @@ func (c *call) thrown() exception {
 
 // ending says how the function of a scope has failed.
 type ending struct {
-	// causes has the innermost steps whose failures have ended it.
+	// causes has the innermost steps whose failures have ended it, or that a timeout has cut off.
 	causes []string
 	// laterStep is a step that began between such a failure and the throw, or "".
 	laterStep string
@@ -94,6 +94,18 @@ func (s *scope) addTo(e *ending, causes []*call) {
 			e.laterStep = c.name
 		}
 	}
+}
+
+// cutOff returns the innermost steps of a scope that have no end.
+func (s *scope) cutOff() (names []string) {
+	for _, c := range s.calls {
+		if inner := c.inner.cutOff(); c.open() && len(inner) > 0 {
+			names = append(names, inner...)
+		} else if c.open() && c.ordered && !c.timer {
+			names = append(names, c.name)
+		}
+	}
+	return names
 }
 
 // ofPackage reports whether a package has made the step for its own records. Such a step has no effect.

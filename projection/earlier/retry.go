@@ -45,7 +45,7 @@ func Outrun(log Log, chain []*Run, retry *Run) ([]string, error) {
 }
 
 // PlanRetry returns the beginning of the run id, which continues the chain as note says. causes are the steps whose failures
-// have ended the last run. If the retry would repeat effects or could not work, the error is an *[event.NotRetryable].
+// have ended the last run, or that its timeout has cut off. If the retry would repeat effects or could not work, the error is an *[event.NotRetryable].
 func PlanRetry(log Log, chain []*Run, id event.RunID, note event.RetryNote) (plan event.RetryPlan, causes []string, err error) {
 	t, err := readTrail(log, chain, note)
 	if err == nil && t.bytes > MaxBytes/2 { // an event can count twice

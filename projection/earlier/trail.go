@@ -101,7 +101,9 @@ func (t *trail) undo(r *Run, stalled bool) {
 	agent.addTo(&t.ending, causes)
 	u := undoing{byCause: t.note.ByCause, lost: r.lackedHost()}
 	u.undo(agent, causes)
-	t.outrun = u.outrun
+	if t.outrun = u.outrun; r.TimedOut {
+		t.ending.causes = slices.DeleteFunc(agent.cutOff(), func(name string) bool { return slices.Contains(t.outrun, name) })
+	}
 	for _, m := range t.marks {
 		if id, isTool := callOf(m.name); isTool && m.kind.isOutcome() {
 			t.results[id] = t.results[id] && !m.undone
