@@ -71,6 +71,8 @@ func (rd *RetryReader) checkChild(ctx context.Context, thread event.ThreadID, st
 	err := rd.state.look(func() error {
 		if _, err := rd.state.find(event.RunID(thread)); errors.Is(err, event.ErrRunNotFound) { // the step is no call
 			return nil
+		} else if err != nil && !errors.Is(err, event.ErrRunDeleted) {
+			return err
 		}
 		r, ended, err := findCall(rd.state, thread)
 		if child = event.RunID(thread); r != nil && err == nil {

@@ -11,6 +11,15 @@ import (
 type exception struct {
 	text string
 	by   []string // the steps whose errors it has. Older hosts do not say that
+	// meant says that the agent has thrown it on purpose. It is no error of the language, and none of runlog.
+	meant bool
+}
+
+// faults are the names of the exceptions with which the three languages report a fault in the code.
+var faults = []string{
+	"TypeError", "ReferenceError", "RangeError", "SyntaxError",
+	"AttributeError", "NameError", "UnboundLocalError", "KeyError", "IndexError", "ZeroDivisionError", "ImportError", "ModuleNotFoundError",
+	"panic",
 }
 
 // parseException reads the record of an agent's failure. ok is false for other records.
@@ -19,7 +28,7 @@ func parseException(content []byte) (e exception, ok bool) {
 	if !scan.IsObject(failure) {
 		return e, false
 	}
-	return exception{text: textOf(failure, "message"), by: namesOf(content)}, true
+	return exception{text: textOf(failure, "message"), by: namesOf(content), meant: !slices.Contains(faults, textOf(failure, "name"))}, true
 }
 
 // maxCauses limits the work for one record. The packages name no more steps.
@@ -47,6 +56,15 @@ func (s *scope) causes(e exception) (causes []*call) {
 		return causes
 	}
 	return s.lastFailed(func(c *call) bool { return c.thrown().text != "" && strings.Contains(e.text, c.thrown().text) })
+}
+
+// hiddenCause returns the step whose failure the agent has probably turned into an exception of its own, or nothing. The failure
+// of a tool does not count, because a model has got it as a result. With insists, each failure counts.
+func (s *scope) hiddenCause(e exception, insists bool) []*call {
+	return s.lastFailed(func(c *call) bool {
+		_, isTool := callOf(c.name)
+		return c.failures[0].kind != cancel && (insists || e.meant && !isTool && !ofPackage(c.name))
+	})
 }
 
 // lastFailed returns the step that has failed last among those that match, or nothing.

@@ -17,7 +17,7 @@ import (
 // optional.
 var recordForms = map[byte]string{
 	'+': `"begin":%q`, '>': `"begin":%q,"late":true`, '@': `"begin":%q,"until":1`, '=': `"step":%q,"value":1`, '.': `"step":%q,"value":null`,
-	'!': `"step":%q,"error":"e:%[1]s"`, '~': `"cancelled":%q`, '*': `"retry":%q`, '^': `"failure":{"message":%q}`,
+	'!': `"step":%q,"error":"e:%[1]s"`, '~': `"cancelled":%q`, '*': `"retry":%q`, '^': `"failure":{"name":%q,"message":%[1]q}`,
 }
 
 func recordOf(word string) string {
@@ -121,8 +121,10 @@ func TestTheCauseOfAFailureRunsAgain(t *testing.T) {
 		"a fallback, then a failure":     {"+a !a +b =b +c !c ^x<c", "", "+a !a +b =b +c"},
 		"a group of failures":            {"+a +b !a !b ^x<b,a", "", "+a +b"},
 		"a record of a package":          {"+a !a +%changed =%changed ^x<a", "", "+a ?+%changed ?=%changed"},
-		"a fault in the code":            {"+a !a +b =b ^bug", "", "+a !a +b =b"},
-		"the same, and no progress":      {"+a !a +b =b ^bug | ^bug", "", "+a ?+b ?=b"},
+		"a fault in the code":            {"+a !a +b =b ^TypeError", "", "+a !a +b =b"},
+		"the same, and no progress":      {"+a !a +b =b ^TypeError | ^TypeError", "", "+a ?+b ?=b"},
+		"a refund and an own error":      {"+a !a +refund =refund ^OrderFailed", "refund", "+a ?+refund ?=refund"},
+		"an own error at once":           {"+a !a ^OrderFailed", "", "+a"},
 		"a deadline starts again":        {"+a @t !a ^x<a", "", "+a"},
 		"a deadline has come meanwhile":  {"+a @t !a .t ^x<a", "", "+a"},
 		"a cancelled deadline":           {"+a @t !a ~t ^x<a", "", "+a"},

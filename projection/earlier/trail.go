@@ -91,10 +91,8 @@ func (t *trail) undo(r *Run, stalled bool) {
 	var causes []*call
 	if t.note.ByCause && t.thrown != nil {
 		causes = agent.causes(*t.thrown)
-		// An exception without a trace of a step can be a fault in the code, which the user has repaired. If that has not helped,
-		// and the user insists, the agent has turned a failure into its own exception.
-		if len(causes) == 0 && stalled && t.note.Forced {
-			causes = agent.lastFailed(func(c *call) bool { return c.failures[0].kind != cancel })
+		if len(causes) == 0 {
+			causes = agent.hiddenCause(*t.thrown, stalled && t.note.Forced)
 		}
 	}
 	t.ending = ending{}
@@ -171,6 +169,10 @@ func (t *trail) take(r *Run, e event.Record) {
 		delete(t.openMessages, message)
 	case "TOOL_CALL_START", "TOOL_CALL_CHUNK":
 		t.calls[call], t.openCalls[call], t.usedTools = true, typ == "TOOL_CALL_START", true
+	case "RUN_ERROR":
+		if code := textOf(e.Raw, "code"); t.thrown != nil && code != "agent_failed" { // such as steps_diverged
+			t.thrown.meant = false
+		}
 	case "TOOL_CALL_END":
 		delete(t.openCalls, call)
 	case "TOOL_CALL_RESULT":

@@ -23,7 +23,7 @@ var switches = []struct{ file, was, is string }{
 	{"event/alignment/place.go", "if !bytes.Equal(left[:n], seg.text[:n]) {", `if !bytes.Equal(left[:n], seg.text[:n]) && !off("alignment compares texts") {`},
 	{"event/alignment/place.go", "within(bound, it *item) error {", `within(bound, it *item) error { if off("alignment checks the end of a text") { return nil }`},
 	{"raftlog/transport/heartbeats.go", "func(raft.RPC)) { h.Matching.SetHeartbeatHandler(h.answer) }", `f func(raft.RPC)) { if !off("own heartbeat handler") { f = h.answer }; h.Matching.SetHeartbeatHandler(f) }`},
-	{"fsm/apply_queue.go", "if len(open) == 0 || !open[0].Queued() {", `if off("the oldest run is next") { open = open[max(0, len(open)-1):] }; if len(open) == 0 || !open[0].Queued() {`},
+	{"fsm/apply_queue.go", "if len(open) == 0 || !open[0].Queued() &&", `if off("the oldest run is next") { open = open[max(0, len(open)-1):] }; if len(open) == 0 || !open[0].Queued() &&`},
 	{"fsm/stored/limits.go", "return g != nil && g.placed() >= limit.Max", `return g != nil && g.placed() >= limit.Max && !off("Apply checks limits")`},
 	{"lease/offers.go", "e := l.excuses.ofHosts(o)", `e := l.excuses.ofHosts(o); if off("a live host stops the window") { e = nil }`},
 	{"lease/holders.go", "if o == nil || it.probed ||", `if o == nil || it.probed || off("a suspect that lives gives way") ||`},
