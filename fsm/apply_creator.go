@@ -68,9 +68,9 @@ func checkAnswerer(tx *transaction, c *event.CreateRun, answers []event.Answer) 
 }
 
 // checkMessageToChild keeps the queue of a child's thread with the child's agent and time. A queued run goes on with the call
-// if the child asks a question.
+// if the child asks a question. Only writers may stop a deferred child.
 func checkMessageToChild(tx *transaction, c *event.CreateRun) (event.Refusal, error) {
-	if c.Agent == "" && c.TimeoutMs == 0 || !c.Enqueue && !c.Interrupt {
+	if !c.Interrupt && (!c.Enqueue || c.Agent == "" && c.TimeoutMs == 0) {
 		return nil, nil
 	}
 	switch child, err := findRun(tx, event.RunID(c.Thread)); {
@@ -78,9 +78,11 @@ func checkMessageToChild(tx *transaction, c *event.CreateRun) (event.Refusal, er
 	case err != nil:
 		return nil, err
 	case child.Thread != c.Thread || child.Dispatch.OrZero().Caller == "":
+	case c.Interrupt && child.Dispatch.DeferOn != 0:
+		return needsWriter(c, "", "onBusy"), nil
 	case c.TimeoutMs != 0:
 		return needsWriter(c, "", "timeoutMs"), nil
-	case child.Agent() != c.Agent:
+	case c.Agent != "" && child.Agent() != c.Agent:
 		return needsWriter(c, "", "agent"), nil
 	}
 	return nil, nil

@@ -175,7 +175,8 @@ func hashedSteps(t *testing.T) []event.Command {
 		event.EnforceCancel{Run: "e1", Epoch: 1, MaxBytes: 4096},
 		event.CreateRun{Run: "e2", Thread: "e", Parent: "e1", Retry: true, Force: true, Started: ptr(ev(t, started)),
 			Deferred: []event.DeferredChild{{Run: event.RunID(copied), Started: ev(t, started), On: event.EveryEnd}}},
-		event.SetClock{AheadMs: 5})
+		event.SetClock{AheadMs: 5},
+		&event.CreateKey{ID: "f", Grants: []event.Grant{{May: []event.Verb{event.MayCreate}, Thread: "t", Runs: &event.FixedRuns{OnBusy: "enqueue"}}}})
 	return steps
 }
 

@@ -334,6 +334,22 @@ func (s *pageScene) faultOf(run, events gjson.Result) string {
 }
 
 // A page may cancel the question of a child. It cannot decide what the caller gets.
+func TestPageCannotPreventACleanup(t *testing.T) {
+	t.Parallel()
+	root := event.NewAccessKey()
+	h := start(t, secured(root))
+	backend := bearer(root.Text())
+	page := append(bearer(ticketOf(t, root, `[{"may":["read","create"],"prefix":"acme:"}]`)), "Content-Type", "application/json")
+	h.ask("acme:a", "acme:t", "", backend...)
+	h.claim("", backend...)
+	h.must(200, "POST", "/v1/runs/acme:a/calls", `{"calls":[{"key":"k","defer":{}}]}`, append([]string{"Run-Epoch", "1"}, backend...)...)
+	h.problem(403, "forbidden", "POST", "/v1/runs/"+childOf("acme:t", "k")+"/cancel", "", page...)
+	h.problem(403, "forbidden", "POST", "/v1/runs", `{"threadId":"`+string(event.CallOf("k").Thread("acme:t"))+`","onBusy":"interrupt"}`, page...)
+	h.must(202, "POST", "/v1/runs/acme:a/cancel", "", page...)
+	h.has(h.must(200, "GET", "/v1/runs/"+childOf("acme:t", "k"), "", page...), "status", `"running"`)
+	h.must(202, "POST", "/v1/runs/"+childOf("acme:t", "k")+"/cancel", "", backend...)
+}
+
 func TestPageCannotDecideACall(t *testing.T) {
 	t.Parallel()
 	root := event.NewAccessKey()

@@ -1,6 +1,7 @@
 package leases
 
 import (
+	"context"
 	"net/http"
 
 	"github.com/gin-gonic/gin"
@@ -49,6 +50,9 @@ func (api *cancelAPI) cancelRun(c *gin.Context) error {
 		return o.Err
 	}
 	access.Audited(c, string(id))
+	if err := api.checkCleanup(c.Request.Context(), id); err != nil {
+		return err
+	}
 	res, err := api.log.Write(c, cmd)
 	if err != nil {
 		return err
@@ -59,4 +63,21 @@ func (api *cancelAPI) cancelRun(c *gin.Context) error {
 	}
 	api.leases.Show(run)
 	return response.Value(c, http.StatusAccepted, run)
+}
+
+// checkCleanup lets only writers cancel a deferred child. Otherwise a page could prevent the cleanup after its own run.
+func (api *cancelAPI) checkCleanup(ctx context.Context, id event.RunID) error {
+	who := access.Of(ctx)
+	if who.Run(ctx, event.MayWrite, id) == nil {
+		return nil
+	}
+	var run event.Run
+	err := api.replica.Prove(ctx, func() (err error) {
+		run, err = api.replica.Runs.RunHead(ctx, id)
+		return err
+	})
+	if err != nil || run.DeferOn == 0 {
+		return err
+	}
+	return who.Thread(event.MayWrite, run.ThreadID)
 }
