@@ -75,7 +75,7 @@ before(async () => {
   commands = buildHosts(cluster.dir, languages);
 });
 after(async () => {
-  cutter?.stop();
+  await cutter?.stop();
   await cluster.stop();
 });
 

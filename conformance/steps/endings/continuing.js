@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { until } from "../../../js/tests/stage.js";
 import { approval, attemptsOf, stop, withEnoughTime } from "../office.js";
 import { problemOf } from "../play.js";
-import { call, compensate, eager, group, model, nap, parallel, returns, step, timeout, tool, uncaught } from "../program.js";
+import { call, compensate, eager, fail, group, model, nap, parallel, returns, step, timeout, tool, uncaught } from "../program.js";
 
 /**
  * @import { Office } from "../office.js"
@@ -76,6 +76,7 @@ export const continuing = {
 
   "a refund after the failure needs force, and the agent need not call it again": needsForce([compensate(order, [step("refund")])], "refund#1"),
   "the same if the agent wraps the error": needsForce([{ ...compensate(order, [step("refund")]), wraps: true }], "refund#1"),
+  "the same if the agent throws an error of its own": needsForce([compensate(order, [step("refund"), fail])], "refund#1"),
   "the same if the refund has failed": needsForce([compensate(order, [step("refund")])], "refund#1", "refund"),
   "the same if both are inside a step": needsForce([uncaught(step("outer", { inner: [compensate(order, [step("refund")])] }))], "outer#1/refund#1"),
   "the same if only the failure is inside a step": needsForce([compensate([uncaught(step("outer", { inner: order }))], [step("refund")])], "refund#1"),

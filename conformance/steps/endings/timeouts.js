@@ -7,8 +7,7 @@ import { keyOf, problemOf } from "../play.js";
 import { call, defer, inbox, model, nap, parallel, quick, race, returns, step, tool, uncaught } from "../program.js";
 import { hourMs } from "../waits/sleeps.js";
 
-/** On a busy machine, an attempt whose gates are open can time out, too. */
-const patient = { attempts: 100, delayMs: 1 };
+const twice = { attempts: 2, delayMs: 1 };
 
 /** @type {import("../waits/sleeps.js").Scenarios} */
 export const timeouts = {
@@ -40,20 +39,22 @@ export const timeouts = {
   },
 
   async "the option retry applies after a timeout, with the same key"(office) {
-    const { run, job } = await office.ask([step("work", { timeoutMs: 1000, retry: patient, speaks: true })]);
     const host = office.serve();
-    await job.until("two timeouts", () => job.all("stopped").length >= 2);
-    job.openAll();
+    const { run, job } = await withEnoughTime(async (timeoutMs) => {
+      const { run, job } = await office.ask([step("work", { timeoutMs, retry: twice, speaks: true })]);
+      job.decide(() => (job.all("began").length > 1 ? "pass" : "hold"));
+      return (await job.message("got")).code !== "step_timeout" && { run, job };
+    });
     await run.ended("completed");
-    const began = job.all("began"), { word } = began[began.length - 1];
-    assert.deepEqual(began.map(({ key, attempt }) => [key, attempt]), began.map((_, n) => [keyOf(run.id, "work#1"), n + 1]));
+    const began = job.all("began"), { word } = began[1];
+    assert.deepEqual(began.map(({ key, attempt }) => [key, attempt]), [1, 2].map((attempt) => [keyOf(run.id, "work#1"), attempt]));
     assert.deepEqual([(await job.message("got")).value, await contentsOf(run)], [word, ["Hello", `${word}.`]]);
     await stop(host);
   },
 
   async "a timeout limits each attempt and no delay, and `when` learns of it"(office) {
     const { run, job } = await office.ask([
-      step("each", { timeoutMs: 100, retry: { attempts: 3, delayMs: 200 } }), step("unless", { timeoutMs: 100, retry: { ...patient, unless: "step_timeout" } }),
+      step("each", { timeoutMs: 100, retry: { attempts: 3, delayMs: 200 } }), step("unless", { timeoutMs: 100, retry: { ...twice, unless: "step_timeout" } }),
     ]);
     const host = office.serve();
     await run.ended("completed");
@@ -63,7 +64,7 @@ export const timeouts = {
   },
 
   async "with repeat: false, a timeout interrupts the step, and no attempt follows"(office) {
-    const options = { timeoutMs: 200, once: true, retry: patient };
+    const options = { timeoutMs: 200, once: true, retry: twice };
     const { run, job } = await office.ask([model("plan", "t"), step("mail", options), tool("t", options)]);
     job.openAll("mail", "t");
     const host = office.serve();
@@ -77,16 +78,19 @@ export const timeouts = {
 
   async "inner steps that run at a timeout count as cut off, and finished ones stay"(office) {
     const inner = [step("done"), parallel([step("free")], [step("guarded", { once: true })])];
-    const { run, job } = await office.ask([step("outer", { timeoutMs: 1000, retry: patient, inner })]);
-    job.openAll("free", "guarded");
     const host = office.serve();
-    await Promise.all([job.message("stopped", "free"), job.message("got", "guarded")]);
-    job.openAll();
+    const { run, job } = await withEnoughTime(async (timeoutMs) => {
+      const { run, job } = await office.ask([step("outer", { timeoutMs, retry: twice, inner })]);
+      job.decide((label) => (label === "done" || job.all("began", "outer").length > 1 ? "pass" : "hold"));
+      const { code } = await job.message("got", "outer");
+      const second = job.messages.indexOf(job.all("began", "outer")[1]);
+      const wereRunning = job.messages.slice(0, second).filter(({ kind, label }) => kind === "gate" && label !== "done").length === 2;
+      return code !== "step_timeout" && wereRunning && { run, job };
+    });
     await run.ended("completed");
     await stop(host);
-    assert.ok(job.all("began", "guarded").length <= 1 && job.all("got", "guarded").every(({ interrupted }) => interrupted), "repeat: false holds");
-    assert.deepEqual([new Set(job.all("got", "done").map(({ value }) => value)).size, new Set(job.all("began", "free").map(({ key }) => key)).size], [1, 1]);
-    assert.deepEqual([job.all("got", "free").at(-1)?.error, job.all("got", "outer")[0].error], [undefined, undefined]);
+    assert.deepEqual(attemptsOf(job).sort(), ["done 1", "free 1", "free 2", "guarded 1", "outer 1", "outer 2"]);
+    assert.deepEqual([job.all("got", "guarded").at(-1)?.interrupted, new Set(job.all("began", "free").map(({ key }) => key)).size], [true, 1]);
   },
 
   async "a timeout ends the waits inside its step, and such an inbox takes nothing"(office) {
