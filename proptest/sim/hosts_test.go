@@ -86,9 +86,12 @@ func (s *simulation) newHost(name string) *host {
 // doom chooses a fault, and a time or an append for it. A log can end only where an append ends.
 func (h *host) doom(d dice) {
 	fault, pause := pick(d, killed, killed, killed, paused, drained, stopped), d.upTo(3*h.s.lease)
+	after, atAppend := d.upTo(4*time.Second), d.chance(0.7)
+	if h.s.crashLoop {
+		fault, after, atAppend = killed, h.s.lease+d.upTo(300*time.Millisecond), false // it gets the runs of the last host
+	}
 	h.strike = func() { h.suffer(fault, pause) }
-	if d.chance(0.3) {
-		after := d.upTo(4 * time.Second)
+	if !atAppend {
 		h.s.goroutines.Go(func() {
 			if sleep.For(h.life, after) == nil {
 				h.strike()

@@ -176,7 +176,7 @@ func (h *history) mayRefuse(r *retry, refusal *event.NotRetryable) bool {
 	case event.RetryMovedOn: // a queued message that no host has seen is no reason
 		return h.retention || slices.ContainsFunc(h.inThread(r.of.thread), func(later *run) bool {
 			had := later.first(event.ChangeAcquired, event.ChangeEnded)
-			return later.offset() > r.of.offset() && had != nil && !later.last.Skipped && (had.seen.at <= r.at || h.disturbed(nil, r.at, had.seen.at))
+			return had != nil && had.Offset > r.of.end().Offset && !later.last.Skipped && (had.seen.at <= r.at || h.disturbed(nil, r.at, had.seen.at))
 		})
 	}
 	return false

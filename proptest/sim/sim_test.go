@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"net/http"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -103,6 +104,7 @@ type setting struct {
 	nodes, hosts, concurrency, maxTakeovers   int
 	lease                                     time.Duration
 	hostFaults, nodeFaults, retention, clocks bool
+	crashLoop                                 bool // each host of the storm is killed soon
 }
 
 func newSetting(seed uint64) setting {
@@ -111,6 +113,9 @@ func newSetting(seed uint64) setting {
 		seed: seed, nodes: 1, hosts: pick(d, 1, 1, 2), concurrency: pick(d, 1, 2, 100, 100), maxTakeovers: pick(d, 2, 3),
 		lease: pick(d, time.Second, 2*time.Second), hostFaults: d.chance(0.8), nodeFaults: d.chance(0.15), retention: d.chance(0.3),
 		clocks: d.chance(0.15),
+	}
+	if s.crashLoop = s.hostFaults && d.chance(0.25); s.crashLoop {
+		s.hosts, s.lease, s.maxTakeovers = 1, time.Second, 100 // the runs survive it as suspects
 	}
 	if seed%10 == 9 { // three nodes need several times as much CPU
 		s.nodes, s.nodeFaults, s.clocks = 3, true, d.chance(0.5)
@@ -137,7 +142,11 @@ type simulation struct {
 func start(t *testing.T, seed uint64) *simulation {
 	s := &simulation{history: newHistory(newSetting(seed)), t: t}
 	s.ctx, s.cancel = context.WithCancel(t.Context())
-	s.plan(program.New(seed, without))
+	lacks := without
+	if s.crashLoop { // a step that crashes its hosts would need too many deaths
+		lacks = append(slices.Clip(lacks), "crash")
+	}
+	s.plan(program.New(seed, lacks))
 	s.startCluster()
 	s.client = s.cluster.Client(client.Config{HTTPClient: &http.Client{Transport: s.cluster.Transport()}, RetryFor: time.Minute})
 	s.began = time.Now()

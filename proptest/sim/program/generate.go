@@ -87,7 +87,7 @@ func (g *Generator) job(at position) *Job {
 	at.prefix, at.top, at.timed = "", true, j.TimeoutMs > 0
 	j.Program = g.sequence(at)
 	switch {
-	case !at.unattended && g.has("question", 0.22):
+	case !at.unattended && g.has("question", 0.25):
 		g.question(j, at)
 	case g.has("failure", 0.03) || at.caught && g.has("failure", 0.1):
 		j.Program = append(j.Program, &Instruction{Op: OpFail, Label: g.label("fail"), Panics: g.has("panic", 0.3)})
@@ -99,7 +99,7 @@ func (g *Generator) job(at position) *Job {
 func (g *Generator) question(j *Job, at position) {
 	at.hears, at.timed, at.depth = false, false, 1
 	pay := g.step(OpTool, at)
-	if pay.Once = pay.Once || g.has("once", 0.4); g.mayCall(at) && g.has("nest", 0.25) {
+	if pay.Once = pay.Once || g.has("once", 0.7); g.mayCall(at) && g.has("nest", 0.25) {
 		pay = g.nest(OpTool, at, g.sequence)
 	}
 	ask := g.named(OpStep, at)
@@ -109,7 +109,7 @@ func (g *Generator) question(j *Job, at position) {
 	}
 	at = g.inside(at)
 	j.Program, j.Answered = append(j.Program, ask), append(Program{pay}, g.sequence(at)...)
-	if g.has("outage", 0.3) {
+	if g.has("outage", 0.4) {
 		j.Answered = append(j.Answered, g.outage(at))
 	}
 }
@@ -278,7 +278,7 @@ func (g *Generator) call(at position) *Instruction {
 func (g *Generator) subAgent(at position) Program {
 	call := func(at position) Program { return Program{g.call(at)} }
 	switch {
-	case !g.has("nest", 0.35):
+	case !g.has("nest", 0.5):
 		return call(at)
 	case g.has("tool", 0.4):
 		return g.called(at, func() *Instruction { return g.nest(OpTool, at, call) })
