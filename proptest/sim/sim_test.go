@@ -123,6 +123,22 @@ func newSetting(seed uint64) setting {
 	return s
 }
 
+// generator prefers the programs to which the faults of the seed matter most.
+func (s setting) generator() *program.Generator {
+	lacks := without
+	if s.crashLoop { // a step that crashes its hosts would need too many deaths
+		lacks = append(slices.Clip(lacks), "crash")
+	}
+	g := program.New(s.seed, lacks)
+	if s.crashLoop {
+		g.Prefer("call", "nest", "slow")
+	}
+	if s.retention {
+		g.Prefer("question", "once")
+	}
+	return g
+}
+
 // simulation is one seed while it runs.
 type simulation struct {
 	*history
@@ -142,11 +158,7 @@ type simulation struct {
 func start(t *testing.T, seed uint64) *simulation {
 	s := &simulation{history: newHistory(newSetting(seed)), t: t}
 	s.ctx, s.cancel = context.WithCancel(t.Context())
-	lacks := without
-	if s.crashLoop { // a step that crashes its hosts would need too many deaths
-		lacks = append(slices.Clip(lacks), "crash")
-	}
-	s.plan(program.New(seed, lacks))
+	s.plan(s.generator())
 	s.startCluster()
 	s.client = s.cluster.Client(client.Config{HTTPClient: &http.Client{Transport: s.cluster.Transport()}, RetryFor: time.Minute})
 	s.began = time.Now()

@@ -30,6 +30,7 @@ var features = map[Feature]func(*Place) bool{
 	"parallel": func(p *Place) bool { return p.Op == OpParallel },
 	"question": func(p *Place) bool { return p.Asks },
 	"race":     func(p *Place) bool { return p.Op == OpRace },
+	"slow":     func(p *Place) bool { return p.HasFunction() && p.Ms > slowMs },
 	"think":    func(p *Place) bool { return p.Thinks },
 	"timeout":  func(p *Place) bool { return p.TimeoutMs > 0 || p.Job.TimeoutMs > 0 },
 	"tool":     func(p *Place) bool { return p.Op == OpTool && (!p.Answered || p.Outer != nil || len(p.Before) > 0) },
@@ -37,8 +38,10 @@ var features = map[Feature]func(*Place) bool{
 	"when":     func(p *Place) bool { return p.Retry != nil && p.Retry.Unless != "" },
 }
 
-// keptMs is the longest wait for which a host keeps a run.
-const keptMs = 5000
+const (
+	keptMs = 5000 // the longest wait for which a host keeps a run
+	slowMs = 1000 // a step that takes longer outlasts a short lease
+)
 
 // Features is a list of features, and the value of a flag that separates them by commas.
 type Features []Feature

@@ -19,11 +19,23 @@ type Generator struct {
 func New(seed uint64, without Features) *Generator {
 	g := &Generator{rnd: rand.New(rand.NewPCG(seed, 41)), weights: map[Feature]float64{}}
 	for _, f := range AllFeatures() {
-		if weight := pick(g, 0, 1, 1, 2.5); !slices.Contains(without, f) {
+		if weight := pick(g, 0, 1, 1, preferred); !slices.Contains(without, f) {
 			g.weights[f] = weight
 		}
 	}
 	return g
+}
+
+// preferred is the weight of a feature that a seed prefers.
+const preferred = 2.5
+
+// Prefer makes features more frequent in the next jobs.
+func (g *Generator) Prefer(features ...Feature) {
+	for _, f := range features {
+		if _, allowed := g.weights[f]; allowed {
+			g.weights[f] = preferred
+		}
+	}
 }
 
 // Job returns the next job for a user to ask for.
@@ -149,7 +161,10 @@ func (g *Generator) named(op Op, at position) *Instruction {
 // step returns a step or a tool without inner steps.
 func (g *Generator) step(op Op, at position) *Instruction {
 	it := g.named(op, at)
-	it.Ms, it.JSON = g.ms(0, pick[int64](g, 20, 400, 400, 2500)), g.chance(0.2)
+	it.Ms, it.JSON = g.ms(0, pick[int64](g, 20, 400, 400)), g.chance(0.2)
+	if g.has("slow", 0.18) {
+		it.Ms = slowMs + g.ms(1, 1500)
+	}
 	it.Speaks = op == OpStep && g.chance(0.4)
 	it.Thinks = it.Speaks && g.has("think", 0.2)
 	if it.Once = g.has("once", 0.2); it.Once {
