@@ -14,7 +14,7 @@ import (
 // In these tests a record is a word: +a begins the step a, +a:0 does so after no result, >a does so after its scope has thrown,
 // and @a begins a sleep. =a finishes the step, .a ends the sleep, !a fails the step, ~a cancels it, and *a fails one attempt
 // of it. ^text is the exception of the agent. <a,b after a failure names its causes. A ? before a word says that the record is
-// optional.
+// optional. $ is the name of a tool.
 var recordForms = map[byte]string{
 	'+': `"begin":%q`, '>': `"begin":%q,"late":true`, '@': `"begin":%q,"until":1`, '=': `"step":%q,"value":1`, '.': `"step":%q,"value":null`,
 	'!': `"step":%q,"error":"e:%[1]s"`, '~': `"cancelled":%q`, '*': `"retry":%q`, '^': `"failure":{"name":%q,"message":%[1]q}`,
@@ -33,7 +33,7 @@ func recordOf(word string) string {
 	if hasCauses {
 		content += `,"by":["` + strings.ReplaceAll(by, ",", `","`) + `"]`
 	}
-	return "{" + content + "}"
+	return "{" + strings.ReplaceAll(content, "$", "tool:t#1") + "}"
 }
 
 // failedRuns returns a chain and its retry. All runs but the first have that note.
@@ -125,6 +125,9 @@ func TestTheCauseOfAFailureRunsAgain(t *testing.T) {
 		"the same, and no progress":      {"+a !a +b =b ^TypeError | ^TypeError", "", "+a ?+b ?=b"},
 		"a refund and an own error":      {"+a !a +refund =refund ^OrderFailed", "refund", "+a ?+refund ?=refund"},
 		"an own error at once":           {"+a !a ^OrderFailed", "", "+a"},
+		"a tool of an earlier attempt":   {"+a +a/$ !a/$ *a +a !a<a/$ ^x<a", "", "+a +a/$ *a +a"},
+		"the same inside a step":         {"+a +a/b +a/b/$ !a/b/$ !a/b *a +a +a/b !a/b<a/b/$ !a<a/b ^x<a", "", "+a +a/b +a/b/$ !a/b *a +a +a/b"},
+		"such a tool that is no cause":   {"+a +a/$ !a/$ *a +a !a ^x<a", "", "+a +a/$ !a/$ *a +a"},
 		"a deadline starts again":        {"+a @t !a ^x<a", "", "+a"},
 		"a deadline has come meanwhile":  {"+a @t !a .t ^x<a", "", "+a"},
 		"a cancelled deadline":           {"+a @t !a ~t ^x<a", "", "+a"},

@@ -85,6 +85,7 @@ type call struct {
 	failures       []*mark // cancels and interruptions count, too
 	result         *mark   // it has finished with this record
 	built          bool    // it or a step inside it has finished
+	inherited      bool    // it is a tool that has failed in an earlier attempt of its scope
 }
 
 // maxNameBytes limits the work for one record. Steps with longer names count as steps of the agent.
@@ -123,8 +124,8 @@ func (s *scope) pathTo(name string) (path []*call) {
 
 func (c *call) take(m *mark, place int) {
 	switch {
-	case m.again: // the packages decide what stays of the earlier attempt
-		c.inner = scope{}
+	case m.again:
+		c.inner.beginAnew()
 	case m.kind == begin:
 		if c.begun, c.timer = true, c.timer || m.timer; !c.ordered {
 			c.called, c.ordered, c.late = moment{place, c.in.results}, !m.optional, m.late
@@ -142,6 +143,23 @@ func (c *call) take(m *mark, place int) {
 			return
 		}
 		c.ended = moment{place, c.in.results}
+	}
+}
+
+// beginAnew prepares a scope for the next attempt of its function. The packages decide what stays of the earlier attempt. But a
+// failed tool does not run again there, so its failure can also end the next attempt.
+func (s *scope) beginAnew() {
+	calls := s.calls
+	*s = scope{byName: map[string]*call{}}
+	for _, c := range calls {
+		if _, isTool := callOf(c.name); isTool && c.failed() {
+			*c = call{name: c.name, in: s, inner: c.inner, failures: c.failures, ended: moment{place: c.ended.place}, inherited: true}
+		} else if c.inner.beginAnew(); c.result == nil && len(c.inner.calls) > 0 {
+			*c = call{name: c.name, in: s, inner: c.inner}
+		} else {
+			continue
+		}
+		s.byName[c.name], s.calls = c, append(s.calls, c)
 	}
 }
 

@@ -30,7 +30,7 @@ func (u *undoing) undo(s *scope, causes []*call) {
 		switch {
 		case slices.Contains(causes, c):
 			inner = c.inner.causes(c.thrown())
-		case c.failed() && built.after(c.ended), c.result != nil && !c.failed():
+		case c.inherited, c.failed() && built.after(c.ended), c.result != nil && !c.failed():
 			continue
 		case u.byCause && outrun(c) && c.failed():
 			continue
