@@ -281,7 +281,7 @@ func (c *Caller) createRun(cmd event.CreateRun) (event.CreateRun, error) {
 	if err := SameTenant(cmd.Run, cmd.Thread); err != nil || cmd.Started == nil {
 		return cmd, err
 	}
-	events, err := c.firstEvents(cmd.Run, cmd.Thread, []event.Event{*cmd.Started})
+	events, err := firstEvents(c, cmd.Run, cmd.Thread, []event.Event{*cmd.Started})
 	if err == nil {
 		cmd.Started = &events[0]
 	}
@@ -305,7 +305,7 @@ func (c *Caller) openRunStream(ctx context.Context, cmd *event.OpenRunStream) er
 		err = checkUnfixedOrExists(ctx, c, cmd.Run, thread)
 	}
 	if err == nil {
-		cmd.Messages.Events, err = c.firstEvents(cmd.Run, thread, cmd.Messages.Events)
+		cmd.Messages.Events, err = firstEvents(c, cmd.Run, thread, cmd.Messages.Events)
 	}
 	if err == nil {
 		cmd.Sender, err = senderOf(ctx, c, thread)

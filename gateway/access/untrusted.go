@@ -12,7 +12,7 @@ import (
 // firstEvents returns the events with which the caller's new run begins. Without write on the thread, they must not have
 // what an agent trusts: a question, a result, a step record, or anything after an answer. A ticket without write is usually in
 // a web page, so it must not instruct the model either.
-func (c *Caller) firstEvents(id event.RunID, thread event.ThreadID, events []event.Event) ([]event.Event, error) {
+func firstEvents(c *Caller, id event.RunID, thread event.ThreadID, events []event.Event) ([]event.Event, error) {
 	refused := c.Thread(event.MayWrite, thread)
 	switch {
 	case refused == nil:
