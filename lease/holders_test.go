@@ -108,7 +108,7 @@ func TestSuspectsThatWaitGiveWay(t *testing.T) {
 	})
 }
 
-// It does not matter how long the poison run lives, and how long the others need.
+// It does not matter how long the poison run lives, and how long the others need. Each death can double the caller's probe.
 func TestSlowCrashesFailOnlyThePoisonRun(t *testing.T) {
 	t.Parallel()
 	seconds := rapid.Map(rapid.IntRange(1, 100), func(n int) time.Duration { return time.Duration(n) * time.Second })
@@ -122,7 +122,7 @@ func TestSlowCrashesFailOnlyThePoisonRun(t *testing.T) {
 				h.add(id, behaviour{works: seconds.Draw(t, "works"), kills: id == "poison"})
 			}
 		}
-		if h.workUntilEnd(t, time.Hour, runs...); !slices.Equal(h.failed, []event.RunID{"poison"}) || h.deaths > 16 {
+		if h.workUntilEnd(t, firstProbe<<14, runs...); !slices.Equal(h.failed, []event.RunID{"poison"}) || h.deaths > 16 {
 			t.Fatalf("after %d deaths, these have failed: %v", h.deaths, h.failed)
 		}
 	})
