@@ -121,7 +121,11 @@ func checkTools(c court, r *run, outcomes []*outcome) {
 
 // checkUserMessages: a branch has messages of the user once and in order, and all that its agents have heard.
 func checkUserMessages(c court, r *run) {
-	got := texts(where(r.result.messages, func(m client.Message) bool { return m.Role == "user" }))
+	unheard := func(label string) bool { // it has ended before a host had it. A retry that went first leaves it on another branch
+		asked := c.run(event.RunID(label))
+		return !asked.last.Skipped && asked.first(event.ChangeAcquired) == nil
+	}
+	got := texts(where(r.result.messages, func(m client.Message) bool { return m.Role == "user" && !unheard(m.Text()) }))
 	var want []string
 	for _, a := range c.asks {
 		asked := c.run(event.RunID(a.job.Label))
@@ -129,7 +133,7 @@ func checkUserMessages(c court, r *run) {
 		if asked.last.Skipped {
 			heardIn = c.runs[asked.last.TakenBy]
 		}
-		if a.thread == r.thread && heardIn != nil && c.hadTurnBefore(heardIn, r) {
+		if a.thread == r.thread && heardIn != nil && !unheard(a.job.Label) && c.hadTurnBefore(heardIn, r) {
 			want = append(want, a.job.Label)
 		}
 	}

@@ -166,7 +166,7 @@ func (h *history) mayRefuse(r *retry, refusal *event.NotRetryable) bool {
 	}
 	switch refusal.Reason {
 	case event.RetryLaterStep:
-		return has(program.OpTry, program.OpParallel)
+		return has(program.OpTry, program.OpParallel, program.OpFail) // an own error can stand for a failure that was caught
 	case event.RetryCleanedUp:
 		return has(program.OpDefer)
 	case event.RetryChild:
@@ -176,6 +176,9 @@ func (h *history) mayRefuse(r *retry, refusal *event.NotRetryable) bool {
 	case event.RetryMovedOn: // a queued message that no host has seen is no reason
 		return h.retention || slices.ContainsFunc(h.inThread(r.of.thread), func(later *run) bool {
 			had := later.first(event.ChangeAcquired, event.ChangeEnded)
+			if later.offset() > r.of.end().Offset { // the user has gone on after the failure
+				had = later.first(event.ChangeCreated)
+			}
 			return had != nil && had.Offset > r.of.end().Offset && !later.last.Skipped && (had.seen.at <= r.at || h.disturbed(nil, r.at, had.seen.at))
 		})
 	}
