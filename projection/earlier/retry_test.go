@@ -128,6 +128,7 @@ func TestTheCauseOfAFailureRunsAgain(t *testing.T) {
 		"a tool of an earlier attempt":   {"+a +a/$ !a/$ *a +a !a<a/$ ^x<a", "", "+a +a/$ *a +a"},
 		"the same inside a step":         {"+a +a/b +a/b/$ !a/b/$ !a/b *a +a +a/b !a/b<a/b/$ !a<a/b ^x<a", "", "+a +a/b +a/b/$ !a/b *a +a +a/b"},
 		"such a tool that is no cause":   {"+a +a/$ !a/$ *a +a !a ^x<a", "", "+a +a/$ !a/$ *a +a"},
+		"a call without a new begin":     {"+a !a +b !b ^x<b | +a !a =b +c !c ^x<c", "", "+a ?+b +a !a =b +c"},
 		"a deadline starts again":        {"+a @t !a ^x<a", "", "+a"},
 		"a deadline has come meanwhile":  {"+a @t !a .t ^x<a", "", "+a"},
 		"a cancelled deadline":           {"+a @t !a ~t ^x<a", "", "+a"},

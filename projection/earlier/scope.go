@@ -92,7 +92,7 @@ type call struct {
 const maxNameBytes = 4096
 
 // agentScope arranges the records of failed runs by their scopes.
-func agentScope(marks []*mark) *scope {
+func agentScope(marks []*mark, byCause bool) *scope {
 	agent := &scope{}
 	for i, m := range marks {
 		path := agent.pathTo(m.name)
@@ -100,6 +100,10 @@ func agentScope(marks []*mark) *scope {
 		for _, outer := range path {
 			outer.marks = append(outer.marks, m)
 			outer.built = outer.built || m.kind == success && c.begun
+		}
+		// A retry continues a call or a wait without a new begin. If the old one is optional, only the outcome shows the call.
+		if byCause && c.begun && !c.ordered && m.kind.isOutcome() && !m.optional {
+			c.called, c.ordered = moment{i, c.in.results}, true
 		}
 		c.take(m, i)
 	}

@@ -87,7 +87,7 @@ func (t *trail) read(log Log, r *Run, isFirst bool) error {
 
 // undo removes the records that the retry of r does not get. stalled says that r was a retry that has stored no step.
 func (t *trail) undo(r *Run, stalled bool) {
-	agent := agentScope(t.marks)
+	agent := agentScope(t.marks, t.note.ByCause)
 	var causes []*call
 	if t.note.ByCause && t.thrown != nil {
 		causes = agent.causes(*t.thrown)
