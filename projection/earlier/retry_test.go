@@ -227,3 +227,16 @@ func FuzzRetried(f *testing.F) {
 		}
 	})
 }
+
+// All events of this run have the time of its end.
+func TestAMessageThatBeginsAtTheTimeoutIsWithdrawn(t *testing.T) {
+	t.Parallel()
+	log, chain, _ := failedRuns(event.RetryNote{ByCause: true}, runsOf("+a")...)
+	r := chain[0]
+	log[r] = append(log[r], `{"type":"TEXT_MESSAGE_START","messageId":"m"}`, `{"type":"TEXT_MESSAGE_END","messageId":"m"}`)
+	r.TimedOut, r.Tail = true, r.Tail+2
+	plan, _, err := PlanRetry(log, chain, "next", event.RetryNote{ByCause: true})
+	if got := fmt.Sprint(plan.Leftover.Messages); err != nil || got != "[m]" {
+		t.Errorf("the retry withdraws %s: %v", got, err)
+	}
+}

@@ -134,12 +134,18 @@ func hostEnd(log Log, r *Run) (end event.Offset, err error) {
 		return r.Tail, nil
 	}
 	err = log.Read(r, 0, func(e event.Record) bool {
-		if e.Time < r.EndedAt || event.IsStepRecord(e.Raw) {
+		if e.Time < r.EndedAt || event.IsStepRecord(e.Raw) || r.TimedOut && opens(textOf(e.Raw, "type")) {
 			end = e.Offset + 1
 		}
 		return true
 	})
 	return end, err
+}
+
+// opens reports whether an event of a type begins a message or a call. The cluster writes none of these, and a host can write
+// one in the millisecond in which its run times out.
+func opens(typ string) bool {
+	return strings.HasSuffix(typ, "_START") || strings.HasSuffix(typ, "_CHUNK")
 }
 
 func (t *trail) take(r *Run, e event.Record) {
