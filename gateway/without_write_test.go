@@ -340,6 +340,7 @@ func TestPageCannotPreventACleanup(t *testing.T) {
 	h := start(t, secured(root))
 	backend := bearer(root.Text())
 	page := append(bearer(ticketOf(t, root, `[{"may":["read","create"],"prefix":"acme:"}]`)), "Content-Type", "application/json")
+	h.problem(400, "bad_request", "POST", "/v1/tickets", `{"grants":[{"may":["create"],"thread":"acme:t"}],"runs":{"agent":"a"}}`, backend...)
 	h.ask("acme:a", "acme:t", "", backend...)
 	h.claim("", backend...)
 	h.must(200, "POST", "/v1/runs/acme:a/calls", `{"calls":[{"key":"k","defer":{}}]}`, append([]string{"Run-Epoch", "1"}, backend...)...)

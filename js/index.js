@@ -1,4 +1,5 @@
 // runlog for JavaScript: record the steps or the events of an agent, follow a run, take over a run whose host died.
+import { checkFixed } from "./src/access.js";
 import { ask, retry } from "./src/ask.js";
 import { Claims } from "./src/claims.js";
 import { RunlogError, hasCode } from "./src/error.js";
@@ -129,6 +130,7 @@ export class Runlog {
    * @param {{ force?: boolean, signal?: AbortSignal }} [options]
    */
   retry(runId, options) {
+    if (typeof options === "boolean") return Promise.reject(wrong("the second argument of retry", "an object such as { force: true }", options));
     return retry(this.#client, runId, options ?? {});
   }
 
@@ -306,6 +308,7 @@ export class Runlog {
    * @returns {Promise<string>}
    */
   async ticket(grants, { expiresInMs, sub, signal } = {}) {
+    for (const { runs } of grants) checkFixed("runs", runs ?? {});
     const { ticket } = await this._nodes.json("/v1/tickets", { method: "POST", json: { grants: grants.map((grant) => this._tenant.grant(grant)), expiresInMs, sub }, signal });
     return ticket;
   }

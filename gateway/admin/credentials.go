@@ -92,6 +92,9 @@ var noStore = []string{"no-store"}
 
 // grantsOf reads the grants of a new key or ticket.
 func grantsOf(o *request.Object) []event.Grant {
+	if o.Sent("runs") { // without this, the credential would allow more than its creator means
+		o.Fail("runs", "belongs into a grant")
+	}
 	raw := o.Raw("grants", gjson.Result.IsArray, "an array of grants")
 	if raw == nil {
 		o.Fail("grants", "is missing")

@@ -32,6 +32,16 @@ export async function explained(nodes, error, prefix) {
   return new RunlogError("forbidden", `the credential does not allow write for ${where}. It allows: ${grants.map(textOf).join("; ")}`, { problem: error.problem, cause: error });
 }
 
+/**
+ * checkFixed refuses `undefined` in the `runs` of a grant. JSON would leave it out, and the page could then choose the value.
+ * @param {string} name
+ * @param {unknown} value
+ */
+export function checkFixed(name, value) {
+  if (value === undefined) throw new TypeError(`ticket: ${name} is undefined, so the ticket would not fix it`);
+  if (typeof value === "object" && value !== null) for (const [member, inner] of Object.entries(value)) checkFixed(`${name}.${member}`, inner);
+}
+
 /** @param {Grant} grant */
 function textOf({ may, prefix, thread, run, stream }) {
   const object = thread ?? run ?? stream ?? (prefix === "" ? "everything" : prefix);

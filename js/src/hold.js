@@ -287,4 +287,4 @@ const isRepeated = (failure) => isTransient(failure) && failure.code !== "upgrad
 export const isRefusedEvent = (error) => hasCode(error, "invalid_event", "too_large", "interrupt_not_pending");
 
 /** @param {string} runId */
-export const cancelled = (runId) => new RunlogError("cancelled", `somebody requested the end of run ${runId}`);
+export const cancelled = (runId) => new RunlogError("cancelled", `somebody requested the end of run ${runId}, or it has timed out`);

@@ -257,3 +257,16 @@ describe("an agent", { concurrency: true }, () => {
     });
   }
 });
+
+it("a timeout cuts off the steps that a failed attempt has left behind", async () => {
+  const attempt = (/** @type {Run} */ run) => Promise.all([run.step("fails", fail(new Error("503"))), run.step("hangs", never)]);
+  const { result } = await hosted((run) => run.step("outer", (step) => (step.attempt > 1 ? "done" : attempt(run)), { timeoutMs: 2000, retry: { attempts: 5, delayMs: 1 } }));
+  assert.equal(result, "done");
+});
+
+it("options in the wrong place are refused", async () => {
+  await assert.rejects(log.retry("run", /** @type {any} */ (true)), /force: true/);
+  await assert.rejects(log.ticket([{ may: ["create"], thread: "t", runs: { metadata: { plan: undefined } } }]), /runs\.metadata\.plan is undefined/);
+  const { error } = await hosted((run) => run.defer("refund", { agent: "refunds", on: ["cancelled"] }));
+  assert.match(error.message, /third argument/);
+});

@@ -33,6 +33,11 @@ const deaf = {
   "a race of tagged promises": (run, { inbox, say }) => Promise.race([tagged(quick(run)), tagged(inbox())]).then(say),
   "a race with an async function": (run, { inbox, say }) => Promise.race([inbox(), wrapped(() => quick(run).then(() => quick(run)))]).then(say),
   "a race of async functions": (_, { inbox, nap, say }) => Promise.race([wrapped(inbox), wrapped(nap)]).then(say),
+  "a race of an inbox that has a catch": (run, { inbox, say }) => {
+    const open = inbox();
+    open.catch(() => {});
+    return Promise.race([quick(run), open]).then(say);
+  },
   "a race by hand": (run, { inbox, say }) => new Promise((resolve, reject) => [inbox(), quick(run)].forEach((step) => step.then(resolve, reject))).then(say),
   "a Promise.all that has failed": (run, { inbox, say }) => Promise.all([inbox(), run.step("fails", () => assert.fail())]).catch(say),
 };
@@ -61,6 +66,12 @@ const hearing = {
     let heard;
     void inbox().then((inputs) => (heard = inputs));
     for (await nap().then(say); !heard; ) await quick(run);
+    return heard;
+  },
+  async "an async listener beside a loop with another wait"(run, { inbox, nap, say }) {
+    let heard;
+    void wrapped(inbox).then((inputs) => (heard = inputs));
+    for (await nap().then(say); !heard; ) await run.sleep("tick", 1);
     return heard;
   },
   async "an async listener beside a loop"(_, { inbox, nap, say }) {

@@ -37,7 +37,7 @@ export function nameOf(method, name) {
 /** @param {import("../../index.js").StepOptions | undefined} options */
 export function stepOptionsOf(options) {
   const repeat = options?.repeat ?? true;
-  if (typeof repeat !== "boolean" || typeof (options ?? {}) !== "object") throw new TypeError("the options of a step must be { repeat: true } or { repeat: false }");
+  if (typeof repeat !== "boolean" || typeof (options ?? {}) !== "object") throw new TypeError("the options of a step must be an object with repeat (true or false), timeoutMs or retry");
   const timeoutMs = timeoutOf("timeoutMs", options?.timeoutMs);
   if ((options?.retry ?? undefined) === undefined) return { repeat, timeoutMs };
   const { attempts, delayMs, when } = optionsOf("retry", options?.retry, ["attempts", "delayMs", "when"]);
@@ -85,6 +85,8 @@ export function callOf(input, options) {
  * @returns {Awaited}
  */
 export function deferOf(input, options) {
+  const misplaced = options === undefined && /** @type {any} */ (input)?.on;
+  if (Array.isArray(misplaced) && endStatuses.includes(misplaced[0])) throw new TypeError("defer: give the options as the third argument, after the input");
   const { on: given, ...others } = optionsOf("the third argument of defer", options ?? {}, ["agent", "limit", "on"]);
   const on = given ?? undefined;
   const isList = Array.isArray(on) && on.length > 0 && on.every((status) => endStatuses.includes(status));
@@ -101,6 +103,7 @@ export function deferOf(input, options) {
 function childOf(method, input, { agent, limit }) {
   checkName("agent", agent ?? undefined);
   const what = `the input of ${method}`;
+  if (typeof input === "function") throw new TypeError(`${method}: give an input, and serve the function as the child's agent`);
   return { input: objectOf(what, plainJson(what, input ?? {})), agent: agent ?? undefined, limit: limitOf(limit ?? undefined) };
 }
 

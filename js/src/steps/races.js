@@ -8,6 +8,7 @@
  * @property {Function[]} [settlers] the functions with which the runtime settles another promise, such as that of a race
  * @property {string} [combinator] the method of Promise that waits
  * @property {boolean} [listens] it is a function of the agent
+ * @property {boolean} [onlyCatches] it has no function for the value
  * @typedef {{ audience: Audience, consumers: Consumer[], promise: Promise<unknown> }} Link
  */
 
@@ -60,8 +61,8 @@ export class Audience {
   /** The round in which somebody has last begun to wait. */
   #round;
   /**
-   * Set when a wait of that round has ended first. `later`: the steps since then that have not ended.
-   * @type {{ winner: string, later: Set<Task>, loops?: boolean, replaced?: boolean, idle?: boolean } | undefined}
+   * Set when a wait of that round has ended first. `waits`: that wait and the later ones. `later`: the steps since then that have not ended.
+   * @type {{ waits: Set<string>, later: Set<Task>, loops?: boolean, replaced?: boolean, idle?: boolean } | undefined}
    */
   #guess;
   /** @type {ReturnType<typeof setTimeout> | undefined} */
@@ -97,7 +98,7 @@ export class Audience {
   }
 
   /**
-   * called notes another step. If it is the winner again, and no new inbox, the agent is in a loop beside a listener.
+   * called notes another step. If it is a wait that comes again, and no new inbox, the agent is in a loop beside a listener.
    * @param {Task} task
    */
   called(task) {
@@ -107,7 +108,8 @@ export class Audience {
     guess.idle = false;
     guess.later.add(task);
     guess.replaced ||= task.awaited?.inbox;
-    if (guess.loops || stemOf(task) !== guess.winner) return;
+    if (guess.loops || !isRival(task)) return;
+    if (!guess.waits.has(stemOf(task))) return void guess.waits.add(stemOf(task));
     guess.loops = true;
     this.#change();
   }
@@ -117,7 +119,7 @@ export class Audience {
    * @param {number} round of its call
    */
   ended(task, round) {
-    if (round === this.#round && isRival(task)) this.#guess ??= { winner: stemOf(task), later: new Set() };
+    if (round === this.#round && isRival(task)) this.#guess ??= { waits: new Set([stemOf(task)]), later: new Set() };
     const guess = this.#guess;
     guess?.later.delete(task);
     if (guess?.later.size !== 0 || guess.idle) return;
@@ -144,7 +146,8 @@ export class Audience {
    * @returns {boolean}
    */
   #isHeard(link) {
-    return link.consumers.length === 0 || link.consumers.some((consumer) => this.#hears(consumer, link));
+    const waiting = link.consumers.filter(({ onlyCatches, next }) => !onlyCatches || next?.consumers.length);
+    return waiting.length === 0 || waiting.some((consumer) => this.#hears(consumer, link));
   }
 
   /**
@@ -223,7 +226,7 @@ function then(onValue, onError) {
   if (!link) return followed(next);
   const combinator = settlers && combinatorIn(new Error());
   if (settlers && link.consumers.at(-1)?.next === undefined) link.consumers.pop(); // the runtime has just read the constructor
-  join(link, { next: linked(next, link.audience), settlers, combinator, listens: !settlers });
+  join(link, { next: linked(next, link.audience), settlers, combinator, listens: !settlers, onlyCatches: typeof onValue !== "function" });
   return next;
 }
 

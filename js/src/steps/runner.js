@@ -176,10 +176,11 @@ export class Runner {
    * @param {Try} one
    * @param {unknown} error
    */
-  async #retry({ task, attempt, inner, failures }, error) {
+  async #retry({ task, attempt, inner, timeout, failures }, error) {
     const { clock, outbox } = this.#parts;
     const until = clock.after(delayOf(/** @type {import("./retry.js").Retry} */ (task.retry), failures + 1, error));
-    await inner.retract();
+    timeout?.start(); // it also limits the steps that the attempt has left behind
+    await inner.retract().finally(() => timeout?.stop());
     await storeRetry(outbox, attempt, { name: task.name, until, clock: clock.stamp, error });
     return { retry: { until, hasSteps: inner.hasSteps } };
   }

@@ -10,6 +10,8 @@ export class Timeout {
   #controller;
   /** @type {ReturnType<typeof setTimeout> | undefined} */
   #timer;
+  /** @type {number | undefined} */
+  #end;
   /** Set when the attempt has timed out. @type {StepFailed | undefined} */
   failure;
 
@@ -21,11 +23,12 @@ export class Timeout {
     this.signal = this.#controller.signal;
   }
 
+  /** start begins to watch the time. After a `stop`, it goes on with the same end. */
   start() {
     const { timeoutMs, endsWith } = this.#task;
     if (endsWith?.aborted) return this.#loopEnded();
     endsWith?.addEventListener("abort", this.#loopEnded);
-    if (timeoutMs !== undefined) this.#waitUntil(performance.now() + timeoutMs);
+    if (timeoutMs !== undefined) this.#waitUntil((this.#end ??= performance.now() + timeoutMs));
   }
 
   stop() {

@@ -1,3 +1,4 @@
+import { hasCode } from "../error.js";
 import { isRefusedEvent } from "../hold.js";
 import { endingsLevel } from "../level.js";
 import { write } from "../written.js";
@@ -59,7 +60,7 @@ export class Waiter {
       await waits.wait(task, { until });
       return await this.#store(task, { value: null });
     } catch (error) {
-      if (!isRefusedEvent(error)) throw error;
+      if (!isRefusedEvent(error) && !(call && hasCode(error, "upgrade_pending"))) throw error;
       const record = await storeError(outbox, task, undefined, error);
       await scope.order.live();
       return record;
