@@ -62,6 +62,9 @@ func (m *model) apply(c client.PlacedChange) {
 
 func (m *model) create(c client.PlacedChange) {
 	r := &run{NewRun: m.p.plans[c.RunID], holders: map[event.Epoch]event.HolderID{}, created: c}
+	if r.StartAt != 0 {
+		r.StartAt += c.Time - userTime
+	}
 	m.runs[c.RunID], m.open = r, append(m.open, r)
 	if r.queues() && len(m.older(r)) > 0 {
 		m.counts["queued"]++

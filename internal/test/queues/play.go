@@ -51,8 +51,11 @@ type signOfLife struct {
 	changes        event.Offset // the tail after the answer
 }
 
-// Start begins the users and the hosts. A user pauses for about the given time between two requests.
+// Start begins the users and the hosts. A user pauses for about the given time between two requests. config needs an
+// HTTPClient with a Transport.
 func Start(t testing.TB, config client.Config, seed uint64, pause time.Duration) *Play {
+	web := *config.HTTPClient
+	web.Transport, config.HTTPClient = userClock{web.Transport}, &web
 	p := &Play{t: t, config: config, plans: map[event.RunID]client.NewRun{}, lives: map[event.AgentName][]signOfLife{}}
 	rnd := rand.New(rand.NewPCG(seed, 37))
 	p.client = p.connect(rnd)

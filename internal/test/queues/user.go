@@ -3,6 +3,7 @@ package queues
 import (
 	"context"
 	"fmt"
+	"net/http"
 	"time"
 
 	"github.com/runlog/runlog/client"
@@ -17,7 +18,21 @@ type user struct {
 	actor
 	prefix string // of its runs
 	pause  time.Duration
-	now    event.Time // of its last run; the clock of the log can be wrong
+}
+
+// userTime is what the clocks of all users show. It is behind every node, so the cluster converts each start time: the run waits
+// for as long after its creation as its start time is after userTime.
+const userTime event.Time = 900_000_000_000
+
+// userClock sends userTime as the caller's clock.
+type userClock struct{ http.RoundTripper }
+
+func (c userClock) RoundTrip(r *http.Request) (*http.Response, error) {
+	if r.Header.Get("Runlog-Now") != "" {
+		r = r.Clone(r.Context())
+		r.Header.Set("Runlog-Now", fmt.Sprint(int64(userTime)))
+	}
+	return c.RoundTripper.RoundTrip(r)
 }
 
 func (u *user) play(ctx context.Context) {
@@ -28,8 +43,7 @@ func (u *user) play(ctx context.Context) {
 		}
 		run := u.plan(event.RunID(fmt.Sprint(u.prefix, n)))
 		u.p.note(func() { u.p.plans[run.RunID] = run })
-		if created, err := u.c.CreateRun(ctx, run); err == nil {
-			u.now = created.StartedAt
+		if _, err := u.c.CreateRun(ctx, run); err == nil {
 			u.p.note(func() { u.p.acked = append(u.p.acked, run.RunID) })
 		}
 	}
@@ -52,8 +66,8 @@ func (u *user) plan(id event.RunID) client.NewRun {
 	if u.oneIn(4) {
 		run.TakeoverMs = nil
 	}
-	if u.oneIn(5) && u.now > 0 {
-		run.StartAt = u.now + event.Time(u.upTo(2*window).Milliseconds())
+	if u.oneIn(5) {
+		run.StartAt = userTime + event.Time(u.upTo(2*window).Milliseconds())
 	}
 	if u.oneIn(2) {
 		run.Limit = &event.Limit{Key: "key", Max: 1 + u.rnd.IntN(2)}
