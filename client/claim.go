@@ -75,16 +75,13 @@ type ClaimedRun struct {
 
 // ClaimClock relates the clock of this machine to those of the cluster, at the time of a claim.
 type ClaimClock struct {
-	// MostAhead is the upper bound for what ClaimedRun.ClockAhead estimates. It is at most 2 s more.
+	// MostAhead is the upper bound for what ClaimedRun.ClockAhead estimates.
 	MostAhead time.Duration
 	// Leaps is how far the time of the log has moved while no leader has measured it. Only differences matter.
 	Leaps time.Duration
 	// ClusterAhead is how far the clock that a majority of the nodes has reached was ahead. Questions expire by that clock.
 	ClusterAhead time.Duration
 }
-
-// maxClaimDelay is the longest time that the clocks allow for the ways of a claim and its answer.
-const maxClaimDelay = 2 * time.Second
 
 // Claim acquires the leases of ready runs, oldest first. The result can be empty, also before the wait is over. The
 // caller must renew or release each lease; [Client.Hold] does the first. Most hosts should use Serve of package steps,
@@ -136,7 +133,7 @@ func (c *leases) Claim(ctx context.Context, claim Claim) ([]ClaimedRun, error) {
 		}
 		if got.Leaps != nil {
 			run.Clock = &ClaimClock{
-				MostAhead:    run.ClockAhead + min(max(answered.Sub(run.asked), 0)+time.Millisecond, maxClaimDelay), // now is rounded down
+				MostAhead:    run.ClockAhead + max(answered.Sub(run.asked), 0) + time.Millisecond, // now is rounded down
 				Leaps:        time.Duration(*got.Leaps) * time.Millisecond,
 				ClusterAhead: time.UnixMilli(int64(got.Clock)).Sub(answered),
 			}

@@ -28,7 +28,7 @@ export class Clock {
   constructor({ now, clock, leaps } = {}, ageMs = 0) {
     this.#skew = now === undefined ? 0 : now - Date.now();
     if (clock !== undefined) this.#ahead = clock - Date.now();
-    if (leaps !== undefined) this.stamp = { skew: this.#skew + Math.ceil(Math.min(Math.max(ageMs, 0), latencyMs)), leaps };
+    if (leaps !== undefined) this.stamp = { skew: this.#skew + Math.ceil(Math.max(ageMs, 0)), leaps };
   }
 
   now() {

@@ -29,6 +29,12 @@ it("a host whose clock is ahead ends the wait of another host at the same time o
   assert.equal(second.toLog(second.fromRecord(until, first.stamp)), first.toLog(until) + 10);
 });
 
+it("a host that was paused while its claim was answered ends no wait early", (t) => {
+  machine(t);
+  const paused = new Clock({ now: start - 4000, leaps: 0 }, 4000), next = new Clock({ now: start, leaps: 0 });
+  assert.equal(next.fromRecord(start + 7000, paused.stamp), start + 7000);
+});
+
 it("a jump of the log's time ends no wait", (t) => {
   machine(t);
   const first = new Clock({ now: start, leaps: 0 }), second = new Clock({ now: start + hourMs, leaps: hourMs });

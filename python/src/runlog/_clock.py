@@ -25,7 +25,7 @@ class Clock:
         now = run.get("now")
         self.skew: int = math.floor(now - self._wall) if now else 0
         """The log's time is at least so far ahead."""
-        self._most_skew = self.skew + math.ceil(min(max(self._monotonic - asked, 0) * 1000, _MAX_ANSWER_TIME))
+        self._most_skew = self.skew + math.ceil(max(self._monotonic - asked, 0) * 1000)
         self._leaps: int | None = run.get("leaps")  # how far the log's time has moved while no leader measured it
         self._cluster_ahead: float | None = run["clock"] - self._wall if run.get("clock") else None
 
