@@ -260,7 +260,7 @@ describe("an agent", { concurrency: true }, () => {
 
 it("a timeout cuts off the steps that a failed attempt has left behind", async () => {
   const attempt = (/** @type {Run} */ run) => Promise.all([run.step("fails", fail(new Error("503"))), run.step("hangs", never)]);
-  const { result } = await hosted((run) => run.step("outer", (step) => (step.attempt > 1 ? "done" : attempt(run)), { timeoutMs: 2000, retry: { attempts: 5, delayMs: 1 } }));
+  const { result } = await hosted((run) => run.step("outer", async (step) => (step.attempt > 1 ? "done" : await attempt(run)), { timeoutMs: 2000, retry: { attempts: 5, delayMs: 1 } }));
   assert.equal(result, "done");
 });
 
