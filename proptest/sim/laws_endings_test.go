@@ -166,7 +166,8 @@ func (h *history) mayRefuse(r *retry, refusal *event.NotRetryable) bool {
 	}
 	switch refusal.Reason {
 	case event.RetryLaterStep:
-		return has(program.OpTry, program.OpParallel, program.OpFail) // an own error can stand for a failure that was caught
+		// The goroutine of a branch can start after the failure of another. An own error can stand for a failure that was caught.
+		return has(program.OpTry, program.OpParallel, program.OpRace, program.OpFail)
 	case event.RetryCleanedUp:
 		return has(program.OpDefer)
 	case event.RetryChild:
