@@ -129,10 +129,10 @@ export class Claims {
    * @returns {Promise<Claimed[]>}
    */
   async #send(key, max, waitMs, init) {
-    const sentAt = max === 0 ? -Infinity : performance.now(); // a repetition gets the runs of an earlier request
+    const sentAt = performance.now();
     const { runs, waitedMs = 0, ...reading } = await this.#nodes.json("/v1/claims", { ...init, method: "POST", headers: { "Idempotency-Key": key }, json: { ...this.#wanted, max, waitMs } });
-    const askedAt = sentAt + waitedMs;
-    const clock = new Clock(reading, performance.now() - askedAt);
+    const clock = new Clock(reading, performance.now() - sentAt - waitedMs);
+    const askedAt = max === 0 ? -Infinity : sentAt + waitedMs; // a repetition gets the leases of an earlier request
     return runs.map((/** @type {Claimed} */ run) => ({ ...run, clock, askedAt }));
   }
 }

@@ -2,7 +2,6 @@
 
 import asyncio
 import contextlib
-import math
 import time
 from collections.abc import Awaitable, Callable
 from typing import Any
@@ -129,8 +128,9 @@ class Serving:
             await asyncio.wait([claiming], timeout=0.5)
             claiming.cancel()  # the HTTP client can miss a cancel while it connects
         with contextlib.suppress(asyncio.TimeoutError):
+            asked = time.monotonic()
             for run in await asyncio.wait_for(self._claims.abandoned(), LEAVE_TIME):
-                self._give_back(self._leases.keep(run, -math.inf, claimed=True))
+                self._give_back(self._leases.keep(run, asked, claimed=True))
 
     def _release_runs(self) -> None:
         for hold in self._tasks.values():
