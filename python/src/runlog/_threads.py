@@ -20,13 +20,14 @@ from typing import Any, TypeVar
 
 from ._agent_tasks import current_run
 from ._errors import Exited
+from ._leases import Hold
 from ._step import Attempt, current_attempt
 
 T = TypeVar("T")
 
 _origins: weakref.WeakKeyDictionary[threading.Thread, Context] = weakref.WeakKeyDictionary()
-_pools: "weakref.WeakKeyDictionary[Attempt, _Pool]" = weakref.WeakKeyDictionary()
-_unfinished: dict[Future[Any], Attempt] = {}
+_pools: "weakref.WeakKeyDictionary[Attempt | Hold, _Pool]" = weakref.WeakKeyDictionary()
+_unfinished: "set[_Job]" = set()
 
 
 async def in_thread(work: Callable[[], T]) -> T:
@@ -66,7 +67,7 @@ def context_of_caller() -> Context:
 
 @functools.cache
 def watch_threads() -> None:
-    """Makes `context_of_caller` work, and gives a step that can be cut off its own threads for `asyncio.to_thread`."""
+    """Makes `context_of_caller` work, and gives each step and each agent its own threads for `asyncio.to_thread`."""
     start = threading.Thread.start
     submit: Callable[..., Future[Any]] = ThreadPoolExecutor.submit
 
@@ -79,13 +80,14 @@ def watch_threads() -> None:
     @functools.wraps(submit)
     def submit_with_origin(pool: ThreadPoolExecutor, fn: Any, /, *arguments: Any, **options: Any) -> Future[Any]:
         context = context_of_caller()
-        if not context.get(current_run):
+        if not (hold := context.get(current_run)):
             return submit(pool, fn, *arguments, **options)
         job = functools.partial(_with_origin, context, functools.partial(fn, *arguments, **options))
-        attempt = context.get(current_attempt)
-        if attempt and attempt.is_detached and not attempt.returned and pool._thread_name_prefix == "asyncio":
-            return _pools.setdefault(attempt, _Pool(pool._max_workers)).submit(job, attempt)
-        return submit(pool, job)
+        if pool._thread_name_prefix != "asyncio" or hold.dropped.is_set():
+            return submit(pool, job)
+        if (attempt := context.get(current_attempt)) and attempt.returned:
+            attempt = None
+        return _pools.setdefault(attempt or hold, _Pool(pool._max_workers)).submit(_Job(hold, attempt), job)
 
     threading.Thread.start = start_with_origin  # type: ignore[method-assign, assignment]
     ThreadPoolExecutor.submit = submit_with_origin  # type: ignore[method-assign, assignment]
@@ -99,17 +101,33 @@ def _with_origin(context: Context, job: Callable[[], T]) -> T:
         del _origins[threading.current_thread()]
 
 
+class _Job(Future[Any]):
+    """The outcome of a function that an agent has given to the event loop's executor."""
+
+    def __init__(self, hold: Hold, attempt: Attempt | None) -> None:
+        super().__init__()
+        self._hold, self._attempt, self._is_stopped = hold, attempt, False
+
+    def cancel(self) -> bool:
+        self._is_stopped = self._hold.stopped.done()
+        return super().cancel()
+
+    @property
+    def is_given_up(self) -> bool:
+        """Whether a timeout or the stop of its run has ended the wait for it."""
+        return self._is_stopped or (self._attempt is not None and self._attempt.is_given_up)
+
+
 class _Pool:
-    """Takes the place of the event loop's executor for one attempt. So jobs that hang block neither it nor the exit."""
+    """Takes the place of the event loop's executor. So jobs that hang block neither other steps nor the exit."""
 
     def __init__(self, size: int) -> None:
         self._lock, self._free = threading.Lock(), size
         self._jobs: deque[tuple[Future[Any], Callable[[], Any]]] = deque()
 
-    def submit(self, job: Callable[[], T], attempt: Attempt) -> Future[T]:
-        future: Future[T] = Future()
-        _unfinished[future] = attempt
-        future.add_done_callback(_unfinished.pop)
+    def submit(self, future: _Job, job: Callable[[], Any]) -> _Job:
+        _unfinished.add(future)
+        future.add_done_callback(_unfinished.discard)
         with self._lock:
             self._jobs.append((future, job))
             if self._free:
@@ -134,4 +152,4 @@ class _Pool:
 @atexit.register
 def _wait_for_jobs() -> None:
     """As with the event loop's executor, a job may outlast the step that has started it."""
-    concurrent.futures.wait([job for job, attempt in _unfinished.copy().items() if not attempt.is_given_up])
+    concurrent.futures.wait([job for job in _unfinished.copy() if not job.is_given_up])

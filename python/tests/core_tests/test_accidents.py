@@ -157,6 +157,25 @@ async def test_functions_that_hang_do_not_keep_the_process_alive(stage: Stage) -
     assert (await asyncio.to_thread(process.communicate, timeout=300))[0] == "completed\n"
 
 
+def blocks(point: str) -> None:
+    ledger.note(point)
+    time.sleep(DAY)
+
+
+async def blocks_threads(run: runlog.Run) -> None:
+    async def work(_: runlog.Step) -> None:
+        await asyncio.to_thread(blocks, "in a step")
+
+    await asyncio.gather(run.step("hangs", work), asyncio.to_thread(blocks, "in the agent"))
+
+
+async def test_threads_of_a_cancelled_run_do_not_keep_the_process_alive(stage: Stage) -> None:
+    process = stage.spawn(blocks_threads, run_id := await stage.ask())
+    await until(lambda: {"in a step", "in the agent"} <= set(ledger.entries()))
+    await stage.log.cancel(run_id)
+    assert (await asyncio.to_thread(process.communicate, timeout=300))[0] == "cancelled\n"
+
+
 @pytest.mark.parametrize("catches", [Exception, BaseException])
 @pytest.mark.parametrize("in_tasks", [False, True])
 @pytest.mark.usefixtures("test_over")
