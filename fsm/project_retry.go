@@ -67,7 +67,8 @@ func (rd *RetryReader) callsOf(ctx context.Context, first event.RunID, steps []s
 // checkChild refuses the retry of a run whose step has failed, if that step is a call that would get the same failure again.
 func (rd *RetryReader) checkChild(ctx context.Context, thread event.ThreadID, step string, note event.RetryNote) error {
 	var child event.RunID
-	stays := false // the call has an end that no retry changes
+	stays := false    // the call has an end that no retry changes
+	cleaning := false // a host can get a cleanup of the child before the retry continues that child
 	err := rd.state.look(func() error {
 		if _, err := rd.state.find(event.RunID(thread)); errors.Is(err, event.ErrRunNotFound) { // the step is no call
 			return nil
@@ -78,7 +79,10 @@ func (rd *RetryReader) checkChild(ctx context.Context, thread event.ThreadID, st
 		if child = event.RunID(thread); r != nil && err == nil {
 			child = r.ID
 		}
-		if stays = ended && (r == nil || !r.Failed()); !ended || r != nil && r.Status == event.StatusCompleted {
+		if r != nil && err == nil {
+			cleaning = r.Failed() && r.Dispatch.Cleanups > 0 || !r.Ended() && r.Dispatch.TimedOut() && rd.state.openRuns.CleansUpAfterFailure(r.ID)
+		}
+		if stays = ended && (r == nil || !r.Failed()); !ended && !cleaning || r != nil && r.Status == event.StatusCompleted {
 			child = ""
 		}
 		return err
@@ -88,6 +92,8 @@ func (rd *RetryReader) checkChild(ctx context.Context, thread event.ThreadID, st
 		return rd.state.noteDamage(err)
 	case stays:
 		return &event.NotRetryable{Reason: event.RetryChild, Step: step, ChildRunID: child}
+	case cleaning:
+		return &event.NotRetryable{Reason: event.RetryCleanedUp, ChildRunID: child}
 	}
 	_, err = rd.PlanRetry(ctx, child, child, note)
 	refusal, refused := errors.AsType[*event.NotRetryable](err)

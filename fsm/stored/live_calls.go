@@ -79,6 +79,16 @@ func (o *OpenRuns) CountDeferred(caller event.RunID) (children int, bytes uint64
 	return children, bytes
 }
 
+// CleansUpAfterFailure reports whether a deferred child becomes ready if an open run fails together with its open descendants.
+func (o *OpenRuns) CleansUpAfterFailure(caller event.RunID) bool {
+	return slices.ContainsFunc(o.Called(caller), func(e *OpenRun) bool {
+		if e.dispatch.Await.Caller {
+			return e.dispatch.DeferOn.Has(event.StatusFailed)
+		}
+		return o.CleansUpAfterFailure(e.ID)
+	})
+}
+
 // UnstartedCleanups returns the deferred children of an ended caller that are ready, and that no host has got yet.
 func (o *OpenRuns) UnstartedCleanups(caller event.RunID) []*OpenRun {
 	return slices.DeleteFunc(o.Called(caller), func(e *OpenRun) bool {
