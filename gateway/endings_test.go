@@ -240,7 +240,7 @@ func TestDeletingTheEvidenceOfAChildEndsItsCall(t *testing.T) {
 	h.has(h.host(200, 2, "a/calls", callX), "calls.0.ended", "true")
 }
 
-func TestRetryAfterATimeoutNeedsForceIfAChildHasCleanedUp(t *testing.T) {
+func TestRetryAfterATimeoutNeedsForceIfAChildCleansUp(t *testing.T) {
 	t.Parallel()
 	h := start(t)
 	key := event.StepKey("a", "call#1")
@@ -251,10 +251,16 @@ func TestRetryAfterATimeoutNeedsForceIfAChildHasCleanedUp(t *testing.T) {
 	h.host(204, 1, "a/wait", `{"calls":["`+key+`"]}`)
 	child := h.claimOne("n")
 	h.host(200, 1, child+"/calls", `{"calls":[{"key":"d","agent":"cleanup","defer":{}}]}`)
-	h.host(204, 1, child+"/wait", `{"message":true}`)
 	h.node.elapse(time.Minute)
+	refused := func() {
+		t.Helper()
+		h.has(h.problem(409, "not_retryable", "POST", "/v1/runs/a/retry", ""), "reason", `"cleaned_up"`, "childRunId", `"`+string(event.CallOf(key).Thread("t"))+`"`)
+	}
+	refused() // the child has not stopped yet
+	h.problem(409, "run_ended", "POST", "/v1/runs/"+child+"/events", cancelled, "Run-Epoch", "1")
+	refused() // its cleanup is ready
 	h.claimOne("cleanup")
-	h.has(h.problem(409, "not_retryable", "POST", "/v1/runs/a/retry", ""), "reason", `"cleaned_up"`, "childRunId", `"`+string(event.CallOf(key).Thread("t"))+`"`)
+	refused()
 }
 
 func TestOnlyTheCallerGetsTheCauseOfAFailure(t *testing.T) {
@@ -477,4 +483,27 @@ func TestSecondAnswerDefersItsOwnChild(t *testing.T) {
 	}
 	h.end("c", cancelled)
 	h.shows(h.claimOne("refund"), "callerRunId", `"c"`)
+}
+
+func TestSecondAnswerGetsTheChildrenOfFinishedSteps(t *testing.T) {
+	t.Parallel()
+	for _, name := range []string{"refund#1", "tool:c#1/refund#1"} {
+		h := start(t)
+		h.play("t", "a call:c:{} ask:q:c")
+		h.answer(201, "b", "t")
+		h.claimOne("")
+		refund := `{"calls":[{"key":"` + event.StepKey("b", name) + `","agent":"refund","input":{"order":7},"defer":{"on":["cancelled"]}}]}`
+		h.host(200, 1, "b/calls", refund)
+		h.end("b", records(`{"begin":"tool:c#1"}`, `{"begin":"`+name+`"}`, `{"step":"`+name+`","value":null}`, `{"step":"tool:c#1","value":null}`)+agentFailed)
+		for _, run := range []string{"c", "d"} {
+			h.answer(201, run, "t")
+			h.claimOne("")
+			for range 2 {
+				h.get("/v1/runs/" + run + "/records?earlier=true")
+			}
+			h.has(h.get("/v1/runs?wait=caller"), "runs.#.callerRunId", `["`+run+`"]`)
+			h.end(run, map[string]string{"c": agentFailed, "d": cancelled}[run])
+		}
+		h.has(h.claim(`,"agent":"refund"`), "runs.#.callerRunId", `["d"]`, "runs.#.input.order", "[7]")
+	}
 }

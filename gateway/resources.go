@@ -70,7 +70,8 @@ func resources(cfg *Config, m *metrics, live *flow.Live) ([]resource, error) {
 		all = append(all, &claims.API{Claims: cfg.Claims, Runs: cfg.Reader, State: state, Log: log, Live: live, Folds: folds, MinLease: cfg.MinLease})
 	}
 	if cfg.Waits != nil {
-		all = append(all, &waits.API{Waits: cfg.Waits, Runs: cfg.Reader, State: state, Log: log, Live: live, Folds: folds})
+		waiting := &waits.API{Waits: cfg.Waits, Runs: cfg.Reader, State: state, Log: log, Live: live, Folds: folds}
+		all, tails.Continue = append(all, waiting), waiting.RenewDeferred
 	}
 	if cfg.Threads != nil {
 		all = append(all,

@@ -36,14 +36,22 @@ func copyDeferred(ctx context.Context, reader ChildReader, retry *event.CreateRu
 	}
 }
 
+// ChildInput returns the input that a child has got from its caller, or nil.
+func ChildInput(ctx context.Context, reader ChildReader, child event.RunID) ([]byte, error) {
+	page, err := reader.Records(ctx, child, 0, 1, 1)
+	if err != nil {
+		return nil, err
+	}
+	if given := gjson.GetBytes(page.Records[0].Raw, "input"); given.Exists() {
+		return []byte(given.Raw), nil
+	}
+	return nil, nil
+}
+
 func addCopy(ctx context.Context, reader ChildReader, retry *event.CreateRun, child *event.Run) error {
-	page, err := reader.Records(ctx, child.RunID, 0, 1, 1)
+	input, err := ChildInput(ctx, reader, child.RunID)
 	if err != nil {
 		return err
-	}
-	var input []byte
-	if given := gjson.GetBytes(page.Records[0].Raw, "input"); given.Exists() {
-		input = []byte(given.Raw)
 	}
 	thread := event.CallOf(string(retry.Run) + "\x00" + string(child.RunID)).Thread(retry.Thread)
 	started, err := Started(&event.CreateRun{Run: event.RunID(thread), Thread: thread}, input)

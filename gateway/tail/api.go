@@ -38,13 +38,15 @@ type Reader interface {
 	Fold(ctx context.Context, id event.RunID, kind projection.Kind, at *event.Offset, scope event.Scope) (f projection.Fold, offset event.Offset, err error)
 }
 
-// API serves the events of runs: stored events, and new ones as they arrive. All exported fields are required.
+// API serves the events of runs: stored events, and new ones as they arrive. All exported fields but the last are required.
 type API struct {
 	Reader Reader
 	State  *replica.State
 	Folds  *flow.Folds
 	Live   *flow.Live
 	Logger *slog.Logger
+	// Continue is called before the host of a run gets steps of earlier runs.
+	Continue func(ctx context.Context, run *event.Run, steps []event.EarlierStep) error
 
 	newest newestEvents
 }

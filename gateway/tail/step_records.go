@@ -1,6 +1,7 @@
 package tail
 
 import (
+	"cmp"
 	"context"
 	"net/http"
 
@@ -59,7 +60,7 @@ func (api *API) appendPast(ctx context.Context, b []byte, id event.RunID, knowsR
 	case err != nil:
 		return nil, err
 	case run.RetryOf == "":
-		return api.appendEarlierSteps(ctx, append(b, `,"earlier":`...), id)
+		return api.appendEarlierSteps(ctx, append(b, `,"earlier":`...), &run)
 	case !knowsRetries:
 		return nil, &event.NotRetryable{Reason: event.RetryOlderHost}
 	}
@@ -75,7 +76,7 @@ func (api *API) appendPast(ctx context.Context, b []byte, id event.RunID, knowsR
 		return nil, err
 	}
 	b = append(append(b, ','), members[1:len(members)-1]...)
-	return api.appendEarlierSteps(ctx, append(b, `,"earlier":`...), run.FirstRunID)
+	return api.appendEarlierSteps(ctx, append(b, `,"earlier":`...), &run)
 }
 
 func checkEarlierRuns(ctx context.Context, runs []event.RunID) error {
@@ -89,13 +90,18 @@ func checkEarlierRuns(ctx context.Context, runs []event.RunID) error {
 
 // appendEarlierSteps appends the steps that a run continues, as a JSON array. The caller must be a writer of all runs
 // from which they come. Without them its host would repeat effects, so they are never left out.
-func (api *API) appendEarlierSteps(ctx context.Context, b []byte, id event.RunID) ([]byte, error) {
-	found, err := api.Reader.EarlierSteps(ctx, id)
+func (api *API) appendEarlierSteps(ctx context.Context, b []byte, run *event.Run) ([]byte, error) {
+	found, err := api.Reader.EarlierSteps(ctx, cmp.Or(run.FirstRunID, run.RunID))
 	if err != nil || len(found.Steps) == 0 {
 		return append(b, "[]"...), err
 	}
 	if err := checkEarlierRuns(ctx, found.Runs); err != nil {
 		return nil, err
+	}
+	if api.Continue != nil {
+		if err := api.Continue(ctx, run, found.Steps); err != nil {
+			return nil, err
+		}
 	}
 	steps, err := rawjson.Marshal(found.Steps)
 	return append(b, steps...), err

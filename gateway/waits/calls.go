@@ -115,10 +115,8 @@ func parseCalls(body []byte, caller *event.Run) ([]calling, error) {
 }
 
 func parseCall(o *request.Object, caller *event.Run) calling {
-	c := calling{key: o.Required("key"), input: o.Raw("input", gjson.Result.IsObject, "an object"), child: event.CreateRun{
-		Grammar: event.GrammarStrict, Caller: caller.RunID, CallerEpoch: caller.Epoch, RetainMs: caller.RetainMs,
-		Agent: event.AgentName(o.ID("agent")), Limit: runs.LimitOf(o), TimeoutMs: runs.TimeoutOf(o), DeferOn: deferOf(o),
-	}}
+	c := calling{key: o.Required("key"), input: o.Raw("input", gjson.Result.IsObject, "an object"), child: childOf(caller)}
+	c.child.Agent, c.child.Limit, c.child.TimeoutMs, c.child.DeferOn = event.AgentName(o.ID("agent")), runs.LimitOf(o), runs.TimeoutOf(o), deferOf(o)
 	if window := caller.TakeoverMs; window != nil && *window > 0 && c.child.DeferOn == 0 {
 		c.child.TakeoverMs = window
 	}
@@ -127,6 +125,11 @@ func parseCall(o *request.Object, caller *event.Run) calling {
 		c.refused = o.Err
 	}
 	return c
+}
+
+// childOf returns what all children of a run have in common.
+func childOf(caller *event.Run) event.CreateRun {
+	return event.CreateRun{Grammar: event.GrammarStrict, Caller: caller.RunID, CallerEpoch: caller.Epoch, RetainMs: caller.RetainMs}
 }
 
 // place gives the child its thread, and all that follows from it.

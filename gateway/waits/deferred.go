@@ -9,6 +9,7 @@ import (
 
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/gateway/request"
+	"github.com/runlog/runlog/gateway/runs"
 )
 
 // deferOf reads the member defer of a call. The set is empty if the child is not deferred.
@@ -52,4 +53,48 @@ func (api *API) createDeferred(ctx context.Context, caller *event.Run, c *callin
 	}
 	c.place(event.CallOf(string(first) + "\x00" + c.key).Thread(caller.ThreadID))
 	return api.createChild(ctx, c)
+}
+
+// RenewDeferred gives a run the deferred children of the earlier steps that it continues. Its host takes their stored results, so
+// it does not ask for these children. A repetition changes nothing.
+func (api *API) RenewDeferred(ctx context.Context, caller *event.Run, steps []event.EarlierStep) error {
+	if caller.Ended || caller.Epoch == 0 {
+		return nil
+	}
+	var calls []calling
+	for _, step := range steps {
+		for _, r := range step.Records {
+			if gjson.GetBytes(r.Event, "value").Raw != "null" { // the result of each defer
+				continue
+			}
+			switch c, err := api.deferredBy(ctx, caller, event.StepKey(step.RunID, gjson.GetBytes(r.Event, "step").Str)); {
+			case c != nil:
+				calls = append(calls, *c)
+			case err != nil && !errors.Is(err, event.ErrRunNotFound) && !errors.Is(err, event.ErrRunDeleted):
+				return err
+			}
+		}
+	}
+	if len(calls) == 0 {
+		return nil
+	}
+	return api.create(ctx, caller, calls)
+}
+
+// deferredBy returns the call that a step has made, if its child was deferred and has waited until the end of its caller.
+func (api *API) deferredBy(ctx context.Context, caller *event.Run, key string) (*calling, error) {
+	thread := event.CallOf(key).Thread(caller.ThreadID)
+	old, err := api.Runs.RunHead(ctx, event.RunID(thread))
+	if err != nil || old.CallerStatus == "" {
+		return nil, err
+	}
+	c := &calling{key: key, child: childOf(caller)}
+	if c.input, err = runs.ChildInput(ctx, api.Runs, old.RunID); err != nil {
+		return nil, err
+	}
+	if c.child.Agent, c.child.TimeoutMs, c.child.DeferOn = old.Agent, old.TimeoutMs, old.DeferOn; old.Limit != nil {
+		c.child.Limit = *old.Limit
+	}
+	c.place(thread)
+	return c, nil
 }
