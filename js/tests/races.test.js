@@ -33,6 +33,7 @@ const deaf = {
   "a race of tagged promises": (run, { inbox, say }) => Promise.race([tagged(quick(run)), tagged(inbox())]).then(say),
   "a race with an async function": (run, { inbox, say }) => Promise.race([inbox(), wrapped(() => quick(run).then(() => quick(run)))]).then(say),
   "a race of async functions": (_, { inbox, nap, say }) => Promise.race([wrapped(inbox), wrapped(nap)]).then(say),
+  "a race of an async function with a step": (run, { inbox, say }) => Promise.race([wrapped(inbox), tagged(quick(run))]).then(say),
   "a race of an inbox that has a catch": (run, { inbox, say }) => {
     const open = inbox();
     open.catch(() => {});
@@ -72,6 +73,12 @@ const hearing = {
     let heard;
     void wrapped(inbox).then((inputs) => (heard = inputs));
     for (await nap().then(say); !heard; ) await run.sleep("tick", 1);
+    return heard;
+  },
+  async "an async listener beside a loop of races"(run, { inbox, say }) {
+    let heard;
+    void wrapped(inbox).then((inputs) => (heard = inputs));
+    for (await Promise.race([quick(run)]).then(say); !heard; ) await Promise.race([quick(run)]);
     return heard;
   },
   async "an async listener beside a loop"(_, { inbox, nap, say }) {

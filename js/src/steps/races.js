@@ -20,6 +20,10 @@ const { then: plainThen } = Promise.prototype;
 const spent = new WeakSet();
 /** @type {WeakMap<object, Link>} */
 const links = new WeakMap();
+/** The step from which a promise stems, and the steps of its scope. @type {WeakMap<object, { task: Task, races: Races }>} */
+const origins = new WeakMap();
+/** The steps that were entries of a race while an inbox was open. @type {WeakSet<Task>} */
+const raced = new WeakSet();
 /** Whether this module reads the `constructor` of a promise. Otherwise that means that somebody awaits it. */
 let isOwnRead = false;
 
@@ -29,6 +33,10 @@ export class Races {
   round = 0;
   /** @type {Set<Audience>} */
   #audiences = new Set();
+
+  get hasInbox() {
+    return this.#audiences.size > 0;
+  }
 
   /**
    * watch follows a step from its call on.
@@ -47,7 +55,7 @@ export class Races {
       if (own) this.#audiences.delete(own.close());
       for (const audience of this.#audiences) audience.ended(task, round);
     });
-    return own ? promise : followed(promise);
+    return own ? promise : followed(promise, { task, races: this });
   }
 }
 
@@ -108,8 +116,8 @@ export class Audience {
     guess.idle = false;
     guess.later.add(task);
     guess.replaced ||= task.awaited?.inbox;
-    if (guess.loops || !isRival(task)) return;
-    if (!guess.waits.has(stemOf(task))) return void guess.waits.add(stemOf(task));
+    if (guess.loops) return;
+    if (!guess.waits.has(stemOf(task))) return void (isRival(task) && guess.waits.add(stemOf(task)));
     guess.loops = true;
     this.#change();
   }
@@ -185,8 +193,12 @@ function wins(resolve, promise) {
  * followed gives a promise the `then` of this module.
  * @template T
  * @param {Promise<T>} promise
+ * @param {{ task: Task, races: Races }} [origin]
  */
-const followed = (promise) => Object.defineProperty(promise, "then", { value: then, writable: true, configurable: true });
+function followed(promise, origin) {
+  if (origin) origins.set(promise, origin);
+  return Object.defineProperty(promise, "then", { value: then, writable: true, configurable: true });
+}
 
 /**
  * linked notes all that waits for a promise. `await` calls no `then`, but it reads the constructor.
@@ -223,8 +235,10 @@ function then(onValue, onError) {
   if (settlers) plainThen.call(this, () => spent.add(onValue), () => spent.add(onError));
   const next = plainThen.call(this, onValue, onError);
   isOwnRead = false;
-  if (!link) return followed(next);
-  const combinator = settlers && combinatorIn(new Error());
+  const origin = origins.get(this);
+  const combinator = settlers && (link || origin?.races.hasInbox) ? combinatorIn(new Error()) : undefined;
+  if (origin && (combinator === "race" || combinator === "any")) raced.add(origin.task);
+  if (!link) return followed(next, origin);
   if (settlers && link.consumers.at(-1)?.next === undefined) link.consumers.pop(); // the runtime has just read the constructor
   join(link, { next: linked(next, link.audience), settlers, combinator, listens: !settlers, onlyCatches: typeof onValue !== "function" });
   return next;
@@ -245,8 +259,8 @@ const isSettler = (fn) => typeof fn === "function" && fn.name === "" && Function
 /** @param {Consumer} consumer */
 const isSpent = ({ settlers }) => settlers?.some((settler) => spent.has(settler)) ?? false;
 
-/** isRival reports whether a step is a wait that agents race against an inbox. @param {Task} task */
-const isRival = ({ awaited }) => awaited !== undefined && (awaited.call ? !awaited.call.defer : awaited.until !== undefined);
+/** isRival reports whether a step was in a race, or is a wait that agents race against an inbox. @param {Task} task */
+const isRival = (task) => raced.has(task) || (task.awaited?.call ? !task.awaited.call.defer : task.awaited?.until !== undefined);
 
 /** stemOf returns what the names of a step in a loop have in common. @param {Task} task */
 const stemOf = ({ name }) => name.replace(/\d+/g, "");
