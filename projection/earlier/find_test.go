@@ -3,6 +3,7 @@ package earlier
 import (
 	"encoding/json"
 	"errors"
+	"slices"
 	"strings"
 	"testing"
 
@@ -36,6 +37,20 @@ func findAfter(records ...string) (event.EarlierSteps, error) {
 		log[failed] = append(log[failed], `{"type":"RAW","source":"runlog.record","event":`+r+`}`)
 	}
 	return Find(log, []*Run{asker, failed, present}, present)
+}
+
+func TestFailureInAnEarlierAttemptDoesNotStay(t *testing.T) {
+	t.Parallel()
+	attempt := []string{`{"begin":"pay#1"}`, `{"begin":"pay#1/card#1"}`, `{"step":"pay#1/card#1","error":"busy"}`}
+	found, err := findAfter(slices.Concat(attempt, []string{`{"retry":"pay#1","error":"busy"}`}, attempt, []string{`{"step":"pay#1","error":"busy"}`})...)
+	if err != nil || len(found.Steps) != 2 {
+		t.Fatal(found.Steps, err)
+	}
+	for _, r := range slices.Concat(found.Steps[0].Records, found.Steps[1].Records) {
+		if textOf(r.Event, "begin") == "" {
+			t.Errorf("the second answer gets %s", r.Event)
+		}
+	}
 }
 
 // An event counts each time that the result contains it. So a small run cannot cause a huge result.

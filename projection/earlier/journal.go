@@ -59,9 +59,13 @@ type journal struct {
 func readJournal(log Log, run *Run) (*journal, error) {
 	j := &journal{run: run, noTools: map[string]bool{}}
 	made, results := map[string]bool{}, map[string]event.Offset{}
+	anew := map[string]event.Offset{} // the last "retry" record of each step
 	err := log.Read(run, 0, func(e event.Record) bool {
 		if event.IsStepRecord(e.Raw) {
-			if r := parseRecord(scan.Member(e.Raw, "event"), e.Offset); r != nil {
+			content := scan.Member(e.Raw, "event")
+			if name := textOf(content, "retry"); name != "" {
+				anew[name] = e.Offset
+			} else if r := parseRecord(content, e.Offset); r != nil {
 				if id, isTool := callOf(r.name); isTool {
 					r.ownCall, r.result = made[id], results[id]
 				}
@@ -77,8 +81,23 @@ func readJournal(log Log, run *Run) (*journal, error) {
 		}
 		return true
 	})
+	j.records = slices.DeleteFunc(j.records, func(r *record) bool { return r.isForgotten(anew) })
 	j.markUndone()
 	return j, err
+}
+
+// isForgotten reports whether r is a failure or a cancel, and a step around it has begun another attempt since. The failure of a
+// tool stays.
+func (r *record) isForgotten(anew map[string]event.Offset) bool {
+	if _, isTool := callOf(r.name); r.kind != cancel && (r.kind != failure || isTool) {
+		return false
+	}
+	for outer := scopeOf(r.name); outer != ""; outer = scopeOf(outer) {
+		if anew[outer] > r.offset {
+			return true
+		}
+	}
+	return false
 }
 
 // parseRecord returns nil if content has no known form.
