@@ -83,6 +83,11 @@ type run struct {
 	result *result
 }
 
+// answerMark is in the id of each run with which a user approves.
+const answerMark = "-answer"
+
+func (r *run) isAnswer() bool { return strings.Contains(string(r.id), answerMark) }
+
 type change struct {
 	client.PlacedChange
 	seen moment

@@ -60,6 +60,10 @@ func finishedStepsStay(c court) {
 func outcomesAgree(c court) {
 	values := where(c.outcomes, func(o *outcome) bool { return o.failure == nil })
 	for _, all := range groups(values, func(o *outcome) identity { return stored(o.Place, o.stay) }) {
+		// A retry starts the time of an inbox again if that has ended after the failure.
+		for len(all) > 1 && all[0].WaitMs > 0 && all[0].value == "" && all[len(all)-1].stay.RetryOf != "" && all[0].stay.RunID != all[len(all)-1].stay.RunID {
+			all = all[1:]
+		}
 		first := all[0]
 		if at := slices.IndexFunc(all, func(o *outcome) bool { return o.value != first.value }); at >= 0 {
 			c.objects(first.stay.ThreadID, "%v and %v", first, all[at])

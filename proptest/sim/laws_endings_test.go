@@ -179,6 +179,8 @@ func (h *history) mayRefuse(r *retry, refusal *event.NotRetryable) bool {
 			had := later.first(event.ChangeAcquired, event.ChangeEnded)
 			if later.offset() > r.of.end().Offset { // the user has gone on after the failure
 				had = later.first(event.ChangeCreated)
+			} else if later.isAnswer() { // it closes its question when its turn comes
+				had = later.first(event.ChangeReady, event.ChangeEnded)
 			}
 			return had != nil && had.Offset > r.of.end().Offset && !later.last.Skipped && (had.seen.at <= r.at || h.disturbed(nil, r.at, had.seen.at))
 		})

@@ -163,7 +163,7 @@ func (s *simulation) approve(d dice, thread event.ThreadID, job *program.Job, ag
 	}
 	in := inputOf(job)
 	in.Resume = []resume{{InterruptID: job.Question().Label, Status: "resolved", Payload: true}}
-	id := event.RunID(fmt.Sprint(job.Label, "-answer", s.words.Add(1)))
+	id := event.RunID(fmt.Sprint(job.Label, answerMark, s.words.Add(1)))
 	r, err := s.create(client.NewRun{RunID: id, ThreadID: thread, OnBusy: "enqueue", RetainMs: s.retainMs(d, 0.6)}, job, in)
 	s.note(thread, fmt.Sprintf("the user has approved %s with %s: %v", job.Label, id, verdict(err)), func(now moment) {
 		s.answers = append(s.answers, &answer{now, job, thread, again, err})
