@@ -9,10 +9,14 @@ import (
 
 // The gateway checks credentials. These rules need the state at the moment of a creation, so Apply has them.
 
-// checkCreator refuses a new run with which its creator would decide what only a host may decide.
-func checkCreator(tx *transaction, c *event.CreateRun) (event.Refusal, error) {
+// checkCreator refuses a new run with which its creator would decide what only a host may decide. retried can be nil.
+func checkCreator(tx *transaction, c *event.CreateRun, retried *stored.Run) (event.Refusal, error) {
 	switch {
-	case tx.level < event.LevelEndings || c.Retry:
+	case tx.level < event.LevelEndings:
+		return nil, nil
+	case retried != nil && retried.Caller() == "" && c.Sender != nil && !c.Sender.Writes:
+		return checkMessageToChild(tx, c, retried.Agent())
+	case c.Retry:
 		return nil, nil
 	case c.Holder == "" && c.LeaseMs == event.UnscopedID:
 		return &event.StaleVerdict{}, nil
@@ -24,7 +28,7 @@ func checkCreator(tx *transaction, c *event.CreateRun) (event.Refusal, error) {
 	if d := c.Started.Header.Dialogue; d != nil && len(d.Answers) > 0 {
 		return checkAnswerer(tx, c, d.Answers)
 	}
-	return checkMessageToChild(tx, c)
+	return checkMessageToChild(tx, c, c.Agent)
 }
 
 // checkNewThread refuses a child in a thread that has runs. The child would take their messages for its own history.
@@ -44,6 +48,7 @@ func checkAnswerer(tx *transaction, c *event.CreateRun, answers []event.Answer) 
 		return nil, err
 	}
 	var agent event.AgentName
+	var continuesCall bool
 	for n, answer := range answers {
 		i := pending[stored.FingerprintOf(answer.InterruptID)]
 		if i == nil {
@@ -54,7 +59,7 @@ func checkAnswerer(tx *transaction, c *event.CreateRun, answers []event.Answer) 
 			return nil, err
 		}
 		if n == 0 {
-			agent = asker.Agent()
+			agent, continuesCall = asker.Agent(), asker.Caller() != ""
 		}
 		dismissed := answer.Cancelled && !event.AnswerHasPayload(c.Started.Raw, i.ID)
 		switch {
@@ -64,13 +69,17 @@ func checkAnswerer(tx *transaction, c *event.CreateRun, answers []event.Answer) 
 			return needsWriter(c, i.ID, "timeoutMs"), nil
 		}
 	}
-	return nil, nil
+	if continuesCall {
+		return nil, nil
+	}
+	return checkMessageToChild(tx, c, agent) // another run in a child's thread can have asked
 }
 
-// checkMessageToChild keeps the queue of a child's thread with the child's agent and time. A queued run goes on with the call
-// if the child asks a question. Only writers may stop a deferred child.
-func checkMessageToChild(tx *transaction, c *event.CreateRun) (event.Refusal, error) {
-	if !c.Interrupt && (!c.Enqueue || c.Agent == "" && c.TimeoutMs == 0) {
+// checkMessageToChild keeps a child's thread with the child's agent and time. A run that waits for the child goes on with the
+// call if the child asks a question, and a retry of the child can make any run wait. Only writers may stop a deferred child.
+// agent is the one that the run has chosen or inherits.
+func checkMessageToChild(tx *transaction, c *event.CreateRun, agent event.AgentName) (event.Refusal, error) {
+	if !c.Interrupt && agent == "" && c.TimeoutMs == 0 {
 		return nil, nil
 	}
 	switch child, err := findRun(tx, event.RunID(c.Thread)); {
@@ -82,7 +91,7 @@ func checkMessageToChild(tx *transaction, c *event.CreateRun) (event.Refusal, er
 		return needsWriter(c, "", "onBusy"), nil
 	case c.TimeoutMs != 0:
 		return needsWriter(c, "", "timeoutMs"), nil
-	case c.Agent != "" && child.Agent() != c.Agent:
+	case agent != "" && child.Agent() != agent:
 		return needsWriter(c, "", "agent"), nil
 	}
 	return nil, nil

@@ -47,7 +47,7 @@ func createRun(tx *transaction, position int, c *event.CreateRun) (event.Result,
 
 // createNewRun creates a run whose id was never used. retried is nil unless the run is a retry.
 func createNewRun(tx *transaction, position int, c *event.CreateRun, retried *stored.Run) (event.Result, error) {
-	if refusal, err := checkCreator(tx, c); refusal != nil || err != nil {
+	if refusal, err := checkCreator(tx, c, retried); refusal != nil || err != nil {
 		return event.Result{Refusal: refusal}, err
 	}
 	if c.RejectBusy {

@@ -77,7 +77,7 @@ func openNewRunStream(tx *transaction, position int, c *event.OpenRunStream) (ev
 		return event.Result{Refusal: refusal}, err
 	}
 	if events := c.Messages.Events; len(events) > 0 {
-		if refusal, err := checkCreator(tx, &event.CreateRun{Thread: thread, Started: &events[0], Sender: c.Sender}); refusal != nil || err != nil {
+		if refusal, err := checkCreator(tx, &event.CreateRun{Thread: thread, Started: &events[0], Sender: c.Sender}, nil); refusal != nil || err != nil {
 			return event.Result{Refusal: refusal}, err
 		}
 	}

@@ -351,6 +351,33 @@ func TestPageCannotPreventACleanup(t *testing.T) {
 	h.must(202, "POST", "/v1/runs/"+childOf("acme:t", "k")+"/cancel", "", backend...)
 }
 
+// A run that waits for a child goes on with the call if the child asks a question. Answers and retries inherit their agent.
+func TestPageCannotBringAnotherAgentToAChild(t *testing.T) {
+	t.Parallel()
+	root := event.NewAccessKey()
+	h := start(t, secured(root))
+	backend, page := bearer(root.Text()), bearer(ticketOf(t, root, `[{"may":["create"],"prefix":"acme:"}]`))
+	h.ask("acme:a", "acme:t", "", backend...)
+	h.claim("", backend...)
+	h.must(200, "POST", "/v1/runs/acme:a/calls", `{"calls":[{"key":"k","agent":"reviewer"}]}`, append([]string{"Run-Epoch", "1"}, backend...)...)
+	child := string(event.CallOf("k").Thread("acme:t"))
+	h.problem(403, "forbidden", "POST", "/v1/runs", `{"threadId":"`+child+`","agent":"echo"}`, page...)
+	h.ask("acme:own", child, `,"agent":"echo"`, backend...)
+	h.claim(`,"agent":"echo"`, backend...)
+	h.write("acme:own", asksQuestion, backend)
+
+	answer := answerIn(child, `"status":"cancelled"`)
+	for _, onBusy := range []string{"allow", "enqueue", "interrupt"} {
+		h.problem(403, "forbidden", "POST", "/v1/runs", `{"onBusy":"`+onBusy+`",`+answer[1:], page...)
+	}
+
+	h.ask("acme:failed", child, `,"agent":"echo"`, backend...)
+	h.claim(`,"agent":"echo"`, backend...)
+	h.write("acme:failed", agentFailed, backend)
+	h.problem(403, "forbidden", "POST", "/v1/runs/acme:failed/retry", "", page...)
+	h.must(201, "POST", "/v1/runs/acme:failed/retry", "", backend...)
+}
+
 func TestPageCannotDecideACall(t *testing.T) {
 	t.Parallel()
 	root := event.NewAccessKey()
