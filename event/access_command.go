@@ -40,7 +40,10 @@ type OwnedSubscribe struct {
 
 // Kind returns the command's number.
 func (c *CreateKey) Kind() Kind {
-	if AnyFixesRuns(c.Grants) {
+	switch LevelOfGrants(c.Grants) {
+	case LevelJobs:
+		return KindCreateJobKey
+	case LevelEndings:
 		return KindCreateFixingKey
 	}
 	return KindCreateKey

@@ -121,6 +121,7 @@ type Claimed struct {
 	RetryOf    RunID   `json:"retryOf,omitempty"`
 	FirstRunID RunID   `json:"firstRunId,omitempty"`
 	CreatedBy  Creator `json:"createdBy,omitzero"`
+	Job
 }
 
 // StartRun is the lessor's verdict that the time has come for which a run waits. Apply refuses it (StaleVerdict) if the

@@ -38,6 +38,14 @@ func TimeoutClosers(p *Progress, run RunID, thread ThreadID) []Event {
 	return c.events
 }
 
+// UnhostedClosers is [Closers] for a run that is lost before any host has got it.
+func UnhostedClosers(p *Progress, run RunID, thread ThreadID) []Event {
+	c := closeSpans(p, run, thread, CodeHostLost)
+	c.add(Header{Type: TypeRunError},
+		`"message":"This run never had a host, because none claimed it in time. With keepWaiting, a run waits until a host comes.","code":"`+CodeHostLost+`"`)
+	return c.events
+}
+
 type closers struct{ events []Event }
 
 // closeSpans returns the events that every end needs. reason says why tool calls were interrupted.

@@ -85,6 +85,8 @@ func genLeaseCommand(t *rapid.T, run RunID) Command {
 		&ReleaseToWait{run, e, Time(n), true, []CallID{{1}, {2}}}, SetPlace{run, e, true}, CreateRun{Run: run, Thread: "t", Caller: "c", CallerEpoch: e},
 		CreateRun{Run: run, Thread: "t", Parent: "p", Retry: true}, CreateRun{Run: run, Thread: "t", Holder: "h", KnowsRetries: true, Sender: &Sender{Creator{"k", "s"}, true}},
 		AcquireLease{Run: run, Holder: "h", KnowsRetries: true}, PatchThread{"t", []byte(`{}`)},
+		SetAgent{"a", AgentPatch{Paused: ptr(false)}}, SetAgent{"", AgentPatch{Concurrency: ptr(3), KeepWaiting: ptr(true)}}, PauseAgents{true},
+		CreateRun{Run: run, Thread: "t", Job: Job{Priority: PriorityLow, ScheduledAt: Time(n)}},
 		TimeOut{run}, CreateRun{Run: run, Thread: "t", Caller: "c", TimeoutMs: 5, DeferOn: EveryEnd},
 		CreateRun{Run: run, Thread: "t", Retry: true, Force: true, Deferred: []DeferredChild{{Run: "d", Started: genEvent().Draw(t, "started"), Limit: Limit{"k", 2}, On: 3}}},
 	}).Draw(t, "lease command")
@@ -132,6 +134,11 @@ func TestEntryGolden(t *testing.T) {
 			LeaseMs: 1500, TakeoverMs: ptr(int64(0)), RejectBusy: true, Metadata: []byte(`{}`), Key: IdempotencyKey{1, 2}},
 		"patch_run":  PatchRun{Run: "r1", Epoch: ptr(Epoch(1)), Patch: []byte(`{"a":null}`)},
 		"delete_run": DeleteRun{Run: "r1"},
+
+		"set_agent":      SetAgent{"a", AgentPatch{Paused: ptr(true), Concurrency: ptr(300), KeepWaiting: ptr(false)}},
+		"pause_agents":   PauseAgents{true},
+		"create_job_run": CreateRun{Run: "r1", Thread: "t1", Metadata: []byte(`{}`), Job: Job{true, PriorityHigh, 1_800_000_000_000}},
+		"create_job_key": &CreateKey{ID: "k", Grants: []Grant{{May: []Verb{MayCreate}, Thread: "t", Runs: &FixedRuns{Priority: PriorityLow}}}},
 
 		"time_out": TimeOut{"r1"},
 		"create_ending_run": CreateRun{Run: "r2", Thread: "t1", Parent: "r1", Metadata: []byte(`{}`), Retry: true, SentAt: 9, TimeoutMs: 5000, DeferOn: 4, Force: true,

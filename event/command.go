@@ -72,6 +72,9 @@ type CreateRun struct {
 	// Deferred has a copy of each deferred child of Parent. The host of a Retry does not defer them again, because it finds
 	// those steps finished.
 	Deferred []DeferredChild
+
+	// Job needs Started, and no Holder. The run inherits what it leaves unset.
+	Job
 }
 
 // DeferredChild is a deferred child that is created together with a retry of its caller. Its thread has the same id.
@@ -86,7 +89,8 @@ type DeferredChild struct {
 
 // Waits reports whether the command says which hosts get the run, or when.
 func (c CreateRun) Waits() bool {
-	return c.Agent != "" || c.Enqueue || c.Interrupt || c.StartAt != 0 || c.Limit != (Limit{}) || c.Caller != "" || c.Retry
+	return c.Agent != "" || c.Enqueue || c.Interrupt || c.StartAt != 0 || c.Limit != (Limit{}) || c.Caller != "" || c.Retry ||
+		c.Job != Job{}
 }
 
 // IdempotencyKey is a hash of an Idempotency-Key and of the operation that it was used for. Zero means no key.
@@ -119,6 +123,8 @@ func (a *Append) Kind() Kind {
 // Kind returns the command's number.
 func (c CreateRun) Kind() Kind {
 	switch {
+	case c.Job != Job{}:
+		return KindCreateJobRun
 	case c.TimeoutMs != 0 || c.DeferOn != 0 || c.Force || len(c.Deferred) > 0 || c.SentAt != 0:
 		return KindCreateEndingRun
 	case c.Sender != nil || c.Retry || c.KnowsRetries:

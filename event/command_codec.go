@@ -135,6 +135,8 @@ func (c CreateRun) encode(dst []byte) []byte {
 	dst = encoding.AppendBytes(dst, c.Metadata)
 	dst = append(dst, c.Key[:]...)
 	switch c.Kind() {
+	case KindCreateJobRun:
+		return appendJob(c.appendEnding(c.appendSigned(dst)), c.Job)
 	case KindCreateEndingRun:
 		return c.appendEnding(c.appendSigned(dst))
 	case KindCreateSignedRun:

@@ -68,6 +68,11 @@ func claimCost(_ int, decode func() Command) int {
 	return MaxEntryCost
 }
 
+// agentsCost is the additional cost of a change to the settings of agents. It writes all of them, and can end a pause.
+func agentsCost(int, func() Command) int {
+	return MaxAgents*(MaxIDBytes+8) + MaxAnnouncedAtResume*costFixed
+}
+
 const (
 	// linkCost is what Apply writes for one stream of a subscription, in addition to the stream's name.
 	linkCost = 128

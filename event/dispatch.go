@@ -37,6 +37,7 @@ const (
 	WaitCalls   WaitReason = "calls"   // it waits for runs that it has called
 	WaitCaller  WaitReason = "caller"  // it is a deferred child, and its caller is open
 	WaitLimit   WaitReason = "limit"   // its limit is reached
+	WaitPause   WaitReason = "pause"   // its agent is paused
 	WaitHost    WaitReason = "host"    // it is ready, and a claim can get it
 )
 
@@ -83,6 +84,7 @@ type Dispatch struct {
 	TakenOver, HasSteps bool
 	Suspicion
 	Ending
+	Job
 }
 
 // OrZero returns the value that d stands for.
@@ -130,7 +132,7 @@ func (d *Dispatch) AwaitStart(now Time) Await {
 // Unheard reports whether the run is queued or was skipped. Then its messages are in no history.
 func (d *Dispatch) Unheard() bool { return d != nil && d.Turn != TurnCome }
 
-// Wait returns what an open run without a host waits for. It does not know whether the run's limit is reached.
+// Wait returns what an open run without a host waits for. It knows neither pauses nor whether the run's limit is reached.
 func (d *Dispatch) Wait() Wait {
 	switch {
 	case !d.Deferred():

@@ -40,6 +40,8 @@ func (e *NotReady) Error() string {
 	switch {
 	case e.RetryOf != "":
 		return "the run continues a failed one; claim it, or acquire its lease with retries: true"
+	case e.Wait != nil && e.Wait.For == WaitPause:
+		return "the run's agent is paused"
 	case e.Wait != nil:
 		return fmt.Sprintf("the run waits for its %s", e.Wait.For)
 	case e.Agent == "":

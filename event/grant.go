@@ -89,7 +89,7 @@ func ParseGrants(raw []byte) ([]Grant, error) {
 	var grants []Grant
 	if err := d.Decode(&grants); err != nil {
 		if member, unknown := strings.CutPrefix(err.Error(), "json: unknown field "); unknown {
-			return nil, fmt.Errorf("have the unknown member %s; a grant has may, and prefix, thread, run or stream. It can have runs, with agent, onBusy, limit and metadata", member)
+			return nil, fmt.Errorf("have the unknown member %s; a grant has may, and prefix, thread, run or stream. It can have runs, with agent, onBusy, limit, priority and metadata", member)
 		}
 		if wrong, ok := errors.AsType[*json.UnmarshalTypeError](err); ok && strings.HasPrefix(wrong.Field, "runs") {
 			return nil, fmt.Errorf("have a wrong type in %s", wrong.Field)
@@ -183,7 +183,8 @@ const (
 	objectRun
 	objectStream
 
-	objectWithRuns byte = 0x80 // a bit: the grant ends with its [FixedRuns]
+	objectWithRuns     byte = 0x80 // a bit: the grant ends with its [FixedRuns]
+	objectWithPriority byte = 0x40 // a bit: they end with a priority
 )
 
 // AppendGrants appends the encoding of grants that [CheckGrants] accepts. It is also stored, so it must stay stable:
@@ -210,6 +211,9 @@ func AppendGrants(dst []byte, grants []Grant) []byte {
 		}
 		if g.Runs != nil {
 			object |= objectWithRuns
+		}
+		if g.Runs != nil && g.Runs.Priority != "" {
+			object |= objectWithPriority
 		}
 		dst = encoding.AppendBytes(append(dst, may, object), text)
 		epoch := uint64(0)
@@ -240,7 +244,7 @@ func (w *wire) grants() []Grant {
 			}
 		}
 		object, text := w.Byte(), w.Text()
-		switch object &^ objectWithRuns {
+		switch object &^ (objectWithRuns | objectWithPriority) {
 		case objectNone:
 		case objectPrefix:
 			g.Prefix = &text
@@ -257,7 +261,7 @@ func (w *wire) grants() []Grant {
 			g.Epoch = &epoch
 		}
 		if object&objectWithRuns != 0 {
-			g.Runs = w.fixedRuns()
+			g.Runs = w.fixedRuns(object&objectWithPriority != 0)
 		}
 	}
 	return grants

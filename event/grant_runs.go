@@ -21,13 +21,14 @@ type FixedRuns struct {
 	Limit  *Limit `json:"limit,omitempty"`
 	// Metadata is a JSON object. The caller can add other members.
 	Metadata json.RawMessage `json:"metadata,omitempty"`
+	Priority Priority        `json:"priority,omitempty"`
 }
 
 // MaxFixedMetadataBytes limits [FixedRuns.Metadata].
 const MaxFixedMetadataBytes = 4 << 10
 
 // maxFixedRunsBytes is the size of the largest encoded [FixedRuns].
-const maxFixedRunsBytes = MaxFixedMetadataBytes + 2*MaxIDBytes + 32
+const maxFixedRunsBytes = MaxFixedMetadataBytes + 2*MaxIDBytes + 40
 
 // String returns the values as JSON.
 func (f *FixedRuns) String() string {
@@ -35,13 +36,26 @@ func (f *FixedRuns) String() string {
 	return string(text)
 }
 
-// AnyFixesRuns reports whether one of the grants has Runs. Such grants need [LevelEndings].
+// AnyFixesRuns reports whether one of the grants has Runs.
 func AnyFixesRuns(grants []Grant) bool {
 	return slices.ContainsFunc(grants, func(g Grant) bool { return g.Runs != nil })
 }
 
+// LevelOfGrants returns the first level whose nodes know all members of the grants.
+func LevelOfGrants(grants []Grant) Level {
+	switch {
+	case slices.ContainsFunc(grants, func(g Grant) bool { return g.Runs != nil && g.Runs.Priority != "" }):
+		return LevelJobs
+	case AnyFixesRuns(grants):
+		return LevelEndings
+	}
+	return LevelAccess
+}
+
 func (f *FixedRuns) check() error {
 	switch {
+	case !f.Priority.Valid():
+		return errors.New("runs.priority must be high, normal or low")
 	case !slices.Contains([]string{"", "allow", "reject", "enqueue", "interrupt"}, f.OnBusy):
 		return errors.New("runs.onBusy must be allow, reject, enqueue or interrupt")
 	case f.Limit != nil && (f.Limit.Max < 1 || f.Limit.Max > MaxLimit):
@@ -69,7 +83,7 @@ func (f *FixedRuns) check() error {
 	return nil
 }
 
-// checkUnsetRuns rejects grants in which runs or one of its members is null, or onBusy is empty. That is usually a variable
+// checkUnsetRuns rejects grants in which runs or one of its members is null, or onBusy or priority is empty. That is usually a variable
 // without a value, and the grant would allow more than its author meant.
 func checkUnsetRuns(raw []byte) error {
 	var grants []struct{ Runs json.RawMessage }
@@ -82,7 +96,7 @@ func checkUnsetRuns(raw []byte) error {
 		}
 		members := scan.Members(g.Runs)
 		for name, value, ok := members.Next(); ok; name, value, ok = members.Next() {
-			if scan.IsNull(value) || string(name) == "onBusy" && string(value) == `""` {
+			if scan.IsNull(value) || (string(name) == "onBusy" || string(name) == "priority") && string(value) == `""` {
 				return fmt.Errorf("have runs.%s without a value; leave the member out to let the caller choose", name)
 			}
 		}
@@ -100,11 +114,13 @@ func (f *FixedRuns) encode(dst []byte) []byte {
 		w.Text(f.Limit.Key)
 		w.Uvarint(uint64(f.Limit.Max))
 	}
-	w.Bytes(f.Metadata)
+	if w.Bytes(f.Metadata); f.Priority != "" {
+		w.Text(string(f.Priority))
+	}
 	return w.B
 }
 
-func (w *wire) fixedRuns() *FixedRuns {
+func (w *wire) fixedRuns(withPriority bool) *FixedRuns {
 	var f FixedRuns
 	if w.Flag() {
 		f.Agent = new(AgentName(w.Text()))
@@ -115,6 +131,9 @@ func (w *wire) fixedRuns() *FixedRuns {
 	}
 	if metadata := w.Text(); metadata != "" { // a copy, because keys outlive their entry
 		f.Metadata = []byte(metadata)
+	}
+	if withPriority {
+		f.Priority = w.priority()
 	}
 	return &f
 }

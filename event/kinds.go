@@ -99,6 +99,12 @@ const (
 	KindCreateFixingKey Kind = 130
 
 	KindSetClock Kind = 135
+
+	KindSetAgent    Kind = 140
+	KindPauseAgents Kind = 142
+	// CreateRun has a further kind, which is used with a [Job]. That of CreateKey is used if a grant fixes a priority.
+	KindCreateJobRun Kind = 141
+	KindCreateJobKey Kind = 143
 )
 
 // kind describes a kind of command, except how to apply it. To add a command, add its number above, its row here, its
@@ -204,6 +210,11 @@ var kinds = [...]kind{
 	KindTimeOut:         {name: "TimeOut", level: LevelEndings, decode: decodeTimeOut, cost: cancelCost},
 
 	KindCreateFixingKey: {name: "CreateFixingKey", level: LevelEndings, decode: decodeCreateKey},
+
+	KindSetAgent:     {name: "SetAgent", level: LevelJobs, decode: decodeSetAgent, cost: agentsCost, repeatable: always},
+	KindPauseAgents:  {name: "PauseAgents", level: LevelJobs, decode: decodePauseAgents, cost: agentsCost, repeatable: always},
+	KindCreateJobRun: {name: "CreateJobRun", level: LevelJobs, decode: decodeCreateJobRun, grows: true, cost: interruptCost, repeatable: keyedCreation},
+	KindCreateJobKey: {name: "CreateJobKey", level: LevelJobs, decode: decodeCreateKey},
 }
 
 // known returns the row of a kind, or nil if this build does not know it.

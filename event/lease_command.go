@@ -164,6 +164,8 @@ type LeaseView struct {
 	EndedBy Status
 	// Offer is set for a run that claims can get, now or later.
 	Offer Offer
+	// Agents is set in a view that is about no run: it has the present settings of all agents. Ended is set, too.
+	Agents *Agents
 }
 
 // Judged reports whether the lessor may have to act on the run or lock.

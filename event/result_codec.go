@@ -30,6 +30,7 @@ const (
 	resultMetadata     = 4
 	resultOrigins      = 5 // resultClaimed, and then where each run comes from. Only clusters of LevelRetries have it
 	resultDeferred     = 6 // resultOrigins, and then the status of each run's caller. Only clusters of LevelEndings have it
+	resultJobs         = 7 // resultDeferred, and then the job of each run. Only clusters of LevelJobs have it
 )
 
 // AppendResult appends the encoding of r to dst.
@@ -72,6 +73,8 @@ func AppendResult(dst []byte, r Result) []byte {
 		dst = encoding.AppendBytes(dst, mustJSON(r.Subscription))
 	case r.Metadata != "":
 		dst = encoding.AppendBytes(append(dst, resultMetadata), r.Metadata)
+	case r.Claim != nil && r.Claim.hasJobs():
+		dst = appendJobs(appendCallerStatuses(appendOrigins(appendClaimed(append(dst, resultJobs), r.Claim), r.Claim), r.Claim), r.Claim)
 	case r.Claim != nil && r.Claim.hasCallerStatus():
 		dst = appendCallerStatuses(appendOrigins(appendClaimed(append(dst, resultDeferred), r.Claim), r.Claim), r.Claim)
 	case r.Claim != nil && r.Claim.hasOrigins():
@@ -128,6 +131,8 @@ func DecodeResult(b []byte) (Result, error) {
 			}
 		case resultMetadata:
 			r.Metadata = w.Text()
+		case resultJobs:
+			r.Claim = w.jobs(w.callerStatuses(w.origins(w.claimed())))
 		case resultDeferred:
 			r.Claim = w.callerStatuses(w.origins(w.claimed()))
 		case resultOrigins:

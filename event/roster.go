@@ -32,8 +32,11 @@ const (
 	// LevelEndings adds the kinds from 120 on: timeouts, deferred children, and names that belong to a tenant. From this level
 	// on, a cancel reaches all descendants of a run, and retention keeps what a question or a caller still needs.
 	LevelEndings Level = 10
+	// LevelJobs adds the kinds from 140 on: priorities, runs that keep waiting, the settings of agents, and schedules. From this
+	// level on, a run that is lost before its first host says so.
+	LevelJobs Level = 11
 	// LevelCurrent is the highest level that this build can apply.
-	LevelCurrent = LevelEndings
+	LevelCurrent = LevelJobs
 )
 
 // ClusterMember is what the cluster stores about one node, in addition to its Raft configuration.

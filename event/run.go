@@ -76,6 +76,7 @@ type Run struct {
 	Tail        Offset   `json:"tail"`
 	Lease       *Lease   `json:"lease"`
 	// TakeoverMs is how long the run can be without a live lease. If it is nil, the run never ends by itself.
+	// KeepWaiting overrides it.
 	TakeoverMs      *int64          `json:"takeoverMs"`
 	StartedAt       Time            `json:"startedAt"`
 	UpdatedAt       Time            `json:"updatedAt"`
@@ -98,6 +99,7 @@ type Run struct {
 	Agent   AgentName `json:"agent,omitempty"`
 	StartAt Time      `json:"startAt,omitempty"`
 	Limit   *Limit    `json:"limit,omitempty"`
+	Job
 	// Wait is set while the run was created for a host to answer, and has none.
 	Wait *Wait `json:"wait,omitempty"`
 	// Skipped says that the run has ended before its turn. It is no part of a history. It was cancelled, or TakenBy is the

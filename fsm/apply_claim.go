@@ -23,7 +23,7 @@ func claimRuns(tx *transaction, c *event.ClaimRuns) (event.Result, error) {
 			runs = append(runs, event.Claimed{
 				RunID: r.ID, ThreadID: r.Thread, Agent: d.Agent, Epoch: r.Epoch, Tail: r.Tail,
 				TakeoverMs: stored.OrZero(r.TakeoverMs), Takeovers: d.Strikes, CallerRunID: d.Caller, Limit: d.Limit,
-				RetryOf: r.RetryOf(), FirstRunID: r.First(), CreatedBy: r.Author(), CallerStatus: d.CallerStatus,
+				RetryOf: r.RetryOf(), FirstRunID: r.First(), CreatedBy: r.Author(), CallerStatus: d.CallerStatus, Job: d.Job,
 			})
 		}
 	}
@@ -49,7 +49,7 @@ func claimNewRuns(tx *transaction, c *event.ClaimNewRuns) (event.Result, error) 
 // claimRun returns the run with its lease, or nil if the claim does not get it.
 func claimRun(tx *transaction, r *stored.Run, c *event.ClaimRuns, p event.Pick) (*stored.Run, error) {
 	again := !r.Ended() && r.Lease.Placed() && r.Holder == c.Holder && r.LeaseKey() == c.Key
-	if !again && (r.Epoch != p.Epoch || !r.Waits() || r.CancelRequested || checkReady(tx, r, c.Agent) != nil) {
+	if !again && (r.Epoch != p.Epoch || !r.Waits() || r.CancelRequested || paused(tx, r) || checkReady(tx, r, c.Agent) != nil) {
 		return nil, nil
 	}
 	r = writableRun(tx, r)
@@ -139,7 +139,7 @@ func moveOn(tx *transaction, r *stored.Run, d event.Dispatch) {
 	r.SetDispatch(d)
 	r.UpdatedAt = tx.now
 	leaseChanged(tx, r, false)
-	if checkReady(tx, r, d.Agent) == nil {
+	if checkReady(tx, r, d.Agent) == nil && !paused(tx, r) {
 		announceReady(tx, r)
 	}
 }
@@ -164,7 +164,7 @@ func passPlaceOn(tx *transaction, r *stored.Run) error {
 		return nil
 	}
 	next, err := tx.state.runLookup.findRun(fits.SID)
-	if err == nil {
+	if err == nil && !paused(tx, next) {
 		announceReady(tx, next)
 	}
 	return err

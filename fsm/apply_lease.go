@@ -1,6 +1,8 @@
 package fsm
 
 import (
+	"cmp"
+
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/fsm/stored"
 )
@@ -34,7 +36,7 @@ func grantLease(tx *transaction, r *stored.Run, c *event.AcquireLease) (event.Re
 	case r.RetryOf() != "" && !c.KnowsRetries:
 		return refuse(&event.NotReady{RetryOf: r.RetryOf(), Agent: r.Agent()}), nil
 	}
-	if refusal := checkReady(tx, r, c.Agent); refusal != nil {
+	if refusal := cmp.Or(checkReady(tx, r, c.Agent), checkPause(tx, r, c.Holder)); refusal != nil {
 		return refuse(refusal), nil
 	}
 	r = writableRun(tx, r)
@@ -171,6 +173,9 @@ func expireRun(tx *transaction, c *event.ExpireRun) (event.Result, error) {
 	if stale || err != nil {
 		return refuse(event.ErrStaleVerdict), err
 	}
+	if keepsWaiting(tx, r) { // the verdict is older than the setting
+		return lapseLease(tx, &event.LapseLease{Run: c.Run, Epoch: c.Epoch, Tail: c.Tail})
+	}
 	return endByCluster(tx, r, event.StatusLost, c.MaxBytes)
 }
 
@@ -239,13 +244,13 @@ func enforceCancel(tx *transaction, c *event.EnforceCancel) (event.Result, error
 // endByCluster writes the closing events and the terminal event. If they need more than maxBytes, it refuses the
 // verdict, because the verdict was made when less was open, and the size of one entry is limited.
 func endByCluster(tx *transaction, r *stored.Run, status event.Status, maxBytes uint64) (event.Result, error) {
-	if r.ClosingBytes(status) > maxBytes {
+	if r.ClosingBytes(status, tx.level) > maxBytes {
 		return refuse(event.ErrStaleVerdict), nil
 	}
 	r = writableRun(tx, r)
 	first := r.Tail
 	walk := event.NewWalk(r.Progress(), event.Rules{})
-	closers, status := r.Closers(status)
+	closers, status := r.Closers(status, tx.level)
 	for _, e := range closers {
 		if reason := walk.Take(&e.Header); reason != "" {
 			return event.Result{}, errClosers(r, reason)

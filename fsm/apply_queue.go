@@ -26,7 +26,7 @@ func planRun(tx *transaction, r *stored.Run, c *event.CreateRun, events []event.
 	if tx.level < event.LevelClaims || c.Holder != "" || len(events) != 1 {
 		return nil
 	}
-	d := event.Dispatch{Agent: c.Agent, Limit: c.Limit, StartAt: startTime(tx, c), Caller: c.Caller}
+	d := event.Dispatch{Agent: c.Agent, Limit: c.Limit, StartAt: startTime(tx, c), Caller: c.Caller, Job: c.Job}
 	if err := inheritDispatch(tx, &d, r.Thread, events[0].Header.Dialogue); err != nil {
 		return err
 	}
@@ -53,7 +53,7 @@ func resumes(e *event.Event, interrupt string) bool {
 	return e.Header.Dialogue != nil && slices.ContainsFunc(e.Header.Dialogue.Answers, func(a event.Answer) bool { return a.InterruptID == interrupt })
 }
 
-// inheritDispatch gives a run that answers a question the agent, the limit and the caller of the run that asked.
+// inheritDispatch gives a run that answers a question the agent, the limit, the job and the caller of the run that asked.
 func inheritDispatch(tx *transaction, d *event.Dispatch, thread event.ThreadID, said *event.Dialogue) error {
 	if said == nil || len(said.Answers) == 0 {
 		return nil
@@ -73,6 +73,7 @@ func inheritDispatch(tx *transaction, d *event.Dispatch, thread event.ThreadID, 
 // inheritFrom adds what the run has not chosen itself.
 func inheritFrom(d *event.Dispatch, from event.Dispatch) {
 	d.Agent, d.Limit = cmp.Or(d.Agent, from.Agent), cmp.Or(d.Limit, from.Limit)
+	d.Job = d.Inheriting(from.Job)
 	joinCall(d, from)
 }
 

@@ -88,6 +88,9 @@ func startNewRun(tx *transaction, position int, c *event.CreateRun, caller, retr
 		return event.Result{}, err
 	}
 	planEnding(tx, r, c, retried)
+	if caller != nil {
+		inheritJob(tx, r, caller)
+	}
 	if err := addRun(tx, r); err != nil {
 		return event.Result{}, err
 	}
@@ -106,7 +109,7 @@ func startNewRun(tx *transaction, position int, c *event.CreateRun, caller, retr
 		}
 	}
 	leaseChanged(tx, r, true)
-	if c.Waits() && checkReady(tx, r, r.Agent()) == nil {
+	if c.Waits() && checkReady(tx, r, r.Agent()) == nil && !paused(tx, r) {
 		tx.announce(event.ChangeReady, r)
 	}
 	switch {

@@ -32,6 +32,7 @@ func applyEntry(tx *transaction, l *raft.Log, decoded event.Entry) []event.Resul
 			panic(fmt.Errorf("fsm: command %d of index %d, term %d: %w", i, l.Index, l.Term, err))
 		}
 		r.Index = l.Index
+		showPause(tx.state, r.Run)
 		tx.state.openRuns.ShowLimit(r.Run)
 		if r.Refusal != nil {
 			tx.effects.WriteString(r.Refusal.Code())
@@ -116,6 +117,10 @@ func applyCommand(tx *transaction, position int, c event.Command) (event.Result,
 		return releaseToWait(tx, c)
 	case event.SetPlace:
 		return setPlace(tx, &c)
+	case event.SetAgent:
+		return setAgent(tx, &c)
+	case event.PauseAgents:
+		return pauseAgents(tx, &c)
 
 	case event.AcquireLock:
 		return acquireLock(tx, &c), nil

@@ -256,6 +256,9 @@ func (m *Machine) LeaderTerm() uint64 { return m.meta().LeaderTerm }
 // Roster returns the cluster's replicated data about its members.
 func (m *Machine) Roster() *event.Roster { return m.roster.Load() }
 
+// Agents returns the settings of all agents. The result is never nil.
+func (m *Machine) Agents() *event.Agents { return m.agents.Load() }
+
 // Retention returns the cluster's retention.
 func (m *Machine) Retention() event.Retention { return m.meta().Retention.Retention }
 

@@ -23,9 +23,14 @@ func leaseView(r *stored.Run) event.LeaseView {
 		v.TakeoverMs = nil // there is nothing to decide before its turn
 	case r.Offered():
 		v.Offer = event.Offer{Thread: r.Thread, Order: r.ClaimOrder(), Since: r.UpdatedAt, Key: r.LeaseKey(), Dispatch: r.Dispatch}
+		if r.Dispatch != nil && r.Dispatch.KeepWaiting {
+			v.TakeoverMs = nil
+		}
 	}
 	return v
 }
+
+func agentsView(a *event.Agents) event.LeaseView { return event.LeaseView{Ended: true, Agents: a} }
 
 // LeaseReader returns the holders of leases and locks, as in this node's state. The lessor and HTTP requests use it. It
 // can be called from any goroutine.
@@ -34,14 +39,17 @@ type LeaseReader struct {
 	watches *watches
 }
 
-// Leases returns all locks, and all open runs for which the lessor may have to act. If a run's head cannot be read, it
-// is reported in unreadable and does not affect the others.
+// Leases returns the settings of agents if there are any, all locks, and all open runs for which the lessor may have to act. If
+// a run's head cannot be read, it is reported in unreadable and does not affect the others.
 //
 // There can be many runs, so the results are not all from the same moment. Changes in the meantime are also reported to
 // [Machine.OnLease].
 func (rd *LeaseReader) Leases() (views []event.LeaseView, unreadable []error) {
 	rd.state.mu.RLock()
 	open := slices.Clone(rd.state.openRuns.Order)
+	if a := rd.state.agents.Load(); a.Paused || len(a.Named) > 0 {
+		views = append(views, agentsView(a))
+	}
 	for name, l := range rd.state.locks {
 		views = append(views, stored.LockView(name, l))
 	}
@@ -83,7 +91,7 @@ func (rd *LeaseReader) ClosingBytes(ctx context.Context, id event.RunID, status 
 		return 0, err
 	}
 	defer s.release()
-	return s.run.ClosingBytes(status), nil
+	return s.run.ClosingBytes(status, rd.state.level()), nil
 }
 
 // Lock returns the holder of a lock. If there is none, ok is false.
@@ -104,7 +112,7 @@ func (rd *LeaseReader) WatchLock(name event.LockName) *Watch {
 
 // HolderRuns returns the open runs of a holder whose leases were not released.
 func (rd *LeaseReader) HolderRuns(holder event.HolderID) ([]event.LeaseView, error) {
-	return rd.holderRuns(holder, func(o *stored.OpenRuns) []*stored.OpenRun { return o.Matching(&event.RunQuery{Holder: holder}) })
+	return rd.holderRuns(holder, func(o *stored.OpenRuns) []*stored.OpenRun { return o.Matching(&event.RunQuery{Holder: holder}, nil) })
 }
 
 // CancelledRuns is [LeaseReader.HolderRuns] for the runs with a requested cancel.

@@ -29,15 +29,22 @@ func (rd *RunReader) Run(ctx context.Context, id event.RunID) (event.Run, error)
 	return v[0], rd.state.noteDamage(err)
 }
 
-// viewOf is [stored.Run.View] with the state of the run's limit. The caller must not hold the lock.
+// viewOf is [stored.Run.View] with the pause of the run's agent and the state of its limit. The caller must not hold the lock.
 func (s *state) viewOf(r *stored.Run) *event.Run {
 	v := r.View()
-	if stored.MayBeLimited(v) {
+	if showPause(s, v); stored.MayBeLimited(v) {
 		s.mu.RLock()
 		defer s.mu.RUnlock()
 		s.openRuns.ShowLimit(v)
 	}
 	return v
+}
+
+// showPause corrects the view of a run that seems ready, if its agent is paused. v can be nil.
+func showPause(s *state, v *event.Run) {
+	if v != nil && v.Wait != nil && v.Wait.For == event.WaitHost && s.agents.Load().Of(v.Agent).Paused {
+		v.Wait.For = event.WaitPause
+	}
 }
 
 // Watch returns a watch for the run with that id. The run does not have to exist yet.

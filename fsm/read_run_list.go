@@ -275,7 +275,7 @@ func (l *lister) pick(s *state, q *event.RunQuery, few fewRuns) error {
 				l.sids = slices.DeleteFunc(l.sids, func(sid stored.StreamID) bool { return s.openRuns.BySID[sid] == nil })
 			}
 		}
-		l.choose(&s.openRuns, q)
+		l.choose(&s.openRuns, s.agents.Load(), q)
 		l.View = s.view()
 		return nil
 	})
@@ -304,7 +304,7 @@ func (l *lister) name(s *state, among map[event.RunID]event.Epoch) error {
 }
 
 // choose selects the smallest list that contains all runs that the query can match.
-func (l *lister) choose(open *stored.OpenRuns, q *event.RunQuery) {
+func (l *lister) choose(open *stored.OpenRuns, agents *event.Agents, q *event.RunQuery) {
 	switch {
 	case l.listed:
 	case q.ThreadID != "":
@@ -315,7 +315,7 @@ func (l *lister) choose(open *stored.OpenRuns, q *event.RunQuery) {
 		l.index = append([]byte{stored.KeyParent}, fp[:]...)
 	case openOnly(q):
 		l.listed = true
-		for _, o := range open.Matching(q) {
+		for _, o := range open.Matching(q, agents) {
 			l.sids = append(l.sids, o.SID)
 		}
 	case q.Status != "":

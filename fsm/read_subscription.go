@@ -25,10 +25,13 @@ func (rd *SubscriptionReader) Subscription(_ context.Context, id event.Subscript
 	return *s.View(), nil
 }
 
-// WokenWebhooks returns the webhook subscriptions with a current wake.
+// WokenWebhooks returns the webhook subscriptions with a current wake. There are none while all agents are paused.
 func (rd *SubscriptionReader) WokenWebhooks() []event.Subscription {
 	rd.state.mu.RLock()
 	defer rd.state.mu.RUnlock()
+	if rd.state.agents.Load().Paused {
+		return nil
+	}
 	var woken []event.Subscription
 	for _, s := range rd.state.subs.List {
 		if s.Config.Type == event.SubscriptionWebhook && s.WakeID != "" {
@@ -38,12 +41,12 @@ func (rd *SubscriptionReader) WokenWebhooks() []event.Subscription {
 	return woken
 }
 
-// ReadyWebhooks returns the subscriptions to ready runs.
+// ReadyWebhooks returns the subscriptions to ready runs, except those for paused agents.
 func (rd *SubscriptionReader) ReadyWebhooks() (all []event.Subscription) {
 	rd.state.mu.RLock()
 	defer rd.state.mu.RUnlock()
 	for _, s := range rd.state.subs.List {
-		if s.Config.Ready != nil {
+		if ready := s.Config.Ready; ready != nil && !rd.state.agents.Load().Of(ready.Agent).Paused {
 			all = append(all, *s.View())
 		}
 	}

@@ -37,6 +37,7 @@ type state struct {
 	accessKeys *accessKeys
 	judge      retentionJudge
 	roster     atomic.Pointer[event.Roster] // written under mu
+	agents     atomic.Pointer[event.Agents] // written under mu
 
 	deletions atomic.Uint64 // see [Machine.Deletions]; Apply never reads it
 
@@ -71,6 +72,7 @@ func (s *state) adopt(st *stored.Store, res *stored.Resident, recentBytes int) {
 	s.archive = res.Archive
 	s.accessKeys.replace(res.AccessKeys, res.Meta.Index)
 	s.roster.Store(res.Roster)
+	s.agents.Store(res.Agents)
 	s.hashes = new(pastHashes)
 	s.hashes.add(res.Meta.Index, res.Meta.StateHash)
 	s.appliedAt = time.Now()

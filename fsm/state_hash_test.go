@@ -177,6 +177,17 @@ func hashedSteps(t *testing.T) []event.Command {
 			Deferred: []event.DeferredChild{{Run: event.RunID(copied), Started: ev(t, started), On: event.EveryEnd}}},
 		event.SetClock{AheadMs: 5},
 		&event.CreateKey{ID: "f", Grants: []event.Grant{{May: []event.Verb{event.MayCreate}, Thread: "t", Runs: &event.FixedRuns{OnBusy: "enqueue"}}}})
+	job := event.CallOf("job").Thread("j")
+	add(event.RaiseLevel{Level: event.LevelJobs},
+		event.CreateRun{Run: "j0", Thread: "j0", Started: ptr(ev(t, started)), TakeoverMs: ptr(int64(1))},
+		event.ExpireRun{Run: "j0", Tail: 1, MaxBytes: 4096},
+		event.CreateRun{Run: "j1", Thread: "j", Started: ptr(ev(t, started)), Job: event.Job{KeepWaiting: true, Priority: event.PriorityHigh, ScheduledAt: 9}},
+		event.AcquireLease{Run: "j1", Holder: "h", LeaseMs: 1000},
+		event.SetAgent{Agent: "a", AgentPatch: event.AgentPatch{Concurrency: ptr(2), KeepWaiting: ptr(true)}},
+		event.PauseAgents{Paused: true},
+		event.CreateRun{Run: event.RunID(job), Thread: job, Started: ptr(ev(t, started)), Caller: "j1", CallerEpoch: 1},
+		event.PauseAgents{},
+		&event.CreateKey{ID: "j", Grants: []event.Grant{{May: []event.Verb{event.MayCreate}, Thread: "t", Runs: &event.FixedRuns{Priority: event.PriorityLow}}}})
 	return steps
 }
 

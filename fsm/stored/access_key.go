@@ -14,6 +14,7 @@ const (
 	accessKeyVersion = 1
 
 	accessKeyVersionFixing = 2 // of a key whose grants fix runs: only clusters of event.LevelEndings have it
+	accessKeyVersionJobs   = 3 // of a key whose grants fix a priority: only clusters of event.LevelJobs have it
 )
 
 // AccessKeyKey is the key of an access key. A revoked one is overwritten with [Forgotten].
@@ -22,9 +23,12 @@ func AccessKeyKey(id event.KeyID) []byte { return append([]byte{keyAccessKey}, i
 // EncodeAccessKey returns the stored form. The id is in the key.
 func EncodeAccessKey(k *event.Key) []byte {
 	var e Encoder
-	if event.AnyFixesRuns(k.Grants) {
+	switch event.LevelOfGrants(k.Grants) {
+	case event.LevelJobs:
+		e.Byte(accessKeyVersionJobs)
+	case event.LevelEndings:
 		e.Byte(accessKeyVersionFixing)
-	} else {
+	default:
 		e.Byte(accessKeyVersion)
 	}
 	e.Text(k.Name)
@@ -42,8 +46,8 @@ func EncodeAccessKey(k *event.Key) []byte {
 
 func decodeAccessKey(id event.KeyID, b []byte) (*event.Key, error) {
 	d := Decoder{encoding.Read(b)}
-	if v := d.Byte(); v != accessKeyVersion && v != accessKeyVersionFixing {
-		return nil, unknownVersion("an access key", v, accessKeyVersionFixing)
+	if v := d.Byte(); v < accessKeyVersion || v > accessKeyVersionJobs {
+		return nil, unknownVersion("an access key", v, accessKeyVersionJobs)
 	}
 	k := &event.Key{ID: id, Name: d.Text()}
 	var err error

@@ -118,7 +118,7 @@ func (h *Head) showDispatch(v *event.Run) {
 	}
 	if d := h.Dispatch; d != nil {
 		v.Agent, v.StartAt, v.Skipped = d.Agent, d.StartAt, d.Turn == event.TurnSkipped
-		v.TakenBy, v.CallerRunID = d.TakenBy, d.Caller
+		v.TakenBy, v.CallerRunID, v.Job = d.TakenBy, d.Caller, d.Job
 		if d.Limited() {
 			v.Limit = new(d.Limit)
 		}

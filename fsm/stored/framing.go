@@ -27,17 +27,20 @@ func (f *framing) decode(d *Decoder) {
 
 // Closers returns the events with which the cluster ends the run, and the status that they give it. This is the wanted one, unless
 // the run has timed out.
-func (r *Run) Closers(wanted event.Status) ([]event.Event, event.Status) {
+func (r *Run) Closers(wanted event.Status, level event.Level) ([]event.Event, event.Status) {
 	p := r.Progress()
 	if r.Dispatch.TimedOut() {
 		return event.TimeoutClosers(&p, r.ID, r.Thread), event.StatusFailed
+	}
+	if wanted == event.StatusLost && r.Epoch == 0 && r.Tail == 1 && level >= event.LevelJobs {
+		return event.UnhostedClosers(&p, r.ID, r.Thread), wanted
 	}
 	return event.Closers(&p, r.ID, r.Thread, wanted), wanted
 }
 
 // ClosingBytes is how many bytes of JSON ending the run would write.
-func (r *Run) ClosingBytes(status event.Status) uint64 {
-	closers, _ := r.Closers(status)
+func (r *Run) ClosingBytes(status event.Status, level event.Level) uint64 {
+	closers, _ := r.Closers(status, level)
 	n := uint64(0)
 	for _, e := range closers {
 		n += uint64(len(e.Raw))

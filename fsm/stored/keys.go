@@ -22,6 +22,7 @@ const (
 	KeyOpenRun  = 'r' // r <sid>                → nothing: a run that has not ended, or a child with a pending question
 	keyLock     = 'l' // l <name>               → who holds a lock; a free one may be left over
 	keyRoster   = 'v' // v                      → the roster: level and members of the cluster
+	keyAgents   = 'I' // I                      → the settings of all agents
 
 	keyStreamName = 'N' // N <stream name>      → stream id, tombstone flag
 	KeyStream     = 'H' // H <sid>              → a plain stream's head
@@ -63,7 +64,7 @@ const (
 
 // replicated lists the prefixes that an export carries, in key order.
 var replicated = []byte{
-	KeyPointer, keyArchive, KeySource, KeyStream, keyAccessKey, keyStreamName, keyPack, keySubscribed, keyPackRuns, KeySubscription, keyThreadHead,
+	KeyPointer, keyArchive, KeySource, KeyStream, keyAgents, keyAccessKey, keyStreamName, keyPack, keySubscribed, keyPackRuns, KeySubscription, keyThreadHead,
 	KeyExpiring, KeyMetadata, KeySegment, KeyHead,
 	keyInterrupt, KeyParent, keyLock, keyMeta, KeyName, KeySpan, KeyProducer, KeyOpenRun, KeyStatus, KeyThread, KeyUsed, keyRoster, KeyActivity,
 }

@@ -221,12 +221,12 @@ func (o *OpenRuns) Called(caller event.RunID) []*OpenRun {
 // CountCalled returns the number of open runs with that caller.
 func (o *OpenRuns) CountCalled(caller event.RunID) int { return len(o.called[caller]) }
 
-// Matching returns the open runs, in order of creation, that may match the query.
-func (o *OpenRuns) Matching(q *event.RunQuery) (runs []*OpenRun) {
+// Matching returns the open runs, in order of creation, that may match the query. agents can be nil if the query names no wait.
+func (o *OpenRuns) Matching(q *event.RunQuery, agents *event.Agents) (runs []*OpenRun) {
 	for _, e := range o.Order {
 		switch {
 		case e.Gone, !strings.HasPrefix(string(e.ID), q.Prefix), q.Holder != "" && e.holder != q.Holder, !MatchesLease(e.lease, q.Lease):
-		case q.Wait != "" && (!e.waits || o.waitOf(e) != q.Wait), q.Agent != "" && e.dispatch.OrZero().Agent != q.Agent:
+		case q.Wait != "" && (!e.waits || o.waitOf(e, agents) != q.Wait), q.Agent != "" && e.dispatch.OrZero().Agent != q.Agent:
 		default:
 			runs = append(runs, e)
 		}
@@ -234,8 +234,24 @@ func (o *OpenRuns) Matching(q *event.RunQuery) (runs []*OpenRun) {
 	return runs
 }
 
-func (o *OpenRuns) waitOf(e *OpenRun) event.WaitReason {
+// Resumed returns the oldest runs that a pause has kept under the settings was, and that are ready under the settings now.
+func (o *OpenRuns) Resumed(was, now *event.Agents, limit int) (runs []*OpenRun) {
+	for _, e := range o.Order {
+		if len(runs) == limit {
+			break
+		}
+		if !e.Gone && e.waits && o.waitOf(e, was) == event.WaitPause && o.waitOf(e, now) == event.WaitHost {
+			runs = append(runs, e)
+		}
+	}
+	return runs
+}
+
+func (o *OpenRuns) waitOf(e *OpenRun, agents *event.Agents) event.WaitReason {
 	d := e.dispatch
+	if !d.Deferred() && agents.Of(d.OrZero().Agent).Paused {
+		return event.WaitPause
+	}
 	if d.Limited() && !d.Deferred() && !d.PlacedWith(e.lease) && o.Reached(e.thread.ID, d.Limit) {
 		return event.WaitLimit
 	}

@@ -25,6 +25,7 @@ type Overlay struct {
 	relabelled map[StreamID]labelled // from what Badger has the labels of a run that has changed them
 	locks      map[event.LockName]*Lock
 	roster     *event.Roster // nil: unchanged
+	agents     *event.Agents // nil: unchanged
 	threadOverlay
 
 	StreamNames map[event.StreamName]NameEntry

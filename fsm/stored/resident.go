@@ -23,6 +23,7 @@ type Resident struct {
 	Expiries    Expiries
 	Subs        Subscriptions
 	Roster      *event.Roster
+	Agents      *event.Agents
 	Archive     *Archive
 	AccessKeys  map[event.KeyID]*event.Key
 }
@@ -30,7 +31,7 @@ type Resident struct {
 // LoadResident reads the resident part and proves it against the counts stored with it.
 func (s *Store) LoadResident() (Resident, error) {
 	res := Resident{Names: newNameIndex(defaultNameLimits), OpenRuns: newOpenRuns(), Locks: make(map[event.LockName]*Lock),
-		StreamNames: newNameSet(), Sources: make(map[StreamID]uint64), Roster: new(event.Roster), Archive: NewArchive(), AccessKeys: make(map[event.KeyID]*event.Key)}
+		StreamNames: newNameSet(), Sources: make(map[StreamID]uint64), Roster: new(event.Roster), Agents: new(event.Agents), Archive: NewArchive(), AccessKeys: make(map[event.KeyID]*event.Key)}
 	err := s.View(func(txn *badger.Txn) error {
 		if err := s.loadFlushes(txn); err != nil {
 			return err
@@ -58,6 +59,9 @@ func (s *Store) LoadResident() (Resident, error) {
 			return err
 		}
 		if err := res.loadRoster(txn); err != nil {
+			return err
+		}
+		if err := res.loadAgents(txn); err != nil {
 			return err
 		}
 		if res.Archive, err = getArchive(txn); err != nil {

@@ -92,6 +92,7 @@ const (
 	headVersionWaiting  = 6 // of a run with a dispatch: only clusters of event.LevelClaims have it
 	headVersionOrigin   = 7 // of a run with an origin: only clusters of event.LevelRetries have it
 	headVersionEnding   = 8 // of a run with an event.Ending: only clusters of event.LevelEndings have it
+	headVersionJob      = 9 // of a run with an event.Job: only clusters of event.LevelJobs have it
 )
 
 // Statuses are the numbers under which statuses are stored. Add only at the end.
@@ -106,8 +107,11 @@ func IsDeleted(value []byte) bool { return len(value) == 1 && value[0] == headDe
 
 func (h *Head) encode() []byte {
 	e := Encoder{encoding.Writer{B: make([]byte, 0, 256)}}
-	ending := hasEnding(h.Dispatch)
+	job := hasJob(h.Dispatch)
+	ending := job || hasEnding(h.Dispatch)
 	switch {
+	case job:
+		e.Byte(headVersionJob)
 	case ending:
 		e.Byte(headVersionEnding)
 	case h.Origin != nil:
@@ -187,6 +191,9 @@ func (h *Head) encode() []byte {
 	if ending {
 		encodeEnding(&e, h.Dispatch)
 	}
+	if job {
+		encodeJob(&e, h.Dispatch)
+	}
 	return e.B
 }
 
@@ -194,8 +201,8 @@ func (h *Head) encode() []byte {
 func DecodeHead(b []byte) (Head, error) {
 	d := Decoder{encoding.Read(b)}
 	v := d.Byte()
-	if v < HeadVersion || v > headVersionEnding {
-		return Head{}, unknownVersion("a run", v, headVersionEnding)
+	if v < HeadVersion || v > headVersionJob {
+		return Head{}, unknownVersion("a run", v, headVersionJob)
 	}
 	var h Head
 	h.ID = event.RunID(d.Text())
@@ -252,7 +259,7 @@ func DecodeHead(b []byte) (Head, error) {
 	case headVersionRetained:
 		ms := d.Varint()
 		h.RetainMs = &ms
-	case headVersionTaken, headVersionWaiting, headVersionOrigin, headVersionEnding:
+	case headVersionTaken, headVersionWaiting, headVersionOrigin, headVersionEnding, headVersionJob:
 		h.RetainMs = d.optIv()
 		n := d.Uvarint()
 		if n == 0 && v == headVersionTaken || n > MaxEarlier {
@@ -263,16 +270,19 @@ func DecodeHead(b []byte) (Head, error) {
 			h.Earlier = append(h.Earlier, event.EpochHolder{Epoch: event.Epoch(d.Uvarint()), Holder: event.HolderID(d.Text())})
 		}
 	}
-	hasDispatch := v == headVersionWaiting || v == headVersionEnding
-	if v == headVersionOrigin || v == headVersionEnding && d.Flag() {
+	hasDispatch := v == headVersionWaiting || v >= headVersionEnding
+	if v == headVersionOrigin || v >= headVersionEnding && d.Flag() {
 		h.Origin = decodeOrigin(&d)
 		hasDispatch = d.Flag() || hasDispatch
 	}
 	if hasDispatch {
 		h.Dispatch = decodeDispatch(&d)
 	}
-	if v == headVersionEnding {
+	if v >= headVersionEnding {
 		decodeEnding(&d, h.Dispatch)
+	}
+	if v >= headVersionJob {
+		decodeJob(&d, h.Dispatch)
 	}
 	return h, d.done("head")
 }

@@ -88,6 +88,9 @@ func (w *Writer) Overlay(o *Overlay) {
 	if o.roster != nil {
 		w.Put(rosterKey, EncodeRoster(o.roster))
 	}
+	if o.agents != nil {
+		w.Put(agentsKey, EncodeAgents(o.agents))
+	}
 	w.streams(o)
 	w.threads(o)
 	w.archive(o)

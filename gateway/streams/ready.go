@@ -20,9 +20,10 @@ type readyWakes map[event.SubscriptionID]time.Time
 // look returns the subscriptions that have a wake, and the time until the next look. If no host has claimed within the lease
 // of a wake, the next wake begins.
 func (wakes *readyWakes) look(from Subscriptions) (woken []event.Subscription, pause time.Duration) {
+	leads := from.Leads() // first, because only a leader's state is sure to have the pause of a restore
 	all, now, before := from.ReadyWebhooks(), time.Now(), *wakes
 	*wakes = nil
-	if len(all) == 0 || !from.Leads() {
+	if len(all) == 0 || !leads {
 		return nil, webhookLookout
 	}
 	*wakes = make(readyWakes)

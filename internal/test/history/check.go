@@ -176,7 +176,8 @@ func (c *checker) order() {
 func (c *checker) clusters() event.Offset {
 	n := event.Offset(len(c.log))
 	lost := event.Closers(&event.Progress{Started: true}, c.h.Run, "", event.StatusLost)
-	if n == 0 || string(c.log[n-1].Raw) != string(lost[len(lost)-1].Raw) {
+	unhosted := event.UnhostedClosers(&event.Progress{Started: true}, c.h.Run, "")
+	if n == 0 || string(c.log[n-1].Raw) != string(lost[len(lost)-1].Raw) && string(c.log[n-1].Raw) != string(unhosted[0].Raw) {
 		return n
 	}
 	clients := c.clients()

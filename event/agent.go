@@ -1,0 +1,90 @@
+package event
+
+// MaxAgents is the number of agents that can have settings.
+const MaxAgents = 1000
+
+// AgentSettings is what an operator has set for all runs of an agent. The zero value sets nothing. Its JSON is part of the API.
+type AgentSettings struct {
+	// Paused keeps the runs from new hosts, and stops their takeover windows. Runs that have a host go on.
+	Paused bool `json:"paused,omitempty"`
+	// Concurrency is the most runs on hosts, over all tenants. With 0 there is no limit.
+	Concurrency int `json:"concurrency,omitempty"`
+	// KeepWaiting is [Job.KeepWaiting] for each run that claims can get.
+	KeepWaiting bool `json:"keepWaiting,omitempty"`
+}
+
+// Agents has the replicated settings of all agents. A value is never changed, so it can be kept and read anywhere.
+type Agents struct {
+	// Paused pauses every agent. The cluster then also sends no webhook and fires no schedule.
+	Paused bool
+	// Named has the agents with settings. The runs without a name are the agent "".
+	Named map[AgentName]AgentSettings
+}
+
+// Of returns the settings that are in force for an agent. a can be nil.
+func (a *Agents) Of(name AgentName) AgentSettings {
+	if a == nil {
+		return AgentSettings{}
+	}
+	s := a.Named[name]
+	s.Paused = s.Paused || a.Paused
+	return s
+}
+
+// AgentStatus is an agent with its own settings, its hosts and its open runs. Its JSON is part of the API.
+type AgentStatus struct {
+	Agent AgentName `json:"agent"`
+	AgentSettings
+	Hosts int `json:"hosts"`
+	// Running is the number of runs on hosts. Waiting counts the other open runs.
+	Running int                `json:"running"`
+	Waiting map[WaitReason]int `json:"waiting"`
+	// OldestReadyMs is the longest time that a ready run has waited for a host, or 0.
+	OldestReadyMs int64 `json:"oldestReadyMs"`
+}
+
+// AgentList has each agent with open runs, a live host or settings. Its JSON is part of the API.
+type AgentList struct {
+	// Paused is [Agents.Paused].
+	Paused bool          `json:"paused"`
+	Agents []AgentStatus `json:"agents"`
+}
+
+// AgentPatch changes the settings that are not nil. A zero removes a setting.
+type AgentPatch struct {
+	Paused      *bool
+	Concurrency *int
+	KeepWaiting *bool
+}
+
+// Patched returns the settings after a change.
+func (s AgentSettings) Patched(p AgentPatch) AgentSettings {
+	if p.Paused != nil {
+		s.Paused = *p.Paused
+	}
+	if p.Concurrency != nil {
+		s.Concurrency = *p.Concurrency
+	}
+	if p.KeepWaiting != nil {
+		s.KeepWaiting = *p.KeepWaiting
+	}
+	return s
+}
+
+// SetAgent changes the settings of one agent. Apply refuses it (TooLarge) if [MaxAgents] others have settings.
+type SetAgent struct {
+	Agent AgentName
+	AgentPatch
+}
+
+// PauseAgents sets [Agents.Paused]. The pauses of single agents stay as they are.
+type PauseAgents struct{ Paused bool }
+
+// MaxAnnouncedAtResume is the number of runs that the end of a pause announces as ready. There can be very many more.
+const MaxAnnouncedAtResume = 100
+
+// Kind returns the command's number.
+func (SetAgent) Kind() Kind { return KindSetAgent }
+
+// Kind returns the command's number.
+func (PauseAgents) Kind() Kind { return KindPauseAgents }

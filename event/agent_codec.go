@@ -1,0 +1,35 @@
+package event
+
+import "github.com/runlog/runlog/event/encoding"
+
+func (c SetAgent) encode(dst []byte) []byte {
+	w := encoding.Writer{B: dst}
+	w.Text(string(c.Agent))
+	if w.Flag(c.Paused != nil); c.Paused != nil {
+		w.Flag(*c.Paused)
+	}
+	if w.Flag(c.Concurrency != nil); c.Concurrency != nil {
+		w.Uvarint(uint64(*c.Concurrency))
+	}
+	if w.Flag(c.KeepWaiting != nil); c.KeepWaiting != nil {
+		w.Flag(*c.KeepWaiting)
+	}
+	return w.B
+}
+
+func decodeSetAgent(w *wire) Command {
+	c := SetAgent{Agent: AgentName(w.Text())}
+	if w.Flag() {
+		c.Paused = new(w.Flag())
+	}
+	if w.Flag() {
+		c.Concurrency = new(int(w.Uvarint()))
+	}
+	if w.Flag() {
+		c.KeepWaiting = new(w.Flag())
+	}
+	return c
+}
+
+func (c PauseAgents) encode(dst []byte) []byte { return encoding.AppendFlag(dst, c.Paused) }
+func decodePauseAgents(w *wire) Command        { return PauseAgents{Paused: w.Flag()} }

@@ -1,0 +1,51 @@
+package event
+
+import (
+	"slices"
+
+	"github.com/runlog/runlog/event/encoding"
+)
+
+func appendJob(dst []byte, j Job) []byte {
+	w := encoding.Writer{B: dst}
+	w.Flag(j.KeepWaiting)
+	w.Text(string(j.Priority))
+	w.Varint(int64(j.ScheduledAt))
+	return w.B
+}
+
+func (w *wire) job() Job {
+	return Job{KeepWaiting: w.Flag(), Priority: w.priority(), ScheduledAt: Time(w.Varint())}
+}
+
+func (w *wire) priority() Priority {
+	p := Priority(w.Text())
+	if !p.Valid() {
+		w.Fail()
+	}
+	return p
+}
+
+func decodeCreateJobRun(w *wire) Command {
+	c := decodeCreateEndingRun(w).(CreateRun)
+	c.Job = w.job()
+	return c
+}
+
+func (c *ClaimResult) hasJobs() bool {
+	return slices.ContainsFunc(c.Runs, func(r Claimed) bool { return r.Job != Job{} })
+}
+
+func appendJobs(dst []byte, c *ClaimResult) []byte {
+	for i := range c.Runs {
+		dst = appendJob(dst, c.Runs[i].Job)
+	}
+	return dst
+}
+
+func (w *wire) jobs(c *ClaimResult) *ClaimResult {
+	for i := range c.Runs {
+		c.Runs[i].Job = w.job()
+	}
+	return c
+}
