@@ -2,31 +2,66 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"slices"
+	"sync"
 	"time"
 
+	"golang.org/x/sync/errgroup"
+
+	"github.com/runlog/runlog/client"
 	"github.com/runlog/runlog/cmd/runlog/internal/cli"
 	"github.com/runlog/runlog/event"
 )
 
-// cancelCmd requests the end of a run.
+// cancelsAtOnce is how many requests are on their way. The leader commits them together.
+const cancelsAtOnce = 32
+
+// cancelCmd requests the end of a run, or of all open runs of a filter.
 type cancelCmd struct {
-	RunID event.RunID `arg:"" name:"run" help:"The run's id."`
+	RunID event.RunID `arg:"" optional:"" name:"run" help:"The run's id. Without it, the filters select among the open runs."`
 	cli.Connection
-	Reason string        `help:"The reason. It is stored in the replicated log." placeholder:"TEXT"`
-	Within time.Duration `help:"How long a host with a live lease has to end the run. After that the cluster ends it. Default: ${default}." default:"10s" placeholder:"DURATION"`
-	Output string        `short:"o" enum:"text,json" default:"text" help:"text or json."`
+	Reason string           `help:"The reason. It is stored in the replicated log." placeholder:"TEXT"`
+	Within time.Duration    `help:"How long a host with a live lease has to end the run. After that the cluster ends it. Default: ${default}." default:"10s" placeholder:"DURATION"`
+	Status event.Status     `help:"Only runs with this status. All open runs have the status running." enum:",running" default:"" env:"-" file:"-" placeholder:"STATUS"`
+	Wait   event.WaitReason `help:"Only runs without a host that wait for this: thread, time, message, calls, caller, pause, limit or host." enum:",thread,time,message,calls,caller,pause,limit,host" default:"" env:"-" file:"-" placeholder:"REASON"`
+	Caller event.RunID      `type:"word" help:"Only the children of this run." env:"-" file:"-" placeholder:"RUN"`
+	cli.Selection
+	Deferred bool   `help:"Also cancel deferred children. The filters skip them, because they clean up after their callers." env:"-" file:"-"`
+	Output   string `short:"o" enum:"text,json" default:"text" help:"text or json."`
 }
 
-// Run sends the request and says who will end the run.
+// cancelled is what has become of one run of a filter.
+type cancelled struct {
+	RunID event.RunID `json:"runId"`
+	// Outcome is "cancelled", "ended", "refused" or "selected".
+	Outcome string `json:"outcome"`
+	Detail  string `json:"detail,omitempty"`
+}
+
+// Run sends the requests.
 func (c *cancelCmd) Run(ctx context.Context, t *cli.Terminal) error {
 	if c.Within < 0 {
 		return cli.UsageError("--within must not be negative")
 	}
-	cl, err := c.Client()
-	if err != nil {
+	if err := c.Check(c.RunID != "", c.query() != event.RunQuery{}); err != nil {
 		return err
 	}
+	cl, err := c.Client()
+	switch {
+	case err != nil:
+		return err
+	case c.RunID == "":
+		return c.cancelSelected(ctx, cl, t)
+	case c.DryRun:
+		return c.print(t, cancelled{RunID: c.RunID, Outcome: "selected"})
+	}
+	return c.cancelNamed(ctx, cl, t)
+}
+
+// cancelNamed cancels one run, and says who will end it.
+func (c *cancelCmd) cancelNamed(ctx context.Context, cl *client.Client, t *cli.Terminal) error {
 	run, err := cl.Cancel(ctx, c.RunID, c.Reason, c.Within)
 	switch {
 	case err != nil:
@@ -41,4 +76,128 @@ func (c *cancelCmd) Run(ctx context.Context, t *cli.Terminal) error {
 		fmt.Fprintln(t.Out, "cancel requested; the cluster ends the run now")
 	}
 	return nil
+}
+
+func (c *cancelCmd) query() event.RunQuery {
+	q := c.Query()
+	q.Status, q.Wait, q.Caller = c.Status, c.Wait, c.Caller
+	return q
+}
+
+// cancelSelected cancels the runs of the filters. It fails if one of them stays open.
+func (c *cancelCmd) cancelSelected(ctx context.Context, cl *client.Client, t *cli.Terminal) error {
+	runs, err := c.selectRuns(ctx, cl, t)
+	if err != nil {
+		return err
+	}
+	var mu sync.Mutex
+	counts := map[string]int{}
+	for _, round := range cancelRounds(runs) {
+		group, failed := errgroup.WithContext(ctx)
+		group.SetLimit(cancelsAtOnce)
+		for _, id := range round {
+			group.Go(func() error {
+				r, err := c.cancel(failed, cl, id)
+				if err != nil {
+					return err
+				}
+				mu.Lock()
+				defer mu.Unlock()
+				counts[r.Outcome]++
+				return c.print(t, r)
+			})
+		}
+		if err := group.Wait(); err != nil {
+			return fmt.Errorf("%d of %d runs are cancelled, and the same command cancels the others: %w", counts["cancelled"], len(runs), err)
+		}
+	}
+	if !c.DryRun {
+		fmt.Fprintf(t.Err, "%s: %d cancelled, %d had ended, %d refused.\n", cli.Plural(uint64(len(runs)), "run"), counts["cancelled"], counts["ended"], counts["refused"])
+	}
+	if counts["refused"] > 0 {
+		return cli.ErrReported
+	}
+	return nil
+}
+
+// selectRuns returns the open runs that the filters select and the user confirms, the newest first.
+func (c *cancelCmd) selectRuns(ctx context.Context, cl *client.Client, t *cli.Terminal) ([]event.Run, error) {
+	q := c.query()
+	q.Status, q.Limit = event.StatusRunning, event.MaxRunLimit
+	var runs []event.Run
+	var spared uint64
+	for run, err := range cl.Runs(ctx, q) {
+		switch {
+		case err != nil:
+			return nil, err
+		case run.DeferOn != 0 && !c.Deferred:
+			spared++
+		default:
+			runs = append(runs, event.Run{RunID: run.RunID, CallerRunID: run.CallerRunID, Wait: run.Wait})
+		}
+	}
+	if spared > 0 {
+		fmt.Fprintf(t.Err, "The filters skip %s of deferred children. --deferred selects them, too.\n", cli.Plural(spared, "run"))
+	}
+	return runs, c.Confirm(ctx, t, cli.Verb{Do: "Cancel", Does: "cancels", Done: "cancelled"}, len(runs))
+}
+
+// cancelRounds orders runs so that the end of one starts no work in another. Runs in the queue of a thread come before
+// the runs that they wait for, and waiting runs before those whose places they would get. Children come after their
+// callers, which would otherwise handle their failure.
+func cancelRounds(runs []event.Run) [][]event.RunID {
+	selected := map[event.RunID]bool{}
+	for _, run := range runs {
+		selected[run.RunID] = true
+	}
+	var queued, waiting, working, children []event.RunID
+	for _, run := range runs {
+		switch {
+		case selected[run.CallerRunID]:
+			children = append(children, run.RunID)
+		case run.Wait == nil:
+			working = append(working, run.RunID)
+		case run.Wait.For == event.WaitThread:
+			queued = append(queued, run.RunID)
+		default:
+			waiting = append(waiting, run.RunID)
+		}
+	}
+	slices.Reverse(children)
+	return [][]event.RunID{queued, waiting, working, children}
+}
+
+// cancel returns an error only if the cluster has not decided about the run.
+func (c *cancelCmd) cancel(ctx context.Context, cl *client.Client, id event.RunID) (cancelled, error) {
+	if c.DryRun {
+		return cancelled{RunID: id, Outcome: "selected"}, nil
+	}
+	_, err := cl.Cancel(ctx, id, c.Reason, c.Within)
+	if refusal, ok := errors.AsType[event.Refusal](err); ok {
+		if slices.Contains([]string{"run_ended", "run_deleted", "run_not_found"}, refusal.Code()) {
+			return cancelled{RunID: id, Outcome: "ended"}, nil
+		}
+		return cancelled{RunID: id, Outcome: "refused", Detail: refusal.Error()}, nil
+	}
+	if p, ok := errors.AsType[*client.Problem](err); ok && p.Code == "forbidden" {
+		return cancelled{RunID: id, Outcome: "refused", Detail: p.Error()}, nil
+	}
+	return cancelled{RunID: id, Outcome: "cancelled"}, err
+}
+
+func (c *cancelCmd) print(t *cli.Terminal, r cancelled) error {
+	if c.Output == "json" {
+		return cli.PrintJSONLine(t.Out, r)
+	}
+	line := string(r.RunID)
+	switch r.Outcome {
+	case "cancelled":
+		line += ": cancel requested"
+	case "ended":
+		line += ": had ended"
+	case "refused":
+		line += ": refused: " + r.Detail
+	}
+	_, err := fmt.Fprintln(t.Out, cli.OneLine(line))
+	return err
 }

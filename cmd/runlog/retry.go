@@ -17,17 +17,10 @@ import (
 type retryCmd struct {
 	Runs []event.RunID `arg:"" optional:"" name:"run" help:"The ids of the runs. Without them, the filters select the runs."`
 	cli.Connection
-	Status event.Status   `help:"Only runs with this status: failed or lost." enum:",failed,lost" default:"" env:"-" file:"-" placeholder:"STATUS"`
-	Thread event.ThreadID `type:"word" help:"Only runs of this thread." env:"-" file:"-" placeholder:"ID"`
-	Prefix string         `help:"Only runs whose id begins with this text." env:"-" file:"-" placeholder:"TEXT"`
-	Holder event.HolderID `type:"word" help:"Only runs of this holder." env:"-" file:"-" placeholder:"ID"`
-	Parent event.RunID    `type:"word" help:"Only runs with this parent." env:"-" file:"-" placeholder:"RUN"`
-	Caller event.RunID    `type:"word" help:"Only the children of this run. The other filters skip children, because the retry of a caller continues them." env:"-" file:"-" placeholder:"RUN"`
-	cli.ListFilter
-	Max    int    `help:"Retry nothing if the filters select more runs than this. 0: no limit." default:"100" env:"-" file:"-"`
+	Status event.Status `help:"Only runs with this status: failed or lost." enum:",failed,lost" default:"" env:"-" file:"-" placeholder:"STATUS"`
+	Caller event.RunID  `type:"word" help:"Only the children of this run. The other filters skip children, because the retry of a caller continues them." env:"-" file:"-" placeholder:"RUN"`
+	cli.Selection
 	Force  bool   `help:"Also retry runs whose work a later step or a deferred child may have undone. Finished steps keep their results." env:"-" file:"-"`
-	DryRun bool   `help:"Only print the runs that the filters select." env:"-" file:"-"`
-	Yes    bool   `help:"Do not ask. The command asks only for filters, and only in a terminal." env:"-" file:"-"`
 	Output string `short:"o" enum:"text,json" default:"text" help:"text, or json: one run per line."`
 }
 
@@ -44,13 +37,8 @@ type retried struct {
 // Run retries the runs one after another. A refusal is a failure only for a run that the user has named.
 func (c *retryCmd) Run(ctx context.Context, t *cli.Terminal) error {
 	filtered := c.query() != event.RunQuery{}
-	switch {
-	case c.Max < 0:
-		return cli.UsageError("--max must not be negative")
-	case len(c.Runs) > 0 && filtered:
-		return cli.UsageError("name runs or use filters, not both")
-	case len(c.Runs) == 0 && !filtered:
-		return cli.UsageError("name a run, or use a filter such as --since 1h")
+	if err := c.Check(len(c.Runs) > 0, filtered); err != nil {
+		return err
 	}
 	cl, err := c.Client()
 	if err != nil {
@@ -83,8 +71,8 @@ func (c *retryCmd) Run(ctx context.Context, t *cli.Terminal) error {
 }
 
 func (c *retryCmd) query() event.RunQuery {
-	q := event.RunQuery{Status: c.Status, ThreadID: c.Thread, Prefix: c.Prefix, Holder: c.Holder, ParentRunID: c.Parent, Caller: c.Caller}
-	c.AddTo(&q)
+	q := c.Query()
+	q.Status, q.Caller = c.Status, c.Caller
 	return q
 }
 
@@ -114,23 +102,7 @@ func (c *retryCmd) selectRuns(ctx context.Context, cl *client.Client, t *cli.Ter
 			ids = append(ids, run.RunID)
 		}
 	}
-	return ids, c.confirm(ctx, t, len(ids))
-}
-
-func (c *retryCmd) confirm(ctx context.Context, t *cli.Terminal, n int) error {
-	switch {
-	case c.DryRun || n == 0:
-		return nil
-	case c.Max > 0 && n > c.Max:
-		return fmt.Errorf("nothing was retried, because the filters select %d runs. --dry-run lists them, and --max %d retries them", n, n)
-	case c.Yes || !cli.IsKeyboard(t.In):
-		return nil
-	}
-	yes, err := t.Confirm(ctx, fmt.Sprintf("Retry %s?", cli.Plural(uint64(n), "run")))
-	if err == nil && !yes {
-		return errors.New("nothing was retried")
-	}
-	return err
+	return ids, c.Confirm(ctx, t, cli.Verb{Do: "Retry", Does: "retries", Done: "retried"}, len(ids))
 }
 
 // retry returns an error only if the cluster has not decided about the run.
