@@ -1,6 +1,7 @@
 // The list of runs. Its query has the filters of GET /v1/runs.
 import { html, nothing } from "./vendor/lit-html/lit-html.js";
 import { repeat } from "./vendor/lit-html/directives/repeat.js";
+import { Bulk } from "./bulk.js";
 import { Causes } from "./causes.js";
 import { copyCurl, curl } from "./copy.js";
 import { Filters } from "./find/filters.js";
@@ -33,7 +34,7 @@ export async function open(frame) {
   /** @type {string | undefined} the request for the next page */
   let next;
   let choices = 0;
-  const changed = new Set(), causes = new Causes(frame.draw);
+  const changed = new Set(), causes = new Causes(frame.draw), bulk = new Bulk(frame);
 
   const path = () => `/v1/runs?${new URLSearchParams([...filters.forRequest(), ["summary", "true"], ["limit", String(most)]])}`;
   /** Returns a page, or nothing if somebody has changed the filters meanwhile. @param {string} asked @returns {Promise<{runs: Run[], next?: string} | undefined>} */
@@ -72,18 +73,18 @@ export async function open(frame) {
   frame.show("Runs", () => html`
     <div class="bar"><h1>Runs</h1>
       <div class="choices" role="group" aria-label="Status">${["", ...statuses].map((s) => html`<button aria-pressed=${String((query.get("status") ?? "") === s)}
-        @click=${() => filter("status", s)}>${s || "all"}</button>`)}</div>
+        title=${s === "running" ? "All open runs, also those that wait for a host" : nothing} @click=${() => filter("status", s)}>${s || "all"}</button>`)}</div>
       <select aria-label="Waits for" @change=${(/** @type {Event} */ e) => filter("wait", /** @type {HTMLSelectElement} */ (e.target).value)}>
         <option value="">Waits for…</option>${Object.entries(waits).map(([value, words]) => html`<option value=${value} ?selected=${query.get("wait") === value}>Waits for ${words}</option>`)}</select>
       <input aria-label="Run id begins with" placeholder="Run id begins with…" .value=${query.get("prefix") ?? ""}
         @input=${(/** @type {InputEvent} */ e) => filter("prefix", /** @type {HTMLInputElement} */ (e.target).value)}>
-      ${filters.periodMenu()}${filters.toggle(frame.draw)}<span class="space"></span>${copyCurl(() => curl(path()))}</div>
-    ${filters.others()}
+      ${filters.periodMenu()}${filters.toggle(frame.draw)}<span class="space"></span>${bulk.buttons(() => filters.forRequest())}${copyCurl(() => curl(path()))}</div>
+    ${filters.others()}${bulk.dialog()}
     ${!runs ? html`<p class="empty">Loading…</p>` : runs.length > 0 ? html`<table class="list" aria-label="Runs">
       <thead><tr><th scope="col">Run</th><th scope="col">Status</th><th scope="col">Holder or error</th>${summaryHeads}<th scope="col" class="number wider">Events</th><th scope="col" class="number wide">Lasted</th><th scope="col">Last event</th></tr></thead>
       <tbody>${repeat(runs, (r) => r.runId, (r) => row(r, changed.has(r.runId), causes.of(r)))}</tbody></table>` : html`<div class="empty">${next ? "None of the newest runs matches." : query.size > 0 ? "No run matches."
         : html`No run yet. <code>runlog demo</code> shows one, and this command begins one:<pre>${curl("/v1/runs/hello/events", '[{"type":"RUN_STARTED"}]')}</pre>`}</div>`}
-    ${next ? html`<button @click=${() => older().catch(frame.fail)}>Older runs</button>` : nothing}`);
+    ${next ? html`<button @click=${() => older().catch(frame.fail)}>Older runs</button>` : nothing}`, () => bulk.drawn());
 
   const reload = soon(load, frame.fail);
   await followChanges(frame, ({ runId }) => {

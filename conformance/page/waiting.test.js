@@ -2,7 +2,7 @@
 // Runs that wait, on the web page.
 import assert from "node:assert/strict";
 import { after, afterEach, test } from "node:test";
-import { accessible, applied, closePages, darkAndNarrow, message, open, post, stop, until } from "./stage.js";
+import { accessible, api, applied, closePages, darkAndNarrow, message, open, post, stop, until, Writer } from "./stage.js";
 
 after(stop);
 afterEach(closePages);
@@ -141,5 +141,50 @@ test("a run waits for a message, for its children and for a time, and no wake is
   await page.locator('section[data-run-id="study"]').getByRole("tab", { name: "Tools" }).click();
   await page.getByRole("link", { name: "2 child runs" }).waitFor();
   await accessible(page);
+  assert.deepEqual(errors, []);
+});
+
+test("the list cancels all runs of its filter, and repeats a request that fails", async () => {
+  for (let n = 0; n < 6; n++) await ask(`mail-${n}`, "Send it", { agent: "mailer", threadId: `mails-${n % 2}`, onBusy: "enqueue" });
+  await ask("spared", "Send it", { agent: "spared" });
+  const { runs: [working] } = await claim("mailer");
+  const { page, errors } = await open("/ui/?agent=mailer"), dialog = page.getByRole("dialog");
+  await page.getByRole("button", { name: "Cancel all…" }).click();
+  await dialog.getByRole("heading", { name: "Cancel 6 runs?" }).waitFor();
+  await page.keyboard.press("Escape");
+  await dialog.waitFor({ state: "hidden" });
+  await page.getByRole("button", { name: "Cancel all…" }).click();
+  await dialog.getByRole("heading", { name: "Cancel 6 runs?" }).waitFor();
+  await ask("unconfirmed", "Send it", { agent: "mailer" });
+  await post("/v1/runs/mail-5/cancel", {});
+  await page.route(`**/${working.runId}/cancel`, (route) => route.abort());
+  await dialog.getByRole("button", { name: "Cancel 6 runs" }).click();
+  await dialog.getByText("5 of 6 runs: 4 cancelled, 1 had ended.").waitFor();
+  await dialog.getByText("The page tries again").waitFor();
+  await darkAndNarrow(page);
+  await accessible(page);
+  await page.unrouteAll();
+  await dialog.getByText("6 of 6 runs: 5 cancelled, 1 had ended.").waitFor();
+  const { runs } = await api("/v1/runs?consistency=linearizable");
+  const untouched = runs.filter((/** @type {any} */ r) => /^(mailer|spared)$/.test(r.agent) && !r.cancelRequested && !r.ended);
+  assert.deepEqual(untouched.map((/** @type {any} */ r) => r.runId), ["unconfirmed", "spared"]);
+  assert.deepEqual(errors, []);
+});
+
+test("the list retries all runs of its filter, and names those that the cluster refuses", async () => {
+  for (const id of ["job-1", "job-2", "job-3"]) {
+    const run = await Writer.create(id, { threadId: id });
+    await run.add({ type: "RUN_ERROR", message: "The provider is down" });
+  }
+  await post("/v1/runs/job-2/retry", {});
+  await ask("later", "Never mind", { threadId: "job-3" });
+  const { page, errors } = await open("/ui/?prefix=job-&status=failed"), dialog = page.getByRole("dialog");
+  await page.getByRole("button", { name: "Retry all…" }).click();
+  assert.equal(await page.getByRole("button", { name: "Cancel all…" }).count(), 0);
+  await dialog.getByRole("button", { name: "Retry 3 runs" }).click();
+  await dialog.getByText("3 of 3 runs: 1 retried, 1 retried before, 1 refused.").waitFor();
+  await dialog.getByRole("link", { name: "job-3" }).waitFor();
+  const { runs } = await api("/v1/runs?threadId=job-1&consistency=linearizable");
+  assert.equal(runs[0].retryOf, "job-1");
   assert.deepEqual(errors, []);
 });
