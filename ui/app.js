@@ -72,6 +72,7 @@ const shell = () => html`
       ${link("/ui/", "Runs", section === "" || section === "runs")}
       ${link("/ui/threads", "Threads", section === "threads")}
       ${link("/ui/interrupts", "Questions", section === "interrupts")}
+      ${link("/ui/agents", "Agents", section === "agents")}
       ${link("/ui/stats", "Tools and tokens", section === "stats")}
       ${link("/ui/cluster", "Cluster", section === "cluster")}
     </nav>
@@ -113,6 +114,7 @@ const views = {
   runs: () => id ? import("./run/view.js") : import("./runs.js"),
   threads: () => id ? import("./thread.js") : import("./threads.js"),
   interrupts: () => import("./question/list.js"),
+  agents: () => import("./agents.js"),
   search: () => import("./find/search.js"),
   stats: () => import("./find/stats.js"),
   cluster: () => import("./cluster.js"),

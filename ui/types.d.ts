@@ -37,6 +37,23 @@ export interface Run {
   pendingInterrupts?: number;
 }
 
+/** A name of agents: its settings, and what it does now. */
+export interface Agent {
+  agent: string;
+  paused?: boolean;
+  concurrency?: number | null;
+  keepWaiting?: boolean;
+  hosts: number;
+  running: number;
+  /** The number of runs, by the values of `wait.for`. */
+  waiting?: { [reason: string]: number };
+  oldestReadyMs?: number | null;
+}
+
+export interface Schedule { id: string; cron: string; zone?: string; agent?: string; paused?: boolean; next?: number[]; lastRunId?: string }
+
+export interface Schedules { schedules: Schedule[]; nextCursor?: string }
+
 export interface Metadata { [name: string]: unknown }
 
 /** The credential that has created a run. */

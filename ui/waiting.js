@@ -8,7 +8,7 @@ import { ago, count, counting, dateAndTime, pill } from "./text/words.js";
 /** @import { Queued, Run } from "./types.d.ts" */
 
 /** What a run can wait for, by the values of `wait.for`. @type {Record<string, string>} */
-export const waits = { host: "a host", thread: "its turn", time: "a time", limit: "a limit", message: "a message", calls: "its children", caller: "its caller" };
+export const waits = { host: "a host", thread: "its turn", time: "a time", limit: "a limit", pause: "a resume", message: "a message", calls: "its children", caller: "its caller" };
 
 /** Names what a run waits for, as in "waits for a message". @param {string} reason */
 export const awaited = (reason) => Object.hasOwn(waits, reason) ? waits[reason] : reason;
@@ -47,7 +47,8 @@ export function whyItWaits({ wait, limit, agent, epoch }) {
     case "message": return `Waits for a message in its thread.${latest}`;
     case "calls": return `Waits for its child runs.${latest}`;
     case "caller": return "Waits until its caller has ended.";
-    case "limit": return limit ? `Waits for a place in the limit ${limit.key}, which allows ${count(limit.max, "run")} at once.` : "Waits for a place in its limit.";
+    case "pause": return "Waits until its agent is resumed.";
+    case "limit": return limit ? `Waits for a place in the limit ${limit.key}, which allows ${count(limit.max, "run")} at once.` : "Waits for a place, because its agent has as many runs on hosts as its concurrency allows.";
     case "host": return agent ? `Is ready, and waits for a host of the agent ${agent}.` : "Is ready, and waits for a host.";
     default: return `Waits for ${wait?.for}.`;
   }

@@ -1,0 +1,87 @@
+// The agents with their hosts and queues, and the schedules. An operator pauses and resumes agents here.
+import { html, nothing } from "./vendor/lit-html/lit-html.js";
+import { repeat } from "./vendor/lit-html/directives/repeat.js";
+import { copyCurl, curl } from "./copy.js";
+import { hasJobs, jobsLevel, mayAnywhere, needsUpgrade } from "./node/caller.js";
+import { get, isTemporary, post, Problem } from "./node/request.js";
+import { scheduleTable } from "./schedules.js";
+import { counting, number } from "./text/words.js";
+import { awaited } from "./waiting.js";
+
+/** @import { Agent, Frame, Schedules } from "./types.d.ts" */
+
+/** @param {Frame} frame */
+export async function open(frame) {
+  if (!hasJobs()) return frame.show("Agents", () => html`<div class="bar"><h1>Agents</h1></div><p class="note" role="alert">${needsUpgrade("This page", jobsLevel)}</p>`);
+  /** @type {{paused?: boolean, agents: Agent[]} | Problem} */
+  let listed;
+  /** @type {Schedules | Problem} */
+  let scheduled;
+  let requests = 0;
+  const load = async () => {
+    const request = ++requests, answers = await Promise.all([allowed("/v1/agents"), allowed("/v1/schedules")]);
+    if (request !== requests) return; // somebody has paused or resumed meanwhile
+    [listed, scheduled] = answers;
+    if (listed instanceof Problem && scheduled instanceof Problem) throw listed;
+    frame.live(true);
+    frame.draw();
+  };
+  /** The button for one agent, or for all. @param {boolean} paused @param {string} [name] */
+  const toggle = (paused, name) => {
+    const verb = paused ? "Resume" : "Pause", change = async () => {
+      if (name === undefined && !confirm(paused ? resumeAll : pauseAll)) return;
+      await post(name === undefined ? "/v1/agents" : `/v1/agents/${encodeURIComponent(name)}`, JSON.stringify({ paused: paused ? null : true }), "PATCH");
+      await load();
+    };
+    return !mayAnywhere("operate") || name === "" ? nothing : html`<button aria-label=${name === undefined ? nothing : `${verb} ${name}`}
+      @click=${() => change().catch((e) => frame.notice(e.message))}>${verb}${name === undefined ? " all" : ""}</button>`;
+  };
+  await load();
+  frame.show("Agents", () => {
+    const allPaused = !(listed instanceof Problem) && Boolean(listed.paused);
+    return html`<section class="agents">
+      <div class="bar"><h1>Agents</h1><span class="space"></span>${copyCurl(() => curl("/v1/agents"))}${listed instanceof Problem ? nothing : toggle(allPaused)}</div>
+      ${allPaused ? html`<p class="note" role="status">All agents are paused. No host gets a run, and no schedule creates one.</p>` : nothing}
+      ${listed instanceof Problem ? html`<p class="dim">The list of agents needs the permission <code>observe</code>.</p>` : table(listed.agents, allPaused, toggle)}
+      <h2>Schedules</h2>
+      ${scheduled instanceof Problem ? html`<p class="dim">This key or ticket may not list schedules.</p>` : scheduleTable(scheduled, allPaused)}</section>`;
+  });
+  for (;;) {
+    await new Promise((next) => setTimeout(next, 2000));
+    if (!document.hidden) await load().catch((e) => isTemporary(e) ? frame.live(false) : frame.fail(e));
+  }
+}
+
+const pauseAll = "Pause all agents? No host gets a run until you resume them. Runs that have a host go on.";
+const resumeAll = "Resume all agents? Their waiting runs start, and schedules create runs again. An agent with a pause of its own stays paused.";
+
+/** Returns JSON, or the problem if the reader may not see it. @param {string} path */
+const allowed = (path) => get(path).catch((e) => e instanceof Problem && e.status === 403 ? e : Promise.reject(e));
+
+/** @param {Agent[]} agents @param {boolean} allPaused @param {(paused: boolean, name: string) => unknown} toggle */
+function table(agents, allPaused, toggle) {
+  if (agents.length === 0) return html`<p class="empty">No agent has open runs, a host or settings.</p>`;
+  return html`<table aria-label="Agents">
+    <thead><tr><th scope="col">Agent</th><th scope="col" class="number">Hosts</th><th scope="col" class="number">Running</th><th scope="col">Waiting</th><th scope="col" class="number wide">Oldest wait</th><td></td></tr></thead>
+    <tbody>${repeat(agents, (a) => a.agent, (a) => html`<tr data-agent=${a.agent} data-paused=${String(Boolean(a.paused))}>
+      <td>${a.agent ? html`<a class="id" href=${runsOf(a, {})}>${a.agent}</a>` : html`<span class="dim">no name</span>`}
+        ${a.paused || allPaused ? html`<span class="pill" data-wait="pause">paused</span>` : nothing}
+        ${a.keepWaiting ? html`<span class="below" title="Its runs never end as lost">keeps waiting</span>` : nothing}</td>
+      <td class="number">${a.hosts === 0 && a.waiting?.host ? html`<b class="bad">no host</b>` : number(a.hosts)}</td>
+      <td class="number">${number(a.running)}${a.concurrency ? html`<span class="below">at most ${number(a.concurrency)}</span>` : nothing}</td>
+      <td>${waiting(a)}${a.oldestReadyMs ? html`<span class="narrow dim">oldest ${counting(a.oldestReadyMs)}</span>` : nothing}</td>
+      <td class="number wide" title="How long the oldest ready run has waited for a host">${a.oldestReadyMs ? counting(a.oldestReadyMs) : none}</td>
+      <td class="number">${toggle(Boolean(a.paused), a.agent)}</td></tr>`)}</tbody></table>`;
+}
+
+const none = html`<span class="dim">–</span>`;
+
+/** @param {Agent} a @param {{wait?: string}} filter */
+const runsOf = ({ agent }, filter) => `/ui/?${new URLSearchParams({ agent, ...filter })}`;
+
+/** The number of waiting runs for each reason. No filter selects the runs without a name, so those have no link. @param {Agent} a */
+function waiting(a) {
+  const reasons = Object.entries(a.waiting ?? {}).filter(([, n]) => n > 0).sort(([, x], [, y]) => y - x);
+  return reasons.length === 0 ? none : reasons.map(([wait, n]) => html`<div data-wait=${wait}>
+    ${a.agent ? html`<a href=${runsOf(a, { wait })}>${number(n)} for ${awaited(wait)}</a>` : `${number(n)} for ${awaited(wait)}`}</div>`);
+}
