@@ -43,6 +43,8 @@ export interface Options {
   leaseMs?: number;
   /** How long a run then waits for another host. With 0 the cluster ends it at once. Default: 60000. */
   takeoverMs?: number;
+  /** The default of `keepWaiting` for the runs that `ask` and `record` create. */
+  keepWaiting?: boolean;
   /** A run fails after more takeovers than this in a row without progress. Releases do not count. Default: 5. */
   maxTakeovers?: number;
   /**
@@ -89,6 +91,8 @@ export interface RecordOptions {
   metadata?: Record<string, unknown>;
   leaseMs?: number;
   takeoverMs?: number;
+  /** As in `ask`. After a crash, the run stays open until your program takes it over or cancels it. */
+  keepWaiting?: boolean;
   /** Gives the run up, so that another host can continue it. To end a run, use `cancel`. */
   signal?: AbortSignal;
 }
@@ -348,6 +352,8 @@ export interface RecordContext extends StepRunner {
   readonly retryOf?: string;
   /** Who has created the run, on a secure cluster. In a retry, it is who has created the first run. */
   readonly createdBy?: Creator;
+  /** Of a run that a schedule has created: the time that it stands for, in milliseconds since 1970. The run can start later. */
+  readonly scheduledAt?: number;
   /** Goes up by one with each host. */
   readonly epoch: number;
   /** Whether the run has events of an earlier host. */
@@ -359,6 +365,9 @@ export interface RecordContext extends StepRunner {
   /** The branch of this run, up to its question. */
   history(): Promise<History>;
 }
+
+/** Orders the ready runs of one tenant. It never puts a run before those of another tenant. */
+export type Priority = "high" | "normal" | "low";
 
 export interface AskOptions {
   /** Requests with the same key make one run. So a page can repeat a request whose answer was lost. */
@@ -386,6 +395,13 @@ export interface AskOptions {
   metadata?: Record<string, unknown>;
   /** How long the run may be ready while no host for it is alive, before the cluster ends it. */
   takeoverMs?: number;
+  /**
+   * The run never ends as `lost`, however long no host is alive. Use it for jobs. It overrides `takeoverMs`. Children, answers and
+   * retries inherit it. It needs a cluster with level 11.
+   */
+  keepWaiting?: boolean;
+  /** Children, answers and retries inherit it. It needs the same permission as `limit`, and a cluster with level 11. Default: `normal`. */
+  priority?: Priority;
   signal?: AbortSignal;
 }
 
@@ -462,8 +478,12 @@ export interface RunInfo {
   agent?: string;
   startAt?: number;
   limit?: { key: string; max: number };
+  keepWaiting?: boolean;
+  priority?: Priority;
+  /** Of a run that a schedule has created: its time, in milliseconds since 1970. */
+  scheduledAt?: number;
   /** Why an open run has no host. `host`: it is ready. `until` is in milliseconds since 1970. */
-  wait?: { for: "thread" | "time" | "limit" | "message" | "calls" | "caller" | "host"; until?: number };
+  wait?: { for: "thread" | "time" | "pause" | "limit" | "message" | "calls" | "caller" | "host"; until?: number };
   timeoutMs?: number;
   /** When the run times out, in milliseconds since 1970 on the clock of the log. */
   timeoutAt?: number;
@@ -513,7 +533,7 @@ export interface Grant {
   /** Everything whose id begins with it. It ends with `:` or `/`, or is empty. */
   prefix?: string;
   /** With `create`: the values of each run that the credential creates. A request with another value gets 403. */
-  runs?: Pick<AskOptions, "agent" | "onBusy" | "limit" | "metadata">;
+  runs?: Pick<AskOptions, "agent" | "onBusy" | "limit" | "priority" | "metadata">;
 }
 
 /** A client of a cluster. */

@@ -6,10 +6,10 @@ import { RunlogError, hasCode } from "./src/error.js";
 import { filterQuery } from "./src/filter.js";
 import { readBranch, readQuestion, readThread } from "./src/history.js";
 import { Leases, drop } from "./src/leases.js";
-import { Level, endingsLevel, retriesLevel } from "./src/level.js";
+import { Level, endingsLevel, jobsLevel, retriesLevel } from "./src/level.js";
 import { changes, list } from "./src/lists.js";
 import { Nodes, runPath, threadPath } from "./src/nodes.js";
-import { checkCount, checkDuration, checkName, wrong } from "./src/options.js";
+import { checkCount, checkDuration, checkName, flagOf, wrong } from "./src/options.js";
 import { pause } from "./src/pause.js";
 import { recordRun } from "./src/recording.js";
 import { resultOf } from "./src/result.js";
@@ -38,6 +38,7 @@ export const runlog = (urls, options) => new Runlog(urls, options);
 export class Runlog {
   #leaseMs;
   #takeoverMs;
+  #keepWaiting;
   #maxTakeovers;
   /** Aborts when a drain begins. `close` replaces it. */
   #draining = new AbortController();
@@ -56,12 +57,13 @@ export class Runlog {
    * @param {string | readonly string[]} urls
    * @param {import("./index.js").Options} [options]
    */
-  constructor(urls, { holder = `js-${crypto.randomUUID()}`, leaseMs = 15_000, takeoverMs = 60_000, maxTakeovers = 5, tenant, ...connection } = {}) {
+  constructor(urls, { holder = `js-${crypto.randomUUID()}`, leaseMs = 15_000, takeoverMs = 60_000, keepWaiting, maxTakeovers = 5, tenant, ...connection } = {}) {
     if (!(maxTakeovers >= 0)) throw new TypeError("runlog: maxTakeovers must be a number that is 0 or more");
     this.#maxTakeovers = maxTakeovers;
     this.holder = holder;
     this.#leaseMs = leaseMs;
     this.#takeoverMs = takeoverMs;
+    this.#keepWaiting = flagOf("keepWaiting", keepWaiting);
     /** The parts that the other modules of this package use. */
     this._nodes = new Nodes(urls, connection);
     this._tenant = new Tenant(this._nodes, tenant);
@@ -77,11 +79,13 @@ export class Runlog {
     const options = { ...given, signal: shared(given.signal) };
     const { threadId, signal, onBusy } = options;
     if (["enqueue", "interrupt"].includes(onBusy ?? "")) throw wrong("onBusy of record", '"allow" or "reject" (only a run of `ask` can wait)', onBusy);
+    const keepWaiting = flagOf("keepWaiting", options.keepWaiting ?? this.#keepWaiting);
     this.#acquiring++;
     try {
+      if (keepWaiting) await this._level.need(jobsLevel, "the option keepWaiting", signal);
       const runId = options.runId ?? (await this._tenant.newRun(threadId, crypto.randomUUID(), signal));
       signal?.throwIfAborted();
-      return this._start(await this._leases.acquire(this._tenant.sent({ ...options, runId, retries: true })), source, options);
+      return this._start(await this._leases.acquire(this._tenant.sent({ ...options, runId, keepWaiting, retries: true })), source, options);
     } finally {
       this.#acquiring--;
     }
@@ -99,7 +103,7 @@ export class Runlog {
     const release = () => hold.stop(new RunlogError("released", "the caller gave the run up", { cause: signal?.reason }));
     signal?.addEventListener("abort", release, { once: true });
     if (signal?.aborted) release();
-    const { epoch, takenOver, createdBy } = hold;
+    const { epoch, takenOver, createdBy, scheduledAt } = hold;
     const { runId, threadId, retryOf } = this._tenant.received({ runId: hold.runId, threadId: hold.threadId, retryOf: hold.retryOf });
     const maxTakeovers = hold.served ? Infinity : this.#maxTakeovers;
     const steps = new Steps(this._nodes, hold, { input: options.input, maxTakeovers, draining: this.#draining.signal, level: this._level, tenant: this._tenant });
@@ -107,7 +111,7 @@ export class Runlog {
       const { messages, interrupts } = await readQuestion(this._nodes, hold, options.input);
       return this._tenant.received({ messages: await steps.completed(messages), interrupts });
     });
-    const context = { signal: hold.signal, runId, threadId, epoch, takenOver, retryOf, createdBy, tail: hold.tail, history, ...steps.context() };
+    const context = { signal: hold.signal, runId, threadId, epoch, takenOver, retryOf, createdBy, scheduledAt, tail: hold.tail, history, ...steps.context() };
     const start = () => (typeof source === "function" ? steps.call(source, async () => ({ ...context, ...(await more?.(steps)) })) : source);
     const done = recordRun(this._nodes, hold, steps, start, { ...options, tenant: this._tenant }).finally(() => {
       signal?.removeEventListener("abort", release);
@@ -122,7 +126,7 @@ export class Runlog {
    */
   async ask(input, given = {}) {
     const { takeoverMs = this.#takeoverMs, ...options } = given ?? {};
-    return ask(this.#client, input, { ...options, takeoverMs });
+    return ask(this.#client, input, { ...options, takeoverMs, keepWaiting: options.keepWaiting ?? this.#keepWaiting });
   }
 
   /**

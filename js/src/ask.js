@@ -1,6 +1,6 @@
-import { claimsLevel, endingsLevel, retriesLevel } from "./level.js";
+import { claimsLevel, endingsLevel, jobsLevel, retriesLevel } from "./level.js";
 import { isTransient, runPath } from "./nodes.js";
-import { checkName, limitOf, timeoutOf, wrong } from "./options.js";
+import { checkName, flagOf, limitOf, priorityOf, timeoutOf, wrong } from "./options.js";
 
 /** @typedef {import("../index.js").AskOptions} AskOptions */
 
@@ -15,11 +15,13 @@ const queueing = ["enqueue", "interrupt"];
 export async function ask({ _nodes: nodes, _tenant: tenant, _level: level }, input, { key = crypto.randomUUID(), signal, ...options }) {
   const waiting = waitingOf(options);
   const timeoutMs = timeoutOf("timeoutMs", options.timeoutMs);
+  const keepWaiting = flagOf("keepWaiting", options.keepWaiting), priority = priorityOf(options.priority);
+  if (keepWaiting || priority) await level.need(jobsLevel, `the option ${keepWaiting ? "keepWaiting" : "priority"}`, signal);
   if (timeoutMs !== undefined) await level.need(endingsLevel, "the option timeoutMs", signal);
   const needs = Object.entries(waiting).flatMap(([name, value]) => (value === undefined ? [] : [name]));
   if (queueing.includes(options.onBusy ?? "")) needs.push(`onBusy: "${options.onBusy}"`);
   if (needs.length > 0) await level.need(claimsLevel, `the option ${needs[0]}`, signal);
-  const named = tenant.sent({ ...options, ...waiting, timeoutMs });
+  const named = tenant.sent({ ...options, ...waiting, timeoutMs, keepWaiting, priority });
   named.runId ??= await tenant.newRun(options.threadId, key, signal);
   // The node converts `startAt` by the difference of the clocks.
   const headers = { "Idempotency-Key": key, ...(waiting.startAt !== undefined && { "Runlog-Now": String(Date.now()) }) };
@@ -38,7 +40,7 @@ export async function ask({ _nodes: nodes, _tenant: tenant, _level: level }, inp
  */
 export async function retry({ _nodes: nodes, _tenant: tenant, _level: level }, failed, { force, signal }) {
   checkName("the run of retry", failed ?? null);
-  if (typeof (force ?? false) !== "boolean") throw wrong("force", "true or false", force);
+  force = flagOf("force", force);
   await level.need(force ? endingsLevel : retriesLevel, force ? "the option force" : "retry", signal);
   const { runId, threadId } = await nodes.json(runPath(tenant.inCluster(failed), "/retry"), { method: "POST", json: force ? { force } : undefined, signal });
   return tenant.received({ runId, threadId });

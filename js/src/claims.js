@@ -21,6 +21,7 @@ import { pause } from "./pause.js";
  * @property {string} [firstRunId]
  * @property {import("../index.js").Creator} [createdBy]
  * @property {object} [limit]
+ * @property {number} [scheduledAt]
  * @property {Record<string, any>} [input] absent if the answer would have been too large or too slow
  * @property {Array<Record<string, any>>} [messages] the same
  * @typedef {{ holder: string, agent?: string, prefix: string, leaseMs: number, takeoverMs: number, maxTakeovers: number }} Wanted

@@ -40,7 +40,7 @@ export class Hold {
    * @param {import("./nodes.js").Nodes} nodes
    * @param {import("./appends.js").Appends} appends
    * @param {{ runId: string, threadId: string, holder: string, epoch: number, tail: number, leaseMs: number, takeoverMs: number, askedAt: number, claim?: Claim }
-   *   & Pick<import("../index.js").RunInfo, "retryOf" | "firstRunId" | "createdBy">} run
+   *   & Pick<import("../index.js").RunInfo, "retryOf" | "firstRunId" | "createdBy" | "scheduledAt">} run
    * `askedAt`: when the request for the lease was sent, as `performance.now` gives it
    */
   constructor(nodes, appends, run) {
@@ -52,6 +52,7 @@ export class Hold {
     /** Of a retry: the first failed run. */
     this.firstRunId = run.firstRunId;
     this.createdBy = run.createdBy;
+    this.scheduledAt = run.scheduledAt;
     this.threadId = run.threadId;
     this.holder = run.holder;
     this.epoch = run.epoch;

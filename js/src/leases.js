@@ -58,7 +58,7 @@ export class Leases {
    * @param {import("./claims.js").Claimed} run
    * @param {import("./seats.js").Seat} seat
    */
-  adopt({ runId, threadId, epoch, tail, askedAt, retryOf, firstRunId, createdBy, ...run }, seat) {
+  adopt({ runId, threadId, epoch, tail, askedAt, retryOf, firstRunId, createdBy, scheduledAt, ...run }, seat) {
     const { holder, leaseMs } = this.#defaults;
     const older = holdOf(runId, holder);
     older?.stop(new RunlogError("fenced", `this process has got run ${runId} again, after its lease had expired`));
@@ -66,7 +66,7 @@ export class Leases {
     const takeoverMs = Math.max(run.takeoverMs, this.#defaults.takeoverMs);
     const blank = !retryOf && run.records?.length === 0 && run.earlier?.length === 0;
     const claim = { seat, blank, limited: Boolean(run.limit), callerRunId: run.callerRunId, clock: run.clock };
-    const facts = { runId, threadId, holder, epoch, tail, leaseMs, takeoverMs, askedAt, retryOf, firstRunId, createdBy, claim };
+    const facts = { runId, threadId, holder, epoch, tail, leaseMs, takeoverMs, askedAt, retryOf, firstRunId, createdBy, scheduledAt, claim };
     return this.#keep(new Hold(this.#nodes, this.#appends, facts), "written");
   }
 
@@ -121,7 +121,7 @@ export class Leases {
    * @returns {Promise<Hold>}
    */
   async #create(wanted) {
-    const { runId, threadId, onBusy, parentRunId, metadata, retries, signal } = wanted;
+    const { runId, threadId, onBusy, parentRunId, metadata, keepWaiting, retries, signal } = wanted;
     const { holder } = this.#defaults;
     const leaseMs = wanted.leaseMs ?? this.#defaults.leaseMs;
     const takeoverMs = wanted.takeoverMs ?? this.#defaults.takeoverMs;
@@ -129,7 +129,7 @@ export class Leases {
     try {
       const run = await this.#nodes.json("/v1/runs", {
         method: "POST", signal, headers: { "Idempotency-Key": crypto.randomUUID() },
-        json: { runId, threadId, holder, leaseMs, takeoverMs, onBusy, parentRunId, metadata, retries, started: false },
+        json: { runId, threadId, holder, leaseMs, takeoverMs, keepWaiting, onBusy, parentRunId, metadata, retries, started: false },
       });
       const { createdBy } = run.firstRunId ? await this.#nodes.json(runPath(run.firstRunId), { signal }) : run;
       return new Hold(this.#nodes, this.#appends, { ...run, createdBy, holder, leaseMs, takeoverMs, askedAt });

@@ -7,6 +7,8 @@ export const claimsLevel = 8;
 export const retriesLevel = 9;
 /** The level of a cluster that has timeouts, deferred children, forced retries, and filters for interrupts. */
 export const endingsLevel = 10;
+/** The level of a cluster that has `keepWaiting`, priorities, the settings of agents, and schedules. */
+export const jobsLevel = 11;
 /** A new cluster, or one whose last node was just upgraded, needs a moment to raise its level. */
 const graceMs = 3000;
 

@@ -51,6 +51,25 @@ export function limitOf(limit) {
 }
 
 /**
+ * flagOf returns true for an option that is on, and nothing for one that is off or absent.
+ * @param {string} option
+ * @param {unknown} value
+ */
+export function flagOf(option, value) {
+  if (typeof (value ?? false) !== "boolean") throw wrong(option, "true or false", value);
+  return value ? true : undefined;
+}
+
+/**
+ * priorityOf returns a priority. `null` means absent.
+ * @param {import("../index.js").Priority | null | undefined} priority
+ */
+export function priorityOf(priority) {
+  if (!["high", "normal", "low"].includes(priority ?? "normal")) throw wrong("priority", '"high", "normal" or "low"', priority);
+  return priority ?? undefined;
+}
+
+/**
  * wrong returns the error for an option.
  * @param {string} option
  * @param {string} expected

@@ -2,15 +2,16 @@
 
 import uuid
 from datetime import datetime
-from typing import Literal, TypedDict
+from typing import Literal, TypedDict, get_args
 
 from ._clock import wall_time
 from ._errors import RunlogError
 from ._events import Json
-from ._levels import DAILY_WORK, ENDINGS, QUEUES, Levels
+from ._levels import DAILY_WORK, ENDINGS, JOBS, QUEUES, Levels
 from ._nodes import Nodes, milliseconds, run_path
 
 OnBusy = Literal["reject", "allow", "enqueue", "interrupt"]
+Priority = Literal["high", "normal", "low"]
 
 
 class Limit(TypedDict):
@@ -31,6 +32,8 @@ class Asking:
         body = {name: value for name, value in members.items() if value is not None}
         new = [name for name in ("agent", "startAt", "limit") if name in body]
         new += [f"onBusy: {body['onBusy']}"] if body.get("onBusy") in ("enqueue", "interrupt") else []
+        if of_jobs := [name for name in ("keepWaiting", "priority") if name in body]:
+            await self._levels.require(JOBS, ", ".join(of_jobs))
         if new:
             await self._levels.require(QUEUES, ", ".join(new))
         if "timeoutMs" in body:
@@ -56,6 +59,20 @@ class Asking:
     async def _create(self, body: Json, headers: Json) -> str:
         run = await self._nodes.send("POST", "/v1/runs", body, headers=headers, final=["queue_full"])
         return str(run["runId"])
+
+
+def checked_priority(priority: Priority | None) -> Priority | None:
+    """Returns a priority, or raises ValueError."""
+    if priority is not None and priority not in get_args(Priority):
+        raise ValueError(f'priority must be "high", "normal" or "low", not {priority!r}')
+    return priority
+
+
+def checked_keep_waiting(keep_waiting: bool) -> bool:
+    """Returns the option, or raises TypeError. A text such as "false" would turn it on."""
+    if not isinstance(keep_waiting, bool):
+        raise TypeError(f"keep_waiting must be True or False, not {keep_waiting!r}")
+    return keep_waiting
 
 
 def start_time(start_at: datetime | float | None) -> int | None:

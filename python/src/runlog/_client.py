@@ -12,14 +12,14 @@ from typing import Any
 
 from ._access import read_access
 from ._appends import Appends
-from ._asking import Asking, Limit, OnBusy, start_time
+from ._asking import Asking, Limit, OnBusy, Priority, checked_keep_waiting, checked_priority, start_time
 from ._claims import MAX_TAKEOVERS, Claims
 from ._errors import RunlogError
 from ._events import to_bytes
 from ._following import follow_thread
 from ._hosting import Host, Hosting, Outcome
 from ._leases import Leases
-from ._levels import DAILY_WORK, ENDINGS, Levels
+from ._levels import DAILY_WORK, ENDINGS, JOBS, Levels
 from ._lists import Filter, Metadata, follow_changes, period_of, query_of, read_list
 from ._nodes import Nodes, milliseconds, run_path, thread_path
 from ._reading import find_run, read_events, read_result
@@ -37,6 +37,7 @@ class Client:
     - `access` is a key, a ticket, or the path of an access file.
     - `lease` is how long a run stays with this process after its last sign of life.
     - `takeover` is how long the run then waits for another host.
+    - `keep_waiting` is as in `ask`, for all runs that `ask` and `record` create.
     - `max_takeovers` is how many hosts in a row may die without finishing a step. Then the run fails.
     """
 
@@ -47,6 +48,7 @@ class Client:
         access: str | os.PathLike[str] | None = None,
         lease: float = 15.0,
         takeover: float = 60.0,
+        keep_waiting: bool = False,
         max_takeovers: int = 5,
     ) -> None:
         if not 1 <= lease <= 600:
@@ -60,7 +62,7 @@ class Client:
         self._appends = Appends(self._nodes)
         self._levels = Levels(self._nodes)
         self._asking = Asking(self._nodes, self._levels)
-        self._leases = Leases(self._nodes, lease, takeover)
+        self._leases = Leases(self._nodes, lease, takeover, keep_waiting=checked_keep_waiting(keep_waiting))
         self._max_takeovers = max_takeovers
         self._producer = f"python-{uuid.uuid4()}"
         self._producer_epochs = itertools.count(1)
@@ -98,6 +100,8 @@ class Client:
         fn, name = _function_and_name(fn, agent)
         if name is not None and run_id is None:
             raise ValueError("record takes the name of an agent only together with run_id")
+        if self._leases.keep_waiting:
+            await self._levels.require(JOBS, "keepWaiting")
         hold = await self._leases.acquire(run_id, thread_id, input, name, wait)
         return await Hosting(self._host(result), hold).run(fn)
 
@@ -154,6 +158,8 @@ class Client:
         start_at: datetime | float | None = None,
         limit: Limit | None = None,
         timeout: float | timedelta | None = None,
+        keep_waiting: bool | None = None,
+        priority: Priority | None = None,
     ) -> str:
         """Creates a run for `serve` to answer, and returns its id. The same `key` gives the same run.
 
@@ -164,11 +170,16 @@ class Client:
         - `start_at` makes the run wait until a datetime, or until a time in seconds since 1970.
         - `limit` makes the run wait while `max` runs with this `key` have a host.
         - `timeout` makes the run fail with the code `run_timeout` this long after its first host has got it.
+        - `keep_waiting` lets the run wait however long no host is alive, so it never ends as `lost`. Use it for jobs.
+          The default is that of the client.
+        - `priority` orders the ready runs of one tenant. Children, answers and retries inherit it, and `keep_waiting`.
 
         If a node is too old for one of these, it raises RunlogError with the code `upgrade_pending`.
         """
         members = {"input": input, "takeoverMs": milliseconds(self._leases.takeover), "onBusy": on_busy}
         members |= {"threadId": thread_id, "agent": agent, "startAt": start_time(start_at), "limit": limit}
+        keeps = self._leases.keep_waiting if keep_waiting is None else checked_keep_waiting(keep_waiting)
+        members |= {"keepWaiting": keeps or None, "priority": checked_priority(priority)}
         return await self._asking.ask(members | {"timeoutMs": timeout_ms(timeout)}, key)
 
     async def retry(self, run_id: str, *, force: bool = False) -> str:

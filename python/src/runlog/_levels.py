@@ -12,6 +12,8 @@ DAILY_WORK = 9
 """The level with retries, filters, the metadata of threads, and restricted questions."""
 ENDINGS = 10
 """The level with the timeouts of runs, deferred children and forced retries."""
+JOBS = 11
+"""The level with `keep_waiting`, priorities, the settings of agents, and schedules."""
 
 _UPGRADE_TIME = 3.0  # a new cluster needs a moment to learn the versions of its nodes
 

@@ -2,7 +2,7 @@
 
 import asyncio
 from collections.abc import Awaitable, Callable, Collection, Coroutine
-from datetime import datetime, timedelta
+from datetime import datetime, timedelta, timezone
 from typing import Any, Literal, TypeVar, get_args
 
 from ._asking import Limit
@@ -50,6 +50,8 @@ class Run:
     """The failed or lost run that this one continues."""
     caller_status: str | None
     """In a deferred child: the status with which its caller has ended."""
+    scheduled_at: datetime | None
+    """In a run that a schedule has created: the time that it stands for, in UTC. The run can start later."""
 
     def __init__(self, execution: Execution) -> None:
         self._execution = execution
@@ -60,6 +62,8 @@ class Run:
         self.messages = execution.branch["messages"]
         self.created_by, self.retry_of = hold.created_by, hold.retry_of
         self.caller_status = hold.caller_status
+        ms = hold.scheduled_at
+        self.scheduled_at = None if ms is None else datetime.fromtimestamp(ms / 1000, timezone.utc)
 
     async def step(
         self,
