@@ -49,7 +49,8 @@ func claimNewRuns(tx *transaction, c *event.ClaimNewRuns) (event.Result, error) 
 // claimRun returns the run with its lease, or nil if the claim does not get it.
 func claimRun(tx *transaction, r *stored.Run, c *event.ClaimRuns, p event.Pick) (*stored.Run, error) {
 	again := !r.Ended() && r.Lease.Placed() && r.Holder == c.Holder && r.LeaseKey() == c.Key
-	if !again && (r.Epoch != p.Epoch || !r.Waits() || r.CancelRequested || paused(tx, r) || checkReady(tx, r, c.Agent) != nil) {
+	changed := r.Epoch != p.Epoch || !r.Waits() || r.CancelRequested
+	if !again && (changed || paused(tx, r) || checkReady(tx, r, c.Agent) != nil || checkConcurrency(tx, r) != nil) {
 		return nil, nil
 	}
 	r = writableRun(tx, r)
@@ -89,6 +90,15 @@ func checkReady(tx *transaction, r *stored.Run, agent event.AgentName) event.Ref
 		return &event.NotReady{Wait: &event.Wait{For: event.WaitLimit}, Agent: d.Agent}
 	}
 	return nil
+}
+
+// checkConcurrency refuses to give a host to an open run if its agent has no place for it. The leader has checked this, but the
+// command of a claim can arrive after an election, and a host can acquire a run without a claim.
+func checkConcurrency(tx *transaction, r *stored.Run) event.Refusal {
+	if tx.state.openRuns.Admits(r, tx.state.agents.Load()) {
+		return nil
+	}
+	return &event.NotReady{Wait: &event.Wait{For: event.WaitLimit}, Agent: r.Agent()}
 }
 
 // hasRoom reports whether the limit of a run allows it a new host. That host begins with a place.

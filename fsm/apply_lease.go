@@ -36,7 +36,7 @@ func grantLease(tx *transaction, r *stored.Run, c *event.AcquireLease) (event.Re
 	case r.RetryOf() != "" && !c.KnowsRetries:
 		return refuse(&event.NotReady{RetryOf: r.RetryOf(), Agent: r.Agent()}), nil
 	}
-	if refusal := cmp.Or(checkReady(tx, r, c.Agent), checkPause(tx, r, c.Holder)); refusal != nil {
+	if refusal := cmp.Or(checkReady(tx, r, c.Agent), checkPause(tx, r, c.Holder), checkConcurrency(tx, r)); refusal != nil {
 		return refuse(refusal), nil
 	}
 	r = writableRun(tx, r)

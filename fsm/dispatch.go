@@ -34,6 +34,7 @@ func applyEntry(tx *transaction, l *raft.Log, decoded event.Entry) []event.Resul
 		r.Index = l.Index
 		showPause(tx.state, r.Run)
 		tx.state.openRuns.ShowLimit(r.Run)
+		tx.state.openRuns.ShowConcurrency(r.Run, tx.state.agents.Load())
 		if r.Refusal != nil {
 			tx.effects.WriteString(r.Refusal.Code())
 			if errors.Is(r.Refusal, event.ErrRunDeleted) {

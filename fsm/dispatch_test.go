@@ -59,6 +59,7 @@ func (w *dispatchWorld) create(t *rapid.T) {
 		Run: event.RunID(fmt.Sprint("r", w.created)), Thread: rapid.SampledFrom([]event.ThreadID{"a:1", "a:2", "a:x/1", "b:1", "c"}).Draw(t, "thread"),
 		Started: ptr(ev(t, started)), Agent: rapid.SampledFrom([]event.AgentName{"", "", "n"}).Draw(t, "agent"),
 		Limit: rapid.SampledFrom([]event.Limit{{}, {Key: "k", Max: 1}, {Key: "k", Max: 2}, {Key: "l", Max: 1}}).Draw(t, "limit"),
+		Job:   event.Job{Priority: rapid.SampledFrom([]event.Priority{"", "", event.PriorityHigh, event.PriorityLow}).Draw(t, "priority")},
 	}
 	switch rapid.IntRange(0, 7).Draw(t, "waits") {
 	case 0, 1, 2:
@@ -71,7 +72,13 @@ func (w *dispatchWorld) create(t *rapid.T) {
 	w.do(t, c)
 }
 
-// claim checks that the lessor picks the oldest runs that show "host", and that Apply agrees.
+func (w *dispatchWorld) configure(t *rapid.T) {
+	w.do(t, event.SetAgent{Agent: rapid.SampledFrom([]event.AgentName{"", "n"}).Draw(t, "agent"), AgentPatch: event.AgentPatch{
+		Paused: ptr(rapid.IntRange(0, 5).Draw(t, "paused") == 5), Concurrency: ptr(rapid.IntRange(0, 3).Draw(t, "concurrency")),
+	}})
+}
+
+// claim checks that the lessor picks one of the runs that show "host", and that Apply agrees.
 func (w *dispatchWorld) claim(t *rapid.T) {
 	c := event.Claim{
 		Holder: event.HolderID(fmt.Sprint("h", w.steady.Applied())), Agent: rapid.SampledFrom([]event.AgentName{"", "n"}).Draw(t, "agent"),
@@ -82,8 +89,11 @@ func (w *dispatchWorld) claim(t *rapid.T) {
 		return r.Wait == nil || r.Wait.For != event.WaitHost || r.Agent != c.Agent || r.CancelRequested || !c.Covers(r.ThreadID, r.RunID)
 	})
 	picks := w.lessor.Claims().Leave(w.lessor.Claims().Enter(c))
-	// A run whose hosts have died twice can come before older ones, and a caller can come later.
-	if len(picks) != min(1, len(ready)) || len(picks) > 0 && picks[0].Run != ready[0].RunID && picks[0].Epoch < 2 && w.calls[ready[0].RunID] == nil {
+	// Apply admits more runs that keep a place in their limit than the lessor needs to serve the children that wait for it.
+	due := slices.ContainsFunc(ready, func(r event.Run) bool {
+		return w.steady.Agents().Of(c.Agent).Concurrency == 0 || r.Limit == nil || r.Lease == nil || r.Lease.State != event.LeaseStateLapsed
+	})
+	if len(picks) == 0 && due || len(picks) > 0 && !slices.ContainsFunc(ready, func(r event.Run) bool { return r.RunID == picks[0].Run }) {
 		t.Fatalf("picked %v of %+v", picks, ready)
 	}
 	cmd := &event.ClaimRuns{Holder: c.Holder, Agent: c.Agent, LeaseMs: c.LeaseMs, TakeoverMs: 1000, MaxTakeovers: 1000, Key: c.Key, Picks: picks}
@@ -116,7 +126,7 @@ func (w *dispatchWorld) wait(t *rapid.T) {
 		w.created++
 		call := event.CallOf(fmt.Sprint(w.created))
 		c := event.CreateRun{Run: event.RunID(call.Thread(r.ThreadID)), Thread: call.Thread(r.ThreadID), Started: ptr(ev(t, started)), Caller: r.RunID, CallerEpoch: r.Epoch}
-		if r.Limit != nil {
+		if c.Agent = rapid.SampledFrom([]event.AgentName{r.Agent, "", "n"}).Draw(t, "called agent"); r.Limit != nil {
 			c.Limit = *r.Limit
 		}
 		w.do(t, c)
@@ -150,7 +160,7 @@ func (w *dispatchWorld) wait(t *rapid.T) {
 // checkAsleep fails if a run still waits for something that has happened.
 func (w *dispatchWorld) checkAsleep(t *rapid.T, r event.Run) {
 	c := w.waits[r.RunID]
-	if c == nil || r.Wait == nil || r.Wait.For == event.WaitHost || r.Wait.For == event.WaitLimit {
+	if c == nil || r.Wait == nil || r.Wait.For == event.WaitHost || r.Wait.For == event.WaitLimit || r.Wait.For == event.WaitPause {
 		return
 	}
 	if inbox, err := w.restored.Inbox(t.Context(), r.RunID); err != nil || c.Message && len(inbox) > 0 {
@@ -208,7 +218,7 @@ func TestReadyRunsAreTheSameEverywhere(t *testing.T) {
 		defer w.restored.close(t)
 		w.steady.OnLease(func(_ uint64, views []event.LeaseView) { w.lessor.Changed(views) })
 		w.do(t, event.RaiseLevel{Level: event.LevelCurrent})
-		actions := []func(*rapid.T){w.create, w.create, w.claim, w.claim, w.disturb, w.disturb, w.wait, w.wait, w.wait}
+		actions := []func(*rapid.T){w.create, w.create, w.claim, w.claim, w.disturb, w.disturb, w.wait, w.wait, w.wait, w.configure}
 		t.Repeat(map[string]func(*rapid.T){
 			"commands": func(t *rapid.T) {
 				w.create(t)

@@ -29,13 +29,15 @@ func (rd *RunReader) Run(ctx context.Context, id event.RunID) (event.Run, error)
 	return v[0], rd.state.noteDamage(err)
 }
 
-// viewOf is [stored.Run.View] with the pause of the run's agent and the state of its limit. The caller must not hold the lock.
+// viewOf is [stored.Run.View] with the pause and the concurrency of the run's agent, and the state of its limit. The
+// caller must not hold the lock.
 func (s *state) viewOf(r *stored.Run) *event.Run {
-	v := r.View()
-	if showPause(s, v); stored.MayBeLimited(v) {
+	v, agents := r.View(), s.agents.Load()
+	if showPause(s, v); stored.MayBeLimited(v) || stored.MayLackAPlace(v, agents) {
 		s.mu.RLock()
 		defer s.mu.RUnlock()
 		s.openRuns.ShowLimit(v)
+		s.openRuns.ShowConcurrency(v, agents)
 	}
 	return v
 }

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/places"
 )
 
 // offer is a run that claims can get, now or after its present host.
@@ -17,7 +18,8 @@ type offer struct {
 	filed    bool    // it is in a tree
 	company  int32   // see [event.Suspicion.AfterDeath]; 0: its host is not known to be dead. It can be [unclear]
 	promised *Waiter // it was picked, and the claim is not applied yet
-	parked   *excuse
+	counted  places.State
+	givenUp  bool // it was released without a window, which asks for its end
 }
 
 // tenancy says who has a run, or has had it last.
@@ -28,51 +30,33 @@ type tenancy struct {
 
 func (o *offer) agent() event.AgentName { return o.dispatch.OrZero().Agent }
 
-func (o *offer) limitKey() event.LimitKey { return o.dispatch.Limit.In(event.ThreadID(o.name)) }
+func (o *offer) thread() event.ThreadID { return event.ThreadID(o.name) }
 
-// claimable reports whether the run is ready, if its limit has a place. A release without a window asks for the end of the
-// run.
+func (o *offer) run() places.Run { return places.RunOf(o.thread(), o.dispatch, o.item.state) }
+
+// claimable reports whether the run is ready, if its limit and its agent have a place.
 func (o *offer) claimable() bool {
-	it := o.item
-	given := it.state == event.LeaseStateReleased && it.windowMs != nil && *it.windowMs == 0
-	return it.state != event.LeaseStateHeld && !it.cancel && !o.dispatch.Deferred() && !given
+	return o.item.state != event.LeaseStateHeld && !o.item.cancel && !o.dispatch.Deferred() && !o.givenUp
 }
 
-// limit counts the runs with one key that have a place or are promised one.
-type limit struct {
-	placed  int
-	cohorts []*cohort
-}
-
-// cohort has the runs of one agent that need a place in the same limit. It is in the tree of its agent only while the limit
-// has a place. So the runs of a full limit cost a claim nothing, and a place that gets free moves only one node.
-type cohort struct {
-	node
-	agent  event.AgentName
-	limit  *limit
-	max    int
-	runs   *node
-	count  int
-	listed bool // it is in the tree of its agent
-	excuse      // lasts while the limit is full
-}
-
-func (l *cohort) full() bool { return l.limit.placed >= l.max }
-
-// board knows which runs are ready, and which hosts have runs. All of it follows from the views of runs.
+// board knows which runs are ready, and which hosts have runs. All of it follows from the views of runs, and from the settings of
+// agents.
 type board struct {
-	ready   map[event.AgentName]*node
-	limits  map[event.LimitKey]*limit
-	holders holders
-	byKey   map[event.IdempotencyKey][]*offer // the runs that each claim has got
-	excuses *excuses
+	agents
+	ready    map[event.AgentName]*tenants
+	limits   map[event.LimitKey]*limit
+	holders  holders
+	suspects suspectsBelow
+	byKey    map[event.IdempotencyKey][]*offer // the runs that each claim has got
+	excuses  *excuses
 	// stirred has the agents for which a claim can get a run that it could not get before.
 	stirred map[event.AgentName]struct{}
 }
 
 func newBoard(e *excuses) *board {
 	return &board{
-		ready: make(map[event.AgentName]*node), limits: make(map[event.LimitKey]*limit), holders: make(holders),
+		agents: agents{pauseOfAll: excuse{until: never}, pauseOfUnoffered: excuse{until: never}, heldBack: make(map[event.AgentName]*excuse)},
+		ready:  make(map[event.AgentName]*tenants), limits: make(map[event.LimitKey]*limit), holders: make(holders), suspects: make(suspectsBelow),
 		byKey: make(map[event.IdempotencyKey][]*offer), excuses: e, stirred: make(map[event.AgentName]struct{}),
 	}
 }
@@ -87,6 +71,7 @@ func (b *board) add(o *offer) {
 	}
 	if o.item.state == event.LeaseStateHeld {
 		b.holders.add(o.lease.holder, o, o.watched())
+		b.recount(o, places.OnHost)
 	}
 	if o.claimable() {
 		b.file(o)
@@ -95,8 +80,7 @@ func (b *board) add(o *offer) {
 
 // remove undoes add. Call it before the item changes.
 func (b *board) remove(o *offer) {
-	b.excuses.unpark(o)
-	b.unfile(o)
+	b.unfile(o, places.Absent)
 	if o.item.state == event.LeaseStateHeld {
 		b.leaveHolder(o.lease.holder, o)
 	}
@@ -116,135 +100,48 @@ func (b *board) remove(o *offer) {
 // leaveHolder takes a run from a holder. Without a suspect, the holder may get others, of any agent.
 func (b *board) leaveHolder(holder event.HolderID, o *offer) {
 	if b.holders.remove(holder, o) {
-		for agent := range b.ready {
-			b.stirred[agent] = struct{}{}
-		}
+		b.stirAll()
 	}
 }
 
-// needsPlace reports whether the run must get a place in a limit before it gets a host.
-func (o *offer) needsPlace() bool {
-	return o.dispatch.Limited() && !o.dispatch.PlacedWith(o.item.state)
+func (b *board) stirAll() {
+	for agent := range b.ready {
+		b.stirred[agent] = struct{}{}
+	}
 }
 
-// hasPlace reports whether the run counts in a limit.
-func (o *offer) hasPlace() bool {
-	return o.dispatch.Limited() && !o.needsPlace() && o.dispatch.PlaceWith(o.item.state) != event.PlaceYielded
-}
-
+// file puts a ready run into its tree.
 func (b *board) file(o *offer) {
 	o.filed = true
-	if !o.needsPlace() {
-		b.list(o.agent(), &o.node)
-		return
+	b.suspects.add(o)
+	b.recount(o, places.Ready)
+	if o.needsPlace() {
+		l := b.cohortOf(o)
+		b.unlistCohort(l)
+		l.runs = l.runs.with(&o.node)
+		b.review(o.limitKey())
+	} else if t := b.list(o.agent(), &o.node); o.hasPlace() {
+		if t.keepers == nil {
+			t.keepers = make(map[*offer]struct{})
+		}
+		t.keepers[o] = struct{}{}
 	}
-	l := b.cohortOf(o)
-	b.unlistCohort(l)
-	l.runs = l.runs.with(&o.node)
-	l.count++
-	b.review(o.limitKey())
 }
 
-func (b *board) unfile(o *offer) {
+// unfile takes a run out of its tree. From now on it counts with that state.
+func (b *board) unfile(o *offer, state places.State) {
+	b.recount(o, state)
 	if !o.filed {
 		return
 	}
 	o.filed = false
-	if !o.needsPlace() {
-		b.unlist(o.agent(), &o.node)
-		return
+	b.suspects.remove(o)
+	if o.needsPlace() {
+		l := b.cohortOf(o)
+		b.unlistCohort(l)
+		l.runs = l.runs.without(&o.node)
+		b.review(o.limitKey())
+	} else {
+		delete(b.unlist(o.agent(), &o.node).keepers, o)
 	}
-	l := b.cohortOf(o)
-	b.unlistCohort(l)
-	l.runs = l.runs.without(&o.node)
-	l.count--
-	b.review(o.limitKey())
-}
-
-func (b *board) list(agent event.AgentName, n *node) {
-	b.ready[agent] = b.ready[agent].with(n)
-	b.stirred[agent] = struct{}{}
-}
-
-func (b *board) unlist(agent event.AgentName, n *node) {
-	if b.ready[agent] = b.ready[agent].without(n); b.ready[agent] == nil {
-		delete(b.ready, agent)
-	}
-}
-
-func (b *board) unlistCohort(l *cohort) {
-	if l.listed {
-		b.unlist(l.agent, &l.node)
-		l.listed = false
-	}
-}
-
-func (b *board) limitOf(o *offer) *limit {
-	if b.limits[o.limitKey()] == nil {
-		b.limits[o.limitKey()] = new(limit)
-	}
-	return b.limits[o.limitKey()]
-}
-
-func (b *board) cohortOf(o *offer) *cohort {
-	of := b.limitOf(o)
-	for _, l := range of.cohorts {
-		if l.agent == o.agent() && l.max == o.dispatch.Limit.Max {
-			return l
-		}
-	}
-	l := &cohort{agent: o.agent(), limit: of, max: o.dispatch.Limit.Max, excuse: excuse{until: never}}
-	l.node = node{name: o.limitKey().Tenant, cohort: l}
-	of.cohorts = append(of.cohorts, l)
-	return l
-}
-
-// place changes the count of the run's limit.
-func (b *board) place(o *offer, by int) {
-	b.limitOf(o).placed += by
-	b.review(o.limitKey())
-}
-
-// review lists the cohorts of a limit that have runs and a place, and forgets what is empty.
-func (b *board) review(key event.LimitKey) {
-	of := b.limits[key]
-	for _, l := range of.cohorts {
-		b.excuses.set(&l.excuse, l.full() && l.runs != nil, 0) // a promised run can still be parked at an empty cohort
-		if l.full() {
-			b.unlistCohort(l)
-		} else if !l.listed && l.runs != nil {
-			l.order, l.listed = l.runs.oldest, true
-			b.list(l.agent, &l.node)
-		}
-	}
-	if of.cohorts = slices.DeleteFunc(of.cohorts, func(l *cohort) bool { return l.runs == nil }); len(of.cohorts) == 0 && of.placed == 0 {
-		delete(b.limits, key)
-	}
-}
-
-// Backlog describes the runs of one agent that a claim could get now.
-type Backlog struct {
-	Runs int
-	// Since is the time of the last change of the run that has waited longest.
-	Since event.Time
-}
-
-// With returns the sum of two backlogs.
-func (b Backlog) With(other Backlog) Backlog {
-	if b.Runs == 0 || other.Runs > 0 && other.Since < b.Since {
-		b.Since = other.Since
-	}
-	b.Runs += other.Runs
-	return b
-}
-
-func (b *board) backlog(agent event.AgentName) (sum Backlog) {
-	b.ready[agent].each(func(n *node) {
-		if n.cohort == nil {
-			sum = sum.With(Backlog{1, n.offer.since})
-		} else if oldest := newSearch(n.cohort.runs, []event.Reach{{}}).next(); oldest != nil {
-			sum = sum.With(Backlog{min(n.cohort.count, n.cohort.max-n.cohort.limit.placed), oldest.since})
-		}
-	})
-	return sum
 }

@@ -1,12 +1,12 @@
 package lease
 
 import (
-	"cmp"
 	"container/list"
 	"slices"
 	"time"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/places"
 )
 
 // promiseTime is how long picked runs are kept for a claim. If its command is not applied by then, others can get them.
@@ -61,9 +61,9 @@ func (cs *Claims) Enter(c event.Claim) *Waiter {
 			again = append(again, o)
 		}
 	}
-	slices.SortFunc(again, func(a, b *offer) int { return cmp.Compare(a.order, b.order) })
+	slices.SortFunc(again, func(a, b *offer) int { return a.rank.compare(b.rank) })
 	for _, o := range again {
-		if c.Covers(event.ThreadID(o.name), o.item.id) {
+		if c.Covers(o.thread(), o.item.id) {
 			w.picks = append(w.picks, o.pick())
 		}
 	}
@@ -102,10 +102,11 @@ func (cs *Claims) HasRuns(key event.IdempotencyKey) bool { return len(cs.board.b
 // Reserve chooses a waiting claim for a run that is about to be created, or returns nil. It takes only claims whose
 // credential was checked at the log entry keysChanged or later. The claim gets no picks until [Claims.Settle].
 //
-// The run passes no older one, because a claim waits only while it can take none of the ready runs.
+// The run passes no older one, because a claim waits only while it can take none of the ready runs. An agent with a
+// concurrency gets only picks, because those count in its places at once.
 func (cs *Claims) Reserve(c *event.CreateRun, keysChanged uint64) (chosen *Waiter) {
-	line := cs.lines[c.Agent]
-	if line == nil {
+	line, settings := cs.lines[c.Agent], cs.board.settings.Of(c.Agent)
+	if line == nil || settings.Paused || settings.Concurrency > 0 {
 		return nil
 	}
 	for e := line.Front(); e != nil && (chosen == nil || chosen.reserved > 0); e = e.Next() {
@@ -129,34 +130,6 @@ func (cs *Claims) Settle(w *Waiter, over bool) {
 		cs.board.stirred[w.claim.Agent] = struct{}{}
 		cs.deal()
 	}
-}
-
-// Backlogs returns the runs that are ready, for each agent that has some or has a waiting claim.
-func (cs *Claims) Backlogs() map[event.AgentName]Backlog {
-	all := make(map[event.AgentName]Backlog)
-	for agent := range cs.lines {
-		all[agent] = Backlog{}
-	}
-	for agent := range cs.board.ready {
-		all[agent] = cs.board.backlog(agent)
-	}
-	return all
-}
-
-// Unserved reports whether a run is ready, and no host that claims it is alive. It takes long if many runs are ready, and their
-// hosts claim longer prefixes.
-func (cs *Claims) Unserved(runs event.ReadyRuns) bool {
-	now := cs.excuses.now()
-	if cs.excuses.coverAll(runs, now) {
-		return false
-	}
-	s := newSearch(cs.board.ready[runs.Agent], []event.Reach{{Threads: runs.Prefix}})
-	for o := s.next(); o != nil; o = s.next() {
-		if e := cs.excuses.ofHosts(o); e == nil || e.until <= now {
-			return true
-		}
-	}
-	return false
 }
 
 func (o *offer) pick() event.Pick {
@@ -204,57 +177,58 @@ func (cs *Claims) deal() {
 type hand struct {
 	*Waiter
 	search *search
-	back   bool // it may get the runs on which the lease of its holder has expired
+}
+
+// handOf begins the search of a claim. With back, it may get the runs on which the lease of its holder has expired.
+func (cs *Claims) handOf(w *Waiter, back bool) hand {
+	c := &w.claim
+	return hand{w, cs.board.search(c.Agent, c.Reach, func(o *offer) bool {
+		return (back || o.lease == nil || o.lease.holder != c.Holder) && cs.board.holders.admits(c.Holder, o.suspicion())
+	})}
 }
 
 // dealTo gives one run to each claim from first on, then a second one, and so on. It does not look at the rest of the line
 // when no run is left.
 func (cs *Claims) dealTo(agent event.AgentName, first *list.Element, back bool) {
-	root := cs.board.ready[agent]
 	var served []hand
-	all := newSearch(root, []event.Reach{{}})
-	for e, left := first, all.next(); e != nil && left != nil; e = e.Next() {
-		w := e.Value.(*Waiter)
-		if h := (hand{w, newSearch(root, w.claim.Reach), back}); cs.draw(h) {
-			served = append(served, h)
-		}
-		if left.promised != nil {
-			left = all.next()
+	left := cs.board.search(agent, everything, anyRun)
+	for e := first; e != nil && left.first() != nil; e = e.Next() {
+		if w := e.Value.(*Waiter); w.wantsMore() {
+			if h := cs.handOf(w, back); cs.draw(h) {
+				served = append(served, h)
+			}
 		}
 	}
 	for more := slices.Clone(served); len(more) > 0; {
-		more = slices.DeleteFunc(more, func(h hand) bool { return !cs.draw(h) })
+		more = slices.DeleteFunc(more, func(h hand) bool { return !h.wantsMore() || !cs.draw(h) })
 	}
 	for _, h := range served { // only now may the trees change
 		for o := range h.kept {
-			cs.board.unfile(o)
+			cs.board.unfile(o, places.OnHost)
 		}
 		h.until, cs.dealt[h.Waiter] = cs.excuses.now()+promiseTime, struct{}{}
 		cs.stopWaiting(h.Waiter)
 	}
 }
 
+func (w *Waiter) wantsMore() bool { return len(w.picks) < w.claim.Max && w.reserved == 0 }
+
 // draw promises one more run to a claim. It reports whether there was one.
 func (cs *Claims) draw(h hand) bool {
-	for len(h.picks) < h.claim.Max && h.reserved == 0 {
-		o := h.search.next()
-		if o == nil {
-			break
-		}
-		if !h.back && o.lease != nil && o.lease.holder == h.claim.Holder || !cs.board.holders.admits(h.claim.Holder, o.suspicion()) {
-			continue
-		}
-		if h.kept == nil {
-			h.kept = make(map[*offer]struct{})
-		}
-		o.promised, h.kept[o], h.picks = h.Waiter, struct{}{}, append(h.picks, o.pick())
-		cs.board.holders.add(h.claim.Holder, o, o.suspicion())
-		if o.needsPlace() {
-			cs.board.limitOf(o).placed++ // unfile reviews the limit
-		}
-		return true
+	o := h.search.first()
+	if o == nil {
+		return false
 	}
-	return false
+	if h.kept == nil {
+		h.kept = make(map[*offer]struct{})
+	}
+	o.promised, h.kept[o], h.picks = h.Waiter, struct{}{}, append(h.picks, o.pick())
+	cs.board.holders.add(h.claim.Holder, o, o.suspicion())
+	cs.board.count(o, places.OnHost)
+	if o.needsPlace() {
+		cs.board.limitOf(o).placed++ // unfile reviews the limit
+	}
+	return true
 }
 
 // free ends the promise of a run.

@@ -15,8 +15,11 @@
 // Renewals are kept only in memory. The log has the holder, the epoch and the duration of each lease. A new
 // leader reads them and gives every lease its full time again ([Lessor.Restart]).
 //
-// The Lessor also has a board of the runs that claims can get (board.go, ready.go). [Claims] deals them to the
-// waiting claims in turn, and keeps runs apart that may crash their hosts (holders.go). A takeover window does not
-// count while a host for the run is alive, or while its limit is full (excuse.go). None of this is in the log: a new
-// leader builds it from the runs, and the claims come again.
+// The Lessor also has a board of the runs that claims can get (board.go), by agent and by tenant (tenants.go). [Claims] deals
+// them to the waiting claims in turn. The tenant with the fewest runs on hosts comes first, and within it the highest priority
+// and then the oldest run (search.go). It keeps runs apart that may crash their hosts (holders.go).
+//
+// A takeover window does not count while a run has an excuse (excuse.go): a host for it is alive, its limit is full
+// (limits.go), or its agent is paused, keeps its runs waiting, or has no free place (agents.go). The board is not in the log: a
+// new leader builds it from the runs and the settings, and the claims come again.
 package lease

@@ -1,6 +1,7 @@
 package lease
 
 import (
+	"maps"
 	"math"
 	"strings"
 	"time"
@@ -14,14 +15,14 @@ const (
 	forever = time.Duration(math.MaxInt64 / 2)
 )
 
-// excuse is a reason why takeover windows do not count: a host is alive, or a limit is full. A window begins again when
-// the excuse ends.
+// excuse is a reason why takeover windows do not count: a host is alive, a limit is full, or an agent holds its runs back. A
+// window begins again when the excuse ends.
 //
 // A run learns of an excuse only when its window seems over. It is then parked there, and costs nothing until the excuse
 // has been over for the shortest window of the parked runs.
 type excuse struct {
 	until    time.Duration
-	parked   map[*offer]struct{}
+	parked   map[*item]struct{}
 	shortest time.Duration
 }
 
@@ -32,10 +33,16 @@ type audience struct {
 	oneThread bool
 }
 
-// presence says until when the hosts with the same claims are alive.
+// host is a holder that claims the runs of an agent.
+type host struct {
+	agent  event.AgentName
+	holder event.HolderID
+}
+
+// presence says until when one host, or the hosts with the same claims, are alive.
 type presence struct {
 	excuse
-	runs   string        // see [event.Reach]
+	reach  event.Reach
 	claims int           // that are open
 	least  time.Duration // the end that earlier claims have promised
 }
@@ -44,8 +51,9 @@ type presence struct {
 type excuses struct {
 	now     func() time.Duration
 	hosts   map[audience][]*presence
+	holders map[host]*presence   // only for counting
 	fading  map[*excuse]struct{} // those that end, or have ended and still have runs
-	sweepAt int                  // the size of hosts at which dead ones are forgotten
+	sweepAt int                  // the size of hosts and holders at which dead ones are forgotten
 }
 
 // minSweep is how many audiences are remembered at least. If a dead host is forgotten, windows count from the moment at
@@ -53,7 +61,9 @@ type excuses struct {
 const minSweep = 10_000
 
 func newExcuses(now func() time.Duration) *excuses {
-	return &excuses{now: now, hosts: make(map[audience][]*presence), fading: make(map[*excuse]struct{}), sweepAt: minSweep}
+	return &excuses{
+		now: now, hosts: make(map[audience][]*presence), holders: make(map[host]*presence), fading: make(map[*excuse]struct{}), sweepAt: minSweep,
+	}
 }
 
 // set lets an excuse last, or lets it end after some more time if it has lasted until now.
@@ -71,14 +81,20 @@ func (es *excuses) set(e *excuse, lasts bool, more time.Duration) {
 
 // arrive notes that a claim has begun, and returns what depart needs.
 func (es *excuses) arrive(c *event.Claim) []*presence {
-	if len(es.hosts) >= es.sweepAt {
+	if len(es.hosts)+len(es.holders) >= es.sweepAt {
 		es.sweep()
 	}
-	present := make([]*presence, len(c.Reach))
-	for i, r := range c.Reach {
-		present[i] = es.presenceOf(audience{c.Agent, r.Threads, r.OneThread}, r.Runs)
-		present[i].claims++
-		es.set(&present[i].excuse, true, 0)
+	h := host{c.Agent, c.Holder}
+	if es.holders[h] == nil {
+		es.holders[h] = new(presence)
+	}
+	present := append(make([]*presence, 0, 1+len(c.Reach)), es.holders[h])
+	for _, r := range c.Reach {
+		present = append(present, es.presenceOf(c.Agent, r))
+	}
+	for _, p := range present {
+		p.claims++
+		es.set(&p.excuse, true, 0)
 	}
 	return present
 }
@@ -92,13 +108,14 @@ func (es *excuses) depart(present []*presence, lease time.Duration) {
 	}
 }
 
-func (es *excuses) presenceOf(a audience, runs string) *presence {
+func (es *excuses) presenceOf(agent event.AgentName, r event.Reach) *presence {
+	a := audience{agent, r.Threads, r.OneThread}
 	for _, p := range es.hosts[a] {
-		if p.runs == runs {
+		if p.reach == r {
 			return p
 		}
 	}
-	p := &presence{runs: runs}
+	p := &presence{reach: r}
 	es.hosts[a] = append(es.hosts[a], p)
 	return p
 }
@@ -113,15 +130,16 @@ func (es *excuses) sweep() {
 			delete(es.hosts, a)
 		}
 	}
-	es.sweepAt = max(minSweep, 2*len(es.hosts))
+	maps.DeleteFunc(es.holders, func(_ host, p *presence) bool { return p.until < es.now() })
+	es.sweepAt = max(minSweep, 2*(len(es.hosts)+len(es.holders)))
 }
 
-// ofHosts returns the excuse of the host that is alive longest among those that claim the run, or nil.
-func (es *excuses) ofHosts(o *offer) (latest *excuse) {
+// ofHosts returns the presence of the host that is alive longest among those that claim the run, or nil.
+func (es *excuses) ofHosts(o *offer) (latest *presence) {
 	look := func(a audience) {
 		for _, p := range es.hosts[a] {
-			if (event.Reach{Runs: p.runs}).Covers("", o.item.id) && (latest == nil || p.until > latest.until) {
-				latest = &p.excuse
+			if p.reach.Covers(o.thread(), o.item.id) && (latest == nil || p.until > latest.until) {
+				latest = p
 			}
 		}
 	}
@@ -133,11 +151,26 @@ func (es *excuses) ofHosts(o *offer) (latest *excuse) {
 	return latest
 }
 
+// unserved returns a function that reports whether no live host claims a run. Use it for the runs of one agent, at one moment. It
+// is quick for a run that the host of the last one claims, too.
+func (es *excuses) unserved() func(*offer) bool {
+	var last *presence
+	return func(o *offer) bool {
+		if last != nil && last.reach.Covers(o.thread(), o.item.id) {
+			return false
+		}
+		if last = es.ofHosts(o); last != nil && last.until <= es.now() {
+			last = nil
+		}
+		return last == nil
+	}
+}
+
 // coverAll reports whether one host that is alive claims all of these runs.
 func (es *excuses) coverAll(runs event.ReadyRuns, now time.Duration) bool {
 	for n := range len(runs.Prefix) + 1 {
 		for _, p := range es.hosts[audience{runs.Agent, runs.Prefix[:n], false}] {
-			if p.until > now && strings.HasPrefix(event.Tenant(runs.Prefix), p.runs) {
+			if p.until > now && strings.HasPrefix(event.Tenant(runs.Prefix), p.reach.Runs) {
 				return true
 			}
 		}
@@ -145,30 +178,30 @@ func (es *excuses) coverAll(runs event.ReadyRuns, now time.Duration) bool {
 	return false
 }
 
-func (es *excuses) park(o *offer, e *excuse, window time.Duration) {
+func (es *excuses) park(it *item, e *excuse, window time.Duration) {
 	if len(e.parked) == 0 {
-		e.parked, e.shortest = make(map[*offer]struct{}), window
+		e.parked, e.shortest = make(map[*item]struct{}), window
 	}
-	e.parked[o], e.shortest, o.parked = struct{}{}, min(e.shortest, window), e
+	e.parked[it], e.shortest, it.parked = struct{}{}, min(e.shortest, window), e
 }
 
-func (es *excuses) unpark(o *offer) {
-	if o.parked != nil {
-		delete(o.parked.parked, o)
-		o.parked = nil
+func (es *excuses) unpark(it *item) {
+	if it.parked != nil {
+		delete(it.parked.parked, it)
+		it.parked = nil
 	}
 }
 
 // expire calls resume with the parked runs whose windows can be over at that time.
-func (es *excuses) expire(now time.Duration, resume func(*offer)) {
+func (es *excuses) expire(now time.Duration, resume func(*item)) {
 	for e := range es.fading {
 		if now < e.until || len(e.parked) > 0 && now < e.until+e.shortest {
 			continue
 		}
 		delete(es.fading, e)
-		for o := range e.parked {
-			o.parked = nil
-			resume(o)
+		for it := range e.parked {
+			it.parked = nil
+			resume(it)
 		}
 		e.parked = nil
 	}

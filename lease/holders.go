@@ -121,11 +121,64 @@ func (b *board) alive(it *item, now time.Duration) {
 	if o == nil || it.probed || it.state != event.LeaseStateHeld {
 		return
 	}
-	if s := o.watched(); s.Deaths > 0 && now-it.since >= firstProbe<<s.LateDeaths {
+	if s := o.watched(); s.Deaths > 0 && now-it.since >= firstProbe && now-it.since >= b.probeOf(o) {
 		b.leaveHolder(o.lease.holder, o)
 		it.probed = true
 		b.holders.add(o.lease.holder, o, o.watched())
 	}
+}
+
+// probeOf returns how long a suspect keeps others from its host.
+//
+// A caller dies with its child, so its probe would double with each death that the child causes. But it needs only to be long
+// enough to tell the two apart. If a death has counted against the child, it came within both probes. So one probe of twice the
+// length shows whether the caller crashes by itself. If the next death counts against the child again, it does not.
+func (b *board) probeOf(o *offer) time.Duration {
+	own := o.watched().LateDeaths
+	child := b.suspects.first(o.thread())
+	if child == nil {
+		return firstProbe << own
+	}
+	switch s := child.suspicion(); s.Strikes {
+	case 0:
+		return firstProbe << min(own, s.LateDeaths)
+	case 1:
+		return 2 * firstProbe << s.LateDeaths
+	}
+	return firstProbe
+}
+
+// suspectsBelow has the suspects that are ready, by the threads from which they descend.
+type suspectsBelow map[event.ThreadID]map[*offer]struct{}
+
+func (below suspectsBelow) add(o *offer) {
+	if o.suspicion().Deaths == 0 {
+		return
+	}
+	for caller := range o.run().Callers() {
+		if below[caller] == nil {
+			below[caller] = make(map[*offer]struct{})
+		}
+		below[caller][o] = struct{}{}
+	}
+}
+
+func (below suspectsBelow) remove(o *offer) {
+	for caller := range o.run().Callers() {
+		if delete(below[caller], o); len(below[caller]) == 0 {
+			delete(below, caller)
+		}
+	}
+}
+
+// first returns the one that a claim gets first, or nil.
+func (below suspectsBelow) first(caller event.ThreadID) (first *offer) {
+	for o := range below[caller] {
+		if first == nil || o.rank.before(first.rank) {
+			first = o
+		}
+	}
+	return first
 }
 
 // deferLapse lets the lease of a suspect that gave way expire after those that are still probed on its host. It reports whether

@@ -18,6 +18,7 @@ type item struct {
 	cancel   bool
 	withinMs int64
 	offer    *offer // nil: no claim can get it
+	parked   *excuse
 
 	since    time.Duration // when the epoch began
 	probed   bool          // as a suspect, it has passed its probe in this epoch: see [holders]
@@ -111,7 +112,7 @@ func (it *item) heard(now time.Duration) {
 func (it *item) judge() (verdict event.Kind, at time.Duration, ok bool) {
 	held := it.state == event.LeaseStateHeld
 	switch {
-	case it.pending, it.offer != nil && it.offer.parked != nil:
+	case it.pending, it.parked != nil:
 		return 0, 0, false
 	case it.sleeps():
 		return event.KindStartRun, ms(int64(it.offer.dispatch.Await.Until)), it.offer.dispatch.Await.Until != 0

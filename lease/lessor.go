@@ -44,8 +44,8 @@ func New() *Lessor {
 	return l
 }
 
-// Restart starts a tenure. views has all runs and locks that are [event.LeaseView.Judged]. Each of
-// them gets its full time from now on, at least two seconds, because the new leader does not know how much time
+// Restart starts a tenure. views has all runs and locks that are [event.LeaseView.Judged], and the settings of agents. Each
+// run and lock gets its full time from now on, at least two seconds, because the new leader does not know how much time
 // has already passed. The claims of the last tenure are forgotten.
 func (l *Lessor) Restart(views []event.LeaseView) {
 	*l = Lessor{now: l.now, items: make(map[name]*item, len(views)), excuses: newExcuses(l.start)}
@@ -53,6 +53,9 @@ func (l *Lessor) Restart(views []event.LeaseView) {
 	l.claims = newClaims(l.board, l.excuses)
 	for i := range views {
 		v := &views[i]
+		if v.Agents != nil {
+			l.board.configure(v.Agents)
+		}
 		if !v.Judged() {
 			continue
 		}
@@ -71,8 +74,9 @@ func (l *Lessor) Advance(elapsed time.Duration, sound bool) {
 	if sound && elapsed > 0 {
 		l.now += elapsed
 	}
-	l.excuses.expire(l.now, func(o *offer) { l.schedule(o.item) })
+	l.excuses.expire(l.now, l.schedule)
 	l.claims.expire(l.now)
+	l.board.breakDeadlock()
 	l.claims.deal()
 }
 
@@ -98,6 +102,9 @@ func (l *Lessor) change(v *event.LeaseView) {
 	n := name{v.Run, v.Lock}
 	it := l.items[n]
 	switch {
+	case v.Agents != nil:
+		l.board.configure(v.Agents)
+		return
 	case !v.Judged() && it != nil:
 		l.retract(it, v)
 		l.unschedule(it)

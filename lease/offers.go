@@ -15,13 +15,14 @@ func (l *Lessor) Claims() *Claims { return l.claims }
 // describes reports whether the offer of an item is still right. Most views come from appends, and change nothing.
 func (it *item) describes(v *event.LeaseView) bool {
 	if it.offer == nil {
-		return v.Offer.Order == 0
+		return v.Offer.Order == 0 && it.parked == nil
 	}
 	return v.Offer.Order != 0 && it.offer.dispatch == v.Offer.Dispatch && it.epoch == v.Epoch && it.state == v.State && it.cancel == v.CancelRequested
 }
 
 // retract takes an item from the board before it changes to v. It returns the run's company if its host has died.
 func (l *Lessor) retract(it *item, v *event.LeaseView) (company int32) {
+	l.excuses.unpark(it)
 	o := it.offer
 	if o == nil {
 		return 0
@@ -39,25 +40,19 @@ func (l *Lessor) retract(it *item, v *event.LeaseView) (company int32) {
 	return company
 }
 
-// notSeparated puts a run behind the suspects that are being separated. Otherwise an older run that crashes its host after
-// each step would always come first. It is no suspect by then, so its crashes would count against the others.
-const notSeparated = 1 << 63
-
-// noStrike puts a suspect behind those against which a death has counted. They need only one more probe each, or end soon.
-const noStrike = 1 << 62
-
 // offer puts an item on the board if claims can get its run.
 func (l *Lessor) offer(it *item, v *event.LeaseView, company int32) {
 	if v.Offer.Order == 0 {
 		return
 	}
 	o := &offer{item: it, dispatch: v.Offer.Dispatch, since: v.Offer.Since, company: company}
-	o.node = node{name: string(v.Offer.Thread), order: v.Offer.Order, offer: o}
+	o.node = node{name: string(v.Offer.Thread), last: string(v.Offer.Thread), rank: rank{order: v.Offer.Order}, of: o}
+	o.givenUp = it.state == event.LeaseStateReleased && it.windowMs != nil && *it.windowMs == 0
 	switch s := o.suspicion(); {
 	case s.AtOnce == 0:
-		o.order |= notSeparated
+		o.rank.class, o.rank.weight = ordinary, -int32(o.dispatch.OrZero().Priority.Rank())
 	case s.Strikes == 0:
-		o.order |= noStrike
+		o.rank.class = separated
 	}
 	if v.State.Placed() {
 		o.lease = &tenancy{v.Holder, v.Offer.Key}
@@ -69,42 +64,52 @@ func (l *Lessor) offer(it *item, v *event.LeaseView, company int32) {
 // sleeps reports whether the run waits for a time, a message or a call. Its deadline is then on the log's clock.
 func (it *item) sleeps() bool { return it.offer != nil && it.offer.dispatch.Deferred() }
 
-// postpone is called when a run's window seems over. It reports whether the window is not, because a host is or was
-// alive, or because its limit is or was full.
+// postpone is called when a run's window seems over. It reports whether the window is not, because it has or had an excuse.
 func (l *Lessor) postpone(it *item) bool {
 	o := it.offer
-	if o == nil || !o.claimable() {
-		return false
+	if o != nil && o.givenUp && l.board.keepsWaiting(o.agent()) {
+		if o.givenUp = false; o.claimable() {
+			l.board.file(o)
+		}
 	}
-	if o.promised != nil {
+	switch {
+	case it.state == event.LeaseStateHeld, o != nil && !o.claimable():
+		return false
+	case o != nil && o.promised != nil:
 		it.windowEnd = l.now + promiseTime
 		return true
 	}
-	e := l.excuses.ofHosts(o)
-	if o.needsPlace() {
-		if cohort := &l.board.cohortOf(o).excuse; e == nil || e.until <= l.now && cohort.until > e.until {
-			e = cohort
-		}
-	}
-	switch window := ms(*it.windowMs); {
-	case e == nil || e.until+window <= l.now:
+	switch e, window := l.excuseOf(it), ms(*it.windowMs); {
+	case e.until+window <= l.now:
 		return false
 	case e.until == forever:
-		l.excuses.park(o, e, window)
+		l.excuses.park(it, e, window)
 	default:
 		it.windowEnd = e.until + window
 	}
 	return true
 }
 
-// awaited reports whether a host that claims the run is alive.
-func (l *Lessor) awaited(it *item) bool {
-	if it.offer == nil {
-		return false
+// excuseOf returns the excuse of a live host, or else the one that a run has longest. The others can end and begin again with
+// each place that gets free.
+func (l *Lessor) excuseOf(it *item) *excuse {
+	e, o := l.board.excuseOf(it), it.offer
+	if o == nil {
+		return e
 	}
-	e := l.excuses.ofHosts(it.offer)
-	return e != nil && e.until > l.now
+	if o.needsPlace() {
+		if cohort := &l.board.cohortOf(o).excuse; cohort.until > e.until {
+			e = cohort
+		}
+	}
+	if p := l.excuses.ofHosts(o); p != nil && (p.until > l.now || p.until > e.until) {
+		return &p.excuse
+	}
+	return e
 }
+
+// awaited reports whether a held run would have an excuse if its lease expired now.
+func (l *Lessor) awaited(it *item) bool { return l.excuseOf(it).until > l.now }
 
 // Starts returns at most limit [event.StartRun] verdicts that are due at that log time, like [Lessor.Due].
 func (l *Lessor) Starts(now event.Time, limit int) (due []event.Command) {

@@ -19,6 +19,8 @@ type changes struct {
 	views []leaseView
 	at    map[lockOrRun]int // positions in views
 
+	agents atomic.Pointer[event.Agents] // the settings that the lessor follows
+
 	idle atomic.Bool   // the lessor has nothing to do, so every change wakes it
 	wake chan struct{} // has a token if there are changes for which the lessor must not wait until its next tick
 }
@@ -32,7 +34,7 @@ func newChanges() *changes { return &changes{wake: make(chan struct{}, 1)} }
 
 // applied adds what an entry changed, and wakes the lessor if the change is urgent.
 func (c *changes) applied(views []leaseView) {
-	if c.add(views) && (c.idle.Load() || slices.ContainsFunc(views, urgent)) {
+	if c.add(views) && (c.idle.Load() || slices.ContainsFunc(views, c.urgent)) {
 		c.wakeLessor()
 	}
 }
@@ -45,9 +47,9 @@ func (c *changes) wakeLessor() {
 }
 
 // urgent reports whether a verdict can be due now, or a waiting claim can get a run.
-func urgent(v leaseView) bool {
+func (c *changes) urgent(v leaseView) bool {
 	if v.Ended {
-		return v.Offer.Dispatch.Limited()
+		return v.Agents != nil || v.Offer.Dispatch.Limited() || c.agents.Load().Of(v.Offer.Dispatch.OrZero().Agent).Concurrency > 0
 	}
 	if v.State == event.LeaseStateHeld {
 		return v.Offer.Dispatch != nil && v.Offer.Dispatch.Place == event.PlaceYielded

@@ -164,6 +164,7 @@ func (l *lessor) take() {
 	}
 	l.judge.Passed(min(time.Since(l.last), l.maxStep()))
 	l.judge.Changed(l.changes.take())
+	l.changes.agents.Store(l.judge.Agents())
 }
 
 // step is one tick. It probes, counts the time until now, and proposes the verdicts that are due.

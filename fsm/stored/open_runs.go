@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/places"
 )
 
 // OpenRuns lists the runs that have not ended, in order of creation, with the fields that lists filter by. It is kept in
@@ -26,6 +27,7 @@ type OpenRuns struct {
 	Timeouts Timeouts
 
 	limits    limits
+	places    places.Count
 	cancelled map[*OpenRun]struct{}                 // the runs with a requested cancel
 	called    map[event.RunID]map[*OpenRun]struct{} // the runs with a caller, by this caller
 }
@@ -48,6 +50,7 @@ type OpenRun struct {
 	Retry    bool // it continues a failed run
 	Gone     bool
 	waits    bool
+	counted  places.State
 	bytes    uint64 // of its records
 	joins    bool   // an inbox can take it while it is queued
 	thread   *OpenThread
@@ -123,6 +126,7 @@ func (o *OpenRuns) Change(r *Run) {
 func (o *OpenRuns) update(e *OpenRun, r *Run) {
 	if e.lease != r.Lease || e.dispatch != r.Dispatch {
 		o.limits.remove(e)
+		o.count(e, places.Absent)
 		wasChild := e.Caller() != ""
 		e.lease, e.dispatch = r.Lease, r.Dispatch
 		o.limits.add(e)
@@ -139,6 +143,7 @@ func (o *OpenRuns) update(e *OpenRun, r *Run) {
 		o.cancelled[e] = struct{}{}
 		o.Timeouts.forget(r.SID)
 	}
+	o.count(e, r.placeState())
 	e.holder, e.waits, e.joins, e.bytes = r.Holder, r.Waits(), r.joins(), r.Bytes
 	o.active(e.thread, r.UpdatedAt)
 }
@@ -159,6 +164,7 @@ func (o *OpenRuns) Remove(r *Run) {
 		}
 	}
 	o.limits.remove(e)
+	o.count(e, places.Absent)
 	t := e.thread
 	i := slices.Index(t.Runs, e)
 	t.Runs = append(t.Runs[:i:i], t.Runs[i+1:]...)
@@ -223,10 +229,11 @@ func (o *OpenRuns) CountCalled(caller event.RunID) int { return len(o.called[cal
 
 // Matching returns the open runs, in order of creation, that may match the query. agents can be nil if the query names no wait.
 func (o *OpenRuns) Matching(q *event.RunQuery, agents *event.Agents) (runs []*OpenRun) {
+	waitOf := o.Waits(agents)
 	for _, e := range o.Order {
 		switch {
 		case e.Gone, !strings.HasPrefix(string(e.ID), q.Prefix), q.Holder != "" && e.holder != q.Holder, !MatchesLease(e.lease, q.Lease):
-		case q.Wait != "" && (!e.waits || o.waitOf(e, agents) != q.Wait), q.Agent != "" && e.dispatch.OrZero().Agent != q.Agent:
+		case q.Wait != "" && waitOf(e) != q.Wait, q.Agent != "" && e.dispatch.OrZero().Agent != q.Agent:
 		default:
 			runs = append(runs, e)
 		}
@@ -247,6 +254,7 @@ func (o *OpenRuns) Resumed(was, now *event.Agents, limit int) (runs []*OpenRun) 
 	return runs
 }
 
+// waitOf returns what a run without a host waits for, apart from the concurrency of its agent.
 func (o *OpenRuns) waitOf(e *OpenRun, agents *event.Agents) event.WaitReason {
 	d := e.dispatch
 	if !d.Deferred() && agents.Of(d.OrZero().Agent).Paused {

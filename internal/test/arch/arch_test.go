@@ -44,6 +44,7 @@ var parts = map[string][]string{
 
 	"event/alignment": {"event", "event/scan"},
 	"event/encoding":  {},
+	"event/places":    {"event"},
 	"event/scan":      {},
 
 	"projection/export":  {"event", "event/scan"},
@@ -54,7 +55,7 @@ var parts = map[string][]string{
 	"fsm/badgerdb": {},
 	"fsm/index":    {"event", "event/encoding", "projection/words", "internal/durable"},
 	"fsm/upkeep":   {"event", "fsm/badgerdb", "fsm/stored"},
-	"fsm/stored":   {"event", "event/encoding", "projection", "fsm/badgerdb", "internal/durable"},
+	"fsm/stored":   {"event", "event/encoding", "event/places", "projection", "fsm/badgerdb", "internal/durable"},
 
 	"raftlog/telemetry": {},
 	"raftlog/transport": {"raftlog/telemetry", "internal/firstbyte"},

@@ -25,7 +25,7 @@ var switches = []struct{ file, was, is string }{
 	{"raftlog/transport/heartbeats.go", "func(raft.RPC)) { h.Matching.SetHeartbeatHandler(h.answer) }", `f func(raft.RPC)) { if !off("own heartbeat handler") { f = h.answer }; h.Matching.SetHeartbeatHandler(f) }`},
 	{"fsm/apply_queue.go", "if len(open) == 0 || !open[0].Queued() &&", `if off("the oldest run is next") { open = open[max(0, len(open)-1):] }; if len(open) == 0 || !open[0].Queued() &&`},
 	{"fsm/stored/limits.go", "return g != nil && g.placed() >= limit.Max", `return g != nil && g.placed() >= limit.Max && !off("Apply checks limits")`},
-	{"lease/offers.go", "e := l.excuses.ofHosts(o)", `e := l.excuses.ofHosts(o); if off("a live host stops the window") { e = nil }`},
+	{"lease/offers.go", "p := l.excuses.ofHosts(o); p != nil", `p := l.excuses.ofHosts(o); p != nil && !off("a live host stops the window")`},
 	{"lease/holders.go", "if o == nil || it.probed ||", `if o == nil || it.probed || off("a suspect that lives gives way") ||`},
 	{"fsm/retention.go", "stays := n.stays\n", `stays := n.stays; if off("retention keeps evidence") { stays = n.stayedBeforeEndings }` + "\n"},
 	{"fsm/apply_retention.go", "if tx.level < event.LevelEndings {", `if tx.level < event.LevelEndings || off("retention keeps evidence") {`},

@@ -1,0 +1,102 @@
+package places
+
+import (
+	"maps"
+	"math"
+	"slices"
+
+	"github.com/runlog/runlog/event"
+)
+
+// Gate decides with the settings of agents which runs get a place. It is valid until its count changes, and only one goroutine
+// can use it.
+type Gate struct {
+	count    *Count
+	settings *event.Agents
+	deadlock []event.AgentName
+	searched bool // for a deadlock
+}
+
+// Gate returns the decisions under those settings, which can be nil.
+func (c *Count) Gate(settings *event.Agents) *Gate { return &Gate{count: c, settings: settings} }
+
+// Free returns how many places of an agent any run can get. It is negative if the agent has too many runs on hosts.
+func (g *Gate) Free(name event.AgentName) int {
+	if most := g.settings.Of(name).Concurrency; most > 0 {
+		return most - g.count.of(name).used
+	}
+	return math.MaxInt
+}
+
+// Admits reports whether a ready run may get a host.
+func (g *Gate) Admits(r Run) bool {
+	free, a := g.Free(r.Agent), g.count.of(r.Agent)
+	if free > 0 || free == 0 && r.KeepsLimit && len(a.lenders) > 0 { // the lender's child can wait for that limit
+		return true
+	}
+	for caller := range r.Callers() {
+		if _, lends := a.lenders[caller]; lends {
+			return true
+		}
+		for _, other := range g.deadlockOf(r.Agent) {
+			if _, waits := g.count.of(other).leaves[caller]; waits {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+// Lenders returns the threads whose descendants can get a host although the agent has no free place, in any order.
+func (g *Gate) Lenders(name event.AgentName) []event.ThreadID {
+	a := g.count.of(name)
+	lenders := slices.Collect(maps.Keys(a.lenders))
+	for _, other := range g.deadlockOf(name) {
+		for thread := range g.count.of(other).leaves {
+			if a.families[thread].readyBelow > 0 {
+				lenders = append(lenders, thread)
+			}
+		}
+	}
+	return lenders
+}
+
+// Deadlock returns the agents that call each other, and whose places are all used by runs that wait for a place of another
+// one. No lender helps them. So one of those children may exceed the concurrency of its agent.
+func (g *Gate) Deadlock() []event.AgentName {
+	if g.searched {
+		return g.deadlock
+	}
+	var blocked []event.AgentName
+	for name, a := range g.count.agents {
+		if g.Free(name) <= 0 && len(a.lenders) == 0 {
+			blocked = append(blocked, name)
+		}
+	}
+	for {
+		i := slices.IndexFunc(blocked, func(name event.AgentName) bool { return !g.count.onlyWaits(name, blocked) })
+		if i < 0 {
+			g.deadlock, g.searched = blocked, true
+			return blocked
+		}
+		blocked = slices.Delete(blocked, i, i+1)
+	}
+}
+
+// deadlockOf is [Gate.Deadlock] if the agent is a part of it, and otherwise nil.
+func (g *Gate) deadlockOf(name event.AgentName) []event.AgentName {
+	if blocked := g.Deadlock(); slices.Contains(blocked, name) {
+		return blocked
+	}
+	return nil
+}
+
+// onlyWaits reports whether each place of an agent is used by a run with a ready descendant of one of the others.
+func (c *Count) onlyWaits(name event.AgentName, others []event.AgentName) bool {
+	for thread := range c.of(name).leaves {
+		if !slices.ContainsFunc(others, func(other event.AgentName) bool { return c.of(other).families[thread].readyBelow > 0 }) {
+			return false
+		}
+	}
+	return true
+}

@@ -1,0 +1,145 @@
+// Package places counts the runs that each agent has on hosts, and decides whether its concurrency allows one more.
+//
+// A caller can keep its host while it waits for a child, and hosts do not say when it does. So the count follows from the
+// calls: one descendant at a time can use the place of a run of the same agent. The threads show who descends from whom. Unlike
+// the id of the caller, they stay the same after a retry or a question.
+//
+// The leader uses a [Gate] to choose runs, and the state machine to check that choice. No result depends on the order of
+// changes, or on that of a map.
+package places
+
+import (
+	"iter"
+
+	"github.com/runlog/runlog/event"
+)
+
+// Run is what matters about a run that claims can get.
+type Run struct {
+	Agent  event.AgentName
+	Thread event.ThreadID
+	// Child says that a run can wait for this one.
+	Child bool
+	// KeepsLimit says that its lease has expired, and it keeps a place in its [event.Limit] for the next host.
+	KeepsLimit bool
+}
+
+// RunOf describes a run with that thread, dispatch and lease.
+func RunOf(thread event.ThreadID, d *event.Dispatch, lease event.LeaseState) Run {
+	if d == nil {
+		return Run{Thread: thread}
+	}
+	return Run{
+		Agent: d.Agent, Thread: thread, Child: d.Caller != "" && d.DeferOn == 0,
+		KeepsLimit: lease == event.LeaseStateLapsed && d.Limited() && d.PlacedWith(lease),
+	}
+}
+
+// Callers yields the threads from which the run descends, the nearest first.
+func (r Run) Callers() iter.Seq[event.ThreadID] {
+	return func(yield func(event.ThreadID) bool) {
+		for thread := r.Thread; r.Child && event.IsCallThread(thread); {
+			if thread = event.CallerThread(thread); !yield(thread) {
+				return
+			}
+		}
+	}
+}
+
+// State says how a run counts.
+type State uint8
+
+// The states.
+const (
+	Absent State = iota // it has ended, or waits for something else than a place and a host
+	Ready
+	OnHost
+)
+
+// Count has the places of all agents. The zero value is empty. Only [Count.Move] changes it.
+type Count struct{ agents map[event.AgentName]*agent }
+
+type agent struct {
+	families map[event.ThreadID]family
+	used     int
+	working  map[string]int              // by tenant
+	leaves   map[event.ThreadID]struct{} // the threads with a run on a host, and none below them
+	lenders  map[event.ThreadID]struct{} // the leaves with a ready run below them
+}
+
+// family counts the runs of one agent in a thread, and in the threads that descend from it.
+type family struct{ onHosts, onHostsBelow, readyBelow int }
+
+// without returns the runs on hosts, less the one that waits if there are such descendants.
+func (f family) without(descendants int) int { return f.onHosts - min(1, f.onHosts, descendants) }
+
+func (f family) used() int    { return f.without(f.onHostsBelow) }
+func (f family) working() int { return f.without(f.onHostsBelow + f.readyBelow) }
+
+// Move notes that the state of a run has changed.
+func (c *Count) Move(r Run, from, to State) {
+	change := func(s State) int { return count(to == s) - count(from == s) }
+	onHosts, ready := change(OnHost), change(Ready)
+	if onHosts == 0 && (ready == 0 || !r.Child) {
+		return
+	}
+	a := c.agents[r.Agent]
+	if a == nil {
+		a = &agent{
+			families: make(map[event.ThreadID]family), working: make(map[string]int),
+			leaves: make(map[event.ThreadID]struct{}), lenders: make(map[event.ThreadID]struct{}),
+		}
+		if c.agents == nil {
+			c.agents = make(map[event.AgentName]*agent)
+		}
+		c.agents[r.Agent] = a
+	}
+	a.add(r.Thread, family{onHosts: onHosts})
+	for caller := range r.Callers() {
+		a.add(caller, family{onHostsBelow: onHosts, readyBelow: ready})
+	}
+	if len(a.families) == 0 {
+		delete(c.agents, r.Agent)
+	}
+}
+
+func count(b bool) int {
+	if b {
+		return 1
+	}
+	return 0
+}
+
+func (a *agent) add(thread event.ThreadID, more family) {
+	was := a.families[thread]
+	f := family{was.onHosts + more.onHosts, was.onHostsBelow + more.onHostsBelow, was.readyBelow + more.readyBelow}
+	a.used += f.used() - was.used()
+	tenant := event.Tenant(thread)
+	working := a.working[tenant] + f.working() - was.working()
+	leaf := f.onHosts > 0 && f.onHostsBelow == 0
+	keep(a.families, thread, f, f != family{})
+	keep(a.working, tenant, working, working != 0)
+	keep(a.leaves, thread, struct{}{}, leaf)
+	keep(a.lenders, thread, struct{}{}, leaf && f.readyBelow > 0)
+}
+
+func keep[K comparable, V any](m map[K]V, key K, value V, wanted bool) {
+	if wanted {
+		m[key] = value
+	} else {
+		delete(m, key)
+	}
+}
+
+var noRuns agent
+
+func (c *Count) of(name event.AgentName) *agent {
+	if a := c.agents[name]; a != nil {
+		return a
+	}
+	return &noRuns
+}
+
+// Working returns how many runs of a tenant an agent has on hosts. A caller does not count while a descendant with the same
+// agent has a host or is ready. Otherwise a tenant would wait behind all others for the child that lets its caller go on.
+func (c *Count) Working(name event.AgentName, tenant string) int { return c.of(name).working[tenant] }

@@ -1,0 +1,100 @@
+package stored
+
+import (
+	"slices"
+
+	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/places"
+)
+
+// placeState returns how an open run counts in the concurrency of its agent.
+func (h *Head) placeState() places.State {
+	switch {
+	case !h.Offered():
+		return places.Absent
+	case h.Lease == event.LeaseStateHeld:
+		return places.OnHost
+	case h.CancelRequested || h.Dispatch.Deferred():
+		return places.Absent
+	}
+	return places.Ready
+}
+
+func (e *OpenRun) placed() places.Run { return places.RunOf(e.thread.ID, e.dispatch, e.lease) }
+
+// count changes how a run counts in the concurrency of its agent.
+func (o *OpenRuns) count(e *OpenRun, state places.State) {
+	if state != e.counted {
+		o.places.Move(e.placed(), e.counted, state)
+		e.counted = state
+	}
+}
+
+// Admits reports whether the concurrency of its agent allows a host for an open run.
+func (o *OpenRuns) Admits(r *Run, agents *event.Agents) bool {
+	return o.BySID[r.SID].admitted(o.places.Gate(agents))
+}
+
+func (e *OpenRun) admitted(gate *places.Gate) bool {
+	return e.counted != places.Ready || gate.Admits(e.placed())
+}
+
+// ShowConcurrency corrects the view of a run that seems ready, if its agent has no place for it. v can be nil.
+func (o *OpenRuns) ShowConcurrency(v *event.Run, agents *event.Agents) {
+	if !MayLackAPlace(v, agents) {
+		return
+	}
+	gate := o.places.Gate(agents)
+	if gate.Free(v.Agent) > 0 {
+		return
+	}
+	for _, e := range slices.Backward(o.InThread(v.ThreadID)) {
+		if e.ID == v.RunID {
+			if !e.admitted(gate) {
+				v.Wait.For = event.WaitLimit
+			}
+			return
+		}
+	}
+}
+
+// MayLackAPlace reports whether [OpenRuns.ShowConcurrency] can change a view.
+func MayLackAPlace(v *event.Run, agents *event.Agents) bool {
+	return v != nil && v.Wait != nil && v.Wait.For == event.WaitHost && agents.Of(v.Agent).Concurrency > 0
+}
+
+// Waits returns a function that says what an open run waits for, or "" if it does not. The function is valid until a run changes.
+func (o *OpenRuns) Waits(agents *event.Agents) func(*OpenRun) event.WaitReason {
+	gate := o.places.Gate(agents)
+	return func(e *OpenRun) event.WaitReason {
+		if !e.waits {
+			return ""
+		}
+		if reason := o.waitOf(e, agents); reason != event.WaitHost || e.admitted(gate) {
+			return reason
+		}
+		return event.WaitLimit
+	}
+}
+
+// ByAgent returns the numbers of running and waiting runs of each agent that has open runs.
+func (o *OpenRuns) ByAgent(agents *event.Agents) map[event.AgentName]*event.AgentStatus {
+	all, waitOf := make(map[event.AgentName]*event.AgentStatus), o.Waits(agents)
+	for _, e := range o.Order {
+		if e.Gone {
+			continue
+		}
+		name := e.dispatch.OrZero().Agent
+		s := all[name]
+		if s == nil {
+			s = &event.AgentStatus{Agent: name, Waiting: make(map[event.WaitReason]int)}
+			all[name] = s
+		}
+		if reason := waitOf(e); reason != "" {
+			s.Waiting[reason]++
+		} else {
+			s.Running++
+		}
+	}
+	return all
+}

@@ -1,0 +1,97 @@
+package lease
+
+import "github.com/runlog/runlog/event"
+
+// Backlog describes the runs of one agent that a claim could get now, and its hosts.
+type Backlog struct {
+	Runs int
+	// Since is the time of the last change of the run that has waited longest.
+	Since event.Time
+	// Unserved is how many of the runs no live host claims.
+	Unserved int
+	// Hosts is the number of holders that have a claim open, or had one within their lease time.
+	Hosts int
+}
+
+// With returns the sum of two backlogs.
+func (b Backlog) With(other Backlog) Backlog {
+	if b.Runs == 0 || other.Runs > 0 && other.Since < b.Since {
+		b.Since = other.Since
+	}
+	b.Runs, b.Unserved, b.Hosts = b.Runs+other.Runs, b.Unserved+other.Unserved, b.Hosts+other.Hosts
+	return b
+}
+
+// atMost returns the backlog if only that many of its runs have a place.
+func (b Backlog) atMost(places int) Backlog {
+	b.Runs, b.Unserved = min(b.Runs, places), min(b.Unserved, places)
+	return b
+}
+
+// Backlogs returns the backlog of each agent that has ready runs or a live host.
+func (cs *Claims) Backlogs() map[event.AgentName]Backlog {
+	all := make(map[event.AgentName]Backlog)
+	for h, p := range cs.excuses.holders {
+		if p.until > cs.excuses.now() {
+			all[h.agent] = all[h.agent].With(Backlog{Hosts: 1})
+		}
+	}
+	for agent := range cs.board.ready {
+		unserved := anyRun
+		if all[agent].Hosts > 0 {
+			unserved = cs.excuses.unserved()
+		}
+		all[agent] = all[agent].With(cs.board.backlog(agent, unserved))
+	}
+	return all
+}
+
+func (b *board) backlog(agent event.AgentName, unserved func(*offer) bool) Backlog {
+	if b.settings.Of(agent).Paused {
+		return Backlog{}
+	}
+	ofRun := func(o *offer) Backlog {
+		if unserved(o) {
+			return Backlog{Runs: 1, Since: o.since, Unserved: 1}
+		}
+		return Backlog{Runs: 1, Since: o.since}
+	}
+	var ofTree func(*node) Backlog
+	ofTree = func(tree *node) (sum Backlog) {
+		tree.each(func(n *node) {
+			switch of := n.of.(type) {
+			case *tenant:
+				sum = sum.With(ofTree(of.runs))
+			case *cohort:
+				sum = sum.With(ofTree(of.runs).atMost(of.max - of.limit.placed))
+			case *offer:
+				sum = sum.With(ofRun(of))
+			}
+		})
+		return sum
+	}
+	var borrowed Backlog
+	if b.settings.Of(agent).Concurrency > 0 {
+		for _, o := range b.search(agent, everything, anyRun).findBorrowers() {
+			borrowed = borrowed.With(ofRun(o))
+		}
+	}
+	free := b.gate().Free(agent)
+	if free <= 0 {
+		return borrowed
+	}
+	return ofTree(b.ready[agent].tree).atMost(free + borrowed.Runs)
+}
+
+// Unserved reports whether a run is ready, and no host that claims it is alive. It takes long if many runs are ready, and their
+// hosts claim longer prefixes.
+func (cs *Claims) Unserved(runs event.ReadyRuns) bool {
+	if cs.excuses.coverAll(runs, cs.excuses.now()) {
+		return false
+	}
+	return cs.board.search(runs.Agent, []event.Reach{{Threads: runs.Prefix}}, cs.excuses.unserved()).first() != nil
+}
+
+var everything = []event.Reach{{}}
+
+func anyRun(*offer) bool { return true }

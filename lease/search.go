@@ -1,0 +1,200 @@
+package lease
+
+import (
+	"container/heap"
+	"slices"
+	"strings"
+
+	"github.com/runlog/runlog/event"
+)
+
+// search finds the runs of one agent that a claim can get, in the order of claims. Runs can be promised meanwhile, but the
+// trees must not change. A promise only moves a tenant back, so the ranks in the trees say how early a tenant can come.
+type search struct {
+	board   *board
+	agent   event.AgentName
+	reach   []event.Reach
+	accepts func(*offer) bool // a run that it refuses once is not offered again
+
+	tenants  walk
+	upcoming *node // the first tenant that is not open yet
+	open     cursors
+
+	borrowing bool // the agent has no free place, so only the borrowers are left
+	borrowers []*offer
+}
+
+func (b *board) search(agent event.AgentName, reach []event.Reach, accepts func(*offer) bool) *search {
+	s := &search{board: b, agent: agent, reach: reach, accepts: accepts}
+	all := b.ready[agent]
+	if all == nil || b.settings.Of(agent).Paused {
+		return s
+	}
+	for i, r := range reach {
+		name := event.Tenant(r.Threads)
+		if name == "" && !r.OneThread {
+			s.tenants.add(part{reach: &reach[i]}, all.tree)
+		}
+		if r.Threads != "" { // it can want a part of the runs without a tenant, too
+			s.openTenant(all.tenants[name])
+		}
+	}
+	s.upcoming = s.tenants.next().node
+	return s
+}
+
+// first returns the run that the claim gets next, or nil. It returns the same run until that is promised.
+func (s *search) first() *offer {
+	if s.board.gate().Free(s.agent) <= 0 {
+		return s.firstBorrower()
+	}
+	for {
+		c := s.firstOpen()
+		if s.upcoming != nil && (c == nil || s.upcoming.rank.before(c.rank)) {
+			s.openTenant(s.upcoming.of.(*tenant))
+			s.upcoming = s.tenants.next().node
+		} else if c == nil {
+			return nil
+		} else {
+			return c.head
+		}
+	}
+}
+
+func (s *search) openTenant(t *tenant) {
+	if t != nil {
+		heap.Push(&s.open, newCursor(t, s.reach))
+	}
+}
+
+// firstOpen returns the first of the open tenants that has a run for the claim, or nil.
+func (s *search) firstOpen() *cursor {
+	for len(s.open) > 0 {
+		c := s.open[0]
+		if s.advance(c); c.head == nil {
+			heap.Pop(&s.open)
+			continue
+		}
+		was := c.rank
+		if c.rank = s.fairRank(c.head); c.rank == was {
+			return c
+		}
+		heap.Fix(&s.open, 0)
+	}
+	return nil
+}
+
+// advance moves a cursor to a run that the claim can get. Its head is nil if there is none.
+func (s *search) advance(c *cursor) {
+	for c.head == nil || !s.available(c.head) {
+		p := c.runs.next()
+		if c.head = nil; p.node == nil {
+			return
+		}
+		if o := p.of.(*offer); p.reach.Covers(o.thread(), o.item.id) {
+			c.head = o
+		}
+	}
+}
+
+func (s *search) available(o *offer) bool {
+	return o.promised == nil && !(o.needsPlace() && s.board.cohortOf(o).full()) && s.accepts(o)
+}
+
+func (s *search) fairRank(o *offer) rank {
+	return s.board.tenantRank(s.agent, event.Tenant(o.name), o.rank)
+}
+
+func (s *search) firstBorrower() *offer {
+	if !s.borrowing {
+		s.borrowing, s.borrowers = true, s.findBorrowers()
+	}
+	for ; len(s.borrowers) > 0; s.borrowers = s.borrowers[1:] {
+		if o := s.borrowers[0]; s.available(o) && s.board.gate().Admits(o.run()) {
+			return o
+		}
+	}
+	return nil
+}
+
+// findBorrowers returns the runs that can use the place of another one: the first descendant of each lender, and then the runs
+// that can keep those from their limit.
+func (s *search) findBorrowers() []*offer {
+	b, all := s.board, s.board.ready[s.agent]
+	if all == nil || b.settings.Of(s.agent).Paused {
+		return nil
+	}
+	var children, keepers []*offer
+	stuck := make(map[*tenant]struct{})
+	for _, lender := range b.gate().Lenders(s.agent) {
+		t := all.tenants[event.Tenant(lender)]
+		if t == nil {
+			continue
+		}
+		c := newCursor(t, within(s.reach, string(lender)+"/"))
+		for s.advance(c); c.head != nil && !c.head.run().Child; s.advance(c) {
+			c.head = nil
+		}
+		if c.head != nil {
+			children = append(children, c.head)
+		} else {
+			stuck[t] = struct{}{}
+		}
+	}
+	for t := range stuck {
+		for o := range t.keepers {
+			if slices.ContainsFunc(s.reach, func(r event.Reach) bool { return r.Covers(o.thread(), o.item.id) }) {
+				keepers = append(keepers, o)
+			}
+		}
+	}
+	fairly := func(x, y *offer) int { return s.fairRank(x).compare(s.fairRank(y)) }
+	slices.SortFunc(children, fairly)
+	slices.SortFunc(keepers, fairly)
+	return append(children, keepers...)
+}
+
+// within returns the part of a reach whose threads begin with prefix.
+func within(reach []event.Reach, prefix string) (part []event.Reach) {
+	for _, r := range reach {
+		if !r.OneThread && strings.HasPrefix(prefix, r.Threads) {
+			r.Threads = prefix
+		}
+		if strings.HasPrefix(r.Threads, prefix) {
+			part = append(part, r)
+		}
+	}
+	return part
+}
+
+// cursor is the position of a search in the runs of one tenant.
+type cursor struct {
+	runs walk
+	head *offer
+	rank rank // among the tenants, when head was last looked at. At first, it comes before all others
+}
+
+func newCursor(t *tenant, reach []event.Reach) *cursor {
+	c := new(cursor)
+	for i := range reach {
+		c.runs.add(part{reach: &reach[i]}, t.runs)
+	}
+	return c
+}
+
+// cursors is a heap.
+type cursors []*cursor
+
+func (cs cursors) Len() int           { return len(cs) }
+func (cs cursors) Less(i, j int) bool { return cs[i].rank.before(cs[j].rank) }
+func (cs cursors) Swap(i, j int)      { cs[i], cs[j] = cs[j], cs[i] }
+
+// Push implements heap.Interface.
+func (cs *cursors) Push(x any) { *cs = append(*cs, x.(*cursor)) }
+
+// Pop implements heap.Interface.
+func (cs *cursors) Pop() any {
+	last := (*cs)[len(*cs)-1]
+	*cs = (*cs)[:len(*cs)-1]
+	return last
+}

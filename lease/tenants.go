@@ -1,0 +1,74 @@
+package lease
+
+import "github.com/runlog/runlog/event"
+
+// tenants has the ready runs of one agent. Each tenant has a tree of its runs, and is itself a node in the agent's tree. So a run
+// that gets or loses a host moves only one node, however many runs of its tenant wait.
+type tenants struct {
+	tree    *node
+	tenants map[string]*tenant
+}
+
+// tenant has the ready runs of one agent and one tenant. It exists only while it has some.
+type tenant struct {
+	node
+	runs    *node               // of runs and cohorts
+	keepers map[*offer]struct{} // the runs that keep a place in their limit
+}
+
+// tenantRank returns the rank of a tenant whose next run has the rank next.
+func (b *board) tenantRank(agent event.AgentName, name string, next rank) rank {
+	if next.class == ordinary {
+		next.weight = int32(b.places.Working(agent, name))
+	}
+	return next
+}
+
+// list adds a run or a cohort to the tree of its tenant, which it returns.
+func (b *board) list(agent event.AgentName, n *node) *tenant {
+	all, name := b.ready[agent], event.Tenant(n.name)
+	if all == nil {
+		all = &tenants{tenants: make(map[string]*tenant)}
+		b.ready[agent] = all
+	}
+	b.stirred[agent] = struct{}{}
+	t := all.tenants[name]
+	if t != nil {
+		t.runs = t.runs.with(n)
+		b.rerank(agent, name)
+		return t
+	}
+	t = new(tenant)
+	t.runs, t.node = t.runs.with(n), node{name: name, last: name, rank: b.tenantRank(agent, name, n.rank), of: t}
+	all.tenants[name], all.tree = t, all.tree.with(&t.node)
+	return t
+}
+
+// unlist undoes list.
+func (b *board) unlist(agent event.AgentName, n *node) *tenant {
+	all := b.ready[agent]
+	t := all.tenants[event.Tenant(n.name)]
+	if t.runs = t.runs.without(n); t.runs != nil {
+		b.rerank(agent, t.name)
+		return t
+	}
+	delete(all.tenants, t.name)
+	if all.tree = all.tree.without(&t.node); all.tree == nil {
+		delete(b.ready, agent)
+	}
+	return t
+}
+
+// rerank moves a tenant after its first run, or the number of its runs on hosts, may have changed.
+func (b *board) rerank(agent event.AgentName, name string) {
+	all := b.ready[agent]
+	if all == nil || all.tenants[name] == nil {
+		return
+	}
+	t := all.tenants[name]
+	if now := b.tenantRank(agent, name, t.runs.first); now != t.rank {
+		all.tree = all.tree.without(&t.node)
+		t.rank = now
+		all.tree = all.tree.with(&t.node)
+	}
+}

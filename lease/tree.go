@@ -1,0 +1,209 @@
+package lease
+
+import (
+	"cmp"
+	"container/heap"
+	"strings"
+
+	"github.com/runlog/runlog/event"
+)
+
+// rank is the place of a run or a tenant in the order of claims. The lowest comes first.
+type rank struct {
+	class  class
+	weight int32 // of a run: minus its priority. Of a tenant: its runs on hosts. Among separated suspects, always 0
+	order  uint64
+}
+
+// class puts the suspects that are being separated before all other runs. Otherwise an older run that crashes its host after
+// each step would always come first. It is no suspect by then, so its crashes would count against the others.
+type class uint8
+
+const (
+	struck    class = iota // a death has counted against it. It needs only one more probe, or ends soon
+	separated              // its host may have only few suspects
+	ordinary
+)
+
+func (r rank) compare(other rank) int {
+	return cmp.Or(cmp.Compare(r.class, other.class), cmp.Compare(r.weight, other.weight), cmp.Compare(r.order, other.order))
+}
+
+func (r rank) before(other rank) bool { return r.compare(other) < 0 }
+
+// node is an entry of a tree: a ready run, or a cohort or a tenant with a tree of its own.
+//
+// A claim wants the first runs among those whose thread begins with a prefix. So a tree is sorted by name, and each node knows
+// the first rank below it. A search then costs the same however many runs of other threads wait. The tree is a treap (Seidel
+// and Aragon, "Randomized Search Trees", 1996). A cohort stands for a range of threads, so it is also an interval tree.
+type node struct {
+	name, last  string // the first and the last thread of its runs. A tenant has its name in both
+	rank        rank   // of its first run
+	first       rank   // the lowest rank in this subtree
+	end         string // the highest last in this subtree
+	left, right *node
+	of          any // *offer, *cohort or *tenant
+}
+
+func (n *node) compare(other *node) int {
+	return cmp.Or(strings.Compare(n.name, other.name), cmp.Compare(n.rank.order, other.rank.order))
+}
+
+// height is a hash of the order, with the last steps of SplitMix64.
+func (n *node) height() uint64 {
+	x := (n.rank.order ^ n.rank.order>>30) * 0xbf58476d1ce4e5b9
+	x = (x ^ x>>27) * 0x94d049bb133111eb
+	return x ^ x>>31
+}
+
+func (n *node) recount() *node {
+	n.first, n.end = n.rank, n.last
+	for _, child := range [...]*node{n.left, n.right} {
+		if child == nil {
+			continue
+		}
+		if n.end = max(n.end, child.end); child.first.before(n.first) {
+			n.first = child.first
+		}
+	}
+	return n
+}
+
+// with returns the tree after adding a node.
+func (n *node) with(added *node) *node {
+	switch {
+	case n == nil || added.height() > n.height():
+		added.left, added.right = n.split(added)
+		return added.recount()
+	case added.compare(n) < 0:
+		n.left = n.left.with(added)
+	default:
+		n.right = n.right.with(added)
+	}
+	return n.recount()
+}
+
+// without returns the tree after removing one of its nodes.
+func (n *node) without(removed *node) *node {
+	switch {
+	case n == removed:
+		rest := join(n.left, n.right)
+		n.left, n.right = nil, nil
+		return rest
+	case removed.compare(n) < 0:
+		n.left = n.left.without(removed)
+	default:
+		n.right = n.right.without(removed)
+	}
+	return n.recount()
+}
+
+func (n *node) split(at *node) (before, after *node) {
+	switch {
+	case n == nil:
+		return nil, nil
+	case n.compare(at) < 0:
+		n.right, after = n.right.split(at)
+		return n.recount(), after
+	}
+	before, n.left = n.left.split(at)
+	return before, n.recount()
+}
+
+func join(before, after *node) *node {
+	switch {
+	case before == nil || after == nil:
+		return cmp.Or(before, after)
+	case before.height() > after.height():
+		before.right = join(before.right, after)
+		return before.recount()
+	}
+	after.left = join(before, after.left)
+	return after.recount()
+}
+
+// leftmost returns the node with the lowest name.
+func (n *node) leftmost() *node {
+	for n.left != nil {
+		n = n.left
+	}
+	return n
+}
+
+// each calls f with all nodes of the tree, but not with those inside cohorts and tenants.
+func (n *node) each(f func(*node)) {
+	for ; n != nil; n = n.right {
+		n.left.each(f)
+		f(n)
+	}
+}
+
+// walk yields the runs or tenants of a tree whose names are in some sets of threads, the first in rank first. The tree must not
+// change meanwhile. It is a heap of the parts of the tree that were not looked at yet.
+type walk []part
+
+// part is a subtree, or only its root.
+type part struct {
+	*node
+	rootOnly bool
+	reach    *event.Reach
+	in       *cohort // nil outside cohorts
+}
+
+func (p part) least() rank {
+	if p.rootOnly {
+		return p.rank
+	}
+	return p.first
+}
+
+func (w walk) Len() int           { return len(w) }
+func (w walk) Less(i, j int) bool { return w[i].least().before(w[j].least()) }
+func (w walk) Swap(i, j int)      { w[i], w[j] = w[j], w[i] }
+
+// Push implements heap.Interface.
+func (w *walk) Push(x any) { *w = append(*w, x.(part)) }
+
+// Pop implements heap.Interface.
+func (w *walk) Pop() any {
+	last := (*w)[len(*w)-1]
+	*w = (*w)[:len(*w)-1]
+	return last
+}
+
+// add lets the walk look at a subtree, unless all of it comes before the reach.
+func (w *walk) add(like part, subtree *node) {
+	if like.node = subtree; subtree != nil && subtree.end >= like.reach.Threads {
+		heap.Push(w, like)
+	}
+}
+
+// next returns the next tenant, or the next run whose limit has a place. The node is nil at the end.
+func (w *walk) next() part {
+	for w.Len() > 0 {
+		p := heap.Pop(w).(part)
+		switch c, isCohort := p.of.(*cohort); {
+		case p.in != nil && p.in.full():
+		case !p.rootOnly:
+			w.open(p)
+		case isCohort:
+			w.add(part{reach: p.reach, in: c}, c.runs)
+		default:
+			return p
+		}
+	}
+	return part{}
+}
+
+// open replaces a subtree by those of its three parts that can have what is wanted.
+func (w *walk) open(p part) {
+	wanted := p.reach.Threads
+	w.add(p, p.left)
+	if p.name > wanted && (p.reach.OneThread || !strings.HasPrefix(p.name, wanted)) {
+		return
+	}
+	w.add(p, p.right)
+	if p.rootOnly = true; p.last >= wanted {
+		heap.Push(w, p)
+	}
+}
