@@ -14,6 +14,7 @@ tags:
   - name: projections
   - name: streams
   - name: threads
+  - name: agents
   - name: search
   - name: access
   - name: cluster
@@ -29,7 +30,7 @@ paths:
         run is ready and no host for it is alive, and a run without takeoverMs never ends by itself. onBusy decides what
         happens if the thread has an open run: allow (default), reject, enqueue (wait until all older runs have ended),
         or interrupt (the same, and cancel them). agent, startAt, limit, enqueue and interrupt do not go with holder or
-        started false. They need level 8, and older nodes ignore them. Without a runId, a request with an
+        started false. They need level 8, and older nodes ignore them. The same holds for keepWaiting and priority, with level 11. Without a runId, a request with an
         Idempotency-Key gets an id that is computed from the key, and that does not sort by time. The key belongs to the tenant, or to the thread for a ticket without write.
       parameters:
         - $ref: "#/components/parameters/IdempotencyKey"
@@ -620,7 +621,7 @@ paths:
       tags: [runs]
       summary: Create the run that continues a failed or lost one. Needs create on the thread.
       description: >-
-        The new run waits for a claim. It has the agent, the limit, the caller, the retention and the metadata of the failed run,
+        The new run waits for a claim. It has the agent, the limit, the priority, keepWaiting, the caller, the retention and the metadata of the failed run,
         and repeats its answers to questions. If that retry is the newest run of the thread already, the answer is 200 with it.
         Queued messages that no host has seen wait for the retry.
         409 not_retryable has the reason status (the run has not failed), thread_moved_on, no_steps (it has called tools without
@@ -729,6 +730,9 @@ paths:
                         callerRunId: {$ref: "#/components/schemas/Id"}
                         callerStatus: {$ref: "#/components/schemas/Status"}
                         limit: {$ref: "#/components/schemas/Limit"}
+                        keepWaiting: {type: boolean}
+                        priority: {$ref: "#/components/schemas/Priority"}
+                        scheduledAt: {type: integer, description: As in the run.}
                         retryOf: {type: string, description: "The failed run that this one continues. Then input, messages and createdBy are those of firstRunId."}
                         firstRunId: {type: string}
                         createdBy: {$ref: "#/components/schemas/Creator"}
@@ -737,6 +741,55 @@ paths:
                         records: {type: array, maxItems: 0, items: {type: object}, description: "Present, like earlier, only if the host need not read the step records, because there are none."}
                         earlier: {type: array, maxItems: 0, items: {type: object}}
         default: {$ref: "#/components/responses/Problem"}
+  /v1/agents:
+    patch:
+      operationId: pauseAgents
+      tags: [agents]
+      summary: Begin or end the pause of all agents. Needs operate and level 11.
+      description: >-
+        During this pause, the cluster also sends no webhook and fires no schedule. The pauses of single agents stay as they are.
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {type: object, required: [paused], additionalProperties: false, properties: {paused: {type: boolean, nullable: true}}}
+      responses:
+        "200":
+          description: The new state.
+          headers:
+            Runlog-Token: {$ref: "#/components/headers/Token"}
+          content:
+            application/json:
+              schema: {type: object, required: [paused], properties: {paused: {type: boolean}}}
+        default: {$ref: "#/components/responses/Problem"}
+  /v1/agents/{name}:
+    patch:
+      operationId: setAgent
+      tags: [agents]
+      summary: Change the settings of an agent. Needs operate and level 11.
+      parameters:
+        - {name: name, in: path, required: true, schema: {$ref: "#/components/schemas/Id"}}
+      requestBody: &agentPatch
+        required: true
+        content:
+          application/json:
+            schema: {$ref: "#/components/schemas/AgentPatch"}
+      responses: &agentSettings
+        "200":
+          description: The settings after the change.
+          headers:
+            Runlog-Token: {$ref: "#/components/headers/Token"}
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/AgentSettings"}
+        default: {$ref: "#/components/responses/Problem"}
+  /v1/agents/:
+    patch:
+      operationId: setUnnamedAgent
+      tags: [agents]
+      summary: Change the settings of the runs without a name. Needs operate and level 11.
+      requestBody: *agentPatch
+      responses: *agentSettings
   /v1/cancels:
     post:
       operationId: awaitCancels
@@ -1484,7 +1537,7 @@ paths:
         lapses, somebody asks to cancel it, it ends with a question (waiting), or it ends
         otherwise. Changes are kept for 24 hours. The answer is a JSON page with long
         polling, NDJSON, or server-sent events.
-        A renewal is no change. ready comes only for runs with agent, startAt, limit, enqueue or interrupt, and for only
+        A renewal is no change. ready comes only for runs with agent, startAt, limit, keepWaiting, priority, enqueue or interrupt, at the end of a pause for the 100 oldest runs, and for only
         one run for each free place of a limit. If such a run has waited and has no agent name, released follows, for
         hosts that do not claim. The 24 hours follow the leader's clock. Older offsets get 410 changes_gone.
       parameters:
@@ -2179,6 +2232,7 @@ components:
             agent: {type: string, description: An empty name stands for the hosts without one.}
             onBusy: {type: string, enum: [allow, reject, enqueue, interrupt], description: A request can always choose reject.}
             limit: {type: object, required: [key, max], properties: {key: {$ref: "#/components/schemas/Id"}, max: {type: integer, minimum: 1, maximum: 1000000}}}
+            priority: {$ref: "#/components/schemas/Priority"}
             metadata: {type: object, description: At most 4 KiB. A request can add other members.}
     NewKey:
       type: object
@@ -2373,6 +2427,8 @@ components:
         agent: {type: string, nullable: true, minLength: 1, maxLength: 256, description: Only claims for this name get the run.}
         startAt: {type: integer, nullable: true, minimum: 0, description: "The run waits until this time, in ms since 1970. At most 400 days ahead. The run shows it in the log's time."}
         limit: {nullable: true, allOf: [{$ref: "#/components/schemas/Limit"}]}
+        keepWaiting: {type: boolean, nullable: true, description: "The run never ends as lost, however long no host is alive. It overrides takeoverMs. Children, answers and retries inherit it."}
+        priority: {type: string, nullable: true, enum: [high, normal, low, null], description: "The order among the ready runs of one tenant. It needs the same permission as limit. Children, answers and retries inherit it."}
         timeoutMs:
           type: integer
           nullable: true
@@ -2403,7 +2459,25 @@ components:
         error: {type: string, description: Why the call has no value.}
         code: {type: string, description: "step_timeout, question_expired, or the code of the child's RUN_ERROR."}
         cause: {type: object, description: "The cause in the child's failure record, or else that failure without its stack."}
-    WaitReason: {type: string, enum: [thread, time, message, calls, caller, limit, host]}
+    WaitReason: {type: string, enum: [thread, time, message, calls, caller, limit, pause, host]}
+    Priority: {type: string, enum: [high, normal, low], description: A run without one counts as normal.}
+    AgentSettings:
+      type: object
+      description: An agent and its own settings. One that is not set is absent.
+      required: [agent]
+      properties:
+        agent: {type: string, description: The runs without a name have the empty one.}
+        paused: {type: boolean}
+        concurrency: {type: integer}
+        keepWaiting: {type: boolean}
+    AgentPatch:
+      type: object
+      description: null removes a setting. At most 1,000 agents can have settings.
+      additionalProperties: false
+      properties:
+        paused: {type: boolean, nullable: true, description: "No host gets its runs, no takeover window counts, and no wake webhook is sent. Runs that have a host go on. Timeouts go on counting."}
+        concurrency: {type: integer, nullable: true, minimum: 1, maximum: 1000000, description: "The most runs on hosts, over all hosts and tenants. A child may use the place of its caller."}
+        keepWaiting: {type: boolean, nullable: true, description: "As in a new run, for all runs that claims can get."}
     Run:
       type: object
       required: [runId, threadId, status, ended, epoch, tail, lease, takeoverMs, startedAt, updatedAt, grammar]
@@ -2425,6 +2499,9 @@ components:
             state: {type: string, enum: [held, lapsed, released]}
             expiresInMs: {type: integer}
         takeoverMs: {type: integer, nullable: true, description: "null: the run never ends by itself."}
+        keepWaiting: {type: boolean, description: It overrides takeoverMs. The setting of the agent does not show here.}
+        priority: {$ref: "#/components/schemas/Priority"}
+        scheduledAt: {type: integer, description: "The time for which a schedule has created the run, or the run that it inherits from, in ms since 1970."}
         startedAt: {type: integer}
         updatedAt: {type: integer}
         endedAt: {type: integer}

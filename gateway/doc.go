@@ -7,6 +7,7 @@
 //   - tail: the events of a run, stored and live; the stream of changes
 //   - threads: the runs of one conversation
 //   - leases: the leases of runs, and locks
+//   - agents: the settings of agents, and their pauses
 //   - replay: a host's whole stream, sent again
 //   - streams: the Durable Streams protocol
 //   - admin: health, members, backups, retention and keys

@@ -5,6 +5,7 @@ import (
 
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/gateway/admin"
+	"github.com/runlog/runlog/gateway/agents"
 	"github.com/runlog/runlog/gateway/appends"
 	"github.com/runlog/runlog/gateway/claims"
 	"github.com/runlog/runlog/gateway/flow"
@@ -41,6 +42,7 @@ type Reader interface {
 	tail.Reader
 	replay.Reader
 	waits.Reader
+	agents.Reader
 }
 
 // Threads is a node's own state of threads and changes. fsm.Machine implements it. It can be behind the

@@ -146,6 +146,7 @@ func TestOpenAPIConformance(t *testing.T) {
 	c.events()
 	c.leases()
 	c.claims()
+	c.agentSettings()
 	c.waits()
 	c.retries()
 	c.streams()

@@ -5,6 +5,7 @@ import (
 
 	"github.com/runlog/runlog/gateway/access"
 	"github.com/runlog/runlog/gateway/admin"
+	"github.com/runlog/runlog/gateway/agents"
 	"github.com/runlog/runlog/gateway/appends"
 	"github.com/runlog/runlog/gateway/claims"
 	"github.com/runlog/runlog/gateway/flow"
@@ -53,6 +54,7 @@ func resources(cfg *Config, m *metrics, live *flow.Live) ([]resource, error) {
 			Rules: cfg.Claims, Metrics: cfg.Registry, Drain: live.Drain, Logger: cfg.Logger,
 		},
 		&runs.API{Reader: cfg.Reader, Summaries: cfg.Finder, State: state, Log: log, Leases: clock, Folds: folds, Live: live, MinLease: cfg.MinLease},
+		&agents.API{Reader: cfg.Reader, State: state, Log: log},
 		tails,
 		appends.New(&appends.Config{
 			Log: log, Appender: cfg.Appender, Leases: clock, Live: live, Logger: cfg.Logger, Sizes: m.appendEvents, Problems: m.problems,

@@ -120,7 +120,7 @@ func (c *Caller) control(cmd event.Command) (event.Command, error) {
 		if c.woken {
 			return cmd, nil
 		}
-	case event.SetRetention:
+	case event.SetRetention, event.SetAgent, event.PauseAgents:
 		return cmd, c.Whole(event.MayOperate)
 	case *event.CreateKey, event.RotateKey, event.RevokeKey:
 		return cmd, c.Whole(event.MayKeys)
@@ -268,10 +268,8 @@ func (c *Caller) createRun(cmd event.CreateRun) (event.CreateRun, error) {
 			return cmd, err
 		}
 	}
-	if cmd.Limit.Key != "" {
-		if err := checkLimit(c, cmd.Thread); err != nil {
-			return cmd, err
-		}
+	if err := checkQueueing(c, &cmd); err != nil {
+		return cmd, err
 	}
 	if cmd.RetainMs != nil {
 		if err := covered(event.MayDelete); err != nil {

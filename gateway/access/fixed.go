@@ -24,6 +24,8 @@ type fixing struct {
 	given  event.FixedRuns // of the grants, without onBusy
 	// limitFrom is the first permission that must allow the limit. Those before it have the limit from a grant.
 	limitFrom int
+	// priorityFrom is the same for the priority.
+	priorityFrom int
 }
 
 // FixRun gives a new run the values that the caller's grants fix, or returns a [*Forbidden]. onBusy is as in the request, or
@@ -135,6 +137,9 @@ func choose(choices [][]*event.FixedRuns, permission int, f fixing) (_ fixing, r
 		if grant.Limit != nil {
 			next.limitFrom = permission + 1
 		}
+		if grant.Priority != "" {
+			next.priorityFrom = permission + 1
+		}
 		if err == nil {
 			if next, err = choose(choices, permission+1, next); err == nil {
 				return next, nil
@@ -147,7 +152,7 @@ func choose(choices [][]*event.FixedRuns, permission int, f fixing) (_ fixing, r
 
 func (f fixing) with(grant *event.FixedRuns) (_ fixing, err error) {
 	if f.values, err = joinValues(f.values, grant); err == nil {
-		f.given, err = joinValues(f.given, &event.FixedRuns{Agent: grant.Agent, Limit: grant.Limit, Metadata: grant.Metadata})
+		f.given, err = joinValues(f.given, &event.FixedRuns{Agent: grant.Agent, Limit: grant.Limit, Priority: grant.Priority, Metadata: grant.Metadata})
 	}
 	return f, err
 }
@@ -160,16 +165,19 @@ func joinValues(v event.FixedRuns, grant *event.FixedRuns) (_ event.FixedRuns, e
 		return v, differs("agent")
 	case v.Limit != nil && grant.Limit != nil && *v.Limit != *grant.Limit:
 		return v, differs("limit")
+	case v.Priority != "" && grant.Priority != "" && v.Priority != grant.Priority:
+		return v, differs("priority")
 	case v.OnBusy != "" && grant.OnBusy != "" && v.OnBusy != grant.OnBusy && v.OnBusy != "reject":
 		return v, differs("onBusy")
 	}
 	v.Agent, v.Limit, v.OnBusy = cmp.Or(v.Agent, grant.Agent), cmp.Or(v.Limit, grant.Limit), cmp.Or(v.OnBusy, grant.OnBusy)
+	v.Priority = cmp.Or(v.Priority, grant.Priority)
 	v.Metadata, err = joinMetadata(v.Metadata, grant.Metadata)
 	return v, err
 }
 
 func valuesOf(cmd *event.CreateRun, onBusy string) event.FixedRuns {
-	v := event.FixedRuns{OnBusy: onBusy, Metadata: cmd.Metadata}
+	v := event.FixedRuns{OnBusy: onBusy, Priority: cmd.Priority, Metadata: cmd.Metadata}
 	if cmd.Agent != "" {
 		v.Agent = new(cmd.Agent)
 	}
@@ -182,7 +190,7 @@ func valuesOf(cmd *event.CreateRun, onBusy string) event.FixedRuns {
 // checkStart refuses a run that no claim would get in its turn. It could block its thread, or avoid its agent and its limit.
 func (f *fixing) checkStart(cmd *event.CreateRun) error {
 	v := &f.values
-	waits := v.Agent != nil && *v.Agent != "" || v.Limit != nil || v.OnBusy == "enqueue" || v.OnBusy == "interrupt"
+	waits := v.Agent != nil && *v.Agent != "" || v.Limit != nil || v.Priority != "" || v.OnBusy == "enqueue" || v.OnBusy == "interrupt"
 	switch {
 	case cmd.StartAt != 0:
 		return &fixedMember{"startAt", "so a run cannot have startAt"}
@@ -205,16 +213,22 @@ func leaveInherited(cmd *event.CreateRun, asked *event.Run) {
 	if asked.Limit != nil && cmd.Limit == *asked.Limit {
 		cmd.Limit = event.Limit{}
 	}
+	if cmd.Priority == asked.Priority {
+		cmd.Priority = ""
+	}
 }
 
-// inherit lets an answer keep the values of the run that asked, in the place of those of the grants. Apply adds its agent
-// and its limit.
+// inherit lets an answer keep the values of the run that asked, in the place of those of the grants. Apply adds its agent,
+// its limit and its priority.
 func (f *fixing) inherit(asked *event.Run) {
 	if f.given.Agent != nil {
 		f.values.Agent = nil
 	}
 	if f.given.Limit != nil {
 		f.values.Limit = nil
+	}
+	if f.given.Priority != "" {
+		f.values.Priority = ""
 	}
 	if asked != nil {
 		f.values.Metadata = keepMetadata(f.values.Metadata, f.given.Metadata, asked.Metadata)
@@ -223,7 +237,7 @@ func (f *fixing) inherit(asked *event.Run) {
 
 func (f *fixing) write(cmd *event.CreateRun) {
 	v := &f.values
-	cmd.Agent, cmd.Limit, cmd.Metadata = "", event.Limit{}, v.Metadata
+	cmd.Agent, cmd.Limit, cmd.Priority, cmd.Metadata = "", event.Limit{}, v.Priority, v.Metadata
 	if v.Agent != nil {
 		cmd.Agent = *v.Agent
 	}

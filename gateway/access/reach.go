@@ -85,12 +85,13 @@ func (c *Caller) claimRuns(ctx context.Context, cmd *event.ClaimRuns) error {
 	return nil
 }
 
-// checkLimit checks the limit of a new run. Its key belongs to the whole tenant, so a page must not take the places of others.
-// A limit from a grant needs this only of the keys above that grant.
-func checkLimit(c *Caller, thread event.ThreadID) error {
-	for _, p := range c.permissions[c.fixed.limitFrom:] {
-		if !p.id(event.MayCreate, event.Tenant(thread)) && !p.thread(event.MayWrite, thread) {
-			return lacksThread(event.MayWrite, thread)
+// checkQueueing checks the limit and the priority of a new run. Both concern the whole tenant, so a page must not take the
+// places of others. A value from a grant needs this only of the keys above that grant.
+func checkQueueing(c *Caller, cmd *event.CreateRun) error {
+	for i, p := range c.permissions {
+		chooses := cmd.Limit.Key != "" && i >= c.fixed.limitFrom || cmd.Priority != "" && i >= c.fixed.priorityFrom
+		if chooses && !p.id(event.MayCreate, event.Tenant(cmd.Thread)) && !p.thread(event.MayWrite, cmd.Thread) {
+			return lacksThread(event.MayWrite, cmd.Thread)
 		}
 	}
 	return nil

@@ -73,7 +73,7 @@ func (api *API) createTicket(c *gin.Context) error {
 		return o.Err
 	}
 	if event.AnyFixesRuns(grants) { // an older node would reject the ticket
-		if has, err := api.State.HasLevel(c.Request.Context(), event.LevelEndings); !has {
+		if has, err := api.State.HasLevel(c.Request.Context(), event.LevelOfGrants(grants)); !has {
 			return cmp.Or(err, raftlog.ErrUpgrading)
 		}
 	}

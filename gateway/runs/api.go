@@ -152,7 +152,7 @@ func (api *API) listRuns(c *gin.Context) error {
 		Lease:  event.LeaseState(q.OneOf("lease", "", "held", "lapsed", "released", "none")),
 		Holder: event.HolderID(q.ID("holder")), ThreadID: event.ThreadID(q.ID("threadId")),
 		ParentRunID: event.RunID(q.ID("parentRunId")), Prefix: q.Text("prefix"),
-		Wait:   event.WaitReason(q.OneOf("wait", "", "thread", "time", "message", "calls", "caller", "limit", "host")),
+		Wait:   event.WaitReason(q.OneOf("wait", "", "thread", "time", "message", "calls", "caller", "limit", "pause", "host")),
 		Caller: event.RunID(q.ID("callerRunId")), Agent: event.AgentName(q.ID("agent")),
 		Metadata: q.Labels(), Since: q.Time("since"), Until: q.Time("until"),
 		Ascending: q.OneOf("order", "desc", "asc", "desc") == "asc",

@@ -12,15 +12,21 @@ func parseWaiting(o *request.Object, cmd *event.CreateRun, started bool, now eve
 	cmd.RejectBusy, cmd.Enqueue, cmd.Interrupt = busy == "reject", busy == "enqueue", busy == "interrupt"
 	cmd.Agent = event.AgentName(o.ID("agent"))
 	cmd.StartAt, cmd.Limit, cmd.TimeoutMs = o.Time("startAt", now), LimitOf(o), TimeoutOf(o)
-	for _, name := range []string{"agent", "startAt", "limit", "onBusy"} {
+	cmd.Job = JobOf(o)
+	for _, name := range []string{"agent", "startAt", "limit", "onBusy", "keepWaiting", "priority"} {
 		switch _, sent := o.Get(name); {
-		case !sent, name == "onBusy" && !cmd.Enqueue && !cmd.Interrupt:
+		case !sent, name == "onBusy" && !cmd.Enqueue && !cmd.Interrupt, name == "keepWaiting" && !cmd.KeepWaiting:
 		case cmd.Holder != "":
 			o.Fail(name, "cannot be used with holder, because it lets the run wait for a claim")
 		case !started:
 			o.Fail(name, "cannot be used with started: false, because claims get only runs with RUN_STARTED")
 		}
 	}
+}
+
+// JobOf reads the members keepWaiting and priority of a new run.
+func JobOf(o *request.Object) event.Job {
+	return event.Job{KeepWaiting: o.Flag("keepWaiting", false), Priority: event.Priority(o.OneOf("priority", "", "high", "normal", "low"))}
 }
 
 // TimeoutOf reads the member timeoutMs of a new run. It is 0 if there is none.

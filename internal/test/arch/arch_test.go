@@ -86,6 +86,7 @@ var parts = map[string][]string{
 	"gateway/request":  {"event", "event/scan", "gateway/response", "gateway/flow", "internal/detour", "internal/socket"},
 	"gateway/access":   {"event", "event/scan", "raftlog", "gateway/response", "gateway/flow", "gateway/request"},
 	"gateway/replica":  {"event", "gateway/access", "gateway/response", "gateway/flow", "gateway/request"},
+	"gateway/agents":   {"event", "gateway/access", "gateway/response", "gateway/request", "gateway/replica"},
 	"gateway/appends":  {"event", "raftlog", "gateway/access", "gateway/response", "gateway/flow", "gateway/request", "gateway/replica", "gateway/leases"},
 	"gateway/leases":   {"event", "raftlog", "gateway/access", "gateway/response", "gateway/flow", "gateway/request", "gateway/replica"},
 	"gateway/replay":   {"event", "event/alignment", "raftlog", "gateway/access", "gateway/response", "gateway/flow", "gateway/request", "gateway/replica"},

@@ -1,0 +1,2 @@
+// Package agents serves the settings of agents, and the pause of all agents.
+package agents
