@@ -65,6 +65,8 @@ type ClaimedRun struct {
 	RetryOf    event.RunID    `json:"retryOf,omitempty"`
 	FirstRunID event.RunID    `json:"firstRunId,omitempty"`
 	CreatedBy  *event.Creator `json:"createdBy,omitempty"`
+	// Job has KeepWaiting, Priority and ScheduledAt of the run.
+	event.Job
 	// WithoutSteps says that the run has no step records, and continues none of other runs. A host need not read them.
 	WithoutSteps bool `json:"-"`
 
@@ -83,7 +85,8 @@ type ClaimClock struct {
 	ClusterAhead time.Duration
 }
 
-// Claim acquires the leases of ready runs, oldest first. The result can be empty, also before the wait is over. The
+// Claim acquires the leases of ready runs: first those of the tenant with the fewest runs on hosts, then by priority,
+// then the oldest. The result can be empty, also before the wait is over. The
 // caller must renew or release each lease; [Client.Hold] does the first. Most hosts should use Serve of package steps,
 // which is a loop of claims.
 //
@@ -149,7 +152,7 @@ func (c *Client) Hold(ctx context.Context, claimed ClaimedRun) *Handle {
 		RunID: claimed.RunID, ThreadID: claimed.ThreadID, Agent: claimed.Agent, Status: event.StatusRunning,
 		Epoch: claimed.Epoch, Tail: claimed.Tail, Lease: &claimed.lease, TakeoverMs: &claimed.TakeoverMs,
 		CallerRunID: claimed.CallerRunID, Limit: claimed.Limit, RetryOf: claimed.RetryOf, FirstRunID: claimed.FirstRunID,
-		CreatedBy: claimed.CreatedBy, CallerStatus: claimed.CallerStatus,
+		CreatedBy: claimed.CreatedBy, CallerStatus: claimed.CallerStatus, Job: claimed.Job,
 	}
 	return c.newHandle(ctx, run, claimed.acquired, claimed.asked)
 }

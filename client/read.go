@@ -147,6 +147,8 @@ func (c *Client) Runs(ctx context.Context, q event.RunQuery) iter.Seq2[event.Run
 // checkRunQuery returns an error if a node could ignore one of the filters.
 func (s *servers) checkRunQuery(ctx context.Context, q event.RunQuery) error {
 	switch {
+	case q.Wait == event.WaitPause:
+		return s.RequireLevel(ctx, event.LevelJobs, "the filter wait=pause")
 	case !q.Metadata.IsZero() || q.Since != nil || q.Until != nil:
 		return s.RequireLevel(ctx, event.LevelRetries, "the filters metadata, since and until")
 	case q.Wait != "" || q.Agent != "" || q.Caller != "":

@@ -50,6 +50,11 @@ type NewRun struct {
 	// TimeoutMs limits the run, from the moment when its first host gets it. Sleeps count. After this time, the cluster
 	// stops the run with its children, and it fails with the code run_timeout. It can be up to 400 days. 0 means none.
 	TimeoutMs int64 `json:"timeoutMs,omitempty"`
+	// KeepWaiting overrides TakeoverMs: the run never ends as lost, however long no host is alive. Priority orders the ready
+	// runs of one tenant, and needs the same permission as Limit. Children, answers and retries inherit both. Neither goes
+	// together with Holder.
+	KeepWaiting bool           `json:"keepWaiting,omitempty"`
+	Priority    event.Priority `json:"priority,omitempty"`
 	// Retries is as in [Takeover]. It matters only if the run exists.
 	Retries bool `json:"retries,omitempty"`
 	// IdempotencyKey identifies the request. A later CreateRun with the same key does not create another run.
@@ -57,19 +62,26 @@ type NewRun struct {
 	IdempotencyKey string `json:"-"`
 }
 
-// queueMember returns the name of a member that needs event.LevelClaims, or "".
-func (n NewRun) queueMember() string {
+// newestMember returns the name of the member that needs the highest level, and that level. The name is empty if all nodes know
+// all members.
+func (n NewRun) newestMember() (string, event.Level) {
 	switch {
+	case n.KeepWaiting:
+		return "keepWaiting", event.LevelJobs
+	case n.Priority != "":
+		return "priority", event.LevelJobs
+	case n.TimeoutMs != 0:
+		return "timeoutMs", event.LevelEndings
 	case n.Agent != "":
-		return "agent"
+		return "agent", event.LevelClaims
 	case n.StartAt != 0:
-		return "startAt"
+		return "startAt", event.LevelClaims
 	case n.Limit != nil:
-		return "limit"
+		return "limit", event.LevelClaims
 	case n.OnBusy == "enqueue" || n.OnBusy == "interrupt":
-		return "onBusy " + n.OnBusy
+		return "onBusy " + n.OnBusy, event.LevelClaims
 	}
-	return ""
+	return "", 0
 }
 
 // CreatedRun is the result of CreateRun.
@@ -84,15 +96,10 @@ type CreatedRun struct {
 // lease if Holder is set. Refusals: [event.ErrRunExists], [event.ErrThreadBusy], [event.ErrLeaseHeld],
 // [event.ErrRunEnded], [event.ErrRunDeleted], [event.ErrQueueFull], [event.ErrNotReady].
 //
-// Until all nodes support runs that wait or time out, the error for such a run is [ErrUpgradePending].
+// Until all nodes support each member that is set, the error is [ErrUpgradePending].
 func (c *Client) CreateRun(ctx context.Context, n NewRun) (CreatedRun, error) {
-	if member := n.queueMember(); member != "" {
-		if err := c.RequireLevel(ctx, event.LevelClaims, member); err != nil {
-			return CreatedRun{}, fmt.Errorf("create run %s: %w", n.RunID, err)
-		}
-	}
-	if n.TimeoutMs != 0 {
-		if err := c.RequireLevel(ctx, event.LevelEndings, "timeoutMs"); err != nil {
+	if member, level := n.newestMember(); member != "" {
+		if err := c.RequireLevel(ctx, level, member); err != nil {
 			return CreatedRun{}, fmt.Errorf("create run %s: %w", n.RunID, err)
 		}
 	}

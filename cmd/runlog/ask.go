@@ -23,15 +23,17 @@ import (
 type askCmd struct {
 	Text string `arg:"" help:"The user's message."`
 	cli.Connection
-	Thread     event.ThreadID  `help:"The thread. Default: a new one." placeholder:"ID"`
-	Key        string          `type:"word" help:"Idempotency key. If you repeat the command with the same key, it creates no second run." env:"-" file:"-" placeholder:"TEXT"`
-	Agent      event.AgentName `type:"word" help:"Only hosts of the agent with this name get the run." env:"-" file:"-" placeholder:"NAME"`
-	OnBusy     string          `help:"What happens if the thread has open runs: enqueue waits for them, interrupt cancels them, reject fails, allow runs beside them. Default: ${default}." enum:"enqueue,interrupt,reject,allow" default:"enqueue" placeholder:"WHAT"`
-	StartAt    cli.FutureFlag  `help:"The run waits until this time: a delay such as 90m or 7d, or a time such as 2026-01-31T14:00." placeholder:"TIME"`
-	Limit      *limitFlag      `help:"The run waits while MAX runs with this KEY have a host." placeholder:"KEY=MAX"`
-	RunTimeout time.Duration   `help:"The run fails this long after its first host has got it. Default: never." env:"-" file:"-" placeholder:"DURATION"`
-	Takeover   time.Duration   `help:"How long the ready run waits while no host is alive, before the cluster ends it. Default: ${default}." default:"1m" placeholder:"DURATION"`
-	Output     string          `short:"o" enum:"text,json" default:"text" help:"text: the run's id. json: the run."`
+	Thread      event.ThreadID  `help:"The thread. Default: a new one." placeholder:"ID"`
+	Key         string          `type:"word" help:"Idempotency key. If you repeat the command with the same key, it creates no second run." env:"-" file:"-" placeholder:"TEXT"`
+	Agent       event.AgentName `type:"word" help:"Only hosts of the agent with this name get the run." env:"-" file:"-" placeholder:"NAME"`
+	OnBusy      string          `help:"What happens if the thread has open runs: enqueue waits for them, interrupt cancels them, reject fails, allow runs beside them. Default: ${default}." enum:"enqueue,interrupt,reject,allow" default:"enqueue" placeholder:"WHAT"`
+	StartAt     cli.FutureFlag  `help:"The run waits until this time: a delay such as 90m or 7d, or a time such as 2026-01-31T14:00." placeholder:"TIME"`
+	Limit       *limitFlag      `help:"The run waits while MAX runs with this KEY have a host." placeholder:"KEY=MAX"`
+	RunTimeout  time.Duration   `help:"The run fails this long after its first host has got it. Default: never." env:"-" file:"-" placeholder:"DURATION"`
+	Takeover    time.Duration   `help:"How long the ready run waits while no host is alive, before the cluster ends it. Default: ${default}." default:"1m" placeholder:"DURATION"`
+	KeepWaiting bool            `help:"The run never ends as lost, however long no host is alive. This overrides --takeover." env:"-" file:"-"`
+	Priority    event.Priority  `help:"The order among the ready runs of its tenant: high, normal or low." enum:",high,normal,low" default:"" env:"-" file:"-" placeholder:"WORD"`
+	Output      string          `short:"o" enum:"text,json" default:"text" help:"text: the run's id. json: the run."`
 }
 
 // Run creates the run. Only its id goes to standard output, so that a script can pass it to another command.
@@ -81,6 +83,7 @@ func (c *askCmd) newRun() (client.NewRun, error) {
 	return client.NewRun{
 		ThreadID: c.Thread, Input: input, TakeoverMs: new(c.Takeover.Milliseconds()), IdempotencyKey: key,
 		Agent: c.Agent, OnBusy: c.OnBusy, StartAt: event.Time(c.StartAt), Limit: (*event.Limit)(c.Limit), TimeoutMs: c.RunTimeout.Milliseconds(),
+		KeepWaiting: c.KeepWaiting, Priority: c.Priority,
 	}, err
 }
 

@@ -46,6 +46,7 @@ type commandLine struct {
 	Steps      stepsCmd      `cmd:"" help:"Print why a run has failed, and its steps with attempts, results and tokens. Needs write."`
 	State      stateCmd      `cmd:"" help:"Print a run's shared state."`
 	Runs       runsCmd       `cmd:"" help:"List runs, or watch their changes."`
+	Agents     agentsCmd     `cmd:"" help:"List the agents with their queues. Pause or resume them, and change their settings."`
 	Threads    threadsCmd    `cmd:"" help:"List threads, the latest activity first."`
 	Search     searchCmd     `cmd:"" help:"Find the messages that contain words."`
 	Stats      statsCmd      `cmd:"" help:"Count runs, tool calls and tokens. The default is the last 24 hours."`

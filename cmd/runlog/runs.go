@@ -23,7 +23,7 @@ type runsCmd struct {
 	Parent string      `help:"Only runs with this parent." placeholder:"RUN"`
 	Caller event.RunID `type:"word" help:"Only the children of this run." env:"-" file:"-" placeholder:"RUN"`
 	Prefix string      `help:"Only runs whose id begins with this text." placeholder:"TEXT"`
-	Wait   string      `help:"Only runs without a host that wait for this: thread, time, message, calls, caller, limit or host." enum:",thread,time,message,calls,caller,limit,host" default:"" env:"-" file:"-" placeholder:"REASON"`
+	Wait   string      `help:"Only runs without a host that wait for this: thread, time, message, calls, caller, limit, pause or host." enum:",thread,time,message,calls,caller,limit,pause,host" default:"" env:"-" file:"-" placeholder:"REASON"`
 	cli.ListFilter
 	Oldest  bool   `help:"Oldest first."`
 	Within  *int64 `name:"expires-within-ms" help:"Only runs whose lease ends within this number of milliseconds." placeholder:"MS"`

@@ -20,6 +20,10 @@ func Waits(run event.Run) string {
 		return "waits for its children" + atMostUntil(run.Wait.Until)
 	case reason == event.WaitLimit && run.Limit != nil:
 		return fmt.Sprintf("waits for its limit (%s=%d)", Shorten(run.Limit.Key, 24), run.Limit.Max)
+	case reason == event.WaitLimit:
+		return "waits for the concurrency of its agent"
+	case reason == event.WaitPause:
+		return "waits for the end of a pause"
 	case reason == event.WaitHost && run.Agent != "":
 		return fmt.Sprintf("waits for a host (agent %s)", Shorten(string(run.Agent), 24))
 	case reason == event.WaitHost:

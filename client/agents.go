@@ -1,0 +1,70 @@
+package client
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+	"net/url"
+
+	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/internal/rawjson"
+)
+
+const agentsPath = "/v1/agents"
+
+// Agents lists each agent that has open runs, a live host or settings. The runs without a name are the agent "".
+//
+// Until all nodes support the settings of agents, the error is [ErrUpgradePending]. This also holds for SetAgent and PauseAgents.
+func (c *operator) Agents(ctx context.Context) (event.AgentList, error) {
+	var list event.AgentList
+	err := c.RequireLevel(ctx, event.LevelJobs, "the list of agents")
+	if err == nil {
+		err = c.get(ctx, agentsPath, nil, &list)
+	}
+	if err != nil {
+		return event.AgentList{}, fmt.Errorf("list agents: %w", err)
+	}
+	return list, nil
+}
+
+// SetAgent changes the settings of an agent, and returns all of them. The agent need not have runs or hosts yet.
+func (c *operator) SetAgent(ctx context.Context, name event.AgentName, p event.AgentPatch) (event.AgentSettings, error) {
+	members := map[string]any{}
+	if p.Paused != nil {
+		members["paused"] = *p.Paused
+	}
+	if p.KeepWaiting != nil {
+		members["keepWaiting"] = *p.KeepWaiting
+	}
+	if p.Concurrency != nil {
+		if members["concurrency"] = nil; *p.Concurrency != 0 {
+			members["concurrency"] = *p.Concurrency
+		}
+	}
+	var s event.AgentSettings
+	a, err := c.patchAgents(ctx, agentsPath+"/"+url.PathEscape(string(name)), members)
+	if err == nil {
+		err = decode(a, &s)
+	}
+	if err != nil {
+		return event.AgentSettings{}, fmt.Errorf("set agent %q: %w", name, err)
+	}
+	return s, nil
+}
+
+// PauseAgents begins or ends the pause of all agents. During it, the cluster also sends no webhook and fires no schedule. The
+// pauses of single agents stay as they are.
+func (c *operator) PauseAgents(ctx context.Context, paused bool) error {
+	if _, err := c.patchAgents(ctx, agentsPath, map[string]any{"paused": paused}); err != nil {
+		return fmt.Errorf("set the pause of all agents: %w", err)
+	}
+	return nil
+}
+
+func (c *operator) patchAgents(ctx context.Context, path string, members map[string]any) (*answer, error) {
+	body, err := rawjson.Marshal(members)
+	if err != nil {
+		return nil, err
+	}
+	return c.doSince(ctx, event.LevelJobs, "the settings of agents", &call{method: http.MethodPatch, path: path, body: body, repeatable: true})
+}
