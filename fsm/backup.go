@@ -74,6 +74,7 @@ func RestoreBackup(ctx context.Context, f *os.File, cfg Config) (stored.BackupIn
 	}
 	err = m.Restore(io.NopCloser(export))
 	info.Keys, info.ArchivedRuns = m.AccessKeys(), m.Archive().Runs
+	info.OpenRuns, info.Paused = uint64(len(m.openRuns.BySID)), m.Agents().Paused
 	if cerr := m.Close(); err == nil {
 		err = cerr
 	}

@@ -30,6 +30,7 @@ type restoreCmd struct {
 	LogStore  string   `help:"Raft log store: wal or bolt." enum:"wal,bolt" default:"wal"`
 
 	ForgetKeys bool `help:"Remove all access keys and their subscriptions. Use it on all members if the original cluster continues."`
+	Paused     bool `help:"Begin with all agents, webhooks and schedules paused, until you run: runlog agents resume --all. Use it on all members."`
 }
 
 // Run checks the backup before it writes anything, and checks the restored state afterwards.
@@ -56,9 +57,9 @@ func (c *restoreCmd) Run(ctx context.Context, t *cli.Terminal) error {
 	if err != nil {
 		return fmt.Errorf("restore %s: %w", cli.OneLine(c.File), err)
 	}
-	id := newClusterID(info.Digest, members, c.ForgetKeys)
+	id := c.newClusterID(info.Digest, members)
 	err = offline.Seed(offline.SeedConfig{Dir: c.Data, NodeID: c.ID, LogStore: c.LogStore, Members: server.RaftMembers(members),
-		ClusterID: id, Index: info.Index, Term: info.Term, ForgetKeys: c.ForgetKeys})
+		ClusterID: id, Index: info.Index, Term: info.Term, ForgetKeys: c.ForgetKeys, Paused: c.Paused})
 	if err == nil {
 		err = datadir.Origin{ClusterID: id, From: info.ClusterID, Index: info.Index, LogTime: info.LogTime}.Write(c.Data)
 	}
@@ -68,6 +69,7 @@ func (c *restoreCmd) Run(ctx context.Context, t *cli.Terminal) error {
 	fmt.Fprintf(t.Out, "restored %d runs, %d events: index %d, state hash %s, as in the backup. The new cluster is %s.\n",
 		report.Runs, report.Records, report.Index, report.StateHash, id)
 	printArchived(t.Out, &info)
+	c.printOpenRuns(t.Out, &info)
 	return c.printAccess(t.Out, &info)
 }
 
@@ -76,6 +78,19 @@ func printArchived(w io.Writer, info *stored.BackupInfo) {
 	if info.ArchivedRuns > 0 {
 		fmt.Fprintf(w, "The events of %s are not in this file, but in the archive. The new cluster needs the same --archive.\n",
 			cli.Plural(info.ArchivedRuns, "archived run"))
+	}
+}
+
+// printOpenRuns says what the restored cluster does when it starts.
+func (c *restoreCmd) printOpenRuns(w io.Writer, info *stored.BackupInfo) {
+	open := cli.Plural(info.OpenRuns, "open run")
+	if c.Paused || info.Paused {
+		fmt.Fprintf(w, "The cluster is paused, with %s. It gives no run to a host, sends no webhook and fires no schedule until \"runlog agents resume --all\".\n", open)
+	} else {
+		fmt.Fprintf(w, "%s will go on when the cluster starts, and so will webhooks and schedules. To check the cluster first, restore each member with --paused.\n", open)
+	}
+	if info.OpenRuns > 0 {
+		fmt.Fprintln(w, "The steps of open runs since the backup run again, also those with repeat: false.")
 	}
 }
 
@@ -121,15 +136,18 @@ func occupied(dir string) (string, error) {
 
 // newClusterID computes the id of the restored cluster. The nodes are restored one by one and must get the same
 // id without talking to each other. The id must differ from that of the original cluster.
-func newClusterID(digest uint64, members []raftlog.Member, forgetKeys bool) string {
+func (c *restoreCmd) newClusterID(digest uint64, members []raftlog.Member) string {
 	list := make([]string, len(members))
 	for i, m := range members {
 		list[i] = m.ID + "=" + m.Raft + "@" + m.HTTP
 	}
 	slices.Sort(list)
 	text := fmt.Appendf(nil, "runlog restore %016x %s", digest, strings.Join(list, ","))
-	if forgetKeys {
-		text = append(text, " without keys"...) // so that members with another state cannot form one cluster
+	if c.ForgetKeys { // so that members with another state cannot form one cluster
+		text = append(text, " without keys"...)
+	}
+	if c.Paused {
+		text = append(text, " paused"...)
 	}
 	sum := sha256.Sum256(text)
 	return hex.EncodeToString(sum[:16])

@@ -57,6 +57,9 @@ type BackupInfo struct {
 	Keys []*event.Key `json:"-"`
 	// ArchivedRuns is the number of runs whose events are not in the backup, but in packs. Only a restore sets it.
 	ArchivedRuns uint64 `json:"-"`
+	// OpenRuns is the number of runs that have not ended, and Paused is [event.Agents.Paused]. Only a restore sets them.
+	OpenRuns uint64 `json:"-"`
+	Paused   bool   `json:"-"`
 }
 
 // WasSecure reports whether a restored backup is of a secure cluster. If the header does not say it, an access key does.

@@ -23,6 +23,7 @@ type SeedConfig struct {
 	ClusterID   string           // of the new cluster, the same on each of them
 	Index, Term uint64           // of the last entry that the state includes
 	ForgetKeys  bool             // remove the access keys of the old cluster, the same on each member
+	Paused      bool             // begin with the pause of all agents, the same on each member
 }
 
 // Seed prepares Dir for a node that continues with a state which is already restored beside it.
@@ -52,6 +53,9 @@ func Seed(cfg SeedConfig) (err error) {
 	var more []event.Command
 	if cfg.ForgetKeys {
 		more = append(more, event.ForgetKeys{})
+	}
+	if cfg.Paused { // the state can be from an older cluster, but each new member is restored by a build with this level
+		more = append(more, event.RaiseLevel{Level: event.LevelJobs}, event.PauseAgents{Paused: true})
 	}
 	return appendEntries(s, cfg.Index, cfg.Term+1, refoundEntry(cfg.ClusterID, more...))
 }
