@@ -148,5 +148,8 @@ func (s subscriptions) valid(all []event.Subscription) []event.Subscription {
 // Unserved reports whether one of these runs is ready, and no host for it is alive.
 func (s subscriptions) Unserved(runs event.ReadyRuns) bool { return s.node.Claims().Unserved(runs) }
 
-// Leads reports whether this node is the leader.
-func (s subscriptions) Leads() bool { return s.node.Status().Role == raftlog.RoleLeader }
+// Leads reports whether this node is the leader, and has applied the entries before its term. These can have a pause.
+func (s subscriptions) Leads() bool {
+	status := s.node.Status()
+	return status.Role == raftlog.RoleLeader && s.LeaderTerm() == status.Term
+}

@@ -31,7 +31,7 @@ type Subscriptions interface {
 	WatchSubscriptions() flow.Watch
 	// SigningKeys returns the cluster's keys. ok is false before the first subscription.
 	SigningKeys() (keys event.SigningKeys, ok bool)
-	// Leads reports whether this node is the leader. Only the leader sends webhooks.
+	// Leads reports whether this node is the leader, and has applied the entries before its term. Only the leader sends webhooks.
 	Leads() bool
 }
 
