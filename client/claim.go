@@ -86,9 +86,8 @@ type ClaimClock struct {
 }
 
 // Claim acquires the leases of ready runs: first those of the tenant with the fewest runs on hosts, then by priority,
-// then the oldest. The result can be empty, also before the wait is over. The
-// caller must renew or release each lease; [Client.Hold] does the first. Most hosts should use Serve of package steps,
-// which is a loop of claims.
+// then the oldest. The result can be empty, also before the wait is over. The caller must renew or release each lease;
+// [Client.Hold] does the first. Most hosts should use Serve of package steps, which is a loop of claims.
 //
 // After [ErrOutcomeUnknown], also if ctx has ended, the cluster may have given runs to the holder. Repeat the claim with
 // the same IdempotencyKey to get them. Otherwise their leases expire, and that counts as a crash of the host.

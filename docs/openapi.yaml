@@ -673,8 +673,9 @@ paths:
     post:
       operationId: claimRuns
       tags: [takeover]
-      summary: Get ready runs, the oldest first, each with a new lease.
+      summary: Get ready runs, each with a new lease.
       description: >-
+        The tenant with the fewest runs of the agent on hosts comes first. Within a tenant, the priority decides, and then the age.
         A repetition with the same Idempotency-Key gets the same runs. While a claim waits, and
         for leaseMs after it, the takeover windows of the runs that match it do not count.
         The answer comes as soon as one run is ready, and can be empty before waitMs is over. A claim sees every run

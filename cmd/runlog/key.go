@@ -36,7 +36,7 @@ type grantFlags struct {
 	Run    string   `help:"For a run." type:"word" placeholder:"ID"`
 	Stream string   `help:"For a plain stream." type:"word" placeholder:"NAME"`
 	Epoch  uint64   `help:"With --run: only at this epoch of the run." placeholder:"NUMBER"`
-	Runs   string   `help:"With create: the values of each run that it creates, as a JSON object with agent, onBusy, limit and metadata." placeholder:"JSON"`
+	Runs   string   `help:"With create: the values of each run that it creates, as a JSON object with agent, onBusy, limit, priority and metadata." placeholder:"JSON"`
 }
 
 // grants returns the grants of the flags. Verbs for the whole cluster get a grant of their own, without an object.
