@@ -95,6 +95,17 @@ func TestKeepWaiting(t *testing.T) {
 	h.has(h.get("/v1/runs/own"), "status", `"running"`, "lease.state", `"lapsed"`)
 }
 
+// A request for the lease gives a run without a window the window 0. keepWaiting overrides that one, too.
+func TestKeepWaitingOutlivesAHostThatDidNotClaim(t *testing.T) {
+	t.Parallel()
+	h := start(t)
+	h.ask("job", "t", `,"keepWaiting":true`)
+	h.must(200, "POST", "/v1/runs/job/lease", `{"holder":"first"}`)
+	h.end("job", custom(1))
+	h.raceExpiry("job")
+	h.has(h.claim(""), "runs.#.runId", `["job"]`)
+}
+
 func TestChildrenAnswersAndRetriesInheritTheJob(t *testing.T) {
 	t.Parallel()
 	h := start(t)

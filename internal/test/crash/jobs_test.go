@@ -1,0 +1,123 @@
+//go:build e2e
+
+package crash
+
+import (
+	"fmt"
+	"io"
+	"net/http"
+	"net/http/httptest"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/tidwall/gjson"
+
+	"github.com/runlog/runlog/internal/test/await"
+	"github.com/runlog/runlog/internal/test/localnode"
+)
+
+// beforeJobs is the last version without the settings of agents.
+const beforeJobs = "05d2caab"
+
+// TestUpgradeToJobs upgrades a cluster node by node. Until the last one, nothing of jobs is accepted.
+func TestUpgradeToJobs(t *testing.T) {
+	t.Parallel()
+	g, old := prepareGroup(t, t.TempDir(), 3), localnode.BinaryAt(t, beforeJobs)
+	for _, n := range g.Nodes {
+		n.Binary = old
+	}
+	g.Start()
+	awaitClaims(g)
+	g.must("POST", "/v1/runs", `{"runId":"old","agent":"a"}`)
+	lose := func(id string) (message string) {
+		g.must("POST", "/v1/runs", fmt.Sprintf(`{"runId":%q,"agent":"nobody","takeoverMs":1}`, id))
+		await.Equal(t, "the status of "+id, "lost", func() string { return g.member(id, "status") })
+		return g.member(id, "error.message")
+	}
+
+	upgrade(g, g.Nodes[0])
+	upgrade(g, g.Nodes[1])
+	for _, r := range [][3]string{
+		{"POST", "/v1/runs", `{"keepWaiting":true}`}, {"POST", "/v1/runs", `{"priority":"high"}`},
+		{"PATCH", "/v1/agents", `{"paused":true}`}, {"PATCH", "/v1/agents/a", `{"concurrency":1}`},
+	} {
+		if got := answers(t, g.Nodes[0], 503, r[0], r[1], r[2]); !strings.Contains(got, "upgrade_pending") {
+			t.Errorf("%v: %s", r, got)
+		}
+	}
+	// Both versions must write the same end. A node with another state hash stops.
+	if message := lose("mixed"); strings.Contains(message, "keepWaiting") {
+		t.Errorf("beside an older node, a run ends with %q", message)
+	}
+	mixed := clusterOf(g).ComparedIndex
+	await.Until(t, "the versions have compared their states", func() bool {
+		g.must("POST", "/v1/runs", `{"started":false}`)
+		return clusterOf(g).ComparedIndex > mixed
+	})
+
+	upgrade(g, g.Nodes[2])
+	g.must("PATCH", "/v1/agents/a", `{"paused":true}`)
+	g.must("POST", "/v1/runs", `{"runId":"urgent","agent":"a","priority":"high","keepWaiting":true,"takeoverMs":1}`)
+	if message := lose("new"); !strings.Contains(message, "keepWaiting") {
+		t.Errorf("a run that has never had a host ends with %q", message)
+	}
+	g.Start() // a new leader finds the settings in its state
+	claimGets(g, "a")
+	g.must("PATCH", "/v1/agents/a", `{"paused":false}`)
+	claimGets(g, "a", "urgent", "old")
+}
+
+// TestRestorePaused restores a backup for a drill. The backup is of a cluster that knew no pauses.
+func TestRestorePaused(t *testing.T) {
+	t.Parallel()
+	wakes := make(chan string, 1000)
+	receiver := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
+		body, _ := io.ReadAll(r.Body)
+		wakes <- gjson.GetBytes(body, "subscription_id").Str
+	}))
+	defer receiver.Close()
+	awaitBothWakes := func() {
+		for seen := map[string]bool{}; len(seen) < 2; {
+			seen[await.Receive(t, "a wake", wakes)] = true
+		}
+	}
+	allow := []string{"--webhook-allow", "127.0.0.0/8"}
+	old := prepareGroup(t, t.TempDir(), 1, allow...)
+	old.Nodes[0].Binary = localnode.BinaryAt(t, beforeJobs)
+	old.Start()
+	awaitClaims(old)
+	old.must("PUT", "/v1/stream/in", "")
+	for id, of := range map[string]string{"runs": `"ready":{"agent":"pay"}`, "stream": `"streams":["in"]`} {
+		old.must("PUT", "/v1/stream/__ds/subscriptions/"+id, fmt.Sprintf(`{"type":"webhook","webhook":{"url":%q},%s,"lease_ttl_ms":600000}`, receiver.URL, of))
+	}
+	old.must("POST", "/v1/stream/in", "1")
+	old.must("POST", "/v1/runs", `{"runId":"salary","agent":"pay"}`)
+	awaitBothWakes()
+	backup := filepath.Join(old.Dir, "backup")
+	old.Run("backup", "-o", backup, "--server", old.Servers())
+	old.Nodes[0].Kill()
+
+	g := prepareGroup(t, t.TempDir(), 1, allow...)
+	restore := []string{"restore", backup, "--id", "n1", "--bootstrap", g.Members(), "--data"}
+	if said := g.Run(append(restore, t.TempDir())...); !strings.Contains(said, "1 open run will go on") || !strings.Contains(said, "run again") {
+		t.Errorf("without --paused, restore says: %s", said)
+	}
+	g.Run(append(restore, g.Nodes[0].Dir, "--paused")...)
+	for len(wakes) > 0 { // the old node can have repeated one
+		<-wakes
+	}
+	g.Start()
+	// While this run waits for its time, the leader looks for wakes more than once.
+	g.must("POST", "/v1/runs", fmt.Sprintf(`{"runId":"later","agent":"other","startAt":%d}`, time.Now().Add(1500*time.Millisecond).UnixMilli()))
+	await.Equal(t, "what the later run waits for", "pause", func() string { return g.member("later", "wait.for") })
+	claimGets(g, "other")
+	if got := g.member("salary", "wait.for"); got != "pause" || len(wakes) > 0 {
+		t.Fatalf("the restored run waits for %q, and the cluster has sent %d webhooks", got, len(wakes))
+	}
+
+	g.Run("agents", "resume", "--all", "--server", g.Servers())
+	awaitBothWakes()
+	claimGets(g, "pay", "salary")
+}
