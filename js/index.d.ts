@@ -43,7 +43,7 @@ export interface Options {
   leaseMs?: number;
   /** How long a run then waits for another host. With 0 the cluster ends it at once. Default: 60000. */
   takeoverMs?: number;
-  /** The default of `keepWaiting` for the runs that `ask` and `record` create. */
+  /** The default of `keepWaiting` in `ask`. A run that `record` creates has only `takeoverMs`, because no `serve` takes it. */
   keepWaiting?: boolean;
   /** A run fails after more takeovers than this in a row without progress. Releases do not count. Default: 5. */
   maxTakeovers?: number;
@@ -91,8 +91,6 @@ export interface RecordOptions {
   metadata?: Record<string, unknown>;
   leaseMs?: number;
   takeoverMs?: number;
-  /** As in `ask`. After a crash, the run stays open until your program takes it over or cancels it. */
-  keepWaiting?: boolean;
   /** Gives the run up, so that another host can continue it. To end a run, use `cancel`. */
   signal?: AbortSignal;
 }
@@ -551,7 +549,7 @@ export declare class Runlog {
   /**
    * Creates a run without a host, for example from a web page. A process that calls `serve` answers it. `input` is an
    * AG-UI RunAgentInput: `{ messages }` is what the user said, and `{ resume }` answers questions of the agent.
-   * `agent`, `startAt`, `limit`, `enqueue` and `interrupt` reject with `upgrade_pending` while the cluster has an older node.
+   * `agent`, `startAt`, `limit`, `keepWaiting`, `priority`, `enqueue` and `interrupt` reject with `upgrade_pending` while the cluster has an older node.
    */
   ask(input: Record<string, unknown>, options?: AskOptions): Promise<{ runId: string; threadId: string }>;
   /**

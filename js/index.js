@@ -6,7 +6,7 @@ import { RunlogError, hasCode } from "./src/error.js";
 import { filterQuery } from "./src/filter.js";
 import { readBranch, readQuestion, readThread } from "./src/history.js";
 import { Leases, drop } from "./src/leases.js";
-import { Level, endingsLevel, jobsLevel, retriesLevel } from "./src/level.js";
+import { Level, endingsLevel, retriesLevel } from "./src/level.js";
 import { changes, list } from "./src/lists.js";
 import { Nodes, runPath, threadPath } from "./src/nodes.js";
 import { checkCount, checkDuration, checkName, flagOf, wrong } from "./src/options.js";
@@ -79,13 +79,12 @@ export class Runlog {
     const options = { ...given, signal: shared(given.signal) };
     const { threadId, signal, onBusy } = options;
     if (["enqueue", "interrupt"].includes(onBusy ?? "")) throw wrong("onBusy of record", '"allow" or "reject" (only a run of `ask` can wait)', onBusy);
-    const keepWaiting = flagOf("keepWaiting", options.keepWaiting ?? this.#keepWaiting);
+    if ("keepWaiting" in options && options.keepWaiting) throw new TypeError("runlog: record has no keepWaiting, because no `serve` takes its runs. Use `ask`, or a long takeoverMs");
     this.#acquiring++;
     try {
-      if (keepWaiting) await this._level.need(jobsLevel, "the option keepWaiting", signal);
       const runId = options.runId ?? (await this._tenant.newRun(threadId, crypto.randomUUID(), signal));
       signal?.throwIfAborted();
-      return this._start(await this._leases.acquire(this._tenant.sent({ ...options, runId, keepWaiting, retries: true })), source, options);
+      return this._start(await this._leases.acquire(this._tenant.sent({ ...options, runId, retries: true })), source, options);
     } finally {
       this.#acquiring--;
     }

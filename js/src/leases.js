@@ -121,7 +121,7 @@ export class Leases {
    * @returns {Promise<Hold>}
    */
   async #create(wanted) {
-    const { runId, threadId, onBusy, parentRunId, metadata, keepWaiting, retries, signal } = wanted;
+    const { runId, threadId, onBusy, parentRunId, metadata, retries, signal } = wanted;
     const { holder } = this.#defaults;
     const leaseMs = wanted.leaseMs ?? this.#defaults.leaseMs;
     const takeoverMs = wanted.takeoverMs ?? this.#defaults.takeoverMs;
@@ -129,7 +129,7 @@ export class Leases {
     try {
       const run = await this.#nodes.json("/v1/runs", {
         method: "POST", signal, headers: { "Idempotency-Key": crypto.randomUUID() },
-        json: { runId, threadId, holder, leaseMs, takeoverMs, keepWaiting, onBusy, parentRunId, metadata, retries, started: false },
+        json: { runId, threadId, holder, leaseMs, takeoverMs, onBusy, parentRunId, metadata, retries, started: false },
       });
       const { createdBy } = run.firstRunId ? await this.#nodes.json(runPath(run.firstRunId), { signal }) : run;
       return new Hold(this.#nodes, this.#appends, { ...run, createdBy, holder, leaseMs, takeoverMs, askedAt });

@@ -6,7 +6,7 @@ If the process that runs an agent dies, another process continues the run. Finis
 import importlib
 from typing import TYPE_CHECKING
 
-from ._asking import Limit
+from ._asking import Limit, Priority
 from ._client import Client
 from ._errors import Cause, RunlogError, StepFailed, StepInterrupted
 from ._hosting import Outcome
@@ -19,6 +19,7 @@ __all__ = [
     "Client",
     "Limit",
     "Outcome",
+    "Priority",
     "Retry",
     "Run",
     "RunlogError",

@@ -19,7 +19,7 @@ from ._events import to_bytes
 from ._following import follow_thread
 from ._hosting import Host, Hosting, Outcome
 from ._leases import Leases
-from ._levels import DAILY_WORK, ENDINGS, JOBS, Levels
+from ._levels import DAILY_WORK, ENDINGS, Levels
 from ._lists import Filter, Metadata, follow_changes, period_of, query_of, read_list
 from ._nodes import Nodes, milliseconds, run_path, thread_path
 from ._reading import find_run, read_events, read_result
@@ -37,7 +37,7 @@ class Client:
     - `access` is a key, a ticket, or the path of an access file.
     - `lease` is how long a run stays with this process after its last sign of life.
     - `takeover` is how long the run then waits for another host.
-    - `keep_waiting` is as in `ask`, for all runs that `ask` and `record` create.
+    - `keep_waiting` is the default in `ask`. A run that `record` creates has only `takeover`.
     - `max_takeovers` is how many hosts in a row may die without finishing a step. Then the run fails.
     """
 
@@ -62,7 +62,8 @@ class Client:
         self._appends = Appends(self._nodes)
         self._levels = Levels(self._nodes)
         self._asking = Asking(self._nodes, self._levels)
-        self._leases = Leases(self._nodes, lease, takeover, keep_waiting=checked_keep_waiting(keep_waiting))
+        self._leases = Leases(self._nodes, lease, takeover)
+        self._keep_waiting = checked_keep_waiting(keep_waiting)
         self._max_takeovers = max_takeovers
         self._producer = f"python-{uuid.uuid4()}"
         self._producer_epochs = itertools.count(1)
@@ -100,8 +101,6 @@ class Client:
         fn, name = _function_and_name(fn, agent)
         if name is not None and run_id is None:
             raise ValueError("record takes the name of an agent only together with run_id")
-        if self._leases.keep_waiting:
-            await self._levels.require(JOBS, "keepWaiting")
         hold = await self._leases.acquire(run_id, thread_id, input, name, wait)
         return await Hosting(self._host(result), hold).run(fn)
 
@@ -178,7 +177,7 @@ class Client:
         """
         members = {"input": input, "takeoverMs": milliseconds(self._leases.takeover), "onBusy": on_busy}
         members |= {"threadId": thread_id, "agent": agent, "startAt": start_time(start_at), "limit": limit}
-        keeps = self._leases.keep_waiting if keep_waiting is None else checked_keep_waiting(keep_waiting)
+        keeps = self._keep_waiting if keep_waiting is None else checked_keep_waiting(keep_waiting)
         members |= {"keepWaiting": keeps or None, "priority": checked_priority(priority)}
         return await self._asking.ask(members | {"timeoutMs": timeout_ms(timeout)}, key)
 

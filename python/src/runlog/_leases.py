@@ -106,8 +106,8 @@ class Hold:
 class Leases:
     """Acquires runs, and renews their leases in a thread. So a blocked event loop does not lose a run."""
 
-    def __init__(self, nodes: Nodes, lease: float, takeover: float, *, keep_waiting: bool = False) -> None:
-        self.lease, self.takeover, self.keep_waiting = lease, takeover, keep_waiting
+    def __init__(self, nodes: Nodes, lease: float, takeover: float) -> None:
+        self.lease, self.takeover = lease, takeover
         self._nodes = nodes
         self._holder = f"python-{uuid.uuid4()}"
         self._acquiring: set[str] = set()
@@ -253,7 +253,7 @@ class Leases:
             self._acquiring.remove(run_id)
 
     async def _create(self, run_id: str | None, thread_id: str | None, input: Json | None, wait: float) -> Json:
-        named = {"runId": run_id, "threadId": thread_id, "input": input, "keepWaiting": self.keep_waiting or None}
+        named = {"runId": run_id, "threadId": thread_id, "input": input}
         body: Json = {name: value for name, value in named.items() if value is not None}
         body |= {**self.terms(), "takeoverMs": milliseconds(self.takeover), "onBusy": "reject", "retries": True}
         key = {"Idempotency-Key": uuid.uuid4()}

@@ -171,7 +171,8 @@ async def test_an_old_cluster(stage: Stage, caplog: pytest.LogCaptureFixture, mo
     old |= dict.fromkeys(["/v1/claims", "/v1/cancels"], (404, b'{"code":"not_found"}'))
     with proxy(stage.cluster.urls[0], lambda _, path: paths.append(path) or old.get(path.partition("?")[0])) as url:
         async with stage.serving(echo, urls=url) as server:
-            for options in ({"agent": "a"}, {"on_busy": "enqueue"}, {"start_at": 0}, {"limit": {"key": "k", "max": 1}}):
+            of_queues = {"agent": "a"}, {"on_busy": "enqueue"}, {"start_at": 0}, {"limit": {"key": "k", "max": 1}}
+            for options in (*of_queues, {"keep_waiting": True}, {"priority": "high"}):
                 with pytest.raises(runlog.RunlogError, match="upgrade_pending"):
                     await server.log.ask({}, thread_id=stage.thread_id, **options)
             assert "/v1/runs" not in paths

@@ -1,0 +1,47 @@
+"""The options for jobs. The tests of the cluster have the rules of the queue."""
+
+from typing import Any
+
+import pytest
+
+import runlog
+from stage import Stage
+
+
+async def own_id(run: runlog.Run) -> str:
+    assert run.scheduled_at is None
+    return run.run_id
+
+
+async def test_keep_waiting_is_an_option_of_ask_and_of_a_client(stage: Stage) -> None:
+    async def keeps_waiting(run_id: str) -> bool:
+        return bool((await stage.log.run(run_id)).get("keepWaiting"))
+
+    assert not await keeps_waiting(await stage.ask(on_busy="allow"))
+    assert await keeps_waiting(await stage.ask(on_busy="allow", keep_waiting=True))
+    async with runlog.Client(stage.cluster.urls, keep_waiting=True) as log:
+        assert await keeps_waiting(await log.ask({}, thread_id=stage.thread_id, on_busy="allow"))
+        assert not await keeps_waiting(await log.ask({}, thread_id=f"{stage.thread_id}-chat", keep_waiting=False))
+        assert not await keeps_waiting((await log.record(own_id, thread_id=f"{stage.thread_id}-recorded")).result)
+
+
+async def test_a_host_gets_the_highest_priority_first(stage: Stage) -> None:
+    order: list[str] = []
+
+    async def agent(run: runlog.Run) -> None:
+        order.append(run.run_id)
+
+    low, usual, high = [await stage.ask(on_busy="allow", priority=priority) for priority in ("low", None, "high")]
+    async with stage.serving(agent, concurrency=1):
+        assert await stage.status(low) == "completed"
+    assert order == [high, usual, low]
+
+
+async def test_wrong_values_are_refused(stage: Stage) -> None:
+    text: Any = "false"
+    with pytest.raises(TypeError, match="keep_waiting must be"):
+        runlog.Client(stage.cluster.urls, keep_waiting=text)
+    with pytest.raises(TypeError, match="keep_waiting must be"):
+        await stage.ask(keep_waiting=text)
+    with pytest.raises(ValueError, match="priority must be"):
+        await stage.ask(priority="urgent")
