@@ -4,47 +4,47 @@ import { repeat } from "./vendor/lit-html/directives/repeat.js";
 import { copyCurl, curl } from "./copy.js";
 import { hasJobs, jobsLevel, mayAnywhere, needsUpgrade } from "./node/caller.js";
 import { get, isTemporary, post, Problem } from "./node/request.js";
-import { scheduleTable } from "./schedules.js";
+import { Schedules } from "./schedules.js";
 import { counting, number } from "./text/words.js";
 import { awaited } from "./waiting.js";
 
-/** @import { Agent, Frame, Schedules } from "./types.d.ts" */
+/** @import { Agent, Frame, SchedulePage } from "./types.d.ts" */
 
 /** @param {Frame} frame */
 export async function open(frame) {
   if (!hasJobs()) return frame.show("Agents", () => html`<div class="bar"><h1>Agents</h1></div><p class="note" role="alert">${needsUpgrade("This page", jobsLevel)}</p>`);
   /** @type {{paused?: boolean, agents: Agent[]} | Problem} */
   let listed;
-  /** @type {Schedules | Problem} */
+  /** @type {SchedulePage | Problem} */
   let scheduled;
   let requests = 0;
   const load = async () => {
-    const request = ++requests, answers = await Promise.all([allowed("/v1/agents"), allowed("/v1/schedules")]);
-    if (request !== requests) return; // somebody has paused or resumed meanwhile
+    const request = ++requests, answers = await Promise.all([allowed("/v1/agents"), allowed(schedules.path)]);
+    if (request !== requests) return; // somebody has paused, resumed or filtered meanwhile
     [listed, scheduled] = answers;
     if (listed instanceof Problem && scheduled instanceof Problem) throw listed;
     frame.live(true);
     frame.draw();
   };
+  const schedules = new Schedules(frame.query, () => load().catch(frame.fail));
   /** The button for one agent, or for all. @param {boolean} paused @param {string} [name] */
   const toggle = (paused, name) => {
     const verb = paused ? "Resume" : "Pause", change = async () => {
       if (name === undefined && !confirm(paused ? resumeAll : pauseAll)) return;
-      await post(name === undefined ? "/v1/agents" : `/v1/agents/${encodeURIComponent(name)}`, JSON.stringify({ paused: paused ? null : true }), "PATCH");
+      await post(name === undefined ? "/v1/agents" : `/v1/agents/${encodeURIComponent(name)}`, JSON.stringify({ paused: !paused }), "PATCH");
       await load();
     };
-    return !mayAnywhere("operate") || name === "" ? nothing : html`<button aria-label=${name === undefined ? nothing : `${verb} ${name}`}
-      @click=${() => change().catch((e) => frame.notice(e.message))}>${verb}${name === undefined ? " all" : ""}</button>`;
+    return !mayAnywhere("operate") ? nothing : html`<button aria-label=${name === undefined ? nothing : `${verb} ${name || "the runs without a name"}`}
+      @click=${() => change().catch((e) => e instanceof Problem ? frame.notice(e.message) : frame.fail(e))}>${verb}${name === undefined ? " all" : ""}</button>`;
   };
   await load();
   frame.show("Agents", () => {
     const allPaused = !(listed instanceof Problem) && Boolean(listed.paused);
     return html`<section class="agents">
       <div class="bar"><h1>Agents</h1><span class="space"></span>${copyCurl(() => curl("/v1/agents"))}${listed instanceof Problem ? nothing : toggle(allPaused)}</div>
-      ${allPaused ? html`<p class="note" role="status">All agents are paused. No host gets a run, and no schedule creates one.</p>` : nothing}
+      ${allPaused ? html`<p class="note" role="status">All agents are paused. No host gets a run, no schedule creates one, and no webhook is sent.</p>` : nothing}
       ${listed instanceof Problem ? html`<p class="dim">The list of agents needs the permission <code>observe</code>.</p>` : table(listed.agents, allPaused, toggle)}
-      <h2>Schedules</h2>
-      ${scheduled instanceof Problem ? html`<p class="dim">This key or ticket may not list schedules.</p>` : scheduleTable(scheduled, allPaused)}</section>`;
+      ${schedules.draw(scheduled instanceof Problem ? undefined : scheduled, allPaused)}</section>`;
   });
   for (;;) {
     await new Promise((next) => setTimeout(next, 2000));
@@ -52,7 +52,7 @@ export async function open(frame) {
   }
 }
 
-const pauseAll = "Pause all agents? No host gets a run until you resume them. Runs that have a host go on.";
+const pauseAll = "Pause all agents? Until you resume them, no host gets a run, no schedule creates one, and no webhook is sent. Runs that have a host go on.";
 const resumeAll = "Resume all agents? Their waiting runs start, and schedules create runs again. An agent with a pause of its own stays paused.";
 
 /** Returns JSON, or the problem if the reader may not see it. @param {string} path */

@@ -1,30 +1,74 @@
-// The table of schedules on the page of the agents.
+// The schedules on the page of the agents.
 import { html, nothing } from "./vendor/lit-html/lit-html.js";
 import { repeat } from "./vendor/lit-html/directives/repeat.js";
-import { counting, dateAndTime, number } from "./text/words.js";
+import { counting, dateAndTime } from "./text/words.js";
 import { agentLink } from "./waiting.js";
 
-/** @import { Schedule, Schedules } from "./types.d.ts" */
+/** @import { Schedule, SchedulePage } from "./types.d.ts" */
 
-/** The table has at most this many rows. */
-const most = 200;
+/** One page of the schedules whose ids begin with a text. The address keeps that text. */
+export class Schedules {
+  /** The cursors of the pages after the first, up to the shown one. @type {string[]} */
+  #cursors = [];
 
-/** @param {Schedules} page @param {boolean} allPaused */
-export function scheduleTable({ schedules, nextCursor }, allPaused) {
-  if (schedules.length === 0) return html`<p class="dim">There is no schedule.</p>`;
-  const shown = schedules.slice(0, most);
-  return html`<table aria-label="Schedules">
-    <thead><tr><th scope="col">Schedule</th><th scope="col">When</th><th scope="col">Next times</th></tr></thead>
-    <tbody>${repeat(shown, (s) => s.id, (s) => row(s, allPaused))}</tbody></table>
-    ${nextCursor || shown.length < schedules.length ? html`<p class="dim">These are the first ${number(shown.length)} schedules.</p>` : nothing}`;
+  /** @param {URLSearchParams} query @param {() => void} changed is called when `path` has changed */
+  constructor(query, changed) {
+    this.prefix = query.get("prefix") ?? "";
+    this.changed = changed;
+  }
+
+  /** The request for the shown page. */
+  get path() {
+    const query = Object.entries({ prefix: this.prefix, cursor: this.#cursors.at(-1) ?? "", limit: "50" });
+    return `/v1/schedules?${new URLSearchParams(query.filter(([, value]) => value))}`;
+  }
+
+  /** @param {string} prefix */
+  #filter(prefix) {
+    this.prefix = prefix;
+    history.replaceState(null, "", location.pathname + (prefix ? `?${new URLSearchParams({ prefix })}` : ""));
+    this.#turn([]);
+  }
+
+  /** @param {string[]} cursors */
+  #turn(cursors) {
+    this.#cursors = cursors;
+    this.changed();
+  }
+
+  /** @param {SchedulePage | undefined} page nothing if the reader may not see it @param {boolean} allPaused */
+  draw(page, allPaused) {
+    const cursors = this.#cursors, next = page?.nextCursor;
+    return html`<div class="bar"><h2>Schedules</h2>
+        <input aria-label="Schedule id begins with" placeholder="Schedule id begins with…" .value=${this.prefix}
+          @input=${(/** @type {InputEvent} */ e) => this.#filter(/** @type {HTMLInputElement} */ (e.target).value)}></div>
+      ${!page ? html`<p class="dim">This list needs the permission <code>read</code>.</p>`
+        : page.schedules.length === 0 ? html`<p class="dim">${this.prefix || cursors.length > 0 ? "No schedule matches." : "There is no schedule."}</p>`
+        : html`<table aria-label="Schedules">
+          <thead><tr><th scope="col">Schedule</th><th scope="col">When</th><th scope="col">Next times</th></tr></thead>
+          <tbody>${repeat(page.schedules, (s) => s.scheduleId, (s) => row(s, allPaused))}</tbody></table>`}
+      ${cursors.length > 0 ? html`<button @click=${() => this.#turn(cursors.slice(0, -1))}>Previous schedules</button> ` : nothing}
+      ${next && next !== cursors.at(-1) ? html`<button @click=${() => this.#turn([...cursors, next])}>Next schedules</button>` : nothing}`;
+  }
 }
 
-/** The times are in the reader's zone, like all others of the page. @param {Schedule} s @param {boolean} allPaused */
-function row(s, allPaused) {
-  const [next, ...later] = s.next ?? [];
-  return html`<tr data-schedule-id=${s.id}>
-    <td><span class="id">${s.id}</span>${agentLink(s)}${s.lastRunId ? html`<a class="thread" href="/ui/runs/${encodeURIComponent(s.lastRunId)}">last run</a>` : nothing}</td>
-    <td><code>${s.cron}</code><span class="below">${s.zone ?? "UTC"}</span></td>
-    <td>${s.paused || allPaused ? html`<span class="pill" data-wait="pause">paused</span>` : next === undefined ? "–"
-      : html`${dateAndTime(next)} <span class="dim">in ${counting(next - Date.now())}</span>${later.map((time) => html`<span class="below">${dateAndTime(time)}</span>`)}`}</td></tr>`;
+/** @param {Schedule} s @param {boolean} allPaused */
+const row = (s, allPaused) => html`<tr data-schedule-id=${s.scheduleId}>
+  <td><span class="id">${s.scheduleId}</span>
+    <span class="links">${agentLink(s)} ${s.lastRunId ? html`<a class="thread" href="/ui/runs/${encodeURIComponent(s.lastRunId)}">last run</a>` : nothing}</span></td>
+  <td><code>${s.cron}</code><span class="below">${s.zone ?? "UTC"}</span></td>
+  <td>${s.paused || allPaused ? html`<span class="pill" data-wait="pause">paused</span>` : times(s)}
+    ${s.expiresAt ? html`<div class="warn">${s.expiresAt > Date.now() ? "Ends" : "Has ended"} with its key on ${dateAndTime(s.expiresAt)}</div>` : nothing}</td></tr>`;
+
+/** The times are in the reader's zone, which they name because the schedule can have another one. @param {Schedule} s */
+function times({ next, expiresAt = Infinity }) {
+  const timeStyle = next.some((time) => time % 60_000 !== 0) ? "medium" : "short";
+  const [first, ...later] = next.filter((time) => time < expiresAt).map((time) => ({ time, text: new Date(time).toLocaleString("en-GB", { dateStyle: "medium", timeStyle }) }));
+  if (!first) return nothing;
+  return html`${first.text} <span class="dim">${zoneAt(first.time)}, in ${counting(first.time - Date.now())}</span>${later.map(({ text }) => html`<span class="below">${text}</span>`)}`;
 }
+
+const zones = new Intl.DateTimeFormat("en-GB", { timeZoneName: "short" });
+
+/** The short name of the reader's zone, such as "CET". @param {number} time */
+const zoneAt = (time) => zones.formatToParts(time).find(({ type }) => type === "timeZoneName")?.value;

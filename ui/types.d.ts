@@ -19,6 +19,9 @@ export interface Run {
   cancelRequested?: boolean;
   agent?: string;
   limit?: { key: string; max: number };
+  keepWaiting?: boolean;
+  priority?: string;
+  scheduledAt?: number;
   wait?: { for: string; until?: number };
   skipped?: boolean;
   takenBy?: string;
@@ -41,18 +44,28 @@ export interface Run {
 export interface Agent {
   agent: string;
   paused?: boolean;
-  concurrency?: number | null;
+  concurrency?: number;
   keepWaiting?: boolean;
   hosts: number;
   running: number;
   /** The number of runs, by the values of `wait.for`. */
   waiting?: { [reason: string]: number };
-  oldestReadyMs?: number | null;
+  oldestReadyMs: number;
 }
 
-export interface Schedule { id: string; cron: string; zone?: string; agent?: string; paused?: boolean; next?: number[]; lastRunId?: string }
+export interface Schedule {
+  scheduleId: string;
+  cron: string;
+  zone?: string;
+  agent?: string;
+  paused: boolean;
+  next: number[];
+  lastRunId?: string;
+  /** When the key that has set it expires. */
+  expiresAt?: number;
+}
 
-export interface Schedules { schedules: Schedule[]; nextCursor?: string }
+export interface SchedulePage { schedules: Schedule[]; nextCursor?: string }
 
 export interface Metadata { [name: string]: unknown }
 
@@ -108,6 +121,8 @@ export interface Hit { runId: string; threadId: string; messageId: string; role:
 
 export interface Stats {
   runs: { [status: string]: number };
+  /** The part of `runs.running` that has no host, by the values of `wait.for`. */
+  waits?: { [reason: string]: number };
   tools: ToolStats[];
   usage: Usage[];
   since: number;

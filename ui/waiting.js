@@ -1,6 +1,7 @@
 // Runs that have no host: why they wait, and the queue of a thread.
 import { html, nothing } from "./vendor/lit-html/lit-html.js";
 import { repeat } from "./vendor/lit-html/directives/repeat.js";
+import { hasJobs } from "./node/caller.js";
 import { contentText } from "./run/call.js";
 import { plain } from "./text/markup.js";
 import { ago, count, counting, dateAndTime, pill } from "./text/words.js";
@@ -48,11 +49,19 @@ export function whyItWaits({ wait, limit, agent, epoch }) {
     case "calls": return `Waits for its child runs.${latest}`;
     case "caller": return "Waits until its caller has ended.";
     case "pause": return "Waits until its agent is resumed.";
-    case "limit": return limit ? `Waits for a place in the limit ${limit.key}, which allows ${count(limit.max, "run")} at once.` : "Waits for a place, because its agent has as many runs on hosts as its concurrency allows.";
+    case "limit": return !limit ? "Waits for a place, because its agent has as many runs on hosts as its concurrency allows."
+      : `Waits for a place in the limit ${limit.key}, which allows ${count(limit.max, "run")} at once.${hasJobs() ? " The concurrency of its agent can hold it back, too." : ""}`;
     case "host": return agent ? `Is ready, and waits for a host of the agent ${agent}.` : "Is ready, and waits for a host.";
     default: return `Waits for ${wait?.for}.`;
   }
 }
+
+/** How the queue treats a run. @param {Run} run */
+export const jobFacts = ({ scheduledAt, priority, keepWaiting, ended }) => [
+  scheduledAt && html`<p>Scheduled for <b>${dateAndTime(scheduledAt)}</b></p>`,
+  priority && html`<p>Priority <b>${priority}</b></p>`,
+  keepWaiting && !ended && html`<p title="It never ends as lost">Waits for hosts <b>without a window</b></p>`,
+].filter(Boolean);
 
 /** The messages that wait for their turn, in the order in which they are answered. @param {Queued[]} queued */
 export const queue = (queued) => queued.length === 0 ? nothing : html`<section class="queue" aria-label="Queue">

@@ -5,6 +5,7 @@ import { get } from "../node/request.js";
 import { figure } from "../summary.js";
 import { count, dateAndTime, duration, number, percent, short } from "../text/words.js";
 import { sumOf } from "../tokens.js";
+import { awaited } from "../waiting.js";
 import { Durations, legend, stack } from "./charts.js";
 import { Filters, ofEvents } from "./filters.js";
 
@@ -44,7 +45,7 @@ export async function open(frame) {
       ${stats.archivedRuns ? html`<p class="note">${count(stats.archivedRuns, "run is", "runs are")} not counted, because the archive does not give the events.
         <a href="/ui/cluster">The state of the archive</a>.</p>` : nothing}
       ${sum(Object.values(stats.runs), (n) => n) === 0 ? html`<p class="empty">There is no run to count.</p>`
-        : html`${totals(stats)}${statuses(stats.runs)}${tools.draw(stats.tools)}${tokens(stats.usage)}`}</div></section>`);
+        : html`${totals(stats)}${statuses(stats)}${tools.draw(stats.tools)}${tokens(stats.usage)}`}</div></section>`);
 }
 
 /** @template T @param {T[]} list @param {(item: T) => number} value */
@@ -66,10 +67,15 @@ function totals({ runs, tools, usage }) {
     ${figure("Output tokens", tokens(used.outputTokens))}</dl>`;
 }
 
-/** @param {Stats["runs"]} runs */
-function statuses(runs) {
+/** An open run without a host has the status `running`, but it does not work. @param {Stats} stats */
+function statuses(stats) {
+  const queued = sum(Object.values(stats.waits ?? {}), (n) => n);
+  /** @type {Stats["runs"]} */
+  const runs = { ...stats.runs, running: (stats.runs.running ?? 0) - queued, queued };
+  const reasons = Object.entries(stats.waits ?? {}).map(([wait, n]) => `${number(n)} for ${awaited(wait)}`).join(", ");
+  const label = (/** @type {string} */ status) => html`<b>${number(runs[status])}</b> ${status}${status === "queued" ? ` (${reasons})` : ""}`;
   const present = Object.entries(runs).filter(([, n]) => n > 0).sort(([, a], [, b]) => b - a);
-  return html`<div class="caption"><h2>Runs</h2>${legend(present.map(([status]) => status), (status) => html`<b>${number(runs[status])}</b> ${status}`)}</div>
+  return html`<div class="caption"><h2>Runs</h2>${legend(present.map(([status]) => status), label)}</div>
     <div class="whole">${stack(Object.fromEntries(present), sum(present, ([, n]) => n))}</div>`;
 }
 

@@ -9,7 +9,7 @@ import { answered, isAnswered } from "../question/answered.js";
 import { questionsOf } from "../question/cards.js";
 import { ago, count, epochMark, exactClock, number } from "../text/words.js";
 import { tokensInWords } from "../tokens.js";
-import { agentLink, status } from "../waiting.js";
+import { agentLink, jobFacts, status } from "../waiting.js";
 import { cause } from "./cause.js";
 import { endingFacts } from "./ending.js";
 import { childrenTable, relatives } from "./family.js";
@@ -87,7 +87,7 @@ function withQuestions(view) {
 function facts({ run, moment }, steps) {
   const { createdBy, usage, metadata } = run;
   const tokens = tokensInWords(moment.run.ended && Array.isArray(usage) ? usage : steps.flatMap((s) => s.usage ?? []));
-  return html`<div class="facts">${createdBy ? html`<p>Created by <b>${whoIs(createdBy)}</b></p>` : nothing}${endingFacts(run)}${tokens ? html`<p>${tokens}</p>` : nothing}${metadataChips(metadata, "/ui/runs")}</div>`;
+  return html`<div class="facts">${createdBy ? html`<p>Created by <b>${whoIs(createdBy)}</b></p>` : nothing}${jobFacts(run)}${endingFacts(run)}${tokens ? html`<p>${tokens}</p>` : nothing}${metadataChips(metadata, "/ui/runs")}</div>`;
 }
 
 /** @param {RunView} view @param {string} tab @param {Moment} moment @param {Step[]} steps at that moment @param {number} now */

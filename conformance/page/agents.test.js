@@ -1,0 +1,98 @@
+// @ts-check
+// The agents and the schedules, on the web page. The node is secure, and the only one, so each read has all writes.
+import assert from "node:assert/strict";
+import { after, afterEach, test } from "node:test";
+import { startCluster } from "../../js/tests/stage.js";
+import { accessible, closePages, cluster, darkAndNarrow, open, stop, until } from "./stage.js";
+
+const node = await startCluster({ secure: true, single: true, binary: cluster.binary }), [url] = node.urls;
+after(async () => {
+  await node.stop();
+  await stop();
+});
+afterEach(closePages);
+
+/** @param {string} method @param {string} path @param {object} [body] */
+async function api(method, path, body) {
+  const answer = await node.fetch(url + path, { method, body: JSON.stringify(body), headers: { authorization: `Bearer ${node.root}` } }), json = await answer.json();
+  assert.ok(answer.ok, `${path}: ${JSON.stringify(json)}`);
+  return json;
+}
+await until("the level of jobs", async () => (await api("GET", "/v1/access")).level >= 11);
+
+/** @param {string} path */
+const visit = (path, credential = node.root) => open(path, {
+  url, prepare: async (page) => void await page.addInitScript((value) => sessionStorage.setItem("runlog.credential", value), credential),
+});
+
+/** @param {string} runId @param {object} [options] */
+const ask = (runId, options) => api("POST", "/v1/runs", { runId, keepWaiting: true, input: {}, ...options });
+
+test("the page shows the queues, and pauses and resumes agents", async () => {
+  const agent = "mail/<img src=x>";
+  for (const id of ["mail-1", "mail-2", "mail-3"]) await ask(id, { agent, priority: "low" });
+  await ask("unnamed");
+  await api("PATCH", `/v1/agents/${encodeURIComponent(agent)}`, { concurrency: 1 });
+  await api("POST", "/v1/claims", { holder: "host-a", agent, leaseMs: 600_000 });
+  const { page, errors } = await visit("/ui/agents"), row = page.locator(`tr[data-agent="${agent}"]`), unnamed = page.locator('tr[data-agent=""]');
+  await row.getByText("2 for a limit").waitFor();
+  assert.match(await row.locator("td").nth(2).innerText(), /^1\s+at most 1$/);
+  await unnamed.getByText("no host").waitFor();
+
+  await row.getByRole("button", { name: "Pause" }).click();
+  await row.getByText("2 for a resume").waitFor();
+  await unnamed.getByRole("button", { name: "Pause" }).click();
+  await unnamed.getByText("1 for a resume").waitFor();
+  page.on("dialog", (dialog) => dialog.accept());
+  await page.getByRole("button", { name: "Pause all" }).click();
+  await page.getByText("All agents are paused.").waitFor();
+  await darkAndNarrow(page);
+  await accessible(page);
+  await page.getByRole("button", { name: "Resume all" }).click();
+  await unnamed.getByRole("button", { name: "Resume" }).click();
+  await unnamed.getByText("1 for a host").waitFor();
+  await page.getByText("All agents are paused.").waitFor({ state: "hidden" });
+
+  await row.getByRole("link", { name: "2 for a resume" }).click();
+  await page.getByRole("table", { name: "Runs" }).waitFor();
+  assert.deepEqual(await page.locator("tbody .pill").allInnerTexts(), ["waits for a resume", "waits for a resume"]);
+  await page.goto(`${url}/ui/runs/mail-3`);
+  await page.getByText("Waits until its agent is resumed.").waitFor();
+  await page.getByText("Priority low").waitFor();
+  await page.goto(`${url}/ui/stats?prefix=mail-`);
+  await page.locator("li[data-kind=queued]").waitFor();
+  assert.deepEqual(await page.locator(".legend li").allInnerTexts(), ["2 queued (2 for a resume)", "1 running"]);
+  assert.deepEqual(errors, []);
+});
+
+test("the page shows the schedules of a prefix, page by page", async () => {
+  await Promise.all(Array.from({ length: 51 }, (_, n) => api("PUT", `/v1/schedules/acme:${100 + n}`, { cron: "0 7 29 2 *", zone: "Europe/Berlin", agent: "digest", paused: n === 1 })));
+  await api("PUT", "/v1/schedules/beta:often", { cron: "@every 1s", agent: "often" });
+  const { page, errors } = await visit("/ui/agents"), row = (/** @type {string} */ id) => page.locator(`tr[data-schedule-id="${id}"]`);
+  assert.match(await row("acme:100").innerText(), /agent digest.*0 7 29 2 \*\s+Europe\/Berlin(.*?2[89] Feb \d{4}){3}/s);
+  await row("acme:101").getByText("paused").waitFor();
+  await page.getByRole("button", { name: "Next schedules" }).click();
+  await row("acme:150").waitFor();
+  await darkAndNarrow(page);
+  await accessible(page);
+  await page.getByLabel("Schedule id begins with").fill("acme:10");
+  await row("acme:109").waitFor();
+  await page.getByLabel("Schedule id begins with").fill("beta:");
+  await row("acme:109").waitFor({ state: "hidden" });
+  await row("beta:often").getByRole("link", { name: "last run" }).click();
+  await page.getByText("Scheduled for").waitFor();
+  assert.deepEqual(errors, []);
+});
+
+test("the page offers only what a key may do", async () => {
+  const key = async (/** @type {string[]} */ may, /** @type {string} */ prefix) => (await api("POST", "/v1/keys", { name: "visitor", grants: [{ may, prefix }] })).key;
+  await ask("watched", { agent: "watched" });
+  for (const id of ["own:digest", "other:digest"]) await api("PUT", `/v1/schedules/${id}`, { cron: "@monthly" });
+  const observer = await visit("/ui/agents", await key(["observe"], ""));
+  await observer.page.locator("tr[data-agent=watched]").waitFor();
+  assert.equal(await observer.page.getByRole("button", { name: /Pause|Resume/ }).count(), 0);
+  const tenant = await visit("/ui/agents", await key(["read"], "own:"));
+  await tenant.page.getByText("The list of agents needs the permission").waitFor();
+  assert.deepEqual(await tenant.page.locator("tr[data-schedule-id] .id").allInnerTexts(), ["own:digest"]);
+  assert.deepEqual([...observer.errors, ...tenant.errors], []);
+});
