@@ -27,9 +27,11 @@ func (s *stage) change(id event.RunID, change func(*event.LeaseView)) {
 }
 
 // offer creates a run with a window of one second, in a thread of the same name.
-func (s *stage) offer(id event.RunID, d *event.Dispatch) {
+func (s *stage) offer(id event.RunID, d *event.Dispatch) { s.offerIn(event.ThreadID(id), id, d) }
+
+func (s *stage) offerIn(thread event.ThreadID, id event.RunID, d *event.Dispatch) {
 	s.change(id, func(v *event.LeaseView) {
-		*v = event.LeaseView{Run: id, Tail: 1, TakeoverMs: window(1000), Offer: event.Offer{Thread: event.ThreadID(id), Order: uint64(len(s.runs) + 1), Dispatch: d}}
+		*v = event.LeaseView{Run: id, Tail: 1, TakeoverMs: window(1000), Offer: event.Offer{Thread: thread, Order: uint64(len(s.runs) + 1), Dispatch: d}}
 	})
 }
 

@@ -108,21 +108,25 @@ func TestSuspectsThatWaitGiveWay(t *testing.T) {
 	})
 }
 
-// It does not matter how long the poison run lives, and how long the others need. Each death can double the caller's probe.
+// It does not matter how long the poison run lives, how long the others need, and whether it is the caller or its child.
 func TestSlowCrashesFailOnlyThePoisonRun(t *testing.T) {
 	t.Parallel()
 	seconds := rapid.Map(rapid.IntRange(1, 100), func(n int) time.Duration { return time.Duration(n) * time.Second })
+	child := event.RunID(event.CallOf("k").Thread("caller"))
 	rapid.Check(t, func(t *rapid.T) {
-		h := newOneHost()
-		runs := rapid.Permutation([]event.RunID{"poison", "caller", "a", "b", "c"}).Draw(t, "order")
+		h, poison := newOneHost(), rapid.SampledFrom([]event.RunID{child, "caller"}).Draw(t, "poison")
+		runs := rapid.Permutation([]event.RunID{child, "caller", "a", "b", "c"}).Draw(t, "order")
 		for _, id := range runs {
-			if id == "caller" {
-				h.add(id, behaviour{child: "poison"})
-			} else {
-				h.add(id, behaviour{works: seconds.Draw(t, "works"), kills: id == "poison"})
+			switch b := (behaviour{works: seconds.Draw(t, "works"), kills: id == poison}); {
+			case id == child:
+				h.does[h.call("caller", "k", event.Dispatch{})] = b
+			case id == "caller" && poison == child:
+				h.add(id, behaviour{child: child})
+			default:
+				h.add(id, b)
 			}
 		}
-		if h.workUntilEnd(t, firstProbe<<14, runs...); !slices.Equal(h.failed, []event.RunID{"poison"}) || h.deaths > 16 {
+		if h.workUntilEnd(t, time.Hour, runs...); !slices.Equal(h.failed, []event.RunID{poison}) || h.deaths > 16 {
 			t.Fatalf("after %d deaths, these have failed: %v", h.deaths, h.failed)
 		}
 	})
