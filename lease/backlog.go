@@ -22,6 +22,14 @@ func (b Backlog) With(other Backlog) Backlog {
 	return b
 }
 
+// AgeMs returns how long the oldest run has waited at that log time, or 0.
+func (b Backlog) AgeMs(now event.Time) int64 {
+	if b.Runs == 0 {
+		return 0
+	}
+	return int64(max(0, now-b.Since))
+}
+
 // atMost returns the backlog if only that many of its runs have a place.
 func (b Backlog) atMost(places int) Backlog {
 	b.Runs, b.Unserved = min(b.Runs, places), min(b.Unserved, places)

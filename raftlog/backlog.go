@@ -2,6 +2,8 @@ package raftlog
 
 import (
 	"cmp"
+	"context"
+	"fmt"
 	"maps"
 	"slices"
 
@@ -22,7 +24,73 @@ var (
 		"Runs that a claim could get now, by agent name. Only the leader reports them.", []string{"agent"}, nil)
 	readyAge = prometheus.NewDesc("runlog_ready_oldest_seconds",
 		"How long the oldest ready run has waited, by agent name. Only the leader reports it.", []string{"agent"}, nil)
+	unservedRuns = prometheus.NewDesc("runlog_unserved_runs",
+		"Ready runs that no live host claims, by agent name. Only the leader reports them.", []string{"agent"}, nil)
 )
+
+// AgentService is what only the leader knows about an agent: see [event.AgentStatus].
+type AgentService struct {
+	Hosts         int
+	OldestReadyMs int64
+}
+
+// ServiceReply has the agents with ready runs or a live host.
+type ServiceReply struct {
+	Agents map[event.AgentName]AgentService
+}
+
+// Service asks the leader about the agents with ready runs or a live host. The error is ErrUnavailable if no leader has answered
+// within Config.HoldFor.
+func (cs Claims) Service(ctx context.Context) (map[event.AgentName]AgentService, error) {
+	l := cs.leases
+	ctx, cancel := context.WithTimeout(ctx, l.holdFor)
+	defer cancel()
+	for {
+		changed := l.leadership.changed.C()
+		var reply ServiceReply
+		var err error
+		if leader, ok := l.leadership.other(); ok {
+			err = l.questions.Ask(ctx, leader, "AgentService", &Empty{}, &reply)
+		} else {
+			reply.Agents, err = l.lessor.service()
+		}
+		if err == nil {
+			return reply.Agents, nil
+		}
+		if over := l.leadership.pause(ctx, changed); over != nil {
+			return nil, fmt.Errorf("%w: hosts of agents: %w: %w", ErrUnavailable, err, over)
+		}
+	}
+}
+
+// AgentService answers a follower's [Claims.Service].
+func (s *service) AgentService(_ *Empty, reply *ServiceReply) (err error) {
+	if err = s.n.started(); err == nil {
+		reply.Agents, err = s.n.lessor.service()
+	}
+	return err
+}
+
+func (l *lessor) service() (map[event.AgentName]AgentService, error) {
+	all, now, leads := l.backlogs()
+	if !leads {
+		return nil, errNotReady
+	}
+	agents := make(map[event.AgentName]AgentService, len(all))
+	for agent, b := range all {
+		agents[agent] = AgentService{Hosts: b.Hosts, OldestReadyMs: b.AgeMs(now)}
+	}
+	return agents, nil
+}
+
+// backlogs returns the backlog of each agent, and the log's time.
+func (l *lessor) backlogs() (all map[event.AgentName]lease.Backlog, now event.Time, leads bool) {
+	ten := l.leadership.tenure.Load()
+	if ten == nil || !l.withClaims(ten, func(cs *lease.Claims) { all = cs.Backlogs() }) {
+		return nil, 0, false
+	}
+	return all, ten.now(), true
+}
 
 // backlogMetrics reports the ready runs while this node is the leader.
 type backlogMetrics struct{ lessor *lessor }
@@ -31,22 +99,19 @@ type backlogMetrics struct{ lessor *lessor }
 func (backlogMetrics) Describe(to chan<- *prometheus.Desc) {
 	to <- readyRuns
 	to <- readyAge
+	to <- unservedRuns
 }
 
 // Collect implements prometheus.Collector.
 func (m backlogMetrics) Collect(to chan<- prometheus.Metric) {
-	var all map[event.AgentName]lease.Backlog
-	ten := m.lessor.leadership.tenure.Load()
-	if ten == nil || !m.lessor.withClaims(ten, func(cs *lease.Claims) { all = cs.Backlogs() }) {
+	all, now, leads := m.lessor.backlogs()
+	if !leads {
 		return
 	}
 	for agent, b := range fewNames(all) {
-		age := 0.0
-		if b.Runs > 0 {
-			age = float64(max(0, ten.now()-b.Since)) / 1000
-		}
 		to <- prometheus.MustNewConstMetric(readyRuns, prometheus.GaugeValue, float64(b.Runs), string(agent))
-		to <- prometheus.MustNewConstMetric(readyAge, prometheus.GaugeValue, age, string(agent))
+		to <- prometheus.MustNewConstMetric(readyAge, prometheus.GaugeValue, float64(b.AgeMs(now))/1000, string(agent))
+		to <- prometheus.MustNewConstMetric(unservedRuns, prometheus.GaugeValue, float64(b.Unserved), string(agent))
 	}
 }
 

@@ -99,6 +99,13 @@ groups:
         annotations:
           summary: "{{ $value }} runs lost their hosts in ten minutes"
           runbook_url: http://{{ with query "up{job='runlog'} == 1" }}{{ . | first | label "instance" | reReplaceAll ":9437$" ":4437" }}{{ end }}/docs/howto/monitor.md#runloghostslost
+      - alert: RunlogNoHost
+        expr: max by (agent) (runlog_unserved_runs) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: '{{ $value }} ready runs of the agent "{{ $labels.agent }}" have no host'
+          runbook_url: http://{{ with query "up{job='runlog'} == 1" }}{{ . | first | label "instance" | reReplaceAll ":9437$" ":4437" }}{{ end }}/docs/howto/monitor.md#runlognohost
       - alert: RunlogArchiveStopped
         expr: max by (code) (runlog_archive_problem{code!="archive_damaged"}) > 0 or sum by (code) (rate(runlog_gateway_problems_total{code="archive_unavailable"}[2m])) > 0
         for: 5m
