@@ -11,6 +11,7 @@ import (
 	"github.com/runlog/runlog/client"
 	"github.com/runlog/runlog/cmd/runlog/internal/cli"
 	"github.com/runlog/runlog/cmd/runlog/internal/load"
+	"github.com/runlog/runlog/cmd/runlog/internal/supervise"
 	"github.com/runlog/runlog/internal/sleep"
 )
 
@@ -75,15 +76,7 @@ func (c *claimsCmd) measure(ctx context.Context, t *cli.Terminal, others otherRu
 		return p, err
 	}
 	defer func() { err = cmp.Or(err, context.Cause(ctx), cluster.Stop()) }()
-	cl, err := client.New(client.Config{Servers: []string{cluster.Nodes[0].URL()}, RetryFor: benchPatience})
-	if err != nil {
-		return p, err
-	}
-	r, err := findRoles(ctx, cl)
-	if err != nil {
-		return p, err
-	}
-	m, err := newMeter(cluster.Nodes, r)
+	r, m, err := meterOf(ctx, cluster.Nodes)
 	if err != nil {
 		return p, err
 	}
@@ -98,12 +91,29 @@ func (c *claimsCmd) measure(ctx context.Context, t *cli.Terminal, others otherRu
 	if p.Start, p.Append, err = hosts.starts(ctx, c.Starts); err != nil {
 		return p, err
 	}
+	if err := hosts.createRuns(ctx, c.Writers); err != nil {
+		return p, err
+	}
 	if p.Claims, err = hosts.claimsPerSecond(ctx, c.Writers, c.Duration); err != nil {
 		return p, err
 	}
-	appends, err := (&appendCmd{Size: eventBytes, Batch: 1, Duration: c.Duration}).measure(ctx, cl, c.Writers, []string{addr})
+	appends, err := (&appendCmd{Size: eventBytes, Batch: 1, Duration: c.Duration}).measure(ctx, hosts.client, c.Writers, []string{addr})
 	p.Appends = appends.PerSecond
 	return p, cmp.Or(err, firstError(appends))
+}
+
+// meterOf returns the roles in a new cluster, and a meter for its nodes.
+func meterOf(ctx context.Context, nodes []supervise.Node) (roles, *meter, error) {
+	cl, err := client.New(client.Config{Servers: []string{nodes[0].URL()}, RetryFor: benchPatience})
+	if err != nil {
+		return roles{}, nil, err
+	}
+	r, err := findRoles(ctx, cl)
+	if err != nil {
+		return r, nil, err
+	}
+	m, err := newMeter(nodes, r)
+	return r, m, err
 }
 
 // costOf creates the other runs, and measures the nodes while nothing happens.

@@ -14,7 +14,10 @@ import (
 )
 
 // claimers are hosts that send their requests to one node.
-type claimers struct{ client *client.Client }
+type claimers struct {
+	client *client.Client
+	prefix string // of the threads that they claim
+}
 
 // newClaimers waits until the new cluster accepts claims.
 func newClaimers(ctx context.Context, addr string) (claimers, error) {
@@ -24,7 +27,7 @@ func newClaimers(ctx context.Context, addr string) (claimers, error) {
 	}
 	for end := time.Now().Add(benchPatience); ; sleep.For(ctx, 100*time.Millisecond) {
 		if _, err := cl.Claim(ctx, client.Claim{Holder: "bench"}); !errors.Is(err, client.ErrUpgradePending) || time.Now().After(end) {
-			return claimers{cl}, err
+			return claimers{client: cl}, err
 		}
 	}
 }
@@ -32,7 +35,7 @@ func newClaimers(ctx context.Context, addr string) (claimers, error) {
 // claim waits for one run.
 func (h claimers) claim(ctx context.Context, holder event.HolderID) (client.ClaimedRun, error) {
 	for {
-		runs, err := h.client.Claim(ctx, client.Claim{Holder: holder, Max: 1, Wait: benchPatience})
+		runs, err := h.client.Claim(ctx, client.Claim{Holder: holder, Prefix: h.prefix, Max: 1, Wait: benchPatience})
 		if err != nil {
 			return client.ClaimedRun{}, err
 		}
@@ -40,6 +43,12 @@ func (h claimers) claim(ctx context.Context, holder event.HolderID) (client.Clai
 			return runs[0], nil
 		}
 	}
+}
+
+func (h claimers) finish(ctx context.Context, run client.ClaimedRun) error {
+	end := fmt.Appendf(nil, `{"type":"RUN_FINISHED","threadId":%q,"runId":%q}`, run.ThreadID, run.RunID)
+	_, err := h.client.Append(ctx, event.Batch{Run: run.RunID, Epoch: &run.Epoch, Events: []event.Event{{Raw: end}}})
+	return err
 }
 
 // idlePause is the time before each measured request of an idle host. Its claim reaches the leader meanwhile.
@@ -54,10 +63,9 @@ func (h claimers) starts(ctx context.Context, n int) (start, oneAppend time.Dura
 		if run, starts[i], err = h.start(ctx); err != nil {
 			return 0, 0, err
 		}
-		end := fmt.Appendf(nil, `{"type":"RUN_FINISHED","threadId":%q,"runId":%q}`, run.ThreadID, run.RunID)
 		sleep.For(ctx, idlePause)
 		began := time.Now()
-		if _, err := h.client.Append(ctx, event.Batch{Run: run.RunID, Epoch: &run.Epoch, Events: []event.Event{{Raw: end}}}); err != nil {
+		if err := h.finish(ctx, run); err != nil {
 			return 0, 0, err
 		}
 		appends[i] = time.Since(began)
@@ -87,13 +95,21 @@ func (h claimers) start(ctx context.Context) (client.ClaimedRun, time.Duration, 
 	return run, arrived.Sub(began), err
 }
 
+// createRuns creates n runs that these hosts can get. They wait for a day.
+func (h claimers) createRuns(ctx context.Context, n int) error {
+	for i := range n {
+		run := client.NewRun{ThreadID: event.ThreadID(fmt.Sprint(h.prefix, "own-", i)), Input: []byte(benchInput), TakeoverMs: new(int64(86_400_000))}
+		if _, err := h.client.CreateRun(ctx, run); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
 // claimsPerSecond lets each of n hosts claim a run and release it, again and again.
 func (h claimers) claimsPerSecond(ctx context.Context, n int, d time.Duration) (float64, error) {
 	ops := make([]load.Op, n)
 	for i := range ops {
-		if _, err := h.client.CreateRun(ctx, client.NewRun{Input: []byte(benchInput)}); err != nil {
-			return 0, err
-		}
 		ops[i] = func() error {
 			run, err := h.claim(ctx, event.HolderID(fmt.Sprint("host-", i)))
 			if err != nil {

@@ -11,7 +11,7 @@ import (
 // benchInput is the input of the runs of claimsCmd.
 const benchInput = `{"messages":[{"id":"question","role":"user","content":"Where is my order?"}]}`
 
-// otherRuns are the runs beside which claims are measured. The measured claims can get none of them.
+// otherRuns are the runs beside which claims are measured.
 type otherRuns struct {
 	name    string
 	count   int

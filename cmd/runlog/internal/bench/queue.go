@@ -1,0 +1,143 @@
+package bench
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"text/tabwriter"
+	"time"
+
+	"github.com/runlog/runlog/client"
+	"github.com/runlog/runlog/cmd/runlog/internal/cli"
+	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/internal/sleep"
+)
+
+// queueCmd measures claims before and after a backlog of their own agent is created. Each backlog gets a new cluster.
+type queueCmd struct {
+	Runs     int           `help:"Runs in the backlog." default:"100000"`
+	Tenants  int           `help:"Tenants of the backlog." default:"10000"`
+	Hosts    int           `help:"Hosts that claim." default:"16"`
+	Duration time.Duration `help:"How long each measurement takes." default:"5s"`
+	Output   string        `short:"o" enum:"text,json" default:"text" help:"text, or json with one backlog per line."`
+}
+
+// Validate rejects values with which nothing would be measured.
+func (c *queueCmd) Validate() error {
+	return positives("runs", c.Runs, "tenants", c.Tenants, "hosts", c.Hosts, "duration", int(c.Duration))
+}
+
+// queuePoint has the results of one backlog.
+type queuePoint struct {
+	Tenants int  `json:"tenants"`
+	Limits  bool `json:"limitKeyForEachRun"`
+	// The claims of WithPrefix can get no run of the backlog, although they are for one of its tenants.
+	Any        claimCost `json:"any"`
+	WithPrefix claimCost `json:"withPrefix"`
+	// Place is which free place the run of another tenant gets, if the backlog has all places. It is only measured with one tenant.
+	Place int `json:"place,omitempty"`
+}
+
+// claimCost is the leader's CPU time for a claim and the release of its run.
+type claimCost struct {
+	Empty  time.Duration `json:"emptyNs"`
+	Beside time.Duration `json:"besideNs"`
+}
+
+func (c claimCost) cells() string {
+	return fmt.Sprintf("%s\t%s\t%.2f", inMilliseconds(c.Empty), inMilliseconds(c.Beside), float64(c.Beside)/float64(c.Empty))
+}
+
+// Run measures one backlog after the other.
+func (c *queueCmd) Run(ctx context.Context, t *cli.Terminal) error {
+	tw := tabwriter.NewWriter(t.Out, 0, 0, 2, ' ', 0)
+	if c.Output == "text" {
+		fmt.Fprintln(tw, "TENANTS\tLIMIT KEYS\tCPU/CLAIM: EMPTY\tBESIDE\tRATIO\tWITH PREFIX: EMPTY\tBESIDE\tRATIO")
+	}
+	for _, p := range []queuePoint{{Tenants: c.Tenants}, {Tenants: c.Tenants, Limits: true}, {Tenants: 1, Limits: true}} {
+		err := c.measure(ctx, t, &p)
+		if err == nil && c.Output == "json" {
+			err = cli.PrintJSONLine(t.Out, p)
+		} else if err == nil {
+			fmt.Fprintf(tw, "%s\t%s\t%s\t%s\n", grouped(p.Tenants), map[bool]string{false: "none", true: "one a run"}[p.Limits], p.Any.cells(), p.WithPrefix.cells())
+			if p.Place > 0 {
+				fmt.Fprintf(tw, "\nWith all places full of one tenant's backlog, another tenant's run got free place number %d.\n", p.Place)
+			}
+		}
+		if err != nil {
+			return errors.Join(err, tw.Flush())
+		}
+	}
+	return tw.Flush()
+}
+
+func (c *queueCmd) measure(ctx context.Context, t *cli.Terminal, p *queuePoint) (err error) {
+	cluster, err := startCluster(ctx, t, "")
+	if err != nil {
+		return err
+	}
+	defer func() { err = cmp.Or(err, context.Cause(ctx), cluster.Stop()) }()
+	r, m, err := meterOf(ctx, cluster.Nodes)
+	if err != nil {
+		return err
+	}
+	hosts, err := newClaimers(ctx, r.leader)
+	if err != nil {
+		return err
+	}
+	chats := hosts
+	chats.prefix = "tenant-0:chat/"
+	if err := chats.createRuns(ctx, c.Hosts); err != nil {
+		return err
+	}
+	cost := func(h claimers) time.Duration {
+		var perSecond float64
+		if err != nil {
+			return 0
+		}
+		cores := m.during("", func() { perSecond, err = h.claimsPerSecond(ctx, c.Hosts, c.Duration) }).LeaderCPU
+		return time.Duration(cores / max(perSecond, 1) * float64(time.Second))
+	}
+	if p.Any.Empty, p.WithPrefix.Empty = cost(hosts), cost(chats); err != nil {
+		return err
+	}
+	if err := (otherRuns{count: c.Runs, members: p.members}).create(ctx, r.leader); err != nil {
+		return err
+	}
+	sleep.For(ctx, 2*c.Duration) // the nodes write what is in memory
+	if p.Any.Beside, p.WithPrefix.Beside = cost(hosts), cost(chats); err == nil && p.Tenants == 1 {
+		p.Place, err = hosts.placeOfAnotherTenant(ctx, c.Hosts)
+	}
+	return err
+}
+
+// members returns those of the request that creates a run of the backlog.
+func (p *queuePoint) members(i int) string {
+	members := fmt.Sprintf(`"threadId":"tenant-%d:batch/%d"`, i%p.Tenants, i)
+	if p.Limits {
+		members += fmt.Sprintf(`,"limit":{"key":"customer-%d","max":1}`, i)
+	}
+	return members
+}
+
+// placeOfAnotherTenant fills a host, and creates a run of a new tenant. Then it ends one run after the other, and returns after
+// how many the host gets the new run.
+func (h claimers) placeOfAnotherTenant(ctx context.Context, places int) (int, error) {
+	running, err := h.client.Claim(ctx, client.Claim{Holder: "full", Max: min(places, event.MaxClaimedRuns)})
+	if err != nil {
+		return 0, err
+	}
+	newcomer, err := h.client.CreateRun(ctx, client.NewRun{ThreadID: "newcomer:1", Input: []byte(benchInput)})
+	for place := 1; err == nil && len(running) > 0; place++ {
+		if err := h.finish(ctx, running[0]); err != nil {
+			return 0, err
+		}
+		var next client.ClaimedRun
+		if next, err = h.claim(ctx, "full"); next.RunID == newcomer.RunID {
+			return place, nil
+		}
+		running = append(running[1:], next)
+	}
+	return 0, cmp.Or(err, errors.New("the host has got no run of the backlog"))
+}
