@@ -743,6 +743,33 @@ paths:
                         earlier: {type: array, maxItems: 0, items: {type: object}}
         default: {$ref: "#/components/responses/Problem"}
   /v1/agents:
+    get:
+      operationId: listAgents
+      tags: [agents]
+      summary: List the agents with open runs, a live host or settings. Needs observe, level 11 and a leader.
+      responses:
+        "200":
+          description: The agents, sorted by name.
+          content:
+            application/json:
+              schema:
+                type: object
+                required: [paused, agents]
+                properties:
+                  paused: {type: boolean, description: All agents are paused.}
+                  agents:
+                    type: array
+                    items:
+                      allOf:
+                        - $ref: "#/components/schemas/AgentSettings"
+                        - type: object
+                          required: [hosts, running, waiting, oldestReadyMs]
+                          properties:
+                            hosts: {type: integer, description: "The holders that have a claim open, or had one within its leaseMs. A new leader counts them again."}
+                            running: {type: integer, description: The open runs without a wait.}
+                            waiting: {type: object, description: The number of open runs for each reason to wait. A reason without runs is absent., additionalProperties: {type: integer}}
+                            oldestReadyMs: {type: integer, description: "How long the oldest run that a claim could get now has waited, or 0."}
+        default: {$ref: "#/components/responses/Problem"}
     patch:
       operationId: pauseAgents
       tags: [agents]
@@ -1499,6 +1526,7 @@ paths:
                 required: [runs, tools, usage, archivedRuns, since, complete]
                 properties:
                   runs: {type: object, description: The number of runs for each status., additionalProperties: {$ref: "#/components/schemas/Number"}}
+                  waits: {type: object, description: "How many of the runs with the status running have no host, for each reason to wait. Absent if there are none.", additionalProperties: {$ref: "#/components/schemas/Number"}}
                   tools:
                     type: array
                     description: Most calls first.

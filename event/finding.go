@@ -72,6 +72,8 @@ type Stats struct {
 	Since        Time              `json:"since"`
 	// Complete is false if the time of the request was not enough. Since is then later than requested.
 	Complete bool `json:"complete"`
+	// Waits counts those runs with [StatusRunning] that have no host, by what they wait for.
+	Waits map[WaitReason]uint64 `json:"waits,omitempty"`
 }
 
 // ToolStats are the statistics of one tool.

@@ -22,7 +22,7 @@ func (f *Finder) Stats(ctx context.Context, filter event.RunFilter, may event.Re
 	}
 	reached, err := c.run(ctx, time.Now().Add(f.scanTime))
 	stats := c.sum.Stats()
-	stats.ArchivedRuns, stats.Complete = c.archived, reached == nil
+	stats.ArchivedRuns, stats.Complete, stats.Waits = c.archived, reached == nil, c.waits
 	if since := cmp.Or(reached, filter.Since); since != nil {
 		stats.Since = *since
 	}
@@ -35,6 +35,7 @@ type counting struct {
 	filter   *event.RunFilter
 	sum      *projection.Statistics
 	archived uint64
+	waits    map[event.WaitReason]uint64
 	may      *event.Readable
 	// followed has for each thread the oldest run whose later runs were read for results. It is nil if the filter
 	// selects all later runs anyway.
@@ -88,11 +89,24 @@ func (c *counting) add(ctx context.Context, r *foundRun) error {
 			}
 		}
 		c.sum.Add(tally, thread, r.status, r.isImported())
+		c.countWait(r)
 	}
 	if c.followed == nil {
 		c.sum.AddLateResults(tally, thread)
 	}
 	return nil
+}
+
+func (c *counting) countWait(r *foundRun) {
+	if r.status != event.StatusRunning {
+		return
+	}
+	if reason := c.finder.state.waitOf(r.sid); reason != "" {
+		if c.waits == nil {
+			c.waits = make(map[event.WaitReason]uint64)
+		}
+		c.waits[reason]++
+	}
 }
 
 // runsAfterCall is in how many later runs statistics with a filter look for the result of a call. It is nearly always

@@ -196,6 +196,8 @@ func (c *conformance) agentSettings() {
 	c.check(200, "PATCH", "/v1/agents", `{"paused":true}`)
 	c.check(200, "GET", "/v1/runs?wait=pause", "")
 	c.check(200, "PATCH", "/v1/agents/a", `{"paused":true,"concurrency":2,"keepWaiting":true}`)
+	c.check(200, "GET", "/v1/agents", "")
+	c.check(200, "GET", "/v1/stats?since=0", "")
 	c.check(200, "PATCH", "/v1/agents/", `{"concurrency":null}`)
 	c.check(400, "PATCH", "/v1/agents/a", `{"concurrency":0}`)
 }

@@ -22,6 +22,11 @@ func (n *testNode) Take(_ context.Context, c event.Claim, _ time.Duration) (raft
 	return raftlog.Picked{Picks: l.Claims().Leave(l.Claims().Enter(c)), Index: n.Applied()}, n.failure()
 }
 
+// Service stands for a leader that knows one host of the agent "served".
+func (n *testNode) Service(context.Context) (map[event.AgentName]raftlog.AgentService, error) {
+	return map[event.AgentName]raftlog.AgentService{"served": {Hosts: 1}}, n.failure()
+}
+
 func (n *testNode) Withdraw(context.Context, event.IdempotencyKey) {}
 
 func (n *testNode) WatchCancels(holder event.HolderID) Watch { return n.Machine.WatchCancels(holder) }

@@ -74,16 +74,28 @@ func printTokens(w io.Writer, usage []event.ModelUsage) {
 	}
 }
 
-// runCounts returns a line such as "3 runs since 2026-01-02 15:04:05: 2 completed, 1 failed".
+// runCounts returns a line such as "3 runs since 2026-01-02 15:04:05: 2 completed, 1 failed". Open runs without a host are
+// "queued", because "waiting" is the status of a run that has asked a question.
 func runCounts(stats *event.Stats) string {
-	var total uint64
+	var total, queued uint64
 	var counts []string
+	add := func(n uint64, word string) {
+		if n > 0 {
+			total += n
+			counts = append(counts, fmt.Sprintf("%d %s", n, word))
+		}
+	}
+	for _, n := range stats.Waits {
+		queued += n
+	}
 	for _, status := range []event.Status{
 		event.StatusRunning, event.StatusCompleted, event.StatusWaiting, event.StatusCancelled, event.StatusFailed, event.StatusLost,
 	} {
-		if n := stats.Runs[status]; n > 0 {
-			total += n
-			counts = append(counts, fmt.Sprintf("%d %s", n, status))
+		if status == event.StatusRunning {
+			add(stats.Runs[status]-queued, "running")
+			add(queued, "queued")
+		} else {
+			add(stats.Runs[status], string(status))
 		}
 	}
 	line := cli.Plural(total, "run")

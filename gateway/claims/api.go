@@ -36,6 +36,12 @@ type Node interface {
 	CancelledRuns(holder event.HolderID) ([]event.LeaseView, error)
 	// WatchCancels subscribes to them.
 	WatchCancels(holder event.HolderID) flow.Watch
+	// Service asks the leader how each agent is served; see [raftlog.Claims.Service].
+	Service(ctx context.Context) (map[event.AgentName]raftlog.AgentService, error)
+	// RunsByAgent counts the open runs of each agent in this node's state. The caller owns the result.
+	RunsByAgent() (map[event.AgentName]*event.AgentStatus, error)
+	// Agents returns the settings of all agents.
+	Agents() *event.Agents
 	// Roster returns the level that all members support.
 	Roster() *event.Roster
 }
@@ -51,4 +57,5 @@ type Reader interface {
 func (api *API) Routes(route request.Router) {
 	route(http.MethodPost, "/v1/claims", access.Some(event.MayWrite), api.claim)
 	route(http.MethodPost, "/v1/cancels", access.Some(event.MayWrite), api.awaitCancels)
+	route(http.MethodGet, "/v1/agents", access.Whole(event.MayObserve), api.listAgents)
 }
