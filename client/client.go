@@ -47,6 +47,7 @@ type Client struct {
 	leases
 	operator
 	credentials
+	schedules
 
 	renewers renewers // of the handles
 	streams  *appendStreams
@@ -58,7 +59,7 @@ func New(cfg Config) (*Client, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &Client{servers: s, streams: newAppendStreams(s), threads: threads{s}, finder: finder{s}, leases: leases{s}, operator: operator{s}, credentials: credentials{s}, renewers: renewers{leases: &leases{s}}}, nil
+	return &Client{servers: s, streams: newAppendStreams(s), threads: threads{s}, finder: finder{s}, leases: leases{s}, operator: operator{s}, credentials: credentials{s}, schedules: schedules{s}, renewers: renewers{leases: &leases{s}}}, nil
 }
 
 func orDefault(d, def time.Duration) time.Duration {

@@ -15,6 +15,7 @@ tags:
   - name: streams
   - name: threads
   - name: agents
+  - name: schedules
   - name: search
   - name: access
   - name: cluster
@@ -1446,6 +1447,64 @@ paths:
                             toolCall: {type: object, required: [name, arguments], properties: {name: {type: string}, arguments: {type: string}}}
                   nextCursor: {type: string}
         default: {$ref: "#/components/responses/Problem"}
+  /v1/schedules:
+    get:
+      operationId: listSchedules
+      tags: [schedules]
+      summary: List schedules in order of their ids.
+      parameters:
+        - {name: prefix, in: query, description: The beginning of the id., schema: {type: string}}
+        - {name: limit, in: query, description: A page of large schedules can be shorter., schema: {type: integer, minimum: 1, maximum: 10000, default: 10000}}
+        - {name: cursor, in: query, description: The nextCursor of the previous page., schema: {type: string}}
+      responses:
+        "200":
+          description: A page of schedules.
+          content:
+            application/json:
+              schema:
+                type: object
+                required: [schedules]
+                properties:
+                  schedules: {type: array, items: {$ref: "#/components/schemas/Schedule"}}
+                  nextCursor: {type: string}
+        default: {$ref: "#/components/responses/Problem"}
+  /v1/schedules/{scheduleId}:
+    parameters:
+      - {name: scheduleId, in: path, required: true, schema: {type: string, minLength: 1, maxLength: 200}}
+    put:
+      operationId: putSchedule
+      tags: [schedules]
+      summary: Create or replace a schedule.
+      description: >-
+        The next time stays if cron and zone do. Each time creates at most one run, with keepWaiting and scheduledAt.
+        The run and its thread have the id scheduleId/20270131T070000Z, with the time in UTC. A time is skipped while the thread
+        of the last run has an open run. After an outage or a pause, the missed times create one run, for the latest of them.
+        Needs level 11, and a key with write on a prefix of the id. Revoking the key of the last PUT removes the schedule.
+        The schedules of one tenant can have 128 MiB. Each counts 1 KiB, plus its input and its metadata. Unknown members get 400.
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: "#/components/schemas/NewSchedule"}
+      responses:
+        "200": {$ref: "#/components/responses/Schedule"}
+        "201": {$ref: "#/components/responses/Schedule"}
+        default: {$ref: "#/components/responses/Problem"}
+    get:
+      operationId: getSchedule
+      tags: [schedules]
+      summary: A schedule with its next times.
+      responses:
+        "200": {$ref: "#/components/responses/Schedule"}
+        default: {$ref: "#/components/responses/Problem"}
+    delete:
+      operationId: deleteSchedule
+      tags: [schedules]
+      summary: Remove a schedule. Its runs stay.
+      description: Needs write or delete on a prefix of the id.
+      responses:
+        "204": {description: The schedule does not exist now.}
+        default: {$ref: "#/components/responses/Problem"}
   /v1/search:
     get:
       operationId: search
@@ -2214,6 +2273,11 @@ components:
             allOf:
               - $ref: "#/components/schemas/Run"
               - {type: object, required: [created], properties: {created: {type: boolean}}}
+    Schedule:
+      description: The schedule.
+      content:
+        application/json:
+          schema: {$ref: "#/components/schemas/Schedule"}
     NotModified: {description: "The client's copy, named by If-None-Match, is current."}
     Readiness:
       description: The checks.
@@ -2583,6 +2647,36 @@ components:
             required: [epoch, holder]
             properties: {epoch: {$ref: "#/components/schemas/Number"}, holder: {type: string}}
         summary: {$ref: "#/components/schemas/Summary"}
+    NewSchedule:
+      type: object
+      required: [cron]
+      properties:
+        cron:
+          type: string
+          maxLength: 512
+          description: >-
+            Five fields: minute, hour, day, month and weekday. If day and weekday both begin without *, either one is enough.
+            Or @hourly, @daily, @weekly, @monthly, or @every with a duration from 1s to 400 days, such as 1h30m. @every counts
+            from the PUT that has set it. A time that a change of the clocks skips comes that much later. A time that it
+            repeats comes once, unless the expression is for every hour.
+        zone: {type: string, default: UTC, description: A name such as Europe/Berlin.}
+        input: {type: object, description: "The input of each run, at most 256 KiB."}
+        paused: {type: boolean, description: "If a request leaves it out, a pause stays as it is."}
+        agent: {$ref: "#/components/schemas/Id"}
+        limit: {$ref: "#/components/schemas/Limit"}
+        priority: {type: string, enum: [high, normal, low]}
+        timeoutMs: {type: integer, minimum: 1, maximum: 34560000000}
+        metadata: {type: object}
+    Schedule:
+      allOf:
+        - $ref: "#/components/schemas/NewSchedule"
+        - type: object
+          required: [scheduleId, zone, paused, next]
+          properties:
+            scheduleId: {type: string}
+            next: {type: array, items: {type: integer}, description: "The next three times in milliseconds since 1970-01-01 UTC, also during a pause."}
+            lastRunId: {$ref: "#/components/schemas/Id"}
+            expiresAt: {type: integer, description: "When the schedule's key expires. Later times create no run, until a PUT with another key."}
     Summary:
       type: object
       description: Only in lists with summary=true.
@@ -2734,7 +2828,7 @@ components:
           type: string
           enum: [run_not_found, run_deleted, epoch_required, fenced, run_ended, offset_conflict, producer_gap,
             producer_fenced, producer_conflict, too_many_producers, invalid_event, run_exists, thread_busy, not_ready, queue_full,
-            not_retryable, thread_not_found,
+            not_retryable, thread_not_found, schedule_not_found,
             lease_held, diverged, stale_verdict, run_active, too_large, offset_out_of_range, interrupt_not_pending, changes_gone, origin_refused, thread_purged, bad_request, not_found,
             method_not_allowed, unsupported_media_type, overloaded, no_space, unavailable, outcome_unknown, internal,
             stream_not_found, stream_gone, stream_exists, stream_closed, content_type_conflict, stream_seq_conflict,

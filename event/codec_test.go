@@ -87,6 +87,8 @@ func genLeaseCommand(t *rapid.T, run RunID) Command {
 		AcquireLease{Run: run, Holder: "h", KnowsRetries: true}, PatchThread{"t", []byte(`{}`)},
 		SetAgent{"a", AgentPatch{Paused: ptr(false)}}, SetAgent{"", AgentPatch{Concurrency: ptr(3), KeepWaiting: ptr(true)}}, PauseAgents{true},
 		CreateRun{Run: run, Thread: "t", Job: Job{Priority: PriorityLow, ScheduledAt: Time(n)}},
+		&PutSchedule{ID: "s", Plan: SchedulePlan{Cron: "@daily", Input: []byte(`{}`), Limit: Limit{"k", 2}}, Paused: ptr(false)}, DeleteSchedule{"s"},
+		&FireSchedule{ID: "s", Version: 3, Next: Time(n)}, &FireSchedule{ID: "s", Run: &CreateRun{Run: run, Thread: "t", Job: Job{KeepWaiting: true}}},
 		TimeOut{run}, CreateRun{Run: run, Thread: "t", Caller: "c", TimeoutMs: 5, DeferOn: EveryEnd},
 		CreateRun{Run: run, Thread: "t", Retry: true, Force: true, Deferred: []DeferredChild{{Run: "d", Started: genEvent().Draw(t, "started"), Limit: Limit{"k", 2}, On: 3}}},
 	}).Draw(t, "lease command")
@@ -139,6 +141,11 @@ func TestEntryGolden(t *testing.T) {
 		"pause_agents":   PauseAgents{true},
 		"create_job_run": CreateRun{Run: "r1", Thread: "t1", Metadata: []byte(`{}`), Job: Job{true, PriorityHigh, 1_800_000_000_000}},
 		"create_job_key": &CreateKey{ID: "k", Grants: []Grant{{May: []Verb{MayCreate}, Thread: "t", Runs: &FixedRuns{Priority: PriorityLow}}}},
+
+		"put_schedule": &PutSchedule{"s", SchedulePlan{"@daily", "UTC", []byte(`{"a":1}`), "digest", Limit{"k", 2}, PriorityLow, 5000, []byte(`{}`)},
+			ScheduleOwner{"key", true}, ptr(true)},
+		"delete_schedule": DeleteSchedule{"s"},
+		"fire_schedule":   &FireSchedule{"s", 7, 1_800_000_060_000, &CreateRun{Run: "r1", Thread: "r1", Metadata: []byte(`{}`), Job: Job{true, "", 1_800_000_000_000}}},
 
 		"time_out": TimeOut{"r1"},
 		"create_ending_run": CreateRun{Run: "r2", Thread: "t1", Parent: "r1", Metadata: []byte(`{}`), Retry: true, SentAt: 9, TimeoutMs: 5000, DeferOn: 4, Force: true,
@@ -266,7 +273,7 @@ func TestRefusalsRoundTrip(t *testing.T) {
 		&Diverged{Offset: 3, Stored: []byte(`{"a":1}`), Replayed: []byte(`{"a":2}`), Field: "a", Hint: "why"}, &TooLarge{What: "w", Limit: 1}, &OffsetOutOfRange{Offset: 9, Tail: 3},
 		&InterruptNotPending{InterruptID: "i", Status: InterruptResolved, ByRunID: "r"}, &KeyNotFound{},
 		&NotReady{Wait: &Wait{For: WaitTime, Until: 5}, Agent: "a"}, &QueueFull{Limit: 100},
-		&NotRetryable{RetryLaterStep, "refund#1", "child"}, &ThreadNotFound{}, &AnswerForbidden{InterruptID: "i", Member: "agent", Needs: Grant{May: []Verb{MayWrite}, Thread: "t"}},
+		&NotRetryable{RetryLaterStep, "refund#1", "child"}, &ThreadNotFound{}, &ScheduleNotFound{}, &AnswerForbidden{InterruptID: "i", Member: "agent", Needs: Grant{May: []Verb{MayWrite}, Thread: "t"}},
 	}
 	full = append(full, fullStreamRefusals()...)
 	full = append(full, fullSubscriptionRefusals()...)

@@ -105,6 +105,10 @@ const (
 	// CreateRun has a further kind, which is used with a [Job]. That of CreateKey is used if a grant fixes a priority.
 	KindCreateJobRun Kind = 141
 	KindCreateJobKey Kind = 143
+
+	KindPutSchedule    Kind = 150
+	KindDeleteSchedule Kind = 151
+	KindFireSchedule   Kind = 152
 )
 
 // kind describes a kind of command, except how to apply it. To add a command, add its number above, its row here, its
@@ -215,6 +219,10 @@ var kinds = [...]kind{
 	KindPauseAgents:  {name: "PauseAgents", level: LevelJobs, decode: decodePauseAgents, cost: agentsCost, repeatable: always},
 	KindCreateJobRun: {name: "CreateJobRun", level: LevelJobs, decode: decodeCreateJobRun, grows: true, cost: interruptCost, repeatable: keyedCreation},
 	KindCreateJobKey: {name: "CreateJobKey", level: LevelJobs, decode: decodeCreateKey},
+
+	KindPutSchedule:    {name: "PutSchedule", level: LevelJobs, decode: decodePutSchedule, grows: true, repeatable: always},
+	KindDeleteSchedule: {name: "DeleteSchedule", level: LevelJobs, decode: decodeDeleteSchedule, repeatable: always},
+	KindFireSchedule:   {name: "FireSchedule", level: LevelJobs, decode: decodeFireSchedule, grows: true, cost: firingCost},
 }
 
 // known returns the row of a kind, or nil if this build does not know it.

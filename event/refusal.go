@@ -308,6 +308,7 @@ var refusals = map[string]func() Refusal{
 	CodeNotReady:            func() Refusal { return new(NotReady) },
 	CodeForbidden:           func() Refusal { return new(AnswerForbidden) },
 	CodeThreadNotFound:      func() Refusal { return new(ThreadNotFound) },
+	CodeScheduleNotFound:    func() Refusal { return new(ScheduleNotFound) },
 	CodeNotRetryable:        func() Refusal { return new(NotRetryable) },
 	CodeQueueFull:           func() Refusal { return new(QueueFull) },
 }

@@ -69,6 +69,7 @@ func revokeKey(tx *transaction, id event.KeyID) event.Result {
 		}
 	}
 	revokeSubscriptions(tx, func(owner event.KeyID) bool { return revoked[owner] })
+	revokeSchedules(tx)
 	return event.Result{}
 }
 
@@ -78,6 +79,7 @@ func forgetKeys(tx *transaction) event.Result {
 		forgetKey(tx, k.ID)
 	}
 	revokeSubscriptions(tx, func(owner event.KeyID) bool { return owner != "" })
+	revokeSchedules(tx)
 	return event.Result{}
 }
 

@@ -31,8 +31,12 @@ func clockOf(mt *stored.Meta) event.Clock {
 
 // setClock stores how far the log's time is ahead of the time of day.
 func setClock(tx *transaction, c *event.SetClock) event.Result {
+	back := c.AheadMs > tx.changes.Meta.AheadMs
 	tx.changes.Meta.AheadMs = c.AheadMs
 	tx.effect(uint64(c.AheadMs))
+	if back {
+		rewindSchedules(tx)
+	}
 	return event.Result{}
 }
 

@@ -123,6 +123,13 @@ func applyCommand(tx *transaction, position int, c event.Command) (event.Result,
 	case event.PauseAgents:
 		return pauseAgents(tx, &c)
 
+	case *event.PutSchedule:
+		return putSchedule(tx, c), nil
+	case event.DeleteSchedule:
+		return deleteSchedule(tx, c.ID), nil
+	case *event.FireSchedule:
+		return fireSchedule(tx, position, c)
+
 	case event.AcquireLock:
 		return acquireLock(tx, &c), nil
 	case event.ReleaseLock:

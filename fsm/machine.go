@@ -107,6 +107,7 @@ type Machine struct {
 	ChangeReader
 	StreamReader
 	SubscriptionReader
+	ScheduleReader
 	LeaseReader
 	WaitReader
 	RetryReader
@@ -166,6 +167,7 @@ func newMachine(cfg Config) *Machine {
 	m.ChangeReader = ChangeReader{s, &m.watches}
 	m.StreamReader = StreamReader{s, &m.watches}
 	m.SubscriptionReader = SubscriptionReader{s, &m.watches}
+	m.ScheduleReader = ScheduleReader{s}
 	m.LeaseReader = LeaseReader{s, &m.watches}
 	m.WaitReader = WaitReader{s, &m.watches}
 	m.RetryReader = RetryReader{s, &m.ProjectionReader}

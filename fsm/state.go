@@ -25,13 +25,14 @@ type state struct {
 	threadLookup
 	streamLookup
 
-	openRuns stored.OpenRuns
-	locks    map[event.LockName]*stored.Lock
-	sources  map[stored.StreamID]uint64 // how many forks read a log
-	expiries stored.Expiries
-	subs     stored.Subscriptions
-	archive  *stored.Archive // changed in place only while the active overlay has it
-	packs    PackSource      // Config.Packs; never changed
+	openRuns  stored.OpenRuns
+	locks     map[event.LockName]*stored.Lock
+	sources   map[stored.StreamID]uint64 // how many forks read a log
+	expiries  stored.Expiries
+	subs      stored.Subscriptions
+	schedules stored.Schedules
+	archive   *stored.Archive // changed in place only while the active overlay has it
+	packs     PackSource      // Config.Packs; never changed
 
 	index      *indexDirectory // never changed; Apply only touches its slots
 	accessKeys *accessKeys
@@ -69,6 +70,7 @@ func (s *state) adopt(st *stored.Store, res *stored.Resident, recentBytes int) {
 	s.sources = res.Sources
 	s.expiries = res.Expiries
 	s.subs = res.Subs
+	s.schedules = res.Schedules
 	s.archive = res.Archive
 	s.accessKeys.replace(res.AccessKeys, res.Meta.Index)
 	s.roster.Store(res.Roster)

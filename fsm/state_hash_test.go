@@ -188,6 +188,17 @@ func hashedSteps(t *testing.T) []event.Command {
 		event.CreateRun{Run: event.RunID(job), Thread: job, Started: ptr(ev(t, started)), Caller: "j1", CallerEpoch: 1},
 		event.PauseAgents{},
 		&event.CreateKey{ID: "j", Grants: []event.Grant{{May: []event.Verb{event.MayCreate}, Thread: "t", Runs: &event.FixedRuns{Priority: event.PriorityLow}}}})
+	plan := event.SchedulePlan{Cron: "@daily", Zone: "UTC", Input: []byte(`{}`)}
+	scheduled, err := plan.Run("s", 9)
+	if err != nil {
+		t.Fatal(err)
+	}
+	add(&event.PutSchedule{ID: "s", Plan: plan})
+	add(&event.FireSchedule{ID: "s", Version: uint64(len(steps)), Next: 5000, Run: &scheduled},
+		event.SetClock{AheadMs: 50},
+		&event.PutSchedule{ID: "owned", Plan: plan, Owner: event.ScheduleOwner{Key: "j", Revocable: true}, Paused: ptr(true)},
+		event.RevokeKey{ID: "j"},
+		event.DeleteSchedule{ID: "s"})
 	return steps
 }
 

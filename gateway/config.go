@@ -27,6 +27,8 @@ type Config struct {
 	Claims Claims
 	// Waits has the inboxes and calls of runs. If nil, their routes do not exist.
 	Waits Waits
+	// Schedules are those of this node's state. If nil, their routes do not exist.
+	Schedules Schedules
 	// Streams are the plain Durable Streams of this node's state. If nil, the routes of that protocol do not
 	// exist.
 	Streams Streams

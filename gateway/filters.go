@@ -17,6 +17,7 @@ var appliedFilters = map[string][]string{
 	},
 	"GET /v1/threads":    {"prefix", "agent", "since", "until", request.LabelFilter},
 	"GET /v1/interrupts": {"prefix", "threadId", "status", "agent"},
+	"GET /v1/schedules":  {"prefix"},
 	"GET /v1/search":     {"q", "prefix", "threadId", "status", "tool", "agent", "since", "until", request.LabelFilter},
 	"GET /v1/stats":      {"prefix", "threadId", "status", "tool", "agent", "since", "until", request.LabelFilter},
 }

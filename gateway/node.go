@@ -12,6 +12,7 @@ import (
 	"github.com/runlog/runlog/gateway/leases"
 	"github.com/runlog/runlog/gateway/replay"
 	"github.com/runlog/runlog/gateway/runs"
+	"github.com/runlog/runlog/gateway/schedules"
 	"github.com/runlog/runlog/gateway/search"
 	"github.com/runlog/runlog/gateway/streams"
 	"github.com/runlog/runlog/gateway/tail"
@@ -72,6 +73,7 @@ type (
 	Leases         = leases.Node
 	Claims         = claims.Node
 	Waits          = waits.Node
+	Schedules      = schedules.Reader
 	Streams        = streams.Plain
 	RunStreams     = streams.RunStreams
 	Subscriptions  = streams.Subscriptions

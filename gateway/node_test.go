@@ -68,7 +68,7 @@ func openMachine(t testing.TB) *fsm.Machine {
 
 // config has all routes except those for subscriptions.
 func (n *testNode) config() Config {
-	return Config{Log: n, Appender: oneByOne{n}, Reader: n, Cluster: n, Archive: new(testArchive), Leases: n, Claims: n, Waits: n, Threads: n, Finder: n, Streams: n, RunStreams: n, Keys: n}
+	return Config{Log: n, Appender: oneByOne{n}, Reader: n, Cluster: n, Archive: new(testArchive), Leases: n, Claims: n, Waits: n, Threads: n, Finder: n, Schedules: n, Streams: n, RunStreams: n, Keys: n}
 }
 
 // apply writes a command to the log. Each entry is one millisecond after the last one.

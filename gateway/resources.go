@@ -14,6 +14,7 @@ import (
 	"github.com/runlog/runlog/gateway/replica"
 	"github.com/runlog/runlog/gateway/request"
 	"github.com/runlog/runlog/gateway/runs"
+	"github.com/runlog/runlog/gateway/schedules"
 	"github.com/runlog/runlog/gateway/search"
 	"github.com/runlog/runlog/gateway/streams"
 	"github.com/runlog/runlog/gateway/tail"
@@ -82,6 +83,9 @@ func resources(cfg *Config, m *metrics, live *flow.Live) ([]resource, error) {
 			},
 			&tail.ChangeAPI{Changes: replica.Changes{State: cfg.Threads}, State: state, Live: live},
 		)
+	}
+	if cfg.Schedules != nil {
+		all = append(all, &schedules.API{Reader: cfg.Schedules, State: state, Log: log})
 	}
 	if cfg.Finder != nil {
 		all = append(all, search.New(cfg.Finder, state))

@@ -4,16 +4,18 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"sync/atomic"
 	"time"
 
 	"github.com/runlog/runlog/event"
 )
 
 // The limits of the search for expired items: plain streams after their TTL or fixed end, runs after their retention
-// time, and wakes of subscriptions whose consumer's lease is over.
+// time, wakes of subscriptions whose consumer's lease is over, and schedules whose time has come.
 const (
 	expiryEvery = 100 * time.Millisecond
 	maxExpiries = 100 // the largest number of ends in one proposal, so that no append waits long for them
+	maxFirings  = 500 // the largest number of schedules in one round. Many share one time, such as midnight
 )
 
 // expiry ends expired items while this node is the leader. The state machine decides with the clocks of the log. This
@@ -23,8 +25,10 @@ type expiry struct {
 	state      interface {
 		Overdue(limit int) (due []event.Command, unreadable []error)
 		OverdueWakes() []event.LapseWake
+		DueSchedules(limit int) (due []event.Command, unusable []error)
 	}
 	queue   *queue
+	noSpace *atomic.Bool    // commands that make the log grow are rejected
 	abort   <-chan struct{} // see ending
 	metrics *metrics
 	logger  *slog.Logger
@@ -49,6 +53,7 @@ func (e *expiry) run(ctx context.Context) {
 		case <-tick.C:
 			began := time.Now()
 			runs := e.expire(e.overdue())
+			e.expire(e.dueSchedules())
 			e.metrics.purged.Add(float64(runs))
 			purged.note(runs)
 			// The pause after a round is as long as the round. So fewer items end at a time if the cluster is busy.
@@ -68,6 +73,18 @@ func (e *expiry) overdue() []event.Command {
 	}
 	for _, c := range e.state.OverdueWakes() {
 		due = append(due, c)
+	}
+	return due
+}
+
+// dueSchedules returns nothing while there is no space for new runs. Schedules treat that time like an outage.
+func (e *expiry) dueSchedules() []event.Command {
+	if e.noSpace.Load() {
+		return nil
+	}
+	due, unusable := e.state.DueSchedules(maxFirings)
+	for _, err := range unusable {
+		e.logger.Error("a schedule creates no runs while this node leads", "error", err)
 	}
 	return due
 }

@@ -50,12 +50,12 @@ func (n *Node) makeParts(changes *changes, ends *endReport) (loops []func(contex
 	}
 	n.leases = &leases{leadership: n.leadership, lessor: n.lessor, questions: n.questions, holdFor: cfg.HoldFor}
 	n.dealer = &dealer{lessor: n.lessor, state: n.state, open: make(map[event.IdempotencyKey]*deal), unheard: make(map[*lease.Waiter]*deal)}
-	expiry := &expiry{leadership: n.leadership, state: n.state, queue: queue, abort: n.abort, metrics: n.metrics, logger: n.logger}
 
 	n.space = &space{
 		raft: n.raft, leadership: n.leadership, handover: n.handover, survey: n.survey, disk: cfg.disk, logger: n.logger,
 		low: make(chan struct{}, 1),
 	}
+	expiry := &expiry{leadership: n.leadership, state: n.state, queue: queue, noSpace: &n.space.short, abort: n.abort, metrics: n.metrics, logger: n.logger}
 	compactor := &compactor{
 		raft: n.raft, log: n.log, reader: n.applied, growth: &n.guard.Growth, survey: n.survey, disk: cfg.disk, diskLow: n.space.low,
 		snapshotBytes: cfg.SnapshotBytes, trailingBytes: cfg.TrailingBytes, logger: n.logger,

@@ -60,6 +60,9 @@ type State interface {
 	Overdue(limit int) (due []event.Command, unreadable []error)
 	// OverdueWakes returns commands that end wakes of subscriptions after their lease.
 	OverdueWakes() []event.LapseWake
+	// DueSchedules returns the commands for at most limit schedules whose time has come. Schedules whose times cannot be
+	// computed are returned as errors and do not affect the others.
+	DueSchedules(limit int) (due []event.Command, unusable []error)
 	// Scrub slowly reads and checks everything that is stored. If it finds damage, the node stops, as always.
 	Scrub(ctx context.Context) error
 	// Deletions returns a number that changes whenever the node's files may have got deleted content, before Applied

@@ -2,7 +2,7 @@
 //
 //   - keys.go lists the kinds of keys. Each kind of value has a file with its type, its encoder and its decoder:
 //     run.go, name.go, lock.go, thread.go, interrupt.go, stream.go, subscription.go, producer.go, roster.go, agents.go, meta.go,
-//     segment.go for records, checkpoint.go for projections.
+//     schedule.go, segment.go for records, checkpoint.go for projections.
 //   - An [Overlay] holds what entries changed since the last flush. A [Writer] turns it into keys.
 //   - A [Store] is the database. resident.go reads what the state machine keeps in memory, and proves that it is complete.
 //   - export.go, import.go, backup.go, verify.go and digest.go read or write a whole state.

@@ -23,6 +23,7 @@ const (
 	keyLock     = 'l' // l <name>               → who holds a lock; a free one may be left over
 	keyRoster   = 'v' // v                      → the roster: level and members of the cluster
 	keyAgents   = 'I' // I                      → the settings of all agents
+	keySchedule = 'C' // C <id> 0               → a schedule's settings; C <id> 1 → its progress
 
 	keyStreamName = 'N' // N <stream name>      → stream id, tombstone flag
 	KeyStream     = 'H' // H <sid>              → a plain stream's head
@@ -64,7 +65,7 @@ const (
 
 // replicated lists the prefixes that an export carries, in key order.
 var replicated = []byte{
-	KeyPointer, keyArchive, KeySource, KeyStream, keyAgents, keyAccessKey, keyStreamName, keyPack, keySubscribed, keyPackRuns, KeySubscription, keyThreadHead,
+	KeyPointer, keyArchive, keySchedule, KeySource, KeyStream, keyAgents, keyAccessKey, keyStreamName, keyPack, keySubscribed, keyPackRuns, KeySubscription, keyThreadHead,
 	KeyExpiring, KeyMetadata, KeySegment, KeyHead,
 	keyInterrupt, KeyParent, keyLock, keyMeta, KeyName, KeySpan, KeyProducer, KeyOpenRun, KeyStatus, KeyThread, KeyUsed, keyRoster, KeyActivity,
 }

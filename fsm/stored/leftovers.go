@@ -31,7 +31,7 @@ func (l *leftovers) close() {
 // has reports whether a pair belongs to a deleted log, or says that a name is free or that something was removed.
 func (l *leftovers) has(key, value []byte) (bool, error) {
 	switch key[0] {
-	case keyMeta, KeyName, KeyThread, keyLock, KeySubscription, keySubscribed, keyThreadHead, KeyActivity, keyInterrupt, KeyStatus, KeyParent, keyRoster, keyAgents, keyAccessKey, keyArchive:
+	case keyMeta, KeyName, KeyThread, keyLock, KeySubscription, keySubscribed, keyThreadHead, KeyActivity, keyInterrupt, KeyStatus, KeyParent, keyRoster, keyAgents, keySchedule, keyAccessKey, keyArchive:
 		return false, nil
 	case KeyPointer, keyPack, keyPackRuns:
 		return len(value) == 0, nil

@@ -22,6 +22,7 @@ type Resident struct {
 	Sources     map[StreamID]uint64
 	Expiries    Expiries
 	Subs        Subscriptions
+	Schedules   Schedules
 	Roster      *event.Roster
 	Agents      *event.Agents
 	Archive     *Archive
@@ -62,6 +63,9 @@ func (s *Store) LoadResident() (Resident, error) {
 			return err
 		}
 		if err := res.loadAgents(txn); err != nil {
+			return err
+		}
+		if err := res.loadSchedules(txn); err != nil {
 			return err
 		}
 		if res.Archive, err = getArchive(txn); err != nil {

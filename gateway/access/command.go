@@ -99,7 +99,7 @@ func createsChild(ctx context.Context, c *Caller, cmd *event.CreateRun) error {
 	return fixChild(c, cmd)
 }
 
-// control checks commands about subscriptions and about the cluster.
+// control checks commands about subscriptions, about schedules and about the cluster.
 func (c *Caller) control(cmd event.Command) (event.Command, error) {
 	switch cmd := cmd.(type) {
 	case *event.Subscribe:
@@ -107,6 +107,10 @@ func (c *Caller) control(cmd event.Command) (event.Command, error) {
 			return cmd, err
 		}
 		return &event.OwnedSubscribe{Subscribe: *cmd, Owner: c.Key}, nil
+	case *event.PutSchedule:
+		return cmd, putsSchedule(c, cmd)
+	case event.DeleteSchedule:
+		return cmd, deletesSchedule(c, cmd.ID)
 	case event.Unsubscribe:
 		return cmd, c.ID(event.MayCreate, string(cmd.ID))
 	case *event.LinkStreams:

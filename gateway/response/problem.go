@@ -62,6 +62,7 @@ var problems = map[string]problemKind{
 	event.CodeRunExists:           {status: 409, title: "The run exists"},
 	event.CodeThreadBusy:          {status: 409, title: "The thread has an open run"},
 	event.CodeThreadNotFound:      {status: 404, title: "The thread has no runs"},
+	event.CodeScheduleNotFound:    {status: 404, title: "No such schedule"},
 	event.CodeNotRetryable:        {status: 409, title: "The run cannot be retried"},
 	event.CodeQueueFull:           {status: 429, title: "The queue of the thread is full"},
 	event.CodeNotReady:            {status: 409, title: "The run is not ready for this host"},

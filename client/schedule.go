@@ -1,0 +1,81 @@
+package client
+
+import (
+	"context"
+	"fmt"
+	"iter"
+	"net/http"
+	"net/url"
+
+	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/internal/rawjson"
+)
+
+// schedules has the methods of [Client] for schedules.
+type schedules struct{ *servers }
+
+func schedulePath(id event.ScheduleID) string { return "/v1/schedules/" + url.PathEscape(string(id)) }
+
+// PutSchedule creates or replaces a schedule, so a program can call it at each start. The next time stays if the expression and
+// the zone do. If paused is nil, a pause stays as it is. The credential must be a key with write on a prefix of the id.
+func (c *schedules) PutSchedule(ctx context.Context, id event.ScheduleID, plan event.SchedulePlan, paused *bool) (event.Schedule, error) {
+	body, err := rawjson.Marshal(struct {
+		event.SchedulePlan
+		Paused *bool `json:"paused,omitempty"`
+	}{plan, paused})
+	if err != nil {
+		return event.Schedule{}, fmt.Errorf("put schedule %s: %w", id, err)
+	}
+	return c.oneSchedule(ctx, "put", id, &call{method: http.MethodPut, body: body})
+}
+
+// Schedule reads a schedule. Refusal: [event.ErrScheduleNotFound].
+func (c *schedules) Schedule(ctx context.Context, id event.ScheduleID) (event.Schedule, error) {
+	return c.oneSchedule(ctx, "read", id, &call{method: http.MethodGet})
+}
+
+// DeleteSchedule removes a schedule, if it exists. Its runs stay.
+func (c *schedules) DeleteSchedule(ctx context.Context, id event.ScheduleID) error {
+	_, err := c.oneSchedule(ctx, "delete", id, &call{method: http.MethodDelete})
+	return err
+}
+
+func (c *schedules) oneSchedule(ctx context.Context, verb string, id event.ScheduleID, r *call) (s event.Schedule, err error) {
+	r.path, r.repeatable = schedulePath(id), true
+	var a *answer
+	if err = event.CheckID("the id", string(id)); err == nil {
+		a, err = c.doSince(ctx, event.LevelJobs, "schedules", r)
+	}
+	if err == nil && a.status != http.StatusNoContent {
+		err = decode(a, &s)
+	}
+	if err != nil {
+		return event.Schedule{}, fmt.Errorf("%s schedule %s: %w", verb, id, err)
+	}
+	return s, nil
+}
+
+// Schedules lists the schedules whose id begins with prefix, in order of their ids. It requests the next page when the loop needs
+// it. The sequence ends after the last schedule or with an error. A cluster with an older node has none.
+func (c *schedules) Schedules(ctx context.Context, prefix string) iter.Seq2[event.Schedule, error] {
+	return func(yield func(event.Schedule, error) bool) {
+		v := url.Values{}
+		setText(v, "prefix", prefix)
+		for {
+			var page event.SchedulePage
+			if err := c.get(ctx, "/v1/schedules", v, &page); err != nil && !needsUpgrade(err) {
+				yield(event.Schedule{}, fmt.Errorf("list schedules: %w", err))
+				return
+			}
+			for _, s := range page.Schedules {
+				if !yield(s, nil) {
+					return
+				}
+			}
+			if page.NextCursor == "" {
+				return
+			}
+			v.Set("cursor", page.NextCursor)
+		}
+	}
+}

@@ -1,0 +1,149 @@
+package event
+
+import (
+	"bytes"
+	"encoding/json"
+	"time"
+
+	"github.com/runlog/runlog/internal/rawjson"
+)
+
+// ScheduleID identifies a schedule. It has the form of a [RunID], with at most [MaxScheduleIDBytes].
+type ScheduleID string
+
+// Limits of schedules.
+const (
+	// MaxScheduleIDBytes leaves room for the time in the id of a run, and for the id of its child.
+	MaxScheduleIDBytes = 200
+	// MaxScheduleInputBytes is the size of the input of one schedule.
+	MaxScheduleInputBytes = 256 << 10
+	// MaxScheduleBytes is the sum of [SchedulePlan.Size] in one tenant. Each node has all schedules in memory.
+	MaxScheduleBytes = 128 << 20
+	// MaxSchedulePage is the number of schedules in one page of a list.
+	MaxSchedulePage = 10_000
+)
+
+// RunAt returns the id of the run for a time. Its thread has the same id. The result must stay stable, because it keeps a time
+// from getting two runs. It has no ":", which would give it a tenant.
+func (id ScheduleID) RunAt(at Time) RunID {
+	return RunID(string(id) + "/" + time.UnixMilli(int64(at)).UTC().Format("20060102T150405.999Z"))
+}
+
+// SchedulePlan says which runs a schedule creates, and when. Its JSON is part of the API.
+type SchedulePlan struct {
+	// Cron has five fields, or is @hourly, @daily, @weekly, @monthly, or @every and a duration.
+	Cron string `json:"cron"`
+	// Zone is a name such as Europe/Berlin. The default is UTC.
+	Zone string `json:"zone,omitempty"`
+
+	// The members below are those of each run. Input and Metadata are JSON objects.
+	Input     json.RawMessage `json:"input,omitempty"`
+	Agent     AgentName       `json:"agent,omitempty"`
+	Limit     Limit           `json:"limit,omitzero"`
+	Priority  Priority        `json:"priority,omitempty"`
+	TimeoutMs int64           `json:"timeoutMs,omitempty"`
+	Metadata  json.RawMessage `json:"metadata,omitempty"`
+}
+
+// Size returns how much the plan counts in [MaxScheduleBytes]. Apply uses it, so it must stay stable.
+func (p *SchedulePlan) Size() int { return 1024 + len(p.Cron) + len(p.Input) + len(p.Metadata) }
+
+// SameTimes reports whether two plans have the same expression and zone.
+func (p *SchedulePlan) SameTimes(q *SchedulePlan) bool { return p.Cron == q.Cron && p.Zone == q.Zone }
+
+// Equal reports whether two plans are the same, byte for byte.
+func (p *SchedulePlan) Equal(q *SchedulePlan) bool { return bytes.Equal(p.Append(nil), q.Append(nil)) }
+
+// Run returns the command that creates the run of a schedule for a time. It fails if the input cannot be part of an event.
+func (p *SchedulePlan) Run(id ScheduleID, at Time) (CreateRun, error) {
+	run := id.RunAt(at)
+	name, err := rawjson.Marshal(run)
+	if err != nil {
+		return CreateRun{}, err
+	}
+	raw := append(append(append([]byte(`{"type":"RUN_STARTED","threadId":`), name...), `,"runId":`...), name...)
+	if len(p.Input) > 0 {
+		raw = append(append(raw, `,"input":`...), p.Input...)
+	}
+	started, err := ParseEvent(append(raw, '}'))
+	return CreateRun{
+		Run: run, Thread: ThreadID(run), Grammar: GrammarStrict, Started: &started, Metadata: p.Metadata,
+		Agent: p.Agent, Limit: p.Limit, TimeoutMs: p.TimeoutMs, Job: Job{KeepWaiting: true, Priority: p.Priority, ScheduledAt: at},
+	}, err
+}
+
+// Schedule is a schedule as the API shows it.
+type Schedule struct {
+	ID ScheduleID `json:"scheduleId"`
+	SchedulePlan
+	Paused bool `json:"paused"`
+	// Next has the next three times, also during a pause.
+	Next      []Time `json:"next"`
+	LastRunID RunID  `json:"lastRunId,omitempty"`
+	// ExpiresAt is when the key that has set the schedule expires, or 0. From then on, the schedule creates no runs.
+	ExpiresAt Time `json:"expiresAt,omitempty"`
+}
+
+// SchedulePage is a part of the list of schedules, in order of their ids. Its JSON is part of the API.
+type SchedulePage struct {
+	Schedules  []Schedule `json:"schedules"`
+	NextCursor string     `json:"nextCursor,omitempty"`
+}
+
+// ScheduleOwner is the key that has set a schedule. It is zero in an open cluster.
+type ScheduleOwner struct {
+	Key KeyID
+	// Revocable says that Key is no root key. The schedule then ends with it.
+	Revocable bool
+}
+
+// PutSchedule creates or replaces a schedule. The next time stays if the expression and the zone do. Apply refuses it if the
+// owner was revoked (KeyNotFound), or if the tenant has no room (TooLarge).
+type PutSchedule struct {
+	ID    ScheduleID
+	Plan  SchedulePlan
+	Owner ScheduleOwner
+	// Paused is nil if a pause stays as it is.
+	Paused *bool
+}
+
+// DeleteSchedule removes a schedule, if it exists. Its runs stay.
+type DeleteSchedule struct{ ID ScheduleID }
+
+// FireSchedule is the leader's verdict that a time of a schedule has come. It has all that follows from the expression and the
+// zone, so Apply reads neither. Apply refuses it (StaleVerdict) if the schedule has changed or must not fire.
+type FireSchedule struct {
+	ID ScheduleID
+	// Version is the index of the last log entry that has changed the schedule.
+	Version uint64
+	Next    Time
+	// Run is nil if the command only sets Next.
+	Run *CreateRun
+}
+
+// Kind returns the command's number.
+func (*PutSchedule) Kind() Kind { return KindPutSchedule }
+
+// Kind returns the command's number.
+func (DeleteSchedule) Kind() Kind { return KindDeleteSchedule }
+
+// Kind returns the command's number.
+func (*FireSchedule) Kind() Kind { return KindFireSchedule }
+
+// CodeScheduleNotFound is the code of [ScheduleNotFound].
+const CodeScheduleNotFound = "schedule_not_found"
+
+// ErrScheduleNotFound is a [ScheduleNotFound] for errors.Is.
+var ErrScheduleNotFound error = &ScheduleNotFound{}
+
+// ScheduleNotFound: no schedule has that id.
+type ScheduleNotFound struct{}
+
+// Code is schedule_not_found.
+func (*ScheduleNotFound) Code() string { return CodeScheduleNotFound }
+
+// Error returns the reason.
+func (*ScheduleNotFound) Error() string { return "no such schedule" }
+
+// Is matches any [ScheduleNotFound].
+func (e *ScheduleNotFound) Is(t error) bool { return sameCode(e, t) }

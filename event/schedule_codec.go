@@ -1,0 +1,70 @@
+package event
+
+import "github.com/runlog/runlog/event/encoding"
+
+// Append appends the form that the plan has in commands and in the state.
+func (p *SchedulePlan) Append(dst []byte) []byte {
+	w := encoding.Writer{B: dst}
+	w.Text(p.Cron)
+	w.Text(p.Zone)
+	w.Bytes(p.Input)
+	w.Text(string(p.Agent))
+	w.Text(p.Limit.Key)
+	w.Varint(int64(p.Limit.Max))
+	w.Text(string(p.Priority))
+	w.Varint(p.TimeoutMs)
+	w.Bytes(p.Metadata)
+	return w.B
+}
+
+// ReadSchedulePlan reads what [SchedulePlan.Append] wrote. The result shares no bytes with r.
+func ReadSchedulePlan(r *encoding.Reader) SchedulePlan {
+	return SchedulePlan{
+		Cron: r.Text(), Zone: r.Text(), Input: append([]byte(nil), r.Bytes()...),
+		Agent: AgentName(r.Text()), Limit: Limit{Key: r.Text(), Max: int(r.Varint())}, Priority: Priority(r.Text()),
+		TimeoutMs: r.Varint(), Metadata: append([]byte(nil), r.Bytes()...),
+	}
+}
+
+func (c *PutSchedule) encode(dst []byte) []byte {
+	w := encoding.Writer{B: c.Plan.Append(encoding.AppendBytes(dst, c.ID))}
+	w.Text(string(c.Owner.Key))
+	w.Flag(c.Owner.Revocable)
+	if w.Flag(c.Paused != nil); c.Paused != nil {
+		w.Flag(*c.Paused)
+	}
+	return w.B
+}
+
+func decodePutSchedule(w *wire) Command {
+	c := &PutSchedule{ID: ScheduleID(w.Text()), Plan: ReadSchedulePlan(&w.Reader), Owner: ScheduleOwner{KeyID(w.Text()), w.Flag()}}
+	if w.Flag() {
+		c.Paused = new(w.Flag())
+	}
+	return c
+}
+
+func (c DeleteSchedule) encode(dst []byte) []byte { return encoding.AppendBytes(dst, c.ID) }
+func decodeDeleteSchedule(w *wire) Command        { return DeleteSchedule{ID: ScheduleID(w.Text())} }
+
+func (c *FireSchedule) encode(dst []byte) []byte {
+	w := encoding.Writer{B: dst}
+	w.Text(string(c.ID))
+	w.Uvarint(c.Version)
+	w.Varint(int64(c.Next))
+	if w.Flag(c.Run != nil); c.Run != nil {
+		return c.Run.encode(w.B) // of KindCreateJobRun
+	}
+	return w.B
+}
+
+func decodeFireSchedule(w *wire) Command {
+	c := &FireSchedule{ID: ScheduleID(w.Text()), Version: w.Uvarint(), Next: Time(w.Varint())}
+	if w.Flag() {
+		c.Run = new(decodeCreateJobRun(w).(CreateRun))
+	}
+	return c
+}
+
+// firingCost is the additional cost of a time of a schedule, which writes the progress of the schedule beside the run.
+func firingCost(int, func() Command) int { return costFixed }

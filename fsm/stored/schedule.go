@@ -1,0 +1,98 @@
+package stored
+
+import (
+	"fmt"
+
+	"github.com/dgraph-io/badger/v4"
+
+	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/encoding"
+	"github.com/runlog/runlog/fsm/badgerdb"
+)
+
+// Schedule is what the cluster keeps about a schedule. A value is never changed after [Schedules.Set].
+type Schedule struct {
+	ID event.ScheduleID
+	event.SchedulePlan
+	Owner  event.ScheduleOwner
+	Paused bool
+	ScheduleProgress
+}
+
+// ScheduleProgress changes at each time of a schedule. It has a key of its own, because an input can be large. Its times are
+// times of day: see [event.Clock].
+type ScheduleProgress struct {
+	// Next is the first time that was neither used nor skipped. If it is 0, the leader must compute the first one after Since.
+	Next event.Time
+	// Since is when Next was set.
+	Since   event.Time
+	LastRun event.RunID
+	// Version is the index of the last log entry that has changed the schedule.
+	Version uint64
+}
+
+const scheduleVersion = 1
+
+// The last byte of a schedule's keys. No id has these bytes, so the keys are in the order of the ids.
+const (
+	scheduleSettings = 0
+	scheduleProgress = 1
+)
+
+// ScheduleKeys returns the keys of a schedule. Those of a removed one are overwritten with [Forgotten].
+func ScheduleKeys(id event.ScheduleID) (settings, progress []byte) {
+	key := func(part byte) []byte { return append(append([]byte{keySchedule}, id...), part) }
+	return key(scheduleSettings), key(scheduleProgress)
+}
+
+// EncodeSettings returns the stored form of all but the id and the progress.
+func (s *Schedule) EncodeSettings() []byte {
+	var e Encoder
+	e.B = s.Append([]byte{scheduleVersion})
+	e.Text(string(s.Owner.Key))
+	e.Flag(s.Owner.Revocable)
+	e.Flag(s.Paused)
+	return e.B
+}
+
+// EncodeProgress returns the stored form.
+func (p *ScheduleProgress) EncodeProgress() []byte {
+	var e Encoder
+	e.Byte(scheduleVersion)
+	e.Varint(int64(p.Next))
+	e.Varint(int64(p.Since))
+	e.Text(string(p.LastRun))
+	e.Uvarint(p.Version)
+	return e.B
+}
+
+// loadSchedules reads all schedules.
+func (res *Resident) loadSchedules(txn *badger.Txn) error {
+	errHalf := fmt.Errorf("%w: a schedule has only one of its keys", ErrDamaged)
+	var s *Schedule // its progress comes next
+	err := badgerdb.Scan(txn, []byte{keySchedule}, func(key, value []byte) error {
+		if string(value) == string(Forgotten) {
+			return nil
+		}
+		d := Decoder{encoding.Read(value)}
+		if v := d.Byte(); v != scheduleVersion {
+			return unknownVersion("a schedule", v, scheduleVersion)
+		}
+		switch id, part := event.ScheduleID(key[1:len(key)-1]), key[len(key)-1]; {
+		case part == scheduleSettings && s == nil:
+			s = &Schedule{ID: id, SchedulePlan: event.ReadSchedulePlan(&d.Reader)}
+			s.Owner, s.Paused = event.ScheduleOwner{Key: event.KeyID(d.Text()), Revocable: d.Flag()}, d.Flag()
+		case part == scheduleProgress && s != nil && s.ID == id:
+			s.Next, s.Since, s.LastRun, s.Version = event.Time(d.Varint()), event.Time(d.Varint()), event.RunID(d.Text()), d.Uvarint()
+			res.Schedules.Set(s)
+			s = nil
+		default:
+			return errHalf
+		}
+		return d.done("schedule")
+	})
+	if err == nil && s != nil {
+		return errHalf
+	}
+	return err
+}

@@ -1,0 +1,138 @@
+package stored
+
+import (
+	"cmp"
+	"container/heap"
+	"iter"
+	"math"
+	"slices"
+
+	"github.com/runlog/runlog/event"
+)
+
+// Schedules has all schedules, by id and by their next time. The zero value has none.
+type Schedules struct {
+	byID   []*listedSchedule // sorted
+	byTime scheduleHeap
+	sizes  map[string]int // by tenant
+}
+
+type listedSchedule struct {
+	*Schedule
+	due   event.Time // when the leader must look at it
+	index int        // in the heap
+}
+
+func (all *Schedules) search(id event.ScheduleID) (int, bool) {
+	return slices.BinarySearchFunc(all.byID, id, func(l *listedSchedule, id event.ScheduleID) int { return cmp.Compare(l.ID, id) })
+}
+
+// Find returns a schedule, or nil.
+func (all *Schedules) Find(id event.ScheduleID) *Schedule {
+	if i, found := all.search(id); found {
+		return all.byID[i].Schedule
+	}
+	return nil
+}
+
+// From returns the schedules in order of their ids, from an id on. The loop can replace schedules, but not add or remove any.
+func (all *Schedules) From(id event.ScheduleID) iter.Seq[*Schedule] {
+	return func(yield func(*Schedule) bool) {
+		first, _ := all.search(id)
+		for _, l := range all.byID[first:] {
+			if !yield(l.Schedule) {
+				return
+			}
+		}
+	}
+}
+
+// Size returns the sum of [event.SchedulePlan.Size] in a tenant.
+func (all *Schedules) Size(tenant string) int { return all.sizes[tenant] }
+
+func (all *Schedules) count(s *Schedule, sign int) {
+	if all.sizes == nil {
+		all.sizes = make(map[string]int)
+	}
+	tenant := event.Tenant(s.ID)
+	if all.sizes[tenant] += sign * s.Size(); all.sizes[tenant] == 0 {
+		delete(all.sizes, tenant)
+	}
+}
+
+// Set adds or replaces a schedule.
+func (all *Schedules) Set(s *Schedule) {
+	due := s.Next
+	if s.Paused {
+		due = math.MaxInt64
+	}
+	all.count(s, +1)
+	i, found := all.search(s.ID)
+	if !found {
+		l := &listedSchedule{Schedule: s, due: due}
+		all.byID = slices.Insert(all.byID, i, l)
+		heap.Push(&all.byTime, l)
+		return
+	}
+	l := all.byID[i]
+	all.count(l.Schedule, -1)
+	l.Schedule, l.due = s, due
+	heap.Fix(&all.byTime, l.index)
+}
+
+// Remove takes out a schedule, if it exists.
+func (all *Schedules) Remove(id event.ScheduleID) {
+	if i, found := all.search(id); found {
+		all.count(all.byID[i].Schedule, -1)
+		heap.Remove(&all.byTime, all.byID[i].index)
+		all.byID = slices.Delete(all.byID, i, i+1)
+	}
+}
+
+// Due returns the schedules whose next time has come or is not known, without the paused ones. The earliest is first, and the
+// others are in no exact order. Its cost does not depend on the number of the other schedules.
+func (all *Schedules) Due(now event.Time) iter.Seq[*Schedule] {
+	return func(yield func(*Schedule) bool) {
+		for next := []int{0}; len(next) > 0; next = next[1:] {
+			if i := next[0]; i < len(all.byTime) && all.byTime[i].due <= now {
+				if !yield(all.byTime[i].Schedule) {
+					return
+				}
+				next = append(next, 2*i+1, 2*i+2)
+			}
+		}
+	}
+}
+
+// Postpone keeps a schedule out of [Schedules.Due] until a time, or until it is replaced. That is not part of the state.
+func (all *Schedules) Postpone(s *Schedule, until event.Time) {
+	if i, found := all.search(s.ID); found && all.byID[i].Schedule == s {
+		all.byID[i].due = until
+		heap.Fix(&all.byTime, all.byID[i].index)
+	}
+}
+
+// scheduleHeap implements heap.Interface. The earliest time comes first.
+type scheduleHeap []*listedSchedule
+
+func (h scheduleHeap) Len() int           { return len(h) }
+func (h scheduleHeap) Less(i, j int) bool { return h[i].due < h[j].due }
+
+func (h scheduleHeap) Swap(i, j int) {
+	h[i], h[j] = h[j], h[i]
+	h[i].index, h[j].index = i, j
+}
+
+// Push implements heap.Interface.
+func (h *scheduleHeap) Push(x any) {
+	l := x.(*listedSchedule)
+	l.index, *h = len(*h), append(*h, l)
+}
+
+// Pop implements heap.Interface.
+func (h *scheduleHeap) Pop() any {
+	last := len(*h) - 1
+	l := (*h)[last]
+	(*h)[last], *h = nil, (*h)[:last]
+	return l
+}

@@ -1,0 +1,36 @@
+package access
+
+import "github.com/runlog/runlog/event"
+
+// putsSchedule checks a schedule, and gives it its owner and the values that the caller's grants fix. It outlives every ticket,
+// so it needs a key.
+func putsSchedule(c *Caller, cmd *event.PutSchedule) error {
+	if c.Ticket {
+		return errNeedsKey
+	}
+	if err := c.ID(event.MayWrite, string(cmd.ID)); err != nil {
+		return err
+	}
+	cmd.Owner = event.ScheduleOwner{Key: c.Key, Revocable: !c.root}
+	threads, p := event.ThreadID(cmd.ID+"/"), &cmd.Plan
+	choices := fixedRuns(c, event.MayWrite, threads)
+	if choices == nil {
+		return nil
+	}
+	run := event.CreateRun{Agent: p.Agent, Limit: p.Limit, Metadata: p.Metadata, Job: event.Job{Priority: p.Priority}}
+	f, err := choose(choices, 0, fixing{values: valuesOf(&run, "")})
+	if err != nil {
+		return lacksFreedom(threads, err)
+	}
+	f.write(&run)
+	p.Agent, p.Limit, p.Metadata, p.Priority = run.Agent, run.Limit, run.Metadata, run.Priority
+	return nil
+}
+
+// deletesSchedule checks the removal of a schedule. The verb delete is enough, so that a key can erase a tenant.
+func deletesSchedule(c *Caller, id event.ScheduleID) error {
+	if c.ID(event.MayDelete, string(id)) == nil {
+		return nil
+	}
+	return c.ID(event.MayWrite, string(id))
+}

@@ -1,0 +1,132 @@
+package schedules
+
+import (
+	"fmt"
+	"net/http"
+
+	"github.com/gin-gonic/gin"
+
+	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/gateway/access"
+	"github.com/runlog/runlog/gateway/replica"
+	"github.com/runlog/runlog/gateway/request"
+	"github.com/runlog/runlog/gateway/response"
+	"github.com/runlog/runlog/raftlog"
+)
+
+// API serves the schedules. All fields are required. A read includes every change that was acknowledged before it.
+type API struct {
+	Reader Reader
+	State  *replica.State
+	Log    replica.Log
+}
+
+// Reader has the schedules of a node's own state. fsm.Machine implements it. All methods can be called from any goroutine.
+type Reader interface {
+	// Schedule returns a schedule, or event.ErrScheduleNotFound.
+	Schedule(id event.ScheduleID) (event.Schedule, error)
+	// Schedules returns at most limit schedules whose ids begin with prefix, come after cursor, and are accepted by shown.
+	Schedules(prefix, cursor string, limit int, shown func(id string) bool) event.SchedulePage
+}
+
+// Routes registers the handlers of this package.
+func (api *API) Routes(route request.Router) {
+	route(http.MethodGet, "/v1/schedules", access.Some(event.MayRead), api.list)
+	route(http.MethodGet, "/v1/schedules/:scheduleId", access.Some(event.MayRead), api.get)
+	route(http.MethodPut, "/v1/schedules/:scheduleId", access.Some(event.MayWrite), api.put)
+	route(http.MethodDelete, "/v1/schedules/:scheduleId", access.Anybody, api.remove)
+}
+
+func scheduleID(c *gin.Context) (event.ScheduleID, error) {
+	id, err := request.PathID(c, "scheduleId")
+	if err == nil && len(id) > event.MaxScheduleIDBytes {
+		err = response.Invalid("path", "scheduleId", fmt.Sprintf("has %d bytes; at most %d are allowed", len(id), event.MaxScheduleIDBytes))
+	}
+	return event.ScheduleID(id), err
+}
+
+// list is GET /v1/schedules.
+func (api *API) list(c *gin.Context) error {
+	ctx, q := c.Request.Context(), request.NewQuery(c.Request)
+	prefix, cursor, limit := q.Text("prefix"), q.Text("cursor"), q.Count("limit", event.MaxSchedulePage, 1, event.MaxSchedulePage)
+	if q.Err != nil {
+		return q.Err
+	}
+	prefix, shown, err := access.Of(ctx).List(prefix)
+	if err != nil {
+		return err
+	}
+	if shown == nil {
+		return response.Value(c, http.StatusOK, event.SchedulePage{Schedules: []event.Schedule{}})
+	}
+	if err := api.State.Freshen(ctx); err != nil {
+		return err
+	}
+	return response.Value(c, http.StatusOK, api.Reader.Schedules(prefix, cursor, limit, shown))
+}
+
+// get is GET /v1/schedules/{scheduleId}.
+func (api *API) get(c *gin.Context) error {
+	ctx := c.Request.Context()
+	id, err := scheduleID(c)
+	if err != nil {
+		return err
+	}
+	if err := access.Of(ctx).ID(event.MayRead, string(id)); err != nil {
+		return err
+	}
+	if err := api.State.Freshen(ctx); err != nil {
+		return err
+	}
+	s, err := api.Reader.Schedule(id)
+	if err != nil {
+		return err
+	}
+	return response.Value(c, http.StatusOK, s)
+}
+
+// put is PUT /v1/schedules/{scheduleId}.
+func (api *API) put(c *gin.Context) error {
+	id, err := scheduleID(c)
+	if err != nil {
+		return err
+	}
+	o, err := request.ReadObject(c)
+	if err != nil {
+		return err
+	}
+	cmd, err := parseSchedule(id, o)
+	if err != nil {
+		return err
+	}
+	access.Audited(c, string(id))
+	res, err := api.Log.Write(c, cmd)
+	if err != nil {
+		return err
+	}
+	if api.State.Reach(c.Request.Context(), res.Index) != nil {
+		return raftlog.ErrOutcomeUnknown // the error of the wait would say that nothing was written
+	}
+	s, err := api.Reader.Schedule(id)
+	if err != nil { // another request has removed it at once
+		s = event.Schedule{ID: id, SchedulePlan: cmd.Plan, Next: []event.Time{}}
+	}
+	if res.Created {
+		return response.Value(c, http.StatusCreated, s)
+	}
+	return response.Value(c, http.StatusOK, s)
+}
+
+// remove is DELETE /v1/schedules/{scheduleId}. A schedule that does not exist is no error, so a client can repeat the request.
+func (api *API) remove(c *gin.Context) error {
+	id, err := scheduleID(c)
+	if err != nil {
+		return err
+	}
+	access.Audited(c, string(id))
+	if _, err := api.Log.Write(c, event.DeleteSchedule{ID: id}); err != nil {
+		return err
+	}
+	c.Status(http.StatusNoContent)
+	return nil
+}

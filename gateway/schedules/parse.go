@@ -1,0 +1,71 @@
+package schedules
+
+import (
+	"errors"
+	"time"
+
+	"github.com/tidwall/gjson"
+
+	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/gateway/request"
+	"github.com/runlog/runlog/gateway/response"
+	"github.com/runlog/runlog/gateway/runs"
+	"github.com/runlog/runlog/internal/timetable"
+)
+
+// members are all that a request can have. With an ignored "timezone", the runs would come at the wrong hour. The last four
+// are ignored, so that a client can send a schedule back as it has read it.
+var members = []string{
+	"cron", "zone", "input", "paused", "agent", "limit", "priority", "timeoutMs", "metadata",
+	"scheduleId", "next", "lastRunId", "expiresAt",
+}
+
+// maxTextBytes limits an expression and a zone. Lists of all minutes, hours and days fit.
+const maxTextBytes = 512
+
+// parseSchedule reads the request object. It rejects all that would fail later, when nobody gets the error.
+func parseSchedule(id event.ScheduleID, o *request.Object) (*event.PutSchedule, error) {
+	cmd := &event.PutSchedule{ID: id, Plan: event.SchedulePlan{
+		Cron: o.Text("cron", maxTextBytes), Zone: "UTC",
+		Input: o.Raw("input", gjson.Result.IsObject, "an object"), Metadata: o.Raw("metadata", gjson.Result.IsObject, "an object"),
+		Agent: event.AgentName(o.ID("agent")), Limit: runs.LimitOf(o), TimeoutMs: runs.TimeoutOf(o),
+		Priority: runs.JobOf(o).Priority,
+	}}
+	if _, sent := o.Get("zone"); sent {
+		cmd.Plan.Zone = o.Text("zone", maxTextBytes)
+	}
+	if _, sent := o.Get("paused"); sent {
+		cmd.Paused = new(o.Flag("paused", false))
+	}
+	if o.Only(members); cmd.Plan.Cron == "" {
+		o.Fail("cron", "is missing")
+	}
+	switch _, err := timetable.Parse(cmd.Plan.Cron, cmd.Plan.Zone, time.Now()); {
+	case errors.Is(err, timetable.ErrZone):
+		o.Fail("zone", err.Error())
+	case err != nil:
+		o.Fail("cron", err.Error())
+	}
+	if o.Err != nil {
+		return nil, o.Err
+	}
+	return cmd, checkRun(id, &cmd.Plan)
+}
+
+// checkRun returns an error if the cluster would refuse the runs of a plan.
+func checkRun(id event.ScheduleID, p *event.SchedulePlan) error {
+	switch {
+	case len(p.Input) > event.MaxScheduleInputBytes:
+		return &event.TooLarge{What: "bytes in the input of a schedule", Limit: event.MaxScheduleInputBytes}
+	case len(p.Metadata) > event.MaxMetadataBytes:
+		return &event.TooLarge{What: "metadata bytes", Limit: event.MaxMetadataBytes}
+	}
+	run, err := p.Run(id, 0)
+	if err != nil {
+		return response.Invalid("body", "input", "cannot be part of an event: "+err.Error())
+	}
+	if d := run.Started.Header.Dialogue; d != nil && len(d.Answers) > 0 {
+		return response.Invalid("body", "input", "cannot have resume, because the run of a schedule begins a new thread")
+	}
+	return nil
+}

@@ -1,0 +1,130 @@
+// Package timetable computes the times of a schedule from its cron expression and its zone.
+package timetable
+
+import (
+	"errors"
+	"fmt"
+	"regexp"
+	"strings"
+	"sync"
+	"time"
+	_ "time/tzdata" // a container often has no zones
+
+	cron "github.com/netresearch/go-cron"
+)
+
+// Errors of [Parse]. They continue a sentence that begins with the name of the argument.
+var (
+	ErrZone  = errors.New("is not known; give a name such as Europe/Berlin or UTC")
+	ErrNever = errors.New("names a day that never comes")
+
+	errForm  = errors.New("must have five fields (minute, hour, day, month, weekday), or be @hourly, @daily, @weekly, @monthly or @every 90s")
+	errEvery = errors.New("must have a duration from one second to 400 days after @every, in whole milliseconds, such as 90s, 1h30m or 48h")
+)
+
+const (
+	longestInterval = 400 * 24 * time.Hour
+	allHours        = 1<<24 - 1
+)
+
+var (
+	shorthands = map[string]string{"@hourly": "0 * * * *", "@daily": "0 0 * * *", "@weekly": "0 0 * * SUN", "@monthly": "0 0 1 * *"}
+	// parser combines day and weekday as the cron of Unix does. February 29 can need 40 years to return to a weekday.
+	parser = cron.NewParser(cron.Minute | cron.Hour | cron.Dom | cron.Month | cron.Dow | cron.DowOrDom | cron.StepWildcard).WithMaxSearchYears(41)
+
+	// zoneName leaves out the other files in a system's folder of zones, such as localtime.
+	zoneName = regexp.MustCompile(`^[A-Z][\w+-]*(/[A-Z][\w+-]*)*$`)
+	zones    sync.Map // of *time.Location, by name
+)
+
+// Table is an endless series of times.
+type Table struct {
+	fields *cron.SpecSchedule // nil for @every
+	every  time.Duration
+	origin time.Time
+}
+
+// Parse returns the times of an expression in a zone. @every counts from origin.
+func Parse(expression, zone string, origin time.Time) (Table, error) {
+	location, err := loadZone(zone)
+	if err != nil {
+		return Table{}, err
+	}
+	words := strings.Fields(expression)
+	switch {
+	case len(words) == 2 && words[0] == "@every":
+		every, err := time.ParseDuration(words[1])
+		if err != nil || every < time.Second || every > longestInterval || every%time.Millisecond != 0 {
+			return Table{}, errEvery
+		}
+		return Table{every: every, origin: origin}, nil
+	case len(words) == 1 && shorthands[words[0]] != "":
+		words = strings.Fields(shorthands[words[0]])
+	case len(words) != 5 || strings.ContainsAny(expression, "@="):
+		return Table{}, errForm
+	}
+	parsed, err := parser.Parse(strings.Join(words, " "))
+	if err != nil {
+		return Table{}, fmt.Errorf("is not valid: %w", err)
+	}
+	t := Table{fields: parsed.(*cron.SpecSchedule)}
+	if t.fields.Location = location; t.After(origin).IsZero() {
+		return Table{}, ErrNever
+	}
+	return t, nil
+}
+
+func loadZone(name string) (*time.Location, error) {
+	if known, ok := zones.Load(name); ok {
+		return known.(*time.Location), nil
+	}
+	if name == "Local" || !zoneName.MatchString(name) {
+		return nil, ErrZone
+	}
+	location, err := time.LoadLocation(name)
+	if err != nil {
+		return nil, ErrZone
+	}
+	zones.Store(name, location)
+	return location, nil
+}
+
+// After returns the first time after a moment.
+//
+// A time of day that a change of the clocks skips comes as much later as the clocks have moved. One that the change repeats
+// comes only once, unless the expression is for every hour.
+func (t Table) After(moment time.Time) time.Time {
+	if t.fields == nil {
+		since := (moment.Sub(t.origin)%t.every + t.every) % t.every // the last time
+		return moment.Add(t.every - since)
+	}
+	next := t.fields.Next(moment)
+	for t.fields.Hour&allHours != allHours && !next.IsZero() && repeats(next.In(t.fields.Location)) {
+		next = t.fields.Next(next)
+	}
+	return next
+}
+
+// repeats reports whether the clocks of a moment's zone have shown the same before.
+func repeats(moment time.Time) bool {
+	change, _ := moment.ZoneBounds()
+	if change.IsZero() {
+		return false
+	}
+	_, before := change.Add(-time.Second).Zone()
+	_, after := moment.Zone()
+	return moment.Sub(change) < time.Duration(before-after)*time.Second
+}
+
+// Latest returns the last time from first up to now. first is a time that has come. Each step halves the rest, so years of
+// missed times cost little.
+func (t Table) Latest(first, now time.Time) time.Time {
+	latest, end := first, now // no time is between end and now
+	for next := t.After(latest); !next.After(end); next = t.After(latest) {
+		middle := next.Add(end.Sub(next) / 2)
+		if latest = t.After(middle); latest.After(end) {
+			latest, end = next, middle
+		}
+	}
+	return latest
+}
