@@ -35,6 +35,7 @@ var nodeFaults = []nodeFault{
 		_ = s.cluster.Node(i).TransferLeadership(s.ctx) // a follower refuses
 	}},
 	{"gets another clock", func(s setting) bool { return s.clocks }, (*simulation).changeClock},
+	{moved, func(s setting) bool { return s.queue && s.nodeFaults }, (*simulation).move},
 }
 
 func wrongClock(d dice) time.Duration {
@@ -58,7 +59,7 @@ func (s *simulation) startCluster() {
 	s.cluster = start(s.t, func(i int, cfg *server.Config) {
 		cfg.WallClock = func() time.Time { return time.Now().Add(time.Duration(s.skews[i].Load())) }
 		cfg.IndexEvery, cfg.LogStore = time.Hour, logstore.Bolt // nobody searches, and a WAL begins with a large file
-		if !s.nodeFaults && !s.clocks {                         // the node never restarts
+		if !s.nodeFaults && !s.clocks && !s.drills {            // the node never restarts
 			inMemory(i, cfg)
 		}
 	})

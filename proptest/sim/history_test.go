@@ -17,10 +17,10 @@ import (
 // history is what hosts and users have done and seen. Its lists are in the order of time.
 type history struct {
 	setting
-	began  time.Time
-	asks   []*ask
-	jobs   map[string]*program.Job   // by label
-	places map[string]*program.Place // by label
+	*script
+	began time.Time
+	// The history of a drill has an original, which has it as its drill.
+	original, drill *history
 
 	mu           sync.Mutex
 	lines        []line
@@ -34,12 +34,31 @@ type history struct {
 	answers      []*answer
 	retries      []*retry
 	disturbances []*disturbance
-	leapt        bool // the clock of the whole cluster has jumped ahead. To the cluster, that time has passed
+	periods      []*period
+	backup       *backup // for the drill
+	leapt        bool    // the clock of the whole cluster has jumped ahead. To the cluster, that time has passed
 	violations   []violation
 }
 
+// script is what the users will ask for.
+type script struct {
+	asks      []*ask
+	schedules []*schedule
+	jobs      map[string]*program.Job   // by label
+	places    map[string]*program.Place // by label
+	terms     map[*program.Job]terms
+}
+
 func newHistory(s setting) *history {
-	return &history{setting: s, began: time.Now(), jobs: map[string]*program.Job{}, places: map[string]*program.Place{}, runs: map[event.RunID]*run{}}
+	empty := &script{jobs: map[string]*program.Job{}, places: map[string]*program.Place{}, terms: map[*program.Job]terms{}}
+	return &history{setting: s, script: empty, began: time.Now(), runs: map[event.RunID]*run{}}
+}
+
+// learn lets hosts and laws find a job and its descendants.
+func (s *script) learn(job *program.Job) {
+	for _, p := range job.Places() {
+		s.places[p.Label], s.jobs[p.Job.Label] = p, p.Job
+	}
 }
 
 // moment is a point in the history. The zero value means never.
@@ -142,7 +161,7 @@ func (r *run) count(kind event.ChangeKind) int {
 	return len(where(r.changes, func(c change) bool { return c.Change.Change == kind }))
 }
 
-func (r *run) isChild() bool { return strings.Contains(string(r.thread), "/") }
+func (r *run) isChild() bool { return event.IsCallThread(r.thread) }
 
 // stay is one call of the agent: the work of a host on a run at one epoch.
 type stay struct {
@@ -233,6 +252,14 @@ func (h *history) story(broken []violation) string {
 			fmt.Fprintf(&text, "%s: %v\n", a.thread, a.job)
 		}
 	}
+	for _, sc := range h.schedules {
+		if concerns(event.ThreadID(sc.id)) {
+			fmt.Fprintf(&text, "%s, %s: %v\n", sc.id, sc.plan.Cron, sc.generated)
+		}
+	}
+	if h.original != nil {
+		fmt.Fprintf(&text, "This is the drill. Its backup is from %v of the storm.\n", h.original.backup.at)
+	}
 	for _, l := range h.lines {
 		if concerns(l.thread) {
 			fmt.Fprintf(&text, "%8.3f  %s\n", l.at.Seconds(), l.text)
@@ -242,7 +269,11 @@ func (h *history) story(broken []violation) string {
 }
 
 func (s setting) String() string {
-	return fmt.Sprintf("seed %d: nodes %d, hosts %d, concurrency %d, lease %v, maxTakeovers %d", s.seed, s.nodes, s.hosts, s.concurrency, s.lease, s.maxTakeovers)
+	text := fmt.Sprintf("seed %d: nodes %d, hosts %d, concurrency %d, lease %v, maxTakeovers %d", s.seed, s.nodes, s.hosts, s.concurrency, s.lease, s.maxTakeovers)
+	if s.queue {
+		text += fmt.Sprintf(", agents %q, runs are kept by %s", s.agents, s.keptBy)
+	}
+	return text
 }
 
 func where[T any](list []T, keep func(T) bool) (kept []T) {

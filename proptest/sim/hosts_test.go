@@ -53,11 +53,30 @@ type host struct {
 	appends  atomic.Int64
 }
 
+// version is the hosts between two deploys.
+type version struct{ begins, ends chan struct{} }
+
+func newVersion() *version { return &version{make(chan struct{}), make(chan struct{})} }
+
+func (s *simulation) startHosts(name string) {
+	close(s.version.Load().begins)
+	for n := range s.hosts {
+		s.goroutines.Go(func() { s.keepHost(fmt.Sprint(name, n+1)) })
+	}
+}
+
 // keepHost starts one host after the other. Those that start in the storm meet a fault.
 func (s *simulation) keepHost(name string) {
 	d := roll(s.seed, name)
 	for n := 1; s.ctx.Err() == nil; n++ {
+		v := s.version.Load()
+		select {
+		case <-v.begins:
+		case <-s.ctx.Done():
+			return
+		}
 		h := s.newHost(fmt.Sprint(name, ".", n))
+		s.goroutines.Go(func() { h.endWith(v) })
 		if s.hostFaults && time.Since(s.began) < stormTime {
 			h.doom(d)
 		}
@@ -73,7 +92,7 @@ func (s *simulation) newHost(name string) *host {
 	h.life, h.kill = context.WithCancel(s.ctx)
 	h.work, h.stop = context.WithCancel(h.life)
 	h.transport = &http.Transport{DialContext: func(ctx context.Context, network, addr string) (net.Conn, error) {
-		conn, err := s.cluster.Dial(ctx, network, addr)
+		conn, err := s.dial(ctx, network, addr)
 		if err == nil {
 			context.AfterFunc(h.life, func() { conn.Close() })
 		}
@@ -81,6 +100,14 @@ func (s *simulation) newHost(name string) *host {
 	}}
 	context.AfterFunc(h.life, h.leave)
 	return h
+}
+
+func (h *host) endWith(v *version) {
+	select {
+	case <-v.ends:
+		h.suffer(pick(roll(h.s.seed, h.name, "deploy"), killed, stopped), 0)
+	case <-h.life.Done():
+	}
 }
 
 // doom chooses a fault, and a time or an append for it. A log can end only where an append ends.
@@ -157,12 +184,22 @@ func (h *host) serve() {
 		Config: steps.Config{MaxTakeovers: s.maxTakeovers, Drain: h.drain, DrainWithin: drainWithin, Result: true},
 		Holder: event.HolderID(h.name), Concurrency: s.concurrency, LeaseMs: s.lease.Milliseconds(), Logger: slog.New(slog.DiscardHandler),
 	}
+	if s.queue {
+		options.TakeoverMs = new(s.window().Milliseconds())
+	}
 	s.goroutines.Go(func() {
 		defer h.kill()
-		err := options.Serve(h.work, c, func(ctx context.Context, r event.Run) error { return s.agent(ctx, h, r) })
-		if err != nil && !h.dead() {
-			s.locked(func() { s.breaks("no host stops by itself", "", "%s: %v", h.name, err) })
+		var all sync.WaitGroup
+		for _, options.Agent = range s.agents {
+			serve := options.Serve // with a copy of the options
+			all.Go(func() {
+				err := serve(h.work, c, func(ctx context.Context, r event.Run) error { return s.agent(ctx, h, r) })
+				if err != nil && !h.dead() {
+					s.locked(func() { s.breaks("no host stops by itself", "", "%s: %v", h.name, err) })
+				}
+			})
 		}
+		all.Wait()
 	})
 }
 

@@ -60,8 +60,11 @@ func (s *simulation) agent(ctx context.Context, on *host, r event.Run) (err erro
 		return err
 	}
 	job := s.jobs[in.Props.Job]
+	if job == nil { // the input of a schedule names none
+		s.locked(func() { job = s.scheduleOf(r.ThreadID).jobFor(r.ThreadID) })
+	}
 	x := interpreter{s, &stay{host: on, Run: r, job: job}}
-	x.note(fmt.Sprintf("%s performs %s", on.name, job.Label), func(now moment) {
+	x.note(fmt.Sprintf("%s performs %s%v", on.name, job.Label, s.terms[job]), func(now moment) {
 		x.stay.began, s.stays, s.history.run(r.RunID).job = now, append(s.stays, x.stay), job
 	})
 	body := job.Program
@@ -125,7 +128,7 @@ func (x interpreter) do(ctx context.Context, it *program.Place) error {
 		return x.step(ctx, it)
 	case program.OpNap, program.OpInbox, program.OpCall, program.OpDefer:
 		x.note(it.Label+" is called", func(now moment) { x.waits = append(x.waits, &outcome{moment: now, stay: x.stay, Place: it}) })
-		value, err := wait(ctx, it)
+		value, err := x.wait(ctx, it)
 		return x.got(ctx, it, value, err)
 	case program.OpParallel:
 		return x.parallel(ctx, it)
@@ -164,18 +167,18 @@ func (x interpreter) got(ctx context.Context, it *program.Place, value string, e
 	return nil
 }
 
-func wait(ctx context.Context, it *program.Place) (value string, err error) {
+func (x interpreter) wait(ctx context.Context, it *program.Place) (value string, err error) {
 	switch it.Op {
 	case program.OpNap:
 		return "", steps.Sleep(ctx, it.Name, millis(it.Ms))
 	case program.OpCall:
-		return steps.Call[string](ctx, it.Name, childOf(it.Child))
+		return steps.Call[string](ctx, it.Name, x.childOf(it.Child))
 	case program.OpDefer:
 		var on []event.Status
 		for _, status := range it.On {
 			on = append(on, event.Status(status))
 		}
-		return "", steps.Defer(ctx, it.Name, childOf(it.Child), on...)
+		return "", steps.Defer(ctx, it.Name, x.childOf(it.Child), on...)
 	}
 	inputs, err := steps.Inbox(ctx, it.Name, millis(it.WaitMs))
 	var heard []string
@@ -185,8 +188,8 @@ func wait(ctx context.Context, it *program.Place) (value string, err error) {
 	return strings.Join(heard, " "), err
 }
 
-func childOf(job *program.Job) steps.Child {
-	return steps.Child{Input: inputOf(job), Limit: (*event.Limit)(job.Limit), Timeout: millis(job.TimeoutMs)}
+func (x interpreter) childOf(job *program.Job) steps.Child {
+	return steps.Child{Input: inputOf(job), Agent: x.terms[job].agent, Limit: (*event.Limit)(job.Limit), Timeout: millis(job.TimeoutMs)}
 }
 
 func (x interpreter) parallel(ctx context.Context, it *program.Place) error {

@@ -133,10 +133,12 @@ func limitsHold(c court) {
 		runs := func(counts func(*attempt) bool) int {
 			return len(groups(where(beside, counts), func(b *attempt) event.RunID { return b.stay.RunID }))
 		}
-		if limit := a.Job.Limit; limit != nil && runs(func(b *attempt) bool { return b.Job.Limit != nil && *b.Job.Limit == *limit }) > limit.Max {
+		if limit := a.Job.Limit; limit != nil && runs(func(b *attempt) bool {
+			return b.Job.Limit != nil && *b.Job.Limit == *limit && event.Tenant(b.stay.ThreadID) == event.Tenant(a.stay.ThreadID)
+		}) > limit.Max {
 			c.objects("", "%v exceeds %s beside %v", a, limit.Key, beside)
 		}
-		if runs(func(b *attempt) bool { return b.stay.host == a.stay.host }) > c.concurrency {
+		if runs(func(b *attempt) bool { return b.stay.host == a.stay.host && b.stay.Agent == a.stay.Agent }) > c.concurrency {
 			c.objects("", "%v exceeds the concurrency of %s beside %v", a, a.stay.host.name, beside)
 		}
 	}

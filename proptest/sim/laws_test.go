@@ -8,11 +8,13 @@ import (
 	"github.com/runlog/runlog/proptest/sim/program"
 )
 
-// laws judge a whole history. Hosts and users check a few more while they run: see the calls of [history.breaks].
-var laws = []struct {
+type law struct {
 	name  string
 	check func(court)
-}{
+}
+
+// laws judge a whole history. Hosts and users check a few more while they run: see the calls of [history.breaks].
+var laws = []law{
 	{"every run ends", everyRunEnds},
 	{"a run ends only for a reason", runsEndForReasons},
 	{"a step fails only for a reason", stepsFailForReasons},
@@ -36,6 +38,25 @@ var laws = []struct {
 	{"each message is heard once", messagesAreHeardOnce},
 	{"a thread has one run at a time", runsTakeTurns},
 	{"readers see no fault", readersSeeNoFault},
+
+	{"runs inherit their terms", termsAreInherited},
+	{"a pause holds", pausesHold},
+	{"the concurrency of an agent holds", concurrencyHolds},
+	{"claims keep their order", claimsKeepTheirOrder},
+	{"no place stays empty while a run is ready", noPlaceStaysEmpty},
+	{"each time of a schedule has at most one run", timesHaveOneRun},
+	{"no time of a schedule is missed", noTimeIsMissed},
+}
+
+// lawsOfDrills judge a cluster from an old backup. Its history lacks what hosts have done before.
+var lawsOfDrills = []law{
+	{"every run ends after a restore", everyRunEnds},
+	{"no job is lost after a restore", noJobIsLost},
+	{"runs keep their terms after a restore", termsAreInherited},
+	{"a restore with a pause starts nothing", pausesHold},
+	{"each time of a schedule has at most one run after a restore", timesHaveOneRun},
+	{"an effect keeps its key after a restore", keysSurviveRestores},
+	{"no step from before the backup runs again", backedUpStepsStay},
 }
 
 type violation struct {
@@ -63,7 +84,11 @@ func (c court) objects(thread event.ThreadID, format string, args ...any) {
 func (h *history) judge() []violation {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	for _, law := range laws {
+	binding := laws
+	if h.original != nil {
+		binding = lawsOfDrills
+	}
+	for _, law := range binding {
 		law.check(court{h, law.name})
 	}
 	return h.violations

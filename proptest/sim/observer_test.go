@@ -27,6 +27,7 @@ func (s *simulation) observe() {
 		s.note(c.ThreadID, text, func(now moment) {
 			if r = s.history.run(c.RunID); r.changes == nil {
 				r.thread, s.created = c.ThreadID, append(s.created, r)
+				s.noteScheduled(r)
 			}
 			r.changes = append(r.changes, change{c, now})
 		})

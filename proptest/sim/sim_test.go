@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/runlog/runlog/client"
+	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/internal/test/testcluster"
 	"github.com/runlog/runlog/internal/test/tier"
 	"github.com/runlog/runlog/proptest/sim/program"
@@ -31,9 +32,9 @@ func init() {
 	flag.Var(&without, "without", fmt.Sprint("leave out some of ", program.AllFeatures(), ", separated by commas"))
 }
 
-func seeds() (all []uint64) {
+func seeds(usual, soak int) (all []uint64) {
 	if *seedCount == 0 {
-		return tier.Seeds(10, 3000)
+		return tier.Seeds(usual, soak)
 	}
 	for n := range *seedCount {
 		all = append(all, *firstSeed+n)
@@ -42,13 +43,20 @@ func seeds() (all []uint64) {
 }
 
 // TestSimulation plays some seeds, and checks the laws. With -v, it counts what has occurred.
-func TestSimulation(t *testing.T) {
-	var seen tally
+func TestSimulation(t *testing.T) { playAll(t, seeds(10, 3000), newSetting, situations()) }
+
+// TestSimulationOfJobs does the same with the features of a queue.
+func TestSimulationOfJobs(t *testing.T) {
+	playAll(t, seeds(5, 1500), newSettingOfJobs, situationsOfJobs())
+}
+
+func playAll(t *testing.T, seeds []uint64, settingOf func(uint64) setting, wanted []situation) {
+	seen := tally{wanted: wanted}
 	t.Cleanup(func() { t.Log(&seen) })
-	for _, seed := range seeds() {
+	for _, seed := range seeds {
 		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
 			t.Parallel()
-			seen.add(play(t, seed))
+			seen.add(play(t, settingOf(seed)))
 		})
 	}
 }
@@ -57,18 +65,29 @@ func TestSimulation(t *testing.T) {
 var toldStory atomic.Bool
 
 // play runs one seed and checks the laws.
-func play(t *testing.T, seed uint64) *history {
+func play(t *testing.T, set setting) *history {
 	var h *history
 	synctest.Test(t, func(t *testing.T) {
-		s := start(t, seed)
+		s := start(t, set)
 		h = s.history
-		defer func() { // also after a fatal error of the cluster
-			s.stop()
-			report(t, h)
-		}()
-		s.run()
+		s.judged(s.run)
+		if s.drills && !t.Failed() {
+			drill := s.newDrill()
+			h.drill = drill.history
+			drill.judged(drill.runDrill)
+		}
 	})
 	return h
+}
+
+// judged runs a simulation, stops it, and reports the broken laws, also after a fatal error of the cluster.
+func (s *simulation) judged(run func()) {
+	defer func() {
+		s.cancel()
+		s.goroutines.Wait()
+		report(s.t, s.history)
+	}()
+	run()
 }
 
 func report(t *testing.T, h *history) {
@@ -81,7 +100,11 @@ func report(t *testing.T, h *history) {
 		fmt.Fprintf(&text, "broken law: %s (%dx): %s\n", all[0].law, len(all), all[0].text)
 	}
 	fmt.Fprintf(&text, "A seed does not decide the order of goroutines, so repeat it several times:\n")
-	fmt.Fprintf(&text, "    go test ./proptest/sim -run Simulation -first %d -seeds 1 -count 20 -failfast", h.seed)
+	test := "Simulation"
+	if h.queue {
+		test = "SimulationOfJobs"
+	}
+	fmt.Fprintf(&text, "    go test ./proptest/sim -run '%s$' -first %d -seeds 1 -count 20 -failfast", test, h.seed)
 	for _, f := range without {
 		fmt.Fprint(&text, " -without ", f)
 	}
@@ -104,7 +127,13 @@ type setting struct {
 	nodes, hosts, concurrency, maxTakeovers   int
 	lease                                     time.Duration
 	hostFaults, nodeFaults, retention, clocks bool
-	crashLoop                                 bool // each host of the storm is killed soon
+	crashLoop                                 bool              // each host of the storm is killed soon
+	agents                                    []event.AgentName // each host serves all of them
+
+	// Only the simulation of jobs has the following.
+	queue  bool
+	keptBy keeper
+	drills bool // a backup from the storm is restored afterwards
 }
 
 func newSetting(seed uint64) setting {
@@ -112,7 +141,7 @@ func newSetting(seed uint64) setting {
 	s := setting{
 		seed: seed, nodes: 1, hosts: pick(d, 1, 1, 2), concurrency: pick(d, 1, 2, 100, 100), maxTakeovers: pick(d, 2, 3),
 		lease: pick(d, time.Second, 2*time.Second), hostFaults: d.chance(0.8), nodeFaults: d.chance(0.15), retention: d.chance(0.3),
-		clocks: d.chance(0.15),
+		clocks: d.chance(0.15), agents: []event.AgentName{""},
 	}
 	if s.crashLoop = s.hostFaults && d.chance(0.25); s.crashLoop {
 		s.hosts, s.lease, s.maxTakeovers = 1, time.Second, 100 // the runs survive it as suspects
@@ -129,7 +158,13 @@ func (s setting) generator() *program.Generator {
 	if s.crashLoop { // a step that crashes its hosts would need too many deaths
 		lacks = append(slices.Clip(lacks), "crash")
 	}
+	if s.drills { // nobody would answer in the drill
+		lacks = append(slices.Clip(lacks), "question")
+	}
 	g := program.New(s.seed, lacks)
+	if s.queue {
+		g.Prefer("call", "nest")
+	}
 	if s.crashLoop {
 		g.Prefer("call", "nest", "slow")
 	}
@@ -146,6 +181,9 @@ type simulation struct {
 	cluster *testcluster.Cluster
 	client  *client.Client // of the users
 	skews   [3]atomic.Int64
+	network atomic.Pointer[network]
+	version atomic.Pointer[version]
+	pausing chan struct{} // has a token while somebody pauses agents, so that nobody else ends that pause
 
 	ctx        context.Context // ends with the simulation
 	cancel     context.CancelFunc
@@ -155,14 +193,30 @@ type simulation struct {
 	words      atomic.Int64
 }
 
-func start(t *testing.T, seed uint64) *simulation {
-	s := &simulation{history: newHistory(newSetting(seed)), t: t}
+func newSimulation(t *testing.T, h *history) *simulation {
+	s := &simulation{history: h, t: t, pausing: make(chan struct{}, 1)}
 	s.ctx, s.cancel = context.WithCancel(t.Context())
-	s.plan(s.generator())
+	s.openNetwork()
+	s.version.Store(newVersion())
+	return s
+}
+
+func start(t *testing.T, set setting) *simulation {
+	s := newSimulation(t, newHistory(set))
+	g := s.generator()
+	if s.plan(g); s.queue {
+		s.planJobs(g)
+	}
 	s.startCluster()
-	s.client = s.cluster.Client(client.Config{HTTPClient: &http.Client{Transport: s.cluster.Transport()}, RetryFor: time.Minute})
+	s.connectUsers()
 	s.began = time.Now()
 	return s
+}
+
+func (s *simulation) connectUsers() {
+	transport := s.cluster.Transport()
+	transport.DialContext = s.dial
+	s.client = s.cluster.Client(client.Config{HTTPClient: &http.Client{Transport: transport}, RetryFor: time.Minute})
 }
 
 // run returns when all users are done and all runs have ended, or when that takes too long.
@@ -171,21 +225,21 @@ func (s *simulation) run() {
 		s.limitRuns()
 	}
 	s.goroutines.Go(s.observe)
-	for n := range s.hosts {
-		s.goroutines.Go(func() { s.keepHost(fmt.Sprint("host", n+1)) })
+	s.startHosts("host")
+	if s.queue {
+		s.startOperator()
 	}
 	s.startUsers()
 	s.disturbNodes()
+	s.finish()
+}
+
+func (s *simulation) finish() {
 	s.awaitQuiet()
 	s.readResults()
 	if s.nodes > 1 {
 		s.cluster.RequireSameState()
 	}
-}
-
-func (s *simulation) stop() {
-	s.cancel()
-	s.goroutines.Wait()
 }
 
 // dice are the random numbers of one actor. They do not depend on the order in which the actors run.

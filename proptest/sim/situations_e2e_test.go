@@ -8,14 +8,20 @@ import (
 )
 
 // TestAllSituationsOccur plays seeds until each situation has occurred. It begins behind the seeds of the first tier.
-func TestAllSituationsOccur(t *testing.T) {
-	const first, least, most = 100, 100, 1000
-	var seen tally
-	for n := uint64(0); n < least || len(seen.situations) < len(situations()); n++ {
+func TestAllSituationsOccur(t *testing.T) { playUntilAllOccur(t, 100, newSetting, situations()) }
+
+func TestAllSituationsOfJobsOccur(t *testing.T) {
+	playUntilAllOccur(t, 10, newSettingOfJobs, situationsOfJobs())
+}
+
+func playUntilAllOccur(t *testing.T, least uint64, settingOf func(uint64) setting, wanted []situation) {
+	const first, most = 100, 1000
+	seen := tally{wanted: wanted}
+	for n := uint64(0); n < least || len(seen.situations) < len(wanted); n++ {
 		if n == most {
 			t.Fatalf("some situations do not occur: %v", &seen)
 		}
-		if !t.Run(fmt.Sprint("seed=", first+n), func(t *testing.T) { seen.add(play(t, first+n)) }) {
+		if !t.Run(fmt.Sprint("seed=", first+n), func(t *testing.T) { seen.add(play(t, settingOf(first+n))) }) {
 			return
 		}
 	}

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"time"
 
 	"github.com/runlog/runlog/client/steps"
 	"github.com/runlog/runlog/event"
@@ -83,13 +84,70 @@ func situations() []situation {
 		fault(killed), fault(paused), fault(drained), fault(stopped),
 	}
 	for _, f := range nodeFaults {
-		all = append(all, fault(f.name))
+		if f.name != moved {
+			all = append(all, fault(f.name))
+		}
 	}
 	return all
 }
 
+func situationsOfJobs() []situation {
+	outlasts := func(by keeper) situation {
+		return situation{"a run outlasts its window in a deploy, by " + string(by), inRun(func(h *history, r *run) bool {
+			return h.keptBy == by && slices.ContainsFunc(h.periodsOf(deploy{}), func(p *period) bool {
+				return p.ending-p.began > h.window()+h.lease && r.isOpenDuring(p.began, p.began) && r.isOpenDuring(p.ending, p.ending)
+			})
+		})}
+	}
+	return []situation{
+		outlasts(byOption), outlasts(bySetting), outlasts(byPause),
+		{"a run is created in a pause", inRun(func(h *history, r *run) bool {
+			agent, _ := h.agentOf(r)
+			return slices.ContainsFunc(h.periodsOf(agent), func(p *period) bool { return p.covers(r.changes[0]) })
+		})},
+		{"a child uses the place of its caller", inRun(func(h *history, r *run) bool {
+			got := r.first(event.ChangeAcquired)
+			return got != nil && h.concurrencyAt(r, *got) == 1 && h.borrows(r, got.Offset)
+		})},
+		{"a run passes an older one by its priority", inPair(func(h *history, first, second *run) bool {
+			return first.offset() > second.offset() && event.Tenant(first.thread) == event.Tenant(second.thread)
+		})},
+		{"a run passes an older one of a busy tenant", inPair(func(h *history, first, second *run) bool {
+			return first.offset() > second.offset() && event.Tenant(first.thread) != event.Tenant(second.thread)
+		})},
+		{"a schedule skips a time", func(h *history) bool {
+			return slices.ContainsFunc(h.schedules, func(sc *schedule) bool {
+				runs := h.firedBy(sc)
+				return len(runs) > 1 && sc.timeOf(runs[len(runs)-1]).Sub(sc.timeOf(runs[0])) >= sc.every*time.Duration(len(runs))
+			})
+		}},
+		{"a schedule makes up for a time", inRun(func(h *history, r *run) bool {
+			sc := h.scheduleOf(r.thread)
+			return sc != nil && !h.clocks && slices.Contains(h.firedBy(sc), r) && h.delayOf(sc, r) > punctual
+		})},
+		{"a scheduled run has a child", inRun(func(h *history, r *run) bool { return r.isChild() && h.scheduleOf(r.thread) != nil })},
+		{"a drill repeats an effect", func(h *history) bool {
+			return h.drill != nil && slices.ContainsFunc(h.drill.attempts, func(a *attempt) bool { return len(h.attemptsOf(a.Label)) > 0 })
+		}},
+		fault(moved), fault("restarts"), fault("hands over"),
+	}
+}
+
+func inPair(is func(h *history, first, second *run) bool) func(*history) bool {
+	return func(h *history) bool {
+		for first, second := range h.choices() {
+			if is(h, first, second) {
+				return true
+			}
+		}
+		return false
+	}
+}
+
 // tally counts what has occurred in some seeds.
 type tally struct {
+	wanted []situation
+
 	mu                            sync.Mutex
 	seeds, runs, attempts, faults int
 	situations                    map[string]int // the seeds that have it
@@ -102,7 +160,7 @@ func (t *tally) add(h *history) {
 		t.situations = map[string]int{}
 	}
 	t.seeds, t.runs, t.attempts, t.faults = t.seeds+1, t.runs+len(h.created), t.attempts+len(h.attempts), t.faults+len(h.disturbances)
-	for _, s := range situations() {
+	for _, s := range t.wanted {
 		if s.occurs(h) {
 			t.situations[s.name]++
 		}
@@ -111,7 +169,7 @@ func (t *tally) add(h *history) {
 
 func (t *tally) String() string {
 	text := fmt.Sprintf("%d seeds with %d runs, %d effects and %d faults. The seeds in which", t.seeds, t.runs, t.attempts, t.faults)
-	for _, s := range situations() {
+	for _, s := range t.wanted {
 		text += fmt.Sprintf("\n%6d  %s", t.situations[s.name], s.name)
 	}
 	return text

@@ -54,9 +54,7 @@ func (s *simulation) plan(g *program.Generator) {
 				a.startIn = d.upTo(3 * time.Second)
 			}
 			s.asks = append(s.asks, a)
-			for _, p := range a.job.Places() {
-				s.places[p.Label], s.jobs[p.Job.Label] = p, p.Job
-			}
+			s.learn(a.job)
 		}
 	}
 }
@@ -101,7 +99,7 @@ func (s *simulation) expect(thread event.ThreadID, err error, possible ...error)
 
 func (s *simulation) create(n client.NewRun, job *program.Job, in input) (r *run, err error) {
 	n.Input, _ = json.Marshal(in) // it is plain data
-	n.TakeoverMs = new((2 * patience).Milliseconds())
+	n.TakeoverMs = new(s.window().Milliseconds())
 	s.locked(func() {
 		r = s.history.run(n.RunID)
 		r.job = job
@@ -117,11 +115,13 @@ func (s *simulation) ask(a *ask) {
 	in := inputOf(a.job)
 	in.Messages = []message{{ID: a.job.Label, Role: "user", Content: a.job.Label}}
 	n := client.NewRun{RunID: event.RunID(a.job.Label), ThreadID: a.thread, OnBusy: a.onBusy, Limit: (*event.Limit)(a.job.Limit), TimeoutMs: a.job.TimeoutMs}
+	terms := s.terms[a.job]
+	n.Agent, n.KeepWaiting, n.Priority = terms.agent, terms.keepWaiting, terms.priority
 	n.RetainMs = s.retainMs(roll(s.seed, "ask", a.job.Label), 0.2)
 	if a.startIn > 0 {
 		n.StartAt = event.Time(time.Now().Add(a.startIn).UnixMilli())
 	}
-	s.note(a.thread, fmt.Sprintf("the user asks for %s with %s, to start in %v", a.job.Label, a.onBusy, a.startIn), func(now moment) { a.sent = now })
+	s.note(a.thread, fmt.Sprintf("the user asks for %s with %s, to start in %v%v", a.job.Label, a.onBusy, a.startIn, terms), func(now moment) { a.sent = now })
 	r, err := s.create(n, a.job, in)
 	if s.expect(a.thread, err); err == nil {
 		s.act(func() { s.follow(r, a.job) })
