@@ -13,7 +13,7 @@ import (
 // eraseCmd deletes threads, and says when their content has left all files.
 type eraseCmd struct {
 	cli.Connection
-	Prefix *string `help:"Delete all threads whose id begins with this text. Their open runs are cancelled." env:"-" placeholder:"TEXT"`
+	Prefix *string `help:"Delete all threads and schedules whose id begins with this text. Their open runs are cancelled." env:"-" placeholder:"TEXT"`
 	Wait   bool    `help:"Erase all deleted content now, and end when nodes and archive are clean. The archive loses the backup of earlier states." env:"-"`
 	Yes    bool    `help:"Do not ask on a terminal." env:"-"`
 	Output string  `short:"o" enum:"text,json" default:"text" help:"text or json."`

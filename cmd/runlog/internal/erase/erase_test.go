@@ -156,6 +156,8 @@ func TestWaitErasesNodesAndBucket(t *testing.T) {
 		c.do(201, "PUT", "/v1/stream/copy", "", "Stream-Forked-From", "/v1/stream/runs/forked")
 		c.do(201, "PUT", "/v1/stream/copy-of-copy", "", "Stream-Forked-From", "/v1/stream/copy")
 		c.do(204, "DELETE", "/v1/stream/copy", "")
+		c.do(201, "PUT", "/v1/schedules/ana:digest", `{"cron":"@every 1000h","input":{"topic":"`+secret+`"}}`)
+		c.do(201, "PUT", "/v1/schedules/anabel:digest", `{"cron":"@every 1000h"}`)
 		c.archiveAll()
 		c.write("waiting", "ana:chat", secret)
 		c.begin("open", "ana:open", secret)
@@ -174,7 +176,7 @@ func TestWaitErasesNodesAndBucket(t *testing.T) {
 			c.Errorf("the unfinished uploads of the last %s stay", began.Sub(dropped))
 		}
 		want := []string{"the fork copy-of-copy keeps the events of run forked: delete the fork"}
-		if r.Threads != 3 || len(r.Clean) != 4 || r.Erased || r.ErasedBy != nil || !slices.Equal(r.NotReached, want) {
+		if r.Threads != 3 || r.Schedules != 1 || len(r.Clean) != 4 || r.Erased || r.ErasedBy != nil || !slices.Equal(r.NotReached, want) {
 			c.Errorf("report: %+v", r)
 		}
 		if found := c.find(secret, 0, 1, 2); len(found) > 0 {

@@ -18,7 +18,7 @@ type Job struct {
 	Client *client.Client
 	// Nodes has one client for each server of Client. They are used if Client meets a node of an older version.
 	Nodes []*client.Client
-	// Prefix selects the threads to delete. If it is empty, none are deleted.
+	// Prefix selects the threads and the schedules to delete. If it is empty, none are deleted.
 	Prefix string
 	// Wait erases all deleted content now, and waits for that.
 	Wait bool
@@ -35,13 +35,21 @@ var ErrDeclined = errors.New("not confirmed; nothing was deleted")
 
 // Run does the job. After an error, some threads can be deleted. The job can always be repeated.
 func (j *Job) Run(ctx context.Context) (*Report, error) {
-	threads, err := j.prepare(ctx)
+	threads, schedules, err := j.prepare(ctx)
 	if err != nil {
 		return nil, err
 	}
 	// Deleted runs have no thread any more. So the job knows its forks by their absence from this answer.
 	before, _ := j.ask(ctx, 0, false) // the next request reports an error
-	report := &Report{NotReached: []string{}}
+	report := &Report{Schedules: len(schedules), NotReached: []string{}}
+	if len(schedules) > 0 {
+		if err := j.deleteSchedules(ctx, schedules); err != nil {
+			return nil, err
+		}
+		if threads, err = j.list(ctx); err != nil {
+			return nil, err
+		}
+	}
 	if err := j.deleteAll(ctx, threads, report); err != nil {
 		return nil, err
 	}
@@ -66,33 +74,36 @@ func (j *Job) Run(ctx context.Context) (*Report, error) {
 	return report, nil
 }
 
-// prepare returns the threads to delete, after a person has agreed.
-func (j *Job) prepare(ctx context.Context) (threads []event.ThreadSummary, err error) {
+// prepare returns the threads and the schedules to delete, after a person has agreed.
+func (j *Job) prepare(ctx context.Context) (threads []event.ThreadSummary, schedules []event.ScheduleID, err error) {
 	question := "Erase all deleted content now?"
 	if j.Prefix != "" {
 		if err := j.checkGrants(ctx); err != nil {
-			return nil, err
+			return nil, nil, err
 		}
 		if threads, err = j.list(ctx); err != nil {
-			return nil, err
+			return nil, nil, err
+		}
+		if schedules, err = j.listSchedules(ctx); err != nil {
+			return nil, nil, err
 		}
 		var runs, open uint64
 		for _, t := range threads {
 			runs, open = runs+t.Runs, open+uint64(len(t.ActiveRuns))
 		}
-		question = fmt.Sprintf("Delete %s with %s (%d open) whose id begins with %q, for ever?",
-			cli.Plural(uint64(len(threads)), "thread"), cli.Plural(runs, "run"), open, j.Prefix)
+		question = fmt.Sprintf("Delete %s with %s (%d open)%s whose id begins with %q, for ever?",
+			cli.Plural(uint64(len(threads)), "thread"), cli.Plural(runs, "run"), open, andSchedules(len(schedules)), j.Prefix)
 	}
-	if j.Confirm == nil || len(threads) == 0 && !j.Wait {
-		return threads, nil
+	if j.Confirm == nil || len(threads)+len(schedules) == 0 && !j.Wait {
+		return threads, schedules, nil
 	}
 	if j.Wait {
 		question += " An archive loses the backup of earlier states."
 	}
 	if yes, err := j.Confirm(question); err != nil {
-		return nil, err
+		return nil, nil, err
 	} else if !yes {
-		return nil, ErrDeclined
+		return nil, nil, ErrDeclined
 	}
-	return threads, nil
+	return threads, schedules, nil
 }

@@ -17,6 +17,8 @@ const within = 24 * time.Hour
 type Report struct {
 	// Threads is the number of deleted threads.
 	Threads int `json:"threads"`
+	// Schedules is the number of deleted schedules.
+	Schedules int `json:"schedules,omitempty"`
 	// Erased says that the content has left all nodes and the archive.
 	Erased bool `json:"erased"`
 	// ErasedBy is the time by which that is true. It is nil if something was not reached.
@@ -105,7 +107,7 @@ func (r *Report) setDate(deletedAt time.Time) {
 
 // Print writes the report for people, without NotReached.
 func (r *Report) Print(w io.Writer) {
-	fmt.Fprintf(w, "deleted %s\n", cli.Plural(uint64(r.Threads), "thread"))
+	fmt.Fprintf(w, "deleted %s%s\n", cli.Plural(uint64(r.Threads), "thread"), andSchedules(r.Schedules))
 	if len(r.Clean) > 0 {
 		fmt.Fprintf(w, "clean: %s\n", cli.OneLine(strings.Join(r.Clean, ", ")))
 	}
