@@ -28,6 +28,7 @@ type Command struct {
 	Growth    growthCmd    `cmd:"" help:"How the speed of appends changes while runs, events, readers or leases grow."`
 	Claims    claimsCmd    `cmd:"" help:"How soon a host gets a new run, and what waiting runs cost."`
 	Queue     queueCmd     `cmd:"" help:"What a claim costs beside a backlog of many tenants, and whether one tenant delays another."`
+	Schedules schedulesCmd `cmd:"" help:"What idle schedules cost, and how soon their runs exist if all have the same time."`
 	Capacity  capacityCmd  `cmd:"" help:"What open runs, appends and readers cost a node in memory, disk and CPU."`
 	Sustained sustainedCmd `cmd:"" help:"Speed and memory of a new cluster under a long, steady load."`
 	Archive   archiveCmd   `cmd:"" help:"The load of sustained, without and with an archive."`
