@@ -403,6 +403,27 @@ export interface AskOptions {
   signal?: AbortSignal;
 }
 
+export interface ScheduleOptions extends Pick<AskOptions, "agent" | "limit" | "priority" | "timeoutMs" | "metadata" | "signal"> {
+  /** Five fields, such as `0 7 * * MON-FRI`. Or `@hourly`, `@daily`, `@weekly`, `@monthly`, or `@every 90s` with at least one second. */
+  cron: string;
+  /** A name such as `Europe/Berlin`. Default: `UTC`. */
+  zone?: string;
+  /** Without this option, a pause stays as it is. */
+  paused?: boolean;
+}
+
+export interface Schedule extends Omit<ScheduleOptions, "signal"> {
+  scheduleId: string;
+  zone: string;
+  paused: boolean;
+  input?: Record<string, any>;
+  /** The next three times in milliseconds since 1970, also during a pause. */
+  next: number[];
+  lastRunId?: string;
+  /** When the key that has set the schedule expires. Later times create no run. */
+  expiresAt?: number;
+}
+
 /** What the agent of `serve` gets. */
 export interface ServeContext extends RecordContext {
   /** What the run was created with. */
@@ -607,6 +628,15 @@ export declare class Runlog {
    * cluster keeps, and `tail` is the next one that happens. Rejects with `changes_gone` after about a day.
    */
   changes(options?: { from?: number | "tail"; signal?: AbortSignal }): AsyncGenerator<Change, void, void>;
+  /**
+   * Creates or replaces a schedule, so a program can call it at each start. At each time, the cluster creates a run with this input
+   * and `keepWaiting`, unless the last one is open. It needs a key with `write` on a prefix of the id, and a cluster with level 11.
+   */
+  schedule(id: string, input: Record<string, unknown>, options: ScheduleOptions): Promise<Schedule>;
+  /** Yields the schedules in order of their ids. */
+  schedules(options?: { prefix?: string; signal?: AbortSignal }): AsyncGenerator<Schedule, void, void>;
+  /** Removes a schedule, if it exists. Its runs stay. */
+  unschedule(id: string, options?: { signal?: AbortSignal }): Promise<void>;
   /** Merges members into the metadata of a thread, and returns all of it. `null` removes a member. */
   patchThread(threadId: string, patch: { metadata: Record<string, unknown> | null; signal?: AbortSignal }): Promise<{ threadId: string; metadata: Record<string, any> }>;
   /** Deletes all runs of a thread. Rejects if one of them is open. */

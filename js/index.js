@@ -6,13 +6,14 @@ import { RunlogError, hasCode } from "./src/error.js";
 import { filterQuery } from "./src/filter.js";
 import { readBranch, readQuestion, readThread } from "./src/history.js";
 import { Leases, drop } from "./src/leases.js";
-import { Level, endingsLevel, retriesLevel } from "./src/level.js";
+import { Level, endingsLevel, jobsLevel, retriesLevel } from "./src/level.js";
 import { changes, list } from "./src/lists.js";
 import { Nodes, runPath, threadPath } from "./src/nodes.js";
 import { checkCount, checkDuration, checkName, flagOf, wrong } from "./src/options.js";
 import { pause } from "./src/pause.js";
 import { recordRun } from "./src/recording.js";
 import { resultOf } from "./src/result.js";
+import { schedule, unschedule } from "./src/schedules.js";
 import { Serving } from "./src/serve.js";
 import { shared } from "./src/signals.js";
 import { StepFailed, StepInterrupted } from "./src/steps/errors.js";
@@ -135,6 +136,30 @@ export class Runlog {
   retry(runId, options) {
     if (typeof options === "boolean") return Promise.reject(wrong("the second argument of retry", "an object such as { force: true }", options));
     return retry(this.#client, runId, options ?? {});
+  }
+
+  /**
+   * @param {string} id
+   * @param {Record<string, unknown>} input
+   * @param {import("./index.js").ScheduleOptions} options
+   */
+  schedule(id, input, options) {
+    return schedule(this.#client, id, input, options);
+  }
+
+  /** @param {{ prefix?: string, signal?: AbortSignal }} [options] */
+  async *schedules(options = {}) {
+    if (typeof options !== "object") throw wrong("the argument of schedules", "an object with prefix", options);
+    await this._level.need(jobsLevel, "schedules", options.signal);
+    yield* list(this.#client, "schedules", options);
+  }
+
+  /**
+   * @param {string} id
+   * @param {{ signal?: AbortSignal }} [options]
+   */
+  unschedule(id, { signal } = {}) {
+    return unschedule(this.#client, id, signal);
   }
 
   /**

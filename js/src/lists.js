@@ -10,7 +10,7 @@ const waitMs = 20_000;
 /**
  * list yields the rows of all pages. It reads a page when the caller needs it.
  * @param {Client} log
- * @param {"runs" | "threads" | "interrupts"} kind
+ * @param {"runs" | "threads" | "interrupts" | "schedules"} kind
  * @param {any} [options]
  */
 export async function* list(log, kind, { summary, ...filter } = {}) {

@@ -1,8 +1,8 @@
 import { grantsOf } from "./access.js";
 import { isTaken } from "./history.js";
 
-/** The members that name a run or a thread, and the members of a thread that have such members themselves. */
-const ids = ["runId", "threadId", "parentRunId", "byRunId", "callerRunId", "takenBy", "retryOf", "firstRunId"];
+/** The members that name a run, a thread or a schedule, and the members of a thread that have such members themselves. */
+const ids = ["runId", "threadId", "parentRunId", "byRunId", "callerRunId", "takenBy", "retryOf", "firstRunId", "scheduleId", "lastRunId"];
 const nested = ["activeRun", "runs", "queued", "interrupts"];
 /** The members of a grant that say what it applies to. */
 const objects = ["prefix", "thread", "run", "stream"];

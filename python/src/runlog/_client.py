@@ -19,9 +19,9 @@ from ._events import to_bytes
 from ._following import follow_thread
 from ._hosting import Host, Hosting, Outcome
 from ._leases import Leases
-from ._levels import DAILY_WORK, ENDINGS, Levels
+from ._levels import DAILY_WORK, ENDINGS, JOBS, Levels
 from ._lists import Filter, Metadata, follow_changes, period_of, query_of, read_list
-from ._nodes import Nodes, milliseconds, run_path, thread_path
+from ._nodes import Nodes, milliseconds, run_path, schedule_path, thread_path
 from ._reading import find_run, read_events, read_result
 from ._run import Agent
 from ._serving import Serving
@@ -189,6 +189,47 @@ class Client:
         earlier work, unless `force` is set.
         """
         return await self._asking.retry(run_id, force=force)
+
+    async def schedule(
+        self,
+        schedule_id: str,
+        input: dict[str, Any],
+        *,
+        cron: str,
+        zone: str | None = None,
+        paused: bool | None = None,
+        agent: str | None = None,
+        limit: Limit | None = None,
+        priority: Priority | None = None,
+        timeout: float | timedelta | None = None,
+        metadata: dict[str, Any] | None = None,
+    ) -> dict[str, Any]:
+        """Creates or replaces a schedule, and returns it. `next` has its next times in milliseconds since 1970.
+
+        At each time, the cluster creates a run with this input and `keep_waiting`, unless the last one is open. A
+        program can call this at each start. It needs a key with `write` on a prefix of the id.
+
+        - `cron` has five fields, or is `@hourly`, `@daily`, `@weekly`, `@monthly` or `@every 90s`.
+        - `zone` is a name such as `Europe/Berlin`. The default is UTC.
+        - Without `paused`, a pause stays as it is.
+        - The other arguments apply to each run, as in `ask`.
+        """
+        members: dict[str, Any] = {"input": input, "cron": cron, "zone": zone, "paused": paused, "agent": agent}
+        members |= {"limit": limit, "priority": checked_priority(priority), "metadata": metadata}
+        members |= {"timeoutMs": timeout_ms(timeout)}
+        await self._levels.require(JOBS, "schedules")
+        return await self._nodes.send("PUT", schedule_path(schedule_id), members)
+
+    async def schedules(self, *, prefix: str | None = None) -> AsyncIterator[dict[str, Any]]:
+        """Yields the schedules whose id begins with `prefix`, in order of their ids."""
+        await self._levels.require(JOBS, "schedules")
+        async for schedule in read_list(self._nodes, self._levels, "schedules", Filter(), {"prefix": prefix}):
+            yield schedule
+
+    async def unschedule(self, schedule_id: str) -> None:
+        """Removes a schedule, if it exists. Its runs stay."""
+        await self._levels.require(JOBS, "schedules")
+        await self._nodes.send("DELETE", schedule_path(schedule_id))
 
     async def result(self, run_id: str) -> Any:
         """Waits for the end of a run, and returns what its agent has returned to a host with `result=True`.

@@ -247,6 +247,11 @@ def thread_path(thread_id: str, rest: str = "") -> str:
     return f"/v1/threads/{_segment(thread_id)}{rest}"
 
 
+def schedule_path(schedule_id: str) -> str:
+    """Returns the path of a schedule."""
+    return f"/v1/schedules/{_segment(schedule_id)}"
+
+
 def _segment(id: str) -> str:
     if not isinstance(id, str) or id in ("", ".", ".."):  # these strings would lead to another path
         raise RunlogError("bad_request", f"{id!r} is not an id")
