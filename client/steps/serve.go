@@ -17,7 +17,7 @@ import (
 )
 
 // Agent answers one run for [Host.Serve]. It finds the question in its [History]. run has the ids and the epoch.
-// For the child of a [Defer], it also has CallerStatus.
+// For the child of a [Defer], it also has CallerStatus. For the run of a schedule, it has ScheduledAt.
 type Agent func(ctx context.Context, run event.Run) error
 
 // Host says which runs a process answers, and how many at once. The zero value has the defaults.

@@ -9,10 +9,14 @@ const log = runlog(nodes);
 const hosts = new Hosts(nodes);
 const threadId = `research-${crypto.randomUUID().slice(0, 8)}`;
 
-/** During an answer, a message waits in the queue of the thread. There the agent's inbox finds it. @param {string} content */
+/**
+ * During an answer, a message waits in the queue of the thread. There the agent's inbox finds it. The research
+ * takes long, so it keeps waiting while no host is alive.
+ * @param {string} content
+ */
 function say(content) {
   console.log(`The user says: ${content}`);
-  return log.ask({ messages: [{ id: crypto.randomUUID(), role: "user", content }] }, { threadId, agent: "researcher", onBusy: "enqueue" });
+  return log.ask({ messages: [{ id: crypto.randomUUID(), role: "user", content }] }, { threadId, agent: "researcher", onBusy: "enqueue", keepWaiting: true });
 }
 
 /** scoutsOf returns the children of a run. @param {string} callerRunId @returns {Promise<import("@runlog/client").RunInfo[]>} */
