@@ -85,13 +85,13 @@ test("the page shows the schedules of a prefix, page by page", async () => {
 });
 
 test("the page offers only what a key may do", async () => {
-  const key = async (/** @type {string[]} */ may, /** @type {string} */ prefix) => (await api("POST", "/v1/keys", { name: "visitor", grants: [{ may, prefix }] })).key;
+  const key = async (/** @type {object} */ grant) => (await api("POST", "/v1/keys", { name: "visitor", grants: [grant] })).key;
   await ask("watched", { agent: "watched" });
   for (const id of ["own:digest", "other:digest"]) await api("PUT", `/v1/schedules/${id}`, { cron: "@monthly" });
-  const observer = await visit("/ui/agents", await key(["observe"], ""));
+  const observer = await visit("/ui/agents", await key({ may: ["observe"] }));
   await observer.page.locator("tr[data-agent=watched]").waitFor();
   assert.equal(await observer.page.getByRole("button", { name: /Pause|Resume/ }).count(), 0);
-  const tenant = await visit("/ui/agents", await key(["read"], "own:"));
+  const tenant = await visit("/ui/agents", await key({ may: ["read"], prefix: "own:" }));
   await tenant.page.getByText("The list of agents needs the permission").waitFor();
   assert.deepEqual(await tenant.page.locator("tr[data-schedule-id] .id").allInnerTexts(), ["own:digest"]);
   assert.deepEqual([...observer.errors, ...tenant.errors], []);
