@@ -12,6 +12,7 @@ import (
 	"text/tabwriter"
 	"time"
 
+	"github.com/runlog/runlog/client"
 	"github.com/runlog/runlog/cmd/runlog/internal/cli"
 	"github.com/runlog/runlog/event"
 )
@@ -128,13 +129,11 @@ func (c *pauseTarget) set(ctx context.Context, t *cli.Terminal, paused bool) err
 	if err != nil {
 		return err
 	}
-	// The listing only adds notices, so the command also works without the verb observe.
-	before, unlisted := cl.Agents(ctx)
 	if c.All {
 		if err := cl.PauseAgents(ctx, paused); err != nil {
 			return err
 		}
-		printPauseOfAll(t.Out, paused, before.Agents)
+		printPauseOfAll(ctx, t.Out, cl, paused)
 		return nil
 	}
 	name := event.AgentName(*c.Agent)
@@ -143,22 +142,30 @@ func (c *pauseTarget) set(ctx context.Context, t *cli.Terminal, paused bool) err
 		return err
 	}
 	printSettings(t.Out, name, s)
-	switch {
-	case before.Paused:
-		fmt.Fprintln(t.Out, allPausedNotice)
-	case unlisted == nil && !slices.ContainsFunc(before.Agents, func(a event.AgentStatus) bool { return a.Agent == name }):
-		fmt.Fprintln(t.Err, `This agent has no open runs and no hosts. "runlog agents" lists the names.`)
-	}
+	printSurprises(ctx, t, cl, name)
 	return nil
 }
 
-func printPauseOfAll(w io.Writer, paused bool, agents []event.AgentStatus) {
+// printSurprises says why the pause of an agent, or its end, may have no effect. Without the verb observe, it says nothing.
+func printSurprises(ctx context.Context, t *cli.Terminal, cl *client.Client, name event.AgentName) {
+	list, err := cl.Agents(ctx)
+	if list.Paused {
+		fmt.Fprintln(t.Out, allPausedNotice)
+	}
+	inUse := func(a event.AgentStatus) bool { return a.Agent == name && a.Hosts+a.Running+len(a.Waiting) > 0 }
+	if err == nil && !slices.ContainsFunc(list.Agents, inUse) {
+		fmt.Fprintln(t.Err, `This agent has no open runs and no hosts. "runlog agents" lists the names.`)
+	}
+}
+
+func printPauseOfAll(ctx context.Context, w io.Writer, cl *client.Client, paused bool) {
 	if paused {
 		fmt.Fprintln(w, allPausedNotice)
 		return
 	}
 	fmt.Fprintln(w, "The pause of all agents has ended.")
-	for _, a := range agents {
+	list, _ := cl.Agents(ctx) // the command needs only the verb operate
+	for _, a := range list.Agents {
 		if a.Paused {
 			fmt.Fprintf(w, "agent %s stays paused\n", agentCell(a.Agent))
 		}

@@ -15,6 +15,7 @@ import (
 	"github.com/runlog/runlog/client"
 	"github.com/runlog/runlog/cmd/runlog/internal/bench"
 	"github.com/runlog/runlog/cmd/runlog/internal/cli"
+	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/internal/address"
 	"github.com/runlog/runlog/internal/dirlock"
 	"github.com/runlog/runlog/internal/diskspace"
@@ -149,6 +150,9 @@ func (e *Examination) Cluster(ctx context.Context, silence Level) {
 	Cluster(&e.Report, &cluster)
 	if cluster.Leader != "" {
 		askArchive(ctx, &e.Report, cl)
+	}
+	if cluster.Leader != "" && event.Level(cluster.Level) >= event.LevelJobs {
+		askPauses(ctx, &e.Report, cl)
 	}
 	scheme, _, _ := strings.Cut(e.Servers[0], "://")
 	urls := slices.Clone(e.Servers[:1])
