@@ -369,7 +369,8 @@ func TestOldNodeGetsNoMemberThatItWouldIgnore(t *testing.T) {
 			}
 			return &http.Response{StatusCode: http.StatusOK, Body: io.NopCloser(strings.NewReader(`{"open":true}`))}, nil
 		})
-		for _, n := range []client.NewRun{{Agent: "a"}, {StartAt: 1}, {Limit: &event.Limit{Key: "k", Max: 1}}, {OnBusy: "enqueue"}, {OnBusy: "interrupt"}} {
+		for _, n := range []client.NewRun{{Agent: "a"}, {StartAt: 1}, {Limit: &event.Limit{Key: "k", Max: 1}}, {OnBusy: "enqueue"}, {OnBusy: "interrupt"},
+			{KeepWaiting: true}, {Priority: event.PriorityLow}} {
 			if _, err := s.client.CreateRun(s.Context(), n); !errors.Is(err, client.ErrUpgradePending) {
 				s.Errorf("CreateRun(%+v) returned %v", n, err)
 			}

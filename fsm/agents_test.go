@@ -1,0 +1,59 @@
+package fsm
+
+import (
+	"fmt"
+	"reflect"
+	"testing"
+
+	"github.com/runlog/runlog/event"
+)
+
+func TestSettingsAndJobsAreStored(t *testing.T) {
+	t.Parallel()
+	want := &event.Agents{Paused: true, Named: map[event.AgentName]event.AgentSettings{"": {Paused: true}, "a": {Concurrency: 300, KeepWaiting: true}}}
+	jobs := []event.Job{{KeepWaiting: true}, {Priority: event.PriorityNormal}, {ScheduledAt: noon}, {KeepWaiting: true, Priority: event.PriorityHigh, ScheduledAt: 1}}
+	everywhere(t, func(m *machine) {
+		m.do(t, event.RaiseLevel{Level: event.LevelJobs}, event.PauseAgents{Paused: true},
+			event.SetAgent{AgentPatch: event.AgentPatch{Paused: new(true)}},
+			event.SetAgent{Agent: "a", AgentPatch: event.AgentPatch{Concurrency: new(300), KeepWaiting: new(true)}})
+		for i, job := range jobs {
+			m.do(t, event.CreateRun{Run: event.RunID(fmt.Sprint(i)), Thread: "t", Started: new(ev(t, started)), Job: job})
+		}
+	}, func(m *machine, where string) {
+		restored := open(t, "")
+		defer restored.close(t)
+		restored.restoreFrom(t, m)
+		for _, m := range []*machine{m, restored} {
+			if got := m.Agents(); !reflect.DeepEqual(got, want) {
+				t.Errorf("%s: the settings are %+v", where, got)
+			}
+			for i, job := range jobs {
+				if r, err := m.Run(t.Context(), event.RunID(fmt.Sprint(i))); err != nil || r.Job != job || r.Wait.For != event.WaitPause {
+					t.Errorf("%s: %+v has become %+v: %v", where, job, r, err)
+				}
+			}
+		}
+	})
+}
+
+// At the limit, an operator can still change settings, make room, and pause all agents.
+func TestAgentsWithSettingsAreLimited(t *testing.T) {
+	t.Parallel()
+	m := open(t, "")
+	defer m.close(t)
+	m.do(t, event.RaiseLevel{Level: event.LevelJobs})
+	set := func(n, concurrency int) event.Refusal {
+		return m.do(t, event.SetAgent{Agent: event.AgentName(fmt.Sprint(n)), AgentPatch: event.AgentPatch{Concurrency: &concurrency}})[0].Refusal
+	}
+	for n := range event.MaxAgents {
+		set(n, 1)
+	}
+	if _, tooLarge := set(event.MaxAgents, 1).(*event.TooLarge); !tooLarge || len(m.Agents().Named) != event.MaxAgents {
+		t.Fatalf("%d agents have settings", len(m.Agents().Named))
+	}
+	for i, refusal := range []event.Refusal{m.do(t, event.PauseAgents{Paused: true})[0].Refusal, set(0, 2), set(0, 0), set(event.MaxAgents, 1)} {
+		if refusal != nil {
+			t.Errorf("change %d: %v", i, refusal)
+		}
+	}
+}
