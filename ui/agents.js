@@ -71,7 +71,7 @@ function table(agents, allPaused, toggle) {
       <td class="number">${number(a.running)}${a.concurrency ? html`<span class="below">at most ${number(a.concurrency)}</span>` : nothing}</td>
       <td>${waiting(a)}${a.oldestReadyMs ? html`<span class="narrow dim">oldest ${counting(a.oldestReadyMs)}</span>` : nothing}</td>
       <td class="number wide" title="How long the oldest ready run has waited for a host">${a.oldestReadyMs ? counting(a.oldestReadyMs) : none}</td>
-      <td class="number">${toggle(Boolean(a.paused), a.agent)}</td></tr>`)}</tbody></table>`;
+      <td class="action">${toggle(Boolean(a.paused), a.agent)}</td></tr>`)}</tbody></table>`;
 }
 
 const none = html`<span class="dim">–</span>`;

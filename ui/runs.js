@@ -78,7 +78,7 @@ export async function open(frame) {
         <option value="">Waits for…</option>${Object.entries(waits).map(([value, words]) => html`<option value=${value} ?selected=${query.get("wait") === value}>Waits for ${words}</option>`)}</select>
       <input aria-label="Run id begins with" placeholder="Run id begins with…" .value=${query.get("prefix") ?? ""}
         @input=${(/** @type {InputEvent} */ e) => filter("prefix", /** @type {HTMLInputElement} */ (e.target).value)}>
-      ${filters.periodMenu()}${filters.toggle(frame.draw)}<span class="space"></span>${bulk.buttons(() => filters.forRequest())}${copyCurl(() => curl(path()))}</div>
+      ${filters.periodMenu()}${filters.toggle(frame.draw)}<div class="actions">${bulk.buttons(() => filters.forRequest())}${copyCurl(() => curl(path()))}</div></div>
     ${filters.others()}${bulk.dialog()}
     ${!runs ? html`<p class="empty">Loading…</p>` : runs.length > 0 ? html`<table class="list" aria-label="Runs">
       <thead><tr><th scope="col">Run</th><th scope="col">Status</th><th scope="col">Holder or error</th>${summaryHeads}<th scope="col" class="number wider">Events</th><th scope="col" class="number wide">Lasted</th><th scope="col">Last event</th></tr></thead>
