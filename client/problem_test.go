@@ -64,6 +64,8 @@ var fields = map[string]struct {
 
 	event.CodeKeyNotFound: {nil, &event.KeyNotFound{}, event.ErrKeyNotFound},
 
+	event.CodeScheduleNotFound: {nil, &event.ScheduleNotFound{}, event.ErrScheduleNotFound},
+
 	event.CodeNotReady: {map[string]any{"wait": map[string]any{"for": "time", "until": 5}, "agent": "a"},
 		&event.NotReady{Wait: &event.Wait{For: event.WaitTime, Until: 5}, Agent: "a"}, event.ErrNotReady},
 	event.CodeNotRetryable:   {map[string]any{"reason": "status"}, &event.NotRetryable{Reason: event.RetryStatus}, event.ErrNotRetryable},
