@@ -29,7 +29,7 @@ type restoreCmd struct {
 	Bootstrap []string `help:"All members of the new cluster, with the same list on each node: n1=RAFT@HTTP,…" type:"word" required:"" placeholder:"MEMBER"`
 	LogStore  string   `help:"Raft log store: wal or bolt." enum:"wal,bolt" default:"wal"`
 
-	ForgetKeys bool `help:"Remove all access keys and their subscriptions. Use it on all members if the original cluster continues."`
+	ForgetKeys bool `help:"Remove all access keys with their subscriptions and schedules. Use it on all members if the original cluster continues."`
 	Paused     bool `help:"Begin with all agents, webhooks and schedules paused, until you run: runlog agents resume --all. Use it on all members."`
 }
 
