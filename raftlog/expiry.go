@@ -53,11 +53,13 @@ func (e *expiry) run(ctx context.Context) {
 		case <-tick.C:
 			began := time.Now()
 			runs := e.expire(e.overdue())
-			e.expire(e.dueSchedules())
 			e.metrics.purged.Add(float64(runs))
 			purged.note(runs)
 			// The pause after a round is as long as the round. So fewer items end at a time if the cluster is busy.
-			tick.Reset(max(expiryEvery, time.Since(began)))
+			// Schedules do not count in this, because people wait for their runs.
+			pause := max(expiryEvery, time.Since(began))
+			e.expire(e.dueSchedules())
+			tick.Reset(pause)
 		case <-changed:
 		case <-ctx.Done():
 			return
