@@ -65,7 +65,7 @@ func Parse(expression, zone string, origin time.Time) (Table, error) {
 	}
 	parsed, err := parser.Parse(strings.Join(words, " "))
 	if err != nil {
-		return Table{}, fmt.Errorf("is not valid: %w", err)
+		return Table{}, fmt.Errorf("must have a minute 0-59, an hour 0-23, a day 1-31, a month 1-12 or JAN-DEC, and a weekday 0-7 or SUN-SAT: %w", err)
 	}
 	t := Table{fields: parsed.(*cron.SpecSchedule)}
 	if t.fields.Location = location; t.After(origin).IsZero() {
