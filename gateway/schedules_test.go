@@ -14,15 +14,18 @@ func TestWrongSchedules(t *testing.T) {
 	t.Parallel()
 	h := start(t)
 	for body, member := range map[string]string{
-		`{}`:                                    "cron",
-		`{"cron":"0 0 30 2 *"}`:                 "never",
-		`{"cron":"@every 10ms"}`:                "one second",
-		`{"cron":"@daily","zone":"Berlin"}`:     "zone",
-		`{"cron":"@daily","zone":""}`:           "zone",
-		`{"cron":"@daily","timezone":"UTC"}`:    "timezone",
-		`{"cron":"@daily","input":"hello"}`:     "input",
-		`{"cron":"@daily","paused":"yes"}`:      "paused",
-		`{"cron":"@daily","priority":"urgent"}`: "priority",
+		`{}`:                                            "cron",
+		`{"cron":"0 0 30 2 *"}`:                         "never",
+		`{"cron":"@every 10ms"}`:                        "one second",
+		`{"cron":"@daily","zone":"Berlin"}`:             "zone",
+		`{"cron":"@daily","zone":""}`:                   "zone",
+		`{"cron":"@daily","timezone":"UTC"}`:            "timezone",
+		`{"cron":"@daily","input":"hello"}`:             "input",
+		`{"cron":"@daily","input":{"resume":"cv.pdf"}}`: "resume",
+		`{"cron":"0 7 L * *"}`:                          "not supported",
+		`{"cron":"0 7 * * MON#1"}`:                      "not supported",
+		`{"cron":"@daily","paused":"yes"}`:              "paused",
+		`{"cron":"@daily","priority":"urgent"}`:         "priority",
 		`{"cron":"@daily","input":{"resume":[{"interruptId":"i","status":"resolved"}]}}`: "resume",
 	} {
 		if r := h.problem(400, "bad_request", "PUT", "/v1/schedules/s", body); !strings.Contains(string(r.body), member) {

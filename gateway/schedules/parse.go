@@ -64,6 +64,10 @@ func checkRun(id event.ScheduleID, p *event.SchedulePlan) error {
 	if err != nil {
 		return response.Invalid("body", "input", "cannot be part of an event: "+err.Error())
 	}
+	walk := event.NewWalk(event.Progress{}, event.Rules{Strict: true, Run: run.Run, Thread: run.Thread})
+	if reason := walk.Take(&run.Started.Header); reason != "" {
+		return response.Invalid("body", "input", "cannot begin a run: "+reason)
+	}
 	if d := run.Started.Header.Dialogue; d != nil && len(d.Answers) > 0 {
 		return response.Invalid("body", "input", "cannot have resume, because the run of a schedule begins a new thread")
 	}

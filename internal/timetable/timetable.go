@@ -18,8 +18,9 @@ var (
 	ErrZone  = errors.New("is not known; give a name such as Europe/Berlin or UTC")
 	ErrNever = errors.New("names a day that never comes")
 
-	errForm  = errors.New("must have five fields (minute, hour, day, month, weekday), or be @hourly, @daily, @weekly, @monthly or @every 90s")
-	errEvery = errors.New("must have a duration from one second to 400 days after @every, in whole milliseconds, such as 90s, 1h30m or 48h")
+	errForm    = errors.New("must have five fields (minute, hour, day, month, weekday), or be @hourly, @daily, @weekly, @monthly or @every 90s")
+	errDialect = errors.New("has L, W, # or H, which are not supported")
+	errEvery   = errors.New("must have a duration from one second to 400 days after @every, in whole milliseconds, such as 90s, 1h30m or 48h")
 )
 
 const (
@@ -31,6 +32,8 @@ var (
 	shorthands = map[string]string{"@hourly": "0 * * * *", "@daily": "0 0 * * *", "@weekly": "0 0 * * SUN", "@monthly": "0 0 1 * *"}
 	// parser combines day and weekday as the cron of Unix does. February 29 can need 40 years to return to a weekday.
 	parser = cron.NewParser(cron.Minute | cron.Hour | cron.Dom | cron.Month | cron.Dow | cron.DowOrDom | cron.StepWildcard).WithMaxSearchYears(41)
+
+	dialect = regexp.MustCompile(`(?i)#|\b\d*(L|W|LW|H)\b`)
 
 	// zoneName leaves out the other files in a system's folder of zones, such as localtime.
 	zoneName = regexp.MustCompile(`^[A-Z][\w+-]*(/[A-Z][\w+-]*)*$`)
@@ -62,6 +65,8 @@ func Parse(expression, zone string, origin time.Time) (Table, error) {
 		words = strings.Fields(shorthands[words[0]])
 	case len(words) != 5 || strings.ContainsAny(expression, "@="):
 		return Table{}, errForm
+	case dialect.MatchString(expression):
+		return Table{}, errDialect
 	}
 	parsed, err := parser.Parse(strings.Join(words, " "))
 	if err != nil {
