@@ -1478,7 +1478,8 @@ paths:
       description: >-
         The next time stays if cron and zone do. Each time creates at most one run, with keepWaiting and scheduledAt.
         The run and its thread have the id scheduleId/20270131T070000Z, with the time in UTC. A time is skipped while the thread
-        of the last run has an open run. After an outage or a pause, the missed times create one run, for the latest of them.
+        of the last run has an open run. After an outage of the cluster, a pause of the schedule or the pause of all agents,
+        the missed times create one run, for the latest of them.
         Needs level 11, and a key with write on a prefix of the id. Revoking the key of the last PUT removes the schedule.
         The schedules of one tenant can have 128 MiB. Each counts 1 KiB, plus its input and its metadata. Unknown members get 400.
       requestBody:
