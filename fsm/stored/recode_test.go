@@ -161,7 +161,7 @@ func TestFirstReleaseValues(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, kind := range replicated {
-		newer := []byte{keyAccessKey, KeyPointer, keyArchive, keyPack, keyPackRuns} // than the first release
+		newer := []byte{keyAccessKey, KeyPointer, keyArchive, keyPack, keyPackRuns, keyAgents, keySchedule} // than the first release
 		if !kinds[kind] && !bytes.Contains(newer, []byte{kind}) {
 			t.Errorf("the backup has no key %q", kind)
 		}
