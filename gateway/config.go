@@ -29,6 +29,8 @@ type Config struct {
 	Waits Waits
 	// Schedules are those of this node's state. If nil, their routes do not exist.
 	Schedules Schedules
+	// Skips moves the time of a node for tests. If nil, its routes do not exist.
+	Skips Skips
 	// Streams are the plain Durable Streams of this node's state. If nil, the routes of that protocol do not
 	// exist.
 	Streams Streams

@@ -14,6 +14,7 @@ import (
 	"github.com/runlog/runlog/gateway/runs"
 	"github.com/runlog/runlog/gateway/schedules"
 	"github.com/runlog/runlog/gateway/search"
+	"github.com/runlog/runlog/gateway/skip"
 	"github.com/runlog/runlog/gateway/streams"
 	"github.com/runlog/runlog/gateway/tail"
 	"github.com/runlog/runlog/gateway/threads"
@@ -74,6 +75,7 @@ type (
 	Claims         = claims.Node
 	Waits          = waits.Node
 	Schedules      = schedules.Reader
+	Skips          = skip.Node
 	Streams        = streams.Plain
 	RunStreams     = streams.RunStreams
 	Subscriptions  = streams.Subscriptions

@@ -16,6 +16,7 @@ import (
 	"github.com/runlog/runlog/gateway/runs"
 	"github.com/runlog/runlog/gateway/schedules"
 	"github.com/runlog/runlog/gateway/search"
+	"github.com/runlog/runlog/gateway/skip"
 	"github.com/runlog/runlog/gateway/streams"
 	"github.com/runlog/runlog/gateway/tail"
 	"github.com/runlog/runlog/gateway/threads"
@@ -70,7 +71,12 @@ func resources(cfg *Config, m *metrics, live *flow.Live) ([]resource, error) {
 		})
 	}
 	if cfg.Claims != nil {
-		all = append(all, &claims.API{Claims: cfg.Claims, Runs: cfg.Reader, State: state, Log: log, Live: live, Folds: folds, MinLease: cfg.MinLease})
+		all = append(all, &claims.API{
+			Claims: cfg.Claims, Runs: cfg.Reader, State: state, Log: log, Live: live, Folds: folds, MinLease: cfg.MinLease, Skips: cfg.Skips,
+		})
+	}
+	if cfg.Skips != nil {
+		all = append(all, skip.New(cfg.Skips, live))
 	}
 	if cfg.Waits != nil {
 		waiting := &waits.API{Waits: cfg.Waits, Runs: cfg.Reader, State: state, Log: log, Live: live, Folds: folds}

@@ -75,6 +75,8 @@ type Config struct {
 	// WallClock returns the time. The leader believes it if most members agree. The default is time.Now; tests set wrong
 	// clocks.
 	WallClock func() time.Time
+	// Skips says that the node is alone, and that a [Skipper] moves its time. The log's time then follows no wall clock.
+	Skips bool
 	// Disk returns the last reading of the disk with Dir. If it is nil, there is always enough space.
 	Disk func() diskspace.Reading
 	// ScrubInterval is how often everything on disk is read and checked. 0: never.

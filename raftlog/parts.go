@@ -35,7 +35,7 @@ func (n *Node) makeParts(changes *changes, ends *endReport) (loops []func(contex
 	if n.matching != nil {
 		n.failover.Hangups, n.failover.Campaign, n.succession.Campaign = n.network.Hangups(), n.matching.Campaign, n.matching.Campaign
 	}
-	timekeeper := &timekeeper{wallClock: cfg.WallClock, raft: n.raft, survey: n.survey, state: n.state}
+	timekeeper := &timekeeper{wallClock: cfg.WallClock, skips: cfg.Skips, raft: n.raft, survey: n.survey, state: n.state}
 	n.leadership = &leadership{
 		self: n.id, raft: n.raft, announce: n.announce, state: n.state, level: n.greeter.firstLevel, time: timekeeper,
 		ends: ends, ending: n.ending, metrics: n.metrics, logger: n.logger,

@@ -1,6 +1,7 @@
 package raftlog
 
 import (
+	"sync/atomic"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -17,6 +18,8 @@ type tenure struct {
 
 	asleep func() time.Duration // how long this machine has been suspended, counted from any fixed moment
 	slept  time.Duration        // the value of asleep when the tenure began
+
+	skippedMs atomic.Int64 // see [Skipper]
 }
 
 // beginTenure begins a tenure. Its log time starts at base.
@@ -30,7 +33,7 @@ func beginTenure(term uint64, base event.Time, asleep func() time.Duration) *ten
 // the two clocks that measure it cannot be read at the same moment.
 func (t *tenure) now() event.Time {
 	passed := time.Since(t.since) + (t.asleep() - t.slept).Truncate(time.Second)
-	return t.base + event.Time(passed.Milliseconds())
+	return t.base + event.Time(passed.Milliseconds()+t.skippedMs.Load())
 }
 
 // asleep returns how long this machine has been suspended since it started. The result can be too small by the time

@@ -23,6 +23,7 @@ const (
 // its own clock, one wrong clock would end all waits.
 type timekeeper struct {
 	wallClock func() time.Time
+	skips     bool // see [Config.Skips]
 	raft      *raft.Raft
 	survey    *survey
 	state     interface {
@@ -67,7 +68,7 @@ func (k *timekeeper) askMajority(ctx context.Context) (replies []memberReply) {
 // log's time.
 func (k *timekeeper) correction(now event.Time, replies []memberReply) (_ event.SetClock, needed bool) {
 	stored, readings := k.state.Clock().AheadMs, readClocks(replies)
-	if k.state.Roster().Level < event.LevelEndings || len(readings) <= len(replies)/2 {
+	if k.skips || k.state.Roster().Level < event.LevelEndings || len(readings) <= len(replies)/2 {
 		return event.SetClock{}, false
 	}
 	if ahead := aheadMs(now, median(readings, now-event.Time(stored))); max(ahead-stored, stored-ahead) > correctionMs {

@@ -116,6 +116,12 @@ func (c claims) WatchCancels(holder event.HolderID) gateway.Watch {
 	return c.Machine.WatchCancels(holder)
 }
 
+// skips moves the node's time, and reads from the state what its runs do.
+type skips struct {
+	*raftlog.Skipper
+	*fsm.Machine
+}
+
 // waits reads inboxes and calls from the state.
 type waits struct{ *fsm.Machine }
 

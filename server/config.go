@@ -92,6 +92,8 @@ type Config struct {
 	// soon, because the node's files stay open, and Run can hang if the disk hangs. It is optional.
 	OnAbandon func()
 
+	// Skips gives a single node the routes with which tests move its time; see package gateway/skip.
+	Skips bool
 	// Listener replaces the TCP listener on HTTPAddr in tests.
 	Listener net.Listener
 	// AdjustLog and AdjustAPI let tests change the configuration of a part before it opens.
@@ -111,6 +113,8 @@ func (c *Config) complete() error {
 		return errors.New("server: ID, Dir, HTTPAddr and RaftAddr are required")
 	case len(c.Join) > 0 && len(c.Bootstrap) > 0:
 		return errors.New("server: Join and Bootstrap cannot be used together")
+	case c.Skips && len(c.Bootstrap) != 1:
+		return errors.New("server: Skips needs a cluster of one node")
 	case open && !(address.Loopback(c.HTTPAddr) && address.Loopback(c.RaftAddr)):
 		return errors.New("server: other machines can reach the node: set Security.Folder, or allow it with Security.Insecure")
 	case c.DebugAddr != "" && !address.Loopback(c.DebugAddr):

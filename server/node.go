@@ -128,6 +128,7 @@ func (n *Node) openLog(registry *prometheus.Registry) (err error) {
 		CommitTimeout:    c.CommitTimeout,
 		MinLease:         c.MinLease,
 		WallClock:        c.WallClock,
+		Skips:            c.Skips,
 		ScrubInterval:    c.ScrubInterval,
 		Logger:           c.Logger,
 		Registerer:       registry,
@@ -159,6 +160,9 @@ func (n *Node) openAPI(registry *prometheus.Registry) (_ http.Handler, err error
 	api.WebhookTargets = gateway.WebhookTargets{Allow: c.WebhookAllow}
 	api.LongPoll, api.StreamWindow, api.MinLease = c.LongPoll, c.StreamWindow, c.MinLease
 	api.Logger, api.Registry, api.Access, api.Commands = c.log, registry, c.access, c.Commands
+	if c.Skips {
+		api.Skips = skips{raftlog.NewSkipper(n.raft), n.state}
+	}
 	if n.tracer != nil {
 		n.tracer.Wrap(&api)
 	}

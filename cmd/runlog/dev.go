@@ -6,7 +6,10 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"time"
+
+	"github.com/alecthomas/kong"
 
 	"github.com/runlog/runlog/client"
 	"github.com/runlog/runlog/cmd/runlog/internal/cli"
@@ -23,10 +26,20 @@ type devCmd struct {
 	RaftPort int    `name:"raft-port" help:"Raft port of the first node. The other nodes use the next two ports." default:"5437"`
 
 	Origins []gateway.Origin `help:"Origins of web pages that may use the cluster, beside localhost: https://app.example.com" placeholder:"ORIGIN"`
+
+	Temporary bool `help:"Run one node for tests, with a free port and temporary data, and print \"ready URL\". It ends with the process that has started it. POST /v1/test/skip with {\"ms\":N} moves its time." env:"-"`
 }
 
 // Run runs the cluster until ctx is done.
-func (c *devCmd) Run(ctx context.Context, t *cli.Terminal) error {
+func (c *devCmd) Run(ctx context.Context, t *cli.Terminal, given *kong.Context) error {
+	if c.Temporary {
+		for _, p := range given.Path { // not the environment and the file, which are for other commands, too
+			if p.Flag != nil && !p.Resolved && slices.Contains([]string{"data", "http-port", "raft-port"}, p.Flag.Name) {
+				return cli.UsageError("--temporary and --" + p.Flag.Name + " cannot be used together")
+			}
+		}
+		return c.runTemporary(ctx, t)
+	}
 	data, err := filepath.Abs(c.Data)
 	if err != nil {
 		return err

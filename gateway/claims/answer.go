@@ -57,9 +57,13 @@ func (api *API) answer(c *gin.Context, got taken, leaseMs int64) error {
 		Clock    event.Time   `json:"clock,omitempty"`
 		Leaps    *int64       `json:"leaps,omitempty"`
 		WaitedMs int64        `json:"waitedMs,omitempty"`
+		Skipped  *int64       `json:"skippedMs,omitempty"`
 	}{Runs: runs, Now: got.Now, WaitedMs: got.waited.Milliseconds()}
 	if got.Now != 0 {
 		answer.Clock, answer.Leaps = clock.TimeOfDay(), &clock.LeapsMs
+	}
+	if api.Skips != nil && len(runs) > 0 {
+		answer.Skipped = new(api.Skips.SkippedMs(got.Now))
 	}
 	return response.Value(c, http.StatusOK, answer)
 }

@@ -14,7 +14,7 @@ import (
 	"github.com/runlog/runlog/raftlog"
 )
 
-// API serves claims. All fields are required.
+// API serves claims. All fields except Skips are required.
 type API struct {
 	Claims   Node
 	Runs     Reader
@@ -23,6 +23,9 @@ type API struct {
 	Live     *flow.Live
 	Folds    *flow.Folds
 	MinLease time.Duration // the shortest lease that clients can request
+
+	// Skips is nil, unless tests move the node's time.
+	Skips interface{ SkippedMs(at event.Time) int64 }
 }
 
 // Node is what a node knows and does about claims, in addition to the log. raftlog.Claims and fsm.Machine together

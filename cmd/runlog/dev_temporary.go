@@ -1,0 +1,91 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"net"
+	"net/http"
+	"net/netip"
+	"os"
+	"os/signal"
+	"sync"
+	"syscall"
+	"time"
+
+	"github.com/runlog/runlog/cmd/runlog/internal/cli"
+	"github.com/runlog/runlog/internal/sleep"
+	"github.com/runlog/runlog/server"
+)
+
+// anyPort lets the system choose a free port. A single node never calls its own Raft address.
+const anyPort = "127.0.0.1:0"
+
+// parentEvery is how often a temporary node looks whether its parent still exists.
+const parentEvery = 100 * time.Millisecond
+
+// runTemporary runs one node for a test in this process, until ctx is done or the parent process has ended.
+func (c *devCmd) runTemporary(ctx context.Context, t *cli.Terminal) (err error) {
+	signal.Ignore(syscall.SIGPIPE) // if the parent has closed its pipes, the data must still be deleted
+	ctx, stop := context.WithCancel(ctx)
+	var watching sync.WaitGroup
+	defer watching.Wait()
+	defer stop()
+	parent := os.Getppid()
+	watching.Go(func() {
+		for os.Getppid() == parent && sleep.For(ctx, parentEvery) == nil {
+		}
+		stop()
+	})
+	dir, err := os.MkdirTemp("", "runlog-test-")
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, os.RemoveAll(dir)) }()
+	l, err := net.Listen("tcp", anyPort)
+	if err != nil {
+		return err
+	}
+	defer l.Close()
+	watching.Go(func() {
+		url := "http://" + l.Addr().String()
+		if !awaitTemporary(ctx, url) {
+			return
+		}
+		if _, err := fmt.Fprintf(t.Out, "ready %s\n", url); err != nil {
+			stop() // nobody learns the address
+		}
+	})
+	return server.Run(ctx, c.temporaryConfig(dir, l, t))
+}
+
+func (c *devCmd) temporaryConfig(dir string, l net.Listener, t *cli.Terminal) server.Config {
+	addr := l.Addr().String()
+	return server.Config{
+		ID: "test", Dir: dir, HTTPAddr: addr, Listener: l, RaftAddr: anyPort, Bootstrap: []server.Member{{ID: "test", Raft: anyPort, HTTP: addr}},
+		Skips: true, MinLease: 50 * time.Millisecond, IndexEvery: time.Second,
+		HeartbeatTimeout: 20 * time.Millisecond, ElectionTimeout: time.Second, // the first election begins after one or two heartbeats
+		DiskLowBytes: 64 << 20, DiskFullBytes: 32 << 20,
+		Origins: c.Origins, WebhookAllow: []netip.Prefix{netip.MustParsePrefix("127.0.0.0/8"), netip.MustParsePrefix("::1/128")},
+		Version: buildVersion(), Commands: commandReference(),
+		Logger: slog.New(slog.NewTextHandler(t.Err, &slog.HandlerOptions{Level: slog.LevelError})),
+	}
+}
+
+// awaitTemporary waits until a node is ready. It returns false if ctx ends first.
+func awaitTemporary(ctx context.Context, url string) bool {
+	direct := http.Transport{DisableKeepAlives: true}
+	for ; ctx.Err() == nil; _ = sleep.For(ctx, 2*time.Millisecond) {
+		req, err := http.NewRequestWithContext(ctx, http.MethodGet, url+"/readyz", nil)
+		if err != nil {
+			return false
+		}
+		if res, err := direct.RoundTrip(req); err == nil {
+			if res.Body.Close(); res.StatusCode == http.StatusOK {
+				return true
+			}
+		}
+	}
+	return false
+}

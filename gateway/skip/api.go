@@ -1,0 +1,128 @@
+package skip
+
+import (
+	"context"
+	"net/http"
+	"time"
+
+	"github.com/gin-gonic/gin"
+	"github.com/tidwall/gjson"
+
+	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/gateway/access"
+	"github.com/runlog/runlog/gateway/flow"
+	"github.com/runlog/runlog/gateway/request"
+	"github.com/runlog/runlog/gateway/response"
+)
+
+// Node is the only node of a cluster. raftlog.Skipper and fsm.Machine together implement it. All methods can be called from any
+// goroutine.
+type Node interface {
+	// Skip moves the log's time forward, and returns when the state has the new time.
+	Skip(ctx context.Context, ms int64) error
+	// SkippedMs returns the sum of the skips up to a time of the log.
+	SkippedMs(at event.Time) int64
+	// Clock returns the log's clock.
+	Clock() event.Clock
+	// Leases returns the open runs that have a lease or can get one, and the locks.
+	Leases() (views []event.LeaseView, unreadable []error)
+}
+
+// API serves skips.
+type API struct {
+	node   Node
+	live   *flow.Live
+	rounds *rounds
+	turn   chan struct{} // holds a value during a skip
+}
+
+// New returns the API of a node.
+func New(node Node, live *flow.Live) *API {
+	return &API{node: node, live: live, rounds: newRounds(), turn: make(chan struct{}, 1)}
+}
+
+// Routes registers the handlers of this package.
+func (api *API) Routes(route request.Router) {
+	route(http.MethodPost, "/v1/test/skip", access.Whole(event.MayWrite), api.skip)
+	route(http.MethodPost, "/v1/test/clock", access.Some(event.MayWrite), api.clock)
+}
+
+// skip is POST /v1/test/skip.
+func (api *API) skip(c *gin.Context) error {
+	o, err := request.ReadObject(c)
+	if err != nil {
+		return err
+	}
+	ms := o.Number("ms", 0, event.MaxStartMs)
+	if o.Only([]string{"ms"}); ms == nil {
+		o.Fail("ms", "is missing")
+	}
+	if o.Err != nil {
+		return o.Err
+	}
+	end, err := api.live.Admit(c)
+	if err != nil {
+		return err
+	}
+	defer end()
+	ctx, stop := api.live.Drain.Context(c.Request.Context())
+	defer stop()
+	select {
+	case api.turn <- struct{}{}:
+		defer func() { <-api.turn }()
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+	if err := api.jump(ctx, *ms); err != nil {
+		return err
+	}
+	now := api.node.Clock().Now
+	return response.Value(c, http.StatusOK, struct {
+		Now       event.Time `json:"now"`
+		SkippedMs int64      `json:"skippedMs"`
+	}{now, api.node.SkippedMs(now)})
+}
+
+// clock is POST /v1/test/clock.
+func (api *API) clock(c *gin.Context) error {
+	o, err := request.ReadObject(c)
+	if err != nil {
+		return err
+	}
+	known, waiting := o.NumberOr("round", 0, 0, int64(request.MaxNumber)), waitingOf(o)
+	wait := time.Duration(o.NumberOr("waitMs", 0, 0, request.MaxWaitMs)) * time.Millisecond
+	if o.Only([]string{"round", "waiting", "waitMs"}); o.Err != nil {
+		return o.Err
+	}
+	end, err := api.live.Admit(c)
+	if err != nil {
+		return err
+	}
+	defer end()
+	limit := time.NewTimer(wait)
+	defer limit.Stop()
+	select {
+	case <-api.rounds.report(known, waiting):
+	case <-limit.C:
+	case <-api.live.Drain:
+	case <-c.Request.Context().Done():
+		return c.Request.Context().Err()
+	}
+	round := api.rounds.current() // before the sum, so that a round after a jump never comes without it
+	return response.Value(c, http.StatusOK, struct {
+		Round     int64 `json:"round"`
+		SkippedMs int64 `json:"skippedMs"`
+	}{round, api.node.SkippedMs(api.node.Clock().Now)})
+}
+
+func waitingOf(o *request.Object) (waiting []lease) {
+	for _, v := range gjson.ParseBytes(o.Raw("waiting", gjson.Result.IsArray, "an array of {runId, epoch}")).Array() {
+		epoch, whole := request.ParseNumber(v.Get("epoch").Raw)
+		run := v.Get("runId")
+		if run.Type != gjson.String || !whole {
+			o.Fail("waiting", "must be an array of {runId, epoch}")
+		}
+		waiting = append(waiting, lease{event.RunID(run.Str), event.Epoch(epoch)})
+	}
+	return waiting
+}

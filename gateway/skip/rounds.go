@@ -1,0 +1,71 @@
+package skip
+
+import (
+	"sync"
+
+	"github.com/runlog/runlog/event"
+)
+
+// lease is a run on one host.
+type lease struct {
+	run   event.RunID
+	epoch event.Epoch
+}
+
+// rounds asks the hosts which of their runs only wait. A report counts only in the round that it names, so it is newer than
+// the question.
+type rounds struct {
+	mu      sync.Mutex
+	number  int64
+	over    chan struct{} // closed when the next round begins
+	reports int
+	waiting map[lease]bool
+}
+
+func newRounds() *rounds {
+	return &rounds{number: 1, over: make(chan struct{}), waiting: make(map[lease]bool)}
+}
+
+func (r *rounds) begin() {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	close(r.over)
+	r.number, r.over, r.reports = r.number+1, make(chan struct{}), 0
+	clear(r.waiting)
+}
+
+func (r *rounds) current() int64 {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.number
+}
+
+// report takes the report of a host. The channel is closed when that round is over.
+func (r *rounds) report(round int64, waiting []lease) <-chan struct{} {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if round != r.number {
+		over := make(chan struct{})
+		close(over)
+		return over
+	}
+	r.reports++
+	for _, l := range waiting {
+		r.waiting[l] = true
+	}
+	return r.over
+}
+
+// heard returns the number of reports in this round.
+func (r *rounds) heard() int {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.reports
+}
+
+// waits reports whether a run only waits, according to this round.
+func (r *rounds) waits(l lease) bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.waiting[l]
+}

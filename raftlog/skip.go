@@ -1,0 +1,60 @@
+package raftlog
+
+import (
+	"context"
+	"fmt"
+	"sync"
+
+	"github.com/runlog/runlog/event"
+)
+
+// Skipper moves the log's time for tests; see [Config.Skips]. The lessor counts leases and windows itself, so they do not move.
+type Skipper struct {
+	leadership *leadership
+	propose    func(context.Context, event.Command) (event.Result, error)
+	state      interface{ Clock() event.Clock }
+
+	mu    sync.Mutex
+	skips []skip
+}
+
+type skip struct {
+	to    event.Time
+	sumMs int64 // with all earlier ones
+}
+
+// NewSkipper returns the skipper of a node with [Config.Skips].
+func NewSkipper(n *Node) *Skipper {
+	return &Skipper{leadership: n.leadership, propose: n.Propose, state: n.state}
+}
+
+// Skip moves the log's time forward, and returns when the state has the new time.
+func (s *Skipper) Skip(ctx context.Context, ms int64) error {
+	ten := s.leadership.tenure.Load()
+	if ten == nil {
+		return fmt.Errorf("%w: skip: %w", ErrUnavailable, errNotReady)
+	}
+	s.mu.Lock()
+	next := skip{to: ten.now() + event.Time(ms), sumMs: ms}
+	if n := len(s.skips); n > 0 {
+		next.sumMs += s.skips[n-1].sumMs
+	}
+	s.skips = append(s.skips, next)
+	ten.skippedMs.Add(ms)
+	s.mu.Unlock()
+	defer s.leadership.changed.Notify() // the loops of the leader set their timers again
+	_, err := s.propose(context.WithoutCancel(ctx), event.SetClock{AheadMs: s.state.Clock().AheadMs})
+	return err
+}
+
+// SkippedMs returns the sum of the skips up to a time of the log.
+func (s *Skipper) SkippedMs(at event.Time) int64 {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for i := len(s.skips) - 1; i >= 0; i-- {
+		if s.skips[i].to <= at {
+			return s.skips[i].sumMs
+		}
+	}
+	return 0
+}
