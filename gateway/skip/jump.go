@@ -85,7 +85,7 @@ type scene struct {
 	marks  []mark
 	held   []lease
 	moving bool // a run is ready or must end
-	due    bool // the time of a wait or of a timeout has come
+	due    bool // the time of a wait, a timeout or a schedule has come
 }
 
 // mark changes when a run makes progress.
@@ -101,6 +101,8 @@ func (s scene) equal(other scene) bool { return slices.Equal(s.marks, other.mark
 func (api *API) look() (s scene) {
 	now := api.node.Clock().Now
 	come := func(at event.Time) bool { return at != 0 && at <= now }
+	schedules, _ := api.node.DueSchedules(1) // before the runs, so that a run that has just been created is among those
+	s.due = len(schedules) > 0
 	views, _ := api.node.Leases() // the lessor reports runs that cannot be read
 	for _, v := range views {
 		d, l := v.Offer.Dispatch.OrZero(), lease{v.Run, v.Epoch}
