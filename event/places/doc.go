@@ -6,3 +6,4 @@
 //
 // The leader uses a [Gate] to choose runs, and the state machine to check that choice. No result depends on the order of
 // changes, or on that of a map.
+package places
