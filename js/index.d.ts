@@ -455,6 +455,23 @@ export interface ServeOptions {
   signal?: AbortSignal;
 }
 
+export interface CheckOptions {
+  /** Only runs that were created with this `agent`. By default, only runs without a name. */
+  agent?: string;
+  /** Only runs whose id, or the id of whose thread, begins with this text. */
+  prefix?: string;
+  /** Only this many runs, the oldest first. */
+  max?: number;
+  signal?: AbortSignal;
+}
+
+export interface Checked {
+  /** The number of runs. */
+  checked: number;
+  /** The runs that the code cannot continue. `step` is the first recorded step that it does not call, such as `charge#1`. */
+  diverged: Array<{ runId: string; step: string; message: string }>;
+}
+
 export type Source<E extends AgentEvent = AgentEvent> = AsyncIterable<E> | Iterable<E> | ReadableStream<E>;
 
 export interface Outcome {
@@ -463,7 +480,7 @@ export interface Outcome {
    * - `cancelled`: somebody requested the end of the run.
    * - `fenced`: another host has the run.
    * - `ended`: the cluster ended the run.
-   * - `released`: this client gave the run up, for example because it sleeps. Another host can continue it.
+   * - `released`: this client gave the run up, for example because it sleeps, or because `serve` cannot follow its records. Another host can continue it.
    */
   status: "completed" | "waiting" | "failed" | "cancelled" | "fenced" | "ended" | "released";
   /** The number of events in the log. */
@@ -587,6 +604,11 @@ export declare class Runlog {
   serve<E extends AgentEvent>(agent: (context: ServeContext) => Source<E> | Promise<Source<E>>, options?: ServeOptions): Promise<void>;
   /** The same for an agent that uses steps. */
   serve(agent: (context: ServeContext) => unknown, options?: ServeOptions): Promise<void>;
+  /**
+   * Finds the open runs that new code cannot continue. It calls the agent for each run, up to the end of the run's records. It
+   * takes no lease, writes nothing, and calls no function of a step. So it does not see the steps inside other steps. It needs `write`.
+   */
+  check(agent: (context: ServeContext) => unknown, options?: CheckOptions): Promise<Checked>;
   /**
    * Waits for the end of a run, and returns what its agent has returned if the host has `result: true`. Rejects with
    * `not_completed` if the run has another status than `completed`. The `problem` then has the `run`.

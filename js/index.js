@@ -1,6 +1,7 @@
 // runlog for JavaScript: record the steps or the events of an agent, follow a run, take over a run whose host died.
 import { checkFixed } from "./src/access.js";
 import { ask, retry } from "./src/ask.js";
+import { check } from "./src/check.js";
 import { Claims } from "./src/claims.js";
 import { RunlogError, hasCode } from "./src/error.js";
 import { filterQuery } from "./src/filter.js";
@@ -186,6 +187,14 @@ export class Runlog {
     const ended = serving.run().finally(() => this.#servings.delete(serving));
     this.#servings.set(serving, ended);
     await ended;
+  }
+
+  /**
+   * @param {(context: import("./index.js").ServeContext) => unknown} agent
+   * @param {import("./index.js").CheckOptions} [options]
+   */
+  check(agent, options) {
+    return check(this.#client, agent, options ?? {});
   }
 
   /**

@@ -12,6 +12,7 @@ import { pause } from "./pause.js";
  * @property {number} tail
  * @property {number} takeoverMs
  * @property {Clock} clock
+ * @property {string} instance names the call of `serve`
  * @property {number} askedAt the lease has not begun before this time of `performance.now`
  * @property {unknown[]} [records] empty, if the host has nothing to read
  * @property {unknown[]} [earlier] the same
@@ -37,6 +38,8 @@ export class Claims {
   #nodes;
   #level;
   #wanted;
+  /** By this name the cluster knows which runs this host has given back. */
+  #instance = crypto.randomUUID();
   /** The most runs that the next claim asks for. */
   #portion = fewRuns;
   /** Ends the wait of the claim in progress. @type {(() => void) | undefined} */
@@ -131,9 +134,9 @@ export class Claims {
    */
   async #send(key, max, waitMs, init) {
     const sentAt = performance.now();
-    const { runs, waitedMs = 0, ...reading } = await this.#nodes.json("/v1/claims", { ...init, method: "POST", headers: { "Idempotency-Key": key }, json: { ...this.#wanted, max, waitMs } });
+    const { runs, waitedMs = 0, ...reading } = await this.#nodes.json(`/v1/claims?instance=${this.#instance}`, { ...init, method: "POST", headers: { "Idempotency-Key": key }, json: { ...this.#wanted, max, waitMs } });
     const clock = new Clock(reading, performance.now() - sentAt - waitedMs);
     const askedAt = max === 0 ? -Infinity : sentAt + waitedMs; // a repetition gets the leases of an earlier request
-    return runs.map((/** @type {Claimed} */ run) => ({ ...run, clock, askedAt }));
+    return runs.map((/** @type {Claimed} */ run) => ({ ...run, clock, askedAt, instance: this.#instance }));
   }
 }

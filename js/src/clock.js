@@ -3,6 +3,7 @@
  * @property {number} [now] the time of the log
  * @property {number} [clock] the time that a majority of the nodes has reached
  * @property {number} [leaps] how far `now` has moved while no leader measured it
+ * @property {number} [skippedMs] how far tests have moved `now`. Only a temporary node sends it
  * @typedef {{ skew: number, leaps: number }} Stamp the member `clock` of a record. It relates `until` to the time of the log
  */
 
@@ -18,6 +19,10 @@ export class Clock {
   #skew;
   /** How far the clocks of the nodes are ahead of this one. @type {number | undefined} */
   #ahead;
+  /** The skips that the reading includes. @type {number | undefined} */
+  #skippedBefore;
+  /** How far later skips have moved this clock. */
+  #skipped = 0;
   /** What goes into each record with `until`. @type {Stamp | undefined} */
   stamp;
 
@@ -25,10 +30,21 @@ export class Clock {
    * @param {Reading} [reading]
    * @param {number} [ageMs] how old the reading can be
    */
-  constructor({ now, clock, leaps } = {}, ageMs = 0) {
+  constructor({ now, clock, leaps, skippedMs } = {}, ageMs = 0) {
+    this.#skippedBefore = skippedMs;
     this.#skew = now === undefined ? 0 : now - Date.now();
     if (clock !== undefined) this.#ahead = clock - Date.now();
     if (leaps !== undefined) this.stamp = { skew: this.#skew + Math.ceil(Math.max(ageMs, 0)), leaps };
+  }
+
+  /** Whether a test can move the time of the cluster. */
+  get canSkip() {
+    return this.#skippedBefore !== undefined;
+  }
+
+  /** skipTo moves this clock as far as the cluster's. @param {number} skippedMs the sum of all skips */
+  skipTo(skippedMs) {
+    this.#skipped = Math.max(this.#skipped, skippedMs - (this.#skippedBefore ?? 0));
   }
 
   now() {
@@ -38,7 +54,7 @@ export class Clock {
   /** fromWall converts a time of the host's present wall clock. @param {number} time */
   fromWall(time) {
     const setBack = this.#origin + performance.now() - Date.now();
-    return Math.abs(setBack) > toleranceMs ? time + Math.floor(setBack) : time;
+    return time + this.#skipped + (Math.abs(setBack) > toleranceMs ? Math.floor(setBack) : 0);
   }
 
   /** after returns the time at which a duration from now has surely passed. `now` rounds down. @param {number} ms */
@@ -72,8 +88,8 @@ export class Clock {
    * @param {string | undefined} expiresAt in ISO 8601
    */
   expiry(expiresAt) {
-    const ms = this.#ahead === undefined ? 0 : this.fromWall(this.#ahead);
+    const ms = this.#ahead === undefined ? this.#skipped : this.fromWall(this.#ahead);
     const converted = new Date(Date.parse(expiresAt ?? "") + ms);
-    return ms > latencyMs && !Number.isNaN(converted.getTime()) ? converted.toISOString() : expiresAt;
+    return (ms > latencyMs || this.#skipped > 0) && !Number.isNaN(converted.getTime()) ? converted.toISOString() : expiresAt;
   }
 }

@@ -1,4 +1,5 @@
 import { Alignment } from "./alignment.js";
+import { Clock } from "./clock.js";
 import { RunlogError, hasCode } from "./error.js";
 import { isTransient, runPath } from "./nodes.js";
 import { sharedController } from "./signals.js";
@@ -10,7 +11,11 @@ import { batches } from "./written.js";
  * @property {boolean} limited whether the run has a `limit`
  * @property {string} [callerRunId]
  * @property {boolean} blank whether the run has no step records, and continues no steps of other runs
- * @property {import("./clock.js").Clock} clock
+ * @property {Clock} clock
+ * @property {string} [instance] the name under which this host gives the run back
+ * @typedef {Object} Test
+ * @property {number} earlierMs the most time that an earlier host has needed to call a step
+ * @property {boolean} [onlyReads] the host stops before its first new work
  * @typedef {{ until?: number, message?: boolean, calls?: string[] }} Wake the first of these things makes a released run ready
  */
 
@@ -63,6 +68,7 @@ export class Hold {
     /** Whether a claim has given the run. The cluster then counts its takeovers, and gives it to a host again after a release. */
     this.served = run.claim !== undefined;
     this.claim = run.claim;
+    this.clock = run.claim?.clock ?? new Clock();
     /** What the run waits for after its release. @type {Wake | undefined} */
     this.wake = undefined;
     /** Whether the run has events of an earlier host. */
@@ -85,6 +91,12 @@ export class Hold {
     this.onRelease = undefined;
     /** Is called when the client begins to drain. @type {(() => void) | undefined} */
     this.onDrain = undefined;
+    /** The waits of the run's steps. @type {import("./steps/waits.js").Waits | undefined} */
+    this.waits = undefined;
+    /** Set if this host only tries its code. @type {Test | undefined} */
+    this.test = undefined;
+    /** Lets a crash test end this host. @type {import("./testing/probe.js").Probe | undefined} */
+    this.probe = undefined;
   }
 
   /** The signal aborts when the work on this run must stop. Its reason is a RunlogError. */
@@ -151,6 +163,7 @@ export class Hold {
   /**
    * release gives the run up. With a takeover window of 0 the cluster ends it at once.
    * @param {number} [takeoverMs]
+   * @returns {Promise<void>}
    */
   async release(takeoverMs = this.takeoverMs) {
     this.over = true;
@@ -159,6 +172,21 @@ export class Hold {
     if (this.wake) return void (await this.#nodes.json(runPath(this.runId, "/wait"), { ...init, method: "POST", json: this.wake, patienceMs: Math.max(this.leaseMs, 5000) }));
     await (this.#farewell ??= this.appendLast(this.onRelease?.() ?? []).catch(() => {})); // the release matters more
     await this.#nodes.json(runPath(this.runId, `/lease?takeoverMs=${takeoverMs}`), { ...init, method: "DELETE" });
+  }
+
+  /**
+   * giveBack releases the run for the other hosts. It reports whether the cluster can do that.
+   * @param {string} message of the run's error, if no host can continue it
+   */
+  async giveBack(message) {
+    this.over = true; // a renewal would find the lease lost, and end the request
+    try {
+      await this.request("/give-back", { json: { instance: this.claim?.instance, message } });
+    } catch (error) {
+      if (!hasCode(error, "upgrade_pending")) throw error;
+      this.over = false;
+    }
+    return this.over;
   }
 
   /**

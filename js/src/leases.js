@@ -1,9 +1,11 @@
 import { Appends } from "./appends.js";
 import { Cancels } from "./cancels.js";
+import { Clock } from "./clock.js";
 import { RunlogError, hasCode } from "./error.js";
 import { Hold, cancelled } from "./hold.js";
 import { runPath } from "./nodes.js";
 import { pause } from "./pause.js";
+import { Skips } from "./skips.js";
 
 /**
  * All runs that this process has. A process may contain several clients, and even several copies of this package, as
@@ -25,6 +27,7 @@ export class Leases {
   #nodes;
   #appends;
   #cancels;
+  #skips;
   #defaults;
   /** @type {Map<string, Promise<unknown>>} */
   #acquiring = new Map();
@@ -40,6 +43,7 @@ export class Leases {
     this.#nodes = nodes;
     this.#appends = new Appends(nodes);
     this.#cancels = new Cancels(nodes, defaults.holder);
+    this.#skips = new Skips(nodes);
     this.#defaults = defaults;
   }
 
@@ -65,7 +69,7 @@ export class Leases {
     if (older) drop(older);
     const takeoverMs = Math.max(run.takeoverMs, this.#defaults.takeoverMs);
     const blank = !retryOf && run.records?.length === 0 && run.earlier?.length === 0;
-    const claim = { seat, blank, limited: Boolean(run.limit), callerRunId: run.callerRunId, clock: run.clock };
+    const claim = { seat, blank, limited: Boolean(run.limit), callerRunId: run.callerRunId, clock: run.clock, instance: run.instance };
     const facts = { runId, threadId, holder, epoch, tail, leaseMs, takeoverMs, askedAt, retryOf, firstRunId, createdBy, scheduledAt, claim };
     return this.#keep(new Hold(this.#nodes, this.#appends, facts), "written");
   }
@@ -76,6 +80,7 @@ export class Leases {
    */
   dropped(hold) {
     this.#cancels.forget(hold);
+    this.#skips.forget(hold);
   }
 
   /**
@@ -132,7 +137,10 @@ export class Leases {
         json: { runId, threadId, holder, leaseMs, takeoverMs, onBusy, parentRunId, metadata, retries, started: false },
       });
       const { createdBy } = run.firstRunId ? await this.#nodes.json(runPath(run.firstRunId), { signal }) : run;
-      return new Hold(this.#nodes, this.#appends, { ...run, createdBy, holder, leaseMs, takeoverMs, askedAt });
+      const hold = new Hold(this.#nodes, this.#appends, { ...run, createdBy, holder, leaseMs, takeoverMs, askedAt });
+      // Without a claim, records do not relate their times to the log. So the clock of each such host includes all skips.
+      if (run.skippedMs !== undefined) (hold.clock = new Clock({ skippedMs: 0 })).skipTo(run.skippedMs);
+      return hold;
     } catch (error) {
       // A run that is taken over keeps its thread.
       if (threadId !== undefined || !hasCode(error, "run_exists")) throw error;
@@ -172,6 +180,7 @@ export class Leases {
     hold.keeper = this;
     held.add(hold);
     if (use === "written") this.#cancels.watch(hold);
+    if (hold.clock?.canSkip) this.#skips.watch(hold); // the hold can be from an older copy of this package
     if (!this.#timer || this.#due > Date.now() + hold.leaseMs / 4) this.#plan();
     return hold;
   }

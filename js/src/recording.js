@@ -66,6 +66,7 @@ async function endSteps(hold, steps, called, showsResult) {
     return { status: statusOf(finished), tail: hold.tail, ...(result !== undefined && { result }) };
   } catch (error) {
     hold.signal.throwIfAborted();
+    if (await steps.giveBack()) return { status: "released", tail: hold.tail, error };
     return fail(hold, error, errorEvent(error, steps.usage), steps.hidesRecords);
   }
 }

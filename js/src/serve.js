@@ -1,4 +1,4 @@
-import { RunlogError } from "./error.js";
+import { RunlogError, hasCode } from "./error.js";
 import { readInput, readMessages } from "./history.js";
 import { drop } from "./leases.js";
 import { pause, turn } from "./pause.js";
@@ -138,6 +138,8 @@ export class Serving {
     const outcome = await done;
     (async () => onEnd?.({ runId, threadId, ...outcome }))().catch((error) => console.error("runlog: onEnd failed:", error));
     // The log may not have the text of this error, so nobody would see it.
-    if (!onEnd && outcome.error && (outcome.status === "released" || outcome.status === "failed")) console.error(`runlog: run ${runId} failed:`, outcome.error);
+    if (!onEnd && outcome.error && (outcome.status === "released" || outcome.status === "failed")) {
+      console.error(`runlog: ${hasCode(outcome.error, "steps_diverged") && outcome.status === "released" ? `this host gives run ${runId} back` : `run ${runId} failed`}:`, outcome.error);
+    }
   }
 }

@@ -88,6 +88,15 @@ function endLeftovers() {
   setTimeout(() => process.exit(), 1000).unref();
 }
 
+/** provideBinary returns RUNLOG_BINARY, where the test kit also looks. If that is not set, it builds the program and sets it. */
+export function provideBinary() {
+  if (process.env.RUNLOG_BINARY) return process.env.RUNLOG_BINARY;
+  const dir = mkdtempSync(join(tmpdir(), "runlog-js-")), binary = join(dir, "runlog");
+  process.once("exit", () => rmSync(dir, { recursive: true, force: true }));
+  execFileSync("go", ["build", "-o", binary, "./cmd/runlog"], { cwd: resolve(import.meta.dirname, "../.."), stdio: "inherit" });
+  return (process.env.RUNLOG_BINARY = binary);
+}
+
 /**
  * startCluster starts three nodes on free ports, and waits until they are ready. A node that is killed starts again.
  * A process that has stopped all its clusters must end, or start another one, within 30 s.
@@ -95,14 +104,12 @@ function endLeftovers() {
  * @param {boolean} [options.secure] with HTTPS and access control
  * @param {boolean} [options.archive] with the folder "archive" in `dir` as its archive. It is off at first
  * @param {boolean} [options.single] only one node
- * @param {string} [options.binary] the runlog program. The default is RUNLOG_BINARY. Without both, the program is built
+ * @param {string} [options.binary] the runlog program.
  */
-export async function startCluster({ secure = false, archive = false, single = false, binary: given = process.env.RUNLOG_BINARY } = {}) {
+export async function startCluster({ secure = false, archive = false, single = false, binary = provideBinary() } = {}) {
   const dir = mkdtempSync(join(tmpdir(), "runlog-js-"));
   clusters.add(dir);
   clearTimeout(leftoversTimer);
-  const binary = given ?? join(dir, "runlog");
-  if (!given) execFileSync("go", ["build", "-o", binary, "./cmd/runlog"], { cwd: resolve(import.meta.dirname, "../.."), stdio: "inherit" });
   const port = await freePorts();
   const members = (single ? [0] : [0, 1, 2]).map((i) => ({ id: `n${i + 1}`, http: `127.0.0.1:${port + i}`, raft: `127.0.0.1:${port + 3 + i}` }));
   const urls = members.map(({ http }) => `${secure ? "https" : "http"}://${http}`);

@@ -50,6 +50,11 @@ export class Activity {
     this.#draining = draining;
   }
 
+  /** Whether the run only waits, and the agent has had its turn after the last change. */
+  get rests() {
+    return !this.#planned && !this.#refused && this.#onlyWaits();
+  }
+
   /**
    * during counts a step as busy from its call to its result.
    * @template T

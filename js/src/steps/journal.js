@@ -138,6 +138,7 @@ export class Journal {
 
   /** @param {{ offset: number, epoch: number, time: number, event: any }} stored */
   #take({ offset, epoch, time, event }) {
+    if (this.#hold.test?.onlyReads && offset >= this.#hold.tail) return; // the run's host goes on, and the events are read up to `tail`
     const record = event.event ?? {};
     this.addUsage(record.usage);
     if (record.released === true) this.#excused++;

@@ -12,6 +12,8 @@ import { turn } from "../pause.js";
 
 /** How much longer than an earlier host this one may need for a call. */
 const graceMs = 10_000;
+/** The same in a test, where somebody waits for the verdict. */
+const testGraceMs = 2000;
 
 /** @param {string} name */
 const withoutNumber = (name) => name.slice(0, name.lastIndexOf("#"));
@@ -24,6 +26,7 @@ export class Order {
   #path;
   #scope;
   #mayOmit;
+  #test;
   #entered;
   /** The number of results that were handed over. */
   #seen = 0;
@@ -49,8 +52,9 @@ export class Order {
    * @param {AbortController} facts.path aborts when the host stops, or cannot follow the earlier hosts
    * @param {number} facts.entered when this host entered the scope, as `performance.now` gives it
    * @param {(name: string) => boolean} facts.mayOmit whether this host need not call a recorded step
+   * @param {import("../hold.js").Test} [facts.test]
    */
-  constructor(records, { scope, path, entered, mayOmit }) {
+  constructor(records, { scope, path, entered, mayOmit, test }) {
     this.#scope = scope;
     this.#entries = entriesOf(records);
     this.#recorded = new Map(this.#entries.map(({ name, isCall }) => [name, !isCall]));
@@ -58,6 +62,7 @@ export class Order {
     this.#path = path;
     this.#entered = entered;
     this.#mayOmit = mayOmit;
+    this.#test = test;
   }
 
   /**
@@ -76,6 +81,11 @@ export class Order {
   /** Whether the earlier hosts came further than this one is. */
   get isBehind() {
     return this.#replaying && this.#entries.some(({ isCall, name }) => !this.#isOptional(name) && !(isCall ? this.#called : this.#passed).has(name));
+  }
+
+  /** The first recorded step that this host must call, and has not called. */
+  get missing() {
+    return this.#entries.find(({ name }) => !this.#called.has(name) && !this.#isOptional(name))?.name;
   }
 
   /** Resolves when the results so far were handed over. */
@@ -170,9 +180,10 @@ export class Order {
   async #untilCalled({ name, ms }) {
     const giveUp = () => this.#path.abort(
       new RunlogError("steps_diverged", `An earlier host has called the step ${name}, and this host does not. If the code has changed, use run.changed.`));
+    const limitMs = this.#test ? Math.min(ms, this.#test.earlierMs) + testGraceMs : Math.min(ms + graceMs, 2 ** 31 - 1);
     let timer;
     while (!this.#called.has(name) && !this.#isOptional(name) && !this.#scope.isStopped) {
-      if (this.#waiting.size > 0) timer ??= setTimeout(giveUp, Math.min(ms + graceMs, 2 ** 31 - 1));
+      if (this.#waiting.size > 0) timer ??= setTimeout(giveUp, limitMs);
       await new Promise((resolve) => (this.#wake = () => resolve(undefined)));
     }
     clearTimeout(timer);

@@ -1,4 +1,5 @@
 import { digest } from "../digest.js";
+import { RunlogError } from "../error.js";
 import { firstRunOf } from "../history.js";
 import { Abandoned } from "./errors.js";
 import { outcomeOf, storeCopy, storeInterruption } from "./record.js";
@@ -88,7 +89,9 @@ export class Performer {
    */
   async #catchUp(scope) {
     await scope.order.replayed();
-    await this.#parts.place.take();
+    const { hold, place } = this.#parts;
+    if (hold.test?.onlyReads) hold.stop(new RunlogError("released", "the check has reached the end of the records"));
+    await place.take();
     scope.throwIfStopped();
     if (scope.ended === "retried") throw new Abandoned();
   }

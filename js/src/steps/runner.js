@@ -107,7 +107,7 @@ export class Runner {
   async #attempt(one) {
     let value;
     try {
-      value = await this.#work(one);
+      value = await (this.#parts.hold.probe?.attempt(one.task, one.attempt, () => this.#work(one)) ?? this.#work(one));
       value = await storeValue(this.#parts.outbox, subjectOf(one), one.attempt, value);
     } catch (error) {
       return this.#fail(one, one.timeout?.failure ?? error);

@@ -1,6 +1,6 @@
 import { Clock } from "../clock.js";
 import { RunlogError, hasCode } from "../error.js";
-import { retriesLevel } from "../level.js";
+import { jobsLevel, retriesLevel } from "../level.js";
 import { pause, turn } from "../pause.js";
 import { isRestricted, needsOf, restricted } from "../questions.js";
 import { sharedController } from "../signals.js";
@@ -67,12 +67,12 @@ export class Steps {
     this.#root.crash = (error) => path.abort(error);
     /** Aborts when no step of the run may begin. */
     this.halted = path.signal;
-    const clock = (this.clock = hold.claim?.clock ?? new Clock());
+    const clock = (this.clock = hold.clock ?? new Clock()); // the hold can be from an older copy of this package
     const journal = (this.#journal = new Journal(nodes, hold, input?.resume?.length > 0));
     const outbox = (this.#outbox = new Outbox(hold));
     const place = new Place(hold);
     this.#activity = new Activity(hold, outbox, place, draining, clock);
-    const waits = (this.#waits = new Waits(hold, path, this.#activity, place, clock));
+    const waits = (this.#waits = hold.waits = new Waits(hold, path, this.#activity, place, clock));
     hold.onDrain = () => this.#activity.review();
     const admission = new Admission(hold, this.#activity, draining);
     const runner = (this.#runner = new Runner({ steps: this, hold, clock, journal, outbox, admission, place, waits }));
@@ -86,6 +86,11 @@ export class Steps {
   /** What the earlier hosts of the run have recorded. */
   get past() {
     return this.#journal.past;
+  }
+
+  /** The first recorded step of the agent that this host has not reached. It is known when `ready` has resolved. */
+  get missing() {
+    return this.#root.order.missing;
   }
 
   /** takeEarlierTools returns, only once, the records of the tools that earlier runs have finished for the question that this run answers. */
@@ -175,7 +180,7 @@ export class Steps {
       const { answers, results, calls } = this.#journal;
       return id !== undefined && (answers || results.size > 0) && ![...calls].some((made) => escaped(made) === id);
     };
-    return new Order(past.recordsIn(prefix), { scope, path: this.#path, entered, mayOmit });
+    return new Order(past.recordsIn(prefix), { scope, path: this.#path, entered, mayOmit, test: this.#hold.test });
   }
 
   /** scope returns the scope of the caller. */
@@ -258,9 +263,26 @@ export class Steps {
     } finally {
       this.#closed = "the run has ended, so no step can begin";
     }
+    if (this.#hold.probe) await this.#hold.probe.ends();
     const isAsking = returned && this.#root.notes.some(({ interrupt }) => isRestricted(interrupt));
     if (isAsking) await this.#options.level.need(retriesLevel, "a question that needs write", this.#hold.signal, Infinity); // an older node lets everybody answer
     return finishedEvent(this.#hold, this.#root.notes, this.usage);
+  }
+
+  /** giveBack leaves the run to the other hosts if this one cannot follow its records. It reports whether it has done so. */
+  async giveBack() {
+    const hold = this.#hold, { reason } = this.halted;
+    if (!hasCode(reason, "steps_diverged") || !hold.served || hold.test) return false;
+    if (!(await this.#options.level.has(jobsLevel, hold.signal, Infinity))) return false;
+    await hold.appendWhole([write(stepRecord({ released: true }))]);
+    if (!(await hold.giveBack(reason.message))) return false;
+    hold.stop(new RunlogError("released", "this host cannot follow the records of the run", { cause: reason }));
+    return true;
+  }
+
+  /** drained resolves when all that the steps have given to the log so far is written or refused. */
+  drained() {
+    return this.#outbox.drained();
   }
 
   /** stepsEnded waits for the steps that the agent has left behind, and for those that follow from them. */
@@ -288,11 +310,12 @@ export class Steps {
     const refusal = this.refusal(scope);
     if (refusal) return refusal;
     const late = scope.ended === "failed" || undefined;
-    const outcome = this.ready().then(() => {
+    const performed = this.ready().then(() => {
       const called = { late, ...scope.order.call(name, streams) };
       if (scope.past.isCancelled(name)) throw new Abandoned();
       return this.#activity.during(task, () => this.#performer.perform(task, called));
     });
+    const outcome = this.#hold.probe?.step(task, performed) ?? performed;
     const ended = this.track(outcome, task);
     // An abandoned step never returns, and the end of the run does not wait for it.
     const returned = outcome.catch((error) => (error instanceof Abandoned ? new Promise(() => {}) : Promise.reject(error)));

@@ -52,6 +52,16 @@ export class Waits {
     path.signal.addEventListener("abort", () => this.abandon(), { once: true });
   }
 
+  /** Whether the run only waits, and the log has all its records. */
+  get rests() {
+    return this.#activity.rests && !this.#hold.writes && !this.#hold.signal.aborted;
+  }
+
+  /** The open waits. */
+  get open() {
+    return [...this.#open].map(({ wait }) => wait);
+  }
+
   /**
    * wait resolves when a wait is over. Waits that are over together resolve in the order of their times.
    * @param {Task} task
@@ -62,6 +72,7 @@ export class Waits {
   wait(task, wait, end) {
     return new Promise((resolve, reject) => {
       if (isDropped(task)) throw whyDropped(task);
+      this.#hold.probe?.waits(task);
       const open = { task, wait, resolve, reject };
       const { until = Infinity } = wait;
       if (end || until <= this.#clock.now()) return this.#end(open, end ?? { at: until });
@@ -85,7 +96,7 @@ export class Waits {
   /** wake ends the wait of an inbox as a message does. @param {Task} task */
   wake(task) {
     for (const open of this.#open) if (open.task === task) this.#end(open, { at: 0, message: true });
-    this.#readClock();
+    this.readClock();
   }
 
   /** abandon ends the waits of the scopes that have ended or were stopped. */
@@ -95,7 +106,7 @@ export class Waits {
       this.#close(open);
       open.reject(whyDropped(open.task));
     }
-    if (dropped.length > 0) this.#readClock();
+    if (dropped.length > 0) this.readClock();
   }
 
   /** @param {Open} open */
@@ -116,7 +127,7 @@ export class Waits {
   async #handOver() {
     await turn();
     await Promise.allSettled(this.#looks);
-    if (this.#over.some(({ end }) => !end.child && !end.message)) await this.#lookAtWatched();
+    if (this.#over.some(({ end }) => !end.child && !end.message)) await this.lookAtWatched();
     await turn();
     await this.#place.take();
     for (const { task, end, resolve, reject } of this.#over.splice(0).sort((a, b) => a.end.at - b.end.at)) {
@@ -126,13 +137,13 @@ export class Waits {
   }
 
   /** lookAtWatched asks for messages and children before a time wins against them. The open request may be at a silent node. */
-  async #lookAtWatched() {
+  async lookAtWatched() {
     const watched = [...this.#open].filter(isWatched);
     if (watched.length > 0) await this.#ask(watched, 0).catch((error) => this.#hold.stop(error));
   }
 
   /** readClock ends the waits whose time has come, and sets the timer for the next one. */
-  #readClock() {
+  readClock() {
     let next = Infinity;
     for (const open of this.#open) {
       const { until = Infinity } = open.wait;
@@ -146,7 +157,7 @@ export class Waits {
   #setTimer(until) {
     clearTimeout(this.#timer);
     this.#timerAt = until;
-    if (until < Infinity) this.#timer = setTimeout(() => this.#readClock(), Math.min(until - this.#clock.now(), longestTimerMs));
+    if (until < Infinity) this.#timer = setTimeout(() => this.readClock(), Math.min(until - this.#clock.now(), longestTimerMs));
   }
 
   #watchAgain() {
@@ -187,7 +198,7 @@ export class Waits {
       if (child) this.#end(open, endOf(child, this.#clock));
       else if (message && open.wait.message) this.#end(open, { at: 0, message });
     }
-    this.#readClock();
+    this.readClock();
   }
 }
 

@@ -1,0 +1,119 @@
+import { pause } from "../pause.js";
+import { longestSkipMs } from "./cluster.js";
+import { reportOf } from "./report.js";
+
+/**
+ * @typedef {import("./trial.js").Trial} Trial
+ * @typedef {{ report: import("./report.js").Report, obstacle?: undefined } | { obstacle: string }} Ending `obstacle` says why the run does not end
+ * @typedef {{ leftMs: number, resolve: (ending: Ending | Promise<Ending>) => void }} Running
+ */
+
+/** The time between two looks at the trials. It grows while nothing happens. */
+const shortestLookMs = 3, longestLookMs = 50;
+/** A run that waits for its caller or for a limit becomes ready a moment after its cause. */
+const settleMs = 250;
+
+/**
+ * Bench runs trials side by side on one cluster. It skips time only while all of them rest, and only to the first time at which
+ * something is due. So each trial sees its waits end in their real order.
+ */
+export class Bench {
+  #cluster;
+  #timeoutMs;
+  /** @type {Map<Trial, Running>} */
+  #running = new Map();
+  /** The number of trials that start or stop. */
+  #moving = 0;
+  #skippedMs = 0;
+  /** @type {Promise<unknown>} */
+  #skip = Promise.resolve();
+  #isDriving = false;
+  #lookMs = shortestLookMs;
+
+  /**
+   * @param {import("../../testing.js").TestCluster} cluster
+   * @param {number} timeoutMs how long a trial may work
+   */
+  constructor(cluster, timeoutMs) {
+    this.#cluster = cluster;
+    this.#timeoutMs = timeoutMs;
+  }
+
+  /**
+   * run runs a trial until nothing more can happen in it.
+   * @param {Trial} trial
+   * @returns {Promise<Ending>}
+   */
+  async run(trial) {
+    try {
+      await this.#move(() => trial.start());
+      return await new Promise((resolve) => {
+        this.#running.set(trial, { leftMs: this.#timeoutMs, resolve });
+        if (!this.#isDriving) void this.#drive();
+      });
+    } finally {
+      await this.#move(() => trial.stop());
+    }
+  }
+
+  /** move does work between two skips. @param {() => Promise<void>} work */
+  async #move(work) {
+    this.#moving++;
+    await this.#skip.then(work, work).finally(() => this.#moving--);
+  }
+
+  async #drive() {
+    this.#isDriving = true;
+    try {
+      while (this.#running.size > 0) await this.#round();
+    } catch (error) {
+      for (const trial of this.#running.keys()) this.#end(trial, Promise.reject(error));
+    }
+    this.#isDriving = false;
+  }
+
+  async #round() {
+    const began = performance.now(), trials = [...this.#running];
+    const changes = () => trials.reduce((sum, [trial]) => sum + trial.changes, this.#running.size), before = changes();
+    const dues = await Promise.all(trials.map(([trial]) => this.#look(trial)));
+    const dueAt = Math.min(...dues.map((due) => due ?? Infinity));
+    const skips = this.#moving === 0 && dueAt < Infinity && trials.length === this.#running.size && !dues.includes(undefined) && trials.every(([trial]) => trial.stillRests);
+    await (skips ? (this.#skip = this.#skipTo(dueAt)) : pause(this.#lookMs));
+    this.#lookMs = changes() === before ? Math.min(1.2 * this.#lookMs, longestLookMs) : shortestLookMs;
+    for (const [at, [trial, running]] of trials.entries()) {
+      if (skips || dues[at] === undefined) running.leftMs -= performance.now() - began;
+      if (running.leftMs > 0 || !this.#running.has(trial)) continue;
+      const steps = trial.openSteps.length > 0 ? `in the step ${trial.openSteps.join(", ")}` : "outside steps";
+      this.#end(trial, { obstacle: `It still works after ${this.#timeoutMs / 1000} s, ${steps}.` });
+    }
+  }
+
+  /**
+   * look ends a trial that is over. For one that rests until a time, it returns that time.
+   * @param {Trial} trial
+   */
+  async #look(trial) {
+    const rest = await trial.rest(this.#skippedMs);
+    if (!rest || rest.dueAt < Infinity) return rest?.dueAt;
+    if (rest.runs.some(({ ended }) => !ended) && performance.now() < rest.since + settleMs) return undefined;
+    const obstacle = trial.obstacle(rest.runs);
+    this.#end(trial, obstacle ? { obstacle } : reportOf(trial, rest.runs).then((report) => ({ report })));
+  }
+
+  /** @param {number} dueAt */
+  async #skipTo(dueAt) {
+    const ms = Math.min(Math.max(Math.ceil(dueAt - performance.now()), 0), longestSkipMs);
+    await this.#cluster.skip(ms);
+    this.#skippedMs += ms;
+    for (const trial of this.#running.keys()) trial.skipped();
+  }
+
+  /**
+   * @param {Trial} trial
+   * @param {Ending | Promise<Ending>} ending
+   */
+  #end(trial, ending) {
+    this.#running.get(trial)?.resolve(ending);
+    this.#running.delete(trial);
+  }
+}

@@ -1,0 +1,77 @@
+import { spawn } from "node:child_process";
+import { createRequire } from "node:module";
+import { join } from "node:path";
+import process from "node:process";
+import { createInterface } from "node:readline";
+import { runlog } from "../../index.js";
+import { problemOf } from "../error.js";
+import { wrong } from "../options.js";
+
+/** The most that one skip can move the time: 400 days. */
+export const longestSkipMs = 400 * 86_400_000;
+
+// A test can replace the global `fetch` to script its model.
+const { fetch } = globalThis;
+
+const advice = "Install the package @runlog/cli with npm, put runlog on the PATH, or set RUNLOG_BINARY to its file.";
+
+/**
+ * testCluster starts a temporary node. testing.d.ts describes it.
+ * @returns {Promise<import("../../testing.js").TestCluster>}
+ */
+export async function testCluster() {
+  const { url, end } = await startNode(process.env.RUNLOG_BINARY || packagedBinary() || "runlog");
+  const log = runlog(url);
+  /** @type {Promise<void> | undefined} */
+  let stopped;
+  return { log, url, skip: (ms) => skip(url, ms), stop: () => (stopped ??= log.close().finally(end)) };
+}
+
+/** packagedBinary returns the program of a package that is installed beside this one, or in the project. */
+function packagedBinary() {
+  for (const from of [import.meta.url, join(process.cwd(), "test.js")]) {
+    const require = createRequire(from);
+    for (const find of [() => require("@runlog/cli").binaryPath(), () => require.resolve(`@runlog/cli-${process.platform}-${process.arch}/bin/runlog`)]) {
+      try {
+        return /** @type {string} */ (find());
+      } catch {} // it is not installed
+    }
+  }
+}
+
+/**
+ * startNode resolves when the node is ready. The node does not keep this process alive, and ends by itself after it.
+ * @param {string} binary
+ */
+async function startNode(binary) {
+  const child = spawn(binary, ["dev", "--temporary"], { stdio: ["ignore", "pipe", "pipe"] });
+  const handles = /** @type {Array<{ ref(): void, unref(): void }>} */ (/** @type {unknown} */ ([child, child.stdout, child.stderr]));
+  const closed = new Promise((resolve) => child.once("close", resolve));
+  let errors = "";
+  child.stderr.setEncoding("utf8").on("data", (text) => (errors = (errors + text).slice(-4000)));
+  /** @type {string} */
+  const url = await new Promise((resolve, reject) => {
+    child.on("error", (cause) => reject(new Error(`testCluster cannot start ${binary}: ${cause.message}. ${advice}`, { cause })));
+    void closed.then(() => reject(new Error(`testCluster: \`${binary} dev --temporary\` has ended. It needs a version of runlog with that flag.\n${errors}`)));
+    createInterface({ input: child.stdout }).on("line", (line) => line.startsWith("ready ") && resolve(line.slice("ready ".length)));
+  });
+  for (const handle of handles) handle.unref();
+  const end = async () => {
+    for (const handle of handles) handle.ref();
+    child.kill();
+    await closed;
+  };
+  return { url, end };
+}
+
+/**
+ * skip sends its request only once, because a second one would skip again.
+ * @param {string} url
+ * @param {number} ms
+ */
+async function skip(url, ms) {
+  if (typeof ms !== "number" || !(ms >= 0 && ms <= longestSkipMs)) throw wrong("the argument of skip", "a number of milliseconds from 0 to that of 400 days", ms);
+  const response = await fetch(`${url}/v1/test/skip`, { method: "POST", body: JSON.stringify({ ms: Math.ceil(ms) }) });
+  if (!response.ok) throw await problemOf(response);
+  await response.text();
+}

@@ -1,0 +1,124 @@
+import { isDeepStrictEqual } from "node:util";
+import { checkCount, checkDuration, wrong } from "../options.js";
+import { Bench } from "./bench.js";
+import { testCluster } from "./cluster.js";
+import { differenceOf, keysIn } from "./difference.js";
+import { Trial } from "./trial.js";
+
+/**
+ * @typedef {import("./host.js").Point} Point
+ * @typedef {(diesAt?: (point: Point) => boolean) => Promise<{ trial: Trial, report: import("./report.js").Report }>} Run runs a trial to its end
+ */
+
+const optionNames = ["input", "answer", "agents", "concurrency", "timeoutMs"];
+const scriptAdvice = "The agent needs a scripted model, and must not decide by the clock, a random number or an order that changes.";
+const rulesAdvice = "A new host skips finished steps, and runs the code outside steps again. Does a step write a variable that later code reads? " +
+  "Does code outside steps use the clock, a random number, or an order that changes?";
+
+/**
+ * crashTest tries a crash at each point of an agent. testing.d.ts describes it.
+ * @param {import("./trial.js").Subject["create"]} create
+ * @param {import("../../testing.js").CrashTestOptions} [options]
+ */
+export async function crashTest(create, options = {}) {
+  if (typeof create !== "function") throw wrong("the first argument of crashTest", "a function that returns the agent", create);
+  if (typeof options !== "object" || Object.keys(options).some((name) => !optionNames.includes(name))) throw wrong("the second argument of crashTest", `an object with only ${optionNames.join(", ")}`, options);
+  const { answer, concurrency = 8, timeoutMs = 30_000 } = options;
+  if (answer !== undefined && typeof answer !== "function") throw wrong("answer", "a function", answer);
+  checkCount("concurrency", concurrency);
+  checkDuration("timeoutMs", timeoutMs);
+
+  const cluster = await testCluster(), bench = new Bench(cluster, timeoutMs);
+  /** @type {Run} */
+  const run = async (diesAt) => {
+    const trial = new Trial(cluster.url, { ...options, create }, diesAt), ending = await bench.run(trial);
+    if (ending.obstacle !== undefined) throw new Error(`The run does not end${afterCrash(trial)}.\n${ending.obstacle}`);
+    return { trial, report: ending.report };
+  };
+  try {
+    return await tryPoints(run, concurrency);
+  } finally {
+    await cluster.stop();
+  }
+}
+
+/**
+ * @param {Run} run
+ * @param {number} concurrency
+ */
+async function tryPoints(run, concurrency) {
+  const first = await run(), second = await run();
+  if (first.trial.points.length === 0) throw new TypeError("crashTest: the agent must use steps, but it returns events, or throws before its first step", { cause: [...first.trial.seen.values()][0]?.error });
+  const chance = differenceOf(second.report, first.report, "in the first run", () => false);
+  if (chance) throw new Error(`Two runs without a crash differ.\n${chance.text}\n${scriptAdvice}`);
+  const failed = first.report.runs.find(({ status }) => status === "failed");
+  if (failed) console.warn(`runlog: in this crash test, ${failed.who || "the run"} fails even without a crash: ${failed.error}`);
+
+  const hasFixedKeys = (/** @type {string} */ name) => isDeepStrictEqual(keysIn(first.report, name), keysIn(second.report, name));
+  const counter = counterOf(first.trial.points, second.trial.points);
+  let points = 0;
+  await inOrder(first.trial.points.map(counter()), concurrency, async (wanted) => {
+    const identify = counter();
+    const { trial, report } = await run((point) => identify(point) === wanted);
+    const difference = differenceOf(report, first.report, trial.crash ? "without a crash" : "in the first run", hasFixedKeys);
+    if (difference && !trial.crash) throw new Error(`Two runs without a crash differ.\n${difference.text}\n${scriptAdvice}`);
+    if (difference) throw new Error(`The run differs${afterCrash(trial)}.\n${difference.text}\n${difference.advice ?? rulesAdvice}`);
+    if (trial.crash) points++;
+  });
+  return { points };
+}
+
+/**
+ * counterOf returns a function that begins to count the points of a trial. A point gets the same text in each trial, also if
+ * parallel steps end in another order. The name of a step only counts if both trials have it, because it can contain a new id.
+ * @param {Point[]} first
+ * @param {Point[]} second
+ */
+function counterOf(first, second) {
+  const stepOf = (/** @type {Point} */ { agent, step }) => JSON.stringify([agent, step]);
+  const ofSecond = new Set(second.map(stepOf)), fixed = new Set(first.map(stepOf).filter((step) => ofSecond.has(step)));
+  return () => {
+    /** @type {Map<string, number>} */
+    const counts = new Map();
+    return (/** @type {Point} */ point) => {
+      const place = `${point.kind} ${stepOf(fixed.has(stepOf(point)) ? point : { ...point, step: "?" })}`;
+      counts.set(place, (counts.get(place) ?? 0) + 1);
+      return `${place} ${counts.get(place)}`;
+    };
+  };
+}
+
+/**
+ * inOrder works on several items at a time. It rejects with the error of the first item that fails, when no work runs any more.
+ * @template T
+ * @param {T[]} items
+ * @param {number} concurrency
+ * @param {(item: T) => Promise<void>} work
+ */
+async function inOrder(items, concurrency, work) {
+  /** @type {Map<number, unknown>} */
+  const errors = new Map();
+  let next = 0;
+  await Promise.all(Array.from({ length: Math.min(concurrency, items.length) }, async () => {
+    while (next < items.length && errors.size === 0) {
+      const at = next++;
+      await work(items[at]).catch((error) => errors.set(at, error));
+    }
+  }));
+  if (errors.size > 0) throw errors.get(Math.min(...errors.keys()));
+}
+
+/** @param {Trial} trial */
+function afterCrash({ crash }) {
+  if (!crash) return "";
+  const { kind, step, agent, line = "" } = crash;
+  const where = {
+    before: `before the function of the step ${step}`,
+    text: `inside the text of the step ${step}`,
+    after: `after the function of the step ${step}, before its result is stored`,
+    stored: `after the result of the step ${step} is stored`,
+    waits: `while the step ${step} waits`,
+    end: "before the end of the run is stored",
+  }[kind];
+  return ` after a crash ${where}${agent ? ` in the child ${agent}` : ""}${line}`;
+}

@@ -1,0 +1,84 @@
+import { innermostScope } from "../steps/scope.js";
+import { Line } from "./line.js";
+
+/**
+ * @typedef {Object} Reported one call of `effect`
+ * @property {string} name
+ * @property {string | undefined} key
+ * @property {import("./host.js").Host} host
+ * @property {import("../steps/scope.js").Scope | undefined} scope
+ * @property {Line} line
+ */
+
+/** Effects is what the hosts of one trial have done to the world. */
+export class Effects {
+  /** @type {Reported[]} */
+  #all = [];
+
+  /**
+   * @param {import("./host.js").Host} host
+   * @param {unknown} name
+   * @param {unknown} key
+   */
+  add(host, name, key) {
+    if (typeof name !== "string" || name === "") throw new TypeError("effect: give a name, and the idempotency key if the effect has one");
+    if (host.signal.aborted) return;
+    const text = key === undefined || key === null ? undefined : typeof key === "object" ? JSON.stringify(key) : String(key);
+    this.#all.push({ name, key: text, host, scope: innermostScope(), line: new Line() });
+  }
+
+  get names() {
+    return this.#all.map(({ name }) => name);
+  }
+
+  /** keysOf returns one entry for each time that an effect has happened. It is empty text without a key. @param {string} name */
+  keysOf(name) {
+    const keys = this.#named(name).map(({ key }) => key);
+    return [...new Set(keys.filter((key) => key !== undefined)), ...keys.filter((key) => key === undefined).map(() => "")];
+  }
+
+  /** @param {string} name */
+  lineOf(name) {
+    return this.#named(name).at(-1)?.line;
+  }
+
+  /** The names of the effects of the steps that a crash has interrupted. */
+  get ofInterruptedSteps() {
+    return this.#all.filter(({ host, scope }) => host.interrupted.some((task) => isInside(scope, task))).map(({ name }) => name);
+  }
+
+  /**
+   * repetitionOf explains why the new host has repeated an effect of the dead one, if it has.
+   * @param {string} name
+   */
+  repetitionOf(name) {
+    const reported = this.#named(name);
+    const repeats = (/** @type {Reported} */ later, /** @type {Reported} */ first) =>
+      later.host !== first.host && stepOf(later) === stepOf(first) && String(later.line) === String(first.line) && (first.key === undefined || later.key !== first.key);
+    const first = reported.findLast((one) => one.host.signal.aborted && reported.some((later) => repeats(later, one)));
+    if (!first) return undefined;
+    const { line, key } = first, step = stepOf(first);
+    if (step === undefined) return { line, advice: "It is outside steps, so each host repeats it. Put it into a step." };
+    if (key === undefined) return { line, advice: `It has no key, so the step ${step} repeats it. Pass the step's key, or set repeat: false.` };
+    return { line, advice: `Its key changes when the step ${step} runs again. Use the step's key.` };
+  }
+
+  /** @param {string} name */
+  #named(name) {
+    return this.#all.filter((reported) => reported.name === name);
+  }
+}
+
+/** @param {Reported} reported */
+const stepOf = ({ scope }) => scope?.outer?.name;
+
+/**
+ * isInside reports whether a scope is the function of a step, or is inside that function.
+ * @param {Reported["scope"]} scope
+ * @param {import("../steps/performer.js").Task} task
+ * @returns {boolean}
+ */
+function isInside(scope, task) {
+  const outer = scope?.outer;
+  return outer !== undefined && ((outer.parent === task.scope && outer.name === task.name) || isInside(outer.parent, task));
+}

@@ -1,0 +1,19 @@
+import { relative, sep } from "node:path";
+import process from "node:process";
+import { fileURLToPath } from "node:url";
+
+const ownFolder = fileURLToPath(new URL("..", import.meta.url));
+
+/** Line is the place in a user's program from which the running code was called. */
+export class Line {
+  #trace = new Error();
+
+  /** toString returns ` (agent.js:12)`. It is empty if only libraries are on the stack. */
+  toString() {
+    for (const [, place, number] of String(this.#trace.stack).matchAll(/^\s*at (?:async )?(?:.*? \()?(.+):(\d+):\d+\)?$/gm)) {
+      const file = place.startsWith("file:") ? fileURLToPath(place) : place;
+      if (!file.startsWith("node:") && !file.startsWith(ownFolder) && !file.includes(`${sep}node_modules${sep}`)) return ` (${relative(process.cwd(), file)}:${number})`;
+    }
+    return "";
+  }
+}

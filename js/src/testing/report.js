@@ -1,0 +1,97 @@
+// What a trial has left behind, without the ids that are new in each trial.
+import { runPath } from "../nodes.js";
+import { textOf } from "../steps/errors.js";
+
+/**
+ * @typedef {Object} RunReport
+ * @property {string} who names the run in messages. It is empty for the first one
+ * @property {string} status
+ * @property {string} [code] of its error
+ * @property {string} [error] is only shown
+ * @property {unknown} result
+ * @property {unknown[]} transcript
+ * @property {unknown[]} questions
+ * @property {boolean} hasParallelSteps their messages have no fixed order
+ * @property {Array<{ step: string, line: string, value?: string }>} steps that its last host has called. They only explain a difference
+ * @typedef {Object} Report
+ * @property {RunReport[]} runs
+ * @property {import("./effects.js").Effects} effects
+ * @property {<T>(value: T) => T} withoutIds
+ * @property {boolean} interrupted whether the crash has interrupted a step with `repeat: false`
+ */
+
+/** A shorter id was chosen by a script, and could be a part of any text. */
+const shortestId = 8;
+
+/**
+ * @param {import("./trial.js").Trial} trial
+ * @param {import("../../index.js").RunInfo[]} runs the oldest first
+ * @returns {Promise<Report>}
+ */
+export async function reportOf(trial, runs) {
+  const { log, hosts, seen, effects } = trial;
+  const read = await Promise.all(runs.map(async (listed) => {
+    const run = (listed.status === "failed" && (await log.run(listed.runId))) || listed; // a list lacks the errors
+    /** @type {{ messages: Array<Record<string, any>> }} */
+    const { messages } = await log._nodes.json(runPath(run.runId, "/transcript?consistency=linearizable"));
+    const asked = run.status === "waiting" ? (await log.thread(run.threadId)).interrupts.filter(({ runId }) => runId === run.runId) : [];
+    return { run, messages, asked, result: run.status === "completed" ? await seen.get(run.runId)?.result?.() : undefined };
+  }));
+  const calls = new Map(read.flatMap(({ messages }) => messages.flatMap(({ toolCalls }) => toolCalls ?? [])).map((call) => [call.id, call.function]));
+  const withoutIds = masking([
+    ...calls.keys(),
+    ...read.flatMap(({ run, messages, asked }) => [run.runId, run.threadId, ...messages.map(({ id }) => id), ...asked.map(({ interruptId }) => interruptId)]),
+    ...hosts.flatMap(({ probes }) => [...probes.values()].flatMap(({ keys }) => keys)),
+  ]);
+  const reports = read.map(({ run, messages, asked, result }) => {
+    const { runId, status, error } = run;
+    const wasStopped = status === "cancelled" || error?.code === "run_timeout"; // how far it came is a matter of time
+    const thrown = seen.get(runId)?.error;
+    return withoutIds({
+      who: nameOf(trial, run, runs), status, code: error?.code, error: error && (thrown === undefined ? error.message : textOf(thrown)), result,
+      transcript: wasStopped ? [] : messages.map((message) => shown(message, calls)),
+      questions: asked.map(({ interrupt: { reason, message, toolCallId } }) => ({ reason, message, call: calls.get(toolCallId) })),
+      hasParallelSteps: hosts.some(({ probes }) => probes.get(runId)?.sawParallelSteps),
+      steps: hosts.findLast(({ probes }) => probes.has(runId))?.probes.get(runId)?.called.map((called) => ({ ...called, line: String(called.line) })) ?? [],
+    });
+  });
+  const orderOf = (/** @type {RunReport} */ { who, status, result, transcript }) => JSON.stringify([who, status, result, transcript.map((message) => JSON.stringify(message)).sort()]);
+  reports.sort((a, b) => Number(a.who !== "") - Number(b.who !== "") || (orderOf(a) < orderOf(b) ? -1 : 1));
+  return { runs: reports, effects, withoutIds, interrupted: hosts.some(({ interrupted }) => interrupted.length > 0) };
+}
+
+/**
+ * nameOf returns a name that a run has in each trial.
+ * @param {import("./trial.js").Trial} trial
+ * @param {import("../../index.js").RunInfo} run
+ * @param {import("../../index.js").RunInfo[]} runs
+ */
+function nameOf(trial, run, runs) {
+  const thread = runs.filter(({ threadId }) => threadId === run.threadId), answers = thread.indexOf(run);
+  const after = answers > 0 ? ` after answer ${answers}` : "";
+  if (run.threadId === trial.threadId) return after && `the run${after}`;
+  const input = trial.seen.get(thread[0].runId)?.input ?? {};
+  const text = JSON.stringify(input, (name, value) => (["runId", "threadId"].includes(name) ? undefined : value));
+  return `the child${run.agent ? ` ${run.agent}` : ""} with the input ${text}${after}`;
+}
+
+/**
+ * shown returns what a reader sees of a message. Frameworks put ids and times into its metadata.
+ * @param {Record<string, any>} message
+ * @param {Map<string, unknown>} calls
+ */
+function shown({ role, name, content, error, toolCalls, toolCallId, metadata }, calls) {
+  const { failed, interrupted, denied } = metadata ?? {};
+  return { role, name, content, error, calls: toolCalls?.map((/** @type {any} */ call) => call.function), answers: calls.get(toolCallId), failed, interrupted, denied };
+}
+
+/**
+ * masking returns a function that copies a value as JSON, with `<id>` in the place of these ids.
+ * @param {string[]} ids
+ * @returns {Report["withoutIds"]}
+ */
+function masking(ids) {
+  const longestFirst = [...new Set(ids)].filter((id) => id.length >= shortestId).sort((a, b) => b.length - a.length);
+  const pattern = new RegExp(longestFirst.map((id) => id.replace(/[^\w]/g, "\\$&")).join("|"), "g");
+  return (value) => JSON.parse(JSON.stringify(value), (_, member) => (typeof member === "string" ? member.replace(pattern, "<id>") : member));
+}

@@ -1,0 +1,214 @@
+import { AsyncLocalStorage } from "node:async_hooks";
+import { inspect } from "node:util";
+import { Runlog } from "../../index.js";
+import { textOf } from "../steps/errors.js";
+import { stepsMember } from "../steps/scope.js";
+import { Effects } from "./effects.js";
+import { Host } from "./host.js";
+
+/**
+ * @typedef {import("./host.js").Point} Point
+ * @typedef {import("../../index.js").RunInfo} RunInfo
+ * @typedef {import("../../testing.js").Agent} Agent
+ * @typedef {import("../../testing.js").CrashTestOptions & { create: (effect: import("../../testing.js").Effect) => Agent | Promise<Agent> }} Subject
+ * @typedef {Object} Rest nothing happens in a trial before some time has passed
+ * @property {number} dueAt on the clock of `performance.now`, until the next skip. It is Infinity if nothing will happen
+ * @property {RunInfo[]} runs the oldest first
+ * @property {number} since
+ * @property {number} changes the number of the trial's changes at that time
+ */
+
+/** The host whose code runs. An agent can have got its `effect` from an earlier host. @type {AsyncLocalStorage<{ trial: Trial, host: Host }>} */
+const current = new AsyncLocalStorage();
+
+const usage = "crashTest: the first argument must return the agent, as in (effect) => async (run) => { … }";
+
+/** Trial is one run of the agent with its answers and children, and with at most one crash. */
+export class Trial {
+  #subject;
+  #diesAt;
+  /** The living host, with its agents by their names. @type {Promise<{ host: Host, agents: Map<string | undefined, Agent> }> | undefined} */
+  #living;
+  /** @type {Set<string | undefined>} */
+  #served = new Set();
+  /** The runs whose questions have their answers. @type {Set<string>} */
+  #answered = new Set();
+  #began = performance.now();
+  #changes = 0;
+  /** @type {Rest | undefined} */
+  #rest;
+  /** @type {{ error: unknown } | undefined} */
+  #broken;
+  /** @type {Host[]} */
+  hosts = [];
+  effects = new Effects();
+  /** The points that the first host has reached. @type {Point[]} */
+  points = [];
+  /** What the log does not show about each run. @type {Map<string, { input: unknown, result?: () => Promise<unknown>, error?: unknown }>} */
+  seen = new Map();
+
+  /**
+   * @param {string} url
+   * @param {Subject} subject
+   * @param {(point: Point) => boolean} [diesAt]
+   */
+  constructor(url, subject, diesAt = () => false) {
+    this.#subject = subject;
+    this.#diesAt = diesAt;
+    this.log = /** @type {import("../client.js").Client} */ (/** @type {unknown} */ (new Runlog(url, { leaseMs: 600_000, takeoverMs: 600_000 })));
+    /** What the ids of all its runs and threads begin with. */
+    this.prefix = `${crypto.randomUUID().slice(0, 8)}:`;
+    this.threadId = `${this.prefix}thread`;
+  }
+
+  /** Where the first host has died. */
+  get crash() {
+    return this.hosts[0]?.signal.aborted ? this.points.at(-1) : undefined;
+  }
+
+  /** It grows with each thing that happens in the trial. */
+  get changes() {
+    return this.#changes;
+  }
+
+  async start() {
+    const { agents } = await (this.#living = this.#startHost());
+    await this.log.ask(this.#subject.input ?? {}, { threadId: this.threadId, runId: `${this.prefix}run` });
+    const onEnd = (/** @type {{ runId: string, error?: unknown }} */ { runId, error }) => {
+      this.#changes++;
+      if (error !== undefined) Object.assign(this.seen.get(runId) ?? {}, { error });
+    };
+    for (const agent of (this.#served = new Set(agents.keys()))) {
+      this.log.serve((run) => this.#work(run, agent), { agent, prefix: this.prefix, onEnd }).catch((error) => (this.#broken ??= { error }));
+    }
+  }
+
+  /**
+   * rest answers the open questions. It returns nothing while a run works, or can begin to work.
+   * @param {number} skippedMs how far the log is ahead of this process
+   * @returns {Promise<Rest | undefined>}
+   */
+  async rest(skippedMs) {
+    if (this.#broken) throw this.#broken.error;
+    if (this.stillRests) return this.#rest;
+    if (!this.#hostRests) return undefined;
+    const changes = this.#changes, holds = this.log._leases.all, runs = await this.#runs();
+    const open = runs.filter(({ ended }) => !ended);
+    if (open.some((run) => (holds.some(({ runId }) => runId === run.runId) ? run.cancelRequested : this.#getsHost(run))) || (await this.#answer(runs))) return undefined;
+    await Promise.all(holds.map(({ waits }) => waits?.lookAtWatched()));
+    const since = performance.now();
+    const sleeps = holds.flatMap(({ waits, clock }) => waits?.open.map(({ until = Infinity }) => until - clock.now()) ?? []);
+    const timeouts = open.map(({ timeoutAt = Infinity }) => timeoutAt - Date.now() - skippedMs);
+    this.#rest = { dueAt: since + Math.min(...sleeps, ...timeouts), runs, since, changes };
+    return this.stillRests ? this.#rest : undefined;
+  }
+
+  /** Whether the last result of `rest` is still true. */
+  get stillRests() {
+    return this.#rest?.changes === this.#changes && this.#hostRests && performance.now() < this.#rest.dueAt;
+  }
+
+  /** skipped says that the time has moved. */
+  skipped() {
+    this.#changes++;
+  }
+
+  /**
+   * obstacle says why a trial in which nothing will happen is not over. A deferred child needs no agent.
+   * @param {RunInfo[]} runs
+   */
+  obstacle(runs) {
+    if (runs.every(({ threadId, ended }) => ended || threadId !== this.threadId)) return undefined;
+    const unserved = runs.find(({ ended, agent, wait }) => !ended && !this.#served.has(agent) && wait?.for !== "caller");
+    if (unserved) return `It waits for a child of the agent "${unserved.agent}". Add that to agents.`;
+    if (runs.some(({ pendingInterrupts }) => pendingInterrupts)) return `It waits for the answer to a question.${this.#subject.answer ? "" : " Pass answer."}`;
+    return this.log._leases.all.some(({ waits }) => waits?.open.some(({ message }) => message)) ? "It waits for a message." : "It waits for a child that cannot begin.";
+  }
+
+  /** The steps that the living host has called, and that have no outcome. */
+  get openSteps() {
+    return [...(this.hosts.at(-1)?.probes.values() ?? [])].flatMap(({ open }) => [...open].map(([{ name }, line]) => `${name}${line}`));
+  }
+
+  /** stop also ends the runs that are left, because each skip would wait for their hosts. */
+  async stop() {
+    await this.log.close();
+    const runs = this.stillRests && this.#rest ? this.#rest.runs : await this.#runs();
+    await Promise.all(runs.filter(({ ended }) => !ended).map(({ runId }) => this.log.cancel(runId)));
+  }
+
+  get #hostRests() {
+    return this.log._leases.all.every(({ waits }) => waits?.rests);
+  }
+
+  /** @param {RunInfo} run */
+  #getsHost({ agent, wait }) {
+    return this.#served.has(agent) && !["thread", "caller", "limit"].includes(wait?.for ?? "");
+  }
+
+  async #runs() {
+    const runs = [];
+    for await (const run of this.log.runs({ prefix: this.prefix })) runs.unshift(run);
+    return runs;
+  }
+
+  async #startHost() {
+    const isFirst = this.hosts.length === 0;
+    const host = new Host((point) => {
+      this.#changes++;
+      return isFirst && (this.points.push(point), this.#diesAt(point));
+    }, this.#began);
+    this.hosts.push(host);
+    host.signal.addEventListener("abort", () => (this.#living = undefined));
+    /** @type {import("../../testing.js").Effect} */
+    const effect = (name, key) => {
+      const caller = current.getStore() ?? { trial: this, host };
+      caller.trial.effects.add(caller.host, name, key);
+    };
+    const { create, agents } = this.#subject;
+    const agent = await current.run({ trial: this, host }, async () => create(effect)).catch((cause) => {
+      throw new Error(`${usage}, but it has thrown ${textOf(cause)}`, { cause });
+    });
+    const all = new Map([[/** @type {string | undefined} */ (undefined), agent], ...Object.entries((typeof agents === "function" ? agents(effect) : agents) ?? {})]);
+    if (typeof agent !== "function") throw new TypeError(usage);
+    for (const [name, child] of all) if (typeof child !== "function") throw new TypeError(`crashTest: agents.${name} must be a function`);
+    return { host, agents: all };
+  }
+
+  /**
+   * @param {import("../../index.js").ServeContext} run
+   * @param {string | undefined} name
+   */
+  async #work(run, name) {
+    this.#changes++;
+    const { host, agents } = await (this.#living ??= this.#startHost()).catch((error) => Promise.reject((this.#broken ??= { error }).error));
+    host.take(run, this.log.holder, name);
+    const seen = this.seen.get(run.runId) ?? { input: structuredClone(run.input) };
+    this.seen.set(run.runId, seen);
+    const result = await current.run({ trial: this, host }, /** @type {Agent} */ (agents.get(name)), run);
+    /** @type {import("../steps/steps.js").Steps} */
+    const steps = /** @type {any} */ (run)[stepsMember];
+    if (!host.signal.aborted) seen.result = () => steps.answerOf(result).catch(() => inspect(result, { depth: null, maxArrayLength: null, maxStringLength: null, sorted: true }));
+    return result;
+  }
+
+  /**
+   * answer creates the runs that answer new questions. It reports whether there were any.
+   * @param {RunInfo[]} runs
+   */
+  async #answer(runs) {
+    const { answer } = this.#subject;
+    const asking = runs.filter(({ runId, pendingInterrupts }) => answer && pendingInterrupts && !this.#answered.has(runId));
+    for (const { runId, threadId, agent } of asking) {
+      this.#answered.add(runId);
+      const resume = [];
+      for await (const asked of this.log.interrupts({ threadId })) {
+        if (asked.runId !== runId) continue;
+        const question = /** @type {import("../../testing.js").Question} */ ({ ...asked, ...asked.interrupt });
+        resume.push({ interruptId: asked.interruptId, status: "resolved", payload: await answer?.(question) });
+      }
+      if (resume.length > 0) await this.log.ask({ resume }, { threadId, agent, runId: `${this.prefix}answer-${this.#answered.size}` });
+    }
+    return asking.length > 0;
+  }
+}

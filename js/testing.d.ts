@@ -1,0 +1,60 @@
+import type { ListedInterrupt, Runlog, ServeContext } from "./index.js";
+
+export interface TestCluster {
+  /** A client of the cluster. */
+  readonly log: Runlog;
+  readonly url: string;
+  /**
+   * Moves the time of the cluster on, by at most 400 days. First it waits until the hosts have stored the waits that they have
+   * begun. Then sleeps, delays between attempts, `startAt`, schedules, timeouts of runs and calls, and the expiry of questions
+   * become due. Leases, windows, the `timeoutMs` of steps and `Date.now()` do not move.
+   */
+  skip(ms: number): Promise<void>;
+  /** Closes `log`, ends the node, and deletes its data. */
+  stop(): Promise<void>;
+}
+
+/**
+ * Starts one real node with a free port and temporary data. It ends with this process at the latest. The program comes from
+ * `RUNLOG_BINARY`, from the package `@runlog/cli`, or from the PATH.
+ */
+export declare function testCluster(): Promise<TestCluster>;
+
+/**
+ * Reports an effect, such as a payment. Calls with the same name and key count once, as at a service with idempotency keys.
+ * Each call without a key counts.
+ */
+export type Effect = (name: string, key?: string | number) => void;
+
+export type Agent = (run: ServeContext) => unknown;
+
+/** A question of the agent or of a child, with the members of its AG-UI interrupt. */
+export interface Question extends ListedInterrupt {
+  id: string;
+  reason: string;
+  message?: string;
+  toolCallId?: string;
+}
+
+export interface CrashTestOptions {
+  /** As for `ask`. */
+  input?: Record<string, unknown>;
+  /** Returns the payload of the answer to a question. Without it, a run that asks ends as `waiting`. */
+  answer?: (interrupt: Question) => unknown;
+  /** The agents of children, by their names. A function is called for each host, and lets them report effects. */
+  agents?: Record<string, Agent> | ((effect: Effect) => Record<string, Agent>);
+  /** How many runs are tested at the same time. Set it to 1 if they share something, such as a database. Default: 8. */
+  concurrency?: number;
+  /** How long one run may work, without its sleeps. Default: 30000. */
+  timeoutMs?: number;
+}
+
+/**
+ * Runs an agent twice without a crash, and then once for each point at which a host can die: before, inside the text of, and
+ * after the function of each step, after its result is stored, during each wait, and before the end of the run. A new host with
+ * a new agent from `create` continues. Sleeps are skipped. The agent needs a scripted model.
+ *
+ * Rejects with the first point after which the status, the result, the transcript or the effects differ. If the crash interrupts
+ * a step with `repeat: false`, the run only has to end without repeating that step's effects. `points` is the number of crashes.
+ */
+export declare function crashTest(create: (effect: Effect) => Agent | Promise<Agent>, options?: CrashTestOptions): Promise<{ points: number }>;
