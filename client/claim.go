@@ -7,6 +7,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"net/http"
+	"net/url"
 	"time"
 
 	"github.com/runlog/runlog/event"
@@ -31,6 +32,8 @@ type Claim struct {
 	// MaxTakeovers is how often in a row a run may crash its host without progress. After that, the cluster ends the
 	// run with the code too_many_takeovers. nil means 5.
 	MaxTakeovers *int `json:"maxTakeovers,omitempty"`
+	// Instance names the process for [Handle.GiveBack], with up to 64 letters, digits, "_" and "-". It can be empty.
+	Instance string `json:"-"`
 	// IdempotencyKey identifies the claim. A claim with the same key gets the runs of the first one, whatever its Max
 	// and Wait are. If it is empty, the client uses a random key, so that its own retries are safe.
 	IdempotencyKey string `json:"-"`
@@ -57,6 +60,8 @@ type ClaimedRun struct {
 	// that. It can be negative. Clock says more. It is nil if the node has an older version.
 	ClockAhead time.Duration `json:"-"`
 	Clock      *ClaimClock   `json:"-"`
+	// SkippedMs is how far tests had moved the time of a temporary node; see [Client.AwaitSkips]. Other nodes leave it nil.
+	SkippedMs *int64 `json:"-"`
 	// Input is the RunAgentInput of the run, or {}. Messages are those of its branch, up to its question. The cluster
 	// leaves them out if they are large or take long to read. They are then nil: use [Client.Events] and [Client.Branch].
 	Input    json.RawMessage `json:"input,omitempty"`
@@ -101,6 +106,8 @@ func (c *leases) Claim(ctx context.Context, claim Claim) ([]ClaimedRun, error) {
 		}{claim, waitMs}
 	})
 	r.header = http.Header{"Idempotency-Key": {cmp.Or(claim.IdempotencyKey, rand.Text())}}
+	r.query = url.Values{} // an older node ignores a parameter, but rejects a member
+	setText(r.query, "instance", claim.Instance)
 	asked := time.Now()
 	a, err := c.do(ctx, r)
 	answered := time.Now()
@@ -116,6 +123,7 @@ func (c *leases) Claim(ctx context.Context, claim Claim) ([]ClaimedRun, error) {
 		Now, Clock event.Time
 		Leaps      *int64
 		WaitedMs   int64
+		SkippedMs  *int64
 	}
 	if err == nil {
 		err = decode(a, &got)
@@ -130,7 +138,7 @@ func (c *leases) Claim(ctx context.Context, claim Claim) ([]ClaimedRun, error) {
 		*run = one.ClaimedRun
 		run.asked, run.WithoutSteps = asked.Add(time.Duration(got.WaitedMs)*time.Millisecond), one.Records != nil && one.Earlier != nil && len(one.Records)+len(one.Earlier) == 0
 		run.lease, run.acquired = lease, time.Now().Add(time.Duration(run.ExpiresInMs-lease.LeaseMs)*time.Millisecond)
-		if got.Now != 0 {
+		if run.SkippedMs = got.SkippedMs; got.Now != 0 {
 			run.ClockAhead = time.UnixMilli(int64(got.Now)).Sub(answered)
 		}
 		if got.Leaps != nil {

@@ -48,6 +48,11 @@ func (a *activity) change(f func()) {
 	if a.heldBack > 0 && a.onlyWaits() && !a.parked.finishInDrain() {
 		a.writer.stop(ErrDrained)
 	}
+	a.wake()
+}
+
+// wake makes the waiter look at the waits again.
+func (a *activity) wake() {
 	select {
 	case a.changed <- struct{}{}:
 	default:

@@ -1,6 +1,7 @@
 package steps
 
 import (
+	"sync/atomic"
 	"time"
 
 	"github.com/runlog/runlog/client"
@@ -21,6 +22,7 @@ type clock struct {
 	logAhead event.Time    // at least so much is the time of the log ahead of this clock
 	ahead    time.Duration // so much is the clock of the cluster ahead
 	stamp    *clockStamp   // nil without a claim, or from an older node
+	skipped  *atomic.Int64 // how many milliseconds tests have skipped since the claim. nil unless the node is temporary
 }
 
 // clockStamp relates the time in a record to the time of the log. Its JSON is stored.
@@ -39,6 +41,9 @@ func newClock(claimed *client.ClaimedRun) clock {
 	if told := claimed.Clock; told != nil {
 		c.ahead, c.stamp = told.ClusterAhead, &clockStamp{-floorMs(-told.MostAhead), floorMs(told.Leaps)}
 	}
+	if claimed.SkippedMs != nil {
+		c.skipped = new(atomic.Int64)
+	}
 	return c
 }
 
@@ -53,16 +58,24 @@ func (c clock) jump(now time.Time) time.Duration {
 	return 0
 }
 
+// lead returns how far this clock is ahead of the wall clock.
+func (c clock) lead(now time.Time) time.Duration {
+	if c.skipped == nil {
+		return -c.jump(now)
+	}
+	return time.Duration(c.skipped.Load())*time.Millisecond - c.jump(now)
+}
+
 func (c clock) now() time.Time {
 	now := time.Now()
-	return now.Add(-c.jump(now))
+	return now.Add(c.lead(now))
 }
 
 // after returns the time at which d from now has surely passed.
 func (c clock) after(d time.Duration) event.Time { return roundUp(c.now().Add(d)) }
 
 // at converts a time of the wall clock.
-func (c clock) at(t time.Time) event.Time { return roundUp(t.Add(-c.jump(time.Now()))) }
+func (c clock) at(t time.Time) event.Time { return roundUp(t.Add(c.lead(time.Now()))) }
 
 // stored converts the time in a record. The stamp is nil if this host has written the record, or if its host had none.
 func (c clock) stored(until event.Time, stamp *clockStamp) event.Time {
@@ -83,7 +96,8 @@ func (c clock) fromLog(t event.Time) event.Time { return max(t-c.logAhead, 1) }
 // expiry converts the end of a question from the wall clock to that of the cluster. It never makes it earlier, because the
 // cluster's clock can be the wrong one, and be corrected later.
 func (c clock) expiry(t time.Time) time.Time {
-	if ahead := c.ahead - c.jump(time.Now()); c.stamp != nil && ahead > maxSkew && !t.IsZero() {
+	ahead := c.ahead + c.lead(time.Now())
+	if c.stamp != nil && !t.IsZero() && (ahead > maxSkew || c.skipped != nil && c.skipped.Load() > 0) {
 		return t.Add(ahead.Round(time.Millisecond))
 	}
 	return t

@@ -16,8 +16,10 @@
 // # The path of earlier hosts
 //
 // A new host starts no function of a step until the agent has called all steps that the earlier hosts have called. The
-// same holds for the steps inside a step. If such a call does not come, the run fails with [ErrDiverged]. So an agent
-// that takes a path with other names fails before it has a new effect. [Changed] lets new code take another path.
+// same holds for the steps inside a step. If such a call does not come, the work stops with [ErrDiverged]. So an agent
+// that takes a path with other names stops before it has a new effect. [Changed] lets new code take another path.
+//
+// [Check] tries new code with the open runs. Package stepstest finds out whether an agent survives a crash at each point.
 //
 // # Errors and timeouts
 //

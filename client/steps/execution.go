@@ -13,6 +13,7 @@ import (
 	"sync/atomic"
 
 	"github.com/runlog/runlog/client"
+	"github.com/runlog/runlog/client/steps/internal/probe"
 	"github.com/runlog/runlog/event"
 )
 
@@ -21,12 +22,14 @@ type execution struct {
 	config  Config
 	host    context.Context // the one that the program has passed
 	logger  *slog.Logger
-	handle  *client.Handle
+	handle  hold
 	claimed *client.ClaimedRun // nil if the program has acquired the run itself
 	clock   clock
 	writer  *writer
 	journal *journal // nil until it is read
 	earlier *earlierRuns
+	probe   probe.Probe // nil outside a crash test
+	checks  bool        // it belongs to [Check], so no step may begin
 
 	// The following are set by prepare.
 	createdBy       event.Creator
@@ -266,6 +269,9 @@ func (x *execution) stoppedByHost() bool { return x.host.Err() != nil || x.confi
 func (x *execution) leave(why error) error {
 	h := x.handle
 	ctx := context.WithoutCancel(x.writer.ctx) // the client limits the time of each call
+	if errors.Is(context.Cause(x.host), probe.ErrCrash) {
+		return probe.ErrCrash
+	}
 	if errors.Is(why, event.ErrRunEnded) && x.timedOut(ctx) {
 		return fmt.Errorf("%w: %w", client.ErrRunTimeout, why)
 	}
@@ -277,10 +283,7 @@ func (x *execution) leave(why error) error {
 		return x.depart(ctx, d)
 	}
 	if errors.Is(why, ErrDiverged) {
-		// If this fails, the next host finds the same.
-		if _, err := h.Append(ctx, errorEvent(event.RunError{Message: why.Error(), Code: "steps_diverged"}, nil)); err == nil {
-			return why
-		}
+		return x.leaveDiverged(ctx, why)
 	}
 	if errors.Is(why, client.ErrCancelRequested) {
 		x.answerCalls(ctx)
@@ -292,6 +295,12 @@ func (x *execution) leave(why error) error {
 		}
 		return why
 	}
+	return x.release(ctx, why)
+}
+
+// release lets another host continue the run. It returns the result of Run.
+func (x *execution) release(ctx context.Context, why error) error {
+	h := x.handle
 	if x.claimed != nil && !x.stoppedByHost() {
 		// After a release, the next claim would get the run at once, and fail in the same way. An expired lease makes a
 		// pause, and the cluster ends the run if that happens too often.

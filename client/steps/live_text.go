@@ -28,6 +28,7 @@ type liveText struct {
 	closed  bool
 	started []span // the messages whose START is stored
 	err     error  // of an append. Later text is dropped
+	first   func() // see afterFirst
 }
 
 type delta struct {
@@ -62,6 +63,25 @@ func (l *liveText) say(message span, text string) {
 		l.add(message, text[:n])
 		text = text[n:]
 	}
+	if l.first != nil && l.sending {
+		l.callFirst()
+	}
+}
+
+// afterFirst makes the first text wait until it is stored, and then call f.
+func (l *liveText) afterFirst(f func()) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.first = f
+}
+
+// callFirst calls the function of afterFirst. The caller holds the mutex.
+func (l *liveText) callFirst() {
+	first := l.first
+	for l.first = nil; l.sending; {
+		l.changed.Wait()
+	}
+	first()
 }
 
 // wholeCharacters returns the length of text without an incomplete character at its end.

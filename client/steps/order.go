@@ -8,8 +8,9 @@ import (
 	"time"
 )
 
-// ErrDiverged matches the error of a run whose agent does not call a step that an earlier host has called. The run
-// fails with the code steps_diverged, and the text of the error names the step. See [Changed].
+// ErrDiverged matches the error of a run whose agent does not call a step that an earlier host has called. The text of the
+// error names the step. [Host.Serve] gives such a run back, so that a host with other code can continue it. If there is none,
+// or if the run came from [Run], it fails with the code steps_diverged. See [Changed] and [Check].
 var ErrDiverged = errors.New("the agent has left the path of an earlier host")
 
 // divergence is the name of the step that this host does not call.
@@ -21,8 +22,23 @@ func (d divergence) Error() string {
 
 func (divergence) Is(target error) bool { return target == ErrDiverged }
 
-// grace is how much longer than the earlier hosts the agent may need for a call that they have made.
-const grace = 10 * time.Second
+const (
+	// grace is how much longer than the earlier hosts the agent may need for a call that they have made.
+	grace = 10 * time.Second
+	// testGrace replaces it in a check and in a crash test.
+	testGrace = 2 * time.Second
+)
+
+// patience returns how long the host waits for a call. In tests, the time of the earlier hosts can include a skip.
+func (x *execution) patience(c expectedCall) time.Duration {
+	switch {
+	case x.checks || x.probe != nil:
+		return testGrace + min(c.after, grace)
+	case x.clock.skipped != nil:
+		return grace + min(c.after, grace)
+	}
+	return grace + c.after
+}
 
 // expectedCall is a step that an earlier host has called.
 type expectedCall struct {
@@ -69,6 +85,16 @@ func (o *order) next() (c expectedCall, made <-chan struct{}) {
 	return o.expected[0], o.missing[o.expected[0].name]
 }
 
+// await returns when this host has made all calls, or when ctx ends.
+func (o *order) await(ctx context.Context) {
+	for _, made := o.next(); made != nil && ctx.Err() == nil; _, made = o.next() {
+		select {
+		case <-made:
+		case <-ctx.Done():
+		}
+	}
+}
+
 // catchUp waits until the scope has made all calls of the earlier hosts. If one does not come, it stops the work. An
 // error is that of [scope.stopped].
 func (s *scope) catchUp() error { return s.catchUpUnless(nil) }
@@ -83,7 +109,7 @@ func (s *scope) catchUpUnless(ended <-chan struct{}) error {
 		case <-s.expiry():
 		case <-ended:
 			return s.stopped()
-		case <-time.After(grace + c.after):
+		case <-time.After(s.execution.patience(c)):
 			w.stop(divergence(s.prefix + c.name))
 		}
 	}

@@ -35,6 +35,10 @@ type place struct {
 	before  <-chan struct{} // the done of an older epoch on this host, or nil
 	done    chan struct{}
 
+	// The following belong to the call of Serve.
+	instance string
+	skips    *skips
+
 	// The following are protected by the mutex of the places.
 	taken bool
 	given chan struct{} // closed when the run has got its place back

@@ -73,6 +73,9 @@ func (t task) attempts(ctx context.Context, begin record, fn work) (record, erro
 	if t.callID != "" {
 		defer t.outer.execution.toolBegan(t.callID)()
 	}
+	if t.outer.execution.probe != nil {
+		fn = t.probedWork(fn)
+	}
 	for {
 		if t.past.failures > 0 && !t.past.cutOff() {
 			w := &wait{until: t.outer.execution.clock.stored(t.past.until, t.past.stamp), retries: true}

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/runlog/runlog/client"
+	"github.com/runlog/runlog/client/steps/internal/probe"
 	"github.com/runlog/runlog/event"
 )
 
@@ -48,14 +49,14 @@ func Run(ctx context.Context, h *client.Handle, agent func(context.Context) erro
 //   - nil: it has finished, or it waits for the answer to an [Interrupt].
 //   - the agent's error: it has failed with the code agent_failed. Only writers get the text of the error; see
 //     [client.Client.Steps]. A panic or a runtime.Goexit in the agent's goroutine counts as an error.
-//   - [ErrTooManyTakeovers] or [ErrDiverged]: it has failed.
+//   - [ErrTooManyTakeovers], or [ErrDiverged] without ErrReleased: it has failed.
 //   - [client.ErrCancelRequested]: somebody has cancelled it.
 //   - [client.ErrRunTimeout]: it has failed, because its time was over. The agent's context ends as after a cancel.
 //   - [event.ErrFenced]: another host has it.
 //   - [event.ErrRunEnded] or [event.ErrRunDeleted]: the cluster has ended it.
 //   - [client.ErrReleased]: ctx or the context of h has ended, the host has drained, or the cluster has rejected this
 //     host. Another host can continue at once. The error also wraps the cause. In [Host.Serve], the cause can be
-//     [ErrWaiting].
+//     [ErrWaiting], or [ErrDiverged] if the host has given the run back.
 //
 // After any other error, the run could not be released. Another host can continue when the lease has expired.
 func (c Config) Run(ctx context.Context, h *client.Handle, agent func(context.Context) error) error {
@@ -69,6 +70,10 @@ func (c Config) run(host context.Context, h *client.Handle, p *place, agent func
 	x := newExecution(host, c, newWriter(ctx, h, stop), p)
 	defer x.close()
 	defer x.limitDrain()()
+	defer x.attachProbe()()
+	if p != nil {
+		defer p.skips.join(x)()
+	}
 	defer context.AfterFunc(h.Context(), func() { stop(context.Cause(h.Context())) })()
 
 	if err := x.prepare(); err != nil {
@@ -80,7 +85,7 @@ func (c Config) run(host context.Context, h *client.Handle, p *place, agent func
 	}
 	root := newScope(x, nil, "", source{runID: firstRun(h.Run())})
 	err := x.awaitAgent(isolate(func() error { return x.callAgent(root, agent) }))
-	if err == nil {
+	if x.reach(probe.End, probe.Step{}); err == nil {
 		if err = x.finish(root.noted()); err == nil {
 			return nil
 		}

@@ -55,6 +55,8 @@ func Serve(ctx context.Context, c *client.Client, agent Agent) error {
 // Serve claims the runs that were created for a host to answer, and works on each one like [Config.Run]. This includes
 // the runs of hosts that have died or stopped. Serve waits while the cluster cannot be reached, or has an older version.
 //
+// If the agent cannot follow the records of a run, Serve gives that run back, and does not get it again; see [ErrDiverged].
+//
 // Serve returns when the work on all of its runs has ended, and
 //
 //   - ctx has ended. The agents are stopped at once, and their runs are released. The result is nil;
@@ -65,7 +67,8 @@ func (h Host) Serve(ctx context.Context, c *client.Client, agent Agent) error {
 		return errors.New("steps: Concurrency and Idle must not be negative")
 	}
 	h.Concurrency, h.Holder, h.Logger = cmp.Or(h.Concurrency, maxClaimed), cmp.Or(h.Holder, newHolder()), cmp.Or(h.Logger, slog.Default())
-	s := &serving{Host: h, client: c, agent: agent, places: newPlaces(h.Concurrency)}
+	s := &serving{Host: h, client: c, agent: agent, places: newPlaces(h.Concurrency), instance: rand.Text()}
+	s.skips.client, s.skips.goroutines = c, &s.goroutines
 	defer s.goroutines.Wait()
 	claiming, stop := context.WithCancel(ctx)
 	defer stop()
@@ -104,13 +107,15 @@ type serving struct {
 	client     *client.Client
 	agent      Agent
 	places     *places
+	instance   string // by this name the cluster knows the runs that the host has given back
+	skips      skips
 	goroutines sync.WaitGroup
 }
 
 func (s *serving) newClaim() client.Claim {
 	return client.Claim{
 		Holder: s.Holder, Agent: s.Agent, Prefix: s.Prefix, LeaseMs: s.LeaseMs, TakeoverMs: s.TakeoverMs,
-		MaxTakeovers: new(s.maxTakeovers()), IdempotencyKey: rand.Text(),
+		MaxTakeovers: new(s.maxTakeovers()), Instance: s.instance, IdempotencyKey: rand.Text(),
 	}
 }
 
@@ -247,7 +252,7 @@ func (s *serving) showAlive(ctx context.Context) {
 // isFailure reports whether the result of [Config.Run] says that something went wrong.
 func isFailure(err error) bool {
 	usual := isLost(err) || errors.Is(err, client.ErrReleased) || errors.Is(err, client.ErrCancelRequested)
-	return err != nil && !usual || errors.Is(err, client.ErrRunTimeout)
+	return err != nil && !usual || errors.Is(err, client.ErrRunTimeout) || errors.Is(err, ErrDiverged)
 }
 
 // begin works on a run in the background.
@@ -255,7 +260,7 @@ func (s *serving) begin(ctx context.Context, claimed client.ClaimedRun) {
 	h := s.client.Hold(context.WithoutCancel(ctx), claimed) // the lease is needed until the run is released
 	ctx, stop := context.WithCancelCause(ctx)
 	p := s.places.take(claimed, stop)
-	p.logger = s.Logger
+	p.logger, p.instance, p.skips = s.Logger, s.instance, &s.skips
 	s.goroutines.Go(func() {
 		defer p.leave()
 		defer stop(nil)

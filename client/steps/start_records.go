@@ -84,7 +84,7 @@ func (t task) start(begin record) error {
 // question, the next run finds the keys of steps in these records, and learns from them which tools have begun.
 func (t task) needsStartRecord() bool {
 	x := t.outer.execution
-	return !t.repeat || x.answersQuestion || t.callID != "" && !x.journal.hasMade(t.callID)
+	return !t.repeat || x.answersQuestion || x.probe != nil || t.callID != "" && !x.journal.hasMade(t.callID)
 }
 
 // withHost adds the name of the host to its first start record.

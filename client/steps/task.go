@@ -84,8 +84,13 @@ func (t task) finish(ctx context.Context, do body) (record, error) {
 	if err == nil && !resumes {
 		err = t.outer.admit()
 	}
-	if err != nil {
+	switch {
+	case err != nil:
 		return record{}, err
+	case x.checks: // a wait can still lose its race, and the agent then goes on
+		return record{}, t.awaitCancel(ctx)
+	case x.probe != nil:
+		return t.probed(ctx, begin, do)
 	}
 	return do(ctx, t, begin)
 }
@@ -99,7 +104,8 @@ func (t task) catchUp(ctx context.Context) error {
 	return t.outer.catchUp()
 }
 
-// awaitCancel is a step that an earlier host has cancelled. It returns when this host does the same.
+// awaitCancel is a step that must not run, for example because an earlier host has cancelled it. It returns when this host
+// cancels it.
 func (t task) awaitCancel(ctx context.Context) error {
 	select {
 	case <-ctx.Done():

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/runlog/runlog/client"
+	"github.com/runlog/runlog/client/steps/internal/probe"
 	"github.com/runlog/runlog/event"
 )
 
@@ -64,6 +65,9 @@ func (t task) park(ctx context.Context, w *wait) error {
 	ofHost, _ := x.writer.ctx.Deadline()
 	w.ctx, w.scope, w.over, w.settled = ctx, t.outer, make(chan struct{}), make(chan struct{}, 1)
 	w.keeps = t.outer.parent != nil || !deadline.Equal(ofHost) // a deadline would begin again on the next host
+	// In a crash test, a second call of the agent would show its mistakes without a crash.
+	w.keeps = w.keeps || x.probe != nil
+	t.reach(probe.Waits)
 	x.activity.park(w)
 	t.resumed()
 	x.startWaiter()

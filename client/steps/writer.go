@@ -17,7 +17,7 @@ const retryPause = 250 * time.Millisecond
 
 // writer appends the events of a run until the work stops. Its appends have no unknown outcome while the work goes on.
 type writer struct {
-	handle *client.Handle
+	handle hold
 	// ctx ends when the work must stop. Appends use it and not the context of their step, because a step that has
 	// exceeded a deadline of its own must still store this failure.
 	ctx  context.Context
@@ -27,7 +27,7 @@ type writer struct {
 	unsent unsent
 }
 
-func newWriter(ctx context.Context, h *client.Handle, stop context.CancelCauseFunc) *writer {
+func newWriter(ctx context.Context, h hold, stop context.CancelCauseFunc) *writer {
 	w := &writer{handle: h, ctx: ctx, stop: stop, turn: newTurn()}
 	w.unsent.flush = func() {
 		if err := w.append(); err != nil {

@@ -19,7 +19,7 @@ async function forward(asked, answer) {
   const line = isWrite ? [...lines.values()].find(({ runs }) => runs.has(decodeURIComponent(run))) : undefined;
   if (line && line.writes[0] === line.last) return;
   const isLast = line && Atomics.add(line.writes, 0, 1) + 1 === line.last;
-  const claim = url === "/v1/claims" ? JSON.parse(String(body)) : undefined;
+  const claim = url?.split("?")[0] === "/v1/claims" ? JSON.parse(String(body)) : undefined;
   const claimer = lines.get(claim?.prefix);
   if (claimer) parentPort?.postMessage({ prefix: claimer.prefix, holder: claim.holder });
 

@@ -1,0 +1,36 @@
+package client
+
+import (
+	"context"
+	"fmt"
+	"time"
+)
+
+// Skips is what a temporary node tells a host about the time that tests have skipped.
+type Skips struct {
+	Round     int64 `json:"round"`
+	SkippedMs int64 `json:"skippedMs"` // the sum of all skips
+}
+
+// skipsWait is how long a node may hold one request of AwaitSkips.
+const skipsWait = 20 * time.Second
+
+// AwaitSkips is for the library of a host. While the host has runs with ClaimedRun.SkippedMs, it repeats this call with
+// the round of the last answer, at first 0. waiting names the runs that only wait. A skip does not move the time while
+// other runs work.
+func (c *leases) AwaitSkips(ctx context.Context, round int64, waiting []Held) (got Skips, err error) {
+	a, err := c.do(ctx, waitingCall("/v1/test/clock", skipsWait, func(waitMs int64) any {
+		return struct {
+			Round   int64  `json:"round"`
+			Waiting []Held `json:"waiting,omitempty"`
+			WaitMs  int64  `json:"waitMs"`
+		}{round, waiting, waitMs}
+	}))
+	if err == nil {
+		err = decode(a, &got)
+	}
+	if err != nil {
+		return Skips{}, fmt.Errorf("wait for a skip: %w", err)
+	}
+	return got, nil
+}

@@ -1,0 +1,157 @@
+package steps
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/runlog/runlog/client"
+	"github.com/runlog/runlog/event"
+)
+
+// CheckOptions selects the runs of [Check].
+type CheckOptions struct {
+	// Agent selects the runs that were created with this name. Empty selects those without a name.
+	Agent event.AgentName
+	// Prefix selects the runs whose id, or the id of whose thread, begins with it.
+	Prefix string
+	// Max selects only this many runs, the oldest first. 0 means all.
+	Max int
+}
+
+// CheckResult is what [Check] has found.
+type CheckResult struct {
+	Checked  int           // the number of runs
+	Diverged []DivergedRun // the oldest first
+}
+
+// DivergedRun is a run that the checked code cannot continue.
+type DivergedRun struct {
+	RunID event.RunID
+	// Step is the first recorded step that the code does not call, such as "charge#1".
+	Step    string
+	Message string
+}
+
+const (
+	// checkLanes is how many runs a check reads and replays at once.
+	checkLanes = 16
+	// laneFor is how long an agent keeps its lane. After that it probably waits for a missing call, and these waits must overlap.
+	laneFor = 100 * time.Millisecond
+	// checkWithin limits the reads of one run, and then its agent.
+	checkWithin = 30 * time.Second
+)
+
+var (
+	errChecked = errors.New("steps: the check has reached the end of the run's records")
+	errTooSlow = fmt.Errorf("steps: the check of a run needs more than %v", checkWithin)
+)
+
+// Check finds the open runs that new code cannot continue. Call it before a deploy. It calls the agent for many runs at once,
+// each up to the end of its records. Then the agent's context ends.
+//
+// Check takes no lease, writes nothing, and calls no function of a step. So it does not see the steps inside other steps.
+// The credential needs the verbs read and write. An error means that the check is incomplete.
+func Check(ctx context.Context, c *client.Client, agent Agent, o CheckOptions) (CheckResult, error) {
+	if o.Max < 0 {
+		return CheckResult{}, errors.New("steps: Max must not be negative")
+	}
+	ctx, fail := context.WithCancelCause(ctx)
+	defer fail(nil)
+	var verdicts []*DivergedRun
+	var replays sync.WaitGroup
+	lanes := make(chan struct{}, checkLanes)
+	for run, err := range c.Runs(ctx, event.RunQuery{Status: event.StatusRunning, Agent: o.Agent, Ascending: true}) {
+		if err != nil || ctx.Err() != nil {
+			fail(err)
+			break
+		}
+		if !o.selects(run) {
+			continue
+		}
+		lanes <- struct{}{}
+		verdict, free := new(DivergedRun), sync.OnceFunc(func() { <-lanes })
+		replays.Go(func() {
+			defer free()
+			var err error
+			if *verdict, err = replay(ctx, c, agent, run, free); err != nil && !errors.Is(err, event.ErrRunDeleted) && !errors.Is(err, event.ErrRunNotFound) {
+				fail(fmt.Errorf("check run %s: %w", run.RunID, err))
+			}
+		})
+		if verdicts = append(verdicts, verdict); len(verdicts) == o.Max {
+			break
+		}
+	}
+	if replays.Wait(); ctx.Err() != nil {
+		return CheckResult{}, context.Cause(ctx)
+	}
+	result := CheckResult{Checked: len(verdicts)}
+	for _, v := range verdicts {
+		if v.Step != "" {
+			result.Diverged = append(result.Diverged, *v)
+		}
+	}
+	return result, nil
+}
+
+func (o CheckOptions) selects(run event.Run) bool {
+	return run.Agent == o.Agent && (strings.HasPrefix(string(run.RunID), o.Prefix) || strings.HasPrefix(string(run.ThreadID), o.Prefix))
+}
+
+// replay calls the agent as the next host of a run would. The result is empty if the agent makes all recorded calls.
+func replay(host context.Context, c *client.Client, agent Agent, run event.Run, freeLane func()) (DivergedRun, error) {
+	if run.Tail == 0 {
+		return DivergedRun{}, nil
+	}
+	// The run can have grown since the list. Nothing open needs a withdrawal.
+	run.Epoch, run.Tail, run.Lease, run.Open, run.Wait = run.Epoch+1, max(run.Tail, 2), &event.Lease{}, &event.Open{}, nil
+	ctx, stop := context.WithCancelCause(host)
+	x := newExecution(host, Config{}, newWriter(ctx, reading{ctx, c, run}, stop), nil)
+	x.checks = true
+	defer x.close()
+	limit := time.AfterFunc(checkWithin, func() { stop(errTooSlow) })
+	defer limit.Stop()
+	if err := x.prepare(); err != nil {
+		return DivergedRun{}, err
+	}
+	root := newScope(x, nil, "", source{runID: firstRun(run)})
+	if !root.continued {
+		return DivergedRun{}, nil
+	}
+	limit.Reset(checkWithin)
+	defer time.AfterFunc(laneFor, freeLane).Stop()
+	x.goroutines.Go(func() {
+		root.order.await(ctx)
+		stop(errChecked)
+	})
+	err := x.awaitAgent(isolate(func() error {
+		return x.callAgent(root, func(ctx context.Context) error { return agent(ctx, run) })
+	}))
+	missing, made := root.order.next()
+	if made == nil {
+		return DivergedRun{}, nil
+	}
+	message, err := x.explain(missing.name, err)
+	if err != nil {
+		return DivergedRun{}, err
+	}
+	return DivergedRun{run.RunID, missing.name, message}, nil
+}
+
+// explain says why a checked agent has ended without the call of a step. An error means that the cluster can be the reason.
+func (x *execution) explain(step string, ofAgent error) (string, error) {
+	why := x.writer.stopped()
+	if errors.Is(why, ErrDiverged) {
+		return why.Error(), nil
+	}
+	if _, err := readConversation(x.host, x.handle.Client(), x.handle.Run(), nil); err != nil {
+		return "", err // the agent may have failed in History
+	}
+	if why == errTooSlow {
+		return fmt.Sprintf("The agent has not called the step %s within %v.", step, checkWithin), nil
+	}
+	return fmt.Sprintf("The agent fails before it calls the step %s: %v", step, ofAgent), nil
+}

@@ -1,0 +1,82 @@
+package steps
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+
+	"github.com/runlog/runlog/client/steps/internal/probe"
+	"github.com/runlog/runlog/event"
+)
+
+// This file tells a crash test the points of a run. Outside such a test, an execution has no probe.
+
+// attachProbe gives a run from a claim its probe, if a crash test serves it. The caller must call the result.
+func (x *execution) attachProbe() (detach func()) {
+	attach := probe.From(x.host)
+	if attach == nil || x.claimed == nil {
+		return func() {}
+	}
+	x.probe = attach(x.handle.Run(), probedRun{x})
+	return x.probe.Left
+}
+
+// reach tells the probe of a point. The work can have stopped afterwards.
+func (x *execution) reach(p probe.Point, s probe.Step) {
+	if x.probe != nil && x.writer.stopped() == nil {
+		x.probe.Reached(p, s)
+	}
+}
+
+func (t task) reach(p probe.Point) {
+	if x := t.outer.execution; x.probe != nil {
+		x.reach(p, t.asProbed())
+	}
+}
+
+func (t task) asProbed() probe.Step { return probe.Step{Name: t.name(), Key: t.key, Once: !t.repeat} }
+
+// probed performs the body of a step in sight of the probe.
+func (t task) probed(ctx context.Context, begin record, do body) (record, error) {
+	x := t.outer.execution
+	x.probe.Called(t.asProbed())
+	r, err := do(ctx, t, begin)
+	if x.probe.Returned(t.asProbed()); err != nil {
+		return record{}, err
+	}
+	t.reach(probe.Stored)
+	return r, x.writer.stopped()
+}
+
+// probedWork returns the function of a step with the points around it and inside its text.
+func (t task) probedWork(fn work) work {
+	return func(ctx context.Context, s *Step) (json.RawMessage, error) {
+		s.live.afterFirst(func() { t.reach(probe.InText) })
+		t.reach(probe.Before)
+		if err := t.outer.execution.writer.stopped(); err != nil {
+			return nil, err
+		}
+		defer t.reach(probe.After)
+		return fn(ctx, s)
+	}
+}
+
+// probedRun implements [probe.Run].
+type probedRun struct{ x *execution }
+
+func (r probedRun) Rests() (due event.Time, ok bool) {
+	_, until, ok := r.x.rests()
+	if until != 0 {
+		until += event.Time(*cmp.Or(r.x.claimed.SkippedMs, new(int64)))
+	}
+	return until, ok
+}
+
+func (r probedRun) HasNews(ctx context.Context) bool {
+	awaited, _, ok := r.x.rests()
+	if !ok || !awaited.Message && len(awaited.Calls) == 0 {
+		return !ok
+	}
+	arrived, err := r.x.handle.Await(ctx, awaited, 0)
+	return err != nil || arrived.Message || len(arrived.Calls) > 0 // the waiter learns the same
+}

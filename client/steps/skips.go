@@ -1,0 +1,88 @@
+package steps
+
+import (
+	"context"
+	"sync"
+	"time"
+
+	"github.com/runlog/runlog/client"
+	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/internal/sleep"
+)
+
+// skips moves the clocks of a host's runs when a test moves the time of a temporary node. With other nodes it does nothing.
+type skips struct {
+	client     *client.Client
+	goroutines *sync.WaitGroup
+
+	mu    sync.Mutex
+	runs  map[*execution]bool
+	total int64              // of all skips that the host knows, in milliseconds
+	stop  context.CancelFunc // ends follow
+}
+
+// join lets a run follow the skips. The caller must call the result.
+func (s *skips) join(x *execution) (leave func()) {
+	if x.clock.skipped == nil {
+		return func() {}
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if len(s.runs) == 0 {
+		ctx, stop := context.WithCancel(context.Background())
+		s.runs, s.stop = map[*execution]bool{}, stop
+		s.goroutines.Go(func() { s.follow(ctx) })
+	}
+	s.runs[x] = true
+	x.skipTo(s.total) // the answer to its claim can be older
+	return func() {
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		if delete(s.runs, x); len(s.runs) == 0 {
+			s.stop()
+		}
+	}
+}
+
+// follow answers the rounds of the node until ctx ends.
+func (s *skips) follow(ctx context.Context) {
+	for told := (client.Skips{}); ctx.Err() == nil; {
+		var err error
+		told, err = s.client.AwaitSkips(ctx, told.Round, s.advance(told.SkippedMs))
+		if err != nil && (!isTransient(err) || sleep.For(ctx, retryPause) != nil) {
+			return
+		}
+	}
+}
+
+// advance moves the clocks, and returns the runs that still only wait.
+func (s *skips) advance(total int64) (waiting []client.Held) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.total = max(s.total, total)
+	for x := range s.runs {
+		x.skipTo(s.total)
+		if _, _, ok := x.rests(); ok {
+			waiting = append(waiting, client.Held{RunID: x.claimed.RunID, Epoch: x.claimed.Epoch})
+		}
+	}
+	return waiting
+}
+
+// skipTo moves the clock by the skips since the claim.
+func (x *execution) skipTo(total int64) {
+	if ms := total - *x.claimed.SkippedMs; ms > x.clock.skipped.Load() {
+		x.clock.skipped.Store(ms)
+		x.activity.wake()
+	}
+}
+
+// rests reports whether nothing happens in the run until one of its waits is over. It returns what they wait for.
+func (x *execution) rests() (awaited client.Awaited, until event.Time, ok bool) {
+	a, now := x.activity, x.clock.now()
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	awaited, until = a.parked.awaited()
+	ok = len(a.parked) > 0 && a.onlyWaits() && a.parked.firstOver(now) == nil && time.Since(a.last) >= settleFor
+	return awaited, until, ok && x.writer.stopped() == nil
+}
