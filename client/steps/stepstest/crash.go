@@ -1,0 +1,189 @@
+package stepstest
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/runlog/runlog/client/steps"
+	"github.com/runlog/runlog/event"
+)
+
+// Effect reports something that the agent does to the world, such as a payment. key is its idempotency key, or empty. Within
+// one run, calls with the same name and key count once. Each call without a key counts. Any goroutine may call it.
+type Effect func(name, key string)
+
+// Options has what an agent needs in a crash test. The zero value has the defaults.
+type Options struct {
+	// Input is the RunAgentInput of the run. It is encoded with encoding/json, and must be an object or nil.
+	Input any
+	// Answer returns the payload of the answer to a question. The test then continues with the run that gets this answer.
+	Answer func(event.ListedInterrupt) any
+	// Agents returns the agents for children, by their names. Each host calls it. The tested agent gets the children without a name.
+	Agents func(Effect) map[event.AgentName]steps.Agent
+	// Concurrency is how many crashes are tried at once. 0 means 8. Use 1 if the agents of different hosts share variables.
+	Concurrency int
+	// Timeout is how long the agent may work for one run, with its children and answers. 0 means 30 s.
+	Timeout time.Duration
+}
+
+// CrashTest fails the test unless the agent survives the death of its host at each point. It returns the number of crashes.
+//
+// It runs the agent undisturbed, and then again for each point: before the function of each step, inside its text, after that
+// function, after its result is stored, during each wait, and before the end of the run. There the host dies, and a new host
+// continues with a new agent from newAgent. Waits are skipped. The agent needs a scripted model, and must return when its
+// context ends.
+//
+// Each run must have the status, the result, the transcript and the effects of the undisturbed one, apart from ids and times.
+// If the crash interrupts a step with [steps.NoRepeat], the run must only end, and the effects of that step must not come twice.
+// The failure names the point, its line, and the first difference.
+//
+// The test sees only the path that this input takes, and only the effects that the agent reports. It finds a mistake that
+// depends on chance, such as the order of a map, only if that changes one of the runs.
+func CrashTest(t testing.TB, newAgent func(Effect) steps.Agent, o Options) (points int) {
+	t.Helper()
+	points, err := TryCrashes(t, newAgent, o)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return points
+}
+
+// TryCrashes is like [CrashTest], but returns what it finds as an error.
+func TryCrashes(t testing.TB, newAgent func(Effect) steps.Agent, o Options) (points int, err error) {
+	t.Helper()
+	if newAgent == nil || o.Concurrency < 0 || o.Timeout < 0 {
+		return 0, errors.New("stepstest: newAgent must not be nil, and Concurrency and Timeout must not be negative")
+	}
+	o.Concurrency, o.Timeout = cmp.Or(o.Concurrency, 8), cmp.Or(o.Timeout, 30*time.Second)
+	cluster := NewCluster(t)
+	defer cluster.Stop()
+	c := &crashTest{Options: o, newAgent: newAgent, cluster: cluster, bench: newBench(cluster)}
+	if err := c.runUndisturbed(); err != nil {
+		return 0, err
+	}
+	if at := slices.IndexFunc(c.first.runs, func(r runReport) bool { return r.status == event.StatusFailed }); at >= 0 {
+		t.Logf("stepstest: %s fails even without a crash: %s", cmp.Or(c.first.runs[at].who, "the run"), c.first.runs[at].failure)
+	}
+	return c.tryPoints()
+}
+
+// crashTest is the state of one call of TryCrashes.
+type crashTest struct {
+	Options
+	newAgent func(Effect) steps.Agent
+	cluster  *Cluster
+	bench    *bench
+
+	first, second *report // without a crash
+}
+
+// finding is an error for people, in whole sentences.
+func finding(format string, args ...any) error { return fmt.Errorf(format, args...) }
+
+func unscripted(d *difference) error {
+	return finding("Two runs without a crash differ.\n%s\n"+
+		"The agent needs a scripted model, and must not decide by the clock, a random number or an order that changes.", d.text)
+}
+
+func (c *crashTest) runUndisturbed() (err error) {
+	never := func(point) bool { return false }
+	if c.first, err = newTrial(c, never).run(); err != nil {
+		return err
+	}
+	if c.second, err = newTrial(c, never).run(); err != nil {
+		return err
+	}
+	if d := (comparison{got: c.second, want: c.first, there: "in the first run"}).difference(); d != nil {
+		return unscripted(d)
+	}
+	return nil
+}
+
+// tryPoints tries several points at once. It returns the error of the earliest one that fails.
+func (c *crashTest) tryPoints() (points int, err error) {
+	counter, places := c.counter(), []place{}
+	identify := counter()
+	for _, p := range c.first.points {
+		places = append(places, identify(p))
+	}
+	var next, crashes atomic.Int64
+	var failed atomic.Bool
+	var workers sync.WaitGroup
+	errs := make([]error, len(places))
+	for range min(c.Concurrency, len(places)) {
+		workers.Go(func() {
+			for !failed.Load() {
+				at, identify := int(next.Add(1)-1), counter()
+				if at >= len(places) {
+					return
+				}
+				crashed, err := c.try(func(p point) bool { return identify(p) == places[at] })
+				if errs[at] = err; err != nil {
+					failed.Store(true)
+				} else if crashed {
+					crashes.Add(1)
+				}
+			}
+		})
+	}
+	workers.Wait()
+	return int(crashes.Load()), cmp.Or(errs...)
+}
+
+// try compares one trial with the first. A trial can miss its point, for example that of a step that has lost a race.
+func (c *crashTest) try(diesAt func(point) bool) (crashed bool, err error) {
+	got, err := newTrial(c, diesAt).run()
+	if err != nil {
+		return false, err
+	}
+	against := comparison{got: got, want: c.first, again: c.second, there: "without a crash"}
+	if got.crash == nil {
+		against.there = "in the first run"
+	}
+	switch d := against.difference(); {
+	case d == nil:
+		return got.crash != nil, nil
+	case got.crash == nil:
+		return false, unscripted(d)
+	default:
+		return true, finding("The run differs%s.\n%s\n%s", got.crash.after(), d.text, cmp.Or(d.advice, rulesAdvice))
+	}
+}
+
+const rulesAdvice = "A new host skips finished steps, and runs the code outside steps again. Does a step write a variable that " +
+	"later code reads? Does code outside steps use the clock, a random number, or an order that changes?"
+
+// place identifies a point in each trial, also if parallel steps end in another order.
+type place struct {
+	site
+	nth int
+}
+
+// counter returns a function that begins to count the points of a trial. The name of a step counts only if both undisturbed
+// runs have it, because it can contain a new id.
+func (c *crashTest) counter() func() func(point) place {
+	inSecond := map[site]bool{}
+	for _, p := range c.second.points {
+		inSecond[p.site] = true
+	}
+	fixed := map[site]bool{}
+	for _, p := range c.first.points {
+		fixed[p.site] = inSecond[p.site]
+	}
+	return func() func(point) place {
+		counts := map[site]int{}
+		return func(p point) place {
+			if !fixed[p.site] {
+				p.step = "?"
+			}
+			counts[p.site]++
+			return place{p.site, counts[p.site]}
+		}
+	}
+}

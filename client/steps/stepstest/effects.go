@@ -1,0 +1,81 @@
+package stepstest
+
+import (
+	"fmt"
+	"slices"
+)
+
+// effect is one call of an [Effect].
+type effect struct {
+	name, key string
+	host      *host
+	line      line
+	// during has the steps whose functions ran at that time, the oldest first. An effect has no context that could say more.
+	during []*call
+}
+
+// effects is what the hosts of one trial have done to the world.
+type effects []effect
+
+func (es effects) named(name string) effects {
+	return slices.DeleteFunc(slices.Clone(es), func(e effect) bool { return e.name != name })
+}
+
+// keys has one entry for each time that an effect has happened. The entry is empty for an effect without a key.
+func (es effects) keys() (keys []string) {
+	for _, e := range es {
+		if e.key == "" || !slices.Contains(keys, e.key) {
+			keys = append(keys, e.key)
+		}
+	}
+	return keys
+}
+
+// line returns that of the last effect.
+func (es effects) line() line {
+	if len(es) == 0 {
+		return ""
+	}
+	return es[len(es)-1].line
+}
+
+// repetition explains why the new host has repeated an effect of the dead one. The advice is empty if it has not.
+func (h history) repetition(name string) (_ line, advice string) {
+	es := h.effects.named(name)
+	for _, first := range slices.Backward(es) {
+		repeats := func(later effect) bool {
+			return later.host != first.host && later.line == first.line && (first.key == "" || later.key != first.key)
+		}
+		if first.host != es[0].host || !slices.ContainsFunc(es, repeats) {
+			continue
+		}
+		if len(first.during) == 0 {
+			return first.line, "It is outside steps, so each host repeats it. Put it into a step."
+		}
+		step := h.culprit(first.during)
+		switch {
+		case step == "":
+		case first.key == "":
+			return first.line, fmt.Sprintf("It has no key, so the step %s repeats it. Pass the step's Key, or use steps.NoRepeat.", step)
+		default:
+			return first.line, fmt.Sprintf("Its key changes when the step %s runs again. Use the step's Key.", step)
+		}
+	}
+	return es.line(), ""
+}
+
+// culprit returns the name of the step that the crash has cut off, and that most likely had an effect. It is empty if all of
+// them had finished.
+func (h history) culprit(during []*call) (name string) {
+	for _, c := range during {
+		if slices.Contains(h.cutOff, c) {
+			if name = c.Name; name == h.crash.step {
+				break
+			}
+		}
+	}
+	return name
+}
+
+// interrupts reports whether the crash has cut off this step, and it must not run again.
+func (h history) interrupts(c *call) bool { return c.Once && slices.Contains(h.cutOff, c) }

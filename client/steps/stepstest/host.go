@@ -1,0 +1,170 @@
+package stepstest
+
+import (
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"sync"
+
+	"github.com/runlog/runlog/client/steps"
+	"github.com/runlog/runlog/client/steps/internal/probe"
+	"github.com/runlog/runlog/event"
+)
+
+// longLeaseMs is the lease and the takeover window of all runs. The test frees the runs of a dead host itself.
+const longLeaseMs = 600_000
+
+// host stands for one process that works on the runs of a trial, until it dies with all of them. The mutex of its trial
+// protects it. The code of a dead host may still run, but nothing that it does counts.
+type host struct {
+	trial  *trial
+	holder event.HolderID
+	agents map[event.AgentName]steps.Agent
+	life   context.Context
+	end    context.CancelCauseFunc
+	served sync.WaitGroup
+
+	works map[event.RunID]*work
+}
+
+// startHost calls the user's functions for new agents, and serves them.
+func (t *trial) startHost() (*host, error) {
+	h := &host{trial: t, holder: event.HolderID(rand.Text()), works: map[event.RunID]*work{}, agents: map[event.AgentName]steps.Agent{}}
+	h.life, h.end = context.WithCancelCause(probe.With(context.Background(), h.attach))
+	if t.test.Agents != nil {
+		maps.Copy(h.agents, t.test.Agents(h.effect))
+	}
+	if _, ok := h.agents[""]; ok {
+		return nil, errors.New("stepstest: each of the Agents needs a name")
+	}
+	h.agents[""] = t.test.newAgent(h.effect)
+	for name, agent := range h.agents {
+		if agent == nil {
+			return nil, fmt.Errorf("stepstest: the agent %q is nil", name)
+		}
+	}
+	for name, agent := range h.agents {
+		serving := steps.Host{
+			Config: steps.Config{Result: true}, Agent: name, Prefix: t.prefix, Holder: h.holder, LeaseMs: longLeaseMs,
+			OnEnd: h.ended, Logger: t.test.cluster.logger(),
+		}
+		h.served.Go(func() {
+			if err := serving.Serve(h.life, t.test.cluster.Client, agent); err != nil {
+				t.change(func() { t.broken = err })
+			}
+		})
+	}
+	return h, nil
+}
+
+func (h *host) isDead() bool { return h.life.Err() != nil }
+
+// stop lets the host die, if it lives. It returns when the host can write nothing more.
+func (h *host) stop() {
+	h.end(probe.ErrCrash)
+	h.served.Wait()
+}
+
+func (h *host) ended(run event.Run, err error) {
+	h.trial.change(func() {
+		if err != nil && !errors.Is(err, probe.ErrCrash) {
+			h.trial.failures[run.RunID] = err
+		}
+	})
+}
+
+// effect is the [Effect] of this host's agents.
+func (h *host) effect(name, key string) {
+	from := findCaller()
+	t := h.trial
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if h.isDead() {
+		return
+	}
+	e := effect{name: name, key: key, host: h, line: from.line}
+	if !from.inAgent {
+		e.during = h.calls(func(c *call) bool { return c.running > 0 })
+	}
+	t.effects = append(t.effects, e)
+}
+
+// calls returns some of the open steps, the oldest first. The caller holds the mutex.
+func (h *host) calls(wanted func(*call) bool) (found []*call) {
+	for _, w := range h.works {
+		for _, c := range w.calls {
+			if c.open && wanted(c) {
+				found = append(found, c)
+			}
+		}
+	}
+	slices.SortFunc(found, func(a, b *call) int { return a.number - b.number })
+	return found
+}
+
+// call is one call of a step on one host.
+type call struct {
+	probe.Step
+	line    line
+	number  int  // it grows with each call in the trial
+	open    bool // it has not returned
+	running int  // attempts whose function has not ended
+}
+
+// work follows one run on one host. It implements [probe.Probe].
+type work struct {
+	host  *host
+	run   event.Run
+	state probe.Run
+	calls map[string]*call // the newest with each name
+}
+
+func (h *host) attach(run event.Run, state probe.Run) probe.Probe {
+	w := &work{host: h, run: run, state: state, calls: map[string]*call{}}
+	h.trial.change(func() { h.works[run.RunID] = w })
+	return w
+}
+
+func (w *work) Called(s probe.Step) {
+	from, t := findCaller(), w.host.trial
+	t.change(func() {
+		w.calls[s.Name] = &call{Step: s, line: from.line, number: t.changes, open: true}
+		t.keys = append(t.keys, s.Key)
+		t.parallel[w.run.RunID] = t.parallel[w.run.RunID] || !from.inAgent && !from.inStep
+	})
+}
+
+func (w *work) Returned(s probe.Step) { w.host.trial.change(func() { w.calls[s.Name].open = false }) }
+
+func (w *work) Reached(kind probe.Point, s probe.Step) {
+	h, t := w.host, w.host.trial
+	t.change(func() {
+		p := point{site: site{kind: kind, step: s.Name, inChild: w.run.ThreadID != t.thread(), agent: w.run.Agent}}
+		if c := w.calls[s.Name]; c != nil {
+			switch p.line = c.line; kind {
+			case probe.Before:
+				c.running++
+			case probe.After:
+				c.running--
+			}
+		}
+		if t.crash != nil || h.isDead() {
+			return
+		}
+		if t.points = append(t.points, p); t.diesAt(p) {
+			t.crash, t.cutOff = &p, h.calls(func(*call) bool { return true })
+			h.end(probe.ErrCrash)
+		}
+	})
+}
+
+func (w *work) Left() {
+	w.host.trial.change(func() {
+		if w.host.works[w.run.RunID] == w {
+			delete(w.host.works, w.run.RunID)
+		}
+	})
+}

@@ -1,0 +1,187 @@
+package stepstest
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"encoding/json"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/runlog/runlog/client"
+	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/internal/rawjson"
+)
+
+// report is what a trial has left behind, without the ids that are new in each trial.
+type report struct {
+	history
+	runs []runReport // the first run, and then the others in an order that each trial has
+	mask mask
+}
+
+type runReport struct {
+	who        string // names the run in messages. It is empty for the first one
+	status     event.Status
+	code       string // of its error
+	failure    string // is only shown
+	result     any
+	transcript []string // as JSON
+	questions  []string // as sorted JSON
+	parallel   bool     // its messages have no fixed order
+}
+
+// stored is what the log has of a run.
+type stored struct {
+	event.Run
+	input     json.RawMessage // of a child
+	messages  []client.Message
+	questions []event.Interrupt
+}
+
+// report reads the runs of a trial whose hosts have stopped.
+func (t *trial) report(ctx context.Context, runs []event.Run) (*report, error) {
+	all := make([]stored, len(runs))
+	for i, run := range runs {
+		var err error
+		if all[i], err = t.read(ctx, run); err != nil {
+			return nil, err
+		}
+	}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	ids, calls := slices.Clone(t.keys), map[string]any{}
+	for _, s := range all {
+		ids = append(ids, string(s.RunID), string(s.ThreadID))
+		for _, m := range s.messages {
+			ids = append(ids, m.ID)
+			for _, c := range m.ToolCalls {
+				ids, calls[c.ID] = append(ids, c.ID), c.Function
+			}
+		}
+		for _, q := range s.questions {
+			ids = append(ids, q.InterruptID)
+		}
+	}
+	r := &report{history: t.history, mask: newMask(ids)}
+	for i, s := range all {
+		one := r.describe(s, calls)
+		one.who, one.parallel = t.nameOf(all, i, r.mask), t.parallel[s.RunID]
+		if err := t.failures[s.RunID]; err != nil && s.Error != nil {
+			one.failure = err.Error()
+		}
+		r.runs = append(r.runs, one)
+	}
+	order := func(r runReport) string {
+		return show([]any{r.status, r.result, slices.Sorted(slices.Values(r.transcript)), r.questions})
+	}
+	slices.SortStableFunc(r.runs, func(a, b runReport) int { return cmp.Or(cmp.Compare(a.who, b.who), cmp.Compare(order(a), order(b))) })
+	return r, nil
+}
+
+func (t *trial) read(ctx context.Context, listed event.Run) (s stored, err error) {
+	if s.Run, err = t.client.Run(ctx, listed.RunID, client.View{}); err != nil {
+		return s, err
+	}
+	transcript, err := t.client.Transcript(ctx, s.RunID, client.View{})
+	if s.messages = transcript.Messages; err == nil && s.Status == event.StatusWaiting {
+		var thread client.Thread
+		thread, err = t.client.Thread(ctx, s.ThreadID, client.ThreadQuery{Limit: 1, Messages: new(0)})
+		s.questions = slices.DeleteFunc(thread.Interrupts, func(q event.Interrupt) bool { return q.RunID != s.RunID })
+	}
+	if err != nil || s.ThreadID == t.thread() {
+		return s, err
+	}
+	page, err := t.client.Events(ctx, s.RunID, client.EventsQuery{Limit: 1})
+	if len(page.Records) > 0 {
+		var started struct{ Input json.RawMessage }
+		err = json.Unmarshal(page.Records[0].Raw, &started)
+		s.input = started.Input
+	}
+	return s, err
+}
+
+// nameOf returns a name that a run has in each trial.
+func (t *trial) nameOf(all []stored, at int, m mask) string {
+	thread := slices.DeleteFunc(slices.Clone(all[:at+1]), func(s stored) bool { return s.ThreadID != all[at].ThreadID })
+	after := ""
+	if len(thread) > 1 {
+		after = fmt.Sprint(" after answer ", len(thread)-1)
+	}
+	switch first := thread[0]; {
+	case first.ThreadID != t.thread():
+		input := members(first.input)
+		delete(input, "runId")
+		delete(input, "threadId")
+		return fmt.Sprintf("%s with the input %s%s", strings.TrimSpace("the child "+string(first.Agent)), show(m.value(input)), after)
+	case after != "":
+		return "the run" + after
+	}
+	return ""
+}
+
+// describe returns what readers see of a run. calls has the function of each tool call.
+func (r *report) describe(s stored, calls map[string]any) runReport {
+	one := runReport{status: s.Status, result: r.mask.value(decoded(s.Result))}
+	if s.Error != nil {
+		one.code, one.failure = s.Error.Code, s.Error.Message
+	}
+	if s.Status == event.StatusCancelled || one.code == event.CodeRunTimeout {
+		return one // how far it came is a matter of time
+	}
+	for _, m := range s.messages {
+		all := members(m.Raw)
+		metadata, _ := all["metadata"].(map[string]any)
+		seen := only(all, "role", "name", "content", "error")
+		maps.Copy(seen, only(metadata, "failed", "interrupted", "denied"))
+		for _, c := range m.ToolCalls {
+			made, _ := seen["calls"].([]any)
+			seen["calls"] = append(made, c.Function)
+		}
+		if answered := calls[m.ToolCallID]; answered != nil {
+			seen["answers"] = answered
+		}
+		one.transcript = append(one.transcript, r.mask.text(seen))
+	}
+	for _, q := range s.questions {
+		all := members(q.Interrupt)
+		seen := only(all, "reason", "message")
+		if id, ok := all["toolCallId"].(string); ok {
+			seen["call"] = calls[id]
+		}
+		one.questions = append(one.questions, r.mask.text(seen))
+	}
+	slices.Sort(one.questions)
+	return one
+}
+
+// decoded returns a JSON value with all digits of its numbers. It is nil if raw is empty.
+func decoded(raw []byte) (v any) {
+	d := json.NewDecoder(bytes.NewReader(raw))
+	d.UseNumber()
+	_ = d.Decode(&v) // the cluster has checked it
+	return v
+}
+
+func members(raw []byte) map[string]any {
+	m, _ := decoded(raw).(map[string]any)
+	return m
+}
+
+func only(all map[string]any, names ...string) map[string]any {
+	some := map[string]any{}
+	for _, name := range names {
+		if v, ok := all[name]; ok {
+			some[name] = v
+		}
+	}
+	return some
+}
+
+// show returns the JSON of a value that came from JSON, with sorted members.
+func show(v any) string {
+	raw, _ := rawjson.Marshal(v) // such a value can always be encoded
+	return string(raw)
+}

@@ -1,0 +1,339 @@
+package stepstest
+
+import (
+	"context"
+	"crypto/rand"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/runlog/runlog/client"
+	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/internal/rawjson"
+)
+
+const (
+	// lookEvery is how often a trial looks for changes of which its host tells nothing.
+	lookEvery = 5 * time.Millisecond
+	// stuckAfter is how long nothing must happen in runs that have not ended. A run that waits for its caller or for a limit
+	// becomes ready a moment after its cause.
+	stuckAfter = 500 * time.Millisecond
+)
+
+// trial is one run of the agent with its answers and children, and with at most one crash.
+type trial struct {
+	test   *crashTest
+	client *client.Client
+	prefix string           // of the ids of all its runs and threads
+	diesAt func(point) bool // is called with the mutex
+
+	// The following belong to the goroutine of run.
+	host     *host
+	answered map[event.RunID]bool
+
+	changed chan struct{} // gets a token with each change
+
+	mu       sync.Mutex
+	changes  int
+	broken   error                 // of Serve
+	failures map[event.RunID]error // the errors of agents, which readers do not get
+	parallel map[event.RunID]bool  // the runs with steps in goroutines
+	keys     []string              // of all steps
+	history
+}
+
+// history is what the hosts of a trial have done, beside that in the log.
+type history struct {
+	points  []point // up to the crash
+	crash   *point  // nil if there was none
+	cutOff  []*call // the steps that were open at the crash
+	effects effects
+}
+
+func newTrial(c *crashTest, diesAt func(point) bool) *trial {
+	return &trial{
+		test: c, client: c.cluster.Client, prefix: rand.Text()[:10] + ":", diesAt: diesAt, changed: make(chan struct{}, 1),
+		answered: map[event.RunID]bool{}, failures: map[event.RunID]error{}, parallel: map[event.RunID]bool{},
+	}
+}
+
+func (t *trial) thread() event.ThreadID { return event.ThreadID(t.prefix + "thread") }
+
+// change calls f with the mutex, and notes that something has happened.
+func (t *trial) change(f func()) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.changes++
+	f()
+	select {
+	case t.changed <- struct{}{}:
+	default:
+	}
+}
+
+// run runs the trial until nothing more can happen in it.
+func (t *trial) run() (_ *report, err error) {
+	defer t.test.bench.join()()
+	ctx := t.test.cluster.life
+	if err := t.ask(ctx, client.NewRun{RunID: event.RunID(t.prefix + "run"), ThreadID: t.thread()}, t.test.Input); err != nil {
+		return nil, err
+	}
+	if t.host, err = t.startHost(); err != nil {
+		return nil, err
+	}
+	runs, err := t.drive(ctx)
+	t.host.stop()
+	if err != nil || slices.ContainsFunc(runs, isOpen) {
+		err = errors.Join(err, t.cancelOpenRuns(ctx))
+	}
+	if err != nil {
+		return nil, err
+	}
+	return t.report(ctx, runs)
+}
+
+func isOpen(run event.Run) bool { return !run.Ended }
+
+func (t *trial) ask(ctx context.Context, n client.NewRun, input any) (err error) {
+	if n.Input, err = rawjson.Marshal(input); err != nil {
+		return fmt.Errorf("stepstest: the input of a run: %w", err)
+	}
+	if input == nil {
+		n.Input = json.RawMessage("{}")
+	}
+	n.TakeoverMs = new(int64(longLeaseMs))
+	_, err = t.client.CreateRun(ctx, n)
+	return err
+}
+
+// cancelOpenRuns ends the runs that are left, because each skip would wait for their hosts.
+func (t *trial) cancelOpenRuns(ctx context.Context) error {
+	runs, err := t.runs(ctx)
+	for _, run := range runs {
+		if isOpen(run) {
+			_, _ = t.client.Cancel(ctx, run.RunID, "", 0) // the cancel of its caller may have ended it
+		}
+	}
+	return err
+}
+
+// drive replaces a dead host, answers questions and lets time pass. It returns the runs when all that can end have ended.
+func (t *trial) drive(ctx context.Context) ([]event.Run, error) {
+	deadline, stuck, stuckSince := time.Now().Add(t.test.Timeout), -1, time.Time{}
+	for time.Now().Before(deadline) {
+		r, err := t.look(ctx)
+		switch {
+		case err != nil:
+			return nil, err
+		case r == nil:
+		case r.due != 0:
+			waited, err := t.test.bench.await(t, *r)
+			if deadline = deadline.Add(waited); err != nil {
+				return nil, fmt.Errorf("stepstest: skip: %w", err)
+			}
+			continue
+		case !slices.ContainsFunc(r.runs, isOpen) || r.changes == stuck && time.Since(stuckSince) >= stuckAfter:
+			return r.runs, t.obstacle(r.runs)
+		case r.changes != stuck:
+			stuck, stuckSince = r.changes, time.Now()
+		}
+		select {
+		case <-t.changed:
+		case <-time.After(lookEvery):
+		}
+	}
+	return nil, t.endless("It still works after %v, %s.", t.test.Timeout, t.whereabouts())
+}
+
+// rest is a state in which nothing happens before some time has passed.
+type rest struct {
+	due     event.Time // 0: nothing will happen
+	runs    []event.Run
+	host    *host
+	changes int // of the trial at that time
+}
+
+// look does what the trial needs to go on. It returns nil while a run works, or can begin to work.
+func (t *trial) look(ctx context.Context) (r *rest, err error) {
+	if t.host.isDead() {
+		return nil, t.replaceHost(ctx)
+	}
+	t.mu.Lock()
+	works, broken := maps.Clone(t.host.works), t.broken
+	r = &rest{host: t.host, changes: t.changes}
+	t.mu.Unlock()
+	if broken != nil {
+		return nil, broken
+	}
+	if !t.stillRests(*r) {
+		return nil, nil
+	}
+	if r.runs, err = t.runs(ctx); err != nil {
+		return nil, err
+	}
+	if moved, err := t.move(ctx, r.runs, works); moved || err != nil {
+		return nil, err
+	}
+	for _, w := range works {
+		due, ok := w.state.Rests()
+		if !ok || w.state.HasNews(ctx) {
+			return nil, nil
+		}
+		r.expect(due)
+	}
+	for _, run := range r.runs {
+		if isOpen(run) {
+			r.expect(run.TimeoutAt)
+		}
+	}
+	if !t.stillRests(*r) {
+		return nil, nil
+	}
+	return r, nil
+}
+
+// replaceHost starts a new host, and frees the runs of the dead one.
+func (t *trial) replaceHost(ctx context.Context) error {
+	t.host.stop()
+	next, err := t.startHost()
+	if err != nil {
+		return err
+	}
+	dead := t.host.holder
+	t.host = next
+	_, err = t.client.ReleaseAll(ctx, dead, nil)
+	return err
+}
+
+func (r *rest) expect(due event.Time) {
+	if due != 0 && (r.due == 0 || due < r.due) {
+		r.due = due
+	}
+}
+
+// stillRests reports whether nothing has happened since a look, and the host's runs only wait.
+func (t *trial) stillRests(r rest) bool {
+	t.mu.Lock()
+	works, changes := slices.Collect(maps.Values(r.host.works)), t.changes
+	t.mu.Unlock()
+	return changes == r.changes && !r.host.isDead() && !slices.ContainsFunc(works, func(w *work) bool {
+		_, ok := w.state.Rests()
+		return !ok
+	})
+}
+
+// runs returns the runs of the trial, the oldest first.
+func (t *trial) runs(ctx context.Context) (all []event.Run, _ error) {
+	for run, err := range t.client.Runs(ctx, event.RunQuery{Prefix: t.prefix, Ascending: true}) {
+		if err != nil {
+			return nil, err
+		}
+		all = append(all, run)
+	}
+	return all, nil
+}
+
+// move answers questions, and frees a run that a late claim has given to the dead host.
+// It reports whether a run is about to change.
+func (t *trial) move(ctx context.Context, runs []event.Run, works map[event.RunID]*work) (moved bool, err error) {
+	for _, run := range runs {
+		switch {
+		case run.Ended:
+			if !t.asks(run) || t.test.Answer == nil {
+				continue
+			}
+			err = t.answer(ctx, run)
+		case run.Lease != nil && run.Lease.State == event.LeaseStateHeld && run.Lease.Holder != t.host.holder:
+			err = t.free(ctx, run)
+		case works[run.RunID] != nil:
+			if !run.CancelRequested {
+				continue
+			}
+		case !t.getsHost(run):
+			continue
+		}
+		if moved = true; err != nil {
+			break
+		}
+	}
+	return moved, err
+}
+
+// free ends the lease of the dead host, as its expiry would.
+func (t *trial) free(ctx context.Context, run event.Run) error {
+	err := t.client.Release(ctx, run.RunID, run.Epoch, nil)
+	if errors.Is(err, event.ErrRunEnded) || errors.Is(err, event.ErrFenced) {
+		return nil
+	}
+	return err
+}
+
+func (t *trial) getsHost(run event.Run) bool {
+	heldBack := run.Wait != nil && slices.Contains([]event.WaitReason{event.WaitThread, event.WaitCaller, event.WaitLimit}, run.Wait.For)
+	return t.host.agents[run.Agent] != nil && !heldBack
+}
+
+// asks reports whether a run has questions that the test has not answered.
+func (t *trial) asks(run event.Run) bool {
+	return run.PendingInterrupts != nil && *run.PendingInterrupts > 0 && !t.answered[run.RunID]
+}
+
+// answer creates the run that answers the questions of another.
+func (t *trial) answer(ctx context.Context, run event.Run) error {
+	t.answered[run.RunID] = true
+	var resume []map[string]any
+	for q, err := range t.client.Interrupts(ctx, event.InterruptQuery{ThreadID: run.ThreadID}) {
+		if err != nil {
+			return err
+		}
+		if q.RunID == run.RunID {
+			resume = append(resume, map[string]any{"interruptId": q.InterruptID, "status": event.InterruptResolved, "payload": t.test.Answer(q)})
+		}
+	}
+	if resume == nil {
+		return nil
+	}
+	id := event.RunID(fmt.Sprint(t.prefix, "answer-", len(t.answered)))
+	return t.ask(ctx, client.NewRun{RunID: id, ThreadID: run.ThreadID, Agent: run.Agent}, map[string]any{"resume": resume})
+}
+
+// obstacle says why a trial in which nothing will happen is not over, or returns nil. A deferred child needs no agent.
+func (t *trial) obstacle(runs []event.Run) error {
+	if !slices.ContainsFunc(runs, func(run event.Run) bool { return isOpen(run) && run.ThreadID == t.thread() }) {
+		return nil
+	}
+	for _, run := range runs {
+		if isOpen(run) && t.host.agents[run.Agent] == nil && run.DeferOn == 0 {
+			return t.endless("It waits for a child of the agent %q. Add that to Agents.", run.Agent)
+		}
+	}
+	if slices.ContainsFunc(runs, t.asks) {
+		return t.endless("It waits for the answer to a question. Set Answer.")
+	}
+	return t.endless("It waits for a child that cannot begin.")
+}
+
+func (t *trial) endless(format string, args ...any) error {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return finding("The run does not end%s.\n%s", t.crash.after(), fmt.Sprintf(format, args...))
+}
+
+// whereabouts names the open steps of the living host.
+func (t *trial) whereabouts() string {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	var names []string
+	for _, c := range t.host.calls(func(*call) bool { return true }) {
+		names = append(names, c.Name+string(c.line))
+	}
+	if names == nil {
+		return "outside steps"
+	}
+	return "in the step " + strings.Join(names, ", ")
+}
