@@ -14,7 +14,7 @@ from typing import Any
 
 import httpx
 
-from runlog._levels import ENDINGS
+from runlog._cluster._levels import ENDINGS
 
 REPOSITORY = Path(__file__).resolve().parents[2]
 

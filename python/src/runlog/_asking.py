@@ -5,10 +5,10 @@ from datetime import datetime
 from typing import Literal, TypedDict, get_args
 
 from ._clock import wall_time
+from ._cluster._levels import DAILY_WORK, ENDINGS, JOBS, QUEUES, Levels
+from ._cluster._nodes import Nodes, milliseconds, run_path
 from ._errors import RunlogError
 from ._events import Json
-from ._levels import DAILY_WORK, ENDINGS, JOBS, QUEUES, Levels
-from ._nodes import Nodes, milliseconds, run_path
 
 OnBusy = Literal["reject", "allow", "enqueue", "interrupt"]
 Priority = Literal["high", "normal", "low"]

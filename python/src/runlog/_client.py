@@ -10,19 +10,19 @@ from collections.abc import AsyncIterator, Iterable, Sequence
 from datetime import datetime, timedelta
 from typing import Any
 
-from ._access import read_access
-from ._appends import Appends
 from ._asking import Asking, Limit, OnBusy, Priority, checked_keep_waiting, checked_priority, start_time
-from ._claims import MAX_TAKEOVERS, Claims
+from ._cluster._access import read_access
+from ._cluster._appends import Appends
+from ._cluster._following import follow_thread
+from ._cluster._levels import DAILY_WORK, ENDINGS, JOBS, Levels
+from ._cluster._lists import Filter, Metadata, follow_changes, period_of, query_of, read_list
+from ._cluster._nodes import Nodes, milliseconds, run_path, schedule_path, thread_path
+from ._cluster._reading import find_run, read_events, read_result
 from ._errors import RunlogError
 from ._events import to_bytes
-from ._following import follow_thread
+from ._holding._claims import MAX_TAKEOVERS, Claims
+from ._holding._leases import Leases
 from ._hosting import Host, Hosting, Outcome
-from ._leases import Leases
-from ._levels import DAILY_WORK, ENDINGS, JOBS, Levels
-from ._lists import Filter, Metadata, follow_changes, period_of, query_of, read_list
-from ._nodes import Nodes, milliseconds, run_path, schedule_path, thread_path
-from ._reading import find_run, read_events, read_result
 from ._run import Agent
 from ._serving import Serving
 from ._times import timeout_ms

@@ -6,23 +6,23 @@ from contextvars import copy_context
 from dataclasses import dataclass
 from typing import Any
 
-from ._agent_tasks import current_run, watch_tasks
-from ._appends import Appends
-from ._calling import uninterrupted
-from ._ending import error_event, finished_event, usage_member
+from ._cluster._appends import Appends
+from ._cluster._levels import DAILY_WORK, Levels
+from ._cluster._nodes import Nodes, run_path
+from ._cluster._reading import find_run
 from ._errors import RUN_TIMEOUT, RunlogError, original_of
 from ._events import CANCELLED, NEEDS, Json, result_event, step_record
-from ._execution import Execution
-from ._exits import contained
-from ._failures import failure_of
-from ._journal import Journal, read_branch, read_journal
-from ._leases import Hold, Leases
-from ._levels import DAILY_WORK, Levels
-from ._nodes import Nodes, run_path
-from ._reading import find_run
+from ._holding._leases import Hold, Leases
+from ._holding._writer import REJECTIONS, Writer
+from ._records._ending import error_event, finished_event, usage_member
+from ._records._failures import failure_of
+from ._records._journal import Journal, read_branch, read_journal
 from ._run import Agent, Run
-from ._threads import watch_threads
-from ._writer import REJECTIONS, Writer
+from ._runtime._agent_tasks import current_run, watch_tasks
+from ._runtime._calling import uninterrupted
+from ._runtime._exits import contained
+from ._runtime._threads import watch_threads
+from ._steps._execution import Execution
 
 LEAVE_TIME = 10.0  # for the last requests. If they fail, the lease expires
 _NOT_THE_AGENTS_FAULT = ("unreachable", "unavailable", "overloaded", "closed")

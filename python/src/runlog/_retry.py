@@ -8,9 +8,9 @@ from dataclasses import dataclass
 from datetime import timedelta
 from typing import Any, TypedDict
 
+from ._cluster._nodes import logger
 from ._errors import original_of
-from ._exits import is_accident
-from ._nodes import logger
+from ._runtime._exits import is_accident
 from ._times import seconds_of
 
 _MAX_DELAY = 3600.0

@@ -6,17 +6,17 @@ from datetime import datetime, timedelta, timezone
 from typing import Any, Literal, TypeVar, get_args
 
 from ._asking import Limit
-from ._calling import in_loop
 from ._events import Json, needs_metadata, with_metadata
-from ._execution import Execution
-from ._function_task import Options, changed, perform
 from ._retry import Backoff, Retry
-from ._scopes import escape
+from ._runtime._calling import in_loop
+from ._runtime._threads import context_of_caller
 from ._step import Step
-from ._task import Task
-from ._threads import context_of_caller
+from ._steps._execution import Execution
+from ._steps._function_task import Options, changed, perform
+from ._steps._scopes import escape
+from ._steps._task import Task
+from ._steps._wait_tasks import CallTask, SleepTask, take_inbox
 from ._times import end_of, iso_text, seconds_left, timeout_ms, timeout_of
-from ._wait_tasks import CallTask, SleepTask, take_inbox
 
 T = TypeVar("T")
 

@@ -6,13 +6,13 @@ import time
 from collections.abc import Awaitable, Callable
 from typing import Any
 
-from ._calling import uninterrupted
-from ._claims import Claims
+from ._cluster._nodes import POLL_TIME, logger
 from ._errors import RunlogError
+from ._holding._claims import Claims
+from ._holding._leases import Hold, Leases
+from ._holding._slots import Slots
 from ._hosting import LEAVE_TIME, Outcome
-from ._leases import Hold, Leases
-from ._nodes import POLL_TIME, logger
-from ._slots import Slots
+from ._runtime._calling import uninterrupted
 
 _SHORTEST_WAIT = 0.25  # of a claim beside running runs
 _SILENCE = 10.0  # for so long after its time, an idle host still waits for the answer to its last claim

@@ -10,9 +10,9 @@ from contextvars import ContextVar
 from typing import Any
 
 from ._events import WITHDRAWN, Json, call_events, step_record, to_text
-from ._live_message import LiveMessage
-from ._order import ByName
-from ._writer import Writer
+from ._holding._live_message import LiveMessage
+from ._holding._writer import Writer
+from ._records._order import ByName
 
 
 class Attempt:

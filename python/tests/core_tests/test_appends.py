@@ -130,7 +130,7 @@ async def assert_all_count(cluster: Cluster, go: Go) -> None:
 
 
 async def test_400_runs_need_few_connections_and_requests(cluster: Cluster, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("runlog._appends._SLOW_TIME", 600)  # or the counts would depend on the speed of the machine
+    monkeypatch.setattr("runlog._cluster._appends._SLOW_TIME", 600)  # or the counts depend on the machine
     async with behind_proxy(cluster) as (log, proxy):
         _, go = await start_runs(log, [counting] * 400)
         await until(lambda: any(route == RENEWAL and body.count(b"runId") == 400 for route, body in proxy.requests))

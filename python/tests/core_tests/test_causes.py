@@ -8,7 +8,7 @@ import httpx
 import pytest
 
 import runlog
-from runlog._failures import error_members, error_of, failure_of
+from runlog._records._failures import error_members, error_of, failure_of
 
 if sys.version_info < (3, 11):
     from exceptiongroup import ExceptionGroup

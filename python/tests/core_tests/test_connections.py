@@ -13,8 +13,8 @@ import travel
 
 import runlog
 from cluster import Cluster
-from runlog._connections import Connections
-from runlog._http import InvalidRequest, NoAnswer, Request, ThroughProxy, Transport, needs_proxy
+from runlog._cluster._connections import Connections
+from runlog._cluster._http import InvalidRequest, NoAnswer, Request, ThroughProxy, Transport, needs_proxy
 
 Handler = Callable[[asyncio.StreamReader, asyncio.StreamWriter], Awaitable[None]]
 OK = b"HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\nok"
@@ -161,7 +161,7 @@ async def test_a_run_through_the_proxy_of_the_environment(
         writer.write(b"HTTP/1.1 200 OK\r\n\r\n")
         await asyncio.gather(pipe(reader, to_node), pipe(from_node, writer))
 
-    monkeypatch.setattr("runlog._http._is_loopback", lambda _: False)
+    monkeypatch.setattr("runlog._cluster._http._is_loopback", lambda _: False)
     monkeypatch.setenv("SSL_CERT_FILE", str(secure_cluster.ca))
     async with listening(tunnel) as proxy:
         monkeypatch.setenv("HTTPS_PROXY", proxy)

@@ -10,7 +10,7 @@ import pytest
 
 import ledger
 import runlog
-from runlog import _order
+from runlog._records import _order
 from stage import Stage, until
 
 

@@ -166,7 +166,7 @@ async def test_a_run_whose_appends_are_rejected_is_not_claimed_again_at_once(
 
 
 async def test_an_old_cluster(stage: Stage, caplog: pytest.LogCaptureFixture, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("runlog._levels._UPGRADE_TIME", 0.1)
+    monkeypatch.setattr("runlog._cluster._levels._UPGRADE_TIME", 0.1)
     old, paths = {"/v1/access": (200, b'{"open":true}')}, []
     old |= dict.fromkeys(["/v1/claims", "/v1/cancels"], (404, b'{"code":"not_found"}'))
     with proxy(stage.cluster.urls[0], lambda _, path: paths.append(path) or old.get(path.partition("?")[0])) as url:

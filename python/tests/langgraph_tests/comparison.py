@@ -20,7 +20,7 @@ from langgraph.types import Command
 
 import ledger
 import runlog
-from runlog._writer import Writer
+from runlog._holding._writer import Writer
 from runlog.langgraph import invoke
 from runlog.langgraph._store import Store, _Commit
 from stage import Stage

@@ -13,7 +13,7 @@ from provider import NONCE, Provider, Say
 import ledger
 import runlog
 from feature_table import Row
-from runlog._execution import Execution
+from runlog._steps._execution import Execution
 from runlog.openai_agents import invoke
 from stage import Stage
 

@@ -5,8 +5,8 @@ from contextlib import contextmanager
 
 from .._errors import RunlogError
 from .._events import Json, to_bytes
-from .._execution import Execution
 from .._step import Attempt
+from .._steps._execution import Execution
 from ._changes import apply_changes, changes_between
 from ._snapshot import Node, snapshot
 from ._values import Unstorable

@@ -6,9 +6,9 @@ from dataclasses import dataclass, field
 from typing import Any
 from urllib.parse import unquote
 
-from .._earlier import EarlierStep
-from .._entries import name_of, scope_of
 from .._events import Json
+from .._records._earlier import EarlierStep
+from .._records._entries import name_of, scope_of
 from ._answers import Answers, are_equal, consent_in, forbids_effect
 from ._format import Stored
 from ._isolation import interrupt_id

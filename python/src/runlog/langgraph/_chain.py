@@ -4,10 +4,10 @@ from collections import defaultdict
 from collections.abc import Collection
 from typing import Any
 
+from .._cluster._reading import find_run, members_of, read_events, read_thread_step_records
 from .._errors import RunlogError
 from .._events import Json
-from .._execution import Execution
-from .._reading import find_run, members_of, read_events, read_thread_step_records
+from .._steps._execution import Execution
 from ._answers import Answers, answers_in
 
 NAME = "%graph"  # no name of a user's step begins like this, because `%` is escaped

@@ -12,10 +12,10 @@ from langchain_core.outputs import ChatGeneration, LLMResult
 from langgraph.constants import START, TAG_NOSTREAM
 from langgraph.errors import ParentCommand
 
+from .._cluster._nodes import run_path
 from .._events import CANCELLED, INTERRUPTED, TIMED_OUT, WITHDRAWN, Json, call_events, result_event
-from .._execution import Execution
-from .._live_message import LiveMessage
-from .._nodes import run_path
+from .._holding._live_message import LiveMessage
+from .._steps._execution import Execution
 from ._corrections import Correction, withdrawal_events
 from ._input import is_call, writer_of
 from ._known import Changes, Known, Lists

@@ -7,7 +7,7 @@ from typing import Any
 
 from langchain_core.callbacks import BaseCallbackHandler
 
-from .._execution import Execution
+from .._steps._execution import Execution
 from ._contexts import Contexts
 from ._display import node_namespace
 

@@ -16,11 +16,11 @@ from langgraph.pregel import Pregel
 from langgraph.types import Command, Interrupt
 from pydantic import BaseModel
 
-from .._calling import uninterrupted
+from .._cluster._reading import find_run
 from .._conversation import NOT_ANSWERED, without_untrusted
 from .._events import CANCELLED, INTERRUPTED, TIMED_OUT, Json, needs_metadata, result_event, with_metadata
-from .._reading import find_run
 from .._run import Run
+from .._runtime._calling import uninterrupted
 from .._times import timeout_of
 from ._answers import Answers, refusal_for
 from ._contexts import Contexts

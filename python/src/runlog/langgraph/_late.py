@@ -8,7 +8,7 @@ from langgraph.checkpoint.base import Checkpoint
 from .._events import Json
 from .._run import Run
 from .._step import current_step
-from .._wait_tasks import take_inbox
+from .._steps._wait_tasks import take_inbox
 from ._input import human_message
 from ._messages import calls_in, member_of
 from ._store import Store

@@ -5,9 +5,9 @@ from collections.abc import Sequence
 from dataclasses import dataclass, field
 from typing import Any, NamedTuple
 
+from .._cluster._nodes import run_path
 from .._events import Json, step_record, to_bytes
-from .._execution import Execution
-from .._nodes import run_path
+from .._steps._execution import Execution
 from ._answers import Answers, answers_in
 from ._chain import NAME, Chain, Chains, text_of
 from ._corrections import Correction, correction_events

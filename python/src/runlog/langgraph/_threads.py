@@ -5,7 +5,7 @@ import concurrent.futures
 from collections.abc import Awaitable, Callable, Coroutine
 from typing import Any, TypeVar
 
-from .._threads import in_thread
+from .._runtime._threads import in_thread
 
 A = TypeVar("A")
 T = TypeVar("T")

@@ -23,11 +23,11 @@ from langgraph.errors import GraphBubbleUp, GraphInterrupt
 from langgraph.prebuilt.tool_node import ToolCallRequest
 from langgraph.types import Command, Interrupt
 
-from .._calling import detached
 from .._events import INTERRUPTED, Json
-from .._failures import error_members, failed_result, has_failed_a_step, note_failed, timeout_members
-from .._scopes import Framework, current_framework, escape
+from .._records._failures import error_members, failed_result, has_failed_a_step, note_failed, timeout_members
+from .._runtime._calling import detached
 from .._step import Attempt
+from .._steps._scopes import Framework, current_framework, escape
 from ._answers import Answers
 from ._contexts import Contexts
 from ._display import Display, node_namespace

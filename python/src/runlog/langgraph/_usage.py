@@ -10,7 +10,7 @@ from langchain_core.messages import AIMessage
 from langchain_core.outputs import LLMResult
 
 from .._events import Json, step_record
-from .._failures import attempt_members
+from .._records._failures import attempt_members
 from ._chain import NAME
 from ._store import Store
 

@@ -10,7 +10,7 @@ from openai.types.responses import Response, ResponseCompletedEvent, ResponseOut
 from openai.types.responses.response_usage import InputTokensDetails, OutputTokensDetails
 
 from .._events import Json
-from .._live_message import LiveMessage
+from .._holding._live_message import LiveMessage
 from .._step import Attempt
 
 METADATA = "openai-agents"

@@ -7,15 +7,15 @@ from typing import Any, NamedTuple
 
 from agents import Agent, RunResult, RunState, ToolApprovalItem
 
+from .._cluster._nodes import thread_path
+from .._cluster._reading import members_of, read_step_records
 from .._context import Unstorable, apply_changes, changes_between, snapshot
 from .._errors import RunlogError
 from .._events import Json
-from .._execution import Execution
-from .._function_task import perform
-from .._nodes import thread_path
-from .._reading import members_of, read_step_records
 from .._run import Run
 from .._step import Step
+from .._steps._execution import Execution
+from .._steps._function_task import perform
 from ._answer import METADATA
 from ._late import LateMessages
 from ._state import dump_state, load_state, paused_tools

@@ -7,9 +7,9 @@ from typing import Any
 from agents import MessageOutputItem, RunResult
 
 from .._events import Json, result_event, to_text
-from .._execution import Execution
-from .._function_task import perform
 from .._step import Attempt, Step
+from .._steps._execution import Execution
+from .._steps._function_task import perform
 from ._answer import Answer, answer_value
 from ._outputs import for_the_model
 

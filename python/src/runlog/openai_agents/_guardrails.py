@@ -11,10 +11,10 @@ from agents import (
     ToolGuardrailFunctionOutput,
 )
 
-from .._calling import in_loop
 from .._events import Json
-from .._scopes import escape
+from .._runtime._calling import in_loop
 from .._step import Attempt
+from .._steps._scopes import escape
 from ._invocation import Invocation
 from ._outputs import decoded, encoded
 

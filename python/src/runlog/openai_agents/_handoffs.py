@@ -8,8 +8,8 @@ from typing import Any
 
 from agents import Agent, Handoff, HandoffInputData, RunContextWrapper
 
-from .._scopes import escape
 from .._step import Attempt
+from .._steps._scopes import escape
 from ._answer import METADATA
 from ._discovery import targets_of
 from ._display import Display

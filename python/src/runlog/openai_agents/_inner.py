@@ -16,8 +16,8 @@ from pydantic_core import to_json
 
 from .._errors import StepInterrupted
 from .._events import Json
-from .._execution import Execution
-from .._scopes import escape
+from .._steps._execution import Execution
+from .._steps._scopes import escape
 from ._agents import Copies, config_of, original_of
 from ._answer import last_events, response_of
 from ._invocation import Invocation, current_caller

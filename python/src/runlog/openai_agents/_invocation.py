@@ -8,13 +8,13 @@ from typing import Any
 
 from agents import Agent, RunConfig
 
-from .._calling import in_loop
 from .._context import keeper_of
 from .._errors import StepFailed
 from .._events import Json
-from .._execution import Execution
-from .._function_task import Options, perform
+from .._runtime._calling import in_loop
 from .._step import Attempt, Step
+from .._steps._execution import Execution
+from .._steps._function_task import Options, perform
 from ._display import Display
 
 

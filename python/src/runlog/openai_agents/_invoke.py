@@ -10,12 +10,12 @@ from agents import Agent, FunctionTool, RunConfig, RunContextWrapper, Runner, Ru
 from agents.run import CallModelData
 from pydantic_core import to_jsonable_python
 
-from .._calling import uninterrupted
 from .._conversation import without_untrusted
 from .._events import needs_metadata
-from .._execution import Execution
 from .._run import Run
+from .._runtime._calling import uninterrupted
 from .._step import current_step
+from .._steps._execution import Execution
 from .._times import timeout_of
 from ._agents import Copies, config_of, original_of
 from ._approvals import Approvals

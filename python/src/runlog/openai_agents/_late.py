@@ -5,7 +5,7 @@ from typing import Any
 from agents import InputGuardrail, InputGuardrailTripwireTriggered, RunContextWrapper
 
 from .._events import Json
-from .._wait_tasks import take_inbox
+from .._steps._wait_tasks import take_inbox
 from ._guardrails import durable_guardrails
 from ._history import input_items
 from ._invocation import Invocation

@@ -7,11 +7,11 @@ from typing import Any
 from agents import Model, ModelBehaviorError, ModelResponse
 from agents.items import TResponseOutputItem, TResponseStreamEvent
 
-from .._calling import in_loop
 from .._errors import StepFailed
 from .._events import Json
-from .._function_task import Options, perform
+from .._runtime._calling import in_loop
 from .._step import Step, current_attempt, current_step
+from .._steps._function_task import Options, perform
 from ._answer import Answer, answer_value, response_of, tokens_of
 from ._display import Display
 from ._invocation import Invocation, for_the_sdk

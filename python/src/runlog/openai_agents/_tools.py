@@ -22,9 +22,9 @@ from agents.tool_context import ToolContext
 
 from .._errors import STEP_TIMEOUT, Exited, StepFailed, StepInterrupted
 from .._events import INTERRUPTED, TIMED_OUT, Json
-from .._exits import contained
-from .._scopes import escape
+from .._runtime._exits import contained
 from .._step import Attempt
+from .._steps._scopes import escape
 from ._answer import METADATA, tokens_of, usage_of
 from ._guardrails import durable_guardrails
 from ._invocation import Invocation

@@ -1,0 +1,146 @@
+"""The appends of many runs, sent together (POST /v1/append)."""
+
+import asyncio
+import json
+import math
+import time
+from dataclasses import dataclass
+
+from .._errors import RunlogError
+from .._events import Json, to_bytes
+from ._nodes import TRANSIENT, Nodes, run_path
+
+_MAX_REQUESTS = 2  # while so many requests are in progress, further appends wait for a shared request
+_SLOW_TIME = 0.025  # an older request no longer counts, so that it does not delay other runs
+_LARGE_BYTES = 16_000  # a larger append is always a request of its own
+_MAX_LINES, _MAX_BYTES = 500, 240_000  # of a shared request. A node reads 256 KiB at once
+_AFTER_FAILURE, _AFTER_REJECTION = 1.0, 60.0  # for so long there are no shared requests
+
+_HEADERS = {
+    "runEpoch": "Run-Epoch",
+    "producerId": "Producer-Id",
+    "producerEpoch": "Producer-Epoch",
+    "producerSeq": "Producer-Seq",
+}
+
+
+@dataclass
+class _Waiting:
+    members: bytes  # of its line, without the id
+    answer: asyncio.Future[Json | None]
+
+    def settle(self, answer: Json | None) -> None:
+        if not self.answer.done():
+            self.answer.set_result(answer)
+
+
+class Appends:
+    """Sends an append at once if few requests are in progress. Otherwise it shares the next request with others.
+
+    A shared request is only a first attempt. An append that it does not confirm is repeated as a request of its own,
+    with the usual retries and errors. This is safe because each append has a producer number.
+    """
+
+    def __init__(self, nodes: Nodes) -> None:
+        self._nodes = nodes
+        self._requests: set[asyncio.Future[None]] = set()
+        self._waiting: list[_Waiting] = []
+        self._senders: set[asyncio.Task[None]] = set()
+        self._alone_until = -math.inf
+
+    async def send(self, run_id: str, head: Json, events: bytes, *, patience: float = 30.0) -> Json:
+        """Returns the answer when the events are in the log. The next append to the same run must wait for this.
+
+        `head` has the producer and the run's epoch, as in a line. `events` is JSON.
+        """
+        path, headers = run_path(run_id, "/events"), {_HEADERS[name]: value for name, value in head.items()}
+        counted = None
+        if len(events) <= _LARGE_BYTES and b"\n" not in events and time.monotonic() >= self._alone_until:
+            if len(self._requests) < _MAX_REQUESTS:
+                counted = self._count()
+            elif answer := await self._share(to_bytes({"runId": run_id, **head})[1:-1] + b',"events":' + events):
+                return answer
+        try:
+            return await self._nodes.send("POST", path, events, headers=headers, patience=patience)
+        finally:
+            if counted:
+                counted.cancel()
+
+    async def close(self) -> None:
+        """Ends the shared requests, and starts no more."""
+        self._alone_until = math.inf
+        for append in self._waiting:
+            append.settle(None)
+        for sender in self._senders:
+            sender.cancel()
+        await asyncio.gather(*self._senders, return_exceptions=True)
+
+    def _share(self, members: bytes) -> asyncio.Future[Json | None]:
+        self._waiting.append(_Waiting(members, asyncio.get_running_loop().create_future()))
+        return self._waiting[-1].answer
+
+    def _count(self) -> asyncio.Future[None]:
+        """Counts a request until the result is cancelled, or the request is slow."""
+        loop = asyncio.get_running_loop()
+        counted = loop.create_future()
+        timer = loop.call_later(_SLOW_TIME, counted.cancel)
+
+        def over(_: object) -> None:
+            timer.cancel()
+            self._requests.remove(counted)
+            if len(self._requests) < _MAX_REQUESTS:
+                self._send_waiting()
+
+        counted.add_done_callback(over)
+        self._requests.add(counted)
+        return counted
+
+    def _send_waiting(self) -> None:
+        waiting, self._waiting = self._waiting, []
+        group: list[_Waiting] = []
+        size = 0
+        for append in waiting:
+            if append.answer.done():  # its caller was cancelled
+                continue
+            if group and (len(group) == _MAX_LINES or size + len(append.members) > _MAX_BYTES):
+                self._start(group)
+                group, size = [], 0
+            group.append(append)
+            size += len(append.members)
+        if group:
+            self._start(group)
+
+    def _start(self, appends: list[_Waiting]) -> None:
+        counted = self._count()
+
+        def over(sender: asyncio.Task[None]) -> None:  # also if the task is cancelled before it begins
+            self._senders.remove(sender)
+            counted.cancel()
+            for append in appends:
+                append.settle(None)
+
+        sender = asyncio.create_task(self._send_together(appends))
+        sender.add_done_callback(over)
+        self._senders.add(sender)
+
+    async def _send_together(self, appends: list[_Waiting]) -> None:
+        """Settles each append as soon as its answer arrives."""
+        body = b"".join(b'{"id":%d,%b}\n' % (id, append.members) for id, append in enumerate(appends))
+        try:
+            async with self._nodes.attempt("POST", "/v1/append", body) as response:
+                if not response.is_success:  # for example from an old node
+                    self._stop_sharing(_AFTER_FAILURE if response.status in TRANSIENT else _AFTER_REJECTION)
+                    return
+                async for line in response.lines():
+                    answer = json.loads(line)
+                    append = appends[answer.pop("id")]
+                    answer.pop("token", None)  # a single append has it in a header
+                    append.settle(None if "problem" in answer else answer)
+            if not all(append.answer.done() for append in appends):  # such as the page of a proxy
+                self._stop_sharing(_AFTER_FAILURE)
+        except (RunlogError, ValueError, LookupError, TypeError, AttributeError):
+            # A line that is no answer also ends the wait: a heartbeat after 15 s, a shutdown, or the page of a proxy.
+            self._stop_sharing(_AFTER_FAILURE)
+
+    def _stop_sharing(self, seconds: float) -> None:
+        self._alone_until = max(self._alone_until, time.monotonic() + seconds)

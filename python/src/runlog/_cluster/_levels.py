@@ -1,0 +1,45 @@
+"""What the oldest node of a cluster can do. Older nodes ignore the members and parameters that they do not know."""
+
+import asyncio
+import time
+
+from .._errors import RunlogError
+from ._nodes import Nodes
+
+QUEUES = 8
+"""The level with queues and claims."""
+DAILY_WORK = 9
+"""The level with retries, filters, the metadata of threads, and restricted questions."""
+ENDINGS = 10
+"""The level with the timeouts of runs, deferred children and forced retries."""
+JOBS = 11
+"""The level with `keep_waiting`, priorities, the settings of agents, and schedules."""
+
+_UPGRADE_TIME = 3.0  # a new cluster needs a moment to learn the versions of its nodes
+
+
+class Levels:
+    """Asks for the level of the cluster until it is high enough. A level never goes down."""
+
+    def __init__(self, nodes: Nodes) -> None:
+        self._nodes = nodes
+        self._known = 0
+
+    async def require(self, level: int, what: str) -> None:
+        """Raises RunlogError with the code `upgrade_pending` unless the cluster has a level."""
+        deadline = time.monotonic() + _UPGRADE_TIME
+        while self._known < level and await self._read() < level:
+            if time.monotonic() >= deadline:
+                raise RunlogError("upgrade_pending", f"a node has an older version that would ignore {what}")
+            self._nodes.leave(self._nodes.current)
+            await asyncio.sleep(0.2)
+
+    async def _read(self) -> int:
+        try:
+            level = int((await self._nodes.read("/v1/access")).get("level") or 0)
+        except RunlogError as error:
+            if error.code != "not_found":
+                raise
+            level = 0  # a node from before access control
+        self._known = max(self._known, level)
+        return self._known

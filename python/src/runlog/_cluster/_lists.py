@@ -1,0 +1,62 @@
+"""The lists of runs, threads and questions, their filters, and the changes of all runs."""
+
+import math
+from collections.abc import AsyncIterator, Mapping
+from datetime import datetime
+from typing import NamedTuple
+
+from .._events import Json, to_text
+from ._levels import DAILY_WORK, Levels
+from ._nodes import POLL_TIME, Nodes
+
+Metadata = Mapping[str, str | int | float | bool]
+
+
+class Filter(NamedTuple):
+    """The filters that an older node would ignore."""
+
+    metadata: Metadata | None = None
+    since: datetime | None = None
+    until: datetime | None = None
+    agent: str | None = None
+
+
+async def query_of(filter: Filter, levels: Levels) -> Json:
+    """Returns the parameters for a filter. It raises RunlogError if a node would ignore one of them."""
+    query = period_of(filter.since, filter.until) | ({} if filter.agent is None else {"agent": filter.agent})
+    for name, value in (filter.metadata or {}).items():
+        if not isinstance(value, str | int | float):
+            raise TypeError(f"the filter for {name!r} must be a str, a number or a bool, not {type(value).__name__}")
+        query[f"metadata.{name}"] = value if isinstance(value, str) else to_text(value)
+    if query:
+        await levels.require(DAILY_WORK, f"the filter {', '.join(query)}")
+    return query
+
+
+def period_of(since: datetime | None, until: datetime | None) -> Json:
+    """Returns the parameters for the times that are given."""
+    times = {"since": since, "until": until}
+    return {name: max(0, round(time.timestamp() * 1000)) for name, time in times.items() if time is not None}
+
+
+async def read_list(nodes: Nodes, levels: Levels, name: str, filter: Filter, query: Json) -> AsyncIterator[Json]:
+    """Yields the rows of all pages of /v1/`name`."""
+    query, cursor = query | await query_of(filter, levels), None
+    while True:
+        page = await nodes.read(f"/v1/{name}", query, cursor=cursor)
+        for row in page[name]:
+            yield row
+        if not (cursor := page.get("nextCursor")):
+            return
+
+
+async def follow_changes(nodes: Nodes, after: int | None) -> AsyncIterator[Json]:
+    """Yields the changes behind an offset, or from now on, for ever."""
+    offset = (await nodes.read("/v1/changes", from_="tail"))["tail"] if after is None else after + 1
+    while True:
+        page = await nodes.read("/v1/changes", from_=offset, patience=math.inf, wait=POLL_TIME)
+        for change in page["changes"]:
+            offset = change["offset"] + 1
+            yield change
+        if not page["changes"]:  # the node has left out the changes that the credential may not see
+            offset = max(offset, page["tail"])

@@ -1,0 +1,258 @@
+"""Requests to the nodes of a cluster, with retries."""
+
+import asyncio
+import itertools
+import json
+import logging
+import random
+import time
+from collections.abc import AsyncIterator, Collection, Mapping, Sequence
+from contextlib import asynccontextmanager, suppress
+from http import HTTPStatus
+from urllib.parse import quote, urlencode, urlsplit
+
+import httpx
+
+from .._errors import RunlogError
+from .._events import Json, to_bytes
+from ._access import Access
+from ._connections import Connections
+from ._http import Answer, InvalidRequest, NoAnswer, Request, ThroughProxy, Transport, needs_proxy
+
+logger = logging.getLogger("runlog")
+
+TRANSIENT = {408, 429, 500, 502, 503, 504}
+POLL_TIME = 5.0
+"""How long a request waits at a node. It is short, so that a client soon leaves a node that hangs."""
+_SILENT_TIME = 35.0  # in a stream of events, a node sends something every 15 s
+_ANSWER_TIME = 15.0  # during an election, a node keeps a write for up to 10 s
+_BYTES_PER_SECOND = 64_000  # the slowest network that is good enough
+_TRUST_HINT = "Give the client an access file, or name the cluster's ca.crt in SSL_CERT_FILE"
+
+
+class Nodes:
+    """Sends a request to one node after another, until one answers.
+
+    A request can reach the cluster several times. So callers send only requests that are safe to repeat.
+    """
+
+    def __init__(self, urls: Sequence[str], access: Access) -> None:
+        self._urls = [_base_of(url) for url in urls]
+        if not self._urls:
+            raise ValueError("give the address of at least one node, for example http://127.0.0.1:4437")
+        self._at = 0
+        headers = {"Content-Type": "application/json", "User-Agent": "runlog-python", **access.headers()}
+        self._headers = _encoded(headers)
+        self._trust, self._has_proxy = access.trust(), needs_proxy(self._urls)
+        self._transport: Transport = (ThroughProxy if self._has_proxy else Connections)(self._trust)
+        self._closed = False
+
+    @property
+    def count(self) -> int:
+        """The number of nodes."""
+        return len(self._urls)
+
+    @property
+    def current(self) -> str:
+        """The address of the node that gets the next request."""
+        return self._urls[self._at]
+
+    def leave(self, url: str) -> None:
+        """Sends further requests to another node, unless this has happened already."""
+        at = self._at
+        if self._urls[at] == url:
+            self._at = (at + 1) % len(self._urls)
+
+    def blocking_client(self) -> httpx.Client:
+        """Returns a new HTTP client with the same settings, for use in a thread."""
+        headers = [(b"Accept", b"application/json"), *self._headers]
+        return httpx.Client(headers=headers, verify=self._trust, trust_env=self._has_proxy)
+
+    async def close(self) -> None:
+        """Closes all connections."""
+        self._closed = True
+        await self._transport.close()
+
+    async def read(
+        self, path: str, query: Json | None = None, /, *, patience: float = 30.0, wait: float = 0.0, **more: object
+    ) -> Json:
+        """Sends a GET that sees all acknowledged writes. Parameters that are None are left out."""
+        query = (query or {}) | {name.rstrip("_"): value for name, value in more.items()}
+        query |= {"consistency": "linearizable", "waitMs": milliseconds(wait) or None}
+        given = {name: query_text(value) for name, value in query.items() if value is not None}
+        return await self.send("GET", f"{path}?{urlencode(given)}", patience=patience, wait=wait)
+
+    async def send(
+        self,
+        method: str,
+        path: str,
+        body: Json | bytes | None = None,
+        *,
+        headers: Mapping[str, object] | None = None,
+        patience: float = 30.0,
+        wait: float = 0.0,
+        final: Collection[str] = (),
+    ) -> Json:
+        """Returns the JSON of the answer, or raises RunlogError.
+
+        It gives up when `patience` is over and it has tried each node. `wait` is the time for which the request asks
+        the node to wait. It does not repeat a request that gets one of the `final` codes.
+        """
+        content = to_bytes(body) if isinstance(body, dict) else body or b""
+        encoded, silence = _encoded({"Accept": "application/json", **(headers or {})}), _silence(len(content), wait)
+        deadline = time.monotonic() + patience
+        for failures in itertools.count(1):
+            url = self.current
+            try:
+                answer = await self._open(Request(method, url, path, encoded, content, silence))
+                try:
+                    data = await answer.read()
+                finally:
+                    await answer.close()
+            except InvalidRequest:
+                raise RunlogError("bad_request", "a key or a producer contains control characters") from None
+            except NoAnswer as error:
+                failure = _unreachable(url, error)
+                untrusted = "CERTIFICATE_VERIFY_FAILED" in failure.detail  # time does not correct this
+                if untrusted and failures >= self.count:
+                    raise RunlogError(failure.code, f"{failure.detail}. {_TRUST_HINT}") from error
+            else:
+                if answer.status not in TRANSIENT:
+                    return _json_of(answer, data)
+                failure = problem_of(answer, data)
+                if failure.code in final:
+                    raise failure
+            self.leave(url)
+            if failures >= self.count:
+                if time.monotonic() >= deadline or failure.code == "archive_damaged":  # waiting does not repair it
+                    raise failure
+                await self._pause(failures - self.count, failure)
+        raise AssertionError("the loop has no end")
+
+    @asynccontextmanager
+    async def attempt(self, method: str, path: str, body: bytes) -> AsyncIterator[Answer]:
+        """Sends a request once, and yields the answer while it arrives. It raises RunlogError if the node fails."""
+        url, headers = self.current, [(b"Accept", b"application/json")]
+        try:
+            answer = await self._open(Request(method, url, path, headers, body, _silence(len(body))))
+            try:
+                if answer.status in TRANSIENT:
+                    self.leave(url)
+                yield answer
+            finally:
+                await answer.close()
+        except NoAnswer as error:
+            self.leave(url)
+            raise _unreachable(url, error) from error
+
+    @asynccontextmanager
+    async def events(self, path: str) -> AsyncIterator[Answer | None]:
+        """Yields an answer with server-sent events while it arrives, or None if the node does not answer.
+
+        A broken connection ends the block without an error. The next request then goes to another node.
+        """
+        url, answer = self.current, None
+        with suppress(NoAnswer):
+            answer = await self._open(Request("GET", url, path, [(b"Accept", b"text/event-stream")], b"", _SILENT_TIME))
+        try:
+            with suppress(NoAnswer):
+                yield answer
+            self.leave(url)
+        finally:
+            if answer is not None:
+                await answer.close()
+
+    async def _open(self, request: Request) -> Answer:
+        if self._closed:
+            raise RunlogError("closed", "the client was closed")
+        return await self._transport.send(request._replace(headers=[*self._headers, *request.headers]))
+
+    @staticmethod
+    async def _pause(earlier_pauses: int, failure: RunlogError) -> None:
+        if earlier_pauses % 30 == 6:  # after about two seconds, and then about once a minute
+            logger.warning("a request keeps failing and will be repeated: %s", failure)
+        await asyncio.sleep(min(2.0, 0.05 * 2 ** min(earlier_pauses, 6)) * random.uniform(0.5, 1))
+
+
+def _encoded(headers: Mapping[str, object]) -> list[tuple[bytes, bytes]]:
+    return [(name.encode(), str(value).encode()) for name, value in headers.items()]
+
+
+def _silence(size: int, wait: float = 0.0) -> float:
+    return _ANSWER_TIME + wait + size / _BYTES_PER_SECOND
+
+
+def _json_of(answer: Answer, body: bytes) -> Json:
+    """Returns the JSON of a successful answer. It raises RunlogError for all others."""
+    if answer.status == HTTPStatus.NO_CONTENT:
+        return {}
+    if answer.is_success and (value := _object_of(body)) is not None:
+        return value
+    raise problem_of(answer, body)
+
+
+def _object_of(body: bytes) -> Json | None:
+    try:
+        value = json.loads(body)
+    except ValueError:
+        return None
+    return value if isinstance(value, dict) else None
+
+
+def problem_of(answer: Answer, body: bytes) -> RunlogError:
+    """Returns the error for an answer that is not the expected one."""
+    problem = _object_of(body) or {}
+    if isinstance(problem.get("code"), str):
+        return RunlogError(problem["code"], problem.get("detail") or problem.get("title", ""), problem)
+    if answer.status == HTTPStatus.REQUEST_ENTITY_TOO_LARGE:
+        return RunlogError("too_large", "a proxy rejected the request as too large")
+    said = f"{answer.status} {answer.header(b'location') or body[:200].decode(errors='replace')}".strip()
+    return RunlogError("unreachable", f"the answer of {urlsplit(answer.node).netloc} is not from a runlog node: {said}")
+
+
+def _unreachable(url: str, error: NoAnswer) -> RunlogError:
+    failure = RunlogError("unreachable", f"{url} does not answer: {error}")
+    failure.__cause__ = error
+    return failure
+
+
+def _base_of(url: str) -> str:
+    parts = urlsplit(url.strip())
+    if parts.username or parts.password:
+        raise ValueError("the address of a node must not contain a password. Give the credential as `access`")
+    if "," in parts.netloc:
+        raise ValueError(f"{url!r} has several addresses. Give them as a list")
+    if parts.scheme not in ("http", "https") or not parts.hostname:
+        raise ValueError(f"{url!r} is not the address of a node. An example is http://127.0.0.1:4437")
+    return f"{parts.scheme}://{parts.netloc}{parts.path.rstrip('/')}"
+
+
+def query_text(value: object) -> str:
+    """Returns the text of a query parameter."""
+    return str(value).lower() if isinstance(value, bool) else str(value)
+
+
+def milliseconds(seconds: float) -> int:
+    """Converts a time of this package to one of the HTTP API."""
+    return round(seconds * 1000)
+
+
+def run_path(run_id: str, rest: str = "") -> str:
+    """Returns the path of a run, or of something below it."""
+    return f"/v1/runs/{_segment(run_id)}{rest}"
+
+
+def thread_path(thread_id: str, rest: str = "") -> str:
+    """Returns the path of a thread, or of something below it."""
+    return f"/v1/threads/{_segment(thread_id)}{rest}"
+
+
+def schedule_path(schedule_id: str) -> str:
+    """Returns the path of a schedule."""
+    return f"/v1/schedules/{_segment(schedule_id)}"
+
+
+def _segment(id: str) -> str:
+    if not isinstance(id, str) or id in ("", ".", ".."):  # these strings would lead to another path
+        raise RunlogError("bad_request", f"{id!r} is not an id")
+    return quote(id, safe="")

@@ -1,0 +1,132 @@
+"""Reads of runs, their events and their step records."""
+
+import asyncio
+import math
+import time
+from collections.abc import AsyncIterator
+from dataclasses import dataclass, field
+from typing import Any
+
+from .._errors import RunlogError
+from .._events import Json
+from ._nodes import POLL_TIME, Nodes, logger, run_path, thread_path
+
+_AFTER_NOTHING = 0.2  # an old node does not wait for the end of a run
+
+
+async def find_run(nodes: Nodes, run_id: str, *, patience: float = 30.0) -> Json | None:
+    """Returns a run, or None if it never existed."""
+    try:
+        return await nodes.read(run_path(run_id), patience=patience)
+    except RunlogError as error:
+        if error.code == "run_not_found":
+            return None
+        raise
+
+
+async def read_events(nodes: Nodes, run_id: str, offset: int, *, live: bool) -> AsyncIterator[tuple[int, Json]]:
+    """Yields the events from an offset on: until the run ends, or if not live, until its tail."""
+    patience, wait = (math.inf, POLL_TIME) if live else (30.0, 0.0)
+    while True:
+        page = await nodes.read(run_path(run_id, "/events"), from_=offset, patience=patience, wait=wait)
+        for stored in page["events"]:
+            offset = stored["offset"] + 1
+            yield stored["offset"], stored["event"]
+        if offset >= page["tail"] and (page["ended"] or not live):
+            return
+
+
+async def read_result(nodes: Nodes, run_id: str) -> Any:
+    """Waits for the end of a run, and returns the `result` of its RUN_FINISHED."""
+    while True:
+        began = time.monotonic()
+        if (run := await nodes.read(run_path(run_id), patience=math.inf, wait=POLL_TIME))["ended"]:
+            break
+        await asyncio.sleep(began + _AFTER_NOTHING - time.monotonic())
+    if run["status"] != "completed":
+        raise RunlogError("not_completed", f"run {run_id} has ended with the status {run['status']}", run)
+    return run.get("result")
+
+
+async def read_input(nodes: Nodes, run_id: str) -> Any:
+    """Returns the input of a run that has started."""
+    page = await nodes.read(run_path(run_id, "/events"), from_=0, limit=1)
+    return page["events"][0]["event"].get("input")
+
+
+@dataclass
+class StepRecords:
+    """The step records of a run, and what it continues of other runs."""
+
+    own: list[Json] = field(default_factory=list)
+    """Each has its offset and its epoch."""
+    earlier: list[Json] = field(default_factory=list)
+    """The steps of runs that have answered the same questions."""
+    retried: list[Json] = field(default_factory=list)
+    """The records of the failed runs before a retry."""
+    retried_calls: list[str] = field(default_factory=list)
+    retried_results: set[str] = field(default_factory=set)
+
+
+async def read_step_records(nodes: Nodes, run_id: str, thread_id: str, *, answers: bool) -> StepRecords:
+    """Returns the step records of a run.
+
+    It waits until all nodes have a version with step records. An older node would show their content to readers. If
+    the run `answers` questions that an earlier run may have answered, it also waits for a node that reports its steps.
+    """
+    found, offset, warned = StepRecords(), 0, False
+    while True:
+        url = nodes.current
+        try:
+            others = None if offset else "true"
+            page = await nodes.read(run_path(run_id, "/records"), from_=offset, earlier=others, retried=others)
+            if (
+                answers
+                and not offset
+                and "earlier" not in page
+                and not await _is_first_answer(nodes, run_id, thread_id)
+            ):
+                raise RunlogError("upgrade_pending", f"{url} does not report the steps of earlier runs")
+        except RunlogError as error:
+            if error.code not in ("not_found", "upgrade_pending"):
+                raise
+            if not warned:
+                logger.warning("run %s waits until the nodes have a newer version: %s", run_id, error)
+            warned = True
+            nodes.leave(url)
+            await asyncio.sleep(0.5)
+            continue
+        found.own += page["records"]
+        found.earlier += page.get("earlier") or ()
+        found.retried += page.get("retried") or ()
+        found.retried_calls += page.get("retriedCalls") or ()
+        found.retried_results.update(page.get("retriedResults") or ())
+        offset = page["next"]
+        if offset >= page["tail"]:
+            return found
+
+
+async def _is_first_answer(nodes: Nodes, run_id: str, thread_id: str) -> bool:
+    """Returns whether a run directly follows the run that has asked its questions."""
+    thread = await nodes.read(thread_path(thread_id), messages="false", limit=2)
+    newest, *before = [run["runId"] for run in thread["runs"]]
+    return newest == run_id and all(
+        one["runId"] in before for one in thread["interrupts"] if one.get("byRunId") == run_id
+    )
+
+
+async def read_thread_step_records(nodes: Nodes, thread_id: str) -> AsyncIterator[Json]:
+    """Yields the step records of all runs of a thread, each with its `runId`."""
+    cursor = None
+    while True:
+        page = await nodes.read(thread_path(thread_id, "/records"), cursor=cursor)
+        for stored in page["records"]:
+            yield stored
+        if not (cursor := page.get("cursor")):
+            return
+
+
+def members_of(stored: Json) -> Json:
+    """Returns the content of a step record. It is empty if the record has a form that this package does not know."""
+    members = stored["event"].get("event")
+    return members if isinstance(members, dict) else {}

@@ -1,0 +1,1 @@
+"""How a host gets a run, keeps its lease, and writes to it."""

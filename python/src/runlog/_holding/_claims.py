@@ -1,0 +1,85 @@
+"""Asks the cluster for runs that are ready (POST /v1/claims)."""
+
+import asyncio
+import contextlib
+import math
+import uuid
+
+from .._cluster._nodes import POLL_TIME, Nodes, logger, milliseconds
+from .._errors import RunlogError
+from .._events import Json
+from ._slots import Slots
+
+MAX_TAKEOVERS = 1_000_000
+"""The highest `maxTakeovers` of a claim."""
+
+_MAX_RUNS = 1000  # that one claim can ask for
+# A claim asks for this many runs, or for half more than the last one has got. So the fastest host does not take a whole
+# burst.
+_FEW_RUNS = 4
+_OLD_CLUSTER = ("not_found", "upgrade_pending")
+
+
+class Claims:
+    """The claims of one `serve`, one after the other."""
+
+    def __init__(self, nodes: Nodes, terms: Json) -> None:
+        """`terms` are the members that all claims have."""
+        self._nodes, self._terms = nodes, terms
+        self._unanswered: uuid.UUID | None = None  # the key of a claim that may have got runs
+        self._portion = _FEW_RUNS  # the most runs that the next claim asks for
+        self._warned = False
+
+    async def claim(self, slots: Slots, wait: float) -> list[Json]:
+        """Returns runs for the free slots, each with a lease. If the call is cancelled, `abandoned` has its runs."""
+        key = self._unanswered = uuid.uuid4()
+        count = min(slots.free, self._portion, _MAX_RUNS)
+        ending = asyncio.create_task(self._end_early(key, slots, count))
+        try:
+            runs = await self._send_until_known(key, count, wait)
+        finally:
+            ending.cancel()
+        self._unanswered, self._portion = None, max(_FEW_RUNS, len(runs) * 3 // 2)
+        return runs
+
+    async def show_presence(self) -> None:
+        """Shows for a while that a full host is alive, so that the runs that wait for it are not lost."""
+        with contextlib.suppress(RunlogError):  # the next claim reports it
+            await self._send(uuid.uuid4(), 0, POLL_TIME, math.inf)
+
+    async def abandoned(self) -> list[Json]:
+        """Ends a claim whose answer has not arrived, and returns the runs that it has got."""
+        key, self._unanswered = self._unanswered, None
+        if key:
+            with contextlib.suppress(RunlogError):  # then their leases expire
+                return await self._send(key, 0, 0.0, 2.0)
+        return []
+
+    async def _end_early(self, key: uuid.UUID, slots: Slots, count: int) -> None:
+        """Ends a claim when a parent takes one of its slots back. The claim's own answer has the runs."""
+        await slots.fewer_free(count)
+        with contextlib.suppress(RunlogError):
+            await self._send(key, 0, 0.0, 2.0)
+
+    async def _send_until_known(self, key: uuid.UUID, count: int, wait: float) -> list[Json]:
+        """Repeats a claim until the nodes have a version that knows claims."""
+        while True:
+            url = self._nodes.current
+            try:
+                return await self._send(key, count, wait, math.inf)
+            except RunlogError as error:
+                if error.code not in _OLD_CLUSTER:
+                    raise
+                if not self._warned:
+                    logger.warning("serve waits until all nodes have a version with claims: %s", error)
+                self._warned = True
+                self._nodes.leave(url)
+                await asyncio.sleep(0.5)
+
+    async def _send(self, key: uuid.UUID, count: int, wait: float, patience: float) -> list[Json]:
+        body, headers = {**self._terms, "max": count, "waitMs": milliseconds(wait)}, {"Idempotency-Key": key}
+        answer = await self._nodes.send(
+            "POST", "/v1/claims", body, headers=headers, patience=patience, wait=wait, final=_OLD_CLUSTER
+        )
+        times = {name: answer.get(name) for name in ("now", "clock", "leaps")}
+        return [run | times | {"waitedMs": answer.get("waitedMs") or 0} for run in answer["runs"]]

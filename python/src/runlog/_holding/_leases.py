@@ -1,0 +1,305 @@
+"""The leases of a client: how it acquires, renews and releases them."""
+
+import asyncio
+import contextlib
+import functools
+import math
+import threading
+import time
+import uuid
+from collections.abc import Iterator
+
+import httpx
+
+from .._clock import Clock
+from .._cluster._nodes import Nodes, milliseconds, run_path
+from .._cluster._reading import find_run
+from .._errors import RunlogError
+from .._events import Json, to_bytes
+from ._cancels import Cancels
+from ._slots import Slots
+
+_RENEWALS_PER_REQUEST = 1000
+_CLEANUP_TIME, _CLEANUP_TIME_AFTER_DRAIN = 2.0, 0.5
+
+
+class Hold:
+    """A run whose lease this process has."""
+
+    def __init__(self, run: Json, lease: float, asked: float, *, claimed: bool) -> None:
+        """`asked` is the monotonic time at which the request for the lease was sent."""
+        self.run_id: str = run["runId"]
+        self.thread_id: str = run["threadId"]
+        self.epoch: int = run["epoch"]
+        self.holder: str = run["holder"]
+        self.first_run_id: str = run.get("firstRunId") or self.run_id
+        """A retry continues the work of this run, with its input and its keys."""
+        self.retry_of: str | None = run.get("retryOf")
+        self.is_retry = self.retry_of is not None
+        self.created_by: Json | None = run.get("createdBy")
+        self.claim = run if claimed else None
+        """What the answer to a claim says about the run."""
+        self.loop = asyncio.get_running_loop()
+        self.is_child, self.has_limit = bool(run.get("callerRunId")), bool(run.get("limit"))
+        self.caller_status: str | None = run.get("callerStatus")
+        self.scheduled_at: int | None = run.get("scheduledAt")
+        self.clock = Clock(run, asked)
+        self.cleanup_time = _CLEANUP_TIME
+        """For so long, the host waits for user code that it has cancelled."""
+        self.slots: Slots | None = None
+        """Those of the `serve` that has claimed the run."""
+        self.waits_for: Json | None = None
+        """What must happen before the next host gets the run."""
+        self.drain_began: asyncio.Future[None] = self.loop.create_future()
+        self.stopped: asyncio.Future[RunlogError] = self.loop.create_future()
+        """Has the reason as soon as the work on the run must stop."""
+        self.dropped = asyncio.Event()
+        """Is set when this process is done with the run."""
+        self.replaced: Hold | None = None
+        """An older hold of this process on the same run. Its work must end first."""
+        self._lease, self._confirmed = lease, asked
+
+    @property
+    def is_certain(self) -> bool:
+        """Whether an answer has confirmed the lease so recently that it cannot have expired."""
+        return time.monotonic() - self._confirmed < self._lease / 3
+
+    def confirm(self, sent: float) -> None:
+        """Notes the success of an append or a renewal that was sent at a monotonic time."""
+        self._confirmed = max(self._confirmed, sent)
+
+    @property
+    def draining(self) -> bool:
+        """Whether new steps must wait for the next host."""
+        return self.drain_began.done()
+
+    def drain(self) -> None:
+        """Lets no new step begin."""
+        if not self.draining:
+            self.drain_began.set_result(None)
+
+    def stop(self, reason: RunlogError) -> None:
+        """Stops the work on the run. The first reason counts."""
+        if not self.stopped.done():
+            self.stopped.set_result(reason)
+
+    def release(self, why: str) -> None:
+        """Stops the work, so that another host continues it."""
+        self.stop(RunlogError("released", why))
+
+    def release_until(self, what: Json) -> None:
+        """Stops the work, so that any host continues it after a time, a message or the end of a child."""
+        if not self.stopped.done():
+            self.waits_for = what
+            self.release("the run waits")
+
+    def cancel(self) -> None:
+        """Stops the work, because somebody has cancelled the run."""
+        self.stop(RunlogError("cancelled", f"somebody has cancelled run {self.run_id}"))
+
+    def stop_if_cancelled(self, answer: Json) -> None:
+        """Stops the work if the answer to an append or a renewal says that somebody has cancelled the run."""
+        if answer.get("cancelRequested"):
+            self.cancel()
+
+
+class Leases:
+    """Acquires runs, and renews their leases in a thread. So a blocked event loop does not lose a run."""
+
+    def __init__(self, nodes: Nodes, lease: float, takeover: float) -> None:
+        self.lease, self.takeover = lease, takeover
+        self._nodes = nodes
+        self._holder = f"python-{uuid.uuid4()}"
+        self._acquiring: set[str] = set()
+        self._holds: dict[str, Hold] = {}  # the newest hold of each run
+        self._pending: set[asyncio.Event] = set()  # is set when a hold is dropped, or `serve` claims no more
+        self._cancels = Cancels(nodes, self._holder, self._holds)
+        self._releasing = False
+        self._closed = threading.Event()
+        self._renewer: threading.Thread | None = None
+
+    @functools.cached_property
+    def stopping(self) -> asyncio.Future[str]:
+        """Has the result `draining` or `closed` as soon as the client takes no more runs."""
+        return asyncio.get_running_loop().create_future()
+
+    def terms(self) -> Json:
+        """Returns the members of each request for a lease."""
+        return {"holder": self._holder, "leaseMs": milliseconds(self.lease)}
+
+    async def acquire(
+        self, run_id: str | None, thread_id: str | None, input: Json | None, agent: str | None, wait: float
+    ) -> Hold:
+        """Creates a run, or takes it over. It waits while the run has a host or is not ready, or its thread is busy."""
+        deadline = time.monotonic() + wait
+        while True:
+            try:
+                return await self._acquire_once(run_id, thread_id, input, agent, max(0.0, deadline - time.monotonic()))
+            except RunlogError as error:
+                if error.code in ("unavailable", "outcome_unknown"):
+                    raise RunlogError("unreachable", error.detail, error.problem) from error
+                can_pass = error.code in ("lease_held", "thread_busy") or "wait" in error.problem
+                if not can_pass or time.monotonic() >= deadline:
+                    raise
+            await asyncio.sleep(0.1)
+
+    def keep(self, run: Json, asked: float, *, claimed: bool = False) -> Hold:
+        """Begins to renew a new lease. A claim can return a run whose older lease has expired in this process."""
+        if run.get("ended"):
+            raise RunlogError("run_ended", f"run {run['runId']} has ended")
+        hold = Hold(run | {"holder": self._holder}, self.lease, asked, claimed=claimed)
+        self._pending.add(hold.dropped)
+        other, fenced = self._holds.get(hold.run_id), RunlogError("fenced", f"run {hold.run_id} has a newer lease")
+        if other and other.epoch >= hold.epoch:
+            hold.stop(fenced)
+            return hold
+        if other:
+            other.stop(fenced)
+        self._holds[hold.run_id], hold.replaced = hold, other
+        if self.stopping.done():
+            hold.drain()
+        if self._releasing:
+            hold.release("the client was closed")
+        self._cancels.watch(hold)
+        if self._renewer is None:
+            self._renewer = threading.Thread(target=self._renew_forever, name="runlog-leases", daemon=True)
+            self._renewer.start()
+        return hold
+
+    async def release(self, hold: Hold, *, end: bool) -> None:
+        """Gives a run up. With `end`, the cluster ends the run and does not wait for another host."""
+        path = run_path(hold.run_id, "/lease?takeoverMs=0" if end else "/lease")
+        await self._nodes.send("DELETE", path, headers={"Run-Epoch": hold.epoch})
+
+    def drop(self, hold: Hold) -> None:
+        """Stops renewing a lease."""
+        if self._holds.get(hold.run_id) is hold:
+            del self._holds[hold.run_id]
+        self._pending.discard(hold.dropped)
+        hold.dropped.set()
+
+    @contextlib.contextmanager
+    def claiming(self) -> Iterator[None]:
+        """Makes `drain` and `close` wait for a caller that may still get leases."""
+        self._pending.add(over := asyncio.Event())
+        try:
+            yield
+        finally:
+            self._pending.remove(over)
+            over.set()
+
+    async def all_dropped(self) -> None:
+        """Returns when this process has no runs and no open claims."""
+        while self._pending:
+            await next(iter(self._pending)).wait()
+
+    async def drain(self, within: float) -> None:
+        """Takes no more runs, and starts no more steps. It releases the runs that are left after `within`."""
+        self._stop("draining")
+        if within < math.inf:  # this also happens if the caller is cancelled
+            asyncio.get_running_loop().call_later(within, self._end_drain)
+        await self.all_dropped()
+
+    async def close(self) -> None:
+        """Makes the hosts of all runs release them, and ends the thread."""
+        self._stop("closed")
+        self._release_all()
+        try:
+            await self.all_dropped()
+        finally:
+            self._closed.set()
+            await self._cancels.close()
+        while self._renewer and self._renewer.is_alive():  # user code can occupy all threads of the loop's executor
+            await asyncio.sleep(0.002)
+
+    def _stop(self, state: str) -> None:
+        if not self.stopping.done():
+            self.stopping.set_result(state)
+        for hold in self._holds.values():
+            hold.drain()
+
+    def _end_drain(self) -> None:
+        for hold in self._holds.values():
+            hold.cleanup_time = _CLEANUP_TIME_AFTER_DRAIN
+        self._release_all()
+
+    def _release_all(self) -> None:
+        self._releasing = True
+        for hold in self._holds.values():
+            hold.release("the client was closed")
+
+    async def _acquire_once(
+        self, run_id: str | None, thread_id: str | None, input: Json | None, agent: str | None, wait: float
+    ) -> Hold:
+        if self.stopping.done():
+            raise RunlogError("closed", "the client was drained or closed")
+        asked = time.monotonic()
+        if run_id is None:
+            return self.keep(await self._create(None, thread_id, input, wait), asked)
+        if run_id in self._holds or run_id in self._acquiring:  # the cluster would let a holder fence itself
+            raise RunlogError("lease_held", f"this client already records run {run_id}")
+        self._acquiring.add(run_id)
+        try:
+            # A ticket for one thread may acquire a run of it, but may not name a run when it creates one.
+            run = await find_run(self._nodes, run_id, patience=_patience(wait))
+            if run is None and agent is not None:
+                raise RunlogError("run_not_found", f"run {run_id} does not exist. Only `ask` gives a run an agent")
+            if run is None:
+                return self.keep(await self._create(run_id, thread_id, input, wait), asked)
+            if thread_id is not None and thread_id != run["threadId"]:
+                raise RunlogError("run_exists", f"run {run_id} belongs to the thread {run['threadId']}")
+            return self.keep({**run, **await self._take(run_id, agent, wait)}, asked)
+        finally:
+            self._acquiring.remove(run_id)
+
+    async def _create(self, run_id: str | None, thread_id: str | None, input: Json | None, wait: float) -> Json:
+        named = {"runId": run_id, "threadId": thread_id, "input": input}
+        body: Json = {name: value for name, value in named.items() if value is not None}
+        body |= {**self.terms(), "takeoverMs": milliseconds(self.takeover), "onBusy": "reject", "retries": True}
+        key = {"Idempotency-Key": uuid.uuid4()}
+        return await self._nodes.send("POST", "/v1/runs", body, headers=key, patience=_patience(wait))
+
+    async def _take(self, run_id: str, agent: str | None, wait: float) -> Json:
+        held = min(wait, 10.0)
+        body = {**self.terms(), "waitMs": math.ceil(held * 1000), "retries": True}
+        body |= {} if agent is None else {"agent": agent}
+        key = {"Idempotency-Key": uuid.uuid4()}
+        path = run_path(run_id, "/lease")
+        return await self._nodes.send("POST", path, body, headers=key, patience=_patience(wait), wait=held)
+
+    def _renew_forever(self) -> None:
+        with self._nodes.blocking_client() as http:
+            while not self._closed.wait(self.lease / 4):
+                holds = list(self._holds.copy().values())
+                for first in range(0, len(holds), _RENEWALS_PER_REQUEST):
+                    self._renew(http, holds[first : first + _RENEWALS_PER_REQUEST])
+
+    def _renew(self, http: httpx.Client, holds: list[Hold]) -> None:
+        """Tries each node once. Time alone never stops a run: it belongs to this process until another one takes it."""
+        body = to_bytes({"holder": self._holder, "runs": [{"runId": h.run_id, "epoch": h.epoch} for h in holds]})
+        for _ in range(self._nodes.count):
+            url, sent = self._nodes.current, time.monotonic()
+            try:
+                answer = http.put(f"{url}/v1/leases", content=body, timeout=max(0.5, self.lease / 4))
+                renewals = {renewal["runId"]: renewal for renewal in answer.raise_for_status().json()["runs"]}
+            except (httpx.HTTPError, ValueError, LookupError, TypeError):
+                self._nodes.leave(url)
+                continue
+            for hold in holds:
+                if renewal := renewals.get(hold.run_id):
+                    with contextlib.suppress(RuntimeError):  # the event loop is closed
+                        hold.loop.call_soon_threadsafe(_follow_renewal, hold, renewal, sent)
+            return
+
+
+def _follow_renewal(hold: Hold, renewal: Json, sent: float) -> None:
+    hold.stop_if_cancelled(renewal)
+    if renewal["ok"]:
+        hold.confirm(sent)
+    else:
+        hold.stop(RunlogError(renewal["code"], f"this process no longer has run {hold.run_id}"))
+
+
+def _patience(wait: float) -> float:
+    """Even a caller that does not want to wait gets over a broken connection."""
+    return max(wait, 2.0)

@@ -1,0 +1,254 @@
+"""The appends of one host to one run."""
+
+import asyncio
+import threading
+import time
+from collections import deque
+from collections.abc import Awaitable, Callable, Sequence
+from contextvars import copy_context
+from dataclasses import dataclass, field
+
+from .._cluster._appends import Appends
+from .._errors import RunlogError
+from .._events import Json, to_bytes
+from ._leases import Hold
+
+_MAX_EVENTS = 1000
+_MAX_LARGEST_BYTES = (16 << 20) + (3 << 10)
+_MAX_OTHER_BYTES = 1 << 20
+_MAX_SHARED_BYTES = 16_000  # of an event that `commit_shared` adds to others
+_DEFER_TIME = 0.02
+
+REJECTIONS = ("invalid_event", "too_large")
+"""The codes with which the log rejects events because of their content. The run can continue."""
+
+
+FirstEvents = Callable[[], Awaitable[Sequence[Json]]]
+"""Returns the first events of an append. It can read the run: all earlier events are stored, and no later ones."""
+
+
+@dataclass
+class _Append:
+    events: list[bytes]
+    size: int
+    sealed: bool  # whether no more events may be added
+    may_be_rejected: bool = False  # whether the run can continue without the events
+    stored: list[asyncio.Future[None]] = field(default_factory=list)  # nobody waits for live events
+    first: FirstEvents | None = None
+    joins_next: bool = False  # whether its request also has the next append
+
+
+class Writer:
+    """Appends events in order and each of them once, also if answers get lost.
+
+    After the hold has stopped, it sends what it has already accepted and accepts nothing new.
+    """
+
+    def __init__(self, appends: Appends, hold: Hold, patience: float) -> None:
+        self._appends, self._hold, self._patience = appends, hold, patience
+        self._lock = threading.Lock()  # steps stream from threads
+        self._queue: deque[_Append] = deque()
+        self.commits = 0
+        """How often somebody has begun to wait for an append."""
+        self._sequence = 0
+        self._sender: asyncio.Task[None] | None = None
+        self._timer: asyncio.TimerHandle | None = None  # for deferred events
+        self._loop_thread = threading.get_ident()
+        self._context = copy_context()  # the sender is no task of the agent, which would cost more
+        self._broken = False
+
+    @property
+    def has_stopped(self) -> bool:
+        """Whether only `add_after_stop` adds events."""
+        return self._hold.stopped.done()
+
+    def stream(self, event: Json) -> None:
+        """Appends a small, valid event soon. Any thread may call this."""
+        if self._share(to_bytes(event)):
+            self._in_loop(self._wake)
+
+    def defer(self, event: Json) -> None:
+        """Like `stream`, but the event waits a moment for the next append. It keeps its place in the order."""
+        if self._share(to_bytes(event)):
+            self._in_loop(self._wake_later)
+
+    async def commit_shared(self, event: Json) -> None:
+        """Like `commit`, for a valid event. If it is small, it shares an append with its neighbours."""
+        data = to_bytes(event)
+        if len(data) > _MAX_SHARED_BYTES or self._broken:
+            return await self.commit([data])
+        if append := self._share(data):
+            self.commits += 1
+            append.stored.append(stored := self._hold.loop.create_future())
+            self._wake()
+            await stored
+        if self._hold.stopped.done():
+            raise asyncio.CancelledError
+
+    async def commit(self, events: Sequence[Json | bytes], first: FirstEvents | None = None) -> None:
+        """Stores events in one append, after all earlier ones. An event in bytes stays as it is.
+
+        If the log rejects them, it raises a RunlogError with one of the REJECTIONS. If the hold has stopped, it raises
+        CancelledError, so that no handler of the agent carries on.
+        """
+        if not self._hold.stopped.done():
+            await self._enqueue(events, first)
+        if self._hold.stopped.done():
+            raise asyncio.CancelledError
+
+    async def take(self, events: Sequence[Json | bytes]) -> asyncio.CancelledError | None:
+        """Like `commit`, for an append that takes queued runs. It can have several large events.
+
+        If the caller is cancelled meanwhile, this returns that cancel when the events are stored.
+        """
+        if self._hold.stopped.done():
+            raise asyncio.CancelledError
+        stored, cancel = self._enqueue(events, takes=True), None
+        while not stored.done() and not self._hold.stopped.done():
+            try:
+                await asyncio.wait([stored])
+            except asyncio.CancelledError as error:
+                cancel = error
+        if self._hold.stopped.done():
+            stored.cancel()
+            raise asyncio.CancelledError
+        if rejection := stored.exception():
+            raise cancel or rejection
+        return cancel
+
+    async def commits_stored(self) -> None:
+        """Returns when the appends for which somebody waits now have their answers."""
+        with self._lock:
+            commits = [stored for append in self._queue for stored in append.stored]
+        if commits:
+            await asyncio.wait(commits)
+
+    async def end(self, *events: Json) -> None:
+        """Stores the last events of the run. Unlike `commit`, it succeeds if a cancel arrives too late."""
+        await self._enqueue(events)
+
+    def add_after_stop(self, event: Json) -> None:
+        """Adds an event although the hold has stopped. `drain` waits for it, and a rejection is ignored."""
+        self._enqueue([event]).add_done_callback(lambda stored: stored.cancelled() or stored.exception())
+
+    async def drain(self) -> None:
+        """Returns when all accepted events are stored, or cannot be stored."""
+        self._wake()
+        if self._sender:
+            await asyncio.wait([self._sender])
+
+    async def close(self) -> None:
+        """Drops the events that are not stored yet."""
+        self._break()
+        if self._sender:
+            self._sender.cancel()
+            await asyncio.wait([self._sender])
+
+    def _share(self, data: bytes) -> _Append | None:
+        with self._lock:
+            if self._hold.stopped.done():
+                return None
+            last = self._queue[-1] if self._queue else None
+            if last and not last.sealed and len(last.events) < _MAX_EVENTS and last.size + len(data) < _MAX_OTHER_BYTES:
+                last.events.append(data)
+                last.size += len(data)
+                return last
+            self._queue.append(append := _Append([data], len(data), sealed=False))
+            return append
+
+    def _enqueue(
+        self, events: Sequence[Json | bytes], first: FirstEvents | None = None, *, takes: bool = False
+    ) -> asyncio.Future[None]:
+        encoded = [event if isinstance(event, bytes) else to_bytes(event) for event in events]
+        if not takes:  # otherwise the node has chosen the events
+            _check_size(encoded)
+        self.commits += 1
+        size, stored = sum(map(len, encoded)), self._hold.loop.create_future()
+        if self._broken:
+            stored.cancel()
+            return stored
+        with self._lock:
+            self._queue.append(_Append(encoded, size, sealed=True, may_be_rejected=True, stored=[stored], first=first))
+        self._wake()
+        return stored
+
+    def _in_loop(self, wake: Callable[[], None]) -> None:
+        if threading.get_ident() == self._loop_thread:
+            wake()
+        else:
+            self._hold.loop.call_soon_threadsafe(wake)
+
+    def _wake_later(self) -> None:
+        self._timer = self._timer or self._hold.loop.call_later(_DEFER_TIME, self._wake)
+
+    def _wake(self) -> None:
+        if self._timer:
+            self._timer.cancel()
+            self._timer = None
+        if self._queue and not self._broken and (self._sender is None or self._sender.done()):
+            self._sender = self._context.copy().run(self._hold.loop.create_task, self._send_all())
+
+    async def _send_all(self) -> None:
+        # An append leaves the queue only after its answer. asyncio.run cancels all tasks at its end, also this one.
+        # The next sender then repeats the same request.
+        while self._queue:
+            with self._lock:
+                append = self._queue[0]
+                if not append.sealed:
+                    append.sealed = True
+                    append.joins_next = len(self._queue) > 1 and _can_join(append, self._queue[1])
+            sent = [append, self._queue[1]] if append.joins_next else [append]
+            try:
+                if append.first:
+                    append.events[:0], append.first = map(to_bytes, await append.first()), None
+                    _check_size(append.events)
+                await self._send([event for one in sent for event in one.events])
+            except RunlogError as error:
+                if not sent[-1].may_be_rejected or error.code not in REJECTIONS:
+                    self._hold.stop(error)
+                    self._break()
+                    return
+                if append.joins_next:  # the rejection must concern only the append that has caused it
+                    append.joins_next = False
+                    continue
+                if not append.stored[0].done():
+                    append.stored[0].set_exception(error)
+            for one in sent:
+                for stored in one.stored:
+                    if not stored.done():
+                        stored.set_result(None)
+                self._queue.popleft()
+
+    async def _send(self, events: list[bytes]) -> None:
+        epoch = self._hold.epoch  # each epoch has one writer, so all hosts can use the same producer
+        head = {"runEpoch": epoch, "producerId": "runlog-python", "producerEpoch": epoch, "producerSeq": self._sequence}
+        body = b"[" + b",".join(events) + b"]"
+        sent = time.monotonic()
+        answer = await self._appends.send(self._hold.run_id, head, body, patience=self._patience)
+        self._sequence += 1
+        self._hold.confirm(sent)
+        self._hold.stop_if_cancelled(answer)
+
+    def _break(self) -> None:
+        self._broken = True
+        with self._lock:
+            for append in self._queue:
+                for stored in append.stored:
+                    stored.cancel()
+            self._queue.clear()
+
+
+def _can_join(shared: _Append, commit: _Append) -> bool:
+    fits = len(shared.events) + len(commit.events) <= _MAX_EVENTS and shared.size + commit.size < _MAX_OTHER_BYTES
+    return fits and commit.may_be_rejected and not commit.first
+
+
+def _check_size(events: list[bytes]) -> None:
+    """A node closes the connection during a request that is far too large. That would look like a failed node."""
+    sizes = [len(event) for event in events]
+    if len(sizes) > _MAX_EVENTS:
+        raise RunlogError("too_large", f"one append takes {_MAX_EVENTS} events, not {len(sizes)}")
+    if max(sizes) > _MAX_LARGEST_BYTES:
+        raise RunlogError("too_large", f"an event has {max(sizes)} bytes, and the limit is 16 MiB")
+    if sum(sizes) - max(sizes) > _MAX_OTHER_BYTES:
+        raise RunlogError("too_large", "the events of one append, without the largest one, have more than 1 MiB")

@@ -1,0 +1,37 @@
+"""The last event of a run."""
+
+from .._errors import RunlogError
+from .._events import Json, with_metadata
+
+
+def finished_event(run_id: str, thread_id: str, notes: list[Json]) -> Json:
+    """Returns RUN_FINISHED. Each note adds an `interrupt` or `metadata`."""
+    event: Json = {"type": "RUN_FINISHED", "threadId": thread_id, "runId": run_id}
+    if interrupts := {note["interrupt"]["id"]: note["interrupt"] for note in notes if "interrupt" in note}:
+        event["outcome"] = {"type": "interrupt", "interrupts": list(interrupts.values())}
+    return with_metadata(event, {name: value for note in notes for name, value in note.get("metadata", {}).items()})
+
+
+def usage_member(calls: list[Json], notes: list[Json]) -> Json:
+    """Returns the tokens of model calls for the last event. Earlier versions have stored them as notes."""
+    sums = _sum_by_model([*calls, *(note["usage"] for note in notes if "usage" in note)])
+    usage = [total for total in sums if total.keys() - {"provider", "model"}]
+    return {"usage": usage} if usage else {}
+
+
+def error_event(error: Exception) -> Json:
+    """Returns RUN_ERROR. Readers see it, so it does not contain the text of the agent's exception."""
+    if isinstance(error, RunlogError) and error.code == "too_many_takeovers":
+        return {"type": "RUN_ERROR", "message": "Too many hosts of this run were lost.", "code": error.code}
+    if isinstance(error, RunlogError) and error.code in ("steps_diverged", "context_lost"):
+        return {"type": "RUN_ERROR", "message": error.detail, "code": error.code}
+    return {"type": "RUN_ERROR", "message": "The agent failed.", "code": "agent_failed"}
+
+
+def _sum_by_model(calls: list[Json]) -> list[Json]:
+    sums: dict[tuple[object, object], Json] = {}
+    for call in calls:
+        total = sums.setdefault((call.get("provider"), call.get("model")), {})
+        for name, value in call.items():
+            total[name] = total.get(name, 0) + value if isinstance(value, int) else value
+    return list(sums.values())

@@ -1,0 +1,118 @@
+"""What step records say about failures, and the errors that agents get from these records."""
+
+import traceback
+from collections.abc import Iterator
+
+from .._errors import STEP_TIMEOUT, Cause, StepFailed, StepInterrupted, describe, members_of, original_of
+from .._events import INTERRUPTED, TIMED_OUT, Json
+from ._causes import MAX_TEXT_BYTES, cause_of, cut, exception_of
+
+_MAX_BY = 100
+_STEP = "_runlog_step"  # an attribute of an exception: the run and the name of the step that has failed with it
+_STORED = "_runlog_stored"  # an attribute of a StepFailed: the `cause`, `code` and `runId` of its record
+
+
+def attempt_members(error: BaseException) -> Json:
+    """Returns what the record of any failed attempt says about its exception."""
+    return {"error": describe(error), "stack": _stack_of(original_of(error))}
+
+
+def error_members(error: BaseException, run_id: str) -> Json:
+    """Returns what the record of a failed step says about its exception."""
+    stored: Json = vars(error).get(_STORED) or {"cause": cause_of(error)}
+    return attempt_members(error) | stored | _by(error, run_id)
+
+
+def timeout_error(name: str, seconds: float) -> TimeoutError:
+    """Returns the exception with which an attempt times out."""
+    error = TimeoutError(f"the step {name} has timed out after {round(seconds * 1000)} ms")
+    vars(error)["code"] = STEP_TIMEOUT
+    return error
+
+
+def timeout_members(error: TimeoutError, *, repeat: bool) -> Json:
+    """Returns what the record of a step says that has timed out. Its function may still have its effect."""
+    outcome: Json = {"error": str(error), "cause": cause_of(error)} if repeat else {"interrupted": True}
+    return outcome | {"code": STEP_TIMEOUT}
+
+
+def failure_of(error: BaseException, run_id: str) -> Json:
+    """Returns the step record about the exception with which a run has failed."""
+    error = original_of(error)
+    failure = cause_of(error) | {"stack": _stack_of(error)}
+    if stored := next((vars(one)[_STORED] for one in _tree_of(error) if _STORED in vars(one)), None):
+        failure = {name: failure[name] for name in ("name", "message", "stack", "code", "status") if name in failure}
+        failure["cause"] = stored["cause"]
+    return {"failure": failure} | _by(error, run_id)
+
+
+def failed_result(record: Json) -> str:
+    """Returns the result that a tool call gets with the record of a failed or interrupted step."""
+    return str(record.get("error", TIMED_OUT if record.get("code") == STEP_TIMEOUT else INTERRUPTED))
+
+
+def error_of(record: Json, run_id: str, raised: BaseException | None = None) -> StepFailed:
+    """Returns the error of a failed or interrupted step. `raised` is the exception, if the function has run here."""
+    name, stored = record["step"], {member: record[member] for member in ("code", "runId") if record.get(member)}
+    if record.get("interrupted"):
+        what = "has timed out" if record.get("code") == STEP_TIMEOUT else "was cut off"
+        error: StepFailed = StepInterrupted(f"the step {name} {what}, and may have had its effect")
+        error.code = stored.get("code")
+        cause = cause_of(error)
+    else:
+        error, cause = StepFailed(record["error"]), _stored_cause(record)
+        if raised is not None and _STORED in vars(raised):  # it is the error of an inner step
+            raised = raised.__cause__ or raised
+        error.__cause__ = exception_of(cause) if raised is None else original_of(raised)
+        note_failed(error.__cause__, run_id, name)
+    error.cause = Cause(cause["name"], cause["message"], cause.get("code"), cause.get("status"))
+    error.code, error.run_id = stored.get("code"), stored.get("runId")
+    vars(error)[_STORED] = {"cause": cause, **stored}
+    note_failed(error, run_id, name)
+    return error
+
+
+def note_failed(error: BaseException, run_id: str, name: str) -> None:
+    """Notes that a step has failed with an exception. A retry of the run must know which steps have ended its agent."""
+    vars(error)[_STEP] = run_id, name
+
+
+def has_failed_a_step(error: BaseException) -> bool:
+    """Returns whether a step has failed with an exception."""
+    return _STEP in vars(error)
+
+
+def _stored_cause(record: Json) -> Json:
+    """Earlier versions have stored only the text."""
+    cause = record.get("cause")
+    if isinstance(cause, dict) and isinstance(cause.get("name"), str) and isinstance(cause.get("message"), str):
+        return cause
+    name, colon, message = str(record["error"]).partition(": ")
+    is_named = bool(colon) and name.isidentifier() and name[0].isupper()
+    return {"name": name, "message": cut(message)} if is_named else {"name": "Error", "message": cut(record["error"])}
+
+
+def _by(error: BaseException, run_id: str) -> Json:
+    steps = (vars(one)[_STEP] for one in _tree_of(error) if _STEP in vars(one))
+    names = [*dict.fromkeys(name for run, name in steps if run == run_id)][:_MAX_BY]
+    return {"by": names} if names else {}
+
+
+def _tree_of(error: BaseException) -> Iterator[BaseException]:
+    """Yields an exception and those behind it. What is behind the error of a step belongs to that step."""
+    found, seen = [error], {id(error)}
+    for one in found:
+        yield one
+        for other in () if _STEP in vars(one) else (*members_of(one), one.__cause__, one.__context__):
+            if other is not None and id(other) not in seen:
+                seen.add(id(other))
+                found.append(other)
+
+
+def _stack_of(error: BaseException) -> str:
+    """A traceback begins with the first cause and ends with the exception. So a long one loses its middle."""
+    data = "".join(traceback.format_exception(error)).encode(errors="backslashreplace")
+    if len(data) > MAX_TEXT_BYTES:
+        half = MAX_TEXT_BYTES // 2 - 8
+        data = data[:half] + b"\n[...]\n" + data[-half:]
+    return data.decode(errors="ignore")

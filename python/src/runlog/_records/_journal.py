@@ -1,0 +1,255 @@
+"""What the earlier hosts of a run have stored."""
+
+import math
+from collections import Counter, defaultdict
+from dataclasses import dataclass, field
+
+from .._cluster._nodes import Nodes, run_path
+from .._cluster._reading import StepRecords, members_of, read_events, read_input, read_step_records
+from .._events import WITHDRAWN, Json
+from .._holding._leases import Hold
+from ._earlier import Earlier, EarlierStep, with_content
+from ._entries import Timed, name_of, scope_of
+
+_STREAMS = {"TEXT_MESSAGE": "messageId", "REASONING_MESSAGE": "messageId", "TOOL_CALL": "toolCallId"}
+
+
+@dataclass
+class Journal:
+    """The state of a run at the moment when this host got it."""
+
+    started: Json | None = None
+    """The RUN_STARTED event."""
+    scopes: defaultdict[str, list[Timed]] = field(default_factory=lambda: defaultdict(list))
+    """The records of the steps in each scope, by the prefix of their names."""
+    begun: Counter[str] = field(default_factory=Counter)
+    """The number of attempts of each step."""
+    begins: dict[str, Json] = field(default_factory=dict)
+    """The newest `begin` of each step."""
+    failures: Counter[str] = field(default_factory=Counter)
+    """The number of attempts of each step that have ended with a `retry` record."""
+    retry_times: dict[str, int] = field(default_factory=dict)
+    """When the next attempt is due, for each step that is between two attempts."""
+    finished: dict[str, Json] = field(default_factory=dict)
+    """The record of each finished step. That of a tool also has the `content` of its result."""
+    cancelled: dict[str, Json] = field(default_factory=dict)
+    """The record of each step that the agent has cancelled."""
+    earlier: Earlier = field(default_factory=Earlier)
+    withdrawals: dict[tuple[str, str], Json] = field(default_factory=dict)
+    """For each message and call that is still open, the event that withdraws it."""
+    calls: dict[str, bool] = field(default_factory=dict)
+    """For each tool call, whether it has a result."""
+    retried_calls: set[str] = field(default_factory=set)
+    """The calls among them that belong to the failed runs before a retry."""
+    usage: list[Json] = field(default_factory=list)
+    """The tokens of each model call of this run, on all hosts."""
+    takeovers: int = 0
+    """The number of hosts in a row that died without finishing a step."""
+    releases_to_wait: int = 0
+    """The number of hosts that have released the run because it waited."""
+    _closed: Counter[str] = field(default_factory=Counter)  # the attempts that are known to have failed
+    _failed_here: set[str] = field(default_factory=set)  # the inner steps whose error this host has stored
+    _first_begins: dict[str, int] = field(default_factory=dict)  # the offset for each step
+    _first_starts: dict[str, float] = field(default_factory=dict)  # the offset for each tool call
+
+    @property
+    def has_answers(self) -> bool:
+        """Whether the run answers questions of an earlier run."""
+        input = (self.started or {}).get("input")
+        return isinstance(input, dict) and bool(input.get("resume"))
+
+    def note_retried(self, read: StepRecords) -> None:
+        """Notes what the failed runs before a retry have done, as if they had been earlier hosts of this run."""
+        for stored in read.retried:
+            record = with_content(stored) | {"retried": True}  # tokens in its value do not count for this run
+            if not (name := name_of(record)):
+                continue
+            if stored.get("optional"):
+                record["optional"] = True
+            self.note_record(record, -2)  # a tool that has begun there is not the tool of a later call
+            if stored.get("optional"):
+                self.begins.pop(name, None)
+            else:
+                self.scopes[scope_of(name)].append(Timed(record))
+        self.failures.clear()
+        self.retried_calls = {*read.retried_calls}
+        self._first_starts = dict.fromkeys(read.retried_calls, -1) | self._first_starts
+        for call_id in (*read.retried_calls, *read.retried_results):
+            self.calls.setdefault(call_id, call_id in read.retried_results)
+
+    def note_event(self, event: Json, offset: float = math.inf) -> None:
+        """Notes that a tool call has started or has got its result."""
+        kind, call_id = event.get("type"), str(event.get("toolCallId"))
+        if kind in ("TOOL_CALL_START", "TOOL_CALL_RESULT"):
+            self.calls[call_id] = kind == "TOOL_CALL_RESULT"
+        if kind == "TOOL_CALL_START":
+            self._first_starts.setdefault(call_id, offset)
+
+    def note_record(self, record: Json, offset: int | None = None) -> None:
+        """Notes the begin, outcome, cancel or retry of a step. A record that was read in this run has an offset."""
+        name = name_of(record)
+        if "begin" in record:
+            self.begun[name] += 1
+            self.begins[name] = record
+            self.retry_times.pop(name, None)
+            if offset is not None:
+                self._first_begins.setdefault(name, offset)
+        elif "cancelled" in record:
+            self.cancelled[name] = record
+        elif "retry" in record:
+            self.failures[name] += 1
+            self.retry_times[name], self._closed[name] = record.get("until") or 0, self.begun[name]
+            self._reset_inside(f"{name}/")
+        elif name:
+            self.finished[name] = record
+
+    def note_inner_outcome(self, record: Json) -> None:
+        """Notes what this host has stored for a step that it may call again."""
+        if _is_repeated_by_retry(record):
+            self._failed_here.add(record["step"])
+        else:
+            self.finished[record["step"]] = record
+
+    def is_optional(self, name: str) -> bool:
+        """Returns whether a step has an outcome from a failed run that the agent of the retry need not ask for."""
+        return name in self.finished and "optional" in self.finished[name]
+
+    def is_cut_off(self, name: str) -> bool:
+        """Returns whether nobody knows how the last attempt at a step without an outcome has ended."""
+        return self.begun[name] > self._closed[name]
+
+    def has_ended(self, name: str, attempt: int) -> bool:
+        """Returns whether an attempt at a step has ended with a record, in this run or an earlier one."""
+        record, attempts = self.finished.get(name) or self.cancelled.get(name), self.begun[name]
+        for tool in self.earlier.tools:
+            if tool.name == name and tool.outcome:
+                record, attempts = tool.outcome, sum(one.get("begin") == name for one in tool.records)
+        return record is not None and not record.get("interrupted") and attempts == attempt
+
+    def take_earlier(self, call_id: str, name: str) -> EarlierStep | None:
+        """Lets the step `name` continue the tool that an earlier run began for a call, and returns that tool.
+
+        The tool's attempts and inner steps then count as those of this run, and they keep their keys. The tool's own
+        outcome is left to the caller. It returns None for a new call: models use ids again.
+        """
+        if name in self.earlier.taken:
+            return self.earlier.taken[name]
+        start = self._first_starts.get(call_id)
+        made_here = start is not None and (name not in self._first_begins or start < self._first_begins[name])
+        if made_here or not (tool := self.earlier.tool(call_id)):
+            return None
+        self.continue_tool(name, tool)
+        return tool
+
+    def continue_tool(self, name: str, tool: EarlierStep) -> None:
+        """Makes the attempts and the inner steps of an earlier tool those of the step `name`."""
+        self.earlier.taken[name] = tool
+        inner: defaultdict[str, list[Timed]] = defaultdict(list)
+        finished_here = {*self.finished}
+        for record in tool.records_under(name):
+            step = name_of(record)
+            if "begin" in record or (step != name and step not in finished_here):
+                self.note_record(record)
+                if step != name:
+                    inner[scope_of(step)].append(Timed(record))
+        for prefix, records in inner.items():
+            self.scopes[prefix][:0] = records
+
+    def _reset_inside(self, prefix: str) -> None:
+        """The next attempt has a new order. It finds the values of inner steps, and repeats those that failed."""
+        for scope in [scope for scope in self.scopes if scope.startswith(prefix)]:
+            del self.scopes[scope]
+        for name in [name for name in self.begun if name.startswith(prefix)]:
+            if name in self._failed_here or _is_repeated_by_retry(self.finished.get(name, {})):
+                self.finished.pop(name, None)
+                self._failed_here.discard(name)
+                self._closed[name] = self.begun[name]
+            for known in (self.begins, self.cancelled, self.failures, self.retry_times):
+                known.pop(name, None)
+
+
+async def read_journal(nodes: Nodes, hold: Hold) -> Journal:
+    """Reads a run that this host has acquired, unless the answer to its claim says everything."""
+    run_id, epoch, claim = hold.run_id, hold.epoch, hold.claim or {}
+    journal = Journal(takeovers=epoch - 1)
+    contents: dict[int, str] = {}  # of the results of tools, by offset
+    waits: list[int] = []  # the offsets at which hosts have released the run to wait
+    if claim.get("tail") == 1 and claim.get("input") is not None:
+        journal.started = {"type": "RUN_STARTED", "threadId": hold.thread_id, "runId": run_id, "input": claim["input"]}
+    else:
+        async for offset, event in read_events(nodes, run_id, 0, live=False):
+            if event["type"] == "RUN_STARTED":
+                journal.started = event
+            elif event["type"] == "TOOL_CALL_RESULT":
+                contents[offset] = event["content"]
+            elif event["type"] == "CUSTOM" and event.get("name") == "runlog.waiting":
+                waits.append(offset)
+            journal.note_event(event, offset)
+            _note_open(journal.withdrawals, event)
+        if hold.is_retry and journal.started:
+            journal.started["input"] = claim.get("input") or await read_input(nodes, hold.first_run_id)
+
+    if claim.get("records") == [] and claim.get("earlier") == [] and not hold.is_retry:
+        read = StepRecords()
+    else:
+        read = await read_step_records(nodes, run_id, hold.thread_id, answers=journal.has_answers)
+    for stored in (*read.retried, *(one for step in read.earlier for one in step.get("records") or ())):
+        hold.clock.convert(stored["event"])
+    journal.earlier = Earlier(read.earlier)
+    journal.note_retried(read)
+    last_result = -1
+    for stored in read.own:
+        hold.clock.convert(record := members_of(stored))
+        journal.note_record(record, stored["offset"])
+        journal.usage += _tokens_in(record)
+        if name := name_of(record):
+            journal.scopes[scope_of(name)].append(Timed(record, stored["epoch"], stored["time"]))
+        if "step" in record and not record.get("interrupted"):  # a host that dies in each step gets nowhere
+            journal.takeovers, last_result = epoch - stored["epoch"], stored["offset"]
+            if "result" in record and stored["offset"] - 1 in contents:
+                record["content"] = contents[stored["offset"] - 1]
+        elif record.get("released"):
+            journal.takeovers -= 1
+    journal.releases_to_wait = len(waits)
+    journal.takeovers -= sum(offset > last_result for offset in waits)
+    journal.scopes[""] = _without_graphs(journal.scopes[""])
+    return journal
+
+
+async def read_branch(nodes: Nodes, run_id: str) -> Json:
+    """Returns the transcript of a run's branch, up to the run's question."""
+    return await nodes.read(run_path(run_id, "/transcript"), at=1, scope="branch")
+
+
+def _tokens_in(record: Json) -> list[Json]:
+    """Earlier versions used `usage` for pairs of an invocation and tokens, and for the tokens of a tool's agents."""
+    usage = record.get("usage")
+    is_old_tool = name_of(record).rpartition("/")[2].startswith("tool:") and "step" in record and "tookMs" not in record
+    if not isinstance(usage, list) or (is_old_tool and "graph" not in record):
+        return []
+    return [tokens for one in usage if isinstance(tokens := one[-1] if isinstance(one, list) else one, dict)]
+
+
+def _is_repeated_by_retry(outcome: Json) -> bool:
+    """The error of a tool is the result of its call, and a call has only one."""
+    return "error" in outcome and not outcome["step"].rpartition("/")[2].startswith("tool:")
+
+
+def _without_graphs(records: list[Timed]) -> list[Timed]:
+    """LangGraph continues at its checkpoint, so no host calls the steps of its records and its tools again.
+
+    Its tools look like those of `Run.tool`. So these have no order either in a run with a graph.
+    """
+    if not any("graph" in record or name_of(record).startswith("%graph") for record, _, _ in records):
+        return records
+    return [timed for timed in records if not name_of(timed.record).startswith(("%graph", "tool:"))]
+
+
+def _note_open(withdrawals: dict[tuple[str, str], Json], event: Json) -> None:
+    stream, _, edge = event["type"].rpartition("_")
+    if stream not in _STREAMS or not isinstance(id := event.get(_STREAMS[stream]), str):
+        return
+    if edge == "START":
+        withdrawals[stream, id] = {"type": f"{stream}_END", _STREAMS[stream]: id, "metadata": WITHDRAWN}
+    elif edge == "END":
+        withdrawals.pop((stream, id), None)

@@ -1,0 +1,216 @@
+"""The order in which the code of one scope calls steps, cancels them and gets their results."""
+
+import asyncio
+import time
+from collections import deque
+from collections.abc import Callable, Sequence
+
+from .._errors import RunlogError
+from .._events import Json
+from ._entries import Entry
+
+GRACE = 10.0
+"""How many seconds more than an earlier host the code may need for a recorded call or cancel."""
+
+_TURNS = 20  # asyncio cannot tell when code has reacted to a result. Each task, gather or wait between adds up to 3
+
+
+class Verdict:
+    """Why a run must fail, whatever its agent does. Then no step begins or returns."""
+
+    def __init__(self) -> None:
+        self.error: RunlogError | None = None
+        self.late_calls = 0
+        """The number of steps that the agent has called after the error."""
+        self.waiting: set[asyncio.Future[None]] = set()
+        """The futures that get their result when the run must fail."""
+
+    def fail(self, error: RunlogError) -> RunlogError:
+        """Makes the run fail. The first error counts, and is returned."""
+        self.error = self.error or error
+        for future in self.waiting:
+            _resolve(future)
+        return self.error
+
+    def check(self) -> None:
+        """Raises the error, if there is one."""
+        if self.error:
+            raise self.error
+
+
+class ByName:
+    """A scope inside a framework that skips and retries parts of the agent. Its steps have no order."""
+
+    def __init__(self, entries: Sequence[Entry]) -> None:
+        self.recorded = {entry.name for entry in entries}
+        """The steps that earlier hosts have called."""
+        self.changes: dict[str, bool] = {}
+        """The answers of `Run.changed`."""
+        self._unused: set[tuple[str, str]] = {("call", name) for name in self.recorded}
+
+    @property
+    def behind(self) -> bool:
+        """Whether an earlier host has got further in this scope than this host has now."""
+        return bool(self._unused)
+
+    def call(self, name: str) -> Json:
+        """Notes a call. It returns what the step's first `begin` says about the call."""
+        self._unused.discard(("call", name))
+        return {}
+
+    def cancel(self, name: str) -> Json | None:
+        """Notes that the code has cancelled a step. It returns the record for that, if one is needed."""
+        return None
+
+    def forget(self, name: str) -> None:
+        """Takes a step out of the order, because a framework performs it, or its outcome is optional."""
+        self._unused -= {(kind, name) for kind in ("call", "cancel", "result")}
+
+    async def stored_result(self, name: str, *, finished: bool) -> None:
+        """Returns when a step may hand over its stored result, or may run if it has none."""
+
+    async def new_result(self, name: str) -> None:
+        """Returns when a step may hand over the result that it has just stored."""
+
+    async def handed_over(self) -> None:
+        """Returns when the code has reacted to the results that are stored."""
+        await let_code_run()
+
+    async def caught_up(self) -> None:
+        """Returns when the code has done everything that earlier hosts have recorded."""
+
+
+class Order(ByName):
+    """Hands over results one by one in the order of their records, and repeats what earlier hosts have recorded."""
+
+    def __init__(self, entries: Sequence[Entry], verdict: Verdict) -> None:
+        super().__init__(entries)
+        self._unused = {(entry.kind, entry.name) for entry in entries}
+        self._ended = {entry.name for entry in entries if entry.kind != "call"}
+        self._entries, self._verdict = deque(entries), verdict
+        self._entered = time.monotonic()
+        self._seen = 0  # the number of results that were handed over
+        self._open: dict[str, int] = {}  # `_seen` at the call of each step that has not ended
+        self._line = asyncio.Lock()
+        self._replaying, self._pausing = bool(entries), False
+        self._waiting: dict[object, asyncio.Future[None]] = {}
+        self._limit: asyncio.TimerHandle | None = None
+
+    def call(self, name: str) -> Json:
+        super().call(name)
+        alone = not self._open and not self._replaying  # then the position of the record says what the code has seen
+        self._open[name] = self._seen
+        self._advance()
+        return ({} if alone else {"seen": self._seen}) | self._time()
+
+    def cancel(self, name: str) -> Json | None:
+        self._open.pop(name, None)
+        self._unused.discard(("cancel", name))
+        self._advance()
+        return None if name in self._ended else {"cancelled": name, "seen": self._seen} | self._time()
+
+    def forget(self, name: str) -> None:
+        super().forget(name)
+        self._advance()
+
+    async def stored_result(self, name: str, *, finished: bool) -> None:
+        if name in self._ended:
+            await self._wait(name)  # a step that was cancelled waits until that happens again
+        elif not finished:
+            return await self.caught_up()
+        del self._open[name]
+
+    async def new_result(self, name: str) -> None:
+        async with self._line:
+            if self._open[name] != self._seen:  # the code may still be busy with another result
+                await let_code_run()
+        del self._open[name]
+        self._seen += 1
+
+    async def handed_over(self) -> None:
+        await let_code_run()  # a step whose record has just been stored gets into the line
+        async with self._line:
+            await let_code_run()
+
+    async def caught_up(self) -> None:
+        if self._replaying:
+            await self._wait(object())
+
+    def _time(self) -> Json:
+        """A later host needs time for the earlier records before it writes its first. No time in the log shows that."""
+        milliseconds = round((time.monotonic() - self._entered) * 1000)
+        return {"ms": milliseconds} if self.recorded and milliseconds >= 1000 else {}
+
+    async def _wait(self, key: object) -> None:
+        self._verdict.check()
+        future = self._waiting[key] = asyncio.get_running_loop().create_future()
+        self._verdict.waiting.add(future)
+        self._advance()
+        try:
+            await future
+        finally:
+            self._verdict.waiting.remove(future)
+            del self._waiting[key]
+            self._advance()
+        self._verdict.check()
+
+    def _advance(self) -> None:
+        """Passes the entries that the code has repeated, up to the next result."""
+        if not self._replaying or self._pausing:
+            return
+        while self._entries and self._entries[0][:2] not in self._unused:
+            self._entries.popleft()
+            self._stop_limit()
+        if not self._entries or self._entries[0].kind == "result":
+            self._pausing = True
+            _after_turns(self._hand_over)
+        elif not self._waiting:  # the code is busy with something else than steps
+            self._stop_limit()
+        elif not self._limit:
+            entry = self._entries[0]
+            self._limit = asyncio.get_running_loop().call_later(entry.seconds + GRACE, self._expire, entry)
+
+    def _hand_over(self) -> None:
+        self._pausing = False
+        if self._entries:
+            name = self._entries.popleft().name
+            self._unused.discard(("result", name))
+            self._seen += 1
+            _resolve(self._waiting.get(name))
+            self._advance()
+        else:
+            self._replaying = False
+            for future in self._waiting.values():
+                _resolve(future)
+
+    def _stop_limit(self) -> None:
+        if self._limit:
+            self._limit.cancel()
+            self._limit = None
+
+    def _expire(self, entry: Entry) -> None:
+        def diverge() -> None:
+            if self._waiting and entry[:2] in self._unused:
+                done = "cancelled" if entry.kind == "cancel" else "called"
+                detail = f"An earlier host has {done} the step {entry.name}, and this host does not."
+                self._verdict.fail(RunlogError("steps_diverged", f"{detail} If the code has changed, use run.changed."))
+
+        _after_turns(diverge)  # something may have blocked the event loop, and with it the call
+
+
+async def let_code_run() -> None:
+    """Returns when the agent's code has done what it can do without waiting."""
+    for _ in range(_TURNS):
+        await asyncio.sleep(0)
+
+
+def _resolve(future: asyncio.Future[None] | None) -> None:
+    if future and not future.done():
+        future.set_result(None)
+
+
+def _after_turns(callback: Callable[[], None], turns: int = _TURNS) -> None:
+    if turns:
+        asyncio.get_running_loop().call_soon(_after_turns, callback, turns - 1)
+    else:
+        callback()

@@ -1,0 +1,1 @@
+"""How the user's code runs in asyncio tasks and threads."""

@@ -1,0 +1,144 @@
+"""The asyncio tasks that an agent and its frameworks create. A task factory finds them, and changes no others."""
+
+import asyncio
+import contextlib
+import sys
+import weakref
+from collections.abc import Coroutine, Generator
+from contextvars import ContextVar
+from typing import Any, NoReturn
+
+from .._errors import Exited
+from .._holding._leases import Hold
+from .._step import Attempt, current_attempt
+from ._exits import disown, is_accident, keep
+from ._races import watch_races
+
+current_run: ContextVar[Hold | None] = ContextVar("runlog_run", default=None)
+"""The run to whose agent the caller belongs."""
+
+
+def watch_tasks(loop: asyncio.AbstractEventLoop) -> None:
+    """Sets the task factory of an event loop. A factory that the program has set still makes the tasks."""
+    if not isinstance(factory := loop.get_task_factory(), _Factory):
+        loop.set_task_factory(_Factory(factory))
+
+
+def cancels() -> int | None:
+    """Returns how often the current task was cancelled, if that is known."""
+    task = asyncio.current_task()
+    if sys.version_info >= (3, 11):
+        return task.cancelling() if task else None
+    return task.cancel.count if task and isinstance(task.cancel, _Cancel) else None
+
+
+def cancel_again(cancel: asyncio.CancelledError) -> None:
+    """Repeats a cancel that the current task has caught, at its next `await`. That of a timeout ends with its block."""
+    task = asyncio.current_task()
+    assert task is not None
+
+    def repeat() -> None:
+        if sys.version_info >= (3, 11):
+            if task.cancelling():
+                task.uncancel()
+                task.cancel(*cancel.args)
+        elif not cancel.args:  # the cancels of anyio have a text, and it repeats them itself
+            task.cancel()
+
+    task.get_loop().call_soon(repeat)
+
+
+async def freeze() -> NoReturn:
+    """Ends the current task as cancelled, without running any more of its code."""
+    task = asyncio.current_task()
+    assert task is not None
+    if isinstance(work := task.get_coro(), _Guarded):
+        work.is_frozen = True
+        keep(work)
+        task.cancel()
+    else:
+        disown(task)
+    while True:
+        with contextlib.suppress(asyncio.CancelledError):
+            await task.get_loop().create_future()
+
+
+def is_cancel_of_task(callback: object) -> bool:
+    """Returns whether a function is the method `cancel` of an agent's task."""
+    return isinstance(callback, _Cancel)
+
+
+class _Factory:
+    def __init__(self, given: Any) -> None:
+        self._given = given
+
+    def __call__(self, loop: asyncio.AbstractEventLoop, work: Any, **options: Any) -> Any:
+        context = options.get("context")
+        hold = current_run.get() if context is None else context.get(current_run)
+        if hold and asyncio.iscoroutine(work):
+            work = _Guarded(work)
+        task: Any = self._given(loop, work, **options) if self._given else asyncio.Task(work, loop=loop, **options)
+        if hold:
+            watch_races(task)
+            task.cancel = _Cancel(
+                task, hold, current_attempt.get() if context is None else context.get(current_attempt)
+            )
+        return task
+
+
+class _Cancel:
+    """Takes the place of a task's method `cancel`. A task whose work is given up must not hold up the exit."""
+
+    def __init__(self, task: asyncio.Task[Any], hold: Hold, attempt: Attempt | None) -> None:
+        self.count = 0
+        """Python 3.10 does not count cancels."""
+        self._task, self._hold, self._attempt = weakref.ref(task), hold, attempt
+
+    def __call__(self, msg: Any = None) -> bool:
+        if not (task := self._task()) or task.done():
+            return False
+        self.count += 1
+        if self._is_given_up():
+            disown(task)
+        return type(task).cancel(task, msg)
+
+    def _is_given_up(self) -> bool:
+        """A task can serve others for much longer than its run lasts, and its own timeouts cancel it, too."""
+        if self._hold.dropped.is_set():
+            return False
+        return self._hold.stopped.done() or (self._attempt is not None and self._attempt.is_given_up)
+
+
+class _Guarded(Coroutine[Any, Any, Any]):
+    """The coroutine of a task. Its SystemExit ends only the task."""
+
+    def __init__(self, work: Any) -> None:
+        self._work, self.is_frozen = work, False
+
+    def __getattr__(self, name: str) -> Any:
+        """Debuggers and anyio read the attributes of a coroutine."""
+        return getattr(self._work, name)
+
+    def __await__(self) -> Generator[Any, Any, Any]:
+        awaiting: Generator[Any, Any, Any] = self._work.__await__()
+        return awaiting
+
+    def send(self, value: Any, /) -> Any:
+        return _resume(self._work.send, value)
+
+    def throw(self, error: Any, /, *rest: Any) -> Any:
+        if self.is_frozen:
+            raise error
+        return _resume(self._work.throw, error, *rest)
+
+    def close(self) -> None:
+        self._work.close()
+
+
+def _resume(method: Any, *arguments: Any) -> Any:
+    try:
+        return method(*arguments)
+    except SystemExit as error:
+        if not is_accident(error):
+            raise
+        raise Exited(error) from error

@@ -1,0 +1,155 @@
+"""The threads in which user code runs.
+
+A thread does not inherit contextvars. So nothing would tell inside which step it calls another step, and a later host
+would give that step another name. Python has no hook for this. So this module extends `Thread.start` and
+`ThreadPoolExecutor.submit`. It changes only the calls of agents.
+"""
+
+import asyncio
+import atexit
+import concurrent.futures
+import contextlib
+import functools
+import threading
+import weakref
+from collections import deque
+from collections.abc import Callable
+from concurrent.futures import Future, ThreadPoolExecutor
+from contextvars import Context, copy_context
+from typing import Any, TypeVar
+
+from .._errors import Exited
+from .._holding._leases import Hold
+from .._step import Attempt, current_attempt
+from ._agent_tasks import current_run
+
+T = TypeVar("T")
+
+_origins: weakref.WeakKeyDictionary[threading.Thread, Context] = weakref.WeakKeyDictionary()
+_pools: "weakref.WeakKeyDictionary[Attempt | Hold, _Pool]" = weakref.WeakKeyDictionary()
+_unfinished: "set[_Job]" = set()
+
+
+async def in_thread(work: Callable[[], T]) -> T:
+    """Runs a function in a thread of its own, with the caller's context.
+
+    The event loop's executor has only a few threads, and also resolves the names of the nodes. Blocking tools must not
+    use it up. A tool that hangs must not keep the process alive either.
+    """
+    loop, context = asyncio.get_running_loop(), copy_context()
+    returned = asyncio.Event()
+    values: list[T] = []
+    error: BaseException | None = None
+
+    def call() -> None:
+        nonlocal error
+        try:
+            values.append(context.run(work))
+        except (Exception, asyncio.CancelledError) as raised:
+            error = raised
+        except BaseException as raised:  # signals reach only the main thread
+            error = Exited(raised)
+        with contextlib.suppress(RuntimeError):  # the event loop is closed
+            loop.call_soon_threadsafe(returned.set)
+
+    threading.Thread(target=call, name="runlog-step", daemon=True).start()
+    await returned.wait()
+    if error is not None:
+        raise error
+    return values[0]
+
+
+def context_of_caller() -> Context:
+    """Returns a copy of the caller's context, or of that in which an agent has given the caller's thread its work."""
+    origin = None if current_run.get() else _origins.get(threading.current_thread())
+    return copy_context() if origin is None else origin.copy()
+
+
+@functools.cache
+def watch_threads() -> None:
+    """Makes `context_of_caller` work, and gives each step and each agent its own threads for `asyncio.to_thread`."""
+    start = threading.Thread.start
+    submit: Callable[..., Future[Any]] = ThreadPoolExecutor.submit
+
+    @functools.wraps(start)
+    def start_with_origin(thread: threading.Thread) -> None:
+        if (context := context_of_caller()).get(current_attempt):
+            _origins[thread] = context
+        start(thread)
+
+    @functools.wraps(submit)
+    def submit_with_origin(pool: ThreadPoolExecutor, fn: Any, /, *arguments: Any, **options: Any) -> Future[Any]:
+        context = context_of_caller()
+        if not (hold := context.get(current_run)):
+            return submit(pool, fn, *arguments, **options)
+        job = functools.partial(_with_origin, context, functools.partial(fn, *arguments, **options))
+        if pool._thread_name_prefix != "asyncio" or hold.dropped.is_set():
+            return submit(pool, job)
+        if (attempt := context.get(current_attempt)) and attempt.returned:
+            attempt = None
+        return _pools.setdefault(attempt or hold, _Pool(pool._max_workers)).submit(_Job(hold, attempt), job)
+
+    threading.Thread.start = start_with_origin  # type: ignore[method-assign, assignment]
+    ThreadPoolExecutor.submit = submit_with_origin  # type: ignore[method-assign, assignment]
+
+
+def _with_origin(context: Context, job: Callable[[], T]) -> T:
+    _origins[threading.current_thread()] = context
+    try:
+        return job()
+    finally:
+        del _origins[threading.current_thread()]
+
+
+class _Job(Future[Any]):
+    """The outcome of a function that an agent has given to the event loop's executor."""
+
+    def __init__(self, hold: Hold, attempt: Attempt | None) -> None:
+        super().__init__()
+        self._hold, self._attempt, self._is_stopped = hold, attempt, False
+
+    def cancel(self) -> bool:
+        self._is_stopped = self._hold.stopped.done()
+        return super().cancel()
+
+    @property
+    def is_given_up(self) -> bool:
+        """Whether a timeout or the stop of its run has ended the wait for it."""
+        return self._is_stopped or (self._attempt is not None and self._attempt.is_given_up)
+
+
+class _Pool:
+    """Takes the place of the event loop's executor. So jobs that hang block neither other steps nor the exit."""
+
+    def __init__(self, size: int) -> None:
+        self._lock, self._free = threading.Lock(), size
+        self._jobs: deque[tuple[Future[Any], Callable[[], Any]]] = deque()
+
+    def submit(self, future: _Job, job: Callable[[], Any]) -> _Job:
+        _unfinished.add(future)
+        future.add_done_callback(_unfinished.discard)
+        with self._lock:
+            self._jobs.append((future, job))
+            if self._free:
+                threading.Thread(target=self._work, name="runlog-step", daemon=True).start()
+                self._free -= 1
+        return future
+
+    def _work(self) -> None:
+        while True:
+            with self._lock:
+                if not self._jobs:
+                    self._free += 1
+                    return
+                future, job = self._jobs.popleft()
+            if future.set_running_or_notify_cancel():
+                try:
+                    future.set_result(job())
+                except BaseException as error:
+                    future.set_exception(error)
+
+
+@atexit.register
+def _wait_for_jobs() -> None:
+    """As with the event loop's executor, a job may outlast the step that has started it."""
+    concurrent.futures.wait([job for job in _unfinished.copy() if not job.is_given_up])

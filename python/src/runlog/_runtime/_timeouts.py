@@ -1,0 +1,26 @@
+"""Finds the timeouts that an agent has set. They would never expire if the host released the run.
+
+asyncio has no public list of its timers. In another event loop, such as uvloop, this finds nothing.
+"""
+
+import asyncio
+from typing import Any
+
+from .._holding._leases import Hold
+from ._agent_tasks import current_run, is_cancel_of_task
+
+# Those of timeout and async_timeout; of wait_for and wait; of as_completed; of the cancel scopes of anyio.
+_CALLBACKS = ("_on_timeout", "_release_waiter", "_handle_timeout", "_timeout")
+
+
+def has_timeout(hold: Hold) -> bool:
+    """Returns whether a timeout is pending in the agent of a run. A timer keeps the context of the code that set it."""
+    return any(
+        timer._context.get(current_run) is hold and _ends_a_wait(timer._callback)
+        for timer in getattr(asyncio.get_running_loop(), "_scheduled", ())
+        if not timer.cancelled()
+    )
+
+
+def _ends_a_wait(callback: Any) -> bool:
+    return getattr(callback, "__name__", None) in _CALLBACKS or is_cancel_of_task(callback)

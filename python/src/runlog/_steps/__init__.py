@@ -1,0 +1,1 @@
+"""The steps of one run: those with a function, and those that wait."""

@@ -1,0 +1,197 @@
+"""What the steps share that one host performs in one run."""
+
+import asyncio
+import itertools
+from collections.abc import Callable, Sequence
+from contextlib import suppress
+from contextvars import copy_context
+from typing import Any
+
+from .._cluster._levels import Levels
+from .._cluster._nodes import Nodes
+from .._errors import RunlogError
+from .._events import Json, result_event, step_record
+from .._holding._gate import Gate
+from .._holding._leases import Hold
+from .._holding._writer import FirstEvents, Writer
+from .._records._earlier import EarlierStep
+from .._records._failures import failed_result, timeout_error, timeout_members
+from .._records._journal import Journal, read_branch
+from .._records._order import Verdict
+from .._runtime._progress import Progress
+from .._step import Attempt
+from ._scopes import Scopes, current_framework
+from ._wait import Surroundings
+from ._wait_requests import WaitRequests
+from ._waits import Waits
+
+
+class Execution:
+    """Begins attempts and stores their records. `Task.finish` decides what a call of a step does."""
+
+    def __init__(
+        self, nodes: Nodes, levels: Levels, hold: Hold, writer: Writer, journal: Journal, branch: Json
+    ) -> None:
+        self.nodes, self.hold, self.writer, self.journal, self.branch = nodes, hold, writer, journal, branch
+        self.notes: list[Json] = []
+        """What RUN_FINISHED will contain."""
+        self.calls = journal.calls
+        """For each tool call of the run, whether it has a result."""
+        self.begun_calls: set[str] = set()
+        """The calls whose tools this host has begun."""
+        self.integrations: dict[type, Any] = {}
+        """What an integration keeps for the whole run."""
+        self.result_is_stored = hold.is_child
+        """Whether the log gets what the agent returns."""
+        self.verdict = Verdict()
+        self.scopes = Scopes(writer, journal, self.verdict)
+        self.progress = Progress(hold)
+        self.gate = Gate(hold)
+        self.requests = WaitRequests(nodes, levels, hold)
+        self.waits = Waits(self.requests, hold, self.gate)
+        self.inbox_lock = asyncio.Lock()
+        self._stand_ins: list[tuple[object, Callable[[], Any]]] = []
+        self._message_numbers = itertools.count(1)
+        self._has_named_host = False
+
+    def next_message_id(self) -> str:
+        """Returns an id that no other host uses."""
+        return f"{self.hold.run_id}-{self.hold.epoch}-{next(self._message_numbers)}"
+
+    def new_attempt(self, name: str) -> Attempt:
+        """Returns the next attempt at a step. The caller stores its begin."""
+        self.scopes.leave_to_framework(name)
+        self.journal.begun[name] += 1
+        attempt = Attempt(self.writer, name, self.origin_of(name), self.journal.begun[name], self.next_message_id())
+        attempt.run_usage = self.journal.usage
+        attempt.outer, attempt.place = self.scopes.attempt(), current_framework.get().place()
+        return attempt
+
+    def origin_of(self, name: str) -> tuple[str, str]:
+        """Returns the run and the name with which a step first began."""
+        return self.journal.earlier.origin_of(name) or (self.hold.first_run_id, name)
+
+    def with_host(self, begin: Json) -> Json:
+        """Returns a `begin` as it is stored. The first one of this host has its name."""
+        is_first, self._has_named_host = not self._has_named_host, True
+        return begin | {"host": self.hold.holder} if is_first else begin
+
+    async def begin(self, record: Json, call_id: str | None, *, may_defer: bool) -> None:
+        """Stores the `begin` of an attempt. It waits for that only if a later host or run must know of the attempt.
+
+        After an answer of a person, a begin gives the step its key for the next answer, and limits what that may do.
+        """
+        if call_id:
+            self.begun_calls.add(call_id)
+        concerns_other_runs = self.journal.has_answers or (call_id is not None and call_id not in self.calls)
+        if may_defer and not concerns_other_runs and self.hold.is_certain and not self.hold.stopped.done():
+            self.writer.defer(step_record(self.with_host(record)))
+        else:
+            await self.commit([], self.with_host(record))
+
+    async def retire(self, attempt: Attempt, time_left: float | None) -> None:
+        """Ends a failed attempt. The next one uses the same names, so no step inside it may be in progress."""
+        attempt.retired = True
+        self.waits.look_again()
+        limit = None if time_left is None else self.hold.loop.call_later(time_left, self.progress.cut_off, attempt)
+        try:
+            await self.progress.wait_until(lambda: not self.waits.has_steps_inside(attempt.name))
+        finally:
+            if limit:
+                limit.cancel()
+        gone = {id(note) for note in attempt.notes}  # a new host would not have them
+        for notes in (self.notes, *(outer.notes for outer in self.scopes.enclosing())):
+            notes[:] = [note for note in notes if id(note) not in gone]
+
+    def surroundings(self) -> Surroundings:
+        """Returns where the caller is."""
+        framework, context = current_framework.get(), copy_context()
+        parts = [part for part in self.gate if not isinstance(part, Attempt) and framework.encloses(part)]
+        return Surroundings([*self.scopes.enclosing()], parts, lambda: context.run(framework.can_release))
+
+    def return_as(self, result: object, value: Callable[[], Any]) -> None:
+        """If the agent returns `result`, which is not JSON, its caller gets `value`."""
+        if self.result_is_stored:
+            self._stand_ins.append((result, value))
+
+    def for_caller(self, result: object) -> Any:
+        """Returns what the caller of this run gets for the result of its agent."""
+        return next((value() for original, value in self._stand_ins if original is result), result)
+
+    async def admit(self, cut_off: Callable[[], bool] | None = None) -> None:
+        """Returns if a step may begin. During a drain, only a step that a running step needs may do so."""
+        await self.waits.counted()
+        if not self.hold.draining or any(attempt in self.gate for attempt in self.scopes.enclosing()):
+            return
+        if (cut_off or current_framework.get().cut_off)():
+            await self.gate.hold_back()
+
+    async def read_branch_runs(self) -> None:
+        """Adds the members about runs to `branch`. The answer to a claim has only the messages."""
+        if "runIds" not in self.branch:
+            self.branch = await read_branch(self.nodes, self.hold.run_id) | self.branch
+
+    def note(self, note: Json) -> None:
+        """Adds to RUN_FINISHED. A new host skips finished steps, so the enclosing steps record the note."""
+        if (outer := self.scopes.attempt()) and outer.is_cut_off:
+            return
+        self.notes.append(note)
+        for attempt in self.scopes.enclosing():
+            attempt.notes.append(note)
+
+    async def commit(
+        self, events: Sequence[Json], record: Json | None = None, first: FirstEvents | None = None
+    ) -> None:
+        """Stores events and a step record in one append."""
+        try:
+            await self.writer.commit([*events, step_record(record)] if record else events, first)
+        except asyncio.CancelledError:
+            if not self.hold.stopped.done():  # the append goes on
+                self._note_calls(events)
+            raise
+        self._note_calls(events)
+
+    async def store_failure(self, events: list[Json], record: Json, call_id: str | None) -> None:
+        """Stores the record of a failed or interrupted step. A tool call gets a result, unless it has one."""
+        if call_id and not self.calls.get(call_id):
+            mark = "failed" if "error" in record else "interrupted"
+            events = [*events, result_event(call_id, failed_result(record), {mark: True})]
+        await self.commit(events, record)
+
+    async def store_timeout(self, attempt: Attempt, call_id: str, *, repeat: bool) -> None:
+        """Stores the failure of a tool that was cancelled because a timeout has ended its framework's loop."""
+        took = attempt.measures()["tookMs"]
+        members = timeout_members(timeout_error(attempt.name, took / 1000), repeat=repeat)
+        await self.store_failure([], {"step": attempt.name, **members, "tookMs": took}, call_id)
+
+    async def show_earlier_results(self) -> None:
+        """Gives readers and the agent the results that earlier runs have got for the calls of this branch."""
+        answers = self.journal.has_answers
+        # A call has one result in a run. A graph may run its tool again after a new answer, so its results wait.
+        await self._show_results([tool for tool in self.journal.earlier.tools if not (answers and tool.is_of_graph)])
+        self.journal.earlier.add_results(self.branch["messages"])
+
+    def fail(self, error: RunlogError) -> RunlogError:
+        """Makes the run fail, also if the agent catches the returned error. The enclosing steps get no result."""
+        for attempt in self.scopes.enclosing():
+            attempt.spoiled = True
+        return self.verdict.fail(error)
+
+    async def finish(self, *, returned: bool) -> None:
+        """Waits for all steps, and then allows no more. An agent that has returned must repeat all recorded calls."""
+        self.scopes.agent_has_raised = not returned
+        self.waits.end_agent(returned=returned)
+        if returned:
+            with suppress(RunlogError):  # it is the verdict
+                await self.scopes.agent.caught_up()
+        await self.progress.finish()
+        await self._show_results([tool for tool in self.journal.earlier.tools if tool.original_id not in self.calls])
+
+    async def _show_results(self, tools: Sequence[EarlierStep]) -> None:
+        for tool in tools:
+            if tool.result and tool.result["toolCallId"] not in self.calls:
+                await self.commit([tool.result])
+
+    def _note_calls(self, events: Sequence[Json]) -> None:
+        for event in events:
+            self.journal.note_event(event)

@@ -1,0 +1,175 @@
+"""A step that runs a function of the user."""
+
+import asyncio
+import functools
+import json
+from collections.abc import Awaitable, Callable
+from dataclasses import dataclass, field
+from typing import Any
+
+from .._errors import RunlogError
+from .._events import Json, result_event, to_text
+from .._records._failures import attempt_members, error_members, timeout_members
+from .._records._order import Order
+from .._retry import Backoff
+from .._runtime._calling import attached, call, detached
+from .._step import Attempt, Step
+from ._execution import Execution
+from ._scopes import current_framework
+from ._task import Task
+from ._wait import Wait
+
+
+@dataclass(frozen=True)
+class Options:
+    """How a step runs its function."""
+
+    repeat: bool = True
+    call_id: str | None = None
+    """It makes the step a tool."""
+    backoff: Backoff = field(default_factory=Backoff)
+    timeout: float | None = None
+    may_be_left: bool = False
+    """Whether the step ends after a cancel even if its function does not. One with a timeout always does."""
+    recall: Callable[[Json], None] = lambda _: None
+    """Gets the record with which the step has ended on another host, or in an earlier run."""
+
+
+async def perform(execution: Execution, escaped: str, fn: Callable[[Step], Any], options: Options | None = None) -> Any:
+    """Returns the result of the next step with an escaped name."""
+    if not callable(fn):
+        raise TypeError(f"a step needs a function that takes the step, not {type(fn).__name__}")
+    return await _FunctionTask(execution, escaped, fn, options or Options()).run()
+
+
+async def changed(execution: Execution, escaped: str) -> bool:
+    """Returns False if a host has passed this place in the caller's scope without this question."""
+    order, name = execution.scopes.order(), f"%changed:{escaped}"
+    if name not in order.changes:
+        order.changes[name] = execution.scopes.is_next(name)
+        if order.changes[name]:
+            await perform(execution, name, _true)
+    return order.changes[name]
+
+
+class _FunctionTask(Task):
+    """Runs the function until an attempt has an outcome."""
+
+    def __init__(self, execution: Execution, escaped: str, fn: Callable[[Step], Any], options: Options) -> None:
+        super().__init__(execution, escaped, options.recall, repeat=options.repeat, call_id=options.call_id)
+        self._fn, self._options, self._pauses = fn, options, current_framework.get().pauses
+
+    async def _produce(self, begin: Json) -> Any:
+        execution = self.execution
+        while True:
+            if (until := execution.journal.retry_times.pop(self.name, None)) is not None:
+                await execution.waits.wait(Wait(self.name, execution.surroundings(), until, is_retry=True))
+            await execution.admit()
+            attempt = execution.new_attempt(self.name)
+            attempt.repeat = self._repeat
+            with execution.gate.running(attempt):
+                record, raised = await self._attempt(attempt, begin)
+            if "retry" not in record:
+                return await self._hand_over(record, raised)
+            begin = {"begin": self.name}
+
+    async def _attempt(self, attempt: Attempt, begin: Json) -> tuple[Json, Exception | None]:
+        """Runs the function once. It returns the stored record, and the function's exception."""
+        self._members = attempt.members
+        # A place in a graph is part of the key. It comes from a checkpoint, which can still be on its way to the log.
+        await self.execution.begin(begin, self._call_id, may_defer=self._repeat and not attempt.place)
+        try:
+            value = await self._call(attempt)
+        except BaseException as error:
+            if not isinstance(error, Exception) or not self._is_outcome(error):
+                attempt.abandon()
+                raise
+            store = self._store_retry if self._may_retry(attempt, error) else self._store_failure
+            return await store(attempt, error), error
+        try:
+            return await self._store_value(attempt, value), None
+        except Exception as error:  # another attempt would repeat the effect, and its value could not be stored either
+            return await self._store_failure(attempt, error), error
+
+    async def _call(self, attempt: Attempt) -> Any:
+        execution, call_id, options = self.execution, self._call_id, self._options
+        execution.verdict.check()
+        if call_id and execution.calls.get(call_id):  # the log would reject the result after the effect
+            raise RunlogError("invalid_event", f"call {call_id} has a result. To try again, use the option retry")
+        if isinstance(self.order, Order):
+            attempt.order = execution.scopes.new_order(f"{self.name}/")
+        work = functools.partial(call, self._fn, attempt.step)
+        try:
+            if options.timeout or options.may_be_left or (attempt.outer and attempt.outer.is_detached):
+                value = await detached(execution.progress, execution.hold, attempt, work, options.timeout)
+            else:
+                value = await attached(attempt, work)
+        except Exception:
+            if execution.hold.stopped.done():  # the function has made an error of its cancel
+                raise asyncio.CancelledError from None
+            if attempt.spoiled:
+                execution.verdict.check()
+            raise
+        if attempt.order:
+            await attempt.order.caught_up()
+        if attempt.spoiled:
+            execution.verdict.check()
+        return value
+
+    def _is_outcome(self, error: Exception) -> bool:
+        return not isinstance(error, self._pauses) and error is not self.execution.verdict.error
+
+    def _may_retry(self, attempt: Attempt, error: Exception) -> bool:
+        if attempt.timeout and not self._repeat:  # the function may still have its effect
+            return False
+        if self.execution.verdict.error or any("interrupt" in note for note in attempt.notes):
+            return False
+        return self._options.backoff.allows(self.execution.journal.failures[self.name] + 1, error)
+
+    async def _store_value(self, attempt: Attempt, value: Any) -> Json:
+        call_id = self._call_id
+        text = value if call_id is not None and isinstance(value, str) else to_text(value)
+        events = attempt.success_events()
+        if call_id is None or attempt.holds_result:
+            record = attempt.record(value=json.loads(text))
+        else:
+            record = attempt.record(result="text" if isinstance(value, str) else "json")
+            events.append(result_event(call_id, text, attempt.result_metadata))
+        return await self._storing(attempt, record | {"content": text}, self.execution.commit(events, record))
+
+    async def _store_failure(self, attempt: Attempt, error: Exception) -> Json:
+        if attempt.timeout:
+            record = attempt.record(**timeout_members(attempt.timeout, repeat=self._repeat))
+        else:
+            record = attempt.record(**error_members(error, self.execution.hold.run_id))
+        storing = self.execution.store_failure(attempt.failure_events(), record, self._call_id)
+        return await self._storing(attempt, record, storing)
+
+    async def _store_retry(self, attempt: Attempt, error: Exception) -> Json:
+        execution, clock, measures = self.execution, self.execution.hold.clock, attempt.measures()
+        try:
+            timeout = self._options.timeout
+            await execution.retire(attempt, None if timeout is None else timeout - measures["tookMs"] / 1000)
+        except BaseException:
+            attempt.abandon()
+            raise
+        until = clock.after(self._options.backoff.pause(execution.journal.failures[self.name] + 1, error))
+        record = {"retry": self.name, **clock.members(until), **attempt_members(error), **measures}
+        await self._storing(attempt, record, execution.commit(attempt.failure_events(), record))
+        execution.journal.note_record(record)
+        return record
+
+    async def _storing(self, attempt: Attempt, record: Json, append: Awaitable[None]) -> Json:
+        """Awaits the append with a record. It goes on if the step is cancelled or cut off meanwhile."""
+        self._members = {name: value for name, value in attempt.members.items() if name != "usage"}  # it counts once
+        try:
+            await append
+        except asyncio.CancelledError:
+            if self._is_cut_off() and "step" in record:  # the next attempt of the outer step must find it
+                self.execution.journal.note_inner_outcome(record)
+            raise
+        return record
+
+
+async def _true(_: Step) -> bool:
+    return True

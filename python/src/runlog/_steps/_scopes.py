@@ -1,0 +1,106 @@
+"""Where in the agent a caller is, and so which name and which order its next step has.
+
+A scope is the agent, or the function of one step.
+"""
+
+from collections import Counter
+from collections.abc import Callable, Iterator
+from contextvars import ContextVar
+from dataclasses import dataclass
+
+from .._holding._writer import Writer
+from .._records._entries import entries_of
+from .._records._journal import Journal
+from .._records._order import ByName, Order, Verdict
+from .._step import Attempt, current_attempt
+
+
+@dataclass(frozen=True)
+class Framework:
+    """How steps behave inside a framework that does not run the agent again from its start."""
+
+    place: Callable[[], str] = str
+    """Returns the part of the agent in which the caller runs. Names count only inside that part."""
+    pauses: tuple[type[BaseException], ...] = ()
+    """The exceptions with which the framework pauses. They are not the result of a step."""
+    cut_off: Callable[[], bool] = lambda: True
+    """Gives up the caller's part of the agent for a drain. It returns False if that part must finish."""
+    encloses: Callable[[object], bool] = lambda _: True
+    """Returns whether a part that the gate knows is around the caller."""
+    can_release: Callable[[], bool] = lambda: False
+    """Returns whether the host may forget the caller's part while it waits. The next host then runs it again."""
+
+
+_NO_FRAMEWORK = Framework(encloses=lambda _: False, can_release=lambda: True)
+current_framework: ContextVar[Framework] = ContextVar("runlog_framework", default=_NO_FRAMEWORK)
+
+
+def escape(name: str) -> str:
+    """Returns a name without the characters that structure the names of step records."""
+    if not isinstance(name, str):
+        raise TypeError(f"a name or an id must be a str, not {type(name).__name__}")
+    return name.replace("%", "%25").replace("/", "%2F").replace("#", "%23")
+
+
+class Scopes:
+    """The scopes of one run on one host."""
+
+    def __init__(self, writer: Writer, journal: Journal, verdict: Verdict) -> None:
+        self._writer, self._journal, self._verdict = writer, journal, verdict
+        self.agent = self.new_order("")
+        """The order of the steps outside other steps."""
+        self.agent_has_raised = False
+        self._frameworks: dict[str, ByName] = {}
+        self._uses: Counter[str] = Counter()
+
+    def attempt(self) -> Attempt | None:
+        """Returns the step in whose function the caller is."""
+        attempt = current_attempt.get()
+        return attempt if attempt and attempt.writer is self._writer else None  # it can belong to another run
+
+    def enclosing(self) -> Iterator[Attempt]:
+        """Yields the steps around the caller, the innermost first."""
+        attempt = self.attempt()
+        while attempt:
+            yield attempt
+            attempt = attempt.outer
+
+    def has_raised(self) -> bool:
+        """Returns whether the function of the caller's scope has raised. Its other tasks can go on."""
+        return outer.raised if (outer := self.attempt()) else self.agent_has_raised
+
+    def next_name(self, escaped: str) -> str:
+        """Returns the name of the next step record with this name, such as `outer#1/inner#2`."""
+        outer, name = self.attempt(), self._prefix() + escaped
+        uses = outer.uses if outer else self._uses
+        uses[name] += 1
+        return f"{name}#{uses[name]}"
+
+    def is_next(self, escaped: str) -> bool:
+        """Returns whether a further step with a name agrees with what earlier hosts have done in the caller's scope."""
+        order, outer, name = self.order(), self.attempt(), self._prefix() + escaped
+        numbered = f"{name}#{(outer.uses if outer else self._uses)[name] + 1}"
+        return not order.behind or numbered in order.recorded or self._journal.is_optional(numbered)
+
+    def order(self) -> ByName:
+        """Returns the order of the caller's scope."""
+        outer, prefix = self.attempt(), self._prefix()
+        if current_framework.get() is _NO_FRAMEWORK and (order := outer.order if outer else self.agent):
+            return order
+        if prefix not in self._frameworks:
+            self._frameworks[prefix] = ByName(entries_of(self._journal.scopes.get(prefix, ())))
+        return self._frameworks[prefix]
+
+    def new_order(self, prefix: str) -> Order:
+        """Returns the order for a scope that this host enters."""
+        return Order(entries_of(self._journal.scopes.get(prefix, ())), self._verdict)
+
+    def leave_to_framework(self, name: str) -> None:
+        """Takes a framework's step out of the agent's order. A host can die before the first record of a graph."""
+        if current_framework.get() is not _NO_FRAMEWORK:
+            self.agent.forget(name)
+
+    def _prefix(self) -> str:
+        outer, place = self.attempt(), current_framework.get().place()
+        prefix = f"{outer.name}/" if outer else ""
+        return f"{prefix}{escape(place)}#1/" if place and not (outer and outer.place == place) else prefix

@@ -1,0 +1,130 @@
+"""The requests of a host for the steps that wait: /calls, /inbox, /wait and /place."""
+
+import asyncio
+import math
+from collections.abc import Iterator, Sequence
+
+from .._cluster._levels import ENDINGS, Levels
+from .._cluster._nodes import Nodes, logger, milliseconds, run_path
+from .._errors import RunlogError
+from .._events import Json, to_bytes
+from .._holding._leases import Hold
+
+_MAX_CALLS, _MAX_BYTES = 1000, 500_000  # of one request
+_MAX_AHEAD = 399 * 86_400_000  # the cluster takes 400 days. For a later time, the run is released again
+_OLD_CLUSTER = ("not_found", "upgrade_pending")
+_WRONG_CALL = ("bad_request", "invalid_event", "too_large")
+
+
+class WaitRequests:
+    """Repeats each request until it has an answer. If the cluster rejects the host, the work on the run stops."""
+
+    def __init__(self, nodes: Nodes, levels: Levels, hold: Hold) -> None:
+        self._nodes, self._levels, self._hold = nodes, levels, hold
+
+    @property
+    def node(self) -> str:
+        """The address of the node that gets the next request."""
+        return self._nodes.current
+
+    async def require_endings(self, what: str) -> None:
+        """Raises RunlogError with the code `upgrade_pending` if a node would ignore a new member of a call."""
+        while not self._hold.stopped.done():
+            try:
+                return await self._levels.require(ENDINGS, what)
+            except RunlogError as error:
+                if error.code == "upgrade_pending":
+                    raise
+            await asyncio.sleep(0.5)
+        raise asyncio.CancelledError
+
+    async def create_children(self, calls: Sequence[Json]) -> list[Json]:
+        """Creates the child of each call, unless it exists. It returns the states of the calls."""
+        return [state for group in _groups(calls) for state in await self._create(group)]
+
+    async def read_inbox(self) -> Json:
+        """Returns the `inputs` of the queued runs, and the `events` that take them."""
+        return await self._send("POST", "/inbox", {}, raises=["forbidden"])
+
+    async def has_message(self) -> bool:
+        """Returns whether `read_inbox` has something to say. That can also be that the host may not read the inbox."""
+        try:
+            answer = await self._send("POST", "/wait", {"message": True, "waitMs": 0}, raises=["forbidden"])
+        except RunlogError:
+            return True
+        return bool(answer.get("message"))
+
+    async def watch(self, what: Json, wait: float) -> Json:
+        """Keeps the run, and returns as soon as a `message` is there or some of the `calls` have ended."""
+        return await self._send("POST", "/wait", what | {"waitMs": milliseconds(wait)}, wait=wait)
+
+    async def release(self, what: Json) -> None:
+        """Gives the run up until the first of some things happens. It raises RunlogError if that fails."""
+        if "until" in what:
+            clock = self._hold.clock
+            what = what | {"until": round(min(what["until"], clock.now() + _MAX_AHEAD)) + clock.skew}
+        await self._nodes.send("POST", run_path(self._hold.run_id, "/wait"), what, headers=self._headers())
+
+    async def give_up_place(self) -> None:
+        """Lets another run with the same limit begin."""
+        await self._send("DELETE", "/place", None)
+
+    async def take_place(self) -> None:
+        """Returns when the run has its place in the limit again."""
+        pause = 0.05
+        while True:
+            try:
+                await self._send("POST", "/place", {}, raises=["not_ready"])
+            except RunlogError:
+                await asyncio.sleep(pause)
+                pause = min(2 * pause, 1.0)
+            else:
+                return
+
+    async def _create(self, calls: list[Json]) -> list[Json]:
+        try:
+            states: list[Json] = (await self._send("POST", "/calls", {"calls": calls}, raises=_WRONG_CALL))["calls"]
+        except RunlogError as error:
+            if len(calls) == 1:
+                return [{"key": calls[0]["key"], "ended": True, "error": str(error)}]
+            half = len(calls) // 2  # one wrong call must not fail the others
+            return await self._create(calls[:half]) + await self._create(calls[half:])
+        return states
+
+    async def _send(
+        self, method: str, rest: str, body: Json | None, *, wait: float = 0.0, raises: Sequence[str] = ()
+    ) -> Json:
+        path, warned = run_path(self._hold.run_id, rest), False
+        while not self._hold.stopped.done():
+            url = self._nodes.current
+            try:
+                return await self._nodes.send(method, path, body, headers=self._headers(), patience=math.inf, wait=wait)
+            except RunlogError as error:
+                if error.code in raises:
+                    raise
+                if error.code not in _OLD_CLUSTER:
+                    self._hold.stop(error)
+                    break
+                if not warned:
+                    logger.warning("run %s waits until the nodes have a newer version: %s", self._hold.run_id, error)
+                warned = True
+            self._nodes.leave(url)
+            await asyncio.sleep(0.5)
+        raise asyncio.CancelledError
+
+    def _headers(self) -> dict[str, int]:
+        return {"Run-Epoch": self._hold.epoch}
+
+
+def _groups(calls: Sequence[Json]) -> Iterator[list[Json]]:
+    group: list[Json] = []
+    size = 0
+    for call in calls:
+        length = len(to_bytes(call))
+        if group and (len(group) == _MAX_CALLS or size + length > _MAX_BYTES):
+            yield group
+            group, size = [], 0
+        group.append(call)
+        size += length
+    if group:
+        yield group

@@ -1,0 +1,225 @@
+"""Ends the waits of one run, and decides whether the host keeps the run meanwhile."""
+
+import asyncio
+import math
+import time
+from collections.abc import Iterator
+from contextlib import contextmanager
+
+from .._errors import RunlogError, describe
+from .._holding._gate import Gate
+from .._holding._leases import Hold
+from .._records._order import let_code_run
+from .._runtime._timeouts import has_timeout
+from .._step import Attempt
+from ._wait import Abandoned, Surroundings, Wait, conditions_of
+from ._wait_requests import WaitRequests
+from ._watching import Watching
+
+SHORT_WAIT = 5.0
+"""A host keeps a run whose first wait ends within this time."""
+REACTION_TIME = 1.0
+"""For so long after a result, the agent may be in code outside steps, or about to return."""
+
+_LONGEST_PAUSE = 10.0  # the clock can jump, and a timeout of the agent can end without any step
+_WATCHING_PAUSE = 1.0  # the client can leave the node that has the open request
+_DEAF_PAUSE = 0.1  # nothing tells when the agent awaits an inbox again
+
+
+class Waits:
+    """One task looks at all waits of the run whenever something has changed."""
+
+    def __init__(self, requests: WaitRequests, hold: Hold, gate: Gate) -> None:
+        self._requests, self._hold, self._gate = requests, hold, gate
+        self._changed = asyncio.Event()
+        self._watching = Watching(requests, hold.clock, self._changed.set)
+        self._open: dict[str, Wait] = {}
+        self._steps: set[str] = set()  # all steps between their call and their result
+        self._inbox: str | None = None  # the step that was woken last, if it reads the inbox
+        self._last_result = -math.inf  # unless the agent has called a step since then
+        self._agent_ended = self._agent_returned = False
+        self._counted = asyncio.Event()  # is set while the run has its slot and its place
+        self._counted.set()
+        self._task: asyncio.Task[None] | None = None
+        gate.on_change = self._note_part
+
+    @contextmanager
+    def step(self, name: str, *, of_agent: bool) -> Iterator[None]:
+        """Notes that a step is in progress. The host releases the run only if all such steps wait."""
+        self._steps.add(name)
+        if of_agent:
+            self._last_result = -math.inf
+        self._changed.set()
+        try:
+            yield
+        finally:
+            self._steps.discard(name)
+            if of_agent:
+                self._last_result = time.monotonic()
+            self._changed.set()
+
+    def has_steps_inside(self, name: str) -> bool:
+        """Returns whether a step inside another one is in progress."""
+        return any(step.startswith(f"{name}/") for step in self._steps)
+
+    async def wait(self, wait: Wait) -> None:
+        """Returns when a wait is over. If the host releases the run meanwhile, the caller is cancelled."""
+        if self._hold.stopped.done():
+            raise asyncio.CancelledError
+        self._open[wait.name] = wait
+        self._changed.set()
+        if self._task is None:
+            self._task = asyncio.create_task(self._look_until_stop())
+            self._hold.drain_began.add_done_callback(lambda _: self._changed.set())
+        try:
+            if not await wait.over:
+                raise Abandoned
+        finally:
+            self._open.pop(wait.name, None)
+            self._changed.set()
+
+    async def counted(self) -> None:
+        """Returns when the run counts against `concurrency` and `limit`, so that a step may begin."""
+        await self._counted.wait()
+
+    def has_returned(self, around: Surroundings) -> bool:
+        """Returns whether the code that has begun a wait has returned or raised."""
+        return around.attempts[0].returned if around.attempts else self._agent_ended
+
+    def end_agent(self, *, returned: bool) -> None:
+        """Abandons the waits outside steps."""
+        self._agent_ended, self._agent_returned = True, returned
+        self._changed.set()
+
+    def look_again(self) -> None:
+        """Abandons the waits inside the steps whose functions have returned."""
+        self._changed.set()
+
+    def close(self) -> None:
+        """Ends the task and its requests."""
+        self._watching.stop()
+        if self._task:
+            self._task.cancel()
+
+    def _note_part(self, part: object) -> None:
+        """A node of a framework is like a step of the agent."""
+        if not isinstance(part, Attempt):
+            self._last_result = -math.inf if part in self._gate else time.monotonic()
+        self._changed.set()
+
+    async def _look_until_stop(self) -> None:
+        try:
+            while not self._hold.stopped.done():
+                await let_code_run()
+                self._changed.clear()
+                timer = self._hold.loop.call_later(await self._look(), self._changed.set)
+                try:
+                    await self._changed.wait()
+                finally:
+                    timer.cancel()
+        except Exception as error:  # the steps would wait for ever
+            self._hold.stop(RunlogError("unreachable", f"a node has given a wrong answer: {describe(error)}"))
+
+    async def _look(self) -> float:
+        """Does what is due, and returns the seconds after which that is needed again."""
+        if not all(wait.checked for wait in self._waits()):
+            await self._watching.check_new(self._waits())
+        for wait in self._waits():
+            if wait.checked and self._is_abandoned(wait):
+                self._end(wait, over=False)
+        if self._due(self._hold.clock.now()):
+            await self._count()
+            moment = self._hold.clock.now()
+            if times := [wait.time for wait in self._waits() if wait.time == wait.until and wait.time <= moment]:
+                await self._watching.check_before(max(times), self._waits())
+            self._wake(moment)
+            return _LONGEST_PAUSE
+        if self._changed.is_set():  # the agent's code runs first
+            return 0.0
+        waits = self._waits()
+        pause = (min((wait.time for wait in waits), default=math.inf) - self._hold.clock.now()) / 1000
+        reaction = self._last_result + REACTION_TIME - time.monotonic()
+        only_waits = self._only_waits(waits)
+        if only_waits and await self._release(waits, is_long=pause > SHORT_WAIT, is_calm=reaction <= 0):
+            return 0.0
+        if self._watching.watch(waits):
+            pause = min(pause, _WATCHING_PAUSE)
+        if any(wait.is_deaf for wait in waits):
+            pause = min(pause, _DEAF_PAUSE)
+        await (self._uncount() if only_waits and any(wait.call for wait in waits) else self._count())
+        return min(pause, reaction if reaction > 0 else math.inf, _LONGEST_PAUSE)
+
+    def _waits(self) -> list[Wait]:
+        return [wait for wait in self._open.values() if not wait.over.done()]
+
+    def _due(self, moment: float) -> list[Wait]:
+        return [wait for wait in self._waits() if wait.is_due(moment)]
+
+    def _is_abandoned(self, wait: Wait) -> bool:
+        """The run of an agent that has returned still waits for its steps, with all their attempts."""
+        if wait.is_retry and not wait.around.attempts and self._agent_returned:
+            return False
+        return self.has_returned(wait.around)
+
+    def _end(self, wait: Wait, *, over: bool) -> None:
+        del self._open[wait.name]
+        wait.over.set_result(over)
+        self._changed.set()
+
+    def _wake(self, moment: float) -> None:
+        """Ends the waits in the order of their times. An inbox needs a request first, so later waits wait for it."""
+        reads_inbox = self._inbox in self._steps and self._inbox not in self._open
+        if reads_inbox or not all(wait.checked for wait in self._waits()):
+            return
+        for wait in sorted(self._due(moment), key=lambda wait: wait.time):
+            self._end(wait, over=not self._is_abandoned(wait))
+            if wait.message:
+                self._inbox = wait.name
+                return
+
+    def _only_waits(self, waits: list[Wait]) -> bool:
+        """Returns whether each step and each part of a framework waits, or has a wait inside it."""
+        attempts = {attempt for wait in waits for attempt in wait.around.attempts}
+        parts = {part for wait in waits for part in wait.around.parts}
+        names = {wait.name for wait in waits} | {attempt.name for attempt in attempts}
+        return (
+            bool(waits) and self._gate.runs_only(attempts | parts) and (self._gate.holds_back or self._steps <= names)
+        )
+
+    async def _release(self, waits: list[Wait], *, is_long: bool, is_calm: bool) -> bool:
+        """Releases a run that only waits, if that is right. It returns False if the host keeps the run."""
+        hold = self._hold
+        if not is_long and not hold.draining:
+            return False
+        is_inside = any(wait.around.attempts or not wait.around.can_release() for wait in waits)
+        is_calm = is_calm and not all(wait.is_deaf for wait in waits)  # then the agent waits for something else
+        if hold.claim and is_calm and not is_inside and not self._gate.holds_back and not has_timeout(hold):
+            await let_code_run()  # a timeout that has just expired is no longer pending, and has not cancelled yet
+            if self._changed.is_set():
+                return True
+            times = [wait.until for wait in waits if wait.until is not None]
+            hold.release_until(conditions_of(waits) | ({"until": min(times)} if times else {}))
+        elif hold.draining:
+            can_repeat = all(attempt.repeat for wait in waits for attempt in wait.around.attempts)
+            if not is_inside or (is_long and can_repeat):  # other steps get the time to finish
+                hold.release("the client drains")
+        return hold.stopped.done()
+
+    async def _uncount(self) -> None:
+        """Lets the children have the slot and the place of the run."""
+        if self._counted.is_set():
+            self._counted.clear()
+            if self._hold.slots:
+                self._hold.slots.give_up(self._hold)
+            if self._hold.has_limit:
+                await self._requests.give_up_place()
+
+    async def _count(self) -> None:
+        """Takes the place first. A run that has a place can wait for a slot, so the other order could block both."""
+        if not self._counted.is_set():
+            if self._hold.has_limit:
+                await self._requests.take_place()
+            if self._hold.slots:
+                self._hold.slots.request(self._hold, first=True)
+                await self._hold.slots.granted(self._hold)
+            self._counted.set()
