@@ -684,6 +684,7 @@ paths:
         that continues without lease and window. A repetition ends a first attempt that still waits. So a host that
         stops can repeat its last claim with max 0, and release what it gets.
       parameters:
+        - {name: instance, in: query, description: A random id of the host's process. It does not get the runs that it has given back., schema: {$ref: "#/components/schemas/Id"}}
         - $ref: "#/components/parameters/IdempotencyKey"
       requestBody:
         required: true
@@ -714,6 +715,7 @@ paths:
                   now: {type: integer, description: "The time of the log, if the claim has got a run."}
                   clock: {type: integer, description: "With now: the time of day, by which questions expire. The log's time can be ahead of it."}
                   leaps: {type: integer, description: "With now: by how many ms the log's time has moved between the terms of leaders. If this has grown since an earlier claim, up to that much less time may have passed than now says."}
+                  skippedMs: {type: integer, description: "Only at a temporary node: the sum of its skips when the lease began."}
                   waitedMs: {type: integer, description: The leases began at least this long after the request was sent.}
                   runs:
                     type: array
@@ -891,6 +893,75 @@ paths:
           description: Released.
           headers:
             Runlog-Token: {$ref: "#/components/headers/Token"}
+        default: {$ref: "#/components/responses/Problem"}
+  /v1/runs/{runId}/give-back:
+    parameters:
+      - $ref: "#/components/parameters/RunId"
+      - $ref: "#/components/parameters/HolderEpoch"
+    post:
+      operationId: giveBack
+      tags: [takeover]
+      summary: Release a run whose step records this host cannot follow.
+      description: >-
+        This is no takeover, and claims of the instance do not get the run again. The run fails with steps_diverged if no other live
+        host claims it and its agent is not paused, or if hosts give it back for ten minutes in a row. Needs level 11.
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              type: object
+              required: [instance, message]
+              additionalProperties: false
+              properties:
+                instance: {$ref: "#/components/schemas/Id"}
+                message: {type: string, minLength: 1, description: The RUN_ERROR gets its first 1024 bytes.}
+      responses:
+        "204": {description: Released.}
+        default: {$ref: "#/components/responses/Problem"}
+  /v1/test/skip:
+    post:
+      operationId: skip
+      tags: [service]
+      summary: Move the time of a node of runlog dev --temporary. Other nodes do not have this route.
+      description: >-
+        The node first waits until all runs only wait, or until they make no progress. Then its time jumps once, and it answers when
+        the waits, timeouts and schedules that became due are handled. Leases and takeover windows do not move. A repetition skips again.
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {type: object, required: [ms], additionalProperties: false, properties: {ms: {type: integer, minimum: 0, description: At most 400 days.}}}
+      responses:
+        "200":
+          description: The time of the log, and the sum of all skips.
+          content:
+            application/json:
+              schema: {type: object, required: [now, skippedMs], properties: {now: {type: integer}, skippedMs: {type: integer}}}
+        default: {$ref: "#/components/responses/Problem"}
+  /v1/test/clock:
+    post:
+      operationId: awaitSkip
+      tags: [service]
+      summary: A host tells a temporary node which of its runs only wait, and learns of skips.
+      description: The answer comes at once if round is not that of the node. Otherwise it comes with the next round, or after waitMs.
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              type: object
+              additionalProperties: false
+              properties:
+                round: {type: integer, description: "That of the last answer, or 0."}
+                waiting: {type: array, items: {type: object, required: [runId, epoch], properties: {runId: {type: string}, epoch: {type: integer}}}}
+                waitMs: {type: integer, minimum: 0, maximum: 60000}
+      responses:
+        "200":
+          description: The round, and the sum of all skips.
+          content:
+            application/json:
+              schema: {type: object, required: [round, skippedMs], properties: {round: {type: integer}, skippedMs: {type: integer}}}
         default: {$ref: "#/components/responses/Problem"}
   /v1/runs/{runId}/inbox:
     parameters:
@@ -2273,7 +2344,7 @@ components:
           schema:
             allOf:
               - $ref: "#/components/schemas/Run"
-              - {type: object, required: [created], properties: {created: {type: boolean}}}
+              - {type: object, required: [created], properties: {created: {type: boolean}, skippedMs: {type: integer, description: "Only at a temporary node: the sum of its skips when the lease began."}}}
     Schedule:
       description: The schedule.
       content:
@@ -2408,6 +2479,7 @@ components:
         expiresInMs: {type: integer}
         cancelRequested: {type: boolean}
         open: {$ref: "#/components/schemas/Open"}
+        skippedMs: {type: integer, description: "Only at a temporary node: the sum of its skips when the lease began."}
     Term: {type: object, properties: {leaseMs: {$ref: "#/components/schemas/Number"}}}
     LeaseAnswers:
       type: object

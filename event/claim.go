@@ -12,6 +12,8 @@ const MaxClaimedRuns = 1000
 type Claim struct {
 	Holder HolderID
 	Agent  AgentName
+	// Instance does not get the runs that it has given back.
+	Instance Instance
 	// Reach lists the runs that the host wants and may write.
 	Reach []Reach
 	// Max is the number of runs that the host can take. With 0, the claim only shows that the host is alive.

@@ -38,6 +38,13 @@ func TimeoutClosers(p *Progress, run RunID, thread ThreadID) []Event {
 	return c.events
 }
 
+// DivergedClosers is [Closers] for a run that no host can follow. The terminal event is RUN_ERROR with [CodeStepsDiverged].
+func DivergedClosers(p *Progress, run RunID, thread ThreadID, message string) []Event {
+	c := closeSpans(p, run, thread, CodeStepsDiverged)
+	c.add(Header{Type: TypeRunError}, `"message":`, quote(message), `,"code":"`+CodeStepsDiverged+`"`)
+	return c.events
+}
+
 // UnhostedClosers is [Closers] for a run that is lost before any host has got it.
 func UnhostedClosers(p *Progress, run RunID, thread ThreadID) []Event {
 	c := closeSpans(p, run, thread, CodeHostLost)

@@ -89,6 +89,7 @@ func genLeaseCommand(t *rapid.T, run RunID) Command {
 		CreateRun{Run: run, Thread: "t", Job: Job{Priority: PriorityLow, ScheduledAt: Time(n)}},
 		&PutSchedule{ID: "s", Plan: SchedulePlan{Cron: "@daily", Input: []byte(`{}`), Limit: Limit{"k", 2}}, Paused: ptr(false)}, DeleteSchedule{"s"},
 		&FireSchedule{ID: "s", Version: 3, Next: Time(n)}, &FireSchedule{ID: "s", Run: &CreateRun{Run: run, Thread: "t", Job: Job{KeepWaiting: true}}},
+		GiveBack{run, e, Instance{1}, "m"}, FailGivenBack{run, e, n, 9},
 		TimeOut{run}, CreateRun{Run: run, Thread: "t", Caller: "c", TimeoutMs: 5, DeferOn: EveryEnd},
 		CreateRun{Run: run, Thread: "t", Retry: true, Force: true, Deferred: []DeferredChild{{Run: "d", Started: genEvent().Draw(t, "started"), Limit: Limit{"k", 2}, On: 3}}},
 	}).Draw(t, "lease command")
@@ -146,6 +147,9 @@ func TestEntryGolden(t *testing.T) {
 			ScheduleOwner{"key", true}, ptr(true)},
 		"delete_schedule": DeleteSchedule{"s"},
 		"fire_schedule":   &FireSchedule{"s", 7, 1_800_000_060_000, &CreateRun{Run: "r1", Thread: "r1", Metadata: []byte(`{}`), Job: Job{true, "", 1_800_000_000_000}}},
+
+		"give_back":       GiveBack{"r1", 3, InstanceOf("i"), "no step a#1"},
+		"fail_given_back": FailGivenBack{"r1", 3, 300, 4096},
 
 		"time_out": TimeOut{"r1"},
 		"create_ending_run": CreateRun{Run: "r2", Thread: "t1", Parent: "r1", Metadata: []byte(`{}`), Retry: true, SentAt: 9, TimeoutMs: 5000, DeferOn: 4, Force: true,

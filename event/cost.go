@@ -38,6 +38,16 @@ func closingCost(_ int, decode func() Command) int {
 	return MaxEntryCost
 }
 
+// divergenceCost is the additional cost of a command that can end a run that was given back. The head has the instances and
+// the message, and the terminal event has the message with escapes.
+func divergenceCost(_ int, decode func() Command) int {
+	const givenBackCost = maxRefusers*len(Instance{}) + 7*MaxDivergenceBytes
+	if c, ok := decode().(FailGivenBack); ok {
+		return givenBackCost + 2*int(min(c.MaxBytes, MaxEntryCost))
+	}
+	return givenBackCost + MaxClosingAtOnce + costFixed
+}
+
 // MaxClosingAtOnce is how many bytes of closing events a cancel writes itself. If a run needs more, the lessor ends it.
 const MaxClosingAtOnce = 4 << 10
 

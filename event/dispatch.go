@@ -82,6 +82,7 @@ type Dispatch struct {
 	// TakenOver says that a claim has got the run after the death of a host. From then on, Apply looks for progress in its
 	// events. HasSteps says that it has seen a step record there.
 	TakenOver, HasSteps bool
+	GivenBack           GivenBack
 	Suspicion
 	Ending
 	Job

@@ -109,6 +109,9 @@ const (
 	KindPutSchedule    Kind = 150
 	KindDeleteSchedule Kind = 151
 	KindFireSchedule   Kind = 152
+
+	KindGiveBack      Kind = 160
+	KindFailGivenBack Kind = 161
 )
 
 // kind describes a kind of command, except how to apply it. To add a command, add its number above, its row here, its
@@ -223,6 +226,9 @@ var kinds = [...]kind{
 	KindPutSchedule:    {name: "PutSchedule", level: LevelJobs, decode: decodePutSchedule, grows: true, repeatable: always},
 	KindDeleteSchedule: {name: "DeleteSchedule", level: LevelJobs, decode: decodeDeleteSchedule, repeatable: always},
 	KindFireSchedule:   {name: "FireSchedule", level: LevelJobs, decode: decodeFireSchedule, grows: true, cost: firingCost},
+
+	KindGiveBack:      {name: "GiveBack", level: LevelJobs, decode: decodeGiveBack, cost: divergenceCost, repeatable: always},
+	KindFailGivenBack: {name: "FailGivenBack", level: LevelJobs, decode: decodeFailGivenBack, cost: divergenceCost},
 }
 
 // known returns the row of a kind, or nil if this build does not know it.

@@ -116,6 +116,10 @@ func applyCommand(tx *transaction, position int, c event.Command) (event.Result,
 		return startRun(tx, &c)
 	case *event.ReleaseToWait:
 		return releaseToWait(tx, c)
+	case event.GiveBack:
+		return giveBack(tx, &c)
+	case event.FailGivenBack:
+		return failGivenBack(tx, &c)
 	case event.SetPlace:
 		return setPlace(tx, &c)
 	case event.SetAgent:

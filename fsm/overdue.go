@@ -27,6 +27,14 @@ func (d *Deadlines) Overdue(limit int) (due []event.Command, unreadable []error)
 	return slices.Concat(timeouts, d.overdueStreams(limit), purges), append(unreadable, more...)
 }
 
+// HasOverdueTimeout reports whether a run must be stopped now, or its questions must be closed.
+func (d *Deadlines) HasOverdueTimeout() bool {
+	s := d.state
+	s.mu.RLock()
+	defer s.mu.RUnlock()
+	return len(s.openRuns.Timeouts.Due(s.clocksNow().Now, 1)) > 0
+}
+
 // overdueTimeouts reads the head of each run, because the verdict about an unreadable one would stop every node.
 func (d *Deadlines) overdueTimeouts(limit int) (due []event.Command, unreadable []error) {
 	s := d.state

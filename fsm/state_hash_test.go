@@ -199,6 +199,10 @@ func hashedSteps(t *testing.T) []event.Command {
 		&event.PutSchedule{ID: "owned", Plan: plan, Owner: event.ScheduleOwner{Key: "j", Revocable: true}, Paused: ptr(true)},
 		event.RevokeKey{ID: "j"},
 		event.DeleteSchedule{ID: "s"})
+	add(event.CreateRun{Run: "g", Thread: "g", Started: ptr(ev(t, started))},
+		event.AcquireLease{Run: "g", Holder: "h", LeaseMs: 1000},
+		event.GiveBack{Run: "g", Epoch: 1, Instance: event.InstanceOf("i"), Message: "no step a#1"},
+		event.FailGivenBack{Run: "g", Epoch: 1, Tail: 1, MaxBytes: 4096})
 	return steps
 }
 

@@ -65,7 +65,7 @@ func TestOpenAPIDescribesEveryRoute(t *testing.T) {
 		}
 	}
 	param := regexp.MustCompile(`[:*](\w+)`)
-	h := start(t)
+	h := start(t, withSkips)
 	for _, r := range h.gw.routes() {
 		served = append(served, r.method+" "+param.ReplaceAllString(r.path, "{$1}"))
 	}
@@ -149,6 +149,7 @@ func TestOpenAPIConformance(t *testing.T) {
 	c.agentSettings()
 	c.waits()
 	c.retries()
+	c.testsAndDeploys()
 	c.streams()
 	c.threads()
 	c.seen["getManual"] = true // a redirect, which the client follows

@@ -46,7 +46,7 @@ func resources(cfg *Config, m *metrics, live *flow.Live) ([]resource, error) {
 			return nil, err
 		}
 	}
-	log, clock := replica.Log{Proposer: cfg.Log, State: state}, leases.Clock{Leases: cfg.Leases}
+	log, clock := replica.Log{Proposer: cfg.Log, State: state}, leases.Clock{Leases: cfg.Leases, Skips: cfg.Skips}
 	folds := flow.NewFolds(cfg.ReadWait)
 	tails := &tail.API{Reader: cfg.Reader, State: state, Folds: folds, Live: live, Logger: cfg.Logger}
 	all := []resource{
@@ -67,7 +67,7 @@ func resources(cfg *Config, m *metrics, live *flow.Live) ([]resource, error) {
 	}
 	if cfg.Leases != nil {
 		all = append(all, &leases.API{
-			Leases: cfg.Leases, Runs: cfg.Reader, State: state, Log: log, Live: live, MinLease: cfg.MinLease,
+			Leases: cfg.Leases, Runs: cfg.Reader, State: state, Log: log, Live: live, MinLease: cfg.MinLease, Skips: cfg.Skips,
 		})
 	}
 	if cfg.Claims != nil {

@@ -91,7 +91,7 @@ func (cs *Claims) Leave(w *Waiter) []event.Pick {
 func (cs *Claims) Withdraw(key event.IdempotencyKey) {
 	if w := cs.open[key]; w != nil {
 		cs.stopWaiting(w)
-		cs.giveBack(w)
+		cs.putBack(w)
 		cs.deal()
 	}
 }
@@ -183,7 +183,8 @@ type hand struct {
 func (cs *Claims) handOf(w *Waiter, back bool) hand {
 	c := &w.claim
 	return hand{w, cs.board.search(c.Agent, c.Reach, func(o *offer) bool {
-		return (back || o.lease == nil || o.lease.holder != c.Holder) && cs.board.holders.admits(c.Holder, o.suspicion())
+		return (back || o.lease == nil || o.lease.holder != c.Holder) && cs.board.holders.admits(c.Holder, o.suspicion()) &&
+			!o.refusers().Has(c.Instance)
 	})}
 }
 
@@ -246,19 +247,19 @@ func (cs *Claims) free(o *offer) {
 	}
 }
 
-// giveBack makes the runs that are kept for a claim ready again.
-func (cs *Claims) giveBack(w *Waiter) {
+// putBack makes the runs that are kept for a claim ready again.
+func (cs *Claims) putBack(w *Waiter) {
 	for o := range w.kept {
 		cs.free(o)
 		cs.board.file(o)
 	}
 }
 
-// expire gives back the runs of claims whose command has not come.
+// expire puts back the runs of claims whose command has not come.
 func (cs *Claims) expire(now time.Duration) {
 	for w := range cs.dealt {
 		if w.until <= now {
-			cs.giveBack(w)
+			cs.putBack(w)
 		}
 	}
 }

@@ -17,6 +17,8 @@ type stage struct {
 	runs   map[event.RunID]event.LeaseView
 	claims int
 	lost   []event.RunID
+
+	diverged []event.RunID
 }
 
 func newStage() *stage { return &stage{Lessor: New(), runs: map[event.RunID]event.LeaseView{}} }
@@ -69,6 +71,9 @@ func (s *stage) pass(d time.Duration) {
 				s.change(c.Run, lapsed)
 			case event.ExpireRun:
 				s.lost = append(s.lost, c.Run)
+				s.end(c.Run)
+			case event.FailGivenBack:
+				s.diverged = append(s.diverged, c.Run)
 				s.end(c.Run)
 			}
 			s.Answered(verdict, time.Second)

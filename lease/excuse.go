@@ -1,6 +1,7 @@
 package lease
 
 import (
+	"iter"
 	"maps"
 	"math"
 	"strings"
@@ -45,6 +46,8 @@ type presence struct {
 	reach  event.Reach
 	claims int           // that are open
 	least  time.Duration // the end that earlier claims have promised
+
+	instances map[event.Instance]*presence // the parts of the hosts with the same claims
 }
 
 // excuses has all excuses of hosts, and finds the end of every excuse.
@@ -53,7 +56,9 @@ type excuses struct {
 	hosts   map[audience][]*presence
 	holders map[host]*presence   // only for counting
 	fading  map[*excuse]struct{} // those that end, or have ended and still have runs
-	sweepAt int                  // the size of hosts and holders at which dead ones are forgotten
+
+	instances int // the number of those in all hosts
+	sweepAt   int // the size at which dead ones are forgotten
 }
 
 // minSweep is how many audiences are remembered at least. If a dead host is forgotten, windows count from the moment at
@@ -81,16 +86,21 @@ func (es *excuses) set(e *excuse, lasts bool, more time.Duration) {
 
 // arrive notes that a claim has begun, and returns what depart needs.
 func (es *excuses) arrive(c *event.Claim) []*presence {
-	if len(es.hosts)+len(es.holders) >= es.sweepAt {
+	if es.size() >= es.sweepAt {
 		es.sweep()
 	}
 	h := host{c.Agent, c.Holder}
 	if es.holders[h] == nil {
 		es.holders[h] = new(presence)
 	}
-	present := append(make([]*presence, 0, 1+len(c.Reach)), es.holders[h])
+	present := append(make([]*presence, 0, 1+2*len(c.Reach)), es.holders[h])
 	for _, r := range c.Reach {
-		present = append(present, es.presenceOf(c.Agent, r))
+		p := es.presenceOf(c.Agent, r)
+		if p.instances[c.Instance] == nil {
+			p.instances[c.Instance] = new(presence)
+			es.instances++
+		}
+		present = append(present, p, p.instances[c.Instance])
 	}
 	for _, p := range present {
 		p.claims++
@@ -115,40 +125,57 @@ func (es *excuses) presenceOf(agent event.AgentName, r event.Reach) *presence {
 			return p
 		}
 	}
-	p := &presence{reach: r}
+	p := &presence{reach: r, instances: make(map[event.Instance]*presence)}
 	es.hosts[a] = append(es.hosts[a], p)
 	return p
 }
 
+// size counts an audience with its first instance as one.
+func (es *excuses) size() int { return max(len(es.hosts), es.instances) + len(es.holders) }
+
 func (es *excuses) sweep() {
+	es.instances = 0
 	for a, list := range es.hosts {
 		dead := true
 		for _, p := range list {
 			dead = dead && p.until < es.now() && len(p.parked) == 0
+			maps.DeleteFunc(p.instances, func(_ event.Instance, p *presence) bool { return p.until < es.now() })
+			es.instances += len(p.instances)
 		}
 		if dead {
 			delete(es.hosts, a)
 		}
 	}
 	maps.DeleteFunc(es.holders, func(_ host, p *presence) bool { return p.until < es.now() })
-	es.sweepAt = max(minSweep, 2*(len(es.hosts)+len(es.holders)))
+	es.sweepAt = max(minSweep, 2*es.size())
 }
 
 // ofHosts returns the presence of the host that is alive longest among those that claim the run, or nil.
 func (es *excuses) ofHosts(o *offer) (latest *presence) {
-	look := func(a audience) {
-		for _, p := range es.hosts[a] {
-			if p.reach.Covers(o.thread(), o.item.id) && (latest == nil || p.until > latest.until) {
-				latest = p
-			}
+	for p := range es.covering(o) {
+		if latest == nil || p.until > latest.until {
+			latest = p
 		}
 	}
-	agent := o.agent()
-	look(audience{agent, o.name, true})
-	for n := range len(o.name) + 1 {
-		look(audience{agent, o.name[:n], false})
-	}
 	return latest
+}
+
+// covering returns the presences of the hosts that claim the run, also if they are dead.
+func (es *excuses) covering(o *offer) iter.Seq[*presence] {
+	return func(yield func(*presence) bool) {
+		of := func(a audience) bool {
+			for _, p := range es.hosts[a] {
+				if p.reach.Covers(o.thread(), o.item.id) && !yield(p) {
+					return false
+				}
+			}
+			return true
+		}
+		agent := o.agent()
+		for n, more := 0, of(audience{agent, o.name, true}); more && n <= len(o.name); n++ {
+			more = of(audience{agent, o.name[:n], false})
+		}
+	}
 }
 
 // unserved returns a function that reports whether no live host claims a run. Use it for the runs of one agent, at one moment. It

@@ -143,6 +143,8 @@ func (it *item) command(verdict event.Kind) event.Command {
 		return event.EnforceCancel{Run: it.id, Epoch: it.epoch, Tail: it.tail}
 	case event.KindExpireRun:
 		return event.ExpireRun{Run: it.id, Epoch: it.epoch, Tail: it.tail}
+	case event.KindFailGivenBack:
+		return event.FailGivenBack{Run: it.id, Epoch: it.epoch, Tail: it.tail}
 	case event.KindStartRun:
 		return event.StartRun{Run: it.id}
 	}
@@ -159,6 +161,8 @@ func nameOf(verdict event.Command) name {
 	case event.EnforceCancel:
 		return name{id: c.Run}
 	case event.ExpireRun:
+		return name{id: c.Run}
+	case event.FailGivenBack:
 		return name{id: c.Run}
 	case event.StartRun:
 		return name{id: c.Run}

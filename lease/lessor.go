@@ -23,8 +23,9 @@ type Lessor struct {
 	ahead     time.Duration // time that has passed since Advance and is not counted yet
 	items     map[name]*item
 	queue     queue
-	sleepers  queue // the runs that wait for a time; their keys are log times
-	undecided int   // verdicts without an answer
+	sleepers  queue  // the runs that wait for a time; their keys are log times
+	looks     []look // at the ready runs that were given back, the earliest first
+	undecided int    // verdicts without an answer
 
 	board   *board
 	excuses *excuses
@@ -62,6 +63,7 @@ func (l *Lessor) Restart(views []event.LeaseView) {
 		it := newItem(v, l.start(), minTerm)
 		l.items[it.name] = it
 		l.offer(it, v, 0)
+		l.watchGivenBack(it.offer, max(ms(it.leaseMs), minTerm))
 		l.schedule(it)
 	}
 }
@@ -116,6 +118,7 @@ func (l *Lessor) change(v *event.LeaseView) {
 		it = newItem(v, l.start(), 0)
 		l.items[n] = it
 		l.offer(it, v, 0)
+		l.watchGivenBack(it.offer, 0)
 	case it.describes(v):
 		it.change(v, l.start())
 	default:
@@ -125,6 +128,7 @@ func (l *Lessor) change(v *event.LeaseView) {
 			it.windowEnd = l.start() + ms(*it.windowMs)
 		}
 		l.offer(it, v, company)
+		l.watchGivenBack(it.offer, 0)
 	}
 	if v.Renewed {
 		l.board.alive(it, l.start())
@@ -203,8 +207,8 @@ func (l *Lessor) RemainingLock(lock event.LockName) (time.Duration, bool) {
 }
 
 // Due returns at most limit verdicts that are due now, earliest first: [event.LapseLease], [event.ExpireRun],
-// [event.EnforceCancel] and [event.LapseLock]. The caller must set MaxBytes. A verdict is not returned again
-// before Answered is called for it.
+// [event.EnforceCancel] and [event.LapseLock], and then [event.FailGivenBack]. The caller must set MaxBytes. A verdict is not
+// returned again before Answered is called for it.
 func (l *Lessor) Due(limit int) []event.Command { return l.due(limit, l.now) }
 
 // DueAnyway is like Due, but returns only verdicts that need no counted time: cancels of runs without a holder.
@@ -234,6 +238,7 @@ func (l *Lessor) due(limit int, now time.Duration) []event.Command {
 			due = append(due, it.command(verdict))
 		}
 	}
+	due = l.dueGivenBack(due, limit, now)
 	l.undecided += len(due)
 	return due
 }
@@ -256,7 +261,7 @@ func (l *Lessor) Answered(verdict event.Command, again time.Duration) {
 
 // Idle reports whether time has no effect until something changes, except for [Lessor.NextStart].
 func (l *Lessor) Idle() bool {
-	return len(l.queue) == 0 && l.undecided == 0 && len(l.excuses.fading) == 0 && len(l.claims.dealt) == 0
+	return len(l.queue) == 0 && len(l.looks) == 0 && l.undecided == 0 && len(l.excuses.fading) == 0 && len(l.claims.dealt) == 0
 }
 
 // Len returns how many runs and locks are known.

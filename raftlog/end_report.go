@@ -32,6 +32,8 @@ func (r *endReport) applied(term uint64, views []leaseView) {
 			reason = endedCancelled
 		case v.EndedBy == event.StatusFailed && d.TimedOut():
 			reason = endedTimeout
+		case v.EndedBy == event.StatusFailed && d.OrZero().GivenBack.Failed:
+			reason = endedDiverged
 		case v.EndedBy == event.StatusFailed:
 			reason = endedPoison
 		default:
@@ -47,5 +49,6 @@ const (
 	endedLost      = event.CodeHostLost
 	endedCancelled = "cancelled"
 	endedPoison    = event.CodeTooManyTakeovers
+	endedDiverged  = event.CodeStepsDiverged
 	endedTimeout   = event.CodeRunTimeout
 )

@@ -82,6 +82,10 @@ func (l *lessor) complete(verdict event.Command) (event.Command, error) {
 		n, err := l.state.ClosingBytes(ctx, c.Run, event.StatusCancelled)
 		c.MaxBytes = n + closingSlack
 		return c, err
+	case event.FailGivenBack:
+		n, err := l.state.ClosingBytes(ctx, c.Run, event.StatusFailed)
+		c.MaxBytes = n + closingSlack
+		return c, err
 	}
 	return verdict, nil
 }
@@ -125,6 +129,8 @@ func verdictRun(verdict event.Command) event.RunID {
 	case event.ExpireRun:
 		return c.Run
 	case event.EnforceCancel:
+		return c.Run
+	case event.FailGivenBack:
 		return c.Run
 	case event.StartRun:
 		return c.Run

@@ -67,7 +67,7 @@ func newMetrics() *metrics {
 	ended := prometheus.NewCounterVec(prometheus.CounterOpts{
 		Name: "runlog_runs_ended_total", Help: "Runs that the cluster ended, by reason. The node that proposed the end counts it.",
 	}, []string{"reason"})
-	for _, r := range []string{endedLost, endedCancelled, endedPoison, endedTimeout} {
+	for _, r := range []string{endedLost, endedCancelled, endedPoison, endedDiverged, endedTimeout} {
 		m.ended[r] = ended.WithLabelValues(r)
 	}
 	m.unreadable = prometheus.NewCounter(prometheus.CounterOpts{

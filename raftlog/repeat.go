@@ -34,7 +34,7 @@ func (p *proposal) settle(ctx context.Context, r event.Result) (event.Result, er
 		if errors.Is(r.Refusal, event.ErrFenced) || errors.Is(r.Refusal, event.ErrLeaseHeld) {
 			return event.Result{}, p.giveUp(r.Refusal)
 		}
-	case event.ReleaseLease, event.ReleaseLock:
+	case event.ReleaseLease, event.GiveBack, event.ReleaseLock:
 		// Another host has the lease, or nobody. In both cases it is no longer held at this epoch, as requested.
 		if errors.Is(r.Refusal, event.ErrFenced) {
 			return event.Result{Index: r.Index}, nil

@@ -32,6 +32,9 @@ func (r *Run) Closers(wanted event.Status, level event.Level) ([]event.Event, ev
 	if r.Dispatch.TimedOut() {
 		return event.TimeoutClosers(&p, r.ID, r.Thread), event.StatusFailed
 	}
+	if d := r.Dispatch; d != nil && d.GivenBack.Failed {
+		return event.DivergedClosers(&p, r.ID, r.Thread, d.GivenBack.Message), event.StatusFailed
+	}
 	if wanted == event.StatusLost && r.Epoch == 0 && r.Tail == 1 && level >= event.LevelJobs {
 		return event.UnhostedClosers(&p, r.ID, r.Thread), wanted
 	}

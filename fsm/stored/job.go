@@ -7,6 +7,7 @@ const (
 	jobKeepsWaiting = 1 << iota
 	jobHasPriority
 	jobIsScheduled
+	jobWasGivenBack
 
 	jobBitsEnd
 )
@@ -27,6 +28,9 @@ func jobBits(d *event.Dispatch) (bits uint64) {
 	if d.ScheduledAt != 0 {
 		bits |= jobIsScheduled
 	}
+	if d.GivenBack != (event.GivenBack{}) {
+		bits |= jobWasGivenBack
+	}
 	return bits
 }
 
@@ -38,6 +42,13 @@ func encodeJob(e *Encoder, d *event.Dispatch) {
 	}
 	if bits&jobIsScheduled != 0 {
 		e.Varint(int64(d.ScheduledAt))
+	}
+	if g := &d.GivenBack; bits&jobWasGivenBack != 0 {
+		e.Text(string(g.By))
+		e.Uvarint(uint64(g.Epoch))
+		e.Text(g.Message)
+		e.Varint(int64(g.Since))
+		e.Flag(g.Failed)
 	}
 }
 
@@ -52,5 +63,13 @@ func decodeJob(d *Decoder, v *event.Dispatch) {
 	}
 	if bits&jobIsScheduled != 0 {
 		v.ScheduledAt = event.Time(d.Varint())
+	}
+	if bits&jobWasGivenBack != 0 {
+		v.GivenBack = event.GivenBack{
+			By: event.Refusers(d.Text()), Epoch: event.Epoch(d.Uvarint()), Message: d.Text(), Since: event.Time(d.Varint()), Failed: d.Flag(),
+		}
+		if v.GivenBack.By == "" {
+			d.Fail()
+		}
 	}
 }

@@ -17,6 +17,9 @@ func TestHeadRoundTrip(t *testing.T) {
 			if d.TakenOver = d.TakenOver || d.Streak != (event.Streak{}); d.Streak == (event.Streak{}) { // these come with a takeover
 				d.LateDeaths, d.Owed = 0, 0
 			}
+			if d.GivenBack.By == "" {
+				d.GivenBack = event.GivenBack{}
+			}
 			d.Priority = rapid.SampledFrom(append([]event.Priority{""}, priorities...)).Draw(t, "priority")
 			d.CallerStatus = rapid.SampledFrom([]event.Status{"", event.StatusCompleted, event.StatusLost}).Draw(t, "caller")
 			if d.Turn = rapid.SampledFrom([]event.Turn{event.TurnCome, event.TurnQueued, event.TurnSkipped}).Draw(t, "turn"); d.Turn != event.TurnQueued {

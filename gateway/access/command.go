@@ -60,6 +60,9 @@ func (c *Caller) Command(ctx context.Context, cmd event.Command) (event.Command,
 		return cmd, err
 	case *event.ReleaseToWait:
 		return cmd, writesAt(ctx, c, cmd.Run, &cmd.Epoch)
+	case event.GiveBack:
+		err := writesAt(ctx, c, cmd.Run, &cmd.Epoch)
+		return cmd, err
 	case event.SetPlace:
 		err := writesAt(ctx, c, cmd.Run, &cmd.Epoch)
 		return cmd, err

@@ -59,6 +59,7 @@ type Reader interface {
 // Routes registers the handlers of this package.
 func (api *API) Routes(route request.Router) {
 	route(http.MethodPost, "/v1/claims", access.Some(event.MayWrite), api.claim)
+	route(http.MethodPost, "/v1/runs/:runId/give-back", access.Run(event.MayWrite), api.giveBack)
 	route(http.MethodPost, "/v1/cancels", access.Some(event.MayWrite), api.awaitCancels)
 	route(http.MethodGet, "/v1/agents", access.Whole(event.MayObserve), api.listAgents)
 }

@@ -78,6 +78,11 @@ func (api *API) parse(c *gin.Context) (*claiming, error) {
 	if o.Err != nil {
 		return nil, o.Err
 	}
+	q := request.NewQuery(c.Request) // earlier versions refuse unknown members, but not unknown parameters
+	instance := event.InstanceOf(q.ID("instance"))
+	if q.Err != nil {
+		return nil, q.Err
+	}
 	reach, err := access.Of(c.Request.Context()).Reach(prefix)
 	if err != nil {
 		return nil, err
@@ -86,7 +91,9 @@ func (api *API) parse(c *gin.Context) (*claiming, error) {
 	if cmd.Key, err = request.LeaseKey(c, fmt.Sprintf("claim %q %q %#v", cmd.Holder, cmd.Agent, reach)); err != nil {
 		return nil, err
 	}
-	claim := event.Claim{Holder: cmd.Holder, Agent: cmd.Agent, Reach: reach, Max: int(most), LeaseMs: cmd.LeaseMs, Key: cmd.Key, TakeoverMs: cmd.TakeoverMs}
+	claim := event.Claim{
+		Holder: cmd.Holder, Agent: cmd.Agent, Instance: instance, Reach: reach, Max: int(most), LeaseMs: cmd.LeaseMs, Key: cmd.Key, TakeoverMs: cmd.TakeoverMs,
+	}
 	return &claiming{claim, cmd, wait}, nil
 }
 

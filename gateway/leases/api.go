@@ -10,7 +10,7 @@ import (
 	"github.com/runlog/runlog/gateway/request"
 )
 
-// API serves the leases of runs, locks, and requests to cancel a run. All fields are required.
+// API serves the leases of runs, locks, and requests to cancel a run. All fields except Skips are required.
 type API struct {
 	Leases Node
 	Runs   interface {
@@ -21,13 +21,14 @@ type API struct {
 	Log      replica.Log
 	Live     *flow.Live
 	MinLease time.Duration // the shortest lease that clients can request
+	Skips    Skips
 }
 
 // Routes registers the handlers of this package.
 func (api *API) Routes(route request.Router) {
 	grants := grants{api.Log, api.Leases, api.Live, api.MinLease}
-	(&leaseAPI{grants, api.Leases, api.Runs}).Routes(route)
+	(&leaseAPI{grants, api.Leases, api.Runs, Clock{api.Leases, api.Skips}}).Routes(route)
 	(&lockAPI{grants, api.Leases}).Routes(route)
 	(&holderAPI{api.Leases, api.State, api.Log, api.MinLease}).Routes(route)
-	(&cancelAPI{api.State, api.Log, Clock{api.Leases}}).Routes(route)
+	(&cancelAPI{api.State, api.Log, Clock{Leases: api.Leases}}).Routes(route)
 }

@@ -11,6 +11,21 @@ type Clock struct {
 	Leases interface {
 		LeaseRemaining(run event.RunID) (time.Duration, bool)
 	} // nil: this node has no leases
+	Skips Skips // nil, unless tests move the node's time
+}
+
+// Skips knows how far tests have moved the node's time.
+type Skips interface {
+	// SkippedMs returns the sum of the skips up to a time of the log.
+	SkippedMs(at event.Time) int64
+}
+
+// Skipped returns the sum of the skips when a run got its lease. It is nil in production, and for a run without a host.
+func (l Clock) Skipped(run *event.Run) *int64 {
+	if l.Skips == nil || run.Lease == nil || run.Lease.State != event.LeaseStateHeld {
+		return nil
+	}
+	return new(l.Skips.SkippedMs(run.UpdatedAt))
 }
 
 // Show sets how long a run's lease still lasts.

@@ -37,6 +37,7 @@ type granted struct {
 	ExpiresInMs     int64         `json:"expiresInMs"`
 	CancelRequested *bool         `json:"cancelRequested,omitempty"`
 	Open            *event.Open   `json:"open,omitempty"`
+	SkippedMs       *int64        `json:"skippedMs,omitempty"`
 }
 
 // terms reads the members that every acquisition has: the holder, the lease time, and how long to wait for the

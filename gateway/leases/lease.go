@@ -45,6 +45,7 @@ type leaseAPI struct {
 		RunHead(ctx context.Context, id event.RunID) (event.Run, error)
 		Watch(id event.RunID) flow.Watch
 	}
+	clock Clock
 }
 
 // Routes registers the handlers of this resource.
@@ -78,7 +79,7 @@ func (api *leaseAPI) acquireLease(c *gin.Context) error {
 	if err != nil {
 		return heldFor(err, func() (time.Duration, bool) { return api.leases.LeaseRemaining(id) })
 	}
-	a := granted{Epoch: res.Run.Epoch, Tail: &res.Run.Tail, ExpiresInMs: cmd.LeaseMs, Open: res.Run.Open}
+	a := granted{Epoch: res.Run.Epoch, Tail: &res.Run.Tail, ExpiresInMs: cmd.LeaseMs, Open: res.Run.Open, SkippedMs: api.clock.Skipped(res.Run)}
 	if left, ok := api.leases.LeaseRemaining(id); ok {
 		a.ExpiresInMs = min(left.Milliseconds(), cmd.LeaseMs) // less if the request was repeated
 	}

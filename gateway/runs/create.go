@@ -20,7 +20,8 @@ import (
 // createdRun is the answer of POST /v1/runs.
 type createdRun struct {
 	*event.Run
-	Created bool `json:"created"`
+	Created   bool   `json:"created"`
+	SkippedMs *int64 `json:"skippedMs,omitempty"`
 }
 
 // createRun is POST /v1/runs. It creates a run, or finds the existing run with that id, or acquires it.
@@ -95,7 +96,7 @@ func (api *API) answerCreation(c *gin.Context, res event.Result) error {
 	}
 	c.Writer.Header().Set("Location", "/v1/runs/"+url.PathEscape(string(run.RunID)))
 	api.Leases.Show(run)
-	return response.Value(c, status, createdRun{run, res.Created})
+	return response.Value(c, status, createdRun{run, res.Created, api.Leases.Skipped(run)})
 }
 
 // parseCreate reads the request object. Values that would differ between two nodes, such as a new id, are

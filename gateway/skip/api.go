@@ -26,6 +26,8 @@ type Node interface {
 	Clock() event.Clock
 	// Leases returns the open runs that have a lease or can get one, and the locks.
 	Leases() (views []event.LeaseView, unreadable []error)
+	// HasOverdueTimeout reports whether the time of a run, a call or a child's question is over.
+	HasOverdueTimeout() bool
 	// DueSchedules returns the commands for the schedules whose time has come.
 	DueSchedules(limit int) (due []event.Command, unusable []error)
 }

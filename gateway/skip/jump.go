@@ -80,7 +80,7 @@ func (api *API) rests(s scene) bool {
 	return !s.due && !s.moving && !slices.ContainsFunc(s.held, func(l lease) bool { return !api.rounds.waits(l) })
 }
 
-// scene is what the runs do that claims can get.
+// scene is what the runs do that have a host, or that claims can get.
 type scene struct {
 	marks  []mark
 	held   []lease
@@ -100,20 +100,19 @@ func (s scene) equal(other scene) bool { return slices.Equal(s.marks, other.mark
 
 func (api *API) look() (s scene) {
 	now := api.node.Clock().Now
-	come := func(at event.Time) bool { return at != 0 && at <= now }
 	schedules, _ := api.node.DueSchedules(1) // before the runs, so that a run that has just been created is among those
-	s.due = len(schedules) > 0
+	s.due = len(schedules) > 0 || api.node.HasOverdueTimeout()
 	views, _ := api.node.Leases() // the lessor reports runs that cannot be read
 	for _, v := range views {
 		d, l := v.Offer.Dispatch.OrZero(), lease{v.Run, v.Epoch}
-		if v.Offer.Order == 0 {
+		if v.Lock || v.Offer.Order == 0 && v.State != event.LeaseStateHeld {
 			continue
 		}
 		s.marks = append(s.marks, mark{l, v.Tail, v.State, d.Deferred()})
 		switch {
 		case v.CancelRequested:
 			s.moving = true
-		case come(d.Await.Until) || come(d.FirstTimeout().At):
+		case d.Await.Until != 0 && d.Await.Until <= now:
 			s.due = true
 		case v.State == event.LeaseStateHeld:
 			s.held = append(s.held, l)

@@ -1,0 +1,112 @@
+package event
+
+import (
+	"crypto/sha256"
+	"encoding/binary"
+
+	"github.com/runlog/runlog/event/encoding"
+)
+
+// CodeStepsDiverged is the code of the RUN_ERROR for a run whose step records no host can follow.
+const CodeStepsDiverged = "steps_diverged"
+
+const (
+	// MaxDivergenceBytes is the length of the longest [GiveBack.Message].
+	MaxDivergenceBytes = 1024
+	// maxRefusers is how many instances a run remembers. An earlier one can get the run again.
+	maxRefusers = 128
+	// refusalsMs is how long hosts can give a run back in a row.
+	refusalsMs = 10 * 60 * 1000
+)
+
+// Instance identifies one process of a host, whatever name it has as a holder. With the zero value, a host does not say it.
+type Instance [8]byte
+
+// InstanceOf returns the instance with the id that a host has chosen. That can be empty.
+func InstanceOf(id string) Instance {
+	if id == "" {
+		return Instance{}
+	}
+	sum := sha256.Sum256([]byte(id))
+	return Instance(sum[:])
+}
+
+// Refusers is a list of instances, one after the other. It is a string, so that a [Dispatch] can be compared.
+type Refusers string
+
+// Has reports whether the instance is in the list.
+func (r Refusers) Has(in Instance) bool {
+	for ; len(r) >= len(in); r = r[len(in):] {
+		if string(r[:len(in)]) == string(in[:]) {
+			return true
+		}
+	}
+	return false
+}
+
+// GivenBack is what the cluster knows about the hosts that could not follow the step records of a run. Only clusters of
+// [LevelJobs] have it.
+type GivenBack struct {
+	By Refusers
+	// Epoch and Message are those of the last [GiveBack].
+	Epoch   Epoch
+	Message string
+	// Since is the time of the first one in a row. An epoch that ends in another way breaks the row.
+	Since Time
+	// Failed says that the cluster has ended the run for this reason.
+	Failed bool
+}
+
+// After returns g with one more refusal. Apply uses this rule, so it must stay stable.
+func (g GivenBack) After(c *GiveBack, now Time) GivenBack {
+	if g.By == "" || c.Epoch != g.Epoch+1 {
+		g.Since = now
+	}
+	if !g.By.Has(c.Instance) {
+		g.By = g.By[max(0, len(g.By)-(maxRefusers-1)*len(c.Instance)):] + Refusers(c.Instance[:])
+	}
+	g.Epoch, g.Message = c.Epoch, c.Message
+	return g
+}
+
+// TooLong reports whether the row of refusals must end the run.
+func (g GivenBack) TooLong(now Time) bool { return now-g.Since >= refusalsMs }
+
+// GiveBack releases a run whose step records the host cannot follow. Claims of that instance do not get the run again. If hosts
+// have given it back for ten minutes in a row, the run fails with [CodeStepsDiverged].
+type GiveBack struct {
+	Run      RunID
+	Epoch    Epoch
+	Instance Instance
+	Message  string // for the RUN_ERROR
+}
+
+// FailGivenBack is the lessor's verdict that no host is left for a run that was given back. The run fails with
+// [CodeStepsDiverged]. Apply refuses it in the same cases as [ExpireRun], and if the run is not ready or its agent is paused.
+type FailGivenBack struct {
+	Run      RunID
+	Epoch    Epoch
+	Tail     Offset
+	MaxBytes uint64 // without the message
+}
+
+// Kind returns the command's number.
+func (GiveBack) Kind() Kind { return KindGiveBack }
+
+// Kind returns the command's number.
+func (FailGivenBack) Kind() Kind { return KindFailGivenBack }
+
+func (c GiveBack) encode(dst []byte) []byte {
+	dst = binary.AppendUvarint(encoding.AppendBytes(dst, c.Run), uint64(c.Epoch))
+	return encoding.AppendBytes(append(dst, c.Instance[:]...), c.Message)
+}
+
+func decodeGiveBack(w *wire) Command {
+	c := GiveBack{Run: RunID(w.Text()), Epoch: Epoch(w.Uvarint())}
+	copy(c.Instance[:], w.Take(uint64(len(c.Instance))))
+	c.Message = w.Text()
+	return c
+}
+
+func (c FailGivenBack) encode(dst []byte) []byte { return ExpireRun(c).encode(dst) }
+func decodeFailGivenBack(w *wire) Command        { return FailGivenBack(decodeExpireRun(w).(ExpireRun)) }

@@ -1,0 +1,72 @@
+package lease
+
+import (
+	"time"
+
+	"github.com/runlog/runlog/event"
+)
+
+// lookEvery is how often the Lessor looks whether a host is left for a ready run that was given back. Before the first look, a
+// host that has just started can send its claim.
+const lookEvery = time.Second
+
+// look is an entry of [Lessor.looks].
+type look struct {
+	offer *offer
+	at    time.Duration
+	// notBefore gives the hosts time to find a new leader.
+	notBefore time.Duration
+}
+
+func (o *offer) refusers() event.Refusers {
+	if o.dispatch == nil {
+		return ""
+	}
+	return o.dispatch.GivenBack.By
+}
+
+// watchGivenBack begins the looks at a run, if it is ready and a host has ever given it back. It does not fail within patience.
+func (l *Lessor) watchGivenBack(o *offer, patience time.Duration) {
+	if o != nil && o.refusers() != "" && o.claimable() {
+		l.looks = append(l.looks, look{o, l.start() + lookEvery, l.start() + patience})
+	}
+}
+
+// dueGivenBack appends the verdicts about runs that were given back, until there are limit verdicts.
+func (l *Lessor) dueGivenBack(due []event.Command, limit int, now time.Duration) []event.Command {
+	for len(due) < limit && len(l.looks) > 0 && l.looks[0].at <= now {
+		next, it := l.looks[0], l.looks[0].offer.item
+		if l.looks[0], l.looks = (look{}), l.looks[1:]; it.offer != next.offer {
+			continue
+		}
+		if next.notBefore <= now && !it.pending && l.noHostIsLeft(it.offer) {
+			l.unschedule(it)
+			it.pending = true
+			due = append(due, it.command(event.KindFailGivenBack))
+		}
+		next.at = l.start() + lookEvery
+		l.looks = append(l.looks, next)
+	}
+	return due
+}
+
+// noHostIsLeft reports whether all live hosts of a run have given it back. If no host is alive, the last one decides: a run that
+// it could follow waits as other runs do.
+func (l *Lessor) noHostIsLeft(o *offer) bool {
+	if o.promised != nil || l.board.settings.Of(o.agent()).Paused {
+		return false
+	}
+	refused := o.dispatch.GivenBack.Epoch == o.item.epoch
+	for hosts := range l.excuses.covering(o) {
+		for instance, p := range hosts.instances {
+			if p.until <= l.now {
+				continue
+			}
+			if !o.refusers().Has(instance) {
+				return false
+			}
+			refused = true
+		}
+	}
+	return refused
+}
