@@ -1698,7 +1698,7 @@ paths:
         otherwise. Changes are kept for 24 hours. The answer is a JSON page with long
         polling, NDJSON, or server-sent events.
         A renewal is no change. ready comes only for runs with agent, startAt, limit, keepWaiting, priority, enqueue or interrupt, at the end of a pause for the 100 oldest runs, and for only
-        one run for each free place of a limit. If such a run has waited and has no agent name, released follows, for
+        one run for each free place of a limit. It does not come for a free place in the concurrency of an agent. If such a run has waited and has no agent name, released follows, for
         hosts that do not claim. The 24 hours follow the leader's clock. Older offsets get 410 changes_gone.
       parameters:
         - {name: from, in: query, description: "The offset of the first change, or tail. Default: the oldest change that is kept.", schema: {type: string}}
@@ -2642,7 +2642,7 @@ components:
       additionalProperties: false
       properties:
         paused: {type: boolean, nullable: true, description: "No host gets its runs, no takeover window counts, and no wake webhook is sent. Runs that have a host go on. Timeouts go on counting."}
-        concurrency: {type: integer, nullable: true, minimum: 1, maximum: 1000000, description: "The most runs on hosts, over all hosts and tenants. A child may use the place of its caller."}
+        concurrency: {type: integer, nullable: true, minimum: 1, maximum: 1000000, description: "The most runs on hosts, over all hosts and tenants. A child may use the place of its caller. No run is stopped to keep this number, for example if a host comes back to a lease that has lapsed."}
         keepWaiting: {type: boolean, nullable: true, description: "As in a new run, for all runs that claims can get."}
     Run:
       type: object

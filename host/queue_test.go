@@ -95,3 +95,18 @@ func TestRetryDoesNotReachTheAgent(t *testing.T) {
 		want(t, "the prompts of the agent", fmt.Sprint(len(s.journal(s.disk, "prompt"))), "2")
 	})
 }
+
+// No change tells a host that a place is free.
+func TestRunWaitsForTheConcurrency(t *testing.T) {
+	onStage(t, func(t *testing.T, s *stage) {
+		a := s.actor("c1", s.host())
+		if _, err := a.SetAgent(a.ctx, "", event.AgentPatch{Concurrency: new(1)}); err != nil {
+			t.Fatal(err)
+		}
+		other := a.enqueue(client.NewRun{}, "sleep 5000; say one")
+		await.Until(t, "the agent works", func() bool { return s.lastOf("prompt") != "" })
+		run := s.actor("c2", s.host(s.emptyDisk("b"))).enqueue(client.NewRun{}, "say two")
+		want(t, "the first run", string(s.ended(other).Status), "completed")
+		want(t, "the run that has waited", string(s.ended(run).Status), "completed")
+	})
+}

@@ -33,7 +33,7 @@ const (
 )
 
 // recoverAgain regularly takes over the runs that still have no host. The cluster reports each lost host only once, and
-// the attempt that follows can fail.
+// the attempt that follows can fail. It reports no free place in the concurrency of an agent, and not all runs after a pause.
 func (h *Host) recoverAgain() {
 	// If the runs of this host do not wait, released runs and those of other hosts still do.
 	window := time.Duration(cmp.Or(h.cfg.TakeoverMs, event.DefaultReleaseWindowMs)) * time.Millisecond
@@ -44,6 +44,14 @@ func (h *Host) recoverAgain() {
 				if err == nil { // otherwise recover reports that the cluster does not answer
 					h.found(run)
 				}
+			}
+		}
+		if !h.cfg.AcceptRuns {
+			continue
+		}
+		for run, err := range h.cfg.Client.Runs(h.ctx, event.RunQuery{Status: event.StatusRunning, Wait: event.WaitHost, Prefix: h.cfg.Prefix}) {
+			if err == nil && run.Agent == "" && run.Lease == nil {
+				h.found(run)
 			}
 		}
 	}
