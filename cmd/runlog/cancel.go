@@ -4,10 +4,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"reflect"
 	"slices"
 	"sync"
 	"time"
 
+	"github.com/alecthomas/kong"
 	"golang.org/x/sync/errgroup"
 
 	"github.com/runlog/runlog/client"
@@ -38,6 +40,16 @@ type cancelled struct {
 	// Outcome is "cancelled", "ended", "refused" or "selected".
 	Outcome string `json:"outcome"`
 	Detail  string `json:"detail,omitempty"`
+}
+
+// AfterApply refuses an empty filter, such as a variable that is not set. It would select more runs. The parser calls it.
+func (c *cancelCmd) AfterApply(parsed *kong.Context) error {
+	for _, given := range parsed.Path {
+		if f := given.Flag; f != nil && f.Tag.Get("file") == "-" && f.Target.Kind() == reflect.String && f.Target.IsZero() {
+			return cli.UsageError("--" + f.Name + " is empty. Give it a value, or leave it out to select all")
+		}
+	}
+	return nil
 }
 
 // Run sends the requests.

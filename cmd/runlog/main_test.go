@@ -97,6 +97,7 @@ func TestExitCodes(t *testing.T) {
 		"bench tail --events 0":       {2, "--events must be more than 0"},
 		"bench floor --rounds=-1":     {2, "--rounds must be more than 0"},
 		"bench floor --readers=-1":    {2, "--readers must not be negative"},
+		"cancel --agent= --since=1h":  {2, "--agent is empty"},
 		"cancel r --within=-1s":       {2, "--within must not be negative"},
 		"lease acquire r":             {2, "--holder"},
 		"lease renew r":               {2, "--epoch"},
