@@ -13,10 +13,11 @@ import (
 // eraseCmd deletes threads, and says when their content has left all files.
 type eraseCmd struct {
 	cli.Connection
-	Prefix *string `help:"Delete all threads and schedules whose id begins with this text. Their open runs are cancelled." env:"-" placeholder:"TEXT"`
-	Wait   bool    `help:"Erase all deleted content now, and end when nodes and archive are clean. The archive loses the backup of earlier states." env:"-"`
-	Yes    bool    `help:"Do not ask on a terminal." env:"-"`
-	Output string  `short:"o" enum:"text,json" default:"text" help:"text or json."`
+	Prefix  *string `help:"Delete all threads and schedules whose id begins with this text. Their open runs are cancelled." env:"-" placeholder:"TEXT"`
+	Partial bool    `help:"Accept a prefix that ends inside a word, as ana does in anabel:chat-1." env:"-"`
+	Wait    bool    `help:"Erase all deleted content now, and end when nodes and archive are clean. The archive loses the backup of earlier states." env:"-"`
+	Yes     bool    `help:"Do not ask on a terminal." env:"-"`
+	Output  string  `short:"o" enum:"text,json" default:"text" help:"text or json."`
 }
 
 // erasePatience is how long the command waits for a run to end, and for a node or an archive that has a problem.
@@ -24,7 +25,7 @@ const erasePatience = 20 * time.Second
 
 // Run deletes the threads and reports where their content still is. It fails if the report has no date.
 func (c *eraseCmd) Run(ctx context.Context, t *cli.Terminal) error {
-	job := erase.Job{Wait: c.Wait, Patience: erasePatience, Progress: t.Err}
+	job := erase.Job{Partial: c.Partial, Wait: c.Wait, Patience: erasePatience, Progress: t.Err}
 	switch {
 	case c.Prefix == nil && !c.Wait:
 		return cli.UsageError("give --prefix to delete threads, or --wait to erase what is already deleted")

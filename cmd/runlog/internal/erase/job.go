@@ -20,6 +20,8 @@ type Job struct {
 	Nodes []*client.Client
 	// Prefix selects the threads and the schedules to delete. If it is empty, none are deleted.
 	Prefix string
+	// Partial accepts a Prefix that ends inside a word of an id.
+	Partial bool
 	// Wait erases all deleted content now, and waits for that.
 	Wait bool
 	// Patience is how long the job waits for a run to end, and for a node or an archive that has a problem.
@@ -85,6 +87,9 @@ func (j *Job) prepare(ctx context.Context) (threads []event.ThreadSummary, sched
 			return nil, nil, err
 		}
 		if schedules, err = j.listSchedules(ctx); err != nil {
+			return nil, nil, err
+		}
+		if err := j.checkSelection(threads, schedules); err != nil {
 			return nil, nil, err
 		}
 		var runs, open uint64
