@@ -24,11 +24,16 @@ func TermsOf(interrupt []byte) Terms {
 	return Terms{ExpiresAt: parseMoment(textIn(interrupt, "expiresAt")), NeedsWrite: needs != nil && !scan.IsNull(needs)}
 }
 
+// InterruptsOf returns the JSON array with the interrupts of a RUN_FINISHED, bare or wrapped, or nil.
+func InterruptsOf(raw []byte) []byte {
+	return scan.Member(scan.Member(bareOf(raw), "outcome"), "interrupts")
+}
+
 // AskedTerms returns the terms of the interrupts in a RUN_FINISHED, bare or wrapped, by their ids. If an id is repeated,
 // write is needed if one of them says so.
 func AskedTerms(raw []byte) map[string]Terms {
 	terms := make(map[string]Terms)
-	list := scan.Elements(scan.Member(scan.Member(bareOf(raw), "outcome"), "interrupts"))
+	list := scan.Elements(InterruptsOf(raw))
 	for v, ok := list.Next(); ok; v, ok = list.Next() {
 		id, t := textIn(v, "id"), TermsOf(v)
 		t.NeedsWrite = t.NeedsWrite || terms[id].NeedsWrite
@@ -107,6 +112,16 @@ func textIn(object []byte, name string) string {
 
 // moment matches the forms of ISO 8601 that programs write. What time.Parse accepts differs between versions of Go.
 var moment = regexp.MustCompile(`^(\d{4})-?(\d\d)-?(\d\d)(?:[Tt ](\d\d):?(\d\d)(?::?(\d\d)(?:[.,](\d{1,3})\d*)?)? ?(?:[Zz]|UTC|([+-])(\d\d)(?::?(\d\d))?)?)?$`)
+
+// IsMoment reports whether [TermsOf] reads a text as the time that it names. A day that does not exist is no such time.
+func IsMoment(text string) bool {
+	m := moment.FindStringSubmatch(text)
+	if m == nil {
+		return false
+	}
+	_, err := time.Parse(time.DateOnly, m[1]+"-"+m[2]+"-"+m[3])
+	return err == nil && m[4] <= "24" && m[5] <= "59" && m[6] <= "60" && m[9] <= "23" && m[10] <= "59"
+}
 
 // parseMoment returns 0 for a text that is no time. A time without a zone is in UTC.
 func parseMoment(text string) Time {

@@ -35,7 +35,7 @@ func TestBodiesMayBeginWithAByteOrderMark(t *testing.T) {
 func TestMisspelledMembersAreNamed(t *testing.T) {
 	t.Parallel()
 	h := start(t)
-	h.must(201, "POST", "/v1/runs", `{"runId":"r","holder":"h","unknown":1,"lease":2}`)
+	h.must(201, "POST", "/v1/runs", `{"runId":"r","holder":"h","unknown":1,"lease":{},"timeout":null,"startedAt":1,"status":"running"}`)
 	for _, c := range [][4]string{
 		{"POST", "/v1/runs", "leaseMS", "leaseMs"},
 		{"POST", "/v1/runs", "threadid", "threadId"},

@@ -18,7 +18,7 @@ func TestRetention(t *testing.T) {
 	const set = `{"maxAgeMs":86400000,"maxRuns":1000}`
 	h.must(200, "PUT", path, set)
 	for body, name := range map[string]string{
-		``: "maxAgeMs", `{"maxRuns":5}`: "maxAgeMs", `{"maxAge":86400000,"maxRuns":5}`: "maxAgeMs", `{"maxAgeMs":null}`: "maxRuns",
+		``: "maxAgeMs", `{"maxRuns":5}`: "maxAgeMs", `{"maxAge":86400000,"maxRuns":5}`: "maxAge", `{"maxAgeMs":null}`: "maxRuns",
 		`{"maxAgeMs":30,"maxRuns":null}`: "maxAgeMs", `{"maxAgeMs":"30d","maxRuns":null}`: "maxAgeMs", `{"maxAgeMs":86400000.5,"maxRuns":null}`: "maxAgeMs",
 		`{"maxAgeMs":null,"maxRuns":0}`: "maxRuns", `{"maxAgeMs":null,"maxRuns":-1}`: "maxRuns",
 	} {

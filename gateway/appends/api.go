@@ -59,6 +59,9 @@ func (api *API) fill(b *event.Batch, events []byte) (err error) {
 	if err := request.CheckBatch(b.Events); err != nil {
 		return err
 	}
+	if err := request.CheckExpiries(b.Events, 0); err != nil {
+		return err
+	}
 	if b.Producer != nil {
 		b.BodyHash = event.HashBody(b.Events)
 	}

@@ -127,6 +127,9 @@ func (s *eventStream) piece() piece {
 			p.err = s.invalid(err.Error())
 			return p
 		}
+		if p.err = request.CheckExpiries([]event.Event{e}, s.index); p.err != nil {
+			return p
+		}
 		size += len(e.Raw)
 		p.events = append(p.events, e)
 		s.index++

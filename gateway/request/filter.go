@@ -97,8 +97,12 @@ func (q *Query) Labels() event.Labels {
 
 // Time reads a time in milliseconds since 1970. It is nil if the parameter is absent.
 func (q *Query) Time(name string) *event.Time {
-	if ms := q.Number(name); ms != nil {
-		return new(event.Time(*ms))
+	ms := q.Number(name)
+	if ms == nil {
+		return nil
 	}
-	return nil
+	if *ms >= leastDuration && *ms < mostSeconds {
+		q.Fail(name, misreadReason(int64(*ms)))
+	}
+	return new(event.Time(*ms))
 }

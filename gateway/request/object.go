@@ -21,11 +21,12 @@ import (
 const maxDepth = 2 * event.MaxDepth
 
 // Object reads the members of a request's JSON object. It keeps the first error, so that a handler checks only
-// once. Unknown members are ignored, unless the name is a misspelling of a known member. null means that the
+// once. Unknown members are ignored, unless the name nearly matches that of a known member. null means that the
 // member is absent.
 type Object struct {
 	members  map[string]gjson.Result
 	repeated string // a member that is there more than once; the last one counts
+	closed   bool   // Only has checked all names
 	Err      error
 }
 
@@ -72,7 +73,7 @@ func (o *Object) Fail(name, reason string) {
 
 // Only rejects members with other names, and members that are there more than once.
 func (o *Object) Only(names []string) {
-	if o.repeated != "" {
+	if o.closed = true; o.repeated != "" {
 		o.Fail(o.repeated, "is there more than once")
 	}
 	for sent := range o.members {
@@ -96,32 +97,24 @@ func (o *Object) Sent(name string) bool {
 
 // member returns a member. A misspelled name is an error, because its value would be ignored.
 func (o *Object) member(name string) (gjson.Result, bool) {
-	for sent := range o.members {
-		if Misspelled(sent, name) {
+	v, ok := o.members[name]
+	if o.closed {
+		return v, ok
+	}
+	for sent, value := range o.members {
+		if Misspelled(sent, name) || !ok && resembles(sent, value, name) {
 			o.Fail(sent, "is not known; the member is called "+name)
 		}
 	}
-	v, ok := o.members[name]
 	return v, ok
 }
 
-// Misspelled reports whether a name differs from a known one only in upper and lower case, "_" or "-".
-func Misspelled(sent, known string) bool {
-	i, j := 0, 0
-	for {
-		for i < len(sent) && (sent[i] == '_' || sent[i] == '-') {
-			i++
+// Foreign rejects a member by which other systems express something, unless it is null. instead says what to send here.
+func (o *Object) Foreign(instead string, names ...string) {
+	for sent, value := range o.members {
+		if value.Type != gjson.Null && slices.ContainsFunc(names, func(name string) bool { return sent == name || Misspelled(sent, name) }) {
+			o.Fail(sent, "is not known; use "+instead)
 		}
-		for j < len(known) && known[j] == '_' {
-			j++
-		}
-		if i == len(sent) || j == len(known) {
-			return i == len(sent) && j == len(known) && sent != known
-		}
-		if sent[i]|0x20 != known[j]|0x20 {
-			return false
-		}
-		i, j = i+1, j+1
 	}
 }
 
@@ -170,12 +163,6 @@ func (o *Object) NumberOr(name string, absent, low, high int64) int64 {
 	return absent
 }
 
-// Seconds since 1970 are in this range for centuries. As milliseconds, they would let a run go on at once.
-const (
-	leastSeconds = 1e9
-	mostSeconds  = 1e11
-)
-
 // MaxAheadMs is how far ahead a wait can end. It has a minute to spare, so a host can send the limit on its own clock.
 const MaxAheadMs = event.MaxStartMs + 60_000
 
@@ -186,8 +173,8 @@ func (o *Object) Time(name string, now event.Time) event.Time {
 	switch {
 	case at > max(int64(now), time.Now().UnixMilli())+MaxAheadMs:
 		o.Fail(name, "must be at most 400 days ahead, in milliseconds since 1970")
-	case at >= leastSeconds && at < mostSeconds:
-		o.Fail(name, "looks like seconds; it must be in milliseconds since 1970")
+	case at > longAgo && at < earliestTime:
+		o.Fail(name, misreadReason(at))
 	}
 	return event.Time(at)
 }

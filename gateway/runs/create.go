@@ -115,6 +115,9 @@ func (api *API) parseCreate(ctx context.Context, o *request.Object, key string) 
 	input := o.Raw("input", gjson.Result.IsObject, "an object")
 	cmd.KnowsRetries = o.Flag("retries", false) && cmd.Holder != ""
 	parseWaiting(o, cmd, started, api.Reader.Clock().Now)
+	if key == "" {
+		o.Foreign("the header Idempotency-Key", "idempotencyKey")
+	}
 	switch {
 	case lease != nil && cmd.Holder == "":
 		o.Fail("leaseMs", "needs a holder")

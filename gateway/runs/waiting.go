@@ -13,6 +13,7 @@ func parseWaiting(o *request.Object, cmd *event.CreateRun, started bool, now eve
 	cmd.Agent = event.AgentName(o.ID("agent"))
 	cmd.StartAt, cmd.Limit, cmd.TimeoutMs = o.Time("startAt", now), LimitOf(o), TimeoutOf(o)
 	cmd.Job = JobOf(o)
+	o.Foreign("startAt, with a time in milliseconds since 1970", "delay", "delayMs", "delaySeconds", "startDelay", "runAt", "notBefore")
 	for _, name := range []string{"agent", "startAt", "limit", "onBusy", "keepWaiting", "priority"} {
 		switch _, sent := o.Get(name); {
 		case !sent, name == "onBusy" && !cmd.Enqueue && !cmd.Interrupt, name == "keepWaiting" && !cmd.KeepWaiting:

@@ -154,8 +154,10 @@ func runMessages(contentType string, body []byte) (m event.RunMessages, err erro
 	if len(messages) > event.MaxBatchEvents {
 		return m, &event.TooLarge{What: "events in the batch", Limit: event.MaxBatchEvents}
 	}
-	m.Events, m.Seqs, err = event.ParseMessages(messages)
-	return m, err
+	if m.Events, m.Seqs, err = event.ParseMessages(messages); err != nil {
+		return m, err
+	}
+	return m, request.CheckExpiries(m.Events, 0)
 }
 
 func (s runStream) propose(ctx context.Context, c event.Command) (event.Result, error) {

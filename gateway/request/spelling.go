@@ -1,0 +1,100 @@
+package request
+
+import (
+	"bytes"
+	"slices"
+	"strings"
+
+	"github.com/tidwall/gjson"
+)
+
+// Misspelled reports whether a name differs from a known one only in upper and lower case, "_" or "-".
+func Misspelled(sent, known string) bool {
+	i, j := 0, 0
+	for {
+		for i < len(sent) && (sent[i] == '_' || sent[i] == '-') {
+			i++
+		}
+		for j < len(known) && known[j] == '_' {
+			j++
+		}
+		if i == len(sent) || j == len(known) {
+			return i == len(sent) && j == len(known) && sent != known
+		}
+		if sent[i]|0x20 != known[j]|0x20 {
+			return false
+		}
+		i, j = i+1, j+1
+	}
+}
+
+var (
+	units     = strings.Fields("ms millis milliseconds s sec secs seconds min mins minutes hours days")
+	timeWords = append(strings.Fields("at in inms after afterms time timems"), units...)
+	idWords   = []string{"id", "name"}
+)
+
+// endings has what programs write in place of the ending of a name, if they do not leave it out.
+var endings = []struct {
+	known   string
+	instead []string
+}{
+	{"", units}, {"", idWords},
+	{"Ms", timeWords}, {"_ms", timeWords}, {"InMs", timeWords}, {"At", timeWords},
+	{"Id", idWords}, {"_id", idWords}, {"RunId", idWords},
+}
+
+const (
+	// maxNameBytes is more than any known name has with an ending.
+	maxNameBytes = 40
+	// Among names that are shorter than leastForTypos, one other letter makes another word.
+	leastForTypos = 5
+)
+
+// resembles reports whether the sender of a member has probably meant the known one: the name has one typing error, or
+// another unit, as "timeout" has for "timeoutMs".
+func resembles(sent string, value gjson.Result, known string) bool {
+	if value.Type == gjson.Null || len(sent) > maxNameBytes {
+		return false
+	}
+	var sentRoom, knownRoom [maxNameBytes]byte
+	s, k := appendPlain(sentRoom[:0], sent), appendPlain(knownRoom[:0], known)
+	if len(k) >= leastForTypos && oneEditApart(s, k) {
+		return true
+	}
+	if value.IsObject() { // programs send back the run that they have read, which has a lease and a wait
+		return false
+	}
+	for _, ending := range endings {
+		stem, has := strings.CutSuffix(known, ending.known)
+		if !has {
+			continue
+		}
+		rest, ok := bytes.CutPrefix(s, appendPlain(knownRoom[:0], stem))
+		if ok && (len(rest) == 0 || slices.Contains(ending.instead, string(rest))) {
+			return true
+		}
+	}
+	return false
+}
+
+// appendPlain appends a name in lower case, without "_" and "-".
+func appendPlain(dst []byte, name string) []byte {
+	for i := range len(name) {
+		if c := name[i]; c != '_' && c != '-' {
+			dst = append(dst, c|0x20)
+		}
+	}
+	return dst
+}
+
+// oneEditApart reports whether two words differ by at most one letter, or by the order of two neighbours.
+func oneEditApart(a, b []byte) bool {
+	for len(a) > 0 && len(b) > 0 && a[0] == b[0] {
+		a, b = a[1:], b[1:]
+	}
+	for len(a) > 0 && len(b) > 0 && a[len(a)-1] == b[len(b)-1] {
+		a, b = a[:len(a)-1], b[:len(b)-1]
+	}
+	return len(a) <= 1 && len(b) <= 1 || len(a) == 2 && len(b) == 2 && a[0] == b[1] && a[1] == b[0]
+}
