@@ -22,6 +22,10 @@ const (
 	CodeQuestionExpired = "question_expired" // of a [Call] whose child has got no answer in time
 )
 
+// CodeResultNotStored is the code in the record of a step whose function has returned, but whose result or events could not be
+// stored. The function has had its effect, so no retry runs it again.
+const CodeResultNotStored = "result_not_stored"
+
 // Ending is the part of a [Dispatch] that only clusters of [LevelEndings] have.
 type Ending struct {
 	// Timeout is the run's own. It begins when the first host gets the run.

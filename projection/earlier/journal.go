@@ -46,6 +46,8 @@ type record struct {
 	ownCall bool
 	// undone says that the record disappears if the present run has the same answer; see [journal.markUndone].
 	undone bool
+	// final says that the failure came after the step's own function had returned; see [event.CodeResultNotStored].
+	final bool
 }
 
 // journal has the step records of one run.
@@ -87,9 +89,9 @@ func readJournal(log Log, run *Run) (*journal, error) {
 }
 
 // isForgotten reports whether r is a failure or a cancel, and a step around it has begun another attempt since. The failure of a
-// tool stays.
+// tool stays, and so does a final one.
 func (r *record) isForgotten(anew map[string]event.Offset) bool {
-	if _, isTool := callOf(r.name); r.kind != cancel && (r.kind != failure || isTool) {
+	if _, isTool := callOf(r.name); r.kind != cancel && (r.kind != failure || isTool || r.final) {
 		return false
 	}
 	for outer := scopeOf(r.name); outer != ""; outer = scopeOf(outer) {
@@ -114,6 +116,7 @@ func parseRecord(content []byte, at event.Offset) *record {
 			r.kind = interruption
 		case scan.IsString(scan.Member(content, "error")):
 			r.kind = failure
+			r.final = textOf(content, "code") == event.CodeResultNotStored && len(namesOf(content)) == 0 && textOf(content, "runId") == ""
 		case textOf(content, "result") != "":
 			r.refers = min(1, at)
 		default:
@@ -138,7 +141,7 @@ func (j *journal) markUndone() {
 			wentOn[scopeOf(r.name)] = true
 		case r.kind == cancel:
 			cancelledTools[r.name] = isTool
-		case r.kind == failure && last[r]:
+		case r.kind == failure && last[r] && !r.final:
 			r.undone = true
 		default:
 			settled[r.name] = true

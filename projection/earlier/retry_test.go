@@ -13,10 +13,11 @@ import (
 
 // In these tests a record is a word: +a begins the step a, +a:0 does so after no result, >a does so after its scope has thrown,
 // and @a begins a sleep. =a finishes the step, .a ends the sleep, !a fails the step, ~a cancels it, and *a fails one attempt
-// of it. ^text is the exception of the agent. <a,b after a failure names its causes. A ? before a word says that the record is
+// of it. -a could not store its result. ^text is the exception of the agent. <a,b after a failure names its causes. A ? before a word says that the record is
 // optional. $ is the name of a tool.
 var recordForms = map[byte]string{
 	'+': `"begin":%q`, '>': `"begin":%q,"late":true`, '@': `"begin":%q,"until":1`, '=': `"step":%q,"value":1`, '.': `"step":%q,"value":null`,
+	'-': `"step":%q,"error":"e:%[1]s","code":"result_not_stored"`,
 	'!': `"step":%q,"error":"e:%[1]s"`, '~': `"cancelled":%q`, '*': `"retry":%q`, '^': `"failure":{"name":%q,"message":%[1]q}`,
 }
 
@@ -119,6 +120,9 @@ func TestTheCauseOfAFailureRunsAgain(t *testing.T) {
 		"a refund that was forced":       {"+a !a +refund =refund ^x<a | +a !a ^x<a", "", "+a ?+refund ?=refund +a"},
 		"called before the failure came": {"+a !a +b:0 =b ^x<a", "", "+a +b:0 =b"},
 		"a fallback, then a failure":     {"+a !a +b =b +c !c ^x<c", "", "+a !a +b =b +c"},
+		"a result that was not stored":   {"+a -a ^x<a", "", "+a -a"},
+		"the same in a step":             {"+a +a/x -a/x -a<a/x ^x<a", "", "+a +a/x -a/x"},
+		"the same beside a failure":      {"+a +b -a !b ^x<b", "", "+a +b -a"},
 		"a group of failures":            {"+a +b !a !b ^x<b,a", "", "+a +b"},
 		"a record of a package":          {"+a !a +%changed =%changed ^x<a", "", "+a ?+%changed ?=%changed"},
 		"a fault in the code":            {"+a !a +b =b ^TypeError", "", "+a !a +b =b"},

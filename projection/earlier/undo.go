@@ -8,7 +8,7 @@ import (
 // A retry tries the failures again that have ended the agent. It also tries another failed step again, unless the agent has
 // gone on without it: a later step has built on the failure, or the step has lost a race against a deadline. A step has built
 // on a failure if it was called after it, in the same scope, and it or a step inside it has finished. Cancels and interruptions
-// count as failures.
+// count as failures. A step whose function has returned is never tried again.
 
 // never is after all records.
 var never = moment{math.MaxInt, math.MaxInt}
@@ -28,6 +28,8 @@ func (u *undoing) undo(s *scope, causes []*call) {
 	for _, c := range s.calls {
 		var inner []*call
 		switch {
+		case slices.ContainsFunc(c.failures, func(m *mark) bool { return m.final }):
+			continue
 		case slices.Contains(causes, c):
 			inner = c.inner.causes(c.thrown())
 		case c.inherited, c.failed() && built.after(c.ended), c.result != nil && !c.failed():
