@@ -742,6 +742,7 @@ paths:
                         createdBy: {$ref: "#/components/schemas/Creator"}
                         input: {type: object, description: "The input of RUN_STARTED. It is absent, like messages, if the answer would be too large or too late."}
                         messages: {$ref: "#/components/schemas/Messages"}
+                        metadata: {type: object, description: "The metadata of the run, or an empty object. If it is absent, read the run."}
                         records: {type: array, maxItems: 0, items: {type: object}, description: "Present, like earlier, only if the host need not read the step records, because there are none."}
                         earlier: {type: array, maxItems: 0, items: {type: object}}
         default: {$ref: "#/components/responses/Problem"}
@@ -1029,6 +1030,7 @@ paths:
                       agent: {$ref: "#/components/schemas/Id"}
                       limit: {$ref: "#/components/schemas/Limit"}
                       timeoutMs: {type: integer, minimum: 1, maximum: 34560000000, description: "Counts from the call, or for a deferred child from its caller's end. It includes the runs that answer the child. Needs level 10."}
+                      metadata: {type: object, description: "The metadata of the child. It cannot be used with defer. Needs level 11."}
                       defer:
                         type: object
                         description: >-

@@ -336,3 +336,15 @@ func (c *conformance) waits() {
 	c.check(200, "GET", "/v1/runs?callerRunId=a", "")
 	c.check(200, "GET", "/v1/changes", "")
 }
+
+func TestAChildHasTheMetadataOfItsCall(t *testing.T) {
+	t.Parallel()
+	h := start(t)
+	h.ask("a", "t", "")
+	h.has(h.claim(""), "runs.0.metadata", "{}")
+	const labels = `{"user":"ana","n":12345678901234567890}`
+	calls := h.host(200, 1, "a/calls", `{"calls":[{"key":"k","agent":"n","metadata":`+labels+`},{"key":"d","defer":{},"metadata":{}},{"key":"e","metadata":[]}]}`)
+	h.has(calls, "calls.#.ended", "[false,true,true]")
+	h.has(h.claim(`,"agent":"n"`), "runs.#.metadata", "["+labels+"]", "runs.0.agent", `"n"`)
+	h.has(h.get("/v1/runs?metadata.user=ana"), "runs.#.callerRunId", `["a"]`)
+}

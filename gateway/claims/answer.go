@@ -28,6 +28,7 @@ type claimedRun struct {
 	ExpiresInMs int64           `json:"expiresInMs"`
 	Input       json.RawMessage `json:"input,omitempty"`
 	Messages    json.RawMessage `json:"messages,omitempty"`
+	Metadata    json.RawMessage `json:"metadata,omitempty"` // {} if the run has none
 	// These are empty lists if the host need not read the run's step records, and absent otherwise.
 	Records json.RawMessage `json:"records,omitempty"`
 	Earlier json.RawMessage `json:"earlier,omitempty"`
@@ -46,7 +47,7 @@ func (api *API) answer(c *gin.Context, got taken, leaseMs int64) error {
 	defer cancel()
 	if len(runs) > 0 && api.State.Log.WaitApplied(ctx, got.index) == nil {
 		for i, left := 0, beginningsBytes; i < len(runs) && api.addBeginning(ctx, &runs[i], left); i++ {
-			left -= len(runs[i].Input) + len(runs[i].Messages)
+			left -= len(runs[i].Input) + len(runs[i].Messages) + len(runs[i].Metadata)
 		}
 	}
 	clock := api.State.Runs.Clock()
@@ -90,10 +91,13 @@ func (api *API) addBeginning(ctx context.Context, r *claimedRun, most int) bool 
 		return false
 	}
 	free()
-	if len(input)+len(messages) > most {
+	head, err := api.Runs.RunHead(ctx, r.RunID)
+	if err != nil || len(input)+len(messages)+len(head.Metadata) > most {
 		return false
 	}
-	r.Input, r.Messages = input, messages
+	if r.Input, r.Messages, r.Metadata = input, messages, head.Metadata; len(r.Metadata) == 0 {
+		r.Metadata = json.RawMessage("{}")
+	}
 	if api.hasNoSteps(ctx, r, page.Records[0]) {
 		r.Records, r.Earlier = json.RawMessage("[]"), json.RawMessage("[]")
 	}

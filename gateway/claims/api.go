@@ -51,6 +51,7 @@ type Node interface {
 
 // Reader is the part of a node's own state that has the beginnings of runs.
 type Reader interface {
+	RunHead(ctx context.Context, id event.RunID) (event.Run, error)
 	Records(ctx context.Context, id event.RunID, from event.Offset, maxRecords, maxBytes int) (event.Page, error)
 	FoldBranch(ctx context.Context, id event.RunID, kind projection.Kind, at *event.Offset) (projection.ThreadFold, error)
 	EarlierSteps(ctx context.Context, id event.RunID) (event.EarlierSteps, error)

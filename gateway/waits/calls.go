@@ -120,8 +120,11 @@ func parseCall(o *request.Object, caller *event.Run) calling {
 	if window := caller.TakeoverMs; window != nil && *window > 0 && c.child.DeferOn == 0 {
 		c.child.TakeoverMs = window
 	}
+	if c.child.Metadata = o.Raw("metadata", gjson.Result.IsObject, "an object"); c.child.Metadata != nil && c.child.DeferOn != 0 {
+		o.Fail("metadata", "cannot be used with defer, because a retry copies a deferred child without it; use input")
+	}
 	c.place(event.CallOf(c.key).Thread(caller.ThreadID))
-	if o.Only([]string{"key", "input", "agent", "limit", "timeoutMs", "defer"}); o.Err != nil {
+	if o.Only([]string{"key", "input", "agent", "limit", "timeoutMs", "metadata", "defer"}); o.Err != nil {
 		c.refused = o.Err
 	}
 	return c
