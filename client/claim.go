@@ -62,10 +62,12 @@ type ClaimedRun struct {
 	Clock      *ClaimClock   `json:"-"`
 	// SkippedMs is how far tests had moved the time of a temporary node; see [Client.AwaitSkips]. Other nodes leave it nil.
 	SkippedMs *int64 `json:"-"`
-	// Input is the RunAgentInput of the run, or {}. Messages are those of its branch, up to its question. The cluster
+	// Input is the RunAgentInput of the run, or {}. Messages are those of its branch, up to the user's message. The cluster
 	// leaves them out if they are large or take long to read. They are then nil: use [Client.Events] and [Client.Branch].
 	Input    json.RawMessage `json:"input,omitempty"`
 	Messages []Message       `json:"messages,omitempty"`
+	// Metadata is that of the run, or {}. It is nil if the cluster has left it out, too, or has an older version.
+	Metadata json.RawMessage `json:"metadata,omitempty"`
 	// RetryOf and FirstRunID are those of the [event.Run]. Input, Messages and CreatedBy are those of the first run.
 	RetryOf    event.RunID    `json:"retryOf,omitempty"`
 	FirstRunID event.RunID    `json:"firstRunId,omitempty"`
@@ -160,6 +162,9 @@ func (c *Client) Hold(ctx context.Context, claimed ClaimedRun) *Handle {
 		Epoch: claimed.Epoch, Tail: claimed.Tail, Lease: &claimed.lease, TakeoverMs: &claimed.TakeoverMs,
 		CallerRunID: claimed.CallerRunID, Limit: claimed.Limit, RetryOf: claimed.RetryOf, FirstRunID: claimed.FirstRunID,
 		CreatedBy: claimed.CreatedBy, CallerStatus: claimed.CallerStatus, Job: claimed.Job,
+	}
+	if string(claimed.Metadata) != "{}" {
+		run.Metadata = claimed.Metadata
 	}
 	return c.newHandle(ctx, run, claimed.acquired, claimed.asked)
 }

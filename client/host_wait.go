@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
-	"slices"
 	"time"
 
 	"github.com/runlog/runlog/event"
@@ -20,14 +19,26 @@ import (
 type NewCall struct {
 	// Key identifies the call in its run. A later call with the same key creates no second child.
 	Key string `json:"key"`
-	// Input, Agent and Limit are as in [NewRun].
-	Input json.RawMessage `json:"input,omitempty"`
-	Agent event.AgentName `json:"agent,omitempty"`
-	Limit *event.Limit    `json:"limit,omitempty"`
+	// Input, Agent, Limit and Metadata are as in [NewRun]. A deferred child cannot have metadata.
+	Input    json.RawMessage `json:"input,omitempty"`
+	Agent    event.AgentName `json:"agent,omitempty"`
+	Limit    *event.Limit    `json:"limit,omitempty"`
+	Metadata json.RawMessage `json:"metadata,omitempty"`
 	// TimeoutMs ends the child this long after its creation, and the call then fails with the code step_timeout.
 	TimeoutMs int64 `json:"timeoutMs,omitempty"`
 	// Defer lets the child wait until this run has ended.
 	Defer *Deferral `json:"defer,omitempty"`
+}
+
+// Needs returns the arguments of [Client.RequireLevel] for the newest feature of the call. The level is 0 for a plain call.
+func (c *NewCall) Needs() (level event.Level, feature string) {
+	switch {
+	case c.Metadata != nil:
+		return event.LevelJobs, "a child with metadata"
+	case c.TimeoutMs != 0 || c.Defer != nil:
+		return event.LevelEndings, "a child that is deferred or has a timeout"
+	}
+	return 0, ""
 }
 
 // Deferral says when a deferred child runs.
@@ -37,12 +48,14 @@ type Deferral struct {
 }
 
 // Call creates up to 1,000 child runs, each one once. It returns the state of the calls in the same order. A call that
-// the cluster rejects has ended with an error. Until all nodes support TimeoutMs and Defer, the error for them is
-// [ErrUpgradePending].
+// the cluster rejects has ended with an error. Until all nodes support TimeoutMs, Defer and Metadata, the error for
+// them is [ErrUpgradePending].
 func (h *Handle) Call(ctx context.Context, calls []NewCall) ([]event.Call, error) {
-	if slices.ContainsFunc(calls, func(c NewCall) bool { return c.TimeoutMs != 0 || c.Defer != nil }) {
-		if err := h.c.RequireLevel(ctx, event.LevelEndings, "a child that is deferred or has a timeout"); err != nil {
-			return nil, fmt.Errorf("create children of run %s: %w", h.run.RunID, err)
+	for i := range calls {
+		if level, feature := calls[i].Needs(); level != 0 {
+			if err := h.c.RequireLevel(ctx, level, feature); err != nil {
+				return nil, fmt.Errorf("create children of run %s: %w", h.run.RunID, err)
+			}
 		}
 	}
 	var got struct{ Calls []event.Call }

@@ -120,7 +120,9 @@ func (a *attempt) succeed(value json.RawMessage, events []event.Event) (record, 
 
 // reject fails a step whose function has succeeded, because its result or its events cannot be stored.
 func (a *attempt) reject(why error) (record, error) {
-	return a.storeFailure(a.outcome(failureOf(withCode(why)).ofStep(a.ended)), each(a.messages, span.withdrawal))
+	r := failureOf(withCode(why)).ofStep(a.ended)
+	r.Code = event.CodeResultNotStored
+	return a.storeFailure(a.outcome(r), each(a.messages, span.withdrawal))
 }
 
 // fail stores the failure in r, as the outcome of the step or with the time of its next attempt.

@@ -25,6 +25,8 @@ type Child struct {
 	// Timeout ends the child this long after the call, also while it waits for a host or an answer. The call then fails with
 	// [ErrTimeout]. It can be from 1 ms to 400 days, and 0 means none. Unlike a deadline of ctx, it needs no host.
 	Timeout time.Duration
+	// Metadata labels the child for filters and for its agent. It is encoded like Input. [Defer] does not take it.
+	Metadata any
 }
 
 // Call is a step that creates a child run, once, and returns the value that the child's agent gives to [Return]. If the
@@ -64,16 +66,23 @@ func Call[T any](ctx context.Context, name string, child Child) (T, error) {
 
 // newCall returns the request for a child, without its key and its timeout.
 func (child Child) newCall(name string) (client.NewCall, error) {
-	input, err := rawjson.Marshal(child.Input)
+	input, badInput := objectOf(child.Input, "the input of the call "+name)
+	metadata, badMetadata := objectOf(child.Metadata, "the metadata of the call "+name)
+	return client.NewCall{Input: input, Agent: child.Agent, Limit: child.Limit, Metadata: metadata}, cmp.Or(badInput, badMetadata)
+}
+
+// objectOf encodes a value that must be a JSON object. It returns nil for null.
+func objectOf(value any, what string) (json.RawMessage, error) {
+	raw, err := rawjson.Marshal(value)
 	switch {
 	case err != nil:
-		return client.NewCall{}, fmt.Errorf("steps: the input of the call %s: %w", name, err)
-	case string(input) == "null":
-		input = nil
-	case input[0] != '{':
-		return client.NewCall{}, fmt.Errorf("steps: the input of the call %s must be a JSON object", name)
+		return nil, fmt.Errorf("steps: %s: %w", what, err)
+	case string(raw) == "null":
+		return nil, nil
+	case raw[0] != '{':
+		return nil, fmt.Errorf("steps: %s must be a JSON object", what)
 	}
-	return client.NewCall{Input: input, Agent: child.Agent, Limit: child.Limit}, nil
+	return raw, nil
 }
 
 // createChild stores the begin of the step, and creates its child unless that exists. It returns the state of the call,
@@ -82,8 +91,8 @@ func (t task) createChild(begin record, call client.NewCall) (event.Call, error)
 	x := t.outer.execution
 	call.Key, call.TimeoutMs = t.key, t.timeoutMs()
 	// The client checks this, too. But the other calls of the same request must not fail, and this one must not wait for ever.
-	if call.TimeoutMs != 0 || call.Defer != nil {
-		switch err := x.requireLevel(event.LevelEndings, "a child that is deferred or has a timeout"); {
+	if level, feature := call.Needs(); level != 0 {
+		switch err := x.requireLevel(level, feature); {
 		case errors.Is(err, client.ErrUpgradePending):
 			return event.Call{Ended: true, Error: err.Error(), Code: "upgrade_pending"}, t.beginWait(begin, 0)
 		case err != nil:
@@ -172,7 +181,7 @@ func (cs *children) next() []*newChild {
 	n, bytes := 0, 0
 	for ; n < min(len(cs.waiting), maxCalls); n++ {
 		c := cs.waiting[n]
-		if bytes += len(c.call.Input) + len(c.begin.Begin); bytes > maxCallBytes && n > 0 {
+		if bytes += len(c.call.Input) + len(c.call.Metadata) + len(c.begin.Begin); bytes > maxCallBytes && n > 0 {
 			break
 		}
 	}

@@ -16,7 +16,7 @@ import (
 
 // Conversation is what came before the agent's work.
 type Conversation struct {
-	// Messages are those of the run's branch, up to the run's question. They have no answers that the user has
+	// Messages are those of the run's branch, up to the user's message. They have no answers that the user has
 	// replaced, and nothing that a host of this run has written.
 	Messages []client.Message
 	// Interrupts are the questions of the earlier runs of the branch, with their answers.

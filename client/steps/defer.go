@@ -20,7 +20,7 @@ var endings = []event.Status{event.StatusCompleted, event.StatusWaiting, event.S
 //
 // on lists the statuses of this run after which the child runs. Without it, the child runs after all of them. That
 // includes waiting, with which a run ends after an [Interrupt]. The child's agent finds the status in the field
-// CallerStatus of its run. A cancel of this run does not reach the child. child.Timeout must be 0.
+// CallerStatus of its run. A cancel of this run does not reach the child. It can have neither Timeout nor Metadata.
 //
 // Call Defer before the step that creates the thing, with a name for the thing that is known before. If the cluster does
 // not create the child, the result is an [*Error].
@@ -29,8 +29,8 @@ func Defer(ctx context.Context, name string, child Child, on ...event.Status) er
 	if err != nil {
 		return err
 	}
-	if child.Timeout != 0 {
-		return fmt.Errorf("steps: the deferred child %s cannot have a timeout", name)
+	if child.Timeout != 0 || call.Metadata != nil {
+		return fmt.Errorf("steps: the deferred child %s cannot have a timeout or metadata", name)
 	}
 	for _, status := range on {
 		if !slices.Contains(endings, status) {

@@ -6,8 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-
-	"github.com/runlog/runlog/internal/rawjson"
 )
 
 // Option changes how a step runs: [NoRepeat] or [WithTimeout].
@@ -24,9 +22,12 @@ const NoRepeat Option = 1
 // only there. Steps that run at the same time need different names. On a new host, fn starts only when the caller has
 // repeated all calls of the earlier hosts; see [ErrDiverged].
 //
-// The result is stored with encoding/json. The caller gets the decoded value, also the first time. If fn returns an
-// error, or the cluster rejects the step's result or events, that failure is stored and returned as an [*Error]. To try
-// again, use [WithRetry]. fn runs in a goroutine of its own, where a panic or a runtime.Goexit counts as an error.
+// The result is stored with encoding/json. The caller gets the decoded value, also the first time. A number in an
+// interface is a float64, unless that would change an integer. Then it is an int64, a uint64 or a [json.Number].
+//
+// If fn returns an error, that failure is stored and returned as an [*Error]. To try again, use [WithRetry]. If the result or
+// the events cannot be stored, the error matches [ErrResultNotStored]. fn runs in a goroutine of its own, where a panic or a
+// runtime.Goexit counts as an error.
 func Do[T any](ctx context.Context, name string, fn func(context.Context, *Step) (T, error), options ...Option) (T, error) {
 	return performNext(ctx, name, "", fn, options)
 }
@@ -67,6 +68,7 @@ func perform[T any](ctx context.Context, t task, fn func(context.Context, *Step)
 
 // resultOf finishes a step, and decodes its outcome.
 func resultOf[T any](ctx context.Context, t task, do body) (result T, err error) {
+	defer watchName(ctx, t)()
 	r, err := t.finish(ctx, do)
 	if err != nil {
 		return result, err
@@ -76,7 +78,7 @@ func resultOf[T any](ctx context.Context, t task, do body) (result T, err error)
 	if err != nil {
 		return result, err
 	}
-	if err := json.Unmarshal(value, &result); err != nil {
+	if err := decodeResult(value, &result); err != nil {
 		return *new(T), fmt.Errorf("steps: the stored result of %s has another type: %w", t.name(), err)
 	}
 	return result, nil
@@ -85,19 +87,16 @@ func resultOf[T any](ctx context.Context, t task, do body) (result T, err error)
 // work is the function of a step with an encoded result.
 type work func(context.Context, *Step) (json.RawMessage, error)
 
-// encoded returns fn as work. A result that no host could decode is a failure.
+// encoded returns fn as work. A result that no host could decode is a fault of the step, like an event that is not valid.
 func encoded[T any](fn func(context.Context, *Step) (T, error)) work {
 	return func(ctx context.Context, s *Step) (json.RawMessage, error) {
 		result, err := fn(ctx, s)
 		if err != nil {
 			return nil, err
 		}
-		value, err := rawjson.Marshal(result)
-		if err == nil {
-			err = json.Unmarshal(value, new(T))
-		}
+		value, err := encodeResult(result)
 		if err != nil {
-			return nil, fmt.Errorf("the result cannot be stored as JSON: %w", err)
+			s.add(fmt.Errorf("the result cannot be stored as JSON: %w", err))
 		}
 		return value, nil
 	}

@@ -100,7 +100,7 @@ func TestWhatCannotBeStoredFailsTheStep(t *testing.T) {
 					s.Text("withdrawn")
 					return c.do(s), nil
 				})
-				if failed, ok := errors.AsType[*steps.Error](err); !ok || !strings.HasPrefix(failed.Text, c.says) {
+				if failed, ok := errors.AsType[*steps.Error](err); !ok || !strings.HasPrefix(failed.Text, c.says) || !errors.Is(err, steps.ErrResultNotStored) {
 					s.Errorf("got %v, want a stored failure that begins with %q", err, c.says)
 				}
 			}

@@ -52,7 +52,7 @@
 // Steps may run in several goroutines at once. Stored results return at once and in any order, so follow these rules:
 //
 //   - Give the steps of each goroutine their own names, or an outer step. Goroutines that share a name can get each
-//     other's results on a new host, and nothing detects this.
+//     other's results on a new host. The host warns once if such steps overlap.
 //   - Put a race inside one step. A select between the results of steps can have another winner on a new host.
 //   - Take a lock or a semaphore inside the step, or before you start the goroutine. If goroutines compete for it
 //     around their steps, a new step can hold it while it waits for a recorded one, and the run fails.

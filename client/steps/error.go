@@ -29,8 +29,8 @@ type Error struct {
 	Step string
 	// Text is the text of the function's error. For a tool, it is the result that the call has got.
 	Text string
-	// Code is "step_timeout" after a timeout. For a [Call], it can also be "question_expired", or the code with which the
-	// child has failed. Otherwise it is empty.
+	// Code is "step_timeout" after a timeout, or "result_not_stored". For a [Call], it can also be "question_expired", or
+	// the code with which the child has failed. Otherwise it is empty.
 	Code string
 	// RunID is the child of a [Call] that has failed.
 	RunID event.RunID
@@ -58,12 +58,14 @@ type Cause struct {
 // Error returns e.Text.
 func (e *Error) Error() string { return e.Text }
 
-// Is reports whether the step has failed with target. It also knows [ErrInterrupted] and [ErrTimeout]. A timeout matches
-// [context.DeadlineExceeded], too.
+// Is reports whether the step has failed with target. It also knows [ErrInterrupted], [ErrResultNotStored] and [ErrTimeout].
+// A timeout matches [context.DeadlineExceeded], too.
 func (e *Error) Is(target error) bool {
 	switch {
 	case target == ErrInterrupted:
 		return e.interrupted
+	case target == ErrResultNotStored:
+		return e.Code == event.CodeResultNotStored
 	case e.Code == event.CodeStepTimeout && (target == ErrTimeout || target == context.DeadlineExceeded):
 		return true
 	}

@@ -93,13 +93,14 @@ func (ps pasts) add(r *record, at event.Offset, after time.Duration) {
 
 // reopen prepares the steps inside a step for its next attempt. That attempt may take another path. Steps that have
 // succeeded keep their result, and those that have failed or were cancelled run again. A failed tool does
-// not, because the conversation has its result. A step that was cut off runs again, unless it has [NoRepeat].
+// not, because the conversation has its result. Neither does a step whose function has returned.
+// A step that was cut off runs again, unless it has [NoRepeat].
 func (ps pasts) reopen(outer string) {
 	prefix := innerPrefix(outer)
 	for _, name := range ps.scopes[prefix] {
 		delete(ps.listed, name)
 		p := ps.steps[name]
-		if p.outcome == nil || p.outcome.Error != nil && !strings.HasPrefix(name[len(prefix):], toolPrefix) {
+		if p.outcome == nil || p.outcome.Error != nil && !p.outcome.final() && !strings.HasPrefix(name[len(prefix):], toolPrefix) {
 			severed := p.outcome == nil && !p.cancelled && (p.severed || p.cutOff())
 			ps.steps[name] = past{begins: p.begins, rests: true, severed: severed, first: p.first}
 			ps.reopen(name)

@@ -106,6 +106,11 @@ func parseCopied(content []byte, events []json.RawMessage) (*record, error) {
 // name returns the name of the record's step. It is empty if the record is about something else.
 func (r record) name() string { return cmp.Or(r.Step, r.Begin, r.Retry, r.Cancelled) }
 
+// final reports whether the step has failed after its own function had returned.
+func (r record) final() bool {
+	return r.Code == event.CodeResultNotStored && len(r.By) == 0 && r.RunID == ""
+}
+
 // takeResult gives the record of a tool the value that its TOOL_CALL_RESULT has.
 func (r *record) takeResult(raw []byte) error {
 	var result struct{ Content json.RawMessage }

@@ -41,7 +41,8 @@ func (r Retry) When(worthIt func(error) bool) Retry {
 // All attempts have the same [Step.Key]. The messages of a failed attempt are withdrawn, and only the last error is the
 // step's result. Steps inside it that have succeeded do not run again. Between two attempts the step waits like [Sleep].
 //
-// There is no further attempt after the end of the step's context, or after an [Interrupt] in the step.
+// There is no further attempt after the end of the step's context, after an [Interrupt] in the step, or after
+// [ErrResultNotStored].
 func WithRetry[T any](r Retry, fn func(context.Context, *Step) (T, error)) func(context.Context, *Step) (T, error) {
 	return func(ctx context.Context, s *Step) (T, error) {
 		if r.Attempts < 0 || r.Delay < 0 {
@@ -105,7 +106,9 @@ func (t task) attempts(ctx context.Context, begin record, fn work) (record, erro
 func (a *attempt) nextAttempt(ctx context.Context, r Retry, why error) (delay time.Duration, again bool) {
 	failures := a.past.counted() + 1
 	asked := slices.ContainsFunc(a.inner.noted(), func(n note) bool { return n.Interrupt != nil })
-	if failures >= r.Attempts || asked || ctx.Err() != nil || a.outer.stopped() != nil {
+	var notStored bool
+	_ = isolated(func() error { notStored = errors.Is(why, ErrResultNotStored); return nil }) // the methods of an error can panic
+	if failures >= r.Attempts || asked || notStored || ctx.Err() != nil || a.outer.stopped() != nil {
 		return 0, false
 	}
 	broken := isolated(func() error {

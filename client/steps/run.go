@@ -86,6 +86,7 @@ func (c Config) run(host context.Context, h *client.Handle, p *place, agent func
 	root := newScope(x, nil, "", source{runID: firstRun(h.Run())})
 	err := x.awaitAgent(isolate(func() error { return x.callAgent(root, agent) }))
 	if x.reach(probe.End, probe.Step{}); err == nil {
+		checkQuestions(x, root.noted())
 		if err = x.finish(root.noted()); err == nil {
 			return nil
 		}

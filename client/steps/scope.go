@@ -31,6 +31,7 @@ type scope struct {
 	returned  chan struct{} // closed when its function has returned
 	failed    atomic.Bool   // it has returned an error
 	brake     brake
+	openNames openNames
 
 	// The following are protected by the mutex of the activity.
 	open     int  // steps directly inside it

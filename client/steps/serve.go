@@ -16,8 +16,8 @@ import (
 	"github.com/runlog/runlog/internal/sleep"
 )
 
-// Agent answers one run for [Host.Serve]. It finds the question in its [History]. run has the ids and the epoch.
-// For the child of a [Defer], it also has CallerStatus. For the run of a schedule, it has ScheduledAt.
+// Agent answers one run for [Host.Serve]. It finds the user's message in its [History]. run has the ids, the epoch, Agent
+// and Metadata. For the child of a [Defer], it also has CallerStatus. For the run of a schedule, it has ScheduledAt.
 type Agent func(ctx context.Context, run event.Run) error
 
 // Host says which runs a process answers, and how many at once. The zero value has the defaults.
@@ -265,7 +265,7 @@ func (s *serving) begin(ctx context.Context, claimed client.ClaimedRun) {
 		defer p.leave()
 		defer stop(nil)
 		p.awaitTurn()
-		err := s.run(ctx, h, p, func(ctx context.Context) error { return s.agent(ctx, h.Run()) })
+		err := s.run(ctx, h, p, s.agent.answer)
 		switch {
 		case s.OnEnd != nil:
 			if broken := isolated(func() error { s.OnEnd(h.Run(), err); return nil }); broken != nil {

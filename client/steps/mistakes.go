@@ -1,0 +1,84 @@
+package steps
+
+import (
+	"context"
+	"encoding/json"
+	"log/slog"
+	"slices"
+	"strings"
+	"sync"
+
+	"github.com/runlog/runlog/client"
+)
+
+// These mistakes of an agent do harm only after a crash. A refusal would break programs that work, so a host warns of them.
+const (
+	sharedName = "runlog: goroutines run steps with the same name at once, so they can get each other's results on a new host. " +
+		"Give the steps of each goroutine their own names"
+	unknownCall = "runlog: a question names a tool call that was not made, so the tool can have its effect twice if the question opens again. " +
+		"Call Step.ToolCall before you ask"
+)
+
+// warning is a mistake of which a logger has been told.
+type warning struct {
+	logger  *slog.Logger
+	mistake string
+}
+
+var warnings sync.Map
+
+// warnOnce logs a mistake, unless the logger has got it before.
+func warnOnce(x *execution, mistake string, details ...any) {
+	if _, told := warnings.LoadOrStore(warning{x.logger, mistake}, true); !told {
+		x.logger.Warn(mistake, append([]any{"run", x.handle.Run().RunID}, details...)...)
+	}
+}
+
+// openNames has the context of the newest open step with each name in one scope.
+type openNames struct {
+	mu       sync.Mutex
+	contexts map[string]*context.Context
+}
+
+// watchName warns if another open step of the scope has the name of t. A step whose context has ended does not count: it has
+// lost a race, and its goroutine is about to end. The caller must call the result when t has ended.
+func watchName(ctx context.Context, t task) (ended func()) {
+	open, name := &t.outer.openNames, t.local[:max(strings.LastIndexByte(t.local, '#'), 0)]
+	open.mu.Lock()
+	if open.contexts == nil {
+		open.contexts = map[string]*context.Context{}
+	}
+	other := open.contexts[name]
+	open.contexts[name] = &ctx
+	open.mu.Unlock()
+	if other != nil && (*other).Err() == nil && ctx.Err() == nil && name != "" {
+		warnOnce(t.outer.execution, sharedName, "step", name)
+	}
+	return func() {
+		open.mu.Lock()
+		defer open.mu.Unlock()
+		if open.contexts[name] == &ctx {
+			delete(open.contexts, name)
+		}
+	}
+}
+
+// checkQuestions warns if a question names a call that the conversation lacks. It reads the conversation only for a call
+// that this host has not seen.
+func checkQuestions(x *execution, notes []note) {
+	for _, n := range notes {
+		var q struct{ ID, ToolCallID string }
+		if json.Unmarshal(n.Interrupt, &q) != nil || q.ToolCallID == "" || x.journal.hasMade(q.ToolCallID) {
+			continue
+		}
+		if _, told := warnings.Load(warning{x.logger, unknownCall}); told {
+			return
+		}
+		branch, err := x.handle.Client().Branch(x.writer.ctx, x.handle.Run().RunID, client.View{Read: client.Read{Linearizable: true}})
+		if err == nil && !slices.ContainsFunc(branch.Messages, func(m client.Message) bool {
+			return slices.ContainsFunc(m.ToolCalls, func(c client.MessageCall) bool { return c.ID == q.ToolCallID })
+		}) {
+			warnOnce(x, unknownCall, "question", q.ID, "toolCallId", q.ToolCallID)
+		}
+	}
+}

@@ -1,0 +1,137 @@
+package steps
+
+import (
+	"bytes"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"math/big"
+	"reflect"
+	"strconv"
+	"strings"
+
+	"github.com/runlog/runlog/internal/rawjson"
+)
+
+// ErrResultNotStored matches the [Error] of a step whose function has returned, but whose result or events are no valid
+// JSON, are too large, or break the grammar. The function has had its effect. So it does not run again: not with
+// [WithRetry], and not in a retry of the run.
+var ErrResultNotStored = errors.New("the result of the step could not be stored")
+
+// encodeResult returns the JSON of a result, if each host can decode it.
+func encodeResult[T any](result T) (value json.RawMessage, err error) {
+	defer func() {
+		if p := recover(); p != nil { // in a MarshalJSON or an UnmarshalJSON
+			err = fmt.Errorf("panic: %v", p)
+		}
+	}()
+	if value, err = rawjson.Marshal(result); err != nil {
+		return nil, err
+	}
+	return value, decodeResult(value, new(T))
+}
+
+// decodeResult is like json.Unmarshal, but it rounds no integer that goes into an interface.
+func decodeResult(value json.RawMessage, into any) error {
+	if !hasManyDigits(value) {
+		return json.Unmarshal(value, into)
+	}
+	d := json.NewDecoder(bytes.NewReader(value))
+	d.UseNumber()
+	if err := d.Decode(into); err != nil {
+		return err
+	}
+	convertNumbers(reflect.ValueOf(into))
+	return nil
+}
+
+// exactDigits is how many digits of an integer a float64 always holds.
+const exactDigits = 15
+
+// hasManyDigits reports whether JSON can have an integer that a float64 cannot hold.
+func hasManyDigits(value []byte) bool {
+	digits := 0
+	for _, c := range value {
+		if digits++; c < '0' || c > '9' {
+			digits = 0
+		} else if digits > exactDigits {
+			return true
+		}
+	}
+	return false
+}
+
+// convertNumbers replaces each json.Number that the decoder has put into an interface.
+func convertNumbers(v reflect.Value) {
+	if v.CanAddr() && v.Addr().Type().Implements(reflect.TypeFor[json.Unmarshaler]()) {
+		return // the type has decoded itself
+	}
+	switch v.Kind() {
+	case reflect.Interface:
+		if v.CanSet() && !v.IsNil() {
+			v.Set(reflect.ValueOf(withNumbers(v.Interface())))
+		}
+	case reflect.Pointer:
+		convertNumbers(v.Elem())
+	case reflect.Struct:
+		for i := range v.NumField() {
+			if field := v.Type().Field(i); field.IsExported() || field.Anonymous {
+				convertNumbers(v.Field(i))
+			}
+		}
+	case reflect.Slice, reflect.Array:
+		for i := 0; i < v.Len() && v.Type().Elem().Kind() != reflect.Uint8; i++ {
+			convertNumbers(v.Index(i))
+		}
+	case reflect.Map:
+		for entries := v.MapRange(); v.CanSet() && entries.Next(); {
+			element := reflect.New(v.Type().Elem()).Elem()
+			element.Set(entries.Value())
+			convertNumbers(element)
+			v.SetMapIndex(entries.Key(), element)
+		}
+	}
+}
+
+// withNumbers is convertNumbers for what the decoder makes for an interface.
+func withNumbers(value any) any {
+	switch v := value.(type) {
+	case json.Number:
+		return numberOf(v)
+	case []any:
+		for i := range v {
+			v[i] = withNumbers(v[i])
+		}
+	case map[string]any:
+		for name := range v {
+			v[name] = withNumbers(v[name])
+		}
+	}
+	return value
+}
+
+// numberOf returns a float64, unless that would change an integer or its JSON.
+func numberOf(n json.Number) any {
+	text := n.String()
+	f, err := n.Float64()
+	if err != nil {
+		return n
+	}
+	if len(text) <= exactDigits || strings.ContainsAny(text, ".eE") {
+		return f
+	}
+	sameJSON, exact := strconv.FormatFloat(f, 'f', -1, 64) == text, big.NewFloat(f).Text('f', 0) == text
+	if sameJSON && exact {
+		return f
+	}
+	if i, err := n.Int64(); err == nil {
+		return i
+	}
+	if u, err := strconv.ParseUint(text, 10, 64); err == nil {
+		return u
+	}
+	if sameJSON { // encoding/json writes a large float64 without an exponent
+		return f
+	}
+	return n
+}
