@@ -7,6 +7,7 @@ import importlib
 from typing import TYPE_CHECKING
 
 from ._asking import Limit, Priority
+from ._check import Checked, Diverged
 from ._client import Client
 from ._errors import Cause, RunlogError, StepFailed, StepInterrupted
 from ._hosting import Outcome
@@ -16,7 +17,9 @@ from ._step import Step, current_step
 
 __all__ = [
     "Cause",
+    "Checked",
     "Client",
+    "Diverged",
     "Limit",
     "Outcome",
     "Priority",

@@ -11,6 +11,7 @@ from datetime import datetime, timedelta
 from typing import Any
 
 from ._asking import Asking, Limit, OnBusy, Priority, checked_keep_waiting, checked_priority, start_time
+from ._check import Checked, check
 from ._cluster._access import read_access
 from ._cluster._appends import Appends
 from ._cluster._following import follow_thread
@@ -25,6 +26,7 @@ from ._holding._leases import Leases
 from ._hosting import Host, Hosting, Outcome
 from ._run import Agent
 from ._serving import Serving
+from ._steps._skips import Skips
 from ._times import timeout_ms
 
 
@@ -63,6 +65,7 @@ class Client:
         self._levels = Levels(self._nodes)
         self._asking = Asking(self._nodes, self._levels)
         self._leases = Leases(self._nodes, lease, takeover)
+        self._skips = Skips(self._nodes)
         self._keep_waiting = checked_keep_waiting(keep_waiting)
         self._max_takeovers = max_takeovers
         self._producer = f"python-{uuid.uuid4()}"
@@ -135,6 +138,18 @@ class Client:
         terms |= {"takeoverMs": milliseconds(self._leases.takeover), "maxTakeovers": takeovers}
         claims, host, idle = Claims(self._nodes, terms), self._host(result), math.inf if idle is None else idle
         await Serving(claims, self._leases, lambda hold: Hosting(host, hold).run(fn), concurrency, idle).run()
+
+    async def check(self, fn: Agent, *, agent: str | None = None, prefix: str = "", max: int | None = None) -> Checked:
+        """Finds the open runs that new code cannot continue. Use it before a deploy.
+
+        It calls `fn` for each open run with the name `agent`, up to the end of the run's records. It takes no lease,
+        writes nothing, and calls no step's function. So it does not see the steps inside other steps. `prefix` is the
+        beginning of the ids of the runs or their threads, and `max` is the most runs, the oldest first.
+        """
+        fn, name = _function_and_name(fn, agent)
+        if max is not None and (type(max) is not int or max < 1):
+            raise ValueError(f"max must be a whole number from 1, not {max!r}")
+        return await check(self._host(False), fn, name, prefix, max)
 
     async def drain(self, *, within: float = 25.0) -> None:
         """Hands the runs of `serve` and `record` over to other hosts without cutting off a step. Use it for SIGTERM.
@@ -409,7 +424,8 @@ class Client:
                 raise
 
     def _host(self, shows_result: bool) -> Host:
-        return Host(self._nodes, self._appends, self._leases, self._levels, self._max_takeovers, shows_result)
+        takeovers = self._max_takeovers
+        return Host(self._nodes, self._appends, self._leases, self._levels, self._skips, takeovers, shows_result)
 
 
 def _run_filter(

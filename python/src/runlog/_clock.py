@@ -2,6 +2,7 @@
 
 import math
 import time
+from collections.abc import Callable
 from datetime import datetime, timedelta
 
 from ._events import Json
@@ -28,6 +29,21 @@ class Clock:
         self._most_skew = self.skew + math.ceil(max(self._monotonic - asked, 0) * 1000)
         self._leaps: int | None = run.get("leaps")  # how far the log's time has moved while no leader measured it
         self._cluster_ahead: float | None = run["clock"] - self._wall if run.get("clock") else None
+        self._skipped_before: int | None = run.get("skippedMs")
+        self._skipped = 0
+        self.on_skip: Callable[[], None] = lambda: None
+        """Is called when a test has moved the time."""
+
+    @property
+    def can_skip(self) -> bool:
+        """Whether the run is at a temporary node."""
+        return self._skipped_before is not None
+
+    def skip_to(self, total: int) -> None:
+        """Follows a temporary node, whose skips have reached a sum."""
+        if self._skipped_before is not None and total - self._skipped_before > self._skipped:
+            self._skipped = total - self._skipped_before
+            self.on_skip()
 
     def now(self) -> float:
         """Returns the time."""
@@ -40,7 +56,7 @@ class Clock:
     def of_wall_time(self, moment: float) -> float:
         """Converts a time that the agent has named."""
         difference = self._wall + (time.monotonic() - self._monotonic) * 1000 - wall_time()
-        return moment + difference if abs(difference) > _MAX_DRIFT else moment
+        return moment + self._skipped + (difference if abs(difference) > _MAX_DRIFT else 0)
 
     def for_cluster(self, moment: datetime) -> datetime:
         """Converts a time that the agent has named to the clock on which the nodes agree. It never gets earlier."""

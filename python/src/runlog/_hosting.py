@@ -7,7 +7,7 @@ from dataclasses import dataclass
 from typing import Any
 
 from ._cluster._appends import Appends
-from ._cluster._levels import DAILY_WORK, Levels
+from ._cluster._levels import DAILY_WORK, JOBS, Levels
 from ._cluster._nodes import Nodes, run_path
 from ._cluster._reading import find_run
 from ._errors import RUN_TIMEOUT, RunlogError, original_of
@@ -23,6 +23,8 @@ from ._runtime._calling import uninterrupted
 from ._runtime._exits import contained
 from ._runtime._threads import watch_threads
 from ._steps._execution import Execution
+from ._steps._skips import Skips
+from ._steps._waits import Waits
 
 LEAVE_TIME = 10.0  # for the last requests. If they fail, the lease expires
 _NOT_THE_AGENTS_FAULT = ("unreachable", "unavailable", "overloaded", "closed")
@@ -56,6 +58,7 @@ class Host:
     appends: Appends
     leases: Leases
     levels: Levels
+    skips: Skips
     max_takeovers: int
     shows_result: bool
     """Whether RUN_FINISHED gets what the agent returns."""
@@ -77,6 +80,7 @@ class Hosting:
         """Returns when this host is done. If its task is cancelled, it releases the run."""
         watch_tasks(self._hold.loop)
         watch_threads()
+        self._host.skips.watch(self._hold, self._waits)
         context = copy_context()
         context.run(current_run.set, self._hold)
         work = context.run(asyncio.create_task, self._work(agent))
@@ -93,10 +97,19 @@ class Hosting:
             return await uninterrupted(self._leave(work))
         finally:
             self._hold.stop(RunlogError("run_ended"))
+            self._host.skips.forget(self._hold)
             self._leases.drop(self._hold)
             if self._execution:
                 self._execution.waits.close()
             await self._writer.close()
+
+    def _waits(self) -> Waits | None:
+        return self._execution.waits if self._execution and self._writer.is_idle else None
+
+    def _stop_diverged(self, error: RunlogError) -> None:
+        """Another host may have the right code. It must not find records of how this agent has handled the error."""
+        if self._hold.claim and not self._hold.probe.is_test:
+            self._hold.stop(error)
 
     async def _work(self, agent: Agent) -> Outcome:
         result, failure = None, None
@@ -111,6 +124,7 @@ class Hosting:
             if not self._hold.stopped.done():
                 await self._execution.finish(returned=failure is None)
             failure = self._execution.verdict.error or failure
+            self._hold.probe.reach("end")
         elif isinstance(failure, RunlogError) and failure.code in _NOT_THE_AGENTS_FAULT:
             self._hold.stop(failure)
         if self._hold.stopped.done():
@@ -146,6 +160,7 @@ class Hosting:
             hold.created_by = (await find_run(self._nodes, hold.first_run_id) or {}).get("createdBy")
         execution = Execution(self._nodes, self._host.levels, hold, self._writer, journal, await self._branch())
         execution.result_is_stored |= self._host.shows_result
+        execution.verdict.on_divergence = self._stop_diverged
         await execution.show_earlier_results()
         self._execution = execution
         return execution
@@ -201,6 +216,8 @@ class Hosting:
             return Outcome(run_id, "fenced", error=reason)
         if self._execution and reason is self._execution.verdict.error:
             with contextlib.suppress(RunlogError, asyncio.TimeoutError):  # then the next host comes to the same end
+                if await asyncio.wait_for(self._give_back(reason), LEAVE_TIME):
+                    return Outcome(run_id, "released", error=reason)
                 await asyncio.wait_for(self._fail(reason), LEAVE_TIME)
             return Outcome(run_id, "failed", error=reason)
         ended = reason.code in ("run_ended", "run_deleted")
@@ -212,6 +229,16 @@ class Hosting:
         if "cancelled" in (run.get("status"), reason.code):
             return Outcome(run_id, "cancelled")
         return Outcome(run_id, "ended" if ended else "released", error=None if reason.code == "released" else reason)
+
+    async def _give_back(self, reason: RunlogError) -> bool:
+        """Leaves a run whose records this code cannot follow to other hosts. It returns False if the run must fail."""
+        if reason.code != "steps_diverged" or not self._hold.claim or self._hold.probe.is_test:
+            return False
+        if not await self._host.levels.has(JOBS):
+            return False
+        self._writer.add_after_stop(step_record({"released": True}))
+        await self._writer.drain()
+        return await self._leases.give_back(self._hold, reason.detail)
 
     async def _give_up(self, reason: RunlogError) -> Json:
         """Returns the run if this ends it."""

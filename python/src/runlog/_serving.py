@@ -114,7 +114,9 @@ class Serving:
         except RunlogError as error:
             logger.error("cannot answer run %s: %s", hold.run_id, error)
             return
-        if outcome.status == "failed":
+        if hold.probe.is_test:
+            hold.probe.ended(outcome.error)
+        elif outcome.status == "failed":
             logger.error("the agent of run %s failed", hold.run_id, exc_info=outcome.error)
         elif outcome.status == "released" and outcome.error:
             logger.error("cannot continue run %s: %s", hold.run_id, outcome.error)

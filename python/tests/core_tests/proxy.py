@@ -8,7 +8,10 @@ from contextlib import contextmanager
 import httpx
 
 Fault = Callable[[str, str], str | tuple[int, bytes] | None]
-"""Gets method and path. It returns `before` or `after` to break the connection then, an answer, or None."""
+"""Gets method and path, without the instance of a claim.
+
+It returns `before` or `after` to break the connection then, an answer, or None.
+"""
 
 
 @contextmanager
@@ -18,7 +21,7 @@ def proxy(node: str, fault: Fault) -> Iterator[str]:
     class Handler(http.server.BaseHTTPRequestHandler):
         def forward(self) -> None:
             body = self.rfile.read(int(self.headers.get("Content-Length", 0)))
-            what = fault(self.command, self.path)
+            what = fault(self.command, self.path.partition("?instance=")[0])
             if what in (None, "after"):
                 answer = client.request(self.command, self.path, content=body, headers=self.headers.items())
                 what = what or (answer.status_code, answer.content)

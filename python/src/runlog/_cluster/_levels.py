@@ -34,6 +34,10 @@ class Levels:
             self._nodes.leave(self._nodes.current)
             await asyncio.sleep(0.2)
 
+    async def has(self, level: int) -> bool:
+        """Returns whether the cluster has a level now."""
+        return self._known >= level or await self._read() >= level
+
     async def _read(self) -> int:
         try:
             level = int((await self._nodes.read("/v1/access")).get("level") or 0)

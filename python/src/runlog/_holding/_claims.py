@@ -29,6 +29,7 @@ class Claims:
         self._unanswered: uuid.UUID | None = None  # the key of a claim that may have got runs
         self._portion = _FEW_RUNS  # the most runs that the next claim asks for
         self._warned = False
+        self._instance = uuid.uuid4().hex  # these claims do not get a run again that they have given back
 
     async def claim(self, slots: Slots, wait: float) -> list[Json]:
         """Returns runs for the free slots, each with a lease. If the call is cancelled, `abandoned` has its runs."""
@@ -78,8 +79,10 @@ class Claims:
 
     async def _send(self, key: uuid.UUID, count: int, wait: float, patience: float) -> list[Json]:
         body, headers = {**self._terms, "max": count, "waitMs": milliseconds(wait)}, {"Idempotency-Key": key}
+        path = f"/v1/claims?instance={self._instance}"
         answer = await self._nodes.send(
-            "POST", "/v1/claims", body, headers=headers, patience=patience, wait=wait, final=_OLD_CLUSTER
+            "POST", path, body, headers=headers, patience=patience, wait=wait, final=_OLD_CLUSTER
         )
-        times = {name: answer.get(name) for name in ("now", "clock", "leaps")}
-        return [run | times | {"waitedMs": answer.get("waitedMs") or 0} for run in answer["runs"]]
+        times = {name: answer.get(name) for name in ("now", "clock", "leaps", "skippedMs")}
+        waited = answer.get("waitedMs") or 0
+        return [run | times | {"waitedMs": waited, "instance": self._instance} for run in answer["runs"]]

@@ -17,6 +17,7 @@ from .._cluster._reading import find_run
 from .._errors import RunlogError
 from .._events import Json, to_bytes
 from ._cancels import Cancels
+from ._probe import Probe
 from ._slots import Slots
 
 _RENEWALS_PER_REQUEST = 1000
@@ -57,6 +58,9 @@ class Hold:
         """Is set when this process is done with the run."""
         self.replaced: Hold | None = None
         """An older hold of this process on the same run. Its work must end first."""
+        self.probe = Probe()
+        self.only_reads = False
+        """Whether this is a check, which has no lease and begins no step."""
         self._lease, self._confirmed = lease, asked
 
     @property
@@ -170,6 +174,19 @@ class Leases:
         """Gives a run up. With `end`, the cluster ends the run and does not wait for another host."""
         path = run_path(hold.run_id, "/lease?takeoverMs=0" if end else "/lease")
         await self._nodes.send("DELETE", path, headers={"Run-Epoch": hold.epoch})
+
+    async def give_back(self, hold: Hold, why: str) -> bool:
+        """Leaves a claimed run to other hosts. It returns False if the node is too old for that."""
+        assert hold.claim is not None
+        path, old = run_path(hold.run_id, "/give-back"), ("not_found", "upgrade_pending")
+        body = {"instance": hold.claim["instance"], "message": why}
+        try:
+            await self._nodes.send("POST", path, body, headers={"Run-Epoch": hold.epoch}, final=old)
+        except RunlogError as error:
+            if error.code in old:
+                return False
+            raise
+        return True
 
     def drop(self, hold: Hold) -> None:
         """Stops renewing a lease."""

@@ -33,6 +33,7 @@ class LiveMessage:
                 self._start()
                 part = delta[first : first + _MAX_DELTA_CHARACTERS]
                 self._writer.stream({"type": f"{self._type}_CONTENT", "messageId": self.id, "delta": part})
+                self._writer.probe.wrote(self.id)
 
     def start(self) -> None:
         """Gives the message its place in the transcript, also if no text follows."""

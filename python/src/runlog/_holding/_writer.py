@@ -12,6 +12,7 @@ from .._cluster._appends import Appends
 from .._errors import RunlogError
 from .._events import Json, to_bytes
 from ._leases import Hold
+from ._probe import Probe
 
 _MAX_EVENTS = 1000
 _MAX_LARGEST_BYTES = (16 << 20) + (3 << 10)
@@ -61,6 +62,16 @@ class Writer:
     def has_stopped(self) -> bool:
         """Whether only `add_after_stop` adds events."""
         return self._hold.stopped.done()
+
+    @property
+    def is_idle(self) -> bool:
+        """Whether all accepted events are stored."""
+        return not self._queue
+
+    @property
+    def probe(self) -> Probe:
+        """That of the run."""
+        return self._hold.probe
 
     def stream(self, event: Json) -> None:
         """Appends a small, valid event soon. Any thread may call this."""

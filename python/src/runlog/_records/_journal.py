@@ -174,6 +174,7 @@ async def read_journal(nodes: Nodes, hold: Hold) -> Journal:
     journal = Journal(takeovers=epoch - 1)
     contents: dict[int, str] = {}  # of the results of tools, by offset
     waits: list[int] = []  # the offsets at which hosts have released the run to wait
+    last_event = math.inf
     if claim.get("tail") == 1 and claim.get("input") is not None:
         journal.started = {"type": "RUN_STARTED", "threadId": hold.thread_id, "runId": run_id, "input": claim["input"]}
     else:
@@ -184,6 +185,7 @@ async def read_journal(nodes: Nodes, hold: Hold) -> Journal:
                 contents[offset] = event["content"]
             elif event["type"] == "CUSTOM" and event.get("name") == "runlog.waiting":
                 waits.append(offset)
+            last_event = offset
             journal.note_event(event, offset)
             _note_open(journal.withdrawals, event)
         if hold.is_retry and journal.started:
@@ -199,6 +201,8 @@ async def read_journal(nodes: Nodes, hold: Hold) -> Journal:
     journal.note_retried(read)
     last_result = -1
     for stored in read.own:
+        if hold.only_reads and stored["offset"] > last_event:  # the run's host has gone on meanwhile
+            break
         hold.clock.convert(record := members_of(stored))
         journal.note_record(record, stored["offset"])
         journal.usage += _tokens_in(record)

@@ -12,6 +12,7 @@ from ._entries import Entry
 GRACE = 10.0
 """How many seconds more than an earlier host the code may need for a recorded call or cancel."""
 
+_HURRIED_GRACE = 2.0
 _TURNS = 20  # asyncio cannot tell when code has reacted to a result. Each task, gather or wait between adds up to 3
 
 
@@ -24,10 +25,16 @@ class Verdict:
         """The number of steps that the agent has called after the error."""
         self.waiting: set[asyncio.Future[None]] = set()
         """The futures that get their result when the run must fail."""
+        self.is_hurried = False
+        """Whether a test or a check waits only briefly for a missing call."""
+        self.on_divergence: Callable[[RunlogError], None] = lambda _: None
+        """Gets the error `steps_diverged` before the agent does."""
 
     def fail(self, error: RunlogError) -> RunlogError:
         """Makes the run fail. The first error counts, and is returned."""
         self.error = self.error or error
+        if self.error.code == "steps_diverged":
+            self.on_divergence(self.error)
         for future in self.waiting:
             _resolve(future)
         return self.error
@@ -95,6 +102,11 @@ class Order(ByName):
         self._replaying, self._pausing = bool(entries), False
         self._waiting: dict[object, asyncio.Future[None]] = {}
         self._limit: asyncio.TimerHandle | None = None
+
+    @property
+    def missing(self) -> Entry | None:
+        """The first recorded call or cancel that the code has not repeated."""
+        return next((one for one in self._entries if one.kind != "result" and one[:2] in self._unused), None)
 
     def call(self, name: str) -> Json:
         super().call(name)
@@ -168,7 +180,9 @@ class Order(ByName):
             self._stop_limit()
         elif not self._limit:
             entry = self._entries[0]
-            self._limit = asyncio.get_running_loop().call_later(entry.seconds + GRACE, self._expire, entry)
+            hurried = self._verdict.is_hurried and entry.kind == "call"
+            seconds = min(entry.seconds, GRACE) + _HURRIED_GRACE if hurried else entry.seconds + GRACE
+            self._limit = asyncio.get_running_loop().call_later(seconds, self._expire, entry)
 
     def _hand_over(self) -> None:
         self._pausing = False

@@ -31,7 +31,7 @@ async def attached(attempt: Attempt, work: Callable[[], Awaitable[T]]) -> T:
         raise asyncio.CancelledError
     before = cancels()
     try:
-        with attempt.as_current():
+        with attempt.as_current(), attempt.writer.probe.attempt(attempt.name, attempt.step.key):
             return await contained(work())
     except asyncio.CancelledError as error:
         if before is None or before != cancels() or attempt.writer.has_stopped or attempt.is_cut_off:

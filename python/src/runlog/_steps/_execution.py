@@ -120,6 +120,9 @@ class Execution:
 
     async def admit(self, cut_off: Callable[[], bool] | None = None) -> None:
         """Returns if a step may begin. During a drain, only a step that a running step needs may do so."""
+        if self.hold.only_reads:
+            await asyncio.wait([self.hold.stopped])
+            raise asyncio.CancelledError
         await self.waits.counted()
         if not self.hold.draining or any(attempt in self.gate for attempt in self.scopes.enclosing()):
             return

@@ -10,6 +10,7 @@ from .._errors import RunlogError
 from .._events import Json, step_record
 from .._records._earlier import EarlierStep, value_of
 from .._records._failures import error_of, failed_result
+from .._records._order import Order
 from ._execution import Execution
 from ._wait import Abandoned
 
@@ -44,7 +45,11 @@ class Task(ABC):
         if refusal := progress.refusal(self._outer):
             await progress.refuse(refusal)
         try:
-            with progress.running(self.name, self._outer), execution.waits.step(self.name, of_agent=not self._outer):
+            with (
+                progress.running(self.name, self._outer),
+                execution.waits.step(self.name, of_agent=not self._outer),
+                execution.hold.probe.step(self.name, repeat=self._repeat, ordered=isinstance(self.order, Order)),
+            ):
                 return await self._finish_or_note()
         except Abandoned:
             await progress.count_refusal()

@@ -21,6 +21,7 @@ SHORT_WAIT = 5.0
 REACTION_TIME = 1.0
 """For so long after a result, the agent may be in code outside steps, or about to return."""
 
+_SETTLE_TIME = 0.05  # as REACTION_TIME, before a test skips time
 _LONGEST_PAUSE = 10.0  # the clock can jump, and a timeout of the agent can end without any step
 _WATCHING_PAUSE = 1.0  # the client can leave the node that has the open request
 _DEAF_PAUSE = 0.1  # nothing tells when the agent awaits an inbox again
@@ -41,7 +42,24 @@ class Waits:
         self._counted = asyncio.Event()  # is set while the run has its slot and its place
         self._counted.set()
         self._task: asyncio.Task[None] | None = None
-        gate.on_change = self._note_part
+        gate.on_change, hold.clock.on_skip = self._note_part, self._changed.set
+
+    @property
+    def rests(self) -> bool:
+        """Whether nothing happens in the run before a time, a message or the end of a child."""
+        waits = self._waits()
+        if self._changed.is_set() or time.monotonic() < self._last_result + _SETTLE_TIME:
+            return False
+        return self._only_waits(waits) and all(wait.checked for wait in waits) and not self._due(self._hold.clock.now())
+
+    @property
+    def seconds_left(self) -> float:
+        """The time until the first wait is over, as far as this host knows."""
+        return (min((wait.time for wait in self._waits()), default=math.inf) - self._hold.clock.now()) / 1000
+
+    async def refresh(self) -> None:
+        """Asks the cluster for messages and ended children, without waiting for the open request."""
+        await self._watching.check_before(self._hold.clock.now(), self._waits())
 
     @contextmanager
     def step(self, name: str, *, of_agent: bool) -> Iterator[None]:
@@ -122,8 +140,10 @@ class Waits:
 
     async def _look(self) -> float:
         """Does what is due, and returns the seconds after which that is needed again."""
-        if not all(wait.checked for wait in self._waits()):
+        if new := [wait for wait in self._waits() if not wait.checked]:
             await self._watching.check_new(self._waits())
+            for wait in new:
+                self._hold.probe.reach("waits", wait.name)
         for wait in self._waits():
             if wait.checked and self._is_abandoned(wait):
                 self._end(wait, over=False)
@@ -137,7 +157,7 @@ class Waits:
         if self._changed.is_set():  # the agent's code runs first
             return 0.0
         waits = self._waits()
-        pause = (min((wait.time for wait in waits), default=math.inf) - self._hold.clock.now()) / 1000
+        pause = self.seconds_left
         reaction = self._last_result + REACTION_TIME - time.monotonic()
         only_waits = self._only_waits(waits)
         if only_waits and await self._release(waits, is_long=pause > SHORT_WAIT, is_calm=reaction <= 0):
@@ -189,7 +209,7 @@ class Waits:
     async def _release(self, waits: list[Wait], *, is_long: bool, is_calm: bool) -> bool:
         """Releases a run that only waits, if that is right. It returns False if the host keeps the run."""
         hold = self._hold
-        if not is_long and not hold.draining:
+        if (not is_long or hold.probe.is_test) and not hold.draining:
             return False
         is_inside = any(wait.around.attempts or not wait.around.can_release() for wait in waits)
         is_calm = is_calm and not all(wait.is_deaf for wait in waits)  # then the agent waits for something else

@@ -37,9 +37,11 @@ class Draining(BaseCallbackHandler):
             await self._execution.admit(lambda: self.cut_off(namespace.rpartition("|")[0]))
             self._must_finish[namespace], self._namespaces[run_id] = False, namespace
             self._execution.gate.begin(namespace)
+            self._execution.hold.probe.node("before", namespace)
 
     def on_chain_end(self, outputs: Any, *, run_id: uuid.UUID, **_: Any) -> None:
-        self._namespaces.pop(run_id, None)  # the node goes on until its writes are stored
+        if namespace := self._namespaces.pop(run_id, None):  # the node goes on until its writes are stored
+            self._execution.hold.probe.node("after", namespace)
 
     async def on_chain_error(self, error: BaseException, *, run_id: uuid.UUID, **_: Any) -> None:
         if namespace := self._namespaces.pop(run_id, None):
@@ -79,6 +81,8 @@ class Draining(BaseCallbackHandler):
         for namespace in [*self._must_finish]:
             if namespace.endswith(task_id):
                 self._end(namespace)
+                if task_id:
+                    self._execution.hold.probe.node("stored", namespace)
 
     def _end(self, namespace: str) -> None:
         self._must_finish.pop(namespace, None)

@@ -234,7 +234,7 @@ class ToolCalls(BaseCallbackHandler):
         self._draining.let_finish(namespace)
         self._earlier.continue_as(name, call_id)
         attempt = self._execution.new_attempt(name)
-        with self._execution.gate.running(attempt):
+        with self._execution.gate.running(attempt), self._execution.hold.probe.step(name, repeat=repeat, ordered=False):
             await self._begin(name, call_id, call, repeat)
             return await self._attempt(attempt, request, execute, call, repeat)
 

@@ -1,0 +1,148 @@
+"""New code replays the records of open runs as their next host would, but without a lease and without writes."""
+
+import asyncio
+import contextlib
+import dataclasses
+import sys
+import time
+from collections.abc import AsyncIterator
+from dataclasses import dataclass
+
+from ._cluster._appends import Appends
+from ._cluster._lists import Filter, read_list
+from ._errors import RunlogError, describe
+from ._events import Json
+from ._holding._leases import Hold, Leases
+from ._hosting import Host, Hosting, Outcome
+from ._run import Agent, Run
+from ._steps._execution import Execution
+
+_LANES = 16  # so many runs are read and replayed at the same time
+_LANE_TIME = 0.1  # an agent that needs longer probably waits for a missing call. These waits overlap
+_PATIENCE = 30.0  # for code outside steps before the end of the records
+
+
+@dataclass(frozen=True)
+class Diverged:
+    """An open run that the new code cannot continue."""
+
+    run_id: str
+    step: str
+    """The first recorded step that the new code does not call."""
+    message: str
+
+
+@dataclass(frozen=True)
+class Checked:
+    """The result of `Client.check`."""
+
+    checked: int
+    """The number of runs."""
+    diverged: list[Diverged]
+
+
+async def check(host: Host, agent: Agent, name: str | None, prefix: str, limit: int | None) -> Checked:
+    """Replays the selected runs."""
+    lanes = asyncio.Semaphore(_LANES)
+    tasks: list[asyncio.Task[Diverged | None]] = []
+    try:
+        async for run in _open_runs(host, name, prefix):
+            await lanes.acquire()
+            replay = _Replay(host, run, agent)
+            replay.begun.add_done_callback(lambda _: lanes.release())
+            tasks.append(asyncio.create_task(replay.run()))
+            if len(tasks) == limit:
+                break
+        return Checked(len(tasks), [one for one in await asyncio.gather(*tasks) if one])
+    finally:
+        for task in tasks:
+            task.cancel()
+        await asyncio.gather(*tasks, return_exceptions=True)
+
+
+async def _open_runs(host: Host, name: str | None, prefix: str) -> AsyncIterator[Json]:
+    """A list can only select by the id of the run, and `serve` selects by that of the thread."""
+    query = {"status": "running", "order": "asc"}
+    async for run in read_list(host.nodes, host.levels, "runs", Filter(agent=name), query):
+        if (run.get("agent") or None) == name and any(run[id].startswith(prefix) for id in ("runId", "threadId")):
+            yield run
+
+
+class _NoLeases(Leases):
+    async def release(self, hold: Hold, *, end: bool) -> None:
+        """The run belongs to another host."""
+
+
+class _Replay(Appends):
+    """One run. It takes the place of the host's appends, and drops them."""
+
+    def __init__(self, host: Host, run: Json, agent: Agent) -> None:
+        leases = _NoLeases(host.nodes, host.leases.lease, host.leases.takeover)
+        self._host = dataclasses.replace(host, appends=self, leases=leases, max_takeovers=sys.maxsize)
+        as_next_host = {"holder": "check", "epoch": max(run["epoch"], 1) + 1}
+        self._hold = Hold(run | as_next_host, leases.lease, time.monotonic(), claimed=False)
+        self._hold.only_reads = True
+        self._agent, self._is_held = agent, (run.get("lease") or {}).get("state") == "held"
+        self._execution: Execution | None = None
+        self.begun: asyncio.Future[None] = self._hold.loop.create_future()
+        """Is done when the replay no longer needs its lane."""
+
+    async def send(self, run_id: str, head: Json, events: bytes, *, patience: float = 30.0) -> Json:
+        if self._is_complete():  # the agent must not get an outcome that the log does not have
+            raise _over()
+        return {}
+
+    async def run(self) -> Diverged | None:
+        hosting = asyncio.create_task(Hosting(self._host, self._hold).run(self._call))
+        deadline, pause = time.monotonic() + _PATIENCE, 0.005
+        try:
+            while not hosting.done() and not self._is_complete():
+                if not self._execution:
+                    deadline = time.monotonic() + _PATIENCE
+                elif time.monotonic() > deadline:
+                    break
+                await asyncio.wait([hosting], timeout=pause)
+                pause = min(2 * pause, 0.5) if self._execution else pause
+                if pause > _LANE_TIME:
+                    self.begun.cancel()
+        finally:
+            self.begun.cancel()
+            self._hold.stop(_over())
+            with contextlib.suppress(asyncio.CancelledError):
+                await asyncio.wait([hosting])
+        return self._divergence(hosting.result())
+
+    async def _call(self, run: Run) -> object:
+        self._execution = run._execution
+        self._execution.verdict.is_hurried = True
+        if not self._execution.journal.begun and not self._execution.journal.finished:
+            self._hold.stop(_over())
+            return None
+        return await self._agent(run)
+
+    def _is_complete(self) -> bool:
+        return self._execution is not None and not self._execution.scopes.agent.behind
+
+    def _divergence(self, outcome: Outcome) -> Diverged | None:
+        error = None if outcome.status == "fenced" else outcome.error
+        if not self._execution:
+            if error and getattr(error, "code", None) not in ("run_not_found", "run_deleted"):
+                raise error
+            return None
+        entry, verdict = self._execution.scopes.agent.missing, self._execution.verdict.error
+        if not entry or (entry.kind == "cancel" and not verdict and not error):  # a long timeout may still cancel it
+            return None
+        if verdict and verdict.code == "context_lost" and self._is_held:  # the tool that seems cut off still runs
+            return None
+        if verdict:
+            message = verdict.detail
+        elif error:
+            message = f"The agent throws before it calls the step {entry.name}: {describe(error)}"
+        else:
+            message = f"The agent has not called the step {entry.name} within {_PATIENCE:g} s."
+        return Diverged(self._hold.run_id, entry.name, message)
+
+
+def _over() -> RunlogError:
+    """With this code, a host leaves a run without any request."""
+    return RunlogError("fenced", "the check is over")

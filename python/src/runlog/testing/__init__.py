@@ -1,0 +1,15 @@
+"""Tests for agents: a real node whose time can move, and a test that tries a crash at each point.
+
+For pytest, `pytest_plugins = ["runlog.testing"]` adds the fixture `runlog_cluster`.
+"""
+
+import sys
+
+from ._crash_test import CrashTestFailed, CrashTestResult, crash_test
+from ._effects import Effect
+from ._test_cluster import TestCluster, test_cluster
+
+__all__ = ["CrashTestFailed", "CrashTestResult", "Effect", "TestCluster", "crash_test", "test_cluster"]
+
+if "pytest" in sys.modules:
+    from ._fixture import runlog_cluster as runlog_cluster

@@ -1,0 +1,156 @@
+"""Tries a crash at each point of an agent."""
+
+import itertools
+import warnings
+from collections import Counter
+from collections.abc import Awaitable, Callable, Collection
+from dataclasses import dataclass
+from datetime import timedelta
+from typing import Any
+
+from .._run import Agent
+from .._times import seconds_of
+from ._bench import Bench, Ending
+from ._difference import difference_of
+from ._effects import Effect
+from ._host import Point
+from ._report import Report
+from ._test_cluster import TestCluster
+from ._trial import Agents, Subject, Trial
+
+_SCRIPT_ADVICE = (
+    "The agent needs a scripted model, and must not decide by the clock, a random number or an order that changes."
+)
+_RULES_ADVICE = (
+    "A new host skips finished steps, and runs the code outside steps again. Does a step write a variable that later "
+    "code reads? Does code outside steps use the clock, a random number, or an order that changes?"
+)
+
+
+class CrashTestFailed(AssertionError):
+    """The agent does not survive a crash. The text names the point and the first difference."""
+
+
+@dataclass(frozen=True)
+class CrashTestResult:
+    """The agent has survived all crashes."""
+
+    points: int
+    """The number of crashes."""
+
+
+async def crash_test(
+    create: Callable[[Effect], Agent | Awaitable[Agent]],
+    *,
+    input: dict[str, Any] | None = None,
+    answer: Callable[[dict[str, Any]], Any] | None = None,
+    agents: Agents | Callable[[Effect], Agents] | None = None,
+    concurrency: int = 8,
+    timeout: float | timedelta = 30.0,
+) -> CrashTestResult:
+    """Runs an agent undisturbed, and then again with a crash at each point. It raises CrashTestFailed if a run differs.
+
+    `create` gets the function `effect`, and returns a new agent for each host. The agent needs a scripted model. Each
+    run must have the same status, result, transcript and effects. After a crash inside a step with `repeat=False`, the
+    run must only end, and that step's effects must not come twice. Sleeps are skipped.
+
+    - `answer` gets each question, and returns the payload of its answer.
+    - `agents` has the agents of children by their names. It can also be a function that gets `effect` and returns them.
+    - `concurrency` is the most runs at a time. Use 1 if the agents share variables.
+    - `timeout` is how long one run may work.
+
+    It finds steps in a loop over a set of strings, but not in a loop over a list that was made from such a set.
+    """
+    if not callable(create) or not (answer is None or callable(answer)):
+        raise TypeError("the first argument of crash_test and `answer` must be functions")
+    if type(concurrency) is not int or concurrency < 1:
+        raise ValueError(f"concurrency must be a whole number from 1, not {concurrency!r}")
+    subject, seconds = Subject(create, input or {}, answer, agents or {}), seconds_of(timeout, "timeout")
+    async with TestCluster() as cluster:
+        bench = Bench(cluster, seconds)
+        try:
+            test = _CrashTest(bench, lambda dies_at: Trial(cluster.log, subject, dies_at))
+            return CrashTestResult(await test.run(concurrency))
+        finally:
+            await bench.close()
+
+
+class _CrashTest:
+    def __init__(self, bench: Bench, new_trial: Callable[[Callable[[Point], bool]], Trial]) -> None:
+        self._bench, self._new_trial = bench, new_trial
+
+    async def run(self, concurrency: int) -> int:
+        (first, wanted), (second, other) = await self._undisturbed(), await self._undisturbed()
+        if difference := difference_of(other, wanted, "in the first run"):
+            fork = _fork_of(first.points, second.points)
+            raise CrashTestFailed(f"Two runs without a crash differ.\n{difference.text}\n{fork}{_SCRIPT_ADVICE}")
+        for run in (run for run in wanted.runs if run.status == "failed"):
+            warning = f"in this crash test, {run.who or 'the run'} fails even without a crash: {run.error}"
+            warnings.warn(warning, stacklevel=3)
+        fixed_keys = [name for name, keys in wanted.keys.items() if keys == other.keys[name]]
+        fixed_parts = {point.part for point in first.points} & {point.part for point in second.points}
+        places = [*map(_Places(fixed_parts).of, first.points)]
+        untried = (self._new_trial(_Places(fixed_parts).is_at(place)) for place in places)
+
+        failures: dict[Trial, str | None] = {}  # in the order of the points
+        while True:
+            new = [] if any(failures.values()) else [*itertools.islice(untried, concurrency - self._bench.running)]
+            failures |= dict.fromkeys(new)
+            await self._bench.start(new)
+            if not self._bench.running:
+                break
+            for trial, ending in (await self._bench.endings()).items():
+                failures[trial] = _failure_of(trial, ending, wanted, fixed_keys)
+        if failure := next(filter(None, failures.values()), None):
+            raise CrashTestFailed(failure)
+        return sum(trial.crash is not None for trial in failures)
+
+    async def _undisturbed(self) -> tuple[Trial, Report]:
+        await self._bench.start([trial := self._new_trial(lambda _: False)])
+        if isinstance(ending := (await self._bench.endings())[trial], str):
+            raise CrashTestFailed(f"The run does not end.\n{ending}")
+        if step := next((probe.step_in_set for probe in trial.probes if probe.step_in_set), None):
+            raise CrashTestFailed(
+                f"A loop over a set calls the step {step}.\n"
+                "The order of that set differs in each process, so a new host cannot follow the run. Use sorted()."
+            )
+        if not trial.points[:-1] and trial.probes and (error := trial.probes[0].error):
+            raise CrashTestFailed("The agent raises an exception before its first step.") from error
+        return trial, ending
+
+
+class _Places:
+    """Counts the points of a trial. A point gets the same place in each trial, also if parallel steps change order."""
+
+    def __init__(self, fixed_parts: Collection[str]) -> None:
+        """The names of the other parts contain new ids."""
+        self._fixed_parts, self._counts = fixed_parts, Counter[object]()
+
+    def of(self, point: Point) -> object:
+        kind = point.moment, point.child, point.part if point.part in self._fixed_parts else "?"
+        self._counts[kind] += 1
+        return kind, self._counts[kind]
+
+    def is_at(self, place: object) -> Callable[[Point], bool]:
+        return lambda point: self.of(point) == place
+
+
+def _failure_of(trial: Trial, ending: Ending, wanted: Report, fixed_keys: Collection[str]) -> str | None:
+    after = f" after a crash {trial.crash}" if trial.crash else ""
+    if isinstance(ending, str):
+        return f"The run does not end{after}.\n{ending}"
+    if not (
+        difference := difference_of(ending, wanted, "without a crash" if after else "in the first run", fixed_keys)
+    ):
+        return None
+    if not after:
+        return f"Two runs without a crash differ.\n{difference.text}\n{_SCRIPT_ADVICE}"
+    return f"The run differs{after}.\n{difference.text}\n{difference.advice or _RULES_ADVICE}"
+
+
+def _fork_of(first: list[Point], second: list[Point]) -> str:
+    """Names the first line that only one of two runs has at the same position."""
+    for one, other in zip(first, second, strict=False):
+        if one.line != other.line or (one.part != other.part and "tool:" not in one.part):
+            return f"One run is {one}, and the other is {other}.\n"
+    return ""

@@ -1,0 +1,62 @@
+"""Where in the user's code a step or an effect is called."""
+
+import asyncio
+import gc
+import sys
+from collections.abc import Iterator
+from types import FrameType
+from typing import Any
+
+_LIBRARIES = {*sys.stdlib_module_names, "runlog", "agents", "anyio", "langgraph", "langchain", "langchain_core"}
+_SET_ITERATOR = type(iter(set[str]()))
+
+
+def line_of_caller() -> str:
+    """Returns ` (FILE:LINE)`. A step in a task of its own, as in `gather`, gets the line that waits for it."""
+    frame: FrameType | None = sys._getframe()
+    while frame and frame.f_globals.get("__name__") != "asyncio.events":
+        if line := _line_of(frame):
+            return line
+        frame = frame.f_back
+    task: Any = asyncio.current_task() if frame else None
+    while task and (creator := getattr(task.remove_done_callback, "creator", None)) and (task := creator()):
+        for coroutine in reversed([*_coroutines_of(task)]):
+            if line := _line_of(coroutine.cr_frame):
+                return line
+    return ""
+
+
+def loops_over_sets(task: asyncio.Task[Any]) -> Iterator[Any]:
+    """Yields the iterators of a suspended task over sets whose order depends on the process.
+
+    All hosts of a test share one process, so no crash would show that order.
+    """
+    for coroutine in _coroutines_of(task):
+        if _line_of(coroutine.cr_frame):
+            found = gc.get_referents(coroutine if sys.version_info >= (3, 11) else coroutine.cr_frame)
+            found += gc.get_referents(*(one for one in found if isinstance(one, enumerate | zip | map | filter)))
+            for one in found:
+                if isinstance(one, _SET_ITERATOR) and not all(map(_has_fixed_hash, _items_of(one))):
+                    yield one
+
+
+def _items_of(iterator: object) -> list[object]:
+    return [item for items in gc.get_referents(iterator) if isinstance(items, set | frozenset) for item in items]
+
+
+def _has_fixed_hash(item: object) -> bool:
+    return all(map(_has_fixed_hash, item)) if isinstance(item, tuple) else isinstance(item, int | float)
+
+
+def _coroutines_of(task: asyncio.Task[Any]) -> Iterator[Any]:
+    """The outermost comes first."""
+    coroutine: Any = task.get_coro()
+    coroutine = getattr(coroutine, "_work", coroutine)
+    while getattr(coroutine, "cr_frame", None):
+        yield coroutine
+        coroutine = coroutine.cr_await
+
+
+def _line_of(frame: FrameType) -> str:
+    is_users = str(frame.f_globals.get("__name__")).partition(".")[0] not in _LIBRARIES
+    return f" ({frame.f_code.co_filename}:{frame.f_lineno})" if is_users else ""

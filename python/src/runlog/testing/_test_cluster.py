@@ -1,0 +1,138 @@
+"""One real node with temporary data."""
+
+import asyncio
+import importlib
+import os
+import shutil
+import subprocess
+import tempfile
+import weakref
+from collections.abc import Generator
+from datetime import timedelta
+from typing import Any
+
+import httpx
+
+from .._client import Client
+from .._cluster._nodes import milliseconds
+from .._times import seconds_of
+
+LONGEST_SKIP = 400 * 86_400
+_HINT = "Run `pip install runlog-cli`, put runlog on the PATH, or name the program in RUNLOG_BINARY"
+
+
+class TestCluster:
+    """A node for a test. It ends with `stop`, with its `with` or `async with` block, or with the process."""
+
+    __test__ = False  # pytest would collect it
+
+    url: str
+    """The address of the node."""
+
+    def __init__(self) -> None:
+        self._clients: dict[asyncio.AbstractEventLoop, tuple[Client, asyncio.Task[None]]] = {}
+        with tempfile.TemporaryFile() as errors:
+            command = [binary := _find_binary(), "dev", "--temporary"]
+            # In a session of its own, the node outlasts a Ctrl-C until the hosts have released their runs.
+            node = subprocess.Popen(
+                command, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=errors, start_new_session=True
+            )
+            self._end_node = weakref.finalize(self, _end, node)
+            assert node.stdout is not None
+            word, _, self.url = node.stdout.readline().decode(errors="replace").strip().partition(" ")
+            if word != "ready":
+                self._end_node()
+                errors.seek(0)
+                raise RuntimeError(f"`{binary} dev --temporary` has failed: {errors.read().decode(errors='replace')}")
+
+    @property
+    def log(self) -> Client:
+        """A client for the running event loop. It is closed with the cluster, or with that loop."""
+        loop = asyncio.get_running_loop()
+        if loop not in self._clients:
+            client = Client(self.url, lease=600, takeover=600)
+            self._clients[loop] = client, loop.create_task(_keep_open(client, self))
+        return self._clients[loop][0]
+
+    async def skip(self, time: float | timedelta) -> None:
+        """Moves the cluster's time on by a number of seconds or a timedelta.
+
+        It first waits until the hosts have stored the waits that they have begun. Sleeps, delays between attempts,
+        `start_at`, schedules, the timeouts of runs and calls, and the expiry of questions become due. Leases do not.
+        """
+        if (seconds := seconds_of(time, "the time of a skip")) > LONGEST_SKIP:
+            raise ValueError(f"a skip takes at most 400 days, and its unit is the second, not {time}")
+        # The client would repeat a failed request, and so skip twice. A node without TLS needs no certificates.
+        async with httpx.AsyncClient(trust_env=False, verify=False, timeout=None) as http:
+            answer = await http.post(f"{self.url}/v1/test/skip", json={"ms": milliseconds(seconds)})
+        if not answer.is_success:
+            raise RuntimeError(f"the node has refused the skip: {answer.text}")
+
+    async def stop(self) -> None:
+        """Closes `log`, ends the node, and deletes its data."""
+        try:
+            if own := self._clients.pop(asyncio.get_running_loop(), None):
+                await _close(own[1])
+        finally:
+            await asyncio.to_thread(self._end_node)
+
+    def __await__(self) -> Generator[Any, None, "TestCluster"]:
+        return self.__aenter__().__await__()
+
+    async def __aenter__(self) -> "TestCluster":
+        return self
+
+    async def __aexit__(self, *_: object) -> None:
+        await self.stop()
+
+    def __enter__(self) -> "TestCluster":
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        try:
+            for loop, (_client, keeper) in self._clients.items():
+                if not loop.is_closed() and not loop.is_running():
+                    loop.run_until_complete(_close(keeper))
+        finally:
+            self._end_node()
+
+
+def test_cluster() -> TestCluster:
+    """Starts a node with a free port. Use the result with `async with`, or await it and call `stop` later.
+
+    The program comes from RUNLOG_BINARY, from the package `runlog-cli`, or from the PATH.
+    """
+    return TestCluster()
+
+
+vars(test_cluster)["__test__"] = False
+
+
+def _find_binary() -> str:
+    if named := os.environ.get("RUNLOG_BINARY"):
+        if found := shutil.which(named):
+            return found
+        raise FileNotFoundError(f"RUNLOG_BINARY names {named}, which is not a program")
+    try:
+        return str(importlib.import_module("runlog_cli").binary_path())
+    except ImportError:
+        if found := shutil.which("runlog"):
+            return found
+        raise FileNotFoundError(f"the program runlog is missing. {_HINT}") from None
+
+
+def _end(node: "subprocess.Popen[bytes]") -> None:
+    with node:
+        node.terminate()
+
+
+async def _keep_open(client: Client, _: TestCluster) -> None:
+    """The end of an event loop cancels this. Until then, it keeps the cluster from being collected."""
+    async with client:
+        await asyncio.Event().wait()
+
+
+async def _close(keeper: asyncio.Task[None]) -> None:
+    await asyncio.sleep(0)  # a task that has not begun would not close its client
+    keeper.cancel()
+    await asyncio.wait([keeper])

@@ -1,0 +1,204 @@
+"""One run of the agent with its answers and children, and with at most one crash."""
+
+import asyncio
+import copy
+import inspect
+import math
+import time
+import uuid
+from collections.abc import Callable, Mapping
+from contextvars import ContextVar
+from dataclasses import dataclass
+from typing import Any
+
+from .._client import Client
+from .._events import Json
+from .._run import Agent, Run
+from .._runtime._threads import context_of_caller
+from ._effects import Effect, Effects
+from ._host import Host, Point, RunProbe
+
+Agents = Mapping[str, Agent]
+
+_current: ContextVar["tuple[Effects, Host]"] = ContextVar("runlog_trial")  # an agent can keep an older `effect`
+
+
+@dataclass(frozen=True)
+class Subject:
+    """What a crash test tests."""
+
+    create: Callable[[Effect], Any]
+    input: Json
+    answer: Callable[[Json], Any] | None
+    agents: Agents | Callable[[Effect], Agents]
+
+
+class Trial:
+    """Has one host, and a second one if the first dies."""
+
+    def __init__(self, log: Client, subject: Subject, dies_at: Callable[[Point], bool] = lambda _: False) -> None:
+        self.log, self.prefix = log, f"{uuid.uuid4().hex[:12]}:"
+        self.thread_id = f"{self.prefix}thread"
+        self.hosts: list[Host] = []
+        self.agents: dict[str | None, Agent] = {}
+        """Those of the newest host."""
+        self.effects = Effects()
+        self.points: list[Point] = []
+        """Those that the first host has reached."""
+        self.inputs: dict[str, Json] = {}
+        self.runs: list[Json] = []
+        """The runs at the last look, the oldest first."""
+        self._subject, self._dies_at = subject, dies_at
+        self._answered: set[str] = set()
+        self._changes, self._changes_at_look = 0, -1
+        self._starting = asyncio.Lock()
+        self._broken: Exception | None = None
+
+    @property
+    def crash(self) -> Point | None:
+        """Where the first host has died."""
+        return self.points[-1] if self.hosts[0].is_dead else None
+
+    @property
+    def probes(self) -> list[RunProbe]:
+        """Those of all hosts, the oldest first."""
+        return [run for host in self.hosts for run in host.runs]
+
+    @property
+    def still_rests(self) -> bool:
+        """Whether the last result of `rest` is still true."""
+        return self._changes == self._changes_at_look and self._host_rests()
+
+    async def start(self) -> None:
+        """Creates the first host and the run."""
+        await self._start_host()
+        await self._ask(self._subject.input, self.thread_id, None)
+
+    async def work(self, run: Run, name: str | None) -> Any:
+        """Calls the agent of the living host."""
+        self._changes += 1
+        async with self._starting:
+            if self.hosts[-1].is_dead:
+                try:
+                    await self._start_host()
+                except Exception as error:
+                    self._broken = error
+                    raise
+        host, execution = self.hosts[-1], run._execution
+        probe = RunProbe(host, execution, name)
+        self.inputs.setdefault(run.run_id, copy.deepcopy(run.input))
+        _current.set((self.effects, host))
+        is_stored, execution.result_is_stored = execution.result_is_stored, True  # adapters then say what counts
+        result = await self.agents[name](run)
+        probe.result, execution.result_is_stored = execution.for_caller(result), is_stored
+        return result
+
+    async def rest(self, skipped: float) -> float | None:
+        """Answers the open questions. If no run works or can begin, it returns the seconds until something is due."""
+        if self._broken:
+            raise self._broken
+        if not self._host_rests():
+            return None
+        changes, held = self._changes, {probe.hold.run_id: probe.execution.waits for probe in self._held()}
+        self.runs = [run async for run in self.log.runs(prefix=self.prefix)][::-1]
+        assert self.runs, "the list lacks the run of the trial"
+        open = [run for run in self.runs if not run["ended"]]
+        if any(run.get("cancelRequested") if run["runId"] in held else self._gets_host(run) for run in open):
+            return None
+        if await self._answer():
+            return None
+        await asyncio.gather(*(waits.refresh() for waits in held.values()), return_exceptions=True)
+        self._changes_at_look = changes
+        timeouts = [run["timeoutAt"] / 1000 - time.time() - skipped for run in self.runs if self._can_time_out(run)]
+        return min([math.inf, *timeouts, *(w.seconds_left for w in held.values())]) if self.still_rests else None
+
+    def obstacle(self) -> str | None:
+        """Says why a trial in which nothing will happen is not over. A deferred child needs no agent."""
+        open = [run for run in self.runs if not run["ended"]]
+        if all(run["threadId"] != self.thread_id for run in open):
+            return None
+        for run in open:
+            if run.get("agent") not in self.agents and _wait_of(run) != "caller":
+                return f'It waits for a child of the agent "{run["agent"]}". Add that to agents.'
+        if any(run.get("pendingInterrupts") for run in self.runs):
+            return "It waits for the answer to a question." + ("" if self._subject.answer else " Pass answer.")
+        return f"It waits {self.place()}."
+
+    def place(self) -> str:
+        """Names the steps that have no outcome."""
+        steps = [name + line for probe in self._held() for name, line in probe.open.items()]
+        return f"in the step {', '.join(steps)}" if steps else "outside steps"
+
+    async def stop(self) -> None:
+        """Ends the runs that are left, because each skip would wait for them."""
+        await asyncio.gather(*(self.log.cancel(run["runId"]) for run in self.runs if not run["ended"]))
+
+    def _held(self) -> list[RunProbe]:
+        return [probe for probe in self.probes if not probe.hold.dropped.is_set()]
+
+    def _host_rests(self) -> bool:
+        return all(
+            probe.execution.waits.rests and probe.execution.writer.is_idle and not probe.hold.stopped.done()
+            for probe in self._held()
+        )
+
+    def _gets_host(self, run: Json) -> bool:
+        return run.get("agent") in self.agents and _wait_of(run) not in ("thread", "caller", "limit")
+
+    @staticmethod
+    def _can_time_out(run: Json) -> bool:
+        return not run["ended"] and "timeoutAt" in run
+
+    def _reached(self, point: Point) -> bool:
+        self._changes += 1
+        if len(self.hosts) > 1:
+            return False
+        self.points.append(point)
+        return self._dies_at(point)
+
+    async def _start_host(self) -> None:
+        self.hosts.append(host := Host(self._reached))
+
+        def effect(name: str, key: object = None) -> None:
+            effects, caller = context_of_caller().get(_current, (self.effects, host))
+            effects.add(caller, name, key)
+
+        agent, children = self._subject.create(effect), self._subject.agents
+        agent = await agent if inspect.isawaitable(agent) else agent
+        self.agents = {None: agent}
+        self.agents.update((children(effect) if callable(children) else children).items())
+        if not callable(agent):
+            raise TypeError(
+                "the first argument of crash_test must be a function that takes `effect` and returns the agent"
+            )
+        for name, child in self.agents.items():
+            if not callable(child):
+                raise TypeError(f"agents[{name!r}] must be an agent, not {type(child).__name__}")
+
+    async def _ask(self, input: Json, thread_id: str, agent: str | None) -> None:
+        self._changes += 1
+        ids = {"runId": f"{self.prefix}run-{len(self._answered)}", "threadId": thread_id}  # a list selects by run id
+        input = {name: value for name, value in input.items() if name not in ids}
+        await self.log._asking.ask(ids | {"input": input, "agent": agent, "takeoverMs": 600_000}, None)
+
+    async def _answer(self) -> bool:
+        """Creates the runs that answer new questions, and returns whether there were any."""
+        answer = self._subject.answer
+        asking = [run for run in self.runs if run.get("pendingInterrupts") and run["runId"] not in self._answered]
+        if not answer or not asking:
+            return False
+        for run in asking:
+            self._answered.add(run["runId"])
+            resume = []
+            async for asked in self.log.interrupts(thread_id=run["threadId"]):
+                if asked["runId"] == run["runId"]:
+                    payload = answer(asked | asked["interrupt"])
+                    payload = await payload if inspect.isawaitable(payload) else payload
+                    resume.append({"interruptId": asked["interruptId"], "status": "resolved", "payload": payload})
+            if resume:
+                await self._ask({"resume": resume}, run["threadId"], run.get("agent"))
+        return True
+
+
+def _wait_of(run: Json) -> str | None:
+    return (run.get("wait") or {}).get("for")

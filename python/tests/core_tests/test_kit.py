@@ -1,0 +1,141 @@
+"""runlog.testing, `check`, and the give-back."""
+
+import asyncio
+import itertools
+import time
+from typing import Any
+
+import pytest
+
+import runlog
+from runlog.testing import CrashTestFailed, Effect, TestCluster, crash_test, runlog_cluster  # noqa: F401
+
+HOURS = 8 * 3600
+
+
+@pytest.fixture(autouse=True)
+def _program(binary: str, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setenv("RUNLOG_BINARY", binary)
+
+
+@pytest.fixture
+def node(request: pytest.FixtureRequest) -> TestCluster:
+    return request.getfixturevalue("runlog_cluster")
+
+
+def bakery(effect: Effect) -> Any:
+    async def agent(run: runlog.Run) -> str:
+        await run.step("model", lambda step: step.text("One bread."))
+        await run.step("charge", lambda step: effect("charge", step.key))
+        await run.sleep("bake", HOURS)
+        return "delivered"
+
+    return agent
+
+
+async def test_a_skip_ends_a_sleep(node: TestCluster) -> None:
+    serving = asyncio.create_task(node.log.serve(bakery(lambda *_: None), result=True))
+    run_id = await node.log.ask({})
+    await node.skip(HOURS)
+    assert await asyncio.wait_for(node.log.result(run_id), 60) == "delivered"
+    serving.cancel()
+
+
+async def test_a_correct_agent_survives_each_point() -> None:
+    assert (await crash_test(bakery)).points == 10
+
+
+async def test_children_questions_and_timeouts() -> None:
+    def create(effect: Effect) -> Any:
+        async def agent(run: runlog.Run) -> Any:
+            if run.input.get("resume"):
+                return await run.step("pay", lambda _: effect("pay"), repeat=False)
+            with pytest.raises(runlog.StepFailed):
+                await run.call("slow", {"seconds": HOURS}, agent="child", timeout=3600)
+            run.interrupt("q", message=await run.call("quick", {"seconds": 60}, agent="child"))
+
+        return agent
+
+    async def child(run: runlog.Run) -> str:
+        await run.sleep("nap", run.input["seconds"])
+        return "Pay?"
+
+    with pytest.warns(UserWarning, match="the child child .* fails even without a crash"):
+        assert (await crash_test(create, agents={"child": child}, answer=lambda _: True)).points >= 12
+
+
+async def writes_a_variable(run: runlog.Run, _: Effect) -> list[int]:
+    prices: list[int] = []
+    await run.step("price", lambda _: prices.append(12))
+    return prices
+
+
+async def decides_by_the_clock(run: runlog.Run, _: Effect) -> None:
+    began = time.monotonic()
+    await run.step("slow", lambda _: asyncio.sleep(0.3))
+    await run.step("answer", lambda step: step.text("late" if time.monotonic() - began > 0.3 else "early"))
+
+
+async def has_an_effect_outside_steps(run: runlog.Run, effect: Effect) -> None:
+    await run.step("price", lambda _: 12)
+    effect("mail")
+
+
+async def has_no_key(run: runlog.Run, effect: Effect) -> None:
+    await run.step("charge", lambda _: effect("charge"))
+
+
+async def loops_over_a_set(run: runlog.Run, _: Effect) -> None:
+    for city in {"Bern", "Genf"}:
+        await run.step(city, lambda _: None)
+
+
+async def has_no_script(run: runlog.Run, _: Effect, numbers: Any = itertools.count()) -> int:  # noqa: B008
+    return await run.step("model", lambda _: next(numbers))
+
+
+@pytest.mark.parametrize(
+    ("agent", "message"),
+    [
+        (writes_a_variable, r"step price#1 is stored \(.*test_kit.py:\d+\).\nThe result is \[\], but \[12\]"),
+        (decides_by_the_clock, r'test_kit.py:\d+\).\nMessage 1 .*"early"'),
+        (has_an_effect_outside_steps, r'"mail" \(.*test_kit.py:\d+\) happens 2 times.*\nIt is outside steps'),
+        (has_no_key, r'"charge" \(.*test_kit.py:\d+\) happens 2 times.*\nIt has no key'),
+        (loops_over_a_set, r"A loop over a set calls the step \w+#1 \(.*test_kit.py:\d+\)"),
+        (has_no_script, "Two runs without a crash differ"),
+    ],
+)
+async def test_mistakes(agent: Any, message: str) -> None:
+    with pytest.raises(CrashTestFailed, match=message):
+        await crash_test(lambda effect: lambda run: agent(run, effect))
+
+
+def with_steps(*names: str) -> Any:
+    async def agent(run: runlog.Run) -> None:
+        for name in names:
+            await run.step(name, lambda _: None)
+        await run.sleep("bake", HOURS)
+        await run.step("deliver", lambda _: None)
+
+    return agent
+
+
+async def sleeping_run(node: TestCluster) -> str:
+    run_id = await node.log.ask({}, agent="bakery")
+    async with runlog.Client(node.url) as log:
+        serving = asyncio.create_task(log.serve(with_steps("charge"), agent="bakery"))
+        while (await log.run(run_id)).get("wait", {}).get("for") != "time":
+            await asyncio.sleep(0.01)
+        serving.cancel()
+    return run_id
+
+
+async def test_check_finds_a_renamed_step_and_writes_nothing(node: TestCluster) -> None:
+    run_id = await sleeping_run(node)
+    before = await node.log.run(run_id)
+    assert await node.log.check(with_steps("charge"), agent="bakery") == runlog.Checked(1, [])
+    assert await node.log.check(with_steps("pay")) == runlog.Checked(0, [])
+    [diverged] = (await node.log.check(with_steps("pay"), agent="bakery")).diverged
+    assert (diverged.run_id, diverged.step) == (run_id, "charge#1")
+    after = await node.log.run(run_id)
+    assert (after["tail"], after["epoch"]) == (before["tail"], before["epoch"])
