@@ -9,6 +9,8 @@ declare module "ai" {
 }
 
 type Context = Record<string, unknown>;
+type Messages = Array<Record<string, any>>;
+type Conversation = Messages | { messages: Messages; interrupts: History["interrupts"] };
 
 /** The options of the SDK without those that `invoke` rejects. `prompt` and `messages` are optional. */
 export type InvokeOptions<Options, Tools extends ToolSet> = Omit<Options, "prompt" | "messages" | "experimental_transform" | "experimental_steering"> & {
@@ -46,14 +48,14 @@ export declare function invoke<CallOptions, Tools extends ToolSet, Runtime exten
 ): Promise<StreamTextResult<Tools, Runtime, Output>>;
 
 /** Returns a conversation for `useChat`. An answer is one message. Its id is the id of its question with `-answer`. */
-export declare function toUIMessages<Message extends UIMessage = UIMessage>(history: History | History["messages"]): Message[];
+export declare function toUIMessages<Message extends UIMessage = UIMessage>(history: Conversation): Message[];
 
 /**
  * Returns a conversation for a model. Each call has a result. `tools` are needed for their `toModelOutput`. The `system` and
  * `developer` messages that a ticket without `write` has sent are left out, unless you allow them.
  * The result of a provider's own tool comes directly after its call, although the provider may have used another order.
  */
-export declare function toModelMessages(history: History | History["messages"], options?: { tools?: ToolSet; allowUntrustedInstructions?: boolean }): Promise<ModelMessage[]>;
+export declare function toModelMessages(history: Conversation, options?: { tools?: ToolSet; allowUntrustedInstructions?: boolean }): Promise<ModelMessage[]>;
 
 /** A `Chat`, or what `useChat` returns. */
 export interface WatchedChat {

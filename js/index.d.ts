@@ -2,6 +2,97 @@
 export type AgentEvent = { type: string };
 
 /**
+ * What arrives of a value that passes through JSON. A Date is a string, `undefined` is `null` unless it is a member, and an object
+ * loses its methods. A Map, a Set or a Response is empty. Bytes and BigInt keep their types.
+ */
+export type Stored<T> =
+  unknown extends T ? T
+  : T extends string | number | boolean | bigint | null | Uint8Array ? T
+  : T extends undefined | symbol | Function ? null
+  : T extends void ? T
+  : T extends { toJSON(...key: any[]): infer Json } ? Stored<Json>
+  : T extends ArrayBufferView ? Record<string, number>
+  : T extends ArrayBuffer ? T
+  : T extends readonly (infer Item)[] ? (Item[] extends T ? (T extends unknown[] ? Stored<Item>[] : readonly Stored<Item>[]) : { [I in keyof T]: Stored<T[I]> })
+  : T extends Emptied ? {}
+  : T extends Error ? ("stack" extends keyof T ? StoredMembers<Omit<T, keyof Error>> : StoredMembers<T>)
+  : StoredMembers<T>;
+
+type Emptied = ReadonlyMap<any, any> | ReadonlySet<any> | PromiseLike<any> | RegExp | Response | Request | Headers | Blob | ReadableStream | AsyncIterable<any>;
+type StoredMembers<T> = { [K in keyof T]: StoredMember<T[K]> };
+type StoredMember<T> = unknown extends T ? T : T extends undefined | symbol | Function ? undefined : Stored<T>;
+
+/**
+ * Selects an overload if JSON certainly changes a type. The compiler cannot decide this for a type parameter, so a generic function
+ * around a step still gets its own type back. So does a function without a result.
+ */
+type IfChanged<T> = unknown extends T ? unknown : [T] extends [void] ? never : [Stored<T>] extends [T] ? never : unknown;
+
+declare const types: unique symbol;
+
+/** The name of an agent, with the types of its input and its result. Give it wherever the option `agent` is taken. */
+export interface Agent<Input extends object = any, Result = any> {
+  readonly name: string;
+  /** A declaration is its name in JSON. */
+  toJSON(): string;
+  /** Only the compiler sees it. */
+  readonly [types]?: { input(input: Input): Input; result(result: Result): Result };
+}
+
+/**
+ * Declares an agent once for all programs that use it. The compiler then checks `ask`, `serve`, `call`, `defer`, `result` and
+ * `schedule`. Nothing checks the input at run time, so validate what comes from a web page.
+ *
+ * @example
+ * const research = defineAgent<{ topic: string }, { pages: number }>("research");
+ * log.serve(async (run) => ({ pages: run.input.topic.length }), { agent: research });
+ * const { runId } = await log.ask({ topic: "tides" }, { agent: research });
+ * const { pages } = await log.result(runId);
+ */
+export declare function defineAgent<Input extends object = ChatInput, Result = void>(name: string): Agent<Input, Result>;
+
+/** The id of a run, with the type of its result. Every string is one. */
+export type RunId<Result = any> = string & { readonly [types]?: Result };
+
+/** The members of an input that runlog reads. */
+export type ChatInput = {
+  /** What the user said. */
+  messages?: readonly Message[];
+  /** Answers to questions of the agent. */
+  resume?: readonly Answer[];
+};
+
+/** The answer to a question. */
+export type Answer = { interruptId: string; status: "resolved" | "cancelled"; payload?: unknown };
+
+/** An AG-UI message. Its `role` says which members it has. */
+export type Message = { id: string; name?: string; subagentRunId?: string; encryptedValue?: string; metadata?: Record<string, any> } & (
+  | { role: "user"; content: string | ContentPart[] }
+  | { role: "assistant"; content?: string; toolCalls?: ToolCall[] }
+  | { role: "tool"; content: string | ContentPart[]; toolCallId: string; error?: string }
+  | { role: "system" | "developer" | "reasoning"; content: string }
+  | { role: "activity"; content: Record<string, any>; activityType: string }
+);
+
+/** A text or an attachment in a message. */
+export type ContentPart = { metadata?: Record<string, any> } & (
+  | { type: "text"; text: string }
+  | { type: "image" | "audio" | "video" | "document"; source: { type: string; value: string; mimeType?: string } }
+  | { type: "binary"; mimeType: string; id?: string; url?: string; data?: string; filename?: string }
+);
+
+/** A call in a message of the assistant. `arguments` is JSON. */
+export type ToolCall = { id: string; type: "function"; function: { name: string; arguments: string }; encryptedValue?: string; metadata?: Record<string, any> };
+
+/**
+ * A message whose members can be read without a look at its role. The compiler checks their names, and the role. For all checks,
+ * write `message as Message`.
+ */
+export type LooseMessage = { role: Message["role"] } & { [Member in Exclude<MemberOf<Message>, "role">]?: any };
+
+type MemberOf<T> = T extends unknown ? keyof T : never;
+
+/**
  * A request that was rejected and that need not be repeated. `code` is from the table of problems in
  * docs/reference/api.md, or `unreachable`, `cancelled`, `released`, `not_completed`, `run_timeout`, `too_many_takeovers`, `steps_diverged` or `context_lost`.
  */
@@ -27,7 +118,7 @@ export interface Cause extends Error {
 /** The function of a step has thrown or timed out, or a child has not completed. The error is the same on each host. */
 export declare class StepFailed extends Error {
   readonly cause: Cause;
-  /** `step_timeout`. For a child also `question_expired`, or the code of its RUN_ERROR. */
+  /** `step_timeout`, or `result_not_stored` if the function has returned. Such a step never runs again. For a child also `question_expired`, or the code of its RUN_ERROR. */
   readonly code?: string;
   /** The child that has not completed. */
   readonly runId?: string;
@@ -75,7 +166,7 @@ export interface RecordOptions {
   /** The conversation. By default, a new run has a conversation of its own. */
   threadId?: string;
   /** Goes into RUN_STARTED. `{ messages }` is what the user said, and becomes part of the transcript. */
-  input?: Record<string, unknown>;
+  input?: Record<string, any>;
   /**
    * What the source sends if the run has events of an earlier host. `replay` (the default): the run from its beginning.
    * `continue`: only what comes after `tail`. An agent that uses steps ignores it.
@@ -88,7 +179,7 @@ export interface RecordOptions {
   /** `reject`: fail with `thread_busy` if another run of the thread is open. */
   onBusy?: "allow" | "reject";
   parentRunId?: string;
-  metadata?: Record<string, unknown>;
+  metadata?: Record<string, any>;
   leaseMs?: number;
   takeoverMs?: number;
   /** Gives the run up, so that another host can continue it. To end a run, use `cancel`. */
@@ -111,19 +202,24 @@ export interface StepOptions {
   timeoutMs?: number;
 }
 
-export interface CallOptions {
+export interface CallOptions<Name = string> {
   /** Only a `serve` with this `agent` gets the child. By default, the child has no name. */
-  agent?: string;
+  agent?: Name;
+  /** Of the child. It needs a cluster with level 11. */
+  metadata?: Record<string, any>;
   /** As in `ask`. */
   limit?: AskOptions["limit"];
   /** The child times out this long after the call, and the call fails with the code `step_timeout`. It needs a cluster with level 10. */
   timeoutMs?: number;
 }
 
+/** Options whose `agent` is a declared one. */
+type Declared<Options, Input extends object, Result> = Omit<Options, "agent"> & { agent: Agent<Input, Result> };
+
 /** How a run has ended. */
 export type EndStatus = Exclude<RunStatus, "running">;
 
-export interface DeferOptions extends Omit<CallOptions, "timeoutMs"> {
+export interface DeferOptions<Name = string> extends Omit<CallOptions<Name>, "timeoutMs" | "metadata"> {
   /** The child runs only after one of these statuses, and is skipped otherwise. The default is all of them. */
   on?: readonly EndStatus[];
 }
@@ -132,15 +228,18 @@ export interface DeferOptions extends Omit<CallOptions, "timeoutMs"> {
 export interface StepRunner {
   /**
    * Calls `fn` unless the run has the result of this step. A step is found by its name, and by how often the name was used
-   * before. A new host gets the stored results in their old order. The result passes through JSON, also the first time.
-   * A Buffer, a Uint8Array, an ArrayBuffer and a BigInt keep their types.
+   * before. A new host gets the stored results in their old order. The result passes through JSON, also the first time: see `Stored`.
    * Rejects with `StepFailed` if `fn` throws.
    */
+  step<T>(name: string, fn: ((step: Step) => T | PromiseLike<T>) & IfChanged<T>, options?: StepOptions): Promise<Stored<T>>;
+  /** The same for a result that JSON does not change. */
   step<T>(name: string, fn: (step: Step) => T | PromiseLike<T>, options?: StepOptions): Promise<T>;
   /**
    * A step whose result or error is also the TOOL_CALL_RESULT of a call. If it was cut off and has `repeat: false`, the
    * result is the text `{"status":"interrupted","reason":"host_lost"}`. After a timeout, the reason is `timeout`.
    */
+  tool<T>(callId: string, fn: ((step: Step) => T | PromiseLike<T>) & IfChanged<T>, options?: StepOptions): Promise<Stored<T> | string>;
+  /** The same for a result that JSON does not change. */
   tool<T>(callId: string, fn: (step: Step) => T | PromiseLike<T>, options?: StepOptions): Promise<T | string>;
   /**
    * Lets new code add or remove steps while runs are open. It is false if an earlier host has passed this point with the old
@@ -162,12 +261,16 @@ export interface StepRunner {
    * Creates a child run with this input, once, and waits for it as `sleep` does. Returns what the child's agent returns, as JSON.
    * Rejects with `StepFailed` if the child does not complete.
    */
-  call<T = any>(name: string, input?: Record<string, unknown>, options?: CallOptions): Promise<T>;
+  call<Input extends object, Result>(name: string, input: NoInfer<Input & ChatInput>, options: Declared<CallOptions, Input, Result>): Promise<Stored<Result>>;
+  /** The same for an agent with a plain name. */
+  call<T = any>(name: string, input?: Record<string, any>, options?: CallOptions): Promise<T>;
   /**
    * Creates a child run, once, that waits until this run has ended. Use it to clean up, also after a cancel. Call it before the
    * step that creates the thing. It needs a cluster with level 10.
    */
-  defer(name: string, input?: Record<string, unknown>, options?: DeferOptions): Promise<void>;
+  defer<Input extends object>(name: string, input: NoInfer<Input & ChatInput>, options: Declared<DeferOptions, Input, any>): Promise<void>;
+  /** The same for an agent with a plain name. */
+  defer(name: string, input?: Record<string, any>, options?: DeferOptions): Promise<void>;
 }
 
 /** What the function of a step gets. Its methods start steps inside this one, in every runtime. */
@@ -208,7 +311,7 @@ export interface RunFilter {
   prefix?: string;
   threadId?: string;
   status?: RunInfo["status"];
-  agent?: string;
+  agent?: string | Agent;
   /** Only runs whose metadata has all these members at its top level. A value has at most 256 bytes. */
   metadata?: Record<string, string | number | boolean>;
   /** Only runs that called this tool. */
@@ -236,8 +339,11 @@ export interface ListedThread {
   lastActivity: number;
   activeRuns: string[];
   metadata?: Record<string, any>;
-  summary?: Record<string, any>;
+  summary?: Summary;
 }
+
+/** What a list says about a run or a thread, with the option `summary`. */
+export type Summary = { title: string; toolCalls: number; failedToolCalls: number; inputTokens: number; outputTokens: number; cachedInputTokens?: number };
 
 /** A credential of a secure cluster: the id of its key, and the `sub` of a ticket. */
 export interface Creator {
@@ -246,14 +352,17 @@ export interface Creator {
 }
 
 /** A question of an agent. */
-export interface Interrupt {
+export type Interrupt = {
   interruptId: string;
   runId: string;
   status: "pending" | "resolved" | "cancelled" | "expired";
   interrupt: Record<string, any>;
   answeredBy?: Creator;
-  [member: string]: unknown;
-}
+  /** The run that has brought the answer. */
+  byRunId?: string;
+  /** The `payload` of the answer. */
+  response?: unknown;
+};
 
 export interface ListedInterrupt extends Interrupt {
   threadId: string;
@@ -331,8 +440,7 @@ export interface Stats {
 
 /** One branch of a conversation. */
 export interface History {
-  /** AG-UI messages. */
-  messages: Array<Record<string, any>>;
+  messages: LooseMessage[];
   /**
    * The questions that the runs of the branch have asked, with their answers. For an agent, `cutOff` says that an earlier run
    * got an answer, began its steps and did not finish. `tool` does not need it: it knows what that run has done.
@@ -346,6 +454,10 @@ export interface RecordContext extends StepRunner {
   readonly signal: AbortSignal;
   readonly runId: string;
   readonly threadId: string;
+  /** The name that the run was created with. */
+  readonly agent?: string;
+  /** The metadata that the run had when this host got it. A later host can see later changes, so decide by them only inside a step. */
+  readonly metadata: Readonly<Record<string, any>>;
   /** The failed or lost run that this one continues. */
   readonly retryOf?: string;
   /** Who has created the run, on a secure cluster. In a retry, it is who has created the first run. */
@@ -367,7 +479,7 @@ export interface RecordContext extends StepRunner {
 /** Orders the ready runs of one tenant. It never puts a run before those of another tenant. */
 export type Priority = "high" | "normal" | "low";
 
-export interface AskOptions {
+export interface AskOptions<Name = string> {
   /** Requests with the same key make one run. So a page can repeat a request whose answer was lost. */
   key?: string;
   /** The default is a new id. */
@@ -380,7 +492,7 @@ export interface AskOptions {
    */
   onBusy?: "allow" | "reject" | "enqueue" | "interrupt";
   /** Only a `serve` with this `agent` gets the run. */
-  agent?: string;
+  agent?: Name;
   /** The run waits until this time, at most 400 days. A number is in milliseconds since 1970. */
   startAt?: Date | number;
   /** The run waits while `max` runs with this key have a host. The key belongs to the tenant of the thread. */
@@ -390,7 +502,7 @@ export interface AskOptions {
   parentRunId?: string;
   /** The run follows no other run of its thread. */
   newBranch?: boolean;
-  metadata?: Record<string, unknown>;
+  metadata?: Record<string, any>;
   /** How long the run may be ready while no host for it is alive, before the cluster ends it. */
   takeoverMs?: number;
   /**
@@ -403,7 +515,7 @@ export interface AskOptions {
   signal?: AbortSignal;
 }
 
-export interface ScheduleOptions extends Pick<AskOptions, "agent" | "limit" | "priority" | "timeoutMs" | "metadata" | "signal"> {
+export interface ScheduleOptions<Name = string> extends Pick<AskOptions<Name>, "agent" | "limit" | "priority" | "timeoutMs" | "metadata" | "signal"> {
   /** Five fields, such as `0 7 * * MON-FRI`. Or `@hourly`, `@daily`, `@weekly`, `@monthly`, or `@every 90s` with at least one second. */
   cron: string;
   /** A name such as `Europe/Berlin`. Default: `UTC`. */
@@ -425,29 +537,32 @@ export interface Schedule extends Omit<ScheduleOptions, "signal"> {
 }
 
 /** What the agent of `serve` gets. */
-export interface ServeContext extends RecordContext {
+export interface ServeContext<Input = Record<string, any>, M = LooseMessage> extends RecordContext {
   /** What the run was created with. */
-  readonly input: Record<string, any>;
+  readonly input: Input;
   /** The branch of the conversation up to the question, as AG-UI messages. */
-  readonly messages: Array<Record<string, any>>;
+  readonly messages: M[];
   /** The run whose `call` has created this one. It gets what the agent returns. */
   readonly callerRunId?: string;
   /** Of a child from `defer`: how its caller has ended. */
   readonly callerStatus?: EndStatus;
 }
 
-export interface ServeOptions {
+/** What the function of a declared agent gets: `AgentContext<typeof research>`. */
+export type AgentContext<A extends Agent> = A extends Agent<infer Input> ? ServeContext<Stored<Input> & ChatInput, Message> : never;
+
+export interface ServeOptions<Name = string> {
   /** Only threads whose id begins with this text. The default is all threads. */
   prefix?: string;
   /** Only runs that were created with this `agent`. By default, only runs without a name. */
-  agent?: string;
+  agent?: Name;
   /** The most runs that this call works on at the same time. Runs that only wait for children do not count. Default: 1000. */
   concurrency?: number;
   /** Ends `serve` when it has had no run for this time, and the cluster has none for it. By default, it goes on. */
   idleMs?: number;
   /** As in `record`. */
   onTakeover?: "replay" | "continue";
-  /** As in `record`. The client that has asked gets the value from `log.result`. */
+  /** As in `record`. The client that has asked gets the value from `log.result`. For a declared agent, the default is `true`. */
   result?: boolean;
   /** Called with the outcome of each run that this process has answered. */
   onEnd?: (run: Outcome & { runId: string; threadId: string }) => void;
@@ -455,9 +570,9 @@ export interface ServeOptions {
   signal?: AbortSignal;
 }
 
-export interface CheckOptions {
+export interface CheckOptions<Name = string> {
   /** Only runs that were created with this `agent`. By default, only runs without a name. */
-  agent?: string;
+  agent?: Name;
   /** Only runs whose id, or the id of whose thread, begins with this text. */
   prefix?: string;
   /** Only this many runs, the oldest first. */
@@ -502,7 +617,8 @@ export interface Recording {
 
 export type RunStatus = "running" | "completed" | "waiting" | "cancelled" | "failed" | "lost";
 
-export interface RunInfo {
+/** A run, as the cluster describes it. Times are in milliseconds since 1970. */
+export type RunInfo = {
   runId: string;
   threadId: string;
   status: RunStatus;
@@ -542,21 +658,50 @@ export interface RunInfo {
   /** Of the RUN_ERROR. */
   error?: { message?: string; code?: string };
   metadata?: Record<string, any>;
-  [member: string]: unknown;
-}
+  parentRunId?: string;
+  startedAt: number;
+  updatedAt: number;
+  endedAt?: number;
+  takeoverMs: number;
+  retainMs?: number;
+  grammar: "strict" | "lenient";
+  cancelRequested?: boolean;
+  /** What has requested the end of the run, if no client has. */
+  stoppedBy?: "timeout" | "caller" | "expiry";
+  /** Of a child from `defer`: its option `on`. */
+  deferOn?: EndStatus[];
+  /** Of a retry with `force`. */
+  forced?: boolean;
+  earlierHolders?: Array<{ epoch: number; holder: string }>;
+  /** The ids of what has begun and has not ended. */
+  open?: { messages: string[]; toolCalls: string[] };
+  /** The offset of the RUN_FINISHED or RUN_ERROR. */
+  terminalOffset?: number;
+  /** Of the RUN_FINISHED. */
+  outcome?: unknown;
+  usage?: unknown;
+  summary?: Summary;
+};
 
-export interface ThreadInfo {
+export type ThreadInfo = {
   threadId: string;
-  messages: Array<Record<string, any>>;
+  messages: Array<LooseMessage & { id: string }>;
+  /** How many older messages were left out. */
+  messagesOmitted?: number;
+  /** The newest runs, the newest first. */
+  runs: RunInfo[];
+  /** For `GET /v1/threads/{threadId}`, if there are older runs. */
+  nextCursor?: string;
+  /** A run of the conversation that was deleted. The messages begin after it. */
+  missingRunId?: string;
   activeRun: RunInfo | null;
   /** The runs that wait for the thread, oldest first. Their messages are not yet in `messages`. An older node does not send it. */
-  queued?: Array<RunInfo & { messages: Array<Record<string, any>> }>;
+  queued?: Array<RunInfo & { messages: LooseMessage[] }>;
   interrupts: Interrupt[];
   metadata?: Record<string, any>;
   /** Where `GET /v1/threads/{threadId}/events` continues. */
   cursor: string;
-  [member: string]: unknown;
-}
+};
 
 /** A permission. `read`, `write`, `create` and `delete` name what they apply to. */
 export interface Grant {
@@ -569,7 +714,7 @@ export interface Grant {
   /** Everything whose id begins with it. It ends with `:` or `/`, or is empty. */
   prefix?: string;
   /** With `create`: the values of each run that the credential creates. A request with another value gets 403. */
-  runs?: Pick<AskOptions, "agent" | "onBusy" | "limit" | "priority" | "metadata">;
+  runs?: Pick<AskOptions<string | Agent>, "agent" | "onBusy" | "limit" | "priority" | "metadata">;
 }
 
 /** A client of a cluster. */
@@ -589,18 +734,25 @@ export declare class Runlog {
    * AG-UI RunAgentInput: `{ messages }` is what the user said, and `{ resume }` answers questions of the agent.
    * `agent`, `startAt`, `limit`, `keepWaiting`, `priority`, `enqueue` and `interrupt` reject with `upgrade_pending` while the cluster has an older node.
    */
-  ask(input: Record<string, unknown>, options?: AskOptions): Promise<{ runId: string; threadId: string }>;
+  ask<Input extends object, Result>(input: NoInfer<Input & ChatInput>, options: Declared<AskOptions, Input, Result>): Promise<{ runId: RunId<Stored<Result>>; threadId: string }>;
+  /** The same for an agent with a plain name, or with none. */
+  ask(input: Record<string, any>, options?: AskOptions): Promise<{ runId: string; threadId: string }>;
   /**
    * Creates the run that continues a failed or lost one. Finished steps do not run again. Two calls make one run. Rejects with
    * `not_retryable`, for example if the thread has gone on. The `problem` has the `reason`. `force` accepts a run whose work may
    * have been undone: by a step that began after the failure (`later_step`), or by a deferred child (`cleaned_up`).
    */
-  retry(runId: string, options?: { force?: boolean; signal?: AbortSignal }): Promise<{ runId: string; threadId: string }>;
+  retry<T = any>(runId: RunId<T>, options?: { force?: boolean; signal?: AbortSignal }): Promise<{ runId: RunId<T>; threadId: string }>;
   /**
    * Claims the runs that were created without a host, and answers them, also if the process that began an answer has died. Any
    * number of processes can serve. Resolves after `drain`, `close` or `idleMs`, or when the signal aborts. Rejects if the
    * cluster does not accept the credential or an option, or if the credential allows to answer none of these runs.
    */
+  serve<Input extends object, Result>(
+    agent: (context: ServeContext<NoInfer<Stored<Input> & ChatInput>, Message>) => NoInfer<Result | PromiseLike<Result> | (void extends Result ? unknown : never)>,
+    options: Declared<ServeOptions, Input, Result>,
+  ): Promise<void>;
+  /** The same for an agent with a plain name, or with none, that returns events. */
   serve<E extends AgentEvent>(agent: (context: ServeContext) => Source<E> | Promise<Source<E>>, options?: ServeOptions): Promise<void>;
   /** The same for an agent that uses steps. */
   serve(agent: (context: ServeContext) => unknown, options?: ServeOptions): Promise<void>;
@@ -608,12 +760,17 @@ export declare class Runlog {
    * Finds the open runs that new code cannot continue. It calls the agent for each run, up to the end of the run's records. It
    * takes no lease, writes nothing, and calls no function of a step. So it does not see the steps inside other steps. It needs `write`.
    */
+  check<Input extends object>(agent: (context: ServeContext<NoInfer<Stored<Input> & ChatInput>, Message>) => unknown, options: Declared<CheckOptions, Input, any>): Promise<Checked>;
+  /** The same for an agent with a plain name, or with none. */
   check(agent: (context: ServeContext) => unknown, options?: CheckOptions): Promise<Checked>;
   /**
    * Waits for the end of a run, and returns what its agent has returned if the host has `result: true`. Rejects with
-   * `not_completed` if the run has another status than `completed`. The `problem` then has the `run`.
+   * `not_completed` if the run has another status than `completed`. The `problem` then has the `run`. With `agent`, it rejects
+   * the run of another agent.
    */
-  result<T = any>(runId: string, options?: { signal?: AbortSignal }): Promise<T>;
+  result<Result>(runId: string, options: { agent: Agent<any, Result>; signal?: AbortSignal }): Promise<Stored<Result>>;
+  /** The same for an id from `ask`, which has the type of the result if the agent is declared. */
+  result<T = any>(runId: RunId<T>, options?: { agent?: string; signal?: AbortSignal }): Promise<T>;
   /** Yields each event after the offset `after` once and in order, through any node. Ends with the run. */
   tail<E extends AgentEvent = AgentEvent & Record<string, any>>(runId: string, options?: { after?: number; live?: boolean; signal?: AbortSignal }): AsyncGenerator<{ offset: number; event: E }, void, void>;
   /**
@@ -644,7 +801,7 @@ export declare class Runlog {
   /** Yields runs, the newest first. */
   runs(options?: RunListOptions): AsyncGenerator<RunInfo, void, void>;
   /** Yields the questions of all threads whose id begins with `prefix`, the newest first. The default status is `pending`. `threadId` and `agent` need level 10. */
-  interrupts(options?: { prefix?: string; threadId?: string; agent?: string; status?: Interrupt["status"]; signal?: AbortSignal }): AsyncGenerator<ListedInterrupt, void, void>;
+  interrupts(options?: { prefix?: string; threadId?: string; agent?: string | Agent; status?: Interrupt["status"]; signal?: AbortSignal }): AsyncGenerator<ListedInterrupt, void, void>;
   /**
    * Yields the changes of all runs from an offset on. It does not end by itself. The default is the oldest change that the
    * cluster keeps, and `tail` is the next one that happens. Rejects with `changes_gone` after about a day.
@@ -654,13 +811,15 @@ export declare class Runlog {
    * Creates or replaces a schedule, so a program can call it at each start. At each time, the cluster creates a run with this input
    * and `keepWaiting`, unless the last one is open. It needs a key with `write` on a prefix of the id, and a cluster with level 11.
    */
-  schedule(id: string, input: Record<string, unknown>, options: ScheduleOptions): Promise<Schedule>;
+  schedule<Input extends object>(id: string, input: NoInfer<Input & ChatInput>, options: Declared<ScheduleOptions, Input, any>): Promise<Schedule>;
+  /** The same for an agent with a plain name, or with none. */
+  schedule(id: string, input: Record<string, any>, options: ScheduleOptions): Promise<Schedule>;
   /** Yields the schedules in order of their ids. */
   schedules(options?: { prefix?: string; signal?: AbortSignal }): AsyncGenerator<Schedule, void, void>;
   /** Removes a schedule, if it exists. Its runs stay. */
   unschedule(id: string, options?: { signal?: AbortSignal }): Promise<void>;
   /** Merges members into the metadata of a thread, and returns all of it. `null` removes a member. */
-  patchThread(threadId: string, patch: { metadata: Record<string, unknown> | null; signal?: AbortSignal }): Promise<{ threadId: string; metadata: Record<string, any> }>;
+  patchThread(threadId: string, patch: { metadata: Record<string, any> | null; signal?: AbortSignal }): Promise<{ threadId: string; metadata: Record<string, any> }>;
   /** Deletes all runs of a thread. Rejects if one of them is open. */
   deleteThread(threadId: string, options?: { signal?: AbortSignal }): Promise<void>;
   /** Requests the end of a run, wherever its host is. If the host does not end it within `withinMs`, the cluster does. */
@@ -681,3 +840,5 @@ export declare class Runlog {
 
 /** Returns a client of a cluster. Give it the addresses of all nodes, so that it can use another one when one fails. */
 export declare function runlog(urls: string | readonly string[], options?: Options): Runlog;
+
+export {}; // the types without `export` are private

@@ -1,5 +1,6 @@
 // runlog for JavaScript: record the steps or the events of an agent, follow a run, take over a run whose host died.
 import { checkFixed } from "./src/access.js";
+import { agentOf, defineAgent, isDeclared } from "./src/agents.js";
 import { ask, retry } from "./src/ask.js";
 import { check } from "./src/check.js";
 import { Claims } from "./src/claims.js";
@@ -10,7 +11,8 @@ import { Leases, drop } from "./src/leases.js";
 import { Level, endingsLevel, jobsLevel, retriesLevel } from "./src/level.js";
 import { changes, list } from "./src/lists.js";
 import { Nodes, runPath, threadPath } from "./src/nodes.js";
-import { checkCount, checkDuration, checkName, flagOf, wrong } from "./src/options.js";
+import { checkOptions } from "./src/option-names.js";
+import { checkCount, checkDuration, checkName, checkTakeover, flagOf, wrong } from "./src/options.js";
 import { pause } from "./src/pause.js";
 import { recordRun } from "./src/recording.js";
 import { resultOf } from "./src/result.js";
@@ -22,9 +24,10 @@ import { Steps } from "./src/steps/steps.js";
 import { follow, tail } from "./src/tail.js";
 import { Tenant } from "./src/tenant.js";
 
-export { RunlogError, StepFailed, StepInterrupted };
+export { RunlogError, StepFailed, StepInterrupted, defineAgent };
 
 /** @typedef {import("./index.js").RecordOptions} RecordOptions */
+/** @typedef {string | import("./index.js").Agent} Named */
 
 /** A claim sends this for a larger `maxTakeovers`, such as Infinity. */
 const mostTakeovers = 1_000_000;
@@ -59,7 +62,8 @@ export class Runlog {
    * @param {string | readonly string[]} urls
    * @param {import("./index.js").Options} [options]
    */
-  constructor(urls, { holder = `js-${crypto.randomUUID()}`, leaseMs = 15_000, takeoverMs = 60_000, keepWaiting, maxTakeovers = 5, tenant, ...connection } = {}) {
+  constructor(urls, options) {
+    const { holder = `js-${crypto.randomUUID()}`, leaseMs = 15_000, takeoverMs = 60_000, keepWaiting, maxTakeovers = 5, tenant, ...connection } = checkOptions("runlog", options);
     if (!(maxTakeovers >= 0)) throw new TypeError("runlog: maxTakeovers must be a number that is 0 or more");
     this.#maxTakeovers = maxTakeovers;
     this.holder = holder;
@@ -82,6 +86,8 @@ export class Runlog {
     const { threadId, signal, onBusy } = options;
     if (["enqueue", "interrupt"].includes(onBusy ?? "")) throw wrong("onBusy of record", '"allow" or "reject" (only a run of `ask` can wait)', onBusy);
     if ("keepWaiting" in options && options.keepWaiting) throw new TypeError("runlog: record has no keepWaiting, because no `serve` takes its runs. Use `ask`, or a long takeoverMs");
+    checkOptions("record", given);
+    checkTakeover(options.onTakeover);
     this.#acquiring++;
     try {
       const runId = options.runId ?? (await this._tenant.newRun(threadId, crypto.randomUUID(), signal));
@@ -104,7 +110,7 @@ export class Runlog {
     const release = () => hold.stop(new RunlogError("released", "the caller gave the run up", { cause: signal?.reason }));
     signal?.addEventListener("abort", release, { once: true });
     if (signal?.aborted) release();
-    const { epoch, takenOver, createdBy, scheduledAt } = hold;
+    const { epoch, takenOver, createdBy, scheduledAt, agent, metadata = {} } = hold;
     const { runId, threadId, retryOf } = this._tenant.received({ runId: hold.runId, threadId: hold.threadId, retryOf: hold.retryOf });
     const maxTakeovers = hold.served ? Infinity : this.#maxTakeovers;
     const steps = new Steps(this._nodes, hold, { input: options.input, maxTakeovers, draining: this.#draining.signal, level: this._level, tenant: this._tenant });
@@ -112,7 +118,7 @@ export class Runlog {
       const { messages, interrupts } = await readQuestion(this._nodes, hold, options.input);
       return this._tenant.received({ messages: await steps.completed(messages), interrupts });
     });
-    const context = { signal: hold.signal, runId, threadId, epoch, takenOver, retryOf, createdBy, scheduledAt, tail: hold.tail, history, ...steps.context() };
+    const context = { signal: hold.signal, runId, threadId, epoch, takenOver, retryOf, createdBy, scheduledAt, agent, metadata, tail: hold.tail, history, ...steps.context() };
     const start = () => (typeof source === "function" ? steps.call(source, async () => ({ ...context, ...(await more?.(steps)) })) : source);
     const done = recordRun(this._nodes, hold, steps, start, { ...options, tenant: this._tenant }).finally(() => {
       signal?.removeEventListener("abort", release);
@@ -122,11 +128,12 @@ export class Runlog {
   }
 
   /**
-   * @param {Record<string, unknown>} input
-   * @param {import("./index.js").AskOptions} [given]
+   * @param {object} input
+   * @param {import("./index.js").AskOptions<Named>} [given]
    */
   async ask(input, given = {}) {
-    const { takeoverMs = this.#takeoverMs, ...options } = given ?? {};
+    if (typeof given === "string") throw wrong("the second argument of ask", "an object with options such as agent", given);
+    const { takeoverMs = this.#takeoverMs, ...options } = checkOptions("ask", given);
     return ask(this.#client, input, { ...options, takeoverMs, keepWaiting: options.keepWaiting ?? this.#keepWaiting });
   }
 
@@ -134,15 +141,15 @@ export class Runlog {
    * @param {string} runId
    * @param {{ force?: boolean, signal?: AbortSignal }} [options]
    */
-  retry(runId, options) {
-    if (typeof options === "boolean") return Promise.reject(wrong("the second argument of retry", "an object such as { force: true }", options));
-    return retry(this.#client, runId, options ?? {});
+  async retry(runId, options) {
+    if (typeof options === "boolean") throw wrong("the second argument of retry", "an object such as { force: true }", options);
+    return retry(this.#client, runId, checkOptions("retry", options));
   }
 
   /**
    * @param {string} id
-   * @param {Record<string, unknown>} input
-   * @param {import("./index.js").ScheduleOptions} options
+   * @param {object} input
+   * @param {import("./index.js").ScheduleOptions<Named>} options
    */
   schedule(id, input, options) {
     return schedule(this.#client, id, input, options);
@@ -151,6 +158,7 @@ export class Runlog {
   /** @param {{ prefix?: string, signal?: AbortSignal }} [options] */
   async *schedules(options = {}) {
     if (typeof options !== "object") throw wrong("the argument of schedules", "an object with prefix", options);
+    checkOptions("schedules", options);
     await this._level.need(jobsLevel, "schedules", options.signal);
     yield* list(this.#client, "schedules", options);
   }
@@ -159,42 +167,45 @@ export class Runlog {
    * @param {string} id
    * @param {{ signal?: AbortSignal }} [options]
    */
-  unschedule(id, { signal } = {}) {
-    return unschedule(this.#client, id, signal);
+  async unschedule(id, options) {
+    return unschedule(this.#client, id, checkOptions("unschedule", options).signal);
   }
 
   /**
-   * @param {(context: import("./index.js").ServeContext) => any} answer
-   * @param {import("./index.js").ServeOptions} [options]
+   * @param {(context: import("./index.js").ServeContext<any, any>) => any} answer
+   * @param {import("./index.js").ServeOptions<Named>} [given]
    */
   async serve(answer, given = {}) {
     if (typeof answer !== "function") throw wrong("the first argument of serve", "a function", answer);
     if (typeof given !== "object") throw wrong("the second argument of serve", "an object with options", given);
-    const { agent, prefix, ...options } = given ?? {};
+    const { agent: named, prefix, ...options } = checkOptions("serve", given);
+    const agent = agentOf(named), result = options.result ?? isDeclared(named);
     const concurrency = options.concurrency ?? 1000, idleMs = options.idleMs ?? Infinity;
     for (const [option, ms] of Object.entries({ leaseMs: this.#leaseMs, takeoverMs: this.#takeoverMs })) {
       if (typeof ms === "number" && !Number.isFinite(ms)) throw wrong(option, "a finite number of milliseconds", ms);
     }
-    checkName("agent", agent ?? undefined);
+    checkTakeover(options.onTakeover);
     if (concurrency !== Infinity) checkCount("concurrency", concurrency);
     checkDuration("idleMs", idleMs);
     if (this.#drained) return pause(10); // a loop around `serve` must not block the steps that still run
     const claims = new Claims(this._nodes, this._level, {
-      holder: this.holder, agent: agent ?? undefined, prefix: this._tenant.inCluster(prefix ?? ""),
+      holder: this.holder, agent, prefix: this._tenant.inCluster(prefix ?? ""),
       leaseMs: this.#leaseMs, takeoverMs: this.#takeoverMs, maxTakeovers: Math.floor(Math.min(this.#maxTakeovers, mostTakeovers)),
     });
-    const serving = new Serving(this.#client, claims, answer, { ...options, concurrency, idleMs });
+    const serving = new Serving(this.#client, claims, answer, { ...options, concurrency, idleMs, result });
     const ended = serving.run().finally(() => this.#servings.delete(serving));
     this.#servings.set(serving, ended);
     await ended;
   }
 
   /**
-   * @param {(context: import("./index.js").ServeContext) => unknown} agent
-   * @param {import("./index.js").CheckOptions} [options]
+   * @param {(context: import("./index.js").ServeContext<any, any>) => unknown} agent
+   * @param {import("./index.js").CheckOptions<Named>} [given]
    */
-  check(agent, options) {
-    return check(this.#client, agent, options ?? {});
+  async check(agent, given) {
+    if (typeof (given ?? {}) !== "object") throw wrong("the second argument of check", "an object with options", given);
+    const options = checkOptions("check", given);
+    return check(this.#client, agent, { ...options, agent: agentOf(options.agent) });
   }
 
   /**
@@ -202,17 +213,18 @@ export class Runlog {
    * @param {{ after?: number, live?: boolean, signal?: AbortSignal }} [options]
    */
   async *tail(runId, options = {}) {
-    for await (const { offset, event } of tail(this._nodes, this._tenant.inCluster(runId), options)) {
+    for await (const { offset, event } of tail(this._nodes, this._tenant.inCluster(runId), checkOptions("tail", options))) {
       yield { offset, event: this._tenant.receivedEvent(event) };
     }
   }
 
   /**
    * @param {string} runId
-   * @param {{ signal?: AbortSignal }} [options]
+   * @param {{ agent?: Named, signal?: AbortSignal }} [options]
    */
-  result(runId, { signal } = {}) {
-    return resultOf(this.#client, runId, signal);
+  async result(runId, options) {
+    const { agent, signal } = checkOptions("result", options);
+    return resultOf(this.#client, runId, agentOf(agent), signal);
   }
 
   /**
@@ -220,7 +232,7 @@ export class Runlog {
    * @param {{ after?: string, signal?: AbortSignal }} [options]
    */
   async *follow(threadId, options = {}) {
-    for await (const { cursor, event } of follow(this._nodes, this._tenant.inCluster(threadId), options)) {
+    for await (const { cursor, event } of follow(this._nodes, this._tenant.inCluster(threadId), checkOptions("follow", options))) {
       yield { cursor, event: this._tenant.receivedEvent(event) };
     }
   }
@@ -230,7 +242,8 @@ export class Runlog {
    * @param {{ signal?: AbortSignal | null }} [options]
    * @returns {Promise<Response>}
    */
-  connect(input, { signal } = {}) {
+  async connect(input, options) {
+    const { signal } = checkOptions("connect", options);
     const sent = { ...input, threadId: this._tenant.inCluster(input.threadId) };
     return this._nodes.send(threadPath(sent.threadId, "/connect?consistency=linearizable"), {
       method: "POST", headers: { Accept: "text/event-stream" }, body: JSON.stringify(sent), signal: signal ?? undefined, web: true,
@@ -244,7 +257,8 @@ export class Runlog {
    * @param {string} runId
    * @param {{ signal?: AbortSignal }} [options]
    */
-  async run(runId, { signal } = {}) {
+  async run(runId, options) {
+    const { signal } = checkOptions("run", options);
     try {
       return this._tenant.received(await this._nodes.json(runPath(this._tenant.inCluster(runId), "?consistency=linearizable"), { signal }));
     } catch (error) {
@@ -257,7 +271,8 @@ export class Runlog {
    * @param {string} threadId
    * @param {{ signal?: AbortSignal }} [options]
    */
-  async thread(threadId, { signal } = {}) {
+  async thread(threadId, options) {
+    const { signal } = checkOptions("thread", options);
     return this._tenant.received(await this._nodes.json(threadPath(this._tenant.inCluster(threadId), "?consistency=linearizable"), { signal }));
   }
 
@@ -265,7 +280,8 @@ export class Runlog {
    * @param {string} threadId
    * @param {{ signal?: AbortSignal }} [options]
    */
-  async history(threadId, { signal } = {}) {
+  async history(threadId, options) {
+    const { signal } = checkOptions("history", options);
     const thread = await readThread(this._nodes, this._tenant.inCluster(threadId), { signal });
     const { messages, interrupts } = await readBranch(this._nodes, thread, { signal });
     return this._tenant.received({ messages, interrupts });
@@ -275,43 +291,46 @@ export class Runlog {
    * @param {string} words
    * @param {import("./index.js").SearchOptions} [options]
    */
-  async search(words, { limit, cursor, ...filter } = {}) {
+  async search(words, options) {
+    const { limit, cursor, ...filter } = checkOptions("search", options);
     const page = await this._nodes.json(`/v1/search?${await filterQuery(this.#client, filter, { q: words, limit, cursor })}`, { signal: filter.signal });
     return { ...page, hits: page.hits.map((/** @type {import("./index.js").Hit} */ hit) => this._tenant.received(hit)) };
   }
 
   /** @param {import("./index.js").RunFilter & { signal?: AbortSignal }} [options] */
   async stats(options = {}) {
-    return this._nodes.json(`/v1/stats?${await filterQuery(this.#client, options)}`, { signal: options.signal });
+    return this._nodes.json(`/v1/stats?${await filterQuery(this.#client, checkOptions("stats", options))}`, { signal: options.signal });
   }
 
   /** @param {import("./index.js").ThreadListOptions} [options] */
-  threads(options) {
-    return list(this.#client, "threads", options);
+  async *threads(options) {
+    yield* list(this.#client, "threads", checkOptions("threads", options));
   }
 
   /** @param {import("./index.js").RunListOptions} [options] */
-  runs(options) {
-    return list(this.#client, "runs", options);
+  async *runs(options) {
+    yield* list(this.#client, "runs", checkOptions("runs", options));
   }
 
-  /** @param {{ prefix?: string, threadId?: string, agent?: string, status?: string, signal?: AbortSignal }} [options] */
+  /** @param {{ prefix?: string, threadId?: string, agent?: Named, status?: string, signal?: AbortSignal }} [options] */
   async *interrupts(options = {}) {
+    checkOptions("interrupts", options);
     const isFiltered = (options.threadId ?? options.agent ?? undefined) !== undefined;
     await this._level.need(isFiltered ? endingsLevel : retriesLevel, isFiltered ? "interrupts with threadId or agent" : "interrupts", options.signal);
     yield* list(this.#client, "interrupts", options);
   }
 
   /** @param {{ from?: number | "tail", signal?: AbortSignal }} [options] */
-  changes(options) {
-    return changes(this.#client, options);
+  async *changes(options) {
+    yield* changes(this.#client, checkOptions("changes", options));
   }
 
   /**
    * @param {string} threadId
-   * @param {{ metadata: Record<string, unknown> | null, signal?: AbortSignal }} patch
+   * @param {{ metadata: object | null, signal?: AbortSignal }} patch
    */
-  async patchThread(threadId, { metadata, signal }) {
+  async patchThread(threadId, patch) {
+    const { metadata, signal } = checkOptions("patchThread", patch);
     checkName("the thread of patchThread", threadId ?? null);
     if (typeof metadata !== "object") throw wrong("metadata", "an object", metadata);
     await this._level.need(retriesLevel, "patchThread", signal);
@@ -322,7 +341,8 @@ export class Runlog {
    * @param {string} threadId
    * @param {{ signal?: AbortSignal }} [options]
    */
-  async deleteThread(threadId, { signal } = {}) {
+  async deleteThread(threadId, options) {
+    const { signal } = checkOptions("deleteThread", options);
     checkName("the thread of deleteThread", threadId ?? null);
     await this._nodes.json(threadPath(this._tenant.inCluster(threadId)), { method: "DELETE", signal });
   }
@@ -331,7 +351,8 @@ export class Runlog {
    * @param {string} runId
    * @param {{ reason?: string, withinMs?: number, signal?: AbortSignal }} [options]
    */
-  async cancel(runId, { reason, withinMs, signal } = {}) {
+  async cancel(runId, options) {
+    const { reason, withinMs, signal } = checkOptions("cancel", options);
     try {
       await this._nodes.json(runPath(this._tenant.inCluster(runId), "/cancel"), { method: "POST", json: { reason, withinMs }, signal });
     } catch (error) {
@@ -344,8 +365,9 @@ export class Runlog {
    * @param {{ expiresInMs?: number, sub?: string, signal?: AbortSignal }} [options]
    * @returns {Promise<string>}
    */
-  async ticket(grants, { expiresInMs, sub, signal } = {}) {
-    for (const { runs } of grants) checkFixed("runs", runs ?? {});
+  async ticket(grants, options) {
+    const { expiresInMs, sub, signal } = checkOptions("ticket", options);
+    for (const grant of grants) checkFixed("runs", checkOptions("a grant", grant).runs ?? {});
     const { ticket } = await this._nodes.json("/v1/tickets", { method: "POST", json: { grants: grants.map((grant) => this._tenant.grant(grant)), expiresInMs, sub }, signal });
     return ticket;
   }
@@ -353,7 +375,7 @@ export class Runlog {
   /** @param {{ withinMs?: number }} [options] */
   async drain(options = {}) {
     if (typeof options === "number") throw wrong("the argument of drain", "an object with withinMs", options);
-    const withinMs = options?.withinMs ?? 25_000;
+    const withinMs = checkOptions("drain", options).withinMs ?? 25_000;
     checkDuration("withinMs", withinMs);
     this.#drained = true;
     const draining = this.#draining;

@@ -1,4 +1,4 @@
-import type { AgentEvent, History, Options, RecordContext, Runlog } from "./index.js";
+import type { AgentEvent, Options, RecordContext, Runlog } from "./index.js";
 
 // This package uses no types of TanStack's packages, so that it fits several versions of them.
 type Any = any;
@@ -38,7 +38,7 @@ export declare function tailChunks<E extends AgentEvent = AgentEvent & Record<st
  * Returns the messages of a history for `chat` and `modelMessagesToUIMessages`, with failed tools in TanStack's form. The
  * `system` and `developer` messages that a ticket without `write` has sent are left out, unless you allow them.
  */
-export declare function toChatMessages(messages: History["messages"], options?: { allowUntrustedInstructions?: boolean }): Any[];
+export declare function toChatMessages(messages: Array<Record<string, any>>, options?: { allowUntrustedInstructions?: boolean }): Any[];
 
 export interface RunlogPersistence {
   readonly log: Runlog;

@@ -1,22 +1,27 @@
 // runlog for TanStack AI: a chat with steps, and stores, locks and run logs. tanstack.d.ts describes these names.
 import { Runlog, runlog } from "./index.js";
+import { checkOptions } from "./src/option-names.js";
 import { interruptStore } from "./src/tanstack/interrupts.js";
 import { lockStore } from "./src/tanstack/locks.js";
 import { messageStore } from "./src/tanstack/messages.js";
 import { metadataStore } from "./src/tanstack/metadata.js";
 import { runLog } from "./src/tanstack/run-log.js";
 import { runStore } from "./src/tanstack/runs.js";
+import { warnOnce } from "./src/warnings.js";
 
 export { tailChunks, toChatMessages } from "./src/tanstack/chunks.js";
 export { invoke } from "./src/tanstack/invoke.js";
 
 /**
  * runlogPersistence returns what TanStack AI's middleware and transports take. tanstack.d.ts describes it.
- * @param {string | readonly string[] | Runlog} urls
- * @param {import("./index.js").Options & { prefix?: string }} [options]
+ * @param {string | readonly string[] | import("./index.js").Runlog} urls
+ * @param {import("./index.js").Options & { prefix?: string }} [given]
  */
-export function runlogPersistence(urls, { prefix: name = "", ...options } = {}) {
+export function runlogPersistence(urls, given) {
+  const { prefix: name = "", ...options } = checkOptions("runlogPersistence", given);
   if (urls instanceof Runlog && options.tenant !== undefined) throw new TypeError("runlog: give the tenant to the client, as in runlog(urls, { tenant })");
+  const [unused] = Object.entries(options).find(([, value]) => value !== undefined) ?? [];
+  if (urls instanceof Runlog && unused) warnOnce(`runlogPersistence has got a client, so it ignores ${unused}. Give that option to runlog(urls, options)`);
   const log = /** @type {any} */ (urls instanceof Runlog ? urls : runlog(/** @type {string[]} */ (urls), options));
   const prefix = log._tenant.inCluster(name);
   return {
@@ -28,7 +33,7 @@ export function runlogPersistence(urls, { prefix: name = "", ...options } = {}) 
       metadata: metadataStore(log._nodes, prefix),
     },
     locks: lockStore(log, prefix),
-    durability: (/** @type {string | Request} */ run, init = {}) => runLog(log, run, init),
+    durability: (/** @type {string | Request} */ run, init = {}) => runLog(log, run, checkOptions("durability", init)),
     close: () => log.close(),
   };
 }

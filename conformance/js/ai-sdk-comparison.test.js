@@ -66,7 +66,7 @@ const direct = (world, feature, answers) => ({
  */
 function logged(world, feature, answers) {
   const log = /** @type {import("@runlog/client").Runlog} */ (world.log), ask = log.ask.bind(log);
-  log.ask = async (...request) => {
+  log.ask = async (/** @type {[any, any?]} */ ...request) => {
     const asked = await ask(...request);
     answers.push(world.host(asked.runId, async (run, witness) => {
       const { agent, settings } = agentOf(feature, witness);

@@ -1,18 +1,22 @@
+import { agentOf, isDeclared } from "./agents.js";
 import { claimsLevel, endingsLevel, jobsLevel, retriesLevel } from "./level.js";
 import { isTransient, runPath } from "./nodes.js";
 import { checkName, flagOf, limitOf, priorityOf, timeoutOf, wrong } from "./options.js";
+import { warnOfEmptied } from "./steps/values.js";
 
-/** @typedef {import("../index.js").AskOptions} AskOptions */
+/** @typedef {import("../index.js").AskOptions<string | import("../index.js").Agent>} AskOptions */
 
 const queueing = ["enqueue", "interrupt"];
 
 /**
  * ask creates a run without a host.
  * @param {import("./client.js").Client} log
- * @param {Record<string, unknown>} input
+ * @param {object} input
  * @param {AskOptions} options
  */
 export async function ask({ _nodes: nodes, _tenant: tenant, _level: level }, input, { key = crypto.randomUUID(), signal, ...options }) {
+  if (isDeclared(input)) throw new TypeError("runlog: give the agent as an option, as in ask(input, { agent })");
+  warnOfEmptied("the input of ask", input);
   const waiting = waitingOf(options);
   const timeoutMs = timeoutOf("timeoutMs", options.timeoutMs);
   const keepWaiting = flagOf("keepWaiting", options.keepWaiting), priority = priorityOf(options.priority);
@@ -52,8 +56,7 @@ export async function retry({ _nodes: nodes, _tenant: tenant, _level: level }, f
  */
 function waitingOf({ agent, startAt, limit, onBusy }) {
   if (onBusy && !["allow", "reject", ...queueing].includes(onBusy)) throw wrong("onBusy", '"allow", "reject", "enqueue" or "interrupt"', onBusy);
-  checkName("agent", agent ?? undefined);
-  return { agent: agent ?? undefined, startAt: timeOf(startAt ?? undefined), limit: limitOf(limit ?? undefined) };
+  return { agent: agentOf(agent), startAt: timeOf(startAt ?? undefined), limit: limitOf(limit ?? undefined) };
 }
 
 /** @param {AskOptions["startAt"]} startAt */
@@ -61,6 +64,6 @@ function timeOf(startAt) {
   if (startAt === undefined) return undefined;
   const ms = startAt instanceof Date ? startAt.getTime() : startAt;
   if (!Number.isFinite(ms) || ms < 0) throw wrong("startAt", "a Date, or a number of milliseconds since 1970", startAt);
-  if (ms === startAt && ms >= 1000 && ms < 1e9) throw wrong("startAt", "a time such as Date.now() + delay", startAt); // it would start at once
+  if (ms === startAt && ms >= 1 && ms < 1e11) throw wrong("startAt", "a time in milliseconds such as Date.now() + delay", startAt); // a delay, or seconds
   return Math.ceil(ms);
 }

@@ -6,7 +6,7 @@ import { filterQuery } from "./filter.js";
 import { readInput, readMessages } from "./history.js";
 import { Hold } from "./hold.js";
 import { runPath } from "./nodes.js";
-import { checkCount, checkName, wrong } from "./options.js";
+import { checkCount, wrong } from "./options.js";
 import { pause } from "./pause.js";
 import { Seats } from "./seats.js";
 import { sharedController } from "./signals.js";
@@ -36,9 +36,7 @@ const patienceMs = 30_000;
  */
 export async function check(log, agent, options) {
   if (typeof agent !== "function") throw wrong("the first argument of check", "a function", agent);
-  if (typeof options !== "object") throw wrong("the second argument of check", "an object with options", options);
   const { signal } = options, max = options.max ?? Infinity;
-  checkName("agent", options.agent ?? undefined);
   if (max !== Infinity) checkCount("max", max);
   signal?.throwIfAborted();
   const stop = sharedController(), abort = () => stop.abort(signal?.reason);

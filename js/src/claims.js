@@ -25,6 +25,8 @@ import { pause } from "./pause.js";
  * @property {number} [scheduledAt]
  * @property {Record<string, any>} [input] absent if the answer would have been too large or too slow
  * @property {Array<Record<string, any>>} [messages] the same
+ * @property {Record<string, any>} [metadata] the same. An older node never sends it
+ * @property {string} [agent]
  * @typedef {{ holder: string, agent?: string, prefix: string, leaseMs: number, takeoverMs: number, maxTakeovers: number }} Wanted
  */
 

@@ -1,10 +1,18 @@
-import type { Recording, RecordOptions, Runlog } from "../index.js";
+import type { Agent, CallOptions, DeferOptions, Recording, RecordOptions, Runlog, Step, StepOptions, StepRunner } from "../index.js";
 import type { Hold } from "./hold.js";
 import type { Leases } from "./leases.js";
 import type { Level } from "./level.js";
 import type { Nodes } from "./nodes.js";
 import type { Steps } from "./steps/steps.js";
 import type { Tenant } from "./tenant.js";
+
+/** A StepRunner without the overloads that only compute types. */
+export interface Runner extends Omit<StepRunner, "step" | "tool" | "call" | "defer"> {
+  step(name: string, fn: (step: Step) => unknown, options?: StepOptions): Promise<any>;
+  tool(callId: string, fn: (step: Step) => unknown, options?: StepOptions): Promise<any>;
+  call(name: string, input?: object, options?: CallOptions<string | Agent>): Promise<any>;
+  defer(name: string, input?: object, options?: DeferOptions<string | Agent>): Promise<void>;
+}
 
 /** A client with the parts that the modules of this package share. */
 export interface Client extends Runlog {

@@ -45,7 +45,7 @@ export class Hold {
    * @param {import("./nodes.js").Nodes} nodes
    * @param {import("./appends.js").Appends} appends
    * @param {{ runId: string, threadId: string, holder: string, epoch: number, tail: number, leaseMs: number, takeoverMs: number, askedAt: number, claim?: Claim }
-   *   & Pick<import("../index.js").RunInfo, "retryOf" | "firstRunId" | "createdBy" | "scheduledAt">} run
+   *   & Pick<import("../index.js").RunInfo, "retryOf" | "firstRunId" | "createdBy" | "scheduledAt" | "agent" | "metadata">} run
    * `askedAt`: when the request for the lease was sent, as `performance.now` gives it
    */
   constructor(nodes, appends, run) {
@@ -58,6 +58,8 @@ export class Hold {
     this.firstRunId = run.firstRunId;
     this.createdBy = run.createdBy;
     this.scheduledAt = run.scheduledAt;
+    this.agent = run.agent;
+    this.metadata = run.metadata;
     this.threadId = run.threadId;
     this.holder = run.holder;
     this.epoch = run.epoch;

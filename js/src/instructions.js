@@ -1,6 +1,6 @@
 /**
  * forModel returns a conversation without the `system` and `developer` messages that a web page has sent. The node marks them.
- * @param {Array<Record<string, any>>} messages
+ * @param {any[]} messages
  * @param {boolean} [allowUntrustedInstructions] keeps them
  */
 export const forModel = (messages, allowUntrustedInstructions) =>

@@ -1,4 +1,5 @@
 // Checks of options. JSON turns NaN and an invalid Date into null, so the cluster would not see these mistakes.
+import { checkOptions } from "./option-names.js";
 
 /**
  * checkName throws unless an option is absent, or is a text that is not empty.
@@ -45,6 +46,7 @@ export function timeoutOf(option, value) {
 export function limitOf(limit) {
   if (limit === undefined) return undefined;
   if (typeof limit !== "object") throw wrong("limit", "an object with key and max", limit);
+  checkOptions("limit", limit);
   checkName("limit.key", limit.key ?? null);
   checkCount("limit.max", limit.max);
   return { key: limit.key, max: limit.max };
@@ -58,6 +60,14 @@ export function limitOf(limit) {
 export function flagOf(option, value) {
   if (typeof (value ?? false) !== "boolean") throw wrong(option, "true or false", value);
   return value ? true : undefined;
+}
+
+/**
+ * checkTakeover throws unless the option `onTakeover` has one of its values. `null` means absent.
+ * @param {unknown} value
+ */
+export function checkTakeover(value) {
+  if ((value ?? "replay") !== "replay" && value !== "continue") throw wrong("onTakeover", '"replay" or "continue"', value);
 }
 
 /**

@@ -1,6 +1,9 @@
 // Schedules: the cluster creates a run at each time of a cron expression.
+import { agentOf } from "./agents.js";
 import { jobsLevel } from "./level.js";
+import { refuseMistakes } from "./option-names.js";
 import { checkName, limitOf, priorityOf, timeoutOf, wrong } from "./options.js";
+import { warnOfEmptied } from "./steps/values.js";
 
 /** @typedef {import("./client.js").Client} Client */
 
@@ -8,16 +11,19 @@ import { checkName, limitOf, priorityOf, timeoutOf, wrong } from "./options.js";
  * schedule creates or replaces a schedule.
  * @param {Client} log
  * @param {string} id
- * @param {Record<string, unknown>} input
- * @param {import("../index.js").ScheduleOptions} options
+ * @param {object} input
+ * @param {import("../index.js").ScheduleOptions<string | import("../index.js").Agent>} options
  */
 export async function schedule(log, id, input, options) {
   const path = pathOf(log, id);
   if (typeof options !== "object" || options === null) throw wrong("the third argument of schedule", 'an object such as { cron: "@daily" }', options);
+  refuseMistakes("schedule", options);
+  warnOfEmptied("the input of schedule", input);
   const { signal, ...members } = options; // the cluster rejects the members that it does not know
   checkName("cron", members.cron ?? null);
   const json = {
-    ...members, input, limit: limitOf(members.limit ?? undefined), priority: priorityOf(members.priority), timeoutMs: timeoutOf("timeoutMs", members.timeoutMs),
+    ...members, input, agent: agentOf(members.agent), limit: limitOf(members.limit ?? undefined),
+    priority: priorityOf(members.priority), timeoutMs: timeoutOf("timeoutMs", members.timeoutMs),
   };
   await log._level.need(jobsLevel, "schedule", signal);
   return log._tenant.received(await log._nodes.json(path, { method: "PUT", json, signal }));

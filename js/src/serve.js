@@ -1,6 +1,7 @@
 import { RunlogError, hasCode } from "./error.js";
 import { readInput, readMessages } from "./history.js";
 import { drop } from "./leases.js";
+import { runPath } from "./nodes.js";
 import { pause, turn } from "./pause.js";
 import { Seats } from "./seats.js";
 import { shared } from "./signals.js";
@@ -132,8 +133,9 @@ export class Serving {
     const input = run.input ?? (await readInput(nodes, hold).catch((error) => hold.stop(error))) ?? {};
     const { runId, threadId, done } = this.#log._start(hold, agent, { input, onTakeover, result }, async (steps) => {
       const messages = await steps.completed(run.messages ?? (await readMessages(nodes, hold)));
+      const { metadata = {} } = run.metadata ? run : await nodes.json(runPath(run.runId, "?consistency=linearizable"), { signal: hold.signal, patienceMs: Infinity });
       hold.signal.throwIfAborted();
-      return { takenOver: tail > 1, input, messages, callerRunId: this.#log._tenant.inProgram(run.callerRunId), callerStatus: run.callerStatus };
+      return { takenOver: tail > 1, input, messages, metadata, agent: run.agent, callerRunId: this.#log._tenant.inProgram(run.callerRunId), callerStatus: run.callerStatus };
     });
     const outcome = await done;
     (async () => onEnd?.({ runId, threadId, ...outcome }))().catch((error) => console.error("runlog: onEnd failed:", error));

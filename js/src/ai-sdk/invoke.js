@@ -1,6 +1,7 @@
 // The loop of the AI SDK with steps. A new host runs the loop from its start, and finished calls return their records.
 import { withNewestAnswers } from "../history.js";
 import { forModel } from "../instructions.js";
+import { refuseMistakes } from "../option-names.js";
 import { scopeOf, stepsMember } from "../steps/scope.js";
 import { checkApprovals, withRealApprovals } from "./approvals.js";
 import { Loop } from "./loop.js";
@@ -17,14 +18,16 @@ const invoking = new WeakSet();
  * invoke runs `streamText` or a ToolLoopAgent. ai-sdk.d.ts describes it.
  * @param {any} run
  * @param {any} agent
- * @param {any} [options]
+ * @param {any} [given]
  */
-export async function invoke(run, agent, { noRepeat = [], allowUntrustedInstructions, steer, approvalsNeed, toolTimeoutMs, ...options } = {}) {
+export async function invoke(run, agent, given = {}) {
+  const { noRepeat = [], allowUntrustedInstructions, steer, approvalsNeed, toolTimeoutMs, ...options } = given;
   const loop = new Loop(scopeOf(run), { approvalsNeed, toolTimeoutMs });
   const steering = new Steering(run, loop, { steer, allowUntrustedInstructions });
   if (typeof agent !== "function" && !(agent?.settings && agent.stream)) throw new TypeError("invoke: give streamText or a ToolLoopAgent");
   if (typeof agent !== "function" && !agent.version) throw new TypeError("invoke: this agent is from an old version of the package ai. Install version 7");
   if (agent.name === "generateText") throw new TypeError("invoke: give streamText instead of generateText");
+  refuseMistakes("invoke of the AI SDK", given);
   refuseUnrecorded(options);
   if (loop.scope.isStopped) await loop.scope.ready();
   if (invoking.has(run[stepsMember])) throw new TypeError("invoke: another invoke of this run has not ended. Inside a tool, call the AI SDK directly");
@@ -70,7 +73,7 @@ function followTimeouts(loop, signal, timeout) {
  * messagesOf returns the history for the model. A call that the user has passed over instead of approving it is denied.
  * @param {import("../../index.js").History} history
  * @param {Loop} loop
- * @param {Array<Record<string, any>>} taken by an earlier `invoke` of this run
+ * @param {any[]} taken by an earlier `invoke` of this run
  * @param {Parameters<typeof toModelMessages>[1]} options
  */
 async function messagesOf(history, loop, taken, options) {

@@ -1,5 +1,6 @@
 // AG-UI messages as messages for a model of the AI SDK.
 import { forModel } from "../instructions.js";
+import { checkOptions } from "../option-names.js";
 import { decode, typesKey } from "../steps/values.js";
 import { defined, toUIMessages } from "./ui-messages.js";
 
@@ -9,7 +10,8 @@ import { defined, toUIMessages } from "./ui-messages.js";
  * @param {{ tools?: Record<string, any>, allowUntrustedInstructions?: boolean }} [options]
  * @returns {Promise<any[]>}
  */
-export async function toModelMessages(history, { tools, allowUntrustedInstructions } = {}) {
+export async function toModelMessages(history, options) {
+  const { tools, allowUntrustedInstructions } = checkOptions("toModelMessages", options);
   const { messages: all, interrupts } = Array.isArray(history) ? { messages: history, interrupts: [] } : history;
   const messages = [];
   const types = new Map(all.map(({ toolCallId, metadata }) => [toolCallId, metadata?.[typesKey]]));

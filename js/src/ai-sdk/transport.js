@@ -1,4 +1,5 @@
 // A ChatTransport of the AI SDK. The id of a chat is the id of its thread.
+import { checkOptions } from "../option-names.js";
 import { Conversation } from "./conversation.js";
 import { Watcher } from "./watcher.js";
 
@@ -21,7 +22,7 @@ export function chatTransport(log) {
     reconnectToStream: async (/** @type {any} */ { chatId, abortSignal }) => conversationOf(chatId).resume(abortSignal),
     watch(/** @type {any} */ chat, /** @type {import("../../ai-sdk.js").WatchOptions} */ options = {}) {
       if (typeof chat?.id !== "string" || !chat.resumeStream) throw new TypeError("watch: give a Chat, or what useChat returns");
-      const watcher = new Watcher(log, conversationOf(chat.id), chat, options);
+      const watcher = new Watcher(log, conversationOf(chat.id), chat, checkOptions("watch", options));
       return () => watcher.stop();
     },
   };

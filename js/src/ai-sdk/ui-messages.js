@@ -19,14 +19,14 @@ export const beginsStep = (step, id, isCall) => step.id !== id || (id === undefi
 
 /**
  * toUIMessages returns the messages for `useChat`. Everything between two questions is one answer.
- * @param {History | History["messages"]} history
+ * @param {History | any[]} history
  * @returns {any[]}
  */
 export const toUIMessages = (history) => [...sourcedMessages(history).keys()];
 
 /**
  * sourcedMessages returns each UI message with the messages of the log that it is made of.
- * @param {History | History["messages"]} history
+ * @param {History | any[]} history
  * @returns {Map<any, any[]>}
  */
 export function sourcedMessages(history) {

@@ -1,4 +1,6 @@
 // Checks of what an agent passes to its steps.
+import { agentOf, isDeclared } from "../agents.js";
+import { checkOptions, listOf, refuseUnknown, warnOfUnknown } from "../option-names.js";
 import { checkCount, checkDuration, checkName, limitOf, timeoutOf, wrong } from "../options.js";
 import { plainJson } from "./values.js";
 
@@ -34,13 +36,17 @@ export function nameOf(method, name) {
   return name;
 }
 
-/** @param {import("../../index.js").StepOptions | undefined} options */
-export function stepOptionsOf(options) {
+/**
+ * @param {"step" | "tool"} method
+ * @param {import("../../index.js").StepOptions | undefined} options
+ */
+export function stepOptionsOf(method, options) {
   const repeat = options?.repeat ?? true;
   if (typeof repeat !== "boolean" || typeof (options ?? {}) !== "object") throw new TypeError("the options of a step must be an object with repeat (true or false), timeoutMs or retry");
+  checkOptions(method, options);
   const timeoutMs = timeoutOf("timeoutMs", options?.timeoutMs);
   if ((options?.retry ?? undefined) === undefined) return { repeat, timeoutMs };
-  const { attempts, delayMs, when } = optionsOf("retry", options?.retry, ["attempts", "delayMs", "when"]);
+  const { attempts, delayMs, when } = optionsOf("the retry of a step", "retry", options?.retry);
   if ((when ?? undefined) !== undefined && typeof when !== "function") throw wrong("retry.when", "a function", when);
   if (attempts !== Infinity) checkCount("retry.attempts", attempts);
   return { repeat, timeoutMs, retry: { attempts, when, delayMs: durationOf("retry.delayMs", delayMs ?? 1000) } };
@@ -63,7 +69,7 @@ export function sleepOf(time, clock) {
  * @returns {Awaited}
  */
 export function inboxOf(options, clock) {
-  const waitMs = optionsOf("the second argument of inbox", options ?? {}, ["waitMs"]).waitMs ?? 0;
+  const waitMs = optionsOf("inbox", "the second argument of inbox", options ?? {}).waitMs ?? 0;
   if (waitMs === Infinity) return { inbox: true, until: waitMs };
   const ms = timeLeftOf("waitMs", waitMs);
   return ms === 0 ? { inbox: true } : { inbox: true, until: clock.after(ms) };
@@ -75,7 +81,7 @@ export function inboxOf(options, clock) {
  * @returns {Awaited}
  */
 export function callOf(input, options) {
-  const { timeoutMs, ...others } = optionsOf("the third argument of call", options ?? {}, ["agent", "limit", "timeoutMs"]);
+  const { timeoutMs, ...others } = optionsOf("call", "the third argument of call", options ?? {});
   return { call: { ...childOf("call", input, others), timeoutMs: timeoutOf("timeoutMs", timeoutMs) } };
 }
 
@@ -87,7 +93,7 @@ export function callOf(input, options) {
 export function deferOf(input, options) {
   const misplaced = options === undefined && /** @type {any} */ (input)?.on;
   if (Array.isArray(misplaced) && endStatuses.includes(misplaced[0])) throw new TypeError("defer: give the options as the third argument, after the input");
-  const { on: given, ...others } = optionsOf("the third argument of defer", options ?? {}, ["agent", "limit", "on"]);
+  const { on: given, ...others } = optionsOf("defer", "the third argument of defer", options ?? {});
   const on = given ?? undefined;
   const isList = Array.isArray(on) && on.length > 0 && on.every((status) => endStatuses.includes(status));
   if (on !== undefined && !isList) throw wrong("on", `a list with one or more of ${listOf(endStatuses)}`, on);
@@ -100,26 +106,26 @@ export function deferOf(input, options) {
  * @param {unknown} input
  * @param {Record<string, any>} options
  */
-function childOf(method, input, { agent, limit }) {
-  checkName("agent", agent ?? undefined);
+function childOf(method, input, { agent, limit, metadata }) {
+  if (isDeclared(input)) throw new TypeError(`${method}: give the agent as an option, as in ${method}(name, input, { agent })`);
   const what = `the input of ${method}`;
   if (typeof input === "function") throw new TypeError(`${method}: give an input, and serve the function as the child's agent`);
-  return { input: objectOf(what, plainJson(what, input ?? {})), agent: agent ?? undefined, limit: limitOf(limit ?? undefined) };
+  return {
+    input: objectOf(what, plainJson(what, input ?? {})), agent: agentOf(agent), limit: limitOf(limit ?? undefined),
+    metadata: (metadata ?? undefined) === undefined ? undefined : objectOf("metadata", plainJson("metadata", metadata)),
+  };
 }
-
-/** @param {string[]} names */
-const listOf = (names) => names.join(", ").replace(/, (?=\w+$)/, " and ");
 
 /**
  * optionsOf refuses unknown options. Otherwise `{ wait: 5000 }` would not wait, and nobody would learn why.
+ * @param {import("../option-names.js").Taker} taker
  * @param {string} what
  * @param {unknown} value
- * @param {string[]} names
  */
-function optionsOf(what, value, names) {
+function optionsOf(taker, what, value) {
+  if (value instanceof Date) throw wrong(what, "an object with options", value);
   const options = objectOf(what, value);
-  const unknown = Object.keys(options).some((name) => !names.includes(name) && options[name] !== undefined);
-  if (unknown || options instanceof Date) throw wrong(what, `an object with only ${listOf(names)}`, value);
+  refuseUnknown(taker, options);
   return options;
 }
 
@@ -162,13 +168,17 @@ export function usageOf(usage) {
     if (name === "provider" || name === "model") checkName(`usage.${name}`, value);
     else if (!Number.isSafeInteger(value) || value < 0) throw wrong(`usage.${name}`, "a whole number that is 0 or more", value);
   }
+  warnOfUnknown("usage", usage); // the model has answered, so an error would lose its answer
   return Object.fromEntries(given);
 }
+
+/** `Date` reads "3600" as a year, and "01.02.2030" as the second of January. */
+const misreadDate = /^\s*(?:[\d.]+\s*$|\d{1,2}[.-]\s*\d{1,2}[.-])/;
 
 /** expiryOf returns the end of a question as AG-UI writes it. @param {unknown} expiresAt */
 export function expiryOf(expiresAt) {
   if (expiresAt === undefined || expiresAt === null) return undefined;
-  const date = typeof expiresAt === "string" ? new Date(expiresAt) : expiresAt;
+  const date = typeof expiresAt === "string" && !misreadDate.test(expiresAt) ? new Date(expiresAt) : expiresAt;
   if (!(date instanceof Date) || Number.isNaN(date.getTime())) throw wrong("expiresAt", "a Date, or a time in ISO 8601", expiresAt);
   return date.toISOString();
 }

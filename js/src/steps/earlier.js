@@ -57,7 +57,7 @@ export function hasOpenCalls(messages) {
 /**
  * withResults returns a conversation in which these results follow their calls. They replace what a call has: a denial, or a
  * result from the page that does not know of the effect.
- * @param {Array<Record<string, any>>} messages
+ * @param {any[]} messages
  * @param {Array<Record<string, any>>} results TOOL_CALL_RESULTs
  */
 export function withResults(messages, results) {

@@ -1,5 +1,7 @@
 /** The `code` of a step that has timed out. */
 export const timeoutCode = "step_timeout";
+/** The `code` of a step whose function has returned something that cannot be stored. It has had its effect, so it never runs again. */
+export const unstoredCode = "result_not_stored";
 
 /** StepFailed says that a step has no result. Its message, its cause and its code are the same on each host. */
 export class StepFailed extends Error {

@@ -56,6 +56,6 @@ export const callEvents = ({ parentMessageId, toolCallId, toolCallName, args, me
  * @param {boolean} [exact] as for `encode`
  */
 export function resultEvent(toolCallId, value, metadata, exact) {
-  const { json: content, types } = typeof value === "string" ? { json: value, types: undefined } : encode(value, exact);
+  const { json: content, types } = typeof value === "string" ? { json: value, types: undefined } : encode(value, exact, `the result of the call ${toolCallId}`);
   return { type: "TOOL_CALL_RESULT", messageId: `${toolCallId}-result`, toolCallId, role: "tool", content, metadata: types ? { ...metadata, [typesKey]: types } : metadata };
 }

@@ -1,3 +1,4 @@
+import { unstoredCode } from "./errors.js";
 import { typesKey } from "./values.js";
 
 /**
@@ -75,7 +76,7 @@ export class Past {
 
   /**
    * addRetry forgets the order of the steps inside a step, and their errors. The error of a tool stays, because the
-   * conversation has it as the result of the call.
+   * conversation has it as the result of the call. So does that of a step whose result could not be stored.
    * @param {string} name
    * @param {boolean | undefined} retried the retry of a run gives a step all its attempts again
    */
@@ -84,8 +85,8 @@ export class Past {
     if (!this.#scopes.has(`${name}/`)) return;
     const isInside = (/** @type {string} */ other) => other.startsWith(`${name}/`);
     for (const names of [this.#scopes, this.#failures, this.#until, this.#cancelled]) for (const other of names.keys()) if (isInside(other)) names.delete(other);
-    for (const [other, { error }] of this.#finished) {
-      if (isInside(other) && typeof error === "string" && !other.startsWith("tool:", prefixOf(other).length)) this.#finished.delete(other);
+    for (const [other, { error, code }] of this.#finished) {
+      if (isInside(other) && typeof error === "string" && code !== unstoredCode && !other.startsWith("tool:", prefixOf(other).length)) this.#finished.delete(other);
     }
   }
 

@@ -25,7 +25,7 @@ import { decode, encode, typesKey } from "./values.js";
  */
 export async function storeValue(outbox, { name, call, recall, exact, notes, context }, attempt, value) {
   if (!call) {
-    const { json, types } = encode(value, exact);
+    const { json, types } = encode(value, exact, `the result of the step ${name}`);
     const emitted = (recall && attempt.emitted) || undefined;
     await outbox.store(() => [...attempt.kept(), write(stepRecord({ step: name, value: JSON.parse(json), types, emitted, notes, context, ...attempt.cost }))]);
     return decode(JSON.parse(json), types);
@@ -42,10 +42,11 @@ export async function storeValue(outbox, { name, call, recall, exact, notes, con
  * @param {Subject} subject
  * @param {Attempt | undefined} attempt
  * @param {unknown} error
+ * @param {string} [code] of the record, in place of that of an inner step
  */
-export function storeError(outbox, { name, call, notes, context }, attempt, error) {
+export function storeError(outbox, { name, call, notes, context }, attempt, error, code) {
   const text = isRefusedEvent(error) ? `${error.code}: ${error.message}` : textOf(error);
-  return storeFailure(outbox, { step: name, ...stepFailureOf(error), error: text, notes, context, ...attempt?.cost }, call && resultEvent(call.id, text, { failed: true }), attempt);
+  return storeFailure(outbox, { step: name, ...stepFailureOf(error), ...(code && { code }), error: text, notes, context, ...attempt?.cost }, call && resultEvent(call.id, text, { failed: true }), attempt);
 }
 
 /**

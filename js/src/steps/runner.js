@@ -1,5 +1,5 @@
 import { Attempt } from "./attempt.js";
-import { keepThrown, timeoutCode } from "./errors.js";
+import { StepFailed, keepThrown, timeoutCode, unstoredCode } from "./errors.js";
 import { errorOf } from "./failure.js";
 import { storeCutOff, storeError, storeInterruption, storeRetry, storeValue } from "./record.js";
 import { delayOf, triesAgain } from "./retry.js";
@@ -158,7 +158,7 @@ export class Runner {
     if (timeout?.failure) await inner.stepsEnded();
     if (timeout?.failure && !task.repeat) return this.#throw(task, await storeInterruption(outbox, subjectOf(one), attempt, timeoutCode), error);
     if (await mayRetry(one, error)) return this.#retry(one, error);
-    return this.#throw(task, await storeError(outbox, subjectOf(one), attempt, error), error);
+    return this.#throw(task, await storeError(outbox, subjectOf(one), attempt, error, inner.ended === "returned" ? unstoredCode : undefined), error);
   }
 
   /**
@@ -202,9 +202,11 @@ export class Runner {
 const subjectOf = ({ task: { name, call, recall, exact }, inner: { notes }, context }) => ({ name, call, recall, exact, context, notes: notes.length > 0 ? notes : undefined });
 
 /**
- * mayRetry is false for a function that has returned. It has had its effect, even if its value cannot be stored.
+ * mayRetry is false for a function that has returned. It has had its effect, even if its value cannot be stored. The step around
+ * it would only get the same failure again.
  * @param {Try} one
  * @param {unknown} error
  */
 const mayRetry = ({ task: { retry }, inner, failures }, error) =>
-  retry !== undefined && inner.ended === "failed" && !inner.notes.some(({ interrupt }) => interrupt) && triesAgain(retry, failures + 1, error);
+  retry !== undefined && inner.ended === "failed" && !(error instanceof StepFailed && error.code === unstoredCode)
+  && !inner.notes.some(({ interrupt }) => interrupt) && triesAgain(retry, failures + 1, error);

@@ -307,13 +307,13 @@ export class Scope {
   /**
    * forUsers returns the public methods that start steps.
    * @param {boolean} [doubtful]
-   * @returns {import("../../index.js").StepRunner}
+   * @returns {import("../client.js").Runner}
    */
   forUsers(doubtful) {
     return {
-      step: (name, fn, options) => this.step(name, workOf("step", "a name", name, fn), { doubtful, ...stepOptionsOf(options) }),
+      step: (name, fn, options) => this.step(name, workOf("step", "a name", name, fn), { doubtful, ...stepOptionsOf("step", options) }),
       tool: (callId, fn, options) => {
-        const result = this.tool(callId, workOf("tool", "the id of a call", callId, fn), { doubtful, ...stepOptionsOf(options) })
+        const result = this.tool(callId, workOf("tool", "the id of a call", callId, fn), { doubtful, ...stepOptionsOf("tool", options) })
           .catch((error) => (error instanceof StepInterrupted ? error.message : Promise.reject(error)));
         result.catch(() => {}); // the log has the failure of a tool that nobody awaits
         return result;

@@ -1,6 +1,7 @@
 import { Clock } from "../clock.js";
 import { RunlogError, hasCode } from "../error.js";
 import { jobsLevel, retriesLevel } from "../level.js";
+import { checkOptions } from "../option-names.js";
 import { pause, turn } from "../pause.js";
 import { isRestricted, needsOf, restricted } from "../questions.js";
 import { sharedController } from "../signals.js";
@@ -117,7 +118,7 @@ export class Steps {
   /** context returns what steps add to the context of an agent. */
   context() {
     const runner = () => this.scope().forUsers(!followsAwait && !currentScope(this) && this.#runner.working > 0);
-    return /** @satisfies {Partial<import("../../index.js").RecordContext> & Record<symbol, Steps>} */ ({
+    return /** @satisfies {import("../client.js").Runner & Pick<import("../../index.js").RecordContext, "interrupt"> & Record<symbol, Steps>} */ ({
       [stepsMember]: this,
       step: (name, fn, options) => runner().step(name, fn, options),
       tool: (callId, fn, options) => runner().tool(callId, fn, options),
@@ -126,7 +127,8 @@ export class Steps {
       inbox: (name, options) => runner().inbox(name, options),
       call: (name, input, options) => runner().call(name, input, options),
       defer: (name, input, options) => runner().defer(name, input, options),
-      interrupt: (id, { reason = "input_required", message, toolCallId, expiresAt, needs } = {}) => {
+      interrupt: (id, details) => {
+        const { reason = "input_required", message, toolCallId, expiresAt, needs } = checkOptions("interrupt", details);
         if (typeof id !== "string" || id === "") throw new TypeError("interrupt: give an id");
         if (this.#closed && !this.halted.aborted) throw new TypeError(this.#closed);
         this.scope().note({ interrupt: restricted({ id, reason, message, toolCallId, expiresAt: this.clock.expiry(expiryOf(expiresAt)) }, needsOf("needs", needs)) });

@@ -1,6 +1,6 @@
 import { hasCode } from "../error.js";
 import { isRefusedEvent } from "../hold.js";
-import { endingsLevel } from "../level.js";
+import { endingsLevel, jobsLevel } from "../level.js";
 import { write } from "../written.js";
 import { Calls } from "./calls.js";
 import { stepRecord } from "./events.js";
@@ -13,7 +13,7 @@ import { endOf } from "./waits.js";
  * @property {number} [until] the end of a sleep, or of the wait for a message
  * @property {boolean} [inbox]
  * @property {Child} [call]
- * @typedef {{ input?: object, agent?: string, limit?: object, timeoutMs?: number, defer?: { on?: string[] } }} Child
+ * @typedef {{ input?: object, agent?: string, limit?: object, metadata?: object, timeoutMs?: number, defer?: { on?: string[] } }} Child
  * @typedef {import("./performer.js").Task} Task
  * @typedef {import("./past.js").Finished} Finished
  */
@@ -71,8 +71,9 @@ export class Waiter {
    * needLevel rejects if a node would not know an option of a child.
    * @param {Child} call
    */
-  #needLevel({ defer, timeoutMs }) {
+  #needLevel({ defer, timeoutMs, metadata }) {
     const { hold, level } = this.#parts;
+    if (metadata) return level.need(jobsLevel, "the metadata of a child", hold.signal, Infinity);
     return (defer || timeoutMs !== undefined) && level.need(endingsLevel, defer ? "defer" : "timeoutMs of call", hold.signal, Infinity);
   }
 

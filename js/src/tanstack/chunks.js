@@ -1,6 +1,7 @@
 // What steps store, in the form that TanStack AI reads.
 import { isRetry, isTaken } from "../history.js";
 import { forModel } from "../instructions.js";
+import { checkOptions } from "../option-names.js";
 import { runPath } from "../nodes.js";
 import { isWithdrawal } from "../steps/events.js";
 import { decode, typesKey } from "../steps/values.js";
@@ -12,7 +13,8 @@ import { decode, typesKey } from "../steps/values.js";
  * @param {{ signal?: AbortSignal }} [options]
  * @returns {AsyncGenerator<any, void, void>}
  */
-export async function* tailChunks(log, runId, { signal } = {}) {
+export async function* tailChunks(log, runId, options) {
+  const { signal } = checkOptions("tailChunks", options);
   for await (const { offset, event } of /** @type {AsyncIterable<any>} */ (log.tail(runId, { signal }))) {
     yield event.type === "TOOL_CALL_RESULT" ? resultOf(event) : event;
     if (!isWithdrawal(event) && !isTaken(event) && !isRetry(event)) continue;
@@ -25,7 +27,8 @@ export async function* tailChunks(log, runId, { signal } = {}) {
  * @param {Array<Record<string, any>>} messages
  * @param {{ allowUntrustedInstructions?: boolean }} [options]
  */
-export function toChatMessages(messages, { allowUntrustedInstructions } = {}) {
+export function toChatMessages(messages, options) {
+  const { allowUntrustedInstructions } = checkOptions("toChatMessages", options);
   const cutOff = new Set(messages.filter(({ metadata }) => metadata?.interrupted).map(({ toolCallId }) => toolCallId));
   return inOrderOfCalls(forModel(messages, allowUntrustedInstructions)).map((message) => {
     if (message.role !== "tool") return message.toolCalls?.some((/** @type {any} */ { id }) => cutOff.has(id)) ? withJsonArguments(message) : message;

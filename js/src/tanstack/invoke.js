@@ -1,6 +1,7 @@
 // The loop of TanStack's `chat` with steps. A new host runs the loop from its start, and finished steps return their results.
 import { asSent, withNewestAnswers } from "../history.js";
 import { forModel } from "../instructions.js";
+import { refuseMistakes } from "../option-names.js";
 import { isApprovedBy, isRestricted, needsOf, restricted } from "../questions.js";
 import { withResults } from "../steps/earlier.js";
 import { callEvents, resultEvent } from "../steps/events.js";
@@ -14,11 +15,13 @@ import { ToolCalls } from "./tool-calls.js";
  * invoke runs a chat. tanstack.d.ts describes it.
  * @param {import("../../index.js").RecordContext & { input?: Record<string, any> }} run
  * @param {(options: any) => any} chat
- * @param {Record<string, any>} options
+ * @param {Record<string, any>} given
  */
-export async function invoke(run, chat, { noRepeat = [], allowUntrustedInstructions, approvalsNeed, toolTimeoutMs, ...options }) {
+export async function invoke(run, chat, given) {
+  const { noRepeat = [], allowUntrustedInstructions, approvalsNeed, toolTimeoutMs, ...options } = given;
   const scope = scopeOf(run); // from here on an error fails the run, so that no other host tries it
   if (typeof chat !== "function" || !options.adapter) throw new TypeError("invoke: give the function chat of TanStack AI, and its options");
+  refuseMistakes("invoke of TanStack AI", given);
   for (const name of ["outputSchema", "subagents"]) if (options[name]) throw new TypeError(`invoke: ${name} does not work with steps. Call chat inside of a step`);
   const steps = new LoopSteps(scope, "TanStack AI", toolTimeoutMs);
   const loop = new Loop(scope, steps, run.takenOver || run.retryOf !== undefined, options, noRepeat);

@@ -1,0 +1,41 @@
+// Finds the name that somebody has meant.
+
+const unit = /(?<=[a-z])(?:Ms|MS|Millis|Milliseconds|S|Secs?|Seconds|Minutes|Id|ID|[_-](?:ms|millis|milliseconds|s|secs?|seconds|minutes|id))$/;
+
+/** plain makes `thread_id` and `threadID` the same. @param {string} name */
+const plain = (name) => name.toLowerCase().replace(/[_-]/g, "");
+
+/** stem makes `timeout`, `timeoutMs` and `timeout_seconds` the same, and `thread` and `threadId`. @param {string} name */
+export const stem = (name) => plain(name.replace(unit, ""));
+
+/**
+ * nearMiss returns the one of `names` from which `given` differs only by its style, a unit or a slip of the finger.
+ * @param {string} given
+ * @param {readonly string[]} names
+ */
+export function nearMiss(given, names) {
+  const typed = plain(given);
+  return names.find((name) => plain(name) === typed)
+    ?? names.find((name) => stem(name) === stem(given))
+    ?? names.find((name) => isSlip(1, plain(name), typed) || isSlip(1, stem(name), stem(given)))
+    ?? names.find((name) => isSlip(2, plain(name), typed));
+}
+
+/** isSlip allows one slip for four letters, so that the name stays recognizable. @type {(slips: number, name: string, typed: string) => boolean} */
+const isSlip = (slips, name, typed) => name.length >= 4 * slips && isWithin(slips, name, typed);
+
+/**
+ * isWithin reports whether two texts are equal after at most so many slips: a letter is missing, added, wrong, or swapped with the next.
+ * @param {number} slips
+ * @param {string} a
+ * @param {string} b
+ * @returns {boolean}
+ */
+function isWithin(slips, a, b) {
+  if (a === b) return true;
+  if (slips === 0 || Math.abs(a.length - b.length) > slips) return false;
+  let at = 0;
+  while (a[at] === b[at]) at++;
+  const after = (/** @type {number} */ i, /** @type {number} */ j) => isWithin(slips - 1, a.slice(at + i), b.slice(at + j));
+  return after(1, 0) || after(0, 1) || after(1, 1) || (a[at] === b[at + 1] && a[at + 1] === b[at] && after(2, 2));
+}

@@ -1,0 +1,16 @@
+/** A program that makes up names must not fill the memory or the console. */
+const maxWarnings = 1000;
+
+/** @type {Set<string>} */
+const warned = new Set();
+
+/**
+ * warnOnce reports a probable mistake that the package cannot refuse, because working programs may have it.
+ * @param {string} text
+ * @param {string} [kind] only the first warning of each kind is written
+ */
+export function warnOnce(text, kind = text) {
+  if (warned.has(kind) || warned.size >= maxWarnings) return;
+  warned.add(kind);
+  console.warn(`runlog: ${text}`);
+}

@@ -1,0 +1,101 @@
+import assert from "node:assert/strict";
+import { after, before, it } from "node:test";
+import { StepFailed, defineAgent, runlog } from "../index.js";
+import { checkOptions, optionNames } from "../src/option-names.js";
+import { startCluster } from "./stage.js";
+
+/** @type {import("./stage.js").Cluster} */
+let cluster;
+/** @type {import("../index.js").Runlog} */
+let log;
+before(async () => {
+  cluster = await startCluster({ single: true });
+  log = runlog(cluster.urls);
+});
+after(async () => {
+  await log.close();
+  await cluster.stop();
+});
+
+/** @type {(agent: (run: any) => unknown) => Promise<import("../index.js").Outcome>} */
+const outcomeOf = async (agent) => (await log.record(agent)).done;
+
+it("each option is refused in another style, with the right name", () => {
+  for (const [taker, names] of Object.entries(optionNames)) {
+    for (const name of names) {
+      for (const typed of [name.toUpperCase(), `${name.replace(/[A-Z]/g, "_$&").toLowerCase()}_`, ...(name.length > 5 ? [name[0] + name.slice(2)] : [])]) {
+        assert.throws(() => checkOptions(/** @type {any} */ (taker), { [typed]: 1 }), { message: new RegExp(`Use ${name}\\b`) }, `${typed} of ${taker}`);
+      }
+    }
+  }
+});
+
+it("each method of the client refuses a wrong option before its first request", async () => {
+  /** @type {any} */
+  const silent = runlog(cluster.urls, { fetch: () => assert.fail("a request") });
+  const agent = () => {};
+  /** @type {Record<string, unknown[]>} */
+  const leading = { record: [agent], serve: [agent], check: [agent], ask: [{}], connect: [{}], ticket: [[]], schedule: ["id", {}], stats: [], threads: [], runs: [], interrupts: [], changes: [], schedules: [] };
+  for (const method of Object.keys(optionNames).filter((name) => name in silent && name !== "drain")) {
+    const called = silent[method](...(leading[method] ?? ["id"]), { abortSignal: 1 });
+    await assert.rejects(called.next?.() ?? called, { name: "TypeError", message: `runlog: ${method} has no option "abortSignal". Use signal` });
+  }
+  await assert.rejects(silent.drain({ timeout: 1 }), /Use withinMs/);
+  await assert.rejects(silent.ask({}, { idempotencyKey: "k" }), /Use key/);
+  await assert.rejects(silent.ask({}, { delayMs: 5 }), /Use startAt/);
+  await assert.rejects(silent.ask({}, { startAt: 1_800_000_000 }), /startAt must be a time in milliseconds/);
+  await assert.rejects(silent.serve(agent, { name: "support" }), /Use agent/);
+  assert.throws(() => runlog(cluster.urls, /** @type {any} */ ({ apiKey: "k" })), /Use access/);
+});
+
+it("a step with a wrong option does not run", async () => {
+  const effect = () => assert.fail("the effect");
+  /** @type {Array<[(run: any) => unknown, RegExp]>} */
+  const mistakes = [
+    [(run) => run.step("a", effect, { noRepeat: true }), /Use repeat: false/],
+    [(run) => run.tool("a", effect, { timeout: 5 }), /Use timeoutMs/],
+    [(run) => run.step("a", effect, { retry: { maxAttempts: 2 } }), /Use attempts/],
+    [(run) => run.call("a", {}, { name: "b" }), /Use agent/],
+    [(run) => run.interrupt("a", { expiresIn: 5 }), /Use expiresAt/],
+    [(run) => run.interrupt("a", { expiresAt: "01.02.2030" }), /ISO 8601/],
+  ];
+  for (const [agent, advice] of mistakes) assert.match(String((await outcomeOf(async (run) => agent(run))).error), advice);
+});
+
+it("other unknown options, and results that JSON empties, get one warning", async (t) => {
+  const warn = t.mock.method(console, "warn", () => {});
+  for (let i = 0; i < 2; i++) {
+    await log.ask({}, /** @type {any} */ ({ agent: "nobody", name: "Ana", unset: undefined }));
+    await outcomeOf((run) => run.step("read", () => ({ seen: new Map([[1, 2]]), at: new Date() }), { colour: "red" }));
+  }
+  assert.deepEqual(warn.mock.calls.map(({ arguments: [text] }) => text), [
+    'runlog: ask has no option "name". Use agent',
+    'runlog: step has no option "colour". It takes only repeat, retry and timeoutMs',
+    'runlog: the member "seen" of the result of the step read#1 has the type Map, whose content JSON drops. Use plain objects, arrays and texts',
+  ]);
+});
+
+it("a step whose result cannot be stored does not run again in the next attempt of the step around it", async () => {
+  let effects = 0;
+  const send = () => {
+    const receipt = { number: ++effects, self: {} };
+    return Object.assign(receipt, { self: receipt });
+  };
+  const retry = { attempts: 3, delayMs: 1 };
+  const { error } = await outcomeOf((run) => run.step("outer", () => run.step("send", send, { retry }).catch(() => Promise.reject(new Error("wrapped"))), { retry }));
+  assert.match(String(error), /wrapped/);
+  assert.equal(effects, 1);
+  const plain = await outcomeOf((run) => run.step("send", send));
+  assert.equal(plain.error instanceof StepFailed && plain.error.code, "result_not_stored");
+});
+
+it("a declared agent stands for its name, and its result reaches the client", async () => {
+  /** @type {import("../index.js").Agent<{ n: number }, unknown[]>} */
+  const double = defineAgent("double");
+  void log.serve(async (run) => [2 * run.input.n, run.agent, run.metadata], { agent: double });
+  const { runId } = await log.ask({ n: 2 }, { agent: double, metadata: { user: "ana" } });
+  assert.deepEqual(await log.result(runId), [4, "double", { user: "ana" }]);
+  assert.equal((await log.runs({ agent: double }).next()).value?.runId, runId);
+  await assert.rejects(log.result(runId, { agent: defineAgent("other") }), /belongs to the agent double, not to other/);
+  assert.deepEqual((await outcomeOf((run) => run.call("child", { n: 3 }, { agent: double }))).result, [6, "double", {}]);
+});
