@@ -51,39 +51,47 @@ func host(id event.RunID, servers []string) error {
 	if err != nil {
 		return err
 	}
-	return steps.Run(ctx, h, agent)
+	charge := func(euros int, key string) { log.Printf("tool: charges %d euros with the key %s", euros, key) }
+	return steps.Run(ctx, h, shop{pick: rand.IntN, pause: 300 * time.Millisecond, charge: charge}.agent)
+}
+
+// shop has the parts of the agent that its crash test replaces.
+type shop struct {
+	pick   func(n int) int // a number below n
+	pause  time.Duration   // after each word of the model
+	charge func(euros int, key string)
 }
 
 // agent is called from its start on each host.
-func agent(ctx context.Context) error {
+func (sh shop) agent(ctx context.Context) error {
 	euros, err := steps.Do(ctx, "model", func(ctx context.Context, s *steps.Step) (int, error) {
-		euros := 10 + rand.IntN(90)
+		euros := 10 + sh.pick(90)
 		s.ToolCall("call-1", "charge", map[string]int{"euros": euros})
-		return euros, say(ctx, s, fmt.Sprintf("This costs %d euros.", euros))
+		return euros, sh.say(ctx, s, fmt.Sprintf("This costs %d euros.", euros))
 	})
 	if err != nil {
 		return err
 	}
 	receipt, err := steps.Tool(ctx, "call-1", func(_ context.Context, s *steps.Step) (string, error) {
-		log.Printf("tool: charges %d euros with the key %s", euros, s.Key)
-		return fmt.Sprint("receipt ", rand.IntN(10_000)), nil
+		sh.charge(euros, s.Key)
+		return fmt.Sprint("receipt ", sh.pick(10_000)), nil
 	})
 	if err != nil {
 		return err
 	}
 	_, err = steps.Do(ctx, "model", func(ctx context.Context, s *steps.Step) (any, error) {
-		return nil, say(ctx, s, fmt.Sprintf("You have paid %d euros and got %s. Your order will arrive in %d days.", euros, receipt, 2+rand.IntN(8)))
+		return nil, sh.say(ctx, s, fmt.Sprintf("You have paid %d euros and got %s. Your order will arrive in %d days.", euros, receipt, 2+sh.pick(8)))
 	})
 	return err
 }
 
 // say streams a text like a slow model.
-func say(ctx context.Context, s *steps.Step, text string) error {
+func (sh shop) say(ctx context.Context, s *steps.Step, text string) error {
 	log.Printf("model: attempt %d", s.Attempt)
 	for word := range strings.SplitAfterSeq(text, " ") {
 		s.Text(word)
 		select {
-		case <-time.After(300 * time.Millisecond):
+		case <-time.After(sh.pause):
 		case <-ctx.Done():
 			return ctx.Err()
 		}
