@@ -166,5 +166,5 @@ func (c *Client) Hold(ctx context.Context, claimed ClaimedRun) *Handle {
 	if string(claimed.Metadata) != "{}" {
 		run.Metadata = claimed.Metadata
 	}
-	return c.newHandle(ctx, run, claimed.acquired, claimed.asked)
+	return c.newHandle(ctx, run, claimed.acquired, claimed.asked).withSkips(claimed.SkippedMs)
 }

@@ -35,6 +35,8 @@ type Handle struct {
 	c   *Client
 	run event.Run
 
+	skippedMs *int64 // see [Handle.SkippedMs]
+
 	// ctx belongs to the run, like the context of a request in net/http. It lives longer than a single call.
 	ctx    context.Context
 	cancel context.CancelCauseFunc
@@ -63,7 +65,7 @@ func (c *Client) Start(ctx context.Context, n NewRun) (*Handle, error) {
 	if err != nil {
 		return nil, err
 	}
-	return c.newHandle(ctx, run.Run, asked, asked), nil
+	return c.newHandle(ctx, run.Run, asked, asked).withSkips(run.SkippedMs), nil
 }
 
 // Takeover says how to take over a run.
@@ -104,11 +106,11 @@ func (c *Client) Takeover(ctx context.Context, id event.RunID, t Takeover) (*Han
 		return nil, fmt.Errorf("take over: %w", err)
 	}
 	asked := time.Now()
-	run, err = c.takeLease(ctx, run, t)
+	run, skippedMs, err := c.takeLease(ctx, run, t)
 	if err != nil {
 		return nil, fmt.Errorf("take over run %s: %w", id, err)
 	}
-	return c.newHandle(ctx, run, asked, asked), nil
+	return c.newHandle(ctx, run, asked, asked).withSkips(skippedMs), nil
 }
 
 // newHandle makes the handle of a lease that was requested at the time asked. A request that waits gets its lease later.

@@ -43,6 +43,8 @@ type Lease struct {
 	Open *event.Open  `json:"open"`
 	// CancelRequested is set in the answer to a renewal if somebody has requested the end of the run.
 	CancelRequested bool `json:"cancelRequested"`
+	// SkippedMs is as in [ClaimedRun]. It is set only when a run's lease was acquired.
+	SkippedMs *int64 `json:"skippedMs,omitempty"`
 }
 
 // leases has the calls about leases and locks. A lock is a lease that belongs to a name, not to a run.
@@ -161,12 +163,12 @@ func (c *leases) Cancel(ctx context.Context, id event.RunID, reason string, with
 const defaultLeaseMs = 15_000
 
 // takeLease acquires run, which was read before, and returns its current state.
-func (c *leases) takeLease(ctx context.Context, run event.Run, t Takeover) (event.Run, error) {
+func (c *leases) takeLease(ctx context.Context, run event.Run, t Takeover) (_ event.Run, skippedMs *int64, _ error) {
 	got, err := c.acquire(ctx, runPath(run.RunID, "/lease"), Acquisition{
 		Holder: t.Holder, LeaseMs: t.LeaseMs, Wait: t.Wait, IfEpoch: t.Steal, Steal: t.Steal != nil, Agent: t.Agent, Retries: t.Retries,
 	})
 	if err != nil {
-		return run, err
+		return run, nil, err
 	}
 	lease := t.LeaseMs
 	if lease == 0 {
@@ -174,5 +176,5 @@ func (c *leases) takeLease(ctx context.Context, run event.Run, t Takeover) (even
 	}
 	run.Epoch, run.Tail, run.Open, run.Wait = got.Epoch, got.Tail, got.Open, nil
 	run.Lease = &event.Lease{Holder: t.Holder, LeaseMs: lease, State: event.LeaseStateHeld}
-	return run, nil
+	return run, got.SkippedMs, nil
 }

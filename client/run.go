@@ -90,6 +90,8 @@ type CreatedRun struct {
 	// Created is false if the run already existed.
 	Created bool  `json:"created"`
 	Token   Token `json:"-"`
+	// SkippedMs is as in [ClaimedRun]. It is set only if the call has acquired the lease.
+	SkippedMs *int64 `json:"skippedMs,omitempty"`
 }
 
 // CreateRun creates a run. If the run already exists in the same thread, CreateRun returns it, and acquires its

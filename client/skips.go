@@ -12,10 +12,23 @@ type Skips struct {
 	SkippedMs int64 `json:"skippedMs"` // the sum of all skips
 }
 
+// SkippedMs returns how far tests had moved the time when the handle got its lease. ok is false unless the node is temporary.
+func (h *Handle) SkippedMs() (ms int64, ok bool) {
+	if h.skippedMs == nil {
+		return 0, false
+	}
+	return *h.skippedMs, true
+}
+
+func (h *Handle) withSkips(skippedMs *int64) *Handle {
+	h.skippedMs = skippedMs
+	return h
+}
+
 // skipsWait is how long a node may hold one request of AwaitSkips.
 const skipsWait = 20 * time.Second
 
-// AwaitSkips is for the library of a host. While the host has runs with ClaimedRun.SkippedMs, it repeats this call with
+// AwaitSkips is for the library of a host. While the host has runs with [Handle.SkippedMs], it repeats this call with
 // the round of the last answer, at first 0. waiting names the runs that only wait. A skip does not move the time while
 // other runs work.
 func (c *leases) AwaitSkips(ctx context.Context, round int64, waiting []Held) (got Skips, err error) {

@@ -18,11 +18,12 @@ const (
 // clock is the time of the waits of one execution. It is the wall clock of the host, but does not follow its jumps. It also
 // converts the times of other hosts and of the cluster, so that no wrong clock ends a wait early.
 type clock struct {
-	began    time.Time     // with the monotonic clock
-	logAhead event.Time    // at least so much is the time of the log ahead of this clock
-	ahead    time.Duration // so much is the clock of the cluster ahead
-	stamp    *clockStamp   // nil without a claim, or from an older node
-	skipped  *atomic.Int64 // how many milliseconds tests have skipped since the claim. nil unless the node is temporary
+	began         time.Time     // with the monotonic clock
+	logAhead      event.Time    // at least so much is the time of the log ahead of this clock
+	ahead         time.Duration // so much is the clock of the cluster ahead
+	stamp         *clockStamp   // nil without a claim, or from an older node
+	skipped       *atomic.Int64 // how many milliseconds skips have moved this clock. nil unless the node is temporary
+	skippedBefore int64         // the skips that logAhead and ahead include
 }
 
 // clockStamp relates the time in a record to the time of the log. Its JSON is stored.
@@ -40,9 +41,6 @@ func newClock(claimed *client.ClaimedRun) clock {
 	c.logAhead = floorMs(claimed.ClockAhead)
 	if told := claimed.Clock; told != nil {
 		c.ahead, c.stamp = told.ClusterAhead, &clockStamp{-floorMs(-told.MostAhead), floorMs(told.Leaps)}
-	}
-	if claimed.SkippedMs != nil {
-		c.skipped = new(atomic.Int64)
 	}
 	return c
 }
@@ -97,7 +95,7 @@ func (c clock) fromLog(t event.Time) event.Time { return max(t-c.logAhead, 1) }
 // cluster's clock can be the wrong one, and be corrected later.
 func (c clock) expiry(t time.Time) time.Time {
 	ahead := c.ahead + c.lead(time.Now())
-	if c.stamp != nil && !t.IsZero() && (ahead > maxSkew || c.skipped != nil && c.skipped.Load() > 0) {
+	if !t.IsZero() && (c.stamp != nil && ahead > maxSkew || c.skipped != nil && c.skipped.Load() > 0) {
 		return t.Add(ahead.Round(time.Millisecond))
 	}
 	return t

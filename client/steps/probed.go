@@ -1,7 +1,6 @@
 package steps
 
 import (
-	"cmp"
 	"context"
 	"encoding/json"
 
@@ -67,7 +66,7 @@ type probedRun struct{ x *execution }
 func (r probedRun) Rests() (due event.Time, ok bool) {
 	_, until, ok := r.x.rests()
 	if until != 0 {
-		until += event.Time(*cmp.Or(r.x.claimed.SkippedMs, new(int64)))
+		until += event.Time(r.x.clock.skippedBefore)
 	}
 	return until, ok
 }

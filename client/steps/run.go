@@ -70,10 +70,8 @@ func (c Config) run(host context.Context, h *client.Handle, p *place, agent func
 	x := newExecution(host, c, newWriter(ctx, h, stop), p)
 	defer x.close()
 	defer x.limitDrain()()
+	defer x.followSkips(h, p)()
 	defer x.attachProbe()()
-	if p != nil {
-		defer p.skips.join(x)()
-	}
 	defer context.AfterFunc(h.Context(), func() { stop(context.Cause(h.Context())) })()
 
 	if err := x.prepare(); err != nil {

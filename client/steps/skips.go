@@ -3,6 +3,7 @@ package steps
 import (
 	"context"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/runlog/runlog/client"
@@ -21,11 +22,23 @@ type skips struct {
 	stop  context.CancelFunc // ends follow
 }
 
-// join lets a run follow the skips. The caller must call the result.
-func (s *skips) join(x *execution) (leave func()) {
-	if x.clock.skipped == nil {
+// followSkips lets the clock of a run follow the skips. p is nil, unless h comes from a claim. The caller must call the result.
+func (x *execution) followSkips(h *client.Handle, p *place) (end func()) {
+	total, ok := h.SkippedMs()
+	if !ok {
 		return func() {}
 	}
+	x.clock.skipped = new(atomic.Int64)
+	if p != nil {
+		x.clock.skippedBefore = total
+		return p.skips.join(x)
+	}
+	// Without a claim, the records do not relate their times to the log. So the clock of each host includes all skips.
+	return (&skips{client: h.Client(), goroutines: &x.goroutines, total: total}).join(x)
+}
+
+// join adds a run. The caller must call the result.
+func (s *skips) join(x *execution) (leave func()) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if len(s.runs) == 0 {
@@ -63,15 +76,15 @@ func (s *skips) advance(total int64) (waiting []client.Held) {
 	for x := range s.runs {
 		x.skipTo(s.total)
 		if _, _, ok := x.rests(); ok {
-			waiting = append(waiting, client.Held{RunID: x.claimed.RunID, Epoch: x.claimed.Epoch})
+			waiting = append(waiting, client.Held{RunID: x.handle.Run().RunID, Epoch: x.handle.Epoch()})
 		}
 	}
 	return waiting
 }
 
-// skipTo moves the clock by the skips since the claim.
+// skipTo moves the clock by the skips that it does not include yet.
 func (x *execution) skipTo(total int64) {
-	if ms := total - *x.claimed.SkippedMs; ms > x.clock.skipped.Load() {
+	if ms := total - x.clock.skippedBefore; ms > x.clock.skipped.Load() {
 		x.clock.skipped.Store(ms)
 		x.activity.wake()
 	}

@@ -122,8 +122,8 @@ func (c *Cluster) logger() *slog.Logger { return slog.New(slog.NewTextHandler(c.
 // begun, so a test needs no sleep. Call it from the goroutine of the test.
 //
 // Sleeps, delays between attempts, start times, schedules, timeouts of runs and calls, and the expiry of questions become due.
-// That includes the waits that a host of Serve keeps. Leases, takeover windows, [steps.WithTimeout], the deadlines of contexts
-// and the waits of [steps.Run] use the real time.
+// That includes the waits that a host keeps. Leases, takeover windows, [steps.WithTimeout] and the deadlines of contexts use
+// the real time.
 //
 // The time moves in one jump. A sleep that begins after it needs another skip.
 func (c *Cluster) Skip(d time.Duration) {

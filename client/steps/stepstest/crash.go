@@ -67,7 +67,7 @@ func TryCrashes(t testing.TB, newAgent func(Effect) steps.Agent, o Options) (poi
 	if err := c.runUndisturbed(); err != nil {
 		return 0, err
 	}
-	if at := slices.IndexFunc(c.first.runs, func(r runReport) bool { return r.status == event.StatusFailed }); at >= 0 {
+	if at := slices.IndexFunc(c.first.runs, func(r runReport) bool { return r.code == "agent_failed" }); at >= 0 {
 		t.Logf("stepstest: %s fails even without a crash: %s", cmp.Or(c.first.runs[at].who, "the run"), c.first.runs[at].failure)
 	}
 	return c.tryPoints()

@@ -217,3 +217,59 @@ func TestSkipAndCheck(t *testing.T) {
 	c.Skip(8 * time.Hour)
 	await.Equal(t, "the status", event.StatusCompleted, func() event.Status { return read().Status })
 }
+
+func TestSkipEndsTheWaitsThatAHostKeeps(t *testing.T) {
+	t.Parallel()
+	c := stepstest.NewCluster(t)
+	c.Skip(time.Hour)
+	h, err := c.Client.Start(t.Context(), client.NewRun{Holder: "h"})
+	if err != nil {
+		t.Fatal(err)
+	}
+	ended := make(chan error, 1)
+	go func() {
+		ended <- steps.Run(t.Context(), h, func(ctx context.Context) error { return steps.Sleep(ctx, "bake", 8*time.Hour) })
+	}()
+	c.Skip(7 * time.Hour)
+	if c.Skip(0); len(ended) > 0 {
+		t.Fatal("the sleep has ended an hour early")
+	}
+	c.Skip(time.Hour)
+	if err := await.Receive(t, "the end of the run", ended); err != nil {
+		t.Error(err)
+	}
+}
+
+func TestCheckOfManyRuns(t *testing.T) {
+	t.Parallel()
+	c, runs := stepstest.NewCluster(t), tier.Pick(20, 1000)
+	agent := func(last string) steps.Agent {
+		return func(ctx context.Context, _ event.Run) error {
+			for range 19 {
+				if err := do(ctx, "work", nothing); err != nil {
+					return err
+				}
+			}
+			return steps.Sleep(ctx, last, time.Hour)
+		}
+	}
+	var left atomic.Int64
+	c.Serve(steps.Host{OnEnd: func(event.Run, error) { left.Add(1) }}, agent("nap"))
+	for n := range runs {
+		if _, err := c.Client.CreateRun(t.Context(), client.NewRun{RunID: event.RunID(fmt.Sprint(n%2, "-", n)), Input: []byte("{}")}); err != nil {
+			t.Fatal(err)
+		}
+	}
+	await.Equal(t, "the number of runs that sleep", int64(runs), left.Load)
+	for o, want := range map[steps.CheckOptions]int{{}: runs, {Prefix: "1-"}: runs / 2, {Max: 3}: 3, {Agent: "other"}: 0} {
+		code, diverged := agent("nap"), 0
+		if want == runs {
+			code, diverged = agent("renamed"), runs
+		}
+		began := time.Now()
+		got, err := steps.Check(t.Context(), c.Client, code, o)
+		if t.Logf("%+v: %v", o, time.Since(began)); err != nil || got.Checked != want || len(got.Diverged) != diverged {
+			t.Errorf("%+v: %d of %d runs diverge, want %d of %d: %v", o, len(got.Diverged), got.Checked, diverged, want, err)
+		}
+	}
+}
