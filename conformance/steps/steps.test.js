@@ -25,6 +25,7 @@ import { play } from "./play.js";
 import { Processes } from "./processes.js";
 import { reports } from "./reports.js";
 import { chains, claimedRetries, playChain } from "./retrying.js";
+import { rollouts } from "./rollouts.js";
 import { servings } from "./serving.js";
 import { stops } from "./stops.js";
 import { orderOf, playTakeover, takeovers } from "./takeovers.js";
@@ -177,6 +178,7 @@ function* habitCells() {
 describe("steps", { concurrency: true }, () => {
   group("kills", 72, [...inPairs(kills), ...inPairs(forEveryPair, [...pairs, ...otherPairs]), ...orders()]);
   group("deploys with long waits", 72, inPairs(slowDeploys));
+  group("hosts with old code", 6, inEachLanguage({ rollouts }));
   group("a kill after a write", STEPS_WAITS === "all" ? 4 : 12, inPairs(cutsOf, cutPairs));
   group("claims", 36, inEachLanguage({ servings, reports, claimedRetries, sleeps, timeouts, inboxes, retries, calls, errors, continuing, defers, cancels, limits }));
   group("habits", 24, habitCells());
