@@ -14,8 +14,8 @@ const shortestLookMs = 3, longestLookMs = 50;
 const settleMs = 250;
 
 /**
- * Bench runs trials side by side on one cluster. It skips time only while all of them rest, and only to the first time at which
- * something is due. So each trial sees its waits end in their real order.
+ * Bench runs trials side by side on one cluster. It skips time only while all of them rest, and never beyond the first of
+ * several times of one trial. So each trial sees its waits end in their real order.
  */
 export class Bench {
   #cluster;
@@ -76,8 +76,9 @@ export class Bench {
     const began = performance.now(), trials = [...this.#running];
     const changes = () => trials.reduce((sum, [trial]) => sum + trial.changes, this.#running.size), before = changes();
     const dues = await Promise.all(trials.map(([trial]) => this.#look(trial)));
-    const dueAt = Math.min(...dues.map((due) => due ?? Infinity));
-    const skips = this.#moving === 0 && dueAt < Infinity && trials.length === this.#running.size && !dues.includes(undefined) && trials.every(([trial]) => trial.stillRests);
+    const rests = dues.flatMap((rest) => rest ?? []);
+    const dueAt = Math.min(Math.max(...rests.map(({ dueAt }) => dueAt)), ...rests.flatMap(({ hasRace, dueAt }) => (hasRace ? dueAt : [])));
+    const skips = this.#moving === 0 && rests.length === trials.length && trials.length === this.#running.size && trials.every(([trial]) => trial.stillRests);
     await (skips ? (this.#skip = this.#skipTo(dueAt)) : pause(this.#lookMs));
     this.#lookMs = changes() === before ? Math.min(1.2 * this.#lookMs, longestLookMs) : shortestLookMs;
     for (const [at, [trial, running]] of trials.entries()) {
@@ -89,12 +90,12 @@ export class Bench {
   }
 
   /**
-   * look ends a trial that is over. For one that rests until a time, it returns that time.
+   * look ends a trial that is over. For one that rests until a time, it returns that rest.
    * @param {Trial} trial
    */
   async #look(trial) {
     const rest = await trial.rest(this.#skippedMs);
-    if (!rest || rest.dueAt < Infinity) return rest?.dueAt;
+    if (!rest || rest.dueAt < Infinity) return rest;
     if (rest.runs.some(({ ended }) => !ended) && performance.now() < rest.since + settleMs) return undefined;
     const obstacle = trial.obstacle(rest.runs);
     this.#end(trial, obstacle ? { obstacle } : reportOf(trial, rest.runs).then((report) => ({ report })));

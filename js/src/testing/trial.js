@@ -13,6 +13,7 @@ import { Host } from "./host.js";
  * @typedef {import("../../testing.js").CrashTestOptions & { create: (effect: import("../../testing.js").Effect) => Agent | Promise<Agent> }} Subject
  * @typedef {Object} Rest nothing happens in a trial before some time has passed
  * @property {number} dueAt on the clock of `performance.now`, until the next skip. It is Infinity if nothing will happen
+ * @property {boolean} hasRace whether something else is due later. If not, a skip beyond `dueAt` changes nothing
  * @property {RunInfo[]} runs the oldest first
  * @property {number} since
  * @property {number} changes the number of the trial's changes at that time
@@ -99,7 +100,8 @@ export class Trial {
     const since = performance.now();
     const sleeps = holds.flatMap(({ waits, clock }) => waits?.open.map(({ until = Infinity }) => until - clock.now()) ?? []);
     const timeouts = open.map(({ timeoutAt = Infinity }) => timeoutAt - Date.now() - skippedMs);
-    this.#rest = { dueAt: since + Math.min(...sleeps, ...timeouts), runs, since, changes };
+    const dues = [...sleeps, ...timeouts].filter(Number.isFinite);
+    this.#rest = { dueAt: since + Math.min(...dues), hasRace: dues.length > 1, runs, since, changes };
     return this.stillRests ? this.#rest : undefined;
   }
 
