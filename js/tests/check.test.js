@@ -1,4 +1,4 @@
-// New code meets the records of open runs: in `check`, and in a host that gives them back.
+// `check` tries new code on the records of open runs.
 import assert from "node:assert/strict";
 import { after, before, describe, it } from "node:test";
 import { runlog } from "../index.js";

@@ -48,6 +48,16 @@ describe("a skip", { concurrency: 3 }, () => {
     assert.equal((await log.run(runId))?.result, "delivered");
   });
 
+  it("ends the sleep of a run of record", async (t) => {
+    const { log, skip } = await clusterOf(t);
+    const { done } = await log.record(async (run) => {
+      await run.step("knead", () => {});
+      await run.sleep("bake", 8 * hour);
+    });
+    await skip(8 * hour);
+    assert.equal((await done).status, "completed");
+  });
+
   it("starts delayed runs, and ends runs at their timeout", async (t) => {
     const { log, skip } = await clusterOf(t, (run) => (run.input.sleeps ? run.sleep("long", 9 * hour) : "started"));
     await skip(24 * hour); // later times keep their distance
