@@ -5,7 +5,9 @@ import { readFileSync, writeFileSync } from "node:fs";
 import process from "node:process";
 import { after, before, describe, it } from "node:test";
 import { runlog } from "@runlog/client";
-import { startCluster } from "../../js/tests/stage.js";
+import { testCluster } from "@runlog/client/testing";
+import { Host } from "../../js/src/testing/host.js";
+import { provideBinary } from "../../js/tests/stage.js";
 
 /**
  * @typedef {Object} Feature
@@ -18,15 +20,18 @@ import { startCluster } from "../../js/tests/stage.js";
  * @typedef {"alone" | "one host" | "a death before each record" | "a death after each record"} Way
  */
 
+/** @type {Partial<Record<Way, string>>} */
+const deadlyPoints = { "a death before each record": "after", "a death after each record": "stored" };
+
 /** fresh returns a word that no other call gets. The comparison numbers these words in the order of their appearance. */
 export const fresh = () => `zq${crypto.randomUUID().slice(0, 8)}`;
 
 /** World is what one conversation does outside of its hosts. */
 export class World {
-  #urls;
+  #url;
   #way;
-  /** The steps whose records a host has tried to store. @type {Set<string>} */
-  #reached = new Set();
+  /** The steps at which a host has died. @type {Set<string>} */
+  #deadly = new Set();
   /** @type {Set<string>} */
   #stored = new Set();
   /** @type {Map<string, number>} */
@@ -43,16 +48,16 @@ export class World {
   repeated = [];
 
   /**
-   * @param {string[]} urls
+   * @param {string} url
    * @param {Way} way
    * @param {Feature} feature
    */
-  constructor(urls, way, { parallel }) {
-    this.#urls = urls;
+  constructor(url, way, { parallel }) {
+    this.#url = url;
     this.#way = way;
     this.#repeats = way === "a death before each record" || (way === "a death after each record" && parallel);
     /** The client of the page. The framework alone has none. */
-    this.log = way === "alone" ? undefined : runlog(urls, { takeoverMs: 600_000 });
+    this.log = way === "alone" ? undefined : runlog(url, { takeoverMs: 600_000 });
   }
 
   /**
@@ -82,38 +87,25 @@ export class World {
    * @param {(run: import("@runlog/client").RecordContext, witness: Witness) => Promise<unknown>} agent
    */
   async host(runId, agent) {
-    for (;; this.deaths++) {
-      const death = new AbortController();
-      const log = runlog(this.#urls, { leaseMs: 600_000, takeoverMs: 600_000, maxTakeovers: Infinity, fetch: this.#fetchOf(runId, death) });
-      const { epoch, done } = await log.record((run) => agent(run, this.witness(death.signal)), { runId, signal: death.signal });
+    for (const since = performance.now(); ; this.deaths++) {
+      const host = new Host((point) => this.#diesAt(`${runId} ${point.step}`, point.kind), since);
+      const log = runlog(this.#url, { leaseMs: 600_000, takeoverMs: 600_000, maxTakeovers: Infinity });
+      const { done } = await log.record((run) => (host.take(run, log.holder), agent(run, this.witness(host.signal))), { runId });
       const { result, error } = await done;
-      if (!death.signal.aborted) return void this.results.push(error ? { error: /** @type {Error} */ (error).message } : result);
-      const released = await fetch(`${this.#urls[0]}/v1/runs/${runId}/lease?takeoverMs=600000`, { method: "DELETE", headers: { "Run-Epoch": String(epoch) } });
-      assert.ok(released.ok, await released.text());
+      if (!host.signal.aborted) return void this.results.push(error ? { error: /** @type {Error} */ (error).message } : result);
     }
   }
 
   /**
-   * fetchOf returns the network of a host. No request of a dead host reaches the node.
-   * @param {string} runId
-   * @param {AbortController} death
-   * @returns {typeof fetch}
+   * @param {string} step
+   * @param {import("../../js/src/testing/host.js").Point["kind"]} kind
    */
-  #fetchOf(runId, death) {
-    const refusal = () => (death.abort(), Response.json({ code: "forbidden" }, { status: 403 }));
-    return async (url, init) => {
-      if (death.signal.aborted) return refusal();
-      const events = init?.method === "POST" && String(url).endsWith("/events") ? JSON.parse(String(init.body)) : [];
-      const named = (/** @type {string} */ member) => events.flatMap((/** @type {any} */ { event }) => (event?.[member] ? `${runId} ${event[member]}` : []));
-      this.repeated.push(...named("begin").filter((/** @type {string} */ name) => this.#stored.has(name)));
-      const [step] = named("step");
-      const dies = this.dangerous && step !== undefined && !this.#reached.has(step);
-      this.#reached.add(step);
-      if (dies && this.#way === "a death before each record") return refusal();
-      const response = await fetch(url, init);
-      if (step !== undefined && response.ok) this.#stored.add(step);
-      return dies && this.#way === "a death after each record" ? response.text().then(refusal) : response;
-    };
+  #diesAt(step, kind) {
+    if (kind === "before" && this.#stored.has(step)) this.repeated.push(step);
+    if (kind === "stored") this.#stored.add(step);
+    const isDeadly = kind === deadlyPoints[this.#way] && this.dangerous && !this.#deadly.has(step);
+    if (isDeadly) this.#deadly.add(step);
+    return isDeadly;
   }
 
   /**
@@ -141,14 +133,15 @@ const withBigInt = (_, value) => (typeof value === "bigint" ? `${value}n` : valu
  * @param {(world: World, feature: F) => Promise<unknown>} converse has the conversation, and returns what the page shows
  */
 export function compare(page, features, converse) {
-  /** @type {import("../../js/tests/stage.js").Cluster} */
+  /** @type {import("@runlog/client/testing").TestCluster} */
   let cluster;
   const alive = setInterval(() => {}, 1000);
-  before(async () => void (cluster = await startCluster({ single: true })));
+  provideBinary();
+  before(async () => void (cluster = await testCluster()));
   after(() => (clearInterval(alive), cluster.stop()));
 
   const reportOf = async (/** @type {F} */ feature, /** @type {Way} */ way) => {
-    const world = new World(cluster.urls, way, feature);
+    const world = new World(cluster.url, way, feature);
     const report = world.report(await converse(world, feature));
     assert.deepEqual([world.repeated, world.deaths > 0], [[], way.includes("death")], way);
     return report;
