@@ -30,7 +30,7 @@ test("the researcher finishes with one clean transcript, although all hosts are 
   assert.match(String(transcript.pop()), /^assistant: I recommend (\w+)\. The prices are: \1 \d+ euros(, (Lisbon|Prague|Turin|Vienna) \d+ euros){3}\.$/);
   assert.deepEqual(transcript, [
     "user: Find a city for our team meeting.",
-    "assistant: I ask five scouts about Lisbon, Oslo, Prague, Turin, Vienna.",
+    "assistant: I send scouts to Lisbon, Oslo, Prague, Turin, Vienna.",
     "user: Please leave out Oslo.",
     "assistant: Noted. The scouts go on.",
     "assistant: The scouts are back. I sleep for 8 seconds, and then I decide.",

@@ -3,14 +3,12 @@ import { invoke, toModelMessages } from "@runlog/client/ai-sdk";
 import { streamText } from "ai";
 import { researcherModel, scoutModel } from "./models.js";
 
-const cities = ["Lisbon", "Oslo", "Prague", "Turin", "Vienna"];
-
 /** @param {import("@runlog/client").ServeContext} run */
-export async function researcher(run) {
+export async function researcher(run, cities = ["Lisbon", "Oslo", "Prague", "Turin", "Vienna"]) {
   const say = (/** @type {string} */ text) => run.step("say", (step) => step.text(text));
   const messages = [...run.messages];
 
-  await say(`I ask five scouts about ${cities.join(", ")}.`);
+  await say(`I send scouts to ${cities.join(", ")}.`);
   const reports = Promise.allSettled(cities.map((city) => run.call(city, { messages: [{ id: city, role: "user", content: city }] }, { agent: "scout" })));
 
   // While the scouts work, the user can send messages.

@@ -21,7 +21,7 @@ export const researcherModel = scripted((instructions, questions) => {
  * @param {(instructions: string, questions: string[]) => string} reply
  * @returns {Model}
  */
-function scripted(reply) {
+export function scripted(reply) {
   return {
     specificationVersion: "v4",
     provider: "example",

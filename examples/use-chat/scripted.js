@@ -37,15 +37,19 @@ function reply(prompt) {
   return { text: tips(/long/i.test(question) ? 200 : 8) };
 }
 
-/** @type {Model} */
-export const scripted = {
+/**
+ * modelOf returns a model that streams a script word by word.
+ * @param {typeof reply} script
+ * @returns {Model}
+ */
+export const modelOf = (script) => ({
   specificationVersion: "v4",
   provider: "example",
   modelId: "scripted",
   supportedUrls: {},
   doGenerate: () => Promise.reject(new Error("the scripted model can only stream")),
   async doStream({ prompt, abortSignal }) {
-    const { text, toolName, input } = reply(prompt);
+    const { text, toolName, input } = script(prompt);
     const words = text.split(/(?<= )/);
     /** @type {Part[]} */
     const chunks = [{ type: "text-start", id: "text" }];
@@ -66,4 +70,6 @@ export const scripted = {
     });
     return { stream };
   },
-};
+});
+
+export const scripted = modelOf(reply);
