@@ -3,7 +3,7 @@ package js
 
 import "embed"
 
-// Package is what npm installs: the modules, their types, package.json and the README.
+// Package is what npm installs: the modules, their types, package.json, the README and the license.
 //
-//go:embed package.json README.md *.js *.d.ts src
+//go:embed package.json README.md LICENSE *.js *.d.ts src
 var Package embed.FS

@@ -28,6 +28,7 @@ Name: runlog-client
 Version: ` + wheelVersion + `
 Summary: Record the runs of AI agents in runlog, follow them live, and continue them after a crash.
 License-Expression: Apache-2.0
+License-File: LICENSE
 Requires-Python: >=3.10
 Requires-Dist: h11<1,>=0.14
 Requires-Dist: httpx<1,>=0.28
@@ -103,6 +104,13 @@ func (w *wheelWriter) add(name string, content []byte) error {
 
 // finish writes the files that describe the wheel, and ends the archive.
 func (w *wheelWriter) finish(metadata []byte) error {
+	license, err := python.Package.ReadFile("LICENSE")
+	if err != nil {
+		return err
+	}
+	if err := w.add(wheelInfo+"licenses/LICENSE", license); err != nil {
+		return err
+	}
 	if err := w.add(wheelInfo+"METADATA", metadata); err != nil {
 		return err
 	}

@@ -8,6 +8,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"runtime"
 	"strconv"
 	"strings"
 	"time"
@@ -130,7 +131,8 @@ func (r *release) build(ctx context.Context, chosen []platform) error {
 		if err != nil {
 			return err
 		}
-		if err := r.archive(p, binary, license, notices); err != nil {
+		err = errors.Join(r.archive(p, binary, license, notices), r.npmBinary(p, binary, license, notices), r.wheel(p, binary, license, notices))
+		if err != nil {
 			return err
 		}
 		if p.OS != "linux" {
@@ -142,7 +144,23 @@ func (r *release) build(ctx context.Context, chosen []platform) error {
 			}
 		}
 	}
+	if err := errors.Join(r.npmLauncher(license), r.clients(ctx)); err != nil {
+		return err
+	}
 	return r.checksums()
+}
+
+// clients writes the packages for JavaScript and Python that a node of this release serves.
+func (r *release) clients(ctx context.Context) error {
+	dir, err := filepath.Abs(r.Out)
+	if err != nil {
+		return err
+	}
+	cmd := r.goTool(ctx, platform{runtime.GOOS, runtime.GOARCH}, "run", "-trimpath", "-buildvcs=false", "./cmd/packages", dir)
+	if out, err := cmd.CombinedOutput(); err != nil {
+		return fmt.Errorf("client packages: %w\n%s", err, out)
+	}
+	return nil
 }
 
 // compile returns the binary for a platform. The settings of this machine do not change it.

@@ -1,0 +1,50 @@
+//go:build e2e
+
+package client_test
+
+import (
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+)
+
+// installScript commits the source as it is now to a repository, and lets a new module get it as the manual says. git maps the
+// public URL to that repository. The other modules come from the cache of this machine.
+const installScript = `
+cache=$(go env GOMODCACHE)
+mkdir repository program
+(cd "$SOURCE" && git ls-files -z --cached --others --exclude-standard | tar -c --null --ignore-failed-read -T -) | tar -x -C repository
+git -C repository init -q
+git -C repository add .
+git -C repository -c user.name=test -c user.email=test@example.com commit -q -m test
+export GIT_CONFIG_COUNT=1 GIT_CONFIG_KEY_0="url.file://$PWD/repository.insteadOf" GIT_CONFIG_VALUE_0=https://github.com/runlog/runlog
+export GIT_ALLOW_PROTOCOL=file GOPRIVATE=github.com/runlog GOSUMDB=off GOPROXY="file://$cache/cache/download"
+export PATH="$(go env GOROOT)/bin:$PATH" GOTOOLCHAIN=local GOMODCACHE="$PWD/modules" GOFLAGS="-modcacherw -trimpath -buildvcs=false -mod=mod"
+cd program
+go mod init example.com/program
+cp ../repository/examples/steps/main.go .
+go get github.com/runlog/runlog/client
+go build -o program .
+test -f "$(go list -m -f '{{.Dir}}' github.com/runlog/runlog)/LICENSE"
+go version -m program
+`
+
+func TestInstallFromAGitURL(t *testing.T) {
+	t.Parallel()
+	source, err := filepath.Abs("..")
+	if err != nil {
+		t.Fatal(err)
+	}
+	cmd := exec.CommandContext(t.Context(), "sh", "-ec", installScript)
+	cmd.Dir, cmd.Env = t.TempDir(), append(os.Environ(), "SOURCE="+source)
+	out, err := cmd.CombinedOutput()
+	if err != nil {
+		t.Fatalf("%v\n%s", err, out)
+	}
+	_, built, _ := strings.Cut(string(out), "program: go")
+	if !strings.Contains(built, "github.com/runlog/runlog") || strings.Contains(built, "hashicorp") || strings.Contains(built, "badger") {
+		t.Errorf("a program needs the client, and no library of the node:\n%s", built)
+	}
+}

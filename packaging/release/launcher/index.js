@@ -1,0 +1,16 @@
+"use strict";
+
+/**
+ * binaryPath returns the path of the runlog binary for this machine.
+ * @returns {string}
+ */
+exports.binaryPath = function binaryPath() {
+  const name = `@runlog/cli-${process.platform}-${process.arch}`;
+  try {
+    return require.resolve(`${name}/bin/runlog`);
+  } catch (cause) {
+    const exists = name in require("./package.json").optionalDependencies;
+    throw new Error(exists ? `The package ${name} with the binary is missing. Install it, or install @runlog/cli with its optional dependencies.`
+      : `runlog has no binary for ${process.platform} on ${process.arch}.`, { cause });
+  }
+};
