@@ -59,6 +59,20 @@ describe("the package from a git URL", () => {
     assert.match(stdout, /RUN_FINISHED\n.*status: 'completed'/s);
   });
 
+  it("runs the tests and the check of the guide, and the crash test of the project's README", async () => {
+    for (const { language, code } of blocksOf("docs/howto/test.md", cluster.urls)) {
+      if (language === "js") writeFileSync(join(project, code.slice("// ".length, code.indexOf("\n"))), code);
+    }
+    const short = blocksOf("README.md", cluster.urls).find(({ code }) => code.includes("crashTest("))?.code;
+    assert.ok(short);
+    writeFileSync(join(project, "short.mjs"), short);
+    const env = { ...process.env, NODE_TEST_CONTEXT: undefined, RUNLOG_BINARY: cluster.binary, RUNLOG_SERVER: cluster.urls[0] };
+    const node = async (/** @type {string} */ name) => (await run(process.execPath, [name], { cwd: project, env })).stdout;
+    const [tests, check] = await Promise.all(["bakery.test.mjs", "check.mjs", "short.mjs"].map(node));
+    assert.match(tests, /pass 2/);
+    assert.match(check, /^0 of \d+ runs diverge/);
+  });
+
   it("runs the agent of the project's README, which charges once although it is killed", async (t) => {
     const file = save("README.md", "pizza"), log = runlog(cluster.urls);
     let printed = "";

@@ -1,6 +1,6 @@
 //go:build e2e
 
-package client_test
+package stepstest_test
 
 import (
 	"os"
@@ -8,10 +8,13 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/runlog/runlog/internal/test/localnode"
 )
 
 // installScript commits the source as it is now to a repository, and lets a new module get it as the manual says. git maps the
-// public URL to that repository. The other modules come from the cache of this machine.
+// public URL to that repository. The other modules come from the cache of this machine. It
+// also runs the test of the guide.
 const installScript = `
 cache=$(go env GOMODCACHE)
 mkdir repository program
@@ -27,18 +30,20 @@ go mod init example.com/program
 cp ../repository/examples/steps/main.go .
 go get github.com/runlog/runlog/client
 go build -o program .
+sed -n '/^\/\/ bakery_test.go/,/^}/p' ../repository/docs/howto/test.md >bakery_test.go
+go test -vet=off -v . | grep -e '--- PASS'
 test -f "$(go list -m -f '{{.Dir}}' github.com/runlog/runlog)/LICENSE"
 go version -m program
 `
 
 func TestInstallFromAGitURL(t *testing.T) {
 	t.Parallel()
-	source, err := filepath.Abs("..")
+	source, err := filepath.Abs("../../..")
 	if err != nil {
 		t.Fatal(err)
 	}
 	cmd := exec.CommandContext(t.Context(), "sh", "-ec", installScript)
-	cmd.Dir, cmd.Env = t.TempDir(), append(os.Environ(), "SOURCE="+source)
+	cmd.Dir, cmd.Env = t.TempDir(), append(os.Environ(), "SOURCE="+source, "RUNLOG_BINARY="+localnode.Binary(t))
 	out, err := cmd.CombinedOutput()
 	if err != nil {
 		t.Fatalf("%v\n%s", err, out)
