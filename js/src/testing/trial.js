@@ -1,6 +1,7 @@
 import { AsyncLocalStorage } from "node:async_hooks";
 import { inspect } from "node:util";
 import { Runlog } from "../../index.js";
+import { isSource } from "../source.js";
 import { textOf } from "../steps/errors.js";
 import { stepsMember } from "../steps/scope.js";
 import { Effects } from "./effects.js";
@@ -190,7 +191,7 @@ export class Trial {
     const result = await current.run({ trial: this, host }, /** @type {Agent} */ (agents.get(name)), run);
     /** @type {import("../steps/steps.js").Steps} */
     const steps = /** @type {any} */ (run)[stepsMember];
-    if (!host.signal.aborted) seen.result = () => steps.answerOf(result).catch(() => inspect(result, { depth: null, maxArrayLength: null, maxStringLength: null, sorted: true }));
+    if (!host.signal.aborted && (steps.used || !isSource(result))) seen.result = () => steps.answerOf(result).catch(() => inspect(result, { depth: null, maxArrayLength: null, maxStringLength: null, sorted: true }));
     return result;
   }
 
