@@ -113,6 +113,10 @@ describe("a correct agent", { concurrency: 3 }, () => {
     assert.deepEqual(await crashTest((effect) => (run) => run.step("mail", () => effect("mail"), { repeat: false })), { points: 4 });
   });
 
+  it("keeps the new path of changed beside a parallel step", async () => {
+    assert.deepEqual(await crashTest(() => (run) => Promise.all([run.changed("new"), run.step("other", () => {})])), { points: 7 });
+  });
+
   it("sees its waits end in their real order", async () => {
     /** @type {Set<unknown>} */
     const winners = new Set();

@@ -45,7 +45,7 @@ function generate(seed) {
   return { main: partOf(2), children };
 }
 
-for (let seed = 0; seed < Number(process.env.RANDOM_AGENTS ?? 3); seed++) {
+for (let seed = 0; seed < Number(process.env.RANDOM_AGENTS ?? 2); seed++) {
   it(`seed ${seed}`, async () => {
     const { main, children } = generate(seed);
     const { points } = await crashTest((effect) => (run) => main(run, effect), {

@@ -1,3 +1,4 @@
+import { turn } from "../pause.js";
 import { callOf, deferOf, inboxOf, nameOf, sleepOf, stepOptionsOf, workOf } from "./arguments.js";
 import { StepInterrupted } from "./errors.js";
 import { Races } from "./races.js";
@@ -236,7 +237,10 @@ export class Scope {
     const refusal = this.#steps.refusal(this);
     if (refusal) return refusal;
     const name = `${this.prefix}%changed:${escaped(change)}#1`;
-    const decide = () => (this.past.attemptsOf(name) > 0 || !this.order.isBehind) && this.#steps.perform({ scope: this, name, work: () => true, repeat: true });
+    const isNew = () => this.past.attemptsOf(name) > 0 || !this.order.isBehind;
+    const store = () => this.#steps.perform({ scope: this, name, work: () => true, repeat: true });
+    // The recorded calls can be those of parallel branches that begin in this turn.
+    const decide = () => (isNew() ? store() : turn().then(() => isNew() && store()));
     const answer = this.#changes.get(name) ?? this.ready().then(decide);
     if (!this.#changes.has(name)) void this.#steps.track(answer);
     this.#changes.set(name, answer);
