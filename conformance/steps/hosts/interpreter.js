@@ -57,8 +57,8 @@ export class Interpreter {
   async #do(it) {
     const { job, run } = this;
     switch (it.op) {
-      case "step":
-      case "tool": return this.#report(it, run[it.op](it.name, (step) => this.#work(it, step), optionsOf(it)));
+      case "step": return this.#report(it, run.step(it.name, (step) => this.#work(it, step), optionsOf(it)));
+      case "tool": return this.#report(it, run.tool(it.name, (step) => this.#work(it, step), optionsOf(it)));
       case "quick": return this.#report(it, run.step(it.name, () => (it.bytes ? "x".repeat(it.bytes) : it.label), { repeat: !it.once }));
       case "nap":
         await run.sleep(it.name, it.ms ?? new Date(Number(it.until)));
