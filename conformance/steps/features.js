@@ -1,0 +1,95 @@
+// The features of the three packages. Each row has a function or a value of JavaScript, and where Python and Go have it.
+//
+// An option needs no entry if all packages give it the same name, apart from case, "_" and "Ms". The first name for Go is the
+// feature itself, and the others are the types with its options. `signal` is a task's cancel in Python, and a context in Go.
+
+/**
+ * @typedef {string | { lacks: string }} Place a name, or the reason why the package has none
+ * @typedef {[javaScript: string, python: Place, go: Place, options?: Record<string, { python?: Place, go?: Place }>]} Feature
+ */
+
+/** @param {string} why */
+const lacks = (why) => ({ lacks: why });
+
+const forBrowsers = lacks("it is for the AG-UI clients in a browser");
+const forEvents = lacks("it is for agents that return events");
+const step = { repeat: { go: "steps.NoRepeat" }, retry: { go: "steps.WithRetry" }, timeoutMs: { go: "steps.WithTimeout" } };
+
+/** @type {Feature[]} */
+export const features = [
+  ["runlog", "Client.__init__", "client.New client.Config steps.Host steps.Config", {
+    keepWaiting: { go: "client.NewRun.KeepWaiting" },
+    tenant: { go: lacks("its ids are always those of the cluster") },
+    fetch: { python: lacks("it has its own connections"), go: "HTTPClient" },
+    headers: { python: lacks("it sends only `access`"), go: "HTTPClient" },
+    onRetry: { python: lacks("it logs repeated requests"), go: "Logger" },
+  }],
+  ["defineAgent", "TypedAgent", lacks("`steps.Call` has the type of the result")],
+  ["log.record", "Client.record", "steps.Run client.NewRun client.Takeover steps.Config", {
+    onTakeover: { python: forEvents, go: "client.Handle.Replay" },
+    leaseMs: { python: "Client.__init__.lease" },
+    takeoverMs: { python: "Client.__init__.takeover" },
+  }],
+  ["log.ask", "Client.ask", "client.Client.CreateRun client.NewRun", { key: { go: "IdempotencyKey" } }],
+  ["log.retry", "Client.retry", "client.Client.Retry", { force: { go: "client.Client.ForceRetry" } }],
+  ["log.serve", "Client.serve", "steps.Host.Serve steps.Host steps.Config", { onTakeover: { python: forEvents, go: "client.Handle.Replay" } }],
+  ["log.check", "Client.check", "steps.Check steps.CheckOptions"],
+  ["log.result", "Client.result", "client.Client.Result", { agent: { go: lacks("it has no declared agents") } }],
+  ["log.tail", "Client.tail", "client.Client.Tail", { after: { go: "from" }, live: { go: "client.Client.Events" } }],
+  ["log.follow", "Client.follow", "client.Client.ThreadTail"],
+  ["log.connect", forBrowsers, forBrowsers],
+  ["log.run", "Client.run", "client.Client.Run"],
+  ["log.thread", "Client.thread", "client.Client.Thread"],
+  ["log.history", "Client.history", "client.Client.Branch"],
+  ["log.search", "Client.search", "client.Client.Search event.SearchQuery event.RunFilter"],
+  ["log.stats", "Client.stats", "client.Client.Stats event.RunFilter"],
+  ["log.threads", "Client.threads", "client.Client.ListThreads client.ThreadListQuery"],
+  ["log.runs", "Client.runs", "client.Client.Runs event.RunQuery"],
+  ["log.interrupts", "Client.interrupts", "client.Client.Interrupts event.InterruptQuery"],
+  ["log.changes", "Client.changes", "client.Client.Changes", { from: { python: "after" } }],
+  ["log.schedule", "Client.schedule", "client.Client.PutSchedule event.SchedulePlan"],
+  ["log.schedules", "Client.schedules", "client.Client.Schedules"],
+  ["log.unschedule", "Client.unschedule", "client.Client.DeleteSchedule"],
+  ["log.patchThread", "Client.patch_thread", "client.Client.PatchThread"],
+  ["log.deleteThread", "Client.delete_thread", "client.Client.DeleteThread"],
+  ["log.cancel", "Client.cancel", "client.Client.Cancel"],
+  ["log.ticket", "Client.ticket", "client.Client.CreateTicket client.NewTicket", { expiresInMs: { go: "Life" }, sub: { go: "Subject" } }],
+  ["log.drain", "Client.drain", "steps.Config.Drain", { withinMs: { go: "steps.Config.DrainWithin" } }],
+  ["log.close", "Client.__aexit__", "client.Client.ReleaseAll"],
+
+  ["run.step", "Run.step", "steps.Do", step],
+  ["run.tool", "Run.tool", "steps.Tool", step],
+  ["run.changed", "Run.changed", "steps.Changed"],
+  ["run.sleep", "Run.sleep", "steps.Sleep"],
+  ["run.inbox", "Run.inbox", "steps.Inbox", { waitMs: { go: "d" } }],
+  ["run.call", "Run.call", "steps.Call steps.Child"],
+  ["run.defer", "Run.defer", "steps.Defer steps.Child"],
+  ["run.interrupt", "Run.interrupt", "steps.Interrupt steps.Question", { needs: { go: "NeedsWrite" } }],
+  ["run.history", "Run.history", "steps.History"],
+  ["run.runId", "Run.run_id", "event.Run.RunID"],
+  ["run.threadId", "Run.thread_id", "event.Run.ThreadID"],
+  ["run.agent", "Run.agent", "event.Run.Agent"],
+  ["run.metadata", "Run.metadata", "event.Run.Metadata"],
+  ["run.input", "Run.input", "steps.Conversation.Input"],
+  ["run.messages", "Run.messages", "steps.Conversation.Messages"],
+  ["run.epoch", "Run.epoch", "event.Run.Epoch"],
+  ["run.takenOver", "Run.taken_over", "client.ClaimedRun.Takeovers"],
+  ["run.tail", forEvents, "event.Run.Tail"],
+  ["run.retryOf", "Run.retry_of", "event.Run.RetryOf"],
+  ["run.createdBy", "Run.created_by", "steps.CreatedBy"],
+  ["run.scheduledAt", "Run.scheduled_at", "event.Job.ScheduledAt"],
+  ["run.callerRunId", "Run.caller_run_id", "event.Run.CallerRunID"],
+  ["run.callerStatus", "Run.caller_status", "event.Run.CallerStatus"],
+
+  ["step.key", "Step.key", "steps.Step.Key"],
+  ["step.attempt", "Step.attempt", "steps.Step.Attempt"],
+  ["step.text", "Step.text", "steps.Step.Text"],
+  ["step.reasoning", "Step.reasoning", "steps.Step.Reasoning"],
+  ["step.toolCall", "Step.tool_call", "steps.Step.ToolCall"],
+  ["step.emit", "Step.emit", "steps.Step.Emit"],
+  ["step.usage", "Step.usage", "steps.Step.Usage steps.Usage", {
+    ...Object.fromEntries(["provider", "model", "inputTokens", "outputTokens", "reasoningTokens", "cachedInputTokens"].map((name) => [name, { python: "tokens" }])),
+    totalTokens: { python: "tokens", go: lacks("it counts input and output") },
+    cacheWriteInputTokens: { python: "tokens", go: lacks("it counts them as input") },
+  }],
+];
