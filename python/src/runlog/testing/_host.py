@@ -56,11 +56,12 @@ class Host:
             self.is_dead = True
         self.interrupted = {(run.hold.run_id, name) for run in self.runs for name in run.unrepeatable.copy()}
         if threading.get_ident() == self._thread:
-            self._stop_runs()
+            self.stop_runs()
         else:
-            self._loop.call_soon_threadsafe(self._stop_runs)
+            self._loop.call_soon_threadsafe(self.stop_runs)
 
-    def _stop_runs(self) -> None:
+    def stop_runs(self) -> None:
+        """Call this in the event loop."""
         for run in self.runs:
             run.hold.release("the crash test has ended this host")
 
@@ -144,6 +145,7 @@ class RunProbe(Probe):
         """Returns if the host survives a point."""
         self._tell(moment, f"step {name}", line or self.open.get(name, ""))
         if self._host.is_dead:
+            self._host.stop_runs()  # after a death in a thread, this can come first. The cancel must not be stored
             raise asyncio.CancelledError
 
     def _tell(self, moment: Moment, part: str, line: str = "") -> None:
