@@ -13,9 +13,9 @@ import (
 )
 
 // guideScript runs the tests of the guide with the packages of a release. Only programs that it names are on the PATH, so Go
-// is not. Vitest, pytest and the dependencies of the Python package come from their registries.
+// is not. npm installs Vitest. pytest and httpx come from an environment of python/check.
 const guideScript = `
-python3 -m venv env
+"$SOURCE/python/check" langgraph python -m venv --system-site-packages "$PWD/env"
 mkdir bin
 for name in node npm sh sed; do ln -s "$(command -v $name)" bin/; done
 system=$PWD/bin
@@ -32,10 +32,9 @@ echo {} >package.json
 )
 
 PATH=$system
-env/bin/pip install --quiet --no-index --no-deps --find-links "$DIST" runlog-client runlog-cli
-env/bin/pip install --quiet pytest "$DIST"/runlog_client-*.whl
+env/bin/pip install --quiet --no-index --find-links "$DIST" runlog-client runlog-cli
 env/bin/runlog version
-env/bin/pytest -q test_bakery.py
+PYTEST_DISABLE_PLUGIN_AUTOLOAD=1 env/bin/python -m pytest -q test_bakery.py
 `
 
 // TestGuide: the files of a release are enough for the tests of docs/howto/test.md. RUNLOG_DIST can name a release that exists.
@@ -50,8 +49,12 @@ func TestGuide(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	source, err := filepath.Abs(r.Source)
+	if err != nil {
+		t.Fatal(err)
+	}
 	cmd := exec.CommandContext(t.Context(), "sh", "-ec", guideScript)
-	cmd.Dir, cmd.Env = t.TempDir(), append(os.Environ(), "DIST="+r.Out, "RUNLOG_BINARY=", "NO_COLOR=1")
+	cmd.Dir, cmd.Env = t.TempDir(), append(os.Environ(), "SOURCE="+source, "DIST="+r.Out, "RUNLOG_BINARY=", "NO_COLOR=1")
 	for _, file := range regexp.MustCompile("(?s)```\\w+\n(?://|#) (\\S+)\n(.*?)```").FindAllSubmatch(guide, -1) {
 		if err := os.WriteFile(filepath.Join(cmd.Dir, string(file[1])), file[2], 0o644); err != nil {
 			t.Fatal(err)
