@@ -34,6 +34,12 @@ def secure_cluster(binary: str, tmp_path_factory: pytest.TempPathFactory) -> Ite
         yield started
 
 
+@pytest.fixture
+def kit(binary: str, monkeypatch: pytest.MonkeyPatch) -> None:
+    """Lets runlog.testing find the program."""
+    monkeypatch.setenv("RUNLOG_BINARY", binary)
+
+
 @pytest.fixture(autouse=True)
 def _ledger(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     (tmp_path / "ledger").touch()

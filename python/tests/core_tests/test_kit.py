@@ -11,15 +11,11 @@ import runlog
 from runlog.testing import CrashTestFailed, Effect, TestCluster, crash_test, runlog_cluster  # noqa: F401
 
 HOURS = 8 * 3600
-
-
-@pytest.fixture(autouse=True)
-def _program(binary: str, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setenv("RUNLOG_BINARY", binary)
+pytestmark = pytest.mark.usefixtures("kit")
 
 
 @pytest.fixture
-def node(request: pytest.FixtureRequest) -> TestCluster:
+def node(kit: None, request: pytest.FixtureRequest) -> TestCluster:
     return request.getfixturevalue("runlog_cluster")
 
 
@@ -39,6 +35,14 @@ async def test_a_skip_ends_a_sleep(node: TestCluster) -> None:
     await node.skip(HOURS)
     assert await asyncio.wait_for(node.log.result(run_id), 60) == "delivered"
     serving.cancel()
+
+
+async def test_a_skip_ends_a_sleep_that_the_host_keeps(node: TestCluster) -> None:
+    began = asyncio.Event()
+    recording = asyncio.create_task(node.log.record(lambda run: began.set() or run.sleep("bake", HOURS)))
+    await began.wait()
+    await node.skip(HOURS)
+    assert (await asyncio.wait_for(recording, 60)).status == "completed"
 
 
 async def test_a_correct_agent_survives_each_point() -> None:
@@ -90,6 +94,11 @@ async def loops_over_a_set(run: runlog.Run, _: Effect) -> None:
         await run.step(city, lambda _: None)
 
 
+async def changes_its_order(run: runlog.Run, _: Effect) -> None:
+    for name in "ba" if run.taken_over else "ab":
+        await run.step(name, lambda _: None)
+
+
 async def has_no_script(run: runlog.Run, _: Effect, numbers: Any = itertools.count()) -> int:  # noqa: B008
     return await run.step("model", lambda _: next(numbers))
 
@@ -102,6 +111,7 @@ async def has_no_script(run: runlog.Run, _: Effect, numbers: Any = itertools.cou
         (has_an_effect_outside_steps, r'"mail" \(.*test_kit.py:\d+\) happens 2 times.*\nIt is outside steps'),
         (has_no_key, r'"charge" \(.*test_kit.py:\d+\) happens 2 times.*\nIt has no key'),
         (loops_over_a_set, r"A loop over a set calls the step \w+#1 \(.*test_kit.py:\d+\)"),
+        (changes_its_order, r"step a#1 \(.*test_kit.py:\d+\).\nThe status is failed \(.*steps_diverged.*a#1"),
         (has_no_script, "Two runs without a crash differ"),
     ],
 )
@@ -120,10 +130,10 @@ def with_steps(*names: str) -> Any:
     return agent
 
 
-async def sleeping_run(node: TestCluster) -> str:
+async def sleeping_run(node: TestCluster, agent: Any) -> str:
     run_id = await node.log.ask({}, agent="bakery")
     async with runlog.Client(node.url) as log:
-        serving = asyncio.create_task(log.serve(with_steps("charge"), agent="bakery"))
+        serving = asyncio.create_task(log.serve(agent, agent="bakery"))
         while (await log.run(run_id)).get("wait", {}).get("for") != "time":
             await asyncio.sleep(0.01)
         serving.cancel()
@@ -131,7 +141,7 @@ async def sleeping_run(node: TestCluster) -> str:
 
 
 async def test_check_finds_a_renamed_step_and_writes_nothing(node: TestCluster) -> None:
-    run_id = await sleeping_run(node)
+    run_id = await sleeping_run(node, with_steps("charge"))
     before = await node.log.run(run_id)
     assert await node.log.check(with_steps("charge"), agent="bakery") == runlog.Checked(1, [])
     assert await node.log.check(with_steps("pay")) == runlog.Checked(0, [])
@@ -139,3 +149,28 @@ async def test_check_finds_a_renamed_step_and_writes_nothing(node: TestCluster) 
     assert (diverged.run_id, diverged.step) == (run_id, "charge#1")
     after = await node.log.run(run_id)
     assert (after["tail"], after["epoch"]) == (before["tail"], before["epoch"])
+
+
+async def test_an_old_host_gives_the_run_back(node: TestCluster, monkeypatch: pytest.MonkeyPatch) -> None:
+    """A rolling deploy with `changed`."""
+    monkeypatch.setattr("runlog._records._order.GRACE", 0.05)
+    old_began = asyncio.Event()
+
+    async def new(run: runlog.Run) -> None:
+        await (with_steps("check", "charge") if await run.changed("fraud") else with_steps("charge"))(run)
+
+    async def old(run: runlog.Run) -> None:
+        old_began.set()
+        await with_steps("charge")(run)
+
+    run_id = await sleeping_run(node, new)
+    async with runlog.Client(node.url) as first, runlog.Client(node.url) as second:
+        serving = [asyncio.create_task(first.serve(old, agent="bakery"))]
+        skipping = asyncio.create_task(node.skip(HOURS))
+        await old_began.wait()
+        serving.append(asyncio.create_task(second.serve(new, agent="bakery")))
+        await node.log.result(run_id)
+        await skipping
+        for task in serving:
+            task.cancel()
+    assert (await node.log.run(run_id))["epoch"] == 3
