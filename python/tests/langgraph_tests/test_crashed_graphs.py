@@ -8,10 +8,11 @@ import pytest
 from comparison import Script
 from langchain_core.tools import tool
 
+import ledger
 import runlog
 from cluster import REPOSITORY
 from runlog.testing import CrashTestFailed, Effect, crash_test
-from stage import question
+from stage import Stage, question
 
 pytestmark = pytest.mark.usefixtures("kit")
 
@@ -42,3 +43,19 @@ def test_the_example(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.syspath_prepend(example := REPOSITORY / "examples/langgraph")
     monkeypatch.setattr("sys.dont_write_bytecode", True)
     runpy.run_path(str(example / "test_graph.py"))["test_an_order_survives_each_crash"]()
+
+
+async def test_a_check_runs_no_node_and_no_tool(stage: Stage, monkeypatch: pytest.MonkeyPatch) -> None:
+    async def agent(run: runlog.Run) -> None:
+        await run.step("first", lambda _: None)
+        await graphs.agent(run)
+
+    run_id = await stage.ask("!pay")
+    with ledger.holding(["pay"]):
+        await stage.release_at(agent, run_id, "pay")
+    before = ledger.entries(), (await stage.log.run(run_id))["tail"]
+    assert await stage.log.check(agent, prefix=stage.thread_id) == runlog.Checked(1, [])
+    monkeypatch.setattr("runlog._check._PATIENCE", 0.5)  # the graph waits before its next node
+    [diverged] = (await stage.log.check(graphs.agent, prefix=stage.thread_id)).diverged
+    assert diverged.step == "first#1"
+    assert (ledger.entries(), (await stage.log.run(run_id))["tail"]) == before

@@ -3,14 +3,16 @@
 import asyncio
 from typing import Any
 
+import assistant
 import pytest
 from agents import Agent, function_tool
 from provider import Provider, Say
 
+import ledger
 import runlog
 from runlog.openai_agents import invoke
 from runlog.testing import Effect, crash_test
-from stage import question
+from stage import Stage, question
 
 
 @pytest.mark.usefixtures("kit")
@@ -27,3 +29,12 @@ async def test_an_agent_with_an_approval() -> None:
         return lambda run: invoke(run, Agent("assistant", model=model, tools=[pay]))
 
     assert (await crash_test(create, input=question("Go"), answer=lambda _: {"approved": True})).points >= 15
+
+
+async def test_a_check_calls_no_model_and_no_tool(stage: Stage) -> None:
+    run_id = await stage.ask("!weather")
+    with ledger.holding(["model 2"]):
+        await stage.release_at(assistant.agent, run_id, "model 2")
+    before = ledger.entries(), (await stage.log.run(run_id))["tail"]
+    assert await stage.log.check(assistant.agent, prefix=stage.thread_id) == runlog.Checked(1, [])
+    assert (ledger.entries(), (await stage.log.run(run_id))["tail"]) == before
