@@ -35,11 +35,11 @@ const png = () => Buffer.from("89504e470d0a1a0a", "hex");
 export const features = [
   { name: "instructions and settings", shows: /Be brief.*temperature/, options: () => ({ instructions: "Be brief.", temperature: 0.2, maxOutputTokens: 50, providerOptions: { test: { a: 1 } } }) },
   {
-    name: "files in a question", shows: /image\/png/,
+    name: "files in a message", shows: /image\/png/,
     question: { text: "Look", files: [{ type: "file", mediaType: "image/png", filename: "a.png", url: "data:image/png;base64,AQL/" }] },
   },
   {
-    name: "files in a question", variant: "with provider options", shows: /cacheControl.*detail|detail.*cacheControl/,
+    name: "files in a message", variant: "with provider options", shows: /cacheControl.*detail|detail.*cacheControl/,
     question: { parts: [
       { type: "text", text: "Look", providerMetadata: { test: { cacheControl: "long" } } },
       { type: "file", mediaType: "application/pdf", url: "data:application/pdf;base64,AQL/", providerMetadata: { test: { detail: "low" } } },

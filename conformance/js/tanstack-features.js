@@ -55,7 +55,7 @@ const reviewing = (/** @type {Kit} */ { tool }) => ({
 export const features = [
   { name: "`systemPrompts`, `modelOptions` and `toolChoice`", shows: /Be brief.*temperature/, options: ({ tool }) => ({ systemPrompts: ["Be brief."], modelOptions: { temperature: 0.2 }, toolChoice: "auto", tools: [tool("a")] }) },
   {
-    name: "images and documents in a question", shows: /image\/png/,
+    name: "images and documents in a message", shows: /image\/png/,
     question: { content: [{ type: "text", content: "Look" }, { type: "image", source: { type: "data", value: "AQL/", mimeType: "image/png" }, metadata: { detail: "low" } }] },
   },
   { name: "reasoning with signatures", shows: /signed/, script: [() => [...think(), ...say(fresh()), ...call("a", {}, { metadata: { thoughtSignature: fresh() } })]], options: ({ tool }) => ({ tools: [tool("a")] }) },
