@@ -12,6 +12,7 @@ from .._errors import Exited
 from .._holding._leases import Hold
 from .._step import Attempt, current_attempt
 from ._exits import disown, is_accident, keep
+from ._mistakes import noting_branch
 from ._races import watch_races
 
 current_run: ContextVar[Hold | None] = ContextVar("runlog_run", default=None)
@@ -77,7 +78,8 @@ class _Factory:
         hold = current_run.get() if context is None else context.get(current_run)
         if hold and asyncio.iscoroutine(work):
             work = _Guarded(work)
-        task: Any = self._given(loop, work, **options) if self._given else asyncio.Task(work, loop=loop, **options)
+        with noting_branch() if hold else contextlib.nullcontext():
+            task: Any = self._given(loop, work, **options) if self._given else asyncio.Task(work, loop=loop, **options)
         if hold:
             watch_races(task)
             task.cancel = _Cancel(

@@ -18,6 +18,7 @@ from .._records._earlier import EarlierStep
 from .._records._failures import failed_result, timeout_error, timeout_members
 from .._records._journal import Journal, read_branch
 from .._records._order import Verdict
+from .._runtime._mistakes import check_questions
 from .._runtime._progress import Progress
 from .._step import Attempt
 from ._scopes import Scopes, current_framework
@@ -188,6 +189,7 @@ class Execution:
             with suppress(RunlogError):  # it is the verdict
                 await self.scopes.agent.caught_up()
         await self.progress.finish()
+        check_questions(self.notes, self.calls, self.branch["messages"])
         await self._show_results([tool for tool in self.journal.earlier.tools if tool.original_id not in self.calls])
 
     async def _show_results(self, tools: Sequence[EarlierStep]) -> None:

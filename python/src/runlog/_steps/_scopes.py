@@ -12,6 +12,7 @@ from .._holding._writer import Writer
 from .._records._entries import entries_of
 from .._records._journal import Journal
 from .._records._order import ByName, Order, Verdict
+from .._runtime._mistakes import SharedNames
 from .._step import Attempt, current_attempt
 
 
@@ -52,6 +53,7 @@ class Scopes:
         self.agent_has_raised = False
         self._frameworks: dict[str, ByName] = {}
         self._uses: Counter[str] = Counter()
+        self._shared = SharedNames()
 
     def attempt(self) -> Attempt | None:
         """Returns the step in whose function the caller is."""
@@ -74,6 +76,7 @@ class Scopes:
         outer, name = self.attempt(), self._prefix() + escaped
         uses = outer.uses if outer else self._uses
         uses[name] += 1
+        self._shared.note(name)
         return f"{name}#{uses[name]}"
 
     def is_next(self, escaped: str) -> bool:

@@ -17,6 +17,8 @@ from langgraph.prebuilt import ToolNode
 from langgraph.prebuilt.tool_node import ToolCallRequest
 from langgraph.pregel import Pregel
 
+from .._runtime._agent_tasks import current_run
+from .._runtime._mistakes import warn_once
 from ._isolation import checkpointer_of
 from ._saver import Saver
 from ._threads import require_thread, wait_around
@@ -42,6 +44,8 @@ def durable_tools(
         if (calls := calls_of(config)) is None:
             if not repeat and isinstance(checkpointer_of(config), Saver):
                 raise ValueError(f"no_repeat protects the tool {name} only if runlog.langgraph.invoke runs the graph")
+            if current_run.get():
+                warn_once("durable_tools protects the tool %s only if runlog.langgraph.invoke runs its graph", name)
             return await execute(request)
         with calls.fatal():
             protection.check()

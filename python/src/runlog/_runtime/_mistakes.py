@@ -1,0 +1,72 @@
+"""Mistakes of an agent that do harm only after a crash. A refusal would break programs that work, so a host warns."""
+
+import asyncio
+import inspect
+from collections.abc import Collection, Iterator
+from contextlib import contextmanager
+from contextvars import ContextVar
+
+from .._cluster._nodes import logger
+from .._events import Json
+
+_MAX_FRAMES = 10  # from here to `as_completed`
+_warned: set[str] = set()
+_unordered: ContextVar[object | None] = ContextVar("runlog_unordered_branch", default=None)
+
+
+def warn_once(text: str, *values: object) -> None:
+    """Logs a warning, unless this process has logged the same text with any values."""
+    if text not in _warned:
+        _warned.add(text)
+        logger.warning(text, *values)
+
+
+@contextmanager
+def noting_branch() -> Iterator[None]:
+    """Marks the task that the block creates if `asyncio.as_completed` asks for it. That starts coroutines from a set."""
+    token = _unordered.set(object()) if _is_in_as_completed() else None
+    try:
+        yield
+    finally:
+        if token:
+            _unordered.reset(token)
+
+
+def _is_in_as_completed() -> bool:
+    frame = inspect.currentframe()
+    for _ in range(_MAX_FRAMES):
+        if not (frame := frame and frame.f_back):
+            break
+        if frame.f_code is asyncio.as_completed.__code__:
+            return True
+    return False
+
+
+class SharedNames:
+    """Notices that branches without a fixed order use the same name for their steps."""
+
+    def __init__(self) -> None:
+        self._branches: dict[str, object] = {}
+
+    def note(self, name: str) -> None:
+        """Takes the name of a step that the caller begins, without its number."""
+        if (branch := _unordered.get()) and self._branches.setdefault(name, branch) is not branch:
+            warn_once(
+                "asyncio.as_completed starts coroutines in no fixed order, and they share the step name %s. They can "
+                "get each other's results on a new host. Use different names, or tasks from asyncio.create_task",
+                name,
+            )
+
+
+def check_questions(notes: list[Json], calls: Collection[str], messages: list[Json]) -> None:
+    """Warns if a question names a call that neither the run nor the conversation before it has."""
+    for question in (note["interrupt"] for note in notes if "interrupt" in note):
+        call_id = question.get("toolCallId")
+        earlier = (call.get("id") for message in messages for call in message.get("toolCalls") or ())
+        if call_id and call_id not in calls and call_id not in earlier:
+            warn_once(
+                "the question %s names the tool call %s, which was not made. The tool can have its effect twice if "
+                "the question opens again. Call step.tool_call before you ask",
+                question["id"],
+                call_id,
+            )

@@ -1,0 +1,52 @@
+"""A host warns once of mistakes that do harm only after a crash."""
+
+import asyncio
+import uuid
+from collections.abc import Callable
+from typing import Any
+
+import pytest
+
+import runlog
+
+
+@pytest.fixture
+def warnings(caplog: pytest.LogCaptureFixture, monkeypatch: pytest.MonkeyPatch) -> Callable[[], list[str]]:
+    monkeypatch.setattr("runlog._runtime._mistakes._warned", set())
+    return lambda: [one.getMessage() for one in caplog.records if one.module == "_mistakes"]
+
+
+@pytest.mark.parametrize(("names", "as_tasks", "count"), [("aaa", False, 1), ("abc", False, 0), ("aaa", True, 0)])
+async def test_branches_without_an_order_share_a_name(
+    log: runlog.Client, warnings: Callable[[], list[str]], names: str, as_tasks: bool, count: int
+) -> None:
+    async def agent(run: runlog.Run) -> None:
+        async def branch(name: str) -> None:
+            for _ in range(2):
+                await run.step(name, lambda _: 1)
+
+        branches: list[Any] = [asyncio.create_task(branch(name)) if as_tasks else branch(name) for name in names]
+        for one in asyncio.as_completed(branches):
+            await one
+
+    assert (await log.record(agent)).status == "completed"
+    assert ["share the step name a." in text for text in warnings()] == [True] * count
+
+
+async def test_a_question_names_a_call_that_was_not_made(log: runlog.Client, warnings: Callable[[], list[str]]) -> None:
+    thread = uuid.uuid4().hex
+
+    async def ask(about: str, *, calls: bool = False) -> None:
+        async def agent(run: runlog.Run) -> None:
+            run.interrupt("q", tool_call_id=about)
+            if calls:
+                await run.step("model", lambda step: step.tool_call(about, "refund", {}))
+
+        assert (await log.record(agent, thread_id=thread)).status == "waiting"
+
+    await ask("made", calls=True)
+    await ask("made")
+    assert warnings() == []
+    await ask("other")
+    await ask("third")
+    assert ["the tool call other," in text for text in warnings()] == [True]
