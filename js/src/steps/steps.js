@@ -14,6 +14,7 @@ import { counted, finishedEvent } from "./ending.js";
 import { Abandoned } from "./errors.js";
 import { cancelledResult, resultEvent, stepRecord } from "./events.js";
 import { Journal } from "./journal.js";
+import { SharedNames, checkQuestions } from "./mistakes.js";
 import { Order } from "./order.js";
 import { Outbox } from "./outbox.js";
 import { Performer } from "./performer.js";
@@ -30,6 +31,7 @@ const warnAfterMs = 10_000;
 
 /** Steps is the work of one host in a run with steps, from the reading of the journal to the end of the last step. */
 export class Steps {
+  #nodes;
   #hold;
   #options;
   #journal;
@@ -38,6 +40,7 @@ export class Steps {
   #runner;
   #activity;
   #waits;
+  #sharedNames = new SharedNames();
   /** Aborts when the host stops or cannot follow the earlier hosts, or the agent crashes. Then no step begins or returns a record. */
   #path = sharedController();
   #root;
@@ -60,6 +63,7 @@ export class Steps {
    * @param {{ input?: Record<string, any>, maxTakeovers: number, draining: AbortSignal, level: import("../level.js").Level, tenant: import("../tenant.js").Tenant }} options
    */
   constructor(nodes, hold, options) {
+    this.#nodes = nodes;
     this.#hold = hold;
     this.#options = options;
     this.runId = hold.runId;
@@ -266,6 +270,7 @@ export class Steps {
       this.#closed = "the run has ended, so no step can begin";
     }
     if (this.#hold.probe) await this.#hold.probe.ends();
+    if (returned && !this.#hold.test) await checkQuestions(this.#nodes, this.#hold, this.#root.notes, this.#journal.calls);
     const isAsking = returned && this.#root.notes.some(({ interrupt }) => isRestricted(interrupt));
     if (isAsking) await this.#options.level.need(retriesLevel, "a question that needs write", this.#hold.signal, Infinity); // an older node lets everybody answer
     return finishedEvent(this.#hold, this.#root.notes, this.usage);
@@ -318,6 +323,7 @@ export class Steps {
       return this.#activity.during(task, () => this.#performer.perform(task, called));
     });
     const outcome = this.#hold.probe?.step(task, performed) ?? performed;
+    this.#sharedNames.watch(task, outcome);
     const ended = this.track(outcome, task);
     // An abandoned step never returns, and the end of the run does not wait for it.
     const returned = outcome.catch((error) => (error instanceof Abandoned ? new Promise(() => {}) : Promise.reject(error)));
