@@ -164,7 +164,8 @@ async def approval(reader: Reader) -> None:
 async def terms(reader: Reader) -> None:
     assert (await reader.in_agent()).status == "waiting"
     [question] = [one async for one in reader.log.interrupts(thread_id=reader.own)]
-    assert "expiresAt" in str(question) and "runlog.needs" in str(question)
+    assert "expiresAt" in str(question)
+    assert "runlog.needs" in str(question)
 
 
 CHECKS = {

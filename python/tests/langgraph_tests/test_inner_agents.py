@@ -198,6 +198,14 @@ async def test_no_repeat_needs_invoke(stage: Stage) -> None:
     assert ledger.entries() == []
 
 
+async def test_durable_tools_warns_without_invoke(
+    stage: Stage, caplog: pytest.LogCaptureFixture, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr("runlog._runtime._mistakes._warned", set())
+    await stage.turn(lambda _: clerk().ainvoke(order("!mail")))
+    assert caplog.text.count("durable_tools protects the tool mail only if") == 1
+
+
 @pytest.mark.parametrize("inner", [clerk(), tool_node(TOOLS)], ids=["graph", "node"])
 async def test_async_code_cannot_use_the_synchronous_invoke(stage: Stage, inner: Any) -> None:
     async def node(_: MessagesState) -> None:

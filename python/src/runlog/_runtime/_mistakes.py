@@ -23,7 +23,7 @@ def warn_once(text: str, *values: object) -> None:
 
 @contextmanager
 def noting_branch() -> Iterator[None]:
-    """Marks the task that the block creates if `asyncio.as_completed` asks for it. That starts coroutines from a set."""
+    """Marks the task that the block creates if `asyncio.as_completed` asks for it, which has no fixed order."""
     token = _unordered.set(object()) if _is_in_as_completed() else None
     try:
         yield

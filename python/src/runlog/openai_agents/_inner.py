@@ -16,6 +16,8 @@ from pydantic_core import to_json
 
 from .._errors import StepInterrupted
 from .._events import Json
+from .._runtime._mistakes import warn_once
+from .._runtime._threads import context_of_caller
 from .._steps._execution import Execution
 from .._steps._scopes import escape
 from ._agents import Copies, config_of, original_of
@@ -60,6 +62,8 @@ def _with_the_users_agent(result: RunResult) -> RunResult:
 def _prepared(agent: Agent[Any], input: Any, options: dict[str, Any]) -> Iterator[Agent[Any]]:
     """Yields the agent to run in place of the given one, and changes the options and a RunState for it."""
     caller = current_caller.get()
+    if caller is None and context_of_caller().get(current_caller):
+        warn_once("an agent in a thread without its tool's contextvars has no steps. Use asyncio.to_thread")
     if caller is None or caller.ended:
         yield agent
     elif _began_without_inner_agents(caller.execution):
