@@ -1,4 +1,5 @@
 import { RunlogError, hasCode } from "./error.js";
+import { warnOnce } from "./warnings.js";
 
 /** @typedef {import("../index.js").Grant} Grant */
 
@@ -40,6 +41,15 @@ export async function explained(nodes, error, prefix) {
 export function checkFixed(name, value) {
   if (value === undefined) throw new TypeError(`ticket: ${name} is undefined, so the ticket would not fix it`);
   if (typeof value === "object" && value !== null) for (const [member, inner] of Object.entries(value)) checkFixed(`${name}.${member}`, inner);
+}
+
+/**
+ * warnOfKeyInPage reports a key that everybody who opens the page can read.
+ * @param {unknown} credential
+ */
+export function warnOfKeyInPage(credential) {
+  if (typeof credential !== "string" || !credential.startsWith("rlk_") || !("document" in globalThis)) return;
+  warnOnce("this page has a key, which each of its users can read. Keep the key on your server, and give the page a ticket.");
 }
 
 /** @param {Grant} grant */

@@ -1,3 +1,4 @@
+import { warnOfKeyInPage } from "./access.js";
 import { RunlogError, problemOf } from "./error.js";
 import { NodeHttp, hasOwnDispatcher, isNodesFetch } from "./node-http.js";
 import { pause } from "./pause.js";
@@ -109,6 +110,7 @@ export class Nodes {
       try {
         const given = typeof this.#headers === "function" ? await this.#headers() : this.#headers;
         const credential = await access;
+        warnOfKeyInPage(credential);
         const request = { method, body, upload, headers: { ...given, ...(credential && { Authorization: `Bearer ${credential}` }), ...headers } };
         const response = await this.#exchange(at, path, request, attempt, web);
         if (response.ok) return await use(response, attempt);

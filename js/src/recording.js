@@ -8,6 +8,7 @@ import { isResult, isSource, iterate, oneRun } from "./source.js";
 import { errorEvent } from "./steps/ending.js";
 import { stepRecord } from "./steps/events.js";
 import { agentFailureOf } from "./steps/failure.js";
+import { warnOnce } from "./warnings.js";
 import { checkOneAppend, write } from "./written.js";
 
 /**
@@ -101,6 +102,9 @@ async function recordSource(nodes, hold, source, { tenant, input, onTakeover = "
       for await (const event of events) {
         if (last === undefined && onTakeover === "replay") hold.replay();
         last = event;
+        if (event.type === "TOOL_CALL_RESULT" && onTakeover === "replay" && hold.served) {
+          warnOnce("an agent that returns events has run a tool. After a crash, the next host runs all its tools again. Use steps, or `invoke` of an adapter.");
+        }
         if (!(await queue.put(write(event)))) break;
       }
     } catch (error) {

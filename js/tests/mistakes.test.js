@@ -55,3 +55,26 @@ it("warns of a question about a call that was not made", async (t) => {
   const warnings = await warningsOf(t, async (run) => run.interrupt("q", { toolCallId: "other" }));
   assert.deepEqual(warnings.map((text) => text.includes("the tool call other,")), [true]);
 });
+
+it("warns of tools in an agent that returns events", async (t) => {
+  const warn = t.mock.method(console, "warn", () => {}), host = runlog(cluster.urls);
+  t.after(() => host.close());
+  void host.serve(() => [
+    { type: "TOOL_CALL_START", toolCallId: "c", toolCallName: "charge" }, { type: "TOOL_CALL_END", toolCallId: "c" },
+    { type: "TOOL_CALL_RESULT", toolCallId: "c", messageId: "m", content: "paid" },
+  ].values(), { agent: "events" });
+  for (let i = 0; i < 2; i++) await log.result((await log.ask({}, { agent: "events" })).runId);
+  assert.deepEqual(warn.mock.calls.map((call) => String(call.arguments[0]).includes("runs all its tools again")), [true]);
+});
+
+it("warns of a key in a page", async (t) => {
+  const warn = t.mock.method(console, "warn", () => {});
+  const ask = (/** @type {string} */ access) => runlog(cluster.urls, { access }).ask({}, { agent: "nobody" });
+  await ask("rlk_of-a-server");
+  Object.assign(globalThis, { document: {} });
+  t.after(() => Reflect.deleteProperty(globalThis, "document"));
+  await ask("a-ticket");
+  assert.equal(warn.mock.callCount(), 0);
+  await ask("rlk_of-a-page");
+  assert.deepEqual(warn.mock.calls.map((call) => String(call.arguments[0]).includes("give the page a ticket")), [true]);
+});

@@ -49,7 +49,7 @@ export class SharedNames {
  * @param {Set<string>} made
  */
 export async function checkQuestions(nodes, hold, notes, made) {
-  const doubtful = notes.flatMap(({ interrupt }) => (interrupt?.toolCallId && !made.has(interrupt.toolCallId) ? [interrupt] : []));
+  const doubtful = notes.flatMap(({ interrupt }) => (interrupt?.toolCallId && !made.has(String(interrupt.toolCallId)) ? [interrupt] : []));
   if (doubtful.length === 0) return;
   const path = runPath(hold.runId, "/transcript?scope=branch&consistency=linearizable");
   /** @type {{ messages: Array<{ toolCalls?: Array<{ id: string }> }> } | undefined} */
