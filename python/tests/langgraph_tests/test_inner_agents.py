@@ -202,8 +202,9 @@ async def test_durable_tools_warns_without_invoke(
     stage: Stage, caplog: pytest.LogCaptureFixture, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr("runlog._runtime._mistakes._warned", set())
-    await stage.turn(lambda _: clerk().ainvoke(order("!mail")))
-    assert caplog.text.count("durable_tools protects the tool mail only if") == 1
+    call = AIMessage("", tool_calls=[{"id": f"call_{n}", "name": "pay", "args": {}} for n in range(2)])
+    await stage.turn(lambda _: sequence(tool_node([graphs.pay])).ainvoke({"messages": [call]}))
+    assert caplog.text.count("durable_tools protects the tool pay only if") == 1
 
 
 @pytest.mark.parametrize("inner", [clerk(), tool_node(TOOLS)], ids=["graph", "node"])

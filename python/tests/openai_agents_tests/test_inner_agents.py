@@ -259,3 +259,17 @@ async def test_a_lost_change_fails_the_run_before_an_effect(stage: Stage, text: 
     [error] = await stage.events(outcome.run_id, "RUN_ERROR")
     assert (error["code"], f"The tool {tool} " in error["message"]) == ("context_lost", True)
     assert ledger.entries(point) == [point]
+
+
+async def test_an_agent_without_the_context_of_its_tool_gets_a_warning(
+    stage: Stage, caplog: pytest.LogCaptureFixture, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr("runlog._runtime._mistakes._warned", set())
+
+    @function_tool
+    async def expert() -> str:
+        loop = asyncio.get_running_loop()
+        return (await loop.run_in_executor(None, asyncio.run, Runner.run(assistant(), "Hello"))).final_output
+
+    await stage.turn(lambda run: invoke(run, assistant(tools=[expert])), "!expert")
+    assert caplog.text.count("contextvars has no steps") == 1
