@@ -6,6 +6,7 @@ If the process that runs an agent dies, another process continues the run. Finis
 import importlib
 from typing import TYPE_CHECKING
 
+from ._answers import Grant, History, Interrupt, Message, RunInfo, ThreadInfo, ToolCall
 from ._asking import Limit, Priority
 from ._check import Checked, Diverged
 from ._client import Client
@@ -14,21 +15,31 @@ from ._hosting import Outcome
 from ._retry import Retry
 from ._run import Run
 from ._step import Step, current_step
+from ._typed import RunId, TypedAgent
 
 __all__ = [
     "Cause",
     "Checked",
     "Client",
     "Diverged",
+    "Grant",
+    "History",
+    "Interrupt",
     "Limit",
+    "Message",
     "Outcome",
     "Priority",
     "Retry",
     "Run",
+    "RunId",
+    "RunInfo",
     "RunlogError",
     "Step",
     "StepFailed",
     "StepInterrupted",
+    "ThreadInfo",
+    "ToolCall",
+    "TypedAgent",
     "current_step",
 ]
 

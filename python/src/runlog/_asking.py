@@ -9,6 +9,7 @@ from ._cluster._levels import DAILY_WORK, ENDINGS, JOBS, QUEUES, Levels
 from ._cluster._nodes import Nodes, milliseconds, run_path
 from ._errors import RunlogError
 from ._events import Json
+from ._options import check_names
 
 OnBusy = Literal["reject", "allow", "enqueue", "interrupt"]
 Priority = Literal["high", "normal", "low"]
@@ -26,6 +27,7 @@ class Asking:
 
     def __init__(self, nodes: Nodes, levels: Levels) -> None:
         self._nodes, self._levels = nodes, levels
+        self._is_open: bool | None = None
 
     async def ask(self, members: Json, key: str | None) -> str:
         """Creates a run with the members that are not None, and returns its id."""
@@ -56,6 +58,12 @@ class Asking:
         run = await self._nodes.send("POST", run_path(run_id, "/retry"), {"force": True} if force else None)
         return str(run["runId"])
 
+    async def is_open(self) -> bool:
+        """Returns whether the cluster has no access control."""
+        if self._is_open is None:
+            self._is_open = bool((await self._nodes.read("/v1/access")).get("open"))
+        return self._is_open
+
     async def _create(self, body: Json, headers: Json) -> str:
         run = await self._nodes.send("POST", "/v1/runs", body, headers=headers, final=["queue_full"])
         return str(run["runId"])
@@ -68,11 +76,20 @@ def checked_priority(priority: Priority | None) -> Priority | None:
     return priority
 
 
-def checked_keep_waiting(keep_waiting: bool) -> bool:
-    """Returns the option, or raises TypeError. A text such as "false" would turn it on."""
-    if not isinstance(keep_waiting, bool):
-        raise TypeError(f"keep_waiting must be True or False, not {keep_waiting!r}")
-    return keep_waiting
+def checked_limit(limit: Limit | None) -> Limit | None:
+    """Returns a limit, or raises TypeError."""
+    if limit is not None:
+        if not isinstance(limit, dict):
+            raise TypeError(f"limit must be a dict with `key` and `max`, not {limit!r}")
+        check_names("limit", limit, ("key", "max"))
+    return limit
+
+
+def checked_flag(name: str, flag: bool) -> bool:
+    """Returns an option, or raises TypeError. A text such as "false" would turn it on."""
+    if not isinstance(flag, bool):
+        raise TypeError(f"{name} must be True or False, not {flag!r}")
+    return flag
 
 
 def start_time(start_at: datetime | float | None) -> int | None:

@@ -1,35 +1,72 @@
 """The client of a cluster."""
 
 import asyncio
+import dataclasses
+import functools
+import inspect
 import itertools
 import math
 import os
 import uuid
 import weakref
-from collections.abc import AsyncIterator, Iterable, Sequence
+from collections.abc import AsyncIterator, Awaitable, Callable, Iterable, Sequence
+from contextlib import aclosing
 from datetime import datetime, timedelta
-from typing import Any
+from typing import TYPE_CHECKING, Any, Literal, TypedDict, cast, overload
 
-from ._asking import Asking, Limit, OnBusy, Priority, checked_keep_waiting, checked_priority, start_time
+from ._answers import FixedValues, Grant, History, RunInfo, ThreadInfo
+from ._asking import Asking, Limit, OnBusy, Priority, checked_flag, checked_limit, checked_priority, start_time
 from ._check import Checked, check
 from ._cluster._access import read_access
 from ._cluster._appends import Appends
 from ._cluster._following import follow_thread
+from ._cluster._history import read_history
 from ._cluster._levels import DAILY_WORK, ENDINGS, JOBS, Levels
 from ._cluster._lists import Filter, Metadata, follow_changes, period_of, query_of, read_list
-from ._cluster._nodes import Nodes, milliseconds, run_path, schedule_path, thread_path
+from ._cluster._nodes import Nodes, logger, milliseconds, run_path, schedule_path, thread_path
 from ._cluster._reading import find_run, read_events, read_result
+from ._cluster._tenant import Tenant
 from ._errors import RunlogError
 from ._events import to_bytes
 from ._holding._claims import MAX_TAKEOVERS, Claims
-from ._holding._leases import Leases
+from ._holding._leases import Hold, Leases
 from ._hosting import Host, Hosting, Outcome
-from ._run import Agent
+from ._options import check_names, with_checked_methods
+from ._run import Agent, Run, declared
 from ._serving import Serving
 from ._steps._skips import Skips
-from ._times import timeout_ms
+from ._times import seconds_of, timeout_ms
+from ._typed import AnyAgent, Input, Result, RunId, TypedAgent, name_of_agent, read_returned, typed_id, written_input
+
+if TYPE_CHECKING:
+    from typing_extensions import Unpack
 
 
+class _RunOptions(TypedDict, total=False):
+    limit: Limit | None
+    priority: Priority | None
+    timeout: float | timedelta | None
+    metadata: dict[str, Any] | None
+
+
+class _AskOptions(_RunOptions, total=False):
+    thread_id: str | None
+    run_id: str | None
+    key: str | None
+    on_busy: OnBusy | None
+    start_at: datetime | float | None
+    keep_waiting: bool | None
+    parent_run_id: str | None
+    new_branch: bool
+    takeover: float | timedelta | None
+
+
+class _ScheduleOptions(_RunOptions, total=False):
+    zone: str | None
+    paused: bool | None
+
+
+@with_checked_methods
 class Client:
     """A client of a cluster. Use it with `async with`, in one event loop. At the end it releases its runs.
 
@@ -41,6 +78,9 @@ class Client:
     - `takeover` is how long the run then waits for another host.
     - `keep_waiting` is the default in `ask`. A run that `record` creates has only `takeover`.
     - `max_takeovers` is how many hosts in a row may die without finishing a step. Then the run fails.
+    - With the `tenant` `acme`, the run or thread `x` of the program is `acme:x` in the cluster. Lists have only that
+      tenant. Ids that begin with `acme:` already stay as they are.
+    - `holder` is the name of this process. No other process may use it. The default is a random name.
     """
 
     def __init__(
@@ -52,6 +92,8 @@ class Client:
         takeover: float = 60.0,
         keep_waiting: bool = False,
         max_takeovers: int = 5,
+        tenant: str | None = None,
+        holder: str | None = None,
     ) -> None:
         if not 1 <= lease <= 600:
             raise ValueError(f"lease must be from 1 to 600 seconds, not {lease}")
@@ -59,14 +101,15 @@ class Client:
             raise ValueError(f"takeover must be from 0 to 86,400 seconds, not {takeover}")
         if max_takeovers < 0:
             raise ValueError(f"max_takeovers must be 0 or more, not {max_takeovers}")
+        self._tenant = Tenant(tenant)
         settings = read_access(access)
         self._nodes = Nodes(([urls] if isinstance(urls, str) else urls) if urls else settings.servers, settings)
         self._appends = Appends(self._nodes)
         self._levels = Levels(self._nodes)
         self._asking = Asking(self._nodes, self._levels)
-        self._leases = Leases(self._nodes, lease, takeover)
+        self._leases = Leases(self._nodes, lease, takeover, holder)
         self._skips = Skips(self._nodes)
-        self._keep_waiting = checked_keep_waiting(keep_waiting)
+        self._keep_waiting = checked_flag("keep_waiting", keep_waiting)
         self._max_takeovers = max_takeovers
         self._producer = f"python-{uuid.uuid4()}"
         self._producer_epochs = itertools.count(1)
@@ -82,21 +125,49 @@ class Client:
             await self._appends.close()
             await self._nodes.close()
 
+    @overload
+    async def record(
+        self,
+        fn: Callable[[Run[Input]], Awaitable[Result]],
+        *,
+        agent: TypedAgent[Input, Result],
+        run_id: str,
+        thread_id: str | None = None,
+        wait: float = 0.0,
+    ) -> Outcome: ...
+    @overload
     async def record(
         self,
         fn: Agent | None = None,
         *,
         agent: str | Agent | None = None,
+        input: dict[str, Any] | None = None,
+        result: bool = False,
+        run_id: str | None = None,
+        thread_id: str | None = None,
+        wait: float = 0.0,
+        metadata: dict[str, Any] | None = None,
+        parent_run_id: str | None = None,
+        on_busy: Literal["reject", "allow"] = "reject",
+    ) -> Outcome: ...
+    async def record(
+        self,
+        fn: Agent | None = None,
+        *,
+        agent: AnyAgent | Agent | None = None,
         run_id: str | None = None,
         thread_id: str | None = None,
         input: dict[str, Any] | None = None,
         wait: float = 0.0,
         result: bool = False,
+        metadata: dict[str, Any] | None = None,
+        parent_run_id: str | None = None,
+        on_busy: Literal["reject", "allow"] = "reject",
     ) -> Outcome:
         """Creates a run or takes it over, calls `fn`, and returns when this host is done.
 
         `agent` is the name that `ask` has given to the run `run_id`. It can also be the function, in place of `fn`.
-        `result` is that of `serve`.
+        `result` is that of `serve`. `input`, `metadata`, `parent_run_id` and `on_busy` apply to a new run, as in `ask`.
 
         If it cannot have the run within `wait`, it raises RunlogError with the code `lease_held`, `not_ready`,
         `run_ended`, `run_exists`, `thread_busy` or `unreachable`. If its task is cancelled, it releases the run.
@@ -104,9 +175,25 @@ class Client:
         fn, name = _function_and_name(fn, agent)
         if name is not None and run_id is None:
             raise ValueError("record takes the name of an agent only together with run_id")
-        hold = await self._leases.acquire(run_id, thread_id, input, name, wait)
-        return await Hosting(self._host(result), hold).run(fn)
+        tenant, host = self._tenant, self._host(result or isinstance(agent, TypedAgent))
+        run_id = tenant.in_cluster(await self._new_run_id(thread_id, None) if run_id is None else run_id)
+        new = tenant.sent({"input": input, "metadata": metadata, "parentRunId": parent_run_id, "onBusy": on_busy})
+        hold = await self._leases.acquire(run_id, tenant.in_cluster(thread_id), new, name, wait)
+        return await self._answer(host, fn, None, hold)
 
+    @overload
+    async def serve(
+        self,
+        fn: Callable[[Run[Input]], Awaitable[Result]],
+        *,
+        agent: TypedAgent[Input, Result],
+        prefix: str = "",
+        concurrency: int = 1000,
+        idle: float | None = None,
+        on_end: Callable[[Outcome], object] | None = None,
+        result: Literal[True] = True,
+    ) -> None: ...
+    @overload
     async def serve(
         self,
         fn: Agent | None = None,
@@ -115,7 +202,19 @@ class Client:
         prefix: str = "",
         concurrency: int = 1000,
         idle: float | None = None,
+        on_end: Callable[[Outcome], object] | None = None,
         result: bool = False,
+    ) -> None: ...
+    async def serve(
+        self,
+        fn: Agent | None = None,
+        *,
+        agent: AnyAgent | Agent | None = None,
+        prefix: str = "",
+        concurrency: int = 1000,
+        idle: float | None = None,
+        on_end: Callable[[Outcome], object] | None = None,
+        result: bool | None = None,
     ) -> None:
         """Claims the runs that were created without a host, and answers them with `fn`, also after a host has died.
 
@@ -123,7 +222,9 @@ class Client:
         - `prefix` selects the threads whose id begins with it.
         - `concurrency` is the most runs at a time.
         - `idle` makes the call return after this time without a run.
-        - `result` puts what `fn` returns into RUN_FINISHED, where all readers see it. It must be JSON.
+        - `on_end` is called with the outcome of each run that this host is done with. It must not block.
+        - `result` puts what `fn` returns into RUN_FINISHED, where all readers see it as JSON. For a TypedAgent,
+          that is the default.
 
         It also returns after `drain`. When its task is cancelled, it releases its runs. When the client is closed, it
         raises RunlogError with the code `closed`. Exceptions of `fn` go to the logger `runlog`.
@@ -133,13 +234,35 @@ class Client:
             raise ValueError(f"concurrency must be a whole number from 1, not {concurrency!r}")
         if idle is not None and not idle >= 0:
             raise ValueError(f"idle must be 0 or more seconds, not {idle}")
+        if on_end is not None and (not callable(on_end) or inspect.iscoroutinefunction(on_end)):
+            raise TypeError(f"on_end must be a function that takes the outcome and is not async, not {on_end!r}")
         takeovers = int(min(self._max_takeovers, MAX_TAKEOVERS))
-        terms = self._leases.terms() | {"prefix": prefix} | ({} if name is None else {"agent": name})
+        terms = (
+            self._leases.terms()
+            | {"prefix": self._tenant.in_cluster(prefix)}
+            | ({} if name is None else {"agent": name})
+        )
         terms |= {"takeoverMs": milliseconds(self._leases.takeover), "maxTakeovers": takeovers}
+        result = isinstance(agent, TypedAgent) if result is None else result
         claims, host, idle = Claims(self._nodes, terms), self._host(result), math.inf if idle is None else idle
-        await Serving(claims, self._leases, lambda hold: Hosting(host, hold).run(fn), concurrency, idle).run()
+        await Serving(claims, self._leases, functools.partial(self._answer, host, fn, on_end), concurrency, idle).run()
 
-    async def check(self, fn: Agent, *, agent: str | None = None, prefix: str = "", max: int | None = None) -> Checked:
+    @overload
+    async def check(
+        self,
+        fn: Callable[[Run[Input]], Awaitable[Result]],
+        *,
+        agent: TypedAgent[Input, Result],
+        prefix: str = "",
+        max: int | None = None,
+    ) -> Checked: ...
+    @overload
+    async def check(
+        self, fn: Agent, *, agent: str | None = None, prefix: str = "", max: int | None = None
+    ) -> Checked: ...
+    async def check(
+        self, fn: Agent, *, agent: AnyAgent | None = None, prefix: str = "", max: int | None = None
+    ) -> Checked:
         """Finds the open runs that new code cannot continue. Use it before a deploy.
 
         It calls `fn` for each open run with the name `agent`, up to the end of the run's records. It takes no lease,
@@ -149,7 +272,9 @@ class Client:
         fn, name = _function_and_name(fn, agent)
         if max is not None and (type(max) is not int or max < 1):
             raise ValueError(f"max must be a whole number from 1, not {max!r}")
-        return await check(self._host(False), fn, name, prefix, max)
+        found = await check(self._host(False), fn, name, self._tenant.in_cluster(prefix), max)
+        diverged = [dataclasses.replace(one, run_id=self._tenant.in_program(one.run_id)) for one in found.diverged]
+        return dataclasses.replace(found, diverged=diverged)
 
     async def drain(self, *, within: float = 25.0) -> None:
         """Hands the runs of `serve` and `record` over to other hosts without cutting off a step. Use it for SIGTERM.
@@ -161,23 +286,36 @@ class Client:
             raise ValueError(f"within must be 0 or more seconds, not {within}")
         await self._leases.drain(within)
 
+    @overload
+    async def ask(
+        self, input: Input, *, agent: TypedAgent[Input, Result], **options: "Unpack[_AskOptions]"
+    ) -> RunId[Result]: ...
+    @overload
+    async def ask(
+        self, input: dict[str, Any], *, agent: str | None = None, **options: "Unpack[_AskOptions]"
+    ) -> str: ...
     async def ask(
         self,
-        input: dict[str, Any],
+        input: Any,
         *,
         thread_id: str | None = None,
+        run_id: str | None = None,
         key: str | None = None,
-        agent: str | None = None,
+        agent: AnyAgent | None = None,
         on_busy: OnBusy | None = None,
         start_at: datetime | float | None = None,
         limit: Limit | None = None,
         timeout: float | timedelta | None = None,
         keep_waiting: bool | None = None,
         priority: Priority | None = None,
+        metadata: dict[str, Any] | None = None,
+        parent_run_id: str | None = None,
+        new_branch: bool = False,
+        takeover: float | timedelta | None = None,
     ) -> str:
         """Creates a run for `serve` to answer, and returns its id. The same `key` gives the same run.
 
-        - `agent` is a name. Only a `serve` with this name gets the run.
+        - `agent` is a name or a TypedAgent. Only a `serve` with this name gets the run.
         - `on_busy` says what happens if the thread has open runs. `reject` raises, `enqueue` waits for their end,
           `interrupt` also cancels them, and `allow` begins beside them. The default is `reject`, unless the credential
           has a value of its own.
@@ -187,15 +325,25 @@ class Client:
         - `keep_waiting` lets the run wait however long no host is alive, so it never ends as `lost`. Use it for jobs.
           The default is that of the client.
         - `priority` orders the ready runs of one tenant. Children, answers and retries inherit it, and `keep_waiting`.
+        - `metadata` is for filters, and the agent can read it.
+        - The run follows `parent_run_id`, by default the newest run of its thread. With `new_branch`, it follows none.
+        - `takeover` is how long the run may be ready while no host is alive. The default is that of the client.
 
         If a node is too old for one of these, it raises RunlogError with the code `upgrade_pending`.
         """
-        members = {"input": input, "takeoverMs": milliseconds(self._leases.takeover), "onBusy": on_busy}
-        members |= {"threadId": thread_id, "agent": agent, "startAt": start_time(start_at), "limit": limit}
-        keeps = self._keep_waiting if keep_waiting is None else checked_keep_waiting(keep_waiting)
-        members |= {"keepWaiting": keeps or None, "priority": checked_priority(priority)}
-        return await self._asking.ask(members | {"timeoutMs": timeout_ms(timeout)}, key)
+        members = _run_members(input, agent, limit, priority, timeout, metadata)
+        window = self._leases.takeover if takeover is None else seconds_of(takeover, "takeover")
+        members |= {"takeoverMs": milliseconds(window), "onBusy": on_busy, "threadId": thread_id}
+        members |= {"parentRunId": parent_run_id, "newBranch": checked_flag("new_branch", new_branch) or None}
+        keeps = self._keep_waiting if keep_waiting is None else checked_flag("keep_waiting", keep_waiting)
+        members |= {"keepWaiting": keeps or None, "startAt": start_time(start_at)}
+        members |= {"runId": await self._new_run_id(thread_id, key) if run_id is None else run_id}
+        return typed_id(self._tenant.in_program(await self._asking.ask(self._tenant.sent(members), key)), agent)
 
+    @overload
+    async def retry(self, run_id: RunId[Result], *, force: bool = False) -> RunId[Result]: ...
+    @overload
+    async def retry(self, run_id: str, *, force: bool = False) -> str: ...
     async def retry(self, run_id: str, *, force: bool = False) -> str:
         """Creates a run that continues a failed or lost one, and returns its id. Finished steps do not run again.
 
@@ -203,17 +351,38 @@ class Client:
         RunlogError with the code `not_retryable`. It does the same if a later step or a deferred child may have undone
         earlier work, unless `force` is set.
         """
-        return await self._asking.retry(run_id, force=force)
+        retry_id = await self._asking.retry(self._tenant.in_cluster(run_id), force=force)
+        return typed_id(self._tenant.in_program(retry_id), run_id.agent if isinstance(run_id, RunId) else None)
 
+    @overload
+    async def schedule(
+        self,
+        schedule_id: str,
+        input: Input,
+        *,
+        cron: str,
+        agent: TypedAgent[Input, Any],
+        **options: "Unpack[_ScheduleOptions]",
+    ) -> dict[str, Any]: ...
+    @overload
     async def schedule(
         self,
         schedule_id: str,
         input: dict[str, Any],
         *,
         cron: str,
+        agent: str | None = None,
+        **options: "Unpack[_ScheduleOptions]",
+    ) -> dict[str, Any]: ...
+    async def schedule(
+        self,
+        schedule_id: str,
+        input: Any,
+        *,
+        cron: str,
         zone: str | None = None,
         paused: bool | None = None,
-        agent: str | None = None,
+        agent: AnyAgent | None = None,
         limit: Limit | None = None,
         priority: Priority | None = None,
         timeout: float | timedelta | None = None,
@@ -229,30 +398,41 @@ class Client:
         - Without `paused`, a pause stays as it is.
         - The other arguments apply to each run, as in `ask`.
         """
-        members: dict[str, Any] = {"input": input, "cron": cron, "zone": zone, "paused": paused, "agent": agent}
-        members |= {"limit": limit, "priority": checked_priority(priority), "metadata": metadata}
-        members |= {"timeoutMs": timeout_ms(timeout)}
+        members = _run_members(input, agent, limit, priority, timeout, metadata)
+        members |= {"cron": cron, "zone": zone, "paused": paused}
         await self._levels.require(JOBS, "schedules")
-        return await self._nodes.send("PUT", schedule_path(schedule_id), members)
+        return self._received(await self._nodes.send("PUT", self._schedule_path(schedule_id), members))
 
     async def schedules(self, *, prefix: str | None = None) -> AsyncIterator[dict[str, Any]]:
         """Yields the schedules whose id begins with `prefix`, in order of their ids."""
         await self._levels.require(JOBS, "schedules")
-        async for schedule in read_list(self._nodes, self._levels, "schedules", Filter(), {"prefix": prefix}):
+        async for schedule in self._list("schedules", Filter(), self._tenant.selection(prefix)):
             yield schedule
 
     async def unschedule(self, schedule_id: str) -> None:
         """Removes a schedule, if it exists. Its runs stay."""
         await self._levels.require(JOBS, "schedules")
-        await self._nodes.send("DELETE", schedule_path(schedule_id))
+        await self._nodes.send("DELETE", self._schedule_path(schedule_id))
 
-    async def result(self, run_id: str) -> Any:
+    @overload
+    async def result(self, run_id: RunId[Result]) -> Result: ...
+    @overload
+    async def result(self, run_id: str, *, agent: TypedAgent[Any, Result]) -> Result: ...
+    @overload
+    async def result(self, run_id: str, *, agent: str | None = None) -> Any: ...
+    async def result(self, run_id: str, *, agent: AnyAgent | None = None) -> Any:
         """Waits for the end of a run, and returns what its agent has returned to a host with `result=True`.
 
         If the run does not complete, this raises RunlogError with the code `not_completed`. Its `problem` is the
         run, with its `status`.
+
+        With `agent`, this raises ValueError for a run of another agent. A TypedAgent gives the result its type. An id
+        from `ask` or `retry` knows its TypedAgent already.
         """
-        return await read_result(self._nodes, run_id)
+        agent = run_id.agent if agent is None and isinstance(run_id, RunId) else agent
+        return read_returned(
+            await read_result(self._nodes, self._tenant.in_cluster(run_id), name_of_agent(agent)), agent
+        )
 
     def follow(self, thread_id: str, *, after: str = "c0.0") -> AsyncIterator[tuple[str, dict[str, Any]]]:
         """Yields cursor and event of a thread, one run after the other, for ever.
@@ -260,11 +440,11 @@ class Client:
         `thread` returns a cursor for `after`. When the queue of the thread changes, this yields the CUSTOM event
         `runlog.queued` with the unchanged cursor.
         """
-        return follow_thread(self._nodes, thread_id, after)
+        return self._events(follow_thread(self._nodes, self._tenant.in_cluster(thread_id), after))
 
     def tail(self, run_id: str, *, after: int = -1, live: bool = True) -> AsyncIterator[tuple[int, dict[str, Any]]]:
         """Yields offset and event, each once, until the run ends. With `live=False`, it does not wait for more."""
-        return read_events(self._nodes, run_id, after + 1, live=live)
+        return self._events(read_events(self._nodes, self._tenant.in_cluster(run_id), after + 1, live=live))
 
     async def append(
         self,
@@ -282,7 +462,8 @@ class Client:
         """
         if (producer is None) != (seq is None):
             raise ValueError("give both producer and seq, or neither")
-        body = to_bytes(events if isinstance(events, dict) else list(events))
+        run_id, sent = self._tenant.in_cluster(run_id), self._tenant.sent_event
+        body = to_bytes(sent(events) if isinstance(events, dict) else [*map(sent, events)])
         async with self._appending.setdefault(run_id, asyncio.Lock()):
             # Without the caller's numbers, each call begins a producer epoch. So a failed call leaves no gap.
             head = {
@@ -296,15 +477,22 @@ class Client:
 
     async def transcript(self, run_id: str, *, scope: str = "run") -> dict[str, Any]:
         """Returns the `messages` of a run. With the scope `branch` or `thread`, those of earlier runs come first."""
-        return await self._nodes.read(run_path(run_id, "/transcript"), scope=scope)
+        path = run_path(self._tenant.in_cluster(run_id), "/transcript")
+        return self._received(await self._nodes.read(path, scope=scope))
 
-    async def run(self, run_id: str) -> dict[str, Any] | None:
+    async def run(self, run_id: str) -> RunInfo | None:
         """Returns a run, or None if it does not exist."""
-        return await find_run(self._nodes, run_id)
+        return cast(
+            "RunInfo | None", self._tenant.received(await find_run(self._nodes, self._tenant.in_cluster(run_id)))
+        )
 
-    async def thread(self, thread_id: str) -> dict[str, Any]:
+    async def thread(self, thread_id: str) -> ThreadInfo:
         """Returns a thread with its messages, runs, interrupts and `queued` runs. An unknown thread is empty."""
-        return await self._nodes.read(thread_path(thread_id))
+        return cast(ThreadInfo, self._received(await self._nodes.read(self._thread_path(thread_id))))
+
+    async def history(self, thread_id: str) -> History:
+        """Returns the branch of a thread's newest run: without the answers that the user has replaced."""
+        return cast(History, self._received(await read_history(self._nodes, self._tenant.in_cluster(thread_id))))
 
     def threads(
         self,
@@ -313,15 +501,15 @@ class Client:
         metadata: Metadata | None = None,
         since: datetime | None = None,
         until: datetime | None = None,
-        agent: str | None = None,
+        agent: AnyAgent | None = None,
         summary: bool = False,
     ) -> AsyncIterator[dict[str, Any]]:
         """Yields threads, the one with the newest activity first. `summary` adds what each is about.
 
         `since` and `until` apply to the last activity, and `agent` to the newest run. All of `metadata` must match.
         """
-        filter = Filter(metadata, since, until, agent)
-        return read_list(self._nodes, self._levels, "threads", filter, {"prefix": prefix, "summary": summary or None})
+        query = self._tenant.selection(prefix) | {"summary": summary or None}
+        return self._list("threads", Filter(metadata, since, until, name_of_agent(agent)), query)
 
     def runs(
         self,
@@ -332,12 +520,12 @@ class Client:
         metadata: Metadata | None = None,
         since: datetime | None = None,
         until: datetime | None = None,
-        agent: str | None = None,
+        agent: AnyAgent | None = None,
         summary: bool = False,
-    ) -> AsyncIterator[dict[str, Any]]:
+    ) -> AsyncIterator[RunInfo]:
         """Yields runs, the newest first. The arguments select runs as in `stats`. `summary` adds what each is about."""
-        query = {"prefix": prefix, "threadId": thread_id, "status": status, "summary": summary or None}
-        return read_list(self._nodes, self._levels, "runs", Filter(metadata, since, until, agent), query)
+        query = self._tenant.selection(prefix, thread_id) | {"status": status, "summary": summary or None}
+        return self._list("runs", Filter(metadata, since, until, name_of_agent(agent)), query)
 
     async def interrupts(
         self,
@@ -345,7 +533,7 @@ class Client:
         prefix: str | None = None,
         status: str = "pending",
         thread_id: str | None = None,
-        agent: str | None = None,
+        agent: AnyAgent | None = None,
     ) -> AsyncIterator[dict[str, Any]]:
         """Yields the questions of all threads whose id begins with `prefix`, each with its `threadId` and `runId`.
 
@@ -354,22 +542,24 @@ class Client:
         await self._levels.require(DAILY_WORK, "a request for the list of questions")
         if thread_id is not None or agent is not None:
             await self._levels.require(ENDINGS, "the thread or the agent in a request for questions")
-        query = {"prefix": prefix, "status": status, "threadId": thread_id, "agent": agent}
-        async for interrupt in read_list(self._nodes, self._levels, "interrupts", Filter(), query):
+        query = self._tenant.selection(prefix, thread_id) | {"status": status, "agent": name_of_agent(agent)}
+        async for interrupt in self._list("interrupts", Filter(), query):
             yield interrupt
 
-    def changes(self, *, after: int | None = None) -> AsyncIterator[dict[str, Any]]:
+    async def changes(self, *, after: int | None = None) -> AsyncIterator[dict[str, Any]]:
         """Yields the changes of all runs, for ever: the new ones, or those behind the `offset` that `after` names."""
-        return follow_changes(self._nodes, after)
+        async for change in follow_changes(self._nodes, after):
+            if change["threadId"].startswith(self._tenant.prefix):
+                yield self._received(change)
 
     async def patch_thread(self, thread_id: str, *, metadata: dict[str, Any]) -> dict[str, Any]:
         """Merges members into the metadata of a thread, and returns `threadId` and `metadata`. None removes one."""
         await self._levels.require(DAILY_WORK, "the metadata of a thread")
-        return await self._nodes.send("PATCH", thread_path(thread_id), {"metadata": metadata})
+        return self._received(await self._nodes.send("PATCH", self._thread_path(thread_id), {"metadata": metadata}))
 
     async def delete_thread(self, thread_id: str) -> None:
         """Deletes all runs of a thread. It raises RunlogError if one of them is open."""
-        await self._nodes.send("DELETE", thread_path(thread_id))
+        await self._nodes.send("DELETE", self._thread_path(thread_id))
 
     async def search(
         self,
@@ -382,7 +572,7 @@ class Client:
         since: datetime | None = None,
         until: datetime | None = None,
         metadata: Metadata | None = None,
-        agent: str | None = None,
+        agent: AnyAgent | None = None,
         limit: int | None = None,
         cursor: str | None = None,
     ) -> dict[str, Any]:
@@ -391,9 +581,9 @@ class Client:
         Words in double quotes must stand together. The other arguments select runs, as in `stats`. A page can have a
         `cursor` although it has no hits. Repeat the call with that cursor until there is none.
         """
-        runs = _run_filter(prefix, thread_id, status, tool, since, until)
-        runs |= await query_of(Filter(metadata, agent=agent), self._levels)
-        return await self._nodes.read("/v1/search", runs, q=words, limit=limit, cursor=cursor)
+        runs = self._tenant.selection(prefix, thread_id) | {"status": status, "tool": tool} | period_of(since, until)
+        runs |= await query_of(Filter(metadata, agent=name_of_agent(agent)), self._levels)
+        return self._received(await self._nodes.read("/v1/search", runs, q=words, limit=limit, cursor=cursor))
 
     async def stats(
         self,
@@ -405,46 +595,110 @@ class Client:
         since: datetime | None = None,
         until: datetime | None = None,
         metadata: Metadata | None = None,
-        agent: str | None = None,
+        agent: AnyAgent | None = None,
     ) -> dict[str, Any]:
         """Counts runs, tool calls and tokens. Without `since`, it counts the last 24 hours.
 
         `prefix` is the beginning of the run id. `tool` selects the runs that called it. `since` and `until` apply to
         the start of a run. All of `metadata` must match.
         """
-        runs = _run_filter(prefix, thread_id, status, tool, since, until)
-        return await self._nodes.read("/v1/stats", runs | await query_of(Filter(metadata, agent=agent), self._levels))
+        runs = self._tenant.selection(prefix, thread_id) | {"status": status, "tool": tool} | period_of(since, until)
+        return await self._nodes.read(
+            "/v1/stats", runs | await query_of(Filter(metadata, agent=name_of_agent(agent)), self._levels)
+        )
 
-    async def cancel(self, run_id: str, *, reason: str | None = None) -> None:
-        """Asks the host of a run to end it. A waiting run ends at once. It does nothing if the run has ended."""
+    async def cancel(self, run_id: str, *, reason: str | None = None, within: float | timedelta | None = None) -> None:
+        """Asks the host of a run to end it. A waiting run ends at once. It does nothing if the run has ended.
+
+        If the host does not end the run `within` that time, the cluster does.
+        """
+        members: dict[str, Any] = {"reason": reason} if reason else {}
+        members |= {} if within is None else {"withinMs": milliseconds(seconds_of(within, "within"))}
         try:
-            await self._nodes.send("POST", run_path(run_id, "/cancel"), {"reason": reason} if reason else {})
+            await self._nodes.send("POST", run_path(self._tenant.in_cluster(run_id), "/cancel"), members)
         except RunlogError as error:
             if error.code != "run_ended":
                 raise
 
+    async def ticket(
+        self, grants: Sequence[Grant], *, expires_in: float | timedelta = 3600.0, sub: str | None = None
+    ) -> str:
+        """Returns a credential with a part of this client's permissions, for a web page or an untrusted host.
+
+        It is valid for at most a day. `sub` names its user in the audit log.
+        """
+        members: dict[str, Any] = {"grants": [self._tenant.grant(_checked_grant(grant)) for grant in grants]}
+        members |= {"expiresInMs": milliseconds(seconds_of(expires_in, "expires_in"))} | ({"sub": sub} if sub else {})
+        return str((await self._nodes.send("POST", "/v1/tickets", members))["ticket"])
+
+    async def _answer(self, host: Host, fn: Agent, on_end: Callable[[Outcome], object] | None, hold: Hold) -> Outcome:
+        outcome = dataclasses.replace(await Hosting(host, hold).run(fn), run_id=self._tenant.in_program(hold.run_id))
+        if on_end:
+            try:
+                on_end(outcome)
+            except Exception:
+                logger.exception("on_end has raised for run %s", outcome.run_id)
+        return outcome
+
+    async def _new_run_id(self, thread_id: str | None, key: str | None) -> str | None:
+        """Only a secure cluster gives a run the tenant of its thread. There, a ticket for a thread may name no run."""
+        if not self._tenant.prefix or (thread_id is not None and not await self._asking.is_open()):
+            return None
+        return str(uuid.uuid5(uuid.NAMESPACE_OID, f"{thread_id or ''} {key}") if key else uuid.uuid4())
+
+    async def _list(self, name: str, filter: Filter, query: dict[str, Any]) -> AsyncIterator[Any]:
+        async for row in read_list(self._nodes, self._levels, name, filter, query):
+            yield self._received(row)
+
+    async def _events(self, events: Any) -> AsyncIterator[tuple[Any, dict[str, Any]]]:
+        async with aclosing(events):
+            async for place, event in events:
+                yield place, self._tenant.received_event(event)
+
+    def _received(self, answer: dict[str, Any]) -> dict[str, Any]:
+        return cast(dict[str, Any], self._tenant.received(answer))
+
+    def _thread_path(self, thread_id: str) -> str:
+        return thread_path(self._tenant.in_cluster(thread_id))
+
+    def _schedule_path(self, schedule_id: str) -> str:
+        return schedule_path(self._tenant.in_cluster(schedule_id))
+
     def _host(self, shows_result: bool) -> Host:
         takeovers = self._max_takeovers
-        return Host(self._nodes, self._appends, self._leases, self._levels, self._skips, takeovers, shows_result)
+        return Host(
+            self._nodes, self._appends, self._leases, self._levels, self._skips, takeovers, shows_result, self._tenant
+        )
 
 
-def _run_filter(
-    prefix: str | None,
-    thread_id: str | None,
-    status: str | None,
-    tool: str | None,
-    since: datetime | None,
-    until: datetime | None,
+def _run_members(
+    input: Any,
+    agent: AnyAgent | None,
+    limit: Limit | None,
+    priority: Priority | None,
+    timeout: float | timedelta | None,
+    metadata: dict[str, Any] | None,
 ) -> dict[str, Any]:
-    return {"prefix": prefix, "threadId": thread_id, "status": status, "tool": tool} | period_of(since, until)
+    """Returns the members that a new run and a schedule have in common."""
+    members = {"input": written_input(input, agent), "agent": name_of_agent(agent), "limit": checked_limit(limit)}
+    return members | {"priority": checked_priority(priority), "timeoutMs": timeout_ms(timeout), "metadata": metadata}
 
 
-def _function_and_name(fn: Agent | None, agent: str | Agent | None) -> tuple[Agent, str | None]:
+def _checked_grant(grant: Grant) -> dict[str, Any]:
+    """A member that a node ignores would give the ticket more rights than the program means."""
+    if not isinstance(grant, dict):
+        raise TypeError(f"ticket takes a list of grants, which are dicts, not {grant!r}")
+    check_names("a grant", grant, Grant.__annotations__)
+    check_names("the `runs` of a grant", fixed := grant.get("runs", {}), FixedValues.__annotations__)
+    if None in (*grant.values(), *fixed.values()):
+        raise TypeError("a member of a grant is None, so the ticket would not restrict it")
+    return dict(grant)
+
+
+def _function_and_name(fn: Agent | None, agent: AnyAgent | Agent | None) -> tuple[Agent, str | None]:
     """Before agents had names, `agent` was the parameter for the function."""
-    if fn is None and not isinstance(agent, str):
+    if fn is None and not isinstance(agent, str | TypedAgent):
         fn, agent = agent, None
     if not callable(fn):
         raise TypeError(f"the agent must be an async function that takes the run, not {type(fn).__name__}")
-    if agent is not None and not isinstance(agent, str):
-        raise TypeError(f"the name of an agent must be a str, not {type(agent).__name__}")
-    return fn, agent
+    return declared(fn, agent if isinstance(agent, TypedAgent) else None), name_of_agent(agent)

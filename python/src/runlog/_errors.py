@@ -5,6 +5,7 @@ from typing import Any
 
 STEP_TIMEOUT = "step_timeout"
 RUN_TIMEOUT = "run_timeout"
+RESULT_NOT_STORED = "result_not_stored"
 
 
 class RunlogError(Exception):
@@ -46,7 +47,7 @@ class StepFailed(Exception):
 
     cause: Cause = Cause("StepFailed", "")
     code: str | None = None
-    """`step_timeout`, `question_expired`, or the code with which a child has failed."""
+    """`step_timeout`, `result_not_stored`, `question_expired`, or the code with which a child has failed."""
     run_id: str | None = None
     """The child that has not completed."""
 

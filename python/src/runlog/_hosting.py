@@ -3,13 +3,14 @@
 import asyncio
 import contextlib
 from contextvars import copy_context
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from typing import Any
 
 from ._cluster._appends import Appends
 from ._cluster._levels import DAILY_WORK, JOBS, Levels
 from ._cluster._nodes import Nodes, run_path
 from ._cluster._reading import find_run
+from ._cluster._tenant import Tenant
 from ._errors import RUN_TIMEOUT, RunlogError, original_of
 from ._events import CANCELLED, NEEDS, Json, result_event, step_record
 from ._holding._leases import Hold, Leases
@@ -25,6 +26,7 @@ from ._runtime._threads import watch_threads
 from ._steps._execution import Execution
 from ._steps._skips import Skips
 from ._steps._waits import Waits
+from ._values._annotations import to_json
 
 LEAVE_TIME = 10.0  # for the last requests. If they fail, the lease expires
 _NOT_THE_AGENTS_FAULT = ("unreachable", "unavailable", "overloaded", "closed")
@@ -62,6 +64,7 @@ class Host:
     max_takeovers: int
     shows_result: bool
     """Whether RUN_FINISHED gets what the agent returns."""
+    tenant: Tenant = field(default_factory=Tenant)
 
 
 class Hosting:
@@ -139,7 +142,7 @@ class Hosting:
         return self._ending
 
     async def _call(self, agent: Agent) -> Any:
-        return await agent(Run(await self._prepare()))
+        return await agent(Run(await self._prepare(), self._host.tenant))
 
     async def _prepare(self) -> Execution:
         hold = self._hold
@@ -158,6 +161,8 @@ class Hosting:
             raise RunlogError("too_many_takeovers", f"{journal.takeovers} hosts in a row died without finishing a step")
         if hold.is_retry and not claim:
             hold.created_by = (await find_run(self._nodes, hold.first_run_id) or {}).get("createdBy")
+        if hold.metadata is None:
+            hold.metadata = (await find_run(self._nodes, hold.run_id) or {}).get("metadata") or {}
         execution = Execution(self._nodes, self._host.levels, hold, self._writer, journal, await self._branch())
         execution.result_is_stored |= self._host.shows_result
         execution.verdict.on_divergence = self._stop_diverged
@@ -179,7 +184,7 @@ class Hosting:
         interrupts = event["outcome"]["interrupts"] if "outcome" in event else []
         if any(NEEDS in interrupt.get("metadata", ()) for interrupt in interrupts):
             await self._host.levels.require(DAILY_WORK, "who may answer a question")
-        returned = None if interrupts or not execution.result_is_stored else execution.for_caller(result)
+        returned = None if interrupts or not execution.result_is_stored else to_json(execution.for_caller(result))
         records = []
         if returned is not None and self._host.shows_result:  # a caller gets this, too
             event["result"] = returned

@@ -10,6 +10,7 @@ from typing import Any, TypedDict
 
 from ._cluster._nodes import logger
 from ._errors import original_of
+from ._options import check_names
 from ._runtime._exits import is_accident
 from ._times import seconds_of
 
@@ -46,8 +47,9 @@ class Backoff:
         """Raises TypeError or ValueError for a wrong option."""
         if retry is None:
             return cls()
-        if not isinstance(retry, dict) or retry.keys() - {"attempts", "delay", "when"}:
+        if not isinstance(retry, dict):
             raise TypeError(f"retry must be a dict with `attempts` and optionally `delay` and `when`, not {retry!r}")
+        check_names("retry", retry, ("attempts", "delay", "when"))
         attempts, delay, when = retry.get("attempts"), retry.get("delay"), retry.get("when")
         if isinstance(attempts, bool) or not isinstance(attempts, int) or attempts < 1:
             raise ValueError(f"the attempts of retry must be a whole number from 1, not {attempts!r}")

@@ -1,12 +1,17 @@
 """A run, as its agent sees it."""
 
 import asyncio
+import functools
 from collections.abc import Awaitable, Callable, Collection, Coroutine
 from datetime import datetime, timedelta, timezone
-from typing import Any, Literal, TypeVar, get_args
+from typing import TYPE_CHECKING, Any, Generic, Literal, TypeVar, cast, get_args, overload
 
-from ._asking import Limit
+from ._answers import EndStatus, History, Message
+from ._asking import Limit, checked_limit
+from ._cluster._history import read_questions_before
+from ._cluster._tenant import Tenant
 from ._events import Json, needs_metadata, with_metadata
+from ._options import with_checked_methods
 from ._retry import Backoff, Retry
 from ._runtime._calling import in_loop
 from ._runtime._threads import context_of_caller
@@ -17,16 +22,23 @@ from ._steps._scopes import escape
 from ._steps._task import Task
 from ._steps._wait_tasks import CallTask, SleepTask, take_inbox
 from ._times import end_of, iso_text, seconds_left, timeout_ms, timeout_of
+from ._typed import AnyAgent, Input, Result, TypedAgent, name_of_agent, read_input, read_returned, written_input
 
 T = TypeVar("T")
 
-Status = Literal["completed", "waiting", "failed", "cancelled", "lost"]
+if TYPE_CHECKING:  # the TypeVar of Python 3.10 has no default
+    import typing_extensions
+
+    RunInput = typing_extensions.TypeVar("RunInput", default=dict[str, Any])
+else:
+    RunInput = TypeVar("RunInput")
 
 _REFUSAL_TIME = 0.02  # a thread that catches all exceptions in a loop must not spin
 
 
-class Run:
-    """The argument of an agent.
+@with_checked_methods
+class Run(Generic[RunInput]):
+    """The argument of an agent. That of a TypedAgent is a `Run[Input]`.
 
     After a takeover, the agent is called again from its start. So code outside steps must have no effects, and must
     take the same decisions from the same results.
@@ -40,31 +52,68 @@ class Run:
     """Goes up by one with each host of the run."""
     taken_over: bool
     """Whether the run had another host before. A host that has released it for a wait does not count."""
-    input: dict[str, Any]
-    """What the run was created with."""
-    messages: list[dict[str, Any]]
-    """The conversation up to the question, as AG-UI messages."""
+    agent: str | None
+    """The name with which the run was created."""
+    metadata: dict[str, Any]
+    """The run's metadata at the moment when this host got it."""
+    messages: list[Message]
+    """The conversation up to the user's message, as AG-UI messages."""
     created_by: dict[str, Any] | None
     """On a secure cluster: the `key` that has created the run, and the `sub` of its ticket."""
     retry_of: str | None
     """The failed or lost run that this one continues."""
+    caller_run_id: str | None
+    """In a child: the run whose `call` or `defer` has created it."""
     caller_status: str | None
     """In a deferred child: the status with which its caller has ended."""
     scheduled_at: datetime | None
     """In a run that a schedule has created: the time that it stands for, in UTC. The run can start later."""
 
-    def __init__(self, execution: Execution) -> None:
-        self._execution = execution
-        hold = execution.hold
-        self.run_id, self.thread_id, self.epoch = hold.run_id, hold.thread_id, hold.epoch
+    def __init__(self, execution: Execution, tenant: Tenant | None = None) -> None:
+        self._execution, self._tenant = execution, tenant or Tenant()
+        self._declared: AnyAgent | None = None
+        hold, in_program = execution.hold, self._tenant.in_program
+        self.run_id, self.thread_id, self.epoch = in_program(hold.run_id), in_program(hold.thread_id), hold.epoch
+        self.agent, self.metadata = hold.agent, hold.metadata or {}
         self.taken_over = hold.epoch > 1 + execution.journal.releases_to_wait
-        self.input = (execution.journal.started or {}).get("input") or {}
+        self._input: Json = (execution.journal.started or {}).get("input") or {}
         self.messages = execution.branch["messages"]
-        self.created_by, self.retry_of = hold.created_by, hold.retry_of
-        self.caller_status = hold.caller_status
+        self.created_by, self.retry_of = hold.created_by, in_program(hold.retry_of)
+        self.caller_run_id, self.caller_status = in_program(hold.caller_run_id), hold.caller_status
         ms = hold.scheduled_at
         self.scheduled_at = None if ms is None else datetime.fromtimestamp(ms / 1000, timezone.utc)
 
+    @functools.cached_property
+    def input(self) -> RunInput:
+        """What the run was created with. For a TypedAgent, this raises TypeError if the input does not fit."""
+        return cast(RunInput, read_input(self._input, self._declared))
+
+    async def history(self) -> History:
+        """Returns `messages`, and the questions of the earlier runs of this branch with their answers."""
+        nodes, hold = self._execution.nodes, self._execution.hold
+        asked = await self._on_host(read_questions_before(nodes, hold.thread_id, hold.first_run_id))
+        return {"messages": [*self.messages], "interrupts": [*map(self._tenant.received, asked)]}
+
+    @overload
+    async def step(
+        self,
+        name: str,
+        fn: Callable[[Step], Awaitable[T]],
+        *,
+        repeat: bool = True,
+        retry: Retry | None = None,
+        timeout: float | timedelta | None = None,
+    ) -> T: ...
+    @overload
+    async def step(
+        self,
+        name: str,
+        fn: Callable[[Step], T],
+        *,
+        repeat: bool = True,
+        retry: Retry | None = None,
+        timeout: float | timedelta | None = None,
+    ) -> T: ...
     async def step(
         self,
         name: str,
@@ -74,7 +123,12 @@ class Run:
         retry: Retry | None = None,
         timeout: float | timedelta | None = None,
     ) -> Any:
-        """Calls `fn` and stores its result, which must be JSON. If the result is stored already, it only returns it.
+        """Calls `fn` and stores its result. If the result is stored already, it only returns it.
+
+        The result is JSON, or consists of dataclasses, pydantic models, dates, enums, bytes, sets, Decimal, UUID and
+        Path. Every host gets it with these types. In plain JSON, tuples, numbers as keys and enums that are a str or an
+        int keep their types only if `fn` has a return annotation. A result that cannot be stored fails the step with
+        the code `result_not_stored`, and no retry calls `fn` again.
 
         A step is found by its name, and by how often the run has used that name. A new host gets stored results in the
         order of the log. If `fn` raises, this raises StepFailed. With `repeat=False`, a step that was cut off does not
@@ -83,9 +137,49 @@ class Run:
         `timeout` limits each attempt. `fn` is then cancelled, and the attempt fails with the code `step_timeout`, also
         if `fn` goes on. With `repeat=False`, no further attempt follows, and this raises StepInterrupted.
         """
-        options = Options(repeat, None, Backoff.of(retry), timeout_of(timeout))
+        options = _options(repeat, None, retry, timeout)
         return await self._on_host(perform(self._execution, escape(name), fn, options))
 
+    @overload
+    async def tool(
+        self,
+        call_id: str,
+        fn: Callable[[Step], Awaitable[T]],
+        *,
+        repeat: Literal[True] = True,
+        retry: Retry | None = None,
+        timeout: float | timedelta | None = None,
+    ) -> T: ...
+    @overload
+    async def tool(
+        self,
+        call_id: str,
+        fn: Callable[[Step], T],
+        *,
+        repeat: Literal[True] = True,
+        retry: Retry | None = None,
+        timeout: float | timedelta | None = None,
+    ) -> T: ...
+    @overload
+    async def tool(
+        self,
+        call_id: str,
+        fn: Callable[[Step], Awaitable[T]],
+        *,
+        repeat: bool = True,
+        retry: Retry | None = None,
+        timeout: float | timedelta | None = None,
+    ) -> T | str: ...
+    @overload
+    async def tool(
+        self,
+        call_id: str,
+        fn: Callable[[Step], T],
+        *,
+        repeat: bool = True,
+        retry: Retry | None = None,
+        timeout: float | timedelta | None = None,
+    ) -> T | str: ...
     async def tool(
         self,
         call_id: str,
@@ -100,7 +194,7 @@ class Run:
         With `repeat=False`, a call that was cut off returns the text `{"status":"interrupted","reason":"host_lost"}`.
         After a timeout, its `reason` is `timeout`.
         """
-        options = Options(repeat, call_id, Backoff.of(retry), timeout_of(timeout))
+        options = _options(repeat, call_id, retry, timeout)
         return await self._on_host(perform(self._execution, f"tool:{escape(call_id)}", fn, options))
 
     async def sleep(self, name: str, time: float | timedelta | datetime) -> None:
@@ -122,6 +216,18 @@ class Run:
         seconds = seconds_left(wait, "wait")
         return await self._on_host(take_inbox(self._execution, escape(name), seconds))
 
+    @overload
+    async def call(
+        self,
+        name: str,
+        input: Input,
+        *,
+        agent: TypedAgent[Input, Result],
+        limit: Limit | None = None,
+        timeout: float | timedelta | None = None,
+        metadata: dict[str, Any] | None = None,
+    ) -> Result: ...
+    @overload
     async def call(
         self,
         name: str,
@@ -130,22 +236,55 @@ class Run:
         agent: str | None = None,
         limit: Limit | None = None,
         timeout: float | timedelta | None = None,
+        metadata: dict[str, Any] | None = None,
+    ) -> Any: ...
+    async def call(
+        self,
+        name: str,
+        input: Any,
+        *,
+        agent: AnyAgent | None = None,
+        limit: Limit | None = None,
+        timeout: float | timedelta | None = None,
+        metadata: dict[str, Any] | None = None,
     ) -> Any:
         """Creates a child run, once, and returns what its agent returns. It waits as `sleep` does.
 
-        `agent` and `limit` are those of `Client.ask`. If the child does not complete, this raises StepFailed with the
-        child's `run_id` and `cause`. After `timeout`, the child is stopped, and that error has the code `step_timeout`.
+        `agent`, `limit` and `metadata` are those of `Client.ask`. If the child does not complete, this raises
+        StepFailed with the child's `run_id` and `cause`. After `timeout`, the child is stopped, and that error has the
+        code `step_timeout`.
         """
-        members = _child(input, agent, limit=limit, timeoutMs=timeout_ms(timeout))
-        return await self._on_host(self._perform(lambda: CallTask(self._execution, escape(name), members)))
+        members = _child(input, agent, limit=checked_limit(limit), timeoutMs=timeout_ms(timeout), metadata=metadata)
+        returned = await self._on_host(self._perform(lambda: CallTask(self._execution, escape(name), members)))
+        return read_returned(returned, agent)
 
+    @overload
+    async def defer(
+        self,
+        name: str,
+        input: Input,
+        *,
+        agent: TypedAgent[Input, Any],
+        on: Collection[EndStatus] | None = None,
+        limit: Limit | None = None,
+    ) -> None: ...
+    @overload
     async def defer(
         self,
         name: str,
         input: dict[str, Any],
         *,
         agent: str | None = None,
-        on: Collection[Status] | None = None,
+        on: Collection[EndStatus] | None = None,
+        limit: Limit | None = None,
+    ) -> None: ...
+    async def defer(
+        self,
+        name: str,
+        input: Any,
+        *,
+        agent: AnyAgent | None = None,
+        on: Collection[EndStatus] | None = None,
         limit: Limit | None = None,
     ) -> None:
         """Creates a child run, once, that begins when this run has ended, also after a cancel. It returns at once.
@@ -153,9 +292,9 @@ class Run:
         `on` has the statuses after which the child runs, by default all. The child finds the status in `caller_status`.
         Call this before the step that creates what the child removes.
         """
-        if on is not None and (isinstance(on, str) or not on or any(one not in get_args(Status) for one in on)):
-            raise ValueError(f"on must be a list with some of the statuses {get_args(Status)}, not {on!r}")
-        members = _child(input, agent, limit=limit, defer={} if on is None else {"on": sorted({*on})})
+        if on is not None and (isinstance(on, str) or not on or any(one not in get_args(EndStatus) for one in on)):
+            raise ValueError(f"on must be a list with some of the statuses {get_args(EndStatus)}, not {on!r}")
+        members = _child(input, agent, limit=checked_limit(limit), defer={} if on is None else {"on": sorted({*on})})
         await self._on_host(self._perform(lambda: CallTask(self._execution, escape(name), members)))
 
     async def changed(self, name: str) -> bool:
@@ -180,11 +319,18 @@ class Run:
         `tool_call_id` names the call that the person is asked to approve. With `needs`, only a credential that may
         write to the thread can answer. After `expires_at`, the question can only be cancelled.
         """
+        if not isinstance(expires_at, datetime | None):
+            raise TypeError(f"expires_at must be a datetime with a time zone, not {expires_at!r}")
         expiry = expires_at and iso_text(self._execution.hold.clock.for_cluster(expires_at))
         given = {"message": message, "toolCallId": tool_call_id, "expiresAt": expiry}
         details = {name: value for name, value in given.items() if value}
         question = with_metadata({"id": id, "reason": reason, **details}, needs_metadata(needs))
         context_of_caller().run(self._execution.note, {"interrupt": question})
+
+    @property
+    def _messages(self) -> list[Json]:
+        """`messages` for the integrations, which also read members that AG-UI does not define."""
+        return cast(list[Json], self.messages)
 
     async def _on_host(self, work: Coroutine[Any, Any, T]) -> T:
         loop = self._execution.hold.loop
@@ -199,13 +345,32 @@ class Run:
         return await task().run()
 
 
-def _child(input: Json, agent: str | None, **more: object) -> Json:
+def declared(fn: "Agent", agent: AnyAgent | None) -> "Agent":
+    """Returns an agent that gets the input of a TypedAgent. A wrong input fails the run before its first step."""
+    if not isinstance(agent, TypedAgent):
+        return fn
+
+    async def with_input(run: Run[Any]) -> Any:
+        run._declared = agent
+        if not run._execution.journal.has_answers:  # an answer to a question need not repeat the input
+            run.input = read_input(run._input, agent)
+        return await fn(run)
+
+    return with_input
+
+
+def _options(repeat: bool, call_id: str | None, retry: Retry | None, timeout: float | timedelta | None) -> Options:
+    if isinstance(repeat, str):  # "false" would repeat the effect
+        raise TypeError(f"repeat must be True or False, not {repeat!r}")
+    return Options(repeat, call_id, Backoff.of(retry), timeout_of(timeout), keeps_types=True)
+
+
+def _child(input: Any, agent: AnyAgent | None, **more: object) -> Json:
     """Returns the members that create a child."""
+    input, agent = written_input(input, agent), name_of_agent(agent)
     if not isinstance(input, dict):
         raise TypeError(f"the input of a child must be a dict, not {type(input).__name__}")
-    if not isinstance(agent, str | None):
-        raise TypeError(f"the name of an agent must be a str, not {type(agent).__name__}")
     return {name: value for name, value in {"input": input, "agent": agent, **more}.items() if value is not None}
 
 
-Agent = Callable[[Run], Awaitable[Any]]
+Agent = Callable[[Run[Any]], Awaitable[Any]]

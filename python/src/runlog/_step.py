@@ -12,7 +12,20 @@ from typing import Any
 from ._events import WITHDRAWN, Json, call_events, step_record, to_text
 from ._holding._live_message import LiveMessage
 from ._holding._writer import Writer
+from ._options import check_names, meant_by, with_checked_methods
 from ._records._order import ByName
+from ._warnings import warn_once
+
+_USAGE = (
+    "provider",
+    "model",
+    "inputTokens",
+    "outputTokens",
+    "totalTokens",
+    "reasoningTokens",
+    "cachedInputTokens",
+    "cacheWriteInputTokens",
+)
 
 
 class Attempt:
@@ -141,6 +154,7 @@ class Attempt:
         return [*self._reasoning.values(), self.text]
 
 
+@with_checked_methods
 class Step:
     """The argument of a step's function. Any thread may call its methods."""
 
@@ -157,6 +171,10 @@ class Step:
         """Streams a part of an assistant message at once. The text is withdrawn if the step fails or is cut off."""
         self._work.text.write(delta)
 
+    def reasoning(self, delta: str) -> None:
+        """Streams a part of the model's reasoning, as `text` does."""
+        self._work.reasoning(0).write(delta)
+
     def tool_call(self, id: str, name: str, arguments: dict[str, Any] | str) -> None:
         """Adds a tool call to the step's message. It is stored with the step's result, or never."""
         self._work.call(id, name, arguments)
@@ -172,6 +190,10 @@ class Step:
             is_count = type(value) is int and value >= 0
             if not (isinstance(value, str) if name in ("provider", "model") else is_count):
                 raise ValueError(f"usage takes `provider`, `model` and whole numbers from 0, not {name!r}: {value!r}")
+            if name not in _USAGE:
+                if (meant := meant_by(name, _USAGE, closeness=0.9)) and meant not in given:
+                    check_names("usage", [name], _USAGE)
+                warn_once("usage has no member %r, so statistics do not count it", name)
         self._work.count(given)
 
     def emit(self, *events: dict[str, Any]) -> None:

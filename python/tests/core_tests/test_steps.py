@@ -30,10 +30,10 @@ async def test_stored_form(stage: Stage) -> None:
         return [await run.step("50%#", model), await run.tool("c/1", lambda _: {1: None})]
 
     outcome = await stage.twice(agent)
-    assert outcome.result == [[1, 2], {"1": None}]
+    assert outcome.result == [(1, 2), {"1": None}]
     assert stage.cluster.step_records(outcome.run_id)[:4] == [
         {"begin": "50%25%23#1", "host": ANY},
-        {"step": "50%25%23#1", "value": [1, 2], "tookMs": ANY},
+        {"step": "50%25%23#1", "value": [1, 2], "shape": {"built_in": "tuple"}, "tookMs": ANY},
         {"begin": "tool:c%2F1#1"},
         {"step": "tool:c%2F1#1", "result": "json", "tookMs": ANY},
     ]
@@ -94,7 +94,7 @@ async def test_a_failure_is_the_record(stage: Stage) -> None:
 @pytest.mark.parametrize(
     ("fn", "text"),
     [
-        (lambda _: {1, 2}, "not JSON serializable"),
+        (lambda _: object(), "not JSON serializable"),
         (lambda _: float("nan"), "not JSON compliant"),
         (lambda _: next(iter(())), "StopIteration"),
         (lambda step: step.text(b"bytes"), "must be a str"),

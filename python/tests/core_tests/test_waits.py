@@ -223,8 +223,8 @@ async def test_a_large_result_reaches_a_caller_also_if_readers_get_it(stage: Sta
 async def test_a_wrong_call_or_result_fails_only_that_call(stage: Stage) -> None:
     async def agent(run: runlog.Run) -> Any:
         if "child" in run.input:
-            return {"set": {1}, "nothing": None, "zero": 0}[run.input["child"]]
-        calls = [run.call("child", {"child": kind}) for kind in ("set", "nothing", "zero")]
+            return {"object": object(), "nothing": None, "zero": 0}[run.input["child"]]
+        calls = [run.call("child", {"child": kind}) for kind in ("object", "nothing", "zero")]
         calls.append(run.call("child", {"child": "zero"}, limit={"key": "k", "max": "many"}))
         results = await asyncio.gather(*calls, return_exceptions=True)
         return ["failed" if isinstance(result, runlog.StepFailed) else result for result in results]
@@ -308,7 +308,7 @@ async def test_a_retry_ends_with_a_cancel_a_wrong_value_or_the_last_exception(st
             await run.step("fails", fails, retry={"attempts": 3, "delay": 0})
         assert isinstance(raised.value.__cause__, KeyError)
         with pytest.raises(runlog.StepFailed, match="JSON"):
-            await run.step("set", lambda _: {ledger.note("effect")}, retry={"attempts": 3, "delay": 0})
+            await run.step("object", lambda _: [ledger.note("effect"), object()], retry={"attempts": 3, "delay": 0})
         retrying = asyncio.create_task(run.step("cancelled", fails, retry={"attempts": 3, "delay": timedelta(days=1)}))
         await until(lambda: stage.cluster.step_records(run.run_id)[-1].get("retry") == "cancelled#1")
         retrying.cancel()

@@ -36,11 +36,14 @@ async def read_events(nodes: Nodes, run_id: str, offset: int, *, live: bool) -> 
             return
 
 
-async def read_result(nodes: Nodes, run_id: str) -> Any:
+async def read_result(nodes: Nodes, run_id: str, agent: str | None) -> Any:
     """Waits for the end of a run, and returns the `result` of its RUN_FINISHED."""
     while True:
         began = time.monotonic()
-        if (run := await nodes.read(run_path(run_id), patience=math.inf, wait=POLL_TIME))["ended"]:
+        run = await nodes.read(run_path(run_id), patience=math.inf, wait=POLL_TIME)
+        if agent not in (None, run.get("agent")):
+            raise ValueError(f"run {run_id} belongs to the agent {run.get('agent')!r}, not to {agent!r}")
+        if run["ended"]:
             break
         await asyncio.sleep(began + _AFTER_NOTHING - time.monotonic())
     if run["status"] != "completed":

@@ -38,6 +38,10 @@ class Hold:
         self.retry_of: str | None = run.get("retryOf")
         self.is_retry = self.retry_of is not None
         self.created_by: Json | None = run.get("createdBy")
+        self.agent: str | None = run.get("agent") or None
+        self.metadata: Json | None = run.get("metadata", None if claimed else {})
+        """It is None if the answer to the claim has left it out."""
+        self.caller_run_id: str | None = run.get("callerRunId")
         self.claim = run if claimed else None
         """What the answer to a claim says about the run."""
         self.loop = asyncio.get_running_loop()
@@ -110,10 +114,10 @@ class Hold:
 class Leases:
     """Acquires runs, and renews their leases in a thread. So a blocked event loop does not lose a run."""
 
-    def __init__(self, nodes: Nodes, lease: float, takeover: float) -> None:
+    def __init__(self, nodes: Nodes, lease: float, takeover: float, holder: str | None = None) -> None:
         self.lease, self.takeover = lease, takeover
         self._nodes = nodes
-        self._holder = f"python-{uuid.uuid4()}"
+        self._holder = holder or f"python-{uuid.uuid4()}"
         self._acquiring: set[str] = set()
         self._holds: dict[str, Hold] = {}  # the newest hold of each run
         self._pending: set[asyncio.Event] = set()  # is set when a hold is dropped, or `serve` claims no more
@@ -132,13 +136,16 @@ class Leases:
         return {"holder": self._holder, "leaseMs": milliseconds(self.lease)}
 
     async def acquire(
-        self, run_id: str | None, thread_id: str | None, input: Json | None, agent: str | None, wait: float
+        self, run_id: str | None, thread_id: str | None, new: Json, agent: str | None, wait: float
     ) -> Hold:
-        """Creates a run, or takes it over. It waits while the run has a host or is not ready, or its thread is busy."""
+        """Creates a run, or takes it over. It waits while the run has a host or is not ready, or its thread is busy.
+
+        `new` has the members that only a new run gets.
+        """
         deadline = time.monotonic() + wait
         while True:
             try:
-                return await self._acquire_once(run_id, thread_id, input, agent, max(0.0, deadline - time.monotonic()))
+                return await self._acquire_once(run_id, thread_id, new, agent, max(0.0, deadline - time.monotonic()))
             except RunlogError as error:
                 if error.code in ("unavailable", "outcome_unknown"):
                     raise RunlogError("unreachable", error.detail, error.problem) from error
@@ -246,13 +253,13 @@ class Leases:
             hold.release("the client was closed")
 
     async def _acquire_once(
-        self, run_id: str | None, thread_id: str | None, input: Json | None, agent: str | None, wait: float
+        self, run_id: str | None, thread_id: str | None, new: Json, agent: str | None, wait: float
     ) -> Hold:
         if self.stopping.done():
             raise RunlogError("closed", "the client was drained or closed")
         asked = time.monotonic()
         if run_id is None:
-            return self.keep(await self._create(None, thread_id, input, wait), asked)
+            return self.keep(await self._create(None, thread_id, new, wait), asked)
         if run_id in self._holds or run_id in self._acquiring:  # the cluster would let a holder fence itself
             raise RunlogError("lease_held", f"this client already records run {run_id}")
         self._acquiring.add(run_id)
@@ -262,17 +269,17 @@ class Leases:
             if run is None and agent is not None:
                 raise RunlogError("run_not_found", f"run {run_id} does not exist. Only `ask` gives a run an agent")
             if run is None:
-                return self.keep(await self._create(run_id, thread_id, input, wait), asked)
+                return self.keep(await self._create(run_id, thread_id, new, wait), asked)
             if thread_id is not None and thread_id != run["threadId"]:
                 raise RunlogError("run_exists", f"run {run_id} belongs to the thread {run['threadId']}")
             return self.keep({**run, **await self._take(run_id, agent, wait)}, asked)
         finally:
             self._acquiring.remove(run_id)
 
-    async def _create(self, run_id: str | None, thread_id: str | None, input: Json | None, wait: float) -> Json:
-        named = {"runId": run_id, "threadId": thread_id, "input": input}
+    async def _create(self, run_id: str | None, thread_id: str | None, new: Json, wait: float) -> Json:
+        named = {"runId": run_id, "threadId": thread_id, **new}
         body: Json = {name: value for name, value in named.items() if value is not None}
-        body |= {**self.terms(), "takeoverMs": milliseconds(self.takeover), "onBusy": "reject", "retries": True}
+        body |= {**self.terms(), "takeoverMs": milliseconds(self.takeover), "retries": True}
         key = {"Idempotency-Key": uuid.uuid4()}
         return await self._nodes.send("POST", "/v1/runs", body, headers=key, patience=_patience(wait))
 

@@ -9,7 +9,7 @@ from collections.abc import Sequence
 from .._events import Json
 from ._entries import name_of, scope_of
 
-_OUTCOME = ("value", "error", "interrupted", "notes", "context")
+_OUTCOME = ("value", "error", "interrupted", "notes", "context", "shape", "code")
 
 
 class EarlierStep:

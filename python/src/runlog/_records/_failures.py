@@ -3,7 +3,16 @@
 import traceback
 from collections.abc import Iterator
 
-from .._errors import STEP_TIMEOUT, Cause, StepFailed, StepInterrupted, describe, members_of, original_of
+from .._errors import (
+    RESULT_NOT_STORED,
+    STEP_TIMEOUT,
+    Cause,
+    StepFailed,
+    StepInterrupted,
+    describe,
+    members_of,
+    original_of,
+)
 from .._events import INTERRUPTED, TIMED_OUT, Json
 from ._causes import MAX_TEXT_BYTES, cause_of, cut, exception_of
 
@@ -21,6 +30,16 @@ def error_members(error: BaseException, run_id: str) -> Json:
     """Returns what the record of a failed step says about its exception."""
     stored: Json = vars(error).get(_STORED) or {"cause": cause_of(error)}
     return attempt_members(error) | stored | _by(error, run_id)
+
+
+def unstored_members(error: BaseException) -> Json:
+    """Returns what the record of a step says whose function has returned a value that cannot be stored."""
+    return attempt_members(error) | {"cause": cause_of(error), "code": RESULT_NOT_STORED}
+
+
+def is_unstored(record: Json) -> bool:
+    """Returns whether the step's own function has returned. A step around it, or a call, only inherits the code."""
+    return record.get("code") == RESULT_NOT_STORED and "by" not in record and "runId" not in record
 
 
 def timeout_error(name: str, seconds: float) -> TimeoutError:

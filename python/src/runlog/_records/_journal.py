@@ -10,6 +10,7 @@ from .._events import WITHDRAWN, Json
 from .._holding._leases import Hold
 from ._earlier import Earlier, EarlierStep, with_content
 from ._entries import Timed, name_of, scope_of
+from ._failures import is_unstored
 
 _STREAMS = {"TEXT_MESSAGE": "messageId", "REASONING_MESSAGE": "messageId", "TOOL_CALL": "toolCallId"}
 
@@ -235,8 +236,9 @@ def _tokens_in(record: Json) -> list[Json]:
 
 
 def _is_repeated_by_retry(outcome: Json) -> bool:
-    """The error of a tool is the result of its call, and a call has only one."""
-    return "error" in outcome and not outcome["step"].rpartition("/")[2].startswith("tool:")
+    """The error of a tool is the only result of its call. A function that has returned has had its effect."""
+    is_tool = outcome.get("step", "").rpartition("/")[2].startswith("tool:")
+    return "error" in outcome and not is_tool and not is_unstored(outcome)
 
 
 def _without_graphs(records: list[Timed]) -> list[Timed]:

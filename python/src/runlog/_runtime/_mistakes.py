@@ -6,19 +6,11 @@ from collections.abc import Collection, Iterator
 from contextlib import contextmanager
 from contextvars import ContextVar
 
-from .._cluster._nodes import logger
 from .._events import Json
+from .._warnings import warn_once
 
 _MAX_FRAMES = 10  # from here to `as_completed`
-_warned: set[str] = set()
 _unordered: ContextVar[object | None] = ContextVar("runlog_unordered_branch", default=None)
-
-
-def warn_once(text: str, *values: object) -> None:
-    """Logs a warning, unless this process has logged the same text with any values."""
-    if text not in _warned:
-        _warned.add(text)
-        logger.warning(text, *values)
 
 
 @contextmanager

@@ -9,11 +9,12 @@ from typing import Any
 
 from .._errors import RunlogError
 from .._events import Json, result_event, to_text
-from .._records._failures import attempt_members, error_members, timeout_members
+from .._records._failures import attempt_members, error_members, timeout_members, unstored_members
 from .._records._order import Order
 from .._retry import Backoff
 from .._runtime._calling import attached, call, detached
 from .._step import Attempt, Step
+from .._values._results import Results
 from ._execution import Execution
 from ._scopes import current_framework
 from ._task import Task
@@ -33,6 +34,8 @@ class Options:
     """Whether the step ends after a cancel even if its function does not. One with a timeout always does."""
     recall: Callable[[Json], None] = lambda _: None
     """Gets the record with which the step has ended on another host, or in an earlier run."""
+    keeps_types: bool = False
+    """Whether the result can be more than JSON."""
 
 
 async def perform(execution: Execution, escaped: str, fn: Callable[[Step], Any], options: Options | None = None) -> Any:
@@ -58,6 +61,7 @@ class _FunctionTask(Task):
     def __init__(self, execution: Execution, escaped: str, fn: Callable[[Step], Any], options: Options) -> None:
         super().__init__(execution, escaped, options.recall, repeat=options.repeat, call_id=options.call_id)
         self._fn, self._options, self._pauses = fn, options, current_framework.get().pauses
+        self._results = Results(fn)
 
     async def _produce(self, begin: Json) -> Any:
         execution = self.execution
@@ -84,12 +88,19 @@ class _FunctionTask(Task):
             if not isinstance(error, Exception) or not self._is_outcome(error):
                 attempt.abandon()
                 raise
-            store = self._store_retry if self._may_retry(attempt, error) else self._store_failure
-            return await store(attempt, error), error
+            if self._may_retry(attempt, error):
+                return await self._store_retry(attempt, error), error
+            if attempt.timeout:
+                return await self._store_failure(attempt, timeout_members(attempt.timeout, repeat=self._repeat)), error
+            return await self._store_failure(attempt, error_members(error, self.execution.hold.run_id)), error
         try:
             return await self._store_value(attempt, value), None
         except Exception as error:  # another attempt would repeat the effect, and its value could not be stored either
-            return await self._store_failure(attempt, error), error
+            return await self._store_failure(attempt, unstored_members(error)), error
+
+    def _result_of(self, record: Json, raised: Exception | None = None) -> Any:
+        value = super()._result_of(record, raised)
+        return self._results.read(self.name, value, record["shape"]) if "shape" in record else value
 
     async def _call(self, attempt: Attempt) -> Any:
         execution, call_id, options = self.execution, self._call_id, self._options
@@ -128,20 +139,20 @@ class _FunctionTask(Task):
 
     async def _store_value(self, attempt: Attempt, value: Any) -> Json:
         call_id = self._call_id
-        text = value if call_id is not None and isinstance(value, str) else to_text(value)
+        text, shape = self._results.write(value) if self._options.keeps_types else (to_text(value), {})
+        if call_id is not None and isinstance(value, str) and not attempt.holds_result:
+            text = json.loads(text)
         events = attempt.success_events()
         if call_id is None or attempt.holds_result:
             record = attempt.record(value=json.loads(text))
         else:
             record = attempt.record(result="text" if isinstance(value, str) else "json")
             events.append(result_event(call_id, text, attempt.result_metadata))
+        record |= {"shape": shape} if shape else {}
         return await self._storing(attempt, record | {"content": text}, self.execution.commit(events, record))
 
-    async def _store_failure(self, attempt: Attempt, error: Exception) -> Json:
-        if attempt.timeout:
-            record = attempt.record(**timeout_members(attempt.timeout, repeat=self._repeat))
-        else:
-            record = attempt.record(**error_members(error, self.execution.hold.run_id))
+    async def _store_failure(self, attempt: Attempt, members: Json) -> Json:
+        record = attempt.record(**members)
         storing = self.execution.store_failure(attempt.failure_events(), record, self._call_id)
         return await self._storing(attempt, record, storing)
 

@@ -4,7 +4,7 @@ import asyncio
 import math
 from collections.abc import Iterator, Sequence
 
-from .._cluster._levels import ENDINGS, Levels
+from .._cluster._levels import Levels
 from .._cluster._nodes import Nodes, logger, milliseconds, run_path
 from .._errors import RunlogError
 from .._events import Json, to_bytes
@@ -27,11 +27,11 @@ class WaitRequests:
         """The address of the node that gets the next request."""
         return self._nodes.current
 
-    async def require_endings(self, what: str) -> None:
+    async def require(self, level: int, what: str) -> None:
         """Raises RunlogError with the code `upgrade_pending` if a node would ignore a new member of a call."""
         while not self._hold.stopped.done():
             try:
-                return await self._levels.require(ENDINGS, what)
+                return await self._levels.require(level, what)
             except RunlogError as error:
                 if error.code == "upgrade_pending":
                     raise

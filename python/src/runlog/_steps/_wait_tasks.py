@@ -5,6 +5,7 @@ import json
 from abc import abstractmethod
 from typing import Any
 
+from .._cluster._levels import ENDINGS, JOBS
 from .._errors import RunlogError, describe
 from .._events import Json, step_record, to_text
 from .._records._causes import cause_of
@@ -76,11 +77,13 @@ class CallTask(_WaitTask):
         execution = self.execution
         call = {"key": key_of(execution.origin_of(self.name)), **self._call}
         if "defer" in call:
-            await execution.requests.require_endings("a deferred child")
+            await execution.requests.require(ENDINGS, "a deferred child")
             [state] = await execution.requests.create_children([call])
             return await self._store_outcome(state | {"value": None})
+        if "metadata" in call:
+            await execution.requests.require(JOBS, "the metadata of a call")
         if "timeoutMs" in call:
-            await execution.requests.require_endings("the timeout of a call")
+            await execution.requests.require(ENDINGS, "the timeout of a call")
         await execution.waits.wait(wait := Wait(self.name, self._around, call=call))
         return await self._store_outcome(wait.ending)
 

@@ -19,6 +19,7 @@ from pydantic import BaseModel
 from .._cluster._reading import find_run
 from .._conversation import NOT_ANSWERED, without_untrusted
 from .._events import CANCELLED, INTERRUPTED, TIMED_OUT, Json, needs_metadata, result_event, with_metadata
+from .._options import with_checked_options
 from .._run import Run
 from .._runtime._calling import uninterrupted
 from .._times import timeout_of
@@ -42,7 +43,7 @@ from ._usage import Usage
 Graph = Pregel[Any, Any, Any, Any]
 
 
-async def checkpointer(run: Run) -> BaseCheckpointSaver[int]:
+async def checkpointer(run: Run[Any]) -> BaseCheckpointSaver[int]:
     """Returns a checkpointer that reads the run's branch and writes step records. It shows nothing to readers.
 
     It raises RunlogError if an earlier run that the state needs was deleted or purged.
@@ -50,8 +51,9 @@ async def checkpointer(run: Run) -> BaseCheckpointSaver[int]:
     return Saver(await _store_of(run))
 
 
+@with_checked_options
 async def invoke(
-    run: Run,
+    run: Run[Any],
     graph: Graph,
     input: Any = None,
     config: RunnableConfig | None = None,
@@ -117,7 +119,7 @@ def _coerced(context: Any, schema: Any) -> Any:
     return schema(**context) if is_class and isinstance(context, dict) else context
 
 
-async def _store_of(run: Run) -> Store:
+async def _store_of(run: Run[Any]) -> Store:
     store: Store = run._execution.integrations.setdefault(Store, Store(run._execution))
     await store.load()
     return store
@@ -126,7 +128,7 @@ async def _store_of(run: Run) -> Store:
 class _Invocation:
     def __init__(
         self,
-        run: Run,
+        run: Run[Any],
         store: Store,
         graph: Graph,
         config: RunnableConfig | None,
@@ -148,7 +150,7 @@ class _Invocation:
         self._saver.has_cache = has_cache
         self._usage = Usage(store)
         self._graph = graph.copy({"checkpointer": self._saver})
-        self._config = merge_configs(config, {"configurable": {"thread_id": run.thread_id}})
+        self._config = merge_configs(config, {"configurable": {"thread_id": run._execution.hold.thread_id}})
 
     async def run(self, input: Any, context: Any) -> dict[str, Any]:
         try:
@@ -157,7 +159,7 @@ class _Invocation:
             self._usage.store_rest()
 
     async def _run_graph(self, wanted: Any, context: Any) -> dict[str, Any]:
-        name, run_id = self._name, self._run.run_id
+        name, run_id = self._name, self._run._execution.hold.run_id
         begun = self._store.state.invocations[run_id]
         names = [*begun]
         reopening = await Reopening.read(self._saver) if names[:1] in ([], [name]) and self._store.answers() else None
@@ -207,19 +209,23 @@ class _Invocation:
             if asker and asker["status"] == "waiting":
                 answers[id] = answer
         if None in answers.values():
-            asked = (await self._graph.aget_state({"configurable": {"thread_id": self._run.thread_id}})).interrupts
+            asked = (
+                await self._graph.aget_state({"configurable": {"thread_id": self._run._execution.hold.thread_id}})
+            ).interrupts
             answers |= {one.id: refusal_for(one.value) for one in asked if answers.get(one.id, True) is None}
         return answers
 
     def _unseen(self) -> list[Json]:
         state = self._store.state
-        return unseen(self._run.messages, state.given_messages, {*self._store.run_ids, self._run.run_id})
+        return unseen(
+            self._run._messages, state.given_messages, {*self._store.run_ids, self._run._execution.hold.run_id}
+        )
 
     async def _first_input(self, input: Any) -> tuple[Any, list[str]]:
         """Returns the input that starts the graph, and the ids of the conversation's messages that it has got then."""
         if input is None and "messages" not in self._graph.channels:
             raise ValueError("the graph's state has no `messages`, so invoke needs an input")
-        new, conversation = self._unseen(), self._run.messages
+        new, conversation = self._unseen(), self._run._messages
         if input is None or _has_messages(input):
             newest = self._newest()
             old = (await self._values(newest)).get("messages", ()) if newest else ()
@@ -244,7 +250,7 @@ class _Invocation:
         """Returns the last answers of a cancelled or lost run that the user has read, and that the state lacks."""
         answers = [one for one in state if isinstance(one, BaseMessage) and one.type == "ai"]
         found: list[Json] = []
-        for message in reversed(self._run.messages):
+        for message in reversed(self._run._messages):
             if message["id"] in self._store.state.given_messages:
                 break
             if message["role"] != "assistant" or ASIDE in (message.get("metadata") or {}):
@@ -263,14 +269,14 @@ class _Invocation:
 
         Readers have seen these calls. A subgraph with `checkpointer=True` also gives them to its model again.
         """
-        state, thread_id = self._store.state, self._run.thread_id
+        state, thread_id = self._store.state, self._run._execution.hold.thread_id
         last_run = [run_id for run_id in self._store.run_ids if run_id not in self._store.own_runs][-1:]
         for namespace, checkpoint_id in [*state.paused(thread_id)]:
             saved = state.checkpoints[thread_id, namespace][checkpoint_id]
             if not namespace or "messages" not in saved.values or state.paused_in[thread_id, namespace] not in last_run:
                 continue
             messages = self._saver.load(saved.values["messages"])
-            owed = owed_results(messages, self._run.messages) if isinstance(messages, list) else []
+            owed = owed_results(messages, self._run._messages) if isinstance(messages, list) else []
             if owed := await self._shown([result for result in owed if result.tool_call_id not in closed]):
                 for result in owed:
                     result.id = str(uuid.uuid4())
@@ -330,9 +336,11 @@ class _Invocation:
         self._store.execution.note({"interrupt": with_metadata(asked, self._needs)})
 
     def _newest(self) -> str | None:
-        return self._store.state.newest_checkpoint(self._run.thread_id)
+        return self._store.state.newest_checkpoint(self._run._execution.hold.thread_id)
 
     async def _values(self, checkpoint_id: str | None) -> dict[str, Any]:
-        place = {"thread_id": self._run.thread_id} | ({"checkpoint_id": checkpoint_id} if checkpoint_id else {})
+        place = {"thread_id": self._run._execution.hold.thread_id} | (
+            {"checkpoint_id": checkpoint_id} if checkpoint_id else {}
+        )
         values: dict[str, Any] = (await self._graph.aget_state({"configurable": place})).values
         return values

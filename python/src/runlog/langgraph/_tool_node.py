@@ -17,8 +17,9 @@ from langgraph.prebuilt import ToolNode
 from langgraph.prebuilt.tool_node import ToolCallRequest
 from langgraph.pregel import Pregel
 
+from .._options import with_checked_options
 from .._runtime._agent_tasks import current_run
-from .._runtime._mistakes import warn_once
+from .._warnings import warn_once
 from ._isolation import checkpointer_of
 from ._saver import Saver
 from ._threads import require_thread, wait_around
@@ -28,6 +29,7 @@ _SEARCH_DEPTH = 100  # create_agent adds a few closures for each middleware
 _PROTECTIONS = "_runlog_protections"
 
 
+@with_checked_options
 def durable_tools(
     *, no_repeat: Collection[str | BaseTool] = ()
 ) -> Callable[[ToolCallRequest, Execute], Awaitable[Result]]:

@@ -45,7 +45,7 @@ class _Asked:
 class Approvals:
     """The approvals of one call of `invoke`."""
 
-    def __init__(self, run: Run, agent: Agent[Any], context: Any, late: LateMessages) -> None:
+    def __init__(self, run: Run[Any], agent: Agent[Any], context: Any, late: LateMessages) -> None:
         self._execution, self._agent, self._context, self._late = run._execution, agent, context, late
         self.open_calls: set[str] = set()
         """After `answered`: the calls that have waited."""
@@ -54,7 +54,7 @@ class Approvals:
         self.call_id = ""
         """One of the calls that have waited, with its id in the transcript."""
         self._before = snapshot(context)
-        self._answers = {answer["interruptId"]: answer for answer in run.input.get("resume") or ()}
+        self._answers = {answer["interruptId"]: answer for answer in run._input.get("resume") or ()}
 
     async def ask(self, result: RunResult, metadata: Json) -> None:
         """Makes the run end as `waiting`, with one interrupt for each approval. Each gets `metadata`."""

@@ -16,7 +16,7 @@ from pydantic_core import to_json
 
 from .._errors import StepInterrupted
 from .._events import Json
-from .._runtime._mistakes import warn_once
+from .._warnings import warn_once
 from .._runtime._threads import context_of_caller
 from .._steps._execution import Execution
 from .._steps._scopes import escape

@@ -12,6 +12,7 @@ from pydantic_core import to_jsonable_python
 
 from .._conversation import without_untrusted
 from .._events import needs_metadata
+from .._options import check_names
 from .._run import Run
 from .._runtime._calling import uninterrupted
 from .._step import current_step
@@ -30,7 +31,7 @@ from ._refusals import check_run, checked_names
 
 
 async def invoke(
-    run: Run,
+    run: Run[Any],
     agent: Agent[Any],
     *,
     no_repeat: Collection[str | FunctionTool] = (),
@@ -54,6 +55,7 @@ async def invoke(
 
     If the agent has something that cannot be made durable, this raises ValueError before the first model call.
     """
+    _check_options(options)
     agent, config = original_of(agent), config_of(options.pop("run_config", None))
     check_run(agent, config, options)
     needs, timeout = needs_metadata(approvals_need), timeout_of(tool_timeout, "tool_timeout")
@@ -64,13 +66,13 @@ async def invoke(
     copies = Copies(invocation, lambda model: DurableModel(model, invocation, display, outer))
     copies.agent(agent)  # checks it, and the agents to which it hands off
 
-    messages = run.messages if allow_untrusted_instructions else without_untrusted(run.messages)
+    messages = run._messages if allow_untrusted_instructions else without_untrusted(run._messages)
     input = options.pop("input") if "input" in options else input_items(messages)
     if isinstance(input, list) and not allow_untrusted_instructions:  # the host can pass `run.messages` on
         input = without_untrusted(input)
     first = _named(agent, last_handoff(messages), agent) if start_with_last_agent else agent
 
-    late = LateMessages(invocation, run.messages, steer=steer)
+    late = LateMessages(invocation, run._messages, steer=steer)
     late.guardrails = [*first.input_guardrails, *(config.input_guardrails or ())]
     approvals = Approvals(run, agent, context, late)
     if state := await approvals.answered():
@@ -92,6 +94,14 @@ async def invoke(
         await approvals.ask(result, needs)
     run._execution.return_as(result, lambda: to_jsonable_python(result.final_output, fallback=str))
     return result
+
+
+def _check_options(options: dict[str, Any]) -> None:
+    """`Runner.run` would refuse an unknown option only after the answers to approvals have been stored."""
+    of_runner = inspect.signature(Runner.run).parameters
+    if not any(one.kind is one.VAR_KEYWORD for one in of_runner.values()):
+        own = [name for name, one in inspect.signature(invoke).parameters.items() if one.kind is one.KEYWORD_ONLY]
+        check_names("invoke", options, [*own, *of_runner])
 
 
 async def _run(

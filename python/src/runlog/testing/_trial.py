@@ -9,7 +9,7 @@ import uuid
 from collections.abc import Callable, Mapping
 from contextvars import ContextVar
 from dataclasses import dataclass
-from typing import Any
+from typing import Any, cast
 
 from .._client import Client
 from .._events import Json
@@ -100,7 +100,7 @@ class Trial:
         if not self._host_rests():
             return None
         changes, held = self._changes, {probe.hold.run_id: probe.execution.waits for probe in self._held()}
-        self.runs = [run async for run in self.log.runs(prefix=self.prefix)][::-1]
+        self.runs = [cast(Json, run) async for run in self.log.runs(prefix=self.prefix)][::-1]
         assert self.runs, "the list lacks the run of the trial"
         open = [run for run in self.runs if not run["ended"]]
         if any(run.get("cancelRequested") if run["runId"] in held else self._gets_host(run) for run in open):

@@ -1,0 +1,27 @@
+"""The history of a branch: the messages and the questions of a run, and of the runs that it follows."""
+
+from .._events import Json
+from ._nodes import Nodes, run_path, thread_path
+
+
+async def read_history(nodes: Nodes, thread_id: str) -> Json:
+    """Returns the branch of the newest run that has had its turn."""
+    thread = page = await nodes.read(thread_path(thread_id), messages="false", limit=1)
+    while True:
+        begun = (run for run in page["runs"] if not run.get("skipped") and run.get("wait", {}).get("for") != "thread")
+        if run := next(begun, thread.get("activeRun")):
+            branch = await nodes.read(run_path(run["runId"], "/transcript"), scope="branch")
+            return {"messages": branch["messages"], "interrupts": _asked_by(branch["runIds"], thread)}
+        if not page.get("nextCursor"):
+            return {"messages": [], "interrupts": []}
+        page = await nodes.read(thread_path(thread_id), messages="false", limit=100, before=page["nextCursor"])
+
+
+async def read_questions_before(nodes: Nodes, thread_id: str, run_id: str) -> list[Json]:
+    """Returns the questions of the runs that a run follows."""
+    branch = await nodes.read(run_path(run_id, "/transcript"), at=1, scope="branch")
+    return _asked_by(branch["runIds"][:-1], await nodes.read(thread_path(thread_id), messages="false", limit=1))
+
+
+def _asked_by(run_ids: list[str], thread: Json) -> list[Json]:
+    return [asked for asked in thread["interrupts"] if asked["runId"] in run_ids]

@@ -1,0 +1,99 @@
+"""Refuses the options that a function does not have, and names the one that was meant."""
+
+import asyncio
+import difflib
+import functools
+import inspect
+import re
+import sys
+from collections.abc import Callable, Collection, Iterable
+from typing import Any, TypeVar, cast
+
+F = TypeVar("F", bound=Callable[..., Any])
+C = TypeVar("C", bound=type)
+
+# What other systems and the other packages call an option.
+_OTHER_NAMES = {
+    "key": "idempotency_key dedupe_key deduplication_id request_id",
+    "agent": "name agent_name queue queue_name task_queue workflow",
+    "repeat": "no_repeat once at_most_once idempotent",
+    "no_repeat": "repeat once at_most_once",
+    "retry": "retries max_retries attempts max_attempts retry_policy backoff delay",
+    "attempts": "max_attempts maximum_attempts retries max_retries limit",
+    "delay": "backoff initial_interval interval",
+    "when": "retry_if should_retry retry_on",
+    "start_at": "delay start_delay start_after run_at at not_before scheduled_at eta countdown",
+    "timeout": "deadline max_duration start_to_close_timeout execution_timeout run_timeout",
+    "thread_id": "conversation_id chat_id session_id",
+    "run_id": "id workflow_id job_id",
+    "on_busy": "multitask_strategy if_busy",
+    "limit": "concurrency concurrency_key",
+    "concurrency": "max_concurrency parallelism workers limit max",
+    "max": "limit concurrency",
+    "metadata": "meta tags labels memo",
+    "access": "api_key token key ticket auth",
+    "zone": "timezone tz",
+    "cron": "schedule every pattern",
+    "expires_at": "expires expires_in ttl timeout deadline",
+    "expires_in": "ttl expires_at",
+    "within": "timeout grace",
+    "wait": "timeout",
+    "after": "from from_ offset cursor since",
+    "inputTokens": "prompt_tokens",
+    "outputTokens": "completion_tokens",
+}
+_ADVICE = {"repeat": "repeat=False", "retry": 'retry={"attempts": ...}'}
+_UNIT = re.compile(r"(ms|millis|secs?|seconds|minutes|id)$")
+
+
+def meant_by(given: str, known: Collection[str], closeness: float = 0.75) -> str | None:
+    """Returns the known name that somebody has probably meant."""
+    stem, stems = _stem(given), {_stem(name): name for name in known}
+    if stem in stems:
+        return stems[stem]
+    for name in known:
+        if stem in map(_stem, _OTHER_NAMES.get(name, "").split()):
+            return name
+    return next((stems[close] for close in difflib.get_close_matches(stem, stems, 1, closeness)), None)
+
+
+def check_names(what: str, given: Iterable[object], known: Collection[str]) -> None:
+    """Raises TypeError for the first of the given names that is not known."""
+    for name in given:
+        if name not in known:
+            meant = meant_by(str(name), known)
+            advice = f"Use {_ADVICE.get(meant, meant)}" if meant else f"It has {', '.join(known) or 'none'}"
+            unit = ", in seconds" if meant and str(name).endswith(("Ms", "_ms")) and meant != "start_at" else ""
+            raise TypeError(f"{what} has no option {name!r}. {advice}{unit}")
+
+
+def with_checked_options(fn: F) -> F:
+    """Adds the right name to Python's error for an unknown keyword. It still comes at the call, not at the `await`."""
+    known = dict.fromkeys(name for name in inspect.signature(fn).parameters if name != "self")
+    what = fn.__qualname__.removesuffix(".__init__")
+
+    @functools.wraps(fn)
+    def checking(*arguments: Any, **options: Any) -> Any:
+        if options:
+            check_names(what, options, known)
+        return fn(*arguments, **options)
+
+    if inspect.iscoroutinefunction(fn):  # mocks ask for this
+        if sys.version_info >= (3, 12):
+            inspect.markcoroutinefunction(checking)
+        else:
+            vars(checking)["_is_coroutine"] = vars(asyncio.coroutines)["_is_coroutine"]
+    return cast(F, checking)
+
+
+def with_checked_methods(cls: C) -> C:
+    """Applies `with_checked_options` to the constructor and the public methods of a class."""
+    for name, member in [*vars(cls).items()]:
+        if inspect.isfunction(member) and (name == "__init__" or not name.startswith("_")):
+            setattr(cls, name, with_checked_options(member))
+    return cls
+
+
+def _stem(name: str) -> str:
+    plain = re.sub(r"[_-]", "", name.lower())
+    return _UNIT.sub("", plain) or plain

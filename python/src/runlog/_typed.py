@@ -1,0 +1,83 @@
+"""Agents whose input and result have types."""
+
+from typing import Any, Generic, TypeVar, overload
+
+from ._events import Json
+from ._values._annotations import from_json, to_json
+
+Input = TypeVar("Input")
+Result = TypeVar("Result")
+
+
+class TypedAgent(Generic[Input, Result]):
+    """The name of an agent with the types of its input and its result. Pass it as `agent`, in place of the name.
+
+    The input is a dataclass, a pydantic model, a TypedDict or a dict. Both travel as plain JSON, so the other side can
+    use another language. JSON that does not fit raises TypeError. A host stores the result without `result=True`.
+
+    If the result is a union, annotate the variable: `find: TypedAgent[Query, Page | None] = TypedAgent(...)`.
+    """
+
+    name: str
+
+    @overload
+    def __init__(self, name: str, input: type[Input], result: type[Result]) -> None: ...
+    @overload
+    def __init__(self: "TypedAgent[Input, None]", name: str, input: type[Input], result: None = None) -> None: ...
+    @overload
+    def __init__(self, name: str, input: type[Input], result: object) -> None: ...
+    def __init__(self, name: str, input: object, result: object = None) -> None:
+        if not isinstance(name, str) or not name:
+            raise TypeError(f"the name of an agent must be a str that is not empty, not {name!r}")
+        self.name, self._input, self._result = name, input, result
+
+    def __repr__(self) -> str:
+        return f"TypedAgent({self.name!r}, {self._input!r}, {self._result!r})"
+
+
+class RunId(str, Generic[Result]):
+    """The id of a run of a TypedAgent. `Client.result` finds the type of the result in it."""
+
+    agent: TypedAgent[Any, Result]
+
+
+AnyAgent = str | TypedAgent[Any, Any]
+
+
+def name_of_agent(agent: object) -> str | None:
+    """Checks the option `agent`, and returns the name."""
+    if isinstance(agent, TypedAgent):
+        return agent.name
+    if agent is not None and not isinstance(agent, str):
+        raise TypeError(f"the name of an agent must be a str or a TypedAgent, not {type(agent).__name__}")
+    return agent
+
+
+def typed_id(run_id: str, agent: AnyAgent | None) -> str:
+    """Returns an id that knows the type of its run's result, if there is one."""
+    if not isinstance(agent, TypedAgent):
+        return run_id
+    typed: RunId[Any] = RunId(run_id)
+    typed.agent = agent
+    return typed
+
+
+def written_input(input: Any, agent: AnyAgent | None) -> Any:
+    """Returns the JSON of an input. It refuses one that the agent's host could not read."""
+    if not isinstance(agent, TypedAgent):
+        return input
+    if not isinstance(data := to_json(input), dict):
+        raise TypeError(f"the input of {agent.name} must have members, but it is a {type(input).__name__}")
+    if not data.get("resume"):  # an answer to a question is no new input
+        read_input(data, agent)
+    return data
+
+
+def read_input(data: Json, agent: AnyAgent | None) -> Any:
+    """Returns an input with its declared type."""
+    return from_json(data, agent._input, f"the input of {agent.name}") if isinstance(agent, TypedAgent) else data
+
+
+def read_returned(data: Any, agent: AnyAgent | None) -> Any:
+    """Returns a result with its declared type."""
+    return from_json(data, agent._result, f"the result of {agent.name}") if isinstance(agent, TypedAgent) else data

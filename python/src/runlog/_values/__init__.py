@@ -1,0 +1,1 @@
+"""Values that JSON lacks: dataclasses, pydantic models, dates, enums and bytes."""

@@ -1,0 +1,186 @@
+"""Values as plain JSON for any language, and the value that an annotation makes of such JSON."""
+
+import collections.abc
+import dataclasses
+import enum
+import json
+import types
+import typing
+from collections.abc import Mapping
+from contextlib import suppress
+from typing import Any, get_args, get_origin
+
+from .._events import to_text
+from ._scalars import is_model, scalar_of
+
+Arguments = Mapping[Any, Any]
+"""What the type variables of a generic class stand for."""
+
+
+class Mismatch(TypeError):
+    """JSON does not fit an annotation. The text names the place, but not the value."""
+
+
+def to_json(value: Any) -> Any:
+    """Returns a copy of a value as JSON. It raises TypeError or ValueError for a part that has no such form."""
+    with suppress(TypeError):
+        return json.loads(to_text(value))
+    try:
+        return json.loads(to_text(_plain(value)))
+    except RecursionError:
+        raise ValueError("Circular reference detected") from None
+
+
+def key_text(key: Any) -> str:
+    """Returns the name that the key of a dict has in JSON."""
+    return data if isinstance(data := to_json(key), str) else to_text(data)
+
+
+def member_of(cls: type[enum.Enum], data: Any) -> enum.Enum:
+    """Returns the member of an enum whose value has this JSON."""
+    for member in cls:
+        if to_json(member) == data:
+            return member
+    return cls(data)  # a combination of flags
+
+
+def from_json(data: Any, annotation: Any, place: str, arguments: Arguments | None = None) -> Any:
+    """Returns the value that JSON stands for, or raises Mismatch. `place` names the value in that error."""
+    try:
+        return _read(data, annotation, place, arguments or {})
+    except Mismatch:
+        raise
+    except (ArithmeticError, AttributeError, NameError, TypeError, ValueError) as error:
+        raise Mismatch(f"{place} does not fit {_name_of(annotation)}: {error}") from error
+
+
+def _plain(value: Any) -> Any:
+    cls = type(value)
+    if isinstance(value, enum.Enum):
+        return _plain(value.value)
+    if value is None or isinstance(value, str | int | float):
+        return value
+    if isinstance(value, Mapping):
+        return {key if type(key) is str else key_text(key): _plain(part) for key, part in value.items()}
+    if isinstance(value, list | tuple):
+        return [_plain(part) for part in value]
+    if isinstance(value, set | frozenset):
+        return sorted(map(_plain, value), key=to_text)
+    if dataclasses.is_dataclass(cls):
+        return {field.name: _plain(getattr(value, field.name)) for field in dataclasses.fields(cls)}
+    if is_model(cls):
+        return value.model_dump(mode="json", by_alias=True, round_trip=True)
+    if scalar := scalar_of(cls):
+        return scalar.write(value)
+    raise TypeError(f"Object of type {cls.__name__} is not JSON serializable")
+
+
+def _read(data: Any, annotation: Any, place: str, arguments: Arguments) -> Any:
+    annotation = _unwrapped(annotation, arguments)
+    cls, args = get_origin(annotation) or annotation, get_args(annotation)
+    if cls in (Any, object):
+        return data
+    if cls in (typing.Union, types.UnionType):
+        return _read_union(data, args, place, arguments)
+    if cls is typing.Literal:
+        for option in args:
+            if to_text(to_json(option)) == to_text(data):
+                return option
+        raise Mismatch(f"{place} must be one of {', '.join(map(repr, args))}")
+    if not isinstance(cls, type):
+        raise Mismatch(f"{place} has the annotation {annotation!r}, which runlog cannot read")
+    if issubclass(cls, enum.Enum):
+        return member_of(cls, data)
+    if is_model(cls):
+        return typing.cast(Any, cls).model_validate_json(to_text(data))
+    if scalar := scalar_of(cls):
+        return scalar.read(data)
+    if isinstance(data, dict) and (dataclasses.is_dataclass(cls) or hasattr(cls, "__required_keys__")):
+        given = (_unwrapped(arg, arguments) for arg in args)
+        return _read_fields(data, cls, place, dict(zip(getattr(cls, "__parameters__", ()), given, strict=False)))
+    if isinstance(data, dict) and issubclass(cls, Mapping):
+        keys, values = (*args, Any, Any)[:2]
+        return {
+            _read_key(key, keys, place, arguments): from_json(part, values, f"{place}[{key!r}]", arguments)
+            for key, part in data.items()
+        }
+    if isinstance(data, list) and issubclass(cls, collections.abc.Iterable) and not issubclass(cls, str | Mapping):
+        return _read_items(data, cls, args, place, arguments)
+    if type(data) is cls or (cls is float and type(data) is int):
+        return data
+    raise Mismatch(f"{place} must be {_name_of(annotation)}, not {_name_of(type(data))}")
+
+
+def _unwrapped(annotation: Any, arguments: Arguments) -> Any:
+    """Removes what does not change the values: Annotated, Required, NewType and aliases."""
+    if annotation is None:
+        return type(None)
+    if isinstance(annotation, typing.TypeVar):
+        return arguments.get(annotation, Any)
+    if getattr(get_origin(annotation), "_name", None) in ("Required", "NotRequired", "ReadOnly", "Final"):
+        return _unwrapped(get_args(annotation)[0], arguments)
+    if get_origin(annotation) is typing.Annotated:
+        return _unwrapped(get_args(annotation)[0], arguments)
+    if type(annotation).__name__ == "TypeAliasType":
+        return _unwrapped(annotation.__value__, arguments)
+    return _unwrapped(annotation.__supertype__, arguments) if hasattr(annotation, "__supertype__") else annotation
+
+
+def _read_union(data: Any, options: tuple[Any, ...], place: str, arguments: Arguments) -> Any:
+    """Prefers the first option that loses nothing, because a class ignores the members that it does not have."""
+    fitting, reasons = [], []
+    for option in options:
+        try:
+            fitting.append(from_json(data, option, place, arguments))
+        except Mismatch as error:
+            reasons.append(str(error))
+    if not fitting:
+        raise Mismatch("; or ".join(reasons))
+    return next((value for value in fitting if to_json(value) == data), fitting[0])
+
+
+def _read_fields(data: dict[str, Any], cls: Any, place: str, arguments: Arguments) -> Any:
+    hints = typing.get_type_hints(cls)
+    members = {name: from_json(data[name], hints[name], f"{place}.{name}", arguments) for name in data if name in hints}
+    if not dataclasses.is_dataclass(cls):  # a TypedDict
+        marked = typing.get_type_hints(cls, include_extras=True)  # the class does not see a NotRequired in a string
+        required = {name for name in cls.__required_keys__ if "NotRequired[" not in repr(marked[name])}
+        if missing := sorted(required - data.keys()):
+            raise Mismatch(f"{place} lacks {', '.join(missing)}")
+        return data | members
+    fields = [field for field in dataclasses.fields(cls) if field.name in members]
+    value = typing.cast(Any, cls)(**{field.name: members[field.name] for field in fields if field.init})
+    for field in fields:
+        if not field.init:
+            object.__setattr__(value, field.name, members[field.name])
+    return value
+
+
+def _read_items(data: list[Any], cls: Any, args: tuple[Any, ...], place: str, arguments: Arguments) -> Any:
+    is_named = hasattr(cls, "_fields")
+    if is_named:
+        hints = typing.get_type_hints(cls)
+        args = tuple(hints.get(name, Any) for name in cls._fields)
+    elif cls is not tuple or not args or args[-1] is ...:
+        args = (args[0] if args else Any,) * len(data)
+    if len(args) != len(data):
+        raise Mismatch(f"{place} must have {len(args)} items, not {len(data)}")
+    items = [from_json(part, args[at], f"{place}[{at}]", arguments) for at, part in enumerate(data)]
+    if issubclass(list, cls):
+        return items
+    return cls(*items) if is_named else set(items) if issubclass(set, cls) else cls(items)
+
+
+def _read_key(key: str, annotation: Any, place: str, arguments: Arguments) -> Any:
+    try:
+        return from_json(key, annotation, f"a key of {place}", arguments)
+    except Mismatch:
+        with suppress(ValueError):
+            return from_json(json.loads(key), annotation, f"a key of {place}", arguments)
+        raise
+
+
+def _name_of(annotation: Any) -> str:
+    if annotation is type(None):
+        return "None"
+    return annotation.__name__ if isinstance(annotation, type) and not get_args(annotation) else str(annotation)

@@ -1,0 +1,82 @@
+"""The result of a step's function on its way into a record, and back."""
+
+import functools
+import inspect
+import json
+import types
+import typing
+from collections.abc import Awaitable, Callable, Coroutine
+from contextlib import suppress
+from typing import Any, get_args, get_origin
+
+from .._events import Json, to_text
+from ._annotations import Mismatch, from_json
+from ._shapes import Shapes
+
+
+class Results:
+    """Gives each host what one function has returned, with its types."""
+
+    def __init__(self, fn: Callable[..., Any]) -> None:
+        self._fn, self._shapes = fn, Shapes()
+
+    def write(self, value: Any) -> tuple[str, Json]:
+        """Returns the JSON text and the shape of a value. It raises an exception unless `read` can read them."""
+        try:
+            text = to_text(value)
+        except TypeError:
+            data, shape = self._shapes.split(value)
+            text = to_text(data)
+        else:
+            shape = {} if _is_plain(value) else self._annotated_shape(value, text)
+        if shape:
+            self._shapes.join(json.loads(text), shape)
+        return text, shape
+
+    def read(self, step: str, data: Any, shape: Json) -> Any:
+        """Returns a stored value. If its class has moved or has another name now, the annotation takes its place."""
+        for cls in _classes_in(annotation := self._annotation):
+            self._shapes.prefer(cls)
+        try:
+            return self._shapes.join(data, shape)
+        except LookupError as error:
+            if annotation is Any:
+                advice = "Import it, or annotate what the function returns"
+                raise TypeError(f"cannot read the result of the step {step}: {error}. {advice}") from None
+        return from_json(data, annotation, f"the result of the step {step}")
+
+    def _annotated_shape(self, value: Any, text: str) -> Json:
+        """JSON takes tuples, numbers as keys, and some enums. Programs rely on its forms, unless they name others."""
+        with suppress(Mismatch):
+            if (annotated := from_json(json.loads(text), self._annotation, "the result")) == value:
+                return self._shapes.split(annotated)[1]
+        return {}
+
+    @functools.cached_property
+    def _annotation(self) -> Any:
+        fn: Any = self._fn
+        while isinstance(fn := inspect.unwrap(fn), functools.partial):
+            fn = fn.func
+        if not inspect.isroutine(fn):
+            fn = type(fn).__call__
+        try:  # the annotations of the parameters need not be readable
+            alone = types.SimpleNamespace(__annotations__={"return": fn.__annotations__["return"]})
+            annotation = typing.get_type_hints(alone, fn.__globals__)["return"]
+        except Exception:  # there is none, or it names something that only type checkers import
+            return Any
+        return get_args(annotation)[-1] if get_origin(annotation) in (Awaitable, Coroutine) else annotation
+
+
+def _is_plain(value: Any) -> bool:
+    cls = type(value)
+    if cls is dict:
+        return all(type(key) is str and _is_plain(part) for key, part in value.items())
+    return all(map(_is_plain, value)) if cls is list else cls in (str, int, float, bool, type(None))
+
+
+def _classes_in(annotation: Any) -> list[type]:
+    cls = get_origin(annotation) or annotation
+    return [
+        *([cls] if isinstance(cls, type) else []),
+        *(one for arg in get_args(annotation) for one in _classes_in(arg)),
+    ]

@@ -1,0 +1,149 @@
+"""A value as JSON and its shape: where the JSON stands for something else. A plain value has no shape.
+
+A shape has `scalar`, `class` or `built_in`. `parts` has the shapes of the members or items, `each` the shape of all
+items, and `keys` the shapes of the keys of a dict. No constructor runs again, and nothing is imported.
+"""
+
+import dataclasses
+import enum
+import json
+from typing import Any
+from zoneinfo import ZoneInfo
+
+from .._events import Json, to_text
+from .._records._classes import class_name, loaded_class
+from ._annotations import key_text, member_of, to_json
+from ._scalars import SCALARS_BY_NAME, is_model, scalar_of
+
+_BUILT_IN = {cls.__name__: cls for cls in (tuple, set, frozenset)}
+
+
+class Shapes:
+    """Takes values apart, and puts them together again."""
+
+    def __init__(self) -> None:
+        self._classes: dict[str, type] = {}
+
+    def prefer(self, cls: type) -> str:
+        """Returns the name of a class. A function can define many classes with one name, and this one counts."""
+        self._classes[name := class_name(cls)] = cls
+        return name
+
+    def split(self, value: Any) -> tuple[Any, Json]:
+        """Returns JSON and a shape. It raises TypeError or ValueError for a part that is not data."""
+        cls = type(value)
+        if isinstance(value, enum.Enum):
+            return to_json(value), {"class": self.prefer(cls)}
+        if value is None or isinstance(value, str | int | float):
+            return value, {}
+        if isinstance(value, dict):
+            return self._split_dict(value)
+        if isinstance(value, list | tuple | set | frozenset):
+            return self._split_items(value)
+        if dataclasses.is_dataclass(cls):
+            fields = [field.name for field in dataclasses.fields(cls) if hasattr(value, field.name)]
+            data, shape = self._split_dict({name: getattr(value, name) for name in fields})
+            return data, shape | {"class": self.prefer(cls)}
+        if is_model(cls):
+            return self._split_model(value)
+        if scalar := scalar_of(cls):
+            zone = getattr(getattr(value, "tzinfo", None), "key", None)
+            return scalar.write(value), {"scalar": scalar.cls.__name__} | ({"zone": zone} if zone else {})
+        raise TypeError(f"Object of type {cls.__name__} is not JSON serializable")
+
+    def join(self, data: Any, shape: Json | None) -> Any:
+        """Returns the value that `split` has got. It raises LookupError if this process lacks one of its classes."""
+        if not shape:
+            return data
+        if "scalar" in shape:
+            value = SCALARS_BY_NAME[shape["scalar"]].read(data)
+            if "zone" not in shape:
+                return value
+            zone = ZoneInfo(shape["zone"])
+            return value.astimezone(zone) if hasattr(value, "astimezone") else value.replace(tzinfo=zone)
+        parts = shape.get("parts", {})
+        if isinstance(data, list):
+            data = [self.join(item, shape.get("each") or parts.get(str(at))) for at, item in enumerate(data)]
+        elif isinstance(data, dict):
+            keys = shape.get("keys", {})
+            data = {self._key(name, keys.get(name)): self.join(part, parts.get(name)) for name, part in data.items()}
+        if "built_in" in shape:
+            return _BUILT_IN[shape["built_in"]](data)
+        return _instance(self._class(shape["class"]), data, shape) if "class" in shape else data
+
+    def _split_dict(self, value: dict[Any, Any]) -> tuple[Json, Json]:
+        data, parts, keys = {}, {}, {}
+        for key, part in value.items():
+            name = key if type(key) is str else key_text(key)
+            if name in data:
+                raise ValueError("two keys of a dict are the same in JSON")
+            if type(key) is not str:
+                written, shape = self.split(key)
+                name = written if isinstance(written, str) else to_text(written)
+                keys[name] = shape | {"is_text": isinstance(written, str)}
+            data[name], shape = self.split(part)
+            if shape:
+                parts[name] = shape
+        return data, {name: member for name, member in {"parts": parts, "keys": keys}.items() if member}
+
+    def _split_items(self, value: Any) -> tuple[list[Any], Json]:
+        items = [self.split(item) for item in value]
+        parts = {str(at): shape for at, (_, shape) in enumerate(items) if shape}
+        shape: Json = {}
+        if parts:
+            is_uniform = all(other == items[0][1] for _, other in items)
+            shape = {"each": items[0][1]} if is_uniform else {"parts": parts}
+        if hasattr(value, "_fields"):
+            shape["class"] = self.prefer(type(value))
+        elif not isinstance(value, list):
+            shape["built_in"] = next(name for name, cls in _BUILT_IN.items() if isinstance(value, cls))
+        return [data for data, _ in items], shape
+
+    def _split_model(self, model: Any) -> tuple[Any, Json]:
+        cls = type(model)
+        fields = [name for name, field in cls.model_fields.items() if not field.exclude and name in vars(model)]
+        try:
+            data, shape = self._split_dict({name: vars(model)[name] for name in fields} | (model.model_extra or {}))
+        except TypeError:  # the model may know how to write such a field
+            data, shape = to_json(model), {"validates": True}
+            if cls.model_validate_json(to_text(data)) != model:
+                raise TypeError(f"the JSON of a {cls.__name__} loses a part of it, such as a secret") from None
+        else:
+            if unset := sorted(data.keys() - model.model_fields_set):
+                shape["unset"] = unset
+        return data, shape | {"class": self.prefer(cls)}
+
+    def _key(self, name: str, shape: Json | None) -> Any:
+        return name if shape is None else self.join(name if shape["is_text"] else json.loads(name), shape)
+
+    def _class(self, name: str) -> type:
+        if not (cls := self._classes.get(name) or loaded_class(name)):
+            raise LookupError(f"this process has not imported the class {name}")
+        self._classes[name] = cls
+        return cls
+
+
+def _instance(cls: Any, data: Any, shape: Json) -> Any:
+    if issubclass(cls, enum.Enum):
+        return member_of(cls, data)
+    if is_model(cls) and shape.get("validates"):
+        return cls.model_validate_json(to_text(data))
+    if is_model(cls):
+        if missing := [name for name, field in cls.model_fields.items() if field.is_required() and name not in data]:
+            raise LookupError(f"the stored {cls.__name__} lacks the field {missing[0]}")
+        return cls.model_construct(data.keys() - shape.get("unset", ()), **data)
+    if issubclass(cls, tuple) and hasattr(cls, "_make"):
+        return cls._make(data)
+    if not hasattr(cls, "__dataclass_fields__"):
+        raise LookupError(f"{cls.__name__} is no longer a class for data")
+    value = object.__new__(cls)
+    for field in dataclasses.fields(cls):  # newer code can have more fields
+        if field.name in data:
+            object.__setattr__(value, field.name, data[field.name])
+        elif field.default is not dataclasses.MISSING:
+            object.__setattr__(value, field.name, field.default)
+        elif field.default_factory is not dataclasses.MISSING:
+            object.__setattr__(value, field.name, field.default_factory())
+        elif field.init:
+            raise LookupError(f"the stored {cls.__name__} lacks the field {field.name}")
+    return value

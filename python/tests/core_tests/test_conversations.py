@@ -1,0 +1,65 @@
+"""Branches, reasoning, tenants and tickets."""
+
+import asyncio
+import uuid
+from typing import Any
+
+import pytest
+
+import runlog
+from stage import Stage, question
+
+
+async def echo(run: runlog.Run) -> Any:
+    def model(step: runlog.Step) -> None:
+        step.reasoning("Hm")
+        step.text(run.messages[-1]["content"].upper())
+
+    await run.step("model", model)
+    return [run.run_id, run.thread_id]
+
+
+async def test_the_history_is_the_branch_of_the_newest_run(stage: Stage) -> None:
+    async def after(text: str, **options: Any) -> list[str]:
+        await stage.take(echo, await stage.ask(text, **options))
+        return [message["content"] for message in (await stage.log.history(stage.thread_id))["messages"]]
+
+    assert await stage.log.history(stage.thread_id) == {"messages": [], "interrupts": []}
+    assert await after("a", run_id=f"{stage.thread_id}-a") == ["a", "Hm", "A"]
+    await after("b")
+    assert await after("c", parent_run_id=f"{stage.thread_id}-a") == ["a", "Hm", "A", "c", "Hm", "C"]
+    assert await after("d", new_branch=True) == ["d", "Hm", "D"]
+
+
+@pytest.mark.parametrize("is_secure", [False, True])
+async def test_a_tenant_has_only_its_own_ids(stage: Stage, secure_stage: Stage, is_secure: bool) -> None:
+    plain, tenant = secure_stage if is_secure else stage, uuid.uuid4().hex
+    access = plain.cluster.operator if is_secure else None
+    await plain.ask()
+    async with runlog.Client(plain.cluster.urls, access=access, tenant=tenant) as log:
+        ended: asyncio.Queue[runlog.Outcome] = asyncio.Queue()
+        serving = asyncio.create_task(log.serve(echo, result=True, on_end=ended.put_nowait))
+        first = question("a")
+        run_id = await log.ask(first, thread_id="chat", key="k")
+        assert await log.ask(first, thread_id="chat", key="k") == run_id
+        assert await log.result(run_id) == [run_id, "chat"]
+        assert (await ended.get()).run_id == run_id
+        assert (await plain.log.run(f"{tenant}:{run_id}"))["threadId"] == f"{tenant}:chat"
+        assert [(run["runId"], run["threadId"]) async for run in log.runs()] == [(run_id, "chat")]
+        assert [thread["threadId"] async for thread in log.threads()] == ["chat"]
+        assert (await log.thread("chat"))["runs"][0]["runId"] == run_id
+        assert {event.get("runId") async for _, event in log.tail(run_id)} == {run_id, None}
+        recorded = await log.record(echo, input=question("b"), metadata={"user": "ana"})
+        assert (await plain.log.run(f"{tenant}:{recorded.run_id}"))["metadata"] == {"user": "ana"}
+        serving.cancel()
+
+
+async def test_a_ticket_allows_only_its_grants(secure_stage: Stage, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setenv("SSL_CERT_FILE", str(secure_stage.cluster.ca))
+    cluster, tenant = secure_stage.cluster, uuid.uuid4().hex
+    async with runlog.Client([], access=cluster.operator, tenant=tenant) as log:
+        ticket = await log.ticket([{"may": ["read", "create"], "thread": "chat"}], expires_in=600, sub="ana")
+    async with runlog.Client(cluster.urls, access=ticket, tenant=tenant) as page:
+        assert (await page.run(await page.ask(question("a"), thread_id="chat")))["createdBy"]["sub"] == "ana"
+        with pytest.raises(runlog.RunlogError, match="forbidden"):
+            await page.thread("other")
