@@ -16,10 +16,10 @@ from pydantic_core import to_json
 
 from .._errors import StepInterrupted
 from .._events import Json
-from .._warnings import warn_once
 from .._runtime._threads import context_of_caller
 from .._steps._execution import Execution
 from .._steps._scopes import escape
+from .._warnings import warn_once
 from ._agents import Copies, config_of, original_of
 from ._answer import last_events, response_of
 from ._invocation import Invocation, current_caller
