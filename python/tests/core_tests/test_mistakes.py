@@ -12,8 +12,8 @@ import runlog
 
 @pytest.fixture
 def warnings(caplog: pytest.LogCaptureFixture, monkeypatch: pytest.MonkeyPatch) -> Callable[[], list[str]]:
-    monkeypatch.setattr("runlog._runtime._mistakes._warned", set())
-    return lambda: [one.getMessage() for one in caplog.records if one.module == "_mistakes"]
+    monkeypatch.setattr("runlog._warnings._warned", set())
+    return lambda: [one.getMessage() for one in caplog.records if one.module == "_warnings"]
 
 
 @pytest.mark.parametrize(("names", "as_tasks", "count"), [("aaa", False, 1), ("abc", False, 0), ("aaa", True, 0)])

@@ -201,7 +201,7 @@ async def test_no_repeat_needs_invoke(stage: Stage) -> None:
 async def test_durable_tools_warns_without_invoke(
     stage: Stage, caplog: pytest.LogCaptureFixture, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("runlog._runtime._mistakes._warned", set())
+    monkeypatch.setattr("runlog._warnings._warned", set())
     call = AIMessage("", tool_calls=[{"id": f"call_{n}", "name": "pay", "args": {}} for n in range(2)])
     await stage.turn(lambda _: sequence(tool_node([graphs.pay])).ainvoke({"messages": [call]}))
     assert caplog.text.count("durable_tools protects the tool pay only if") == 1

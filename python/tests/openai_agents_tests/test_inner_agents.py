@@ -264,7 +264,7 @@ async def test_a_lost_change_fails_the_run_before_an_effect(stage: Stage, text: 
 async def test_an_agent_without_the_context_of_its_tool_gets_a_warning(
     stage: Stage, caplog: pytest.LogCaptureFixture, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("runlog._runtime._mistakes._warned", set())
+    monkeypatch.setattr("runlog._warnings._warned", set())
 
     @function_tool
     async def expert() -> str:
