@@ -62,7 +62,7 @@ def _with_the_users_agent(result: RunResult) -> RunResult:
 def _prepared(agent: Agent[Any], input: Any, options: dict[str, Any]) -> Iterator[Agent[Any]]:
     """Yields the agent to run in place of the given one, and changes the options and a RunState for it."""
     caller = current_caller.get()
-    if caller is None and context_of_caller().get(current_caller):
+    if caller is None and context_of_caller().run(current_caller.get):
         warn_once("an agent in a thread without its tool's contextvars has no steps. Use asyncio.to_thread")
     if caller is None or caller.ended:
         yield agent
