@@ -3,7 +3,7 @@
 Python 3.10 has no NotRequired, so a private base has the members that are always there.
 """
 
-from typing import Any, Literal, TypedDict
+from typing import TYPE_CHECKING, Any, Literal, TypedDict, overload
 
 from ._asking import Limit, OnBusy, Priority
 
@@ -65,74 +65,60 @@ class History(TypedDict):
     interrupts: list[Interrupt]
 
 
-class _RunInfo(TypedDict):
-    runId: str
-    threadId: str
-    status: RunStatus
-    ended: bool
-    epoch: int
-    tail: int
-    lease: Any
-    takeoverMs: int
-    startedAt: int
-    updatedAt: int
-    grammar: Literal["strict", "lenient"]
+_TextsOfRun = Literal["runId", "threadId", "agent", "grammar", "priority", "stoppedBy"]
+_OtherRuns = Literal["parentRunId", "callerRunId", "retryOf", "firstRunId", "takenBy"]
+_Times = Literal["startedAt", "updatedAt", "endedAt", "startAt", "scheduledAt", "timeoutAt"]
+_Numbers = Literal["epoch", "tail", "terminalOffset", "pendingInterrupts", "takeoverMs", "timeoutMs", "retainMs"]
+_Flags = Literal["ended", "cancelRequested", "forced", "keepWaiting", "skipped"]
+_Objects = Literal["lease", "createdBy", "error", "limit", "metadata", "open", "summary", "wait"]
 
 
-class RunInfo(_RunInfo, total=False):
-    """A run. The schema `Run` of the HTTP API describes the members."""
+class RunInfo(dict[str, Any]):
+    """A run. The schema `Run` of the HTTP API describes the members.
 
-    agent: str
-    callerRunId: str
-    callerStatus: EndStatus
-    cancelRequested: bool
-    createdBy: dict[str, str]
-    deferOn: list[EndStatus]
-    earlierHolders: list[dict[str, Any]]
-    endedAt: int
-    error: dict[str, Any]
-    firstRunId: str
-    forced: bool
-    keepWaiting: bool
-    limit: Limit
-    messages: list[Message]
-    """Only in the `queued` runs of a thread."""
-    metadata: dict[str, Any]
-    open: dict[str, Any]
-    outcome: Any
-    parentRunId: str
-    pendingInterrupts: int
-    priority: Priority
-    result: Any
-    retainMs: int
-    retryOf: str
-    scheduledAt: int
-    skipped: bool
-    startAt: int
-    stoppedBy: Literal["timeout", "caller", "expiry"]
-    summary: dict[str, Any]
-    takenBy: str
-    terminalOffset: int
-    timeoutAt: int
-    timeoutMs: int
-    usage: Any
-    wait: dict[str, Any]
+    Unlike a TypedDict, it can be passed as a dict. A type checker knows the names in `run[name]`. `get` takes any name.
+    Results have the type `RunInfo | Any`, so that a list of runs also counts as a list of dicts.
+    """
+
+    if TYPE_CHECKING:
+
+        @overload  # type: ignore[override, no-overload-impl, unused-ignore]
+        def __getitem__(self, name: Literal["status"]) -> RunStatus: ...
+        @overload
+        def __getitem__(self, name: Literal["callerStatus"]) -> EndStatus: ...
+        @overload
+        def __getitem__(self, name: Literal["deferOn"]) -> list[str]: ...
+        @overload
+        def __getitem__(self, name: _TextsOfRun | _OtherRuns) -> str: ...
+        @overload
+        def __getitem__(self, name: _Times | _Numbers) -> int: ...
+        @overload
+        def __getitem__(self, name: _Flags) -> bool: ...
+        @overload
+        def __getitem__(self, name: _Objects) -> dict[str, Any]: ...
+        @overload
+        def __getitem__(self, name: Literal["earlierHolders", "messages"]) -> list[dict[str, Any]]: ...
+        @overload
+        def __getitem__(self, name: Literal["result", "outcome", "usage"]) -> Any: ...
 
 
-class _ThreadInfo(History):
-    threadId: str
-    runs: list[RunInfo]
-    activeRun: RunInfo | None
-    cursor: str
+class ThreadInfo(dict[str, Any]):
+    """A conversation, typed like `RunInfo`. `cursor` is where `Client.follow` continues. `activeRun` can be None."""
 
+    if TYPE_CHECKING:
 
-class ThreadInfo(_ThreadInfo, total=False):
-    """A conversation. `cursor` is where `Client.follow` continues."""
-
-    queued: list[RunInfo]
-    metadata: dict[str, Any]
-    missingRunId: str
-    nextCursor: str
+        @overload  # type: ignore[override, no-overload-impl, unused-ignore]
+        def __getitem__(self, name: Literal["threadId", "cursor", "nextCursor", "missingRunId"]) -> str: ...
+        @overload
+        def __getitem__(self, name: Literal["messages", "interrupts"]) -> list[dict[str, Any]]: ...
+        @overload
+        def __getitem__(self, name: Literal["runs", "queued"]) -> list[RunInfo | Any]: ...
+        @overload
+        def __getitem__(self, name: Literal["activeRun"]) -> RunInfo | Any: ...
+        @overload
+        def __getitem__(self, name: Literal["metadata"]) -> dict[str, Any]: ...
+        @overload
+        def __getitem__(self, name: Literal["messagesOmitted"]) -> int: ...
 
 
 class FixedValues(TypedDict, total=False):

@@ -159,7 +159,7 @@ class Client:
         thread_id: str | None = None,
         input: dict[str, Any] | None = None,
         wait: float = 0.0,
-        result: bool = False,
+        result: bool | None = None,
         metadata: dict[str, Any] | None = None,
         parent_run_id: str | None = None,
         on_busy: Literal["reject", "allow"] = "reject",
@@ -175,7 +175,7 @@ class Client:
         fn, name = _function_and_name(fn, agent)
         if name is not None and run_id is None:
             raise ValueError("record takes the name of an agent only together with run_id")
-        tenant, host = self._tenant, self._host(result or isinstance(agent, TypedAgent))
+        tenant, host = self._tenant, self._host(isinstance(agent, TypedAgent) if result is None else result)
         run_id = tenant.in_cluster(await self._new_run_id(thread_id, None) if run_id is None else run_id)
         new = tenant.sent({"input": input, "metadata": metadata, "parentRunId": parent_run_id, "onBusy": on_busy})
         hold = await self._leases.acquire(run_id, tenant.in_cluster(thread_id), new, name, wait)
@@ -480,11 +480,9 @@ class Client:
         path = run_path(self._tenant.in_cluster(run_id), "/transcript")
         return self._received(await self._nodes.read(path, scope=scope))
 
-    async def run(self, run_id: str) -> RunInfo | None:
+    async def run(self, run_id: str) -> RunInfo | Any | None:
         """Returns a run, or None if it does not exist."""
-        return cast(
-            "RunInfo | None", self._tenant.received(await find_run(self._nodes, self._tenant.in_cluster(run_id)))
-        )
+        return self._tenant.received(await find_run(self._nodes, self._tenant.in_cluster(run_id)))
 
     async def thread(self, thread_id: str) -> ThreadInfo:
         """Returns a thread with its messages, runs, interrupts and `queued` runs. An unknown thread is empty."""
@@ -522,7 +520,7 @@ class Client:
         until: datetime | None = None,
         agent: AnyAgent | None = None,
         summary: bool = False,
-    ) -> AsyncIterator[RunInfo]:
+    ) -> AsyncIterator[RunInfo | Any]:
         """Yields runs, the newest first. The arguments select runs as in `stats`. `summary` adds what each is about."""
         query = self._tenant.selection(prefix, thread_id) | {"status": status, "summary": summary or None}
         return self._list("runs", Filter(metadata, since, until, name_of_agent(agent)), query)

@@ -30,8 +30,19 @@ if TYPE_CHECKING:  # the TypeVar of Python 3.10 has no default
     import typing_extensions
 
     RunInput = typing_extensions.TypeVar("RunInput", default=dict[str, Any])
+
+    class _Messages:
+        """Gives `Run.messages` its type. An agent with a plain name can pass them as dicts, and read any member."""
+
+        @overload
+        def __get__(self, run: "Run[dict[str, Any]]", owner: object) -> list[dict[str, Any]]: ...
+        @overload
+        def __get__(self, run: object, owner: object) -> list[Message]: ...
+        def __get__(self, run: object, owner: object) -> Any: ...
+        def __set__(self, run: object, messages: list[Any]) -> None: ...
+
 else:
-    RunInput = TypeVar("RunInput")
+    RunInput, _Messages = TypeVar("RunInput"), list[Message]
 
 _REFUSAL_TIME = 0.02  # a thread that catches all exceptions in a loop must not spin
 
@@ -56,8 +67,8 @@ class Run(Generic[RunInput]):
     """The name with which the run was created."""
     metadata: dict[str, Any]
     """The run's metadata at the moment when this host got it."""
-    messages: list[Message]
-    """The conversation up to the user's message, as AG-UI messages."""
+    messages: _Messages
+    """The conversation up to the user's message, as a list of AG-UI messages. For a TypedAgent, each is a `Message`."""
     created_by: dict[str, Any] | None
     """On a secure cluster: the `key` that has created the run, and the `sub` of its ticket."""
     retry_of: str | None
@@ -92,7 +103,7 @@ class Run(Generic[RunInput]):
         """Returns `messages`, and the questions of the earlier runs of this branch with their answers."""
         nodes, hold = self._execution.nodes, self._execution.hold
         asked = await self._on_host(read_questions_before(nodes, hold.thread_id, hold.first_run_id))
-        return {"messages": [*self.messages], "interrupts": [*map(self._tenant.received, asked)]}
+        return {"messages": cast(list[Message], [*self.messages]), "interrupts": [*map(self._tenant.received, asked)]}
 
     @overload
     async def step(
@@ -126,9 +137,11 @@ class Run(Generic[RunInput]):
         """Calls `fn` and stores its result. If the result is stored already, it only returns it.
 
         The result is JSON, or consists of dataclasses, pydantic models, dates, enums, bytes, sets, Decimal, UUID and
-        Path. Every host gets it with these types. In plain JSON, tuples, numbers as keys and enums that are a str or an
-        int keep their types only if `fn` has a return annotation. A result that cannot be stored fails the step with
-        the code `result_not_stored`, and no retry calls `fn` again.
+        Path. Every host gets it with these types. A result that cannot be stored fails the step with the code
+        `result_not_stored`, and no retry calls `fn` again.
+
+        There is one exception, unless the agent is a TypedAgent: a result that `json.dumps` takes has lists for tuples,
+        and texts as keys. Its enums stay enums only if the return annotation of `fn` names them.
 
         A step is found by its name, and by how often the run has used that name. A new host gets stored results in the
         order of the log. If `fn` raises, this raises StepFailed. With `repeat=False`, a step that was cut off does not
@@ -137,7 +150,7 @@ class Run(Generic[RunInput]):
         `timeout` limits each attempt. `fn` is then cancelled, and the attempt fails with the code `step_timeout`, also
         if `fn` goes on. With `repeat=False`, no further attempt follows, and this raises StepInterrupted.
         """
-        options = _options(repeat, None, retry, timeout)
+        options = self._options(repeat, None, retry, timeout)
         return await self._on_host(perform(self._execution, escape(name), fn, options))
 
     @overload
@@ -194,7 +207,7 @@ class Run(Generic[RunInput]):
         With `repeat=False`, a call that was cut off returns the text `{"status":"interrupted","reason":"host_lost"}`.
         After a timeout, its `reason` is `timeout`.
         """
-        options = _options(repeat, call_id, retry, timeout)
+        options = self._options(repeat, call_id, retry, timeout)
         return await self._on_host(perform(self._execution, f"tool:{escape(call_id)}", fn, options))
 
     async def sleep(self, name: str, time: float | timedelta | datetime) -> None:
@@ -327,10 +340,13 @@ class Run(Generic[RunInput]):
         question = with_metadata({"id": id, "reason": reason, **details}, needs_metadata(needs))
         context_of_caller().run(self._execution.note, {"interrupt": question})
 
-    @property
-    def _messages(self) -> list[Json]:
-        """`messages` for the integrations, which also read members that AG-UI does not define."""
-        return cast(list[Json], self.messages)
+    def _options(
+        self, repeat: bool, call_id: str | None, retry: Retry | None, timeout: float | timedelta | None
+    ) -> Options:
+        if isinstance(repeat, str):  # "false" would repeat the effect
+            raise TypeError(f"repeat must be True or False, not {repeat!r}")
+        backoff, is_exact = Backoff.of(retry), self._declared is not None
+        return Options(repeat, call_id, backoff, timeout_of(timeout), keeps_types=True, is_exact=is_exact)
 
     async def _on_host(self, work: Coroutine[Any, Any, T]) -> T:
         loop = self._execution.hold.loop
@@ -357,12 +373,6 @@ def declared(fn: "Agent", agent: AnyAgent | None) -> "Agent":
         return await fn(run)
 
     return with_input
-
-
-def _options(repeat: bool, call_id: str | None, retry: Retry | None, timeout: float | timedelta | None) -> Options:
-    if isinstance(repeat, str):  # "false" would repeat the effect
-        raise TypeError(f"repeat must be True or False, not {repeat!r}")
-    return Options(repeat, call_id, Backoff.of(retry), timeout_of(timeout), keeps_types=True)
 
 
 def _child(input: Any, agent: AnyAgent | None, **more: object) -> Json:

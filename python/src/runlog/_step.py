@@ -61,6 +61,8 @@ class Attempt:
         """Whether a new host runs the step again if it is cut off."""
         self.returned = False
         """Whether the function has returned or raised."""
+        self.has_output = False
+        """Whether the user's code has returned to an integration. A later exception must not make it run again."""
         self.raised = False
         """Whether the function has raised."""
         self.is_detached = False

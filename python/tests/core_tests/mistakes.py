@@ -49,6 +49,23 @@ async def correct(log: runlog.Client) -> int:
     return (await log.result(run_id)).pages + (await log.result("id", agent=research)).pages
 
 
+def show(row: dict[str, Any], rows: list[dict[str, Any]]) -> None: ...
+
+
+async def with_plain_dicts(log: runlog.Client, run: runlog.Run, pays: bool) -> None:
+    """What programs do that know none of the types."""
+    show(run.messages[0]["parts"], run.messages)
+    run.messages = [*run.messages, {"role": "user"}]
+    run.messages.append({"role": "user", "own": 1})
+    thread, runs = await log.thread("t"), [one async for one in log.runs()]
+    show(thread, thread["messages"] + thread["interrupts"])
+    show(thread["activeRun"], thread["runs"])
+    show(await log.run("r") or {}, runs)
+    print(thread["activeRun"]["lease"]["holder"], runs[0].get("other"), thread["messages"][0]["parts"])
+    print((await log.run("r") or {}).get("error"))
+    print(await (run.step if pays else run.tool)("a", now))
+
+
 async def mistakes(log: runlog.Client, run: runlog.Run[Topic]) -> None:
     await log.ask({"title": "tides"}, agent=research)  # type: ignore
     await log.ask({}, idempotency_key="k")  # type: ignore
@@ -66,3 +83,5 @@ async def mistakes(log: runlog.Client, run: runlog.Run[Topic]) -> None:
     await run.step("charge", now, no_repeat=True)  # type: ignore
     print(run.messages[0]["text"])  # type: ignore
     print((await log.thread("t"))["runs"][0]["state"])  # type: ignore
+    if found := await log.run("r"):
+        print(found["startedAt"].year)  # type: ignore

@@ -18,6 +18,7 @@ import pytest
 
 import ledger
 import runlog
+from runlog._run import declared
 from runlog._values._results import Results
 from stage import Stage
 
@@ -98,19 +99,40 @@ async def test_each_host_gets_the_types_of_a_result(stage: Stage) -> None:
     assert json.loads((await stage.contents("tool"))[0]) == {"id": "r", "at": NOW.isoformat(), "tags": []}
 
 
-async def test_what_json_takes_keeps_its_form_unless_it_is_annotated(stage: Stage) -> None:
-    def annotated(_: object, step: runlog.Step) -> tuple[dict[int, Size], Point | None]:
-        return {1: Size.LARGE}, Point(1, 2)
+def annotated(_: object, step: runlog.Step) -> tuple[dict[int, Size], Point | None]:
+    return {1: Size.LARGE}, Point(1, 2)
 
-    def wrong(step: runlog.Step) -> Receipt:
-        return {"id": "r", "at": NOW.isoformat(), "tags": ("x",)}
+
+@dataclass
+class Picky:
+    tags: list[str]
+
+    def __post_init__(self) -> None:
+        raise KeyError
+
+
+async def test_what_json_takes_has_the_forms_that_programs_rely_on(
+    stage: Stage, caplog: pytest.LogCaptureFixture, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr("runlog._warnings._warned", set())
+
+    def wrong(step: runlog.Step) -> Picky:
+        return {"tags": ("x",)}
 
     async def agent(run: runlog.Run) -> str:
         functions = (functools.partial(annotated, 0), lambda step: annotated(0, step), wrong)
         return repr([await run.step("s", fn) for fn in functions])
 
-    plain = {"id": "r", "at": NOW.isoformat(), "tags": ["x"]}
-    assert (await stage.twice(agent)).result == repr([annotated(0, None), [{"1": "l"}, [1, 2]], plain])
+    results = [[{"1": Size.LARGE}, [1, 2]], [{"1": "l"}, [1, 2]], {"tags": ["x"]}]
+    assert (await stage.twice(agent)).result == repr(results)
+    assert caplog.text.count("the agent gets lists for tuples") == 1
+
+
+async def test_a_typed_agent_keeps_tuples_and_keys(stage: Stage) -> None:
+    async def agent(run: runlog.Run) -> str:
+        return repr(await run.step("s", lambda step: annotated(0, step)))
+
+    assert (await stage.twice(declared(agent, runlog.TypedAgent("a", dict, str)))).result == repr(annotated(0, None))
 
 
 def test_the_annotation_replaces_a_class_that_has_moved() -> None:

@@ -36,6 +36,8 @@ class Options:
     """Gets the record with which the step has ended on another host, or in an earlier run."""
     keeps_types: bool = False
     """Whether the result can be more than JSON."""
+    is_exact: bool = False
+    """Whether a result keeps its tuples and keys even if JSON could take it."""
 
 
 async def perform(execution: Execution, escaped: str, fn: Callable[[Step], Any], options: Options | None = None) -> Any:
@@ -61,7 +63,7 @@ class _FunctionTask(Task):
     def __init__(self, execution: Execution, escaped: str, fn: Callable[[Step], Any], options: Options) -> None:
         super().__init__(execution, escaped, options.recall, repeat=options.repeat, call_id=options.call_id)
         self._fn, self._options, self._pauses = fn, options, current_framework.get().pauses
-        self._results = Results(fn)
+        self._results = Results(fn, exact=options.is_exact)
 
     async def _produce(self, begin: Json) -> Any:
         execution = self.execution
@@ -88,6 +90,8 @@ class _FunctionTask(Task):
             if not isinstance(error, Exception) or not self._is_outcome(error):
                 attempt.abandon()
                 raise
+            if attempt.has_output:
+                return await self._store_failure(attempt, unstored_members(error)), error
             if self._may_retry(attempt, error):
                 return await self._store_retry(attempt, error), error
             if attempt.timeout:

@@ -10,15 +10,22 @@ from contextlib import suppress
 from typing import Any, get_args, get_origin
 
 from .._events import Json, to_text
-from ._annotations import Mismatch, from_json
+from .._warnings import warn_once
+from ._annotations import from_json
 from ._shapes import Shapes
+
+_FORMS_OF_JSON = (
+    "the function of a step returns %s, but the agent gets lists for tuples, and texts as keys. To keep them, return "
+    "a dataclass, or declare a TypedAgent"
+)
 
 
 class Results:
     """Gives each host what one function has returned, with its types."""
 
-    def __init__(self, fn: Callable[..., Any]) -> None:
-        self._fn, self._shapes = fn, Shapes()
+    def __init__(self, fn: Callable[..., Any], *, exact: bool = False) -> None:
+        """Unless `exact` is set, a value that JSON takes has lists for its tuples, and texts for its keys."""
+        self._fn, self._exact, self._shapes = fn, exact, Shapes()
 
     def write(self, value: Any) -> tuple[str, Json]:
         """Returns the JSON text and the shape of a value. It raises an exception unless `read` can read them."""
@@ -28,7 +35,9 @@ class Results:
             data, shape = self._shapes.split(value)
             text = to_text(data)
         else:
-            shape = {} if _is_plain(value) else self._annotated_shape(value, text)
+            if _is_plain(value):
+                return text, {}
+            shape = self._shapes.split(value)[1] if self._exact else self._shape_of_enums(value, text)
         if shape:
             self._shapes.join(json.loads(text), shape)
         return text, shape
@@ -45,11 +54,13 @@ class Results:
                 raise TypeError(f"cannot read the result of the step {step}: {error}. {advice}") from None
         return from_json(data, annotation, f"the result of the step {step}")
 
-    def _annotated_shape(self, value: Any, text: str) -> Json:
-        """JSON takes tuples, numbers as keys, and some enums. Programs rely on its forms, unless they name others."""
-        with suppress(Mismatch):
+    def _shape_of_enums(self, value: Any, text: str) -> Json:
+        """Programs rely on the forms that JSON gives. Only an enum that the annotation names can stand for its form."""
+        with suppress(Exception):  # an annotation that does not fit must not fail a step
             if (annotated := from_json(json.loads(text), self._annotation, "the result")) == value:
-                return self._shapes.split(annotated)[1]
+                if (given := _with_forms_of_json(annotated)) != annotated:
+                    warn_once(_FORMS_OF_JSON, self._annotation)
+                return self._shapes.split(given)[1]
         return {}
 
     @functools.cached_property
@@ -72,6 +83,12 @@ def _is_plain(value: Any) -> bool:
     if cls is dict:
         return all(type(key) is str and _is_plain(part) for key, part in value.items())
     return all(map(_is_plain, value)) if cls is list else cls in (str, int, float, bool, type(None))
+
+
+def _with_forms_of_json(value: Any) -> Any:
+    if isinstance(value, dict):
+        return {key if isinstance(key, str) else to_text(key): _with_forms_of_json(part) for key, part in value.items()}
+    return [*map(_with_forms_of_json, value)] if isinstance(value, list | tuple) else value
 
 
 def _classes_in(annotation: Any) -> list[type]:

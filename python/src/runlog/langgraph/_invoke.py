@@ -218,14 +218,14 @@ class _Invocation:
     def _unseen(self) -> list[Json]:
         state = self._store.state
         return unseen(
-            self._run._messages, state.given_messages, {*self._store.run_ids, self._run._execution.hold.run_id}
+            self._run.messages, state.given_messages, {*self._store.run_ids, self._run._execution.hold.run_id}
         )
 
     async def _first_input(self, input: Any) -> tuple[Any, list[str]]:
         """Returns the input that starts the graph, and the ids of the conversation's messages that it has got then."""
         if input is None and "messages" not in self._graph.channels:
             raise ValueError("the graph's state has no `messages`, so invoke needs an input")
-        new, conversation = self._unseen(), self._run._messages
+        new, conversation = self._unseen(), self._run.messages
         if input is None or _has_messages(input):
             newest = self._newest()
             old = (await self._values(newest)).get("messages", ()) if newest else ()
@@ -250,7 +250,7 @@ class _Invocation:
         """Returns the last answers of a cancelled or lost run that the user has read, and that the state lacks."""
         answers = [one for one in state if isinstance(one, BaseMessage) and one.type == "ai"]
         found: list[Json] = []
-        for message in reversed(self._run._messages):
+        for message in reversed(self._run.messages):
             if message["id"] in self._store.state.given_messages:
                 break
             if message["role"] != "assistant" or ASIDE in (message.get("metadata") or {}):
@@ -276,7 +276,7 @@ class _Invocation:
             if not namespace or "messages" not in saved.values or state.paused_in[thread_id, namespace] not in last_run:
                 continue
             messages = self._saver.load(saved.values["messages"])
-            owed = owed_results(messages, self._run._messages) if isinstance(messages, list) else []
+            owed = owed_results(messages, self._run.messages) if isinstance(messages, list) else []
             if owed := await self._shown([result for result in owed if result.tool_call_id not in closed]):
                 for result in owed:
                     result.id = str(uuid.uuid4())

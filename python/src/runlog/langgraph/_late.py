@@ -48,7 +48,7 @@ class LateMessages:
     async def _take(self, parent_id: str) -> list[Json]:
         await self._store.flush()  # readers get the results of tools first
         inputs = await take_inbox(self._store.execution, f"%steer:{parent_id}")
-        old = self._store.state.given_messages | {message["id"] for message in self._run._messages}
+        old = self._store.state.given_messages | {message["id"] for message in self._run.messages}
         sent = (message for input in inputs for message in input.get("messages") or ())  # a page can send all again
         return [*{one["id"]: one for one in sent if one.get("role") == "user" and one["id"] not in old}.values()]
 

@@ -66,13 +66,13 @@ async def invoke(
     copies = Copies(invocation, lambda model: DurableModel(model, invocation, display, outer))
     copies.agent(agent)  # checks it, and the agents to which it hands off
 
-    messages = run._messages if allow_untrusted_instructions else without_untrusted(run._messages)
+    messages = run.messages if allow_untrusted_instructions else without_untrusted(run.messages)
     input = options.pop("input") if "input" in options else input_items(messages)
     if isinstance(input, list) and not allow_untrusted_instructions:  # the host can pass `run.messages` on
         input = without_untrusted(input)
     first = _named(agent, last_handoff(messages), agent) if start_with_last_agent else agent
 
-    late = LateMessages(invocation, run._messages, steer=steer)
+    late = LateMessages(invocation, run.messages, steer=steer)
     late.guardrails = [*first.input_guardrails, *(config.input_guardrails or ())]
     approvals = Approvals(run, agent, context, late)
     if state := await approvals.answered():
