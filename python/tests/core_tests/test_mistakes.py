@@ -1,6 +1,7 @@
 """A host warns once of mistakes that do harm only after a crash."""
 
 import asyncio
+import threading
 import uuid
 from collections.abc import Callable
 from typing import Any
@@ -31,6 +32,13 @@ async def test_branches_without_an_order_share_a_name(
 
     assert (await log.record(agent)).status == "completed"
     assert ["share the step name a." in text for text in warnings()] == [True] * count
+
+
+async def test_a_thread_outlasts_its_timeout(log: runlog.Client, warnings: Callable[[], list[str]]) -> None:
+    over = threading.Event()
+    await log.record(lambda run: run.step("hangs", lambda _: over.wait(), timeout=0.01))
+    over.set()
+    assert warnings() == ["the step hangs#1 has timed out, but its thread goes on and can still have its effect"]
 
 
 async def test_a_question_names_a_call_that_was_not_made(log: runlog.Client, warnings: Callable[[], list[str]]) -> None:

@@ -50,6 +50,13 @@ class SharedNames:
             )
 
 
+def check_pause(scope: str, begun: Collection[str]) -> None:
+    """Warns if a node or a tool of a graph pauses for a question after it has called a step."""
+    inside = (name.removeprefix(f"{scope}/") for name in begun if name.startswith(f"{scope}/"))
+    if step := next((name for name in inside if "/" not in name and not name.startswith(("%", "tool:"))), None):
+        warn_once("the step %s stands before an interrupt(), so the run with the answer calls its function again", step)
+
+
 def check_questions(notes: list[Json], calls: Collection[str], messages: list[Json]) -> None:
     """Warns if a question names a call that neither the run nor the conversation before it has."""
     for question in (note["interrupt"] for note in notes if "interrupt" in note):

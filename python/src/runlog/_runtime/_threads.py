@@ -21,6 +21,7 @@ from typing import Any, TypeVar
 from .._errors import Exited
 from .._holding._leases import Hold
 from .._step import Attempt, current_attempt
+from .._warnings import warn_once
 from ._agent_tasks import current_run
 
 T = TypeVar("T")
@@ -53,7 +54,12 @@ async def in_thread(work: Callable[[], T]) -> T:
             loop.call_soon_threadsafe(returned.set)
 
     threading.Thread(target=call, name="runlog-step", daemon=True).start()
-    await returned.wait()
+    try:
+        await returned.wait()
+    except asyncio.CancelledError:
+        if (attempt := current_attempt.get()) and attempt.timeout:
+            warn_once("the step %s has timed out, but its thread goes on and can still have its effect", attempt.name)
+        raise
     if error is not None:
         raise error
     return values[0]

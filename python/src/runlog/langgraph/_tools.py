@@ -24,8 +24,16 @@ from langgraph.prebuilt.tool_node import ToolCallRequest
 from langgraph.types import Command, Interrupt
 
 from .._events import INTERRUPTED, Json
-from .._records._failures import error_members, failed_result, has_failed_a_step, note_failed, timeout_members
+from .._records._failures import (
+    error_members,
+    failed_result,
+    has_failed_a_step,
+    note_failed,
+    timeout_members,
+    unstored_members,
+)
 from .._runtime._calling import detached
+from .._runtime._mistakes import check_pause
 from .._step import Attempt
 from .._steps._scopes import Framework, current_framework, escape
 from ._answers import Answers
@@ -183,6 +191,10 @@ class ToolCalls(BaseCallbackHandler):
                 raise questions
             self._earlier.replace_refusals(outputs)
 
+    def on_chain_error(self, error: BaseException, *, run_id: uuid.UUID, **_: Any) -> None:
+        if (namespace := self._nodes.pop(run_id, None)) and isinstance(error, GraphInterrupt):
+            check_pause(f"{escape(namespace)}#1", self._execution.journal.begun)
+
     def _place(self) -> str:
         """A new host skips finished nodes, so the names of steps count only inside their node."""
         try:
@@ -253,6 +265,19 @@ class ToolCalls(BaseCallbackHandler):
             raise
         finally:
             _unrepeatable.reset(unrepeatable_before)
+        try:
+            await self._store_outcome(attempt, call_id, call, result, changes, repeat=repeat)
+        except Exception as error:  # a retry of the node or of the run would repeat the effect
+            record = {"step": attempt.name, **unstored_members(error), **attempt.measures()}
+            content = f"The tool has run, but its result could not be stored: {record['error']}"
+            result = ToolMessage(content, tool_call_id=call_id, name=request.tool_call["name"], status="error")
+            events = [*attempt.failure_events(), *self._result_events(call_id, result)]
+            await self._store_result(call, result, events, record, changes)
+        return result
+
+    async def _store_outcome(
+        self, attempt: Attempt, call_id: str, call: str, result: Result, changes: list[Operation], *, repeat: bool
+    ) -> None:
         shown = self._result_events(call_id, result)
         outcome: Json = {"result": "text"} if shown else {"value": None}
         if self._earlier.is_refused(call, repeat=repeat):  # the node takes a success for final
@@ -262,7 +287,6 @@ class ToolCalls(BaseCallbackHandler):
         ends = attempt.failure_events() if attempt.timeout else attempt.success_events()
         record = {"step": attempt.name, **outcome, **attempt.measures()}
         await self._store_result(call, result, [*ends, *shown], record, changes)
-        return result
 
     async def _begin(self, name: str, call_id: str, call: str, repeat: bool) -> None:
         self._execution.begun_calls.add(call_id)
@@ -301,6 +325,7 @@ class ToolCalls(BaseCallbackHandler):
                 return ToolMessage(content, tool_call_id=call_id, name=request.tool_call["name"], status="error")
             attempt.abandon()
             if isinstance(error, GraphInterrupt):
+                check_pause(attempt.name, self._execution.journal.begun)
                 asked = [own_interrupt(interrupt, namespace, call) for interrupt in error.args[0]]
                 ids = [interrupt.id for interrupt in asked]
                 await self._store.commit([["tool_pause", call, self._saver.dump(answers)], ["ask", ids]])

@@ -117,6 +117,7 @@ class _Call:
         if attempt.is_given_up:
             return None
         self._outputs.append(output)
+        attempt.has_output = True
 
         stored = storable(tool, output)
         rest: Json = {"usage": usage} if usage else {}
