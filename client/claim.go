@@ -34,6 +34,9 @@ type Claim struct {
 	MaxTakeovers *int `json:"maxTakeovers,omitempty"`
 	// Instance names the process for [Handle.GiveBack], with up to 64 letters, digits, "_" and "-". It can be empty.
 	Instance string `json:"-"`
+	// Leaves says that Instance takes no more runs, now or later. Max must be 0. The cluster then sends the wake for the next
+	// ready run at once, and not only after LeaseMs.
+	Leaves bool `json:"-"`
 	// IdempotencyKey identifies the claim. A claim with the same key gets the runs of the first one, whatever its Max
 	// and Wait are. If it is empty, the client uses a random key, so that its own retries are safe.
 	IdempotencyKey string `json:"-"`
@@ -110,6 +113,9 @@ func (c *leases) Claim(ctx context.Context, claim Claim) ([]ClaimedRun, error) {
 	r.header = http.Header{"Idempotency-Key": {cmp.Or(claim.IdempotencyKey, rand.Text())}}
 	r.query = url.Values{} // an older node ignores a parameter, but rejects a member
 	setText(r.query, "instance", claim.Instance)
+	if claim.Leaves {
+		r.query.Set("leaves", "true")
+	}
 	asked := time.Now()
 	a, err := c.do(ctx, r)
 	answered := time.Now()

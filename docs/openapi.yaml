@@ -685,6 +685,7 @@ paths:
         stops can repeat its last claim with max 0, and release what it gets.
       parameters:
         - {name: instance, in: query, description: A random id of the host's process. It does not get the runs that it has given back., schema: {$ref: "#/components/schemas/Id"}}
+        - {name: leaves, in: query, description: "With max 0: this instance takes no more runs. Its other claims end, and the wake for the next ready run is sent at once.", schema: {type: boolean, default: false}}
         - $ref: "#/components/parameters/IdempotencyKey"
       requestBody:
         required: true

@@ -26,6 +26,8 @@ type Claim struct {
 	// Checked lets the leader acquire new runs for the claim: see [ClaimNewRuns]. It is a log entry at which the host's
 	// credential was valid. With 0, the claim gets only picks.
 	Checked uint64
+	// Leaves says that Instance takes no more runs. This ends its other claims, and it no longer keeps a wake from being sent.
+	Leaves bool
 }
 
 // Covers reports whether a run is within the reach of the claim.

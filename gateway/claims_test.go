@@ -74,6 +74,15 @@ func TestStoppedClaimGetsAProblem(t *testing.T) {
 	h.problem(503, "unavailable", "POST", "/v1/claims", `{"holder":"h"}`, "Authorization", "Bearer "+root.Text())
 }
 
+func TestLeavingNeedsAnInstanceAndNoRuns(t *testing.T) {
+	t.Parallel()
+	h := start(t)
+	h.ask("a", "t", "")
+	h.problem(400, "bad_request", "POST", "/v1/claims?leaves=true", `{"holder":"h","max":0}`)
+	h.problem(400, "bad_request", "POST", "/v1/claims?leaves=true&instance=i", `{"holder":"h"}`)
+	h.has(h.must(200, "POST", "/v1/claims?leaves=true&instance=i", `{"holder":"h","max":0}`), "runs", "[]")
+}
+
 func TestQueueOfAThread(t *testing.T) {
 	t.Parallel()
 	h := start(t)

@@ -91,8 +91,8 @@ func (b *board) backlog(agent event.AgentName, unserved func(*offer) bool) Backl
 	return ofTree(b.ready[agent].tree).atMost(free + borrowed.Runs)
 }
 
-// Unserved reports whether a run is ready, and no host that claims it is alive. It takes long if many runs are ready, and their
-// hosts claim longer prefixes.
+// Unserved reports whether a run is ready, and all hosts that claim it are dead or have left. It takes long if many runs are
+// ready, and their hosts claim longer prefixes.
 func (cs *Claims) Unserved(runs event.ReadyRuns) bool {
 	if cs.excuses.coverAll(runs, cs.excuses.now()) {
 		return false

@@ -67,7 +67,10 @@ func (cs *Claims) Enter(c event.Claim) *Waiter {
 			w.picks = append(w.picks, o.pick())
 		}
 	}
-	if len(w.picks) > 0 {
+	if c.Leaves {
+		cs.dismiss(c.Agent)
+	}
+	if len(w.picks) > 0 || w.hasLeft() {
 		close(w.done)
 		return w
 	}
@@ -77,6 +80,24 @@ func (cs *Claims) Enter(c event.Claim) *Waiter {
 	cs.open[c.Key], w.inLine = w, cs.lines[c.Agent].PushBack(w)
 	cs.dealTo(c.Agent, w.inLine, true) // the others in the line can take none of the ready runs
 	return w
+}
+
+// hasLeft reports whether the host of an open claim has said that it takes no more runs. That can overtake the claim.
+func (w *Waiter) hasLeft() bool {
+	return slices.ContainsFunc(w.present, func(p *presence) bool { return p.left })
+}
+
+// dismiss ends the waits of hosts that have left. A node or a proxy can keep a claim open after its host has aborted it.
+func (cs *Claims) dismiss(agent event.AgentName) {
+	if cs.lines[agent] == nil {
+		return
+	}
+	for e := cs.lines[agent].Front(); e != nil; {
+		w := e.Value.(*Waiter)
+		if e = e.Next(); w.hasLeft() {
+			cs.stopWaiting(w)
+		}
+	}
 }
 
 // Leave ends a claim, and returns its picks.

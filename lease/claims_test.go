@@ -290,3 +290,43 @@ func BenchmarkClaim(b *testing.B) {
 		})
 	}
 }
+
+func TestAHostThatLeaves(t *testing.T) {
+	t.Parallel()
+	s := newStage()
+	enter := func(instance string, most int, leaves bool) *Waiter {
+		s.claims++
+		return s.Claims().Enter(event.Claim{
+			Holder: "h", Instance: event.InstanceOf(instance), Reach: everything, Max: most, LeaseMs: 3000, Leaves: leaves,
+			Key: event.HashKey("claim", fmt.Sprint(s.claims)),
+		})
+	}
+	wantWake := func(when string, wanted bool) {
+		t.Helper()
+		if got := s.Claims().Unserved(event.ReadyRuns{}); got != wanted {
+			t.Fatalf("%s: unserved is %v", when, got)
+		}
+	}
+	aborted := enter("first", 1, false)
+	s.take(enter("second", 0, false))
+	s.take(enter("first", 0, true))
+	overtaken := enter("first", 1, false)
+	s.offer("r", nil)
+	wantWake("while the other instance of the holder stays", false)
+	s.take(enter("second", 0, true))
+	wantWake("after both have left", true)
+	want(t, "the claim that the host has aborted", s.take(aborted))
+	want(t, "the claim that was overtaken", s.take(overtaken))
+
+	s.pass(3500 * time.Millisecond)
+	want(t, "lost within lease and window", s.lost)
+	s.take(enter("third", 0, false))
+	wantWake("with a new host", false)
+
+	s.change("r", func(v *event.LeaseView) {
+		v.Offer.Dispatch = new(event.Dispatch)
+		v.Offer.Dispatch.GivenBack = event.GivenBack{}.After(&event.GiveBack{Instance: event.InstanceOf("third")}, 0)
+	})
+	s.take(enter("third", 0, true))
+	wantWake("for a run that the last host has given back", false)
+}

@@ -48,6 +48,19 @@ type presence struct {
 	least  time.Duration // the end that earlier claims have promised
 
 	instances map[event.Instance]*presence // the parts of the hosts with the same claims
+	left      bool                         // of an instance: it has said that it takes no more runs
+}
+
+// stays reports whether one of the hosts is alive, and has not left.
+func (p *presence) stays(now time.Duration) bool {
+	if p.until > now {
+		for _, instance := range p.instances {
+			if instance.until > now && !instance.left {
+				return true
+			}
+		}
+	}
+	return false
 }
 
 // excuses has all excuses of hosts, and finds the end of every excuse.
@@ -101,6 +114,9 @@ func (es *excuses) arrive(c *event.Claim) []*presence {
 			es.instances++
 		}
 		present = append(present, p, p.instances[c.Instance])
+		if c.Leaves {
+			es.leave(p, c.Instance)
+		}
 	}
 	for _, p := range present {
 		p.claims++
@@ -116,6 +132,15 @@ func (es *excuses) depart(present []*presence, lease time.Duration) {
 		p.claims--
 		es.set(&p.excuse, p.claims > 0, p.least-es.now())
 	}
+}
+
+// leave notes that an instance takes no more runs. It still excuses windows for its lease time, because the next host needs time
+// to start. Serverless hosts are a new instance each time, so this also forgets the dead ones.
+func (es *excuses) leave(p *presence, instance event.Instance) {
+	before := len(p.instances)
+	maps.DeleteFunc(p.instances, func(other event.Instance, p *presence) bool { return other != instance && p.until < es.now() })
+	es.instances -= before - len(p.instances)
+	p.instances[instance].left = true
 }
 
 func (es *excuses) presenceOf(agent event.AgentName, r event.Reach) *presence {
@@ -180,24 +205,33 @@ func (es *excuses) covering(o *offer) iter.Seq[*presence] {
 
 // unserved returns a function that reports whether no live host claims a run. Use it for the runs of one agent, at one moment. It
 // is quick for a run that the host of the last one claims, too.
+//
+// A host that has left counts only for a run that was just given back. That run fails in a moment, and each new host would give
+// it back again before that.
 func (es *excuses) unserved() func(*offer) bool {
 	var last *presence
 	return func(o *offer) bool {
 		if last != nil && last.reach.Covers(o.thread(), o.item.id) {
 			return false
 		}
-		if last = es.ofHosts(o); last != nil && last.until <= es.now() {
-			last = nil
+		for p := range es.covering(o) {
+			if p.stays(es.now()) {
+				last = p
+				return false
+			}
+			if p.until > es.now() && o.justGivenBack() {
+				return false
+			}
 		}
-		return last == nil
+		return true
 	}
 }
 
-// coverAll reports whether one host that is alive claims all of these runs.
+// coverAll reports whether one host that stays claims all of these runs.
 func (es *excuses) coverAll(runs event.ReadyRuns, now time.Duration) bool {
 	for n := range len(runs.Prefix) + 1 {
 		for _, p := range es.hosts[audience{runs.Agent, runs.Prefix[:n], false}] {
-			if p.until > now && strings.HasPrefix(event.Tenant(runs.Prefix), p.reach.Runs) {
+			if p.stays(now) && strings.HasPrefix(event.Tenant(runs.Prefix), p.reach.Runs) {
 				return true
 			}
 		}

@@ -25,6 +25,11 @@ func (o *offer) refusers() event.Refusers {
 	return o.dispatch.GivenBack.By
 }
 
+// justGivenBack reports whether the last host of the run has given it back.
+func (o *offer) justGivenBack() bool {
+	return o.refusers() != "" && o.dispatch.GivenBack.Epoch == o.item.epoch
+}
+
 // watchGivenBack begins the looks at a run, if it is ready and a host has ever given it back. It does not fail within patience.
 func (l *Lessor) watchGivenBack(o *offer, patience time.Duration) {
 	if o != nil && o.refusers() != "" && o.claimable() {
@@ -56,7 +61,7 @@ func (l *Lessor) noHostIsLeft(o *offer) bool {
 	if o.promised != nil || l.board.settings.Of(o.agent()).Paused {
 		return false
 	}
-	refused := o.dispatch.GivenBack.Epoch == o.item.epoch
+	refused := o.justGivenBack()
 	for hosts := range l.excuses.covering(o) {
 		for instance, p := range hosts.instances {
 			if p.until <= l.now {

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"sync"
 	"time"
 
 	"github.com/runlog/runlog/internal/sleep"
@@ -15,23 +16,38 @@ var ErrDrained = errors.New("the host is draining")
 // defaultDrainWithin is a little less than the 30 s that Kubernetes waits after SIGTERM.
 const defaultDrainWithin = 25 * time.Second
 
+// lastCallsWithin is how long the last calls of a host may take after the time of its drain. It lets them get past one silent
+// node. If they fail, the leases expire.
+const lastCallsWithin = 2500 * time.Millisecond
+
+// timeDrain calls overdue when a drain has used up its time. It returns the context for the calls that follow the end of ctx.
+// That one ends a moment after overdue. The caller must call end, and then wait for goroutines.
+func (c Config) timeDrain(ctx context.Context, goroutines *sync.WaitGroup, overdue func()) (last context.Context, end func()) {
+	last, end = context.WithCancel(context.WithoutCancel(ctx))
+	if c.Drain == nil {
+		return last, end
+	}
+	goroutines.Go(func() {
+		select {
+		case <-c.Drain:
+			if sleep.For(last, cmp.Or(c.DrainWithin, defaultDrainWithin)) == nil {
+				overdue()
+				_ = sleep.For(last, lastCallsWithin)
+				end()
+			}
+		case <-last.Done():
+		}
+	})
+	return last, end
+}
+
 // limitDrain stops the work when a drain has used up its time. The caller must call the result.
 func (x *execution) limitDrain() (end func()) {
-	if x.config.Drain == nil {
-		return func() {}
-	}
-	ctx, end := context.WithCancel(context.Background()) // the time also counts after the work has stopped
 	overdue := make(chan struct{})
 	x.overdue = overdue
-	x.goroutines.Go(func() {
-		select {
-		case <-x.config.Drain:
-			if sleep.For(ctx, cmp.Or(x.config.DrainWithin, defaultDrainWithin)) == nil {
-				x.writer.stop(ErrDrained)
-				close(overdue)
-			}
-		case <-ctx.Done():
-		}
+	x.writer.last, end = x.config.timeDrain(x.writer.ctx, &x.goroutines, func() {
+		x.writer.stop(ErrDrained)
+		close(overdue)
 	})
 	return end
 }

@@ -268,7 +268,7 @@ func (x *execution) stoppedByHost() bool { return x.host.Err() != nil || x.confi
 // leave ends the work on a run after it was stopped. It returns the result of Run.
 func (x *execution) leave(why error) error {
 	h := x.handle
-	ctx := context.WithoutCancel(x.writer.ctx) // the client limits the time of each call
+	ctx := x.writer.last // the client limits the time of each call
 	if errors.Is(context.Cause(x.host), probe.ErrCrash) {
 		return probe.ErrCrash
 	}

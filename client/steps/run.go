@@ -24,7 +24,8 @@ type Config struct {
 	// stored. No new step starts, except inside a running one. When no step works any more, the agent's context
 	// ends with [ErrDrained] or [ErrWaiting], and the run is released. An agent that returns before that ends its run as usual.
 	Drain <-chan struct{}
-	// DrainWithin limits a drain. After this time, the agent is stopped wherever it is. 0 means 25 s.
+	// DrainWithin limits a drain. After this time, the agent is stopped wherever it is. 0 means 25 s. If the cluster
+	// does not answer, the host gives up 2.5 s later.
 	DrainWithin time.Duration
 	// Result puts the value of [Return] into RUN_FINISHED. All readers of the run can then see it, and
 	// [client.Client.Result] returns it.

@@ -69,6 +69,12 @@ func (h Host) Serve(ctx context.Context, c *client.Client, agent Agent) error {
 	h.Concurrency, h.Holder, h.Logger = cmp.Or(h.Concurrency, maxClaimed), cmp.Or(h.Holder, newHolder()), cmp.Or(h.Logger, slog.Default())
 	s := &serving{Host: h, client: c, agent: agent, places: newPlaces(h.Concurrency), instance: rand.Text()}
 	s.skips.client, s.skips.goroutines = c, &s.goroutines
+	var timer sync.WaitGroup
+	defer timer.Wait()
+	last, end := h.timeDrain(ctx, &timer, func() {})
+	defer end()
+	s.last = last
+	defer s.leave()
 	defer s.goroutines.Wait()
 	claiming, stop := context.WithCancel(ctx)
 	defer stop()
@@ -99,6 +105,8 @@ const (
 	fullAfter = 100 * time.Millisecond
 	// emptyPause is the least time from the start of a claim without a run to the next claim.
 	emptyPause = 20 * time.Millisecond
+	// leaveWithin is how long a host tries to say that it leaves.
+	leaveWithin = time.Second
 )
 
 // serving is the state of one call of Serve.
@@ -109,6 +117,7 @@ type serving struct {
 	places     *places
 	instance   string // by this name the cluster knows the runs that the host has given back
 	skips      skips
+	last       context.Context // of the calls after the end of the claims
 	goroutines sync.WaitGroup
 }
 
@@ -153,7 +162,7 @@ func (s *serving) claim(ctx context.Context, portion int) ([]client.ClaimedRun, 
 		claim.Wait = s.wait()
 		runs, err := s.claimUntil(ctx, claim, wanted)
 		if err == nil && (ctx.Err() != nil || s.draining()) {
-			s.release(ctx, runs)
+			s.release(runs)
 			return nil, nil
 		}
 		if err == nil {
@@ -165,7 +174,7 @@ func (s *serving) claim(ctx context.Context, portion int) ([]client.ClaimedRun, 
 		}
 		if !isTransient(err) || s.isIdle() || sleep.For(ctx, retryPause) != nil {
 			if unknown {
-				s.withdraw(ctx, claim)
+				s.withdraw(claim)
 			}
 			return nil, err
 		}
@@ -214,17 +223,26 @@ func (s *serving) isIdle() bool {
 }
 
 // withdraw ends a claim whose answer has not arrived, and releases its runs.
-func (s *serving) withdraw(ctx context.Context, claim client.Claim) {
+func (s *serving) withdraw(claim client.Claim) {
 	claim.Max, claim.Wait = 0, 0
-	runs, _ := s.client.Claim(context.WithoutCancel(ctx), claim) // after an error, the leases expire
-	s.release(ctx, runs)
+	runs, _ := s.client.Claim(s.last, claim) // after an error, the leases expire
+	s.release(runs)
+}
+
+// leave tells the cluster that this host is gone, so that the next ready run wakes another one at once.
+func (s *serving) leave() {
+	ctx, cancel := context.WithTimeout(s.last, leaveWithin)
+	defer cancel()
+	claim := s.newClaim()
+	claim.Leaves = true
+	_, _ = s.client.Claim(ctx, claim) // after an error, the wake comes a lease later
 }
 
 // release gives back runs on which the host has not begun to work.
-func (s *serving) release(ctx context.Context, runs []client.ClaimedRun) {
+func (s *serving) release(runs []client.ClaimedRun) {
 	for _, run := range runs {
 		s.goroutines.Go(func() {
-			_ = s.client.Release(context.WithoutCancel(ctx), run.RunID, run.Epoch, nil) // after an error, the lease expires
+			_ = s.client.Release(s.last, run.RunID, run.Epoch, nil) // after an error, the lease expires
 		})
 	}
 }

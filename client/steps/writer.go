@@ -22,13 +22,14 @@ type writer struct {
 	// exceeded a deadline of its own must still store this failure.
 	ctx  context.Context
 	stop context.CancelCauseFunc
-	turn turn // of the appends
+	last context.Context // of the calls after the work has stopped
+	turn turn            // of the appends
 
 	unsent unsent
 }
 
 func newWriter(ctx context.Context, h hold, stop context.CancelCauseFunc) *writer {
-	w := &writer{handle: h, ctx: ctx, stop: stop, turn: newTurn()}
+	w := &writer{handle: h, ctx: ctx, stop: stop, last: context.WithoutCancel(ctx), turn: newTurn()}
 	w.unsent.flush = func() {
 		if err := w.append(); err != nil {
 			w.stop(err)
@@ -100,7 +101,7 @@ func (w *writer) send(events []event.Event) error {
 		return err
 	}
 	// The work has stopped during the append. If this was the end of the run, the host must learn that it is stored.
-	if kept && w.handle.Settle(context.WithoutCancel(w.ctx)) == nil {
+	if kept && w.handle.Settle(w.last) == nil {
 		return nil
 	}
 	w.stop(err)

@@ -79,7 +79,10 @@ func (api *API) parse(c *gin.Context) (*claiming, error) {
 		return nil, o.Err
 	}
 	q := request.NewQuery(c.Request) // earlier versions refuse unknown members, but not unknown parameters
-	instance := event.InstanceOf(q.ID("instance"))
+	instance, leaves := event.InstanceOf(q.ID("instance")), q.Flag("leaves", false)
+	if leaves && (instance == event.Instance{} || most > 0) {
+		q.Fail("leaves", "needs an instance, and max 0")
+	}
 	if q.Err != nil {
 		return nil, q.Err
 	}
@@ -93,6 +96,7 @@ func (api *API) parse(c *gin.Context) (*claiming, error) {
 	}
 	claim := event.Claim{
 		Holder: cmd.Holder, Agent: cmd.Agent, Instance: instance, Reach: reach, Max: int(most), LeaseMs: cmd.LeaseMs, Key: cmd.Key, TakeoverMs: cmd.TakeoverMs,
+		Leaves: leaves,
 	}
 	return &claiming{claim, cmd, wait}, nil
 }

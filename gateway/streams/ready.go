@@ -1,7 +1,9 @@
 package streams
 
 import (
+	"context"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/runlog/runlog/event"
@@ -41,4 +43,34 @@ func (wakes *readyWakes) look(from Subscriptions) (woken []event.Subscription, p
 		woken = append(woken, s)
 	}
 	return woken, max(readyLookout, readyShare*time.Since(now))
+}
+
+// A serverless host runs only until it has answered its wake. So that answer can take as long as the platform allows.
+const (
+	invocationTimeout = time.Hour
+	// maxInvocations limits the open deliveries of one subscription. A further one ends the oldest.
+	maxInvocations = 16
+	// answerGrace is how long a wake waits for the answer to an earlier one. A host leaves just before it answers, and its
+	// platform uses the warm process again only after the answer.
+	answerGrace = 500 * time.Millisecond
+)
+
+// invocations has the open deliveries of wakes for ready runs, the oldest first. They hold up no other delivery. Nor do they
+// hold up the next wake of their subscription, because their host may have died, or only finish its steps.
+type invocations map[event.SubscriptionID][]*context.CancelFunc
+
+// begin returns the context of a delivery, and the function that forgets it.
+func (all invocations) begin(ctx context.Context, id event.SubscriptionID) (context.Context, func()) {
+	if open := all[id]; len(open) == maxInvocations {
+		(*open[0])()
+		all[id] = open[1:]
+	}
+	ctx, cancel := context.WithTimeout(ctx, invocationTimeout)
+	all[id] = append(all[id], &cancel)
+	return ctx, func() {
+		cancel()
+		if all[id] = slices.DeleteFunc(all[id], func(other *context.CancelFunc) bool { return other == &cancel }); len(all[id]) == 0 {
+			delete(all, id)
+		}
+	}
 }

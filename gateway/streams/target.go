@@ -66,13 +66,13 @@ func (t WebhookTargets) checkURL(raw string) error {
 	return errors.New("webhook.url must use https")
 }
 
-// webhookTimeout is the time limit for one delivery.
-const webhookTimeout = 10 * time.Second
+// connectTimeout is the time limit for a connection to a receiver, and for its handshake.
+const connectTimeout = 10 * time.Second
 
 // client returns an HTTP client that connects only to allowed addresses, also after name resolution. It
-// follows no redirects.
+// follows no redirects. Each request needs a time limit of its own.
 func (t WebhookTargets) client() *http.Client {
-	dialer := &net.Dialer{Timeout: webhookTimeout, ControlContext: func(_ context.Context, _, address string, _ syscall.RawConn) error {
+	dialer := &net.Dialer{Timeout: connectTimeout, ControlContext: func(_ context.Context, _, address string, _ syscall.RawConn) error {
 		a, err := netip.ParseAddrPort(address)
 		if err != nil {
 			return fmt.Errorf("webhook: %w", err)
@@ -83,8 +83,9 @@ func (t WebhookTargets) client() *http.Client {
 		return nil
 	}}
 	return &http.Client{
-		Timeout:       webhookTimeout,
-		Transport:     &http.Transport{DialContext: dialer.DialContext, MaxIdleConns: 100, IdleConnTimeout: time.Minute, ForceAttemptHTTP2: true},
+		Transport: &http.Transport{
+			DialContext: dialer.DialContext, TLSHandshakeTimeout: connectTimeout, MaxIdleConns: 100, IdleConnTimeout: time.Minute, ForceAttemptHTTP2: true,
+		},
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 	}
 }

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
+	"maps"
 	"math/rand/v2"
 	"net/http"
 	"net/url"
@@ -21,7 +22,8 @@ import (
 
 // Limits of webhook deliveries.
 const (
-	maxDeliveries  = 16 // of one tenant at the same time, so that its slow receivers delay no other tenant
+	maxDeliveries  = 16               // for streams of one tenant at the same time, so that its slow receivers delay no other tenant
+	webhookTimeout = 10 * time.Second // of such a delivery
 	maxRetryDelay  = time.Minute
 	maxHookAnswer  = 64 << 10
 	webhookLookout = time.Second // how often the leader checks for wakes even without a signal
@@ -40,7 +42,8 @@ type Webhooks struct {
 
 	mu      sync.Mutex
 	tries   map[event.SubscriptionID]*delivery
-	running map[string]int // deliveries by tenant
+	running map[string]int // deliveries for streams, by tenant
+	invoked invocations
 }
 
 // delivery is the state of sending a subscription's current wake.
@@ -50,13 +53,17 @@ type delivery struct {
 	busy    bool
 	failed  int // failed attempts in a row
 	earlier time.Time
+
+	// These are for ready runs.
+	graceEnd time.Time // see answerGrace
+	worked   bool      // the receiver has answered that it has worked on runs, so the wake is over
 }
 
 // NewWebhooks returns the sender of a node's webhooks. Results of deliveries are written to log.
 func NewWebhooks(subscriptions Subscriptions, log replica.Proposer, targets WebhookTargets, logger *slog.Logger) *Webhooks {
 	return &Webhooks{
 		subscriptions: subscriptions, log: replica.Log{Proposer: log}, targets: targets, logger: logger,
-		client: targets.client(), tries: make(map[event.SubscriptionID]*delivery), running: make(map[string]int),
+		client: targets.client(), tries: make(map[event.SubscriptionID]*delivery), running: make(map[string]int), invoked: make(invocations),
 	}
 }
 
@@ -72,6 +79,7 @@ func (w *Webhooks) Deliver(ctx context.Context) {
 	var ready readyWakes
 	for {
 		changed := watch.C()
+		maps.DeleteFunc(ready, func(id event.SubscriptionID, _ time.Time) bool { return w.hasWorked(id) })
 		woken, pause := ready.look(w.subscriptions)
 		tick.Reset(pause)
 		for _, s := range w.due(woken...) {
@@ -93,6 +101,13 @@ func (w *Webhooks) Deliver(ctx context.Context) {
 	}
 }
 
+// hasWorked reports whether a host has come and gone for the present wake. That can happen between two looks.
+func (w *Webhooks) hasWorked(id event.SubscriptionID) bool {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return w.tries[id] != nil && w.tries[id].worked
+}
+
 // due returns the subscriptions whose wakes must be sent now, and forgets finished wakes. ready has the wakes for ready
 // runs.
 func (w *Webhooks) due(ready ...event.Subscription) (due []event.Subscription) {
@@ -101,11 +116,11 @@ func (w *Webhooks) due(ready ...event.Subscription) (due []event.Subscription) {
 	leads, now := w.subscriptions.Leads(), time.Now()
 	known := make(map[event.SubscriptionID]*delivery)
 	for _, s := range append(ready, w.subscriptions.WokenWebhooks()...) {
-		d := w.tries[s.ID]
+		d, forRuns := w.tries[s.ID], s.Config.Ready != nil
 		switch {
 		case d == nil:
-			d = &delivery{wakeID: s.WakeID}
-		case d.wakeID != s.WakeID && !d.busy: // the number of failures stays: it is the same receiver
+			d = &delivery{wakeID: s.WakeID, graceEnd: now.Add(answerGrace)}
+		case d.wakeID != s.WakeID && (!d.busy || forRuns): // the number of failures stays: it is the same receiver
 			*d = delivery{wakeID: s.WakeID, failed: d.failed, earlier: d.earlier}
 		}
 		known[s.ID] = d
@@ -114,11 +129,15 @@ func (w *Webhooks) due(ready ...event.Subscription) (due []event.Subscription) {
 			continue
 		}
 		tenant := s.Config.Tenant(s.ID)
-		if d.posted || d.busy || now.Before(d.earlier) || w.running[tenant] == maxDeliveries {
+		switch {
+		case d.posted, d.busy, now.Before(d.earlier):
 			continue
+		case forRuns && len(w.invoked[s.ID]) > 0 && now.Before(d.graceEnd), !forRuns && w.running[tenant] == maxDeliveries:
+			continue
+		case !forRuns:
+			w.running[tenant]++
 		}
 		d.busy = true
-		w.running[tenant]++
 		due = append(due, s)
 	}
 	w.tries = known
@@ -154,19 +173,40 @@ type wakeNotice struct {
 	Ready        *event.ReadyRuns     `json:"ready,omitempty"`
 }
 
+// wakeAnswer is what a receiver can say.
+type wakeAnswer struct {
+	Done bool // the consumer has processed all messages
+	Runs int  // how many runs the host has worked on, before it has left
+}
+
+// begin returns the context of a delivery that is due. Call end with w.mu held.
+func (w *Webhooks) begin(ctx context.Context, s *event.Subscription) (_ context.Context, end func()) {
+	if s.Config.Ready != nil {
+		w.mu.Lock()
+		defer w.mu.Unlock()
+		return w.invoked.begin(ctx, s.ID)
+	}
+	ctx, cancel := context.WithTimeout(ctx, webhookTimeout)
+	return ctx, func() {
+		cancel()
+		tenant := s.Config.Tenant(s.ID)
+		if w.running[tenant]--; w.running[tenant] == 0 {
+			delete(w.running, tenant)
+		}
+	}
+}
+
 // post sends one wake and records the result.
 func (w *Webhooks) post(ctx context.Context, s event.Subscription) {
-	done, err := w.send(ctx, s)
-	if ctx.Err() != nil {
+	sending, end := w.begin(ctx, &s)
+	answer, err := w.send(sending, s)
+	w.mu.Lock()
+	if end(); ctx.Err() != nil {
+		w.mu.Unlock()
 		return
 	}
-	w.mu.Lock()
-	tenant := s.Config.Tenant(s.ID)
-	if w.running[tenant]--; w.running[tenant] == 0 {
-		delete(w.running, tenant)
-	}
-	if d := w.tries[s.ID]; d != nil && d.wakeID == s.WakeID { // ignore the result if another wake began while this node was not the leader
-		d.busy, d.posted = false, err == nil
+	if d := w.tries[s.ID]; d != nil && d.wakeID == s.WakeID { // ignore the result if another wake has begun
+		d.busy, d.posted, d.worked = false, err == nil, answer.Runs > 0
 		if err == nil {
 			d.failed, d.earlier = 0, time.Time{}
 		} else {
@@ -180,7 +220,7 @@ func (w *Webhooks) post(ctx context.Context, s event.Subscription) {
 	if s.Failing != (err != nil) {
 		w.propose(ctx, event.NoteWebhook{ID: s.ID, Failing: err != nil})
 	}
-	if done && s.Config.Ready == nil {
+	if answer.Done && s.Config.Ready == nil {
 		ack := &event.AckWake{ID: s.ID, Generation: s.Generation, WakeID: s.WakeID, Done: true}
 		for _, l := range s.Streams {
 			ack.Acks = append(ack.Acks, event.Ack{Stream: l.Name, Offset: max(l.Tail, l.Acked)})
@@ -205,15 +245,14 @@ func (w *Webhooks) propose(ctx context.Context, cmd event.Command) {
 	}
 }
 
-// send sends the webhook and reads the answer. {"done":true} means that the consumer has processed all
-// messages.
-func (w *Webhooks) send(ctx context.Context, s event.Subscription) (done bool, err error) {
+// send sends the webhook and reads the answer.
+func (w *Webhooks) send(ctx context.Context, s event.Subscription) (said wakeAnswer, err error) {
 	if err := w.targets.checkURL(s.Config.URL); err != nil {
-		return false, err // it was allowed when the subscription was created, with other settings
+		return said, err // it was allowed when the subscription was created, with other settings
 	}
 	keys, ok := w.subscriptions.SigningKeys()
 	if !ok {
-		return false, errors.New("the signing keys are missing")
+		return said, errors.New("the signing keys are missing")
 	}
 	notice := wakeNotice{Subscription: s.ID, WakeID: s.WakeID, Generation: s.Generation, Streams: []subscribedView{}, Ready: s.Config.Ready}
 	if notice.Ready == nil { // a claim ends a wake for ready runs
@@ -225,30 +264,28 @@ func (w *Webhooks) send(ctx context.Context, s event.Subscription) (done bool, e
 	}
 	body, err := json.Marshal(notice)
 	if err != nil {
-		return false, err
+		return said, err
 	}
 	req, err := http.NewRequestWithContext(ctx, http.MethodPost, s.Config.URL, bytes.NewReader(body))
 	if err != nil {
-		return false, err
+		return said, err
 	}
 	req.Header.Set("Content-Type", "application/json")
 	req.Header.Set("Webhook-Signature", newSigner(keys).sign(body, time.Now()))
 	res, err := w.client.Do(req)
 	if err != nil {
-		return false, withoutURL(err)
+		return said, withoutURL(err)
 	}
 	defer res.Body.Close()
 	if res.StatusCode < 200 || res.StatusCode > 299 {
-		return false, fmt.Errorf("the receiver answered %d", res.StatusCode)
+		return said, fmt.Errorf("the receiver answered %d", res.StatusCode)
 	}
 	answer, err := io.ReadAll(io.LimitReader(res.Body, maxHookAnswer))
 	if err != nil {
-		return false, nil // it was delivered; the consumer can still report the end with a callback
+		return said, nil // it was delivered; the consumer can still report the end with a callback
 	}
-	var said struct {
-		Done bool `json:"done"`
-	}
-	return json.Unmarshal(answer, &said) == nil && said.Done, nil
+	_ = json.Unmarshal(answer, &said) // any other answer says nothing
+	return said, nil
 }
 
 // withoutURL returns the cause of a failed request without its URL. A webhook's URL can contain a secret and

@@ -1,0 +1,78 @@
+package steps_test
+
+import (
+	"context"
+	"net/http"
+	"slices"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/runlog/runlog/client"
+	"github.com/runlog/runlog/client/steps"
+	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/internal/test/await"
+)
+
+func TestDrainEndsOnTimeBesideSilentNodes(t *testing.T) {
+	for name, all := range map[string]bool{"one node": false, "all nodes": true} {
+		t.Run(name, func(t *testing.T) {
+			onStage(t, func(s *stage) {
+				var used atomic.Value // the address of the node that the host uses
+				var silent atomic.Bool
+				s.create("r", client.NewRun{})
+				s.handle("", func(r *http.Request, send sender) (*http.Response, error) {
+					if !silent.Load() {
+						used.Store(r.URL.Host)
+					}
+					answer, err := send(r)
+					if silent.Load() && (all || r.URL.Host == used.Load()) {
+						if err == nil {
+							answer.Body.Close()
+						}
+						<-r.Context().Done()
+						return nil, r.Context().Err()
+					}
+					return answer, err
+				})
+				drain, began := make(chan struct{}), make(chan struct{})
+				v := s.serve(steps.Host{Config: steps.Config{Drain: drain, DrainWithin: 2 * time.Second}}, func(ctx context.Context, _ event.Run) error {
+					_, err := steps.Do(ctx, "slow", func(ctx context.Context, step *steps.Step) (any, error) {
+						close(began)
+						return lasting(time.Hour)(ctx, step)
+					})
+					return err
+				})
+				await.Receive(s, "the step", began)
+				time.Sleep(time.Second)
+				silent.Store(true)
+				close(drain)
+				start := time.Now()
+				s.wantServed(v)
+				if took := time.Since(start); took > 4500*time.Millisecond {
+					s.Errorf("the drain took %v", took)
+				}
+				if silent.Store(false); !all {
+					s.wantReleased("r")
+				}
+			})
+		})
+	}
+}
+
+func TestServeSaysThatItLeaves(t *testing.T) {
+	onStage(t, func(s *stage) {
+		var leaves []string
+		s.handle("/v1/claims", func(r *http.Request, send sender) (*http.Response, error) {
+			answer, err := send(r)
+			if err == nil && answer.StatusCode == http.StatusOK {
+				leaves = append(leaves, r.URL.Query().Get("leaves"))
+			}
+			return answer, err
+		})
+		s.wantServed(s.serve(steps.Host{Idle: time.Second}, doNothing))
+		if got := slices.Compact(leaves); !slices.Equal(got, []string{"", "true"}) {
+			s.Errorf("the claims have the parameters %q", got)
+		}
+	})
+}
