@@ -84,11 +84,8 @@ export type ContentPart = { metadata?: Record<string, any> } & (
 /** A call in a message of the assistant. `arguments` is JSON. */
 export type ToolCall = { id: string; type: "function"; function: { name: string; arguments: string }; encryptedValue?: string; metadata?: Record<string, any> };
 
-/**
- * A message whose members can be read without a look at its role. The compiler checks their names, and the role. For all checks,
- * write `message as Message`.
- */
-export type LooseMessage = { role: Message["role"] } & { [Member in Exclude<MemberOf<Message>, "role">]?: any };
+/** A message with any members, because a page can add its own. For all checks, write `message as Message`. */
+export type LooseMessage = { [Member in MemberOf<Message>]?: any } & Record<string, any>;
 
 type MemberOf<T> = T extends unknown ? keyof T : never;
 
@@ -234,6 +231,8 @@ export interface StepRunner {
   step<T>(name: string, fn: ((step: Step) => T | PromiseLike<T>) & IfChanged<T>, options?: StepOptions): Promise<Stored<T>>;
   /** The same for a result that JSON does not change. */
   step<T>(name: string, fn: (step: Step) => T | PromiseLike<T>, options?: StepOptions): Promise<T>;
+  /** What `step` has in common with `tool`. Only a call of either of them, such as `run[kind](…)`, selects it. */
+  step<T>(name: string, fn: (step: Step) => T | PromiseLike<T>, options?: StepOptions): Promise<T | string>;
   /**
    * A step whose result or error is also the TOOL_CALL_RESULT of a call. If it was cut off and has `repeat: false`, the
    * result is the text `{"status":"interrupted","reason":"host_lost"}`. After a timeout, the reason is `timeout`.
@@ -306,12 +305,12 @@ export interface Usage {
 }
 
 /** Selects the runs of a list, a search or statistics. */
-export interface RunFilter {
+export interface RunFilter<Name = string> {
   /** The beginning of the run id. */
   prefix?: string;
   threadId?: string;
-  status?: RunInfo["status"];
-  agent?: string | Agent;
+  status?: RunStatus;
+  agent?: Name;
   /** Only runs whose metadata has all these members at its top level. A value has at most 256 bytes. */
   metadata?: Record<string, string | number | boolean>;
   /** Only runs that called this tool. */
@@ -322,14 +321,14 @@ export interface RunFilter {
   until?: Date | number;
 }
 
-export interface RunListOptions extends Omit<RunFilter, "tool"> {
+export interface RunListOptions<Name = string> extends Omit<RunFilter<Name>, "tool"> {
   /** Adds a `summary` to each row. */
   summary?: boolean;
   signal?: AbortSignal;
 }
 
 /** The filters apply to a thread's id, its metadata, its last activity, and the agent of its newest run. */
-export type ThreadListOptions = Omit<RunListOptions, "threadId" | "status">;
+export type ThreadListOptions<Name = string> = Omit<RunListOptions<Name>, "threadId" | "status">;
 
 export interface ListedThread {
   threadId: string;
@@ -339,7 +338,7 @@ export interface ListedThread {
   lastActivity: number;
   activeRuns: string[];
   metadata?: Record<string, any>;
-  summary?: Summary;
+  summary?: Summary & Record<string, any>;
 }
 
 /** What a list says about a run or a thread, with the option `summary`. */
@@ -352,7 +351,7 @@ export interface Creator {
 }
 
 /** A question of an agent. */
-export type Interrupt = {
+export interface Interrupt {
   interruptId: string;
   runId: string;
   status: "pending" | "resolved" | "cancelled" | "expired";
@@ -362,7 +361,8 @@ export type Interrupt = {
   byRunId?: string;
   /** The `payload` of the answer. */
   response?: unknown;
-};
+  [member: string]: unknown;
+}
 
 export interface ListedInterrupt extends Interrupt {
   threadId: string;
@@ -397,7 +397,7 @@ export interface Change {
   time: number;
 }
 
-export interface SearchOptions extends RunFilter {
+export interface SearchOptions<Name = string> extends RunFilter<Name> {
   /** The highest number of hits, at most 1,000. The default is 20. */
   limit?: number;
   /** The `cursor` of the previous page. */
@@ -618,7 +618,7 @@ export interface Recording {
 export type RunStatus = "running" | "completed" | "waiting" | "cancelled" | "failed" | "lost";
 
 /** A run, as the cluster describes it. Times are in milliseconds since 1970. */
-export type RunInfo = {
+export type RunDetails = {
   runId: string;
   threadId: string;
   status: RunStatus;
@@ -683,13 +683,28 @@ export type RunInfo = {
   summary?: Summary;
 };
 
-export type ThreadInfo = {
+/** A run that a program has made or extended, such as a fixture. It needs only the most important members, and can have others. */
+export interface RunInfo extends Pick<RunDetails, NeededInRun>, Partial<Omit<RunDetails, NeededInRun>> {
+  [member: string]: unknown;
+}
+
+type NeededInRun = "runId" | "threadId" | "status" | "ended" | "epoch" | "tail";
+
+/** A thread, as the cluster describes it. */
+export interface ThreadDetails extends ThreadInfo {
+  messages: Array<{ id: string; role: Message["role"] } & Record<string, any>>;
+  runs: Array<RunDetails & RunInfo>;
+  activeRun: (RunDetails & RunInfo) | null;
+}
+
+/** A thread. A program can also make one, for example as the first state of a page. */
+export interface ThreadInfo {
   threadId: string;
-  messages: Array<LooseMessage & { id: string }>;
+  messages: LooseMessage[];
   /** How many older messages were left out. */
   messagesOmitted?: number;
   /** The newest runs, the newest first. */
-  runs: RunInfo[];
+  runs?: RunInfo[];
   /** For `GET /v1/threads/{threadId}`, if there are older runs. */
   nextCursor?: string;
   /** A run of the conversation that was deleted. The messages begin after it. */
@@ -701,7 +716,8 @@ export type ThreadInfo = {
   metadata?: Record<string, any>;
   /** Where `GET /v1/threads/{threadId}/events` continues. */
   cursor: string;
-};
+  [member: string]: unknown;
+}
 
 /** A permission. `read`, `write`, `create` and `delete` name what they apply to. */
 export interface Grant {
@@ -784,22 +800,22 @@ export declare class Runlog {
    */
   connect(input: { threadId: string }, options?: { signal?: AbortSignal | null }): Promise<Response>;
   /** The run, or null if there is none with this id. */
-  run(runId: string, options?: { signal?: AbortSignal }): Promise<RunInfo | null>;
+  run(runId: string, options?: { signal?: AbortSignal }): Promise<RunDetails | null>;
   /** A conversation: its messages, the open run, and the questions that wait for an answer. */
-  thread(threadId: string, options?: { signal?: AbortSignal }): Promise<ThreadInfo>;
+  thread(threadId: string, options?: { signal?: AbortSignal }): Promise<ThreadDetails>;
   /** The branch of the newest run of a conversation: without the answers that the user has replaced. */
   history(threadId: string, options?: { signal?: AbortSignal }): Promise<History>;
   /**
    * One page of the messages that contain all words, in the newest runs first. Words in double quotes must stand together.
    * A page can have a `cursor` although it has no hits. Repeat the call with that cursor until there is none.
    */
-  search(words: string, options?: SearchOptions): Promise<SearchPage>;
+  search(words: string, options?: SearchOptions<string | Agent>): Promise<SearchPage>;
   /** Counts runs, tool calls and tokens. Without `since`, it counts the last 24 hours. */
-  stats(options?: RunFilter & { signal?: AbortSignal }): Promise<Stats>;
+  stats(options?: RunFilter<string | Agent> & { signal?: AbortSignal }): Promise<Stats>;
   /** Yields threads, the one with the newest activity first. It reads the next page when you need it. */
-  threads(options?: ThreadListOptions): AsyncGenerator<ListedThread, void, void>;
+  threads(options?: ThreadListOptions<string | Agent>): AsyncGenerator<ListedThread, void, void>;
   /** Yields runs, the newest first. */
-  runs(options?: RunListOptions): AsyncGenerator<RunInfo, void, void>;
+  runs(options?: RunListOptions<string | Agent>): AsyncGenerator<RunDetails & RunInfo, void, void>;
   /** Yields the questions of all threads whose id begins with `prefix`, the newest first. The default status is `pending`. `threadId` and `agent` need level 10. */
   interrupts(options?: { prefix?: string; threadId?: string; agent?: string | Agent; status?: Interrupt["status"]; signal?: AbortSignal }): AsyncGenerator<ListedInterrupt, void, void>;
   /**

@@ -11,7 +11,7 @@ import { Leases, drop } from "./src/leases.js";
 import { Level, endingsLevel, jobsLevel, retriesLevel } from "./src/level.js";
 import { changes, list } from "./src/lists.js";
 import { Nodes, runPath, threadPath } from "./src/nodes.js";
-import { checkOptions } from "./src/option-names.js";
+import { checkOptions, warnOfOptions } from "./src/option-names.js";
 import { checkCount, checkDuration, checkName, checkTakeover, flagOf, wrong } from "./src/options.js";
 import { pause } from "./src/pause.js";
 import { recordRun } from "./src/recording.js";
@@ -289,7 +289,7 @@ export class Runlog {
 
   /**
    * @param {string} words
-   * @param {import("./index.js").SearchOptions} [options]
+   * @param {import("./index.js").SearchOptions<Named>} [options]
    */
   async search(words, options) {
     const { limit, cursor, ...filter } = checkOptions("search", options);
@@ -297,17 +297,17 @@ export class Runlog {
     return { ...page, hits: page.hits.map((/** @type {import("./index.js").Hit} */ hit) => this._tenant.received(hit)) };
   }
 
-  /** @param {import("./index.js").RunFilter & { signal?: AbortSignal }} [options] */
+  /** @param {import("./index.js").RunFilter<Named> & { signal?: AbortSignal }} [options] */
   async stats(options = {}) {
     return this._nodes.json(`/v1/stats?${await filterQuery(this.#client, checkOptions("stats", options))}`, { signal: options.signal });
   }
 
-  /** @param {import("./index.js").ThreadListOptions} [options] */
+  /** @param {import("./index.js").ThreadListOptions<Named>} [options] */
   async *threads(options) {
     yield* list(this.#client, "threads", checkOptions("threads", options));
   }
 
-  /** @param {import("./index.js").RunListOptions} [options] */
+  /** @param {import("./index.js").RunListOptions<Named>} [options] */
   async *runs(options) {
     yield* list(this.#client, "runs", checkOptions("runs", options));
   }
@@ -387,7 +387,9 @@ export class Runlog {
     await (draining === this.#draining ? this.close() : this.#closed);
   }
 
-  async close() {
+  /** @param {unknown[]} extra */
+  async close(...extra) {
+    warnOfOptions("close", extra, "To let steps finish, use drain({ withinMs })");
     this.#draining = new AbortController();
     for (const serving of this.#servings.keys()) serving.stop();
     const releases = this._leases.all.map(async (hold) => {

@@ -1,5 +1,5 @@
 // What the compiler must accept, and what it must refuse. It also reports a line with @ts-expect-error that has no error.
-import { type AgentContext, type History, type Message, type RunInfo, type ServeContext, type ServeOptions, type StepRunner, type Stored, defineAgent, runlog } from "@runlog/client";
+import { type AgentContext, type History, type Message, type RunFilter, type RunInfo, type ServeContext, type ServeOptions, type StepRunner, type Step, type Stored, type ThreadInfo, defineAgent, runlog } from "@runlog/client";
 
 type Same<A, B> = (<T>() => T extends A ? 1 : 2) extends <T>() => T extends B ? 1 : 2 ? true : false;
 /** `is<T>()(value)` compiles only if the value has exactly this type, so `any` does not pass. */
@@ -61,7 +61,7 @@ export async function tenMistakes(run: AgentContext<typeof shop>, id: string) {
   void (await log.run(id))?.state;
 }
 
-export async function moreMistakes(run: AgentContext<typeof shop>, plain: ServeContext) {
+export async function moreMistakes(run: AgentContext<typeof shop>) {
   // @ts-expect-error: an agent with a result must return it
   await log.serve(async () => {}, { agent: shop });
   // @ts-expect-error: the declaration decides the result, not the caller
@@ -75,9 +75,9 @@ export async function moreMistakes(run: AgentContext<typeof shop>, plain: ServeC
   // @ts-expect-error: the content can be a list
   run.messages[0].content?.toUpperCase();
   // @ts-expect-error: a message has no such member
-  void plain.messages[0].text;
+  void run.messages[0].text;
   // @ts-expect-error: a thread has no such member
-  void (await log.thread("t")).history;
+  void (await log.thread("t")).history.length;
   // @ts-expect-error: a Map arrives empty
   (await run.step("map", async () => ({ seen: new Map<string, number>() }))).seen.get("a");
   // @ts-expect-error: so does a Response
@@ -119,4 +119,18 @@ export const earlier = {
   question: ({ messages }: History | ServeContext): string => messages[0].content.trim() + messages[0].toolCalls[0].id,
   pushes: ({ messages }: ServeContext) => [...messages].push({ role: "assistant", content: "Hi" }),
   record: (run: RunInfo): Record<string, unknown> => run,
+  either: (run: StepRunner, kind: "step" | "tool"): Promise<number | string> => run[kind]("a", ({ attempt }) => attempt),
+  action: (kind: "cancel" | "retry" | "run") => log[kind]("id"),
+  ownMembers: async (run: ServeContext) => [run.messages[0].parts[0], (await log.history("t")).messages[0].parts, (await log.thread("t")).messages[0].parts],
+  ownMessages: (run: ServeContext, rows: Array<Record<string, any>>, widened: { role: string }): History["messages"] => run.messages.concat(rows, widened),
+  async columns(name: string) {
+    const thread = await log.thread("t"), run: RunInfo | null = await log.run("r");
+    for await (const row of log.runs()) void [row[name], thread[name], run?.[name], thread.activeRun?.[name], thread.interrupts[0][name]];
+    for await (const row of log.threads()) void row.summary?.[name];
+  },
+  fixtures: (): ThreadInfo => ({
+    threadId: "t", messages: [], interrupts: [], cursor: "", activeRun: { runId: "r", threadId: "t", status: "running", ended: false, epoch: 1, tail: 1, own: 1 },
+  }),
+  fake: (step: Step): Pick<StepRunner, "step"> => ({ step: async (_name, fn) => fn(step) }),
+  filter: (filter: RunFilter) => [filter.agent?.toLowerCase(), log.stats(filter)],
 };

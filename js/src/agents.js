@@ -1,4 +1,5 @@
 // Declared agents. Their types exist only for the compiler: index.d.ts has them.
+import { warnOfOptions } from "./option-names.js";
 import { checkName } from "./options.js";
 
 /** A process can have several copies of this package, so a class would not do. */
@@ -7,8 +8,10 @@ const mark = Symbol.for("@runlog/client/1/agent");
 /**
  * defineAgent returns what stands for the name of an agent, also in JSON and in a query.
  * @param {string} name
+ * @param {unknown[]} extra
  */
-export function defineAgent(name) {
+export function defineAgent(name, ...extra) {
+  warnOfOptions("defineAgent", extra, "Give them to ask or serve");
   checkName("the name of an agent", name ?? null);
   return Object.freeze({ name, [mark]: true, toJSON: () => name, toString: () => name });
 }

@@ -1,8 +1,9 @@
 import { agentOf, isDeclared } from "./agents.js";
 import { claimsLevel, endingsLevel, jobsLevel, retriesLevel } from "./level.js";
 import { isTransient, runPath } from "./nodes.js";
-import { checkName, flagOf, limitOf, priorityOf, timeoutOf, wrong } from "./options.js";
+import { checkName, flagOf, limitOf, priorityOf, timeOfDate, timeoutOf, wrong } from "./options.js";
 import { warnOfEmptied } from "./steps/values.js";
+import { warnOnce } from "./warnings.js";
 
 /** @typedef {import("../index.js").AskOptions<string | import("../index.js").Agent>} AskOptions */
 
@@ -14,7 +15,8 @@ const queueing = ["enqueue", "interrupt"];
  * @param {object} input
  * @param {AskOptions} options
  */
-export async function ask({ _nodes: nodes, _tenant: tenant, _level: level }, input, { key = crypto.randomUUID(), signal, ...options }) {
+export async function ask({ _nodes: nodes, _tenant: tenant, _level: level }, input, { key: given, signal, ...options }) {
+  const key = keyOf(given);
   if (isDeclared(input)) throw new TypeError("runlog: give the agent as an option, as in ask(input, { agent })");
   warnOfEmptied("the input of ask", input);
   const waiting = waitingOf(options);
@@ -50,6 +52,14 @@ export async function retry({ _nodes: nodes, _tenant: tenant, _level: level }, f
   return tenant.received({ runId, threadId });
 }
 
+/** keyOf returns the idempotency key of a request. `null` means absent. @param {any} key */
+function keyOf(key) {
+  if (key === "") warnOnce("the key of ask is empty, so a repeated call creates another run");
+  if (key === undefined || key === null || key === "") return crypto.randomUUID();
+  if (Number.isNaN(key) || typeof key === "function" || /^\[object \w+\]$/.test(String(key))) throw wrong("key", "a string", key); // all calls would share one run
+  return String(key);
+}
+
 /**
  * waitingOf returns the members that say for which host and for how long a run waits. `null` means absent.
  * @param {AskOptions} options
@@ -62,8 +72,8 @@ function waitingOf({ agent, startAt, limit, onBusy }) {
 /** @param {AskOptions["startAt"]} startAt */
 function timeOf(startAt) {
   if (startAt === undefined) return undefined;
-  const ms = startAt instanceof Date ? startAt.getTime() : startAt;
+  const ms = startAt instanceof Date ? timeOfDate(startAt) : startAt;
   if (!Number.isFinite(ms) || ms < 0) throw wrong("startAt", "a Date, or a number of milliseconds since 1970", startAt);
-  if (ms === startAt && ms >= 1 && ms < 1e11) throw wrong("startAt", "a time in milliseconds such as Date.now() + delay", startAt); // a delay, or seconds
+  if (ms > 1 && ms < 1e11) throw wrong("startAt", "a time in milliseconds such as Date.now() + delay", startAt); // a delay, or seconds
   return Math.ceil(ms);
 }

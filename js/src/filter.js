@@ -1,11 +1,11 @@
 import { retriesLevel } from "./level.js";
-import { wrong } from "./options.js";
+import { timeOfDate, wrong } from "./options.js";
 
 /**
  * filterQuery returns the query string of a list, a search or statistics. A program with a tenant gets only what belongs to this
  * tenant, also from a node that serves everybody.
  * @param {import("./client.js").Client} log
- * @param {import("../index.js").RunFilter & { signal?: AbortSignal }} filter
+ * @param {import("../index.js").RunFilter<string | import("../index.js").Agent> & { signal?: AbortSignal }} filter
  * @param {Record<string, string | number | boolean | undefined>} [more] other parameters
  * @param {string[]} [newer] the parameters beside `metadata` that an older node would ignore
  */
@@ -16,7 +16,7 @@ export async function filterQuery({ _tenant: tenant, _level: level }, filter, mo
   };
   const query = new URLSearchParams({ consistency: "linearizable" });
   for (const [name, value] of Object.entries(parameters)) {
-    if (value !== undefined && value !== null) query.set(name, String(value instanceof Date ? value.getTime() : value));
+    if (value !== undefined && value !== null) query.set(name, String(value instanceof Date ? timeOfDate(value) : value));
   }
   const needs = [...query.keys()].find((name) => name.startsWith("metadata.") || newer.includes(name));
   if (needs) await level.need(retriesLevel, `the filter ${needs}`, signal);

@@ -1,5 +1,6 @@
 // The names of all options. No other name is ignored in silence: a mistake that is certain is refused, and the rest gets a warning.
 import { nearMiss, stem } from "./near-miss.js";
+import { warnOfValues } from "./option-values.js";
 import { warnOnce } from "./warnings.js";
 
 const filter = /** @type {const} */ (["prefix", "agent", "metadata", "since", "until", "signal"]);
@@ -132,7 +133,18 @@ export function checkOptions(taker, options) {
   }
   refuseMistakes(taker, options);
   warnOfUnknown(taker, options);
+  warnOfValues(taker, optionNames[taker], options);
   return options;
+}
+
+/**
+ * warnOfOptions is for a function without options. It leaves alone what `map` or an event emitter passes to a callback.
+ * @param {string} name
+ * @param {unknown[]} extra the arguments after the last parameter
+ * @param {string} [advice]
+ */
+export function warnOfOptions(name, [options], advice = "It ignores them") {
+  if (options?.constructor === Object && Object.keys(options).length > 0) warnOnce(`${name} has no options. ${advice}`);
 }
 
 /**

@@ -42,6 +42,15 @@ export function timeoutOf(option, value) {
   return Math.ceil(value);
 }
 
+/** The cluster takes a smaller number for a duration or for seconds. It is in 1985. */
+const earliestMs = 5e11;
+
+/**
+ * timeOfDate returns milliseconds since 1970. A Date is no such mistake, so one from long ago becomes 0, which the cluster accepts.
+ * @param {Date} date
+ */
+export const timeOfDate = (date) => (date.getTime() < earliestMs ? 0 : date.getTime());
+
 /** @param {import("../index.js").AskOptions["limit"]} limit */
 export function limitOf(limit) {
   if (limit === undefined) return undefined;

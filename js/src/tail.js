@@ -13,8 +13,8 @@ const silentMs = 35_000;
  * @param {{ after?: number, live?: boolean, signal?: AbortSignal }} options
  * @returns {AsyncGenerator<{ offset: number, event: any }, void, void>}
  */
-export async function* tail(nodes, runId, { after = -1, live = true, signal }) {
-  let next = after + 1;
+export async function* tail(nodes, runId, { after, live = true, signal }) {
+  let next = Number(after ?? -1) + 1; // Last-Event-ID is a text
   const path = () => runPath(runId, `/events?from=${next}${live ? "" : "&live=false&consistency=linearizable"}`);
   for await (const { id, event } of connections(nodes, path, live, signal)) {
     const offset = Number(id);

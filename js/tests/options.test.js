@@ -75,6 +75,30 @@ it("other unknown options, and results that JSON empties, get one warning", asyn
   ]);
 });
 
+it("a value is not taken for another one", async (t) => {
+  const warn = t.mock.method(console, "warn", () => {});
+  /** @type {any} */
+  const loose = log;
+  const ask = async (/** @type {object} */ options) => (await loose.ask({}, { agent: "nobody", ...options })).runId;
+  assert.notEqual(await ask({ key: null }), await ask({ key: null }));
+  await assert.rejects(ask({ key: { order: 1 } }), /key must be a string/);
+  const longAgo = new Date(86_400_000), threadId = "long-ago", early = await ask({ threadId, startAt: longAgo });
+  assert.equal((await log.runs({ threadId, since: longAgo }).next()).value?.runId, early);
+  const run = await log.record((run) => /** @type {any} */ (run).sleep("a", 1, { unit: "s" }));
+  await run.done;
+  const firstAfter = async (/** @type {unknown} */ after) => (await loose.tail(run.runId, { after }).next()).value.offset;
+  assert.deepEqual([await firstAfter("1"), await firstAfter(null)], [2, 0]);
+  await ask({ key: "", takeoverMs: Infinity, metadata: new Map() });
+  await /** @type {any} */ (runlog(cluster.urls)).close({ withinMs: 5 });
+  assert.deepEqual(warn.mock.calls.map(({ arguments: [text] }) => text), [
+    "runlog: sleep has no options. Its time is in milliseconds, and a race ends it early",
+    "runlog: the option metadata of ask must be a plain object",
+    "runlog: the option takeoverMs of ask must be a finite number",
+    "runlog: the key of ask is empty, so a repeated call creates another run",
+    "runlog: close has no options. To let steps finish, use drain({ withinMs })",
+  ]);
+});
+
 it("a step whose result cannot be stored does not run again in the next attempt of the step around it", async () => {
   let effects = 0;
   const send = () => {

@@ -1,13 +1,15 @@
 // A ChatTransport of the AI SDK. The id of a chat is the id of its thread.
-import { checkOptions } from "../option-names.js";
+import { checkOptions, warnOfOptions } from "../option-names.js";
 import { Conversation } from "./conversation.js";
 import { Watcher } from "./watcher.js";
 
 /**
  * chatTransport returns the transport for `useChat`. ai-sdk.d.ts describes it.
  * @param {import("../client.js").Client} log
+ * @param {unknown[]} extra
  */
-export function chatTransport(log) {
+export function chatTransport(log, ...extra) {
+  warnOfOptions("chatTransport", extra, "The ticket chooses the agent, and `body` of a request has further input");
   if (!log?._nodes) throw new TypeError("chatTransport: give the client that `runlog(urls)` returns");
   /** @type {Map<string, Conversation>} */
   const conversations = new Map();

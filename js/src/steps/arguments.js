@@ -1,6 +1,6 @@
 // Checks of what an agent passes to its steps.
 import { agentOf, isDeclared } from "../agents.js";
-import { checkOptions, listOf, refuseUnknown, warnOfUnknown } from "../option-names.js";
+import { checkOptions, listOf, refuseUnknown, warnOfOptions, warnOfUnknown } from "../option-names.js";
 import { checkCount, checkDuration, checkName, limitOf, timeoutOf, wrong } from "../options.js";
 import { plainJson } from "./values.js";
 
@@ -55,9 +55,11 @@ export function stepOptionsOf(method, options) {
 /**
  * @param {unknown} time
  * @param {Clock} clock
+ * @param {unknown[]} extra
  * @returns {Awaited}
  */
-export function sleepOf(time, clock) {
+export function sleepOf(time, clock, extra) {
+  warnOfOptions("sleep", extra, "Its time is in milliseconds, and a race ends it early");
   if (typeof time === "number") return { until: clock.after(timeLeftOf("the duration of sleep", time)) };
   if (!(time instanceof Date) || Number.isNaN(time.getTime())) throw wrong("the second argument of sleep", "a number of milliseconds or a Date", time);
   return { until: Math.max(clock.fromWall(time.getTime()), 0) };

@@ -323,7 +323,7 @@ export class Scope {
         return result;
       },
       changed: (name) => this.changed(nameOf("changed", name)),
-      sleep: (name, time) => this.wait(nameOf("sleep", name), sleepOf(time, this.#steps.clock), doubtful),
+      sleep: (name, time, ...extra) => this.wait(nameOf("sleep", name), sleepOf(time, this.#steps.clock, extra), doubtful),
       inbox: (name, options) => this.wait(nameOf("inbox", name), inboxOf(options, this.#steps.clock), doubtful),
       call: (name, input, options) => this.wait(nameOf("call", name), callOf(input, options), doubtful),
       defer: (name, input, options) => this.wait(nameOf("defer", name), deferOf(input, options), doubtful),

@@ -127,7 +127,7 @@ export class Steps {
       step: (name, fn, options) => runner().step(name, fn, options),
       tool: (callId, fn, options) => runner().tool(callId, fn, options),
       changed: (name) => runner().changed(name),
-      sleep: (name, time) => runner().sleep(name, time),
+      sleep: (...given) => runner().sleep(...given),
       inbox: (name, options) => runner().inbox(name, options),
       call: (name, input, options) => runner().call(name, input, options),
       defer: (name, input, options) => runner().defer(name, input, options),
