@@ -5,7 +5,8 @@
 // call of [Do] or [Tool]. The result of a step is stored in the run as a step record, in one append with the events
 // that show it. A step that has a record returns the stored result and writes nothing.
 //
-// [Host.Serve] does the same for all runs that wait for a host. It claims them from the cluster.
+// [Host.Serve] does the same for all runs that wait for a host. It claims them from the cluster. A [TypedAgent] gives the
+// input and the result of an agent their types.
 //
 // Code outside steps runs again on each host. It must have no effects, and must take the same decisions from the same
 // results. Read the clock, random numbers and other services inside steps.

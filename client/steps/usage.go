@@ -17,18 +17,22 @@ type Usage struct {
 	// CachedInputTokens are a part of InputTokens, and ReasoningTokens are a part of OutputTokens.
 	CachedInputTokens int `json:"cachedInputTokens,omitempty"`
 	ReasoningTokens   int `json:"reasoningTokens,omitempty"`
+	// CacheWriteInputTokens are the part of InputTokens that the provider has put into its cache.
+	CacheWriteInputTokens int `json:"cacheWriteInputTokens,omitempty"`
+	// TotalTokens is the sum that the provider reports.
+	TotalTokens int `json:"totalTokens,omitempty"`
 }
 
 // Usage adds the tokens of a model call to this attempt. They count for the run also if the attempt or the run fails.
 func (s *Step) Usage(u Usage) {
-	if min(u.InputTokens, u.OutputTokens, u.CachedInputTokens, u.ReasoningTokens) < 0 {
+	if min(u.InputTokens, u.OutputTokens, u.CachedInputTokens, u.ReasoningTokens, u.CacheWriteInputTokens, u.TotalTokens) < 0 {
 		s.add(errors.New("a number of tokens must not be negative"))
 		return
 	}
 	s.tokens.addList(encode([]Usage{u}).Raw)
 }
 
-// tokens has a sum for each provider and model. Hosts in other languages have more members than [Usage].
+// tokens has a sum for each provider and model. Hosts in other languages can have more members than [Usage].
 type tokens struct {
 	mu   sync.Mutex
 	sums []members

@@ -1,0 +1,147 @@
+package steps
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+
+	"github.com/runlog/runlog/client"
+	"github.com/runlog/runlog/event"
+)
+
+// TypedAgent is the name of an agent with the types of its input and its result. Declare it once for all programs that use
+// the agent, and the compiler checks them:
+//
+//	const research = steps.TypedAgent[Topic, Report]("research")
+//
+// Both values travel as JSON, so the other side can use another language. In must be a struct or a map. The methods set the
+// fields Agent and Input of their options, and refuse options that have other values there.
+type TypedAgent[In, Out any] event.AgentName
+
+// Agent returns an agent that gives fn its input, and passes its result to [Return]. An input that does not fit fails the run
+// before its first step. The run that answers a question has only the input of that answer.
+func (a TypedAgent[In, Out]) Agent(fn func(ctx context.Context, run event.Run, input In) (Out, error)) Agent {
+	return func(ctx context.Context, run event.Run) error {
+		var input In
+		raw, err := inputOf(ctx)
+		if err != nil {
+			return err
+		}
+		if err := a.decode("input", raw, &input); err != nil {
+			return err
+		}
+		result, err := fn(ctx, run, input)
+		if err != nil {
+			return err
+		}
+		return Return(ctx, result)
+	}
+}
+
+// Serve is [Host.Serve] for the runs of this agent. It sets h.Result, so all readers of a run can see its result. To avoid
+// that, pass [TypedAgent.Agent] to Host.Serve.
+func (a TypedAgent[In, Out]) Serve(ctx context.Context, c *client.Client, h Host, fn func(ctx context.Context, run event.Run, input In) (Out, error)) error {
+	if err := a.claim(&h.Agent, false); err != nil {
+		return err
+	}
+	h.Result = true
+	return h.Serve(ctx, c, a.Agent(fn))
+}
+
+// CreateRun is [client.Client.CreateRun] for a run of this agent.
+func (a TypedAgent[In, Out]) CreateRun(ctx context.Context, c *client.Client, input In, n client.NewRun) (client.CreatedRun, error) {
+	if err := a.fill(&n.Agent, &n.Input, input); err != nil {
+		return client.CreatedRun{}, err
+	}
+	return c.CreateRun(ctx, n)
+}
+
+// Result is [client.Client.Result] for a run of this agent. It refuses the run of another one.
+func (a TypedAgent[In, Out]) Result(ctx context.Context, c *client.Client, id event.RunID) (result Out, err error) {
+	run, err := c.Run(ctx, id, client.View{Read: client.Read{Linearizable: true}})
+	if err != nil {
+		return result, err
+	}
+	if run.Agent != event.AgentName(a) {
+		return result, fmt.Errorf("steps: run %s belongs to the agent %q, not to %q", id, run.Agent, a)
+	}
+	raw, err := c.Result(ctx, id)
+	if err == nil {
+		err = a.decode("result", raw, &result)
+	}
+	return result, err
+}
+
+// PutSchedule is [client.Client.PutSchedule] for runs of this agent.
+func (a TypedAgent[In, Out]) PutSchedule(ctx context.Context, c *client.Client, id event.ScheduleID, input In, plan event.SchedulePlan, paused *bool) (event.Schedule, error) {
+	if err := a.fill(&plan.Agent, &plan.Input, input); err != nil {
+		return event.Schedule{}, err
+	}
+	return c.PutSchedule(ctx, id, plan, paused)
+}
+
+// Call is [Call] for a child of this agent.
+func (a TypedAgent[In, Out]) Call(ctx context.Context, name string, input In, child Child) (Out, error) {
+	if err := a.claim(&child.Agent, child.Input != nil); err != nil {
+		return *new(Out), err
+	}
+	child.Input = input
+	return Call[Out](ctx, name, child)
+}
+
+// Defer is [Defer] for a child of this agent.
+func (a TypedAgent[In, Out]) Defer(ctx context.Context, name string, input In, child Child, on ...event.Status) error {
+	if err := a.claim(&child.Agent, child.Input != nil); err != nil {
+		return err
+	}
+	child.Input = input
+	return Defer(ctx, name, child, on...)
+}
+
+// claim puts the name into options, unless they have a value that would be ignored.
+func (a TypedAgent[In, Out]) claim(name *event.AgentName, hasInput bool) error {
+	switch {
+	case *name != "" && *name != event.AgentName(a):
+		return fmt.Errorf("steps: the options for the agent %q name the agent %q", a, *name)
+	case hasInput:
+		return fmt.Errorf("steps: the input of the agent %q is an argument, so the options must not have one", a)
+	}
+	*name = event.AgentName(a)
+	return nil
+}
+
+// fill is claim for options that have the input as JSON.
+func (a TypedAgent[In, Out]) fill(name *event.AgentName, raw *json.RawMessage, input In) (err error) {
+	if err = a.claim(name, *raw != nil); err == nil {
+		*raw, err = objectOf(input, "the input of "+string(a))
+	}
+	return err
+}
+
+// decode leaves the zero value if there is no JSON.
+func (a TypedAgent[In, Out]) decode(what string, raw json.RawMessage, into any) error {
+	if raw == nil {
+		return nil
+	}
+	if err := decodeResult(raw, into); err != nil {
+		return fmt.Errorf("steps: the %s of %s: %w", what, a, err)
+	}
+	return nil
+}
+
+// inputOf returns the RunAgentInput of the run of ctx, or nil.
+func inputOf(ctx context.Context) (input json.RawMessage, err error) {
+	s, err := scopeOf(ctx)
+	if err != nil {
+		return nil, err
+	}
+	x := s.execution
+	if x.claimed != nil && x.claimed.Input != nil {
+		return x.claimed.Input, nil
+	}
+	err = x.writer.retry(func(ctx context.Context) (err error) {
+		input, err = readInput(ctx, x.handle.Client(), firstRun(x.handle.Run()))
+		return err
+	})
+	return input, err
+}
