@@ -28,6 +28,7 @@ func TestNearMissesAreRefused(t *testing.T) {
 		}
 	}
 	h.has(h.get("/v1/runs"), "runs.#.runId", `["r"]`)
+	h.must(201, "POST", "/v1/runs", `{"threadName":"Holidays","runName":"First draft"}`)
 }
 
 func TestTimesThatCannotBeMeantAreRefused(t *testing.T) {

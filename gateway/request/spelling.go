@@ -31,7 +31,7 @@ func Misspelled(sent, known string) bool {
 var (
 	units     = strings.Fields("ms millis milliseconds s sec secs seconds min mins minutes hours days")
 	timeWords = append(strings.Fields("at in inms after afterms time timems"), units...)
-	idWords   = []string{"id", "name"}
+	idWords   = []string{"id"} // a threadName is no threadId
 )
 
 // endings has what programs write in place of the ending of a name, if they do not leave it out.
@@ -39,7 +39,7 @@ var endings = []struct {
 	known   string
 	instead []string
 }{
-	{"", units}, {"", idWords},
+	{"", units}, {"", []string{"id", "name"}},
 	{"Ms", timeWords}, {"_ms", timeWords}, {"InMs", timeWords}, {"At", timeWords},
 	{"Id", idWords}, {"_id", idWords}, {"RunId", idWords},
 }
