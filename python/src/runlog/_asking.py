@@ -6,6 +6,7 @@ from typing import Literal, TypedDict, get_args
 
 from ._clock import wall_time
 from ._cluster._levels import DAILY_WORK, ENDINGS, JOBS, QUEUES, Levels
+from ._cluster._lists import time_of_date
 from ._cluster._nodes import Nodes, milliseconds, run_path
 from ._errors import RunlogError
 from ._events import Json
@@ -40,7 +41,7 @@ class Asking:
             await self._levels.require(QUEUES, ", ".join(new))
         if "timeoutMs" in body:
             await self._levels.require(ENDINGS, "the timeout of a run")
-        headers: Json = {"Idempotency-Key": key or uuid.uuid4()}
+        headers: Json = {"Idempotency-Key": uuid.uuid4() if key in (None, "") else key}
         if "startAt" in body:  # the node converts the time to its own clock
             headers["Runlog-Now"] = round(wall_time())
         try:
@@ -100,4 +101,4 @@ def start_time(start_at: datetime | float | None) -> int | None:
         raise TypeError(f"start_at must be a datetime or seconds since 1970, not {type(start_at).__name__}")
     if not isinstance(start_at, datetime) and 1 < start_at < 1e9:  # the run would start at once
         raise ValueError(f"start_at must be a time such as time.time() + delay, not {start_at}")
-    return milliseconds(start_at.timestamp() if isinstance(start_at, datetime) else start_at)
+    return time_of_date(start_at) if isinstance(start_at, datetime) else milliseconds(start_at)

@@ -7,9 +7,10 @@ import inspect
 import itertools
 import math
 import os
+import re
 import uuid
 import weakref
-from collections.abc import AsyncIterator, Awaitable, Callable, Iterable, Sequence
+from collections.abc import AsyncIterator, Awaitable, Callable, Iterable, Mapping, Sequence
 from contextlib import aclosing
 from datetime import datetime, timedelta
 from typing import TYPE_CHECKING, Any, Literal, TypedDict, cast, overload
@@ -37,6 +38,7 @@ from ._serving import Serving
 from ._steps._skips import Skips
 from ._times import seconds_of, timeout_ms
 from ._typed import AnyAgent, Input, Result, RunId, TypedAgent, name_of_agent, read_returned, typed_id, written_input
+from ._warnings import warn_once
 
 if TYPE_CHECKING:
     from typing_extensions import Unpack
@@ -81,6 +83,8 @@ class Client:
     - With the `tenant` `acme`, the run or thread `x` of the program is `acme:x` in the cluster. Lists have only that
       tenant. Ids that begin with `acme:` already stay as they are.
     - `holder` is the name of this process. No other process may use it. The default is a random name.
+    - `headers` go with each request, for example to a gateway. The client reads the mapping each time, so a program
+      can replace a token in it.
     """
 
     def __init__(
@@ -94,6 +98,7 @@ class Client:
         max_takeovers: int = 5,
         tenant: str | None = None,
         holder: str | None = None,
+        headers: Mapping[str, str] | None = None,
     ) -> None:
         if not 1 <= lease <= 600:
             raise ValueError(f"lease must be from 1 to 600 seconds, not {lease}")
@@ -103,7 +108,8 @@ class Client:
             raise ValueError(f"max_takeovers must be 0 or more, not {max_takeovers}")
         self._tenant = Tenant(tenant)
         settings = read_access(access)
-        self._nodes = Nodes(([urls] if isinstance(urls, str) else urls) if urls else settings.servers, settings)
+        urls = ([urls] if isinstance(urls, str) else urls) if urls else settings.servers
+        self._nodes = Nodes(urls, settings, _checked_headers(headers, settings.headers()))
         self._appends = Appends(self._nodes)
         self._levels = Levels(self._nodes)
         self._asking = Asking(self._nodes, self._levels)
@@ -331,6 +337,8 @@ class Client:
 
         If a node is too old for one of these, it raises RunlogError with the code `upgrade_pending`.
         """
+        if key == "":
+            warn_once("the key of ask is empty, so a repeated call creates another run")
         members = _run_members(input, agent, limit, priority, timeout, metadata)
         window = self._leases.takeover if takeover is None else seconds_of(takeover, "takeover")
         members |= {"takeoverMs": milliseconds(window), "onBusy": on_busy, "threadId": thread_id}
@@ -351,7 +359,7 @@ class Client:
         RunlogError with the code `not_retryable`. It does the same if a later step or a deferred child may have undone
         earlier work, unless `force` is set.
         """
-        retry_id = await self._asking.retry(self._tenant.in_cluster(run_id), force=force)
+        retry_id = await self._asking.retry(self._tenant.in_cluster(run_id), force=checked_flag("force", force))
         return typed_id(self._tenant.in_program(retry_id), run_id.agent if isinstance(run_id, RunId) else None)
 
     @overload
@@ -680,6 +688,18 @@ def _run_members(
     """Returns the members that a new run and a schedule have in common."""
     members = {"input": written_input(input, agent), "agent": name_of_agent(agent), "limit": checked_limit(limit)}
     return members | {"priority": checked_priority(priority), "timeoutMs": timeout_ms(timeout), "metadata": metadata}
+
+
+def _checked_headers(headers: Mapping[str, str] | None, of_access: Iterable[str]) -> Mapping[str, str] | None:
+    if headers is not None and not isinstance(headers, Mapping):
+        raise TypeError(f"headers must be a mapping, not {type(headers).__name__}")
+    own = {"accept", "content-length", "content-type", "host", "user-agent", *map(str.lower, of_access)}
+    for name, value in (headers or {}).items():
+        if not isinstance(value, str) or not re.fullmatch(r"[\w-]+:[!-~]([ -~]*[!-~])?", f"{name}:{value}", re.ASCII):
+            raise ValueError(f"the header {name!r} needs a valid name, and a str of printable ASCII as its value")
+        if name.lower() in own:
+            raise ValueError(f"the client sets the header {name} itself")
+    return headers
 
 
 def _checked_grant(grant: Grant) -> dict[str, Any]:

@@ -9,6 +9,8 @@ import sys
 from collections.abc import Callable, Collection, Iterable
 from typing import Any, TypeVar, cast
 
+from ._warnings import warn_once
+
 F = TypeVar("F", bound=Callable[..., Any])
 C = TypeVar("C", bound=type)
 
@@ -69,13 +71,17 @@ def check_names(what: str, given: Iterable[object], known: Collection[str]) -> N
 
 def with_checked_options(fn: F) -> F:
     """Adds the right name to Python's error for an unknown keyword. It still comes at the call, not at the `await`."""
-    known = dict.fromkeys(name for name in inspect.signature(fn).parameters if name != "self")
+    known = {name: one.annotation for name, one in inspect.signature(fn).parameters.items() if name != "self"}
+    flags = [name for name, annotation in known.items() if annotation in (bool, bool | None)]
     what = fn.__qualname__.removesuffix(".__init__")
 
     @functools.wraps(fn)
     def checking(*arguments: Any, **options: Any) -> Any:
         if options:
             check_names(what, options, known)
+            for name in flags:
+                if isinstance(options.get(name), str):  # "false" turns it on
+                    warn_once(f"the option {name} of {what} must be True or False, not a str")
         return fn(*arguments, **options)
 
     if inspect.iscoroutinefunction(fn):  # mocks ask for this

@@ -4,6 +4,7 @@ import http.server
 import threading
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
+from email.message import Message
 
 import httpx
 
@@ -15,12 +16,14 @@ It returns `before` or `after` to break the connection then, an answer, or None.
 
 
 @contextmanager
-def proxy(node: str, fault: Fault) -> Iterator[str]:
+def proxy(node: str, fault: Fault, saw: Callable[[str, Message], object] = lambda *_: None) -> Iterator[str]:
+    """`saw` gets the path and the headers of each request."""
     client = httpx.Client(base_url=node, timeout=60, trust_env=False)
 
     class Handler(http.server.BaseHTTPRequestHandler):
         def forward(self) -> None:
             body = self.rfile.read(int(self.headers.get("Content-Length", 0)))
+            saw(self.path, self.headers)
             what = fault(self.command, self.path.partition("?instance=")[0])
             if what in (None, "after"):
                 answer = client.request(self.command, self.path, content=body, headers=self.headers.items())

@@ -1,12 +1,14 @@
 """No option is ignored in silence."""
 
 import asyncio
+from datetime import datetime, timezone
 from typing import Any
 
 import pytest
+from proxy import proxy
 
 import runlog
-from stage import Stage
+from stage import Stage, until
 
 
 async def refused(advice: str, fn: Any, *arguments: Any, **options: Any) -> None:
@@ -23,6 +25,7 @@ async def test_an_error_names_the_option_that_was_meant(stage: Stage) -> None:
     await refused("Use max$", log.ask, {}, limit={"key": "k", "concurrency": 1})
     await refused("Use agent$", log.serve, print, name="support")
     await refused("It has run_id, force$", log.retry, "r", color="red")
+    await refused("True or False", log.retry, "r", force="false")
     await refused("Use lease, in seconds$", runlog.Client, stage.cluster.urls, lease_ms=5000)
     await refused("Use thread$", log.ticket, [{"may": ["read"], "thread_id": "t"}])
     await refused("Use onBusy$", log.ticket, [{"may": ["create"], "runs": {"on_busy": "reject"}}])
@@ -38,6 +41,38 @@ async def test_an_error_names_the_option_that_was_meant(stage: Stage) -> None:
             await run.step("model", lambda step: step.usage({"input_tokens": 5}))
 
     await stage.turn(agent)
+
+
+async def test_a_value_that_counts_as_another_one_gets_a_warning(
+    stage: Stage, caplog: pytest.LogCaptureFixture, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr("runlog._warnings._warned", set())
+    stage.log.tail(await stage.log.ask({}, thread_id=stage.thread_id, key=""), live="false")
+    assert "the key of ask is empty" in caplog.text
+    assert "the option live of Client.tail must be True or False" in caplog.text
+
+
+async def test_a_datetime_from_long_ago_is_no_duration(stage: Stage) -> None:
+    long_ago = datetime(1970, 1, 2, tzinfo=timezone.utc)
+    run_id = await stage.log.ask({}, thread_id=stage.thread_id, start_at=long_ago)
+    assert [run["runId"] async for run in stage.log.runs(thread_id=stage.thread_id, since=long_ago)] == [run_id]
+
+
+async def test_each_request_has_the_current_headers(stage: Stage) -> None:
+    headers, seen = {"X-Token": "old"}, []
+
+    async def agent(run: runlog.Run) -> None:
+        for token in ("old", "new"):
+            headers["X-Token"] = token
+            await until(lambda token=token: ("/v1/leases", token) in seen)
+
+    with proxy(stage.cluster.urls[0], lambda *_: None, lambda path, sent: seen.append((path, sent["X-Token"]))) as url:
+        async with runlog.Client(url, headers=headers, lease=1) as log:
+            assert (await log.record(agent)).status == "completed"
+    assert {token for _, token in seen} == {"old", "new"}
+    for wrong in ({"X-Token": "a\nb"}, {"X-Token": 1}, {"authorization": "Basic a"}):
+        with pytest.raises(ValueError, match="header"):
+            runlog.Client(url, access="rlk_1", headers=wrong)
 
 
 def test_mocks_know_the_methods_that_are_async() -> None:

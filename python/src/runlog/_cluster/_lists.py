@@ -11,6 +11,8 @@ from ._nodes import POLL_TIME, Nodes
 
 Metadata = Mapping[str, str | int | float | bool]
 
+_LONG_AGO = 1985
+
 
 class Filter(NamedTuple):
     """The filters that an older node would ignore."""
@@ -36,7 +38,14 @@ async def query_of(filter: Filter, levels: Levels) -> Json:
 def period_of(since: datetime | None, until: datetime | None) -> Json:
     """Returns the parameters for the times that are given."""
     times = {"since": since, "until": until}
-    return {name: max(0, round(time.timestamp() * 1000)) for name, time in times.items() if time is not None}
+    return {name: time_of_date(time) for name, time in times.items() if time is not None}
+
+
+def time_of_date(time: datetime) -> int:
+    """Returns milliseconds since 1970. A time from long ago becomes 0, or a node would take it for a duration."""
+    if not isinstance(time, datetime):
+        raise TypeError(f"a time must be a datetime, not {type(time).__name__}")
+    return round(time.timestamp() * 1000) if time.year > _LONG_AGO else 0
 
 
 async def read_list(nodes: Nodes, levels: Levels, name: str, filter: Filter, query: Json) -> AsyncIterator[Json]:

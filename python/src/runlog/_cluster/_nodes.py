@@ -36,13 +36,13 @@ class Nodes:
     A request can reach the cluster several times. So callers send only requests that are safe to repeat.
     """
 
-    def __init__(self, urls: Sequence[str], access: Access) -> None:
+    def __init__(self, urls: Sequence[str], access: Access, own_headers: Mapping[str, str] | None = None) -> None:
         self._urls = [_base_of(url) for url in urls]
         if not self._urls:
             raise ValueError("give the address of at least one node, for example http://127.0.0.1:4437")
         self._at = 0
         headers = {"Content-Type": "application/json", "User-Agent": "runlog-python", **access.headers()}
-        self._headers = _encoded(headers)
+        self._headers, self._own_headers = _encoded(headers), {} if own_headers is None else own_headers
         self._trust, self._has_proxy = access.trust(), needs_proxy(self._urls)
         self._transport: Transport = (ThroughProxy if self._has_proxy else Connections)(self._trust)
         self._closed = False
@@ -66,7 +66,8 @@ class Nodes:
     def blocking_client(self) -> httpx.Client:
         """Returns a new HTTP client with the same settings, for use in a thread."""
         headers = [(b"Accept", b"application/json"), *self._headers]
-        return httpx.Client(headers=headers, verify=self._trust, trust_env=self._has_proxy)
+        hooks = {"request": [lambda request: request.headers.update(dict(self._own_headers))]}
+        return httpx.Client(headers=headers, verify=self._trust, trust_env=self._has_proxy, event_hooks=hooks)
 
     async def close(self) -> None:
         """Closes all connections."""
@@ -163,6 +164,8 @@ class Nodes:
                 await answer.close()
 
     async def _open(self, request: Request) -> Answer:
+        if self._own_headers:
+            request = request._replace(headers=[*_encoded(dict(self._own_headers)), *request.headers])
         if self._closed:
             raise RunlogError("closed", "the client was closed")
         return await self._transport.send(request._replace(headers=[*self._headers, *request.headers]))
@@ -171,6 +174,8 @@ class Nodes:
     async def _pause(earlier_pauses: int, failure: RunlogError) -> None:
         if earlier_pauses % 30 == 6:  # after about two seconds, and then about once a minute
             logger.warning("a request keeps failing and will be repeated: %s", failure)
+        else:
+            logger.debug("a request has failed and will be repeated: %s", failure)
         await asyncio.sleep(min(2.0, 0.05 * 2 ** min(earlier_pauses, 6)) * random.uniform(0.5, 1))
 
 
