@@ -2,42 +2,43 @@
 //
 // An option needs no entry if all packages give it the same name, apart from case, "_" and "Ms". The first name for Go is the
 // feature itself, and the others are the types with its options. `signal` is a task's cancel in Python, and a context in Go.
+import { optionNames } from "../../js/src/option-names.js";
 
 /**
- * @typedef {string | { lacks: string }} Place a name, or the reason why the package has none
+ * @typedef {string | { uses: string, how: string }} Place a name, or the usual way of that language with the names that it uses
  * @typedef {[javaScript: string, python: Place, go: Place, options?: Record<string, { python?: Place, go?: Place }>]} Feature
  */
 
-/** @param {string} why */
-const lacks = (why) => ({ lacks: why });
+/** @type {(uses: string, how: string) => Place} */
+const instead = (uses, how) => ({ uses, how });
 
-const forBrowsers = lacks("it is for the AG-UI clients in a browser");
-const forEvents = lacks("it is for agents that return events");
+const emits = instead("Step.emit Client.append", "an agent returns no events, so none must be aligned after a takeover. A step emits them");
+const connects = "it gives an AG-UI client in a browser its Response. Other programs read the thread, and follow it from its cursor";
 const step = { repeat: { go: "steps.NoRepeat" }, retry: { go: "steps.WithRetry" }, timeoutMs: { go: "steps.WithTimeout" } };
 
 /** @type {Feature[]} */
 export const features = [
   ["runlog", "Client.__init__", "client.New client.Config steps.Host steps.Config", {
     keepWaiting: { go: "client.NewRun.KeepWaiting" },
-    tenant: { go: lacks("its ids are always those of the cluster") },
-    fetch: { python: lacks("it has its own connections"), go: "HTTPClient" },
-    headers: { python: lacks("it sends only `access`"), go: "HTTPClient" },
-    onRetry: { python: lacks("it logs repeated requests"), go: "Logger" },
+    tenant: { go: instead("steps.Host.Prefix event.RunFilter.Prefix", "no library chooses its ids, so the program begins them with the tenant") },
+    fetch: { python: instead("Client.__init__.headers Client.__init__.access", "HTTPS_PROXY, NO_PROXY and SSL_CERT_FILE set its connections up"), go: "HTTPClient" },
+    headers: { go: "HTTPClient" },
+    onRetry: { python: instead("", "a handler of the logger `runlog` gets a request that has failed at all nodes and is repeated"), go: "Logger" },
   }],
-  ["defineAgent", "TypedAgent", lacks("`steps.Call` has the type of the result")],
+  ["defineAgent", "TypedAgent", "steps.TypedAgent"],
   ["log.record", "Client.record", "steps.Run client.NewRun client.Takeover steps.Config", {
-    onTakeover: { python: forEvents, go: "client.Handle.Replay" },
+    onTakeover: { python: emits, go: "client.Handle.Replay" },
     leaseMs: { python: "Client.__init__.lease" },
     takeoverMs: { python: "Client.__init__.takeover" },
   }],
   ["log.ask", "Client.ask", "client.Client.CreateRun client.NewRun", { key: { go: "IdempotencyKey" } }],
   ["log.retry", "Client.retry", "client.Client.Retry", { force: { go: "client.Client.ForceRetry" } }],
-  ["log.serve", "Client.serve", "steps.Host.Serve steps.Host steps.Config", { onTakeover: { python: forEvents, go: "client.Handle.Replay" } }],
+  ["log.serve", "Client.serve", "steps.Host.Serve steps.Host steps.Config", { onTakeover: { python: emits, go: "client.Handle.Replay" } }],
   ["log.check", "Client.check", "steps.Check steps.CheckOptions"],
-  ["log.result", "Client.result", "client.Client.Result", { agent: { go: lacks("it has no declared agents") } }],
+  ["log.result", "Client.result", "client.Client.Result", { agent: { go: "steps.TypedAgent.Result" } }],
   ["log.tail", "Client.tail", "client.Client.Tail", { after: { go: "from" }, live: { go: "client.Client.Events" } }],
   ["log.follow", "Client.follow", "client.Client.ThreadTail"],
-  ["log.connect", forBrowsers, forBrowsers],
+  ["log.connect", instead("Client.thread Client.follow", connects), instead("client.Client.Thread client.Client.ThreadTail", connects)],
   ["log.run", "Client.run", "client.Client.Run"],
   ["log.thread", "Client.thread", "client.Client.Thread"],
   ["log.history", "Client.history", "client.Client.Branch"],
@@ -74,7 +75,7 @@ export const features = [
   ["run.messages", "Run.messages", "steps.Conversation.Messages"],
   ["run.epoch", "Run.epoch", "event.Run.Epoch"],
   ["run.takenOver", "Run.taken_over", "client.ClaimedRun.Takeovers"],
-  ["run.tail", forEvents, "event.Run.Tail"],
+  ["run.tail", emits, "event.Run.Tail"],
   ["run.retryOf", "Run.retry_of", "event.Run.RetryOf"],
   ["run.createdBy", "Run.created_by", "steps.CreatedBy"],
   ["run.scheduledAt", "Run.scheduled_at", "event.Job.ScheduledAt"],
@@ -87,9 +88,8 @@ export const features = [
   ["step.reasoning", "Step.reasoning", "steps.Step.Reasoning"],
   ["step.toolCall", "Step.tool_call", "steps.Step.ToolCall"],
   ["step.emit", "Step.emit", "steps.Step.Emit"],
-  ["step.usage", "Step.usage", "steps.Step.Usage steps.Usage", {
-    ...Object.fromEntries(["provider", "model", "inputTokens", "outputTokens", "reasoningTokens", "cachedInputTokens"].map((name) => [name, { python: "tokens" }])),
-    totalTokens: { python: "tokens", go: lacks("it counts input and output") },
-    cacheWriteInputTokens: { python: "tokens", go: lacks("it counts them as input") },
-  }],
+  ["step.usage", "Step.usage", "steps.Step.Usage steps.Usage", Object.fromEntries(optionNames.usage.map((name) => [name, { python: "tokens" }]))],
 ];
+
+/** The methods that only Python has, and what JavaScript uses for the same work. */
+export const onlyPython = { "Client.append": "log.record", "Client.transcript": "log.history" };

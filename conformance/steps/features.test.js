@@ -6,7 +6,7 @@ import { join, resolve } from "node:path";
 import { it } from "node:test";
 import { Runlog } from "../../js/index.js";
 import { optionNames } from "../../js/src/option-names.js";
-import { features } from "./features.js";
+import { features, onlyPython } from "./features.js";
 
 const repository = resolve(import.meta.dirname, "../..");
 
@@ -22,11 +22,11 @@ const plain = (name) => name.replace(/Ms$/, "").replaceAll("_", "").toLowerCase(
 /** goNames returns the names of a package, with the fields of its structs and the parameters of its functions. @param {string} path */
 function goNames(path) {
   const text = outputOf("go", "doc", "-all", `./${path}`);
-  const functions = [...text.matchAll(/^func (?:\(\w+ \*?(\w+)\) )?(\w+)(?:\[.*?\])?\((.*)/gm)].flatMap(([, type, name, rest]) =>
+  const functions = [...text.matchAll(/^func (?:\(\w+ \*?(\w+)(?:\[.*?\])?\) )?(\w+)(?:\[.*?\])?\((.*)/gm)].flatMap(([, type, name, rest]) =>
     ["", ...allIn(rest, /(?:^|, )(\w+) /g).map((parameter) => `.${parameter}`)].map((tail) => `${type ? `${type}.` : ""}${name}${tail}`));
   const fields = [...text.matchAll(/^type (\w+) struct \{\n(.*?)^\}/gms)].flatMap(([, type, body]) =>
     allIn(body, /^\t(\w+(?:, \w+)*)/gm).flatMap((names) => names.split(", ").map((name) => `${type}.${name}`)));
-  return [...functions, ...fields, ...allIn(text, /^const (\w+)/gm)].map((name) => `${path.split("/").at(-1)}.${name}`);
+  return [...functions, ...fields, ...allIn(text, /^(?:const|type) (\w+)/gm)].map((name) => `${path.split("/").at(-1)}.${name}`);
 }
 
 /**
@@ -36,16 +36,17 @@ function goNames(path) {
  */
 function wrongIn(language, names) {
   const known = new Set(names.map(plain));
+  const lacking = (/** @type {{ uses: string }} */ { uses }) => uses.split(" ").filter((name) => name && !known.has(plain(name))).map((name) => `${name} is missing`);
   return features.flatMap(([feature, python, go, differing]) => {
     const place = { python, go }[language];
-    if (typeof place !== "string") return [];
+    if (typeof place !== "string") return lacking(place);
     const owners = place.split(" ");
     if (!known.has(plain(owners[0]))) return [`${feature} is missing`];
     const has = (/** @type {string} */ option) => (option.includes(".") ? [option] : owners.map((owner) => `${owner}.${option}`)).some((name) => known.has(plain(name)));
     return optionsOf(feature).flatMap((option) => {
       const there = differing?.[option]?.[language] ?? option;
       if (typeof there === "string") return has(there) ? [] : [`${option} of ${feature} is missing`];
-      return has(option) ? [`${option} of ${feature} exists`] : [];
+      return has(option) ? [`${option} of ${feature} exists`] : lacking(there);
     });
   });
 }
@@ -72,6 +73,8 @@ it("the table has all methods and values of JavaScript", () => {
 it("Python has the features of the table", () => {
   const names = outputOf(join(repository, "python/check"), "openai-agents", "python", join(import.meta.dirname, "hosts/names.py"));
   assert.deepEqual(wrongIn("python", names.split(/\s+/)), []);
+  const listed = [...features.map(([, python]) => python), ...Object.keys(onlyPython)];
+  assert.deepEqual(allIn(names, /^((?:Client|Run|Step)\.[a-z]\w*)$/gm).filter((name) => !listed.includes(name)), []);
 });
 
 it("Go has the features of the table", () => {
