@@ -46,7 +46,7 @@ func TestReadAccess(t *testing.T) {
 		got := make(chan string, 1)
 		s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 			got <- r.Header.Get("Authorization")
-			_, _ = io.WriteString(w, "{}")
+			_, _ = io.WriteString(w, `{"runId":"r","runs":[],"nodes":[]}`)
 		}))
 		a.Servers = []string{s.URL}
 		cl, err := client.New(client.Config{Access: a})

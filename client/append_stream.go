@@ -124,9 +124,9 @@ func (st *appendStream) close(err error) {
 // dismissed is the problem with which a server ends a stream. It has answered all lines that it carried out.
 type dismissed struct{ error }
 
-// run opens the stream, calls ready when data passes in both directions, and reads answers until the stream ends. It always
-// returns an error.
-func (st *appendStream) run(s *servers, ready func()) error {
+// run opens the stream, calls ready when data passes in both directions without delay, and reads answers until the stream ends.
+// single returns the time of a single append. run always returns an error.
+func (st *appendStream) run(s *servers, single func() time.Duration, ready func()) error {
 	ctx, cancel := context.WithCancelCause(context.Background())
 	defer cancel(nil)
 	// net/http waits for a Read of the body before it reports an error.
@@ -149,13 +149,13 @@ func (st *appendStream) run(s *servers, ready func()) error {
 	}
 	defer resp.Body.Close()
 	if resp.StatusCode != http.StatusOK {
-		if f := judge(resp); !f.final {
+		if f := judge(resp); !f.final && (foreign(f.err) == nil || resp.StatusCode >= http.StatusInternalServerError) {
 			return f.err
 		}
 		return fmt.Errorf("%w: status %d", errUnsuited, resp.StatusCode)
 	}
 	answers := bufio.NewReaderSize(resp.Body, 64<<10)
-	if first, err := answers.ReadSlice('\n'); err != nil || len(first) != 1 {
+	if err := st.probe(answers, single); err != nil {
 		return errors.Join(errUnsuited, silence(ctx, err))
 	}
 	watchdog.Stop()
@@ -167,6 +167,35 @@ func (st *appendStream) run(s *servers, ready func()) error {
 	close(over)
 	watching.Wait()
 	return silence(ctx, err)
+}
+
+// A stream works when the server has answered this many empty lines in a row, each at most probeDelay later than it answers a
+// single append. By default, HAProxy holds each piece of a body back for 200 ms.
+const (
+	probes     = 2
+	probeDelay = 50 * time.Millisecond
+)
+
+// probe sends empty lines until the stream has shown that it works. The first one, which is on its way, does not count.
+func (st *appendStream) probe(answers *bufio.Reader, single func() time.Duration) error {
+	var asked time.Time
+	for passed := 0; ; st.ask() {
+		line, err := answers.ReadSlice('\n')
+		switch {
+		case err != nil:
+			return err
+		case len(line) != 1:
+			return errEnded
+		case asked.IsZero() || time.Since(asked)-probeDelay > single():
+			passed = 0
+		default:
+			passed++
+		}
+		if passed == probes {
+			return nil
+		}
+		asked = time.Now()
+	}
 }
 
 // ask queues an empty line. A server answers it at once, so this shows whether the stream works.

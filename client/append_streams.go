@@ -5,6 +5,7 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"math"
 	"net/http"
 	"sync"
 	"sync/atomic"
@@ -40,18 +41,36 @@ type appendStreams struct {
 	mu        sync.Mutex
 	opening   bool
 	notBefore time.Time
+	quickest  time.Duration // of the appends since the last stream
 }
 
 func newAppendStreams(s *servers) *appendStreams {
-	return &appendStreams{s: s, suitable: s.http.Timeout == 0}
+	return &appendStreams{s: s, suitable: s.http.Timeout == 0, quickest: math.MaxInt64}
 }
 
 // enter counts an append in progress until leave is called. It opens a stream if there are many.
 func (l *appendStreams) enter() (leave func()) {
-	if n := l.active.Add(1); n >= streamFrom && l.suitable && l.usable.Load() == nil {
+	n := l.active.Add(1)
+	if !l.suitable || l.usable.Load() != nil {
+		return func() { l.active.Add(-1) }
+	}
+	if n >= streamFrom {
 		l.open()
 	}
-	return func() { l.active.Add(-1) }
+	began := time.Now()
+	return func() {
+		l.active.Add(-1)
+		l.mu.Lock()
+		defer l.mu.Unlock()
+		l.quickest = min(l.quickest, time.Since(began))
+	}
+}
+
+// single returns the time that an append needs as a request of its own.
+func (l *appendStreams) single() time.Duration {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.quickest
 }
 
 // open begins to open a stream, unless another call does or the last failure is too recent.
@@ -68,7 +87,7 @@ func (l *appendStreams) open() {
 // run opens a stream and stays until it has ended.
 func (l *appendStreams) run() {
 	st := newAppendStream()
-	err := st.run(l.s, func() { l.usable.Store(st) })
+	err := st.run(l.s, l.single, func() { l.usable.Store(st) })
 	l.usable.CompareAndSwap(st, nil)
 	st.close(err)
 	pause := retryStream
@@ -80,7 +99,7 @@ func (l *appendStreams) run() {
 	}
 	l.s.log.Debug("stream of appends ended", "error", err)
 	l.mu.Lock()
-	l.opening, l.notBefore = false, time.Now().Add(pause)
+	l.opening, l.notBefore, l.quickest = false, time.Now().Add(pause), math.MaxInt64
 	l.mu.Unlock()
 }
 
@@ -183,7 +202,7 @@ func problemOutcome(raw json.RawMessage) *failure {
 	if err := json.Unmarshal(raw, &p); err != nil {
 		return &failure{err: err, ambiguous: true}
 	}
-	f := classify(p.Status, decodeProblem(p.Status, "application/json", raw))
+	f := classify(p.Status, decodeProblem(p.Status, nil, raw))
 	if p.Status == http.StatusTooManyRequests || p.Status == http.StatusServiceUnavailable {
 		f.retryAfter = time.Second // as the header Retry-After of a single request says
 	}

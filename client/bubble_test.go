@@ -35,7 +35,7 @@ func (b *bubble) serve(h http.HandlerFunc) string {
 	addr := fmt.Sprintf("n%d:80", len(b.servers))
 	l := pipes.Listen(addr)
 	b.servers[addr] = l
-	s := &http.Server{Handler: h}
+	s := &http.Server{Handler: typed(h)}
 	go s.Serve(l)
 	b.t.Cleanup(func() { s.Close() })
 	return "http://" + addr

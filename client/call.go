@@ -73,7 +73,7 @@ type failure struct {
 	retryAfter time.Duration // from the server's Retry-After
 }
 
-// judge classifies a response that is not a success.
+// judge classifies a response that is not the expected one.
 func judge(resp *http.Response) *failure {
 	f := classify(resp.StatusCode, readProblem(resp))
 	if !f.final && !f.ambiguous {
@@ -89,6 +89,14 @@ func classify(status int, err error) *failure {
 	if errors.As(f.err, &refusal) {
 		f.final = true
 		return f
+	}
+	p, complete := errors.AsType[*Problem](err)
+	switch {
+	case !complete:
+		f.ambiguous = true
+		return f
+	case p.Code == "":
+		return foreignFailure(p)
 	}
 	switch status {
 	case http.StatusServiceUnavailable, http.StatusTooManyRequests:

@@ -33,7 +33,7 @@ type Config struct {
 	// to its end.
 	AttemptTimeout time.Duration
 	// IdleTimeout is how long a tail may receive nothing, not even a heartbeat, before it reconnects. 0 means
-	// 40 s, a little more than two heartbeats.
+	// 20 s, a little more than the time between two heartbeats.
 	IdleTimeout time.Duration
 }
 

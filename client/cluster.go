@@ -117,7 +117,7 @@ func (c *operator) Backup(ctx context.Context) (io.ReadCloser, error) {
 			last = err
 			continue
 		}
-		if resp.StatusCode == http.StatusOK {
+		if hasType(resp, "application/octet-stream") {
 			return resp.Body, nil
 		}
 		last = readProblem(resp)

@@ -11,6 +11,8 @@
 //     cannot take effect twice. This is true for reads, and for writes with producer headers, an expected
 //     offset or an Idempotency-Key.
 //   - The server rejected the request: the answer is final.
+//   - The answer is not from runlog, such as the page of a proxy: a 4xx counts as no connection, and any other status
+//     as a connection that broke.
 //
 // A rejected request returns a refusal: the error value of package event that the cluster decided on. So
 // errors.Is(err, event.ErrFenced) works on the client, and errors.As gives the details. All other errors

@@ -14,7 +14,7 @@ import (
 
 // cluster returns a stand-in for a cluster.
 func cluster(h http.HandlerFunc) (c *client.Client, stop func()) {
-	s := httptest.NewServer(h)
+	s := httptest.NewServer(typed(h))
 	c, err := client.New(client.Config{Servers: []string{s.URL}})
 	if err != nil {
 		panic(err)

@@ -18,12 +18,22 @@ import (
 // serve starts a server with the test's handler and returns its URL.
 func serve(t *testing.T, h http.HandlerFunc) string {
 	t.Helper()
-	s := httptest.NewServer(h)
+	s := httptest.NewServer(typed(h))
 	t.Cleanup(func() {
 		s.CloseClientConnections() // Close would wait for an open stream of appends
 		s.Close()
 	})
 	return s.URL
+}
+
+// typed gives a stream the Content-Type that a node sends.
+func typed(h http.HandlerFunc) http.HandlerFunc {
+	return func(w http.ResponseWriter, r *http.Request) {
+		if r.Header.Get("Accept") == "text/event-stream" {
+			w.Header().Set("Content-Type", "text/event-stream")
+		}
+		h(w, r)
+	}
 }
 
 // deadServer returns the URL of a server that refuses connections. The port of a closed server would not do, because the

@@ -38,6 +38,7 @@ func (f *follower) follow(ctx context.Context) error {
 	at := f.s.current.Load()
 	answered := time.Now()
 	var cause error // of the failures since a server has answered
+	var foreigners pages
 	for failures := 0; ; {
 		began, from := time.Now(), f.place()
 		how, alive, err := f.connect(ctx, at)
@@ -47,7 +48,7 @@ func (f *follower) follow(ctx context.Context) error {
 			return nil
 		case ctx.Err() != nil:
 			return context.Cause(ctx)
-		case errors.As(err, new(finalError)), f.s.lost(failures, err):
+		case errors.As(err, new(finalError)), f.s.lost(failures, err), foreigners.final(f.s, err, false, 0):
 			return err
 		case alive:
 			answered, cause = time.Now(), nil
@@ -93,13 +94,15 @@ func (f *follower) connect(ctx context.Context, at uint32) (how end, alive bool,
 	switch {
 	case resp.StatusCode == http.StatusNoContent:
 		return endRun, true, nil
-	case resp.StatusCode != http.StatusOK:
+	case !hasType(resp, "text/event-stream"):
 		failed := judge(resp)
+		f.s.noteAnswer(failed.err)
 		if failed.final {
 			return endLost, false, finalError{failed.err}
 		}
 		return endLost, false, failed.err
 	}
+	f.s.noteAnswer(nil)
 	f.s.current.Store(at)
 	body := &watched{r: resp.Body, timer: watchdog, d: f.s.idle}
 	watchdog.Reset(f.s.idle)

@@ -23,7 +23,7 @@ func TestKeys(t *testing.T) {
 		w.Header().Set("Content-Type", "application/json")
 		if r.Method == http.MethodDelete {
 			w.WriteHeader(http.StatusNotFound)
-			_ = json.NewEncoder(w).Encode(map[string]string{"code": event.CodeKeyNotFound})
+			_ = json.NewEncoder(w).Encode(map[string]string{"type": "urn:runlog:problem:" + event.CodeKeyNotFound, "code": event.CodeKeyNotFound})
 			return
 		}
 		_, _ = io.WriteString(w, `{"id":"k","key":"rlk","ticket":"t","expiresAt":5,"keys":[{"id":"k","grants":[{"may":["read"],"prefix":""}]}]}`)

@@ -24,6 +24,10 @@ var (
 
 // Problem is an error answer that is not a refusal of package event. Its form is application/problem+json (RFC
 // 9457).
+//
+// A Problem without a Code is an answer that is not from runlog, such as the page of a proxy. The client treats it as no
+// answer, so the error usually also matches [ErrUnavailable] or [ErrOutcomeUnknown]. It does not if the address seems
+// wrong, or if the request is too large for the proxy.
 type Problem struct {
 	Status int    `json:"status"`
 	Code   string `json:"code"`
@@ -63,24 +67,27 @@ func (p *Problem) Is(target error) bool {
 // maxProblemBytes limits how much of an error response is read. The response may quote two events.
 const maxProblemBytes = 2*event.MaxEventBytes + 1<<20
 
-// readProblem turns a response that is not a success into a refusal or a *Problem.
+// readProblem turns a response that is not the expected one into a refusal or a *Problem.
 func readProblem(resp *http.Response) error {
+	if resp.StatusCode < http.StatusMultipleChoices {
+		return readPage(resp)
+	}
 	body, err := io.ReadAll(io.LimitReader(resp.Body, maxProblemBytes))
 	if err != nil {
-		return &Problem{Status: resp.StatusCode, Detail: "the answer is incomplete: " + err.Error()}
+		return fmt.Errorf("the answer with status %d is incomplete: %w", resp.StatusCode, err)
 	}
-	return decodeProblem(resp.StatusCode, resp.Header.Get("Content-Type"), body)
+	return decodeProblem(resp.StatusCode, resp.Header, body)
 }
 
-func decodeProblem(status int, contentType string, body []byte) error {
-	p := &Problem{Status: status}
-	if !strings.Contains(strings.ToLower(contentType), "json") || json.Unmarshal(body, p) != nil {
-		p = &Problem{Status: status}
-		if status == http.StatusBadRequest && strings.HasPrefix(string(body), "Client sent an HTTP request to an HTTPS server") { // net/http
-			p.Detail = "the server uses TLS: its URL begins with https://"
-		}
-		return p
+func decodeProblem(status int, h http.Header, body []byte) error {
+	var got struct {
+		Problem
+		Type string `json:"type"`
 	}
+	if json.Unmarshal(body, &got) != nil || !strings.HasPrefix(got.Type, "urn:runlog:problem:") || got.Code == "" {
+		return foreignProblem(status, h, body)
+	}
+	p := &got.Problem
 	p.Status, p.Raw = status, body
 	if p.Code == event.CodeForbidden { // every missing permission has this code, and only one of them is a refusal
 		return p

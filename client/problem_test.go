@@ -144,14 +144,3 @@ func TestPlainHTTPToTLS(t *testing.T) {
 		t.Errorf("%v", err)
 	}
 }
-
-// TestNotAProblem: an error answer without problem+json, for example from a proxy, is a *Problem too.
-func TestNotAProblem(t *testing.T) {
-	t.Parallel()
-	c := newClient(t, serve(t, func(w http.ResponseWriter, r *http.Request) { http.Error(w, "<html>", http.StatusForbidden) }))
-	_, err := c.Run(context.Background(), "r", client.View{})
-	var p *client.Problem
-	if !errors.As(err, &p) || p.Status != 403 || p.Error() != "the server answered 403 Forbidden" {
-		t.Fatalf("%v", err)
-	}
-}

@@ -7,7 +7,6 @@ import (
 	"iter"
 	"net/url"
 	"strconv"
-	"strings"
 
 	"github.com/runlog/runlog/event"
 )
@@ -65,9 +64,6 @@ func runPath(id event.RunID, below string) string {
 
 func decode(a *answer, v any) error {
 	if err := json.Unmarshal(a.body, v); err != nil {
-		if kind := a.header.Get("Content-Type"); !strings.Contains(strings.ToLower(kind), "json") {
-			return fmt.Errorf("the server's answer is not from a node of runlog: its type is %q", kind)
-		}
 		return fmt.Errorf("cannot decode the server's answer: %w", err)
 	}
 	return nil

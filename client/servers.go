@@ -32,6 +32,7 @@ type servers struct {
 	attempt time.Duration // Config.AttemptTimeout
 	idle    time.Duration // Config.IdleTimeout
 	current atomic.Uint32 // index of the server that answered last
+	reached atomic.Bool   // runlog has answered at least once
 	watches watches
 	own     ownWrites
 	// level is a level that a node has reported for the cluster, or 0.
@@ -56,7 +57,7 @@ func newServers(cfg Config) (*servers, error) {
 		log:     cfg.Logger,
 		retry:   orDefault(cfg.RetryFor, 4500*time.Millisecond),
 		attempt: orDefault(cfg.AttemptTimeout, 2*time.Second),
-		idle:    orDefault(cfg.IdleTimeout, 40*time.Second),
+		idle:    orDefault(cfg.IdleTimeout, 20*time.Second),
 	}
 	if len(cfg.Servers) == 0 {
 		return nil, errors.New("client: no servers")
@@ -74,6 +75,7 @@ func newServers(cfg Config) (*servers, error) {
 	if s.http == nil {
 		s.http = &http.Client{Transport: newTransport(cfg.TLS)}
 	}
+	s.http = withSafeRedirects(s.http)
 	if s.log == nil {
 		s.log = slog.New(slog.DiscardHandler)
 	}
@@ -102,8 +104,9 @@ func (s *servers) do(ctx context.Context, r *call) (*answer, error) {
 	waiting, cancel := context.WithDeadline(ctx, until)
 	defer cancel()
 	start := s.current.Load()
-	maybe, held := false, r.held() > 0
+	maybe, held, stalled := false, r.held() > 0, false
 	var cause error
+	var foreigners pages
 	for n := 0; ; n++ {
 		at := s.next(start, n)
 		a, f := s.first(ctx, n, r, time.Until(until))
@@ -114,14 +117,17 @@ func (s *servers) do(ctx context.Context, r *call) (*answer, error) {
 			if n > 0 || r.heldUntil.IsZero() { // during a long wait, other calls may have found a better server
 				s.current.Store(at)
 			}
-			if !held && at != start {
+			if !held && (at != start || stalled) { // behind the address of a proxy, another node may have answered
 				s.watches.leave(start)
 			}
 			s.own.add(a.header)
 			a.repeated = a.repeated || maybe
 			return a, nil
 		}
-		maybe = maybe || f.again
+		maybe, stalled = maybe || f.again, stalled || errors.Is(f.err, errSilent)
+		if foreigners.final(s, f.err, maybe, len(r.body)) {
+			f.final, maybe = true, foreigners.maybe
+		}
 		if p, ok := errors.AsType[*Problem](f.err); f.final || s.lost(n, f.err) || ok && r.finalCode != "" && p.Code == r.finalCode {
 			s.current.Store(at)
 			if maybe {
@@ -210,13 +216,25 @@ func (s *servers) try(ctx context.Context, at uint32, r *call, patience time.Dur
 	if resp.StatusCode >= 300 {
 		f := judge(resp)
 		f.again = again
+		s.noteAnswer(f.err)
 		return nil, f
 	}
 	body, err := io.ReadAll(resp.Body)
 	if err != nil {
 		return nil, &failure{err: silence(ctx, err), ambiguous: true}
 	}
+	if !isOwn(r, resp.StatusCode, body) {
+		return nil, foreignFailure(foreignProblem(resp.StatusCode, resp.Header, body))
+	}
+	s.noteAnswer(nil)
 	return &answer{status: resp.StatusCode, header: resp.Header, body: body, repeated: again}, nil
+}
+
+// noteAnswer takes the error of an answer. One answer of runlog shows that the address is right.
+func (s *servers) noteAnswer(err error) {
+	if !s.reached.Load() && foreign(err) == nil {
+		s.reached.Store(true)
+	}
 }
 
 // announcePatience tells the node how long the attempt lasts. If the bucket of the archive hangs, the node then says so
@@ -227,10 +245,10 @@ func announcePatience(req *http.Request, patience time.Duration) {
 	}
 }
 
-// clearest returns the error that a call reports after one more attempt has failed. A node that cannot read the archive
-// says more than a node that is down, or than a last attempt that had too little time.
+// clearest returns the error that a call reports after one more attempt has failed. A node that cannot read the archive,
+// or the page of a proxy, says more than a node that is down, or than a last attempt that had too little time.
 func clearest(earlier, last error) error {
-	if _, answered := errors.AsType[*Problem](last); !answered && errors.Is(earlier, event.ErrArchiveUnavailable) {
+	if _, answered := errors.AsType[*Problem](last); !answered && (errors.Is(earlier, event.ErrArchiveUnavailable) || foreign(earlier) != nil) {
 		return earlier
 	}
 	return last
@@ -268,6 +286,9 @@ func (s *servers) request(ctx context.Context, at uint32, r *call) (*http.Reques
 	}
 	for k, v := range r.header {
 		req.Header[k] = v
+	}
+	if strings.Contains(r.path, "%2F") { // some proxies decode the "/" of an id
+		req.Header.Set("Runlog-Path", r.path)
 	}
 	if s.authorization != "" {
 		req.Header.Set("Authorization", s.authorization)

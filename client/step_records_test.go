@@ -29,7 +29,7 @@ func TestStepRecordsDuringAnUpgrade(t *testing.T) {
 		c := newClient(t, serve(t, func(w http.ResponseWriter, _ *http.Request) {
 			w.Header().Set("Content-Type", "application/problem+json")
 			w.WriteHeader(status)
-			fmt.Fprintf(w, `{"code":%q}`, code)
+			fmt.Fprintf(w, `{"type":"urn:runlog:problem:%s","code":%[1]q}`, code)
 		}))
 		if _, err := c.StepRecords(t.Context(), "r", client.Read{}); !errors.Is(err, client.ErrUpgradePending) {
 			t.Errorf("%s: %v", code, err)

@@ -88,7 +88,7 @@ func problemAnswer(status int, code string) *http.Response {
 	w := httptest.NewRecorder()
 	w.Header().Set("Content-Type", "application/problem+json")
 	w.WriteHeader(status)
-	fmt.Fprintf(w, `{"code":%q}`, code)
+	fmt.Fprintf(w, `{"type":"urn:runlog:problem:%s","code":%[1]q}`, code)
 	return w.Result()
 }
 

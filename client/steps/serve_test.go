@@ -80,7 +80,7 @@ func (s *stage) handle(ending string, f func(*http.Request, sender) (*http.Respo
 }
 
 func problem(status int, code string) (*http.Response, error) {
-	body := io.NopCloser(strings.NewReader(`{"code":"` + code + `"}`))
+	body := io.NopCloser(strings.NewReader(`{"type":"urn:runlog:problem:` + code + `","code":"` + code + `"}`))
 	return &http.Response{StatusCode: status, Header: http.Header{"Content-Type": {"application/problem+json"}}, Body: body}, nil
 }
 

@@ -200,7 +200,7 @@ func TestRunThatTimesOutKeepsNoPlaceAndCanBeRetried(t *testing.T) {
 func TestOldClusterIsNamed(t *testing.T) {
 	onStage(t, func(s *stage) {
 		s.handle("/v1/access", func(*http.Request, sender) (*http.Response, error) {
-			return &http.Response{StatusCode: http.StatusOK, Body: io.NopCloser(strings.NewReader(`{"level":9}`))}, nil
+			return &http.Response{StatusCode: http.StatusOK, Body: io.NopCloser(strings.NewReader(`{"open":true,"level":9}`))}, nil
 		})
 		for _, err := range []error{second(s.client.CreateRun(s.Context(), client.NewRun{TimeoutMs: 1})), second(s.client.ForceRetry(s.Context(), "r"))} {
 			if !errors.Is(err, client.ErrUpgradePending) {

@@ -136,7 +136,7 @@ func isTransient(err error) bool {
 	if isRefusal(err) {
 		return false
 	}
-	if p, ok := errors.AsType[*client.Problem](err); ok {
+	if p, ok := errors.AsType[*client.Problem](err); ok && p.Code != "" { // without a code, it is the page of a proxy
 		return p.Status >= http.StatusInternalServerError || p.Status == http.StatusTooManyRequests || p.Status == http.StatusRequestTimeout
 	}
 	return errors.Is(err, client.ErrUnavailable) || errors.Is(err, client.ErrOutcomeUnknown) || errors.Is(err, client.ErrUpgradePending)
@@ -150,7 +150,7 @@ func isRefusal(err error) bool {
 // isRejected reports whether the events of an append are at fault, and not the host or the cluster.
 func isRejected(err error) bool {
 	if p, ok := errors.AsType[*client.Problem](err); ok { // a reverse proxy can have a lower limit
-		return p.Status == http.StatusRequestEntityTooLarge && !errors.Is(err, client.ErrOutcomeUnknown)
+		return p.Status == http.StatusRequestEntityTooLarge && !errors.Is(err, client.ErrOutcomeUnknown) && !errors.Is(err, client.ErrUnavailable)
 	}
 	return errors.Is(err, event.ErrInvalidEvent) || errors.Is(err, event.ErrTooLarge)
 }

@@ -250,7 +250,8 @@ func silence(err error) (*http.Response, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &http.Response{StatusCode: http.StatusGone, Body: http.NoBody}, nil
+	const final = `{"type":"urn:runlog:problem:host_died","code":"host_died"}`
+	return &http.Response{StatusCode: http.StatusGone, Body: io.NopCloser(strings.NewReader(final))}, nil
 }
 
 // isReplaced reports whether a later epoch of a run has begun.

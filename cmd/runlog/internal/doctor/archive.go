@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"net/http"
 	"path/filepath"
 	"time"
 
@@ -77,7 +76,7 @@ func bucketWarnings(r *Report, warnings []string) {
 // askArchive checks the archive of a cluster that has a leader.
 func askArchive(ctx context.Context, r *Report, cl *client.Client) {
 	status, err := cl.Archive(ctx)
-	if answer, ok := errors.AsType[*client.Problem](err); ok && answer.Status == http.StatusNotFound {
+	if answer, ok := errors.AsType[*client.Problem](err); ok && answer.Code == "not_found" {
 		return // the node has a version without an archive
 	}
 	if err != nil {

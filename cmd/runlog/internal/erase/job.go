@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"net/http"
 	"time"
 
 	"github.com/runlog/runlog/client"
@@ -65,7 +64,7 @@ func (j *Job) Run(ctx context.Context) (*Report, error) {
 		report.addForks(erasure.Forks, before.Forks, j.Prefix)
 	case isOldNode(err):
 		report.miss("the nodes at --server have a version that cannot erase: upgrade all nodes")
-	case problem == nil || problem.Status != http.StatusForbidden:
+	case problem == nil || problem.Code != event.CodeForbidden:
 		report.miss("the cluster did not say where the content still is: %v", err)
 	case j.Wait:
 		report.miss("--wait needs a key that may operate the cluster")

@@ -1,0 +1,138 @@
+package client
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"slices"
+	"strings"
+	"time"
+)
+
+// This file tells the answers of runlog from those of a proxy, a gateway or a login page. Such a foreign answer never says
+// what has happened to a request, so it counts as no answer.
+
+// members has, for each route, texts of which a successful answer contains one, in every version of runlog. Other routes
+// may answer with any object.
+var members = map[string][]string{
+	"access": {`"open"`}, "agents": {`"paused"`}, "agents/*": {`"agent"`}, "cancels": {`"runs"`}, "changes": {`"tail"`},
+	"claims": {`"runs"`}, "cluster": {`"nodes"`}, "interrupts": {`"interrupts"`}, "leases": {`"runs"`}, "locks/*": {`"epoch"`},
+	"runs": {`"runId"`, `"runs"`}, "runs/*": {`"runId"`}, "runs/*/calls": {`"calls"`}, "runs/*/cancel": {`"runId"`},
+	"runs/*/events": {`"tail"`}, "runs/*/give-back": {}, "runs/*/inbox": {`"inputs"`}, "runs/*/lease": {`"epoch"`},
+	"runs/*/place": {}, "runs/*/records": {`"records"`}, "runs/*/retry": {`"runId"`}, "runs/*/wait": {`"calls"`},
+	"schedules": {`"schedules"`}, "schedules/*": {`"scheduleId"`}, "threads": {`"threads"`}, "threads/*": {`"threadId"`},
+	"tickets": {`"ticket"`},
+}
+
+// withoutContent are the routes that can answer a POST with 204.
+var withoutContent = []string{"runs/*/give-back", "runs/*/place", "runs/*/wait"}
+
+// isOwn reports whether runlog answers a call with this status below 300 and this body.
+func isOwn(r *call, status int, body []byte) bool {
+	route := routeOf(r.path)
+	wanted, known := members[route]
+	if status == http.StatusNoContent {
+		return !known || r.method == http.MethodDelete || slices.Contains(withoutContent, route)
+	}
+	return bytes.HasPrefix(body, []byte("{")) &&
+		(!known || slices.ContainsFunc(wanted, func(m string) bool { return bytes.Contains(body, []byte(m)) }))
+}
+
+// routeOf returns the key of a path in members.
+func routeOf(path string) string {
+	resource, rest, hasID := strings.Cut(strings.TrimPrefix(path, "/v1/"), "/")
+	if !hasID {
+		return resource
+	}
+	if _, below, ok := strings.Cut(rest, "/"); ok {
+		return resource + "/*/" + below
+	}
+	return resource + "/*"
+}
+
+// hasType reports whether an answer is a success with this media type.
+func hasType(resp *http.Response, mediaType string) bool {
+	return resp.StatusCode == http.StatusOK && strings.HasPrefix(resp.Header.Get("Content-Type"), mediaType)
+}
+
+// foreignProblem describes a foreign answer. It has no code.
+func foreignProblem(status int, h http.Header, body []byte) *Problem {
+	text := strings.Join(strings.Fields(string(body[:min(len(body), 2000)])), " ")
+	if to, _, _ := strings.Cut(h.Get("Location"), "?"); to != "" {
+		text = "redirect to " + to
+	}
+	p := &Problem{Status: status, Detail: strings.TrimSpace(fmt.Sprintf("the answer is not from a runlog node: %d %.200s", status, text))}
+	if status == http.StatusBadRequest && strings.HasPrefix(text, "Client sent an HTTP request to an HTTPS server") { // net/http
+		p.Detail = "the server uses TLS: its URL begins with https://"
+	}
+	return p
+}
+
+// readPage describes a foreign answer with a status of success, whose body can be long.
+func readPage(resp *http.Response) *Problem {
+	body, _ := io.ReadAll(io.LimitReader(resp.Body, 2000)) // what has arrived is enough
+	return foreignProblem(resp.StatusCode, resp.Header, body)
+}
+
+// foreign returns the foreign answer in err, or nil.
+func foreign(err error) *Problem {
+	if p, ok := errors.AsType[*Problem](err); ok && p.Code == "" {
+		return p
+	}
+	return nil
+}
+
+// foreignFailure classifies a foreign answer. Only with 4xx does a proxy say that it has not passed the request on. It can
+// replace a timeout by any other status.
+func foreignFailure(p *Problem) *failure {
+	return &failure{err: p, ambiguous: p.Status/100 != 4 || p.Status == http.StatusRequestTimeout}
+}
+
+const (
+	// wrongAddressAfter is for how long a client that has never reached runlog accepts pages. A deploy of a proxy is shorter.
+	wrongAddressAfter = 3 * time.Second
+	// smallBody is a size that no proxy limits. Its 413 is then a fault like any other.
+	smallBody = 4096
+)
+
+// pages counts the foreign answers that one call gets in a row, with a status that a wrong address would give.
+type pages struct {
+	count int
+	since time.Time
+	maybe bool // an attempt before them may have been carried out
+}
+
+// final notes the error of an attempt, and reports whether it is useless to repeat the call. maybe is about the earlier
+// attempts, and size is that of the request.
+func (ps *pages) final(s *servers, err error, maybe bool, size int) bool {
+	p := foreign(err)
+	if p == nil || p.Status >= http.StatusInternalServerError || p.Status == http.StatusRequestTimeout || p.Status == http.StatusTooManyRequests {
+		*ps = pages{}
+		return false
+	}
+	if ps.count++; ps.count == 1 {
+		ps.since, ps.maybe = time.Now(), maybe
+	}
+	tooLarge := p.Status == http.StatusRequestEntityTooLarge && size > smallBody
+	wrongAddress := !s.reached.Load() && time.Since(ps.since) >= min(wrongAddressAfter, s.retry*2/3)
+	return ps.count >= len(s.all) && (tooLarge || wrongAddress)
+}
+
+// withSafeRedirects returns a client that follows only the redirects that leave a request as it is. net/http would repeat
+// a POST as a GET, or without its credential.
+func withSafeRedirects(given *http.Client) *http.Client {
+	c := *given
+	c.CheckRedirect = func(req *http.Request, via []*http.Request) error {
+		const maxRedirects = 5
+		if len(via) > maxRedirects || req.Method != via[0].Method || req.Header.Get("Authorization") != via[0].Header.Get("Authorization") {
+			return http.ErrUseLastResponse
+		}
+		if given.CheckRedirect != nil {
+			return given.CheckRedirect(req, via)
+		}
+		return nil
+	}
+	return &c
+}

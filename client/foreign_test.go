@@ -1,0 +1,185 @@
+package client_test
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/runlog/runlog/client"
+	"github.com/runlog/runlog/event"
+)
+
+// page is an answer of a proxy.
+func page(status int, body string, header ...string) http.HandlerFunc {
+	return func(w http.ResponseWriter, _ *http.Request) {
+		w.Header().Set("Content-Type", "text/html")
+		if len(header) > 0 {
+			w.Header().Set(header[0], header[1])
+		}
+		w.WriteHeader(status)
+		io.WriteString(w, body)
+	}
+}
+
+var proxyPages = map[string]http.HandlerFunc{
+	"a login page":      page(200, "<html>Sign in</html>"),
+	"an empty success":  page(200, ""),
+	"other JSON":        page(200, `{"status":"ok"}`, "Content-Type", "application/json"),
+	"a redirect":        page(302, "", "Location", "/login"),
+	"401":               page(401, "Unauthorized"),
+	"JSON with a code":  page(403, `{"code":"fenced","message":"no"}`, "Content-Type", "application/json"),
+	"another's problem": page(404, `{"type":"about:blank","code":"run_not_found"}`, "Content-Type", "application/problem+json"),
+	"413 for all":       page(413, ""),
+	"521":               page(521, "<html>Web server is down</html>"),
+}
+
+// node answers each request of these tests. Its stream has one event.
+func node(w http.ResponseWriter, r *http.Request) {
+	if r.Header.Get("Accept") == "text/event-stream" {
+		(&stream{n: 1, cut: 1}).ServeHTTP(w, r)
+		return
+	}
+	io.WriteString(w, `{"runId":"r","firstOffset":4,"tail":5,"runs":[{"runId":"r"}]}`)
+}
+
+// uses are the ways in which a client uses a node. Each fails unless it has got the node's answer.
+var uses = map[string]func(*testing.T, *client.Client) error{
+	"an append": func(t *testing.T, c *client.Client) error {
+		got, err := c.Append(t.Context(), withProducer(batch(1)))
+		return unless(got.Tail == 5, err)
+	},
+	"a claim": func(t *testing.T, c *client.Client) error {
+		got, err := c.Claim(t.Context(), client.Claim{Holder: "h", Max: 1, Wait: 5 * time.Second})
+		return unless(len(got) == 1, err)
+	},
+	"a tail": func(t *testing.T, c *client.Client) error {
+		got, err := offsets(t, c, 0)
+		return unless(len(got) == 1, err)
+	},
+}
+
+func unless(right bool, err error) error {
+	if err == nil && !right {
+		return errors.New("a page counts as a success")
+	}
+	return err
+}
+
+func TestPagesOfAProxy(t *testing.T) {
+	inBubble(t, func(t *testing.T, b *bubble) {
+		for kind, answer := range proxyPages {
+			for name, use := range uses {
+				var until atomic.Int64
+				c := b.client(b.serve(func(w http.ResponseWriter, r *http.Request) {
+					if time.Now().UnixNano() < until.Load() {
+						answer(w, r)
+					} else {
+						node(w, r)
+					}
+				}))
+				outage := func(d time.Duration) (time.Duration, error) {
+					began := time.Now()
+					until.Store(began.Add(d).UnixNano())
+					err := use(t, c)
+					return time.Since(began), err
+				}
+				took, err := outage(time.Hour)
+				if err == nil || !strings.Contains(err.Error(), "not from a runlog node") || errors.As(err, new(event.Refusal)) ||
+					kind != "521" && (took > 5*time.Second || mayPass(err)) {
+					t.Errorf("%s, %s, at a wrong address, after %v: %v", kind, name, took, err)
+				}
+				if _, err := outage(2 * time.Second); err != nil {
+					t.Errorf("%s, %s, for a moment: %v", kind, name, err)
+				}
+				if _, err := outage(time.Hour); !mayPass(err) {
+					t.Errorf("%s, %s, for long: %v", kind, name, err)
+				}
+			}
+		}
+	})
+}
+
+func mayPass(err error) bool {
+	return errors.Is(err, client.ErrUnavailable) || errors.Is(err, client.ErrOutcomeUnknown)
+}
+
+// A proxy can answer with any of these after it has passed the request on.
+func TestAPageDoesNotRepeatAPlainAppend(t *testing.T) {
+	inBubble(t, func(t *testing.T, b *bubble) {
+		for _, status := range []int{200, 204, 302, 503, 524} {
+			var requests atomic.Int64
+			_, err := b.client(b.serve(counted(&requests, page(status, "")))).Append(t.Context(), batch(1))
+			if !errors.Is(err, client.ErrOutcomeUnknown) || requests.Load() != 1 {
+				t.Errorf("%d: %d requests, %v", status, requests.Load(), err)
+			}
+		}
+	})
+}
+
+func TestTheLimitOfAProxy(t *testing.T) {
+	inBubble(t, func(t *testing.T, b *bubble) {
+		var requests atomic.Int64
+		limited := b.serve(counted(&requests, page(413, "")))
+		_, err := b.client(limited).Append(t.Context(), batch(500))
+		if p, ok := errors.AsType[*client.Problem](err); !ok || p.Status != 413 || mayPass(err) || requests.Load() != 1 {
+			t.Errorf("%d requests, %v", requests.Load(), err)
+		}
+		if _, err := b.client(limited, b.serve(node)).Append(t.Context(), batch(500)); err != nil {
+			t.Errorf("another address has no limit: %v", err)
+		}
+	})
+}
+
+func TestRedirectsKeepTheRequest(t *testing.T) {
+	inBubble(t, func(t *testing.T, b *bubble) {
+		to := b.serve(func(w http.ResponseWriter, r *http.Request) {
+			if r.Method != http.MethodPost || r.Header.Get("Runlog-Path") != "/v1/runs/a%2Fb/events" {
+				t.Errorf("the node got %s %v", r.Method, r.Header)
+			}
+			node(w, r)
+		})
+		child := withProducer(batch(1))
+		child.Run = "a/b"
+		for _, status := range []int{301, 302, 303, 307, 308} {
+			_, err := b.client(b.serve(page(status, "", "Location", to))).Append(t.Context(), child)
+			if (err == nil) != (status >= 307) || err != nil && !strings.Contains(err.Error(), fmt.Sprint(status, " redirect to ", to)) {
+				t.Errorf("%d: %v", status, err)
+			}
+		}
+	})
+}
+
+// corked is a proxy that holds each piece of an answer back.
+type corked struct{ http.ResponseWriter }
+
+func (c corked) Write(b []byte) (int, error) {
+	time.Sleep(200 * time.Millisecond)
+	return c.ResponseWriter.Write(b)
+}
+
+func (c corked) Unwrap() http.ResponseWriter { return c.ResponseWriter }
+
+func TestAppendsAvoidASlowStream(t *testing.T) {
+	inBubble(t, func(t *testing.T, b *bubble) {
+		l, tried, began := &numberedLog{}, atomic.Int64{}, time.Now()
+		stream := answering(func(json.Number, string, int) string {
+			t.Error("the stream has got an append")
+			return ""
+		})
+		server := l.server(counted(&tried, func(w http.ResponseWriter, r *http.Request) { stream(corked{w}, r) }))
+		url := b.serve(func(w http.ResponseWriter, r *http.Request) {
+			time.Sleep(100 * time.Millisecond)
+			server(w, r)
+		})
+		writeAll(t, l, func() bool { return time.Since(began) > 4*time.Second }, b.client(url))
+		if tried.Load() != 1 {
+			t.Errorf("%d attempts to open a stream", tried.Load())
+		}
+	})
+}
