@@ -5,7 +5,9 @@ info:
   description: >-
     A Raft-replicated, append-only log of AG-UI runs. Any node answers any request. Event JSON is
     stored and returned byte for byte. Unknown query parameters and members of a request object are
-    ignored. Failures are application/problem+json (RFC 9457).
+    ignored. Failures are application/problem+json (RFC 9457), with a type that begins with urn:runlog:problem:. Any
+    other failure is not from runlog, and does not say whether the request was carried out. Some proxies decode the %2F
+    of an id. So a client can repeat its percent-encoded path, from /v1/ on and without the query, in the header Runlog-Path.
 servers:
   - url: /
 tags:

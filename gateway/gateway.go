@@ -62,6 +62,7 @@ func New(cfg Config) (*Gateway, error) {
 
 // ServeHTTP answers one request.
 func (g *Gateway) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	r = withSentPath(w, r)
 	if wantsCompression(r) {
 		g.compressed.ServeHTTP(w, r)
 		return

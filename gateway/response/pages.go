@@ -7,7 +7,7 @@ var (
 	anyOrigin   = []string{"*"}
 	pageMethods = []string{"GET, POST, PUT, PATCH, DELETE, HEAD, OPTIONS"}
 	pageSends   = []string{"Accept, Authorization, Cache-Control, Content-Type, Expected-Offset, Idempotency-Key, If-None-Match, Last-Event-ID, " +
-		"Producer-Epoch, Producer-Id, Producer-Seq, Run-Epoch, Run-Holder, Run-Lease-Ms, Run-Takeover-Ms, Run-Thread, Runlog-Now, " +
+		"Producer-Epoch, Producer-Id, Producer-Seq, Run-Epoch, Run-Holder, Run-Lease-Ms, Run-Takeover-Ms, Run-Thread, Runlog-Now, Runlog-Path, " +
 		"Stream-Closed, Stream-Expires-At, Stream-Fork-Offset, Stream-Fork-Sub-Offset, Stream-Forked-From, Stream-Seq, Stream-TTL"}
 	pageSees = []string{"Allow, Content-Encoding, Content-Type, ETag, Location, Producer-Epoch, Producer-Expected-Seq, Producer-Received-Seq, " +
 		"Producer-Seq, Retry-After, Run-Epoch, Runlog-Token, Stream-Closed, Stream-Cursor, Stream-Expires-At, Stream-Next-Offset, " +

@@ -1,0 +1,30 @@
+package gateway
+
+import (
+	"net/http"
+	"net/url"
+	"path"
+	"strings"
+)
+
+// pathHeader repeats the path of a request as its client has written it.
+const pathHeader = "Runlog-Path"
+
+// withSentPath returns the request with the path that its client has sent. Some proxies decode the "%2F" in an id, as nginx
+// does if it removes a prefix. The id would then be several segments, and could name another route.
+//
+// The header counts only if such a proxy would make the request's path of it. So it cannot avoid a proxy's rules for paths.
+func withSentPath(w http.ResponseWriter, r *http.Request) *http.Request {
+	sent := r.Header[pathHeader]
+	if len(sent) != 1 || strings.Contains(strings.ToUpper(r.URL.RawPath), "%2F") {
+		return r
+	}
+	decoded, err := url.PathUnescape(sent[0])
+	if err != nil || !strings.HasPrefix(decoded, "/v1/") || path.Clean(decoded) != path.Clean(r.URL.Path) {
+		return r
+	}
+	w.Header().Add("Vary", pathHeader)
+	restored, u := *r, *r.URL
+	u.Path, u.RawPath, restored.URL = decoded, sent[0], &u
+	return &restored
+}
