@@ -6,6 +6,7 @@ import { check } from "./src/check.js";
 import { Claims } from "./src/claims.js";
 import { RunlogError, hasCode } from "./src/error.js";
 import { filterQuery } from "./src/filter.js";
+import { checkEvents } from "./src/foreign.js";
 import { readBranch, readQuestion, readThread } from "./src/history.js";
 import { Leases, drop } from "./src/leases.js";
 import { Level, endingsLevel, jobsLevel, retriesLevel } from "./src/level.js";
@@ -247,7 +248,8 @@ export class Runlog {
     const sent = { ...input, threadId: this._tenant.inCluster(input.threadId) };
     return this._nodes.send(threadPath(sent.threadId, "/connect?consistency=linearizable"), {
       method: "POST", headers: { Accept: "text/event-stream" }, body: JSON.stringify(sent), signal: signal ?? undefined, web: true,
-    }, (response, attempt) => {
+    }, async (response, attempt) => {
+      await checkEvents(response);
       attempt.keep();
       return /** @type {Response} */ (response);
     });

@@ -170,7 +170,7 @@ function scenes(example) {
       server.hold();
       await send(tab, "Count to 100");
       await begins(tab);
-      await tab.route("**/v1/threads/**", (route) => route.fulfill({ status: 403, json: { code: "forbidden", detail: "not now" } }));
+      await tab.route("**/v1/threads/**", (route) => route.fulfill({ status: 403, json: { type: "urn:runlog:problem:forbidden", code: "forbidden", detail: "not now" } }));
       await tab.reload();
       await tab.getByRole("alert").first().waitFor();
       await tab.unrouteAll();

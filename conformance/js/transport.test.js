@@ -6,7 +6,7 @@ import { AbstractChat, convertToModelMessages, dynamicTool, jsonSchema, lastAssi
 import { runlog } from "@runlog/client";
 import { agentEvents, chatTransport, invoke, toUIMessages } from "@runlog/client/ai-sdk";
 import { eventsOf, killHosts, startHost } from "../../js/tests/hosts.js";
-import { startCluster, until } from "../../js/tests/stage.js";
+import { refusal, startCluster, until } from "../../js/tests/stage.js";
 import { call, inTurn, scripted, text, unique } from "./scripted-model.js";
 
 /** @typedef {import("@runlog/client").Runlog} Runlog */
@@ -278,7 +278,7 @@ describe("a chat", () => {
 
   it("keeps a question that has not reached the log, so that it can be sent again", async () => {
     let refuses = false;
-    const client = runlog(cluster.urls, { fetch: async (url, init) => (refuses && init?.method === "POST" ? new Response("", { status: 403 }) : fetch(url, init)) });
+    const client = runlog(cluster.urls, { fetch: async (url, init) => (refuses && init?.method === "POST" ? refusal(403, "forbidden") : fetch(url, init)) });
     serve("unsent", { model: inTurn(text("one"), text("two"), text("three")) });
     const [chat, other] = [tab("unsent", { client }), tab("unsent")];
     await chat.sendMessage({ text: "Hi" });

@@ -5,6 +5,12 @@ import { turn } from "./pause.js";
 
 /** How long a new stream may need to show that it works. A proxy that holds requests back never shows it. */
 const probeMs = 2000;
+/**
+ * A stream works when the node has answered this many empty lines in a row, each at most `delayMs` later than it answers a single
+ * append. By default, HAProxy holds each piece of a body back for 200 ms.
+ */
+const probes = 2;
+const delayMs = 50;
 /** A stream without appends ends after this time. */
 const idleMs = 2000;
 /** If an append has no answer after this time, the stream counts as broken. */
@@ -22,11 +28,18 @@ export class AppendStream {
   #count = 0;
   #unsent = "";
   #usedAt = performance.now();
+  #singleMs;
+  /** When the last empty line was sent, and how many have come back in time. The first one waits for the connection, and does not count. */
+  #probe = { at: -Infinity, passed: 0 };
   #works = false;
 
-  /** @param {import("./nodes.js").Nodes} nodes */
-  constructor(nodes) {
+  /**
+   * @param {import("./nodes.js").Nodes} nodes
+   * @param {() => number} singleMs returns the time of the quickest append that was a request of its own
+   */
+  constructor(nodes, singleMs) {
     this.#nodes = nodes;
+    this.#singleMs = singleMs;
     this.#address = nodes.current;
     /** Resolves at the end, with whether the stream has ever worked. */
     this.ended = this.#run();
@@ -79,16 +92,24 @@ export class AppendStream {
   async #read({ body }, attempt) {
     try {
       for await (const line of body ? lines(body) : []) {
-        this.#works ||= line === "";
+        if (line === "" && !this.#works) this.#probed();
         if (line === "") continue;
         const answer = JSON.parse(line);
         if (answer.id === undefined) return; // the node stops, or the credential has expired
-        this.#open.get(answer.id)?.settle(answer.problem ? undefined : answer);
+        this.#open.get(answer.id)?.settle(answer.tail === undefined ? undefined : answer);
         if (this.#open.delete(answer.id) && this.#open.size === 0) this.#request?.socket?.unref();
       }
     } finally {
       attempt.release();
     }
+  }
+
+  /** probed notes the answer to an empty line, and sends the next one unless the stream has passed. */
+  #probed() {
+    const now = performance.now();
+    this.#probe = { at: now, passed: now - this.#probe.at < this.#singleMs() + delayMs ? this.#probe.passed + 1 : 0 };
+    this.#works = this.#probe.passed === probes;
+    if (!this.#works) this.#request?.write("\n");
   }
 
   #check() {

@@ -40,6 +40,8 @@ export class Appends {
   #stream;
   /** The appends since a time. After a stream has failed, that time is in the future. */
   #recent = { count: 0, since: 0 };
+  /** The time of the quickest append that was a request of its own, since the last stream. */
+  #singleMs = Infinity;
 
   /** @param {import("./nodes.js").Nodes} nodes */
   constructor(nodes) {
@@ -54,7 +56,12 @@ export class Appends {
    * @returns {Promise<Appended>}
    */
   async send(head, events, init) {
-    const alone = () => this.#nodes.json(runPath(head.runId, "/events"), { ...init, method: "POST", body: events, headers: headersOf(head) });
+    const alone = async () => {
+      const began = performance.now();
+      const answer = await this.#nodes.json(runPath(head.runId, "/events"), { ...init, method: "POST", body: events, headers: headersOf(head) });
+      this.#singleMs = Math.min(this.#singleMs, performance.now() - began);
+      return answer;
+    };
     if (events.length > largeChars || performance.now() < this.#aloneUntil) return alone();
     const stream = this.#usableStream();
     if (!stream && this.#requests < maxRequests) return this.#count(alone());
@@ -71,9 +78,10 @@ export class Appends {
     const now = performance.now();
     if (now > this.#recent.since + 1000) this.#recent = { count: 0, since: now };
     if (now < this.#recent.since || ++this.#recent.count < busyAppends || !this.#nodes.canUpload) return undefined;
-    this.#stream = new AppendStream(this.#nodes);
+    this.#stream = new AppendStream(this.#nodes, () => this.#singleMs);
     void this.#stream.ended.then((worked) => {
       this.#stream = undefined;
+      this.#singleMs = Infinity;
       this.#recent = { count: 0, since: performance.now() + (worked ? 0 : afterRejectionMs) };
     });
   }
@@ -114,11 +122,11 @@ export class Appends {
       await this.#nodes.send("/v1/append", { method: "POST", body, once: true }, async (response) => {
         for await (const line of lines(response.body ?? new Blob().stream())) {
           const answer = JSON.parse(line || "{}"); // an empty line is a heartbeat
-          appends[answer.id]?.settle(answer.problem ? undefined : answer);
+          appends[answer.id]?.settle(answer.tail === undefined ? undefined : answer);
         }
       });
     } catch (error) {
-      const rejected = error instanceof RunlogError && error.status !== undefined && !isTransient(error); // for example by an old node
+      const rejected = error instanceof RunlogError && error.status !== undefined && error.status < 500 && !isTransient(error); // for example by an old node
       this.#aloneUntil = performance.now() + (rejected ? afterRejectionMs : afterFailureMs);
     }
     for (const { settle } of appends) settle();

@@ -1,7 +1,10 @@
 import { warnOfKeyInPage } from "./access.js";
-import { RunlogError, problemOf } from "./error.js";
+import { RunlogError } from "./error.js";
+import { ForeignAnswer, jsonOf, problemOf } from "./foreign.js";
 import { NodeHttp, hasOwnDispatcher, isNodesFetch } from "./node-http.js";
 import { pause } from "./pause.js";
+import { followed } from "./redirects.js";
+import { warnOnce } from "./warnings.js";
 
 /**
  * @typedef {Object} Init
@@ -15,7 +18,7 @@ import { pause } from "./pause.js";
  * @property {boolean} [once] make only one attempt, because the caller repeats the request in another form
  * @property {number} [attemptMs] how long one node may take to answer
  * @property {boolean} [polls] the node may be silent for long. So the request moves on when another one gets no answer from that node
- * @property {(failure: RunlogError) => boolean} [repeat] which rejections mean: ask again. The default is `isTransient`
+ * @property {(failure: RunlogError) => boolean} [repeat] which rejections of runlog mean: ask again. The default is `isTransient`
  */
 
 /** Answers that mean: ask again, maybe another node. */
@@ -23,6 +26,11 @@ const transient = new Set([408, 429, 500, 502, 503, 504]);
 
 /** @param {RunlogError} failure */
 export const isTransient = ({ status = 0 }) => transient.has(status);
+
+/** If runlog has never answered a client, pages with another status mean a wrong address after this time. A deploy of a proxy is shorter. */
+const wrongAddressMs = 3000;
+/** No proxy has a limit for bodies below this size. Its 413 is then a fault like any other. */
+const smallBytes = 4096;
 
 /**
  * Nodes sends requests to the nodes of a cluster, one node after another, until one answers. A request may reach the
@@ -44,8 +52,10 @@ export class Nodes {
   #credential;
   /** @type {((error: RunlogError) => void) | undefined} */
   #onRetry;
-  /** The attempts that poll, with their nodes. @type {Map<Attempt, number>} */
-  #polls = new Map();
+  /** The attempts in progress. @type {Set<Attempt>} */
+  #attempts = new Set();
+  /** Whether runlog has ever answered. */
+  #reached = false;
 
   /**
    * @param {string | readonly string[]} urls
@@ -82,14 +92,13 @@ export class Nodes {
     if (json !== undefined) init.body = JSON.stringify(json);
     return this.send(path, init, async (response, attempt) => {
       attempt.extend(timeFor(Number(response.headers.get("Content-Length") ?? 4e6)));
-      const text = await response.text();
-      return text && JSON.parse(text);
+      return jsonOf(response, path, init.method);
     });
   }
 
   /**
    * send resolves with what `use` makes of the first final answer. If `use` fails, for instance because the connection
-   * breaks, the request is repeated.
+   * breaks, the request is repeated. `use` must throw a ForeignAnswer if the answer is not from runlog.
    * @template T
    * @param {string} path
    * @param {Init} init
@@ -99,13 +108,16 @@ export class Nodes {
   async send(path, { body, patienceMs = 60_000, attemptMs = timeFor(body?.length ?? 0), repeat = isTransient, once, polls, signal, headers, method, upload, web }, use) {
     const deadline = Date.now() + patienceMs;
     let renewed = false;
+    /** The last answers, if all of them are foreign and do not say that the fault passes. @type {{ count: number, since: number } | undefined} */
+    let pages;
     for (let failures = 0; ; ) {
       signal?.throwIfAborted();
       const at = this.#at;
-      const attempt = new Attempt(signal, attemptMs);
-      if (polls) this.#polls.set(attempt, at);
+      const attempt = new Attempt(signal, attemptMs, at, polls);
+      this.#attempts.add(attempt);
       const access = this.#authorize();
       let failure;
+      let foreign = false;
       let waitMs = 0;
       try {
         const given = typeof this.#headers === "function" ? await this.#headers() : this.#headers;
@@ -113,26 +125,36 @@ export class Nodes {
         warnOfKeyInPage(credential);
         const request = { method, body, upload, headers: { ...given, ...(credential && { Authorization: `Bearer ${credential}` }), ...headers } };
         const response = await this.#exchange(at, path, request, attempt, web);
-        if (response.ok) return await use(response, attempt);
-        failure = await problemOf(response);
-        if (response.status === 401 && typeof this.#access === "function" && !renewed) {
-          renewed = true;
-          this.#forget(access);
-          continue;
-        }
-        if (!repeat(failure)) throw failure;
-        // Another node may still have its copy of the run, but waiting does not help.
-        if (failure.code === "archive_damaged" && failures + 1 >= this.#urls.length) throw failure;
         waitMs = 1000 * Number(response.headers.get("Retry-After"));
+        if (response.ok) {
+          const result = await use(response, attempt);
+          this.#reached ||= !once;
+          return result;
+        }
+        failure = await problemOf(response);
+        this.#reached = true;
       } catch (error) {
         signal?.throwIfAborted();
         if (error instanceof RunlogError) throw error;
-        failure = new RunlogError("unreachable", `${this.#urls[at]} does not answer: ${reasonOf(error)}`, { cause: error });
-        if (error !== silent) this.#movePolls(at);
+        failure = unreachable(this.#urls[at], error);
+        foreign = error instanceof ForeignAnswer;
+        // Behind a single address, the polls can be at other nodes. So only a silence makes them move.
+        const isSilent = failure.status === 504 || attempt.late;
+        if (isSilent || (!foreign && error !== silent && this.#urls.length > 1)) this.#move(at, ({ polls }) => polls);
       } finally {
-        this.#polls.delete(attempt);
+        this.#attempts.delete(attempt);
         attempt.answered();
       }
+      if (failure.status === 401 && typeof this.#access === "function" && !renewed) {
+        renewed = true;
+        this.#forget(access);
+        continue;
+      }
+      if (failure.code !== "unreachable" && !repeat(failure)) throw failure;
+      // Another node may still have its copy of the run, but waiting does not help.
+      if (failure.code === "archive_damaged" && failures + 1 >= this.#urls.length) throw failure;
+      pages = foreign && isLasting(failure) ? { count: (pages?.count ?? 0) + 1, since: pages?.since ?? Date.now() } : undefined;
+      if (pages && pages.count >= this.#urls.length) this.#judge(failure, Date.now() - pages.since, body?.length ?? 0);
       this.#leave(at);
       failures++;
       const wait = this.#backoff(failures, waitMs);
@@ -141,6 +163,32 @@ export class Nodes {
       if (once) throw failure;
       await pause(wait, signal);
     }
+  }
+
+  /**
+   * judge throws if it is useless to repeat a request that has got a page from each address.
+   * @param {RunlogError} failure the last page
+   * @param {number} ms since the first one
+   * @param {number} bytes of the request
+   */
+  #judge(failure, ms, bytes) {
+    const { status, problem, message } = failure;
+    if (status === 413 && bytes > smallBytes) throw new RunlogError("too_large", "a proxy rejected the request as too large", { problem });
+    if (ms < wrongAddressMs) return;
+    if (!this.#reached) throw failure;
+    warnOnce(`${message}. The request is repeated.`, `a page with the status ${status}`);
+  }
+
+  /**
+   * probe asks the current node a cheap question. If no answer comes in time, all requests at that node are repeated elsewhere.
+   * @param {number} ms
+   * @param {AbortSignal} [signal]
+   */
+  async probe(ms, signal) {
+    const at = this.#at;
+    await this.json("/v1/access", { signal, attemptMs: ms, patienceMs: 0, once: true }).catch((error) => {
+      if (!signal?.aborted && error.code === "unreachable" && error.status === undefined) this.#move(at, () => true);
+    });
   }
 
   /**
@@ -154,14 +202,12 @@ export class Nodes {
    */
   async #exchange(at, path, request, attempt, web) {
     attempt.throwIfAborted();
-    if (this.#direct && this.canUpload && !web) {
-      const answer = await this.#direct[at].send(path, request, attempt);
-      if (answer.status < 300 || answer.status >= 400 || answer.headers.get("Location") === null) return answer;
-      void answer.body?.getReader().cancel();
-      this.#direct = undefined; // a proxy redirects, and `fetch` knows the rules for that
-    }
-    const { method, headers, body } = request;
-    return this.#fetch(this.#urls[at] + path, { ...(method && { method }), headers, body, signal: attempt.signal, cache: "no-store" });
+    const { method, headers, body } = request, base = this.#urls[at];
+    if (path.includes("%2F")) keepSlashes(headers, base, path);
+    /** @param {string} url @param {"manual" | "follow"} redirect */
+    const fetch = (url, redirect) => this.#fetch(url, { ...(method && { method }), headers, body, redirect, signal: attempt.signal, cache: "no-store" });
+    const answer = await (this.#direct && this.canUpload && !web ? this.#direct[at].send(path, request, attempt) : fetch(base + path, "manual"));
+    return answer.ok ? answer : followed(answer, base + path, request, fetch);
   }
 
   /** authorize returns the credential. A function is asked for a new one only when the last one is no longer valid. */
@@ -178,9 +224,13 @@ export class Nodes {
     if (this.#credential === credential) this.#credential = undefined;
   }
 
-  /** movePolls ends the attempts that poll at a node that does not answer. @param {number} at */
-  #movePolls(at) {
-    if (this.#urls.length > 1) for (const [attempt, node] of this.#polls) if (node === at) attempt.abort(silent);
+  /**
+   * move ends some attempts at an address that does not answer. Behind the address of a proxy, their repetitions can reach another node.
+   * @param {number} at
+   * @param {(attempt: Attempt) => boolean | undefined} which
+   */
+  #move(at, which) {
+    for (const attempt of this.#attempts) if (attempt.at === at && which(attempt)) attempt.abort(silent);
   }
 
   /** next makes the following requests go to another node. */
@@ -217,6 +267,8 @@ class Attempt {
   #aborted;
   /** Ends the request. @type {((why: unknown) => void) | undefined} */
   onAbort;
+  /** Whether the answer has not begun in time. */
+  late = false;
   #caller;
   #timer;
   #stop = () => this.abort(this.#caller?.reason);
@@ -224,10 +276,17 @@ class Attempt {
   /**
    * @param {AbortSignal | undefined} caller
    * @param {number} ms
+   * @param {number} at its node
+   * @param {boolean | undefined} polls
    */
-  constructor(caller, ms) {
+  constructor(caller, ms, at, polls) {
+    this.at = at;
+    this.polls = polls;
     this.#caller = caller;
-    this.#timer = setTimeout(() => this.abort(new Error(`no answer within ${ms} ms`)), ms);
+    this.#timer = setTimeout(() => {
+      this.late = true;
+      this.abort(new Error(`no answer within ${ms} ms`));
+    }, ms);
     caller?.addEventListener("abort", this.#stop, { once: true });
   }
 
@@ -293,6 +352,29 @@ function baseOf(address) {
   if (url.username || url.password) throw new TypeError("runlog: send the user name and password in `headers`, not in the address");
   return url.origin + url.pathname.replace(/\/+$/, "");
 }
+
+/**
+ * keepSlashes repeats the path in a header, because some proxies decode the "/" of an id. A page does that only below a path of a
+ * proxy, because the header costs it another request.
+ * @param {Record<string, string>} headers
+ * @param {string} base
+ * @param {string} path
+ */
+function keepSlashes(headers, base, path) {
+  const [route] = path.split("?", 1);
+  if (route.includes("%2F") && (!("document" in globalThis) || new URL(base).pathname !== "/")) headers["Runlog-Path"] = route;
+}
+
+/** isLasting reports whether the status of a foreign answer is one that a wrong address would give. @param {RunlogError} failure */
+const isLasting = (failure) => !isTransient(failure) && (failure.status ?? 0) < 500;
+
+/**
+ * @param {string} url
+ * @param {unknown} cause
+ */
+const unreachable = (url, cause) => cause instanceof ForeignAnswer
+  ? new RunlogError("unreachable", `the answer of ${url} is not from a runlog node: ${cause.message}`, { problem: { status: cause.status } })
+  : new RunlogError("unreachable", `${url} does not answer: ${reasonOf(cause)}`, { cause });
 
 /** @param {any} error */
 const reasonOf = (error) => error?.cause?.message || error?.cause?.code || error?.message || error?.code || String(error);

@@ -1,10 +1,11 @@
 import { RunlogError } from "./error.js";
+import { checkEvents } from "./foreign.js";
 import { lineGroups } from "./lines.js";
 import { runPath, threadPath } from "./nodes.js";
 import { pause } from "./pause.js";
 
 /** Nodes send something every 15 s. A connection that is silent for longer than this is dead. */
-const silentMs = 35_000;
+const silentMs = 20_000;
 
 /**
  * tail yields each event after an offset once and in order, through any node. It ends with the run.
@@ -76,8 +77,10 @@ async function* connections(nodes, path, live, signal) {
  * @param {AbortSignal | undefined} signal
  */
 function open(nodes, path, signal) {
-  return nodes.send(path, { headers: { Accept: "text/event-stream" }, signal, patienceMs: Infinity }, ({ status, body }, attempt) =>
-    status === 204 || !body ? null : { body, attempt: attempt.keep() });
+  return nodes.send(path, { headers: { Accept: "text/event-stream" }, signal, patienceMs: Infinity }, async (response, attempt) => {
+    await checkEvents(response);
+    return response.status === 204 || !response.body ? null : { body: response.body, attempt: attempt.keep() };
+  });
 }
 
 /**

@@ -8,7 +8,7 @@ it("a tail waits for the bucket, but asks each node only once for a damaged run"
   let asked = 0;
   const fetch = async () => {
     const problem = problems[Math.min(asked++, problems.length - 1)];
-    return Response.json(problem, { status: problem.status, headers: { "Content-Type": "application/problem+json" } });
+    return Response.json({ ...problem, type: `urn:runlog:problem:${problem.code}` }, { status: problem.status, headers: { "Content-Type": "application/problem+json" } });
   };
   const log = runlog(["http://n1.test", "http://n2.test"], { fetch });
   await assert.rejects(log.tail("r").next(), { code: "archive_damaged" });

@@ -6,7 +6,7 @@ import { after, before, describe, it } from "node:test";
 import { promisify } from "node:util";
 import { runlog } from "../index.js";
 import { recordsOf } from "./hosts.js";
-import { startCluster, until } from "./stage.js";
+import { refusal, startCluster, until } from "./stage.js";
 
 /** @type {import("./stage.js").Cluster} */
 let cluster;
@@ -214,7 +214,7 @@ describe("serve", () => {
 
   it("does not claim a run again and again whose appends fail", async () => {
     const { runId } = await log.ask(question("?"), { agent: "refused" });
-    const host = spied("/events", async () => new Response("blocked", { status: 403 }), { leaseMs: 1000, maxTakeovers: 1 });
+    const host = spied("/events", async () => refusal(403, "forbidden"), { leaseMs: 1000, maxTakeovers: 1 });
     let calls = 0;
     const serving = host.serve((run) => (calls++, echo(run)), { agent: "refused", onEnd() {} });
     assert.equal(await endOf(runId), "failed");
@@ -280,7 +280,7 @@ describe("a cancel", () => {
 
   it("comes with a renewal if the node is too old, which is asked only once", async () => {
     let requests = 0;
-    const host = spied("/v1/cancels", async () => (requests++, Response.json({ code: "not_found" }, { status: 404 })), { leaseMs: 4000 });
+    const host = spied("/v1/cancels", async () => (requests++, refusal(404, "not_found")), { leaseMs: 4000 });
     const run = await host.record(({ step, signal }) => step("wait", () => aborted(signal)));
     await until("the request", () => requests > 0);
     await log.cancel(run.runId);

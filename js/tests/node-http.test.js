@@ -12,7 +12,7 @@ import { until } from "./stage.js";
  * @param {import("node:test").TestContext} t
  * @param {import("node:http").RequestListener} [answer]
  */
-async function mock(t, answer = (_, response) => response.end('{"runId":"r"}')) {
+async function mock(t, answer = ({ headers }, response) => response.setHeader("Content-Type", headers.accept ?? "application/json").end('{"runId":"r"}')) {
   /** @type {import("node:http").IncomingMessage[]} */
   const requests = [];
   const server = createServer((request, response) => (requests.push(request), answer(request, response)));
@@ -58,13 +58,6 @@ it("a global dispatcher gets the requests, also if it is set later", async (t) =
     await log.run("r");
   }
   assert.deepEqual(byFetch().slice(1), [true, true, true, false]);
-});
-
-it("a redirect is followed", async (t) => {
-  const node = await mock(t);
-  const { url } = await mock(t, (request, response) => response.writeHead(307, { Location: node.url + request.url }).end());
-  assert.deepEqual(await runlog(url).ask({}), { runId: "r", threadId: undefined });
-  assert.deepEqual(node.requests.map(({ method }) => method), ["POST"]);
 });
 
 it("a large answer is read whole, also if it is compressed, and one that breaks is asked for again", async (t) => {

@@ -3,7 +3,7 @@ import { after, before, describe, it } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { RunlogError, runlog } from "../index.js";
 import { turns } from "./agent.js";
-import { startCluster, until } from "./stage.js";
+import { refusal, startCluster, until } from "./stage.js";
 
 /** @type {Awaited<ReturnType<typeof startCluster>>} */
 let cluster;
@@ -303,7 +303,7 @@ describe("access", () => {
       const credential = new Headers(init?.headers).get("Authorization");
       sent.push(credential);
       if (credential === "Bearer 2") return Response.json({ runId: "r" });
-      return Response.json({ code: "unauthenticated", status: 401, detail: "expired" }, { status: 401 });
+      return refusal(401, "unauthenticated", "expired");
     };
     let asked = 0;
     const renewing = runlog("http://node", { fetch: node, access: async () => String(++asked) });

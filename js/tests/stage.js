@@ -242,6 +242,14 @@ export function failingFetch(fault) {
 }
 
 /**
+ * refusal returns an error answer as a node gives it.
+ * @param {number} status
+ * @param {string} code
+ * @param {string} [detail]
+ */
+export const refusal = (status, code, detail = code) => Response.json({ type: `urn:runlog:problem:${code}`, status, code, detail }, { status });
+
+/**
  * random returns a repeatable sequence of numbers from 0 to 1.
  * @param {number} seed
  */

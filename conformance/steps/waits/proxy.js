@@ -12,7 +12,7 @@ const lines = new Map();
 async function forward(asked, answer) {
   const { method, url = "", headers } = asked;
   // Hosts then send each append alone, as they do to an old node.
-  if (url === "/v1/append") return void answer.writeHead(404, { "Content-Type": "application/problem+json", Connection: "close" }).end('{"code":"not_found","status":404}');
+  if (url === "/v1/append") return void answer.writeHead(404, { "Content-Type": "application/problem+json", Connection: "close" }).end('{"type":"urn:runlog:problem:not_found","code":"not_found","status":404}');
   const body = await buffer(asked);
   const [, run, below] = /^\/v1\/runs\/([^/]+)\/(events|calls|wait|place)\b/.exec(url) ?? [];
   const isWrite = run && method !== "GET" && !(below === "wait" && "waitMs" in JSON.parse(String(body)));

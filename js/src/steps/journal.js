@@ -8,7 +8,7 @@ import { Past, takeEvents } from "./past.js";
 import { retriedRecords } from "./retried.js";
 
 /** Whether a node refuses step records because it, or another member, has an older version. @param {unknown} error */
-const needsUpgrade = (error) => hasCode(error, "upgrade_pending", "not_found") || (hasCode(error, "unreachable") && error.status === 404);
+const needsUpgrade = (error) => hasCode(error, "upgrade_pending", "not_found");
 
 /** Journal reads what the earlier hosts of a run have left in the log. */
 export class Journal {

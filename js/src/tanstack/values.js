@@ -1,7 +1,18 @@
 import { hasCode } from "../error.js";
+import { ForeignAnswer } from "../foreign.js";
 
 /** An offset of a stream is the number of messages before it, in 20 digits. */
 const offsetOf = (/** @type {number} */ count) => String(count).padStart(20, "0");
+
+/**
+ * nextOf returns the offset behind an answer of a stream. Each answer of runlog has it.
+ * @param {import("../node-http.js").Answer} response
+ */
+async function nextOf(response) {
+  const next = response.headers.get("Stream-Next-Offset");
+  if (next === null) throw new ForeignAnswer(response, await response.text());
+  return Number(next);
+}
 
 /**
  * nameOf returns the name of a stream. Parts may contain any characters, and different parts give different names.
@@ -34,13 +45,16 @@ export class Values {
    */
   create(values) {
     const init = { method: "PUT", headers: { "Content-Type": "application/json" }, body: JSON.stringify(values) };
-    return this.#nodes.send(this.#path, init, ({ status }) => status === 201);
+    return this.#nodes.send(this.#path, init, async (response) => {
+      await nextOf(response);
+      return response.status === 201;
+    });
   }
 
   /** length is 0 if there is no list. */
   async length() {
     try {
-      return await this.#nodes.send(`${this.#path}?offset=now`, {}, ({ headers }) => Number(headers.get("Stream-Next-Offset")));
+      return await this.#nodes.send(`${this.#path}?offset=now`, {}, nextOf);
     } catch (error) {
       if (hasCode(error, "stream_not_found")) return 0;
       throw error;
@@ -58,6 +72,7 @@ export class Values {
     for (;;) {
       const path = `${this.#path}?offset=${offsetOf(index + values.length)}`;
       const { page, last } = await this.#nodes.send(path, {}, async (response, attempt) => {
+        await nextOf(response);
         attempt.extend(300_000);
         return { page: JSON.parse(await response.text()), last: response.headers.get("Stream-Up-To-Date") !== null };
       });
@@ -90,7 +105,7 @@ export class Values {
   async addJson(json, index) {
     const headers = { "Content-Type": "application/json", ...(index !== undefined && { "Stream-Seq": offsetOf(index) }) };
     try {
-      await this.#nodes.json(this.#path, { method: "POST", headers, body: `[${json}]` });
+      await this.#nodes.send(this.#path, { method: "POST", headers, body: `[${json}]` }, async (response) => (await nextOf(response), response.text()));
       return true;
     } catch (error) {
       if (hasCode(error, "stream_seq_conflict")) return false;

@@ -4,7 +4,7 @@ import { join } from "node:path";
 import process from "node:process";
 import { createInterface } from "node:readline";
 import { runlog } from "../../index.js";
-import { problemOf } from "../error.js";
+import { problemOf } from "../foreign.js";
 import { wrong } from "../options.js";
 
 /** The most that one skip can move the time: 400 days. */

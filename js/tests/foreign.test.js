@@ -1,0 +1,124 @@
+// Answers that are not from runlog. The node and the proxy are mocks. conformance/proxies has real ones.
+import assert from "node:assert/strict";
+import { once } from "node:events";
+import { createServer } from "node:http";
+import { describe, it } from "node:test";
+import { runlog } from "../index.js";
+import { Appends } from "../src/appends.js";
+import { Nodes } from "../src/nodes.js";
+import { until } from "./stage.js";
+
+/** @typedef {import("node:http").RequestListener} Listener */
+
+/**
+ * mock returns the address of a server.
+ * @param {import("node:test").TestContext} t
+ * @param {Listener} answer
+ */
+async function mock(t, answer) {
+  const server = createServer(answer);
+  await once(server.listen(0, "127.0.0.1"), "listening");
+  t.after(() => server.close().closeAllConnections());
+  return `http://127.0.0.1:${/** @type {import("node:net").AddressInfo} */ (server.address()).port}`;
+}
+
+/** node answers each request of these tests. @type {Listener} */
+const node = ({ headers }, response) => headers.accept === "text/event-stream"
+  ? response.setHeader("Content-Type", "text/event-stream").end('id: 0\ndata: {"type":"RUN_FINISHED"}\n\n')
+  : response.end('{"runId":"r","tail":5,"open":true,"level":11,"runs":[]}');
+
+/** @type {(status: number, body?: string, headers?: Record<string, string>) => Listener} */
+const page = (status, body = "", headers = {}) => (_, response) => response.writeHead(status, headers).end(body);
+
+const pages = {
+  "a login page": page(200, "<html>Sign in</html>"),
+  "an empty success": page(200),
+  "other JSON": page(200, '{"status":"ok"}'),
+  "a redirect": page(302, "", { Location: "/login" }),
+  401: page(401),
+  "JSON with a code": page(403, '{"code":"fenced","message":"no"}'),
+  "another's problem": page(404, '{"type":"about:blank","code":"run_not_found"}'),
+  "413 for all": page(413),
+  521: page(521, "<html>Web server is down</html>"),
+};
+
+const head = { runId: "r", runEpoch: 1, producerId: "p", producerEpoch: 1, producerSeq: 0 };
+const append = (/** @type {Nodes} */ nodes, events = "[]") => new Appends(nodes).send(head, events, { signal: new AbortController().signal, patienceMs: Infinity });
+
+/** Each use fails unless it gets the answer of the node. @type {Record<string, (log: any) => Promise<unknown>>} */
+const uses = {
+  ask: async (log) => assert.equal((await log.ask({})).runId, "r"),
+  append: async (log) => assert.equal((await append(log._nodes)).tail, 5),
+  tail: async (log) => assert.equal((await log.tail("r").next()).value?.offset, 0),
+  connect: async (log) => assert.match(await (await log.connect({ threadId: "t" })).text(), /RUN_FINISHED/),
+  serve: (log) => log.serve(() => {}, { idleMs: 1 }),
+};
+
+describe("the page of a proxy", { concurrency: true }, () => {
+  for (const [kind, answer] of Object.entries(pages)) {
+    it(`is no answer: ${kind}`, async (t) => {
+      await Promise.all(Object.values(uses).map(async (use) => {
+        let left = 0;
+        const log = runlog(await mock(t, (request, response) => (left > 0 ? answer : node)(request, response)), { onRetry: () => void left-- });
+        await use(log);
+        left = 2;
+        await use(log);
+        assert.equal(left, 0);
+      }));
+    });
+
+    if (kind !== "521") it(`means a wrong address if runlog has never answered: ${kind}`, async (t) => {
+      const url = await mock(t, answer);
+      await Promise.all(Object.values(uses).map((use) => assert.rejects(use(runlog(url)), { code: "unreachable", message: /not from a runlog node/ })));
+    });
+  }
+
+  it("can last long at a right address", async (t) => {
+    const warn = t.mock.method(console, "warn", () => {});
+    let blocked = false;
+    const log = runlog(await mock(t, (request, response) => (blocked && warn.mock.callCount() === 0 ? page(410) : node)(request, response)));
+    await uses.ask(log);
+    blocked = true;
+    await uses.tail(log);
+    assert.match(String(warn.mock.calls[0].arguments[0]), /not from a runlog node: 410/);
+  });
+});
+
+it("a large request fails at once if each address has a lower limit", async (t) => {
+  const limited = await mock(t, page(413)), large = JSON.stringify(["x".repeat(20_000)]);
+  await assert.rejects(append(new Nodes(limited), large), { code: "too_large", message: /a proxy/ });
+  assert.equal((await append(new Nodes([limited, await mock(t, node)]), large)).tail, 5);
+});
+
+it("a redirect is followed only if it leaves the request as it is", async (t) => {
+  for (const options of [{}, { fetch }, { access: "secret" }]) {
+    for (const status of [301, 302, 303, 307, 308]) {
+      for (const method of ["GET", "POST", "PUT"]) {
+        /** @type {unknown[]} */
+        const arrived = [];
+        const to = await mock(t, (request, response) => (arrived.push(request.method), node(request, response)));
+        const sent = new Nodes(await mock(t, page(status, "", { Location: to })), options).json("/v1/runs", { method, once: true });
+        const follows = !("access" in options) && (method === "GET" || status >= 307);
+        await (follows ? sent : assert.rejects(sent, { code: "unreachable", message: new RegExp(`${status} redirect to ${to}`) }));
+        assert.deepEqual(arrived, follows ? [method] : []);
+      }
+    }
+  }
+});
+
+it("requests leave a node that does not answer a probe", async (t) => {
+  let asked = false;
+  const nodes = new Nodes([await mock(t, () => (asked = true)), await mock(t, node)]);
+  const open = nodes.json("/v1/runs", { attemptMs: 600_000 });
+  await until("the request", () => asked);
+  await nodes.probe(10);
+  assert.equal((await open).runId, "r");
+});
+
+it("a poll moves when the proxy in front of it reports a silent node", async (t) => {
+  const answers = [() => {}, page(504)];
+  const nodes = new Nodes(await mock(t, (request, response) => (answers.shift() ?? node)(request, response)));
+  const poll = nodes.json("/v1/cancels", { attemptMs: 600_000, polls: true });
+  await until("the poll", () => answers.length === 1);
+  await Promise.all([nodes.json("/v1/runs"), poll]);
+});
