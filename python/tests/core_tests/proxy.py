@@ -15,6 +15,11 @@ It returns `before` or `after` to break the connection then, an answer, or None.
 """
 
 
+def refusal(status: int, code: str) -> tuple[int, bytes]:
+    """Returns an error answer as a node gives it."""
+    return status, f'{{"type":"urn:runlog:problem:{code}","code":"{code}"}}'.encode()
+
+
 @contextmanager
 def proxy(node: str, fault: Fault, saw: Callable[[str, Message], object] = lambda *_: None) -> Iterator[str]:
     """`saw` gets the path and the headers of each request."""

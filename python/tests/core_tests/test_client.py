@@ -12,7 +12,7 @@ from typing import Any
 
 import pytest
 import travel
-from proxy import proxy
+from proxy import proxy, refusal
 
 import ledger
 import runlog
@@ -152,7 +152,7 @@ async def test_each_event_is_stored_once_if_answers_get_lost(stage: Stage, seed:
 
 
 async def test_a_host_waits_for_nodes_that_know_steps(stage: Stage) -> None:
-    old = [(404, b'{"code":"not_found"}')] * 2
+    old = [refusal(404, "not_found")] * 2
 
     def fault(_: str, path: str) -> tuple[int, bytes] | None:
         assert not (old and ledger.entries())
@@ -196,7 +196,7 @@ async def test_each_node_is_asked_once_for_a_damaged_run(cluster: Cluster) -> No
 
     def damaged(method: str, path: str) -> tuple[int, bytes]:
         asked.append(path)
-        return 500, b'{"code":"archive_damaged","detail":"the pack is missing"}'
+        return refusal(500, "archive_damaged")
 
     with proxy(cluster.urls[0], damaged) as first, proxy(cluster.urls[1], damaged) as second:
         async with runlog.Client([first, second]) as log:

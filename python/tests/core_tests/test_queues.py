@@ -8,7 +8,7 @@ from datetime import datetime, timedelta, timezone
 from typing import Any
 
 import pytest
-from proxy import proxy
+from proxy import proxy, refusal
 
 import ledger
 import runlog
@@ -155,7 +155,7 @@ async def test_a_run_whose_appends_are_rejected_is_not_claimed_again_at_once(
     stage: Stage, caplog: pytest.LogCaptureFixture
 ) -> None:
     def fault(method: str, path: str) -> tuple[int, bytes] | None:
-        return (403, b'{"code":"forbidden"}') if method == "POST" and path.endswith("/events") else None
+        return refusal(403, "forbidden") if method == "POST" and path.endswith("/events") else None
 
     run_id = await stage.ask()
     with proxy(stage.cluster.urls[0], fault) as url:
@@ -168,7 +168,7 @@ async def test_a_run_whose_appends_are_rejected_is_not_claimed_again_at_once(
 async def test_an_old_cluster(stage: Stage, caplog: pytest.LogCaptureFixture, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("runlog._cluster._levels._UPGRADE_TIME", 0.1)
     old, paths = {"/v1/access": (200, b'{"open":true}')}, []
-    old |= dict.fromkeys(["/v1/claims", "/v1/cancels"], (404, b'{"code":"not_found"}'))
+    old |= dict.fromkeys(["/v1/claims", "/v1/cancels"], refusal(404, "not_found"))
     with proxy(stage.cluster.urls[0], lambda _, path: paths.append(path) or old.get(path.partition("?")[0])) as url:
         async with stage.serving(echo, urls=url) as server:
             of_queues = {"agent": "a"}, {"on_busy": "enqueue"}, {"start_at": 0}, {"limit": {"key": "k", "max": 1}}
@@ -187,7 +187,7 @@ async def test_a_full_queue_is_an_error_at_once(stage: Stage) -> None:
     posts = []
 
     def full(method: str, _: str) -> tuple[int, bytes] | None:
-        return posts.append(method) or (429, b'{"code":"queue_full"}') if method == "POST" else None
+        return posts.append(method) or refusal(429, "queue_full") if method == "POST" else None
 
     with proxy(stage.cluster.urls[0], full) as url:
         async with runlog.Client(url) as log:

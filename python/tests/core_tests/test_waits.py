@@ -10,7 +10,7 @@ from datetime import datetime, timedelta, timezone
 from typing import Any
 
 import pytest
-from proxy import proxy
+from proxy import proxy, refusal
 
 import ledger
 import runlog
@@ -180,7 +180,7 @@ async def test_a_forbidden_inbox_fails_its_step(stage: Stage, wait: int) -> None
         with pytest.raises(runlog.StepFailed, match="forbidden"):
             await run.inbox("message", wait=wait)
 
-    forbidden = (403, b'{"code":"forbidden"}')
+    forbidden = refusal(403, "forbidden")
     with proxy(stage.cluster.urls[0], lambda _, path: forbidden if path.endswith(("/inbox", "/wait")) else None) as url:
         await stage.served(agent, urls=url)
 

@@ -5,6 +5,7 @@ import json
 import math
 import time
 from dataclasses import dataclass
+from http import HTTPStatus
 
 from .._errors import RunlogError
 from .._events import Json, to_bytes
@@ -129,13 +130,14 @@ class Appends:
         try:
             async with self._nodes.attempt("POST", "/v1/append", body) as response:
                 if not response.is_success:  # for example from an old node
-                    self._stop_sharing(_AFTER_FAILURE if response.status in TRANSIENT else _AFTER_REJECTION)
+                    passes = response.status in TRANSIENT or response.status >= HTTPStatus.INTERNAL_SERVER_ERROR
+                    self._stop_sharing(_AFTER_FAILURE if passes else _AFTER_REJECTION)
                     return
                 async for line in response.lines():
                     answer = json.loads(line)
                     append = appends[answer.pop("id")]
                     answer.pop("token", None)  # a single append has it in a header
-                    append.settle(None if "problem" in answer else answer)
+                    append.settle(answer if "tail" in answer else None)
             if not all(append.answer.done() for append in appends):  # such as the page of a proxy
                 self._stop_sharing(_AFTER_FAILURE)
         except (RunlogError, ValueError, LookupError, TypeError, AttributeError):

@@ -34,6 +34,7 @@ class Connections:
             address = self._addresses[request.node] = httpx.URL(request.node)
         head = _head_of(request, address)
         connection = self._reused(request.node) or await self._connect(address)
+        connection.node = request.node
         try:
             response = await connection.send(head, request.body, request.silence)
         except BaseException:
@@ -48,6 +49,12 @@ class Connections:
                 connection.abort()
 
         return Answer(request.node, response.status_code, response.headers, connection.next_chunk, close)
+
+    async def abandon(self, node: str) -> None:
+        """See `Transport`."""
+        for connection in [*self._open]:
+            if connection.node == node:
+                connection.abort()
 
     async def close(self) -> None:
         """See `Transport`."""
@@ -116,6 +123,7 @@ class _Connection(asyncio.Protocol):
 
     def __init__(self, open: set["_Connection"]) -> None:
         """The connection is in `open` for as long as it can get a request."""
+        self.node = ""
         self.idle_since = 0.0
         self.loop = asyncio.get_running_loop()
         self._open = open

@@ -8,27 +8,28 @@ from urllib.parse import urlencode
 
 from .._events import Json
 from ._http import Answer
-from ._nodes import TRANSIENT, Nodes, problem_of, thread_path
+from ._nodes import Nodes, Pages, logger, thread_path
 
 
 async def follow_thread(nodes: Nodes, thread_id: str, cursor: str) -> AsyncIterator[tuple[str, Json]]:
     """Yields cursor and event for ever. After a failure, it continues on another node."""
-    failures = 0
+    failures, pages = 0, Pages()
     while True:
         path = thread_path(thread_id, f"/events?{urlencode({'after': cursor})}")
         async with nodes.events(path) as answer:
-            if answer is not None and answer.status not in TRANSIENT:
-                await _check(answer)
+            if answer is None:
+                pages.note(None)
+            elif not answer.has_events:
+                failure = nodes.judge(answer, await answer.read(), pages)
+                if failures % 30 == 7:
+                    logger.warning("a request keeps failing and will be repeated: %s", failure)
+            else:
+                pages.note(None)
                 async for id, event in _events_of(answer):
                     cursor, failures = id or cursor, 0
                     yield cursor, event
         failures += 1
         await asyncio.sleep(min(2.0, 0.02 * 2 ** min(failures, 7)) * random.uniform(0.5, 1))
-
-
-async def _check(answer: Answer) -> None:
-    if not answer.is_success or not answer.header(b"content-type").startswith("text/event-stream"):
-        raise problem_of(answer, await answer.read())
 
 
 async def _events_of(answer: Answer) -> AsyncIterator[tuple[str, Json]]:

@@ -1,5 +1,6 @@
 """One HTTP request and its answer. httpx sends the requests that go through a proxy, and `Connections` all others."""
 
+import functools
 import ipaddress
 import ssl
 import urllib.request
@@ -52,6 +53,11 @@ class Answer:
         """Whether the status is 2xx."""
         return 200 <= self.status < 300
 
+    @property
+    def has_events(self) -> bool:
+        """Whether it is a stream of server-sent events."""
+        return self.is_success and self.header(b"content-type").startswith("text/event-stream")
+
     def header(self, name: bytes) -> str:
         """Returns the header with a name in lower case, or an empty string."""
         return next((value.decode("latin-1") for key, value in self.headers if key.lower() == name), "")
@@ -80,6 +86,9 @@ class Transport(Protocol):
     async def send(self, request: Request) -> Answer:
         """Returns as soon as the headers of the answer are there. It raises NoAnswer or InvalidRequest."""
 
+    async def abandon(self, node: str) -> None:
+        """Breaks the connections to a node, and maybe others. Their requests get NoAnswer."""
+
     async def close(self) -> None:
         """Closes all connections."""
 
@@ -88,9 +97,9 @@ class ThroughProxy:
     """A transport that follows the proxy settings of the environment."""
 
     def __init__(self, trust: ssl.SSLContext) -> None:
-        self._http = httpx.AsyncClient(
-            verify=trust, limits=httpx.Limits(max_keepalive_connections=MAX_IDLE_CONNECTIONS)
-        )
+        limits = httpx.Limits(max_keepalive_connections=MAX_IDLE_CONNECTIONS)
+        self._new_client = functools.partial(httpx.AsyncClient, verify=trust, limits=limits)
+        self._http = self._new_client()
 
     async def send(self, request: Request) -> Answer:
         """See `Transport`."""
@@ -112,6 +121,12 @@ class ThroughProxy:
                 raise NoAnswer(str(error) or type(error).__name__) from error
 
         return Answer(node, response.status_code, response.headers.raw, next_chunk, response.aclose)
+
+    async def abandon(self, node: str) -> None:
+        """See `Transport`."""
+        if not self._http.is_closed:
+            old, self._http = self._http, self._new_client()
+            await old.aclose()
 
     async def close(self) -> None:
         """See `Transport`."""

@@ -2,8 +2,8 @@
 
 import asyncio
 import itertools
-import json
 import logging
+import math
 import random
 import time
 from collections.abc import AsyncIterator, Collection, Mapping, Sequence
@@ -17,6 +17,7 @@ from .._errors import RunlogError
 from .._events import Json, to_bytes
 from ._access import Access
 from ._connections import Connections
+from ._foreign import json_of, problem_of
 from ._http import Answer, InvalidRequest, NoAnswer, Request, ThroughProxy, Transport, needs_proxy
 
 logger = logging.getLogger("runlog")
@@ -24,10 +25,27 @@ logger = logging.getLogger("runlog")
 TRANSIENT = {408, 429, 500, 502, 503, 504}
 POLL_TIME = 5.0
 """How long a request waits at a node. It is short, so that a client soon leaves a node that hangs."""
-_SILENT_TIME = 35.0  # in a stream of events, a node sends something every 15 s
+_SILENT_TIME = 20.0  # in a stream of events, a node sends something every 15 s
 _ANSWER_TIME = 15.0  # during an election, a node keeps a write for up to 10 s
+_LATE_TIME = 2.0  # for so long after its wait, the first attempt of an endless poll waits for the answer
+_WRONG_ADDRESS_TIME = 3.0  # a deploy of a proxy is shorter
+_SMALL_BYTES = 4096  # no proxy has a lower limit for bodies. Its 413 is then a fault like any other
 _BYTES_PER_SECOND = 64_000  # the slowest network that is good enough
 _TRUST_HINT = "Give the client an access file, or name the cluster's ca.crt in SSL_CERT_FILE"
+
+
+class Pages:
+    """Counts the foreign answers that one request gets in a row, with a status that a wrong address would give."""
+
+    def __init__(self) -> None:
+        self.count, self.since = 0, 0.0
+
+    def note(self, status: int | None) -> None:
+        """Takes the status of a foreign answer, or None for any other end of an attempt."""
+        is_lasting = status is not None and status not in TRANSIENT and status < HTTPStatus.INTERNAL_SERVER_ERROR
+        if not self.count:
+            self.since = time.monotonic()
+        self.count = self.count + 1 if is_lasting else 0
 
 
 class Nodes:
@@ -46,6 +64,7 @@ class Nodes:
         self._trust, self._has_proxy = access.trust(), needs_proxy(self._urls)
         self._transport: Transport = (ThroughProxy if self._has_proxy else Connections)(self._trust)
         self._closed = False
+        self._reached = False  # whether runlog has ever answered
 
     @property
     def count(self) -> int:
@@ -100,10 +119,11 @@ class Nodes:
         the node to wait. It does not repeat a request that gets one of the `final` codes.
         """
         content = to_bytes(body) if isinstance(body, dict) else body or b""
-        encoded, silence = _encoded({"Accept": "application/json", **(headers or {})}), _silence(len(content), wait)
-        deadline = time.monotonic() + patience
+        encoded = _encoded({"Accept": "application/json", **(headers or {})})
+        deadline, pages = time.monotonic() + patience, Pages()
+        late = _LATE_TIME if wait and patience == math.inf else _ANSWER_TIME
         for failures in itertools.count(1):
-            url = self.current
+            url, silence = self.current, _silence(len(content), wait + late)
             try:
                 answer = await self._open(Request(method, url, path, encoded, content, silence))
                 try:
@@ -113,14 +133,16 @@ class Nodes:
             except InvalidRequest:
                 raise RunlogError("bad_request", "a key or a producer contains control characters") from None
             except NoAnswer as error:
-                failure = _unreachable(url, error)
+                failure, late = _unreachable(url, error), min(1.5 * late, _ANSWER_TIME)
+                pages.note(None)
                 untrusted = "CERTIFICATE_VERIFY_FAILED" in failure.detail  # time does not correct this
                 if untrusted and failures >= self.count:
                     raise RunlogError(failure.code, f"{failure.detail}. {_TRUST_HINT}") from error
             else:
-                if answer.status not in TRANSIENT:
-                    return _json_of(answer, data)
-                failure = problem_of(answer, data)
+                if (value := json_of(method, path, answer, data)) is not None:
+                    self._reached = True
+                    return value
+                failure = self.judge(answer, data, pages, len(content))
                 if failure.code in final:
                     raise failure
             self.leave(url)
@@ -130,12 +152,42 @@ class Nodes:
                 await self._pause(failures - self.count, failure)
         raise AssertionError("the loop has no end")
 
+    def judge(self, answer: Answer, body: bytes, pages: Pages, sent_bytes: int = 0) -> RunlogError:
+        """Returns the error of an answer that is not the expected one. It raises it if a repetition is useless."""
+        failure = problem_of(answer, body)
+        is_foreign = failure.code == "unreachable"
+        pages.note(answer.status if is_foreign else None)
+        self._reached |= not is_foreign
+        if not is_foreign and answer.status not in TRANSIENT:
+            raise failure
+        if pages.count >= self.count:
+            if answer.status == HTTPStatus.REQUEST_ENTITY_TOO_LARGE and sent_bytes > _SMALL_BYTES:
+                raise RunlogError("too_large", "a proxy rejected the request as too large")
+            if not self._reached and time.monotonic() - pages.since >= _WRONG_ADDRESS_TIME:
+                raise failure
+        return failure
+
+    async def probe(self, seconds: float) -> None:
+        """Asks the current node a cheap question. Without an answer in time, all requests there move on."""
+        url = self.current
+        try:
+            answer = await self._open(Request("GET", url, "/v1/access", [], b"", seconds))
+            try:
+                await answer.read()
+            finally:
+                await answer.close()
+        except RunlogError:
+            return  # the client was closed
+        except NoAnswer:
+            self.leave(url)
+            await self._transport.abandon(url)
+
     @asynccontextmanager
     async def attempt(self, method: str, path: str, body: bytes) -> AsyncIterator[Answer]:
         """Sends a request once, and yields the answer while it arrives. It raises RunlogError if the node fails."""
         url, headers = self.current, [(b"Accept", b"application/json")]
         try:
-            answer = await self._open(Request(method, url, path, headers, body, _silence(len(body))))
+            answer = await self._open(Request(method, url, path, headers, body, _silence(len(body), _ANSWER_TIME)))
             try:
                 if answer.status in TRANSIENT:
                     self.leave(url)
@@ -155,6 +207,7 @@ class Nodes:
         url, answer = self.current, None
         with suppress(NoAnswer):
             answer = await self._open(Request("GET", url, path, [(b"Accept", b"text/event-stream")], b"", _SILENT_TIME))
+        self._reached |= answer is not None and answer.has_events
         try:
             with suppress(NoAnswer):
                 yield answer
@@ -168,7 +221,10 @@ class Nodes:
             request = request._replace(headers=[*_encoded(dict(self._own_headers)), *request.headers])
         if self._closed:
             raise RunlogError("closed", "the client was closed")
-        return await self._transport.send(request._replace(headers=[*self._headers, *request.headers]))
+        headers = [*self._headers, *request.headers]
+        if "%2F" in (route := request.path.partition("?")[0]):  # some proxies decode the "/" of an id
+            headers.append((b"Runlog-Path", route.encode()))
+        return await self._transport.send(request._replace(headers=headers))
 
     @staticmethod
     async def _pause(earlier_pauses: int, failure: RunlogError) -> None:
@@ -183,36 +239,8 @@ def _encoded(headers: Mapping[str, object]) -> list[tuple[bytes, bytes]]:
     return [(name.encode(), str(value).encode()) for name, value in headers.items()]
 
 
-def _silence(size: int, wait: float = 0.0) -> float:
-    return _ANSWER_TIME + wait + size / _BYTES_PER_SECOND
-
-
-def _json_of(answer: Answer, body: bytes) -> Json:
-    """Returns the JSON of a successful answer. It raises RunlogError for all others."""
-    if answer.status == HTTPStatus.NO_CONTENT:
-        return {}
-    if answer.is_success and (value := _object_of(body)) is not None:
-        return value
-    raise problem_of(answer, body)
-
-
-def _object_of(body: bytes) -> Json | None:
-    try:
-        value = json.loads(body)
-    except ValueError:
-        return None
-    return value if isinstance(value, dict) else None
-
-
-def problem_of(answer: Answer, body: bytes) -> RunlogError:
-    """Returns the error for an answer that is not the expected one."""
-    problem = _object_of(body) or {}
-    if isinstance(problem.get("code"), str):
-        return RunlogError(problem["code"], problem.get("detail") or problem.get("title", ""), problem)
-    if answer.status == HTTPStatus.REQUEST_ENTITY_TOO_LARGE:
-        return RunlogError("too_large", "a proxy rejected the request as too large")
-    said = f"{answer.status} {answer.header(b'location') or body[:200].decode(errors='replace')}".strip()
-    return RunlogError("unreachable", f"the answer of {urlsplit(answer.node).netloc} is not from a runlog node: {said}")
+def _silence(size: int, answer_time: float) -> float:
+    return answer_time + size / _BYTES_PER_SECOND
 
 
 def _unreachable(url: str, error: NoAnswer) -> RunlogError:
