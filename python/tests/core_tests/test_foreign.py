@@ -43,7 +43,7 @@ PAGES = {
 
 @asynccontextmanager
 async def mock(answer: Callable[[str], str]) -> AsyncIterator[str]:
-    """Yields the address of a server. `answer` gets the head of a request. If it returns nothing, the server is silent."""
+    """Yields the address of a server. `answer` gets the head of a request. An empty result means silence."""
     writers = []
 
     async def serve(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:

@@ -88,7 +88,9 @@ async def test_an_old_cluster_gets_nothing_that_it_would_ignore(stage: Stage, mo
         run.interrupt("refund", needs="write")
 
     monkeypatch.setattr("runlog._cluster._levels._UPGRADE_TIME", 0)
-    with proxy(stage.cluster.urls[0], lambda _, path: (200, b'{"open":true,"level":8}') if "/access" in path else None) as url:
+    with proxy(
+        stage.cluster.urls[0], lambda _, path: (200, b'{"open":true,"level":8}') if "/access" in path else None
+    ) as url:
         async with runlog.Client(url) as log:
             outcome = await log.record(agent, thread_id=stage.thread_id, wait=300)
             assert (outcome.status, outcome.error.code, await stage.interrupts()) == ("failed", "upgrade_pending", [])
