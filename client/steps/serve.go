@@ -100,7 +100,7 @@ const (
 	// fastest host does not take a whole burst.
 	fewClaimed = 4
 	// claimWait is how long a node may hold one claim. A node that hangs delays the host by this time.
-	claimWait = 10 * time.Second
+	claimWait = 5 * time.Second
 	// fullAfter is how long a host is full before it says so. A short run then costs no further request.
 	fullAfter = 100 * time.Millisecond
 	// emptyPause is the least time from the start of a claim without a run to the next claim.
