@@ -27,6 +27,10 @@ const (
 	grace = 10 * time.Second
 	// testGrace replaces it in a check and in a crash test.
 	testGrace = 2 * time.Second
+
+	// [Changed] gives other goroutines this many rounds for each recorded call. A pause of the whole process uses up only one.
+	callRounds = 20
+	callRound  = 5 * time.Millisecond
 )
 
 // patience returns how long the host waits for a call. In tests, the time of the earlier hosts can include a skip.
@@ -95,6 +99,23 @@ func (o *order) await(ctx context.Context) {
 	}
 }
 
+// completes reports whether other goroutines make all missing calls while the caller waits. Then the earlier hosts have called no
+// step that comes after the caller's place. Nothing tells whether such goroutines exist, so it waits only briefly for each call.
+func (o *order) completes() bool {
+	for rounds := 0; ; {
+		_, made := o.next()
+		if made == nil || rounds == callRounds {
+			return made == nil
+		}
+		select {
+		case <-made:
+			rounds = 0
+		case <-time.After(callRound):
+			rounds++
+		}
+	}
+}
+
 // catchUp waits until the scope has made all calls of the earlier hosts. If one does not come, it stops the work. An
 // error is that of [scope.stopped].
 func (s *scope) catchUp() error { return s.catchUpUnless(nil) }
@@ -125,8 +146,7 @@ func (s *scope) catchUpUnless(ended <-chan struct{}) error {
 //	}
 //
 // The name counts in the agent, or in the step whose context is ctx. The first call decides, and later calls get the
-// same answer. Call it before you start goroutines with steps: while another goroutine has not repeated its recorded
-// calls, the answer is false.
+// same answer. Before it answers false, it waits 100 ms, because the recorded steps can be those of other goroutines.
 func Changed(ctx context.Context, name string) (bool, error) {
 	if name == "" {
 		return false, errors.New("steps: a change needs a name")
@@ -137,7 +157,7 @@ func Changed(ctx context.Context, name string) (bool, error) {
 	}
 	t := task{outer: s, local: changePrefix + escape(name) + "#1", repeat: true}
 	return s.decide(t.local, func() (bool, error) {
-		if _, made := s.order.next(); made != nil && !s.past(t.local).called() {
+		if !s.past(t.local).called() && !s.order.completes() {
 			return false, nil
 		}
 		return perform(ctx, t, func(context.Context, *Step) (bool, error) { return true, nil })

@@ -35,6 +35,13 @@ export const deploys = {
     after: [step("outer", { inner: [changed("inner v2", [added], [], "v2"), a] }), changed("v2", [b], [])],
     ran: ["outer", "b"],
   },
+  "changed is true beside a recorded step": { before: [a, deploy], after: [parallel([changed("v2", [added], [b])], [a])], ran: ["added"] },
+  "changed is true before the stored result of a parallel step": {
+    before: [parallel([a], [b]), deploy], after: [parallel([a, changed("v2", [added], [step("c")])], [b, changed("v2 again", [], [], "v2")])], ran: ["added"],
+  },
+  "changed is false beside a parallel step if its branch has passed it": {
+    before: [parallel([a, b], [step("c")]), deploy], after: [parallel([a, changed("v2", [added], []), b], [step("c")]), step("d")], ran: ["d"],
+  },
   "a step is renamed": { before: [a, b, deploy], after: [a, added], ran: [], missing: "b#1" },
   "a step is inserted": { before: [a, b, deploy], after: [a, added, b], ran: [], missing: "b#1" },
   "the last step is removed": { before: [a, b, deploy], after: [a], ran: [], missing: "b#1" },

@@ -80,7 +80,17 @@ export class Order {
 
   /** Whether the earlier hosts came further than this one is. */
   get isBehind() {
-    return this.#replaying && this.#entries.some(({ isCall, name }) => !this.#isOptional(name) && !(isCall ? this.#called : this.#passed).has(name));
+    return this.#next !== undefined;
+  }
+
+  /** Whether no further stored result is handed over before this host has made a recorded call. */
+  get isCallDue() {
+    return this.#next?.isCall === true;
+  }
+
+  /** The first entry that this host has not repeated. */
+  get #next() {
+    return this.#replaying ? this.#entries.find(({ isCall, name }) => !this.#isOptional(name) && !(isCall ? this.#called : this.#passed).has(name)) : undefined;
   }
 
   /** The first recorded step that this host must call, and has not called. */

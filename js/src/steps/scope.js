@@ -229,18 +229,18 @@ export class Scope {
   }
 
   /**
-   * changed reports whether this scope takes the new path of a change in the code. It does not if an earlier host has gone on
-   * without asking.
+   * changed reports whether this scope takes the new path of a change in the code. It does not if an earlier host has called
+   * further steps without asking.
    * @param {string} change
    */
   changed(change) {
     const refusal = this.#steps.refusal(this);
     if (refusal) return refusal;
     const name = `${this.prefix}%changed:${escaped(change)}#1`;
-    const isNew = () => this.past.attemptsOf(name) > 0 || !this.order.isBehind;
+    const isNew = () => this.past.attemptsOf(name) > 0 || !this.order.isBehind || this.order.missing === undefined;
     const store = () => this.#steps.perform({ scope: this, name, work: () => true, repeat: true });
-    // The recorded calls can be those of parallel branches that begin in this turn.
-    const decide = () => (isNew() ? store() : turn().then(() => isNew() && store()));
+    // A call that is due can come from a parallel branch in this turn. For a later call, a wait would let other results overtake.
+    const decide = () => (isNew() ? store() : this.order.isCallDue && turn().then(() => isNew() && store()));
     const answer = this.#changes.get(name) ?? this.ready().then(decide);
     if (!this.#changes.has(name)) void this.#steps.track(answer);
     this.#changes.set(name, answer);

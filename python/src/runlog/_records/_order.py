@@ -60,6 +60,16 @@ class ByName:
         """Whether an earlier host has got further in this scope than this host has now."""
         return bool(self._unused)
 
+    @property
+    def owes_calls(self) -> bool:
+        """Whether an earlier host has called or cancelled a step, and this host has not done so yet."""
+        return any(kind != "result" for kind, _ in self._unused)
+
+    @property
+    def is_call_due(self) -> bool:
+        """Whether such a call or cancel comes before the next stored result."""
+        return self.owes_calls
+
     def call(self, name: str) -> Json:
         """Notes a call. It returns what the step's first `begin` says about the call."""
         self._unused.discard(("call", name))
@@ -107,6 +117,10 @@ class Order(ByName):
     def missing(self) -> Entry | None:
         """The first recorded call or cancel that the code has not repeated."""
         return next((one for one in self._entries if one.kind != "result" and one[:2] in self._unused), None)
+
+    @property
+    def is_call_due(self) -> bool:
+        return next((one.kind != "result" for one in self._entries if one[:2] in self._unused), False)
 
     def call(self, name: str) -> Json:
         super().call(name)

@@ -10,7 +10,7 @@ from typing import Any
 from .._errors import RunlogError
 from .._events import Json, result_event, to_text
 from .._records._failures import attempt_members, error_members, timeout_members, unstored_members
-from .._records._order import Order
+from .._records._order import Order, let_code_run
 from .._retry import Backoff
 from .._runtime._calling import attached, call, detached
 from .._step import Attempt, Step
@@ -48,10 +48,14 @@ async def perform(execution: Execution, escaped: str, fn: Callable[[Step], Any],
 
 
 async def changed(execution: Execution, escaped: str) -> bool:
-    """Returns False if a host has passed this place in the caller's scope without this question."""
-    order, name = execution.scopes.order(), f"%changed:{escaped}"
+    """Returns False if a host has called further steps in the caller's scope without this question."""
+    scopes, name = execution.scopes, f"%changed:{escaped}"
+    order = scopes.order()
+    # A call that is due can come from a parallel task now. For a later call, a wait would let other results overtake.
+    if name not in order.changes and order.is_call_due and not scopes.is_recorded(name):
+        await let_code_run()
     if name not in order.changes:
-        order.changes[name] = execution.scopes.is_next(name)
+        order.changes[name] = not order.owes_calls or scopes.is_recorded(name)
         if order.changes[name]:
             await perform(execution, name, _true)
     return order.changes[name]

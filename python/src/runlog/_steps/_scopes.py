@@ -81,9 +81,13 @@ class Scopes:
 
     def is_next(self, escaped: str) -> bool:
         """Returns whether a further step with a name agrees with what earlier hosts have done in the caller's scope."""
-        order, outer, name = self.order(), self.attempt(), self._prefix() + escaped
+        return not self.order().behind or self.is_recorded(escaped)
+
+    def is_recorded(self, escaped: str) -> bool:
+        """Returns whether an earlier host has called the next step with a name in the caller's scope."""
+        outer, name = self.attempt(), self._prefix() + escaped
         numbered = f"{name}#{(outer.uses if outer else self._uses)[name] + 1}"
-        return not order.behind or numbered in order.recorded or self._journal.is_optional(numbered)
+        return numbered in self.order().recorded or self._journal.is_optional(numbered)
 
     def order(self) -> ByName:
         """Returns the order of the caller's scope."""
