@@ -32,9 +32,9 @@ echo {} >package.json
 )
 
 PATH=$system
-env/bin/pip install --quiet --no-index --find-links "$DIST" runlog-client runlog-cli
+env/bin/pip install --quiet --no-index "$DIST"/*.whl
 env/bin/runlog version
-PYTEST_DISABLE_PLUGIN_AUTOLOAD=1 env/bin/python -m pytest -q test_bakery.py
+PYTEST_DISABLE_PLUGIN_AUTOLOAD=1 env/bin/python -m pytest -q -W error test_bakery.py
 `
 
 // TestGuide: the files of a release are enough for the tests of docs/howto/test.md. RUNLOG_DIST can name a release that exists.

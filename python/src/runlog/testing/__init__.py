@@ -1,6 +1,7 @@
 """Tests for agents: a real node whose time can move, and a test that tries a crash at each point.
 
-For pytest, `pytest_plugins = ["runlog.testing"]` adds the fixture `runlog_cluster`.
+For pytest, `pytest_plugins = ["runlog.testing"]` adds the fixture `runlog_cluster`. PYTEST_DONT_REWRITE keeps pytest
+from warning if a test has imported this module before.
 """
 
 import sys
