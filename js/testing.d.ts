@@ -26,7 +26,8 @@ export declare function testCluster(): Promise<TestCluster>;
  */
 export type Effect = (name: string, key?: string | number) => void;
 
-export type Agent = (run: ServeContext) => unknown;
+/** It can also be the function of a declared agent, with its type of input. */
+export type Agent = (run: ServeContext<any>) => unknown;
 
 /** A question of the agent or of a child, with the members of its AG-UI interrupt. */
 export interface Question extends ListedInterrupt {
@@ -38,7 +39,7 @@ export interface Question extends ListedInterrupt {
 
 export interface CrashTestOptions {
   /** As for `ask`. */
-  input?: Record<string, unknown>;
+  input?: object;
   /** Returns the payload of the answer to a question. Without it, a run that asks ends as `waiting`. */
   answer?: (interrupt: Question) => unknown;
   /** The agents of children, by their names. A function is called for each host, and lets them report effects. */

@@ -75,7 +75,7 @@ export class Trial {
 
   async start() {
     const { agents } = await (this.#living = this.#startHost());
-    await this.log.ask(this.#subject.input ?? {}, { threadId: this.threadId, runId: `${this.prefix}run` });
+    await this.log.ask(/** @type {Record<string, unknown>} */ (this.#subject.input ?? {}), { threadId: this.threadId, runId: `${this.prefix}run` });
     const onEnd = (/** @type {{ runId: string, error?: unknown }} */ { runId, error }) => {
       this.#changes++;
       if (error !== undefined) Object.assign(this.seen.get(runId) ?? {}, { error });

@@ -3,6 +3,8 @@
 import asyncio
 import itertools
 import time
+from collections.abc import Awaitable
+from dataclasses import dataclass
 from typing import Any
 
 import pytest
@@ -66,6 +68,37 @@ async def test_children_questions_and_timeouts() -> None:
 
     with pytest.warns(UserWarning, match="the child child .* fails even without a crash"):
         assert (await crash_test(create, agents={"child": child}, answer=lambda _: True)).points >= 12
+
+
+async def test_changed_beside_a_parallel_step() -> None:
+    await crash_test(lambda _: lambda run: asyncio.gather(later(run.changed("new")), run.step("a", lambda _: None)))
+
+
+async def later(work: Awaitable[Any]) -> Any:
+    await asyncio.sleep(0)
+    return await work
+
+
+@dataclass
+class Order:
+    breads: int
+
+
+async def test_typed_agents() -> None:
+    shop, oven = runlog.TypedAgent("shop", Order, int), runlog.TypedAgent("oven", Order, Order)
+    baked = set()
+
+    async def sell(run: runlog.Run[Order]) -> int:
+        baked.add((run.agent, breads := (await run.call("bake", run.input, agent=oven)).breads))
+        return breads
+
+    async def bake(run: runlog.Run[Order]) -> Order:
+        return Order(run.input.breads + 1)
+
+    await crash_test(lambda _: sell, agent=shop, input=Order(2), agents={oven: bake})
+    assert baked == {("shop", 3)}
+    with pytest.raises(TypeError, match="pass the TypedAgent"):
+        await crash_test(lambda _: sell, input=Order(2))
 
 
 async def writes_a_variable(run: runlog.Run, _: Effect) -> list[int]:

@@ -10,6 +10,7 @@ from typing import Any
 
 from .._run import Agent
 from .._times import seconds_of
+from .._typed import AnyAgent, written_input
 from ._bench import Bench, Ending
 from ._difference import difference_of
 from ._effects import Effect
@@ -42,7 +43,8 @@ class CrashTestResult:
 async def crash_test(
     create: Callable[[Effect], Agent | Awaitable[Agent]],
     *,
-    input: dict[str, Any] | None = None,
+    agent: AnyAgent | None = None,
+    input: Any = None,
     answer: Callable[[dict[str, Any]], Any] | None = None,
     agents: Agents | Callable[[Effect], Agents] | None = None,
     concurrency: int = 8,
@@ -54,8 +56,10 @@ async def crash_test(
     run must have the same status, result, transcript and effects. After a crash inside a step with `repeat=False`, the
     run must only end, and that step's effects must not come twice. Sleeps are skipped.
 
+    - `agent` and `input` are those of `Client.ask`. An agent that takes a typed input needs its TypedAgent.
     - `answer` gets each question, and returns the payload of its answer.
-    - `agents` has the agents of children by their names. It can also be a function that gets `effect` and returns them.
+    - `agents` has the agents of children by their names or TypedAgents. It can also be a function that gets `effect`
+      and returns them.
     - `concurrency` is the most runs at a time. Use 1 if the agents share variables.
     - `timeout` is how long one run may work.
 
@@ -65,7 +69,9 @@ async def crash_test(
         raise TypeError("the first argument of crash_test and `answer` must be functions")
     if type(concurrency) is not int or concurrency < 1:
         raise ValueError(f"concurrency must be a whole number from 1, not {concurrency!r}")
-    subject, seconds = Subject(create, input or {}, answer, agents or {}), seconds_of(timeout, "timeout")
+    if not isinstance(input := written_input({} if input is None else input, agent), dict):
+        raise TypeError(f"input must be a dict, not {type(input).__name__}. For a typed input, pass the TypedAgent")
+    subject, seconds = Subject(create, agent, input, answer, agents or {}), seconds_of(timeout, "timeout")
     async with TestCluster() as cluster:
         bench = Bench(cluster, seconds)
         try:

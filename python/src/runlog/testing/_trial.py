@@ -3,6 +3,7 @@
 import asyncio
 import copy
 import inspect
+import json
 import math
 import time
 import uuid
@@ -13,12 +14,13 @@ from typing import Any, cast
 
 from .._client import Client
 from .._events import Json
-from .._run import Agent, Run
+from .._run import Agent, Run, declared
 from .._runtime._threads import context_of_caller
+from .._typed import AnyAgent, name_of_agent
 from ._effects import Effect, Effects
 from ._host import Host, Point, RunProbe
 
-Agents = Mapping[str, Agent]
+Agents = Mapping[Any, Agent]  # by AnyAgent. With that type, mypy would refuse a dict[str, Agent]
 
 _current: ContextVar["tuple[Effects, Host]"] = ContextVar("runlog_trial")  # an agent can keep an older `effect`
 
@@ -28,6 +30,7 @@ class Subject:
     """What a crash test tests."""
 
     create: Callable[[Effect], Any]
+    agent: AnyAgent | None
     input: Json
     answer: Callable[[Json], Any] | None
     agents: Agents | Callable[[Effect], Agents]
@@ -72,7 +75,7 @@ class Trial:
     async def start(self) -> None:
         """Creates the first host and the run."""
         await self._start_host()
-        await self._ask(self._subject.input, self.thread_id, None)
+        await self._ask(self._subject.input, self.thread_id, name_of_agent(self._subject.agent))
 
     async def work(self, run: Run, name: str | None) -> Any:
         """Calls the agent of the living host."""
@@ -85,8 +88,8 @@ class Trial:
                     self._broken = error
                     raise
         host, execution = self.hosts[-1], run._execution
-        probe = RunProbe(host, execution, name)
-        self.inputs.setdefault(run.run_id, copy.deepcopy(run.input))
+        probe = RunProbe(host, execution, None if run.thread_id == self.thread_id else name)
+        self.inputs.setdefault(run.run_id, copy.deepcopy(run._input))
         _current.set((self.effects, host))
         is_stored, execution.result_is_stored = execution.result_is_stored, True  # adapters then say what counts
         result = await self.agents[name](run)
@@ -119,7 +122,7 @@ class Trial:
             return None
         for run in open:
             if run.get("agent") not in self.agents and _wait_of(run) != "caller":
-                return f'It waits for a child of the agent "{run["agent"]}". Add that to agents.'
+                return f"It waits for a child of the agent {json.dumps(run.get('agent'))}. Add that to agents."
         if any(run.get("pendingInterrupts") for run in self.runs):
             return "It waits for the answer to a question." + ("" if self._subject.answer else " Pass answer.")
         return f"It waits {self.place()}."
@@ -165,15 +168,17 @@ class Trial:
 
         agent, children = self._subject.create(effect), self._subject.agents
         agent = await agent if inspect.isawaitable(agent) else agent
-        self.agents = {None: agent}
-        self.agents.update((children(effect) if callable(children) else children).items())
         if not callable(agent):
             raise TypeError(
                 "the first argument of crash_test must be a function that takes `effect` and returns the agent"
             )
-        for name, child in self.agents.items():
+        if not isinstance(children := children(effect) if callable(children) else children, Mapping):
+            raise TypeError(f"agents must be a dict from names to agents, not {type(children).__name__}")
+        for name, child in children.items():
             if not callable(child):
                 raise TypeError(f"agents[{name!r}] must be an agent, not {type(child).__name__}")
+        every = [*children.items(), (self._subject.agent, agent)]
+        self.agents = {name_of_agent(name): declared(fn, name) for name, fn in every}
 
     async def _ask(self, input: Json, thread_id: str, agent: str | None) -> None:
         self._changes += 1
