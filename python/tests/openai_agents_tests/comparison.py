@@ -2,19 +2,19 @@
 
 import asyncio
 import dataclasses
+import functools
 import json
 from collections.abc import Callable
 from typing import Any
 
-import pytest
 from agents import Agent, ItemHelpers, Runner, RunResult, ToolApprovalItem
 from provider import NONCE, Provider, Say
 
 import ledger
 import runlog
 from feature_table import Row
-from runlog._steps._execution import Execution
 from runlog.openai_agents import invoke
+from runlog.testing._host import Host, Point, RunProbe
 from stage import Stage
 
 SECRET = "SECRET"
@@ -50,7 +50,8 @@ class World:
         self.tokens = 0
         """The tokens that the log has counted."""
         self.reached: set[str] = set()
-        self._kills, self._killed = kills, asyncio.Event()
+        self._kills = kills
+        self._host: Host | None = None
         self._effects: dict[object, str] = {}
         self._known_entries = len(ledger.entries("mcp"))
 
@@ -64,10 +65,18 @@ class World:
         self._effects[(step.key, what) if step else object()] = what
 
     async def reach(self, point: str) -> None:
-        if self._kills and point not in self.reached:
-            self.reached.add(point)
-            self._killed.set()
-            await asyncio.Event().wait()
+        """A point inside a model or a tool."""
+        if host := self._host:
+            host.reach(Point("after", point, None, ""))
+            if host.is_dead:
+                await asyncio.Event().wait()
+
+    def _dies_at(self, run_id: str, point: Point) -> bool:
+        is_own = not point.part.startswith("step ")
+        place = point.part if is_own else f"{run_id} {point.part}"
+        if dies := (is_own or point.moment == "stored") and place not in self.reached:
+            self.reached.add(place)
+        return dies
 
     def observed(self) -> dict[str, Any]:
         labelled = self.provider.labelled
@@ -106,32 +115,29 @@ class World:
             turn.results = {item["call_id"]: item["output"] for item in items if "output" in item}
             agent = result.last_agent if feature.start_with_last_agent else agent
 
-    async def with_runlog(self, feature: Feature, stage: Stage, monkeypatch: pytest.MonkeyPatch) -> None:
-        assistant, commit = feature.build(self), Execution.commit
+    async def with_runlog(self, feature: Feature, stage: Stage) -> None:
+        assistant = feature.build(self)
 
         async def agent(run: runlog.Run) -> Any:
+            if self._kills:
+                self._host = Host(functools.partial(self._dies_at, run.run_id))
+                RunProbe(self._host, run._execution, None)
+                run._execution.verdict.is_hurried = False  # the machine can be slow
             options = feature.options(self)
             result = await invoke(run, assistant, start_with_last_agent=feature.start_with_last_agent, **options)
             await run.step("afterwards", lambda _: None)
             return _outcome_of(result)
 
-        async def commit_and_die(execution: Execution, events: Any, record: Any = None) -> None:
-            await commit(execution, events, record)
-            if not record or "step" in record:
-                await self.reach(f"{execution.hold.run_id} {record['step'] if record else events}")
-
-        with monkeypatch.context() as patch:
-            patch.setattr(Execution, "commit", commit_and_die)
-            for text in feature.texts:
-                known = len(await stage.messages())
-                self.turns.append(turn := await self._turn(feature, stage, agent, text))
-                if not isinstance(turn.outcome, str):
-                    _note_messages(turn, (await stage.messages())[known:])
+        for text in feature.texts:
+            known = len(await stage.messages())
+            self.turns.append(turn := await self._turn(feature, stage, agent, text))
+            if not isinstance(turn.outcome, str):
+                _note_messages(turn, (await stage.messages())[known:])
 
     async def _turn(self, feature: Feature, stage: Stage, agent: Any, input: Any) -> Turn:
         turn = Turn()
         while True:
-            outcome = await self._host(stage, agent, await stage.ask(input))
+            outcome = await self._to_end(stage, agent, await stage.ask(input))
             assert SECRET not in json.dumps(await stage.events(outcome.run_id))
             usage = (await stage.log.run(outcome.run_id)).get("usage") or ()
             self.tokens += sum(one["totalTokens"] for one in usage)
@@ -143,17 +149,11 @@ class World:
             answers = [{"interruptId": id, "payload": feature.decide(one["tool"])} for id, one in asked.items()]
             input = {"resume": [{**answer, "status": "resolved"} for answer in answers]}
 
-    async def _host(self, stage: Stage, agent: Any, run_id: str) -> runlog.Outcome:
+    async def _to_end(self, stage: Stage, agent: Any, run_id: str) -> runlog.Outcome:
         while True:
-            self._killed.clear()
-            host = asyncio.create_task(stage.log.record(agent, run_id=run_id, wait=60))
-            killed = asyncio.create_task(self._killed.wait())
-            await asyncio.wait([host, killed], return_when=asyncio.FIRST_COMPLETED)
-            killed.cancel()
-            if host.done():
-                return host.result()
-            host.cancel()
-            await asyncio.wait([host])
+            outcome = await stage.log.record(agent, run_id=run_id, wait=60)
+            if outcome.status != "released":
+                return outcome
 
 
 def _described(item: ToolApprovalItem) -> str:

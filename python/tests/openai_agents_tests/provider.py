@@ -35,6 +35,8 @@ class Provider:
         """`reach` is called in the middle of each answer."""
         self.reuses_ids = False
         self.prompts: list[Any] = []
+        self.answers = 0
+        """The number of answers that were sent to their end."""
         self.labels: dict[str, str] = {}
         """For each nonce, a name of the prompt that it has answered. It is the same with and without runlog."""
         self._reach = reach
@@ -68,12 +70,14 @@ class Provider:
 
         async def stream() -> AsyncIterator[bytes]:
             for event in events:
+                self.answers += event is events[-1]
                 yield sse(event)
                 await self._reach(label)
 
         if streams:
             return httpx.Response(200, content=stream())
         await self._reach(label)
+        self.answers += 1
         return httpx.Response(200, json=whole)
 
 

@@ -47,7 +47,7 @@ def check_results(world: World, turn: Turn, alone: World, expected: Turn) -> Non
 
 
 @pytest.mark.parametrize("name", FEATURES)
-async def test_the_same_with_and_without_runlog(stage: Stage, monkeypatch: pytest.MonkeyPatch, name: str) -> None:
+async def test_the_same_with_and_without_runlog(stage: Stage, name: str) -> None:
     feature = FEATURES[name]
     async with mcp_server() if feature.needs_mcp else contextlib.nullcontext() as mcp:
         await (alone := World(mcp)).alone(feature)
@@ -55,13 +55,14 @@ async def test_the_same_with_and_without_runlog(stage: Stage, monkeypatch: pytes
         assert all("Tripwire" in turn.outcome for turn in alone.turns if isinstance(turn.outcome, str))
         for kills in (False, True):
             stage.thread_id += f":{kills}"
-            await (world := World(mcp, kills=kills)).with_runlog(feature, stage, monkeypatch)
+            await (world := World(mcp, kills=kills)).with_runlog(feature, stage)
             assert world.observed() == expected
             for turn, turn_alone in zip(world.turns, alone.turns, strict=True):
                 check_results(world, turn, alone, turn_alone)
             assert bool(world.reached) if kills else len(world.provider.prompts) == len(alone.provider.prompts)
             if not any(isinstance(turn.outcome, str) for turn in alone.turns):  # a failed run has no usage
-                assert world.tokens == 15 * len(alone.provider.prompts)
+                # A parallel model call can have its answer when the host is lost. It costs tokens twice.
+                assert 15 * len(alone.provider.prompts) <= world.tokens <= 15 * world.provider.answers
 
 
 async def test_no_repeat_protects_the_tool_of_an_mcp_server(stage: Stage) -> None:
