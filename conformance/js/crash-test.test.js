@@ -1,4 +1,4 @@
-// The crash test with the loops of the frameworks.
+// The crash test with the loops of the frameworks. examples.test.js has a correct agent for each.
 import assert from "node:assert/strict";
 import { it } from "node:test";
 import { chat } from "@tanstack/ai";
@@ -12,16 +12,16 @@ import { toolOf } from "./tanstack-agent.js";
 
 provideBinary();
 
-/** Each agent asks for an approval, charges, and answers. Its ids are new in each call. @type {Record<string, (charge: (key?: string) => void) => import("@runlog/client/testing").Agent>} */
+/** Each agent asks for an approval, charges, and answers. Its ids are new in each call. @type {Record<string, (charge: () => void) => import("@runlog/client/testing").Agent>} */
 const agents = {
   "the AI SDK": (charge) => (run) => aiSdk.invoke(run, streamText, {
     model: scripted((prompt) => (prompt.at(-1).role === "tool" ? [{ type: "text-start", id: "0" }, { type: "text-delta", id: "0", delta: "Paid." }, { type: "text-end", id: "0" }] : [call("charge")])),
-    tools: { charge: tool({ inputSchema: jsonSchema({ type: "object" }), needsApproval: true, execute: (_, { step }) => (charge(step?.key), "charged") }) },
+    tools: { charge: tool({ inputSchema: jsonSchema({ type: "object" }), needsApproval: true, execute: () => (charge(), "charged") }) },
     stopWhen: stepCountIs(5),
   }),
   "TanStack AI": (charge) => (run) => tanstack.invoke(run, chat, {
     adapter: /** @type {any} */ ({ kind: "text", name: "scripted", model: "script", "~types": {}, chatStream }),
-    tools: [toolOf("charge", (_, { step }) => (charge(step.key), "charged"), { needsApproval: true })],
+    tools: [toolOf("charge", () => (charge(), "charged"), { needsApproval: true })],
     debug: false,
   }),
 };
@@ -39,10 +39,5 @@ async function* chatStream({ messages, runId, threadId }) {
 const options = { input: { messages: [{ id: "q", role: "user", content: "Pay." }] }, answer: () => ({ approved: true }) };
 
 for (const [name, agent] of Object.entries(agents)) {
-  it(`${name}: a correct agent survives`, async () => {
-    const { points } = await crashTest((effect) => agent((key) => effect("charge", key)), options);
-    assert.ok(points >= 12, `${points} points`);
-  });
-
   it(`${name}: a tool without a key is found`, () => assert.rejects(crashTest((effect) => agent(() => effect("charge")), options), /"charge" \(.*crash-test\.test\.js:\d+\) happens 2 times.*\nIt has no key/));
 }
