@@ -143,6 +143,13 @@ describe("a test that cannot work", { concurrency: 3 }, () => {
     return run.step("stuck", () => new Promise(() => {})); // here
   }, { timeoutMs: 1000 }));
 
+  it("refuses children in another form", async () => {
+    /** @type {any} */
+    const create = () => (/** @type {any} */ run) => run.call("ask", {}, { agent: "child" });
+    await assert.rejects(crashTest(create, { agents: { child: create } }), /agents\.child returns a function/);
+    await assert.rejects(crashTest(create, { agents: /** @type {any} */ (new Map()) }), /agents must be an object/);
+  });
+
   it("refuses wrong arguments", async () => {
     await assert.rejects(crashTest(/** @type {any} */ (async (/** @type {any} */ run) => run.step("a", () => 1))), /must return the agent/);
     await assert.rejects(crashTest(() => () => {}, /** @type {any} */ ({ inputs: {} })), /inputs/);

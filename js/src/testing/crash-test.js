@@ -22,7 +22,7 @@ const rulesAdvice = "A new host skips finished steps, and runs the code outside 
  */
 export async function crashTest(create, options = {}) {
   if (typeof create !== "function") throw wrong("the first argument of crashTest", "a function that returns the agent", create);
-  if (typeof options !== "object" || Object.keys(options).some((name) => !optionNames.includes(name))) throw wrong("the second argument of crashTest", `an object with only ${optionNames.join(", ")}`, options);
+  if (typeof options !== "object" || options === null || Object.keys(options).some((name) => !optionNames.includes(name))) throw wrong("the second argument of crashTest", `an object with only ${optionNames.join(", ")}`, options);
   const { answer, concurrency = 8, timeoutMs = 30_000 } = options;
   if (answer !== undefined && typeof answer !== "function") throw wrong("answer", "a function", answer);
   checkCount("concurrency", concurrency);

@@ -1,6 +1,7 @@
 import { AsyncLocalStorage } from "node:async_hooks";
 import { inspect } from "node:util";
 import { Runlog } from "../../index.js";
+import { wrong } from "../options.js";
 import { isSource } from "../source.js";
 import { textOf } from "../steps/errors.js";
 import { stepsMember } from "../steps/scope.js";
@@ -24,6 +25,7 @@ import { Host } from "./host.js";
 const current = new AsyncLocalStorage();
 
 const usage = "crashTest: the first argument must return the agent, as in (effect) => async (run) => { … }";
+const childUsage = "To report the effects of children, write agents: (effect) => ({ name: async (run) => { … } })";
 
 /** Trial is one run of the agent with its answers and children, and with at most one crash. */
 export class Trial {
@@ -172,8 +174,10 @@ export class Trial {
     const agent = await current.run({ trial: this, host }, async () => create(effect)).catch((cause) => {
       throw new Error(`${usage}, but it has thrown ${textOf(cause)}`, { cause });
     });
-    const all = new Map([[/** @type {string | undefined} */ (undefined), agent], ...Object.entries((typeof agents === "function" ? agents(effect) : agents) ?? {})]);
     if (typeof agent !== "function") throw new TypeError(usage);
+    const children = (typeof agents === "function" ? await current.run({ trial: this, host }, async () => agents(effect)) : agents) ?? {};
+    if (typeof children !== "object" || Symbol.iterator in children) throw wrong("agents", "an object with an agent for each name", children);
+    const all = new Map([[/** @type {string | undefined} */ (undefined), agent], ...Object.entries(children)]);
     for (const [name, child] of all) if (typeof child !== "function") throw new TypeError(`crashTest: agents.${name} must be a function`);
     return { host, agents: all };
   }
@@ -189,6 +193,7 @@ export class Trial {
     const seen = this.seen.get(run.runId) ?? { input: structuredClone(run.input) };
     this.seen.set(run.runId, seen);
     const result = await current.run({ trial: this, host }, /** @type {Agent} */ (agents.get(name)), run);
+    if (typeof result === "function" && name !== undefined) this.#broken ??= { error: new TypeError(`crashTest: agents.${name} returns a function. ${childUsage}`) };
     /** @type {import("../steps/steps.js").Steps} */
     const steps = /** @type {any} */ (run)[stepsMember];
     if (!host.signal.aborted && (steps.used || !isSource(result))) seen.result = () => steps.answerOf(result).catch(() => inspect(result, { depth: null, maxArrayLength: null, maxStringLength: null, sorted: true }));

@@ -101,6 +101,11 @@ async def test_typed_agents() -> None:
         await crash_test(lambda _: sell, input=Order(2))
 
 
+async def test_the_agent_in_the_place_of_its_factory() -> None:
+    with pytest.raises(TypeError, match="takes `effect` and returns the agent, but it has raised AttributeError"):
+        await crash_test(bakery(print))
+
+
 async def writes_a_variable(run: runlog.Run, _: Effect) -> list[int]:
     prices: list[int] = []
     await run.step("price", lambda _: prices.append(12))

@@ -3,7 +3,6 @@
 import asyncio
 import copy
 import inspect
-import json
 import math
 import time
 import uuid
@@ -13,6 +12,7 @@ from dataclasses import dataclass
 from typing import Any, cast
 
 from .._client import Client
+from .._errors import describe
 from .._events import Json
 from .._run import Agent, Run, declared
 from .._runtime._threads import context_of_caller
@@ -22,6 +22,7 @@ from ._host import Host, Point, RunProbe
 
 Agents = Mapping[Any, Agent]  # by AnyAgent. With that type, mypy would refuse a dict[str, Agent]
 
+_USAGE = "the first argument of crash_test must be a function that takes `effect` and returns the agent"
 _current: ContextVar["tuple[Effects, Host]"] = ContextVar("runlog_trial")  # an agent can keep an older `effect`
 
 
@@ -122,7 +123,8 @@ class Trial:
             return None
         for run in open:
             if run.get("agent") not in self.agents and _wait_of(run) != "caller":
-                return f"It waits for a child of the agent {json.dumps(run.get('agent'))}. Add that to agents."
+                which = f'of the agent "{run["agent"]}"' if run.get("agent") else "whose agent is None"
+                return f"It waits for a child {which}. Add that to agents."
         if any(run.get("pendingInterrupts") for run in self.runs):
             return "It waits for the answer to a question." + ("" if self._subject.answer else " Pass answer.")
         return f"It waits {self.place()}."
@@ -166,12 +168,14 @@ class Trial:
             effects, caller = context_of_caller().get(_current, (self.effects, host))
             effects.add(caller, name, key)
 
-        agent, children = self._subject.create(effect), self._subject.agents
-        agent = await agent if inspect.isawaitable(agent) else agent
+        try:
+            agent = self._subject.create(effect)
+            agent = await agent if inspect.isawaitable(agent) else agent
+        except Exception as error:
+            raise TypeError(f"{_USAGE}, but it has raised {describe(error)}") from error
         if not callable(agent):
-            raise TypeError(
-                "the first argument of crash_test must be a function that takes `effect` and returns the agent"
-            )
+            raise TypeError(_USAGE)
+        children = self._subject.agents
         if not isinstance(children := children(effect) if callable(children) else children, Mapping):
             raise TypeError(f"agents must be a dict from names to agents, not {type(children).__name__}")
         for name, child in children.items():
