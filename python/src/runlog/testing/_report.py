@@ -60,7 +60,8 @@ async def report_of(trial: Trial) -> Report:
     for run in trial.runs:
         probes = [probe for probe in trial.probes if probe.hold.run_id == run["runId"]]
         whole = await trial.log.run(run["runId"]) if run["status"] == "failed" else None  # a list lacks the error
-        error, thrown = (whole or {}).get("error") or {}, probes[-1].error if probes else None
+        error: Json = dict((whole and whole.get("error")) or {})
+        thrown = probes[-1].error if probes else None
         was_stopped = run["status"] == "cancelled" or error.get("code") == "run_timeout"  # time decides how far it came
         questions = [_question(one["interrupt"], calls) for one in asked if one["runId"] == run["runId"]]
         report = RunReport(
