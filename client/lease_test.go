@@ -66,7 +66,7 @@ func TestLeaseCalls(t *testing.T) {
 		}, `POST /v1/runs/r/lease  {"holder":"h"}`, "", event.ErrLeaseHeld},
 		"renew": {reply(200, map[string]any{"epoch": 1, "expiresInMs": 5, "cancelRequested": true}), func(ctx context.Context, c *client.Client) (any, error) {
 			return c.Renew(ctx, "r", 1, 0)
-		}, `PUT /v1/runs/r/lease 1 {}`, "{Epoch:1 ExpiresInMs:5 Tail:0 Open:<nil> CancelRequested:true}", nil},
+		}, `PUT /v1/runs/r/lease 1 {}`, "{Epoch:1 ExpiresInMs:5 Tail:0 Open:<nil> CancelRequested:true SkippedMs:<nil>}", nil},
 		"renew, fenced": {fenced, func(ctx context.Context, c *client.Client) (any, error) { return c.Renew(ctx, "r", 1, 2000) },
 			`PUT /v1/runs/r/lease 1 {"leaseMs":2000}`, "", event.ErrFenced},
 		"release": {reply(204, nil), func(ctx context.Context, c *client.Client) (any, error) {

@@ -70,7 +70,7 @@ func TestSkipEndsWaitsButNoLeases(t *testing.T) {
 	n := startTemporary(t)
 	hour := time.Hour.Milliseconds()
 	for id, members := range map[string]string{
-		"held": `"takeoverMs":0`, "late": `"timeoutMs":60000`, "window": `"agent":"nobody","takeoverMs":600000`,
+		"held": `"takeoverMs":600000`, "late": `"timeoutMs":60000`, "window": `"agent":"nobody","takeoverMs":600000`,
 		"soon": fmt.Sprintf(`"startAt":%d`, time.Now().UnixMilli()+hour), "later": fmt.Sprintf(`"startAt":%d`, time.Now().UnixMilli()+3*hour),
 	} {
 		n.want(n.send("POST", "/v1/runs", fmt.Sprintf(`{"runId":%q,"threadId":%[1]q,"input":{},%s}`, id, members)), "created", "true")
