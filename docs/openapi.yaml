@@ -1353,6 +1353,7 @@ paths:
         - {name: maxChars, in: query, schema: {type: integer, minimum: 1000, maximum: 10000000, default: 100000}}
         - {name: format, in: query, schema: {type: string, enum: [agui, text, openai, anthropic], default: agui}}
         - $ref: "#/components/parameters/Head"
+        - {name: at, in: query, description: "The branch of head, with only its events before this offset. With 1, it ends with the question.", schema: {$ref: "#/components/schemas/Number"}}
         - $ref: "#/components/parameters/MinToken"
         - $ref: "#/components/parameters/Consistency"
       responses:
@@ -1375,6 +1376,7 @@ paths:
                   text: {type: string}
                   kept: {type: integer}
                   omitted: {type: integer}
+                  offset: {$ref: "#/components/schemas/Number"}
                   missingRunId: {$ref: "#/components/schemas/MissingRunId"}
         default: {$ref: "#/components/responses/Problem"}
   /v1/threads/{threadId}/markdown:

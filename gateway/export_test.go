@@ -24,3 +24,18 @@ func TestExport(t *testing.T) {
 	h.get("/v1/runs/%C3%A9%20a/markdown").want(t, "Content-Type", "text/markdown; charset=utf-8", "Content-Disposition", "attachment; filename*=utf-8''%C3%A9-a.md")
 	h.problem(404, "run_not_found", "GET", "/v1/runs/none/markdown", "")
 }
+
+func TestEnvelopeUpToAQuestion(t *testing.T) {
+	t.Parallel()
+	h := start(t)
+	for _, n := range []string{"1", "2", "3"} {
+		h.append("r"+n, `{"type":"RUN_STARTED","threadId":"t","input":{"messages":[{"id":"u`+n+`","role":"user","content":"Q`+n+`"}]}}`, said("m"+n, "A"+n), finished())
+	}
+	h.append("foreign", `{"type":"RUN_STARTED","threadId":"other"}`)
+	want := `"messages":[{"role":"user","content":"Q1"},{"role":"assistant","content":"A1"},{"role":"user","content":"Q2"}],"kept":3,"omitted":0,"offset":1}`
+	if r := h.must(200, "GET", "/v1/threads/t/envelope?format=openai&head=r2&at=1", ""); !strings.HasSuffix(string(r.body), want) {
+		t.Errorf("got %s", r.body)
+	}
+	h.problem(400, "bad_request", "GET", "/v1/threads/t/envelope?at=1", "")
+	h.problem(404, "run_not_found", "GET", "/v1/threads/t/envelope?head=foreign&at=1", "")
+}

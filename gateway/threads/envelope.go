@@ -24,12 +24,16 @@ func (api *API) getEnvelope(c *gin.Context) error {
 	sel := event.ThreadQuery{Head: r.head(), Limit: 1}
 	chars := r.q.Count("maxChars", projection.DefaultEnvelopeChars, projection.MinEnvelopeChars, maxEnvelopeChars)
 	format := projection.EnvelopeFormat(r.q.OneOf("format", "agui", "agui", "text", "openai", "anthropic"))
+	at := (*event.Offset)(r.q.Number("at"))
+	if at != nil && sel.Head == "" {
+		r.q.Fail("at", "needs head")
+	}
 	if err := r.finish(api.State, c); err != nil {
 		return err
 	}
 	cursors := api.cursorsFor(c)
 	return api.answerThread(c, r.id, sel, func(t *threadRead) ([]byte, error) {
-		transcript, err := api.history().exported(c.Request.Context(), t, sel.Head)
+		transcript, err := api.history().exportedAt(c.Request.Context(), t, sel.Head, at)
 		if err != nil {
 			return nil, err
 		}
@@ -42,10 +46,15 @@ func (api *API) getEnvelope(c *gin.Context) error {
 		case err != nil:
 			return nil, err
 		}
-		return appendRehydration(nil, t, &env, format, cursors), nil
+		b := appendRehydration(nil, t, &env, format, cursors)
+		if at != nil { // older nodes ignore at, and a client must be able to tell
+			b = response.AppendOffset(append(b, `,"offset":`...), *at)
+		}
+		return append(b, '}'), nil
 	})
 }
 
+// appendRehydration appends the answer without its closing brace.
 func appendRehydration(dst []byte, t *threadRead, env *projection.Rehydration, format projection.EnvelopeFormat, cursors cursorForm) []byte {
 	dst = response.AppendString(append(dst, `{"threadId":`...), string(t.ThreadID))
 	dst = append(cursors.append(append(dst, `,"cursor":"`...), t.Cursor), `","format":"`...)
@@ -67,5 +76,5 @@ func appendRehydration(dst []byte, t *threadRead, env *projection.Rehydration, f
 	}
 	dst = strconv.AppendInt(append(dst, `,"kept":`...), int64(env.Kept), 10)
 	dst = strconv.AppendInt(append(dst, `,"omitted":`...), int64(env.Omitted), 10)
-	return append(appendMissing(dst, t), '}')
+	return appendMissing(dst, t)
 }
