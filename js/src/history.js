@@ -1,5 +1,5 @@
 // The history of a branch: a run and the runs that it follows. All ids are those of the cluster.
-import { hasCode } from "./error.js";
+import { RunlogError, hasCode } from "./error.js";
 import { isTransient, runPath, threadPath } from "./nodes.js";
 import { isApprovedBy } from "./questions.js";
 import { isStepRecord } from "./steps/events.js";
@@ -141,4 +141,19 @@ export async function readInput(nodes, hold) {
 export async function readMessages(nodes, hold) {
   const { messages } = await nodes.json(runPath(firstRunOf(hold), "/transcript?at=1&scope=branch&consistency=linearizable"), { signal: hold.signal, patienceMs: Infinity });
   return messages;
+}
+
+/**
+ * readExport returns the messages up to the question of a run, in the form of a provider.
+ * @param {Nodes} nodes
+ * @param {import("./hold.js").Hold} hold
+ * @param {"openai" | "anthropic"} format
+ * @param {number} maxChars
+ * @returns {Promise<{ messages: Array<Record<string, any>>, system?: string }>}
+ */
+export async function readExport(nodes, hold, format, maxChars) {
+  const query = `head=${encodeURIComponent(firstRunOf(hold))}&at=1&format=${format}&maxChars=${maxChars}&consistency=linearizable`;
+  const exported = await nodes.json(threadPath(hold.threadId, `/envelope?${query}`), { signal: hold.signal, patienceMs: Infinity });
+  if (exported.offset === undefined) throw new RunlogError("upgrade_pending", "the node is too old for historyFor. Upgrade all nodes");
+  return exported;
 }

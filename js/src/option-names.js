@@ -58,6 +58,8 @@ export const optionNames = /** @type {const} */ ({
   tailChunks: ["signal"],
   runlogPersistence: [...client, "prefix"],
   durability: ["attach", "offset"],
+  createDurableFetch: ["fetch", "retry", "timeoutMs", "silent"],
+  historyFor: ["maxChars", "thinking"],
 });
 
 /** @typedef {keyof typeof optionNames} Taker a function with options, or an option with members */

@@ -44,6 +44,7 @@ export async function recordRun(nodes, hold, steps, agent, options) {
     return leave(nodes, hold, error);
   }
   steps.forbid();
+  settled.then(() => (steps.returnsEvents = true), () => {});
   return recordSource(nodes, hold, () => called, options);
 }
 

@@ -90,6 +90,11 @@ export class Past {
     }
   }
 
+  /** All records about steps, also those that have no place in the order. @returns {Array<{ begin?: string, step?: string }>} */
+  get records() {
+    return this.#all.map(({ record }) => record);
+  }
+
   /** @param {string} name */
   failuresOf(name) {
     return this.#failures.get(name) ?? 0;

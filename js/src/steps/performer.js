@@ -13,6 +13,7 @@ import { outcomeOf, storeCopy, storeInterruption } from "./record.js";
  * @property {import("./retry.js").Retry} [retry]
  * @property {number} [timeoutMs] of each attempt
  * @property {AbortSignal} [endsWith] the attempt times out when it aborts
+ * @property {AbortSignal} [hurriesWith] the delay before the next attempt ends when it aborts
  * @property {boolean} [streams]
  * @property {boolean} [pulled] it only goes on while code outside it reads its progress, and that code can call steps
  * @property {boolean} [doubtful] it may be inside another step, although its scope is not

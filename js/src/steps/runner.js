@@ -53,21 +53,36 @@ export class Runner {
    * @param {import("./performer.js").Start} start
    */
   async perform(task, { past, origin, begin, key: keyOf }) {
-    const { name, scope, watch } = task, { admission, clock, journal, outbox, waits } = this.#parts;
+    const { name, scope, watch } = task, { admission, clock, journal, outbox } = this.#parts;
     const key = keyOf();
     let until = past.untilOf(name, clock);
     for (let attempt = past.attemptsOf(name) + 1, failures = past.failuresOf(name); ; attempt++, failures++, begin = {}) {
-      if (until !== undefined) await waits.wait(task, { until });
+      if (until !== undefined) await this.#delay(task, until);
       const end = await admission.admit(task, async () => {
         const facts = { key: await key, number: attempt, failures };
         scope.throwIfStopped();
         if (this.#mustWaitForBegin(task, attempt)) await outbox.storeBegin(name, begin);
         else outbox.defer(outbox.beginEvent(name, begin));
-        return this.#attempt(this.#prepare(task, { parent: scope, name, past, origin, watch }, facts));
+        return this.#attempt(this.#prepare(task, { parent: scope, name, past, origin, watch, isModelCall: task.streams }, facts));
       });
       if (!end.retry) return end.value;
       until = end.retry.until;
       if (end.retry.hasSteps) past = past.renewed(await journal.readAgain());
+    }
+  }
+
+  /**
+   * delay waits for the time of the next attempt.
+   * @param {Task} task
+   * @param {number} until
+   */
+  async #delay(task, until) {
+    const { waits } = this.#parts, { hurriesWith } = task, hurry = () => waits.wake(task);
+    hurriesWith?.addEventListener("abort", hurry);
+    try {
+      await waits.wait(task, { until }, hurriesWith?.aborted ? { at: 0 } : undefined);
+    } finally {
+      hurriesWith?.removeEventListener("abort", hurry);
     }
   }
 

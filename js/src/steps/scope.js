@@ -68,6 +68,12 @@ export const currentScope = (steps) => storage.getStore()?.get(steps);
 /** innermostScope returns the step or the agent from which the running code stems, in any run that uses steps. */
 export const innermostScope = () => [...(storage.getStore() ?? [])].findLast(([steps]) => steps.used)?.[1];
 
+/** callerOf returns the run and the scope from which the running code stems, unless its agent returns events. */
+export function callerOf() {
+  const [steps, scope] = [...(storage.getStore() ?? [])].at(-1) ?? [];
+  return steps && scope && !steps.returnsEvents ? { steps, scope } : undefined;
+}
+
 /**
  * @typedef {Object} Outer the step whose function is a scope
  * @property {Scope} parent
@@ -75,12 +81,14 @@ export const innermostScope = () => [...(storage.getStore() ?? [])].findLast(([s
  * @property {import("./past.js").Past} past
  * @property {Origin} [origin] if it is a tool that continues one of an earlier run, or is inside such a tool
  * @property {import("./context.js").Watch} [watch]
+ * @property {boolean} [isModelCall] an adapter calls a model in it
  * @typedef {{ runId: string, name: string }} Origin where a step first began. Its key comes from there
  * @typedef {Object} Options of a step
  * @property {boolean} [repeat]
  * @property {import("./retry.js").Retry} [retry]
  * @property {number} [timeoutMs]
  * @property {AbortSignal} [endsWith] the attempt times out when it aborts
+ * @property {AbortSignal} [hurriesWith] the delay before the next attempt ends when it aborts
  * @property {boolean} [exact] the result keeps Dates, Maps and similar values
  * @property {boolean} [doubtful] the caller may be inside another step
  * @property {import("./context.js").Watch} [watch]
@@ -252,7 +260,12 @@ export class Scope {
    * @param {string} name
    */
   nextName(name) {
-    return `${this.prefix}${escaped(name)}#${(this.#counts.get(name) ?? 0) + 1}`;
+    return `${this.prefix}${escaped(name)}#${this.countOf(name) + 1}`;
+  }
+
+  /** countOf returns how often this host has used a name. @param {string} name */
+  countOf(name) {
+    return this.#counts.get(name) ?? 0;
   }
 
   /**

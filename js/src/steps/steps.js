@@ -1,5 +1,6 @@
 import { Clock } from "../clock.js";
 import { RunlogError, hasCode } from "../error.js";
+import { readExport } from "../history.js";
 import { jobsLevel, retriesLevel } from "../level.js";
 import { checkOptions } from "../option-names.js";
 import { pause, turn } from "../pause.js";
@@ -52,6 +53,8 @@ export class Steps {
   #running = new Map();
   /** Whether the source of the run is a function. */
   hasAgent = false;
+  /** Whether the agent has returned events. It has not if it has thrown, or was stopped. */
+  returnsEvents = false;
   /** @type {(() => void) | undefined} */
   #unfollow;
   /** What the caller of the run gets in place of the result of a framework. @type {WeakMap<object, () => unknown>} */
@@ -106,6 +109,20 @@ export class Steps {
   /** Whether the agent uses steps. */
   get used() {
     return this.#ready !== undefined;
+  }
+
+  /** hasCall reports whether a step of this run has made a tool call. @param {string} id */
+  hasCall(id) {
+    return this.#journal.calls.has(id);
+  }
+
+  /**
+   * exported returns the conversation up to the question, in the form of a provider.
+   * @param {"openai" | "anthropic"} format
+   * @param {number} maxChars
+   */
+  exported(format, maxChars) {
+    return this.keep(() => readExport(this.#nodes, this.#hold, format, maxChars));
   }
 
   /** Whether the cluster is known to hide step records from readers. An old one would show them. */

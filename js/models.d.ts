@@ -1,0 +1,78 @@
+import type { RecordContext, Step, StepOptions, Stored } from "./index.js";
+
+/**
+ * A `fetch` that makes each request to a model a step of the current run. It knows Chat Completions, Responses, Anthropic Messages
+ * and Gemini, with and without a stream. Other requests, and requests outside a run, pass through.
+ *
+ * Readers of the run get text and reasoning live. The library gets the answer when it is stored, and the same one on each host.
+ * The step tries again after a 408, 409, 429 or 5xx and after an answer that breaks off. No key and no request is stored.
+ *
+ * @example
+ * new OpenAI({ fetch: durableFetch });
+ * new Anthropic({ fetch: durableFetch });
+ * new GoogleGenAI({ httpOptions: { fetch: durableFetch } });
+ */
+export declare function durableFetch(input: string | URL | Request, init?: RequestInit): Promise<Response>;
+
+export interface DurableFetchOptions {
+  /** Sends the requests. The default is the global `fetch`. */
+  fetch?: (input: any, init?: any) => Promise<Response>;
+  /** As for a step. The provider's `Retry-After` replaces the delay. Default: 5 attempts, and 500 ms. */
+  retry?: { attempts: number; delayMs?: number };
+  /** Limits each attempt, with its whole answer. By default, only the timeouts of the library and of `fetch` count. */
+  timeoutMs?: number;
+  /** Keeps the answers out of the conversation, as for a call that writes a title. Their tokens count. Calls inside a tool are always silent. */
+  silent?: boolean;
+}
+
+/** Returns a `durableFetch` with other settings. */
+export declare function createDurableFetch(options?: DurableFetchOptions): typeof durableFetch;
+
+/** What the function of a durable tool gets. Outside a run, it has only a random `key`, `attempt` and `signal`. */
+export type ToolStep = Pick<Step, "key" | "attempt" | "signal"> & Partial<Step>;
+
+/**
+ * Makes each call of a function a step, whose result is also that of the model's call. `name` is the name that the model knows.
+ * The call is found by its id if the library passes one, as in `charge(args, { toolCallId })`, or else by the name and the arguments.
+ * `fn` gets the library's further arguments after the step. The result passes through JSON, and an error becomes a `StepFailed`.
+ *
+ * @example
+ * const charge = durableTool("charge", ({ euros }: { euros: number }, { key }) => pay(euros, key));
+ */
+export declare function durableTool<Args = any, Result = unknown>(
+  name: string,
+  fn: (args: Args, step: ToolStep, ...context: any[]) => Result | PromiseLike<Result>,
+  options?: StepOptions & { repeat?: true },
+): (args: Args, ...context: any[]) => Promise<Stored<Result>>;
+/** The same for a tool that may have `repeat: false`. If it was cut off, its result is a text that says so. */
+export declare function durableTool<Args = any, Result = unknown>(
+  name: string,
+  fn: (args: Args, step: ToolStep, ...context: any[]) => Result | PromiseLike<Result>,
+  options: StepOptions,
+): (args: Args, ...context: any[]) => Promise<Stored<Result> | string>;
+
+/** A conversation as the members of a request, for each API. The items have the form that the provider's SDK declares. */
+export interface Histories {
+  /** Chat Completions. LangChain.js takes these messages, too. */
+  openai: { messages: any[] };
+  responses: { input: any[] };
+  anthropic: { messages: any[]; system?: string };
+  /** Google's SDK takes `systemInstruction` in `config`. */
+  gemini: { contents: any[]; systemInstruction?: string };
+}
+
+export interface HistoryOptions {
+  /** Keeps only the newest messages that fit into this many characters, at least 1,000. Default: 10,000,000. */
+  maxChars?: number;
+  /** By default, Anthropic gets its earlier thinking if the messages before that are as they were sent. Give `false` if you change the history. */
+  thinking?: boolean;
+}
+
+/**
+ * Returns the branch of the conversation up to the run's question, in the form of an API. Each host gets the same.
+ * It is the export of the cluster, so each call has a result, and ids that the provider would reject are changed.
+ *
+ * @example
+ * await anthropic.messages.create({ model, max_tokens: 1000, ...(await historyFor(run, "anthropic")) });
+ */
+export declare function historyFor<Api extends keyof Histories>(run: RecordContext, api: Api, options?: HistoryOptions): Promise<Histories[Api]>;

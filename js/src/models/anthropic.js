@@ -1,0 +1,111 @@
+// Anthropic's Messages API. A stream is stored as its events, but each content block is one entry with its joined deltas.
+import { emptyObject, objectsIn, overlay, parsed, sum, textIn } from "./format.js";
+import { namedEvent } from "./sse.js";
+
+/**
+ * @typedef {import("./format.js").Json} Json
+ * @typedef {import("./format.js").Piece} Piece
+ */
+
+/** The deltas that continue a text, with the member that has it. */
+const texts = new Map([["text_delta", "text"], ["thinking_delta", "thinking"], ["input_json_delta", "partial_json"]]);
+
+/** @type {import("./format.js").Format} */
+export const anthropic = {
+  name: "anthropic",
+  provider: "anthropic",
+  path: /(\/messages|(?<!count-tokens):(streamR|r)awPredict)$/,
+  accepts: (request) => Array.isArray(request.messages) && ("model" in request || "anthropic_version" in request),
+  inputsOf: ({ messages }) => objectsIn(messages).filter(({ role }) => role === "user").flatMap(({ content }) => {
+    /** @type {import("./format.js").Input[]} */
+    const results = objectsIn(content).filter(({ type }) => type === "tool_result").map((block) => ({ answers: block.tool_use_id }));
+    return results.length > 0 ? results : [{ asks: textIn(content) }];
+  }),
+  joiner: () => new EventJoiner(),
+
+  *eventsOf(frames) {
+    for (const { deltas, ...frame } of frames) {
+      if (frame.type) {
+        yield namedEvent(frame);
+        continue;
+      }
+      yield namedEvent({ type: "content_block_start", ...frame });
+      for (const delta of deltas) yield namedEvent({ type: "content_block_delta", index: frame.index, delta });
+      yield namedEvent({ type: "content_block_stop", index: frame.index });
+    }
+  },
+
+  bodyOf(frames) {
+    const usage = emptyObject();
+    for (const frame of frames) overlay(usage, frame.message?.usage ?? frame.usage ?? {});
+    return { ...frames[0]?.message, content: frames.filter(({ type }) => !type).map(blockOf), usage };
+  },
+  isAnswer: ({ content }) => Array.isArray(content),
+  piecesOf: ({ content }) => objectsIn(content).flatMap(piecesIn),
+  callsOf: ({ content }) => objectsIn(content).filter(({ type }) => type === "tool_use").map(({ id, name, input, json }) => ({ id, name, args: json || JSON.stringify(input) })),
+  usageOf: ({ model, usage }) => ({
+    model, inputTokens: sum(usage?.input_tokens, usage?.cache_read_input_tokens, usage?.cache_creation_input_tokens), outputTokens: usage?.output_tokens,
+    reasoningTokens: usage?.output_tokens_details?.thinking_tokens, cachedInputTokens: usage?.cache_read_input_tokens, cacheWriteInputTokens: usage?.cache_creation_input_tokens,
+  }),
+};
+
+/** blockOf applies the deltas of a stored block. `json` is the input of a call as the model has written it. @param {Json} frame */
+function blockOf({ content_block, deltas }) {
+  const block = { ...content_block };
+  for (const { text, signature, partial_json } of objectsIn(deltas)) {
+    if (text) block.text = (block.text ?? "") + text;
+    if (signature) block.signature = signature;
+    if (partial_json) block.json = (block.json ?? "") + partial_json;
+  }
+  return block.json ? { ...block, input: parsed(block.json) } : block;
+}
+
+/**
+ * piecesIn reads a block or a delta. Citations cut a text into several blocks, so these stay one message.
+ * @param {Json} block
+ * @param {number} index
+ * @returns {Piece[]}
+ */
+function piecesIn({ type, text, thinking, signature, data }, index) {
+  if (type === "text" || type === "text_delta") return [{ kind: "TEXT", text }];
+  if (type === "redacted_thinking") return [{ kind: "REASONING", block: index, redacted: data }];
+  return ["thinking", "thinking_delta", "signature_delta"].includes(type) ? [{ kind: "REASONING", block: index, text: thinking, signature }] : [];
+}
+
+class EventJoiner {
+  /** @type {Json[]} */
+  frames = [];
+  /** The deltas of each block. @type {Map<number, Json[]>} */
+  #deltas = new Map();
+  isOver = false;
+
+  /** @param {Json} event */
+  add(event) {
+    const { type, ...members } = event, { index } = members;
+    if (type === "content_block_delta") return this.#addDelta(index, event.delta);
+    if (type === "content_block_start") {
+      this.#deltas.set(index, []);
+      this.frames.push({ ...members, deltas: this.#deltas.get(index) });
+      return piecesIn(event.content_block, index);
+    }
+    if (type && type !== "ping" && type !== "content_block_stop") this.frames.push(event);
+    this.isOver = type === "message_stop";
+    return [];
+  }
+
+  /**
+   * @param {number} index
+   * @param {Json} delta
+   */
+  #addDelta(index, delta) {
+    const deltas = this.#deltas.get(index), last = deltas?.at(-1), member = texts.get(delta.type);
+    if (!deltas) throw new Error(`the block ${index} has no start`);
+    if (member && last && last.type === delta.type) last[member] += delta[member];
+    else deltas.push({ ...delta });
+    return piecesIn(delta, index);
+  }
+
+  get isComplete() {
+    return this.isOver && this.frames.some(({ type }) => type === "message_start");
+  }
+}

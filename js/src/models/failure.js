@@ -1,0 +1,119 @@
+// Why a request to a model has failed, whether another attempt can help, and what the library gets after the last one.
+import { objectsIn, parsed } from "./format.js";
+import { gemini } from "./gemini.js";
+import { dataEvent, namedEvent } from "./sse.js";
+
+/**
+ * @typedef {import("./format.js").Json} Json
+ * @typedef {Object} Failure what a record keeps of a ModelError
+ * @property {string} message the body of the answer
+ * @property {number} [status]
+ * @property {string | number} [code]
+ * @property {number} [retryAfterMs]
+ * @property {string} [requestId]
+ */
+
+// The library gets an HTTP error, gets an error in the stream that it reads, or has aborted the request.
+const refusedCode = "model_refused";
+export const brokeOffCode = "model_broke_off", abortedCode = "model_aborted";
+
+/** A provider that asks for a longer delay gets the next attempt after this time. */
+const longestDelayMs = 86_400_000;
+
+/** The types and codes of errors inside an answer that another attempt would only repeat. */
+const lasting = /invalid|authentication|permission|not_found|too_large|billing|insufficient_quota|context_length|content_filter|policy/;
+
+/** ModelError fails an attempt. Its members are in the record, so each host gives the library the same answer. */
+export class ModelError extends Error {
+  name = "ModelError";
+  code = refusedCode;
+  stack = undefined; // it would repeat the body
+
+  /**
+   * @param {string} body
+   * @param {{ status?: number, transient: boolean, retryAfterMs?: number, requestId?: string }} facts
+   */
+  constructor(body, { status, transient, retryAfterMs, requestId }) {
+    super(body);
+    this.status = status;
+    this.transient = transient;
+    this.retryAfterMs = retryAfterMs;
+    this.requestId = requestId;
+  }
+}
+
+/** @param {number} status */
+const isTransient = (status) => status === 408 || status === 409 || status === 429 || status >= 500;
+
+/**
+ * refusalOf returns the error for an answer with an error status. It follows the rules of the SDKs of OpenAI and Anthropic.
+ * @param {Response} response
+ */
+export async function refusalOf(response) {
+  const { status, headers } = response, body = await response.text().catch(() => "");
+  const error = [parsed(body)].flat()[0]?.error, advice = headers.get("x-should-retry");
+  return new ModelError(body, {
+    status: status >= 400 && status <= 599 ? status : 502,
+    transient: advice === "true" || (advice !== "false" && isTransient(status) && error?.code !== "insufficient_quota"),
+    retryAfterMs: delayOf(headers, error),
+    requestId: headers.get("x-request-id") ?? headers.get("request-id") ?? undefined,
+  });
+}
+
+/**
+ * @param {Headers} headers
+ * @param {Json | undefined} error Gemini has the delay in its details
+ */
+function delayOf(headers, error) {
+  const after = headers.get("retry-after") ?? "", detail = objectsIn(error?.details).find(({ retryDelay }) => retryDelay);
+  const delays = [parseFloat(headers.get("retry-after-ms") ?? ""), 1000 * Number(after || NaN), /[a-z]/i.test(after) ? Date.parse(after) - Date.now() : NaN, 1000 * parseFloat(detail?.retryDelay)];
+  const ms = delays.find(Number.isFinite);
+  return ms === undefined ? undefined : Math.ceil(Math.min(Math.max(ms, 0), longestDelayMs));
+}
+
+/**
+ * throwErrorIn throws if a frame or a body with the status 200 reports an error.
+ * @param {Json} frame
+ */
+export function throwErrorIn(frame) {
+  const [choice] = objectsIn(frame.choices);
+  const hasFailed = frame.type === "response.failed" || frame.status === "failed" || choice?.finish_reason === "error";
+  const found = frame.error || frame.response?.error || choice?.error || (frame.type === "error" && frame) || (hasFailed && "the provider reports that the answer has failed");
+  if (!found) return;
+  const error = typeof found === "object" ? found : { message: String(found) };
+  const isStatus = Number.isInteger(error.code) && error.code >= 400 && error.code <= 599;
+  const status = isStatus ? error.code : lasting.test(`${error.type} ${error.code}`) ? 400 : 502;
+  throw new ModelError(JSON.stringify({ error }), { status, transient: isTransient(status), retryAfterMs: delayOf(new Headers(), error) });
+}
+
+/**
+ * unanswered returns the error for a request without a whole answer. Were it thrown to the library, that would try again, too.
+ * @param {string} message
+ * @param {number} [status]
+ */
+export const unanswered = (message, status = 502) => new ModelError(JSON.stringify({ error: { type: "api_error", code: status, message } }), { status, transient: true });
+
+/** OpenAI and Anthropic have different names for this header. @param {Failure} failure */
+export const requestIdHeaders = ({ requestId }) => (requestId ? { "x-request-id": requestId, "request-id": requestId } : undefined);
+
+/**
+ * refusalFor returns the answer that the library gets for a failure.
+ * @param {Failure} failure
+ */
+export function refusalFor(failure) {
+  const { message, status = 502, retryAfterMs } = failure;
+  const headers = new Headers({ ...requestIdHeaders(failure), "content-type": parsed(message) === undefined ? "text/plain" : "application/json", "x-should-retry": "false" });
+  if (retryAfterMs !== undefined) headers.set("retry-after", String(Math.ceil(retryAfterMs / 1000)));
+  return new Response(message, { status, headers });
+}
+
+/**
+ * errorEventFor returns the event that ends a stream after a failure. Each SDK throws when it reads it.
+ * @param {Failure} failure
+ * @param {import("./format.js").Format} format
+ */
+export function errorEventFor({ message, status = 502 }, format) {
+  const found = [parsed(message)].flat()[0]?.error;
+  const error = { type: "api_error", code: String(status), message, ...(typeof found === "object" && found) };
+  return format === gemini ? dataEvent({ error: { ...error, code: status } }) : namedEvent({ type: "error", sequence_number: 0, error });
+}

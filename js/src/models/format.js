@@ -1,0 +1,71 @@
+// What the package needs to know about the wire format of a provider, and functions for JSON whose form is not certain.
+
+/**
+ * @typedef {Record<string, any>} Json
+ * @typedef {Object} Piece something that the model says
+ * @property {import("../steps/events.js").Kind} kind
+ * @property {unknown} [text]
+ * @property {string | number} [block] a piece of another block begins another message
+ * @property {string} [signature] of Anthropic's thinking
+ * @property {string} [redacted] the data of Anthropic's redacted thinking
+ * @typedef {{ id?: string, name: string, args: string }} Call `args` is JSON, unless the model has failed to write that
+ * @typedef {{ asks: string } | { answers: string | undefined }} Input a message of the user, or the result of a call
+ *
+ * @typedef {Object} Joiner joins the frames of one stream
+ * @property {(frame: Json) => Piece[]} add
+ * @property {Json[]} frames what is stored of the frames so far
+ * @property {boolean} isComplete whether the answer has its end
+ * @property {boolean} [isOver] whether nothing can follow
+ *
+ * @typedef {Object} Format
+ * @property {string} name
+ * @property {string} provider
+ * @property {RegExp} path
+ * @property {(request: Json) => boolean} accepts
+ * @property {(request: Json) => Input[]} inputsOf
+ * @property {string[]} [echoes] the members of a request that the answer repeats
+ * @property {() => Joiner} joiner
+ * @property {(frames: Json[], request: Json) => Iterable<string>} eventsOf rebuilds a stream from joined frames
+ * @property {(frames: Json[]) => Json} bodyOf returns as much of the answer without a stream as the next functions read
+ * @property {(body: Json) => boolean} isAnswer
+ * @property {(body: Json) => Piece[]} piecesOf
+ * @property {(body: Json) => Call[]} callsOf
+ * @property {(body: Json) => import("../../index.js").Usage} usageOf
+ */
+
+/** @param {unknown} value @returns {value is Json} */
+export const isObject = (value) => typeof value === "object" && value !== null && !Array.isArray(value);
+
+/** objectsIn returns the objects of a list. Anything else has none. @param {unknown} list */
+export const objectsIn = (list) => (Array.isArray(list) ? list.filter(isObject) : []);
+
+/** textIn returns a text, or the texts of a list of parts. @param {unknown} content */
+export const textIn = (content) => (typeof content === "string" ? content : objectsIn(content).map(({ text }) => (typeof text === "string" ? text : "")).join(""));
+
+/** sum adds the counts that a provider has reported. @param {...unknown} counts */
+export const sum = (...counts) => (counts.some(Number.isFinite) ? counts.reduce((/** @type {number} */ total, count) => total + (Number(count) || 0), 0) : undefined);
+
+/** parsed returns the value of a text, if that is JSON. @param {string} text */
+export function parsed(text) {
+  try {
+    return JSON.parse(text);
+  } catch {
+    return undefined;
+  }
+}
+
+/** canonical returns JSON with sorted members. @param {unknown} value */
+export const canonical = (value) => JSON.stringify(value, (_, member) =>
+  (typeof member === "bigint" ? String(member) : isObject(member) ? Object.fromEntries(Object.entries(member).sort(([a], [b]) => (a < b ? -1 : 1))) : member)) ?? "";
+
+/** emptyObject returns an object for members with any name, also `__proto__`. @returns {Json} */
+export const emptyObject = () => Object.create(null);
+
+/**
+ * overlay gives an object the members of a later frame. `null` replaces nothing.
+ * @param {Json} into
+ * @param {Json} from
+ */
+export function overlay(into, from) {
+  for (const [name, value] of Object.entries(from)) into[name] = value ?? into[name] ?? null;
+}

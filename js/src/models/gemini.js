@@ -1,0 +1,97 @@
+// Google's Gemini API, also on Vertex AI. A stream is stored as one response.
+import { emptyObject, objectsIn, overlay, sum, textIn } from "./format.js";
+import { dataEvent } from "./sse.js";
+
+/**
+ * @typedef {import("./format.js").Json} Json
+ * @typedef {import("./format.js").Piece} Piece
+ */
+
+/** The members of a candidate whose lists each chunk continues. */
+const continued = ["citationMetadata", "logprobsResult"];
+
+/** @type {import("./format.js").Format} */
+export const gemini = {
+  name: "gemini",
+  provider: "google",
+  path: /:(streamG|g)enerateContent$/,
+  accepts: (request) => "contents" in request,
+  inputsOf: ({ contents }) => objectsIn([contents].flat()).filter(({ role }) => role !== "model").flatMap(({ parts }) => {
+    /** @type {import("./format.js").Input[]} */
+    const results = objectsIn(parts).flatMap((part) => part.functionResponse ?? part.function_response ?? []).map(({ id }) => ({ answers: id }));
+    return results.length > 0 ? results : [{ asks: textIn([parts].flat()) }];
+  }),
+  joiner: () => new ChunkJoiner(),
+  eventsOf: ([response]) => chunksOf(response).map(dataEvent),
+  bodyOf: ([response]) => response,
+  isAnswer: (body) => "candidates" in body || "promptFeedback" in body || "usageMetadata" in body,
+  piecesOf: ({ candidates }) => partsOf(candidates?.[0]).map(pieceOf),
+  // Vertex AI can stream arguments as JSON paths. Such calls reach the library, but not the conversation.
+  callsOf: ({ candidates }) => partsOf(candidates?.[0]).flatMap(({ functionCall: call }) =>
+    (call?.name && !call.willContinue && !call.partialArgs ? [{ id: call.id, name: call.name, args: JSON.stringify(call.args ?? {}) }] : [])),
+  usageOf: ({ modelVersion, usageMetadata: usage }) => ({
+    model: modelVersion, inputTokens: sum(usage?.promptTokenCount, usage?.toolUsePromptTokenCount), outputTokens: sum(usage?.candidatesTokenCount, usage?.thoughtsTokenCount),
+    reasoningTokens: usage?.thoughtsTokenCount, cachedInputTokens: usage?.cachedContentTokenCount,
+  }),
+};
+
+/** @param {Json | undefined} candidate */
+const partsOf = (candidate) => objectsIn(candidate?.content?.parts);
+
+/** @param {Json} part @returns {Piece} */
+const pieceOf = ({ thought, text }) => ({ kind: thought ? "REASONING" : "TEXT", text });
+
+/** chunksOf gives each part before the calls a chunk of its own, because Google's SDK can hide a chunk that has a call. @param {Json} response */
+function chunksOf(response) {
+  if (response.candidates?.length !== 1 || partsOf(response.candidates[0]).length < 2) return [response];
+  const [candidate] = response.candidates, { content, index } = candidate, parts = partsOf(candidate);
+  const last = parts.findIndex((part, at) => part.functionCall || at === parts.length - 1);
+  const early = parts.slice(0, last).map((part) => ({ ...response, candidates: [{ content: { ...content, parts: [part] }, index }], usageMetadata: undefined }));
+  return [...early, { ...response, candidates: [{ ...candidate, content: { ...content, parts: parts.slice(last) } }] }];
+}
+
+/** A part with a signature must stay as it is. @param {Json | undefined} part @returns {part is Json} */
+const isPlainText = (part) => typeof part?.text === "string" && Object.keys(part).every((name) => name === "text" || name === "thought");
+
+class ChunkJoiner {
+  #head = emptyObject();
+  /** @type {Map<number, { candidate: Json, parts: Json[] }>} */
+  #candidates = new Map();
+
+  /** @param {Json} chunk */
+  add({ candidates, ...head }) {
+    overlay(this.#head, head);
+    return objectsIn(candidates).flatMap((next) => {
+      const index = next.index ?? 0, { candidate, parts } = this.#candidates.get(index) ?? { candidate: emptyObject(), parts: /** @type {Json[]} */ ([]) };
+      this.#candidates.set(index, { candidate, parts });
+      for (const part of partsOf(next)) {
+        const last = parts.at(-1);
+        if (isPlainText(last) && isPlainText(part) && !last.thought === !part.thought) last.text += part.text;
+        else parts.push({ ...part });
+      }
+      const longer = continued.filter((name) => candidate[name] && next[name]).map((name) => [name, withLists(candidate[name], next[name])]);
+      overlay(candidate, { ...next, ...Object.fromEntries(longer), ...(next.content && { content: { ...candidate.content, ...next.content, ...(parts.length > 0 && { parts }) } }) });
+      return index === 0 ? partsOf(next).map(pieceOf) : [];
+    });
+  }
+
+  get frames() {
+    const candidates = [...this.#candidates].sort(([a], [b]) => a - b).map(([, { candidate }]) => candidate);
+    return [{ ...(candidates.length > 0 && { candidates }), ...this.#head }];
+  }
+
+  get isComplete() {
+    const all = [...this.#candidates.values()];
+    return Boolean(this.#head.promptFeedback?.blockReason) || (all.length > 0 && all.every(({ candidate }) => candidate.finishReason));
+  }
+}
+
+/**
+ * withLists returns the members of two objects, with the items of both in each list.
+ * @param {Json} before
+ * @param {Json} next
+ */
+const withLists = (before, next) => ({
+  ...before,
+  ...Object.fromEntries(Object.entries(next).map(([name, value]) => [name, Array.isArray(before[name]) ? before[name].concat(value) : value])),
+});

@@ -1,0 +1,79 @@
+// The conversation for the next request. The cluster exports it for Chat Completions and for Anthropic. The other forms follow from the first.
+import { checkOptions } from "../option-names.js";
+import { flagOf, wrong } from "../options.js";
+import { scopeOf, stepsMember } from "../steps/scope.js";
+import { textIn } from "./format.js";
+import { hasThinking, isAsSigned, withoutThinking } from "./thinking.js";
+
+/** @typedef {import("./format.js").Json} Json */
+
+/** The limits of the cluster's export. */
+const minChars = 1000, mostChars = 10_000_000;
+
+/** @type {Record<string, (exported: { messages: Json[], system?: string }) => object>} */
+const forms = {
+  openai: ({ messages }) => ({ messages }),
+  responses: ({ messages }) => ({ input: messages.flatMap(itemsOf) }),
+  anthropic: ({ messages, system }) => ({ messages, ...(system && { system }) }),
+  gemini: ({ messages }) => forGemini(messages),
+};
+
+/** @type {typeof import("../../models.js").historyFor} */
+export async function historyFor(run, api, options) {
+  const scope = scopeOf(run), { maxChars = mostChars, thinking } = checkOptions("historyFor", options);
+  if (!Object.hasOwn(forms, api)) throw wrong("the second argument of historyFor", '"openai", "responses", "anthropic" or "gemini"', api);
+  if (!Number.isInteger(maxChars) || maxChars < minChars || maxChars > mostChars) throw wrong("maxChars", `a whole number from ${minChars} to ${mostChars}`, maxChars);
+  const withThinking = flagOf("thinking", thinking ?? true) ?? false;
+  await scope.ready();
+  const exported = await /** @type {any} */ (run)[stepsMember].exported(api === "anthropic" ? api : "openai", maxChars);
+  if (api === "anthropic" && hasThinking(exported.messages) && !(withThinking && (await isAsSigned(exported.messages, (await run.history()).messages)))) {
+    exported.messages = withoutThinking(exported.messages);
+  }
+  return /** @type {any} */ (forms[api](exported));
+}
+
+/** itemsOf returns a message as input of the Responses API. @param {Json} message @returns {Json[]} */
+function itemsOf({ role, content, tool_calls = [], tool_call_id }) {
+  if (role === "tool") return [{ type: "function_call_output", call_id: tool_call_id, output: content }];
+  const calls = tool_calls.map((/** @type {Json} */ call) => ({ type: "function_call", call_id: call.id, ...call.function }));
+  return content === null ? calls : [{ role, content: Array.isArray(content) ? content.map(inputPartOf) : content }, ...calls];
+}
+
+/** @param {Json} part */
+function inputPartOf({ text, image_url, file }) {
+  if (image_url) return { type: "input_image", image_url: image_url.url, detail: "auto" };
+  return file ? { type: "input_file", ...file } : { type: "input_text", text: text ?? "[audio, which this API does not take]" };
+}
+
+/** forGemini joins neighbours with the same role, because all results of an answer must be in one content. @param {Json[]} messages */
+function forGemini(messages) {
+  /** @type {Array<{ role: string, parts: Json[] }>} */
+  const contents = [];
+  const instructions = [], names = new Map();
+  for (const { role, content, tool_calls = [], tool_call_id } of messages) {
+    if (role === "system" || role === "developer") {
+      instructions.push(textIn(content));
+      continue;
+    }
+    /** @type {Json[]} */
+    const parts = role === "tool" ? [{ functionResponse: { name: names.get(tool_call_id), response: { output: content } } }] : [content ?? []].flat().map(geminiPartOf);
+    for (const { id, function: { name, arguments: args } } of tool_calls) {
+      names.set(id, name);
+      parts.push({ functionCall: { name, args: JSON.parse(args) } });
+    }
+    const speaker = role === "assistant" ? "model" : "user", last = contents.at(-1);
+    if (last?.role === speaker && !last.parts[0].functionResponse === (role !== "tool")) last.parts.push(...parts);
+    else contents.push({ role: speaker, parts });
+  }
+  return { contents, ...(instructions.length > 0 && { systemInstruction: instructions.join("\n\n") }) };
+}
+
+/** @param {Json | string} part */
+function geminiPartOf(part) {
+  if (typeof part === "string") return { text: part };
+  const { text, image_url, file, input_audio } = part, url = image_url?.url ?? file?.file_data;
+  if (input_audio) return { inlineData: { mimeType: `audio/${input_audio.format}`, data: input_audio.data } };
+  if (!url) return { text: text ?? "[a file that only OpenAI can read]" };
+  const [head, mimeType] = /^data:([^;,]+);base64,/.exec(url) ?? [];
+  return head ? { inlineData: { mimeType, data: url.slice(head.length) } } : { fileData: { fileUri: url } };
+}

@@ -1,0 +1,189 @@
+import { pause } from "../pause.js";
+import { shared, sharedController } from "../signals.js";
+import { StepFailed, textOf } from "../steps/errors.js";
+import { bodyOf, callsIn, isEventStream, keptHeaders, readAnswer, rebuilt } from "./answer.js";
+import { anthropic } from "./anthropic.js";
+import { ModelError, abortedCode, brokeOffCode, errorEventFor, refusalFor, refusalOf, requestIdHeaders, unanswered } from "./failure.js";
+import { nameOf, namesIn } from "./names.js";
+import { withoutKeys } from "./request.js";
+import { Speaker } from "./speaker.js";
+import { continueThread, digestOf } from "./thinking.js";
+import { expectCalls, forgetCalls, isInTool } from "./tools.js";
+
+/**
+ * @typedef {import("./answer.js").Answer} Answer
+ * @typedef {{ attempts: number, delayMs: number, timeoutMs?: number, silent: boolean }} Settings
+ */
+
+/** A new host waits this much longer than the earlier one for the library to abort a request. */
+const abortGraceMs = 1000;
+/** `setTimeout` fires at once after a longer time. */
+const longestTimerMs = 2 ** 31 - 1;
+
+/**
+ * ModelCall is one request of a library, as a step. The library gets the body only when it is stored, because it cannot take back half
+ * an answer, and would start tools. It gets the head of a stream at once, because the timeouts of the SDKs end there.
+ */
+export class ModelCall {
+  #scope;
+  #request;
+  #send;
+  #settings;
+  #isSilent;
+  /** Aborts when the library aborts the request, or cancels the stream. */
+  #unwanted = sharedController();
+  /** @type {(response: Response) => void} */
+  #respond = () => {};
+  /** The stream that the library has got. @type {ReadableStreamDefaultController<Uint8Array> | undefined} */
+  #stream;
+  /** Its headers. They are those of the first attempt that has come so far. @type {Record<string, string> | undefined} */
+  #head;
+  #isCancelled = false;
+  #name = "";
+  /** How long the last attempt of an earlier host has run. */
+  #tookMs = 0;
+
+  /**
+   * @param {import("../steps/scope.js").Scope} scope
+   * @param {import("./request.js").ModelRequest} request
+   * @param {(signal: AbortSignal) => Promise<Response>} send
+   * @param {Settings} settings
+   */
+  constructor(scope, request, send, settings) {
+    this.#scope = scope;
+    this.#request = request;
+    this.#send = send;
+    this.#settings = settings;
+    this.#isSilent = settings.silent || isInTool(scope);
+  }
+
+  /** @returns {Promise<Response>} */
+  start() {
+    const unfollow = follow(this.#unwanted, shared(this.#request.signal));
+    return new Promise((respond, reject) => {
+      this.#respond = respond;
+      this.#step().then((answer) => this.#deliver(answer), (error) => this.#fail(error))
+        .catch((error) => (this.#stream ? this.#stream.error(error) : reject(error))).finally(unfollow);
+    });
+  }
+
+  /** @returns {Promise<Answer>} */
+  async #step() {
+    const scope = this.#scope, { format, body, streams } = this.#request, { attempts, delayMs } = this.#settings;
+    forgetCalls(scope, format.inputsOf(body));
+    const [own] = await Promise.all([nameOf(this.#request), scope.ready()]);
+    const retry = { attempts, delayMs, when: (/** @type {unknown} */ error) => error instanceof ModelError && error.transient };
+    const letGo = scope.keepRun();
+    return namesIn(scope).start(own, (name) => {
+      this.#name = name;
+      this.#tookMs = scope.past.recordOf(scope.nextName(name))?.tookMs ?? 0;
+      letGo();
+      return scope.step(name, (attempt) => this.#ask(attempt), { retry, streams, hurriesWith: this.#unwanted.signal });
+    });
+  }
+
+  /** @param {import("../steps/attempt.js").Attempt} attempt */
+  async #ask(attempt) {
+    const request = this.#request, { timeoutMs } = this.#settings, stop = new AbortController();
+    const unfollow = [attempt.step.signal, this.#unwanted.signal].map((signal) => follow(stop, signal));
+    const timer = timeoutMs && setTimeout(() => stop.abort(unanswered(`the model has not answered within ${timeoutMs} ms`, 504)), Math.min(timeoutMs, longestTimerMs));
+    try {
+      const speaker = this.#isSilent ? undefined : new Speaker(attempt, request.format === anthropic ? await digestOf(this.#scope, request.body) : undefined);
+      stop.signal.throwIfAborted();
+      const response = await this.#send(stop.signal);
+      if (!response.ok) throw await refusalOf(response);
+      if (isEventStream(request, response)) this.#open(keptHeaders(response));
+      const answer = await readAnswer(request, response, attempt.step, speaker);
+      if (this.#stream && !answer.frames) throw new Error("the answer is no stream, unlike that of an earlier attempt");
+      return { ...answer, headers: this.#head ?? answer.headers };
+    } catch (error) {
+      throw this.#failureFor(stop.signal.aborted ? stop.signal.reason : error);
+    } finally {
+      clearTimeout(timer);
+      for (const end of unfollow) end();
+    }
+  }
+
+  /** failureFor returns what the record keeps of an error. @param {any} error */
+  #failureFor(error) {
+    if (this.#unwanted.signal.aborted) {
+      return Object.assign(new ModelError("the library has aborted the request", { status: this.#stream && 200, transient: false }), { code: abortedCode });
+    }
+    const reasons = [error, error?.cause?.errors?.[0] ?? error?.cause].flatMap((link) => (link ? [link.message || textOf(link)] : []));
+    const failure = error instanceof ModelError ? error : unanswered(`no whole answer from the model: ${reasons.join(": ")}`);
+    failure.message = withoutKeys(failure.message, this.#request);
+    return Object.assign(failure, this.#head && { code: brokeOffCode, requestId: Object.values(this.#head)[0] });
+  }
+
+  /** @param {Answer} answer */
+  #deliver(answer) {
+    expectCalls(this.#scope, callsIn(this.#request, answer), this.#isSilent);
+    if (this.#request.format === anthropic) continueThread(this.#scope, this.#request.body, bodyOf(this.#request, answer));
+    const body = rebuilt(this.#request, answer);
+    if ("events" in body) return this.#write(body.events, answer.headers);
+    this.#respond(new Response(body.json, { headers: { ...answer.headers, "content-type": "application/json" } }));
+  }
+
+  /** fail gives the library the failure as it is stored. Other errors say that the run has stopped. @param {unknown} error */
+  async #fail(error) {
+    if (!(error instanceof StepFailed)) throw error;
+    const cause = /** @type {import("../../index.js").Cause} */ (error.cause);
+    const failure = cause.name === "ModelError" ? cause : Object.assign(unanswered(error.message, 500), this.#request.streams && { code: brokeOffCode });
+    if (failure.code === abortedCode) return this.#abortAsBefore(failure.status === 200);
+    if (failure.code === brokeOffCode) return this.#write([errorEventFor(failure, this.#request.format)], requestIdHeaders(failure));
+    this.#respond(refusalFor(failure));
+  }
+
+  /**
+   * abortAsBefore waits for the library's own abort, unless the library has tried again after it. An SDK takes any other abort for its
+   * timeout, and would then try again where the earlier host has not.
+   * @param {boolean} hadHead
+   */
+  async #abortAsBefore(hadHead) {
+    const scope = this.#scope, { signal } = this.#unwanted;
+    if (hadHead) this.#open();
+    if (hadHead || scope.past.attemptsOf(scope.nextName(this.#name)) === 0) {
+      const unfollow = follow(this.#unwanted, scope.signal);
+      await pause(this.#tookMs + abortGraceMs, signal).finally(unfollow);
+    }
+    throw signal.aborted ? signal.reason : new DOMException("The request was aborted on an earlier host.", "AbortError");
+  }
+
+  /** open gives the library the head of a stream. @param {Record<string, string>} [headers] */
+  #open(headers = {}) {
+    if (this.#stream) return;
+    this.#head = headers;
+    const body = new ReadableStream({
+      start: (controller) => void (this.#stream = controller),
+      cancel: (reason) => {
+        this.#isCancelled = true;
+        this.#unwanted.abort(reason);
+      },
+    });
+    this.#respond(new Response(body, { headers: { ...headers, "content-type": "text/event-stream" } }));
+  }
+
+  /**
+   * @param {string[]} events
+   * @param {Record<string, string>} [headers]
+   */
+  #write(events, headers) {
+    this.#open(headers);
+    if (this.#isCancelled) return;
+    const encoder = new TextEncoder();
+    for (const event of events) this.#stream?.enqueue(encoder.encode(event));
+    this.#stream?.close();
+  }
+}
+
+/**
+ * follow aborts a controller with a signal, until the returned function is called.
+ * @param {AbortController} controller
+ * @param {AbortSignal | undefined} signal
+ */
+function follow(controller, signal) {
+  const abort = () => controller.abort(signal?.reason);
+  if (signal?.aborted) abort();
+  signal?.addEventListener("abort", abort, { once: true });
+  return () => signal?.removeEventListener("abort", abort);
+}

@@ -1,0 +1,55 @@
+// A call of `fetch`, read as a request to a model.
+import { anthropic } from "./anthropic.js";
+import { chat } from "./chat.js";
+import { isObject, parsed } from "./format.js";
+import { gemini } from "./gemini.js";
+import { responses } from "./responses.js";
+
+/**
+ * @typedef {Object} ModelRequest
+ * @property {import("./format.js").Format} format
+ * @property {URL} url
+ * @property {import("./format.js").Json} body
+ * @property {string} text of the body
+ * @property {boolean} streams whether it asks for server-sent events
+ * @property {boolean} isList whether it asks for the frames of a stream as a JSON array
+ * @property {Headers} headers
+ * @property {AbortSignal | undefined} signal
+ */
+
+const formats = [chat, responses, anthropic, gemini];
+
+/**
+ * readRequest returns the request to a model, if it is one. In both cases `init` has a body that can be sent again.
+ * @param {any} input
+ * @param {RequestInit} [init]
+ * @returns {Promise<{ request?: ModelRequest, init?: RequestInit }>}
+ */
+export async function readRequest(input, init) {
+  const address = String(input?.url ?? input), url = URL.canParse(address) ? new URL(address) : undefined;
+  const format = url && formats.find(({ path }) => path.test(url.pathname.replace(/%3A/gi, ":").replace(/\/$/, "")));
+  const given = init?.body ?? undefined;
+  if (!url || !format || (init?.method ?? input.method)?.toUpperCase() !== "POST" || given instanceof FormData) return { init };
+
+  const bytes = typeof given === "string" ? given : await (given === undefined && input.clone ? input.clone() : new Response(given)).arrayBuffer();
+  const text = typeof bytes === "string" ? bytes : new TextDecoder().decode(bytes), body = parsed(text);
+  const again = given instanceof Blob || given instanceof URLSearchParams ? init : { ...init, body: bytes };
+  if (!isObject(body) || !format.accepts(body)) return { init: again };
+
+  const isGeminiStream = /streamGenerateContent\/?$/.test(url.pathname), isList = isGeminiStream && url.searchParams.get("alt") !== "sse";
+  const streams = format === gemini ? isGeminiStream && !isList : body.stream === true;
+  return { request: { format, url, body, text, streams, isList, headers: new Headers(init?.headers ?? input.headers), signal: init?.signal ?? input.signal }, init: again };
+}
+
+/**
+ * withoutKeys returns a text without the credentials of a request. Errors of providers and of `fetch` can quote them.
+ * @param {string} text
+ * @param {ModelRequest} request
+ */
+export function withoutKeys(text, { url, headers }) {
+  const values = [...headers, ...url.searchParams].filter(([name]) => /auth|key|token|secret|cookie|sig|credential|^code$/i.test(name)).map(([, value]) => value);
+  // A shorter key is the placeholder for a local server, and could be a word of the text.
+  const keys = [...values.flatMap((value) => [value, ...value.split(/[\s;,]+/)]), url.username].filter((key) => key.length >= 8).concat(url.password || []);
+  const forms = keys.flatMap((key) => [key, encodeURIComponent(key), JSON.stringify(key).slice(1, -1), key.replaceAll("/", "\\/")]);
+  return forms.reduce((rest, form) => rest.replaceAll(form, "[redacted]"), text);
+}

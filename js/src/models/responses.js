@@ -1,0 +1,128 @@
+// OpenAI's Responses API. The last event of a stream has the whole answer, so only that is stored.
+import { objectsIn, textIn } from "./format.js";
+import { namedEvent } from "./sse.js";
+
+/**
+ * @typedef {import("./format.js").Json} Json
+ * @typedef {import("./format.js").Piece} Piece
+ */
+
+/** The member with the input of a call, and the name of the events that stream it. @type {Map<string, string[]>} */
+const inputs = new Map([
+  ["function_call", ["arguments", "function_call_arguments"]],
+  ["custom_tool_call", ["input", "custom_tool_call_input"]],
+  ["mcp_call", ["arguments", "mcp_call_arguments"]],
+  ["code_interpreter_call", ["code", "code_interpreter_call_code"]],
+]);
+/** The same for the text of a part. @type {Map<string, string[]>} */
+const parts = new Map([
+  ["output_text", ["text", "output_text"]],
+  ["refusal", ["refusal", "refusal"]],
+  ["reasoning_text", ["text", "reasoning_text"]],
+  ["summary_text", ["text", "reasoning_summary_text"]],
+]);
+
+/** @type {import("./format.js").Format} */
+export const responses = {
+  name: "responses",
+  provider: "openai",
+  path: /\/responses$/,
+  accepts: (request) => "model" in request || "input" in request || "prompt" in request,
+  inputsOf: ({ input }) => (typeof input === "string" ? [{ asks: input }] : objectsIn(input).filter(({ role, type }) => role === "user" || /_output$/.test(type))
+    .map(({ role, content, call_id }) => (role === "user" ? { asks: textIn(content) } : { answers: call_id }))),
+  echoes: ["instructions", "tools", "tool_choice", "text", "prompt", "metadata", "user", "safety_identifier", "prompt_cache_key", "input"],
+  joiner: () => new EventJoiner(),
+
+  *eventsOf([last]) {
+    const begun = { ...last.response, status: "in_progress", output: [], usage: null, incomplete_details: null };
+    const events = [
+      { type: "response.created", response: begun },
+      { type: "response.in_progress", response: begun },
+      ...objectsIn(last.response.output).flatMap((item, at) => [...itemEvents(item, at)]),
+      last,
+    ];
+    for (const [sequence_number, event] of events.entries()) yield namedEvent({ ...event, sequence_number });
+  },
+
+  bodyOf: ([last]) => last?.response ?? {},
+  isAnswer: ({ output }) => Array.isArray(output),
+  piecesOf: ({ output }) => objectsIn(output).filter(({ type }) => type === "message" || type === "reasoning").flatMap(({ type, summary, content }, at) => [
+    ...objectsIn(summary).map(({ text }, part) => pieceOf(true, text, at, part)),
+    ...objectsIn(content).map(({ text, refusal }) => pieceOf(type === "reasoning", text ?? refusal, at)),
+  ]),
+  callsOf: ({ output }) => objectsIn(output).filter(({ type }) => type === "function_call" || type === "custom_tool_call")
+    .map((item) => ({ id: item.call_id, name: item.name, args: item.arguments ?? JSON.stringify(item.input) })),
+  usageOf: ({ model, usage }) => ({
+    model, inputTokens: usage?.input_tokens, outputTokens: usage?.output_tokens, reasoningTokens: usage?.output_tokens_details?.reasoning_tokens,
+    cachedInputTokens: usage?.input_tokens_details?.cached_tokens, cacheWriteInputTokens: usage?.input_tokens_details?.cache_write_tokens,
+  }),
+};
+
+/**
+ * @param {boolean} isReasoning
+ * @param {unknown} text
+ * @param {number} item
+ * @param {number} [part] of a summary
+ * @returns {Piece}
+ */
+const pieceOf = (isReasoning, text, item, part) => ({ kind: isReasoning ? "REASONING" : "TEXT", text, block: `${item}.${part}` });
+
+class EventJoiner {
+  /** @type {Json[]} */
+  frames = [];
+  /** @type {Json[]} */
+  #items = [];
+  isComplete = false;
+  isOver = false;
+
+  /** @param {Json} event */
+  add(event) {
+    const { type, response } = event;
+    if (type === "response.output_item.done") this.#items.push(event);
+    if (type === "response.completed" || type === "response.incomplete") {
+      // Some servers do not repeat the output.
+      const output = response.output?.length > 0 ? response.output : this.#items.sort((a, b) => a.output_index - b.output_index).map(({ item }) => item);
+      this.frames = [{ ...event, response: { ...response, output }, sequence_number: undefined }];
+      this.isComplete = this.isOver = true;
+    }
+    const [, what] = /^response\.(output_text|refusal|reasoning_text|reasoning_summary_text)\.delta$/.exec(type) ?? [];
+    return what ? [pieceOf(what.startsWith("reasoning"), event.delta, event.output_index, event.summary_index)] : [];
+  }
+}
+
+/**
+ * itemEvents yields the events of one item of the output. Those that only report progress are left out.
+ * @param {Json} item
+ * @param {number} output_index
+ */
+function* itemEvents(item, output_index) {
+  const place = { item_id: item.id, output_index };
+  const [member, name] = inputs.get(item.type) ?? [], hasInput = typeof item[member] === "string";
+  const lists = ["summary", "content"].filter((list) => ["message", "reasoning"].includes(item.type) && Array.isArray(item[list]));
+  const empty = { ...(item.status && { status: "in_progress" }), ...(hasInput && { [member]: "" }), ...Object.fromEntries(lists.map((list) => [list, []])) };
+  yield { type: "response.output_item.added", output_index, item: { ...item, ...empty } };
+  for (const list of lists) {
+    for (const [at, part] of objectsIn(item[list]).entries()) yield* partEvents(list === "summary" ? "reasoning_summary_part" : "content_part", part, { ...place, [`${list}_index`]: at });
+  }
+  if (hasInput) {
+    yield { type: `response.${name}.delta`, ...place, delta: item[member] };
+    yield { type: `response.${name}.done`, ...place, name: item.name, [member]: item[member] };
+  }
+  yield { type: "response.output_item.done", output_index, item };
+}
+
+/**
+ * @param {string} kind
+ * @param {Json} part
+ * @param {Json} place
+ */
+function* partEvents(kind, part, place) {
+  const [member, name] = parts.get(part.type) ?? [], { annotations, logprobs } = part;
+  yield { type: `response.${kind}.added`, ...place, part: name ? { ...part, [member]: "", annotations: annotations && [], logprobs: logprobs && [] } : part };
+  if (name) {
+    yield { type: `response.${name}.delta`, ...place, delta: part[member], logprobs };
+    for (const [annotation_index, annotation] of objectsIn(annotations).entries()) yield { type: "response.output_text.annotation.added", ...place, annotation_index, annotation };
+    yield { type: `response.${name}.done`, ...place, [member]: part[member], logprobs };
+  }
+  yield { type: `response.${kind}.done`, ...place, part };
+}

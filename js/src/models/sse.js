@@ -1,0 +1,61 @@
+// Server-sent events, as the providers send them.
+import { isObject } from "./format.js";
+
+/** The last frame of a stream of Chat Completions. */
+export const done = "[DONE]";
+
+/** dataEvent returns an event without a name. @param {unknown} frame */
+export const dataEvent = (frame) => `data: ${frame === done ? done : JSON.stringify(frame)}\n\n`;
+
+/** namedEvent returns an event whose name is the type of its frame. @param {import("./format.js").Json} frame */
+export const namedEvent = (frame) => `event: ${frame.type}\n${dataEvent(frame)}`;
+
+/**
+ * framesOf yields the JSON objects of a stream, up to `[DONE]`. It throws if an event has no JSON.
+ * @param {ReadableStream<Uint8Array>} body
+ * @returns {AsyncGenerator<import("./format.js").Json, void, void>}
+ */
+export async function* framesOf(body) {
+  for await (const { name, data } of eventsOf(body)) {
+    if (data.trim() === done) return;
+    if (data.trim() === "" || name === "ping") continue;
+    const frame = JSON.parse(data);
+    if (name === "error" && !frame?.error) yield { error: frame };
+    else if (isObject(frame)) yield frame;
+  }
+}
+
+/** eventsOf also yields JSON that stands outside events. Gemini ends a stream with an error in this way. @param {ReadableStream<Uint8Array>} body */
+async function* eventsOf(body) {
+  let name = "", data = /** @type {string[]} */ ([]), bare = /** @type {string[]} */ ([]);
+  for await (const line of linesOf(body)) {
+    if (line === "") {
+      if (data.length + bare.length > 0) yield { name, data: (data.length > 0 ? data : bare).join("\n") };
+      [name, data, bare] = ["", [], []];
+    } else if (line.startsWith("data:")) data.push(line.slice("data:".length));
+    else if (line.startsWith("event:")) name = line.slice("event:".length).trim();
+    else if (bare.length > 0 || line.startsWith("{")) bare.push(line);
+  }
+}
+
+/** linesOf ends with an empty line, because the SDKs accept a last event without one. @param {ReadableStream<Uint8Array>} body */
+async function* linesOf(body) {
+  const reader = body.getReader(), decoder = new TextDecoder();
+  let line = "", afterReturn = false;
+  try {
+    for (let next; !(next = await reader.read()).done; ) {
+      const text = decoder.decode(next.value, { stream: true });
+      if (text === "") continue;
+      const [first, ...others] = (afterReturn && text[0] === "\n" ? text.slice(1) : text).split(/\r\n|\r|\n/);
+      afterReturn = text.endsWith("\r");
+      line += first;
+      for (const other of others) {
+        yield line;
+        line = other;
+      }
+    }
+    yield* [line, ""];
+  } finally {
+    reader.cancel().catch(() => {});
+  }
+}
