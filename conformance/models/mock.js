@@ -15,6 +15,7 @@
 //   { hang: N }                nothing comes after N frames
 //   { error: N }               the provider's error event comes after N frames
 import { createServer } from "node:http";
+import process from "node:process";
 import { text as readText } from "node:stream/consumers";
 import { fileURLToPath } from "node:url";
 

@@ -1,0 +1,193 @@
+// Real libraries survive each crash, and get from the log what they would get from the provider.
+import assert from "node:assert/strict";
+import { describe, it } from "node:test";
+import { mock, play, said } from "./stage.js";
+import { createDurableFetch, durableFetch, durableTool, historyFor } from "@runlog/client/models";
+import { crashTest } from "@runlog/client/testing";
+import { apiKey, clients, libraries } from "./libraries.js";
+
+const calls = [{ name: "charge", args: { euros: 5 } }, { name: "charge", args: { euros: 7 } }];
+const turns = [{ reasoning: "Two items.", text: "I pay 🍕🍕🍕.", calls }, { text: "Paid: {results}" }];
+const system = "You sell pizza.", question = "Two, please.";
+
+for (const [name, create] of Object.entries(libraries)) {
+  describe(name, () => {
+    for (const stream of [true, false]) {
+      it(`writes the conversation and the tokens, ${stream ? "with" : "without"} a stream`, async () => {
+        const { url, requests } = mock.script({ turns });
+        const answer = await create({ url, fetch: durableFetch, stream, charge: durableTool("charge", ({ euros }) => `${euros} euros`) });
+        const run = await play(() => answer(system, question));
+        assert.equal(run.result, "Paid: 5 euros, 7 euros", run.error);
+        assert.deepEqual(said(run), [
+          "reasoning: Two items.", "assistant: I pay 🍕🍕🍕.", 'call: charge{"euros":5}', 'call: charge{"euros":7}', "tool: 5 euros", "tool: 7 euros", "assistant: Paid: 5 euros, 7 euros",
+        ]);
+        assert.equal(requests.length, 2);
+        for (const secret of [apiKey, system, question, "Charges a card", "secret=1"]) assert.ok(!JSON.stringify([run.events, run.records]).includes(secret), secret);
+        if (name === "openai" && stream) return; // it has not asked for the usage
+        const [{ inputTokens, outputTokens, totalTokens, cachedInputTokens }] = run.events.at(-1).usage;
+        assert.deepEqual([inputTokens, outputTokens, totalTokens, cachedInputTokens], [200, 40, 240, 120]);
+      });
+    }
+
+    it("survives each crash", async () => {
+      const { url } = mock.script({ turns });
+      const { points } = await crashTest(async (effect) => {
+        const charge = durableTool("charge", ({ euros }, { key }) => (effect(`charge ${euros}`, key), `${euros} euros`));
+        const answer = await create({ url, fetch: durableFetch, stream: true, charge });
+        return () => answer(`${system} It is ${new Date().toISOString()}.`, question);
+      }, { concurrency: 16 });
+      assert.ok(points >= 14, `${points} points`);
+    });
+  });
+}
+
+const tool = { name: "charge", parameters: { type: "object" } };
+async function partsOf(stream) {
+  const parts = [];
+  let last;
+  for await (last of stream) {
+    for (const part of last.candidates[0].content.parts) {
+      const before = parts.at(-1);
+      if (before?.text && part.text && before.thought === part.thought) before.text += part.text;
+      else parts.push(part);
+    }
+  }
+  return { parts, finishReason: last.candidates[0].finishReason, usage: last.usageMetadata, id: last.responseId };
+}
+
+/** Each returns the final result of an SDK for a conversation. */
+const apis = {
+  async openai(where, stream, history = { messages: [{ role: "user", content: question }] }) {
+    const { completions } = (await clients.openai(where)).chat, request = { model: "m", ...history };
+    if (!stream) return completions.create(request);
+    const result = await completions.stream({ ...request, stream_options: { include_usage: true } }).finalChatCompletion();
+    delete result.choices[0].message.reasoning_content; // the SDK keeps only the last piece
+    return result;
+  },
+  async responses(where, stream, history = { input: question }) {
+    const { responses } = await clients.openai(where), request = { model: "m", instructions: system, tools: [{ type: "function", ...tool }], ...history };
+    return stream ? responses.stream(request).finalResponse() : responses.create(request);
+  },
+  async anthropic(where, stream, history = { messages: [{ role: "user", content: question }] }) {
+    const { messages } = await clients.anthropic(where), request = { model: "m", max_tokens: 1000, ...history };
+    return stream ? messages.stream(request).finalMessage() : messages.create(request);
+  },
+  async gemini(where, stream, { contents, ...config } = { contents: question }) {
+    const { models } = await clients.google(where), request = { model: "m", contents, config };
+    return partsOf(stream ? await models.generateContentStream(request) : [await models.generateContent(request)]);
+  },
+};
+
+const quickly = createDurableFetch({ retry: { attempts: 3, delayMs: 1 } });
+const failureOf = (error) => ({ failed: error.constructor.name, status: error.status, message: error.message.replace(/\/s\d+\//, "/") });
+const plain = (value) => JSON.parse(JSON.stringify(value));
+
+for (const [api, ask] of Object.entries(apis)) {
+  for (const stream of [true, false]) {
+    describe(`${api} ${stream ? "with" : "without"} a stream`, { concurrency: true }, () => {
+      /** twice returns what the SDK gives on the first host. It checks that the next host gives the same without a request. */
+      async function twice(script, fetch = quickly) {
+        const { url, requests } = mock.script(script), seen = [];
+        const agent = async (_, stop) => {
+          seen.push(await ask({ url, fetch }, stream).then(plain, failureOf));
+          if (seen.length === 1) await stop();
+        };
+        const { runId } = await play(agent), sent = requests.length;
+        const run = await play(agent, { runId });
+        assert.deepEqual([run.status, seen[1], requests.length], ["completed", seen[0], sent]);
+        return { run, result: seen[0], sent };
+      }
+
+      it("gives the SDK the provider's result", async () => {
+        for (const turn of turns) assert.deepEqual((await twice({ turns: [turn] })).result, plain(await ask(mock.script({ turns: [turn] }), stream)));
+      });
+
+      it("stores little more than the content", async () => {
+        const many = Array.from({ length: 30 }, (_, euros) => ({ name: "charge", args: { euros, item: "a pizza with olives and onions" } }));
+        for (const turn of [{ text: "Yes." }, { reasoning: "Hm. ".repeat(500), text: "A word. ".repeat(500) }, { calls: many }]) {
+          const { records } = await play(() => ask({ url: mock.script({ turns: [turn] }).url, fetch: durableFetch }, stream));
+          const size = JSON.stringify(records.find(({ step }) => step).value).length;
+          assert.ok(size <= 3 * JSON.stringify(turn).length + 2000, `${size} bytes`);
+        }
+      });
+
+      it("withdraws an answer that breaks off, and asks again", async () => {
+        const faults = [{ cut: -3 }, { reset: 7 }, { error: 7 }, { status: 503 }, { status: 200, body: "<html>" }];
+        const { run, sent } = await twice({ turns: [{ text: "This is the answer to request {n}." }], faults }, createDurableFetch({ retry: { attempts: 6, delayMs: 0 } }));
+        assert.deepEqual([said(run), sent], [["assistant: This is the answer to request 6."], 6]);
+      });
+
+      it("gives up after its attempts, and the SDK adds none", async () => {
+        for (const fault of [{ status: 503 }, { cut: 3 }, { error: 3 }]) {
+          const { run, result, sent } = await twice({ faults: Array(9).fill(fault), turns });
+          assert.deepEqual([Boolean(result.failed), said(run), sent], [true, [], 3], JSON.stringify(result));
+          assert.match(result.message, fault.status ? /fault 503/ : /no whole answer|had an error|overloaded/i);
+        }
+      });
+
+      it("gives the SDK a 400 as it came", async () => {
+        const faults = [{ status: 400 }], { result, sent } = await twice({ faults });
+        const direct = await ask(mock.script({ faults }), stream).catch(failureOf);
+        assert.deepEqual([result, result.status, sent], [direct, 400, 1]);
+      });
+    });
+  }
+}
+
+describe("the history", () => {
+  const picture = { type: "image", source: { type: "data", value: "AAAA", mimeType: "image/png" } };
+  const first = [{ id: "s", role: "system", content: "Be brief." }, { id: "q1", role: "user", content: [{ type: "text", text: "This one." }, picture] }];
+  const url = "data:image/png;base64,AAAA", id = "toolu_1_0";
+  const text = (text) => ({ type: "text", text });
+  const wanted = {
+    openai: { messages: [
+      { role: "system", content: "Be brief." }, { role: "user", content: [text("This one."), { type: "image_url", image_url: { url } }] },
+      { role: "assistant", content: "I pay.", tool_calls: [{ id, type: "function", function: { name: "charge", arguments: '{"euros":5}' } }] },
+      { role: "tool", tool_call_id: id, content: "paid" }, { role: "assistant", content: "Done." }, { role: "user", content: "Again." },
+    ] },
+    responses: { input: [
+      { role: "system", content: "Be brief." }, { role: "user", content: [{ type: "input_text", text: "This one." }, { type: "input_image", image_url: url, detail: "auto" }] },
+      { role: "assistant", content: "I pay." }, { type: "function_call", call_id: id, name: "charge", arguments: '{"euros":5}' },
+      { type: "function_call_output", call_id: id, output: "paid" }, { role: "assistant", content: "Done." }, { role: "user", content: "Again." },
+    ] },
+    anthropic: { system: "Be brief.", messages: [
+      { role: "user", content: [text("This one."), { type: "image", source: { type: "base64", media_type: "image/png", data: "AAAA" } }] },
+      { role: "assistant", content: [{ type: "thinking", thinking: "One item.", signature: "signed-1" }, text("I pay."), { type: "tool_use", id, name: "charge", input: { euros: 5 } }] },
+      { role: "user", content: [{ type: "tool_result", tool_use_id: id, content: "paid" }] }, { role: "assistant", content: [text("Done.")] }, { role: "user", content: [text("Again.")] },
+    ] },
+    gemini: { systemInstruction: "Be brief.", contents: [
+      { role: "user", parts: [{ text: "This one." }, { inlineData: { mimeType: "image/png", data: "AAAA" } }] },
+      { role: "model", parts: [{ text: "I pay." }, { functionCall: { name: "charge", args: { euros: 5 } } }] },
+      { role: "user", parts: [{ functionResponse: { name: "charge", response: { output: "paid" } } }] }, { role: "model", parts: [{ text: "Done." }] }, { role: "user", parts: [{ text: "Again." }] },
+    ] },
+  };
+
+  for (const [api, ask] of Object.entries(apis)) {
+    it(`for ${api} ends with the question on each host`, async () => {
+      const script = mock.script({ turns: [{ reasoning: "One item.", text: "I pay.", calls: calls.slice(0, 1) }, { text: "Done." }] });
+      const answer = await libraries["@anthropic-ai/sdk"]({ url: script.url, fetch: durableFetch, stream: api !== "openai", charge: durableTool("charge", () => "paid") });
+      await play(async (run) => answer(system, (await historyFor(run, "anthropic")).messages[0].content), { threadId: api, input: { messages: first } });
+
+      const next = mock.script({ turns: [{ text: "You said: {question}" }] }), seen = [];
+      const agent = async (run, stop) => {
+        seen.push(await historyFor(run, api));
+        await ask({ url: next.url, fetch: durableFetch }, true, structuredClone(seen.at(-1)));
+        if (seen.length === 1) await stop();
+        assert.doesNotMatch(JSON.stringify(await historyFor(run, api, { thinking: false })), /One item/);
+      };
+      const { runId } = await play(agent, { threadId: api, input: { messages: [{ id: "q2", role: "user", content: "Again." }] } });
+      const run = await play(agent, { runId });
+      assert.deepEqual([run.error, seen, said(run).at(-1), next.requests.length], [undefined, [wanted[api], wanted[api]], "assistant: You said: Again.", 1]);
+    });
+  }
+
+  it("has thinking only after the messages that it was signed with", async () => {
+    for (const [threadId, pay, signatures] of [["same", () => "paid", ["signed-1", "signed-2"]], ["other", () => assert.fail("the SDK rewords this"), []]]) {
+      const { url } = mock.script({ turns: [{ reasoning: "One item.", text: "I pay.", calls: calls.slice(0, 1) }, { reasoning: "Over.", text: "Done." }] });
+      const answer = await libraries["@anthropic-ai/sdk"]({ url, fetch: durableFetch, stream: true, charge: durableTool("charge", pay) });
+      await play(() => answer(system, question), { threadId, input: { messages: [{ id: "q1", role: "user", content: question }] } });
+      const { result } = await play((run) => historyFor(run, "anthropic"), { threadId, input: { messages: [{ id: "q2", role: "user", content: "Again." }] } });
+      assert.deepEqual(result.messages.flatMap(({ content }) => content.flatMap(({ signature }) => signature ?? [])), signatures);
+    }
+  });
+});

@@ -1,0 +1,270 @@
+// Where model calls and tools meet the other features of steps.
+import assert from "node:assert/strict";
+import { spawn } from "node:child_process";
+import process from "node:process";
+import { describe, it } from "node:test";
+import { setTimeout as sleep } from "node:timers/promises";
+import { cluster, mock, play, recordsOf, said } from "./stage.js";
+import { createDurableFetch, durableFetch, durableTool, historyFor } from "@runlog/client/models";
+import { firstBlock } from "../../js/tests/manual.js";
+import { apiKey, clients, libraries } from "./libraries.js";
+
+const bodyOf = (system, content = "Go.") => ({ model: "m", messages: [{ role: "system", content: system }, { role: "user", content }] });
+const post = (body, init) => ({ method: "POST", body: JSON.stringify(body), ...init });
+const ask = async ({ url }, system, fetch = durableFetch) => (await (await fetch(`${url}/chat/completions`, post(bodyOf(system)))).json()).choices[0].message.content;
+const echo = { turns: [{ text: "{system} ({n})" }] };
+const calling = (...args) => ({ turns: [{ calls: args.map((args) => ({ name: "charge", args })) }, { text: "{results}" }] });
+
+/** deploy runs one agent to its end, gives the run up, and lets another one take it over. */
+async function deploy(before, after = before) {
+  const { runId } = await play(async (run, stop) => (await before(run), stop()));
+  return play(after, { runId });
+}
+
+async function until(isTrue) {
+  while (!(await isTrue())) await sleep(25);
+}
+
+describe("a new host finds each answer", { concurrency: true }, () => {
+  /** judges asks in the given order, each one without waiting for the others. */
+  const judges = (model, order, extra = "") => async () => Object.fromEntries(await Promise.all(order.map(async (name) => [name, (await ask(model, name + extra)).split(" ")[0]])));
+
+  it("of parallel calls in another order", async () => {
+    const model = mock.script(echo), run = await deploy(judges(model, ["j1", "j2", "j3"]), judges(model, ["j3", "j1", "j2"]));
+    assert.deepEqual([run.result, model.requests.length], [{ j1: "j1", j2: "j2", j3: "j3" }, 3]);
+  });
+
+  it("also with a clock in their prompts", async () => {
+    const model = mock.script(echo), run = await deploy(judges(model, ["kind", "harsh"], " 10:00"), judges(model, ["harsh", "kind"], " 10:05"));
+    assert.deepEqual([run.result, model.requests.length], [{ kind: "kind", harsh: "harsh" }, 2]);
+  });
+
+  it("and gives it to no sibling that the earlier host has not reached", async () => {
+    for (const times of [["", ""], [" 10:00", " 10:05"]]) {
+      const model = mock.script(echo), run = await deploy(judges(model, ["kind"], times[0]), judges(model, ["harsh", "kind"], times[1]));
+      assert.deepEqual([run.result, model.requests.length], [{ kind: "kind", harsh: "harsh" }, 2]);
+    }
+  });
+
+  it("of calls in a row after a deploy", async () => {
+    const model = mock.script(echo), agent = (version) => async () => [await ask(model, `${version} classify`), await ask(model, `${version} answer`)];
+    assert.deepEqual((await deploy(agent("old"), agent("new"))).result, ["old classify (1)", "old answer (2)"]);
+  });
+
+  it("in the next attempt of a step around it", async () => {
+    const model = mock.script(calling({ euros: 5 })), keys = [], charge = durableTool("charge", (_, { key }) => keys.push(key));
+    const run = await play((run) => run.step("order", async ({ attempt }) => {
+      await ask(model, `Attempt ${attempt}`);
+      await charge({ euros: 5 });
+      if (attempt === 1) throw new Error("once more");
+    }, { retry: { attempts: 2, delayMs: 0 } }));
+    assert.deepEqual([run.status, model.requests.length, keys.length], ["completed", 1, 1]);
+  });
+
+  it("or says that it cannot tell", async () => {
+    const model = mock.script(echo), run = await deploy(judges(model, ["kind", "harsh"]), judges(model, ["harsh", "kind"], " and brief"));
+    assert.deepEqual([run.status, run.error.code], ["failed", "steps_diverged"]);
+    assert.match(run.error.message, /Put each branch into a step/);
+  });
+});
+
+describe("a failure", { concurrency: true }, () => {
+  it("waits as long as the provider says", async () => {
+    const hour = new Date(Date.now() + 3_600_000).toUTCString(), details = [{ "@type": "type.googleapis.com/google.rpc.RetryInfo", retryDelay: "3600s" }];
+    const faults = [{ headers: { "retry-after": "3600" } }, { headers: { "retry-after-ms": "3600000", "retry-after": "1" } }, { headers: { "retry-after": hour } }, { body: [{ error: { details } }] }];
+    for (const fault of faults) {
+      const model = mock.script({ faults: [{ status: 429, ...fault }] }), controller = new AbortController();
+      const run = await play(async (run) => {
+        const asked = durableFetch(`${model.url}/chat/completions`, post(bodyOf(""), { signal: controller.signal }));
+        await until(async () => (await recordsOf(run.runId)).some(({ retry }) => retry));
+        controller.abort(new Error("enough"));
+        await assert.rejects(asked, /enough/); // the abort ends the delay
+      });
+      assert.deepEqual([run.status, model.requests.length, Math.round((run.records.find(({ retry }) => retry).until - Date.now()) / 600_000)], ["completed", 1, 6]);
+    }
+  });
+
+  it("is tried again only if that can help", async () => {
+    const cases = [[408, 2], [409, 2], [500, 2], [529, 2], [401, 1], [404, 1], [422, 1], [429, 1, { body: { error: { code: "insufficient_quota" } } }],
+      [503, 1, { headers: { "x-should-retry": "false" } }], [400, 2, { headers: { "x-should-retry": "true" } }],
+      [200, 2, { body: { error: { code: 502, message: "upstream" } } }], [200, 1, { body: { error: { type: "invalid_request_error" } } }]];
+    const fetch = createDurableFetch({ retry: { attempts: 2, delayMs: 0 } }), models = cases.map(([status, , more]) => mock.script({ faults: [{ status, ...more }] }));
+    await play(() => Promise.all(models.map(({ url }) => fetch(`${url}/chat/completions`, post(bodyOf(""))))));
+    assert.deepEqual(models.map(({ requests }) => requests.length), cases.map(([, attempts]) => attempts));
+  });
+
+  it("is not replayed by a retry of the run", async (t) => {
+    t.mock.method(console, "error", () => {});
+    const model = mock.script({ ...calling({ euros: 5 }), faults: [null, { status: 503 }] }), { log } = cluster;
+    let charged = 0;
+    const answer = await libraries.openai({ url: model.url, stream: true, fetch: createDurableFetch({ retry: { attempts: 1 } }), charge: durableTool("charge", () => `paid ${++charged}`) });
+    void log.serve(async (run) => answer(`It is ${Date.now()}.`, (await historyFor(run, "openai")).messages[0].content), { agent: "outage", result: true });
+    const { runId } = await log.ask({ messages: [{ id: "q", role: "user", content: "Go." }] }, { agent: "outage" });
+    await assert.rejects(log.result(runId));
+    assert.deepEqual([await log.result((await log.retry(runId)).runId), model.requests.length], ["paid 1", 3]);
+  });
+
+  it("stores no key", async () => {
+    const model = mock.script({ faults: [{ status: 401, body: `${apiKey} and AIza/secret+key are wrong` }] });
+    const fetch = createDurableFetch({ retry: { attempts: 2, delayMs: 0 } }), init = post({ contents: [] }, { headers: { authorization: `Bearer ${apiKey}` } });
+    const address = `${model.url}/models/m:generateContent?key=${encodeURIComponent("AIza/secret+key")}`;
+    const run = await play(async () => [await (await fetch(address, init)).text(), (await fetch(address.replace("//", "//me:secret@"), init)).status]);
+    assert.deepEqual(run.result, ["[redacted] and [redacted] are wrong", 502]);
+    assert.doesNotMatch(JSON.stringify([run.events, run.records]), /secret/);
+  });
+
+  it("follows from timeoutMs", async () => {
+    const signals = [], hang = (_, { signal }) => new Promise((_, reject) => (signals.push(signal), signal.addEventListener("abort", () => reject(signal.reason))));
+    const fetch = createDurableFetch({ fetch: hang, timeoutMs: 5, retry: { attempts: 2, delayMs: 0 } });
+    const run = await play(async () => (await fetch(`${mock.url}/chat/completions`, post(bodyOf("")))).status);
+    assert.deepEqual([run.result, signals.length], [504, 2]);
+  });
+});
+
+describe("a stream that has not ended", { concurrency: true }, () => {
+  const hanging = { turns: [{ text: "Half of an answer" }], faults: [{ hang: 2 }] };
+  async function untilLive(runId) {
+    await until(async () => (await (await fetch(`${cluster.url}/v1/runs/${runId}/transcript`)).text()).includes('"Half"'));
+  }
+
+  it("has live text, and an abort withdraws it on each host", async () => {
+    const model = mock.script(hanging), client = await clients.openai({ url: model.url, fetch: durableFetch });
+    const run = await deploy(async ({ runId, takenOver, step }) => {
+      const controller = new AbortController();
+      const stream = await client.chat.completions.create({ ...bodyOf(""), stream: true }, { signal: controller.signal }); // the head comes at once
+      if (!takenOver) await untilLive(runId);
+      controller.abort();
+      for await (const _ of stream) assert.fail("a chunk");
+      return step("after", () => "went on");
+    });
+    assert.deepEqual([run.result, said(run), model.requests.length], ["went on", [], 1]);
+  });
+
+  it("ends with a cancel of the run, and nothing follows", async () => {
+    const model = mock.script(hanging), ended = Promise.withResolvers();
+    const run = await play(async ({ runId }) => {
+      const response = await durableFetch(`${model.url}/chat/completions`, post({ ...bodyOf(""), stream: true }));
+      void untilLive(runId).then(() => cluster.log.cancel(runId));
+      const codeOf = (promise) => promise.catch(({ code }) => code);
+      ended.resolve([await codeOf(response.text()), await codeOf(ask(model, "")), await codeOf(durableTool("charge", () => "ran")({}))]);
+    });
+    assert.deepEqual([run.status, await ended.promise, model.requests.length], ["cancelled", ["cancelled", "cancelled", "cancelled"], 1]);
+  });
+});
+
+describe("a request", () => {
+  it("is known at the addresses of Azure, Vertex AI and OpenRouter, in each form", async () => {
+    const model = mock.script(), contents = [{ role: "user", parts: [{ text: "Go." }] }], { messages } = bodyOf("");
+    const requests = () => [
+      [`${model.url}/openai/deployments/d/chat/completions?api-version=2024-10-21`, post({ messages })],
+      [new URL(`${model.url}/openai/v1/responses?api-version=preview`), post({ model: "m", input: "Go." }, { method: "post" })],
+      [new Request(`${model.url}/api/v1/chat/completions`, post(bodyOf("")))],
+      [`${model.url}/v1/projects/p/locations/l/publishers/anthropic/models/c:streamRawPredict`, post({ anthropic_version: "v", stream: true, messages: messages.slice(1) })],
+      [`${model.url}/v1/projects/p/locations/l/publishers/google/models/g:streamGenerateContent`, { method: "POST", body: new Blob([JSON.stringify({ contents })]).stream(), duplex: "half" }],
+    ];
+    const run = await deploy(async () => {
+      const texts = [];
+      for (const request of requests()) texts.push(await (await durableFetch(...request)).text());
+      return texts;
+    });
+    assert.deepEqual([said(run), model.requests.length], [[1, 2, 3, 4, 5].map((n) => `assistant: Answer ${n}`), 5]);
+    assert.equal(JSON.parse(run.result[4])[0].candidates[0].content.parts[0].text, "Answer 5");
+  });
+
+  it("passes through if it is for no model, or outside steps", async () => {
+    const model = mock.script();
+    assert.equal(await ask(model, ""), "Answer 1");
+    assert.match(await durableTool("charge", (_, { key }) => key)({}), /^[0-9a-f-]{36}$/);
+    const other = await play(async () => (await (await durableFetch(`${model.url}/v1/embeddings`, post({ model: "m", input: "x" }))).json()).n);
+    assert.deepEqual([other.result, other.records.filter(({ step }) => step)], [2, []]);
+    const events = await play(({ runId, threadId }) => {
+      const late = sleep(0).then(() => ask(model, ""));
+      return (async function* () {
+        yield* [{ type: "RUN_STARTED", runId, threadId }, { type: "RUN_FINISHED", runId, threadId, result: await late }];
+      })();
+    });
+    assert.deepEqual([events.events.at(-1).result, events.records], ["Answer 3", []]);
+  });
+
+  it("is one step if durableFetch is the global fetch", async (t) => {
+    t.mock.method(globalThis, "fetch", async (input, init) => durableFetch(input, { ...init }));
+    const model = mock.script(), run = await play(() => ask(model, "", fetch));
+    assert.deepEqual([said(run), run.records.filter(({ step }) => step).length], [["assistant: Answer 1"], 1]);
+  });
+
+  it("in a tool, or with silent, only counts its tokens", async () => {
+    const model = mock.script(calling({})), inner = mock.script(calling({ euros: 1 }));
+    const run = await deploy(async () => {
+      await ask(mock.script(), "Write a title.", createDurableFetch({ silent: true }));
+      await ask(model, "");
+      await durableTool("charge", async () => (await ask(inner, ""), durableTool("charge", () => "inner")({ euros: 1 })))({});
+    });
+    assert.deepEqual([said(run), run.events.at(-1).usage[0].inputTokens], [["call: charge{}", "tool: inner"], 300]);
+  });
+});
+
+describe("a tool", { concurrency: true }, () => {
+  const resultsOf = ({ messages }) => Object.fromEntries(messages.filter(({ role }) => role === "tool").map(({ toolCallId, content }) => [toolCallId, content]));
+
+  it("finds its call although a schema has changed the arguments", async () => {
+    const model = mock.script(calling({ euros: 5, day: "1" }, { euros: 7, day: "2" }, { euros: 7, day: "2" })), charge = durableTool("charge", ({ note }) => note);
+    const run = await deploy(async () => {
+      await ask(model, "");
+      await Promise.all([charge({ euros: 7, day: 2, note: "b" }), charge({ euros: 7, day: 2, note: "c" }), charge({ euros: 5, day: 1, note: "a" }), charge({ note: "no call" })]);
+    });
+    assert.deepEqual(resultsOf(run), { call_1_0: "a", call_1_1: "b", call_1_2: "c" });
+  });
+
+  it("answers a call from another step if it gets the id", async () => {
+    const model = mock.script(calling({}));
+    const run = await deploy(async (run) => {
+      await run.step("ask", () => ask(model, ""));
+      await durableTool("charge", (_, step, { toolCallId }) => toolCallId)({}, { toolCallId: "call_1_0" });
+    });
+    assert.deepEqual([run.status, resultsOf(run)], ["completed", { call_1_0: "call_1_0" }]);
+  });
+
+  it("gives the model the same error on each host", async () => {
+    const model = mock.script(calling({ euros: 5 }));
+    const answer = await libraries["@anthropic-ai/sdk"]({ url: model.url, fetch: durableFetch, charge: durableTool("charge", () => assert.fail("no money")) });
+    const run = await deploy(() => answer("", "Go."));
+    assert.match(run.result, /no money/);
+    assert.equal(model.requests.length, 2);
+  });
+
+  it("with repeat: false does not run again", async () => {
+    const model = mock.script(calling({}));
+    const agent = async (run, stop) => (await ask(model, ""), durableTool("charge", () => (run.takenOver ? "again" : stop()), { repeat: false })({}));
+    assert.equal((await play(agent, { runId: (await play(agent)).runId })).result, '{"status":"interrupted","reason":"host_lost"}');
+  });
+
+  it("does not run after its agent has failed", async () => {
+    const over = Promise.withResolvers();
+    let late;
+    await play(async () => {
+      late = over.promise.then(() => durableTool("charge", () => "ran")({}));
+      throw new Error("early");
+    });
+    over.resolve();
+    await assert.rejects(late, TypeError);
+  });
+});
+
+it("names mistakes", async () => {
+  assert.throws(() => durableTool(() => {}), /give a name and a function/);
+  assert.throws(() => durableTool("charge", () => {}, { retries: 3 }), /Use retry/);
+  assert.throws(() => createDurableFetch({ maxRetries: 3 }), /Use retry/);
+  await assert.rejects(historyFor({}, "openai"), /the context/);
+  assert.match((await play((run) => historyFor(run, "claude"))).error.message, /"anthropic"/);
+});
+
+it("the example of the manual answers two turns", async (t) => {
+  const model = mock.script(calling({ euros: 5 })), { log } = cluster;
+  const env = { ...process.env, RUNLOG_SERVER: cluster.url, OPENAI_BASE_URL: model.url, OPENAI_API_KEY: apiKey };
+  const host = spawn(process.execPath, ["--input-type=module", "-e", firstBlock("docs/howto/models.md", "js", [])], { env, cwd: import.meta.dirname, stdio: "inherit" });
+  t.after(() => host.kill("SIGKILL"));
+  for (const id of ["q1", "q2"]) await log.result((await log.ask({ messages: [{ id, role: "user", content: "A pizza!" }] }, { threadId: "manual" })).runId);
+  const turn = 'user: A pizza!\ncall: charge{"euros":5}\ntool: (Paid 5 euros, receipt \\w{32})\nassistant: ';
+  assert.match(said(await log.history("manual")).join("\n"), new RegExp(`^${turn}\\1\n${turn}\\2$`));
+  assert.deepEqual(model.requests.map(({ body }) => body.messages.length), [1, 3, 5, 7]);
+});
