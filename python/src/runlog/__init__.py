@@ -47,6 +47,6 @@ if not TYPE_CHECKING:  # type checkers would accept every name
 
     def __getattr__(name: str) -> object:
         """Imports an integration, and so its framework, at the first use."""
-        if name in ("langgraph", "openai_agents"):
+        if name in ("langgraph", "models", "openai_agents"):
             return importlib.import_module(f"{__name__}.{name}")
         raise AttributeError(f"module {__name__!r} has no attribute {name!r}")

@@ -18,7 +18,7 @@ from ._holding._writer import REJECTIONS, Writer
 from ._records._ending import error_event, finished_event, usage_member
 from ._records._failures import failure_of
 from ._records._journal import Journal, read_branch, read_journal
-from ._run import Agent, Run
+from ._run import Agent, Run, run_of_agent
 from ._runtime._agent_tasks import current_run, watch_tasks
 from ._runtime._calling import uninterrupted
 from ._runtime._exits import contained
@@ -142,7 +142,9 @@ class Hosting:
         return self._ending
 
     async def _call(self, agent: Agent) -> Any:
-        return await agent(Run(await self._prepare(), self._host.tenant))
+        run: Run[Any] = Run(await self._prepare(), self._host.tenant)
+        run_of_agent.set(run)
+        return await agent(run)
 
     async def _prepare(self) -> Execution:
         hold = self._hold

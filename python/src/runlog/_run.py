@@ -3,6 +3,7 @@
 import asyncio
 import functools
 from collections.abc import Awaitable, Callable, Collection, Coroutine
+from contextvars import ContextVar
 from datetime import datetime, timedelta, timezone
 from typing import TYPE_CHECKING, Any, Generic, Literal, TypeVar, cast, get_args, overload
 
@@ -384,3 +385,6 @@ def _child(input: Any, agent: AnyAgent | None, **more: object) -> Json:
 
 
 Agent = Callable[[Run[Any]], Awaitable[Any]]
+
+run_of_agent: ContextVar[Run[Any] | None] = ContextVar("runlog_run_of_agent", default=None)
+"""The argument of the agent to which the caller belongs."""

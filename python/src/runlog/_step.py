@@ -49,6 +49,8 @@ class Attempt:
         """The metadata of a tool's result."""
         self.holds_result = False
         """Whether a tool's value stays in its record. The integration then gives the call a result later."""
+        self.is_model_call = False
+        """Whether the step stores the answer of a model, and shows it. Then its requests need no steps of their own."""
         self.uses: Counter[str] = Counter()
         """How often each name was used for a step inside this one."""
         self.order: ByName | None = None
@@ -78,6 +80,7 @@ class Attempt:
         self._began = time.monotonic()
         self._is_cut_off = False
         self._reasoning: dict[int, LiveMessage] = {}
+        self._earlier_texts: list[LiveMessage] = []
         self.step = Step(self, key_of(origin), number)
 
     @property
@@ -103,6 +106,13 @@ class Attempt:
         if index not in self._reasoning:
             self._reasoning[index] = LiveMessage(self.writer, f"{self.text.id}-reasoning-{index}", "reasoning")
         return self._reasoning[index]
+
+    def next_text(self) -> None:
+        """Lets further text and calls go into a new message, if the present one has begun."""
+        if self.text.started:
+            self._earlier_texts.append(self.text)
+            id = f"{self._earlier_texts[0].id}-{len(self._earlier_texts) + 1}"
+            self.text = LiveMessage(self.writer, id, "assistant")
 
     def call(self, id: str, name: str, arguments: Json | str, metadata: Json | None = None) -> None:
         """Adds a tool call to the step's message."""
@@ -153,7 +163,7 @@ class Attempt:
             current_attempt.reset(token)
 
     def _messages(self) -> list[LiveMessage]:
-        return [*self._reasoning.values(), self.text]
+        return [*self._reasoning.values(), *self._earlier_texts, self.text]
 
 
 @with_checked_methods

@@ -79,7 +79,7 @@ def watch_threads() -> None:
 
     @functools.wraps(start)
     def start_with_origin(thread: threading.Thread) -> None:
-        if (context := context_of_caller()).get(current_attempt):
+        if (context := context_of_caller()).get(current_run):
             _origins[thread] = context
         start(thread)
 

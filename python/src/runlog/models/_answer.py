@@ -1,0 +1,150 @@
+"""An answer on its way from the provider into a step record, and from there to the SDK."""
+
+import codecs
+import copy
+import json
+from collections.abc import Iterable, Iterator, Mapping
+from contextlib import contextmanager
+
+from .._errors import describe
+from .._events import Json
+from ._display import Display
+from ._failures import Reply, ids_in, refusal, reported, unanswered
+from ._request import ModelRequest
+from ._sse import Event, Events
+from ._wire import Call, Wire
+
+_MAX_ERROR_BYTES = 1 << 20
+
+
+class Reception:
+    """Reads one HTTP answer. Its methods raise ModelError."""
+
+    def __init__(self, request: ModelRequest, status: int, headers: Mapping[str, str], display: Display) -> None:
+        self.wire = request.wire(request.body, display)
+        self.wants_more = True
+        self._request, self._status, self._headers = request, status, headers
+        self._is_refusal = not 200 <= status < 300
+        self._events: Events | None = None
+        self._content = bytearray()  # unless it consists of events
+
+    def feed(self, piece: bytes) -> None:
+        """Takes the next bytes of the body."""
+        if not self._events:
+            self._content += piece
+            if self._is_refusal:
+                self.wants_more = len(self._content) < _MAX_ERROR_BYTES
+                return
+            # Gateways send all kinds of content types, so the first character decides.
+            if self._content[:1000].lstrip(codecs.BOM_UTF8 + b" \t\r\n")[:1] in b"{[":
+                return
+            self._events, piece = Events(), bytes(self._content)
+        with self._reading():
+            self._take_events(self._events.feed(piece))
+
+    def has_enough(self) -> bool:
+        """Returns whether the outcome is known, also if the connection breaks now."""
+        return self._is_refusal or self.wire.is_over
+
+    def stored(self) -> Json:
+        """Returns the value of the step, when the body has ended."""
+        if self._is_refusal:
+            raise refusal(self._request, self._status, self._headers, self._content.decode(errors="replace"))
+        with self._reading():
+            stored = {"format": self.wire.name, "headers": ids_in(self._headers), **self._answer()}
+            stored |= {"echoed": echoed} if (echoed := self._remove_echoes(stored)) else {}
+            # Each host must be able to read what is stored.
+            reply_of(self._request, stored)
+            if not all(isinstance(call.name, str) and call.name for call in calls_in(self._request, stored)):
+                raise ValueError("a call has no name")
+        return stored
+
+    def tokens(self) -> Json:
+        """Returns the usage of the attempt. It is empty if the provider has not begun to answer."""
+        try:
+            known = self.wire.tokens()
+        except (AttributeError, TypeError):  # that must not cost the answer
+            return {}
+        counts = {name: count for name, count in known.items() if type(count) is int and count >= 0}
+        model = known["model"] if known["model"] and isinstance(known["model"], str) else self._request.model
+        return {"provider": self.wire.provider, "model": model, **counts} if counts else {}
+
+    def _answer(self) -> Json:
+        if self._events:
+            self._take_events(() if self.wire.is_over else self._events.end())
+        elif isinstance(body := json.loads(self._content), list):
+            for frame in body:
+                self.wire.take(self._checked(frame))
+        else:
+            self.wire.take_whole(self._checked(body))
+            return {"body": body}
+        if not self.wire.is_complete():
+            raise unanswered(self._request, "the answer of the provider has ended before it was complete")
+        return {"frames": self.wire.joined()}
+
+    def _remove_echoes(self, stored: Json) -> list[str]:
+        echo = _echo_in(self.wire, stored) if self.wire.echoes else {}
+        names = [name for name in self.wire.echoes if name in echo and name in self._request.body]
+        echo.update(dict.fromkeys(names))
+        return names
+
+    def _take_events(self, events: Iterable[Event]) -> None:
+        for name, data in events:
+            if data.startswith("[DONE]"):  # some servers keep the stream open after that
+                self.wire.is_over |= self.wire.last_event is not None
+                self.wants_more = False
+            elif self.wants_more and name != "ping":
+                frame = json.loads(data)
+                if self.wire.has_event_names and name:
+                    frame.setdefault("type", name)
+                self.wire.take(self._checked(frame))
+
+    def _checked(self, frame: Json) -> Json:
+        if error := self.wire.error_in(frame):
+            raise reported(self._request, self._headers, error)
+        return frame
+
+    @contextmanager
+    def _reading(self) -> Iterator[None]:
+        try:
+            yield
+        except (ValueError, TypeError, LookupError, AttributeError, RecursionError) as error:
+            reason = f"the answer is cut off, or is not in the format {self.wire.name} ({describe(error)})"
+            raise unanswered(self._request, reason) from None
+
+
+def reply_of(request: ModelRequest, stored: Json) -> Reply:
+    """Returns the HTTP answer for the value of a step."""
+    wire, stored = request.wire(request.body, Display()), copy.deepcopy(stored)
+    for name in stored.get("echoed", ()):
+        _echo_in(wire, stored)[name] = request.body.get(name)
+    # This JSON is ASCII. The SDK of Google would split a line at U+2028.
+    if "body" in stored or request.wants_array:
+        kind = "application/json"
+        text = json.dumps(stored["body"] if "body" in stored else [*wire.replay(stored["frames"])])
+    else:
+        kind = "text/event-stream; charset=utf-8"
+        text = "".join(_event_of(frame, has_name=wire.has_event_names) for frame in wire.replay(stored["frames"]))
+        text += f"data: {wire.last_event}\n\n" if wire.last_event else ""
+    return Reply(200, stored["headers"] | {"content-type": kind}, text.encode())
+
+
+def calls_in(request: ModelRequest, stored: Json) -> list[Call]:
+    """Returns the calls in the value of a step, with the ids that they have in the log."""
+    wire = request.wire(request.body, Display())
+    if "body" in stored:
+        wire.take_whole(stored["body"])
+    for frame in wire.replay(stored["frames"]) if "frames" in stored else ():
+        wire.take(frame)
+    calls = wire.calls()
+    ids = stored.get("callIds") or [call.id for call in calls]
+    return [call._replace(id=id) for call, id in zip(calls, ids, strict=True)]
+
+
+def _echo_in(wire: Wire, stored: Json) -> Json:
+    return stored.get("body") or wire.echo_in(stored["frames"][0])
+
+
+def _event_of(frame: Json, *, has_name: bool) -> str:
+    name = f"event: {frame['type']}\n" if has_name and "type" in frame else ""
+    return f"{name}data: {json.dumps(frame)}\n\n"

@@ -1,0 +1,119 @@
+"""The Messages API of Anthropic."""
+
+from collections.abc import Iterator
+
+from .._events import Json, to_text
+from ._display import Display
+from ._wire import Call, Turn, Wire, objects_in, sum_of, texts_of, update
+
+_JOINED = {"text_delta": "text", "thinking_delta": "thinking", "input_json_delta": "partial_json"}
+
+
+class Anthropic(Wire):
+    """Keeps the events of a stream, but each block as one entry with its `deltas`."""
+
+    name, provider, has_event_names = "anthropic", "anthropic", True
+
+    def __init__(self, request: Json, display: Display) -> None:
+        super().__init__(request, display)
+        self._entries: list[Json] = []
+        self._blocks: dict[int, Json] = {}  # the entries of the blocks
+        self._message: Json = {}
+        self._usage: Json = {}
+
+    def turn(self) -> Turn:
+        results = 0
+        for message in reversed(objects_in(self.request["messages"])):
+            own = sum(block.get("type") == "tool_result" for block in objects_in(message.get("content")))
+            if message.get("role") == "user" and not own:
+                return Turn(texts_of(message.get("content")), results)
+            results += own
+        return Turn([], results)
+
+    def take(self, frame: Json) -> None:
+        match frame.get("type"):
+            case "ping" | "content_block_stop":
+                pass
+            case "content_block_start":
+                index, block = frame["index"], frame["content_block"]
+                self._blocks[index] = {"index": index, "content_block": block, "deltas": []}
+                self._entries.append(self._blocks[index])
+                self._show(index, block)
+            case "content_block_delta":
+                _add(self._blocks[frame["index"]]["deltas"], frame["delta"])
+                self._show(frame["index"], frame["delta"])
+            case "message_start":
+                if self._message:
+                    raise ValueError("the stream begins a second message")
+                self._entries.append(frame)
+                self.take_whole(frame["message"])  # it has the content if code at the provider calls a tool
+            case kind:
+                self._entries.append(frame)
+                update(self._usage, frame.get("usage") or {})
+                self.is_over |= kind == "message_stop"
+
+    def take_whole(self, body: Json) -> None:
+        self._message = body
+        update(self._usage, body.get("usage") or {})
+        for index, block in enumerate(body["content"] or ()):
+            self._show(index, block)
+
+    def is_complete(self) -> bool:
+        return self.is_over and bool(self._message)
+
+    def joined(self) -> list[Json]:
+        return self._entries
+
+    def replay(self, joined: list[Json]) -> Iterator[Json]:
+        for entry in joined:
+            if "deltas" not in entry:
+                yield entry
+                continue
+            index = entry["index"]
+            yield {"type": "content_block_start", "index": index, "content_block": entry["content_block"]}
+            yield from ({"type": "content_block_delta", "index": index, "delta": delta} for delta in entry["deltas"])
+            yield {"type": "content_block_stop", "index": index}
+
+    def calls(self) -> list[Call]:
+        blocks: list[tuple[Json, list[Json]]] = [(block, []) for block in self._message["content"] or ()]
+        blocks += [(entry["content_block"], entry["deltas"]) for entry in self._blocks.values()]
+        return [_call_of(block, deltas) for block, deltas in blocks if block.get("type") == "tool_use"]
+
+    def tokens(self) -> Json:
+        usage = self._usage
+        read, written = usage.get("cache_read_input_tokens"), usage.get("cache_creation_input_tokens")
+        input, output = sum_of(usage.get("input_tokens"), read, written), usage.get("output_tokens")
+        return {
+            "model": self._message.get("model"),
+            "inputTokens": input,
+            "outputTokens": output,
+            "totalTokens": sum_of(input, output),
+            "reasoningTokens": (usage.get("output_tokens_details") or {}).get("thinking_tokens"),
+            "cachedInputTokens": read,
+            "cacheWriteInputTokens": written,
+        }
+
+    def _show(self, index: int, part: Json) -> None:
+        """Takes a block or a delta."""
+        kind = part.get("type")
+        if kind in ("text", "text_delta"):
+            self.display.text(part.get("text"))
+        elif kind in ("thinking", "thinking_delta", "signature_delta"):
+            self.display.reasoning(part.get("thinking"), index)
+            if signature := part.get("signature"):
+                self.display.signature(signature, index)
+        elif kind == "redacted_thinking":
+            self.display.redacted(part["data"], index)
+
+
+def _add(deltas: list[Json], delta: Json) -> None:
+    member = _JOINED.get(delta["type"])
+    if member and (same := next((one for one in deltas if one["type"] == delta["type"]), None)):
+        same[member] += delta[member]
+    else:
+        deltas.append({**delta})
+
+
+def _call_of(block: Json, deltas: list[Json]) -> Call:
+    streamed = "".join(delta.get("partial_json", "") for delta in deltas)
+    return Call(block.get("id"), block["name"], streamed or to_text(block.get("input") or {}))

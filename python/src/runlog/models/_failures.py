@@ -1,0 +1,112 @@
+"""Why a request to a model has failed, whether another attempt can help, and what the SDK gets after the last one."""
+
+import json
+import math
+import re
+import time
+from collections.abc import Mapping
+from contextlib import suppress
+from email.utils import parsedate_to_datetime
+from typing import Any, NamedTuple
+
+from .._errors import STEP_TIMEOUT, StepFailed, describe
+from .._events import Json
+from ._request import ModelRequest
+
+_REFUSED = "model_refused"
+_MAX_BODY = 8000  # characters. In UTF-8, they fit into the `message` of a record's cause
+_RETRY_DELAY = re.compile(r'"retryDelay":\s*"(\d+(?:\.\d+)?)s"')  # of Gemini
+_STATUS_OF_ERROR = {  # by the `code` or `type` of an error inside a stream. Others count as faults of the provider
+    **dict.fromkeys(("invalid_request_error", "invalid_prompt", "context_length_exceeded", "content_filter"), 400),
+    "authentication_error": 401,
+    "billing_error": 402,
+    "permission_error": 403,
+    "not_found_error": 404,
+    "request_too_large": 413,
+    **dict.fromkeys(("rate_limit_error", "rate_limit_exceeded", "insufficient_quota"), 429),
+    "overloaded_error": 529,
+}
+
+
+class ModelError(Exception):
+    """An attempt to get an answer has failed. The `when` of a retry gets this. Its text is the body for the SDK."""
+
+    def __init__(self, status: int, body: str, *, is_transient: bool, headers: Mapping[str, str] | None = None) -> None:
+        super().__init__(body)
+        self.status, self.code = status, _REFUSED
+        self.is_transient = is_transient
+        """Whether another attempt can succeed."""
+        self.headers = ids_in(headers or {})
+        self.retry_after_ms = _delay_ms(headers or {}, body)
+
+
+class Reply(NamedTuple):
+    """What the SDK gets."""
+
+    status: int
+    headers: dict[str, str]
+    content: bytes
+
+
+def ids_in(headers: Mapping[str, str]) -> dict[str, str]:
+    """Returns the headers that are stored."""
+    return {name: headers[name][:200] for name in ("request-id", "x-request-id") if name in headers}
+
+
+def refusal(request: ModelRequest, status: int, headers: Mapping[str, str], body: str) -> ModelError:
+    """The provider has answered with an error."""
+    is_transient = status in (408, 409) or status >= 500 or (status == 429 and "insufficient_quota" not in body)
+    is_transient = {"true": True, "false": False}.get(headers.get("x-should-retry", ""), is_transient)
+    if len(body := request.without_secrets(body)) > _MAX_BODY:
+        body = _error_body("long_error", body[: _MAX_BODY // 6])  # escapes can make it six times as long
+    return ModelError(status, body, is_transient=is_transient, headers=headers)
+
+
+def reported(request: ModelRequest, headers: Mapping[str, str], error: Any) -> ModelError:
+    """The provider has reported an error after the status 200."""
+    details: Json = error if isinstance(error, dict) else {"message": str(error)}
+    code = str(details.get("code"))
+    if re.fullmatch(r"[45]\d\d", code):
+        status = int(code)
+    else:
+        status = _STATUS_OF_ERROR.get(code) or _STATUS_OF_ERROR.get(str(details.get("type")), 502)
+    return refusal(request, status, ids_in(headers), json.dumps({"error": details}))
+
+
+def unanswered(request: ModelRequest, reason: str, *, status: int = 502, is_transient: bool = True) -> ModelError:
+    """No complete answer has come."""
+    body = _error_body("no_answer", request.without_secrets(reason)[:1000])
+    return ModelError(status, body, is_transient=is_transient)
+
+
+def reply_to(error: Exception) -> Reply:
+    """Returns the same answer for a failed step on each host.
+
+    An SDK would catch an exception, repeat the whole step, and in the end say only `Connection error`.
+    """
+    headers = {"content-type": "application/json", "x-should-retry": "false"}
+    if not isinstance(error, StepFailed):
+        status, body = 400, _error_body("runlog_error", describe(error))
+    elif error.cause.code == _REFUSED and error.cause.status:
+        status, body = error.cause.status, error.cause.message
+        headers |= getattr(error.__cause__, "headers", {})
+        if not body.lstrip().startswith(("{", "[")):
+            headers["content-type"] = "text/plain; charset=utf-8"
+    else:
+        status, body = 504 if error.code == STEP_TIMEOUT else 502, _error_body(error.code or "no_answer", str(error))
+    return Reply(status, headers, body.encode(errors="backslashreplace"))
+
+
+def _error_body(kind: str, message: str) -> str:
+    return json.dumps({"error": {"type": kind, "message": message}})
+
+
+def _delay_ms(headers: Mapping[str, str], body: str) -> float | None:
+    after, in_body = headers.get("retry-after", ""), _RETRY_DELAY.search(body)
+    for text, factor in ((headers.get("retry-after-ms", ""), 1), (after, 1000), (in_body[1] if in_body else "", 1000)):
+        with suppress(ValueError):
+            if 0 <= float(text) < math.inf:
+                return float(text) * factor
+    with suppress(ValueError, TypeError, OverflowError):
+        return max(parsedate_to_datetime(after).timestamp() - time.time(), 0) * 1000
+    return None

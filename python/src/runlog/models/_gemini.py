@@ -1,0 +1,140 @@
+"""The method generateContent of Google's Gemini API and of Vertex AI."""
+
+import itertools
+import re
+from collections.abc import Iterator
+from typing import Any
+
+from .._events import Json, to_text
+from ._display import Display
+from ._wire import Call, Turn, Wire, objects_in, sum_of, texts_of, update, without
+
+_GROWING = ("citationMetadata", "logprobsResult")  # each chunk adds to the lists in these members of a candidate
+_PATH_STEP = re.compile(r"""\.([^.\[]+)|\[(\d+)]|\[['"](.*?)['"]]""")
+
+
+class Gemini(Wire):
+    """Joins a stream into one response."""
+
+    name, provider = "gemini", "google"
+
+    def __init__(self, request: Json, display: Display) -> None:
+        super().__init__(request, display)
+        self._head: Json = {}
+        self._candidates: dict[int, Json] = {}
+        self._texts = 0  # reasoning after a text is a new message
+
+    def turn(self) -> Turn:
+        results = 0
+        for content in reversed(objects_in(self.request["contents"])):
+            parts = objects_in(content.get("parts"))
+            own = sum("functionResponse" in part or "function_response" in part for part in parts)
+            if content.get("role") != "model" and not own:
+                return Turn(texts_of(parts), results)
+            results += own
+        return Turn([], results)
+
+    def take(self, frame: Json) -> None:
+        update(self._head, without(frame, "candidates"))
+        for candidate in frame.get("candidates") or ():
+            index = candidate.get("index") or 0
+            _add(self._candidates.setdefault(index, {}), candidate)
+            for part in _parts_of(candidate) if index == 0 else ():
+                self._show(part)
+
+    def take_whole(self, body: Json) -> None:
+        if not body.keys() & {"candidates", "promptFeedback", "usageMetadata"}:
+            raise KeyError("candidates")
+        self.take(body)
+
+    def is_complete(self) -> bool:
+        if (self._head.get("promptFeedback") or {}).get("blockReason"):
+            return True
+        return bool(self._candidates) and all(one.get("finishReason") for one in self._candidates.values())
+
+    def joined(self) -> list[Json]:
+        candidates = [candidate for _, candidate in sorted(self._candidates.items())]
+        return [self._head | ({"candidates": candidates} if candidates else {})]
+
+    def replay(self, joined: list[Json]) -> Iterator[Json]:
+        """If the SDK calls functions, it hides a chunk with a call from the program, and needs the calls at the end."""
+        [response] = joined
+        if len(response.get("candidates", ())) != 1 or not (parts := _parts_of(candidate := response["candidates"][0])):
+            yield response
+            return
+        head, content = without(response, "usageMetadata"), candidate["content"]
+        index = {name: candidate[name] for name in candidate.keys() & {"index"}}
+        leading = [*itertools.takewhile(lambda part: "functionCall" not in part, parts[:-1])]
+        for part in leading:
+            yield head | {"candidates": [index | {"content": content | {"parts": [part]}}]}
+        yield response | {"candidates": [candidate | {"content": content | {"parts": parts[len(leading) :]}}]}
+
+    def calls(self) -> list[Call]:
+        calls: list[Json] = []
+        for call in (part["functionCall"] for part in _parts_of(self._candidates.get(0, {})) if "functionCall" in part):
+            if call.get("name"):
+                calls.append({"id": call.get("id"), "name": call["name"], "args": {**(call.get("args") or {})}})
+            for partial in call.get("partialArgs") or ():  # Vertex AI can stream the arguments
+                _set(calls[-1]["args"], partial)
+        return [Call(call["id"], call["name"], to_text(call["args"])) for call in calls]
+
+    def tokens(self) -> Json:
+        usage = self._head.get("usageMetadata") or {}
+        return {
+            "model": self._head.get("modelVersion"),
+            "inputTokens": sum_of(usage.get("promptTokenCount"), usage.get("toolUsePromptTokenCount")),
+            "outputTokens": sum_of(usage.get("candidatesTokenCount"), usage.get("thoughtsTokenCount")),
+            "totalTokens": usage.get("totalTokenCount"),
+            "reasoningTokens": usage.get("thoughtsTokenCount"),
+            "cachedInputTokens": usage.get("cachedContentTokenCount"),
+        }
+
+    def _show(self, part: Json) -> None:
+        if part.get("thought"):
+            self.display.reasoning(part.get("text"), self._texts)
+        elif part.get("text"):
+            self._texts += 1
+            self.display.text(part["text"])
+
+
+def _parts_of(candidate: Json) -> list[Json]:
+    return (candidate.get("content") or {}).get("parts") or []
+
+
+def _add(joined: Json, candidate: Json) -> None:
+    update(joined, without(candidate, "content", *_GROWING))
+    for name in (name for name in _GROWING if candidate.get(name)):
+        grown = joined.setdefault(name, {})
+        for member, value in candidate[name].items():
+            grown[member] = [*grown.get(member, ()), *value] if isinstance(value, list) else value
+    if candidate.get("content") is not None:
+        update(content := joined.setdefault("content", {}), without(candidate["content"], "parts"))
+        for part in _parts_of(candidate):
+            parts = content.setdefault("parts", [])
+            if parts and _is_plain(parts[-1]) and _is_plain(part) and parts[-1].get("thought") == part.get("thought"):
+                parts[-1]["text"] += part["text"]
+            else:
+                parts.append({**part})
+
+
+def _is_plain(part: Json) -> bool:
+    """A signature is valid only for its own part."""
+    return "text" in part and part.keys() <= {"text", "thought"}
+
+
+def _set(arguments: Json, partial: Json) -> None:
+    """Puts a value at its path. A string can come in several pieces."""
+    path = [int(index) if index else name or quoted for name, index, quoted in _PATH_STEP.findall(partial["jsonPath"])]
+    owner: Any = arguments
+    for key, next_key in itertools.zip_longest(path, path[1:]):
+        if isinstance(key, int):
+            owner += [None] * (key == len(owner))
+        else:
+            owner.setdefault(key, None)
+        if next_key is not None:
+            owner[key] = owner[key] or ([] if isinstance(next_key, int) else {})
+            owner = owner[key]
+        elif "stringValue" in partial:
+            owner[key] = (owner[key] or "") + partial["stringValue"]
+        else:
+            owner[key] = partial.get("numberValue", partial.get("boolValue", owner[key]))

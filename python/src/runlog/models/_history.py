@@ -1,0 +1,121 @@
+"""The conversation of a run, in the form that an SDK takes."""
+
+import json
+import mimetypes
+import re
+from collections.abc import Iterator
+from typing import Any, Literal, get_args
+
+from .._cluster._nodes import thread_path
+from .._errors import RunlogError
+from .._events import Json
+from .._run import Run
+from ._wire import texts_of
+
+Format = Literal["openai", "responses", "anthropic", "gemini"]
+
+_MAX_CHARS = 10_000_000  # the most that a node gives
+_DATA_URL = re.compile(r"data:([^;,]*)[^,]*;base64,(.*)", re.DOTALL)
+
+
+async def history_for(
+    run: Run[Any], format: Format, *, max_chars: int = _MAX_CHARS, thinking: bool = True
+) -> dict[str, Any]:
+    """Returns the conversation up to the user's message, as members of a request. Each host gets the same.
+
+    - `openai`: the `messages` of Chat Completions.
+    - `responses`: the `input` of Responses.
+    - `anthropic`: `messages`, and `system` if the conversation has instructions.
+    - `gemini`: `contents`, and a `config` with `system_instruction` if the conversation has instructions.
+
+    Each call of a tool has a result. With `max_chars`, the oldest messages are left out. `thinking=False` leaves out
+    the thinking of Anthropic, which its models accept only after the same system prompt and tools.
+    """
+    if format not in get_args(Format):
+        raise ValueError(f"the format of a history is one of {get_args(Format)}, not {format!r}")
+    if not isinstance(run, Run):
+        raise TypeError(f"history_for takes the argument of an agent, not {type(run).__name__}")
+    nodes, hold = run._execution.nodes, run._execution.hold
+    export = "anthropic" if format == "anthropic" else "openai"
+    query = {"head": hold.first_run_id, "at": 1, "format": export, "maxChars": max_chars}
+    envelope = await run._on_host(nodes.read(thread_path(hold.thread_id, "/envelope"), query))
+    if "offset" not in envelope:  # the node has ignored `at`, so a new host would get the run's own answers
+        raise RunlogError("upgrade_pending", "history_for needs a newer version of runlog on the nodes")
+    messages: list[Json] = envelope["messages"]
+    if format == "responses":
+        return {"input": [item for message in messages for item in _items_of(message)]}
+    if format == "gemini":
+        return _for_gemini(messages)
+    if format == "anthropic" and not thinking:
+        messages = [message | {"content": [*filter(_is_no_thought, message["content"])]} for message in messages]
+    return {"messages": messages} | ({"system": envelope["system"]} if envelope.get("system") else {})
+
+
+def _is_no_thought(block: Json) -> bool:
+    return block["type"] not in ("thinking", "redacted_thinking")
+
+
+def _items_of(message: Json) -> Iterator[Json]:
+    content = message.get("content")
+    if message["role"] == "tool":
+        yield {"type": "function_call_output", "call_id": message["tool_call_id"], "output": content}
+    elif content:
+        yield {"role": message["role"], "content": content if isinstance(content, str) else [*map(_input_of, content)]}
+    for call in message.get("tool_calls", ()):
+        yield {"type": "function_call", "call_id": call["id"], **call["function"]}
+
+
+def _input_of(part: Json) -> Json:
+    match part["type"]:
+        case "text":
+            return {"type": "input_text", "text": part["text"]}
+        case "image_url":
+            return {"type": "input_image", "image_url": part["image_url"]["url"], "detail": "auto"}
+        case "file":
+            return {"type": "input_file", **part["file"]}
+    return {"type": "input_text", "text": "[audio, which this API does not take]"}
+
+
+def _for_gemini(messages: list[Json]) -> Json:
+    """The results for the calls of one answer must be in one message."""
+    instructions: list[str] = []
+    contents: list[Json] = []
+    names: dict[str, str] = {}  # of the tools, by the id of their call
+    previous = None
+    for message in messages:
+        role, content = message["role"], message.get("content")
+        if role in ("system", "developer"):
+            instructions += texts_of(content)
+            continue
+        parts: list[Json]
+        if role == "tool":
+            parts = [{"functionResponse": {"name": names[message["tool_call_id"]], "response": {"result": content}}}]
+        else:
+            parts = [{"text": content}] if isinstance(content, str) else [*map(_part_of, content or ())]
+        for call in message.get("tool_calls", ()):
+            name = names[call["id"]] = call["function"]["name"]
+            parts.append({"functionCall": {"name": name, "args": json.loads(call["function"]["arguments"])}})
+        if role != previous:
+            contents.append({"role": "model" if role == "assistant" else "user", "parts": []})
+        contents[-1]["parts"] += parts
+        previous = role
+    config = {"system_instruction": "\n\n".join(instructions)}
+    return {"contents": contents, "config": config} if instructions else {"contents": contents}
+
+
+def _part_of(part: Json) -> Json:
+    match part["type"]:
+        case "text":
+            return {"text": part["text"]}
+        case "input_audio":
+            audio = part["input_audio"]
+            return {"inlineData": {"mimeType": f"audio/{audio['format']}", "data": audio["data"]}}
+        case "image_url":
+            url, otherwise = part["image_url"]["url"], "image/jpeg"
+        case _ if "file_data" in part["file"]:
+            url, otherwise = part["file"]["file_data"], "application/pdf"
+        case _:
+            return {"text": "[a file that only OpenAI can read]"}
+    if found := _DATA_URL.fullmatch(url):
+        return {"inlineData": {"mimeType": found[1] or otherwise, "data": found[2]}}
+    return {"fileData": {"fileUri": url, "mimeType": mimetypes.guess_type(url.partition("?")[0])[0] or otherwise}}

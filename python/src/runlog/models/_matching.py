@@ -1,0 +1,92 @@
+"""Finds the call of a model for which a library runs a tool. Most libraries give a tool only its arguments."""
+
+import json
+from collections import Counter
+from collections.abc import Iterator
+from contextlib import suppress
+from typing import Any, NamedTuple
+
+from .._values._annotations import to_json
+from .._warnings import warn_once
+from ._request import digest
+from ._scopes import Answer, Scopes
+
+_ID = "tool_call_id"  # a parameter in LangChain, and an attribute of the context in OpenAI Agents and Pydantic AI
+
+
+class Use:
+    """One call of a tool's function."""
+
+    def __init__(self, name: str, arguments: dict[str, Any], *, has_order: bool) -> None:
+        """With `has_order`, the uses of a tool come in the same order on each host. In threads they do not."""
+        self.name, self.has_order = name, has_order
+        self.call_id: str | None = None
+        self.arguments: dict[str, Any] = {}
+        for parameter, value in arguments.items():
+            if isinstance(id := value if parameter == _ID else getattr(value, _ID, None), str):
+                self.call_id = id
+            elif parameter not in ("self", "cls"):
+                with suppress(TypeError, ValueError):  # then it does not come from a model
+                    self.arguments[parameter] = to_json(value)
+
+    @property
+    def own_step(self) -> str:
+        """The name of its step if no model has asked for it, without escapes."""
+        return f"call:{self.name}:{digest(json.dumps(self.arguments, sort_keys=True))}"
+
+
+class Match(NamedTuple):
+    """A call that a use can belong to."""
+
+    answer: Answer
+    call_id: str
+    distance: tuple[int, int]
+
+
+def take_call(scopes: Scopes, use: Use) -> Match | None:
+    """Returns the open call with the most similar arguments. Among equal ones, it is the first of the newest answer."""
+    answers = [answer for scope in scopes.enclosing() for answer in scope.answers]
+    given = _leaves(use.arguments)
+    matches = [
+        Match(answer, id, (-1, 0) if id == use.call_id else _distance(_leaves(call.arguments), given))
+        for answer in answers
+        for id, call in answer.calls.items()
+        if id == use.call_id or call.name == use.name
+    ]
+    free = [match for match in matches if scopes.is_free(match.answer.step_of(match.call_id))]
+    if not free:
+        if not matches and answers:
+            warn_once("the model has not called a tool %s. If it knows it by another name, set `name`", use.name)
+        return None
+    best = min(free, key=lambda match: match.distance)
+    ties = (match for match in matches if match.answer is best.answer and match.distance == best.distance)
+    is_guess = best.distance[0] > 0 and len({best.answer.calls[match.call_id].arguments for match in ties}) > 1
+    if is_guess and not use.has_order:
+        warn_once("the arguments of the tool %s fit several calls of the model. So the calls get no result", use.name)
+        return None
+    scopes.take(best.answer.step_of(best.call_id))
+    return best
+
+
+def _distance(wanted: Counter[tuple[str, str]], given: Counter[tuple[str, str]]) -> tuple[int, int]:
+    """Libraries add defaults, and put arguments into objects. So what the tool lacks counts first."""
+    return (wanted - given).total(), (given - wanted).total()
+
+
+def _leaves(arguments: Any) -> Counter[tuple[str, str]]:
+    return Counter(_leaves_in(arguments, ""))
+
+
+def _leaves_in(value: Any, name: str) -> Iterator[tuple[str, str]]:
+    """Yields each plain value with its nearest name. Libraries convert between 5, 5.0 and "5", and parse JSON."""
+    if isinstance(value, str):
+        with suppress(ValueError, RecursionError):
+            value = json.loads(value)
+    if isinstance(value, dict):
+        for member, inner in value.items():
+            yield from _leaves_in(inner, member)
+    elif isinstance(value, list):
+        for index, inner in enumerate(value):
+            yield from _leaves_in(inner, f"{name}[{index}]")
+    elif value is not None:
+        yield name, str(int(value) if isinstance(value, float) and value.is_integer() else value)

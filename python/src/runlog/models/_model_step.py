@@ -1,0 +1,114 @@
+"""The step that gets the answer to one request."""
+
+from collections.abc import Awaitable, Callable, Iterator, Mapping
+from contextlib import contextmanager
+from dataclasses import dataclass
+
+from .._errors import RunlogError
+from .._events import Json
+from .._retry import Backoff
+from .._run import Run
+from .._runtime._threads import context_of_caller
+from .._step import Attempt, Step
+from .._steps._execution import Execution
+from .._steps._function_task import Options, perform
+from .._steps._scopes import current_framework
+from ._answer import Reception, calls_in, reply_of
+from ._caller import run_of_caller
+from ._display import Display
+from ._failures import Reply
+from ._request import ModelRequest
+from ._scopes import Answer, Scopes
+
+
+@dataclass(frozen=True)
+class Settings:
+    """The options of a transport."""
+
+    backoff: Backoff
+    timeout: float | None
+    is_silent: bool
+
+
+class Exchange:
+    """One attempt, as the code that sends the request sees it."""
+
+    def __init__(self, request: ModelRequest, attempt: Attempt, display: Display) -> None:
+        self.request, self._attempt, self._display = request, attempt, display
+        self.reception: Reception | None = None
+
+    @property
+    def is_given_up(self) -> bool:
+        """Whether the attempt has ended. No cancel reaches a thread, so it must ask."""
+        return self._attempt.returned
+
+    def receive(self, status: int, headers: Mapping[str, str]) -> Reception:
+        """Takes the head of the provider's answer."""
+        self.reception = Reception(self.request, status, headers, self._display)
+        return self.reception
+
+
+Send = Callable[[Exchange], Awaitable[Json]]
+"""Sends the request, and returns what `Reception.stored` does."""
+
+
+def run_for_request() -> Run | None:
+    """Returns the run in which the caller's request becomes a step, or None if it passes through."""
+    if not (run := run_of_caller()):
+        return None
+    execution, context = run._execution, context_of_caller()
+    if isinstance(execution.progress.refusal(None), RunlogError) and not execution.scopes.agent_has_raised:
+        return None  # a task has outlived its agent
+    if current_framework in context or any(
+        one.is_model_call for one in context.run(list, execution.scopes.enclosing())
+    ):
+        return None  # an adapter or another transport stores the answer, and counts its tokens
+    return run
+
+
+async def answer(execution: Execution, request: ModelRequest, settings: Settings, send: Send) -> Reply:
+    """Returns the stored answer to a request. Call this in the host's event loop."""
+    scopes = Scopes.of(execution)
+    scope, is_silent = scopes.current(), settings.is_silent or any(one.is_tool for one in scopes.enclosing())
+    scope.forget_calls_in(request.text)
+
+    async def ask(step: Step) -> Json:
+        attempt = step._work
+        attempt.is_model_call = True
+        exchange = Exchange(request, attempt, Display(None if is_silent else attempt))
+        with _counting(attempt, exchange):
+            stored = await send(exchange)
+        _give_ids(request, stored, scopes.call_ids, step.key)
+        for call in () if is_silent else calls_in(request, stored):
+            attempt.call(str(call.id), call.name, call.arguments)
+        return stored
+
+    try:
+        name = await scope.names.name_for(request.digests)
+    except RunlogError as error:
+        raise execution.fail(error) from None
+    stored = await perform(execution, name, ask, Options(backoff=settings.backoff, timeout=settings.timeout))
+    if calls := {str(call.id): call for call in calls_in(request, stored)}:
+        scopes.call_ids.update(calls)
+        scope.answers.insert(0, Answer(calls, is_silent))
+    return reply_of(request, stored)
+
+
+@contextmanager
+def _counting(attempt: Attempt, exchange: Exchange) -> Iterator[None]:
+    """The tokens of an answer that breaks off count, too."""
+    try:
+        yield
+    finally:
+        if exchange.reception and (tokens := exchange.reception.tokens()):
+            attempt.count(tokens)
+
+
+def _give_ids(request: ModelRequest, stored: Json, used: set[str], key: str) -> None:
+    """Gemini gives its calls no ids, and some providers use one id again. The SDK does not see the new ones."""
+    given, ids = [call.id for call in calls_in(request, stored)], []
+    for index, id in enumerate(given):
+        ids.append(id if id and isinstance(id, str) and id not in used else f"call_{key[:16]}_{index}")
+        used.add(ids[-1])
+    if ids != given:
+        stored["callIds"] = ids

@@ -1,0 +1,102 @@
+"""Names the step of a request, so that a new host finds its answer.
+
+The order of requests cannot do that, because libraries send parallel requests in no fixed order. The whole request
+cannot do it alone, because a prompt can contain the time, and a deploy changes it. So a name has three digests:
+`model:TURN:SHAPE:WHOLE`. A request that has changed takes the name of the recorded step that fits best.
+"""
+
+import asyncio
+import math
+import re
+import time
+from collections import Counter
+from collections.abc import Sequence
+from typing import NamedTuple
+
+from .._errors import RunlogError
+from .._records._entries import Entry
+from ._request import Digests
+
+PATIENCE = 1.0
+"""How many seconds a changed request leaves to its siblings, which may fit better."""
+
+_MOMENT = 0.02  # the same, when it is known that requests change in this way
+_NAME = re.compile(r"model:(\w{8}):(\w{8}):(\w{8})#\d+")
+
+
+class _Recorded(NamedTuple):
+    digests: Digests
+    call: int
+    end: float
+    """The positions among the entries of the scope. The end of a step that was cut off is infinite."""
+
+
+class Names:
+    """The model steps of one scope on one host."""
+
+    def __init__(self, entries: Sequence[Entry]) -> None:
+        ends = {entry.name: at for at, entry in enumerate(entries) if entry.kind != "call"}
+        self._open = [  # this host has not called them yet
+            _Recorded(Digests(*found.groups()), at, ends.get(entry.name, math.inf))
+            for at, entry in enumerate(entries)
+            if entry.kind == "call" and (found := _NAME.fullmatch(entry.name.rpartition("/")[2]))
+        ]
+        self._waiting = Counter[Digests]()
+        self._lent: dict[Digests, Digests] = {}  # the request that has got the name of another one
+
+    async def name_for(self, request: Digests) -> str:
+        """The caller must begin its step at once. It raises `steps_diverged` where it would have to guess."""
+        if not any(step.digests == request for step in self._open):
+            if any(_fit(request, owner) > _fit(other, owner) for owner, other in self._lent.items()):
+                raise _ambiguous()
+            await self._let_siblings_choose(request)
+        if candidates := self._candidates(request):
+            request = self._take(request, candidates)
+        return "model:" + ":".join(request)
+
+    async def _let_siblings_choose(self, request: Digests) -> None:
+        self._waiting[request] += 1
+        began = time.monotonic()
+        try:
+            while candidates := self._candidates(request):
+                fit = _fit(request, candidates[0].digests)
+                is_usual = any(_fit(other, owner) <= fit for owner, other in self._lent.items())
+                if time.monotonic() - began >= (_MOMENT if is_usual else PATIENCE):
+                    return
+                await asyncio.sleep(_MOMENT)
+        finally:
+            self._waiting -= Counter([request])
+
+    def _candidates(self, request: Digests) -> list[_Recorded]:
+        """Returns the steps that fit best, without those that fit a waiting request better."""
+        free = [
+            step
+            for step in self._open
+            if (fit := _fit(request, step.digests)) and all(_fit(other, step.digests) <= fit for other in self._waiting)
+        ]
+        best = max((_fit(request, step.digests) for step in free), default=0)
+        return [step for step in free if _fit(request, step.digests) == best]
+
+    def _take(self, request: Digests, candidates: list[_Recorded]) -> Digests:
+        first = candidates[0]
+        if first.digests != request and any(step.end < math.inf for step in candidates):  # else no answer is at stake
+            was_parallel = any(step.digests != first.digests and step.call < first.end for step in candidates)
+            rivals = (other for other in self._waiting if other != request)
+            if was_parallel or any(first in self._candidates(other) for other in rivals):
+                raise _ambiguous()
+            self._lent[first.digests] = request
+        self._open.remove(first)
+        return first.digests
+
+
+def _fit(request: Digests, recorded: Digests) -> int:
+    """Returns how many digests agree, from the first."""
+    return next((at for at, one in enumerate(request) if one != recorded[at]), len(request))
+
+
+def _ambiguous() -> RunlogError:
+    return RunlogError(
+        "steps_diverged",
+        "Parallel requests to a model have the same last user message, and have changed since an earlier host sent "
+        "them. So this host cannot tell their answers apart. Put each branch into its own step with run.step.",
+    )

@@ -1,0 +1,101 @@
+"""Recognizes the requests to a model."""
+
+import hashlib
+import json
+import re
+from collections.abc import Iterable
+from typing import Any, NamedTuple
+
+from .._events import Json
+from ._anthropic import Anthropic
+from ._chat import Chat
+from ._display import Display
+from ._gemini import Gemini
+from ._responses import Responses
+from ._wire import Wire
+
+_WIRES: dict[str, tuple[type[Wire], tuple[str, ...]]] = {  # by the end of a path. A body must have one of the members
+    "/chat/completions": (Chat, ("messages",)),
+    "/responses": (Responses, ("model", "prompt", "input")),
+    "/messages": (Anthropic, ("messages",)),
+    ":rawPredict": (Anthropic, ("anthropic_version",)),
+    ":streamRawPredict": (Anthropic, ("anthropic_version",)),
+    ":generateContent": (Gemini, ("contents",)),
+    ":streamGenerateContent": (Gemini, ("contents",)),
+}
+_MODEL_IN_PATH = re.compile(r"/(?:models|deployments)/([^/:]+)")
+_SECRET_NAME = re.compile("auth|key|token|secret|cookie|sig", re.IGNORECASE)
+_SHORTEST_SECRET = 8
+_WORD_WITH_DIGIT = re.compile(r"(?<![0-9A-Za-z])[A-Za-z]*[0-9][0-9A-Za-z]*")
+
+
+class Digests(NamedTuple):
+    """What the name of a step says about its request."""
+
+    turn: str
+    """Of the place in the conversation. It is the same on each host."""
+    shape: str
+    """Of the request without the words that have a digit, such as times and ids."""
+    whole: str
+
+
+class ModelRequest:
+    """A request in one of the wire formats. Nothing of it is stored but its `digests`."""
+
+    def __init__(self, wire: type[Wire], url: Any, body: Json, secrets: Iterable[str]) -> None:
+        self.wire, self.body = wire, body
+        in_path = _MODEL_IN_PATH.search(url.path)
+        self.model = str(body.get("model") or (in_path[1] if in_path else ""))
+        self.text = json.dumps([self.model, body], sort_keys=True, ensure_ascii=False)
+        self.wants_array = url.path.endswith(":streamGenerateContent") and url.params.get("alt") != "sse"
+        """Whether the frames of a stream are a JSON array, and no events."""
+        self._secrets = sorted(secrets, key=len, reverse=True)
+        shape = _WORD_WITH_DIGIT.sub("", self.text)
+        self.digests = Digests(digest(json.dumps(wire(body, Display()).turn())), digest(shape), digest(self.text))
+
+    def without_secrets(self, text: str) -> str:
+        """Errors can quote a key."""
+        for secret in self._secrets:
+            text = text.replace(secret, "[redacted]")
+        return text
+
+
+def may_ask_model(request: Any) -> bool:
+    """Returns whether the body of a request of httpx or httpx2 is worth reading."""
+    return request.method == "POST" and str(request.url.path).rstrip("/").endswith(tuple(_WIRES))
+
+
+def model_request(request: Any, content: bytes) -> ModelRequest | None:
+    """Returns None if a request that `may_ask_model` has another body."""
+    path = request.url.path.rstrip("/")
+    wire, members = next(known for end, known in _WIRES.items() if path.endswith(end))
+    try:
+        body = json.loads(content)
+    except ValueError:
+        return None
+    if not isinstance(body, dict) or not body.keys() & members:
+        return None
+    if wire is Anthropic and not ("messages" in body and body.keys() & {"model", "anthropic_version"}):
+        return None
+    return ModelRequest(wire, request.url, body, _secrets_of(request, body))
+
+
+def digest(text: str) -> str:
+    """Returns a short hash for the name of a step."""
+    return hashlib.sha256(text.encode(errors="surrogatepass")).hexdigest()[:8]
+
+
+def _secrets_of(request: Any, body: Json) -> set[str]:
+    """Returns each key as it is, and as a URL and JSON spell it."""
+    query = [part.partition("=")[::2] for part in request.url.query.decode().split("&")]
+    named = [*request.headers.multi_items(), *request.url.params.multi_items(), *query, *_strings_in(body)]
+    values = [request.url.password, *(value for name, value in named if _SECRET_NAME.search(name))]
+    words = {word for value in values for word in value.split() if len(word) >= _SHORTEST_SECRET}
+    return words | {word.replace("/", r"\/") for word in words}
+
+
+def _strings_in(body: Json) -> list[tuple[str, str]]:
+    """Returns the settings of the MCP servers that the provider calls. They have keys, too."""
+    servers = [one for name in ("tools", "mcp_servers") if isinstance(body.get(name), list) for one in body[name]]
+    owners = [owner for one in servers if isinstance(one, dict) for owner in (one, one.get("headers"))]
+    return [item for owner in owners if isinstance(owner, dict) for item in owner.items() if isinstance(item[1], str)]

@@ -1,0 +1,53 @@
+"""Splits a stream of server-sent events."""
+
+import codecs
+import re
+from collections.abc import Iterator
+from typing import NamedTuple
+
+_LINE_END = re.compile(rb"\r\n|\r|\n")
+
+
+class Event(NamedTuple):
+    """One event that has data."""
+
+    name: str
+    data: str
+
+
+class Events:
+    """Takes the bytes of one stream, in pieces of any size."""
+
+    def __init__(self) -> None:
+        self._line = bytearray()
+        self._is_after_return = False
+        self._name = b""
+        self._data: list[bytes] = []
+
+    def feed(self, piece: bytes) -> Iterator[Event]:
+        """Yields the events that a piece completes."""
+        if not piece:
+            return
+        *ends, rest = _LINE_END.split(piece.removeprefix(b"\n") if self._is_after_return else piece)
+        self._is_after_return = piece.endswith(b"\r")
+        for end in ends:
+            line = bytes(self._line) + end
+            self._line.clear()
+            yield from self._take(line.removeprefix(codecs.BOM_UTF8))
+        self._line += rest
+
+    def end(self) -> Iterator[Event]:
+        """Yields the last event, if the server has left out the empty line after it. It may be cut off."""
+        return self.feed(b"\n\n")
+
+    def _take(self, line: bytes) -> Iterator[Event]:
+        field, _, value = line.partition(b":")
+        if field == b"data":
+            self._data.append(value.removeprefix(b" "))
+        elif field == b"event":
+            self._name = value.removeprefix(b" ")
+        elif not line:
+            name, data = self._name, b"\n".join(self._data)
+            self._name, self._data = b"", []
+            if data:
+                yield Event(name.decode(errors="replace"), data.decode(errors="replace"))

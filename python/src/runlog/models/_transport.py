@@ -1,0 +1,189 @@
+"""The transport for httpx and httpx2. Both have the same interface, so the class of a request selects the package."""
+
+import asyncio
+import contextlib
+import sys
+import threading
+from collections.abc import Iterator
+from datetime import timedelta
+from typing import Any
+
+from .._errors import RunlogError, StepFailed, describe
+from .._events import Json
+from .._options import with_checked_methods
+from .._retry import Backoff, Retry
+from .._runtime._calling import in_loop
+from .._runtime._threads import in_thread
+from .._times import timeout_of
+from ._caller import wait_for
+from ._failures import ModelError, Reply, reply_to, unanswered
+from ._model_step import Exchange, Settings, answer, run_for_request
+from ._request import ModelRequest, may_ask_model, model_request
+
+_RETRY: Retry = {"attempts": 5, "delay": 0.5}
+_LIMITS = {"max_connections": 1000, "max_keepalive_connections": 100}  # as in the SDKs
+
+_AnyTransport: Any = object  # type checkers must accept it as each of the four kinds of transports
+
+
+@with_checked_methods
+class DurableTransport(_AnyTransport):  # type: ignore[misc]
+    """Makes each request to a model a step of the current run.
+
+        openai = AsyncOpenAI(http_client=httpx.AsyncClient(transport=DurableTransport()))
+
+    It reads Chat Completions, Responses, Anthropic Messages and Gemini. Readers see text and reasoning at once. The SDK
+    gets the answer when it is stored. Other requests, and requests outside a run, pass through.
+
+    It serves the clients of httpx and httpx2. Inside a run, a synchronous client must be called in a thread.
+    """
+
+    def __init__(
+        self,
+        transport: Any = None,
+        *,
+        retry: Retry | None = None,
+        timeout: float | timedelta | None = None,
+        silent: bool = False,
+    ) -> None:
+        """`transport` sends the requests. Give it your settings for TLS and connections, not the client. The default
+        follows `HTTPS_PROXY`.
+
+        A step has five attempts, unless `retry` says otherwise. It follows `Retry-After`. Its `when` gets a ModelError,
+        or a TimeoutError after `timeout`, which limits each attempt. After the last one, the SDK gets the provider's
+        error. If there is none, it gets the status 502, or 504 after a timeout.
+
+        With `silent`, the answers do not become part of the conversation. Inside a tool, they never do.
+        """
+        if not (
+            transport is None or hasattr(transport, "handle_request") or hasattr(transport, "handle_async_request")
+        ):
+            raise TypeError(f"DurableTransport takes a transport of httpx or httpx2, not {type(transport).__name__}")
+        given = Backoff.of(_RETRY | retry if isinstance(retry, dict) else retry or _RETRY)
+        backoff = Backoff(given.attempts, given.delay, given.when or _is_transient)
+        self._settings = Settings(backoff, timeout_of(timeout), silent)
+        self._transport, self._lock = transport, threading.Lock()
+        self._clients: dict[tuple[str, Any], Any] = {}
+
+    async def handle_async_request(self, request: Any) -> Any:
+        """An asynchronous client calls this."""
+        client = self._client("AsyncClient", request)
+        run = may_ask_model(request) and run_for_request()
+        if not run or not (asked := _read(request, await request.aread())):
+            return await client.send(request, stream=True)
+        caller = asyncio.get_running_loop()  # the connections belong to it
+
+        async def send(exchange: Exchange) -> Json:
+            with _connected(request, exchange):
+                response = await client.send(request, stream=True, follow_redirects=True)
+                async with contextlib.aclosing(response), contextlib.aclosing(response.aiter_bytes()) as pieces:
+                    reception = exchange.receive(response.status_code, response.headers)
+                    while reception.wants_more and (piece := await anext(pieces, None)) is not None:
+                        reception.feed(piece)
+            return reception.stored()
+
+        try:
+            work = answer(run._execution, asked, self._settings, lambda exchange: in_loop(caller, send(exchange)))
+            return _response(request, await run._on_host(work))
+        except (StepFailed, RunlogError) as error:
+            return _response(request, reply_to(error))
+
+    def handle_request(self, request: Any) -> Any:
+        """A synchronous client calls this."""
+        client = self._client("Client", request)
+        run = may_ask_model(request) and run_for_request()
+        if not run or not (asked := _read(request, request.read())):
+            return client.send(request, stream=True)
+
+        def send(exchange: Exchange) -> Json:
+            with _connected(request, exchange):
+                response = client.send(request, stream=True, follow_redirects=True)
+                with contextlib.closing(response):
+                    reception, pieces = exchange.receive(response.status_code, response.headers), response.iter_bytes()
+                    while reception.wants_more and (piece := next(pieces, None)) is not None:
+                        if exchange.is_given_up:
+                            raise asyncio.CancelledError
+                        reception.feed(piece)
+            return reception.stored()
+
+        try:
+            work = answer(run._execution, asked, self._settings, lambda exchange: in_thread(lambda: send(exchange)))
+            return _response(request, wait_for(run, work, "A synchronous client", "Use an asynchronous one"))
+        except (StepFailed, RunlogError) as error:
+            return _response(request, reply_to(error))
+
+    def close(self) -> None:
+        """Closes the connections of synchronous clients."""
+        for client in self._take_clients("Client"):
+            client.close()
+
+    async def aclose(self) -> None:
+        """Closes the connections of asynchronous clients."""
+        for client in self._take_clients("AsyncClient"):
+            await client.aclose()
+
+    def __enter__(self) -> "DurableTransport":
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        self.close()
+
+    async def __aenter__(self) -> "DurableTransport":
+        return self
+
+    async def __aexit__(self, *_: object) -> None:
+        await self.aclose()
+
+    def _client(self, kind: str, request: Any) -> Any:
+        """A client with a transport of its own ignores the proxies of the environment. This inner one follows them."""
+        http = _package_of(request)
+        with self._lock:
+            if (kind, http) not in self._clients:
+                self._clients[kind, http] = getattr(http, kind)(
+                    transport=self._transport, limits=http.Limits(**_LIMITS)
+                )
+            return self._clients[kind, http]
+
+    def _take_clients(self, kind: str) -> list[Any]:
+        with self._lock:
+            return [self._clients.pop(key) for key in [*self._clients] if key[0] == kind]
+
+
+def _package_of(request: Any) -> Any:
+    names = (cls.__module__.partition(".")[0] for cls in type(request).__mro__)
+    return sys.modules[next(name for name in names if name in ("httpx", "httpx2"))]
+
+
+def _read(request: Any, content: bytes) -> ModelRequest | None:
+    if encoding := request.headers.get("content-encoding"):
+        content = _package_of(request).Response(200, headers={"content-encoding": encoding}, content=content).content
+    return model_request(request, content)
+
+
+def _response(request: Any, reply: Reply) -> Any:
+    http = _package_of(request)
+    return http.Response(reply.status, headers=reply.headers, stream=http.ByteStream(reply.content))
+
+
+@contextlib.contextmanager
+def _connected(request: Any, exchange: Exchange) -> Iterator[None]:
+    """Turns the exceptions of a connection into a ModelError. They are not its cause, because they can quote keys."""
+    http = _package_of(request)
+    try:
+        yield
+    except ModelError:
+        raise
+    except Exception as error:
+        if exchange.reception and exchange.reception.has_enough():
+            return
+        is_mistake = isinstance(error, http.UnsupportedProtocol | http.LocalProtocolError | http.TooManyRedirects)
+        raise unanswered(
+            exchange.request,
+            f"the request to {request.url.host} has failed with {describe(error)}",
+            status=504 if isinstance(error, http.TimeoutException) else 502,
+            is_transient=isinstance(error, http.RequestError | OSError) and not is_mistake,
+        ) from None
+
+
+def _is_transient(error: Exception) -> bool:
+    return error.is_transient if isinstance(error, ModelError) else isinstance(error, TimeoutError)

@@ -1,0 +1,110 @@
+"""What the wire formats of the providers have in common. A frame is the JSON of one event of a stream."""
+
+from abc import ABC, abstractmethod
+from collections.abc import Iterator
+from typing import Any, ClassVar, NamedTuple
+
+from .._events import Json
+from ._display import Display
+
+
+class Call(NamedTuple):
+    """The model wants the agent to run a tool."""
+
+    id: str | None
+    name: str
+    arguments: str
+
+
+class Turn(NamedTuple):
+    """Where in its conversation a request stands."""
+
+    question: list[str]
+    """The texts of the last message of the user."""
+    results: int
+    """The number of results of tools after that message."""
+
+
+class Wire(ABC):
+    """Reads one answer in one format. It shows the answer while it comes, and joins its deltas."""
+
+    name: ClassVar[str]
+    provider: ClassVar[str]
+    has_event_names: ClassVar[bool] = False
+    last_event: ClassVar[str | None] = None
+    """The data of an event that follows the last frame."""
+    echoes: ClassVar[tuple[str, ...]] = ()
+    """The members of a request that its answer repeats."""
+
+    def __init__(self, request: Json, display: Display) -> None:
+        self.request, self.display = request, display
+        self.is_over = False
+        """Whether the provider has said that no frame follows."""
+
+    @abstractmethod
+    def turn(self) -> Turn:
+        """Returns the place of the request in its conversation."""
+
+    @abstractmethod
+    def take(self, frame: Json) -> None:
+        """Reads the next frame of a stream."""
+
+    @abstractmethod
+    def take_whole(self, body: Json) -> None:
+        """Reads an answer without a stream."""
+
+    @abstractmethod
+    def is_complete(self) -> bool:
+        """Returns whether the stream may end here."""
+
+    @abstractmethod
+    def joined(self) -> list[Json]:
+        """Returns the complete stream in its stored form."""
+
+    @abstractmethod
+    def replay(self, joined: list[Json]) -> Iterator[Json]:
+        """Yields the frames of a stream from which an SDK makes the same answer as from the provider's."""
+
+    @abstractmethod
+    def calls(self) -> list[Call]:
+        """Returns the calls of the complete answer, without those that the provider has performed itself."""
+
+    @abstractmethod
+    def tokens(self) -> Json:
+        """Returns what the provider has reported so far, with the names of AG-UI. Unknown members are None."""
+
+    def error_in(self, frame: Json) -> Any:
+        """Returns the error that a frame or a body reports in spite of the status 200."""
+        return frame.get("error")
+
+    def echo_in(self, frame: Json) -> Json:
+        """Returns the object of a stored frame that has the `echoes`."""
+        return frame
+
+
+def texts_of(content: Any) -> list[str]:
+    """Returns the texts in the content of a message, which is a string or a list of parts."""
+    parts = content if isinstance(content, list) else [content]
+    texts = (part.get("text") if isinstance(part, dict) else part for part in parts)
+    return [text for text in texts if isinstance(text, str)]
+
+
+def objects_in(values: Any) -> list[Json]:
+    """Returns the objects in a list of a request. The provider must be the one who rejects a wrong request."""
+    return [value for value in (values if isinstance(values, list) else [values]) if isinstance(value, dict)]
+
+
+def update(joined: Json, frame: Json) -> None:
+    """Takes the newest value of each member. Providers send empty values for what they do not repeat."""
+    joined.update({name: value for name, value in frame.items() if value or joined.get(name) is None})
+
+
+def without(value: Json, *names: str) -> Json:
+    """Returns a copy of an object that lacks some members."""
+    return {name: member for name, member in value.items() if name not in names}
+
+
+def sum_of(*counts: int | None) -> int | None:
+    """Returns None if no count is known."""
+    known = [count for count in counts if count is not None]
+    return sum(known) if known else None

@@ -1,0 +1,27 @@
+"""A model whose client has the transport of runlog.models, in a graph of the adapter."""
+
+from typing import Any
+
+import httpx
+from langchain_openai import ChatOpenAI
+from langgraph.graph import MessagesState, StateGraph
+
+from runlog.langgraph import invoke
+from runlog.models import DurableTransport
+from stage import Stage
+
+
+async def test_an_answer_is_shown_and_counted_once(stage: Stage) -> None:
+    usage = {"prompt_tokens": 3, "completion_tokens": 1, "total_tokens": 4}
+    answer = {"choices": [{"message": {"role": "assistant", "content": "Hi"}}], "usage": usage}
+    transport = DurableTransport(httpx.MockTransport(lambda _: httpx.Response(200, json=answer)))
+    client = httpx.AsyncClient(transport=transport)
+    model = ChatOpenAI(base_url="http://127.0.0.1", api_key="none", http_async_client=client, disable_streaming=True)
+
+    async def node(state: MessagesState) -> Any:
+        return {"messages": [await model.ainvoke(state["messages"])]}
+
+    graph = StateGraph(MessagesState).add_node(node).set_entry_point("node").compile()
+    outcome = await stage.turn(lambda run: invoke(run, graph))
+    assert await stage.contents("assistant") == ["Hi"]
+    assert sum("usage" in record for record in stage.cluster.step_records(outcome.run_id)) == 1

@@ -1,0 +1,234 @@
+"""Which requests become steps, and how a new host finds their answers."""
+
+import asyncio
+import gzip
+import itertools
+import json
+import threading
+from typing import Any
+
+import httpx
+import openai
+import pytest
+from libraries import Providers
+
+import runlog
+from runlog.models import DurableTransport, durable_tool
+from stage import Stage, until
+
+ECHO = {"text": "{system} {n}"}
+
+
+@pytest.fixture(autouse=True)
+def _short_patience(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr("runlog.models._names.PATIENCE", 0.05)
+
+
+async def test_other_requests_pass_through(stage: Stage, providers: Providers) -> None:
+    model, later = providers.model(), []
+    assert await model.say() == "Answer 1"
+
+    async def after(run_id: str) -> str:
+        await stage.status(run_id)
+        return await model.say()
+
+    async def agent(run: runlog.Run) -> None:
+        await model.openai.models.list()
+        for path, body in {"messages": {"text": "a chat"}, "responses": {"survey": 1}, "chat/completions": []}.items():
+            await model.http(httpx.AsyncClient).post(f"{model.url}/{path}", json=body)
+        later.append(asyncio.create_task(after(run.run_id)))
+
+    outcome = await stage.turn(agent)
+    assert await later[0] == "Answer 6"
+    assert stage.cluster.step_records(outcome.run_id) == []
+
+
+async def test_the_default_transport_follows_the_proxy(
+    stage: Stage, providers: Providers, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    lines = []
+
+    async def proxy(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+        lines.append((await reader.readuntil(b"}")).partition(b"\r")[0].decode())
+        writer.write(b"HTTP/1.1 403 Forbidden\r\ncontent-length: 0\r\n\r\n")
+        await reader.read()
+        writer.close()
+
+    url = providers.model().url
+    async with await asyncio.start_server(proxy, "127.0.0.1", 0) as server:
+
+        async def agent(_: runlog.Run) -> int:
+            with monkeypatch.context() as patch:
+                patch.setenv("http_proxy", f"http://127.0.0.1:{server.sockets[0].getsockname()[1]}")
+                patch.setenv("no_proxy", "")
+                async with httpx.AsyncClient(transport=DurableTransport()) as client:
+                    return (await client.post(f"{url}/responses", json={"input": "Hi"})).status_code
+
+        assert (await stage.turn(agent)).result == 403
+    assert lines == [f"POST {url}/responses HTTP/1.1"]
+
+
+async def test_compression_a_redirect_and_a_repeated_transport(stage: Stage) -> None:
+    answer = {"choices": [{"message": {"content": "Hi"}}], "usage": {"prompt_tokens": 3}}
+
+    def provider(request: httpx.Request) -> httpx.Response:
+        if request.url.path.startswith("/old"):
+            return httpx.Response(307, headers={"location": "/v1/chat/completions"})
+        content = httpx.ByteStream(gzip.compress(json.dumps(answer).encode()))
+        return httpx.Response(200, headers={"content-encoding": "gzip"}, stream=content)
+
+    async def agent(_: runlog.Run) -> Any:
+        async with httpx.AsyncClient(
+            transport=DurableTransport(DurableTransport(httpx.MockTransport(provider)))
+        ) as http:
+            body = {"content": gzip.compress(b'{"messages":[]}'), "headers": {"content-encoding": "gzip"}}
+            return (await http.post("http://127.0.0.1/old/chat/completions", **body)).json()
+
+    outcome = await stage.twice(agent)
+    assert outcome.result == answer
+    assert await stage.contents("assistant") == ["Hi"]
+    assert sum("usage" in record for record in stage.cluster.step_records(outcome.run_id)) == 1
+
+
+@pytest.mark.parametrize("prompts", [("It is 10:00", "It is 10:07"), ("Be brief", "Be very brief")])
+async def test_a_prompt_may_change(stage: Stage, providers: Providers, prompts: tuple[str, str]) -> None:
+    model, hosts = providers.model(), iter(prompts)
+
+    async def agent(_: runlog.Run) -> list[str]:
+        prompt = next(hosts)
+        return [await model.say("Plan", prompt), await model.say("Plan", f"{prompt}!"), await model.say("Go", prompt)]
+
+    assert (await stage.twice(agent)).result == ["Answer 1", "Answer 2", "Answer 3"]
+
+
+@pytest.mark.parametrize("has_clock", [False, True])
+async def test_parallel_requests_in_any_order(stage: Stage, providers: Providers, has_clock: bool) -> None:
+    model, roles = providers.model(ECHO), ["Lawyer", "Doctor", "Poet"]
+
+    async def agent(run: runlog.Run) -> dict[str, str]:
+        order, clock = roles[:: 1 if run.epoch == 1 else -1], f" at {run.epoch}" * has_clock
+        return dict(zip(order, await asyncio.gather(*(model.say("Review", one + clock) for one in order)), strict=True))
+
+    assert all(text.startswith(role) for role, text in (await stage.twice(agent)).result.items())
+    assert len(model.requests()) == 3
+
+
+async def test_a_new_sibling_does_not_take_a_stored_answer(
+    stage: Stage, providers: Providers, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr("runlog.models._names.PATIENCE", 300)
+    model = providers.model(ECHO)
+
+    async def agent(run: runlog.Run) -> Any:
+        if run.epoch == 1:
+            return ["Judge 2 2", await model.say("Review", "Judge 1")]
+        return await asyncio.gather(model.say("Review", "Judge 2"), model.say("Review", "Judge 1"))
+
+    run_id = await stage.ask()
+    await release_after(stage, agent, run_id)
+    assert (await stage.take(agent, run_id)).result == ["Judge 2 2", "Judge 1 1"]
+
+
+@pytest.mark.parametrize("in_steps", [False, True])
+async def test_a_host_does_not_guess(stage: Stage, providers: Providers, in_steps: bool) -> None:
+    model = providers.model(ECHO)
+
+    async def agent(run: runlog.Run) -> Any:
+        async def judge(number: int) -> str:
+            async def ask(_: object) -> str:
+                return await model.say("Review", f"Judge {number} at {run.epoch}")
+
+            return await (run.step(f"judge {number}", ask) if in_steps else ask(None))
+
+        return await asyncio.gather(judge(1), judge(2))
+
+    run_id = await stage.ask()
+    await release_after(stage, agent, run_id)
+    outcome = await stage.take(agent, run_id, "completed" if in_steps else "failed")
+    assert in_steps or "Put each branch into its own step" in outcome.error.detail
+    assert len(model.requests()) == 2
+
+
+async def release_after(stage: Stage, agent: Any, run_id: str) -> None:
+    done = []
+
+    async def stays(run: runlog.Run) -> None:
+        done.append(await agent(run))
+        await asyncio.Event().wait()
+
+    recording = asyncio.create_task(stage.log.record(stays, run_id=run_id))
+    await until(lambda: done or recording.done())
+    recording.cancel()
+    await asyncio.wait([recording])
+    assert done
+
+
+async def test_answers_outside_the_conversation(stage: Stage, providers: Providers) -> None:
+    model, silent = providers.model(), providers.model({"text": "A title"}, silent=True)
+    attempts = itertools.count(1)
+
+    @durable_tool(retry={"attempts": 2, "delay": 0})
+    async def research() -> str:
+        text = await model.say()
+        if next(attempts) == 1:
+            raise OSError("the disk is full")
+        return text
+
+    async def agent(run: runlog.Run) -> list[str]:
+        return [await research(), await silent.say(), await run.step("shown", lambda _: model.say())]
+
+    outcome = await stage.twice(agent)
+    assert outcome.result == ["Answer 1", "A title", "Answer 2"]
+    assert await stage.contents("assistant") == ["Answer 2"]
+    assert sum("usage" in record for record in stage.cluster.step_records(outcome.run_id)) == 3
+
+
+async def test_a_synchronous_client_in_the_event_loop_names_the_cause(stage: Stage, providers: Providers) -> None:
+    model = providers.model()
+
+    async def agent(_: runlog.Run) -> None:
+        with pytest.raises(openai.BadRequestError, match=r"asyncio\.to_thread"):
+            model.blocking_openai.responses.create(model="m", input="Hi")
+
+    assert (await stage.turn(agent, status="failed")).error.code == "blocking_call"
+    assert model.requests() == []
+
+
+async def test_a_cancel_ends_a_thread_and_its_request(stage: Stage, providers: Providers) -> None:
+    is_closed, raised = threading.Event(), []
+
+    def endless() -> Any:
+        try:
+            while not is_closed.wait(0.01):
+                yield b'data: {"choices":[{"delta":{"content":"la"}}]}\n\n'
+        finally:
+            is_closed.set()
+
+    class Stream(httpx.SyncByteStream):
+        __iter__, close = staticmethod(endless), staticmethod(is_closed.set)
+
+    provider = httpx.MockTransport(lambda _: httpx.Response(200, stream=Stream()))
+    client = providers.behind(lambda _: DurableTransport(provider)).blocking_openai
+
+    def ask() -> None:
+        try:
+            client.chat.completions.create(model="m", messages=[], stream=True)
+        except BaseException as error:
+            raised.append(type(error))
+
+    run_id = await stage.ask()
+    recording = asyncio.create_task(stage.log.record(lambda _: asyncio.to_thread(ask), run_id=run_id))
+    await until(lambda: stage.contents("assistant"))
+    await stage.log.cancel(run_id)
+    assert (await recording).status == "cancelled"
+    await until(lambda: raised and is_closed.is_set())
+    assert raised == [asyncio.CancelledError]
+
+
+def test_wrong_options() -> None:
+    with pytest.raises(TypeError, match="Use retry"):
+        DurableTransport(max_retries=3)
+    with pytest.raises(TypeError, match="takes a transport"):
+        DurableTransport(httpx.Limits())
+    with pytest.raises(ValueError, match="attempts"):
+        DurableTransport(retry={"attempts": 0})
