@@ -570,6 +570,21 @@ export interface ServeOptions<Name = string> {
   signal?: AbortSignal;
 }
 
+export interface HandlerOptions<Name = string> extends Omit<ServeOptions<Name>, "signal"> {
+  /** For this time after the request has arrived, the handler claims runs and begins steps. */
+  workMs: number;
+  /**
+   * How long running steps then have to finish. The default is 25000. Give your slowest step enough time. The limit of the platform
+   * must be 3 s more than the sum of both times.
+   */
+  withinMs?: number;
+  /** The handler answers early when it has had no run for this time. The default is 1000. */
+  idleMs?: number;
+}
+
+/** Takes the request of a wake webhook, and resolves when the process may be frozen. */
+export type WakeHandler = (request: Request) => Promise<Response>;
+
 export interface CheckOptions<Name = string> {
   /** Only runs that were created with this `agent`. By default, only runs without a name. */
   agent?: Name;
@@ -773,6 +788,20 @@ export declare class Runlog {
   /** The same for an agent that uses steps. */
   serve(agent: (context: ServeContext) => unknown, options?: ServeOptions): Promise<void>;
   /**
+   * Returns the handler of a serverless host, for a subscription to ready runs. The handler checks the webhook's signature, serves for
+   * `workMs`, drains its runs, and tells the cluster that it leaves. It can be called again, also while it works.
+   *
+   * It answers 401 to a wrong or old signature, 409 to a repeated request, and 400 to a subscription for other runs. It answers 503
+   * after `drain`, and if the cluster cannot be used or has an older node. A run fails with `too_many_takeovers` if more than
+   * `maxTakeovers` invocations in a row cut its step off.
+   */
+  handler<Input extends object, Result>(
+    agent: (context: ServeContext<NoInfer<Stored<Input> & ChatInput>, Message>) => NoInfer<Result | PromiseLike<Result> | (void extends Result ? unknown : never)>,
+    options: Declared<HandlerOptions, Input, Result>,
+  ): WakeHandler;
+  /** The same for an agent with a plain name, or with none. */
+  handler(agent: (context: ServeContext) => unknown, options: HandlerOptions): WakeHandler;
+  /**
    * Finds the open runs that new code cannot continue. It calls the agent for each run, up to the end of the run's records. It
    * takes no lease, writes nothing, and calls no function of a step. So it does not see the steps inside other steps. It needs `write`.
    */
@@ -848,6 +877,7 @@ export declare class Runlog {
   /**
    * Stops this process gently, for example on SIGTERM. It claims no more runs, and lets running steps finish. It gives a run up
    * when its agent calls the next step. An agent without steps goes on. After `withinMs` (default 25000) it acts like `close`.
+   * If the cluster then does not answer, it resolves 2 s later, and the leases expire.
    */
   drain(options?: { withinMs?: number }): Promise<void>;
   /** Gives up all runs of this client, so that other hosts can take them over at once. */

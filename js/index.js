@@ -4,6 +4,7 @@ import { agentOf, defineAgent, isDeclared } from "./src/agents.js";
 import { ask, retry } from "./src/ask.js";
 import { check } from "./src/check.js";
 import { Claims } from "./src/claims.js";
+import { avoidSilentNodes, endsInTime } from "./src/drain.js";
 import { RunlogError, hasCode } from "./src/error.js";
 import { filterQuery } from "./src/filter.js";
 import { checkEvents } from "./src/foreign.js";
@@ -14,7 +15,7 @@ import { changes, list } from "./src/lists.js";
 import { Nodes, runPath, threadPath } from "./src/nodes.js";
 import { checkOptions, warnOfOptions } from "./src/option-names.js";
 import { checkCount, checkDuration, checkName, checkTakeover, flagOf, wrong } from "./src/options.js";
-import { pause } from "./src/pause.js";
+import { pause, settlesWithin } from "./src/pause.js";
 import { recordRun } from "./src/recording.js";
 import { resultOf } from "./src/result.js";
 import { schedule, unschedule } from "./src/schedules.js";
@@ -24,14 +25,20 @@ import { StepFailed, StepInterrupted } from "./src/steps/errors.js";
 import { Steps } from "./src/steps/steps.js";
 import { follow, tail } from "./src/tail.js";
 import { Tenant } from "./src/tenant.js";
+import { Refusal, Wakes, respond } from "./src/wakes.js";
 
 export { RunlogError, StepFailed, StepInterrupted, defineAgent };
 
 /** @typedef {import("./index.js").RecordOptions} RecordOptions */
 /** @typedef {string | import("./index.js").Agent} Named */
+/** @typedef {import("./src/serve.js").Options & { prefix: string }} Served */
 
 /** A claim sends this for a larger `maxTakeovers`, such as Infinity. */
 const mostTakeovers = 1_000_000;
+/** The time of a drain. Kubernetes waits 30 s. */
+const defaultWithinMs = 25_000;
+/** The cluster waits this long for the answer to a wake. */
+const longestInvocationMs = 3_600_000;
 
 /**
  * runlog returns a client of a cluster.
@@ -56,26 +63,40 @@ export class Runlog {
   #acquiring = 0;
   /** Resolves when all calls of `close` so far have given their runs up. */
   #closed = Promise.resolve();
+  /** The options with which this client was made. */
+  #settings;
+  #wakes;
+  /** The clients of the invocations of `handler` that have not ended. @type {Set<Runlog>} */
+  #invocations = new Set();
+  /** Whether this is such a client. */
+  #isInvocation;
   /** This object, as the other modules see it. @type {import("./src/client.js").Client} */
   #client = /** @type {any} */ (this);
 
   /**
-   * @param {string | readonly string[]} urls
+   * @param {string | readonly string[] | Runlog} urls for an invocation, the client whose connections it uses
    * @param {import("./index.js").Options} [options]
    */
   constructor(urls, options) {
-    const { holder = `js-${crypto.randomUUID()}`, leaseMs = 15_000, takeoverMs = 60_000, keepWaiting, maxTakeovers = 5, tenant, ...connection } = checkOptions("runlog", options);
+    this.#settings = { ...checkOptions("runlog", options) };
+    this.#isInvocation = urls instanceof Runlog;
+    const { holder, leaseMs = 15_000, takeoverMs = 60_000, keepWaiting, maxTakeovers = 5, tenant, ...connection } = this.#settings;
     if (!(maxTakeovers >= 0)) throw new TypeError("runlog: maxTakeovers must be a number that is 0 or more");
     this.#maxTakeovers = maxTakeovers;
-    this.holder = holder;
     this.#leaseMs = leaseMs;
     this.#takeoverMs = takeoverMs;
     this.#keepWaiting = flagOf("keepWaiting", keepWaiting);
+    const parent = urls instanceof Runlog ? urls.#client : undefined;
     /** The parts that the other modules of this package use. */
-    this._nodes = new Nodes(urls, connection);
+    this._nodes = parent?._nodes ?? new Nodes(/** @type {string} */ (urls), connection);
     this._tenant = new Tenant(this._nodes, tenant);
-    this._level = new Level(this._nodes);
+    this._level = parent?._level ?? new Level(this._nodes);
     this._leases = new Leases(this._nodes, { holder, leaseMs, takeoverMs });
+    this.#wakes = new Wakes(this._nodes, this._level);
+  }
+
+  get holder() {
+    return this._leases.holder;
   }
 
   /**
@@ -114,14 +135,15 @@ export class Runlog {
     const { epoch, takenOver, createdBy, scheduledAt, agent, metadata = {} } = hold;
     const { runId, threadId, retryOf } = this._tenant.received({ runId: hold.runId, threadId: hold.threadId, retryOf: hold.retryOf });
     const maxTakeovers = hold.served ? Infinity : this.#maxTakeovers;
-    const steps = new Steps(this._nodes, hold, { input: options.input, maxTakeovers, draining: this.#draining.signal, level: this._level, tenant: this._tenant });
+    const maxCutOffs = this.#isInvocation ? this.#maxTakeovers : Infinity;
+    const steps = new Steps(this._nodes, hold, { input: options.input, maxTakeovers, maxCutOffs, draining: this.#draining.signal, level: this._level, tenant: this._tenant });
     const history = () => steps.keep(async () => {
       const { messages, interrupts } = await readQuestion(this._nodes, hold, options.input);
       return this._tenant.received({ messages: await steps.completed(messages), interrupts });
     });
     const context = { signal: hold.signal, runId, threadId, epoch, takenOver, retryOf, createdBy, scheduledAt, agent, metadata, tail: hold.tail, history, ...steps.context() };
     const start = () => (typeof source === "function" ? steps.call(source, async () => ({ ...context, ...(await more?.(steps)) })) : source);
-    const done = recordRun(this._nodes, hold, steps, start, { ...options, tenant: this._tenant }).finally(() => {
+    const done = recordRun(this._nodes, hold, steps, start, { ...options, maxCutOffs, tenant: this._tenant }).finally(() => {
       signal?.removeEventListener("abort", release);
       drop(hold);
     });
@@ -177,9 +199,44 @@ export class Runlog {
    * @param {import("./index.js").ServeOptions<Named>} [given]
    */
   async serve(answer, given = {}) {
-    if (typeof answer !== "function") throw wrong("the first argument of serve", "a function", answer);
-    if (typeof given !== "object") throw wrong("the second argument of serve", "an object with options", given);
-    const { agent: named, prefix, ...options } = checkOptions("serve", given);
+    await this.#serve(answer, this.#checkServing("serve", answer, given));
+  }
+
+  /**
+   * @param {(context: import("./index.js").ServeContext<any, any>) => any} answer
+   * @param {import("./index.js").HandlerOptions<Named>} given
+   * @returns {(request: Request) => Promise<Response>}
+   */
+  handler(answer, given) {
+    const options = this.#checkServing("handler", answer, given), { workMs } = given, withinMs = given.withinMs ?? defaultWithinMs;
+    checkCount("workMs", workMs);
+    checkDuration("withinMs", withinMs);
+    if (workMs + withinMs >= longestInvocationMs) throw wrong("the sum of workMs and withinMs", "less than an hour", workMs + withinMs);
+    return async (request) => {
+      if (typeof request?.headers?.get !== "function") throw wrong("the argument of a handler", "a Request of the Fetch API", request?.constructor?.name);
+      const end = performance.now() + workMs;
+      return respond(async () => {
+        await this.#wakes.take(request, options, AbortSignal.timeout(workMs));
+        if (this.#drained) throw new Refusal(503, "this process drains");
+        // An invocation has a client of its own, so that its drain affects no other one.
+        const invocation = new Runlog(this, this.#settings);
+        this.#invocations.add(invocation);
+        return invocation.#work(answer, { ...options, idleMs: given.idleMs ?? 1000 }, end, withinMs).finally(() => this.#invocations.delete(invocation));
+      });
+    };
+  }
+
+  /**
+   * checkServing returns the options that `serve` and `handler` have in common.
+   * @param {"serve" | "handler"} method
+   * @param {unknown} answer
+   * @param {import("./index.js").ServeOptions<Named>} given
+   * @returns {Served}
+   */
+  #checkServing(method, answer, given) {
+    if (typeof answer !== "function") throw wrong(`the first argument of ${method}`, "a function", answer);
+    if (typeof given !== "object") throw wrong(`the second argument of ${method}`, "an object with options", given);
+    const { agent: named, prefix, ...options } = checkOptions(method, given);
     const agent = agentOf(named), result = options.result ?? isDeclared(named);
     const concurrency = options.concurrency ?? 1000, idleMs = options.idleMs ?? Infinity;
     for (const [option, ms] of Object.entries({ leaseMs: this.#leaseMs, takeoverMs: this.#takeoverMs })) {
@@ -188,15 +245,42 @@ export class Runlog {
     checkTakeover(options.onTakeover);
     if (concurrency !== Infinity) checkCount("concurrency", concurrency);
     checkDuration("idleMs", idleMs);
+    return { ...options, agent, prefix: this._tenant.inCluster(prefix ?? ""), concurrency, idleMs, result };
+  }
+
+  /**
+   * @param {(context: import("./index.js").ServeContext<any, any>) => any} answer
+   * @param {Served} options
+   */
+  async #serve(answer, options) {
     if (this.#drained) return pause(10); // a loop around `serve` must not block the steps that still run
     const claims = new Claims(this._nodes, this._level, {
-      holder: this.holder, agent, prefix: this._tenant.inCluster(prefix ?? ""),
+      holder: this.holder, agent: options.agent, prefix: options.prefix,
       leaseMs: this.#leaseMs, takeoverMs: this.#takeoverMs, maxTakeovers: Math.floor(Math.min(this.#maxTakeovers, mostTakeovers)),
     });
-    const serving = new Serving(this.#client, claims, answer, { ...options, concurrency, idleMs, result });
+    const serving = new Serving(this.#client, claims, answer, options);
     const ended = serving.run().finally(() => this.#servings.delete(serving));
     this.#servings.set(serving, ended);
     await ended;
+  }
+
+  /**
+   * work serves until this invocation is idle or its time is over. It returns the number of its runs when nothing is left to do,
+   * because the platform can then freeze the process.
+   * @param {(context: import("./index.js").ServeContext<any, any>) => any} answer
+   * @param {Served} options
+   * @param {number} end of the claims, as a time of `performance.now`
+   * @param {number} withinMs
+   */
+  async #work(answer, { onEnd, ...options }, end, withinMs) {
+    let runs = 0;
+    /** @type {unknown[]} */
+    const reports = [];
+    const served = this.#serve((context) => (runs++, answer(context)), { ...options, onEnd: onEnd && ((run) => reports[reports.push(onEnd(run)) - 1]) });
+    if (await settlesWithin(served, end - performance.now())) await served;
+    else await this.drain({ withinMs: Math.max(end + withinMs - performance.now(), 0) });
+    await settlesWithin(Promise.allSettled(reports), end + withinMs - performance.now());
+    return runs;
   }
 
   /**
@@ -377,21 +461,36 @@ export class Runlog {
   /** @param {{ withinMs?: number }} [options] */
   async drain(options = {}) {
     if (typeof options === "number") throw wrong("the argument of drain", "an object with withinMs", options);
-    const withinMs = checkOptions("drain", options).withinMs ?? 25_000;
+    const withinMs = checkOptions("drain", options).withinMs ?? defaultWithinMs;
     checkDuration("withinMs", withinMs);
     this.#drained = true;
+    const over = new AbortController();
+    void avoidSilentNodes(this._nodes, over.signal);
+    await Promise.all([this, ...this.#invocations].map((client) => client.#drain(withinMs))).finally(() => over.abort());
+  }
+
+  /** @param {number} withinMs */
+  async #drain(withinMs) {
     const draining = this.#draining;
     draining.abort();
     for (const hold of this._leases.all) hold.onDrain?.();
     for (const serving of this.#servings.keys()) serving.stop();
     const end = performance.now() + withinMs;
-    while (draining === this.#draining && (this._leases.busy || this.#acquiring > 0) && performance.now() < end) await pause(10);
-    await (draining === this.#draining ? this.close() : this.#closed);
+    while (draining === this.#draining && (this._leases.kept.length > 0 || this.#acquiring > 0) && performance.now() < end) await pause(10);
+    if (this.#isInvocation) for (const hold of this._leases.all) hold.isCutOff = !hold.signal.aborted;
+    const closed = draining === this.#draining ? this.#close() : this.#closed;
+    if (await endsInTime(closed, end - performance.now(), () => this._leases.kept.length)) return;
+    for (const hold of this._leases.kept) hold.abandon?.(); // the hold can be from an older copy of this package
+    for (const serving of this.#servings.keys()) serving.abandon();
   }
 
   /** @param {unknown[]} extra */
   async close(...extra) {
     warnOfOptions("close", extra, "To let steps finish, use drain({ withinMs })");
+    await Promise.all([this, ...this.#invocations].map((client) => client.#close()));
+  }
+
+  async #close() {
     this.#draining = new AbortController();
     for (const serving of this.#servings.keys()) serving.stop();
     const releases = this._leases.all.map(async (hold) => {

@@ -34,6 +34,10 @@ export const features = [
   ["log.ask", "Client.ask", "client.Client.CreateRun client.NewRun", { key: { go: "IdempotencyKey" } }],
   ["log.retry", "Client.retry", "client.Client.Retry", { force: { go: "client.Client.ForceRetry" } }],
   ["log.serve", "Client.serve", "steps.Host.Serve steps.Host steps.Config", { onTakeover: { python: emits, go: "client.Handle.Replay" } }],
+  ["log.handler", "Client.handler", instead("steps.Host.Serve steps.Host.Idle steps.Config.Drain", "a timer closes `Drain`, and `Serve` returns when the process may be frozen"), {
+    onTakeover: { python: emits },
+  }],
+  ["log.holder", "Client.__init__.holder", "steps.Host.Holder"],
   ["log.check", "Client.check", "steps.Check steps.CheckOptions"],
   ["log.result", "Client.result", "client.Client.Result", { agent: { go: "steps.TypedAgent.Result" } }],
   ["log.tail", "Client.tail", "client.Client.Tail", { after: { go: "from" }, live: { go: "client.Client.Events" } }],

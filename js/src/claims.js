@@ -34,6 +34,8 @@ import { pause } from "./pause.js";
 const maxRuns = 1000;
 /** A claim asks for this many runs, or for half more than the last one has got. So the fastest host does not take a whole burst. */
 const fewRuns = 4;
+/** How long a host tries to say that it leaves. */
+const leaveMs = 1000;
 
 /** Claims asks the cluster for the runs of one `serve`. */
 export class Claims {
@@ -44,6 +46,9 @@ export class Claims {
   #instance = crypto.randomUUID();
   /** The most runs that the next claim asks for. */
   #portion = fewRuns;
+  #hasClaimed = false;
+  /** Ends the requests that follow the last claim. */
+  #abandon = new AbortController();
   /** Ends the wait of the claim in progress. @type {(() => void) | undefined} */
   hurry;
 
@@ -88,8 +93,9 @@ export class Claims {
    */
   async next(max, waitMs, signal) {
     const key = crypto.randomUUID();
+    this.#hasClaimed = true;
     try {
-      const runs = await this.#unlessHurried(key, max, this.#send(key, max, waitMs, { signal, patienceMs: Infinity, attemptMs: waitMs + 10_000 }));
+      const runs = await this.#unlessHurried(key, max, this.#send(key, max, waitMs, { signal, patienceMs: Infinity, attemptMs: waitMs + 3000 }));
       this.#portion = Math.max(fewRuns, Math.floor(runs.length * 1.5));
       return runs;
     } catch (error) {
@@ -98,6 +104,18 @@ export class Claims {
       // The answer may be on its way. A repetition ends the claim, and gets its runs. If it fails, their leases expire.
       return this.#repeat(key);
     }
+  }
+
+  /** leave says that this host is gone, so that the next ready run wakes another one at once. If it fails, that takes a lease. */
+  async leave() {
+    if (!this.#hasClaimed) return;
+    const init = { method: "POST", json: { ...this.#wanted, max: 0 }, signal: this.#abandon.signal, patienceMs: leaveMs, attemptMs: leaveMs };
+    await this.#nodes.json(`/v1/claims?instance=${this.#instance}&leaves=true`, init).catch(() => {});
+  }
+
+  /** abandon ends the last requests, because the time of a drain is over. */
+  abandon() {
+    this.#abandon.abort();
   }
 
   /**
@@ -124,7 +142,7 @@ export class Claims {
 
   /** @param {string} key */
   #repeat(key) {
-    return this.#send(key, 0, 0, { patienceMs: 2000, attemptMs: 5000 }).catch(() => []);
+    return this.#send(key, 0, 0, { signal: this.#abandon.signal, patienceMs: 2000, attemptMs: 5000 }).catch(() => []);
   }
 
   /**

@@ -30,6 +30,7 @@ export class Hold {
   #nodes;
   #appends;
   #stop = sharedController();
+  #abandon = sharedController();
   /** @type {Promise<unknown>} */
   #last = Promise.resolve(); // the requests of a hold follow one another
   #requests = 0; // that wait or run
@@ -89,6 +90,8 @@ export class Hold {
     this.shared = false;
     /** Whether this process has given the run up, or ended it. */
     this.over = false;
+    /** Whether the end of a serverless invocation has stopped the work. */
+    this.isCutOff = false;
     /** Returns the events to store before the run is released. @type {(() => string[]) | undefined} */
     this.onRelease = undefined;
     /** Is called when the client begins to drain. @type {(() => void) | undefined} */
@@ -104,6 +107,16 @@ export class Hold {
   /** The signal aborts when the work on this run must stop. Its reason is a RunlogError. */
   get signal() {
     return this.#stop.signal;
+  }
+
+  /** The options of the requests that follow the end of the work. */
+  get lastRequest() {
+    return { signal: this.#abandon.signal, patienceMs: 5000, attemptMs: 5000 };
+  }
+
+  /** abandon ends those requests. */
+  abandon() {
+    this.#abandon.abort(new RunlogError("unreachable", "the cluster has not answered within the time of the drain"));
   }
 
   /** Whether an append is in progress. */
@@ -169,7 +182,7 @@ export class Hold {
    */
   async release(takeoverMs = this.takeoverMs) {
     this.over = true;
-    const init = { headers: { "Run-Epoch": String(this.epoch) }, patienceMs: 5000, attemptMs: 5000 };
+    const init = { headers: { "Run-Epoch": String(this.epoch) }, ...this.lastRequest };
     // If this request fails, the lease expires, and the cluster counts a takeover.
     if (this.wake) return void (await this.#nodes.json(runPath(this.runId, "/wait"), { ...init, method: "POST", json: this.wake, patienceMs: Math.max(this.leaseMs, 5000) }));
     await (this.#farewell ??= this.appendLast(this.onRelease?.() ?? []).catch(() => {})); // the release matters more
@@ -216,7 +229,7 @@ export class Hold {
     if (events.length === 0) return;
     const epoch = String(this.epoch);
     await this.#nodes.json(runPath(this.runId, "/events"), {
-      method: "POST", body: `[${events.join(",")}]`, patienceMs: 5000, attemptMs: 5000,
+      method: "POST", body: `[${events.join(",")}]`, ...this.lastRequest,
       headers: { "Producer-Id": `${producer}-release`, "Producer-Epoch": epoch, "Producer-Seq": "0", "Run-Epoch": epoch },
     });
   }
@@ -319,3 +332,11 @@ export const isRefusedEvent = (error) => hasCode(error, "invalid_event", "too_la
 
 /** @param {string} runId */
 export const cancelled = (runId) => new RunlogError("cancelled", `somebody requested the end of run ${runId}, or it has timed out`);
+
+/**
+ * outlasted returns the error of a run that one serverless invocation after the other has cut off.
+ * @param {string} what
+ * @param {number} times
+ */
+export const outlasted = (what, times) =>
+  new RunlogError("too_many_takeovers", `${what} was cut off ${times} times in a row. It takes longer than one invocation of the handler.`);

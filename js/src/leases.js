@@ -1,11 +1,9 @@
-import { Appends } from "./appends.js";
-import { Cancels } from "./cancels.js";
 import { Clock } from "./clock.js";
 import { RunlogError, hasCode } from "./error.js";
-import { Hold, cancelled } from "./hold.js";
+import { Hold } from "./hold.js";
 import { runPath } from "./nodes.js";
-import { pause } from "./pause.js";
-import { Skips } from "./skips.js";
+import { pause, settlesWithin } from "./pause.js";
+import { Upkeep, isBoundToRequests } from "./upkeep.js";
 
 /**
  * All runs that this process has. A process may contain several clients, and even several copies of this package, as
@@ -19,51 +17,78 @@ const held = (/** @type {any} */ (globalThis)[Symbol.for("@runlog/client/1/held"
  * @typedef {"idle" | "claimed" | "written"} Use
  */
 
+/** An acquisition takes no longer than this and its `waitMs`, unless the platform has ended its request. */
+const acquiringMs = 90_000;
+
 /** May a run that this process has be used for something else as well? */
 const free = (/** @type {Hold} */ hold, /** @type {Use} */ use) => hold.use === "idle" || (hold.use === "claimed" && use === "written");
 
 /** Leases acquires and renews the leases of one client. */
 export class Leases {
   #nodes;
-  #appends;
-  #cancels;
-  #skips;
   #defaults;
-  /** @type {Map<string, Promise<unknown>>} */
+  #holder;
+  /** @type {Map<string, { over: Promise<unknown>, until: number }>} */
   #acquiring = new Map();
-  /** @type {ReturnType<typeof setTimeout> | undefined} */
-  #timer;
-  #due = 0; // when the timer fires
+  /** That of all runs, where they can share one. @type {Upkeep | undefined} */
+  #shared;
+  /** @type {WeakMap<Hold, Upkeep>} */
+  #upkeeps = new WeakMap();
 
   /**
    * @param {import("./nodes.js").Nodes} nodes
-   * @param {{ holder: string, leaseMs: number, takeoverMs: number }} defaults
+   * @param {{ holder?: string, leaseMs: number, takeoverMs: number }} defaults
    */
   constructor(nodes, defaults) {
     this.#nodes = nodes;
-    this.#appends = new Appends(nodes);
-    this.#cancels = new Cancels(nodes, defaults.holder);
-    this.#skips = new Skips(nodes);
     this.#defaults = defaults;
+    this.#holder = defaults.holder;
+  }
+
+  /**
+   * The name of this process. It is made at its first use: Cloudflare Workers have no random values while a module loads, and all
+   * copies of a snapshot would get the same name.
+   */
+  get holder() {
+    return (this.#holder ??= `js-${crypto.randomUUID()}`);
   }
 
   /** The runs that this client has. */
   get all() {
-    return [...held].filter((hold) => hold.keeper === this && !hold.over);
+    return this.kept.filter((hold) => !hold.over);
   }
 
-  /** Whether this client has a run, or still releases one. */
-  get busy() {
-    return [...held].some((hold) => hold.keeper === this);
+  /** The runs that this client has, or still releases. */
+  get kept() {
+    return [...held].filter((hold) => hold.keeper === this);
+  }
+
+  /** upkeep returns the upkeep for the runs that the caller gets. */
+  upkeep() {
+    if (this.#shared) return this.#shared;
+    for (const hold of this.kept) dropIfOrphan(hold);
+    /** @type {Upkeep} */
+    const upkeep = new Upkeep(this.#nodes, { holder: this.holder, holds: () => this.all.filter((hold) => this.#upkeeps.get(hold) === upkeep), drop });
+    if (!isBoundToRequests()) this.#shared = upkeep;
+    return upkeep;
+  }
+
+  /**
+   * isOrphan reports whether the platform has ended the request that has worked on a run of this client.
+   * @param {Hold} hold
+   */
+  isOrphan(hold) {
+    return this.#upkeeps.get(hold)?.hasEnded(hold) ?? false;
   }
 
   /**
    * adopt keeps a run that a claim has given. If this process was paused, it may still work on the run with an older epoch.
    * @param {import("./claims.js").Claimed} run
    * @param {import("./seats.js").Seat} seat
+   * @param {Upkeep} upkeep
    */
-  adopt({ runId, threadId, epoch, tail, askedAt, retryOf, firstRunId, createdBy, scheduledAt, ...run }, seat) {
-    const { holder, leaseMs } = this.#defaults;
+  adopt({ runId, threadId, epoch, tail, askedAt, retryOf, firstRunId, createdBy, scheduledAt, ...run }, seat, upkeep) {
+    const { holder } = this, { leaseMs } = this.#defaults;
     const older = holdOf(runId, holder);
     older?.stop(new RunlogError("fenced", `this process has got run ${runId} again, after its lease had expired`));
     if (older) drop(older);
@@ -71,7 +96,7 @@ export class Leases {
     const blank = !retryOf && run.records?.length === 0 && run.earlier?.length === 0;
     const claim = { seat, blank, limited: Boolean(run.limit), callerRunId: run.callerRunId, clock: run.clock, instance: run.instance };
     const facts = { runId, threadId, holder, epoch, tail, leaseMs, takeoverMs, askedAt, retryOf, firstRunId, createdBy, scheduledAt, claim };
-    return this.#keep(new Hold(this.#nodes, this.#appends, facts), "written");
+    return this.#keep(new Hold(this.#nodes, upkeep.appends, facts), "written", upkeep);
   }
 
   /**
@@ -79,8 +104,7 @@ export class Leases {
    * @param {Hold} hold
    */
   dropped(hold) {
-    this.#cancels.forget(hold);
-    this.#skips.forget(hold);
+    this.#upkeeps.get(hold)?.forget(hold);
   }
 
   /**
@@ -90,30 +114,32 @@ export class Leases {
    * @returns {Promise<Hold>}
    */
   async acquire(wanted, use = "written") {
-    const { runId } = wanted;
-    if (runId === undefined) return this.#keep(await this.#create(wanted), use); // the cluster chooses the id
-    while (this.#acquiring.has(runId)) await this.#acquiring.get(runId);
-    const hold = this.#acquire({ ...wanted, runId }, use);
-    this.#acquiring.set(runId, hold.catch(() => {}).then(() => this.#acquiring.delete(runId)));
+    const { runId } = wanted, upkeep = this.upkeep();
+    if (runId === undefined) return this.#keep(await this.#create(wanted, upkeep), use, upkeep); // the cluster chooses the id
+    for (let other; (other = this.#acquiring.get(runId)) && Date.now() < other.until; ) await settlesWithin(other.over, other.until - Date.now());
+    const hold = this.#acquire({ ...wanted, runId }, use, upkeep);
+    const until = isBoundToRequests() ? Date.now() + (wanted.waitMs ?? 0) + acquiringMs : Infinity;
+    this.#acquiring.set(runId, { over: hold.catch(() => {}).then(() => this.#acquiring.delete(runId)), until });
     return hold;
   }
 
   /**
    * @param {Wanted & { runId: string }} wanted
    * @param {Use} use
+   * @param {Upkeep} upkeep
    */
-  async #acquire(wanted, use) {
+  async #acquire(wanted, use, upkeep) {
     const until = Date.now() + (wanted.waitMs ?? 0);
     for (;;) {
-      const here = holdOf(wanted.runId, this.#defaults.holder);
-      if (here && free(here, use)) return this.#keep(here, use);
+      const here = holdOf(wanted.runId, this.holder);
+      if (here && free(here, use)) return this.#keep(here, use, upkeep);
       try {
         if (here) throw heldHere(here);
-        return this.#keep(await this.#create(wanted), use);
+        return this.#keep(await this.#create(wanted, upkeep), use, upkeep);
       } catch (error) {
         if (!hasCode(error, "lease_held")) throw error;
         const other = holdOf(wanted.runId, error.problem?.holder);
-        if (other && free(other, use)) return this.#keep(other, use);
+        if (other && free(other, use)) return this.#keep(other, use, upkeep);
         const left = until - Date.now();
         if (left <= 0) throw error;
         await this.#wait(wanted.runId, left, other, use, wanted.signal);
@@ -123,11 +149,12 @@ export class Leases {
 
   /**
    * @param {Wanted} wanted
+   * @param {Upkeep} upkeep
    * @returns {Promise<Hold>}
    */
-  async #create(wanted) {
+  async #create(wanted, upkeep) {
     const { runId, threadId, onBusy, parentRunId, metadata, retries, signal } = wanted;
-    const { holder } = this.#defaults;
+    const { holder } = this;
     const leaseMs = wanted.leaseMs ?? this.#defaults.leaseMs;
     const takeoverMs = wanted.takeoverMs ?? this.#defaults.takeoverMs;
     const askedAt = performance.now();
@@ -137,14 +164,14 @@ export class Leases {
         json: { runId, threadId, holder, leaseMs, takeoverMs, onBusy, parentRunId, metadata, retries, started: false },
       });
       const { createdBy } = run.firstRunId ? await this.#nodes.json(runPath(run.firstRunId), { signal }) : run;
-      const hold = new Hold(this.#nodes, this.#appends, { ...run, createdBy, holder, leaseMs, takeoverMs, askedAt });
+      const hold = new Hold(this.#nodes, upkeep.appends, { ...run, createdBy, holder, leaseMs, takeoverMs, askedAt });
       // Without a claim, records do not relate their times to the log. So the clock of each such host includes all skips.
       if (run.skippedMs !== undefined) (hold.clock = new Clock({ skippedMs: 0 })).skipTo(run.skippedMs);
       return hold;
     } catch (error) {
       // A run that is taken over keeps its thread.
       if (threadId !== undefined || !hasCode(error, "run_exists")) throw error;
-      return this.#create({ ...wanted, threadId: error.problem?.run.threadId });
+      return this.#create({ ...wanted, threadId: error.problem?.run.threadId }, upkeep);
     }
   }
 
@@ -161,7 +188,7 @@ export class Leases {
       await pause(Math.min(100, end - Date.now()), signal);
       signal?.throwIfAborted();
       if (here) {
-        if (here.over || free(here, use)) return;
+        if (dropIfOrphan(here) || here.over || free(here, use)) return;
       } else {
         const run = await this.#nodes.json(runPath(runId), { signal });
         if (run.ended || run.lease?.state !== "held") return;
@@ -172,56 +199,17 @@ export class Leases {
   /**
    * @param {Hold} hold
    * @param {Use} use
+   * @param {Upkeep} upkeep
    */
-  #keep(hold, use) {
+  #keep(hold, use, upkeep) {
     hold.use = use;
     hold.shared ||= hold.keeper !== undefined && hold.keeper !== this;
-    if (hold.keeper !== this) keeperOf(hold)?.dropped?.(hold);
+    if (hold.keeper !== this || this.#upkeeps.get(hold) !== upkeep) keeperOf(hold)?.dropped?.(hold);
     hold.keeper = this;
     held.add(hold);
-    if (use === "written") this.#cancels.watch(hold);
-    if (hold.clock?.canSkip) this.#skips.watch(hold); // the hold can be from an older copy of this package
-    if (!this.#timer || this.#due > Date.now() + hold.leaseMs / 4) this.#plan();
+    this.#upkeeps.set(hold, upkeep);
+    upkeep.watch(hold);
     return hold;
-  }
-
-  /** plan makes sure that the next renewal comes after a quarter of the shortest lease. */
-  #plan() {
-    const ms = Math.min(...this.all.map((hold) => hold.leaseMs)) / 4;
-    const due = Date.now() + ms;
-    if (ms === Infinity || (this.#timer && this.#due <= due)) return;
-    clearTimeout(this.#timer);
-    this.#due = due;
-    this.#timer = setTimeout(async () => {
-      await this.#renew(ms);
-      this.#timer = undefined;
-      this.#plan();
-    }, ms);
-    /** @type {any} */ (this.#timer).unref?.(); // a process with nothing else to do may exit
-  }
-
-  /**
-   * renew renews all runs with one request. It never concludes from the time that a lease is lost: a run belongs to this
-   * process until another one takes it.
-   * @param {number} ms
-   */
-  async #renew(ms) {
-    const holds = this.all.filter((hold) => !hold.signal.aborted);
-    if (holds.length === 0) return;
-    const sentAt = performance.now();
-    try {
-      const { runs } = await this.#nodes.json("/v1/leases", {
-        method: "PUT", patienceMs: 4 * ms, attemptMs: Math.max(500, ms),
-        json: { holder: this.#defaults.holder, runs: holds.map(({ runId, epoch }) => ({ runId, epoch })) },
-      });
-      for (const [i, run] of runs.entries()) {
-        if (run.ok) holds[i].confirm?.(sentAt); // the hold can be from an older copy of this package
-        if (run.cancelRequested) holds[i].stop(cancelled(run.runId));
-        if (run.code === "run_ended" && holds[i].writes) continue; // the append may have ended the run. Its answer tells
-        if (!run.ok) holds[i].stop(new RunlogError(run.code, `this process no longer has run ${run.runId}: ${run.code}`));
-        if (holds[i].signal.aborted && holds[i].use === "idle") drop(holds[i]);
-      }
-    } catch {} // the next renewal follows
   }
 }
 
@@ -235,6 +223,16 @@ export function drop(hold) {
   keeperOf(hold)?.dropped?.(hold);
 }
 
+/**
+ * dropIfOrphan forgets a run on which nothing works any more, so that this process can take it over. It reports whether it has.
+ * @param {Hold} hold
+ */
+function dropIfOrphan(hold) {
+  if (!keeperOf(hold)?.isOrphan?.(hold)) return false;
+  hold.over = true;
+  return held.delete(hold); // its timers and requests are gone
+}
+
 /** The keeper can be from an older copy of this package. @param {Hold} hold */
 const keeperOf = (hold) => /** @type {Partial<Leases> | undefined} */ (hold.keeper);
 
@@ -245,7 +243,7 @@ const keeperOf = (hold) => /** @type {Partial<Leases> | undefined} */ (hold.keep
  */
 export function holdOf(runId, holder) {
   for (const hold of held) {
-    if (hold.runId === runId && !hold.over && (holder === undefined || hold.holder === holder)) return hold;
+    if (hold.runId === runId && !hold.over && (holder === undefined || hold.holder === holder) && !dropIfOrphan(hold)) return hold;
   }
   return undefined;
 }

@@ -33,6 +33,21 @@ export function unlessAborted(promise, signal) {
   });
 }
 
+/** A timer with a longer time fires at once. */
+const longestMs = 2 ** 31 - 1;
+
+/**
+ * settlesWithin waits for a promise, but only for some time. It reports whether that was enough.
+ * @param {Promise<unknown>} promise
+ * @param {number} ms
+ */
+export async function settlesWithin(promise, ms) {
+  const settled = new AbortController(), end = () => settled.abort();
+  promise.then(end, end);
+  await pause(Math.min(Math.max(ms, 0), longestMs), settled.signal);
+  return settled.signal.aborted;
+}
+
 const { setImmediate, MessageChannel } = /** @type {any} */ (globalThis);
 
 /**

@@ -1,6 +1,6 @@
 import { afterEarlierHosts } from "./continuation.js";
 import { RunlogError, hasCode } from "./error.js";
-import { isRefusedEvent } from "./hold.js";
+import { isRefusedEvent, outlasted } from "./hold.js";
 import { runPath } from "./nodes.js";
 import { pause, unlessAborted } from "./pause.js";
 import { Queue } from "./queue.js";
@@ -14,7 +14,7 @@ import { checkOneAppend, write } from "./written.js";
 /**
  * @typedef {import("./hold.js").Hold} Hold
  * @typedef {import("../index.js").Outcome} Outcome
- * @typedef {{ tenant: import("./tenant.js").Tenant, input?: Record<string, unknown>, onTakeover?: "replay" | "continue", result?: boolean }} Options
+ * @typedef {{ tenant: import("./tenant.js").Tenant, input?: Record<string, unknown>, onTakeover?: "replay" | "continue", result?: boolean, maxCutOffs?: number }} Options
  */
 
 /** How many events wait for the append in progress, which has at most as many. */
@@ -81,7 +81,7 @@ async function endSteps(hold, steps, called, showsResult) {
  * @param {Options} options
  * @returns {Promise<Outcome>}
  */
-async function recordSource(nodes, hold, source, { tenant, input, onTakeover = "replay" }) {
+async function recordSource(nodes, hold, source, { tenant, input, onTakeover = "replay", maxCutOffs = Infinity }) {
   /** @type {Queue<string>} */
   const queue = new Queue(ahead);
   const stop = () => queue.fail(hold.signal.reason);
@@ -97,6 +97,10 @@ async function recordSource(nodes, hold, source, { tenant, input, onTakeover = "
   const read = async () => {
     try {
       iterator = iterate(await source());
+      if (onTakeover === "replay" && hold.epoch - 1 > maxCutOffs) { // each invocation starts the agent again
+        Promise.resolve(iterator.return?.()).catch(() => {});
+        throw outlasted("The agent", hold.epoch - 1);
+      }
       const begun = hold.takenOver && onTakeover === "continue";
       let events = oneRun(iterator, hold, { tenant, input, begun });
       if (begun && hold.tail > 1) events = afterEarlierHosts(events, nodes, hold, tenant.received({ runId: hold.runId }).runId);
@@ -230,7 +234,7 @@ async function abandon(hold, error) {
  */
 async function tailOf(nodes, hold) {
   try {
-    const { epoch, tail } = await nodes.json(runPath(hold.runId, "?consistency=linearizable"), { patienceMs: 5000, attemptMs: 5000 });
+    const { epoch, tail } = await nodes.json(runPath(hold.runId, "?consistency=linearizable"), hold.lastRequest);
     return epoch === hold.epoch ? tail : hold.tail;
   } catch (error) {
     if (!(error instanceof RunlogError)) throw error;
@@ -247,7 +251,7 @@ async function tailOf(nodes, hold) {
 async function ended(nodes, hold) {
   try {
     for (const end = Date.now() + 5000; Date.now() < end; await pause(20)) {
-      const run = await nodes.json(runPath(hold.runId, "?consistency=linearizable"), { patienceMs: 5000, attemptMs: 5000 });
+      const run = await nodes.json(runPath(hold.runId, "?consistency=linearizable"), hold.lastRequest);
       if (run.ended) return run;
     }
   } catch (error) {

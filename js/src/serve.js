@@ -13,8 +13,8 @@ import { shared } from "./signals.js";
  * @typedef {import("../index.js").ServeOptions & { concurrency: number, idleMs: number }} Options
  */
 
-/** How long a claim waits for a run. Proxies often end a request after 30 s. */
-const waitMs = 20_000;
+/** How long a claim waits for a run. It is short, so that a host soon leaves a node that hangs. */
+const waitMs = 5000;
 /** The least time between two claims that get nothing. */
 const emptyMs = 50;
 /** For this time a full host only waits for a free place. So short runs cost no claim that must be aborted. */
@@ -27,6 +27,7 @@ export class Serving {
   #agent;
   #options;
   #seats;
+  #upkeep;
   /** The runs in work, each with the end of that work. @type {Map<Hold, Promise<void>>} */
   #runs = new Map();
   /** Aborts when no more runs are wanted. */
@@ -46,6 +47,7 @@ export class Serving {
     this.#claims = claims;
     this.#agent = agent;
     this.#options = options;
+    this.#upkeep = log._leases.upkeep();
     this.#seats = new Seats(options.concurrency, { onFree: () => this.#full?.abort(), onLack: () => claims.hurry?.() });
   }
 
@@ -64,6 +66,7 @@ export class Serving {
       while (!this.#stop.signal.aborted) await (this.#seats.free > 0 ? this.#claim() : this.#whileFull());
     } finally {
       await Promise.all(this.#runs.values());
+      await this.#claims.leave();
       signal?.removeEventListener("abort", abort);
     }
   }
@@ -72,6 +75,12 @@ export class Serving {
   stop() {
     this.#stop.abort();
     this.#full?.abort();
+  }
+
+  /** abandon ends the last requests, because the time of a drain is over. */
+  abandon() {
+    this.#claims.abandon();
+    for (const hold of this.#runs.keys()) hold.abandon();
   }
 
   /** claim fills the free places. Only an answer of the cluster can show that there is no work, so it also ends an idle host. */
@@ -109,7 +118,7 @@ export class Serving {
    */
   async #begin(run) {
     const seat = this.#seats.seat();
-    const hold = this.#log._leases.adopt(run, seat);
+    const hold = this.#log._leases.adopt(run, seat, this.#upkeep);
     if (this.#stop.signal.aborted) {
       await hold.release().catch(() => {}); // the lease expires by itself
       seat.leave();

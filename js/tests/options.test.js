@@ -36,7 +36,7 @@ it("each method of the client refuses a wrong option before its first request", 
   const agent = () => {};
   /** @type {Record<string, unknown[]>} */
   const leading = { record: [agent], serve: [agent], check: [agent], ask: [{}], connect: [{}], ticket: [[]], schedule: ["id", {}], stats: [], threads: [], runs: [], interrupts: [], changes: [], schedules: [] };
-  for (const method of Object.keys(optionNames).filter((name) => name in silent && name !== "drain")) {
+  for (const method of Object.keys(optionNames).filter((name) => name in silent && name !== "drain" && name !== "handler")) {
     const called = silent[method](...(leading[method] ?? ["id"]), { abortSignal: 1 });
     await assert.rejects(called.next?.() ?? called, { name: "TypeError", message: `runlog: ${method} has no option "abortSignal". Use signal` });
   }
@@ -45,6 +45,9 @@ it("each method of the client refuses a wrong option before its first request", 
   await assert.rejects(silent.ask({}, { delayMs: 5 }), /Use startAt/);
   await assert.rejects(silent.ask({}, { startAt: 1_800_000_000 }), /startAt must be a time in milliseconds/);
   await assert.rejects(silent.serve(agent, { name: "support" }), /Use agent/);
+  assert.throws(() => silent.handler(agent, { maxDuration: 60 }), /Use workMs/);
+  assert.throws(() => silent.handler(agent, {}), /workMs must be/);
+  assert.throws(() => silent.handler(agent, { workMs: 3_590_000 }), /less than an hour/);
   assert.throws(() => runlog(cluster.urls, /** @type {any} */ ({ apiKey: "k" })), /Use access/);
 });
 

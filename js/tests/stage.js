@@ -104,9 +104,10 @@ export function provideBinary() {
  * @param {boolean} [options.secure] with HTTPS and access control
  * @param {boolean} [options.archive] with the folder "archive" in `dir` as its archive. It is off at first
  * @param {boolean} [options.single] only one node
+ * @param {string[]} [options.flags] of each node
  * @param {string} [options.binary] the runlog program.
  */
-export async function startCluster({ secure = false, archive = false, single = false, binary = provideBinary() } = {}) {
+export async function startCluster({ secure = false, archive = false, single = false, flags = [], binary = provideBinary() } = {}) {
   const dir = mkdtempSync(join(tmpdir(), "runlog-js-"));
   clusters.add(dir);
   clearTimeout(leftoversTimer);
@@ -120,7 +121,7 @@ export async function startCluster({ secure = false, archive = false, single = f
   const bootstrap = members.map(({ id, raft, http }) => `${id}=${raft}@${http}`).join(",");
   const nodes = members.map(({ id, http, raft }) => new Node(binary, join(dir, `${id}.log`),
     ["serve", "--id", id, "--data", join(dir, id), "--http", http, "--raft", raft, "--bootstrap", bootstrap, ...(secure ? ["--secure", join(pki, id)] : []),
-      ...(archive ? ["--archive", join(dir, "archive")] : [])]));
+      ...(archive ? ["--archive", join(dir, "archive")] : []), ...flags]));
   const cluster = {
     urls,
     binary,

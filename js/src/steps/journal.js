@@ -23,6 +23,8 @@ export class Journal {
   #knowsInput;
   /** The ids of the calls that have their result in a run that this one retries. @type {Set<string>} */
   #retriedResults = new Set();
+  /** How many serverless invocations have cut the run off since its last finished step. */
+  cutOffs = 0;
   /** Whether the cluster has step records. */
   known = false;
   /** Whether the run has a step record. */
@@ -141,12 +143,13 @@ export class Journal {
     if (this.#hold.test?.onlyReads && offset >= this.#hold.tail) return; // the run's host goes on, and the events are read up to `tail`
     const record = event.event ?? {};
     this.addUsage(record.usage);
+    if (record.cutOff === true) this.cutOffs++;
     if (record.released === true) this.#excused++;
     else if (!this.past.add({ record, epoch, time })) return;
     this.hasRecords = true;
     if (typeof record.step !== "string") return;
     for (let back = record.result ? 1 : (record.emitted ?? 0); back > 0; back--) this.#referring.set(offset - back, record);
-    if (!record.interrupted) this.#excused = epoch;
+    if (!record.interrupted) [this.#excused, this.cutOffs] = [epoch, 0];
   }
 
   async #readEvents() {

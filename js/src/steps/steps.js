@@ -3,6 +3,7 @@ import { RunlogError, hasCode } from "../error.js";
 import { readExport } from "../history.js";
 import { jobsLevel, retriesLevel } from "../level.js";
 import { checkOptions } from "../option-names.js";
+import { outlasted } from "../hold.js";
 import { pause, turn } from "../pause.js";
 import { isRestricted, needsOf, restricted } from "../questions.js";
 import { sharedController } from "../signals.js";
@@ -63,7 +64,7 @@ export class Steps {
   /**
    * @param {import("../nodes.js").Nodes} nodes
    * @param {import("../hold.js").Hold} hold
-   * @param {{ input?: Record<string, any>, maxTakeovers: number, draining: AbortSignal, level: import("../level.js").Level, tenant: import("../tenant.js").Tenant }} options
+   * @param {{ input?: Record<string, any>, maxTakeovers: number, maxCutOffs?: number, draining: AbortSignal, level: import("../level.js").Level, tenant: import("../tenant.js").Tenant }} options
    */
   constructor(nodes, hold, options) {
     this.#nodes = nodes;
@@ -376,12 +377,13 @@ export class Steps {
   async #begin() {
     containStrays();
     const hold = this.#hold;
-    const { input, maxTakeovers } = this.#options;
+    const { input, maxTakeovers, maxCutOffs = Infinity } = this.#options;
     hold.onRelease = () => [...this.#outbox.takeUnsent(), ...[...this.#stoppedUsage(), ...this.#lastEvents()].map(write)];
     if (hold.tail === 0) await hold.append([write({ type: "RUN_STARTED", threadId: hold.threadId, runId: hold.runId, input })]);
     const events = await this.#journal.read();
     if (events.length > 0) await hold.append(events.map(write));
-    const { takeovers } = this.#journal;
+    const { takeovers, cutOffs } = this.#journal;
+    if (cutOffs > maxCutOffs) throw outlasted("A step", cutOffs);
     if (takeovers > maxTakeovers) throw new RunlogError("too_many_takeovers", `The run was taken over ${takeovers} times in a row, and no step finished.`);
   }
 
@@ -398,6 +400,6 @@ export class Steps {
   #lastEvents() {
     const { reason } = this.#hold.signal;
     if (hasCode(reason, "cancelled")) return [...this.#runner.calls].map((id) => resultEvent(id, cancelledResult, { interrupted: true }));
-    return hasCode(reason, "released") && this.#journal.known ? [stepRecord({ released: true })] : [];
+    return hasCode(reason, "released") && this.#journal.known ? [stepRecord({ released: true, cutOff: this.#hold.isCutOff || undefined })] : [];
   }
 }
