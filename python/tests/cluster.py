@@ -63,7 +63,7 @@ class Cluster:
     def start(self, node: int) -> None:
         members = ",".join(f"n{i}={self._raft[i]}@{self._http[i]}" for i in range(len(self.urls)))
         flags = [f"--id=n{node}", f"--data={self.folder}/n{node}", f"--bootstrap={members}"]
-        flags += [f"--http={self._http[node]}", f"--raft={self._raft[node]}"]
+        flags += [f"--http={self._http[node]}", f"--raft={self._raft[node]}", "--webhook-allow=127.0.0.1/32"]
         flags += [f"--secure={self.folder}/pki/n{node}"] if self.secure else []
         with open(self.folder / f"n{node}.log", "ab") as output:
             self.processes[node] = subprocess.Popen([self.binary, "serve", *flags], stdout=output, stderr=output)

@@ -11,6 +11,7 @@ from ._asking import Limit, Priority
 from ._check import Checked, Diverged
 from ._client import Client
 from ._errors import Cause, RunlogError, StepFailed, StepInterrupted
+from ._handler import WakeAnswer, WakeHandler
 from ._hosting import Outcome
 from ._retry import Retry
 from ._run import Run
@@ -40,6 +41,8 @@ __all__ = [
     "ThreadInfo",
     "ToolCall",
     "TypedAgent",
+    "WakeAnswer",
+    "WakeHandler",
     "current_step",
 ]
 

@@ -4,12 +4,10 @@ import asyncio
 import dataclasses
 import functools
 import inspect
-import itertools
 import math
 import os
 import re
 import uuid
-import weakref
 from collections.abc import AsyncIterator, Awaitable, Callable, Iterable, Mapping, Sequence
 from contextlib import aclosing
 from datetime import datetime, timedelta
@@ -19,7 +17,6 @@ from ._answers import FixedValues, Grant, History, RunInfo, ThreadInfo
 from ._asking import Asking, Limit, OnBusy, Priority, checked_flag, checked_limit, checked_priority, start_time
 from ._check import Checked, check
 from ._cluster._access import read_access
-from ._cluster._appends import Appends
 from ._cluster._following import follow_thread
 from ._cluster._history import read_history
 from ._cluster._levels import DAILY_WORK, ENDINGS, JOBS, Levels
@@ -29,13 +26,14 @@ from ._cluster._reading import find_run, read_events, read_result
 from ._cluster._tenant import Tenant
 from ._errors import RunlogError
 from ._events import to_bytes
+from ._handler import LONGEST_INVOCATION, WakeHandler
 from ._holding._claims import MAX_TAKEOVERS, Claims
-from ._holding._leases import Hold, Leases
+from ._holding._leases import Hold
 from ._hosting import Host, Hosting, Outcome
 from ._options import check_names, with_checked_methods
 from ._run import Agent, Run, declared
 from ._serving import Serving
-from ._steps._skips import Skips
+from ._session import Session, Settings
 from ._times import seconds_of, timeout_ms
 from ._typed import AnyAgent, Input, Result, RunId, TypedAgent, name_of_agent, read_returned, typed_id, written_input
 from ._warnings import warn_once
@@ -68,6 +66,18 @@ class _ScheduleOptions(_RunOptions, total=False):
     paused: bool | None
 
 
+class _Work(TypedDict):
+    work: float
+
+
+class _HandlerOptions(_Work, total=False):
+    within: float
+    prefix: str
+    concurrency: int
+    idle: float
+    on_end: Callable[[Outcome], object] | None
+
+
 @with_checked_methods
 class Client:
     """A client of a cluster. Use it with `async with`, in one event loop. At the end it releases its runs.
@@ -85,6 +95,9 @@ class Client:
     - `holder` is the name of this process. No other process may use it. The default is a random name.
     - `headers` go with each request, for example to a gateway. The client reads the mapping each time, so a program
       can replace a token in it.
+
+    After a fork or a pickle, a client starts anew: it has its own connections and no runs. A `holder` then gets a
+    random ending.
     """
 
     def __init__(
@@ -107,29 +120,18 @@ class Client:
         if max_takeovers < 0:
             raise ValueError(f"max_takeovers must be 0 or more, not {max_takeovers}")
         self._tenant = Tenant(tenant)
-        settings = read_access(access)
-        urls = ([urls] if isinstance(urls, str) else urls) if urls else settings.servers
-        self._nodes = Nodes(urls, settings, _checked_headers(headers, settings.headers()))
-        self._appends = Appends(self._nodes)
-        self._levels = Levels(self._nodes)
-        self._asking = Asking(self._nodes, self._levels)
-        self._leases = Leases(self._nodes, lease, takeover, holder)
-        self._skips = Skips(self._nodes)
+        read = read_access(access)
+        nodes = ((urls,) if isinstance(urls, str) else tuple(urls)) if urls else read.servers
+        headers = _checked_headers(headers, read.headers())
+        self._first_session = Session(Settings(nodes, read, headers, lease, takeover, holder))
         self._keep_waiting = checked_flag("keep_waiting", keep_waiting)
         self._max_takeovers = max_takeovers
-        self._producer = f"python-{uuid.uuid4()}"
-        self._producer_epochs = itertools.count(1)
-        self._appending: weakref.WeakValueDictionary[str, asyncio.Lock] = weakref.WeakValueDictionary()
 
     async def __aenter__(self) -> "Client":
         return self
 
     async def __aexit__(self, *_: object) -> None:
-        try:
-            await self._leases.close()
-        finally:
-            await self._appends.close()
-            await self._nodes.close()
+        await self._session.close()
 
     @overload
     async def record(
@@ -184,7 +186,7 @@ class Client:
         tenant, host = self._tenant, self._host(isinstance(agent, TypedAgent) if result is None else result)
         run_id = tenant.in_cluster(await self._new_run_id(thread_id, None) if run_id is None else run_id)
         new = tenant.sent({"input": input, "metadata": metadata, "parentRunId": parent_run_id, "onBusy": on_busy})
-        hold = await self._leases.acquire(run_id, tenant.in_cluster(thread_id), new, name, wait)
+        hold = await host.leases.acquire(run_id, tenant.in_cluster(thread_id), new, name, wait)
         return await self._answer(host, fn, None, hold)
 
     @overload
@@ -236,22 +238,54 @@ class Client:
         raises RunlogError with the code `closed`. Exceptions of `fn` go to the logger `runlog`.
         """
         fn, name = _function_and_name(fn, agent)
-        if not isinstance(concurrency, int) or concurrency < 1:
-            raise ValueError(f"concurrency must be a whole number from 1, not {concurrency!r}")
-        if idle is not None and not idle >= 0:
-            raise ValueError(f"idle must be 0 or more seconds, not {idle}")
-        if on_end is not None and (not callable(on_end) or inspect.iscoroutinefunction(on_end)):
-            raise TypeError(f"on_end must be a function that takes the outcome and is not async, not {on_end!r}")
-        takeovers = int(min(self._max_takeovers, MAX_TAKEOVERS))
-        terms = (
-            self._leases.terms()
-            | {"prefix": self._tenant.in_cluster(prefix)}
-            | ({} if name is None else {"agent": name})
-        )
-        terms |= {"takeoverMs": milliseconds(self._leases.takeover), "maxTakeovers": takeovers}
         result = isinstance(agent, TypedAgent) if result is None else result
-        claims, host, idle = Claims(self._nodes, terms), self._host(result), math.inf if idle is None else idle
-        await Serving(claims, self._leases, functools.partial(self._answer, host, fn, on_end), concurrency, idle).run()
+        await self._serving(fn, name, prefix, concurrency, idle, on_end, result)(self._session)
+
+    @overload
+    def handler(
+        self,
+        fn: Callable[[Run[Input]], Awaitable[Result]],
+        *,
+        agent: TypedAgent[Input, Result],
+        result: Literal[True] = True,
+        **options: "Unpack[_HandlerOptions]",
+    ) -> WakeHandler: ...
+    @overload
+    def handler(
+        self, fn: Agent, *, agent: str | None = None, result: bool = False, **options: "Unpack[_HandlerOptions]"
+    ) -> WakeHandler: ...
+    def handler(
+        self,
+        fn: Agent,
+        *,
+        work: float,
+        within: float = 25.0,
+        agent: AnyAgent | None = None,
+        prefix: str = "",
+        concurrency: int = 1000,
+        idle: float = 1.0,
+        on_end: Callable[[Outcome], object] | None = None,
+        result: bool | None = None,
+    ) -> WakeHandler:
+        """Returns the handler of a serverless host: `status, body = await handler(request_body, request_headers)`.
+
+        The handler checks the webhook's signature, serves, drains its runs, and tells the cluster that it leaves. It
+        can be called again, also while it works, and in any event loop. It needs no `async with`.
+
+        - For `work` after the request has arrived, it claims runs and begins steps.
+        - Running steps then have `within` to finish. The limit of the platform must be 3 s more than both times.
+        - It answers early after `idle` without a run. The other arguments are those of `serve`.
+
+        It answers 401 to a wrong or old signature, 409 to a repeated request, and 400 to a subscription for other
+        runs. It answers 503 after `drain`, and if the cluster cannot be used or has an older node. A run fails with
+        `too_many_takeovers` if more than `max_takeovers` invocations in a row cut its step off.
+        """
+        fn, name = _function_and_name(fn, agent)
+        if not (work > 0 and within >= 0 and work + within < LONGEST_INVOCATION):
+            raise ValueError(f"work and within must be seconds, together less than an hour, not {work} and {within}")
+        result = isinstance(agent, TypedAgent) if result is None else result
+        serve = self._serving(fn, name, prefix, concurrency, idle, on_end, result)
+        return WakeHandler(lambda: self._session, serve, name, self._tenant.in_cluster(prefix), work, within)
 
     @overload
     async def check(
@@ -286,11 +320,12 @@ class Client:
         """Hands the runs of `serve` and `record` over to other hosts without cutting off a step. Use it for SIGTERM.
 
         The client takes no more runs. Running steps finish, and no new step begins. After `within`, it releases the
-        remaining runs as the end of `async with` does. The other methods still work.
+        remaining runs as the end of `async with` does. If the cluster then does not answer, it returns 2 s later, and
+        the leases expire. The other methods still work.
         """
         if not within >= 0:
             raise ValueError(f"within must be 0 or more seconds, not {within}")
-        await self._leases.drain(within)
+        await self._session.drain(within)
 
     @overload
     async def ask(
@@ -340,7 +375,7 @@ class Client:
         if key == "":
             warn_once("the key of ask is empty, so a repeated call creates another run")
         members = _run_members(input, agent, limit, priority, timeout, metadata)
-        window = self._leases.takeover if takeover is None else seconds_of(takeover, "takeover")
+        window = self._session.settings.takeover if takeover is None else seconds_of(takeover, "takeover")
         members |= {"takeoverMs": milliseconds(window), "onBusy": on_busy, "threadId": thread_id}
         members |= {"parentRunId": parent_run_id, "newBranch": checked_flag("new_branch", new_branch) or None}
         keeps = self._keep_waiting if keep_waiting is None else checked_flag("keep_waiting", keep_waiting)
@@ -472,16 +507,17 @@ class Client:
             raise ValueError("give both producer and seq, or neither")
         run_id, sent = self._tenant.in_cluster(run_id), self._tenant.sent_event
         body = to_bytes(sent(events) if isinstance(events, dict) else [*map(sent, events)])
-        async with self._appending.setdefault(run_id, asyncio.Lock()):
+        session = self._session
+        async with session.appending.setdefault(run_id, asyncio.Lock()):
             # Without the caller's numbers, each call begins a producer epoch. So a failed call leaves no gap.
             head = {
-                "producerId": self._producer if producer is None else producer,
-                "producerEpoch": next(self._producer_epochs) if producer is None else epoch or 0,
+                "producerId": session.producer if producer is None else producer,
+                "producerEpoch": next(session.producer_epochs) if producer is None else epoch or 0,
                 "producerSeq": seq or 0,
             }
             if epoch is not None:
                 head["runEpoch"] = epoch
-            return await self._appends.send(run_id, head, body)
+            return await session.appends.send(run_id, head, body)
 
     async def transcript(self, run_id: str, *, scope: str = "run") -> dict[str, Any]:
         """Returns the `messages` of a run. With the scope `branch` or `thread`, those of earlier runs come first."""
@@ -670,11 +706,53 @@ class Client:
     def _schedule_path(self, schedule_id: str) -> str:
         return schedule_path(self._tenant.in_cluster(schedule_id))
 
-    def _host(self, shows_result: bool) -> Host:
-        takeovers = self._max_takeovers
-        return Host(
-            self._nodes, self._appends, self._leases, self._levels, self._skips, takeovers, shows_result, self._tenant
-        )
+    def _serving(
+        self,
+        fn: Agent,
+        name: str | None,
+        prefix: str,
+        concurrency: int,
+        idle: float | None,
+        on_end: Callable[[Outcome], object] | None,
+        shows_result: bool,
+    ) -> Callable[[Session], Awaitable[int]]:
+        """Checks the arguments of `serve`, and returns a function that serves with them."""
+        if not isinstance(concurrency, int) or concurrency < 1:
+            raise ValueError(f"concurrency must be a whole number from 1, not {concurrency!r}")
+        if idle is not None and not idle >= 0:
+            raise ValueError(f"idle must be 0 or more seconds, not {idle}")
+        if on_end is not None and (not callable(on_end) or inspect.iscoroutinefunction(on_end)):
+            raise TypeError(f"on_end must be a function that takes the outcome and is not async, not {on_end!r}")
+        wanted: dict[str, Any] = {"prefix": self._tenant.in_cluster(prefix)} | ({} if name is None else {"agent": name})
+        wanted |= {"maxTakeovers": int(min(self._max_takeovers, MAX_TAKEOVERS))}
+
+        def serve(session: Session) -> Awaitable[int]:
+            leases = session.leases
+            claims = Claims(session.nodes, leases.terms() | wanted | {"takeoverMs": milliseconds(leases.takeover)})
+            answer = functools.partial(self._answer, self._host(shows_result, session), fn, on_end)
+            return Serving(claims, leases, answer, concurrency, math.inf if idle is None else idle).run()
+
+        return serve
+
+    def _host(self, shows_result: bool, session: Session | None = None) -> Host:
+        of, takeovers = session or self._session, self._max_takeovers
+        return Host(of.nodes, of.appends, of.leases, of.levels, of.skips, takeovers, shows_result, self._tenant)
+
+    @property
+    def _session(self) -> Session:
+        return self._first_session.in_this_process()
+
+    @property
+    def _nodes(self) -> Nodes:
+        return self._session.nodes
+
+    @property
+    def _levels(self) -> Levels:
+        return self._session.levels
+
+    @property
+    def _asking(self) -> Asking:
+        return self._session.asking
 
 
 def _run_members(

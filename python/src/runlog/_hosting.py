@@ -28,7 +28,6 @@ from ._steps._skips import Skips
 from ._steps._waits import Waits
 from ._values._annotations import to_json
 
-LEAVE_TIME = 10.0  # for the last requests. If they fail, the lease expires
 _NOT_THE_AGENTS_FAULT = ("unreachable", "unavailable", "overloaded", "closed")
 
 
@@ -90,7 +89,8 @@ class Hosting:
         try:
             await _WorkOrStop(work, self._hold)
             if self._ending:  # the answer to that append tells best how the run has ended
-                await asyncio.wait([work], timeout=LEAVE_TIME)
+                with contextlib.suppress(asyncio.TimeoutError):
+                    await self._leases.last_requests.send(asyncio.wait([work]))
             if work.done() and not work.cancelled():
                 return work.result()
         except asyncio.CancelledError:
@@ -161,6 +161,9 @@ class Hosting:
             self._writer.stream(withdrawal)
         if not claim and journal.takeovers > self._host.max_takeovers:  # for a claim, the cluster has counted
             raise RunlogError("too_many_takeovers", f"{journal.takeovers} hosts in a row died without finishing a step")
+        if self._leases.is_invocation and (times := journal.cut_offs) > self._host.max_takeovers:
+            why = f"A step was cut off {times} times in a row. It takes longer than one invocation of the handler."
+            raise RunlogError("too_many_takeovers", why, {"cutOffs": times})
         if hold.is_retry and not claim:
             hold.created_by = (await find_run(self._nodes, hold.first_run_id) or {}).get("createdBy")
         if hold.metadata is None:
@@ -223,14 +226,14 @@ class Hosting:
             return Outcome(run_id, "fenced", error=reason)
         if self._execution and reason is self._execution.verdict.error:
             with contextlib.suppress(RunlogError, asyncio.TimeoutError):  # then the next host comes to the same end
-                if await asyncio.wait_for(self._give_back(reason), LEAVE_TIME):
+                if await self._leases.last_requests.send(self._give_back(reason)):
                     return Outcome(run_id, "released", error=reason)
-                await asyncio.wait_for(self._fail(reason), LEAVE_TIME)
+                await self._leases.last_requests.send(self._fail(reason))
             return Outcome(run_id, "failed", error=reason)
         ended = reason.code in ("run_ended", "run_deleted")
         run: Json = {}
         with contextlib.suppress(RunlogError, asyncio.TimeoutError):
-            run = await asyncio.wait_for(self._ended_run() if ended else self._give_up(reason), LEAVE_TIME)
+            run = await self._leases.last_requests.send(self._ended_run() if ended else self._give_up(reason))
         if (run.get("error") or {}).get("code") == RUN_TIMEOUT:  # it reaches a host as a cancel does
             return Outcome(run_id, "failed", error=RunlogError(RUN_TIMEOUT, f"run {run_id} has timed out", run))
         if "cancelled" in (run.get("status"), reason.code):
@@ -254,7 +257,8 @@ class Hosting:
             await self._execution.requests.release(self._hold.waits_for)
             return {}
         if reason.code == "released" and self._execution:
-            self._writer.add_after_stop(step_record({"released": True}))  # the next host does not count this one
+            record = {"released": True} | ({"cutOff": True} if self._hold.is_cut_off else {})
+            self._writer.add_after_stop(step_record(record))  # the next host does not count this one as a death
         if reason.code == "cancelled" and self._execution:
             # The cluster closes only the calls of this run. An approved call belongs to an earlier one.
             calls, retried = self._execution.calls, self._execution.journal.retried_calls

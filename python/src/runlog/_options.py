@@ -39,6 +39,7 @@ _OTHER_NAMES = {
     "expires_at": "expires expires_in ttl timeout deadline",
     "expires_in": "ttl expires_at",
     "within": "timeout grace",
+    "work": "max_duration deadline until duration",
     "wait": "timeout",
     "after": "from from_ offset cursor since",
     "inputTokens": "prompt_tokens",

@@ -2,6 +2,7 @@
 
 import asyncio
 import functools
+import os
 from collections.abc import Awaitable, Callable, Collection, Coroutine
 from contextvars import ContextVar
 from datetime import datetime, timedelta, timezone
@@ -351,6 +352,9 @@ class Run(Generic[RunInput]):
 
     async def _on_host(self, work: Coroutine[Any, Any, T]) -> T:
         loop = self._execution.hold.loop
+        if self._execution.hold.pid != os.getpid():
+            work.close()
+            raise RuntimeError("a run cannot be used after a fork. Call its steps in the process that has the run")
         if asyncio.get_running_loop() is not loop and (refusal := self._execution.progress.refusal(None)):
             work.close()  # the host's event loop can end at any moment
             await asyncio.sleep(_REFUSAL_TIME)

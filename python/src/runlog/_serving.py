@@ -11,11 +11,12 @@ from ._errors import RunlogError
 from ._holding._claims import Claims
 from ._holding._leases import Hold, Leases
 from ._holding._slots import Slots
-from ._hosting import LEAVE_TIME, Outcome
+from ._hosting import Outcome
 from ._runtime._calling import uninterrupted
 
 _SHORTEST_WAIT = 0.25  # of a claim beside running runs
 _SILENCE = 10.0  # for so long after its time, an idle host still waits for the answer to its last claim
+_LEAVE_TIME = 1.0  # for so long, a host tries to say that it leaves
 
 
 class Serving:
@@ -28,18 +29,25 @@ class Serving:
         self._slots, self._idle = Slots(concurrency), idle
         self._tasks: dict[asyncio.Task[None], Hold] = {}
         self._last_end = time.monotonic()
+        self._count = 0
 
-    async def run(self) -> None:
-        """Serves until the client drains or has been idle. If its task is cancelled, it releases the runs."""
-        try:
-            with self._leases.claiming():
-                await self._claim_until_stop()
-            if self._leases.stopping.done():
-                await self._leases.all_dropped()
-        finally:
-            await uninterrupted(self._leave())
+    async def run(self) -> int:
+        """Serves until the client drains or has been idle, and returns the number of runs.
+
+        If its task is cancelled, it releases the runs.
+        """
+        has_claims = not self._leases.stopping.done()
+        with self._leases.serving():
+            try:
+                with self._leases.claiming():
+                    await self._claim_until_stop()
+                if self._leases.stopping.done():
+                    await self._leases.all_dropped()
+            finally:
+                await uninterrupted(self._leave(has_claims))
         if self._leases.stopping.done() and self._leases.stopping.result() == "closed":
             raise RunlogError("closed", "the client was closed")
+        return self._count
 
     async def _claim_until_stop(self) -> None:
         claiming = asyncio.create_task(self._claim_until_idle())
@@ -62,6 +70,7 @@ class Serving:
             began, was_idle = time.monotonic(), not self._tasks
             wait = min(POLL_TIME, max(self._idle_time_left(), 0.0 if was_idle else _SHORTEST_WAIT))
             runs = await self._claims.claim(self._slots, wait)
+            self._count += len(runs)
             for run in runs:
                 self._start(self._leases.keep(run, began + run["waitedMs"] / 1000, claimed=True))
             if runs:  # the first lines of the agents run before the next claim is made
@@ -131,14 +140,17 @@ class Serving:
             claiming.cancel()  # the HTTP client can miss a cancel while it connects
         with contextlib.suppress(asyncio.TimeoutError):
             asked = time.monotonic()
-            for run in await asyncio.wait_for(self._claims.abandoned(), LEAVE_TIME):
+            for run in await self._leases.last_requests.send(self._claims.abandoned()):
                 self._give_back(self._leases.keep(run, asked, claimed=True))
 
     def _release_runs(self) -> None:
         for hold in self._tasks.values():
             hold.release("the caller gave the run up")
 
-    async def _leave(self) -> None:
+    async def _leave(self, has_claims: bool) -> None:
         while self._tasks:
             self._release_runs()
             await asyncio.wait([*self._tasks])
+        if has_claims:
+            with contextlib.suppress(asyncio.TimeoutError):
+                await self._leases.last_requests.send(self._claims.leave(), _LEAVE_TIME)

@@ -56,6 +56,12 @@ class Claims:
                 return await self._send(key, 0, 0.0, 2.0)
         return []
 
+    async def leave(self) -> None:
+        """Says that this host is gone, so that the next ready run wakes another one at once."""
+        path = f"/v1/claims?instance={self._instance}&leaves=true"
+        with contextlib.suppress(RunlogError):  # then the wake comes a lease later
+            await self._nodes.send("POST", path, {**self._terms, "max": 0}, final=_OLD_CLUSTER)
+
     async def _end_early(self, key: uuid.UUID, slots: Slots, count: int) -> None:
         """Ends a claim when a parent takes one of its slots back. The claim's own answer has the runs."""
         await slots.fewer_free(count)

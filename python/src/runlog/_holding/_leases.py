@@ -4,6 +4,7 @@ import asyncio
 import contextlib
 import functools
 import math
+import os
 import threading
 import time
 import uuid
@@ -17,11 +18,13 @@ from .._cluster._reading import find_run
 from .._errors import RunlogError
 from .._events import Json, to_bytes
 from ._cancels import Cancels
+from ._drain import LastRequests, avoid_silent_nodes
 from ._probe import Probe
 from ._slots import Slots
 
 _RENEWALS_PER_REQUEST = 1000
 _CLEANUP_TIME, _CLEANUP_TIME_AFTER_DRAIN = 2.0, 0.5
+_RENEWER_END_TIME = 0.5
 
 
 class Hold:
@@ -45,6 +48,9 @@ class Hold:
         self.claim = run if claimed else None
         """What the answer to a claim says about the run."""
         self.loop = asyncio.get_running_loop()
+        self.pid = os.getpid()
+        self.is_cut_off = False
+        """Whether the end of a serverless invocation has stopped the work."""
         self.is_child, self.has_limit = bool(run.get("callerRunId")), bool(run.get("limit"))
         self.caller_status: str | None = run.get("callerStatus")
         self.scheduled_at: int | None = run.get("scheduledAt")
@@ -116,12 +122,15 @@ class Leases:
 
     def __init__(self, nodes: Nodes, lease: float, takeover: float, holder: str | None = None) -> None:
         self.lease, self.takeover = lease, takeover
-        self._nodes = nodes
-        self._holder = holder or f"python-{uuid.uuid4()}"
+        self.is_invocation = False
+        """Whether these are the leases of one invocation of a handler."""
+        self.last_requests = LastRequests()
+        self._nodes, self._named = nodes, holder
         self._acquiring: set[str] = set()
         self._holds: dict[str, Hold] = {}  # the newest hold of each run
         self._pending: set[asyncio.Event] = set()  # is set when a hold is dropped, or `serve` claims no more
-        self._cancels = Cancels(nodes, self._holder, self._holds)
+        self._servings: set[asyncio.Event] = set()  # is set when a `serve` has said that it leaves
+        self._probing: asyncio.Task[None] | None = None  # during a drain
         self._releasing = False
         self._closed = threading.Event()
         self._renewer: threading.Thread | None = None
@@ -130,6 +139,15 @@ class Leases:
     def stopping(self) -> asyncio.Future[str]:
         """Has the result `draining` or `closed` as soon as the client takes no more runs."""
         return asyncio.get_running_loop().create_future()
+
+    @functools.cached_property
+    def _holder(self) -> str:
+        """It is made at its first use, so that the copies of a snapshot get different ones."""
+        return self._named or f"python-{uuid.uuid4()}"
+
+    @functools.cached_property
+    def _cancels(self) -> Cancels:
+        return Cancels(self._nodes, self._holder, self._holds)
 
     def terms(self) -> Json:
         """Returns the members of each request for a lease."""
@@ -202,39 +220,49 @@ class Leases:
         self._pending.discard(hold.dropped)
         hold.dropped.set()
 
-    @contextlib.contextmanager
-    def claiming(self) -> Iterator[None]:
-        """Makes `drain` and `close` wait for a caller that may still get leases."""
-        self._pending.add(over := asyncio.Event())
-        try:
-            yield
-        finally:
-            self._pending.remove(over)
-            over.set()
+    def claiming(self) -> contextlib.AbstractContextManager[None]:
+        """Makes `all_dropped` wait for a caller that may still get leases."""
+        return _listed(self._pending)
+
+    def serving(self) -> contextlib.AbstractContextManager[None]:
+        """Makes `drain` and `close` wait for a caller that has more to tell the cluster."""
+        return _listed(self._servings)
 
     async def all_dropped(self) -> None:
         """Returns when this process has no runs and no open claims."""
         while self._pending:
             await next(iter(self._pending)).wait()
 
-    async def drain(self, within: float) -> None:
+    def begin_drain(self, within: float) -> None:
         """Takes no more runs, and starts no more steps. It releases the runs that are left after `within`."""
         self._stop("draining")
-        if within < math.inf:  # this also happens if the caller is cancelled
+        self._probing = self._probing or asyncio.create_task(avoid_silent_nodes(self._nodes))
+        if within < math.inf:
             asyncio.get_running_loop().call_later(within, self._end_drain)
-        await self.all_dropped()
+
+    async def drain(self, within: float) -> None:
+        """Begins a drain, and waits for its end. The drain goes on if the caller is cancelled."""
+        self.begin_drain(within)
+        await self._all_done()
 
     async def close(self) -> None:
         """Makes the hosts of all runs release them, and ends the thread."""
         self._stop("closed")
         self._release_all()
         try:
-            await self.all_dropped()
+            await self._all_done()
         finally:
             self._closed.set()
             await self._cancels.close()
-        while self._renewer and self._renewer.is_alive():  # user code can occupy all threads of the loop's executor
-            await asyncio.sleep(0.002)
+        end = time.monotonic() + _RENEWER_END_TIME  # a renewal at a silent node ends later, by itself
+        while self._renewer and self._renewer.is_alive() and time.monotonic() < end:
+            await asyncio.sleep(0.002)  # user code can occupy all threads of the loop's executor
+
+    async def _all_done(self) -> None:
+        while events := self._pending or self._servings:
+            await next(iter(events)).wait()
+        if self._probing:
+            self._probing.cancel()
 
     def _stop(self, state: str) -> None:
         if not self.stopping.done():
@@ -245,7 +273,9 @@ class Leases:
     def _end_drain(self) -> None:
         for hold in self._holds.values():
             hold.cleanup_time = _CLEANUP_TIME_AFTER_DRAIN
+            hold.is_cut_off |= self.is_invocation and not hold.stopped.done()
         self._release_all()
+        self.last_requests.limit(lambda: len(self._holds))
 
     def _release_all(self) -> None:
         self._releasing = True
@@ -301,7 +331,9 @@ class Leases:
     def _renew(self, http: httpx.Client, holds: list[Hold]) -> None:
         """Tries each node once. Time alone never stops a run: it belongs to this process until another one takes it."""
         body = to_bytes({"holder": self._holder, "runs": [{"runId": h.run_id, "epoch": h.epoch} for h in holds]})
-        for _ in range(self._nodes.count):
+        for _ in range(max(self._nodes.count, 3)):  # the address of a proxy stands for several nodes
+            if self._closed.is_set():
+                return
             url, sent = self._nodes.current, time.monotonic()
             try:
                 answer = http.put(f"{url}/v1/leases", content=body, timeout=max(0.5, self.lease / 4))
@@ -314,6 +346,16 @@ class Leases:
                     with contextlib.suppress(RuntimeError):  # the event loop is closed
                         hold.loop.call_soon_threadsafe(_follow_renewal, hold, renewal, sent)
             return
+
+
+@contextlib.contextmanager
+def _listed(events: set[asyncio.Event]) -> Iterator[None]:
+    events.add(over := asyncio.Event())
+    try:
+        yield
+    finally:
+        events.remove(over)
+        over.set()
 
 
 def _follow_renewal(hold: Hold, renewal: Json, sent: float) -> None:

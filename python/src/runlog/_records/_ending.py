@@ -22,7 +22,8 @@ def usage_member(calls: list[Json], notes: list[Json]) -> Json:
 def error_event(error: Exception) -> Json:
     """Returns RUN_ERROR. Readers see it, so it does not contain the text of the agent's exception."""
     if isinstance(error, RunlogError) and error.code == "too_many_takeovers":
-        return {"type": "RUN_ERROR", "message": "Too many hosts of this run were lost.", "code": error.code}
+        message = error.detail if "cutOffs" in error.problem else "Too many hosts of this run were lost."
+        return {"type": "RUN_ERROR", "message": message, "code": error.code}
     if isinstance(error, RunlogError) and error.code in ("steps_diverged", "context_lost"):
         return {"type": "RUN_ERROR", "message": error.detail, "code": error.code}
     return {"type": "RUN_ERROR", "message": "The agent failed.", "code": "agent_failed"}

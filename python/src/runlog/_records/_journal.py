@@ -46,6 +46,8 @@ class Journal:
     """The tokens of each model call of this run, on all hosts."""
     takeovers: int = 0
     """The number of hosts in a row that died without finishing a step."""
+    cut_offs: int = 0
+    """How many serverless invocations have cut the run off since its last finished step."""
     releases_to_wait: int = 0
     """The number of hosts that have released the run because it waited."""
     _closed: Counter[str] = field(default_factory=Counter)  # the attempts that are known to have failed
@@ -211,10 +213,12 @@ async def read_journal(nodes: Nodes, hold: Hold) -> Journal:
             journal.scopes[scope_of(name)].append(Timed(record, stored["epoch"], stored["time"]))
         if "step" in record and not record.get("interrupted"):  # a host that dies in each step gets nowhere
             journal.takeovers, last_result = epoch - stored["epoch"], stored["offset"]
+            journal.cut_offs = 0
             if "result" in record and stored["offset"] - 1 in contents:
                 record["content"] = contents[stored["offset"] - 1]
         elif record.get("released"):
             journal.takeovers -= 1
+            journal.cut_offs += record.get("cutOff") is True
     journal.releases_to_wait = len(waits)
     journal.takeovers -= sum(offset > last_result for offset in waits)
     journal.scopes[""] = _without_graphs(journal.scopes[""])

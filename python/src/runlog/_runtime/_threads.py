@@ -10,6 +10,7 @@ import atexit
 import concurrent.futures
 import contextlib
 import functools
+import os
 import threading
 import weakref
 from collections import deque
@@ -159,3 +160,13 @@ class _Pool:
 def _wait_for_jobs() -> None:
     """As with the event loop's executor, a job may outlast the step that has started it."""
     concurrent.futures.wait([job for job in _unfinished.copy() if not job.is_given_up])
+
+
+def _forget_jobs() -> None:
+    """A forked process has none of the threads, so it would wait for ever."""
+    _unfinished.clear()
+    _pools.clear()
+
+
+if hasattr(os, "register_at_fork"):
+    os.register_at_fork(after_in_child=_forget_jobs)

@@ -1,0 +1,76 @@
+"""The handler of a serverless host."""
+
+import asyncio
+import json
+import time
+from collections.abc import Awaitable, Callable, Mapping
+from dataclasses import dataclass
+from typing import NamedTuple
+
+from ._cluster._levels import JOBS
+from ._cluster._nodes import logger
+from ._errors import RunlogError
+from ._holding._drain import avoid_silent_nodes
+from ._session import Session
+from ._wakes import Refusal, Wake
+
+LONGEST_INVOCATION = 3600.0
+"""For so long, the cluster waits for the answer to a wake."""
+
+
+class WakeAnswer(NamedTuple):
+    """The answer to a webhook. The cluster reads both parts."""
+
+    status: int
+    body: str
+    """JSON."""
+
+
+@dataclass(frozen=True)
+class WakeHandler:
+    """Answers the webhooks of a subscription to ready runs. `Client.handler` makes one."""
+
+    _session: Callable[[], Session]
+    _serve: Callable[[Session], Awaitable[int]]
+    _agent: str | None
+    _prefix: str
+    _work: float
+    _within: float
+
+    async def __call__(self, body: bytes | str, headers: Mapping[str, str]) -> WakeAnswer:
+        """Takes the body as it has arrived, and returns when the process may be frozen."""
+        if not isinstance(body, bytes | str):
+            raise TypeError(f"the body must be bytes or a string, as it has arrived, not {type(body).__name__}")
+        end = time.monotonic() + self._work
+        try:
+            runs = await self._answer(Wake.read(body.encode() if isinstance(body, str) else body, headers), end)
+        except Refusal as refusal:
+            logger.error("a wake is refused: %s", refusal)
+            return WakeAnswer(refusal.status, json.dumps({"error": str(refusal)}))
+        except RunlogError as error:
+            logger.error("a wake is refused: %s", error)
+            return WakeAnswer(503, json.dumps({"error": f"the host cannot work: {error.code}"}))
+        return WakeAnswer(200, json.dumps({"runs": runs}))
+
+    async def _answer(self, wake: Wake, end: float) -> int:
+        session = self._session()
+        async with session.invocation() as invocation:
+            probing = asyncio.create_task(avoid_silent_nodes(invocation.nodes))
+            try:
+                await asyncio.wait_for(self._take(wake, session, invocation), end - time.monotonic())
+            except asyncio.TimeoutError:
+                raise RunlogError("unreachable", "the cluster has not answered within the time for the work") from None
+            finally:
+                probing.cancel()
+            drain = invocation.leases.begin_drain
+            timer = asyncio.get_running_loop().call_later(end - time.monotonic(), drain, self._within)
+            try:
+                return await self._serve(invocation)
+            finally:
+                timer.cancel()
+
+    async def _take(self, wake: Wake, session: Session, invocation: Session) -> None:
+        await session.wakes.check(wake, invocation.nodes)
+        wake.check_runs(self._agent, self._prefix)
+        await invocation.levels.require(JOBS, "that a handler needs long for its answer")
+        session.wakes.take(wake)

@@ -1,0 +1,56 @@
+"""What lets a drain end on time, although nodes are silent."""
+
+import asyncio
+import time
+from collections.abc import Callable, Coroutine
+from typing import Any, TypeVar
+
+from .._cluster._nodes import Nodes
+
+T = TypeVar("T")
+
+_LAST_REQUEST_TIME = 10.0
+_OVERDUE_TIME = 2.0  # after the time of a drain, the last requests end when no run has been released for so long
+_BETWEEN_PROBES = 0.25
+_FIRST_PROBE_TIME = 0.5  # it doubles with each failure, so that a slow cluster still gets the requests
+
+
+async def avoid_silent_nodes(nodes: Nodes) -> None:
+    """Moves all requests away from a node that does not answer, until it is cancelled."""
+    patience = _FIRST_PROBE_TIME
+    while True:
+        await asyncio.sleep(_BETWEEN_PROBES)
+        began = time.monotonic()
+        await nodes.probe(patience)
+        if time.monotonic() - began > 0.9 * patience:
+            patience *= 2
+
+
+class LastRequests:
+    """The requests that follow the end of the work. If they fail, the leases expire."""
+
+    def __init__(self) -> None:
+        self._tasks: set[asyncio.Task[Any]] = set()
+        self._is_overdue = False
+
+    async def send(self, requests: Coroutine[Any, Any, T], within: float = _LAST_REQUEST_TIME) -> T:
+        """Raises asyncio.TimeoutError after `within`, or when a drain is overdue."""
+        self._tasks.add(task := asyncio.create_task(requests))
+        task.add_done_callback(lambda _: task.cancelled() or task.exception())  # nobody may ask for it
+        try:
+            await asyncio.wait([task], timeout=0 if self._is_overdue else within)
+        finally:
+            self._tasks.remove(task)
+            task.cancel()
+        if not task.done() or task.cancelled():
+            raise asyncio.TimeoutError
+        return task.result()
+
+    def limit(self, unreleased: Callable[[], int], before: int | None = None) -> None:
+        """Ends all requests as soon as the number of runs has stopped going down."""
+        if before is None or unreleased() < before:
+            asyncio.get_running_loop().call_later(_OVERDUE_TIME, self.limit, unreleased, unreleased())
+            return
+        self._is_overdue = True
+        for task in self._tasks:
+            task.cancel()

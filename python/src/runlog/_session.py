@@ -1,0 +1,121 @@
+"""The connections, names and runs of a client. No other process may share them."""
+
+import asyncio
+import functools
+import itertools
+import os
+import uuid
+import weakref
+from collections.abc import AsyncIterator, Awaitable, Callable, Mapping
+from contextlib import asynccontextmanager
+from dataclasses import dataclass, replace
+
+from ._asking import Asking
+from ._cluster._access import Access
+from ._cluster._appends import Appends
+from ._cluster._levels import Levels
+from ._cluster._nodes import Nodes
+from ._errors import RunlogError
+from ._holding._leases import Leases
+from ._runtime._calling import in_loop
+from ._steps._skips import Skips
+from ._wakes import Wakes
+
+
+@dataclass(frozen=True)
+class Settings:
+    """What all copies of a client have in common."""
+
+    urls: tuple[str, ...]
+    access: Access
+    headers: Mapping[str, str] | None
+    lease: float
+    takeover: float
+    holder: str | None
+
+    def for_copy(self) -> "Settings":
+        """Returns the settings for another process. A holder that the program has named gets a random ending."""
+        return replace(self, holder=self.holder and f"{self.holder[:240]}-{uuid.uuid4().hex[:12]}")
+
+
+class Session:
+    """What a client has in one process, or in one invocation of a handler."""
+
+    def __init__(self, settings: Settings, *, is_invocation: bool = False) -> None:
+        self.settings = settings
+        self.nodes = Nodes(settings.urls, settings.access, settings.headers)
+        self.appends = Appends(self.nodes)
+        self.levels = Levels(self.nodes)
+        self.asking = Asking(self.nodes, self.levels)
+        self.leases = Leases(self.nodes, settings.lease, settings.takeover, settings.holder)
+        self.leases.is_invocation = is_invocation
+        self.skips = Skips(self.nodes)
+        self.wakes = Wakes()
+        self.producer_epochs = itertools.count(1)
+        self.appending: weakref.WeakValueDictionary[str, asyncio.Lock] = weakref.WeakValueDictionary()
+        self._pid = os.getpid()
+        self._in_forks: dict[int, Session] = {}
+        self._invocations: dict[Session, asyncio.AbstractEventLoop] = {}
+        self._is_stopped = False
+
+    def __reduce__(self) -> tuple[type["Session"], tuple[Settings]]:
+        """Gives a pickled client, such as the argument of a multiprocessing worker, a new session."""
+        return Session, (self.settings.for_copy(),)
+
+    @functools.cached_property
+    def producer(self) -> str:
+        """The name in `append`. It is made at its first use, so that the copies of a snapshot get different ones."""
+        return f"python-{uuid.uuid4()}"
+
+    def in_this_process(self) -> "Session":
+        """Returns another session after a fork. Servers that fork in C call no hook of Python, so this asks the pid.
+
+        A forked process keeps the sessions of its parents. It must not end their tasks or close their connections.
+        """
+        if (pid := os.getpid()) == self._pid:
+            return self
+        return self._in_forks.get(pid) or self._in_forks.setdefault(pid, Session(self.settings.for_copy()))
+
+    @asynccontextmanager
+    async def invocation(self) -> AsyncIterator["Session"]:
+        """Yields a session for the caller's event loop, whose drain affects no other one. Nothing of it stays open."""
+        if self._is_stopped:
+            raise RunlogError("closed", "the client was drained or closed")
+        invocation = Session(self.settings, is_invocation=True)
+        _follow(invocation.nodes, self.nodes)
+        self._invocations[invocation] = asyncio.get_running_loop()
+        try:
+            yield invocation
+        finally:
+            del self._invocations[invocation]
+            _follow(self.nodes, invocation.nodes)
+            await invocation.close()
+
+    async def drain(self, within: float) -> None:
+        """Drains the runs of this session and of its invocations."""
+        await self._stop(lambda leases: leases.drain(within))
+
+    async def close(self) -> None:
+        """Releases all runs, and closes the connections."""
+        try:
+            await self._stop(Leases.close)
+        finally:
+            await self.appends.close()
+            await self.nodes.close()
+
+    async def _stop(self, stop: Callable[[Leases], Awaitable[None]]) -> None:
+        async def stopped(session: Session) -> None:
+            await stop(session.leases)
+
+        self._is_stopped = True
+        invocations = [asyncio.create_task(in_loop(loop, stopped(one))) for one, loop in [*self._invocations.items()]]
+        await stopped(self)
+        if invocations:
+            await asyncio.wait(invocations)  # the end of an invocation's event loop cancels its task
+
+
+def _follow(nodes: Nodes, leader: Nodes) -> None:
+    """Moves to the node that another session uses, so that each invocation need not find out which ones are silent."""
+    for _ in range(nodes.count):
+        if nodes.current != leader.current:
+            nodes.leave(nodes.current)

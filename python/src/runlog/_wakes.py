@@ -1,0 +1,93 @@
+"""Checks the webhooks with which the cluster starts a host."""
+
+import base64
+import json
+import math
+import re
+import time
+from collections.abc import Mapping
+from dataclasses import dataclass
+
+from ._cluster._nodes import Nodes
+from ._ed25519 import is_signed
+
+_TOLERANCE = 300.0  # a signature is valid for so long. The clocks of a node and a host may differ by as much
+_MAX_BYTES = 16_384  # a wake has less than a kilobyte
+_REREAD_TIME = 1.0  # requests with an unknown key make the client read the cluster's keys only once in this time
+
+
+class Refusal(Exception):
+    """The answer to a request that starts no work. The cluster logs its status, and sends the wake again."""
+
+    def __init__(self, status: int, why: str) -> None:
+        super().__init__(why)
+        self.status = status
+
+
+@dataclass(frozen=True)
+class Wake:
+    """A request that looks like a wake. Its signature is not checked yet."""
+
+    body: bytes
+    sent_at: int
+    key_id: str
+    signature: bytes
+
+    @classmethod
+    def read(cls, body: bytes, headers: Mapping[str, str]) -> "Wake":
+        """Raises a Refusal unless a request has a recent signature."""
+        header = next((value for name, value in headers.items() if name.lower() == "webhook-signature"), "")
+        parts = dict(re.findall(r"(\w+)=([^,\s]*)", header))
+        sent_at, key_id, signature = (parts.get(name, "") for name in ("t", "kid", "ed25519"))
+        if not (re.fullmatch(r"[0-9]{1,12}", sent_at) and key_id and re.fullmatch(r"[\w-]{86}", signature, re.ASCII)):
+            raise Refusal(401, "the request has no valid header Webhook-Signature")
+        if abs(time.time() - int(sent_at)) > _TOLERANCE:
+            raise Refusal(401, "the signature is more than five minutes from the time of this host")
+        if len(body) > _MAX_BYTES:
+            raise Refusal(413, "the request is too large for a wake")
+        return cls(body, int(sent_at), key_id, _decoded(signature))
+
+    @property
+    def signed(self) -> bytes:
+        """What the cluster has signed."""
+        return b"%d.%b" % (self.sent_at, self.body)
+
+    def check_runs(self, agent: str | None, prefix: str) -> None:
+        """Refuses the wake of a subscription whose runs the handler would never get."""
+        if (ready := json.loads(self.body).get("ready")) is None:
+            raise Refusal(400, "the subscription watches streams. Give it the member `ready`")
+        wanted = ready.get("prefix", "")
+        if ready.get("agent") != agent or not (wanted.startswith(prefix) or prefix.startswith(wanted)):
+            served = {"agent": agent, "prefix": prefix}
+            raise Refusal(400, f"the subscription is for {ready}, but the handler serves {served}")
+
+
+class Wakes:
+    """The keys of the cluster, and the wakes that this process has taken. Several threads can use it."""
+
+    def __init__(self) -> None:
+        self._keys: dict[str, bytes] = {}
+        self._read_at = -math.inf
+        self._taken: dict[bytes, Wake] = {}
+
+    async def check(self, wake: Wake, nodes: Nodes) -> None:
+        """Raises a Refusal unless the cluster has signed the wake."""
+        if wake.key_id not in self._keys and time.monotonic() > self._read_at + _REREAD_TIME:
+            published = await nodes.send("GET", "/v1/stream/__ds/jwks.json", patience=10.0)
+            self._keys, self._read_at = {key["kid"]: _decoded(key["x"]) for key in published["keys"]}, time.monotonic()
+        if (key := self._keys.get(wake.key_id)) is None:
+            raise Refusal(401, "the signature is not from the cluster of this client")
+        if not is_signed(wake.signed, wake.signature, key):
+            raise Refusal(401, "the signature does not fit the body. Give the handler the body as it has arrived")
+
+    def take(self, wake: Wake) -> None:
+        """Raises a Refusal if this process has taken the same request before."""
+        for other in [*self._taken.values()]:
+            if other.sent_at + _TOLERANCE < time.time():
+                self._taken.pop(other.signed, None)
+        if self._taken.setdefault(wake.signed, wake) is not wake:
+            raise Refusal(409, "this process has taken the same request before")
+
+
+def _decoded(base64url: str) -> bytes:
+    return base64.urlsafe_b64decode(base64url + "==")

@@ -1,0 +1,84 @@
+"""A client from before a fork, a pickle or a snapshot shares nothing with the other copies."""
+
+import subprocess
+import sys
+
+import pytest
+
+from cluster import REPOSITORY
+from stage import Stage
+
+PROGRAM = """
+import asyncio, multiprocessing, os, sys, runlog
+
+url, thread, how, holder = sys.argv[1:]
+CLICK = [{"type": "CUSTOM", "name": "click", "value": 1}]
+
+async def nothing(run):
+    pass
+
+def work(log):
+    async def main():
+        async with log:
+            print("append", (await log.append(f"{thread}-feed", CLICK))["duplicate"], flush=True)
+            try:
+                await log.record(nothing, run_id=f"{thread}-held")
+            except runlog.RunlogError as error:
+                print("record", error.code, flush=True)
+    asyncio.run(main())
+
+def use_run(run):
+    try:
+        asyncio.run(run.step("inner", lambda _: 1))
+    except RuntimeError as error:
+        print("step", "after a fork" in str(error), flush=True)
+
+async def main():
+    log = runlog.Client(url, lease=600, holder=holder or None)
+    if how == "snapshot":  # its copies have the same pid
+        os.getpid = lambda: 1
+        log = runlog.Client(url, lease=600)
+        for _ in range(2):
+            if (child := os.fork()) == 0:
+                asyncio.events._set_running_loop(None)
+                print("append", asyncio.run(log.append(f"{thread}-feed", CLICK))["duplicate"], flush=True)
+                print(asyncio.run(log.record(nothing)).run_id, flush=True)
+                os._exit(0)
+            os.waitpid(child, 0)
+        return
+
+    async def agent(run):
+        for target, argument in [(work, log), (work, log), (use_run, run)][: 3 if how == "fork" else 2]:
+            worker = multiprocessing.get_context(how).Process(target=target, args=[argument])
+            worker.start()
+            worker.join()
+        await run.step("afterwards", lambda _: 1)
+
+    async with log:
+        await log.append(f"{thread}-feed", CLICK)
+        print((await log.record(agent, run_id=f"{thread}-held")).status)
+
+if __name__ == "__main__":
+    asyncio.run(main())
+"""
+
+
+def output_of(stage: Stage, how: str, holder: str = "") -> list[str]:
+    stage.cluster.post("/v1/runs", {"runId": f"{stage.thread_id}-feed", "input": {"messages": []}})
+    program = stage.cluster.folder / f"{how}_{holder}.py"
+    program.write_text(f"import sys; sys.path.insert(0, {str(REPOSITORY / 'python/src')!r})\n{PROGRAM}")
+    command = [sys.executable, program, stage.cluster.urls[0], stage.thread_id, how, holder]
+    return subprocess.run(command, stdout=subprocess.PIPE, text=True, timeout=300, check=True).stdout.splitlines()
+
+
+@pytest.mark.parametrize(("how", "holder"), [("fork", ""), ("fork", "named"), ("spawn", "")])
+async def test_workers_leave_the_run_and_the_connections_to_their_parent(stage: Stage, how: str, holder: str) -> None:
+    steps = ["step True"] if how == "fork" else []
+    assert output_of(stage, how, holder) == [*["append False", "record lease_held"] * 2, *steps, "completed"]
+
+
+async def test_the_copies_of_a_snapshot_have_their_own_names(stage: Stage) -> None:
+    lines = output_of(stage, "snapshot")
+    assert lines[::2] == ["append False"] * 2
+    first, second = (stage.cluster.get(f"/v1/runs/{run_id}") for run_id in lines[1::2])
+    assert first["lease"]["holder"] != second["lease"]["holder"]
