@@ -25,7 +25,7 @@ import { StepFailed, StepInterrupted } from "./src/steps/errors.js";
 import { Steps } from "./src/steps/steps.js";
 import { follow, tail } from "./src/tail.js";
 import { Tenant } from "./src/tenant.js";
-import { Refusal, Wakes, respond } from "./src/wakes.js";
+import { Refusal, Wakes, respond, tooLate } from "./src/wakes.js";
 
 export { RunlogError, StepFailed, StepInterrupted, defineAgent };
 
@@ -214,14 +214,15 @@ export class Runlog {
     if (workMs + withinMs >= longestInvocationMs) throw wrong("the sum of workMs and withinMs", "less than an hour", workMs + withinMs);
     return async (request) => {
       if (typeof request?.headers?.get !== "function") throw wrong("the argument of a handler", "a Request of the Fetch API", request?.constructor?.name);
-      const end = performance.now() + workMs;
+      const times = { arrivedAt: performance.now(), workMs, withinMs };
       return respond(async () => {
-        await this.#wakes.take(request, options, AbortSignal.timeout(workMs));
+        const signal = AbortSignal.timeout(workMs);
+        await this.#wakes.take(request, options, signal).catch((error) => Promise.reject(error === signal.reason ? tooLate() : error));
         if (this.#drained) throw new Refusal(503, "this process drains");
         // An invocation has a client of its own, so that its drain affects no other one.
         const invocation = new Runlog(this, this.#settings);
         this.#invocations.add(invocation);
-        return invocation.#work(answer, { ...options, idleMs: given.idleMs ?? 1000 }, end, withinMs).finally(() => this.#invocations.delete(invocation));
+        return invocation.#work(answer, { ...options, idleMs: given.idleMs ?? 1000 }, times).finally(() => this.#invocations.delete(invocation));
       });
     };
   }
@@ -269,16 +270,17 @@ export class Runlog {
    * because the platform can then freeze the process.
    * @param {(context: import("./index.js").ServeContext<any, any>) => any} answer
    * @param {Served} options
-   * @param {number} end of the claims, as a time of `performance.now`
-   * @param {number} withinMs
+   * @param {{ arrivedAt: number, workMs: number, withinMs: number }} times the first is from `performance.now`
    */
-  async #work(answer, { onEnd, ...options }, end, withinMs) {
+  async #work(answer, { onEnd, ...options }, { arrivedAt, workMs, withinMs }) {
+    const end = arrivedAt + workMs;
     let runs = 0;
     /** @type {unknown[]} */
     const reports = [];
     const served = this.#serve((context) => (runs++, answer(context)), { ...options, onEnd: onEnd && ((run) => reports[reports.push(onEnd(run)) - 1]) });
-    if (await settlesWithin(served, end - performance.now())) await served;
-    else await this.drain({ withinMs: Math.max(end + withinMs - performance.now(), 0) });
+    const isIdle = await settlesWithin(served, end - performance.now());
+    await (isIdle ? served : this.drain({ withinMs: Math.max(end + withinMs - performance.now(), 0) }));
+    if (!isIdle && runs === 0 && options.idleMs < workMs) throw tooLate();
     await settlesWithin(Promise.allSettled(reports), end + withinMs - performance.now());
     return runs;
   }

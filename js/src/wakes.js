@@ -20,6 +20,9 @@ export class Refusal extends Error {
   }
 }
 
+/** tooLate returns the answer of an invocation that has not learnt whether there is work. */
+export const tooLate = () => new Refusal(503, "the cluster has not answered within workMs");
+
 /**
  * respond returns the answer to a webhook.
  * @param {() => Promise<number>} work returns the number of runs that it has worked on

@@ -285,7 +285,7 @@ class Client:
             raise ValueError(f"work and within must be seconds, together less than an hour, not {work} and {within}")
         result = isinstance(agent, TypedAgent) if result is None else result
         serve = self._serving(fn, name, prefix, concurrency, idle, on_end, result)
-        return WakeHandler(lambda: self._session, serve, name, self._tenant.in_cluster(prefix), work, within)
+        return WakeHandler(lambda: self._session, serve, name, self._tenant.in_cluster(prefix), work, within, idle)
 
     @overload
     async def check(

@@ -17,6 +17,8 @@ from ._wakes import Refusal, Wake
 LONGEST_INVOCATION = 3600.0
 """For so long, the cluster waits for the answer to a wake."""
 
+_TOO_LATE = "the cluster has not answered within the time for the work"
+
 
 class WakeAnswer(NamedTuple):
     """The answer to a webhook. The cluster reads both parts."""
@@ -36,6 +38,7 @@ class WakeHandler:
     _prefix: str
     _work: float
     _within: float
+    _idle: float
 
     async def __call__(self, body: bytes | str, headers: Mapping[str, str]) -> WakeAnswer:
         """Takes the body as it has arrived, and returns when the process may be frozen."""
@@ -59,15 +62,18 @@ class WakeHandler:
             try:
                 await asyncio.wait_for(self._take(wake, session, invocation), end - time.monotonic())
             except asyncio.TimeoutError:
-                raise RunlogError("unreachable", "the cluster has not answered within the time for the work") from None
+                raise Refusal(503, _TOO_LATE) from None
             finally:
                 probing.cancel()
             drain = invocation.leases.begin_drain
             timer = asyncio.get_running_loop().call_later(end - time.monotonic(), drain, self._within)
             try:
-                return await self._serve(invocation)
+                runs = await self._serve(invocation)
             finally:
                 timer.cancel()
+            if not runs and self._idle < self._work and time.monotonic() >= end:  # no claim has shown that it is idle
+                raise Refusal(503, _TOO_LATE)
+            return runs
 
     async def _take(self, wake: Wake, session: Session, invocation: Session) -> None:
         await session.wakes.check(wake, invocation.nodes)
