@@ -63,7 +63,7 @@ export class Runlog {
   #acquiring = 0;
   /** Resolves when all calls of `close` so far have given their runs up. */
   #closed = Promise.resolve();
-  /** The options with which this client was made. */
+  /** The options that the client of an invocation needs. */
   #settings;
   #wakes;
   /** The clients of the invocations of `handler` that have not ended. @type {Set<Runlog>} */
@@ -78,15 +78,15 @@ export class Runlog {
    * @param {import("./index.js").Options} [options]
    */
   constructor(urls, options) {
-    this.#settings = { ...checkOptions("runlog", options) };
-    this.#isInvocation = urls instanceof Runlog;
-    const { holder, leaseMs = 15_000, takeoverMs = 60_000, keepWaiting, maxTakeovers = 5, tenant, ...connection } = this.#settings;
+    const { holder, leaseMs = 15_000, takeoverMs = 60_000, keepWaiting, maxTakeovers = 5, tenant, ...connection } = checkOptions("runlog", options);
     if (!(maxTakeovers >= 0)) throw new TypeError("runlog: maxTakeovers must be a number that is 0 or more");
     this.#maxTakeovers = maxTakeovers;
     this.#leaseMs = leaseMs;
     this.#takeoverMs = takeoverMs;
     this.#keepWaiting = flagOf("keepWaiting", keepWaiting);
+    this.#settings = { holder, leaseMs, takeoverMs, maxTakeovers, tenant };
     const parent = urls instanceof Runlog ? urls.#client : undefined;
+    this.#isInvocation = parent !== undefined;
     /** The parts that the other modules of this package use. */
     this._nodes = parent?._nodes ?? new Nodes(/** @type {string} */ (urls), connection);
     this._tenant = new Tenant(this._nodes, tenant);
@@ -277,7 +277,9 @@ export class Runlog {
     let runs = 0;
     /** @type {unknown[]} */
     const reports = [];
-    const served = this.#serve((context) => (runs++, answer(context)), { ...options, onEnd: onEnd && ((run) => reports[reports.push(onEnd(run)) - 1]) });
+    /** @type {typeof onEnd} */
+    const report = onEnd && ((run) => (reports.push(onEnd(run)), reports.at(-1)));
+    const served = this.#serve((context) => (runs++, answer(context)), { ...options, onEnd: report });
     const isIdle = await settlesWithin(served, end - performance.now());
     await (isIdle ? served : this.drain({ withinMs: Math.max(end + withinMs - performance.now(), 0) }));
     if (!isIdle && runs === 0 && options.idleMs < workMs) throw tooLate();

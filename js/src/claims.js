@@ -95,7 +95,7 @@ export class Claims {
     const key = crypto.randomUUID();
     this.#hasClaimed = true;
     try {
-      const runs = await this.#unlessHurried(key, max, this.#send(key, max, waitMs, { signal, patienceMs: Infinity, attemptMs: waitMs + 3000 }));
+      const runs = await this.#unlessHurried(key, max, this.#send(key, max, waitMs, { signal, patienceMs: Infinity, attemptMs: Math.max(waitMs, 5000) + 2000, polls: true }));
       this.#portion = Math.max(fewRuns, Math.floor(runs.length * 1.5));
       return runs;
     } catch (error) {
