@@ -48,7 +48,7 @@ function gate() {
  * @param {import("../index.js").Options} [options]
  */
 const spied = (path, spy, options) => runlog(cluster.urls, {
-  ...options, fetch: (url, init = {}) => (String(url).endsWith(path) && init.body ? spy(JSON.parse(String(init.body)), () => fetch(url, init), init) : fetch(url, init)),
+  ...options, fetch: (url, init = {}) => (new URL(String(url)).pathname.endsWith(path) && init.body ? spy(JSON.parse(String(init.body)), () => fetch(url, init), init) : fetch(url, init)),
 });
 
 describe("ask", () => {

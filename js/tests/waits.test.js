@@ -114,7 +114,7 @@ describe("steps that wait", { concurrency: true }, () => {
     const { asleep } = await serving(t, (run) => run.sleep("night", hourMs), {
       async fetch(url, init) {
         const answer = await fetch(url, init);
-        return String(url).endsWith("/claims") ? Response.json({ ...await answer.json(), now: Date.now() + 5 * hourMs }) : answer;
+        return String(url).includes("/claims") ? Response.json({ ...await answer.json(), now: Date.now() + 5 * hourMs }) : answer;
       },
     });
     assert.equal(Math.round((await asleep() - Date.now()) / hourMs), 6);
