@@ -113,7 +113,7 @@ async def test_live_text_is_withdrawn_after_a_takeover(stage: Stage, providers: 
 
 @pytest.mark.parametrize("format", FORMATS)
 async def test_the_next_turn(stage: Stage, providers: Providers, format: str) -> None:
-    model = providers.model(*PAYING)
+    model = providers.model(PAYING[0], PAYING[1] | {"reasoning": "Both are paid."})
     image = {"type": "image", "source": {"type": "data", "mimeType": "image/png", "value": "iVBORw0KGgo="}}
     await stage.turn(model.agent(format, charge), question([{"type": "text", "text": "Pay this"}, image]))
     await stage.turn(model.agent(format, charge), "Again")
@@ -186,3 +186,18 @@ async def test_other_ways_to_give_an_sdk_the_transport(stage: Stage, providers: 
     async with claude, gemini.aio:
         assert (await stage.twice(agent)).result == ["Answer 1", "req_1", "Answer 2", "Answer 3"]
     gemini.close()
+
+
+async def test_thinking_is_left_out_after_a_result_that_the_sdk_has_reworded(
+    stage: Stage, providers: Providers
+) -> None:
+    model = providers.model({"calls": [call("fail")]}, {"reasoning": "Hm", "text": "Sorry"})
+
+    @durable_tool
+    async def fail() -> str:
+        """Fails."""
+        raise OSError("down")
+
+    await stage.turn(model.agent("anthropic", fail))
+    history = (await stage.turn(lambda run: history_for(run, "anthropic"))).result
+    assert history["messages"][3]["content"] == [{"type": "text", "text": "Sorry"}]

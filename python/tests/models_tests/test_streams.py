@@ -16,7 +16,7 @@ from libraries import FORMATS, Model, Providers
 from streams import Content, Frame, on_the_wire
 
 from runlog._events import to_bytes
-from runlog.models import DurableTransport, ModelError
+from runlog.models import DurableTransport, ModelError, history_for
 from runlog.models._answer import Reception, calls_in, reply_of
 from runlog.models._display import Display
 from runlog.models._request import ModelRequest, model_request
@@ -201,23 +201,24 @@ def test_streamed_arguments_of_vertex_in_an_array() -> None:
     assert [part["functionCall"] for part in chunk["candidates"][0]["content"]["parts"]] == calls
 
 
-async def test_thinking_between_texts_keeps_its_place(stage: Stage, providers: Providers) -> None:
-    content = [
-        {"type": "thinking", "thinking": "", "signature": "first"},
-        {"type": "text", "text": "Let me see."},
-        {"type": "redacted_thinking", "data": "second"},
-        {"type": "text", "text": "It is so."},
-    ]
-    answer = {"role": "assistant", "content": content, "stop_reason": "end_turn"}
-    sent: list[Any] = []
-
-    def provider(request: httpx2.Request) -> httpx2.Response:
-        sent.append(json.loads(request.content))
-        return httpx2.Response(200, json=answer)
-
-    agent = providers.behind(lambda _: DurableTransport(httpx2.MockTransport(provider))).agent(
-        "anthropic", stream=False
-    )
-    for _ in range(2):
-        await stage.turn(agent)
-    assert sent[1]["messages"][1]["content"] == content
+@pytest.mark.parametrize("stream", [True, False])
+@pytest.mark.parametrize("has_search", [False, True])
+async def test_thinking_comes_back_only_in_its_place(
+    stage: Stage, providers: Providers, stream: bool, has_search: bool
+) -> None:
+    texts = [{"type": "text", "text": text} for text in ("Let me see.", "It is so.")]
+    content = [{"type": "thinking", "thinking": "", "signature": "first"}, texts[0]]
+    content += [{"type": "server_tool_use", "id": "srv", "name": "web_search", "input": {}}] * has_search
+    content += [{"type": "redacted_thinking", "data": "second"}, texts[1]]
+    message = {"role": "assistant", "content": content, "stop_reason": "end_turn"}
+    entries = [{"type": "message_start", "message": message | {"content": []}}]
+    for index, block in enumerate(content):
+        deltas = [{"type": f"{name}_delta", name: block[name]} for name in block.keys() & {"text", "signature"}]
+        empty = block | dict.fromkeys(block.keys() & {"text", "signature"}, "")
+        entries.append({"index": index, "content_block": empty, "deltas": deltas})
+    stored = {"frames": [*entries, {"type": "message_stop"}]} if stream else {"body": message}
+    _, headers, body = reply_of(request_in("anthropic"), {"headers": {}, **stored})
+    provider = httpx2.MockTransport(lambda _: httpx2.Response(200, headers=headers, content=body))
+    await stage.turn(providers.behind(lambda _: DurableTransport(provider)).agent("anthropic", stream=stream))
+    history = (await stage.turn(lambda run: history_for(run, "anthropic"))).result
+    assert history["messages"][1]["content"] == (texts if has_search else content)

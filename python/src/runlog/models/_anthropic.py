@@ -4,6 +4,7 @@ from collections.abc import Iterator
 
 from .._events import Json, to_text
 from ._display import Display
+from ._thinking import digest_of
 from ._wire import Call, Turn, Wire, objects_in, sum_of, texts_of, update
 
 _JOINED = {"text_delta": "text", "thinking_delta": "thinking", "input_json_delta": "partial_json"}
@@ -22,13 +23,14 @@ class Anthropic(Wire):
         self._usage: Json = {}
 
     def turn(self) -> Turn:
+        earlier = [str(thread.get("previous_message_id")) for thread in objects_in(self.request.get("thread"))]
         results = 0
         for message in reversed(objects_in(self.request["messages"])):
             own = sum(block.get("type") == "tool_result" for block in objects_in(message.get("content")))
             if message.get("role") == "user" and not own:
-                return Turn(texts_of(message.get("content")), results)
+                return Turn([*earlier, *texts_of(message.get("content"))], results)
             results += own
-        return Turn([], results)
+        return Turn(earlier, results)
 
     def take(self, frame: Json) -> None:
         match frame.get("type"):
@@ -98,12 +100,15 @@ class Anthropic(Wire):
         kind = part.get("type")
         if kind in ("text", "text_delta"):
             self.display.text(part.get("text"))
-        elif kind in ("thinking", "thinking_delta", "signature_delta"):
+        elif kind in ("thinking", "thinking_delta", "signature_delta", "redacted_thinking"):
             self.display.reasoning(part.get("thinking"), index)
-            if signature := part.get("signature"):
-                self.display.signature(signature, index)
-        elif kind == "redacted_thinking":
-            self.display.redacted(part["data"], index)
+            if signature := part.get("signature") or part.get("data"):
+                self.display.signature(signature, index, lambda: self._digest_before(index), is_redacted="data" in part)
+
+    def _digest_before(self, index: int) -> str:
+        streamed = [_block_of(entry["content_block"], entry["deltas"]) for entry in self._blocks.values()]
+        before = [*(self._message["content"] or ()), *streamed][:index]
+        return digest_of([*objects_in(self.request["messages"]), {"role": "assistant", "content": before}])
 
 
 def _add(deltas: list[Json], delta: Json) -> None:
@@ -112,6 +117,12 @@ def _add(deltas: list[Json], delta: Json) -> None:
         same[member] += delta[member]
     else:
         deltas.append({**delta})
+
+
+def _block_of(begun: Json, deltas: list[Json]) -> Json:
+    """Adds the text and the signature to a block."""
+    added = {name: delta[name] for delta in deltas for name in ("text", "signature") if name in delta}
+    return begun | {name: (begun.get(name) or "") + value for name, value in added.items()}
 
 
 def _call_of(block: Json, deltas: list[Json]) -> Call:

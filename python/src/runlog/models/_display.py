@@ -1,9 +1,12 @@
 """What readers see of an answer."""
 
-from collections.abc import Hashable
+from collections.abc import Callable, Hashable
 
 from .._holding._live_message import LiveMessage
 from .._step import Attempt
+
+SIGNED_AFTER = "runlog.signedAfter"
+"""The member of a reasoning message's metadata with the digest of the messages before it."""
 
 
 class Display:
@@ -27,17 +30,17 @@ class Display:
         if self._attempt and delta and isinstance(delta, str):
             self._thought(self._attempt, part).write(delta)
 
-    def signature(self, value: str, part: Hashable) -> None:
-        """Keeps the signature of Anthropic's thinking, which the model needs in later runs."""
-        if self._attempt:
-            event = {"subtype": "message", "entityId": self._thought(self._attempt, part).id, "encryptedValue": value}
+    def signature(self, value: str, part: Hashable, signed_after: Callable[[], str], *, is_redacted: bool) -> None:
+        """Keeps what Anthropic needs to accept its thinking in later runs, where the export for Anthropic looks."""
+        if not self._attempt:
+            return
+        id = self._thought(self._attempt, part).id
+        self._attempt.end_metadata[id] = {SIGNED_AFTER: signed_after()}
+        if is_redacted:
+            self._attempt.end_metadata[id]["ai-sdk"] = {"providerMetadata": {"anthropic": {"redactedData": value}}}
+        else:
+            event = {"subtype": "message", "entityId": id, "encryptedValue": value}
             self._attempt.events.append({"type": "REASONING_ENCRYPTED_VALUE", **event})
-
-    def redacted(self, data: str, part: Hashable) -> None:
-        """Keeps Anthropic's redacted thinking, in the form that the export for Anthropic reads."""
-        if self._attempt:
-            metadata = {"ai-sdk": {"providerMetadata": {"anthropic": {"redactedData": data}}}}
-            self._attempt.end_metadata[self._thought(self._attempt, part).id] = metadata
 
     def _thought(self, attempt: Attempt, part: Hashable) -> LiveMessage:
         if part not in self._thoughts:

@@ -10,6 +10,7 @@ from .._cluster._nodes import thread_path
 from .._errors import RunlogError
 from .._events import Json
 from .._run import Run
+from ._thinking import is_as_signed, without_thinking
 from ._wire import texts_of
 
 Format = Literal["openai", "responses", "anthropic", "gemini"]
@@ -28,8 +29,9 @@ async def history_for(
     - `anthropic`: `messages`, and `system` if the conversation has instructions.
     - `gemini`: `contents`, and a `config` with `system_instruction` if the conversation has instructions.
 
-    Each call of a tool has a result. With `max_chars`, the oldest messages are left out. `thinking=False` leaves out
-    the thinking of Anthropic, which its models accept only after the same system prompt and tools.
+    Each call of a tool has a result. With `max_chars`, the oldest messages are left out. The thinking of Anthropic is
+    left out if the messages before it differ from those that were sent. Set `thinking=False` if the system prompt or
+    the tools change between runs.
     """
     if format not in get_args(Format):
         raise ValueError(f"the format of a history is one of {get_args(Format)}, not {format!r}")
@@ -46,13 +48,9 @@ async def history_for(
         return {"input": [item for message in messages for item in _items_of(message)]}
     if format == "gemini":
         return _for_gemini(messages)
-    if format == "anthropic" and not thinking:
-        messages = [message | {"content": [*filter(_is_no_thought, message["content"])]} for message in messages]
+    if format == "anthropic" and not (thinking and is_as_signed(messages, run.messages)):
+        messages = without_thinking(messages)
     return {"messages": messages} | ({"system": envelope["system"]} if envelope.get("system") else {})
-
-
-def _is_no_thought(block: Json) -> bool:
-    return block["type"] not in ("thinking", "redacted_thinking")
 
 
 def _items_of(message: Json) -> Iterator[Json]:
