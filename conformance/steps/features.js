@@ -14,6 +14,7 @@ const instead = (uses, how) => ({ uses, how });
 
 const emits = instead("Step.emit Client.append", "an agent returns no events, so none must be aligned after a takeover. A step emits them");
 const connects = "it gives an AG-UI client in a browser its Response. Other programs read the thread, and follow it from its cursor";
+const asksInSteps = instead("steps.Do steps.Step.Text steps.Step.ToolCall steps.Step.Usage", "the program calls the model in a step of its own");
 const step = { repeat: { go: "steps.NoRepeat" }, retry: { go: "steps.WithRetry" }, timeoutMs: { go: "steps.WithTimeout" } };
 
 /** @type {Feature[]} */
@@ -93,6 +94,11 @@ export const features = [
   ["step.toolCall", "Step.tool_call", "steps.Step.ToolCall"],
   ["step.emit", "Step.emit", "steps.Step.Emit"],
   ["step.usage", "Step.usage", "steps.Step.Usage steps.Usage", Object.fromEntries(optionNames.usage.map((name) => [name, { python: "tokens" }]))],
+
+  ["durableFetch", "DurableTransport", asksInSteps],
+  ["createDurableFetch", "DurableTransport.__init__", asksInSteps, { fetch: { python: "transport" } }],
+  ["durableTool", "durable_tool", "steps.Tool"],
+  ["historyFor", "history_for", instead("steps.Conversation.Messages", "the program converts the messages for its SDK")],
 ];
 
 /** The methods that only Python has, and what JavaScript uses for the same work. */

@@ -59,7 +59,7 @@ function optionsOf(feature) {
 }
 
 it("the table has all methods and values of JavaScript", () => {
-  const declared = readFileSync(join(repository, "js/index.d.ts"), "utf8");
+  const declared = ["index", "models"].map((name) => readFileSync(join(repository, `js/${name}.d.ts`), "utf8")).join("\n");
   const membersOf = (/** @type {string} */ type) => allIn(new RegExp(`^export interface ${type}\\b.*?^\\}`, "ms").exec(declared)?.[0] ?? "", /^ {2}(?:readonly )?(\w+)/gm);
   const names = [
     ...allIn(declared, /^export declare function (\w+)/gm),

@@ -3,9 +3,11 @@
 import inspect
 
 import runlog
+import runlog.models
 
-print(*runlog.__all__)
-for cls in (runlog.Client, runlog.Run, runlog.Step):
+print(*runlog.__all__, *runlog.models.__all__)
+print(*(f"history_for.{parameter}" for parameter in inspect.signature(runlog.models.history_for).parameters))
+for cls in (runlog.Client, runlog.Run, runlog.Step, runlog.models.DurableTransport):
     for name in {*dir(cls), *inspect.get_annotations(cls)}:
         print(f"{cls.__name__}.{name}")
         if inspect.isfunction(member := getattr(cls, name, None)):
