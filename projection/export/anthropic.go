@@ -129,7 +129,7 @@ func blocks(parts []part) []block {
 	out := make([]block, len(parts))
 	for i, p := range parts {
 		switch readable := p.isImage() || p.isPDF(); {
-		case readable && p.url != "":
+		case readable && strings.HasPrefix(p.url, "https://"): // Anthropic rejects the request for another address
 			out[i] = block{Type: p.kind, Source: map[string]string{"type": "url", "url": p.url}}
 		case readable && p.data != nil:
 			out[i] = block{Type: p.kind, Source: map[string]string{"type": "base64", "media_type": p.mime, "data": p.base64()}}
