@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding/json"
 	"iter"
+	"regexp"
 
 	"github.com/cespare/xxhash/v2"
 
@@ -194,8 +195,8 @@ func (m *message) appendTexts(texts [][]byte) [][]byte {
 	texts = m.appendContentTexts(texts)
 	if m.role == roleTool {
 		for i, text := range texts[from:] {
-			if bytes.IndexByte(text, '\\') >= 0 && json.Valid(text) {
-				texts[from+i] = appendDecoded(nil, text, maxJSONLayers) // many tools answer with JSON that escapes all letters outside of ASCII
+			if bytes.IndexByte(text, '\\') >= 0 {
+				texts[from+i] = appendReadable(nil, text, maxJSONLayers) // many tools answer with JSON that escapes all letters outside of ASCII
 			}
 		}
 	}
@@ -218,6 +219,51 @@ func (m *message) appendTexts(texts [][]byte) [][]byte {
 // maxJSONLayers is how often JSON is decoded that is in a string of other JSON.
 const maxJSONLayers = 4
 
+// appendReadable appends a text without the escapes of the JSON in it. The JSON can stand between other words, and there can
+// be several values. Other backslashes stay, for example those of a path.
+func appendReadable(dst, text []byte, layers int) []byte {
+	if layers == 0 || bytes.IndexByte(text, '\\') < 0 {
+		return append(dst, text...)
+	}
+	if json.Valid(text) {
+		return appendDecoded(dst, text, layers)
+	}
+	// A single quote in the other words would swap inside and outside. So each part between two quotes can be a string.
+	from := bytes.IndexByte(text, '"') + 1
+	if from == 0 {
+		return append(dst, text...)
+	}
+	for dst = append(dst, text[:from]...); from < len(text); {
+		to := scan.StringEnd(text, from-1) - 1
+		if to < 0 {
+			to = len(text)
+		}
+		if isEscapedString(text, from, to) {
+			dst = appendReadable(dst, scan.Text(text[from:to]), layers-1)
+		} else {
+			dst = append(dst, text[from:to]...)
+		}
+		dst, from = append(dst, text[to:min(to+1, len(text))]...), to+1
+	}
+	return dst
+}
+
+var escapedLetter = regexp.MustCompile(`\\u[[:xdigit:]]{4}`)
+
+// isEscapedString reports whether text[from:to], which follows a quote, is a JSON string with escapes. It must have an
+// escaped letter, or stand where JSON has strings.
+func isEscapedString(text []byte, from, to int) bool {
+	if bytes.IndexByte(text[from:to], '\\') < 0 {
+		return false
+	}
+	if escapedLetter.Match(text[from:to]) {
+		return true
+	}
+	before, after := bytes.TrimRight(text[:from-1], " \t\r\n"), bytes.TrimLeft(text[min(to+1, len(text)):], " \t\r\n")
+	return bytes.ContainsAny(before[max(0, len(before)-1):], "{[,:") && bytes.ContainsAny(after[:min(1, len(after))], ":,]}") &&
+		json.Valid(text[from-1:to+1])
+}
+
 // appendDecoded appends JSON without its escapes, also those of JSON inside its strings. The JSON can be incomplete.
 func appendDecoded(dst, text []byte, layers int) []byte {
 	for {
@@ -229,12 +275,7 @@ func appendDecoded(dst, text []byte, layers int) []byte {
 		if end < start+2 {
 			break
 		}
-		dst = append(dst, text[:start+1]...)
-		if inner := scan.Text(text[start+1 : end-1]); layers > 1 && bytes.IndexByte(inner, '\\') >= 0 && json.Valid(inner) {
-			dst = appendDecoded(dst, inner, layers-1)
-		} else {
-			dst = append(dst, inner...)
-		}
+		dst = appendReadable(append(dst, text[:start+1]...), scan.Text(text[start+1:end-1]), layers-1)
 		dst, text = append(dst, '"'), text[end:]
 	}
 	return append(dst, scan.Text(text)...)

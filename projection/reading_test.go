@@ -2,6 +2,7 @@ package projection
 
 import (
 	"fmt"
+	"strings"
 	"testing"
 
 	"github.com/tidwall/gjson"
@@ -86,4 +87,30 @@ func TestJSONInsideJSONIsDecoded(t *testing.T) {
 			t.Errorf("%s is read as %s", text, got)
 		}
 	}
+}
+
+func TestJSONBetweenOtherWordsIsDecoded(t *testing.T) {
+	t.Parallel()
+	for text, want := range map[string]string{
+		`{"a": "\u0141"}` + "\n" + `{"a": "b\nc"}`:      `{"a": "Ł"}` + "\n" + `{"a": "b` + "\n" + `c"}`,
+		`Found 5" nails: ["M\u00fcnchen"]`:              `Found 5" nails: ["München"]`,
+		`It said "\ud83d\ude00", and {"cut": "M\u00fcn`: `It said "😀", and {"cut": "Mün`,
+		`{"text":"row: {\"a\": \"\\u00fc\"}"}`:          `{"text":"row: {"a": "ü"}"}`,
+		`no file "C:\new\table" in C:\users "`:          `no file "C:\new\table" in C:\users "`,
+		`paths: "C:\new\dir", "a\`:                      `paths: "C:\new\dir", "a\`,
+	} {
+		if got := appendReadable(nil, []byte(text), maxJSONLayers); string(got) != want {
+			t.Errorf("%s is read as %s", text, got)
+		}
+	}
+}
+
+func FuzzReadableTextOnlyLosesEscapes(f *testing.F) {
+	f.Add(`a "\u00fc" {"b": "\"\\n\""} "\`)
+	f.Fuzz(func(t *testing.T, text string) {
+		got := appendReadable(nil, []byte(text), maxJSONLayers)
+		if len(got) > len(text) || !strings.Contains(text, `\`) && string(got) != text {
+			t.Errorf("%q is read as %q", text, got)
+		}
+	})
 }

@@ -42,7 +42,7 @@ const (
 
 // Version names the format, and the rules by which runs become rows and words. Raise its number if the canonical form of
 // text, the texts of a run or its tally change. Nodes then build their catalogs again.
-const Version = "1-" + norm.Version
+const Version = "2-" + norm.Version
 
 // MaxRows is the largest number of rows in a catalog.
 const MaxRows = 2048
