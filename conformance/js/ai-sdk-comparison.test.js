@@ -16,6 +16,11 @@ const withOneFormOfDenials = (message) => (message.role !== "tool" ? message : {
   ...message, content: message.content.map((/** @type {any} */ part) => (part.output?.type === "execution-denied" ? { ...part, output: { type: "error-text", value: part.output.reason } } : part)),
 });
 
+/** `convertToModelMessages` also moves the results of approved calls. prompts.test.js checks the order of results. @param {any} message */
+const withSortedResults = (message) => (message.role !== "tool" ? message : {
+  ...message, content: message.content.toSorted((/** @type {any} */ a, /** @type {any} */ b) => String(a.toolName).localeCompare(b.toolName)),
+});
+
 /**
  * agentOf returns the agent of one host, with its options.
  * @param {Feature} feature
@@ -24,7 +29,7 @@ const withOneFormOfDenials = (message) => (message.role !== "tool" ? message : {
 function agentOf({ script = [], options }, witness) {
   const model = scripted(() => {
     const { prompt, abortSignal: _, headers: __, ...settings } = /** @type {any} */ (model.doStreamCalls.at(-1));
-    const { turn, tries } = witness.prompt({ prompt: prompt.map(withOneFormOfDenials), ...settings });
+    const { turn, tries } = witness.prompt({ prompt: prompt.map(withOneFormOfDenials).map(withSortedResults), ...settings });
     return script[turn]?.(tries) ?? say("answer ", fresh());
   });
   /** @type {import("./ai-sdk-features.js").Kit["tool"]} */

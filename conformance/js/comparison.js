@@ -16,6 +16,7 @@ import { provideBinary } from "../../js/tests/stage.js";
  * @property {string} [variant] tells the tests of one row apart
  * @property {RegExp} [refused] the TypeError that comes before the first call of the model
  * @property {boolean} [parallel] a host that dies after one step can be in another one
+ * @property {boolean} [rewrites] a prompt need not begin with the one before
  * @property {RegExp} [shows] what the framework alone must have done, so that the test cannot pass without its feature
  * @typedef {"alone" | "one host" | "a death before each record" | "a death after each record"} Way
  */
@@ -159,6 +160,7 @@ export function compare(page, features, converse) {
         assert.match(JSON.stringify(alone), feature.shows ?? /answer/);
         for (const way of /** @type {Way[]} */ (["one host", "a death after each record", "a death before each record"])) {
           const report = await reportOf(feature, way);
+          if (!feature.rewrites) assertEachBeginsWithTheLast(report.prompts);
           const prompts = alone.prompts.map((/** @type {any} */ { tries, ...prompt }) => ("tries" in (report.prompts[0] ?? {}) ? { tries, ...prompt } : prompt));
           const found = differences(report, { ...alone, prompts }, way);
           assert.ok(found.length === 0, found.slice(0, 8).join("\n"));
@@ -167,6 +169,15 @@ export function compare(page, features, converse) {
     }
     it("has these features in its table", () => checkTable(page, features));
   });
+}
+
+/**
+ * assertEachBeginsWithTheLast checks the law of prompts. Providers sign reasoning together with all that came before it.
+ * @param {any[]} prompts
+ */
+export function assertEachBeginsWithTheLast(prompts) {
+  const conversations = prompts.map(({ prompt, messages = prompt }) => messages.filter((/** @type {any} */ { role }) => role !== "system"));
+  for (const [i, before] of conversations.slice(0, -1).entries()) assert.deepEqual(conversations[i + 1].slice(0, before.length), before);
 }
 
 /**

@@ -106,7 +106,7 @@ export const features = [
     options: ({ tool }) => ({ context: { items: [] }, tools: [tool("add", ({ n }, { context }) => `${context.items.push(n)} items`)] }),
   },
   {
-    name: "middleware that changes the prompt", note: "The log keeps all messages.", shows: /Turn 1/, script: [calls("a")],
+    name: "middleware that changes the prompt", note: "The log keeps all messages.", shows: /Turn 1/, rewrites: true, script: [calls("a")],
     options: ({ tool }) => ({
       tools: [tool("a")],
       middleware: [{ onConfig: (/** @type {any} */ { phase, iteration }, /** @type {any} */ { messages }) => (phase === "beforeModel" ? { systemPrompts: [`Turn ${iteration}`], providerMessages: messages.slice(-2) } : undefined) }],
@@ -126,7 +126,7 @@ export const features = [
   { name: "`contentGuardMiddleware`", variant: "delta", shows: /\[gone\]/, script: [() => say("the secret", " is ", fresh())], options: guard("delta") },
   { name: "`contentGuardMiddleware`", variant: "buffered", shows: /\[gone\]/, script: [() => say("it is the sec", "ret of the ", "answer ", fresh())], options: guard("buffered") },
   {
-    name: "`contentGuardMiddleware`", variant: "before a call", shows: /\[gone\]/, script: [() => [...say("the secret", " of it, ", "and a sec", "ret"), ...call("a")]],
+    name: "`contentGuardMiddleware`", variant: "before a call", shows: /\[gone\]/, rewrites: true, script: [() => [...say("the secret", " of it, ", "and a sec", "ret"), ...call("a")]],
     options: (kit) => ({ ...guard("delta")(), tools: [kit.tool("a")] }),
   },
   { name: "`toolCacheMiddleware`", script: [calls("a"), calls("a")], options: ({ tool }) => ({ tools: [tool("a")], middleware: [toolCacheMiddleware()] }) },

@@ -291,6 +291,20 @@ describe("a chat", () => {
     await chat.regenerate();
     await shows(other, "Hi|one|Other|two|Lost|three");
   });
+
+  for (const watched of [true, false]) {
+    it(`does not send a rejected attachment again with the next message, ${watched ? "with" : "without"} watch`, async () => {
+      const id = `rejected-${watched}`;
+      const client = runlog(cluster.urls, { fetch: async (url, init) => (String(init?.body).length > 10_000 ? new Response("", { status: 413 }) : fetch(url, init)) });
+      serve(id, { model: inTurn(text("one"), text("two"), text("three")) });
+      const chat = tab(id, { client, watched });
+      await chat.sendMessage({ text: "Hi" });
+      await chat.sendMessage({ text: "Read", files: [{ type: "file", mediaType: "application/pdf", url: `data:application/pdf;base64,${"A".repeat(20_000)}` }] });
+      assert.equal(/** @type {any} */ (chat.error).code, "too_large");
+      for (const text of ["Without", "Thanks"]) await chat.sendMessage({ text });
+      await shows(tab(id), "Hi|one|Without|two|Thanks|three");
+    });
+  }
 });
 
 describe("setMessages", () => {

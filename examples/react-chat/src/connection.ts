@@ -13,6 +13,8 @@ export function runlogConnection(log: Runlog): ConnectConnectionAdapter {
   /** TanStack AI gives a run an id of its own. The cluster gives it another one, because a ticket may not choose ids. */
   const asked = new Map<string, Promise<{ runId: string }>>();
   const idOf = async (runId: string) => (await asked.get(runId))?.runId ?? runId;
+  /** The page keeps a message that the cluster has refused as too large. It would fail each later request. */
+  const refused = new Set<string>();
 
   const follow = (runId: string, signal?: AbortSignal) => tailChunks<StreamChunk>(log, runId, { signal });
 
@@ -20,11 +22,14 @@ export function runlogConnection(log: Runlog): ConnectConnectionAdapter {
     /** Creates a run with what the user has said or approved, and follows the answer. */
     async *connect(messages, _data, signal, { threadId, runId, resume, ...run }) {
       const all = uiMessagesToWire(messages);
-      const said = all.slice(all.findLastIndex(({ role }) => role !== "user") + 1);
+      const said = all.slice(all.findLastIndex(({ role }) => role !== "user") + 1).filter((message) => message === all.at(-1) || !refused.has(message.id));
       const parentRunId = run.parentRunId && (await idOf(run.parentRunId));
       const onBusy = parentRunId || resume?.length ? "reject" : "enqueue"; // a new message follows the run before it
       asked.set(runId, log.ask({ threadId, runId, parentRunId, messages: said, resume }, { key: runId, threadId, parentRunId, onBusy }));
-      const given = await idOf(runId);
+      const given = await idOf(runId).catch((error) => {
+        if (error.code === "too_large" && said.length > 0) refused.add(said[said.length - 1].id);
+        throw error;
+      });
       for await (const event of follow(given, signal)) yield event.type.startsWith("RUN_") ? renamed(event, given, runId) : event;
     },
 

@@ -1,4 +1,5 @@
 import { callEvents, resultEvent } from "../steps/events.js";
+import { withTexts } from "../steps/shared-texts.js";
 import { toBase64 } from "../steps/values.js";
 import { marked, outputMetadata } from "./marks.js";
 
@@ -69,9 +70,13 @@ export class Answer {
     }
   }
 
-  /** @returns {Recorded} */
-  end() {
-    if (!this.#parts.some(({ type }) => type === "finish")) throw new Error("the answer of the model ended before it was complete");
+  /**
+   * @param {string} provider
+   * @returns {Recorded}
+   */
+  end(provider) {
+    const finish = this.#parts.findLast(({ type }) => type === "finish");
+    if (!finish || isCutOff(finish, provider)) throw new Error("the answer of the model ended before it was complete");
     return { parts: this.#parts, calls: Object.fromEntries(this.#calls) };
   }
 
@@ -129,8 +134,8 @@ export class Answer {
   /** A tool of the provider has run. @param {any} part */
   #result(part) {
     const { toolCallId, result, isError, preliminary, providerMetadata } = part;
-    const metadata = { ...(isError && { failed: true }), ...outputMetadata(result), ...marked({ providerMetadata }) };
     if (preliminary) return part;
+    const metadata = { ...(isError && { failed: true }), ...outputMetadata(result), ...marked(this.#nextMark({ providerMetadata })) };
     this.#keep({ ...part, result: typeof result === "string" ? "text" : "json", event: this.#attempt.emitted });
     this.#attempt.emit(resultEvent(toolCallId, result, metadata));
     return part;
@@ -149,6 +154,19 @@ export class Answer {
 }
 
 /**
+ * isCutOff reports whether a provider's package has made up the end of a stream. Those for earlier versions of the SDK then give
+ * no reason. Some servers never do, but their last chunk has the tokens. Google has tokens in each chunk.
+ * @param {any} finish
+ * @param {string} provider
+ */
+function isCutOff({ finishReason, usage }, provider) {
+  const { unified = finishReason, raw } = finishReason ?? {};
+  if (unified === "interrupted") return true;
+  const hasNoReason = unified === "unknown" || (finishReason?.unified === "other" && !raw);
+  return hasNoReason && (provider.startsWith("google") || !(usage?.outputTokens?.total ?? usage?.outputTokens > 0));
+}
+
+/**
  * urlOf returns the data of a file as a URL. Models before version 4 have the bytes directly in `data`.
  * @param {any} file
  */
@@ -160,11 +178,13 @@ function urlOf({ mediaType, data }) {
 
 /**
  * recall returns a record with its parts as the model has sent them.
- * @param {Recorded} recorded
+ * @param {Recorded} stored
  * @param {any[]} events what the step has emitted
  * @returns {Recorded}
  */
-export function recall(recorded, events) {
+export function recall(stored, events) {
+  /** @type {Recorded} */
+  const recorded = withTexts(stored, events);
   const parts = recorded.parts?.map(({ event: index, ...part }) => {
     if (part.timestamp) return { ...part, timestamp: new Date(part.timestamp) };
     if (index === undefined) return part;

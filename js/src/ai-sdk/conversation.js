@@ -1,5 +1,6 @@
 // The requests of one chat. The SDK starts a request for each message at once, and `stop()` aborts only the newest one.
 // So the requests take turns here, and an abort ends all of them.
+import { hasCode } from "../error.js";
 import { readBranch, readThread } from "../history.js";
 import { pause, unlessAborted } from "../pause.js";
 import { tail } from "../tail.js";
@@ -43,6 +44,8 @@ export class Conversation {
   joining;
   /** The questions that are on their way to the log. @type {Set<any>} */
   unsent = new Set();
+  /** The ids of the questions that would fail each request. Only the user sends one again. @type {Set<string>} */
+  #rejected = new Set();
   /** What a chat has got while it was not watched. */
   #unwatched = new Given();
 
@@ -66,6 +69,8 @@ export class Conversation {
     abortSignal?.throwIfAborted();
     const last = messages.at(-1);
     const { given, edits } = this.#sender(messages);
+    this.#rejected.delete(last?.id);
+    for (const id of this.#rejected) edits.added.delete(id);
     const edit = this.#editOf(edits);
     const undo = given.reset(messages);
     const questions = messages.filter((/** @type {any} */ { id, role }) => role === "user" && edits.added.has(id));
@@ -74,6 +79,7 @@ export class Conversation {
       if (!reply.runId) undo();
       return reply;
     }, (error) => {
+      for (const { id } of blamed(questions, error)) this.#rejected.add(id);
       undo(last?.role === "user" ? last.id : undefined); // a refused question stays on the page, and a refused edit brings back what followed it
       throw error;
     }).finally(() => {
@@ -298,6 +304,18 @@ export class Conversation {
     const replies = await Promise.all(this.requests.map(({ begun }) => begun.catch(() => undefined)));
     return replies.some((reply) => reply?.runId === runId);
   }
+}
+
+/**
+ * blamed returns the questions that can be the reason why their request has failed. A proxy can also refuse a large body by
+ * closing the connection, or with an answer that a browser hides.
+ * @param {any[]} questions
+ * @param {any} error
+ */
+function blamed(questions, error) {
+  if (hasCode(error, "unreachable")) return questions.filter(({ parts }) => parts.some((/** @type {any} */ { type }) => type === "file"));
+  if (hasCode(error, "too_large")) return questions.map((question) => ({ ...question, size: JSON.stringify(question).length })).sort((a, b) => b.size - a.size).slice(0, 1);
+  return [400, 422].includes(error?.problem?.status) ? questions.slice(-1) : [];
 }
 
 /** @param {Request} request */

@@ -39,6 +39,8 @@ class ModelCall {
   #asked = false;
   /** The SDK starts tools when it gets these parts. So they wait until the record is stored. @type {any[]} */
   #withheld = [];
+  /** The answer that this host has got. @type {Recorded | undefined} */
+  #own;
 
   /**
    * @param {Loop} loop
@@ -65,7 +67,7 @@ class ModelCall {
 
   async #answer() {
     const { parts, calls } = await this.#recorded();
-    this.#loop.answered({ parts, calls });
+    this.#loop.answered(this.#own ?? { parts, calls });
     if (!this.#asked) this.#open({});
     for (const part of this.#asked ? this.#withheld : parts) this.#pass(part);
   }
@@ -107,7 +109,7 @@ class ModelCall {
         if (this.#withheld.length > 0 || part.type === "tool-call" || part.type === "finish") this.#withheld.push(part);
         else this.#pass(part);
       }
-      return answer.end();
+      return attempt.fitted((this.#own = answer.end(String(this.#model.provider))));
     } finally {
       reader.cancel().catch(() => {});
     }

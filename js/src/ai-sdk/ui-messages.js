@@ -6,6 +6,9 @@ import { findCall, markOf, parsed, resultState } from "./marks.js";
  * @typedef {{ id?: string, hasCalls: boolean, parts: Array<{ index: number, part: any }> }} ModelStep the parts of one model call
  */
 
+/** The model call of each `step-start`, and the place of each other part in the answer of that call. @type {WeakMap<object, import("./marks.js").Mark>} */
+export const places = new WeakMap();
+
 /** @param {string | undefined} questionId */
 export const answerId = (questionId = "first") => `${questionId}-answer`;
 
@@ -112,9 +115,10 @@ function add(steps, { step: id, index = 0 }, part) {
  * @param {boolean} isLast
  */
 function joined(steps, isLast) {
-  return steps.flatMap(({ parts }, i) => [
-    { type: "step-start" },
-    ...parts.sort((a, b) => a.index - b.index).map(({ part }) => defined(isLast && i === steps.length - 1 ? part : closed(part))),
+  const placed = (/** @type {object} */ part, /** @type {import("./marks.js").Mark} */ place) => (places.set(part, place), part);
+  return steps.flatMap(({ id, parts }, i) => [
+    placed({ type: "step-start" }, { step: id }),
+    ...parts.sort((a, b) => a.index - b.index).map(({ part, index }) => placed(defined(isLast && i === steps.length - 1 ? part : closed(part)), { index })),
   ]);
 }
 

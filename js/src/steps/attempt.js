@@ -2,6 +2,7 @@ import { write } from "../written.js";
 import { usageOf } from "./arguments.js";
 import { sums } from "./ending.js";
 import { callEvents, isStepRecord, withdrawal } from "./events.js";
+import { needsSharing, withReferences } from "./shared-texts.js";
 
 /**
  * @typedef {import("./events.js").Kind} Kind
@@ -14,7 +15,7 @@ const deltaChars = 100_000;
 /** Attempt is one call of the function of a step. It streams the messages, and collects the other events for the record. */
 export class Attempt {
   #outbox;
-  /** @type {Map<string, { kind: Kind, stored: boolean, metadata?: Metadata }>} */
+  /** @type {Map<string, { kind: Kind, stored: boolean, metadata?: Metadata, isEnded?: boolean }>} */
   #messages = new Map();
   /** @type {string[]} */
   #events = [];
@@ -98,6 +99,18 @@ export class Attempt {
     return this.#events.length;
   }
 
+  /**
+   * fitted returns the value of the step in a form that fits into one append with its events. `withTexts` must recall it.
+   * @template T
+   * @param {T} value
+   */
+  fitted(value) {
+    if (!needsSharing(value, [...this.#ends(), ...this.#events])) return value;
+    this.#events.push(...this.#ends()); // a new host gets only the emitted events
+    for (const message of this.#messages.values()) message.isEnded = true;
+    return withReferences(value, this.#events.map((event) => JSON.parse(event)));
+  }
+
   /** close says that the function has ended. What it says later, for example from a timer, is dropped. */
   close() {
     this.#over = true;
@@ -107,8 +120,11 @@ export class Attempt {
   /** kept returns the events that precede the record of a success. */
   kept() {
     if (this.refused) throw this.refused;
-    const ends = [...this.#messages].map(([messageId, { kind, metadata }]) => write({ type: `${kind}_MESSAGE_END`, messageId, metadata }));
-    return [...ends, ...this.#events];
+    return [...this.#ends(), ...this.#events];
+  }
+
+  #ends() {
+    return [...this.#messages].flatMap(([messageId, { kind, metadata, isEnded }]) => (isEnded ? [] : write({ type: `${kind}_MESSAGE_END`, messageId, metadata })));
   }
 
   /** withdrawn returns the events that precede the record of a failure. */

@@ -3,6 +3,7 @@ import { unlessAborted } from "../pause.js";
 import { iterate } from "../source.js";
 import { StepFailed } from "../steps/errors.js";
 import { callEvents } from "../steps/events.js";
+import { withTexts } from "../steps/shared-texts.js";
 import { countsOf } from "../usage.js";
 
 /**
@@ -83,7 +84,7 @@ export class ModelCalls {
             begun({
               attempt,
               end(chunks) {
-                succeed(chunks);
+                succeed(attempt.fitted(chunks));
                 return stored;
               },
               fail(error) {
@@ -91,7 +92,7 @@ export class ModelCalls {
                 return stored.catch(() => {});
               },
             });
-          }), { streams: true, pulled: true, endsWith: signal, usageOf: (chunks) => usageOf(adapter, chunks.findLast(isEnd)) });
+          }), { streams: true, pulled: true, recall: withTexts, endsWith: signal, usageOf: (chunks) => usageOf(adapter, chunks.findLast(isEnd)) });
           stored.then(begun, failed);
         });
       } catch (error) {
@@ -114,9 +115,13 @@ export class ModelCalls {
     /** @type {{ error: unknown, chunk?: any } | undefined} */
     let failure;
     const suffix = (await digest(attempt.id)).slice(0, 8); // providers limit the length and the characters of an id
+    let unnamed = 0; // the calls without an id
     try {
       for await (const sent of untilAborted(adapter.chatStream(options), attempt.step.signal)) {
-        const chunk = this.decided.has(sent.toolCallId) ? { ...sent, toolCallId: `${sent.toolCallId}-${suffix}` } : sent;
+        let chunk = this.decided.has(sent.toolCallId) ? { ...sent, toolCallId: `${sent.toolCallId}-${suffix}` } : sent;
+        if (/^TOOL_CALL_(START|ARGS|END)$/.test(sent.type) && !sent.toolCallId) {
+          chunk = { ...sent, toolCallId: `call-${suffix}-${sent.type === "TOOL_CALL_START" ? ++unnamed : unnamed}` };
+        }
         if (isEnd(chunk) && chunk.usage) attempt.usage = usageOf(adapter, chunk);
         if (chunk.type === "RUN_ERROR") {
           failure = { error: new Error(chunk.message ?? chunk.error?.message), chunk };
@@ -124,6 +129,10 @@ export class ModelCalls {
         }
         keep(chunks, chunk);
         yield chunk;
+      }
+      if (!failure && !chunks.some(isEnd)) { // the form in which TanStack's adapters for OpenAI report this
+        const error = new Error("the answer of the model ended before it was complete"), code = "incomplete-stream";
+        failure = { error, chunk: { type: "RUN_ERROR", runId: options.runId, threadId: options.threadId, message: error.message, code } };
       }
     } catch (error) {
       failure = { error };

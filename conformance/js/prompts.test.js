@@ -1,0 +1,195 @@
+// Each prompt of an adapter begins with the one before, and half an answer never gets into one.
+import assert from "node:assert/strict";
+import { after, before, describe, it } from "node:test";
+import { chat } from "@tanstack/ai";
+import { jsonSchema, stepCountIs, streamText, tool } from "ai";
+import { runlog } from "@runlog/client";
+import * as aiSdk from "@runlog/client/ai-sdk";
+import * as tanstack from "@runlog/client/tanstack";
+import { startCluster } from "../../js/tests/stage.js";
+import { assertEachBeginsWithTheLast } from "./comparison.js";
+import { call, finish, inTurn, text, unique } from "./scripted-model.js";
+import { toolOf } from "./tanstack-agent.js";
+import { say } from "./tanstack-features.js";
+
+/** @type {Awaited<ReturnType<typeof startCluster>>} */
+let cluster;
+/** @type {import("@runlog/client").Runlog} */
+let log;
+const alive = setInterval(() => {}, 1000);
+before(async () => {
+  cluster = await startCluster();
+  log = runlog(cluster.urls);
+});
+after(() => (clearInterval(alive), cluster.stop()));
+
+const large = "S".repeat(1_200_000);
+
+/**
+ * threadOf returns a function that runs one turn of a new thread.
+ * @param {(run: any) => Promise<unknown>} agent
+ */
+function threadOf(agent) {
+  const threadId = crypto.randomUUID();
+  const turn = async (/** @type {unknown} */ content, /** @type {any} */ input = { messages: [{ id: unique("q"), role: "user", content }] }) => {
+    const run = await log.record((run) => agent(Object.assign(run, { input })), { threadId, input });
+    return { runId: run.runId, ...(await run.done) };
+  };
+  return Object.assign(turn, { history: () => log.history(threadId) });
+}
+
+/**
+ * failsOnce returns an agent that fails after its first result. The retry of its run reads all steps from their records.
+ * @param {(run: any) => Promise<unknown>} agent
+ */
+const failsOnce = (agent) => async (/** @type {any} */ run) => {
+  const result = await agent(run);
+  return run.step("afterwards", () => (run.retryOf ? null : Promise.reject(new Error("once")))).then(() => result);
+};
+
+/**
+ * @param {string} failed
+ * @param {(run: any) => Promise<unknown>} agent
+ */
+async function retried(failed, agent) {
+  const { runId } = await log.retry(failed);
+  const { status, result, error } = await (await log.record(agent, { runId })).done;
+  assert.deepEqual([status, error], ["completed", undefined]);
+  return /** @type {any} */ (result);
+}
+
+describe("the AI SDK", { concurrency: 4 }, () => {
+  const inputSchema = jsonSchema({ type: "object" });
+  /** @type {any} */
+  const tools = {
+    search: { type: "provider", id: "test.search", args: {}, isProviderExecuted: true, supportsDeferredResults: true, inputSchema },
+    look: tool({ inputSchema, execute: () => "seen" }), pay: tool({ inputSchema, needsApproval: true, execute: () => "paid" }),
+  };
+  const agentOf = (/** @type {any} */ model, more = {}) => (/** @type {any} */ run) => aiSdk.invoke(run, streamText, { model, tools, stopWhen: stepCountIs(9), ...more });
+  const search = (/** @type {string} */ toolCallId) => call("search", {}, { toolCallId, providerExecuted: true });
+  const found = (/** @type {string} */ toolCallId) => ({ type: "tool-result", toolCallId, toolName: "search", result: { toolCallId } });
+  const promptsOf = (/** @type {any} */ model) => JSON.parse(JSON.stringify(model.doStreamCalls.map((/** @type {any} */ { prompt }) => ({ prompt }))));
+
+  /** @type {Record<string, any[][]>} */
+  const scripts = {
+    "two searches at once": [[search("a"), search("b"), found("b"), ...text("half"), found("a"), call("look")], text("done")],
+    "a result in the next answer": [[search("a"), call("look"), ...text("wait")], [found("a"), ...text("done")]],
+    "a result two answers later": [[search("a"), call("look")], [call("look")], [...text("here"), found("a"), ...text("done")]],
+    "an answer that is only a result": [[search("a"), call("look")], [found("a")]],
+  };
+  for (const [name, script] of Object.entries(scripts)) {
+    it(`keeps the results of the provider in their places: ${name}`, async () => {
+      const answers = [...script, text("two"), text("three")], [alone, model] = [inTurn(...answers), inTurn(...answers)];
+      const turn = threadOf(agentOf(model)), messages = /** @type {any[]} */ ([]);
+      for (const content of ["One", "Two", "Three"]) {
+        messages.push({ role: "user", content });
+        messages.push(...(await streamText({ model: alone, tools, stopWhen: stepCountIs(9), messages }).responseMessages));
+        assert.equal((await turn(content)).status, "completed");
+      }
+      assertEachBeginsWithTheLast(promptsOf(model));
+      assert.deepEqual(promptsOf(model), promptsOf(alone));
+    });
+  }
+
+  it("keeps the order that approvals have given to results", async () => {
+    const model = inTurn([call("pay", { n: 1 }), call("pay", { n: 2 }), call("look")], text("done"), text("two")), turn = threadOf(agentOf(model));
+    await turn("One");
+    const resume = (await turn.history()).interrupts.map(({ interruptId }, i) => ({ interruptId, status: "resolved", payload: { approved: i > 0 } }));
+    await turn(undefined, { messages: [], resume });
+    await turn("Two");
+    assert.equal(model.doStreamCalls.length, 3);
+    assertEachBeginsWithTheLast(promptsOf(model));
+  });
+
+  /** @type {Record<string, object>} */
+  const ends = { interrupted: finish("interrupted"), "without a reason": { ...finish("other"), finishReason: { unified: "other" }, usage: { inputTokens: {}, outputTokens: {} } } };
+  for (const [name, end] of Object.entries(ends)) {
+    it(`withdraws an answer that ends ${name}`, async () => {
+      const agent = agentOf(inTurn([...text("half"), end], [...text("half"), end], [...text("half"), end], text("whole")), { streamRetries: 1 });
+      const turn = threadOf(agent), { runId, status } = await turn("One");
+      assert.equal(status, "failed");
+      await retried(runId, agent);
+      assert.match((await turn.history()).messages.map(({ content }) => content).join("|"), /^One\|whole \w+$/);
+    });
+  }
+
+  const providerMetadata = { test: { signature: large } };
+  /** @type {Record<string, any[]>} */
+  const signed = {
+    file: [{ type: "file", mediaType: "image/png", data: { type: "data", data: "A".repeat(1_000_000) }, providerMetadata }],
+    text: [{ type: "text-start", id: "0" }, { type: "text-delta", id: "0", delta: "Look", providerMetadata }, { type: "text-end", id: "0", providerMetadata }],
+    call: [call("look", {}, { providerMetadata })],
+  };
+  for (const [name, answer] of Object.entries(signed)) {
+    it(`stores a ${name} with a large signature`, async () => {
+      const agent = failsOnce(agentOf(inTurn(answer, text("done")))), turn = threadOf(agent);
+      const { runId, error } = await turn("One");
+      assert.match(String(error), /once/);
+      const [{ content }] = await (await retried(runId, agent)).steps;
+      assert.ok(content[0].providerMetadata.test.signature === large);
+      assert.ok(JSON.stringify(await aiSdk.toModelMessages(await turn.history())).includes(large));
+    });
+  }
+
+  it("fails only the run that has an unreadable attachment", async () => {
+    const model = inTurn(text("done")), turn = threadOf(agentOf(model));
+    assert.equal((await turn([{ type: "image", source: { type: "url", value: "no url", mimeType: "image/png" } }])).status, "failed");
+    assert.equal((await turn("Then without it")).status, "completed");
+    assert.match(JSON.stringify(promptsOf(model)), /left out/);
+  });
+});
+
+describe("TanStack AI", { concurrency: 4 }, () => {
+  const tools = [toolOf("look", () => "seen"), toolOf("pay", () => "paid", { needsApproval: true })];
+  const end = (finishReason = "stop") => ({ type: "RUN_FINISHED", finishReason });
+  const calls = (/** @type {string} */ toolCallName, /** @type {string} */ toolCallId = crypto.randomUUID()) =>
+    [{ type: "TOOL_CALL_START", toolCallId, toolCallName }, { type: "TOOL_CALL_ARGS", toolCallId, delta: "{}" }, { type: "TOOL_CALL_END", toolCallId }];
+
+  /** @param {any[][]} answers */
+  function agentOf(...answers) {
+    /** @type {any[]} */
+    const prompts = [];
+    const adapter = {
+      kind: "text", name: "scripted", model: "script", "~types": {},
+      /** @param {any} request */
+      async *chatStream({ messages, runId, threadId }) {
+        prompts.push({ messages: messages.map((/** @type {any} */ { role, content, toolCallId, toolCalls, thinking }) => ({ role, content: content || null, toolCallId, calls: toolCalls?.map((/** @type {any} */ { id }) => id), thinking })) });
+        for (const chunk of [{ type: "RUN_STARTED" }, ...(answers.shift() ?? [])]) yield chunk.type.startsWith("RUN_") ? { ...chunk, runId, threadId } : chunk;
+      },
+    };
+    return Object.assign((/** @type {any} */ run) => tanstack.invoke(run, chat, /** @type {any} */ ({ adapter, tools, debug: false })), { prompts });
+  }
+
+  it("withdraws an answer without an end", async () => {
+    const agent = agentOf(say("half"), [...say("whole"), end()]), turn = threadOf(agent), { runId, status } = await turn("One");
+    assert.equal(status, "failed");
+    assert.equal(await retried(runId, agent), "whole");
+    assert.deepEqual((await turn.history()).messages.map(({ content }) => content), ["One", "whole"]);
+  });
+
+  it("gives ids to calls without one", async () => {
+    const agent = agentOf([...calls("look", ""), ...calls("look", ""), end("tool_calls")], [...say("done"), end()], [...say("two"), end()]), turn = threadOf(agent);
+    for (const content of ["One", "Two"]) assert.equal((await turn(content)).status, "completed");
+    assert.deepEqual((await turn.history()).messages.filter(({ role }) => role === "tool").map(({ content }) => content), ["seen", "seen"]);
+    assertEachBeginsWithTheLast(agent.prompts);
+  });
+
+  it("keeps the order that approvals have given to results", async () => {
+    const agent = agentOf([...calls("pay"), ...calls("look"), end("tool_calls")], [...say("done"), end()], [...say("two"), end()]), turn = threadOf(agent);
+    await turn("One");
+    await turn(undefined, { messages: [], resume: (await turn.history()).interrupts.map(({ interruptId }) => ({ interruptId, status: "resolved", payload: { approved: true } })) });
+    await turn("Two");
+    assert.equal(agent.prompts.length, 3);
+    assertEachBeginsWithTheLast(agent.prompts);
+  });
+
+  it("stores reasoning with a large signature", async () => {
+    const thought = [
+      { type: "REASONING_MESSAGE_START", messageId: "r", role: "reasoning" }, { type: "REASONING_MESSAGE_CONTENT", messageId: "r", delta: "hm" }, { type: "REASONING_MESSAGE_END", messageId: "r" },
+      { type: "REASONING_ENCRYPTED_VALUE", subtype: "message", entityId: "r", encryptedValue: large },
+    ];
+    const model = agentOf([...thought, ...calls("look"), end("tool_calls")], say("half"), [...say("done"), end()]);
+    await retried((await threadOf(model)("One")).runId, model);
+    assert.deepEqual(model.prompts.map((prompt) => JSON.stringify(prompt).includes(large)), [false, true, true]);
+  });
+});

@@ -1,0 +1,61 @@
+// The value of a model call repeats texts of its events, such as signatures and arguments. An append has room for only one
+// large event. So the value can refer to a text of an event in the place of a copy.
+
+/** The only member of a reference. It has the path of the text in the list of the step's events. */
+const reference = "runlog.textAt";
+
+const longText = 16_000;
+
+/** What all events of an append except the largest may have together. The rest of the MiB is for the record's other members. */
+const room = 1_000_000;
+
+/**
+ * needsSharing reports whether the append of a step can be too large. Other values stay whole, because earlier versions of
+ * this package cannot read references.
+ * @param {unknown} value
+ * @param {string[]} events
+ */
+export function needsSharing(value, events) {
+  if (!events.some(({ length }) => length > longText)) return false;
+  const sizes = [JSON.stringify(value), ...events].map((json) => new TextEncoder().encode(json).length).sort((a, b) => b - a);
+  return sizes.slice(1).reduce((sum, size) => sum + size) > room;
+}
+
+/**
+ * withReferences returns a value without the long texts that some events have.
+ * @template T
+ * @param {T} value
+ * @param {unknown[]} events
+ * @returns {T}
+ */
+export function withReferences(value, events) {
+  /** @type {Map<unknown, Array<string | number>>} */
+  const paths = new Map();
+  mapped(events, (part, path) => void (typeof part === "string" && part.length > longText && paths.set(part, path)));
+  return mapped(value, (part) => paths.has(part) && { [reference]: paths.get(part) });
+}
+
+/**
+ * withTexts returns the value that `withReferences` has got.
+ * @param {any} value
+ * @param {any[]} events
+ */
+export const withTexts = (value, events) => mapped(value, (part) => {
+  const text = Array.isArray(part?.[reference]) && part[reference].reduce((/** @type {any} */ holder, /** @type {string} */ key) => holder?.[key], events);
+  return typeof text === "string" && text;
+});
+
+/**
+ * mapped copies plain data, and replaces the parts for which a function returns something.
+ * @param {any} value
+ * @param {(part: any, path: Array<string | number>) => unknown} replacement
+ * @param {Array<string | number>} [path]
+ * @returns {any}
+ */
+function mapped(value, replacement, path = []) {
+  const replaced = replacement(value, path);
+  if (replaced) return replaced;
+  if (Array.isArray(value)) return value.map((part, i) => mapped(part, replacement, [...path, i]));
+  if (!value || Object.getPrototypeOf(value) !== Object.prototype) return value;
+  return Object.fromEntries(Object.entries(value).map(([key, part]) => [key, mapped(part, replacement, [...path, key])]));
+}
