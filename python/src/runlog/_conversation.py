@@ -8,6 +8,7 @@ NOT_ANSWERED = '{"status":"interrupted","reason":"not_answered"}'
 """What a model sees for a call that has no result in the log."""
 
 _KINDS = ("image", "audio", "video", "document")
+_LEFT_OUT = {"type": "text", "text": "[left out: an attachment that could not be read]"}
 
 
 def without_untrusted(messages: list[Any]) -> list[Any]:
@@ -19,6 +20,29 @@ def _is_untrusted(message: object) -> bool:
     if not isinstance(message, dict) or message.get("role") not in ("system", "developer"):
         return False
     return isinstance(metadata := message.get("metadata"), dict) and "runlog.untrusted" in metadata
+
+
+def readable(messages: list[Json]) -> list[Json]:
+    """Puts a note in the place of each attachment that no model can read, except in the last message.
+
+    That message fails its run. The conversation keeps it, and the runs after it must not fail, too.
+    """
+    return [*map(with_notes, messages[:-1]), *messages[-1:]]
+
+
+def with_notes(message: Json) -> Json:
+    """Returns a message with notes in the place of the attachments that no model can read."""
+    if message["role"] != "user" or not isinstance(message.get("content"), list):
+        return message
+    return message | {"content": [*map(noted, message["content"])]}
+
+
+def noted(part: Json) -> Json:
+    """Returns a content part, or a note if no model can read it."""
+    try:
+        return part if part.get("type") == "text" or source_of(part) else _LEFT_OUT
+    except ValueError:
+        return _LEFT_OUT
 
 
 def source_of(part: Json) -> tuple[str, Json]:

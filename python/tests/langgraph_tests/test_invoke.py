@@ -216,6 +216,7 @@ def completion(request: httpx.Request) -> httpx.Response:
             call = {"index": index, "id": f"call_{uuid.uuid4().hex}", "type": "function"}
             deltas.append({"tool_calls": [{**call, "function": {"name": name, "arguments": "{}"}}]})
     chunks = [{"id": "chatcmpl-1", "model": "m", "choices": [{"index": 0, "delta": delta}]} for delta in deltas]
+    chunks.append({"id": "chatcmpl-1", "model": "m", "choices": [{"index": 0, "delta": {}, "finish_reason": "stop"}]})
     body = "".join(f"data: {json.dumps(chunk)}\n\n" for chunk in chunks) + "data: [DONE]\n\n"
     return httpx.Response(200, text=body, headers={"Content-Type": "text/event-stream"})
 

@@ -49,8 +49,6 @@ async def responses(last: dict[str, Any]) -> AsyncIterator[bytes]:
     yield sse({"type": "response.output_text.delta", "output_index": 1, "delta": f"{point}: "})
     await ledger.reach(point)
     yield sse({"type": "response.output_text.delta", "output_index": 1, "delta": id})
-    if last.get("content") == "break off":
-        return
     content = [{"type": "output_text", "text": f"{point}: {id}", "annotations": []}]
     message = {"type": "message", "id": f"msg_{id}", "role": "assistant", "status": "completed", "content": content}
     arguments = '{"input":"Hello"}' if called_tools(last) == ["expert"] else "{}"

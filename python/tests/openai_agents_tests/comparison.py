@@ -146,6 +146,7 @@ class World:
                 return turn
             asked = {one["id"]: one["metadata"]["openai-agents"] for one in await stage.interrupts()}
             turn.asked.append(sorted(f"{one['agent']} {one['tool']} {one['arguments']}" for one in asked.values()))
+            assert len(turn.asked) < 10, "a question is asked again and again"
             answers = [{"interruptId": id, "payload": feature.decide(one["tool"])} for id, one in asked.items()]
             input = {"resume": [{**answer, "status": "resolved"} for answer in answers]}
 

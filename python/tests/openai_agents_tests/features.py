@@ -42,9 +42,9 @@ SETTINGS = Row("dynamic instructions, `is_enabled`, `tool_choice`, `tool_use_beh
 HOOKS = Row("`RunHooks` and `AgentHooks`", note="a new host calls them again")
 TYPES = Row("`output_type`", note="the message has the JSON")
 LIMITS = Row("`max_turns` and `error_handlers`", note="an answer with `include_in_history=False` is not shown")
-CUT_OFF = Row("an answer that a token limit cuts off", note="the text so far is the answer")
+CUT_OFF = Row("an answer that a token limit cuts off", note="the text so far is the answer, unless the SDK raises")
 CHAT = Row("Chat Completions models", note="other providers count tokens only with `include_usage=True`")
-HOSTED = Row("hosted tools, such as web search", note="part of the model call. Later runs get only the answer's text")
+HOSTED = Row("hosted tools, such as web search", note="part of the model call. Readers do not see them")
 HANDOFFS = Row("handoffs, `on_handoff`, input filters, nested history", note="a filter does not change the transcript")
 APPROVALS = Row("`needs_approval`, also in `as_tool` agents and on MCP servers")
 MCP = Row("MCP servers", note="connect them before `invoke`")
@@ -173,7 +173,7 @@ def chat_completions(world: World) -> Agent[Any]:
     return world.agent("desk", script, tools=[tool(world, "pay", needs_approval=True)], chat=True)
 
 
-@feature(HOSTED, texts=("Go",))
+@feature(HOSTED)
 def hosted_tools(world: World) -> Agent[Any]:
     mcp = HostedMCPTool({"type": "mcp", "server_label": "wiki", "connector_id": "wiki", "require_approval": "never"})
     return world.agent("desk", {"Go": Say("I found NONCE", searches=True)}, tools=[WebSearchTool(), mcp])
@@ -218,7 +218,7 @@ def approvals(world: World) -> Agent[Any]:
         return True
 
     tools = [tool(world, "look"), tool(world, "pay", needs_approval=True), tool(world, "wipe", needs_approval=always)]
-    script = {"transfer_to_billing": call("look", "pay", "wipe")}
+    script = {"transfer_to_billing": call("pay", "wipe", "look")}
     return world.agent(
         "desk", {"Go": call("transfer_to_billing")}, handoffs=[world.agent("billing", script, tools=tools)]
     )

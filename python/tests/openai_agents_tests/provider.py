@@ -24,6 +24,10 @@ class Say:
     calls: tuple[tuple[str, dict[str, Any]], ...] = ()
     status: str = "completed"
     searches: bool = False
+    compacts: bool = False
+    """The answer also has a compaction, and a commentary before its message."""
+    ids: tuple[str, ...] = ()
+    """Those of the calls, in place of unique ones."""
 
 
 def call(*names: str, **arguments: Any) -> Say:
@@ -34,6 +38,8 @@ class Provider:
     def __init__(self, reach: Callable[[str], Awaitable[None]]) -> None:
         """`reach` is called in the middle of each answer."""
         self.reuses_ids = False
+        self.faults: list[str] = []
+        """Each spoils one answer: it `ends` before its last event, its connection `breaks`, or the server `fails`."""
         self.prompts: list[Any] = []
         self.answers = 0
         """The number of answers that were sent to their end."""
@@ -46,7 +52,9 @@ class Provider:
         """The keys of a script are the user's last text, or the name of the last tool with a result."""
         self._scripts[name] = script or {}
         http: Any = httpx.AsyncClient(transport=httpx.MockTransport(self._respond))
-        client = AsyncOpenAI(api_key="none", base_url="http://127.0.0.1/v1", http_client=http, max_retries=0)
+        client = AsyncOpenAI(
+            api_key="none", base_url="http://127.0.0.1/v1", http_client=http, max_retries=len(self.faults)
+        )
         return (OpenAIChatCompletionsModel if chat else OpenAIResponsesModel)(name, client)
 
     def labelled(self, value: Any) -> str:
@@ -56,7 +64,7 @@ class Provider:
         body = json.loads(request.content)
         streams, _ = body.pop("stream", False), body.pop("stream_options", None)
         items = body.pop("input", None) or body.pop("messages")
-        self.prompts.append(prompt := {**body, "input": _essence(items)})
+        self.prompts.append(prompt := {**body, "input": items})
         nonce, label = f"nonce{uuid.uuid4().hex}", hashlib.sha256(self.labelled(prompt).encode()).hexdigest()[:8]
         self.labels[nonce] = label
         say = self._scripts[body["model"]].get(_cue(items), f"{body['model']} answers NONCE")
@@ -65,16 +73,24 @@ class Provider:
             {"call_id": f"call_{n}" + ("" if self.reuses_ids else nonce), "name": name, "arguments": json.dumps(given)}
             for n, (name, given) in enumerate(say.calls)
         ]
+        for one, id in zip(calls, say.ids, strict=False):
+            one["call_id"] = id
         form = _completion if request.url.path.endswith("completions") else _response
         whole, events = form(body["model"], nonce, say, calls)
 
+        fault = self.faults.pop(0) if self.faults else None
+
         async def stream() -> AsyncIterator[bytes]:
-            for event in events:
+            for event in events[:-1] if fault else events:
                 self.answers += event is events[-1]
                 yield sse(event)
                 await self._reach(label)
+            if fault == "breaks":
+                raise httpx.RemoteProtocolError("peer closed connection without sending complete message body")
+            if fault == "fails":
+                yield sse({"error": {"type": "server_error", "message": "try again"}})
 
-        if streams:
+        if streams or fault:
             return httpx.Response(200, content=stream())
         await self._reach(label)
         self.answers += 1
@@ -86,17 +102,20 @@ def _response(model: str, nonce: str, say: Say, calls: list[Any]) -> tuple[Any, 
     summary = [{"type": "summary_text", "text": f"I think: {text}"}]
     content = [{"type": "output_text", "text": text, "annotations": []}]
     search = {"type": "web_search_call", "id": f"ws_{nonce}", "status": "completed"}
+    compaction = {"type": "compaction", "id": f"cmp_{nonce}", "encrypted_content": nonce * 40_000}
+    message = {"type": "message", "id": f"msg_{nonce}", "role": "assistant", "status": say.status, "content": content}
+    commentary = message | {"id": f"msg_0{nonce}", "phase": "commentary"}
     output = [
         {"type": "reasoning", "id": f"rs_{nonce}", "summary": summary, "encrypted_content": nonce},
         *[search | {"action": {"type": "search", "query": "news"}}] * say.searches,
-        {"type": "message", "id": f"msg_{nonce}", "role": "assistant", "status": say.status, "content": content},
+        *([compaction, commentary, message | {"phase": "final_answer"}] if say.compacts else [message] * bool(text)),
         *({"type": "function_call", "id": f"fc_{n}{nonce}", **one} for n, one in enumerate(calls)),
     ]
     response = {"id": f"resp_{nonce}", "model": model, "status": say.status, "output": output, "usage": USAGE}
     return response, [
         {"type": "response.output_item.added", "output_index": 0, "item": {**output[0], "summary": []}},
         {"type": "response.reasoning_summary_text.delta", "output_index": 0, "delta": summary[0]["text"]},
-        {"type": "response.output_text.delta", "output_index": 1, "delta": text},
+        {"type": "response.output_text.delta", "output_index": 1, "delta": text * (1 + say.compacts)},
         {"type": f"response.{say.status}", "response": response},
     ]
 
@@ -119,16 +138,3 @@ def _cue(items: list[Any]) -> str:
         names |= {one["id"]: one["function"]["name"] for item in items for one in item.get("tool_calls") or ()}
         return str(names.get(id))
     return str(last.get("content"))
-
-
-def _essence(items: list[Any]) -> list[Any]:
-    """Leaves out what means nothing to a model: the order of parallel results, and the form of its own texts."""
-    essence: list[Any] = []
-    for item in items:
-        if item.get("role") == "assistant" and isinstance(item.get("content"), list):
-            item = {"role": "assistant", "content": "".join(part["text"] for part in item["content"])}
-        at = len(essence)
-        while "output" in item and at and "output" in essence[at - 1] and essence[at - 1]["call_id"] > item["call_id"]:
-            at -= 1
-        essence.insert(at, item)
-    return essence

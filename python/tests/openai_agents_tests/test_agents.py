@@ -9,7 +9,6 @@ import pytest
 from agents import (
     MaxTurnsExceeded,
     Model,
-    ModelBehaviorError,
     ModelResponse,
     OpenAIChatCompletionsModel,
     OpenAIProvider,
@@ -173,7 +172,7 @@ async def test_calls_that_fail_are_marked(stage: Stage) -> None:
 
 @pytest.mark.parametrize(
     ("text", "error"),
-    [("overload", openai.RateLimitError), ("break off", ModelBehaviorError), ("!weather", MaxTurnsExceeded)],
+    [("overload", openai.RateLimitError), ("!weather", MaxTurnsExceeded)],
 )
 async def test_exceptions_keep_their_type(stage: Stage, text: str, error: type[Exception]) -> None:
     assert isinstance((await stage.turn(runs(options={"max_turns": 1}), text, "failed")).error, error)

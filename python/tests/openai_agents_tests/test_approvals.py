@@ -4,7 +4,7 @@ import asyncio
 from typing import Any
 
 import pytest
-from agents import Agent, RunHooks, function_tool
+from agents import Agent, RunContextWrapper, RunHooks, Runner, function_tool
 from comparison import World
 from features import as_tool, tool
 from provider import call
@@ -169,6 +169,8 @@ async def test_a_tool_that_was_cut_off_does_not_run_again(stage: Stage, inner: b
 
 @pytest.mark.parametrize("reuses_ids", [False, True])
 async def test_the_model_knows_what_the_failed_run_has_done_later(stage: Stage, reuses_ids: bool) -> None:
+    if reuses_ids and hasattr(RunContextWrapper(None), "_tool_invocations"):
+        pytest.skip("this version of the SDK refuses an id that the same run has used")
     world = World()
     world.provider.reuses_ids = reuses_ids
     tools = [tool(world, "pay", "paid", needs_approval=True), tool(world, "mail", "sent")]
@@ -178,3 +180,18 @@ async def test_the_model_knows_what_the_failed_run_has_done_later(stage: Stage, 
     await stage.turn(agent, await reply(stage, YES))
     assert last_results(world) == await stage.contents("tool") == ["paid", "sent"]
     assert [result.get("metadata") for result in await stage.messages("tool")] == [None, None]
+
+
+async def test_the_agent_that_continues_owns_the_approvals(stage: Stage, monkeypatch: pytest.MonkeyPatch) -> None:
+    """Newer versions of the SDK ask again about an approval that belongs to another object."""
+    world, owners, run_alone = World(), list[bool](), Runner.run
+    desk = world.agent("desk", {"Go": call("pay")}, tools=[tool(world, "pay", needs_approval=True)])
+
+    def run_and_note(agent: Any, state: Any, **options: Any) -> Any:
+        owners.extend(item.agent is agent for item in state.get_interruptions())
+        return run_alone(agent, state, **options)
+
+    await stage.turn(lambda run: invoke(run, desk), "Go", "waiting")
+    monkeypatch.setattr(Runner, "run", run_and_note)
+    await stage.turn(lambda run: invoke(run, desk), answer(*await stage.interrupts(), True))
+    assert owners == [True]

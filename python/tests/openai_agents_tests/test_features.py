@@ -52,7 +52,8 @@ async def test_the_same_with_and_without_runlog(stage: Stage, name: str) -> None
     async with mcp_server() if feature.needs_mcp else contextlib.nullcontext() as mcp:
         await (alone := World(mcp)).alone(feature)
         expected = alone.observed()
-        assert all("Tripwire" in turn.outcome for turn in alone.turns if isinstance(turn.outcome, str))
+        expected_error = "ModelBehaviorError" if name == "token_limit" else "Tripwire"  # newer versions raise that
+        assert all(expected_error in turn.outcome for turn in alone.turns if isinstance(turn.outcome, str))
         for kills in (False, True):
             stage.thread_id += f":{kills}"
             await (world := World(mcp, kills=kills)).with_runlog(feature, stage)

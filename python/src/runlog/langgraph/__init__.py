@@ -1,6 +1,5 @@
 """LangGraph on runlog. Checkpoints are step records, so a new host continues at the last checkpoint."""
 
-from . import _continuing as _continuing
 from ._invoke import checkpointer, invoke
 from ._tool_node import durable_tools
 

@@ -13,6 +13,7 @@ from ._answers import Answers, are_equal, consent_in, forbids_effect
 from ._format import Stored
 from ._isolation import interrupt_id
 from ._messages import calls_in, member_of, messages_in
+from ._private import ERROR
 from ._store import Change
 
 _OF_THE_GRAPH = ("graph", "after", "call", "usage", "firstRunId")
@@ -114,7 +115,7 @@ class BegunCalls:
                 case ["context", _, "", call_id, stored] if call_id in self.asked.keys() - self._made:
                     self.asked[call_id].context = [*self.asked[call_id].context, stored]
                 case ["writes", *_, writes]:
-                    self._read_messages([self._load(value) for _, channel, value in writes if channel != "__error__"])
+                    self._read_messages([self._load(value) for _, channel, value in writes if channel != ERROR])
 
     def _start_with(self, effects: Mapping[str, Json]) -> None:
         self.asked |= {call_id: BegunCall(**members) for call_id, members in effects.items()}

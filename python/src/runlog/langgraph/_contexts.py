@@ -22,6 +22,7 @@ from .._errors import RunlogError
 from .._events import Json
 from ._display import node_namespace
 from ._format import Operation, Stored, Value
+from ._private import ERROR, INTERRUPT
 from ._store import Store
 
 
@@ -117,7 +118,7 @@ class Contexts(BaseCallbackHandler):
             if namespace is None:
                 return []
             cut_off = any(
-                channel == "__interrupt__" or (channel == "__error__" and not isinstance(value, Exception))
+                channel == INTERRUPT or (channel == ERROR and not isinstance(value, Exception))
                 for channel, value in writes
             )
             return self._end(self._nodes.pop(namespace), cut_off=cut_off)

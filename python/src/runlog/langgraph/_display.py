@@ -19,6 +19,7 @@ from .._steps._execution import Execution
 from ._corrections import Correction, withdrawal_events
 from ._input import is_call, writer_of
 from ._known import Changes, Known, Lists
+from ._private import ERROR, INTERRUPT
 from ._shown import Shown, content_of, name_calls, shown_of
 
 ASIDE = "langgraph.aside"
@@ -115,6 +116,13 @@ class Display(BaseCallbackHandler):
         if (namespace := self._nodes.pop(run_id, None)) and not isinstance(error, ParentCommand):
             self.withdraw(namespace)
 
+    def restart(self, run_id: uuid.UUID) -> None:
+        """Withdraws the text of a model call that begins again."""
+        with self._lock:
+            if answer := self._answers.get(run_id):
+                answer.message.withdraw()
+                self._answers[run_id] = _Answer(answer.namespace, self._new_message())
+
     def withdraw(self, namespace: str = "") -> None:
         """Withdraws the text of a node that has not finished, or of all nodes."""
         for answer in self._take_answers(namespace):
@@ -141,7 +149,7 @@ class Display(BaseCallbackHandler):
     def of_writes(self, namespace: str, writes: Sequence[tuple[str, Any]], task_id: str, task_path: str = "") -> Output:
         """Returns what belongs to the writes of a node. `namespace` is that of its graph."""
         read = self._read.pop(task_id, {})
-        if any(channel in ("__error__", "__interrupt__") for channel, _ in writes):
+        if any(channel in (ERROR, INTERRUPT) for channel, _ in writes):
             self.withdraw(task_id)
             return Output()
         if task_path.endswith(START):  # the input of a graph

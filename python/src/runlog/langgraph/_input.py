@@ -6,7 +6,7 @@ from typing import Any
 
 from langchain_core.messages import AIMessage, BaseMessage, HumanMessage, ToolMessage
 
-from .._conversation import NOT_ANSWERED, source_of
+from .._conversation import NOT_ANSWERED, noted, readable, source_of, with_notes
 from .._events import Json, to_text
 from ._messages import calls_in
 
@@ -28,7 +28,7 @@ def parts_of(content: Any, before: Any) -> str | list[Json]:
         if isinstance(block, str) or block.get("type") == "text":
             parts.append({"type": "text", "text": block if isinstance(block, str) else block["text"]})
         elif isinstance(before, list):
-            parts += [part for part in before if _block(part) == block][:1]
+            parts += [part for part in before if _block(noted(part)) == block][:1]
     return parts
 
 
@@ -57,7 +57,7 @@ def writer_of(message: Json, run_ids: Collection[str]) -> str | None:
 
 def from_conversation(messages: Sequence[Json], conversation: Sequence[Json]) -> list[BaseMessage]:
     """Converts some messages of a conversation. An answer brings the results of its calls."""
-    return [converted for message in messages for converted in _converted(message, conversation)]
+    return [converted for message in readable([*messages]) for converted in _converted(message, conversation)]
 
 
 def without_known(input: Sequence[Any], conversation: Sequence[Json], state: Sequence[BaseMessage]) -> list[Any]:
@@ -66,13 +66,13 @@ def without_known(input: Sequence[Any], conversation: Sequence[Json], state: Seq
     An answer has another id in the state, so the model would get it twice.
     """
     by_id, ids, messages = {one["id"]: one for one in conversation}, {one.id for one in state}, list[Any]()
-    for one in input:
+    for at, one in enumerate(input, 1):
         is_listed = isinstance(one, dict) and one == by_id.get(one.get("id"))
         if not is_listed or one["role"] in ("system", "developer"):
             messages.append(one)
         elif one["role"] in ("user", "assistant") and one["id"] not in ids:
             is_known = one["role"] == "assistant" and any(is_answer(one, old) for old in state)
-            messages += [] if is_known else _converted(one, conversation)
+            messages += [] if is_known else _converted(one if at == len(input) else with_notes(one), conversation)
     return messages
 
 

@@ -29,12 +29,13 @@ from ._display import ASIDE, Display
 from ._draining import Draining
 from ._earlier_calls import EarlierCalls
 from ._input import from_conversation, is_answer, owed_results, unseen, without_known, writer_of
-from ._isolation import streaming_handler
 from ._late import LateMessages
+from ._private import INTERRUPT, streaming_handler
 from ._reopening import Reopening
 from ._saver import Saver
 from ._shown import question_text, result_for_caller
 from ._store import Store
+from ._streams import Streams
 from ._tool_node import check_durable, check_names
 from ._tools import ToolCalls
 from ._untracked import Limits
@@ -306,14 +307,14 @@ class _Invocation:
         """Runs the graph, and returns whether it has paused."""
         # A node that a drain holds back has not begun for the later handlers.
         handlers = [self._draining, self._display, calls, self._contexts, self._usage, self._limits]
-        config = merge_configs(self._config, {"callbacks": [*handlers, streaming_handler()]})
+        config = merge_configs(self._config, {"callbacks": [*handlers, Streams(self._display), streaming_handler()]})
         # With `sync`, no node begins before its checkpoint is stored.
         parts = self._graph.astream(input, config, context=context, stream_mode="updates", durability="sync")
         is_paused = False
         try:
             with calls.as_current():
                 async for part in parts:
-                    for interrupt in part.get("__interrupt__", ()) if isinstance(part, dict) else ():
+                    for interrupt in part.get(INTERRUPT, ()) if isinstance(part, dict) else ():
                         self._ask(interrupt, calls.asking.get(interrupt.id))
                         is_paused = True
         except asyncio.CancelledError:

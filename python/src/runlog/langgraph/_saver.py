@@ -23,8 +23,8 @@ from ._display import Display, Output
 from ._draining import Draining
 from ._effects import insert_untold, told_by
 from ._format import Operation, Stored, Value
-from ._isolation import context_of
 from ._late import LateMessages
+from ._private import ERROR, INTERRUPT, RESUME, context_of, continue_at_checkpoints
 from ._store import Store
 from ._threads import wait_for
 from ._untracked import Limits, without_shell
@@ -142,7 +142,7 @@ class Saver(BaseCheckpointSaver[int]):
         ]
         operations: list[Operation] = [["writes", *_place_of(config), get_checkpoint_id(config), task_id, dumped]]
         for channel, value in writes:
-            if channel == "__interrupt__" and isinstance(value, list | tuple):
+            if channel == INTERRUPT and isinstance(value, list | tuple):
                 operations.append(["ask", [interrupt.id for interrupt in value if hasattr(interrupt, "id")]])
         operations += told_by(writes, self.store.state.effects)
         operations += self.contexts.end_node(task_id, writes) if self.contexts else []
@@ -178,7 +178,7 @@ class Saver(BaseCheckpointSaver[int]):
     def _with_edits(self, namespace: str, writes: Sequence[tuple[str, Any]], task_id: str) -> Sequence[tuple[str, Any]]:
         """A guardrail can change a message in place and return nothing. LangGraph's result has that edit."""
         edited = self._display.edited_in_place(task_id) if self._display else []
-        if not edited or any(channel in ("messages", "__error__", "__interrupt__") for channel, _ in writes):
+        if not edited or any(channel in ("messages", ERROR, INTERRUPT) for channel, _ in writes):
             return writes
         self._edited.add(namespace)
         return [*writes, ("messages", edited)]
@@ -194,7 +194,7 @@ class Saver(BaseCheckpointSaver[int]):
         """A node that fails keeps its newest answer. It gets that answer again, and would use it for two questions."""
         answers = self.store.state.node_answers
         for task_id, channel, value in writes:
-            if channel != "__resume__" or (checkpoint_id, task_id) not in answers:
+            if channel != RESUME or (checkpoint_id, task_id) not in answers:
                 yield task_id, channel, value
             elif stored := answers[checkpoint_id, task_id]:
                 yield task_id, channel, self.load(stored)
@@ -238,3 +238,6 @@ def _place_of(config: RunnableConfig) -> tuple[str, str]:
 
 def _config(thread: str, namespace: str, id: str) -> RunnableConfig:
     return {"configurable": {"thread_id": thread, "checkpoint_ns": namespace, "checkpoint_id": id}}
+
+
+continue_at_checkpoints(Saver, Saver.first_step)

@@ -7,6 +7,7 @@ from dataclasses import dataclass
 from .._errors import RunlogError
 from .._events import Json
 from ._format import Operation, Stored
+from ._private import INTERRUPT, RESUME
 
 
 @dataclass(frozen=True)
@@ -63,7 +64,7 @@ class GraphState:
         for thread, namespace in self.checkpoints:
             if thread == thread_id and (newest := self.newest_checkpoint(thread, namespace)):
                 writes = self.writes.get((thread, namespace, newest), {})
-                if any(channel == "__interrupt__" for channel, _ in writes.values()):
+                if any(channel == INTERRUPT for channel, _ in writes.values()):
                     yield namespace, newest
 
     def apply(self, operation: Operation, run_id: str) -> None:
@@ -77,9 +78,9 @@ class GraphState:
                 for index, channel, value in writes:
                     if index < 0 or (task_id, index) not in saved:  # errors and interrupts replace earlier ones
                         saved[task_id, index] = channel, value
-                if any(channel == "__interrupt__" for _, channel, _ in writes):
+                if any(channel == INTERRUPT for _, channel, _ in writes):
                     self.paused_in[thread, namespace] = run_id
-                    answers = next((value for _, channel, value in writes if channel == "__resume__"), None)
+                    answers = next((value for _, channel, value in writes if channel == RESUME), None)
                     self.node_answers[checkpoint_id, task_id] = answers or self.node_answers.get(
                         (checkpoint_id, task_id)
                     )

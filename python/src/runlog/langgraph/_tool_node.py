@@ -20,7 +20,7 @@ from langgraph.pregel import Pregel
 from .._options import with_checked_options
 from .._runtime._agent_tasks import current_run
 from .._warnings import warn_once
-from ._isolation import checkpointer_of
+from ._private import checkpointer_of, set_blocking_wrapper, wrappers_of
 from ._saver import Saver
 from ._threads import require_thread, wait_around
 from ._tools import Execute, Result, calls_of
@@ -66,7 +66,7 @@ def check_names(graph: Pregel[Any, Any, Any, Any]) -> None:
 def check_durable(graph: Pregel[Any, Any, Any, Any]) -> None:
     """Raises ValueError if a ToolNode of the graph has no wrapper. Nothing could limit the time of its tools."""
     for name, node in graph.nodes.items():
-        if isinstance(node.bound, ToolNode) and getattr(node.bound, "_awrap_tool_call", None) is None:
+        if isinstance(node.bound, ToolNode) and wrappers_of(node.bound)[1] is None:
             raise ValueError(f"tool_timeout needs awrap_tool_call=durable_tools() in the ToolNode {name}")
 
 
@@ -90,12 +90,12 @@ class _Protection:
 
 def _connect(node: Any) -> None:
     """Makes a new ToolNode use `durable_tools` in synchronous calls, too."""
-    protections = [*_protections_in(getattr(node, "_awrap_tool_call", None))]
+    wrap_blocking, wrap_async = wrappers_of(node)
+    protections = [*_protections_in(wrap_async)]
     if not protections:
         return
     for protection in protections:
         protection.add_tools(node.tools_by_name)
-    wrap_blocking, wrap_async = node._wrap_tool_call, node._awrap_tool_call
     # create_agent has each middleware in both wrappers. A user's synchronous wrapper is in no other place.
     is_repeated = str(getattr(wrap_blocking, "__module__", "")).startswith("langchain.agents.")
 
@@ -107,7 +107,8 @@ def _connect(node: Any) -> None:
         return result
 
     # LangGraph searches the closure of a node's function for subgraphs. It would find this node again and again.
-    node.func, node._wrap_tool_call = functools.partial(_run_blocking, node.func), wrap
+    node.func = functools.partial(_run_blocking, node.func)
+    set_blocking_wrapper(node, wrap)
     setattr(node, _PROTECTIONS, protections)
 
 

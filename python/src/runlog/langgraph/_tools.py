@@ -42,8 +42,9 @@ from ._display import Display, node_namespace
 from ._draining import Draining
 from ._earlier_calls import EarlierCalls
 from ._format import Operation
-from ._isolation import checkpointer_of, interrupt_id, isolate, own_interrupt
+from ._isolation import interrupt_id, isolate, own_interrupt
 from ._messages import results_in
+from ._private import checkpointer_of
 from ._saver import Saver
 
 Result = ToolMessage | Command[Any]

@@ -11,6 +11,7 @@ from ._guardrails import durable_guardrails
 from ._handoffs import durable_handoff
 from ._invocation import Invocation
 from ._model import Proxy
+from ._private import current_agent, replace_current_agent, replace_open_calls
 from ._refusals import check_agent
 from ._tools import durable_tool
 
@@ -69,15 +70,9 @@ class Copies:
 
     def adopt(self, state: RunState[Any]) -> None:
         """Makes a run that has waited for approvals continue with the copies."""
-        assert state._current_agent is not None
-        self._invocation.agent = original_of(state._current_agent)
-        state._current_agent = self.agent(state._current_agent)
-        if answer := state._last_processed_response:
-            self._invocation.calls = [run.tool_call for run in answer.handoffs]
-            for function in answer.functions:
-                function.function_tool = self._tool(function.function_tool)
-            for run in answer.handoffs:
-                run.handoff = self._handoff(run.handoff)
+        original = self._invocation.agent = original_of(current_agent(state))
+        replace_current_agent(state, self.agent(original), lambda owner: original_of(owner) is original)
+        self._invocation.calls = replace_open_calls(state, self._tool, self._handoff)
 
     def _model(self, given: Any) -> Any:
         """The name of a model stays as it is, because the SDK derives default settings from it."""

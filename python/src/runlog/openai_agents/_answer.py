@@ -12,9 +12,8 @@ from openai.types.responses.response_usage import InputTokensDetails, OutputToke
 from .._events import Json
 from .._holding._live_message import LiveMessage
 from .._step import Attempt
-
-METADATA = "openai-agents"
-"""The member of an event's metadata with what the provider needs to get the item back in a later run."""
+from .._steps._execution import Execution
+from ._layout import IN_TRANSCRIPT, METADATA, layout_of
 
 _USAGE = ("input_tokens", "input_tokens_details", "output_tokens", "output_tokens_details", "total_tokens")
 _TEXT_DELTAS = ("response.output_text.delta", "response.refusal.delta")
@@ -24,8 +23,8 @@ _REASONING_DELTAS = ("response.reasoning_summary_text.delta", "response.reasonin
 class Answer:
     """One attempt at a model call. It has one assistant message, and one message for each reasoning item."""
 
-    def __init__(self, attempt: Attempt) -> None:
-        self._attempt = attempt
+    def __init__(self, attempt: Attempt, execution: Execution) -> None:
+        self._attempt, self._run_id = attempt, execution.hold.run_id
         self._places: defaultdict[object, int] = defaultdict(lambda: len(self._places))  # of reasoning items
         self._summaries: dict[int, int] = {}
         self._streamed: set[str] = set()
@@ -46,8 +45,8 @@ class Answer:
     def finish(self, value: Json) -> None:
         """Adds the events of the complete answer to the step."""
         items = value["output"]
-        # A provider rejects reasoning without the item after it, and the transcript has no calls of hosted tools.
-        whole = all(item["type"] in ("reasoning", "message", "function_call") for item in items)
+        # A provider rejects reasoning without the item after it. A reader without the layout lacks the other items.
+        whole = all(item["type"] in IN_TRANSCRIPT for item in items)
         for index, item in enumerate(item for item in items if item["type"] == "reasoning"):
             self._finish_reasoning(self._attempt.reasoning(index), item, whole)
         if messages := [item for item in items if item["type"] == "message"]:
@@ -55,10 +54,15 @@ class Answer:
             text = "".join(part.get("text") or part.get("refusal") or "" for part in parts)
             self._write_unless_streamed(self._attempt.text, text)
             self._attempt.end_metadata[self._attempt.text.id] = _metadata(messages[0], "id", "phase", "provider_data")
-        for item in items:
-            if item["type"] == "function_call":
-                metadata = _metadata(item, "id", "namespace", "provider_data")
-                self._attempt.call(item["call_id"], item["name"], item["arguments"], metadata)
+        calls = [item for item in items if item["type"] == "function_call"]
+        layout = layout_of(items, value.get("results"), self._run_id)
+        if items and (self._attempt.text.started or not calls):
+            self._attempt.text.start()
+            self._attempt.end_metadata.setdefault(self._attempt.text.id, {}).update(layout)
+            layout = {}
+        for item in calls:
+            metadata, layout = _metadata(item, "id", "namespace", "provider_data") | layout, {}
+            self._attempt.call(item["call_id"], item["name"], item["arguments"], metadata)
 
     def _finish_reasoning(self, message: LiveMessage, item: Json, whole: bool) -> None:
         parts = item.get("summary") or item.get("content") or ()
@@ -85,10 +89,25 @@ def answer_value(id: str | None, model: str, output: Sequence[TResponseOutputIte
     return {"id": id, "model": model, "output": items, "usage": tokens_of(usage)}
 
 
+def name_calls(items: list[Json], key: str) -> None:
+    """Some providers give calls no id, or one id for different calls. The log and the steps need one for each."""
+    named: dict[str, object] = {}
+    for at, item in enumerate(items):
+        if item["type"] == "function_call":
+            call = item["name"], item["arguments"]
+            if not item.get("call_id") or named.setdefault(item["call_id"], call) != call:
+                item["call_id"] = f"call_{key[:24]}_{at}"
+
+
 def response_of(value: Json) -> ModelResponse:
     """Returns the answer in the value of a step."""
     output = [_restore_item(item) for item in value["output"]]
     return ModelResponse(output=output, usage=usage_of(value["usage"]), response_id=value["id"])
+
+
+def as_input(items: list[Json]) -> list[Any]:
+    """Returns the items of an answer as the SDK gives them to the next model call."""
+    return response_of({"id": None, "output": items, "usage": {}}).to_input_items()
 
 
 def last_events(value: Json) -> list[TResponseStreamEvent]:

@@ -16,8 +16,8 @@ from .._run import Run
 from .._step import Step
 from .._steps._execution import Execution
 from .._steps._function_task import perform
-from ._answer import METADATA
 from ._late import LateMessages
+from ._layout import METADATA
 from ._state import dump_state, load_state, paused_tools
 
 _STEP = "%approvals"

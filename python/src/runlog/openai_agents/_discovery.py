@@ -8,6 +8,8 @@ from typing import Any
 
 from agents import Agent, FunctionTool, Handoff
 
+from ._private import agent_of_handoff, agent_of_tool, function_of
+
 
 def agents_in(agent: Agent[Any]) -> list[Agent[Any]]:
     """Returns an agent, and all agents to which its tools and handoffs refer."""
@@ -26,7 +28,7 @@ def team_of(agent: Agent[Any], *, as_tools: bool = True) -> list[Agent[Any]]:
     found = [agent]
     for one in found:
         reached: list[Any] = [target for handoff in one.handoffs for target in targets_of(handoff)]
-        reached += [getattr(tool, "_agent_instance", None) for tool in one.tools if as_tools]
+        reached += [agent_of_tool(tool) for tool in one.tools if as_tools]
         for new in reached:
             if new is not None and all(new is not old for old in found):
                 found.append(new)
@@ -35,7 +37,7 @@ def team_of(agent: Agent[Any], *, as_tools: bool = True) -> list[Agent[Any]]:
 
 def targets_of(handoff: Agent[Any] | Handoff[Any, Any]) -> list[Agent[Any]]:
     """Returns the agents to which a handoff can lead."""
-    known = handoff if isinstance(handoff, Agent) else handoff._agent_ref and handoff._agent_ref()
+    known = handoff if isinstance(handoff, Agent) else agent_of_handoff(handoff)
     if isinstance(known, Agent):
         return [known]
     return [found for found in _reachable(handoff, into_agents=False) if isinstance(found, Agent)]
@@ -56,7 +58,7 @@ def _references_of(value: object) -> Iterator[object]:
     if isinstance(value, Agent):
         yield from (*value.tools, *value.handoffs)
     elif isinstance(value, FunctionTool):
-        yield getattr(value.on_invoke_tool, "_invoke_tool_impl", value.on_invoke_tool)
+        yield function_of(value)
     elif isinstance(value, Handoff):
         yield value.on_invoke_handoff
     elif isinstance(value, types.FunctionType):

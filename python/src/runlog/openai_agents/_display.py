@@ -105,7 +105,7 @@ class Display:
 
     async def _show_answer(self, value: Json) -> None:
         async def show(step: Step) -> None:
-            Answer(step._work).finish(value)
+            Answer(step._work, self._execution).finish(value)
 
         await perform(self._execution, "%answer", show)
 

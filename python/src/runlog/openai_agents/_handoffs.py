@@ -2,7 +2,6 @@
 
 import copy
 import inspect
-import weakref
 from collections.abc import Callable
 from typing import Any
 
@@ -10,17 +9,18 @@ from agents import Agent, Handoff, HandoffInputData, RunContextWrapper
 
 from .._step import Attempt
 from .._steps._scopes import escape
-from ._answer import METADATA
 from ._discovery import targets_of
 from ._display import Display
 from ._invocation import Invocation
+from ._layout import METADATA
+from ._private import agent_of_handoff, set_agent_of_handoff
 
 
 def durable_handoff(
     invocation: Invocation, handoff: Handoff[Any, Any], copy_of: Callable[[Agent[Any]], Agent[Any]]
 ) -> Handoff[Any, Any]:
     """Returns a copy of a handoff whose `on_handoff` runs once, and that leads to the copy of its agent."""
-    targets = targets_of(handoff)
+    targets, is_fixed = targets_of(handoff), bool(agent_of_handoff(handoff))
 
     async def invoke(context: RunContextWrapper[Any], arguments: str) -> Agent[Any]:
         chosen: list[Agent[Any]] = []
@@ -43,15 +43,15 @@ def durable_handoff(
             )
             if invocation.display:
                 invocation.display.has_result(id)
-        found = chosen or [agent for agent in targets if names == [agent.name] or (names and handoff._agent_ref)]
+        found = chosen or [agent for agent in targets if names == [agent.name] or (names and is_fixed)]
         # A handoff of the user's own class can make its agent. Only its function can make that agent again.
         return copy_of(found[0] if len(found) == 1 else await handoff.on_invoke_handoff(context, arguments))
 
     copied = copy.copy(handoff)
     copied.on_invoke_handoff = invoke
     copies = [copy_of(agent) for agent in targets]
-    if handoff._agent_ref:
-        copied._agent_ref = weakref.ref(copies[0])
+    if is_fixed:
+        set_agent_of_handoff(copied, copies[0])
     if invocation.display and (input_filter := handoff.input_filter or invocation.config.handoff_input_filter):
         copied.input_filter = _showing_results(invocation.display, input_filter)
     return copied

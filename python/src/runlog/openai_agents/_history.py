@@ -2,20 +2,21 @@
 
 import json
 import re
-from collections.abc import Iterator
+from collections import defaultdict
+from collections.abc import Iterator, Mapping
 from typing import Any
 
-from agents.models.fake_id import FAKE_RESPONSES_ID
-
-from .._conversation import NOT_ANSWERED, source_of
+from .._conversation import NOT_ANSWERED, readable, source_of
 from .._events import Json
-from ._answer import METADATA
+from ._answer import as_input
+from ._layout import in_order, items_of, layout_in, own_metadata
 from ._outputs import for_the_model
+from ._private import FAKE_RESPONSES_ID
 
 
 def last_handoff(messages: list[Json]) -> str | None:
     """Returns the name of the agent to which the last handoff has led."""
-    names = (_own_metadata(message).get("handoff") for message in reversed(messages) if message["role"] == "tool")
+    names = (own_metadata(message).get("handoff") for message in reversed(messages) if message["role"] == "tool")
     return next(filter(None, names), None)
 
 
@@ -31,47 +32,61 @@ def _sent(call_id: str) -> str:
     return re.sub(r"(--r?\d+)+$", "", call_id)
 
 
-def input_items(messages: list[Json]) -> list[Any]:
-    """Converts AG-UI messages. Each call gets a result, and signed reasoning stands directly before its answer."""
+def input_items(
+    messages: list[Json], stored: Mapping[str, Json] | None = None, *, reasoning_ids: bool = True
+) -> list[Any]:
+    """Converts AG-UI messages. Each call gets a result. `stored` has the items to which their layouts refer."""
     results = {message["toolCallId"]: message for message in messages if message["role"] == "tool"}
-    reasoning: dict[str, list[Json]] = {}  # by the id of the answer
+    reasoning: defaultdict[str, list[Json]] = defaultdict(list)  # by the id of the answer
     for message in messages:
-        if message["role"] == "reasoning" and (own := _own_metadata(message)):
-            signature = {"encrypted_content": message["encryptedValue"]} if message.get("encryptedValue") else {}
-            item = {"type": "reasoning", "summary": [], **own, **signature}
-            reasoning.setdefault(message["id"].rpartition("-reasoning-")[0], []).append(item)
+        if message["role"] == "reasoning":
+            reasoning[message["id"].rpartition("-reasoning-")[0]].append(message)
 
     items: list[Json] = []
-    for message in messages:
+    last_results = slice(0)
+    for message in readable(messages):
         if message["role"] in ("system", "developer", "user"):
             items.append({"role": message["role"], "content": _content(message.get("content") or "")})
-        elif message["role"] == "assistant" and (message.get("content") or message.get("toolCalls")):
-            items += _answer_items(message, reasoning.get(message["id"], []))
-            items += [_result_item(call["id"], results.get(call["id"])) for call in message.get("toolCalls", ())]
+        elif message["role"] == "assistant":
+            items[last_results] = in_order(items[last_results], layout_in(message))
+            thoughts, calls = reasoning[message["id"]], message.get("toolCalls") or ()
+            exact = items_of(message, thoughts, stored or {})
+            items += _plain_items(message, thoughts) if exact is None else as_input(exact)
+            items += [_result_item(call["id"], results.get(call["id"])) for call in calls]
+            last_results = slice(len(items) - len(calls), len(items))
+    for item in items:
+        if item.get("type") == "reasoning" and not reasoning_ids:
+            item.pop("id", None)
     return items
 
 
-def _answer_items(message: Json, reasoning: list[Json]) -> Iterator[Json]:
-    """OpenAI accepts the id of an item only together with its reasoning, and reasoning only with the item's id."""
-    yield from reasoning
+def _plain_items(message: Json, thoughts: list[Json]) -> Iterator[Json]:
+    """Converts an answer without a layout.
+
+    OpenAI accepts the id of an item only together with its reasoning, and reasoning only with the item's id.
+    """
+    reasoning = [one for one in thoughts if own_metadata(one) and (message.get("content") or message.get("toolCalls"))]
+    for one in reasoning:
+        signature = {"encrypted_content": one["encryptedValue"]} if one.get("encryptedValue") else {}
+        yield {"summary": [], **own_metadata(one), **signature, "type": "reasoning"}
     if text := message.get("content"):
-        own = _own_metadata(message)  # with Chat Completions, only this form stays in one message with the calls
+        own = own_metadata(message)  # with Chat Completions, only this form stays in one message with the calls
         if own and (reasoning or own.get("id") == FAKE_RESPONSES_ID):
             content = [{"type": "output_text", "text": text, "annotations": []}]
-            yield {"type": "message", "role": "assistant", "status": "completed", "content": content, **own}
+            yield {**own, "type": "message", "role": "assistant", "status": "completed", "content": content}
         else:
-            yield {"role": "assistant", "content": text}
-    for call in message.get("toolCalls", ()):
-        own = {name: value for name, value in _own_metadata(call).items() if reasoning or name != "id"}
+            yield {"role": "assistant", "content": text} | ({"phase": own["phase"]} if "phase" in own else {})
+    for call in message.get("toolCalls") or ():
+        own = {name: value for name, value in own_metadata(call).items() if reasoning or name != "id"}
         name, arguments = call["function"]["name"], call["function"]["arguments"]
-        yield {"type": "function_call", "call_id": call["id"], "name": name, "arguments": arguments or "{}", **own}
+        yield {**own, "type": "function_call", "call_id": call["id"], "name": name, "arguments": arguments or "{}"}
 
 
 def _result_item(call_id: str, result: Json | None) -> Json:
     output: Any = NOT_ANSWERED
-    if result and _own_metadata(result).get("parts"):
+    if result and own_metadata(result).get("parts"):
         output = [{**part, "type": f"input_{part['type']}"} for part in json.loads(result["content"])]
-    elif result and _own_metadata(result).get("json"):
+    elif result and own_metadata(result).get("json"):
         output = for_the_model(json.loads(result["content"]))
     elif result:
         output = _content(result["content"])
@@ -95,7 +110,3 @@ def _part(part: Json) -> Json:
         name = part.get("filename") or (part.get("metadata") or {}).get("filename") or kind
         return {"type": "input_file", "file_data": value, "filename": name}
     return {"type": "input_file", "file_id" if source["type"] == "file" else "file_url": value}
-
-
-def _own_metadata(message: Json) -> Json:
-    return dict((message.get("metadata") or {}).get(METADATA) or {})

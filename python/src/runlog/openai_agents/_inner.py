@@ -11,7 +11,6 @@ from typing import Any
 
 from agents import Agent, Model, ModelResponse, RunResult, RunState
 from agents.items import TResponseStreamEvent
-from agents.run import AgentRunner, get_default_agent_runner, set_default_agent_runner
 from pydantic_core import to_json
 
 from .._errors import StepInterrupted
@@ -23,8 +22,10 @@ from .._warnings import warn_once
 from ._agents import Copies, config_of, original_of
 from ._answer import last_events, response_of
 from ._invocation import Invocation, current_caller
-from ._model import Ask, Proxy, Stream, model_step
+from ._model import Ask, Proxy, model_step
+from ._private import AgentRunner, get_default_agent_runner, set_default_agent_runner, set_last_agent
 from ._session import DurableSession
+from ._stream import Stream
 
 _PREFIX = "%agent:"  # no name of a user's step begins like this, because `%` is escaped
 _CALLS_WITHOUT_STEPS = ("computer_call", "shell_call", "local_shell_call", "apply_patch_call", "custom_tool_call")
@@ -54,7 +55,7 @@ class _Runner(AgentRunner):
 
 
 def _with_the_users_agent(result: RunResult) -> RunResult:
-    result._last_agent = original_of(result.last_agent)
+    set_last_agent(result, original_of(result.last_agent))
     return result
 
 
@@ -122,13 +123,10 @@ class _InnerModel(Proxy):
         ends: list[TResponseStreamEvent] = []
 
         async def ask(stream: Stream) -> Json:
-            async for event in self.original.stream_response(*arguments, **options):
-                stream.add(event)
-                if event is stream.end:
-                    ends.append(event)
-                else:
-                    events.put_nowait(event)
-            return stream.value()
+            def take(event: TResponseStreamEvent) -> None:
+                (ends.append if event is stream.end else events.put_nowait)(event)
+
+            return await stream.read(self.original.stream_response(*arguments, **options), take)
 
         step = asyncio.create_task(self._step(ask))
         step.add_done_callback(lambda _: events.put_nowait(None))

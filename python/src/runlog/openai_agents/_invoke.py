@@ -26,7 +26,9 @@ from ._history import after_call, input_items, last_handoff
 from ._inner import watch_runner
 from ._invocation import Caller, Invocation, current_caller
 from ._late import LateMessages
+from ._layout import stored_items
 from ._model import DurableModel
+from ._private import current_agent
 from ._refusals import check_run, checked_names
 
 
@@ -67,7 +69,12 @@ async def invoke(
     copies.agent(agent)  # checks it, and the agents to which it hands off
 
     messages = run.messages if allow_untrusted_instructions else without_untrusted(run.messages)
-    input = options.pop("input") if "input" in options else input_items(messages)
+
+    async def history() -> list[Any]:
+        with_ids = config.reasoning_item_id_policy != "omit"
+        return input_items(messages, await stored_items(run._execution, messages), reasoning_ids=with_ids)
+
+    input = options.pop("input") if "input" in options else await history()
     if isinstance(input, list) and not allow_untrusted_instructions:  # the host can pass `run.messages` on
         input = without_untrusted(input)
     first = _named(agent, last_handoff(messages), agent) if start_with_last_agent else agent
@@ -78,7 +85,7 @@ async def invoke(
     if state := await approvals.answered():
         later = after_call(messages, approvals.call_id)
         if any(message["role"] == "assistant" for message in later):  # a run that failed has gone on from this state
-            first, input = _named(agent, last_handoff(later), state._current_agent or agent), input_items(messages)
+            first, input = _named(agent, last_handoff(later), current_agent(state)), await history()
             late.placed = []
         else:
             copies.adopt(state)

@@ -4,19 +4,23 @@ import asyncio
 from collections.abc import AsyncIterator, Callable, Coroutine
 from typing import Any
 
-from agents import Model, ModelBehaviorError, ModelResponse
-from agents.items import TResponseOutputItem, TResponseStreamEvent
+from agents import Model, ModelResponse
+from agents.items import TResponseStreamEvent
 
 from .._errors import StepFailed
 from .._events import Json
+from .._retry import Backoff
 from .._runtime._calling import in_loop
 from .._step import Step, current_attempt, current_step
 from .._steps._function_task import Options, perform
-from ._answer import Answer, answer_value, response_of, tokens_of
+from ._answer import Answer, name_calls, response_of
 from ._display import Display
 from ._invocation import Invocation, for_the_sdk
+from ._layout import order_of_results
+from ._private import MODEL_HOOKS
+from ._stream import Stream, usage_of_model
 
-Ask = Callable[["Stream"], Coroutine[Any, Any, Json]]
+Ask = Callable[[Stream], Coroutine[Any, Any, Json]]
 """Makes a model call, and returns the value of its step. It tells the stream what the model has reported."""
 
 
@@ -25,8 +29,11 @@ async def model_step(invocation: Invocation, model: Model, ask: Ask) -> Json:
     execution, name, caller = invocation.execution, f"{invocation.prefix}model", asyncio.get_running_loop()
 
     made: list[Stream] = []
+    # An inner agent streams only if its caller wants that. That caller has got the events already.
+    backoff = Backoff(attempts=2 if invocation.display else 1, delay=0, when=lambda _: made[-1].is_broken)
 
     async def call(step: Step) -> Json:
+        step._work.is_model_call = True
         made.append(stream := Stream(model))
         try:
             return await in_loop(caller, ask(stream))
@@ -37,12 +44,12 @@ async def model_step(invocation: Invocation, model: Model, ask: Ask) -> Json:
     def recall(record: Json) -> None:
         """Earlier versions have stored the tokens only in the value."""
         if not record.keys() & {"tookMs", "retried"} and (value := record.get("value")) and value["usage"]:
-            execution.note({"usage": _usage_of(value["model"], value["usage"])})
+            execution.note({"usage": usage_of_model(value["model"], value["usage"])})
 
     async def answer() -> Json:
         while True:
             try:
-                value: Json = await perform(execution, name, call, Options(recall=recall))
+                value: Json = await perform(execution, name, call, Options(backoff=backoff, recall=recall))
             except StepFailed as failure:
                 # After the failure of an earlier host, the call is made again, unless that host went another way.
                 if made or not execution.scopes.is_next(name):
@@ -65,10 +72,6 @@ class Proxy(Model):
         """The SDK asks models for abilities that are not part of the interface."""
         return getattr(self.original, name)
 
-    def get_retry_advice(self, request: Any) -> Any:
-        """Newer versions of the SDK ask this before they repeat a call."""
-        return self.__getattr__("get_retry_advice")(request)
-
     async def get_response(self, *arguments: Any, **options: Any) -> ModelResponse:
         return await self.original.get_response(*arguments, **options)
 
@@ -76,44 +79,12 @@ class Proxy(Model):
         return self.original.stream_response(*arguments, **options)
 
 
-class Stream:
-    """Collects the answer from the events of a model."""
-
-    def __init__(self, model: Model) -> None:
-        self._name = name if isinstance(name := getattr(model, "model", None), str) else ""
-        self.usage = _usage_of(self._name, {})
-        """The model and its tokens, as far as they are known. A call that fails can have some."""
-        self.end: Any = None
-        """The event with the whole answer. A token limit can have cut that answer off."""
-        self._items: list[TResponseOutputItem] = []  # some providers leave the output of the last event empty
-
-    def add(self, event: Any) -> None:
-        """Takes the next event. It raises if the model reports an error."""
-        if event.type in ("response.completed", "response.incomplete", "response.failed"):
-            self.usage = _usage_of(getattr(event.response, "model", "") or self._name, tokens_of(event.response.usage))
-        if event.type == "response.output_item.done":
-            self._items.append(event.item)
-        elif event.type in ("response.completed", "response.incomplete"):
-            self.end = event
-        elif event.type in ("response.failed", "error"):
-            reason = event.message if event.type == "error" else event.response.error
-            raise ModelBehaviorError(f"the model's answer ended with {event.type}: {reason}")
-
-    def value(self) -> Json:
-        """Returns the value of the step."""
-        if self.end is None:
-            raise ModelBehaviorError("the model's stream ended before its answer was complete")
-        response = self.end.response
-        return answer_value(response.id, getattr(response, "model", ""), response.output or self._items, response.usage)
-
-    def value_of(self, response: ModelResponse) -> Json:
-        """Returns the value of the step for an answer that came as a whole."""
-        self.usage = _usage_of(self._name, tokens_of(response.usage))
-        return answer_value(response.response_id, self._name, response.output, response.usage)
+def _passing_on(name: str) -> Any:
+    return property(lambda proxy: getattr(proxy.original, name))
 
 
-def _usage_of(model: str, tokens: Json) -> Json:
-    return ({"model": model} if model else {}) | tokens
+for _name in MODEL_HOOKS:
+    setattr(Proxy, _name, _passing_on(_name))
 
 
 class DurableModel(Proxy):
@@ -135,19 +106,32 @@ class DurableModel(Proxy):
     async def _ask(self, stream: Stream, arguments: tuple[Any, ...], options: dict[str, Any]) -> Json:
         attempt, checked = current_attempt.get(), self._display.input_is_checked
         assert attempt is not None
-        answer, guarded = Answer(attempt), self._invocation.has_output_guardrails
+        answer, guarded = Answer(attempt, self._invocation.execution), self._invocation.has_output_guardrails
         unshown: list[Any] = []
+
+        def show(event: Any) -> None:
+            unshown.append(event)
+            if checked.is_set() and not guarded:
+                for one in unshown:
+                    answer.stream(one)
+                unshown.clear()
+
+        async def streamed() -> Json:
+            return await stream.read(self.original.stream_response(*arguments, **options), show)
+
+        async def whole() -> Json:
+            return stream.value_of(await self.original.get_response(*arguments, **options))
+
+        # After a broken stream, the request is that of the SDK alone, which the provider's client repeats.
+        has_broken = self._invocation.execution.journal.failures[attempt.name] > 0
+        first, second = (whole, streamed) if has_broken else (streamed, whole)
         try:
-            async for event in self.original.stream_response(*arguments, **options):
-                stream.add(event)
-                unshown.append(event)
-                if checked.is_set() and not guarded:
-                    for one in unshown:
-                        answer.stream(one)
-                    unshown.clear()
-            value = stream.value()
-        except NotImplementedError:  # the model cannot stream
-            value = stream.value_of(await self.original.get_response(*arguments, **options))
+            value = await first()
+        except NotImplementedError:  # the model has only one of the two ways
+            value = await second()
+        name_calls(value["output"], attempt.step.key)
+        if order := order_of_results(options.get("input", [])):
+            value["results"] = order
         await checked.wait()
         if guarded and not any(item["type"] == "function_call" for item in value["output"]):
             return value | {"held": True}

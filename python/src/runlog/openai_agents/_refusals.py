@@ -19,6 +19,7 @@ from agents import (
 
 from ._discovery import agents_in, team_of, tool_names_in
 from ._invocation import Invocation
+from ._private import may_need_approval
 
 _HOSTED_TOOLS = (CodeInterpreterTool, FileSearchTool, ImageGenerationTool, WebSearchTool)  # part of a model call
 _OTHER_HISTORIES = ("session", "conversation_id", "previous_response_id", "auto_previous_response_id")
@@ -74,7 +75,7 @@ def _check_protection(tools: Iterable[Any], no_repeat: frozenset[str]) -> None:
 
 
 def _may_ask(agent: Agent[Any]) -> bool:
-    servers = (getattr(server, "_needs_approval_policy", False) for server in agent.mcp_servers)
+    servers = map(may_need_approval, agent.mcp_servers)
     return any(servers) or any(getattr(tool, "needs_approval", False) for tool in agent.tools)
 
 

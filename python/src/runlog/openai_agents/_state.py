@@ -6,11 +6,11 @@ import zlib
 from typing import Any
 
 from agents import Agent, RunState
-from agents.agent_tool_state import peek_agent_tool_run_result
 from pydantic_core import to_jsonable_python
 
 from .._events import Json
 from ._discovery import team_of
+from ._private import inner_results, original_input
 
 
 class Paused:
@@ -43,18 +43,12 @@ async def load_state(stored: str, agent: Agent[Any], context: Any) -> RunState[A
 
 def paused_tools(state: RunState[Any]) -> dict[str, Any]:
     """Returns the results of the agents that are tools and wait for approvals, by the ids of their calls."""
-    calls = (
-        [run.tool_call for run in state._last_processed_response.functions] if state._last_processed_response else []
-    )
-    results = {
-        call.call_id: peek_agent_tool_run_result(call, scope_id=state._agent_tool_state_scope_id) for call in calls
-    }
-    return {id: result for id, result in results.items() if result and result.interruptions}
+    return {id: result for id, result in inner_results(state).items() if result and result.interruptions}
 
 
 def _correct(data: Json, state: RunState[Any]) -> None:
     data["context"]["context"] = {}  # the SDK stores a dict itself, with all its secrets
-    data["original_input"] = state._original_input  # the SDK's form of assistant messages fails with Chat Completions
+    data["original_input"] = original_input(state)  # the SDK's form of assistant messages fails with Chat Completions
     paused = paused_tools(state)
     for call in (data["last_processed_response"] or {}).get("functions", ()):
         if "agent_run_state" in call:

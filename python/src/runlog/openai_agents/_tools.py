@@ -5,19 +5,7 @@ import inspect
 from typing import Any
 
 from agents import FunctionTool, Usage
-from agents.agent_tool_state import (
-    drop_agent_tool_run_result,
-    get_agent_tool_state_scope,
-    peek_agent_tool_run_result,
-    record_agent_tool_run_result,
-)
-from agents.tool import (
-    ToolErrorFunction,
-    default_tool_timeout_error_message,
-    invoke_function_tool,
-    resolve_function_tool_failure_error_function,
-    set_function_tool_failure_error_function,
-)
+from agents.tool import ToolErrorFunction
 from agents.tool_context import ToolContext
 
 from .._errors import STEP_TIMEOUT, Exited, StepFailed, StepInterrupted
@@ -25,10 +13,23 @@ from .._events import INTERRUPTED, TIMED_OUT, Json
 from .._runtime._exits import contained
 from .._step import Attempt
 from .._steps._scopes import escape
-from ._answer import METADATA, tokens_of, usage_of
+from ._answer import tokens_of, usage_of
 from ._guardrails import durable_guardrails
 from ._invocation import Invocation
+from ._layout import METADATA
 from ._outputs import HELD, decoded, encoded, for_the_model, has_parts, storable
+from ._private import (
+    agent_of_tool,
+    default_tool_timeout_error_message,
+    drop_agent_tool_run_result,
+    failure_function_of,
+    get_agent_tool_state_scope,
+    invoke_function_tool,
+    peek_agent_tool_run_result,
+    record_agent_tool_run_result,
+    set_failure_function,
+    set_usage,
+)
 from ._state import Paused, dump_state, load_state
 
 _INNER_USAGE = "innerUsage"  # the `usage` of a record counts for the run, and the inner steps have these tokens already
@@ -108,7 +109,7 @@ class _Call:
         shared, context.usage = context.usage, copy.deepcopy(context.usage)  # parallel tools add to it, too
         known = len(shared.request_usage_entries)
         if waiting := self._paused_agent():
-            waiting.to_state()._context.usage = context.usage
+            set_usage(waiting.to_state(), context.usage)
         try:
             output = await self._invoke(_marking_failures(tool, attempt))
         finally:
@@ -142,7 +143,7 @@ class _Call:
         try:
             return await contained(invoke_function_tool(function_tool=tool, context=context, arguments=self._arguments))
         except Exited as error:
-            if not (describe := resolve_function_tool_failure_error_function(tool)):
+            if not (describe := failure_function_of(tool)):
                 raise
             text = describe(context, error)
             return await text if inspect.isawaitable(text) else text
@@ -164,7 +165,7 @@ class _Call:
         if context.tool_call:
             drop_agent_tool_run_result(context.tool_call, scope_id=self._scope)
             if "paused" in outcome:
-                paused: Any = Paused(await load_state(outcome["paused"], self._tool._agent_instance, context.context))
+                paused: Any = Paused(await load_state(outcome["paused"], agent_of_tool(self._tool), context.context))
                 record_agent_tool_run_result(context.tool_call, paused, scope_id=self._scope)
         # The code around the agent reads the object. The model must get the same as before, even if it has an address.
         output = decoded(outcome, outcome["output"])
@@ -187,11 +188,11 @@ def _marking_failures(tool: FunctionTool, attempt: Attempt) -> FunctionTool:
 
         return mark
 
-    def describe_timeout(_context: Any, _error: Exception) -> str:
+    def describe_timeout(_context: Any, _error: Exception) -> Any:
         return default_tool_timeout_error_message(tool_name=tool.name, timeout_seconds=tool.timeout_seconds or 0)
 
     copied = copy.copy(tool)
     copied.timeout_error_function = marking(tool.timeout_error_function or describe_timeout)
-    if describe_failure := resolve_function_tool_failure_error_function(tool):
-        set_function_tool_failure_error_function(copied, marking(describe_failure))
+    if describe_failure := failure_function_of(tool):
+        set_failure_function(copied, marking(describe_failure))
     return copied

@@ -1,0 +1,145 @@
+"""All private names of LangGraph and LangChain that this package uses. The import fails if one of them is missing."""
+
+import copy
+import dataclasses
+import functools
+import itertools
+from collections.abc import Callable
+from typing import Any
+
+from langchain_core.callbacks import BaseCallbackHandler
+from langchain_core.language_models import BaseChatModel
+from langchain_core.runnables import RunnableConfig
+from langgraph.prebuilt import ToolNode
+from langgraph.types import Command
+
+from .._frameworks import Framework
+
+LANGGRAPH = Framework("langgraph", oldest="1.1", newest="1.2")
+LANGGRAPH.warn_if_untested()
+
+_names = LANGGRAPH.require(
+    "langgraph._internal._constants",
+    "CONFIG_KEY_CHECKPOINTER",
+    "CONFIG_KEY_RESUMING",
+    "CONFIG_KEY_RUNTIME",
+    "CONFIG_KEY_SCRATCHPAD",
+    "ERROR",
+    "INTERRUPT",
+    "RESUME",
+)
+# The channels to which LangGraph writes a node's exception, its questions and their answers.
+ERROR: str = _names.ERROR
+INTERRUPT: str = _names.INTERRUPT
+RESUME: str = _names.RESUME
+
+LANGGRAPH.require(
+    "langgraph._internal._scratchpad",
+    "PregelScratchpad.interrupt_counter",
+    "PregelScratchpad.resume",
+    "PregelScratchpad.subgraph_counter",
+)
+LANGGRAPH.require_in(ToolNode([]), "ToolNode", "_awrap_tool_call", "_wrap_tool_call", "func")
+LANGGRAPH.require_in(BaseChatModel, "BaseChatModel", "_agenerate_with_cache", "_generate_with_cache", "_should_stream")
+_Loop = LANGGRAPH.require("langgraph.pregel._loop", "PregelLoop._first").PregelLoop
+_Handler = LANGGRAPH.require("langgraph.pregel._messages", "StreamMessagesHandler").StreamMessagesHandler
+_handlers = LANGGRAPH.require("langchain_core.tracers._streaming", "_StreamingCallbackHandler")
+
+
+def checkpointer_of(config: RunnableConfig) -> object:
+    """Returns the checkpointer of the graph in which a node runs, or of the graphs around it."""
+    return config.get("configurable", {}).get(_names.CONFIG_KEY_CHECKPOINTER)
+
+
+def context_of(config: RunnableConfig) -> object:
+    """Returns the runtime context of the graph that reads its checkpoint with a config."""
+    return getattr(config["configurable"].get(_names.CONFIG_KEY_RUNTIME), "context", None)
+
+
+def renumber(config: RunnableConfig, answers: list[Any], first_subgraph: int) -> None:
+    """Changes a config, so that the next interrupts get these answers, and subgraphs count from a number."""
+    node = config["configurable"][_names.CONFIG_KEY_SCRATCHPAD]
+    own = dataclasses.replace(
+        node,
+        resume=[*node.resume, *answers],
+        interrupt_counter=itertools.count(len(node.resume)).__next__,
+        subgraph_counter=itertools.count(first_subgraph).__next__,
+    )
+    config["configurable"] = {**config["configurable"], _names.CONFIG_KEY_SCRATCHPAD: own}
+
+
+def wrappers_of(node: ToolNode) -> tuple[Any, Any]:
+    """Returns the `wrap_tool_call` and the `awrap_tool_call` of a node."""
+    return node._wrap_tool_call, node._awrap_tool_call
+
+
+def set_blocking_wrapper(node: ToolNode, wrapper: Any) -> None:
+    """Replaces the `wrap_tool_call` of a node."""
+    node._wrap_tool_call = wrapper
+
+
+def streaming_handler() -> BaseCallbackHandler:
+    """Returns a handler that makes models stream, and does not change how nodes run.
+
+    The stream mode `messages` does the same. But with it, LangGraph 1.2 raises errors that an `error_handler` has
+    handled.
+    """
+    handler: BaseCallbackHandler = _Handler(lambda _: None, subgraphs=True)
+    return handler
+
+
+def without_stream(model: BaseChatModel, options: dict[str, Any], *, is_async: bool) -> dict[str, Any] | None:
+    """Returns the options with which a call does not stream, if it streams only because of its handlers."""
+    plain = options | {"run_manager": (manager := copy.copy(options["run_manager"]))}
+    manager.handlers = [one for one in manager.handlers if not isinstance(one, _handlers._StreamingCallbackHandler)]
+    before, after = (model._should_stream(async_api=is_async, **one) for one in (options, plain))
+    return plain if before and not after else None
+
+
+def extend_model_calls(blocking: Callable[[Any], Any], awaiting: Callable[[Any], Any]) -> None:
+    """Decorates the methods that make one request of a chat model. They take its callbacks as `run_manager`."""
+    for name, decorate in (("_generate_with_cache", blocking), ("_agenerate_with_cache", awaiting)):
+        method = getattr(BaseChatModel, name)
+        setattr(BaseChatModel, name, functools.wraps(method)(decorate(method)))
+
+
+def continue_at_checkpoints(saver: type, first_step: Callable[[Any, str], int | None]) -> None:
+    """Makes the graphs with a class of checkpointers go on at their checkpoints as if the host had not changed.
+
+    LangGraph would run the finished nodes of a subgraph and a finished `error_handler` again, and readers would get
+    their messages twice. It would also begin to count `recursion_limit` again. It has no hook for any of this.
+    `first_step` gets the checkpointer and a namespace, and returns the step at which that count has begun.
+    """
+
+    def begin(loop: Any, call: Callable[[], Any]) -> Any:
+        settings, place = loop.config["configurable"], loop.checkpoint_config["configurable"]
+        if settings.get(_names.CONFIG_KEY_RESUMING, loop.input is None or isinstance(loop.input, Command)):
+            is_time_travel = settings.get("checkpoint_ns") in settings.get("checkpoint_map", ())
+            if loop.is_nested and not settings.get("checkpoint_id") and not is_time_travel:
+                loop.is_replaying = (
+                    False  # each subgraph gets `checkpoint_id=None`, and LangGraph only looks for the key
+                )
+            if (first := first_step(loop.checkpointer, place["checkpoint_ns"])) is not None:
+                loop.stop -= loop.step - first
+        return call()
+
+    def add_error_handlers(loop: Any, call: Callable[[], None]) -> None:
+        before = {*loop.tasks}
+        call()
+        loop._reapply_writes_to_succeeded_nodes({id: task for id, task in loop.tasks.items() if id not in before})
+
+    _extend_loop(saver, "_first", begin)
+    if hasattr(_Loop, "_resume_error_handlers_if_applicable"):  # since LangGraph 1.2
+        LANGGRAPH.require_in(_Loop, "PregelLoop", "_reapply_writes_to_succeeded_nodes")
+        _extend_loop(saver, "_resume_error_handlers_if_applicable", add_error_handlers)
+
+
+def _extend_loop(saver: type, name: str, around: Callable[[Any, Callable[[], Any]], Any]) -> None:
+    method = getattr(_Loop, name)
+
+    @functools.wraps(method)
+    def extended(loop: Any, *arguments: Any, **options: Any) -> Any:
+        call = functools.partial(method, loop, *arguments, **options)
+        return around(loop, call) if isinstance(loop.checkpointer, saver) else call()
+
+    setattr(_Loop, name, extended)

@@ -1,0 +1,178 @@
+"""All names of the SDK that its documentation does not promise. The import fails if one of them is missing."""
+
+import functools
+import weakref
+from collections.abc import AsyncIterator, Callable
+from contextvars import ContextVar
+from typing import TYPE_CHECKING, Any
+
+from agents import Agent, FunctionTool, Handoff, RunContextWrapper, RunResult, RunState, Usage, function_tool
+
+from .._frameworks import Framework
+
+SDK = Framework("openai-agents", oldest="0.10", newest="0.22")
+SDK.warn_if_untested()
+
+SDK.require(
+    "agents",
+    "FunctionTool._agent_instance",
+    "Handoff._agent_ref",
+    "RunResult._last_agent",
+    "RunState._agent_tool_state_scope_id",
+    "RunState._context",
+    "RunState._current_agent",
+    "RunState._current_step",
+    "RunState._last_processed_response",
+    "RunState._original_input",
+)
+SDK.require(
+    "agents.run_internal.run_steps",
+    "NextStepInterruption.interruptions",
+    "ProcessedResponse.functions",
+    "ProcessedResponse.handoffs",
+    "ProcessedResponse.interruptions",
+    "ToolRunFunction.function_tool",
+    "ToolRunFunction.tool_call",
+    "ToolRunHandoff.handoff",
+    "ToolRunHandoff.tool_call",
+)
+SDK.require_in(function_tool(lambda: None, name_override="probe"), "FunctionTool", "on_invoke_tool._invoke_tool_impl")
+
+_runs = SDK.require("agents.run", "AgentRunner", "get_default_agent_runner", "set_default_agent_runner")
+get_default_agent_runner, set_default_agent_runner = _runs.get_default_agent_runner, _runs.set_default_agent_runner
+if TYPE_CHECKING:
+    from agents.run import AgentRunner as AgentRunner
+else:
+    AgentRunner = _runs.AgentRunner
+
+_tools = SDK.require(
+    "agents.tool",
+    "default_tool_timeout_error_message",
+    "invoke_function_tool",
+    "resolve_function_tool_failure_error_function",
+    "set_function_tool_failure_error_function",
+)
+default_tool_timeout_error_message = _tools.default_tool_timeout_error_message
+invoke_function_tool = _tools.invoke_function_tool
+failure_function_of = _tools.resolve_function_tool_failure_error_function
+set_failure_function = _tools.set_function_tool_failure_error_function
+
+_inner_results = SDK.require(
+    "agents.agent_tool_state",
+    "drop_agent_tool_run_result",
+    "get_agent_tool_state_scope",
+    "peek_agent_tool_run_result",
+    "record_agent_tool_run_result",
+)
+drop_agent_tool_run_result = _inner_results.drop_agent_tool_run_result
+get_agent_tool_state_scope = _inner_results.get_agent_tool_state_scope
+peek_agent_tool_run_result = _inner_results.peek_agent_tool_run_result
+record_agent_tool_run_result = _inner_results.record_agent_tool_run_result
+
+FAKE_RESPONSES_ID: str = SDK.require("agents.models.fake_id", "FAKE_RESPONSES_ID").FAKE_RESPONSES_ID
+
+MODEL_HOOKS = ("_cleanup_on_run_end", "close", "get_retry_advice")
+"""Some versions of `Model` have these methods, which do nothing there. A proxy must pass them on."""
+
+
+def agent_of_tool(tool: object) -> Any:
+    """Returns the agent of a tool that `as_tool` has made, or None."""
+    return getattr(tool, "_agent_instance", None)
+
+
+def function_of(tool: FunctionTool) -> object:
+    """Returns the function whose closure has the user's function."""
+    return getattr(tool.on_invoke_tool, "_invoke_tool_impl", tool.on_invoke_tool)
+
+
+def agent_of_handoff(handoff: Handoff[Any, Any]) -> Any:
+    """Returns the agent of a handoff that `handoff` has made, or None."""
+    return handoff._agent_ref and handoff._agent_ref()
+
+
+def set_agent_of_handoff(handoff: Handoff[Any, Any], agent: Agent[Any]) -> None:
+    """Changes the agent that the SDK expects behind a handoff."""
+    handoff._agent_ref = weakref.ref(agent)
+
+
+def may_need_approval(mcp_server: object) -> bool:
+    """Reports whether a server has a `require_approval`."""
+    return bool(getattr(mcp_server, "_needs_approval_policy", False))
+
+
+def set_last_agent(result: RunResult, agent: Agent[Any]) -> None:
+    """Changes the `last_agent` of a result."""
+    result._last_agent = agent
+
+
+def current_agent(state: RunState[Any]) -> Agent[Any]:
+    """Returns the agent that continues a state."""
+    assert state._current_agent is not None
+    return state._current_agent
+
+
+def replace_current_agent(state: RunState[Any], agent: Agent[Any], is_replaced: Callable[[Agent[Any]], bool]) -> None:
+    """Makes another agent continue a state. It also gets the open approvals, whose owner the SDK finds by identity."""
+    state._current_agent = agent
+    for holder in (state._current_step, state._last_processed_response):
+        for item in getattr(holder, "interruptions", ()):
+            if is_replaced(item.agent):
+                item.agent = agent
+
+
+def replace_open_calls(state: RunState[Any], tool: Callable[[Any], Any], handoff: Callable[[Any], Any]) -> list[Any]:
+    """Replaces the tools and handoffs that the last answer of a state has called. It returns the calls of handoffs."""
+    if not (answer := state._last_processed_response):
+        return []
+    for function in answer.functions:
+        function.function_tool = tool(function.function_tool)
+    for run in answer.handoffs:
+        run.handoff = handoff(run.handoff)
+    return [run.tool_call for run in answer.handoffs]
+
+
+def inner_results(state: RunState[Any]) -> dict[str, Any]:
+    """Returns what the SDK keeps for each call in the last answer of a state: the result of an agent, or None."""
+    answer, scope = state._last_processed_response, state._agent_tool_state_scope_id
+    calls = [run.tool_call for run in answer.functions] if answer else []
+    return {call.call_id: peek_agent_tool_run_result(call, scope_id=scope) for call in calls}
+
+
+def original_input(state: RunState[Any]) -> Any:
+    """Returns the input with which the run of a state has begun."""
+    return state._original_input
+
+
+def set_usage(state: RunState[Any], usage: Usage) -> None:
+    """Makes a state count its tokens in another object."""
+    context: RunContextWrapper[Any] | None = state._context
+    assert context is not None
+    context.usage = usage
+
+
+chunk_reader: ContextVar[Callable[[Any], None] | None] = ContextVar("runlog_chunk_reader", default=None)
+"""Gets the chunks of a stream of Chat Completions, after None for its start.
+
+The SDK makes `response.completed` of any end of such a stream. Only the chunks show whether the answer is whole.
+"""
+
+
+def _pass_chunks_on() -> None:
+    module = SDK.require("agents.models.chatcmpl_stream_handler", "ChatCmplStreamHandler.handle_stream")
+    handle = module.ChatCmplStreamHandler.handle_stream.__func__
+
+    async def read(stream: AsyncIterator[Any], reader: Callable[[Any], None]) -> AsyncIterator[Any]:
+        reader(None)
+        async for chunk in stream:
+            reader(chunk)
+            yield chunk
+
+    @functools.wraps(handle)
+    def handle_stream(cls: type, response: Any, stream: Any, *arguments: Any, **options: Any) -> Any:
+        reader = chunk_reader.get()
+        return handle(cls, response, read(stream, reader) if reader else stream, *arguments, **options)
+
+    module.ChatCmplStreamHandler.handle_stream = classmethod(handle_stream)
+
+
+_pass_chunks_on()

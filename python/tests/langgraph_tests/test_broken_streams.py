@@ -1,0 +1,118 @@
+"""Each prompt begins with the one before, and half an answer never gets into one. The model is the real ChatOpenAI."""
+
+import itertools
+import json
+from collections.abc import Iterator
+from typing import Any
+
+import httpx
+import pytest
+from graphs import runs
+from langchain.agents import create_agent
+from langchain_core.tools import tool
+from langchain_openai import ChatOpenAI
+from langgraph.graph import START, MessagesState, StateGraph
+from langgraph.prebuilt import ToolNode, tools_condition
+from langgraph.types import interrupt
+
+from runlog.langgraph import durable_tools
+from stage import Stage, answer
+
+
+class Body(httpx.SyncByteStream, httpx.AsyncByteStream):
+    def __init__(self, text: str, breaks: bool) -> None:
+        self._text, self._breaks = text, breaks
+
+    def __iter__(self) -> Iterator[bytes]:
+        yield self._text.encode()
+        if self._breaks:
+            raise httpx.ReadError("connection reset")
+
+    async def __aiter__(self) -> Any:
+        for piece in self:
+            yield piece
+
+
+class Provider:
+    """Each of `faults` spoils one stream. The question `Go` gets calls."""
+
+    def __init__(self, *faults: str) -> None:
+        self.prompts: list[Any] = []
+        self._faults = [*faults]
+
+    def model(self, **options: Any) -> ChatOpenAI:
+        transport = httpx.MockTransport(self._respond)
+        options |= {"http_client": httpx.Client(transport=transport)}
+        options |= {"http_async_client": httpx.AsyncClient(transport=transport)}
+        return ChatOpenAI(model="m", api_key="none", base_url="http://127.0.0.1/v1", **options)
+
+    def _respond(self, request: httpx.Request) -> httpx.Response:
+        body = json.loads(request.content)
+        self.prompts.append(body["messages"])
+        number, names = len(self.prompts), ("pay", "look") if body["messages"][-1]["content"] == "Go" else ()
+        calls = [
+            {"index": at, "id": f"{name}{number}", "type": "function", "function": {"name": name, "arguments": "{}"}}
+            for at, name in enumerate(names)
+        ]
+        message = {"role": "assistant", "content": f"Answer {number}", "tool_calls": calls}
+        if not body.get("stream"):
+            return httpx.Response(200, json={"choices": [{"index": 0, "message": message, "finish_reason": "stop"}]})
+        fault = self._faults.pop(0) if self._faults else None
+        first, last = ({"choices": [{"index": 0, **one}]} for one in ({"delta": message}, _STOP))
+        chunks = {None: [first, last], "is empty": [], "fails": [first, {"error": {"message": "overloaded"}}]}
+        text = "".join(f"data: {json.dumps(chunk)}\n\n" for chunk in chunks.get(fault, [first]))
+        return httpx.Response(200, stream=Body(text, fault == "breaks"))
+
+
+_STOP = {"delta": {}, "finish_reason": "stop"}
+
+
+@tool
+def pay() -> str:
+    """Pays."""
+    return f"paid: {interrupt('Pay?')}"
+
+
+@tool
+def look() -> str:
+    """Looks."""
+    return "seen"
+
+
+def blocking(model: ChatOpenAI) -> Any:
+    graph = StateGraph(MessagesState)
+    graph.add_node("model", lambda state: {"messages": [model.invoke(state["messages"])]})
+    graph.add_node("tools", ToolNode([pay, look], awrap_tool_call=durable_tools()))
+    return graph.add_edge(START, "model").add_conditional_edges("model", tools_condition).add_edge("tools", "model")
+
+
+@pytest.mark.parametrize("build", [create_agent, lambda model: blocking(model).compile()], ids=["async", "blocking"])
+@pytest.mark.parametrize("fault", ["ends", "breaks", "fails", "is empty"])
+async def test_a_broken_stream_is_withdrawn_and_asked_again(stage: Stage, fault: str, build: Any) -> None:
+    outcome = await stage.turn(runs(build(Provider(fault).model())))
+    assert [outcome.result["messages"][-1].text] == await stage.contents("assistant") == ["Answer 2"]
+
+
+async def test_a_model_that_always_streams_fails_with_half_an_answer(stage: Stage) -> None:
+    outcome = await stage.turn(runs(create_agent(Provider("ends").model(streaming=True))), status="failed")
+    assert ("before its answer was complete" in str(outcome.error), await stage.messages("assistant")) == (True, [])
+
+
+async def test_each_prompt_begins_with_the_one_before(stage: Stage) -> None:
+    provider = Provider("ends")
+    agent = runs(blocking(provider.model()).compile())
+    await stage.turn(agent, "Go", "waiting")
+    for input in (answer(*await stage.interrupts(), True), "Thanks", "Bye"):
+        await stage.turn(agent, input)
+    assert len(provider.prompts) == 5
+    for before, after in itertools.pairwise(provider.prompts):
+        assert after[: len(before)] == before
+
+
+async def test_an_unreadable_attachment_fails_only_its_own_run(stage: Stage) -> None:
+    provider = Provider()
+    agent = runs(create_agent(provider.model()))
+    unreadable = {"messages": [{"id": "u", "role": "user", "content": [{"type": "binary", "mimeType": "image/png"}]}]}
+    assert "cannot read" in str((await stage.turn(agent, unreadable, "failed")).error)
+    await stage.turn(agent, "Then without it")
+    assert "left out" in str(provider.prompts)

@@ -1,0 +1,108 @@
+"""Each prompt begins with the one before, and half an answer never gets into one."""
+
+import itertools
+from typing import Any
+
+import httpx
+import openai
+import pytest
+from agents import RunConfig, Runner, handoff
+from comparison import World
+from features import tool
+from provider import Say, call
+
+from runlog.openai_agents import _answer, invoke
+from stage import Stage, answer
+
+
+def inputs(world: World) -> list[Any]:
+    return [prompt["input"] for prompt in world.provider.prompts]
+
+
+def check_law(world: World) -> None:
+    for before, after in itertools.pairwise(inputs(world)):
+        assert after[: len(before)] == before
+
+
+ANSWERS = {
+    "compaction and phases": Say("It is NONCE", compacts=True),
+    "hosted call without text": Say(searches=True),
+    "hosted call beside a call": Say(calls=(("look", {}),), searches=True),
+    "handoff before a call": call("transfer_to_billing", "look"),
+}
+
+
+@pytest.mark.parametrize("policy", [None, "omit"])
+@pytest.mark.parametrize("name", ANSWERS)
+async def test_later_runs_send_the_items_of_the_sdk_alone(stage: Stage, name: str, policy: Any) -> None:
+    def desk(world: World) -> Any:
+        billing = handoff(world.agent("billing"))
+        return world.agent("desk", {"Go": ANSWERS[name]}, tools=[tool(world, "look")], handoffs=[billing])
+
+    alone, world, history, config = World(), World(), list[Any](), RunConfig(reasoning_item_id_policy=policy)
+    for text in ("Go", "Thanks", "Bye"):
+        input = [*history, {"role": "user", "content": text}]
+        history = (await Runner.run(desk(alone), input, run_config=config)).to_input_list()
+        await stage.turn(lambda run: invoke(run, desk(world), run_config=config), text)
+    check_law(world)
+    assert world.provider.labelled(inputs(world)) == alone.provider.labelled(inputs(alone))
+    assert "news" not in str(await stage.messages())
+
+
+async def test_results_keep_the_order_that_approvals_have_given_them(stage: Stage) -> None:
+    world = World()
+    tools = [tool(world, "pay", needs_approval=True), tool(world, "look")]
+    desk = world.agent("desk", {"Go": call("pay", "look")}, tools=tools)
+    await stage.turn(lambda run: invoke(run, desk), "Go", "waiting")
+    for input in (answer(*await stage.interrupts(), True), "Thanks"):
+        await stage.turn(lambda run: invoke(run, desk), input)
+    check_law(world)
+
+
+async def test_answers_of_earlier_versions_have_no_layout(stage: Stage, monkeypatch: pytest.MonkeyPatch) -> None:
+    world = World()
+    desk = world.agent("desk", {"Go": call("look")}, tools=[tool(world, "look")])
+    monkeypatch.setattr(_answer, "layout_of", lambda *_: {})
+    for text in ("Go", "Thanks"):
+        await stage.turn(lambda run: invoke(run, desk), text)
+    check_law(world)
+
+
+@pytest.mark.parametrize("chat", [False, True])
+@pytest.mark.parametrize("faults", [["ends"], ["fails"], ["breaks"], ["breaks", "breaks"]], ids=" ".join)
+async def test_a_broken_stream_is_withdrawn_and_asked_again(stage: Stage, faults: list[str], chat: bool) -> None:
+    world = World()
+    world.provider.faults += faults
+    desk = world.agent("desk", chat=chat)
+    outcome = await stage.turn(lambda run: invoke(run, desk))
+    assert await stage.contents("assistant") == [f"desk answers {[*world.provider.labels][len(faults)]}"]
+    assert [outcome.result.final_output] == await stage.contents("assistant")
+
+
+async def test_a_connection_that_breaks_each_time_fails_as_with_the_sdk_alone(stage: Stage) -> None:
+    world = World()
+    desk = world.agent("desk")
+    world.provider.faults += ["breaks"] * 5
+    outcome = await stage.turn(lambda run: invoke(run, desk), status="failed")
+    assert isinstance(outcome.error, openai.APIConnectionError | httpx.TransportError)
+    assert (await stage.messages("assistant"), len(world.provider.prompts)) == ([], 2)
+
+
+@pytest.mark.parametrize("ids", [("", ""), ("same", "same")])
+async def test_calls_without_ids_of_their_own(stage: Stage, ids: tuple[str, ...]) -> None:
+    world = World()
+    script: Any = {"Go": Say(calls=(("look", {}), ("pay", {})), ids=ids)}
+    desk = world.agent("desk", script, tools=[tool(world, "look", "seen"), tool(world, "pay", "paid")])
+    for text in ("Go", "Thanks"):
+        await stage.turn(lambda run: invoke(run, desk), text)
+    assert sorted(await stage.contents("tool")) == ["paid", "seen"]
+    check_law(world)
+
+
+async def test_an_unreadable_attachment_fails_only_its_own_run(stage: Stage) -> None:
+    world = World()
+    desk = world.agent("desk")
+    unreadable = {"messages": [{"id": "u", "role": "user", "content": [{"type": "binary", "mimeType": "image/png"}]}]}
+    assert "cannot read" in str((await stage.turn(lambda run: invoke(run, desk), unreadable, "failed")).error)
+    await stage.turn(lambda run: invoke(run, desk), "Then without it")
+    assert "left out" in str(inputs(world))
