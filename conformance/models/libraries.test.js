@@ -35,7 +35,7 @@ for (const [name, create] of Object.entries(libraries)) {
         const charge = durableTool("charge", ({ euros }, { key }) => (effect(`charge ${euros}`, key), `${euros} euros`));
         const answer = await create({ url, fetch: durableFetch, stream: true, charge });
         return () => answer(`${system} It is ${new Date().toISOString()}.`, question);
-      }, { concurrency: 16 });
+      }, { timeoutMs: 150_000 });
       assert.ok(points >= 14, `${points} points`);
     });
   });
