@@ -64,7 +64,7 @@ export interface Histories {
 export interface HistoryOptions {
   /** Keeps only the newest messages that fit into this many characters, at least 1,000. Default: 10,000,000. */
   maxChars?: number;
-  /** By default, Anthropic gets its earlier thinking if the messages before that are as they were sent. Give `false` if you change the history. */
+  /** By default, Anthropic gets its earlier thinking if the messages before that are as they were sent. Give `false` if you change the history, the system prompt or the tools. */
   thinking?: boolean;
 }
 
