@@ -17,6 +17,7 @@ import (
 var (
 	errIdle     = errors.New("the stream was idle")
 	errUnsuited = errors.New("the server does not take streams of appends")
+	errDelayed  = errors.New("the stream is slower than single requests")
 	errEnded    = errors.New("the stream ended")
 )
 
@@ -156,7 +157,7 @@ func (st *appendStream) run(s *servers, single func() time.Duration, ready func(
 	}
 	answers := bufio.NewReaderSize(resp.Body, 64<<10)
 	if err := st.probe(answers, single); err != nil {
-		return errors.Join(errUnsuited, silence(ctx, err))
+		return err
 	}
 	watchdog.Stop()
 	ready()
@@ -169,32 +170,23 @@ func (st *appendStream) run(s *servers, single func() time.Duration, ready func(
 	return silence(ctx, err)
 }
 
-// A stream works when the server has answered this many empty lines in a row, each at most probeDelay later than it answers a
-// single append. By default, HAProxy holds each piece of a body back for 200 ms.
-const (
-	probes     = 2
-	probeDelay = 50 * time.Millisecond
-)
+// probeDelay is how much later than a single append an empty line may come back. HAProxy can hold data back for 200 ms.
+const probeDelay = 120 * time.Millisecond
 
-// probe sends empty lines until the stream has shown that it works. The first one, which is on its way, does not count.
+// probe sends empty lines until one comes back in time. The first one has waited for the connection, and does not count.
 func (st *appendStream) probe(answers *bufio.Reader, single func() time.Duration) error {
-	var asked time.Time
-	for passed := 0; ; st.ask() {
-		line, err := answers.ReadSlice('\n')
-		switch {
-		case err != nil:
-			return err
-		case len(line) != 1:
-			return errEnded
-		case asked.IsZero() || time.Since(asked)-probeDelay > single():
-			passed = 0
-		default:
-			passed++
+	if first, err := answers.ReadSlice('\n'); err != nil || len(first) != 1 {
+		return errors.Join(errUnsuited, err)
+	}
+	for {
+		asked := time.Now()
+		st.ask()
+		if line, err := answers.ReadSlice('\n'); err != nil || len(line) != 1 {
+			return errDelayed
 		}
-		if passed == probes {
+		if time.Since(asked)-probeDelay <= single() {
 			return nil
 		}
-		asked = time.Now()
 	}
 }
 

@@ -25,8 +25,8 @@ const (
 	// streamIdle is how long a stream stays open without appends.
 	streamIdle = 2 * time.Second
 	// After a failure, a client waits before it opens a stream again. It waits long if the server does not know
-	// streams, or if a proxy holds the data back.
-	retryStream, retryUnsuited = time.Second, time.Minute
+	// streams, or if a proxy holds all data back. A mere delay can be due to load.
+	retryStream, retryDelayed, retryUnsuited = time.Second, 5 * time.Second, time.Minute
 )
 
 // appendStreams carries the appends of a client over one stream while many of them are in progress. The stream is opened
@@ -41,11 +41,11 @@ type appendStreams struct {
 	mu        sync.Mutex
 	opening   bool
 	notBefore time.Time
-	quickest  time.Duration // of the appends since the last stream
+	alone     time.Duration // the time of the last single append, or of the quickest one while a stream opens
 }
 
 func newAppendStreams(s *servers) *appendStreams {
-	return &appendStreams{s: s, suitable: s.http.Timeout == 0, quickest: math.MaxInt64}
+	return &appendStreams{s: s, suitable: s.http.Timeout == 0, alone: math.MaxInt64}
 }
 
 // enter counts an append in progress until leave is called. It opens a stream if there are many.
@@ -62,7 +62,9 @@ func (l *appendStreams) enter() (leave func()) {
 		l.active.Add(-1)
 		l.mu.Lock()
 		defer l.mu.Unlock()
-		l.quickest = min(l.quickest, time.Since(began))
+		if took := time.Since(began); took < l.alone || !l.opening {
+			l.alone = took
+		}
 	}
 }
 
@@ -70,7 +72,7 @@ func (l *appendStreams) enter() (leave func()) {
 func (l *appendStreams) single() time.Duration {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return l.quickest
+	return l.alone
 }
 
 // open begins to open a stream, unless another call does or the last failure is too recent.
@@ -94,12 +96,14 @@ func (l *appendStreams) run() {
 	switch {
 	case errors.Is(err, errIdle):
 		pause = 0
+	case errors.Is(err, errDelayed):
+		pause = retryDelayed
 	case errors.Is(err, errUnsuited), errors.Is(err, errSilent):
 		pause = retryUnsuited
 	}
 	l.s.log.Debug("stream of appends ended", "error", err)
 	l.mu.Lock()
-	l.opening, l.notBefore, l.quickest = false, time.Now().Add(pause), math.MaxInt64
+	l.opening, l.notBefore = false, time.Now().Add(pause)
 	l.mu.Unlock()
 }
 

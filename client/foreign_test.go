@@ -174,7 +174,7 @@ func TestAppendsAvoidASlowStream(t *testing.T) {
 		})
 		server := l.server(counted(&tried, func(w http.ResponseWriter, r *http.Request) { stream(corked{w}, r) }))
 		url := b.serve(func(w http.ResponseWriter, r *http.Request) {
-			time.Sleep(100 * time.Millisecond)
+			time.Sleep(50 * time.Millisecond)
 			server(w, r)
 		})
 		writeAll(t, l, func() bool { return time.Since(began) > 4*time.Second }, b.client(url))

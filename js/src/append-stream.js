@@ -5,12 +5,11 @@ import { turn } from "./pause.js";
 
 /** How long a new stream may need to show that it works. A proxy that holds requests back never shows it. */
 const probeMs = 2000;
-/**
- * A stream works when the node has answered this many empty lines in a row, each at most `delayMs` later than it answers a single
- * append. By default, HAProxy holds each piece of a body back for 200 ms.
- */
-const probes = 2;
-const delayMs = 50;
+/** A stream works if an empty line comes back at most this much later than a single append. HAProxy can hold data back for 200 ms. */
+const delayMs = 120;
+/** For how long a client opens no stream after one that was too slow, and after one that got no answer. The first may be due to load. */
+const afterDelayMs = 5000;
+const afterRejectionMs = 60_000;
 /** A stream without appends ends after this time. */
 const idleMs = 2000;
 /** If an append has no answer after this time, the stream counts as broken. */
@@ -29,19 +28,19 @@ export class AppendStream {
   #unsent = "";
   #usedAt = performance.now();
   #singleMs;
-  /** When the last empty line was sent, and how many have come back in time. The first one waits for the connection, and does not count. */
-  #probe = { at: -Infinity, passed: 0 };
+  /** When the last empty line was sent. The first one waits for the connection, and does not count. */
+  #probedAt = -Infinity;
   #works = false;
 
   /**
    * @param {import("./nodes.js").Nodes} nodes
-   * @param {() => number} singleMs returns the time of the quickest append that was a request of its own
+   * @param {() => number} singleMs returns how long an append takes now as a request of its own
    */
   constructor(nodes, singleMs) {
     this.#nodes = nodes;
     this.#singleMs = singleMs;
     this.#address = nodes.current;
-    /** Resolves at the end, with whether the stream has ever worked. */
+    /** Resolves at the end, with the time for which the client should open no other stream. */
     this.ended = this.#run();
   }
 
@@ -82,7 +81,7 @@ export class AppendStream {
     this.#stop.abort();
     this.#request?.destroy();
     for (const { settle } of this.#open.values()) settle();
-    return this.#works;
+    return this.#works ? 0 : this.#probedAt === -Infinity ? afterRejectionMs : afterDelayMs;
   }
 
   /**
@@ -107,8 +106,8 @@ export class AppendStream {
   /** probed notes the answer to an empty line, and sends the next one unless the stream has passed. */
   #probed() {
     const now = performance.now();
-    this.#probe = { at: now, passed: now - this.#probe.at < this.#singleMs() + delayMs ? this.#probe.passed + 1 : 0 };
-    this.#works = this.#probe.passed === probes;
+    this.#works = now - this.#probedAt < this.#singleMs() + delayMs;
+    this.#probedAt = now;
     if (!this.#works) this.#request?.write("\n");
   }
 

@@ -40,7 +40,7 @@ export class Appends {
   #stream;
   /** The appends since a time. After a stream has failed, that time is in the future. */
   #recent = { count: 0, since: 0 };
-  /** The time of the quickest append that was a request of its own, since the last stream. */
+  /** The time of the last append that was a request of its own. Beside a stream, it is that of the quickest one. */
   #singleMs = Infinity;
 
   /** @param {import("./nodes.js").Nodes} nodes */
@@ -59,7 +59,7 @@ export class Appends {
     const alone = async () => {
       const began = performance.now();
       const answer = await this.#nodes.json(runPath(head.runId, "/events"), { ...init, method: "POST", body: events, headers: headersOf(head) });
-      this.#singleMs = Math.min(this.#singleMs, performance.now() - began);
+      this.#singleMs = Math.min(this.#stream ? this.#singleMs : Infinity, performance.now() - began);
       return answer;
     };
     if (events.length > largeChars || performance.now() < this.#aloneUntil) return alone();
@@ -79,10 +79,9 @@ export class Appends {
     if (now > this.#recent.since + 1000) this.#recent = { count: 0, since: now };
     if (now < this.#recent.since || ++this.#recent.count < busyAppends || !this.#nodes.canUpload) return undefined;
     this.#stream = new AppendStream(this.#nodes, () => this.#singleMs);
-    void this.#stream.ended.then((worked) => {
+    void this.#stream.ended.then((pauseMs) => {
       this.#stream = undefined;
-      this.#singleMs = Infinity;
-      this.#recent = { count: 0, since: performance.now() + (worked ? 0 : afterRejectionMs) };
+      this.#recent = { count: 0, since: performance.now() + pauseMs };
     });
   }
 
