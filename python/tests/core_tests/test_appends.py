@@ -51,7 +51,7 @@ class Proxy:
         route = f"{method} {re.sub('runs/[^/]+', 'runs/*', urlsplit(target).path)}"
         fault = self.fault if route == SHARED else None
         if route == "POST /v1/cancels":
-            fault = 404  # as on an older node. Only appends and renewals report a cancel
+            target = "/v1/unknown"  # as on an older node. Only appends and renewals report a cancel
         else:
             self.requests.append((route, body))
         if b"stuck" in body:
