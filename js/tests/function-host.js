@@ -2,7 +2,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { runlog } from "../index.js";
 
-const log = runlog(JSON.parse(process.argv[2]), { leaseMs: 60_000 });
+const log = runlog(JSON.parse(process.argv[2]));
 
 process.on("message", async (/** @type {{ id: number, body: string, headers: Record<string, string>, workMs: number }} */ { id, body, headers, workMs }) => {
   /** Each step lasts until the time for the work is over. @param {import("../index.js").ServeContext} run */

@@ -15,13 +15,16 @@ import { allowLoopback, receive } from "./webhooks.js";
 
 /** @type {import("./stage.js").Cluster} */
 let cluster;
+/** @type {import("./stage.js").Cluster} */
+let secure;
 /** @type {import("../index.js").Runlog} */
 let log;
 before(async () => {
+  secure = await startCluster({ single: true, secure: true, flags: [allowLoopback] }); // first, because it blocks the event loop
   cluster = await startCluster({ single: true, flags: [allowLoopback] });
   log = runlog(cluster.urls, { leaseMs: 600_000 }); // a test hangs if it needs the end of a lease
 });
-after(() => cluster?.stop());
+after(() => Promise.all([cluster?.stop(), secure?.stop()]));
 
 /** @param {string} runId */
 const endOf = (runId, client = log) => until(`the end of ${runId}`, async () => [await client.run(runId)].find((run) => run?.ended));
@@ -75,8 +78,6 @@ describe("a handler", { concurrency: true }, () => {
   });
 
   it("refuses what is no new wake for its runs", async (t) => {
-    const secure = await startCluster({ single: true, secure: true, flags: [allowLoopback] });
-    t.after(() => secure.stop());
     const root = runlog(secure.urls, { access: secure.root, fetch: secure.fetch }), wake = await wakeFor(t, "signed", secure, root);
     const client = runlog(secure.urls, { access: secure.root, fetch: secure.fetch });
     let calls = 0;

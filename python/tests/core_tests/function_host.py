@@ -6,7 +6,7 @@ import sys
 
 import runlog
 
-log = runlog.Client(sys.argv[1:], lease=60)
+log = runlog.Client(sys.argv[1:])
 began: list[int] = []
 
 
