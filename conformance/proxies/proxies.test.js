@@ -160,9 +160,9 @@ it("hosts and readers go on while a node is silent", async (t) => {
     await t.test(name, async (t) => {
       const office = offices[i + 1], [was, is] = [median(usual[i + 1]), median(later[i + 1])];
       const load = median(later[0]) / median(usual[0]), longest = Math.max(...later[i + 1]);
-      t.diagnostic(`${was.toFixed(0)} ms before, ${is.toFixed(0)} ms after: ratio ${(is / was).toFixed(2)}. Without a proxy: ${load.toFixed(2)}. Longest: ${longest.toFixed(0)} ms`);
-      assert.ok(is <= 2 * Math.max(was, median(later[0])) + 50, "a run takes at most twice its usual time");
-      // The shortest time limit of a client or a proxy is 3 s.
+      t.diagnostic(`${was.toFixed(0)} ms before, ${is.toFixed(0)} ms after: ratio ${(is / was).toFixed(2)}, or ${(is / was / load).toFixed(2)} at equal load. Longest: ${longest.toFixed(0)} ms`);
+      assert.ok(is <= 2 * Math.max(was * load, median(later[0])) + 50, "a run takes at most twice its usual time");
+      // A request that goes to the silent node waits for at least 3 s.
       assert.ok(longest < 2 * Math.max(...later[0]) + 2500, "no run waits for the silent node");
 
       await Promise.all(office.runs);
