@@ -10,7 +10,7 @@ import (
 func TestSize(t *testing.T) {
 	t.Parallel()
 	type size struct{ pages, words int }
-	limits := map[string]size{"manual": {33, 45_000}, "internals": {5, 11_500}, "decisions": {23, 6_500}}
+	limits := map[string]size{"manual": {36, 44_000}, "internals": {5, 11_500}, "decisions": {23, 6_500}}
 	sizes := map[string]size{}
 	for path, text := range pages(t) {
 		part := "manual"
