@@ -20,6 +20,7 @@ import (
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/fsm/index"
 	"github.com/runlog/runlog/fsm/stored"
+	"github.com/runlog/runlog/internal/test/tier"
 	"github.com/runlog/runlog/projection"
 )
 
@@ -432,6 +433,7 @@ func TestThreadNeedsFewRoundTrips(t *testing.T) {
 
 // A run of several blocks is read from each offset, and only the blocks that are needed are requested.
 func TestLargeArchivedRun(t *testing.T) {
+	tier.Large(t)
 	t.Parallel()
 	m, packs := archiving(t)
 	noise, random := make([]byte, 200<<10), rand.NewChaCha8([32]byte{})

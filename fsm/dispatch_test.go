@@ -12,6 +12,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/internal/test/tier"
 	"github.com/runlog/runlog/lease"
 )
 
@@ -210,6 +211,7 @@ func (w *dispatchWorld) check(t *rapid.T) {
 
 // The lessor and Apply agree on which runs are ready, and both find that again in a restored state.
 func TestReadyRunsAreTheSameEverywhere(t *testing.T) {
+	tier.Large(t)
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
 		w := &dispatchWorld{steady: open(t, ""), restored: open(t, ""), lessor: lease.New()}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/fsm/stored"
+	"github.com/runlog/runlog/internal/test/tier"
 )
 
 func numberedRun(i int) event.RunID { return event.RunID(fmt.Sprint("r", i)) }
@@ -34,6 +35,7 @@ func (m *machine) appendToRuns(t *testing.T, n int, raw string) {
 // TestFlushesOfManyRuns: changes of many runs wait longer for their flush, so that it has several events of each run.
 // But they do not wait without a limit.
 func TestFlushesOfManyRuns(t *testing.T) {
+	tier.Large(t)
 	t.Parallel()
 	for runs, wait := range map[int]time.Duration{100: 500 * time.Millisecond, 2000: 2 * time.Second, 2900: 3 * time.Second} {
 		synctest.Test(t, func(t *testing.T) {
@@ -63,6 +65,7 @@ func TestFlushesOfManyRuns(t *testing.T) {
 
 // TestManyRunsInParts: a flush of many runs is complete, also if it needs more than one transaction.
 func TestManyRunsInParts(t *testing.T) {
+	tier.Large(t)
 	t.Parallel()
 	const runs = 2900
 	dir := t.TempDir()

@@ -13,6 +13,7 @@ import (
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/fsm/index"
 	"github.com/runlog/runlog/fsm/stored"
+	"github.com/runlog/runlog/internal/test/tier"
 )
 
 // ReadIndex makes packsInMemory an IndexSource.
@@ -93,6 +94,7 @@ func (m *machine) addNumbered(t tb, from, to int) {
 
 // Many runs are divided into catalogs, and small catalogs are merged. A run that ends late gets its row, too.
 func TestIndexOfManyRuns(t *testing.T) {
+	tier.Large(t)
 	t.Parallel()
 	m, _ := indexing(t)
 	const runs = index.MaxRows + 200

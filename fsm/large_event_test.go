@@ -10,6 +10,7 @@ import (
 
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/fsm/stored"
+	"github.com/runlog/runlog/internal/test/tier"
 	"github.com/runlog/runlog/projection"
 )
 
@@ -30,6 +31,7 @@ func largestEvent() string {
 // TestLargestEvent: an event of the maximum size can be flushed, read, used in a projection with a checkpoint, backed
 // up and restored.
 func TestLargestEvent(t *testing.T) {
+	tier.Large(t)
 	t.Parallel()
 	m := open(t, t.TempDir())
 	large := largestEvent()
@@ -96,6 +98,7 @@ func (m *machine) keepsCheckpoint(t *testing.T, state []byte) {
 // TestLargeCheckpoint: every checkpoint that is written can be read. A checkpoint that would be too large to read is
 // not written.
 func TestLargeCheckpoint(t *testing.T) {
+	tier.Large(t)
 	t.Parallel()
 	m := open(t, t.TempDir())
 	defer m.close(t)

@@ -14,6 +14,7 @@ import (
 
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/fsm/stored"
+	"github.com/runlog/runlog/internal/test/tier"
 )
 
 // These are the parts of testing.TB and *rapid.T that the tests need.
@@ -127,6 +128,7 @@ func (m *machine) raws(t tb, id event.RunID, from event.Offset) (all []string) {
 // TestReadsWhereverRecordsAre appends, flushes, merges and restarts, and reads from every offset each time. The records
 // are then in the active or the frozen overlay, in the cache, in segments or in merged segments.
 func TestReadsWhereverRecordsAre(t *testing.T) {
+	tier.Large(t)
 	t.Parallel()
 	dir := t.TempDir()
 	m := open(t, dir)
@@ -388,6 +390,7 @@ func TestSnapshotAnywhere(t *testing.T) {
 
 // TestDamagedExport: if any byte of an export is changed or missing, a restore fails and the old state stays.
 func TestDamagedExport(t *testing.T) {
+	tier.Large(t)
 	t.Parallel()
 	m := open(t, "")
 	defer m.close(t)

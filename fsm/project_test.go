@@ -11,6 +11,7 @@ import (
 
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/fsm/stored"
+	"github.com/runlog/runlog/internal/test/tier"
 	"github.com/runlog/runlog/projection"
 )
 
@@ -162,6 +163,7 @@ func checkTranscript(t *rapid.T, m *machine) {
 // If a thread was read before, a new read does not start at its beginning. It processes only the new events, and at
 // most the events between two checkpoints.
 func TestThreadIsNotFoldedAgain(t *testing.T) {
+	tier.Large(t)
 	t.Parallel()
 	m := open(t, t.TempDir())
 	defer m.close(t)

@@ -8,6 +8,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/internal/test/tier"
 )
 
 // TestListings: for every filter, the pages contain the same runs as a check of all runs.
@@ -96,6 +97,7 @@ func listed(r *event.Run, q *event.RunQuery) bool {
 
 // A list with a prefix has all of its runs, also if there are many of them, and many newer runs without the prefix.
 func TestPrefixAmongManyRuns(t *testing.T) {
+	tier.Large(t)
 	t.Parallel()
 	m := open(t, "")
 	defer m.close(t)

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/internal/test/tier"
 )
 
 // writeSteps writes a run in which each step streams so many deltas of a size, and then stores its record.
@@ -34,6 +35,7 @@ func allStepRecords(t testing.TB, m *machine) (records, pages int) {
 }
 
 func TestSearchForStepRecordsEndsAfterMuchText(t *testing.T) {
+	tier.Large(t)
 	t.Parallel()
 	m := open(t, t.TempDir())
 	defer m.close(t)

@@ -12,6 +12,7 @@ import (
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/fsm/badgerdb"
 	"github.com/runlog/runlog/fsm/stored"
+	"github.com/runlog/runlog/internal/test/tier"
 )
 
 // listThreads reads all pages of a list.
@@ -111,6 +112,7 @@ func (m *machine) indexThreads(t tb, most int) (did bool) {
 
 // The threads of one tenant are complete among many of another, in memory, after a flush, and after a restart.
 func TestPrefixAmongManyThreads(t *testing.T) {
+	tier.Large(t)
 	t.Parallel()
 	const tenants = 2 * (maxSkippedThreads + 100)
 	everywhere(t, func(m *machine) {

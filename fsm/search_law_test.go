@@ -20,6 +20,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/internal/test/tier"
 	"github.com/runlog/runlog/projection"
 )
 
@@ -27,6 +28,7 @@ import (
 // for every caller and filter, between appends, flushes, deletions, packs and restarts, and however the time divides the
 // pages. It holds whatever the index has, also if its files are damaged or missing.
 func TestFindingAgreesWithTranscripts(t *testing.T) {
+	tier.Large(t)
 	t.Parallel()
 	root := t.TempDir()
 	rapid.Check(t, func(t *rapid.T) {

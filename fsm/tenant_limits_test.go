@@ -5,10 +5,12 @@ import (
 	"testing"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/internal/test/tier"
 )
 
 // A tenant that has filled its limits for subscriptions and keys has filled none of another tenant.
 func TestLimitsBelongToATenant(t *testing.T) {
+	tier.Large(t)
 	t.Parallel()
 	m := open(t, "")
 	defer m.close(t)

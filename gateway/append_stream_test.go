@@ -227,6 +227,7 @@ func TestAppendStreamBadLines(t *testing.T) {
 
 // Lines may arrive in any pieces, with any line breaks, and be as large as single appends.
 func TestAppendStreamPieces(t *testing.T) {
+	tier.Large(t)
 	t.Parallel()
 	h := start(t)
 	h.run("r")
@@ -263,6 +264,7 @@ func TestAppendStreamPieces(t *testing.T) {
 
 // A line beyond the limit is rejected while it arrives, and the next one is read.
 func TestAppendStreamLineTooLarge(t *testing.T) {
+	tier.Large(t)
 	t.Parallel()
 	h := start(t)
 	h.run("r")

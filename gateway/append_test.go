@@ -12,6 +12,7 @@ import (
 
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/gateway/request"
+	"github.com/runlog/runlog/internal/test/tier"
 	"github.com/runlog/runlog/raftlog"
 )
 
@@ -122,6 +123,7 @@ func TestAppendBadInput(t *testing.T) {
 
 // A body of 100 MB is rejected, with and without a Content-Length.
 func TestAppendTooLarge(t *testing.T) {
+	tier.Large(t)
 	t.Parallel()
 	h := start(t)
 	h.run("r")

@@ -4,6 +4,7 @@ import "testing"
 
 // Replays and streams accept attachments too.
 func TestAttachmentsInStreams(t *testing.T) {
+	tier.Large(t)
 	h := start(t)
 	withPhoto, _ := photoEvent()
 	h.must(200, "POST", "/v1/runs/again/replay", startIn("again")+"\n"+withPhoto)

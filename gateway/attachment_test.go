@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/internal/test/tier"
 )
 
 // photoEvent returns an event with an attachment of nearly the largest size.
@@ -15,6 +16,7 @@ func photoEvent() (raw, photo string) {
 
 // An attachment of 12 MB can be appended, read and followed.
 func TestAttachments(t *testing.T) {
+	tier.Large(t)
 	h := start(t)
 	withPhoto, photo := photoEvent()
 	h.must(200, "POST", "/v1/runs/r/events", "["+startIn("t")+","+withPhoto+","+custom(1)+"]")
@@ -44,6 +46,7 @@ func TestAttachments(t *testing.T) {
 
 // An append over the limits is rejected as a whole, and the error names the limit.
 func TestAttachmentLimits(t *testing.T) {
+	tier.Large(t)
 	h := start(t)
 	h.run("r")
 	half := `{"type":"CUSTOM","name":"n","value":"` + strings.Repeat("x", event.MaxBatchBytes*6/10) + `"}`

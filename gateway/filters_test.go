@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/internal/test/tier"
 )
 
 // Each filter that a route accepts can leave out the data of Bob, alone and together with each other filter.
@@ -58,6 +59,7 @@ func TestFiltersAreApplied(t *testing.T) {
 
 // Each route refuses the filters that its description lacks, in each spelling, and no parameter that it has.
 func TestOtherFiltersAreRefused(t *testing.T) {
+	tier.Large(t)
 	t.Parallel()
 	h := start(t)
 	doc, param := loadOpenAPI(t), regexp.MustCompile(`[:*](\w+)`)

@@ -19,6 +19,7 @@ import (
 	"github.com/runlog/runlog/docs"
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/gateway/response"
+	"github.com/runlog/runlog/internal/test/tier"
 )
 
 var update = flag.Bool("update", false, "rewrite docs/openapi.json from docs/openapi.yaml")
@@ -132,6 +133,7 @@ func (c *conformance) check(status int, method, path, body string, headers ...st
 
 // In every operation, the running gateway does what the document says.
 func TestOpenAPIConformance(t *testing.T) {
+	tier.Large(t)
 	for _, ct := range []string{"application/x-ndjson", "text/event-stream", "application/octet-stream", "application/gzip", "text/html", "text/markdown"} {
 		openapi3filter.RegisterBodyDecoder(ct, openapi3filter.PlainBodyDecoder)
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/gateway/replay"
 	"github.com/runlog/runlog/gateway/replica"
+	"github.com/runlog/runlog/internal/test/tier"
 	"github.com/runlog/runlog/raftlog"
 )
 
@@ -393,6 +394,7 @@ func (l forgetfulLog) Propose(ctx context.Context, c event.Command) (event.Resul
 
 // TestReplayMemoryIsBounded: a replay uses much less memory than the size of its body.
 func TestReplayMemoryIsBounded(t *testing.T) {
+	tier.Large(t)
 	var before, now runtime.MemStats
 	most, batches := uint64(0), 0
 	h := start(t, func(c *Config) {

@@ -9,6 +9,7 @@ import (
 	"github.com/oklog/ulid/v2"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/internal/test/tier"
 )
 
 func TestCreateRun(t *testing.T) {
@@ -101,6 +102,7 @@ func TestCreateRunRepeated(t *testing.T) {
 }
 
 func TestCreateRunBadInput(t *testing.T) {
+	tier.Large(t)
 	t.Parallel()
 	h := start(t)
 	for _, c := range []struct {

@@ -13,6 +13,7 @@ import (
 	"github.com/runlog/runlog/gateway/flow"
 	"github.com/runlog/runlog/gateway/tail"
 	"github.com/runlog/runlog/internal/test/await"
+	"github.com/runlog/runlog/internal/test/tier"
 )
 
 // large fills a run with mib MiB of events.
@@ -57,6 +58,7 @@ func TestSlowReaderIsCutOff(t *testing.T) {
 // The memory for 200 readers is limited, even if half of them do not read. The slow readers do not delay the
 // others.
 func TestManyReaders(t *testing.T) {
+	tier.Large(t)
 	h := start(t)
 	h.large("r", 12)
 	h.append("r", finished())
@@ -99,6 +101,7 @@ func TestManyReaders(t *testing.T) {
 // The memory for all answers together is limited. Over the limit, a request for a projection gets 429 and no
 // part of the result. It succeeds again when the slow readers are gone.
 func TestAnswersHaveABudget(t *testing.T) {
+	tier.Large(t)
 	t.Parallel()
 	h := start(t)
 	const size = 12 << 20 // more than the buffers of the sockets

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/internal/test/tier"
 )
 
 const hiddenRecord = `{"type":"RAW","source":"runlog.record","event":null}`
@@ -69,6 +70,7 @@ func writeSecrets(h *harness, as []string) []string {
 // A caller that may do everything with runs except write them gets no content of a step record, from any route of the
 // OpenAPI document. So this test also covers routes that are added later.
 func TestNoRouteShowsStepRecords(t *testing.T) {
+	tier.Large(t)
 	t.Parallel()
 	root := event.NewAccessKey()
 	h := start(t, secured(root))
@@ -268,6 +270,7 @@ func TestStepRecordsWaitForTheLevel(t *testing.T) {
 }
 
 func TestLargestToolResultWithItsRecord(t *testing.T) {
+	tier.Large(t)
 	t.Parallel()
 	h := start(t)
 	id := strings.Repeat("c", 1000)

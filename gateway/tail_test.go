@@ -341,6 +341,7 @@ func TestTailOfADeletedRun(t *testing.T) {
 
 // A large run can be read completely in pages of limited size.
 func TestPagesAreBounded(t *testing.T) {
+	tier.Large(t)
 	t.Parallel()
 	h := start(t)
 	h.large("r", 9)

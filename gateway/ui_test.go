@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/runlog/runlog/docs"
+	"github.com/runlog/runlog/internal/test/tier"
 )
 
 // Every address of the page returns the same HTML. Its files have addresses with the hash of all files.
@@ -48,6 +49,7 @@ func TestPageRules(t *testing.T) {
 
 // The node serves its manual as web pages, and no other files.
 func TestManual(t *testing.T) {
+	tier.Large(t)
 	t.Parallel()
 	h := start(t)
 	page := string(h.must(200, "GET", "/docs/howto/alarms/no-leader.md", "").body)

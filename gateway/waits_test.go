@@ -9,6 +9,7 @@ import (
 	"github.com/tidwall/gjson"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/internal/test/tier"
 )
 
 func (n *testNode) WatchWaits(thread event.ThreadID) Watch { return n.Machine.WatchWaits(thread) }
@@ -104,6 +105,7 @@ func TestInboxStopsBeforeATurnOfItsOwn(t *testing.T) {
 }
 
 func TestInboxTakesALargeMessage(t *testing.T) {
+	tier.Large(t)
 	t.Parallel()
 	h := start(t)
 	h.ask("a", "t", "")

@@ -6,6 +6,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/runlog/runlog/internal/test/tier"
 )
 
 const jobs = "/v1/stream/__ds/subscriptions/acme:jobs"
@@ -39,6 +41,7 @@ func (s *secure) ack(w wake) answer {
 
 // The token of a wake ends with the credential that claimed the wake, on every node.
 func TestWakeTokenEndsWithItsCredential(t *testing.T) {
+	tier.Large(t)
 	secured(t, func(s *secure) {
 		check := func(what, credential, code string, end func()) {
 			s.Helper()

@@ -19,6 +19,7 @@ import (
 // A credential without write sends random requests to every route that can change something, while hosts work. No host, no
 // caller and no other tenant may see anything that its grant does not allow.
 func TestWithoutWriteNothingIsTrusted(t *testing.T) {
+	tier.Large(t)
 	t.Parallel()
 	for _, seed := range tier.Seeds(16, 1000) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {

@@ -9,6 +9,7 @@ import (
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/host/jsonrpc"
 	"github.com/runlog/runlog/internal/test/await"
+	"github.com/runlog/runlog/internal/test/tier"
 )
 
 func want(t *testing.T, what, got, want string) {
@@ -178,6 +179,7 @@ func TestRunOfAnotherClient(t *testing.T) {
 
 // A picture or a long file arrives complete, in both directions.
 func TestLarge(t *testing.T) {
+	tier.Large(t)
 	onStage(t, func(t *testing.T, s *stage) {
 		a := s.actor("c1", s.host())
 		long := strings.Repeat("x", 1_500_000)

@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"github.com/runlog/runlog/internal/test/await"
+	"github.com/runlog/runlog/internal/test/tier"
 )
 
 // hang lets the agent begin a turn in which it ignores a stop, and stops it.
@@ -18,6 +19,7 @@ func (s *stage) hang(a *actor) {
 }
 
 func TestStuckTurnBesideAQuestion(t *testing.T) {
+	tier.Large(t)
 	onStage(t, func(t *testing.T, s *stage) {
 		h := s.host()
 		stuck, other := s.actor("c1", h), s.actor("c2", h)
@@ -32,6 +34,7 @@ func TestStuckTurnBesideAQuestion(t *testing.T) {
 }
 
 func TestStuckTurnsDoNotWaitForEachOther(t *testing.T) {
+	tier.Large(t)
 	onStage(t, func(t *testing.T, s *stage) {
 		h := s.host()
 		a, b := s.actor("c1", h), s.actor("c2", h)

@@ -196,6 +196,7 @@ func (l *leasing) endedBy(reason string) (n float64) {
 // The run of a lost host ends within lease + window + 1 s. It ends once, with one log line and one
 // count.
 func TestLostHostsRunEnds(t *testing.T) {
+	tier.Large(t)
 	t.Parallel()
 	for _, c := range []struct{ lease, window int64 }{{1500, 0}, {1000, 0}, {1500, 3000}, {10_000, 0}} {
 		t.Run(fmt.Sprintf("lease=%d,window=%d", c.lease, c.window), func(t *testing.T) {

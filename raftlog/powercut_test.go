@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/runlog/runlog/internal/test/tier"
 )
 
 // writeStep is how far a node has come with a write of its log when the power fails.
@@ -47,6 +49,7 @@ func (h *haltingLog) IsMonotonic() bool { return true }
 // The three nodes write an entry at the same time. The power fails with each of them at each step. Then a pair of nodes
 // continues without the third one, which returns later.
 func TestPowerCutAtEachStep(t *testing.T) {
+	tier.Large(t)
 	t.Parallel()
 	testPowerCuts(t, 0)
 }

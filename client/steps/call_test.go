@@ -15,6 +15,7 @@ import (
 	"github.com/runlog/runlog/client"
 	"github.com/runlog/runlog/client/steps"
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/internal/test/tier"
 )
 
 // state returns the member state of the run's input.
@@ -106,6 +107,7 @@ func TestNestedCallsShareOnePlace(t *testing.T) {
 }
 
 func TestResultsOfCalls(t *testing.T) {
+	tier.Large(t)
 	onStage(t, func(s *stage) {
 		v := s.serve(steps.Host{}, func(ctx context.Context, _ event.Run) error {
 			n, err := state(ctx)
@@ -136,6 +138,7 @@ func TestResultsOfCalls(t *testing.T) {
 }
 
 func TestLargeResultReachesCallerAndReaders(t *testing.T) {
+	tier.Large(t)
 	report := strings.Repeat("x", 1_500_000)
 	onStage(t, func(s *stage) {
 		v := s.serve(steps.Host{Config: steps.Config{Result: true}}, func(ctx context.Context, _ event.Run) error { return steps.Return(ctx, report) })
