@@ -160,7 +160,7 @@ def error_handler(world: World) -> Agent[Any]:
     return world.agent("desk", {"Go": call("look")}, tools=[tool(world, "look")])
 
 
-@feature(CUT_OFF)
+@feature(CUT_OFF, texts=("Go",))
 def token_limit(world: World) -> Agent[Any]:
     writer = world.agent("writer", {"Write": Say("It was NONCE", status="incomplete")})
     script = {"Go": call("writer", input="Write"), "writer": Say("Chapter NONCE", status="incomplete")}

@@ -12,7 +12,7 @@ from langchain_core.callbacks import BaseCallbackHandler
 from langchain_core.language_models import BaseChatModel
 from langchain_core.outputs import ChatGenerationChunk, ChatResult
 
-from .._breaks import is_break
+from .._breaks import StreamEndedEarly, is_break
 from ._display import Display
 from ._private import extend_model_calls, without_stream
 
@@ -38,7 +38,7 @@ class Streams(BaseCallbackHandler):
         elif chunk.message.response_metadata.get("model_provider") in _PROVIDERS:
             self._is_whole.setdefault(run_id, False)
         if getattr(chunk.message, "chunk_position", None) == "last" and not self._is_whole.get(run_id, True):
-            raise ConnectionError("the model's stream ended before its answer was complete")
+            raise StreamEndedEarly("the model's stream ended before its answer was complete")
 
     def on_llm_end(self, response: Any, *, run_id: uuid.UUID, **_: Any) -> None:
         self._is_whole.pop(run_id, None)
