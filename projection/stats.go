@@ -46,6 +46,9 @@ func (s *Statistics) Add(t *Tally, thread event.ThreadID, status event.Status, i
 			if late := s.late[key]; len(late) > 0 {
 				first := late[len(late)-1]
 				c.Failed, c.Interrupted, s.late[key] = first.Failed, first.Interrupted, late[:len(late)-1]
+				if first.Timed {
+					c.LoggedMs, c.RecordedMs = first.TookMs, first.TookMs
+				}
 			}
 		}
 		s.addCall(&c, imported)

@@ -35,6 +35,10 @@ func callKey(id string) CallKey {
 type LateResult struct {
 	Call                CallKey
 	Failed, Interrupted bool
+	// TookMs is how long the step of the tool ran, if Timed is set. The wait for the user is no part of it. An encoded
+	// summary has neither.
+	Timed  bool
+	TookMs int64
 }
 
 // An encoded summary stays on a node when only the archive has the run's events.
@@ -105,7 +109,7 @@ func DecodeRunSummary(data []byte) (*RunSummary, error) {
 		s.waiting = append(s.waiting, CallKey(r.Uint64()))
 	}
 	for range r.Count(10) {
-		s.Late = append(s.Late, LateResult{CallKey(r.Uint64()), r.Flag(), r.Flag()})
+		s.Late = append(s.Late, LateResult{Call: CallKey(r.Uint64()), Failed: r.Flag(), Interrupted: r.Flag()})
 	}
 	if version == summaryVersionCached {
 		s.CachedInputTokens = r.Uvarint()

@@ -89,6 +89,24 @@ func TestLateResults(t *testing.T) {
 	}
 }
 
+// The duration of an approved tool is that of its step. A denied call has none.
+func TestLateResultsHaveTheDurationOfTheirStep(t *testing.T) {
+	const call = `{"type":"TOOL_CALL_CHUNK","toolCallId":"%s","toolCallName":"%s","delta":"{}"}`
+	const result = `{"type":"TOOL_CALL_RESULT","messageId":"%[1]s-result","toolCallId":"%[1]s","content":""}`
+	answer := tallyOf(fmt.Sprintf(result, "no"), fmt.Sprintf(result, "a/b"),
+		`{"type":"RAW","source":"runlog.record","event":{"step":"tool:a%2Fb#1","result":"text","tookMs":300}}`)
+	stored, err := new(CountsDecoder).Decode(answer.EncodeCounts())
+	if err != nil {
+		t.Fatal(err)
+	}
+	stats := NewStatistics()
+	stats.AddLateResults(stored, "t")
+	stats.Add(tallyOf(fmt.Sprintf(call, "a/b", "approved"), fmt.Sprintf(call, "no", "denied")), "t", event.StatusWaiting, false)
+	if tools := stats.Stats().Tools; tools[0].P50Ms == nil || *tools[0].P50Ms != 300 || tools[1].P50Ms != nil {
+		t.Errorf("tools: %+v", tools)
+	}
+}
+
 // Some providers give the first call of each turn the same id. A client can also send an id as the transcript shows it.
 func TestLateResultsWithReusedIDs(t *testing.T) {
 	const call = `{"type":"TOOL_CALL_CHUNK","toolCallId":"c","toolCallName":"pay","delta":"{}"}`

@@ -3,7 +3,9 @@ package projection
 import (
 	"bytes"
 	"cmp"
+	"net/url"
 	"slices"
+	"strconv"
 	"strings"
 	"unicode/utf8"
 
@@ -40,7 +42,7 @@ func (t *Tally) Waits() bool { return len(t.waiting) > 0 }
 
 // Size estimates the tally's memory in bytes.
 func (t *Tally) Size() int {
-	n := 4*overhead + len(t.Title) + len(t.opening) + 8*len(t.waiting) + 16*len(t.Late)
+	n := 4*overhead + len(t.Title) + len(t.opening) + 8*len(t.waiting) + 24*len(t.Late)
 	for _, c := range t.Calls {
 		n += overhead + len(c.Name)
 	}
@@ -57,6 +59,7 @@ type Tallier struct {
 	untitled       bool
 	tools          *toolsFold
 	late           []LateResult
+	lateTook       map[CallKey]int64  // how long the tools for calls of earlier runs ran
 	usage          []event.ModelUsage // of the terminal event
 	spent          Spending
 }
@@ -83,6 +86,7 @@ func (t *Tallier) take(f fields, r event.Record) {
 	now := moment{r.Offset, r.Time}
 	if f.typ == event.TypeRaw {
 		t.spent.Apply(r)
+		t.lateTool(r.Raw)
 	}
 	if t.concernsCalls(f.typ) {
 		t.count(f, now)
@@ -142,8 +146,40 @@ func (t *Tallier) lateResult(f *fields) {
 	id := string(f.key(fToolCallID))
 	if call := t.tools.names.call(id); t.tools.byID[call] == nil && !t.tools.names.withdrawn[hashID(callIDs, call)] {
 		meta := f.get(fMetadata)
-		t.late = append(t.late, LateResult{callKey(id), event.MarksFailure(meta), string(scan.Member(meta, "interrupted")) == "true"})
+		t.late = append(t.late, LateResult{Call: callKey(id), Failed: event.MarksFailure(meta), Interrupted: string(scan.Member(meta, "interrupted")) == "true"})
 	}
+}
+
+// lateTool notes the duration in a step record, if that ends the tool for a call of an earlier run.
+func (t *Tallier) lateTool(raw []byte) {
+	if !event.IsStepRecord(raw) {
+		return
+	}
+	record := scan.Member(raw, "event")
+	name := goString(scan.Member(record, "step"))
+	label, _, _ := strings.Cut(name[strings.LastIndexByte(name, '/')+1:], "#")
+	kind, escaped, _ := strings.Cut(label, ":")
+	if kind != "tool" && kind != "execute" {
+		return
+	}
+	id, err := url.PathUnescape(escaped)
+	if err != nil || t.tools.byID[t.tools.names.call(id)] != nil {
+		return
+	}
+	if ms, err := strconv.ParseFloat(string(scan.Member(record, "tookMs")), 64); err == nil && ms >= 0 && ms < 1<<53 {
+		put(&t.lateTook, callKey(id), max(t.lateTook[callKey(id)], int64(ms))) // a call can have both kinds of step
+	}
+}
+
+// lateResults returns the late results with their durations.
+func (t *Tallier) lateResults() []LateResult {
+	late := slices.Clone(t.late)
+	for i := range late {
+		if !late[i].Interrupted {
+			late[i].TookMs, late[i].Timed = t.lateTook[late[i].Call]
+		}
+	}
+	return late
 }
 
 // lateInput notes the results at the end of a run's input. The client has run these tools for the run before.
@@ -175,7 +211,7 @@ func (t *Tallier) Size() int {
 // Tally returns the tally of the records so far. Later records do not change it.
 func (t *Tallier) Tally() *Tally {
 	out := &Tally{Usage: t.usage, Calls: make([]TalliedCall, len(t.tools.list)), Untitled: t.untitled}
-	out.Title, out.opening, out.Late = t.title, t.opening, t.late[:len(t.late):len(t.late)]
+	out.Title, out.opening, out.Late = t.title, t.opening, t.lateResults()
 	if t.reading != nil {
 		out.Title, out.opening = t.reading.titles()
 	}

@@ -10,7 +10,7 @@ import (
 // The counts of a tally are what statistics need of it. They have no version, because the index that stores them has one.
 //
 //	calls         count uvarint, then for each: name, failed flag, interrupted flag, waiting uvarint, two durations varint
-//	late results  count uvarint, then for each: uint64, failed flag, interrupted flag
+//	late results  count uvarint, then for each: uint64, failed flag, interrupted flag, timed flag, duration varint
 //	usage         count uvarint, then for each: provider, model, and input, output and cached tokens as uvarints
 
 // EncodeCounts returns the calls, the late results and the usage in their stored form.
@@ -30,6 +30,8 @@ func (t *Tally) EncodeCounts() []byte {
 		w.Uint64(uint64(late.Call))
 		w.Flag(late.Failed)
 		w.Flag(late.Interrupted)
+		w.Flag(late.Timed)
+		w.Varint(late.TookMs)
 	}
 	w.Uvarint(uint64(len(t.Usage)))
 	for _, u := range t.Usage {
@@ -69,8 +71,8 @@ func (d *CountsDecoder) Decode(data []byte) (*Tally, error) {
 			t.waiting = append(t.waiting, c.Waiting)
 		}
 	}
-	for range r.Count(10) {
-		t.Late = append(t.Late, LateResult{CallKey(r.Uint64()), r.Flag(), r.Flag()})
+	for range r.Count(12) {
+		t.Late = append(t.Late, LateResult{CallKey(r.Uint64()), r.Flag(), r.Flag(), r.Flag(), r.Varint()})
 	}
 	for range r.Count(5) {
 		t.Usage = append(t.Usage, event.ModelUsage{
