@@ -307,7 +307,45 @@ paths:
                     description: The exception with which the agent has ended.
                     required: [name, message]
                     properties: {name: {type: string}, message: {type: string}, stack: {type: string}}
+                  told:
+                    type: object
+                    description: What the models were told, by the member told of a step. Beyond 4 MiB, old entries are left out.
+                    additionalProperties:
+                      type: object
+                      required: [instructions, tools]
+                      properties:
+                        instructions: {type: string}
+                        tools: {type: array, items: {type: string}}
+                        settings: {type: object, description: With the names of the library or the provider.}
+                  returned: {type: string, description: "The first 32 KiB of the JSON that the agent of a child has returned, unless it is the run's result."}
                   tail: {$ref: "#/components/schemas/Number"}
+        default: {$ref: "#/components/responses/Problem"}
+  /v1/runs/{runId}/usage:
+    parameters:
+      - $ref: "#/components/parameters/RunId"
+    get:
+      operationId: getUsage
+      tags: [projections]
+      summary: The tokens that the run and its children have used so far.
+      description: >-
+        Children include all runs below them. Without write on the run, only the children count that the caller may read.
+        Deleted runs do not count. A retry counts neither the failed run nor the children of that run.
+      parameters:
+        - $ref: "#/components/parameters/MinToken"
+        - $ref: "#/components/parameters/MinOffset"
+        - $ref: "#/components/parameters/Consistency"
+      responses:
+        "200":
+          description: withChildren includes own. endedChildren has only the children that have ended.
+          content:
+            application/json:
+              schema:
+                type: object
+                required: [own, withChildren, endedChildren]
+                properties:
+                  own: {$ref: "#/components/schemas/Tokens"}
+                  withChildren: {$ref: "#/components/schemas/Tokens"}
+                  endedChildren: {$ref: "#/components/schemas/Tokens"}
         default: {$ref: "#/components/responses/Problem"}
   /v1/runs/{runId}/transcript:
     parameters: &projection
@@ -1676,7 +1714,7 @@ paths:
                         calls: {$ref: "#/components/schemas/Number"}
                         failed: {$ref: "#/components/schemas/Number"}
                         interrupted: {$ref: "#/components/schemas/Number"}
-                        p50Ms: {type: integer, description: The median time from a call's start to its result. Absent if no duration is known.}
+                        p50Ms: {type: integer, description: The median time from a call's start to its result. After an approval it is the time of the tool's step. Absent if no duration is known.}
                         p99Ms: {type: integer}
                   usage:
                     type: array
@@ -2554,6 +2592,24 @@ components:
         error: {type: string}
         stack: {type: string}
         usage: {type: array, description: "The tokens of all attempts by model, without the steps inside it.", items: {type: object}}
+        told: {type: string, description: "A key of the tree's told, if the host stores instructions."}
+        answer:
+          type: object
+          description: The result of a model call of an adapter or a durable fetch. Each text has its first 2,000 bytes.
+          required: [text]
+          properties:
+            text: {type: string}
+            calls:
+              type: array
+              items: {type: object, required: [name, arguments], properties: {name: {type: string}, arguments: {type: string}}}
+    Tokens:
+      type: object
+      description: A sum over all models. The input tokens include the cached ones.
+      required: [inputTokens, outputTokens, cachedInputTokens]
+      properties:
+        inputTokens: {$ref: "#/components/schemas/Number"}
+        outputTokens: {$ref: "#/components/schemas/Number"}
+        cachedInputTokens: {$ref: "#/components/schemas/Number"}
     EarlierStep:
       description: A step that an earlier run has begun for a question that is open again.
       type: object

@@ -14,6 +14,10 @@ type StepTree struct {
 	StepsOmitted int `json:"stepsOmitted,omitempty"`
 	// Failure is the error with which the agent has ended.
 	Failure *AgentFailure `json:"failure,omitempty"`
+	// Told has what the models were told, by [Step.Told]. If that is more than 4 MiB, old entries are left out.
+	Told map[string]Told `json:"told,omitempty"`
+	// Returned is the beginning of the JSON that the agent of a child has returned, unless that is the run's Result.
+	Returned string `json:"returned,omitempty"`
 	// Tail is the number of events that the tree includes.
 	Tail Offset `json:"tail"`
 }
@@ -61,6 +65,29 @@ type Step struct {
 	Stack string `json:"stack,omitempty"`
 	// Usage has the tokens of all attempts in the form of AG-UI, by model. It does not include the steps inside.
 	Usage []json.RawMessage `json:"usage,omitempty"`
+	// Told is a key of [StepTree.Told]. It is set for a model call whose host stores instructions.
+	Told string `json:"told,omitempty"`
+	// Answer is the result of a model call, if an adapter, the durable fetch or the durable transport has stored it.
+	Answer *ModelAnswer `json:"answer,omitempty"`
+}
+
+// Told is what a model got beside the conversation. Only writers of the run may read it.
+type Told struct {
+	Instructions string          `json:"instructions"`
+	Tools        []string        `json:"tools"`              // their names
+	Settings     json.RawMessage `json:"settings,omitempty"` // an object, with the names of the library or the provider
+}
+
+// ModelAnswer is the beginning of what a model has said. A text that was cut ends with "…".
+type ModelAnswer struct {
+	Text  string      `json:"text"`
+	Calls []ModelCall `json:"calls,omitempty"`
+}
+
+// ModelCall is the call of a tool in a [ModelAnswer].
+type ModelCall struct {
+	Name      string `json:"name"`
+	Arguments string `json:"arguments"`
 }
 
 // StepAttempt is one attempt of a [Step]. An attempt that runs or was cut off has no EndedAt.

@@ -21,7 +21,7 @@ import (
 // API serves runs and their projections. All fields except Summaries are required.
 type API struct {
 	Reader    Reader
-	Summaries Summaries // if nil, lists have no summaries
+	Summaries Summaries // if nil, lists have no summaries, and runs no tokens
 	State     *replica.State
 	Log       replica.Log
 	Leases    leases.Clock
@@ -64,6 +64,7 @@ func (api *API) Routes(route request.Router) {
 	route(http.MethodPatch, "/v1/runs/:runId", access.Run(event.MayWrite), api.patchRun)
 	route(http.MethodDelete, "/v1/runs/:runId", access.Run(event.MayDelete), api.deleteRun)
 	route(http.MethodPost, "/v1/runs/:runId/retry", access.Run(event.MayCreate), api.retryRun)
+	route(http.MethodGet, "/v1/runs/:runId/usage", access.Run(event.MayRead), api.getUsage)
 	api.projectionRoutes(route)
 }
 

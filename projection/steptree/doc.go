@@ -4,5 +4,5 @@
 // Any writer can store any JSON in a record, so the package ignores what it cannot read. The size of a tree has a limit.
 //
 // tree.go reads the records, status.go decides about steps without an outcome, size.go keeps the limit, and usage.go adds
-// tokens.
+// tokens. told.go and answer.go read the two sides of a model call.
 package steptree

@@ -13,6 +13,7 @@ const (
 	maxBytes      = 4 << 20  // of all texts, without the results of tools
 	maxAttempts   = 50       // of one step
 	maxModels     = 20       // of one step
+	maxCalls      = 50       // of one answer
 	maxTextBytes  = 2000     // of a result, and of the error of an attempt
 	maxStackBytes = 32 << 10 // of a stack, and of the error of a step
 	maxReadBytes  = 64 << 20 // of the events with the results of tools. Older tools get no result
@@ -29,11 +30,25 @@ func cut(text string, limit int) string {
 	return strings.Clone(strings.ToValidUTF8(text, "\uFFFD"))
 }
 
+// shortened is [cut] with a mark for what is missing.
+func shortened(text string, limit int) string {
+	if len(text) > limit {
+		return cut(text, limit) + "…"
+	}
+	return cut(text, limit)
+}
+
 // size estimates the bytes of a step's texts.
 func (s *step) size() int {
 	n := len(s.Name) + len(s.Label) + len(s.Parent) + len(s.ToolCallID) + len(s.Error) + len(s.Stack) + len(s.tokens)*maxUsageBytes
 	if s.Result != nil {
 		n += len(*s.Result)
+	}
+	if n += len(s.Told); s.Answer != nil {
+		n += len(s.Answer.Text)
+		for _, c := range s.Answer.Calls {
+			n += len(c.Name) + len(c.Arguments)
+		}
 	}
 	for _, a := range s.Attempts {
 		n += len(a.Error) + 100

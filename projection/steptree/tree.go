@@ -12,13 +12,15 @@ import (
 
 // Builder collects the step records of one run.
 type Builder struct {
-	run     event.Run
-	steps   []*step // in the order of their first start
-	named   map[string]*step
-	hosts   map[event.Epoch]event.HolderID
-	failure *event.AgentFailure
-	omitted int
-	bytes   int // of all steps; see [step.size]
+	run      event.Run
+	steps    []*step // in the order of their first start
+	named    map[string]*step
+	hosts    map[event.Epoch]event.HolderID
+	failure  *event.AgentFailure
+	returned string
+	told     toldSet
+	omitted  int
+	bytes    int // of all steps; see [step.size]
 }
 
 // step is a step while its records are read. Its Status is empty until it has an outcome.
@@ -58,6 +60,14 @@ func (b *Builder) Add(r event.Record) {
 	if failure := f["failure"]; scan.IsObject(failure) {
 		text := func(name string) string { return cut(textOf(scan.Member(failure, name)), maxStackBytes) }
 		b.failure = &event.AgentFailure{Name: text("name"), Message: text("message"), Stack: text("stack")}
+	}
+	if returned := f["returned"]; returned != nil {
+		b.returned = shortened(string(returned), maxStackBytes)
+	}
+	if s := b.named[f.text("told")]; s != nil {
+		b.bytes -= s.size()
+		s.Told = b.told.add(f)
+		b.bytes += s.size()
 	}
 	name := cmp.Or(f.text("step"), f.text("begin"), f.text("retry"), f.text("cancelled"))
 	begins := name != "" && f.text("step") == "" && f.text("begin") != ""
@@ -115,7 +125,7 @@ func (s *step) begin(r event.Record, f fields) {
 	}
 	s.Attempts = append(s.Attempts, event.StepAttempt{Epoch: r.Epoch, StartedAt: r.Time})
 	s.Status, s.EndedAt, s.Until, s.rests = "", 0, event.Time(f.number("until")), false
-	s.Error, s.Stack, s.Result, s.ResultBytes, s.resultAt = "", "", nil, 0, 0
+	s.Error, s.Stack, s.Result, s.ResultBytes, s.resultAt, s.Answer = "", "", nil, 0, 0, nil
 }
 
 // end reads a record that ends an attempt or the step.
@@ -147,6 +157,7 @@ func (s *step) end(r event.Record, f fields) {
 			s.resultAt = r.Offset - 1
 		} else if value := f["value"]; value != nil {
 			s.setResult(string(value))
+			s.Answer = answerOf(s.Label, value)
 		}
 	}
 }
@@ -167,6 +178,7 @@ type Run interface {
 func (b *Builder) Tree(run Run) (event.StepTree, error) {
 	b.shrink()
 	tree := event.StepTree{Steps: make([]event.Step, len(b.steps)), StepsOmitted: b.omitted, Failure: b.failure, Tail: b.run.Tail}
+	tree.Told, tree.Returned = b.told.entries, b.returned
 	read := 0
 	for i, s := range slices.Backward(b.steps) {
 		if s.resultAt != 0 && read < maxReadBytes {

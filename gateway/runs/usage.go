@@ -1,0 +1,106 @@
+package runs
+
+import (
+	"context"
+	"net/http"
+
+	"github.com/gin-gonic/gin"
+
+	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/gateway/access"
+	"github.com/runlog/runlog/gateway/replica"
+	"github.com/runlog/runlog/gateway/request"
+	"github.com/runlog/runlog/gateway/response"
+	"github.com/runlog/runlog/projection"
+)
+
+// getUsage is GET /v1/runs/{runId}/usage.
+func (api *API) getUsage(c *gin.Context) error {
+	id, err := request.RunID(c)
+	if err != nil {
+		return err
+	}
+	q := request.NewQuery(c.Request)
+	fresh := replica.FreshnessOf(q)
+	if q.Err != nil {
+		return q.Err
+	}
+	ctx := c.Request.Context()
+	if err := api.State.Settle(ctx, id, fresh); err != nil {
+		return err
+	}
+	var run event.Run
+	err = api.State.Prove(ctx, func() (err error) {
+		run, err = api.Reader.RunHead(ctx, id)
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	f := family{reader: api.Reader, summaries: api.Summaries, seen: map[event.RunID]bool{id: true}}
+	if who := access.Of(ctx); who.Run(ctx, event.MayWrite, id) != nil { // the budget of a host must miss no child
+		f.reads = who
+	}
+	var usage event.RunUsage
+	free, err := api.Folds.Answer(ctx, func(ctx context.Context) (_ []byte, err error) { // for the limit on folds
+		usage, err = f.usageOf(ctx, &run)
+		return nil, err
+	})
+	if err != nil {
+		return err
+	}
+	free()
+	return response.Value(c, http.StatusOK, &usage)
+}
+
+// family adds the tokens of runs and their children, for one request.
+type family struct {
+	reader    Reader
+	summaries Summaries
+	reads     *access.Caller // only the children count that it may read. Nil: all
+	seen      map[event.RunID]bool
+}
+
+func (f *family) usageOf(ctx context.Context, run *event.Run) (u event.RunUsage, err error) {
+	if f.summaries == nil {
+		return u, nil
+	}
+	own, err := f.summaries.RunSummary(ctx, run.RunID)
+	if err != nil {
+		return u, err
+	}
+	u.Own = event.Tokens{InputTokens: own.InputTokens, OutputTokens: own.OutputTokens, CachedInputTokens: own.CachedInputTokens}
+	u.WithChildren = u.Own
+	for q := (event.RunQuery{Caller: run.RunID, Ascending: true}); ; {
+		children, next, err := f.reader.Runs(ctx, q)
+		if err != nil {
+			return u, err
+		}
+		for i := range children {
+			if err := f.addChild(ctx, &u, &children[i]); err != nil {
+				return u, err
+			}
+		}
+		if q.Cursor = next; next == "" {
+			return u, nil
+		}
+	}
+}
+
+func (f *family) addChild(ctx context.Context, sum *event.RunUsage, child *event.Run) error {
+	if f.seen[child.RunID] || f.reads.Run(ctx, event.MayRead, child.RunID) != nil {
+		return ctx.Err()
+	}
+	f.seen[child.RunID] = true
+	u, err := f.usageOf(ctx, child)
+	if addTokens(&sum.WithChildren, u.WithChildren); child.Ended {
+		addTokens(&sum.EndedChildren, u.WithChildren)
+	}
+	return err
+}
+
+func addTokens(sum *event.Tokens, t event.Tokens) {
+	sum.InputTokens = projection.AddTokens(sum.InputTokens, t.InputTokens)
+	sum.OutputTokens = projection.AddTokens(sum.OutputTokens, t.OutputTokens)
+	sum.CachedInputTokens = projection.AddTokens(sum.CachedInputTokens, t.CachedInputTokens)
+}
