@@ -21,6 +21,8 @@ export type InvokeOptions<Options, Tools extends ToolSet> = Omit<Options, "promp
   noRepeat?: Array<NoInfer<keyof Tools & string>>;
   /** The `timeoutMs` of each tool. The model then reads that the tool has timed out. When a timeout or a signal ends the loop, its tools time out, too. */
   toolTimeoutMs?: number;
+  /** Stores the instructions, the names of the tools and the settings of each model call, for credentials with `write`. Equal ones are stored once in a run. */
+  storeInstructions?: boolean;
   /** Reads the inbox before each model call. So the model gets the messages that the user sends during the answer. */
   steer?: boolean;
   /** Gives the model the `system` and `developer` messages that a ticket without `write` has sent, too. */

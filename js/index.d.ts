@@ -292,6 +292,14 @@ export interface Step extends StepRunner {
   usage(tokens: Usage): void;
 }
 
+/** The tokens of all models together. `inputTokens` includes the cached ones, and `totalTokens` is input plus output. */
+export interface UsageSoFar {
+  inputTokens: number;
+  outputTokens: number;
+  cachedInputTokens: number;
+  totalTokens: number;
+}
+
 /** Tokens, as AG-UI counts them. `inputTokens` includes the cached ones. */
 export interface Usage {
   provider?: string;
@@ -450,6 +458,11 @@ export interface History {
 
 /** What an agent gets. It either uses steps, or returns events. */
 export interface RecordContext extends StepRunner {
+  /**
+   * A step that returns the tokens of this run, with those of its children that have ended. So an agent can keep a budget, and each
+   * host takes the same decision. Steps that still run do not count, and neither does the failed run before a retry. It needs level 11.
+   */
+  usage(name: string): Promise<UsageSoFar>;
   /** Aborts when the agent must stop: the run was cancelled, taken over, ended or given up, or has timed out. */
   readonly signal: AbortSignal;
   readonly runId: string;

@@ -23,6 +23,8 @@ export interface DurableFetchOptions {
   timeoutMs?: number;
   /** Keeps the answers out of the conversation, as for a call that writes a title. Their tokens count. Calls inside a tool are always silent. */
   silent?: boolean;
+  /** Stores the instructions, the names of the tools and the settings of each request, for credentials with `write`. Equal ones are stored once in a run. */
+  storeInstructions?: boolean;
 }
 
 /** Returns a `durableFetch` with other settings. */

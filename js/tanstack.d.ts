@@ -12,6 +12,8 @@ export interface InvokeOptions {
   noRepeat?: readonly string[];
   /** The `timeoutMs` of each tool. The model then reads that the tool has timed out. When a timeout or a signal ends the loop, its tools time out, too. */
   toolTimeoutMs?: number;
+  /** Stores the instructions, the names of the tools and the settings of each model call, for credentials with `write`. Equal ones are stored once in a run. */
+  storeInstructions?: boolean;
   /** Gives the model the `system` and `developer` messages that a ticket without `write` has sent, too. */
   allowUntrustedInstructions?: boolean;
   /** Only a credential with `write` on the thread can approve a call, and only with `resume`. It needs a cluster with level 9. */

@@ -1,11 +1,15 @@
 package steps
 
 import (
+	"context"
 	"encoding/json"
 	"errors"
 	"maps"
 	"slices"
 	"sync"
+
+	"github.com/runlog/runlog/client"
+	"github.com/runlog/runlog/event"
 )
 
 // Usage is the number of tokens that one call of a model has used. Its JSON has the names of AG-UI.
@@ -30,6 +34,31 @@ func (s *Step) Usage(u Usage) {
 		return
 	}
 	s.tokens.addList(encode([]Usage{u}).Raw)
+}
+
+// UsageSoFar is a step that returns the tokens of this run, with those of its children that have ended. So an agent can
+// keep a budget, and each host takes the same decision. The result has the input, output, cached and total tokens of all
+// models together. Steps that still run do not count, and neither does the failed run before a retry.
+func UsageSoFar(ctx context.Context, name string) (Usage, error) {
+	return Do(ctx, name, func(ctx context.Context, _ *Step) (Usage, error) {
+		s, err := scopeOf(ctx)
+		if err != nil {
+			return Usage{}, err
+		}
+		x := s.execution
+		if err := x.requireLevel(event.LevelJobs, "UsageSoFar"); err != nil {
+			return Usage{}, err
+		}
+		var family event.RunUsage
+		err = x.writer.retry(func(ctx context.Context) (err error) {
+			family, err = x.handle.Client().Usage(ctx, x.handle.Run().RunID, client.Read{Linearizable: true})
+			return err
+		})
+		own, children := family.Own, family.EndedChildren // an attempt stores its tokens before its step returns
+		input, output := int(own.InputTokens+children.InputTokens), int(own.OutputTokens+children.OutputTokens)
+		cached := int(own.CachedInputTokens + children.CachedInputTokens)
+		return Usage{InputTokens: input, OutputTokens: output, CachedInputTokens: cached, TotalTokens: input + output}, err
+	})
 }
 
 // tokens has a sum for each provider and model. Hosts in other languages can have more members than [Usage].

@@ -193,3 +193,31 @@ describe("TanStack AI", { concurrency: 4 }, () => {
     assert.deepEqual(model.prompts.map((prompt) => JSON.stringify(prompt).includes(large)), [false, true, true]);
   });
 });
+
+describe("storeInstructions", () => {
+  /** @type {Record<string, (run: any) => Promise<unknown>>} */
+  const agents = {
+    "the AI SDK": (run) => aiSdk.invoke(run, streamText, {
+      model: inTurn([call("look")], text("done")), tools: { look: tool({ inputSchema: jsonSchema({ type: "object" }), execute: () => "seen" }) }, stopWhen: stepCountIs(9),
+      instructions: "Be brief.", temperature: 0.5, providerOptions: { test: { apiKey: "a secret" } }, headers: { authorization: "a secret" }, storeInstructions: true,
+    }),
+    "TanStack AI"(run) {
+      const ofCall = [{ type: "TOOL_CALL_START", toolCallName: "look" }, { type: "TOOL_CALL_ARGS", delta: "{}" }, { type: "TOOL_CALL_END" }].map((chunk) => ({ ...chunk, toolCallId: "c" }));
+      const answers = [[...ofCall, { type: "RUN_FINISHED", finishReason: "tool_calls" }], [...say("do", "ne"), { type: "RUN_FINISHED", finishReason: "stop" }]];
+      const adapter = { kind: "text", name: "scripted", model: "script", "~types": {}, async *chatStream() { yield* answers.shift() ?? []; } };
+      const told = { systemPrompts: ["Be brief."], modelOptions: { temperature: 0.5, apiKey: "a secret" }, storeInstructions: true };
+      return tanstack.invoke(run, chat, /** @type {any} */ ({ adapter, tools: [toolOf("look", () => "seen")], debug: false, ...told }));
+    },
+  };
+  for (const [name, agent] of Object.entries(agents)) {
+    it(`shows both sides of a model step of ${name}`, async () => {
+      const { runId, status } = await threadOf(agent)("One");
+      const { steps, told } = await (await fetch(`${cluster.urls[0]}/v1/runs/${runId}/steps?consistency=linearizable`)).json();
+      const [first, second] = steps.filter((/** @type {any} */ { label }) => label === "model"), { instructions, tools, settings } = told[first.told];
+      assert.deepEqual([status, Object.keys(told), instructions, tools, first.answer.calls[0].name], ["completed", [second.told], "Be brief.", ["look"], "look"]);
+      assert.match(second.answer.text, /^done/);
+      assert.match(JSON.stringify(settings), /"temperature":0.5/);
+      assert.doesNotMatch(JSON.stringify(told), /a secret/);
+    });
+  }
+});

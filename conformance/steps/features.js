@@ -70,6 +70,7 @@ export const features = [
   ["run.inbox", "Run.inbox", "steps.Inbox", { waitMs: { go: "d" } }],
   ["run.call", "Run.call", "steps.Call steps.Child"],
   ["run.defer", "Run.defer", "steps.Defer steps.Child"],
+  ["run.usage", "Run.usage", "steps.UsageSoFar"],
   ["run.interrupt", "Run.interrupt", "steps.Interrupt steps.Question", { needs: { go: "NeedsWrite" } }],
   ["run.history", "Run.history", "steps.History"],
   ["run.runId", "Run.run_id", "event.Run.RunID"],

@@ -2,7 +2,7 @@
 
 /**
  * @typedef {Instruction[]} Program
- * @typedef {Step | Quick | Pause | Sleep | Parallel | Race | Changed | Ignore | Try | Wait | Return | Fail | Native | { op: "history" }} Instruction
+ * @typedef {Step | Quick | Pause | Sleep | Parallel | Race | Changed | Ignore | Try | Wait | Return | Fail | Native | Spent | { op: "history" }} Instruction
  *
  * @typedef {object} Step Its function gets a new word from the test, performs `inner`, waits at its gate and returns the word.
  * It throws the word if the test opens the gate with "fail".
@@ -29,6 +29,7 @@
  * @property {number} [tokens] each attempt reports a call of the model "m" of "p": these input tokens, 2 cached, and 1 of output
  *
  * @typedef {{ op: "quick", label: string, name: string, once?: boolean, bytes?: number }} Quick a step that returns its label or so many bytes at once
+ * @typedef {{ op: "usage", label: string, name: string }} Spent
  * @typedef {{ op: "pause", label: string }} Pause
  * @typedef {{ op: "sleep", ms: number }} Sleep
  * @typedef {{ op: "parallel", branches: Program[], eager?: boolean, cancels?: boolean }} Parallel
@@ -61,6 +62,9 @@ export const model = (label, ...calls) => step(label, { name: "model", speaks: t
 
 /** @type {(label: string, options?: Partial<Quick>) => Quick} */
 export const quick = (label, options) => ({ op: "quick", label, name: label, ...options });
+
+/** `run.usage`. @type {(label: string) => Spent} */
+export const spent = (label) => ({ op: "usage", label, name: label });
 
 /** A gate outside steps. @type {(label: string) => Pause} */
 export const pause = (label) => ({ op: "pause", label });

@@ -1,7 +1,7 @@
 // What a host stores beside the results of steps: the cause of a failure, tokens, start records and the return value.
 import assert from "node:assert/strict";
 import { stop } from "./office.js";
-import { fail, quick, returns, step } from "./program.js";
+import { call, fail, quick, returns, spent, step } from "./program.js";
 
 /**
  * @import { Office } from "./office.js"
@@ -54,6 +54,21 @@ export const reports = {
     assert.deepEqual(tokensOf(await run.ended("failed")), usageOf(2, 110));
     job.openAll();
     assert.deepEqual(tokensOf(await (await run.retry()).ended("completed")), usageOf(1, 100));
+    await stop(host);
+  },
+
+  async "run.usage adds the children that have ended, and is stored"(office) {
+    const below = office.child([step("a", { tokens: 1000 })]), child = office.child([step("a", { tokens: 100 }), call("below", below)]);
+    const { run, job } = await office.ask([step("a", { tokens: 10 }), spent("before"), call("child", child), spent("after")]);
+    for (const one of [job, child.job, below.job]) one.openAll();
+    const host = office.serve();
+    assert.deepEqual(tokensOf(await run.ended("completed")), usageOf(1, 10));
+    const sums = { before: { inputTokens: 10, outputTokens: 1, cachedInputTokens: 2, totalTokens: 11 }, after: { inputTokens: 1110, outputTokens: 3, cachedInputTokens: 6, totalTokens: 1113 } };
+    const records = await run.records();
+    for (const [label, sum] of Object.entries(sums)) {
+      assert.deepEqual([(await job.message("got", label)).value, records.find(({ step }) => step === `${label}#1`)?.value], [sum, sum]);
+    }
+    assert.equal((await run.read("/usage")).withChildren.inputTokens, 1110);
     await stop(host);
   },
 

@@ -6,7 +6,7 @@ import { warnOnce } from "./warnings.js";
 const filter = /** @type {const} */ (["prefix", "agent", "metadata", "since", "until", "signal"]);
 const client = /** @type {const} */ (["holder", "leaseMs", "takeoverMs", "keepWaiting", "maxTakeovers", "fetch", "headers", "access", "tenant", "onRetry"]);
 const step = /** @type {const} */ (["repeat", "retry", "timeoutMs"]);
-const invoke = /** @type {const} */ (["noRepeat", "toolTimeoutMs", "allowUntrustedInstructions", "approvalsNeed"]);
+const invoke = /** @type {const} */ (["noRepeat", "toolTimeoutMs", "allowUntrustedInstructions", "approvalsNeed", "storeInstructions"]);
 
 /** The options of each function. A test compares them with the declarations. */
 export const optionNames = /** @type {const} */ ({
@@ -59,7 +59,7 @@ export const optionNames = /** @type {const} */ ({
   tailChunks: ["signal"],
   runlogPersistence: [...client, "prefix"],
   durability: ["attach", "offset"],
-  createDurableFetch: ["fetch", "retry", "timeoutMs", "silent"],
+  createDurableFetch: ["fetch", "retry", "timeoutMs", "silent", "storeInstructions"],
   historyFor: ["maxChars", "thinking"],
 });
 
@@ -82,6 +82,7 @@ const foreignNames = {
   startAt: "runAt at notBefore scheduledAt eta",
   timeoutMs: "deadline maxDuration startToCloseTimeout executionTimeout runTimeout workflowTimeout",
   toolTimeoutMs: "stepTimeout",
+  storeInstructions: "storePrompt storePrompts recordInstructions recordPrompts",
   threadId: "conversationId chatId sessionId",
   runId: "id workflowId jobId",
   parentRunId: "parent",

@@ -66,6 +66,7 @@ export class Interpreter {
       case "inbox": return tell(job, "got", { label: it.label, value: await run.inbox(it.name, { waitMs: it.waitMs }) });
       case "call": return this.#report(it, run.call(it.name, it.input, { agent: it.agent, limit: it.limit, timeoutMs: it.timeoutMs }));
       case "defer": return this.#report(it, run.defer(it.name, it.input, { agent: it.agent, limit: it.limit, on: /** @type {any} */ (it.on) }));
+      case "usage": return this.#report(it, run.usage(it.name));
       case "return": return (this.result = it.bytes ? "x".repeat(it.bytes) : it.value);
       case "native": return (this.result = await natives[it.name](run, new Probe(job)));
       case "pause": return ask(job, "gate", { label: it.label }, this.signal);

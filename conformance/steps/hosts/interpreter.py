@@ -94,6 +94,8 @@ class Interpreter:
             case "defer":
                 child = _given(agent=it.get("agent"), limit=it.get("limit"), on=it.get("on"))
                 await self._report(it, run.defer(it["name"], it["input"], **child))
+            case "usage":
+                await self._report(it, run.usage(it["name"]))
             case "return":
                 self.result = "x" * it["bytes"] if "bytes" in it else it["value"]
             case "native":

@@ -21,8 +21,8 @@ const invoking = new WeakSet();
  * @param {any} [given]
  */
 export async function invoke(run, agent, given = {}) {
-  const { noRepeat = [], allowUntrustedInstructions, steer, approvalsNeed, toolTimeoutMs, ...options } = given;
-  const loop = new Loop(scopeOf(run), { approvalsNeed, toolTimeoutMs });
+  const { noRepeat = [], allowUntrustedInstructions, steer, approvalsNeed, toolTimeoutMs, storeInstructions, ...options } = given;
+  const loop = new Loop(scopeOf(run), { approvalsNeed, toolTimeoutMs, storeInstructions });
   const steering = new Steering(run, loop, { steer, allowUntrustedInstructions });
   if (typeof agent !== "function" && !(agent?.settings && agent.stream)) throw new TypeError("invoke: give streamText or a ToolLoopAgent");
   if (typeof agent !== "function" && !agent.version) throw new TypeError("invoke: this agent is from an old version of the package ai. Install version 7");

@@ -31,12 +31,12 @@ export class Loop {
 
   /**
    * @param {import("../steps/scope.js").Scope} scope
-   * @param {{ approvalsNeed?: unknown, toolTimeoutMs?: unknown }} options
+   * @param {{ approvalsNeed?: unknown, toolTimeoutMs?: unknown, storeInstructions?: unknown }} options
    */
-  constructor(scope, { approvalsNeed, toolTimeoutMs }) {
+  constructor(scope, { approvalsNeed, ...options }) {
     this.#needs = needsOf("approvalsNeed", approvalsNeed);
     this.scope = scope;
-    this.steps = new LoopSteps(scope, "The AI SDK", toolTimeoutMs);
+    this.steps = new LoopSteps(scope, "The AI SDK", options);
   }
 
   /**

@@ -92,6 +92,7 @@ class ModelCall {
     const { abortSignal } = this.#options;
     abortSignal.throwIfAborted();
     attempt.usage = [usageOf(this.#model)];
+    if (this.#loop.steps.storesInstructions) await attempt.storeInstructions({ model: this.#model.modelId, ...this.#options });
     const { stream, ...response } = await unlessAborted(Promise.resolve(this.#model.doStream(this.#options)), abortSignal);
     const reader = (this.#reader = stream.getReader());
     const answer = new Answer(attempt, this.#loop.tools);

@@ -14,11 +14,12 @@ const originalFetch = globalThis.fetch;
 
 /** @type {typeof import("../../models.js").createDurableFetch} */
 export function createDurableFetch(options) {
-  const { fetch: own, retry, timeoutMs: limit, silent } = checkOptions("createDurableFetch", options);
+  const { fetch: own, retry, timeoutMs: limit, silent, storeInstructions } = checkOptions("createDurableFetch", options);
   if (own !== undefined && typeof own !== "function") throw wrong("fetch", "a function", own);
   if (/** @type {any} */ (retry)?.when !== undefined) throw new TypeError("runlog: the retry of createDurableFetch takes only attempts and delayMs");
   const checked = stepOptionsOf("step", { retry, timeoutMs: limit });
-  const settings = { ...defaultRetry, ...checked.retry, timeoutMs: checked.timeoutMs, silent: flagOf("silent", silent) ?? false };
+  const flags = { silent: flagOf("silent", silent) ?? false, storeInstructions: flagOf("storeInstructions", storeInstructions) };
+  const settings = { ...defaultRetry, ...checked.retry, timeoutMs: checked.timeoutMs, ...flags };
   if (retry?.delayMs === undefined) settings.delayMs = defaultRetry.delayMs;
 
   return async (input, given) => {

@@ -12,13 +12,15 @@ import { expectCalls, forgetCalls, isInTool } from "./tools.js";
 
 /**
  * @typedef {import("./answer.js").Answer} Answer
- * @typedef {{ attempts: number, delayMs: number, timeoutMs?: number, silent: boolean }} Settings
+ * @typedef {{ attempts: number, delayMs: number, timeoutMs?: number, silent: boolean, storeInstructions?: boolean }} Settings
  */
 
 /** A new host waits this much longer than the earlier one for the library to abort a request. */
 const abortGraceMs = 1000;
 /** `setTimeout` fires at once after a longer time. */
 const longestTimerMs = 2 ** 31 - 1;
+/** Google and Azure name the model in the address. */
+const modelInPath = /\/(?:models|deployments)\/([^/:%]+)/;
 
 /**
  * ModelCall is one request of a library, as a step. The library gets the body only when it is stored, because it cannot take back half
@@ -89,6 +91,7 @@ export class ModelCall {
     const timer = timeoutMs && setTimeout(() => stop.abort(unanswered(`the model has not answered within ${timeoutMs} ms`, 504)), Math.min(timeoutMs, longestTimerMs));
     try {
       const speaker = this.#isSilent ? undefined : new Speaker(attempt, request.format === anthropic ? await digestOf(this.#scope, request.body) : undefined);
+      if (this.#settings.storeInstructions) await attempt.storeInstructions({ model: modelInPath.exec(request.url.pathname)?.[1], ...request.body });
       stop.signal.throwIfAborted();
       const response = await this.#send(stop.signal);
       if (!response.ok) throw await refusalOf(response);

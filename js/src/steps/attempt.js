@@ -1,8 +1,10 @@
+import { digest } from "../digest.js";
 import { write } from "../written.js";
 import { usageOf } from "./arguments.js";
 import { sums } from "./ending.js";
-import { callEvents, isStepRecord, withdrawal } from "./events.js";
+import { callEvents, isStepRecord, stepRecord, withdrawal } from "./events.js";
 import { needsSharing, withReferences } from "./shared-texts.js";
+import { toldIn } from "./told.js";
 
 /**
  * @typedef {import("./events.js").Kind} Kind
@@ -21,6 +23,8 @@ export class Attempt {
   #events = [];
   #over = false;
   #calls;
+  #name;
+  #told;
   /** Why the log has refused a live event. @type {unknown} */
   refused;
   /** The tokens that the function has used itself. @type {import("./ending.js").Usage[]} */
@@ -32,10 +36,12 @@ export class Attempt {
   /**
    * @param {import("./outbox.js").Outbox} outbox
    * @param {import("./scope.js").Scope} scope of the steps inside this one
-   * @param {{ id: string, calls: Set<string>, key: string, attempt: number, signal: AbortSignal }} facts `calls` gets the ids of
-   * the calls that the step makes
+   * @param {{ id: string, name: string, calls: Set<string>, told: Set<string>, key: string, attempt: number, signal: AbortSignal }} facts
+   * `calls` gets the ids of the calls that the step makes. `told` has the digests of the instructions that the run has stored
    */
-  constructor(outbox, scope, { id, calls, key, attempt, signal }) {
+  constructor(outbox, scope, { id, name, calls, told, key, attempt, signal }) {
+    this.#name = name;
+    this.#told = told;
     this.#calls = calls;
     this.#outbox = outbox;
     /** The ids of the attempt's messages begin with it. No other attempt of any host has the same. */
@@ -71,6 +77,18 @@ export class Attempt {
     for (let at = 0; at < delta.length; at += deltaChars) {
       this.#outbox.stream({ event: write({ type: `${kind}_MESSAGE_CONTENT`, messageId, delta: delta.slice(at, at + deltaChars) }), speaker: this });
     }
+  }
+
+  /**
+   * storeInstructions stores what a request tells the model. If the run has that already, it stores only the digest.
+   * @param {Record<string, any>} request
+   */
+  async storeInstructions(request) {
+    const told = toldIn(request), sum = await digest(JSON.stringify(told));
+    if (this.#over) return;
+    const event = write(stepRecord({ told: this.#name, digest: sum, ...(!this.#told.has(sum) && told) }));
+    this.#told.add(sum);
+    this.#outbox.stream({ event, speaker: {} }); // a refusal must not fail the step
   }
 
   /**

@@ -37,6 +37,8 @@ export class Journal {
   results = new Map();
   /** The tokens of all attempts of this run, on all its hosts. @type {import("./ending.js").Usage[]} */
   usage = [];
+  /** The digests of the instructions that this run has stored. @type {Set<string>} */
+  told = new Set();
 
   /**
    * @param {import("../nodes.js").Nodes} nodes
@@ -143,6 +145,7 @@ export class Journal {
     if (this.#hold.test?.onlyReads && offset >= this.#hold.tail) return; // the run's host goes on, and the events are read up to `tail`
     const record = event.event ?? {};
     this.addUsage(record.usage);
+    if (record.told && typeof record.instructions === "string") this.told.add(record.digest);
     if (record.cutOff === true) this.cutOffs++;
     if (record.released === true) this.#excused++;
     else if (!this.past.add({ record, epoch, time })) return;

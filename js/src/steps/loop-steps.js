@@ -1,4 +1,4 @@
-import { timeoutOf } from "../options.js";
+import { flagOf, timeoutOf } from "../options.js";
 import { childController } from "../signals.js";
 import { StepFailed, textOf, timeoutCode } from "./errors.js";
 import { blame, causeIn, standInFor } from "./failure.js";
@@ -25,12 +25,13 @@ export class LoopSteps {
   /**
    * @param {Scope} scope
    * @param {string} framework its name in stored records
-   * @param {unknown} toolTimeoutMs
+   * @param {{ toolTimeoutMs?: unknown, storeInstructions?: unknown }} options
    */
-  constructor(scope, framework, toolTimeoutMs) {
+  constructor(scope, framework, { toolTimeoutMs, storeInstructions }) {
     this.#scope = scope;
     this.#mark = `${framework} has given up: `;
     this.toolTimeoutMs = timeoutOf("toolTimeoutMs", toolTimeoutMs);
+    this.storesInstructions = flagOf("storeInstructions", storeInstructions);
     /** Aborts when the loop must end. */
     this.controller = childController(scope.signal);
     this.signal = this.controller.signal;

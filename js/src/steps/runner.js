@@ -111,7 +111,7 @@ export class Runner {
     const timeout = task.timeoutMs !== undefined || task.endsWith ? new Timeout(task) : undefined;
     const { signal } = timeout ?? task.scope;
     const inner = new Scope(steps, signal, outer);
-    const attempt = new Attempt(outbox, inner, { id: `${runId}-${epoch}-${++this.#attempts}`, calls: journal.calls, key, attempt: number, signal });
+    const attempt = new Attempt(outbox, inner, { id: `${runId}-${epoch}-${++this.#attempts}`, name: task.name, calls: journal.calls, told: journal.told, key, attempt: number, signal });
     return { task, attempt, inner, timeout, failures };
   }
 

@@ -2,7 +2,7 @@ import { Clock } from "../clock.js";
 import { RunlogError, hasCode } from "../error.js";
 import { readExport } from "../history.js";
 import { jobsLevel, retriesLevel } from "../level.js";
-import { checkOptions } from "../option-names.js";
+import { checkOptions, warnOfOptions } from "../option-names.js";
 import { outlasted } from "../hold.js";
 import { pause, turn } from "../pause.js";
 import { isRestricted, needsOf, restricted } from "../questions.js";
@@ -10,7 +10,7 @@ import { sharedController } from "../signals.js";
 import { write } from "../written.js";
 import { Activity } from "./activity.js";
 import { Admission } from "./admission.js";
-import { expiryOf } from "./arguments.js";
+import { expiryOf, nameOf } from "./arguments.js";
 import { hasOpenCalls, withResults } from "./earlier.js";
 import { counted, finishedEvent } from "./ending.js";
 import { Abandoned } from "./errors.js";
@@ -23,6 +23,7 @@ import { Performer } from "./performer.js";
 import { Place } from "./place.js";
 import { Runner } from "./runner.js";
 import { Scope, currentScope, escaped, followAgent, followsAwait, stepsMember } from "./scope.js";
+import { spentSoFar } from "./spent.js";
 import { containStrays } from "./strays.js";
 import { plainJson } from "./values.js";
 import { Waiter } from "./waiter.js";
@@ -140,7 +141,7 @@ export class Steps {
   /** context returns what steps add to the context of an agent. */
   context() {
     const runner = () => this.scope().forUsers(!followsAwait && !currentScope(this) && this.#runner.working > 0);
-    return /** @satisfies {import("../client.js").Runner & Pick<import("../../index.js").RecordContext, "interrupt"> & Record<symbol, Steps>} */ ({
+    return /** @satisfies {import("../client.js").Runner & Pick<import("../../index.js").RecordContext, "interrupt" | "usage"> & Record<symbol, Steps>} */ ({
       [stepsMember]: this,
       step: (name, fn, options) => runner().step(name, fn, options),
       tool: (callId, fn, options) => runner().tool(callId, fn, options),
@@ -149,6 +150,14 @@ export class Steps {
       inbox: (name, options) => runner().inbox(name, options),
       call: (name, input, options) => runner().call(name, input, options),
       defer: (name, input, options) => runner().defer(name, input, options),
+      usage: (name, ...extra) => {
+        if (typeof name === "object") throw new TypeError("run.usage takes the name of a step. To count tokens, call step.usage inside a step");
+        warnOfOptions("run.usage", extra);
+        return runner().step(nameOf("usage", name), async ({ signal }) => {
+          await this.#options.level.need(jobsLevel, "run.usage", signal, Infinity);
+          return spentSoFar(this.#nodes, this.runId, this.usage, signal);
+        });
+      },
       interrupt: (id, details) => {
         const { reason = "input_required", message, toolCallId, expiresAt, needs } = checkOptions("interrupt", details);
         if (typeof id !== "string" || id === "") throw new TypeError("interrupt: give an id");

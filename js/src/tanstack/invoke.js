@@ -18,12 +18,12 @@ import { ToolCalls } from "./tool-calls.js";
  * @param {Record<string, any>} given
  */
 export async function invoke(run, chat, given) {
-  const { noRepeat = [], allowUntrustedInstructions, approvalsNeed, toolTimeoutMs, ...options } = given;
+  const { noRepeat = [], allowUntrustedInstructions, approvalsNeed, toolTimeoutMs, storeInstructions, ...options } = given;
   const scope = scopeOf(run); // from here on an error fails the run, so that no other host tries it
   if (typeof chat !== "function" || !options.adapter) throw new TypeError("invoke: give the function chat of TanStack AI, and its options");
   refuseMistakes("invoke of TanStack AI", given);
   for (const name of ["outputSchema", "subagents"]) if (options[name]) throw new TypeError(`invoke: ${name} does not work with steps. Call chat inside of a step`);
-  const steps = new LoopSteps(scope, "TanStack AI", toolTimeoutMs);
+  const steps = new LoopSteps(scope, "TanStack AI", { toolTimeoutMs, storeInstructions });
   const loop = new Loop(scope, steps, run.takenOver || run.retryOf !== undefined, options, noRepeat);
   await scope.ready();
   const history = withNewestAnswers(await run.history(), run.runId);

@@ -117,6 +117,7 @@ export class ModelCalls {
     const suffix = (await digest(attempt.id)).slice(0, 8); // providers limit the length and the characters of an id
     let unnamed = 0; // the calls without an id
     try {
+      if (this.#steps.storesInstructions) await attempt.storeInstructions(options);
       for await (const sent of untilAborted(adapter.chatStream(options), attempt.step.signal)) {
         let chunk = this.decided.has(sent.toolCallId) ? { ...sent, toolCallId: `${sent.toolCallId}-${suffix}` } : sent;
         if (/^TOOL_CALL_(START|ARGS|END)$/.test(sent.type) && !sent.toolCallId) {

@@ -6,7 +6,7 @@ If the process that runs an agent dies, another process continues the run. Finis
 import importlib
 from typing import TYPE_CHECKING
 
-from ._answers import Grant, History, Interrupt, Message, RunInfo, ThreadInfo, ToolCall
+from ._answers import Grant, History, Interrupt, Message, RunInfo, ThreadInfo, ToolCall, UsageSoFar
 from ._asking import Limit, Priority
 from ._check import Checked, Diverged
 from ._client import Client
@@ -41,6 +41,7 @@ __all__ = [
     "ThreadInfo",
     "ToolCall",
     "TypedAgent",
+    "UsageSoFar",
     "WakeAnswer",
     "WakeHandler",
     "current_step",

@@ -11,6 +11,15 @@ EndStatus = Literal["completed", "waiting", "failed", "cancelled", "lost"]
 RunStatus = Literal["running", EndStatus]
 
 
+class UsageSoFar(TypedDict):
+    """The tokens of all models together. `inputTokens` includes the cached ones. `totalTokens` is input plus output."""
+
+    inputTokens: int
+    outputTokens: int
+    cachedInputTokens: int
+    totalTokens: int
+
+
 class _Function(TypedDict):
     name: str
     arguments: str

@@ -49,6 +49,13 @@ _ADVICE = {"repeat": "repeat=False", "retry": 'retry={"attempts": ...}'}
 _UNIT = re.compile(r"(ms|millis|secs?|seconds|minutes|id)$")
 
 
+def flag_of(value: object, name: str) -> bool:
+    """Returns an option that must be a bool. The text "false" would turn it on."""
+    if not isinstance(value, bool):
+        raise TypeError(f"{name} must be True or False, not {value!r}")
+    return value
+
+
 def meant_by(given: str, known: Collection[str], closeness: float = 0.75) -> str | None:
     """Returns the known name that somebody has probably meant."""
     stem, stems = _stem(given), {_stem(name): name for name in known}

@@ -8,7 +8,7 @@ from contextvars import ContextVar
 from datetime import datetime, timedelta, timezone
 from typing import TYPE_CHECKING, Any, Generic, Literal, TypeVar, cast, get_args, overload
 
-from ._answers import EndStatus, History, Message
+from ._answers import EndStatus, History, Message, UsageSoFar
 from ._asking import Limit, checked_limit
 from ._cluster._history import read_questions_before
 from ._cluster._tenant import Tenant
@@ -21,6 +21,7 @@ from ._step import Step
 from ._steps._execution import Execution
 from ._steps._function_task import Options, changed, perform
 from ._steps._scopes import escape
+from ._steps._spent import spent_so_far
 from ._steps._task import Task
 from ._steps._wait_tasks import CallTask, SleepTask, take_inbox
 from ._times import end_of, iso_text, seconds_left, timeout_ms, timeout_of
@@ -318,6 +319,20 @@ class Run(Generic[RunInput]):
         It is False if a host with the old code has passed this place. All later hosts get the same answer.
         """
         return await self._on_host(changed(self._execution, escape(name)))
+
+    async def usage(self, name: str) -> UsageSoFar:
+        """Returns the tokens of this run, with those of its children that have ended. So an agent can keep a budget.
+
+        This is a step, so each host takes the same decision. The failed run before a retry does not count. It needs a
+        cluster with level 11.
+        """
+        if not isinstance(name, str):
+            raise TypeError("run.usage takes the name of a step. To count tokens, call step.usage inside a step")
+
+        async def read(_: Step) -> UsageSoFar:
+            return await spent_so_far(self._execution)
+
+        return cast(UsageSoFar, await self._on_host(perform(self._execution, escape(name), read)))
 
     def interrupt(
         self,

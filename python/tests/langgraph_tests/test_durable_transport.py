@@ -25,3 +25,21 @@ async def test_an_answer_is_shown_and_counted_once(stage: Stage) -> None:
     outcome = await stage.turn(lambda run: invoke(run, graph))
     assert await stage.contents("assistant") == ["Hi"]
     assert sum("usage" in record for record in stage.cluster.step_records(outcome.run_id)) == 1
+
+
+async def test_a_model_step_shows_both_sides(stage: Stage) -> None:
+    answer = {"choices": [{"message": {"role": "assistant", "content": "Hi"}}]}
+    client = httpx.AsyncClient(transport=httpx.MockTransport(lambda _: httpx.Response(200, json=answer)))
+    model = ChatOpenAI(base_url="http://127.0.0.1", api_key="none", http_async_client=client, disable_streaming=True)
+    bound = model.bind_tools([{"name": "pay", "parameters": {"type": "object"}}], temperature=0.5)
+
+    async def node(state: MessagesState) -> Any:
+        return {"messages": [await bound.ainvoke([("system", "Be brief."), *state["messages"]])]}
+
+    graph = StateGraph(MessagesState).add_node(node).set_entry_point("node").compile()
+    outcome = await stage.turn(lambda run: invoke(run, graph, store_instructions=True))
+    tree = stage.cluster.get(f"/v1/runs/{outcome.run_id}/steps")
+    [step] = [step for step in tree["steps"] if "told" in step]
+    settings = {"model": model.model_name, "temperature": 0.5}
+    assert tree["told"] == {step["told"]: {"instructions": "Be brief.", "tools": ["pay"], "settings": settings}}
+    assert step["answer"] == {"text": "Hi"}

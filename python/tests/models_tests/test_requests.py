@@ -232,3 +232,23 @@ def test_wrong_options() -> None:
         DurableTransport(httpx.Limits())
     with pytest.raises(ValueError, match="attempts"):
         DurableTransport(retry={"attempts": 0})
+
+
+async def test_instructions_are_stored_once_for_all_hosts(stage: Stage, providers: Providers) -> None:
+    model, run_id, asked = providers.model(ECHO, store_instructions=True), await stage.ask(), asyncio.Event()
+
+    async def agent(_: runlog.Run) -> None:
+        for system in ["one", "one", *(["one", "two"] if asked.is_set() else [])]:
+            await model.say(system=system)
+        if not asked.is_set():
+            asked.set()
+            await asyncio.Event().wait()
+
+    first = asyncio.create_task(stage.log.record(agent, run_id=run_id))
+    await asked.wait()
+    first.cancel()
+    await asyncio.wait([first])
+    await stage.take(agent, run_id)
+    records = [record for record in stage.cluster.step_records(run_id) if "told" in record]
+    assert [record.get("instructions") for record in records] == ["one", None, None, "two"]
+    assert records[0]["settings"] == {"model": "m"}

@@ -6,7 +6,7 @@ from typing import Any
 import httpx
 import openai
 import pytest
-from agents import RunConfig, Runner, handoff
+from agents import ModelSettings, RunConfig, Runner, handoff
 from comparison import World
 from features import tool
 from provider import Say, call
@@ -106,3 +106,18 @@ async def test_an_unreadable_attachment_fails_only_its_own_run(stage: Stage) -> 
     assert "cannot read" in str((await stage.turn(lambda run: invoke(run, desk), unreadable, "failed")).error)
     await stage.turn(lambda run: invoke(run, desk), "Then without it")
     assert "left out" in str(inputs(world))
+
+
+async def test_instructions_are_stored_once_for_each_agent(stage: Stage) -> None:
+    world = World()
+    inner = world.agent("inner").clone(instructions="Look it up.").as_tool("look", None)
+    desk = world.agent("desk", {"Go": Say(calls=(("look", {"input": "it"}),))}, tools=[inner])
+    desk = desk.clone(instructions="Be brief.", model_settings=ModelSettings(0.5, extra_headers={"x": "a secret"}))
+    run_id = (await stage.turn(lambda run: invoke(run, desk, store_instructions=True), "Go")).run_id
+    stored = [record for record in stage.cluster.step_records(run_id) if "instructions" in record]
+    assert [(one["instructions"], one["tools"]) for one in stored] == [("Be brief.", ["look"]), ("Look it up.", [])]
+    assert stored[0]["settings"]["temperature"] == 0.5
+    assert "a secret" not in str(stored)
+    first, *_, last = stage.cluster.get(f"/v1/runs/{run_id}/steps")["steps"]
+    assert first["told"] == last["told"] == stored[0]["digest"]
+    assert (first["answer"]["calls"][0]["name"], last["answer"]["text"]) == ("look", (await stage.contents())[-1])

@@ -40,6 +40,9 @@ func (j job) do(ctx context.Context, it instruction) (err error) {
 		return j.report(it, value, err)
 	case "defer":
 		return j.report(it, nil, steps.Defer(ctx, it.Name, it.child(), it.On...))
+	case "usage":
+		value, err := steps.UsageSoFar(ctx, it.Name)
+		return j.report(it, value, err)
 	case "return":
 		return steps.Return(ctx, it.value(it.Value))
 	case "native":

@@ -44,6 +44,8 @@ class Journal:
     """The calls among them that belong to the failed runs before a retry."""
     usage: list[Json] = field(default_factory=list)
     """The tokens of each model call of this run, on all hosts."""
+    told: set[str] = field(default_factory=set)
+    """The digests of the instructions that this run has stored."""
     takeovers: int = 0
     """The number of hosts in a row that died without finishing a step."""
     cut_offs: int = 0
@@ -209,6 +211,8 @@ async def read_journal(nodes: Nodes, hold: Hold) -> Journal:
         hold.clock.convert(record := members_of(stored))
         journal.note_record(record, stored["offset"])
         journal.usage += _tokens_in(record)
+        if "told" in record and "instructions" in record:
+            journal.told.add(str(record.get("digest")))
         if name := name_of(record):
             journal.scopes[scope_of(name)].append(Timed(record, stored["epoch"], stored["time"]))
         if "step" in record and not record.get("interrupted"):  # a host that dies in each step gets nowhere

@@ -18,6 +18,7 @@ from .._records._earlier import EarlierStep
 from .._records._failures import failed_result, timeout_error, timeout_members
 from .._records._journal import Journal, read_branch
 from .._records._order import Verdict
+from .._records._told import told_record
 from .._runtime._mistakes import check_questions
 from .._runtime._progress import Progress
 from .._step import Attempt
@@ -34,6 +35,7 @@ class Execution:
         self, nodes: Nodes, levels: Levels, hold: Hold, writer: Writer, journal: Journal, branch: Json
     ) -> None:
         self.nodes, self.hold, self.writer, self.journal, self.branch = nodes, hold, writer, journal, branch
+        self.levels = levels
         self.notes: list[Json] = []
         """What RUN_FINISHED will contain."""
         self.calls = journal.calls
@@ -89,6 +91,10 @@ class Execution:
             self.writer.defer(step_record(self.with_host(record)))
         else:
             await self.commit([], self.with_host(record))
+
+    def store_instructions(self, step: str, request: Json) -> None:
+        """Stores what a request tells the model, behind the `begin` of its step. Any thread may call this."""
+        self.writer.defer(told_record(step, request, self.journal.told))
 
     async def retire(self, attempt: Attempt, time_left: float | None) -> None:
         """Ends a failed attempt. The next one uses the same names, so no step inside it may be in progress."""

@@ -19,7 +19,7 @@ from pydantic import BaseModel
 from .._cluster._reading import find_run
 from .._conversation import NOT_ANSWERED, without_untrusted
 from .._events import CANCELLED, INTERRUPTED, TIMED_OUT, Json, needs_metadata, result_event, with_metadata
-from .._options import with_checked_options
+from .._options import flag_of, with_checked_options
 from .._run import Run
 from .._runtime._calling import uninterrupted
 from .._times import timeout_of
@@ -64,6 +64,7 @@ async def invoke(
     allow_untrusted_instructions: bool = False,
     approvals_need: Literal["write"] | None = None,
     tool_timeout: float | timedelta | None = None,
+    store_instructions: bool = False,
 ) -> dict[str, Any]:
     """Runs a compiled graph, shows its messages to the readers of the run, and returns its final state.
 
@@ -74,10 +75,14 @@ async def invoke(
     has sent, unless `allow_untrusted_instructions` is set. With `approvals_need`, only a credential that may write to
     the thread can answer an `interrupt()`. After `tool_timeout`, a call of `durable_tools` gets a ToolMessage with the
     status `error`, and the graph goes on.
+
+    With `store_instructions`, credentials with `write` can read the instructions, the names of the tools and the
+    settings of each model call. Equal ones are stored once in a run.
     """
     if not isinstance(graph, Pregel):
         raise TypeError(f"invoke needs a compiled graph, not {type(graph).__name__}")
     needs, timeout = needs_metadata(approvals_need), timeout_of(tool_timeout, "tool_timeout")
+    stores = flag_of(store_instructions, "store_instructions")
     graphs = [graph, *(one for _, one in graph.get_subgraphs(recurse=True) if isinstance(one, Pregel))]
     for one in graphs:
         _check(one)
@@ -94,8 +99,9 @@ async def invoke(
     store.invoking = True
     try:
         late, has_cache = LateMessages(run, store, steer=steer), any(one.cache is not None for one in graphs)
+        usage = Usage(store, stores_instructions=stores)
         invocation = _Invocation(
-            run, store, graph, config, name, late, has_cache=has_cache, needs=needs, timeout=timeout
+            run, store, graph, config, name, late, usage, has_cache=has_cache, needs=needs, timeout=timeout
         )
         state = await invocation.run(input, _coerced(context, graph.context_schema))
     finally:
@@ -135,6 +141,7 @@ class _Invocation:
         config: RunnableConfig | None,
         name: str,
         late: LateMessages,
+        usage: Usage,
         *,
         has_cache: bool,
         needs: Json,
@@ -149,7 +156,7 @@ class _Invocation:
         self._limits = self._saver.limits = Limits(store, name)
         self._late = self._saver.late = late
         self._saver.has_cache = has_cache
-        self._usage = Usage(store)
+        self._usage = usage
         self._graph = graph.copy({"checkpointer": self._saver})
         self._config = merge_configs(config, {"configurable": {"thread_id": run._execution.hold.thread_id}})
 

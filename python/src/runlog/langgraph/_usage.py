@@ -1,12 +1,13 @@
 """Records each model call with its tokens, also those that readers do not see."""
 
 import itertools
+import json
 import time
 import uuid
 from typing import Any, NamedTuple
 
 from langchain_core.callbacks import BaseCallbackHandler
-from langchain_core.messages import AIMessage
+from langchain_core.messages import AIMessage, BaseMessage
 from langchain_core.outputs import LLMResult
 
 from .._events import Json, step_record
@@ -16,6 +17,8 @@ from ._store import Store
 
 # The calls have a scope of their own. Beside a tool, a node would take them for steps that have built on its failure.
 _STEP = f"{NAME}:models#1/model"
+_SHOWN_CHARS = 2001  # one more than a node shows, so that it marks the cut
+_SHOWN_CALLS = 20
 
 
 class _Call(NamedTuple):
@@ -33,8 +36,8 @@ class Usage(BaseCallbackHandler):
 
     run_inline = True
 
-    def __init__(self, store: Store) -> None:
-        self._store, self._execution = store, store.execution
+    def __init__(self, store: Store, *, stores_instructions: bool) -> None:
+        self._store, self._execution, self._stores_instructions = store, store.execution, stores_instructions
         self._calls: dict[uuid.UUID, _Call] = {}
         known = sum(name.startswith(f"{_STEP}#") for name in self._execution.journal.begun)
         self._numbers = self._execution.integrations.setdefault(Usage, itertools.count(known + 1))
@@ -43,6 +46,11 @@ class Usage(BaseCallbackHandler):
         name = f"{_STEP}#{next(self._numbers)}"
         self._calls[run_id] = _Call(name, details.get("metadata") or {}, time.monotonic())
         self._execution.writer.defer(step_record(self._execution.with_host({"begin": name})))
+        if self._stores_instructions:
+            system = [one.content for one in messages[0] if _is_instruction(one)]
+            request = {"model": self._calls[run_id].settings.get("ls_model_name")}
+            request |= {**(details.get("invocation_params") or {}), "system": system}
+            self._execution.store_instructions(name, request)
 
     def on_llm_error(self, error: BaseException, *, run_id: uuid.UUID, **details: Any) -> None:
         if isinstance(error, Exception) or not self._execution.hold.stopped.done():  # otherwise it is cut off
@@ -63,10 +71,25 @@ class Usage(BaseCallbackHandler):
         first = next((one for choices in (response.generations if response else ()) for one in choices), None)
         message = getattr(first, "message", None)  # each choice has the tokens of the whole call
         record = {"step": call.name, **outcome, "tookMs": round((time.monotonic() - call.began) * 1000)}
+        if self._stores_instructions and "value" in outcome and isinstance(message, AIMessage):
+            record["value"] = {"message": _beginning_of(message)}
         if tokens := _tokens_of(message if isinstance(message, AIMessage) else AIMessage(""), call.settings):
             record["usage"] = [tokens]
             self._execution.journal.usage.append(tokens)
         self._store.model_calls.append(record)
+
+
+def _is_instruction(message: BaseMessage) -> bool:
+    return message.type == "system" or getattr(message, "role", None) in ("system", "developer")
+
+
+def _beginning_of(answer: AIMessage) -> Json:
+    """Returns as much of an answer as the tree of steps shows. It shares an append with the graph's record."""
+    calls = [
+        {"function": {"name": call["name"], "arguments": json.dumps(call["args"], default=str)[:_SHOWN_CHARS]}}
+        for call in answer.tool_calls[:_SHOWN_CALLS]
+    ]
+    return {"content": answer.text[:_SHOWN_CHARS], "tool_calls": calls}
 
 
 def _tokens_of(message: AIMessage, settings: Json) -> Json:

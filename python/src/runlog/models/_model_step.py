@@ -28,6 +28,7 @@ class Settings:
     backoff: Backoff
     timeout: float | None
     is_silent: bool
+    stores_instructions: bool
 
 
 class Exchange:
@@ -75,6 +76,8 @@ async def answer(execution: Execution, request: ModelRequest, settings: Settings
     async def ask(step: Step) -> Json:
         attempt = step._work
         attempt.is_model_call = True
+        if settings.stores_instructions:
+            execution.store_instructions(attempt.name, {"model": request.model, **request.body})
         exchange = Exchange(request, attempt, Display(None if is_silent else attempt))
         with _counting(attempt, exchange):
             stored = await send(exchange)

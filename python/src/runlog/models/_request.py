@@ -40,7 +40,7 @@ class Digests(NamedTuple):
 
 
 class ModelRequest:
-    """A request in one of the wire formats. Nothing of it is stored but its `digests`."""
+    """A request in one of the wire formats. Its `digests` name its step."""
 
     def __init__(self, wire: type[Wire], url: Any, body: Json, secrets: Iterable[str]) -> None:
         self.wire, self.body = wire, body

@@ -10,7 +10,7 @@ from typing import Any
 
 from .._errors import RunlogError, StepFailed, describe
 from .._events import Json
-from .._options import with_checked_methods
+from .._options import flag_of, with_checked_methods
 from .._retry import Backoff, Retry
 from .._runtime._calling import in_loop
 from .._runtime._threads import in_thread
@@ -45,6 +45,7 @@ class DurableTransport(_AnyTransport):  # type: ignore[misc]
         retry: Retry | None = None,
         timeout: float | timedelta | None = None,
         silent: bool = False,
+        store_instructions: bool = False,
     ) -> None:
         """`transport` sends the requests. Give it your settings for TLS and connections, not the client. The default
         follows `HTTPS_PROXY`.
@@ -54,6 +55,9 @@ class DurableTransport(_AnyTransport):  # type: ignore[misc]
         error. If there is none, it gets the status 502, or 504 after a timeout.
 
         With `silent`, the answers do not become part of the conversation. Inside a tool, they never do.
+
+        With `store_instructions`, credentials with `write` can read the instructions, the names of the tools and the
+        settings of each request. Equal ones are stored once in a run.
         """
         if not (
             transport is None or hasattr(transport, "handle_request") or hasattr(transport, "handle_async_request")
@@ -61,7 +65,8 @@ class DurableTransport(_AnyTransport):  # type: ignore[misc]
             raise TypeError(f"DurableTransport takes a transport of httpx or httpx2, not {type(transport).__name__}")
         given = Backoff.of(_RETRY | retry if isinstance(retry, dict) else retry or _RETRY)
         backoff = Backoff(given.attempts, given.delay, given.when or _is_transient)
-        self._settings = Settings(backoff, timeout_of(timeout), silent)
+        stores = flag_of(store_instructions, "store_instructions")
+        self._settings = Settings(backoff, timeout_of(timeout), silent, stores)
         self._transport, self._lock = transport, threading.Lock()
         self._clients: dict[tuple[str, Any], Any] = {}
 

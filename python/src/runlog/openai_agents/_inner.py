@@ -22,7 +22,7 @@ from .._warnings import warn_once
 from ._agents import Copies, config_of, original_of
 from ._answer import last_events, response_of
 from ._invocation import Invocation, current_caller
-from ._model import Ask, Proxy, model_step
+from ._model import Ask, Proxy, Request, model_step
 from ._private import AgentRunner, get_default_agent_runner, set_default_agent_runner, set_last_agent
 from ._session import DurableSession
 from ._stream import Stream
@@ -112,7 +112,7 @@ class _InnerModel(Proxy):
         async def ask(stream: Stream) -> Json:
             return stream.value_of(await self.original.get_response(*arguments, **options))
 
-        return response_of(await self._step(ask))
+        return response_of(await self._step((arguments, options), ask))
 
     def stream_response(self, *arguments: Any, **options: Any) -> AsyncIterator[TResponseStreamEvent]:
         return (super().stream_response if self._invocation.caller.ended else self._stream)(*arguments, **options)
@@ -128,7 +128,7 @@ class _InnerModel(Proxy):
 
             return await stream.read(self.original.stream_response(*arguments, **options), take)
 
-        step = asyncio.create_task(self._step(ask))
+        step = asyncio.create_task(self._step((arguments, options), ask))
         step.add_done_callback(lambda _: events.put_nowait(None))
         try:
             while event := await events.get():
@@ -139,7 +139,7 @@ class _InnerModel(Proxy):
         for event in ends[-1:] or last_events(recorded):
             yield event
 
-    async def _step(self, ask: Ask) -> Json:
+    async def _step(self, request: Request, ask: Ask) -> Json:
         asked = False
 
         async def noting(stream: Stream) -> Json:
@@ -147,7 +147,7 @@ class _InnerModel(Proxy):
             asked = True
             return await ask(stream)
 
-        value = await model_step(self._invocation, self.original, noting)
+        value = await model_step(self._invocation, self.original, request, noting)
         if not asked and (calls := [item["type"] for item in value["output"] if item["type"] in _CALLS_WITHOUT_STEPS]):
             raise StepInterrupted(f"a host died after the agent had made a {calls[0]}. It may have had its effect")
         return value

@@ -3,7 +3,7 @@
 import asyncio
 from collections.abc import Callable, Coroutine
 from contextvars import ContextVar
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from typing import Any
 
 from agents import Agent, RunConfig
@@ -25,6 +25,7 @@ class Caller:
     execution: Execution
     no_repeat: frozenset[str]
     tool_timeout: float | None
+    stores_instructions: bool
     ended: bool = False
     """An agent in a task can outlive its caller, and even the run. It then has no more steps."""
 
@@ -79,7 +80,7 @@ class Invocation:
         keeper = keeper_of(execution, context)
 
         async def call(step: Step) -> Any:
-            running = Caller(execution, self.caller.no_repeat, self.caller.tool_timeout)
+            running = replace(self.caller, ended=False)
             token, cancelled = current_caller.set(running), False
             try:
                 with keeper.watching(step._work, label):

@@ -12,7 +12,7 @@ from pydantic_core import to_jsonable_python
 
 from .._conversation import without_untrusted
 from .._events import needs_metadata
-from .._options import check_names
+from .._options import check_names, flag_of
 from .._run import Run
 from .._runtime._calling import uninterrupted
 from .._step import current_step
@@ -42,6 +42,7 @@ async def invoke(
     allow_untrusted_instructions: bool = False,
     approvals_need: Literal["write"] | None = None,
     tool_timeout: float | timedelta | None = None,
+    store_instructions: bool = False,
     **options: Any,
 ) -> RunResult:
     """Runs an agent with the conversation of the run, and returns the result of `Runner.run`.
@@ -51,6 +52,9 @@ async def invoke(
     has led to answers first. With `steer`, each model call also gets the user's messages from the inbox. With
     `allow_untrusted_instructions`, the model also gets the system and developer messages of tickets that may not write.
     After `tool_timeout`, a call of a tool fails, and the model gets that as its result. `options` go to `Runner.run`.
+
+    With `store_instructions`, credentials with `write` can read the instructions, the names of the tools and the
+    settings of each model call. Equal ones are stored once in a run.
 
     If the result has `interruptions`, the run ends as `waiting`. In the run with the answers, `invoke` continues there.
     With `approvals_need`, only a credential that may write to the thread can give these answers.
@@ -62,7 +66,8 @@ async def invoke(
     check_run(agent, config, options)
     needs, timeout = needs_metadata(approvals_need), timeout_of(tool_timeout, "tool_timeout")
     context = given.context if isinstance(given := options.get("context"), RunContextWrapper) else given
-    caller = Caller(run._execution, await checked_names(no_repeat, agent, context), timeout)
+    stores = flag_of(store_instructions, "store_instructions")
+    caller = Caller(run._execution, await checked_names(no_repeat, agent, context), timeout, stores)
     display, outer = Display(run._execution), current_step()
     invocation = Invocation(caller, config, agent, display=display)
     copies = Copies(invocation, lambda model: DurableModel(model, invocation, display, outer))

@@ -23,8 +23,11 @@ from ._stream import Stream, usage_of_model
 Ask = Callable[[Stream], Coroutine[Any, Any, Json]]
 """Makes a model call, and returns the value of its step. It tells the stream what the model has reported."""
 
+Request = tuple[tuple[Any, ...], dict[str, Any]]
+"""The arguments and the options with which the SDK calls a model."""
 
-async def model_step(invocation: Invocation, model: Model, ask: Ask) -> Json:
+
+async def model_step(invocation: Invocation, model: Model, request: Request, ask: Ask) -> Json:
     """Returns the stored answer of a model call, or makes the call. The caller can have an event loop of its own."""
     execution, name, caller = invocation.execution, f"{invocation.prefix}model", asyncio.get_running_loop()
 
@@ -34,6 +37,8 @@ async def model_step(invocation: Invocation, model: Model, ask: Ask) -> Json:
 
     async def call(step: Step) -> Json:
         step._work.is_model_call = True
+        if invocation.caller.stores_instructions:
+            execution.store_instructions(step._work.name, _members_of(model, request))
         made.append(stream := Stream(model))
         try:
             return await in_loop(caller, ask(stream))
@@ -60,6 +65,23 @@ async def model_step(invocation: Invocation, model: Model, ask: Ask) -> Json:
     value = await in_loop(execution.hold.loop, answer())
     invocation.calls = [item for item in response_of(value).output if item.type == "function_call"]
     return value
+
+
+def _members_of(model: Model, request: Request) -> Json:
+    """Returns a call of a model in the form of a provider's request."""
+    names = ("system_instructions", "input", "model_settings", "tools", "output_schema", "handoffs")
+    given = dict(zip(names, request[0], strict=False)) | request[1]
+    tools = [*(tool.name for tool in given["tools"]), *(handoff.tool_name for handoff in given["handoffs"])]
+    settings, schema, name = vars(given["model_settings"]), given["output_schema"], getattr(model, "model", None)
+    return {
+        "model": name if isinstance(name, str) else None,
+        **settings,
+        **(settings.get("extra_args") or {}),
+        "response_format": schema and schema.name(),
+        "instructions": given["system_instructions"],
+        "input": given["input"],
+        "tools": [{"name": tool} for tool in tools],
+    }
 
 
 class Proxy(Model):
@@ -98,7 +120,8 @@ class DurableModel(Proxy):
     async def get_response(self, *arguments: Any, **options: Any) -> ModelResponse:
         if current_step() is not self._outer:  # a step uses the model of the agent's copy
             return await super().get_response(*arguments, **options)
-        value = await model_step(self._invocation, self.original, lambda stream: self._ask(stream, arguments, options))
+        request = (arguments, options)
+        value = await model_step(self._invocation, self.original, request, lambda stream: self._ask(stream, *request))
         if value.get("held"):
             self._display.hold_answer(value)
         return response_of(value)

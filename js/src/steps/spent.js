@@ -1,0 +1,16 @@
+import { runPath } from "../nodes.js";
+
+/**
+ * spentSoFar returns the tokens of a run, with those of its children that have ended.
+ * @param {import("../nodes.js").Nodes} nodes
+ * @param {string} runId
+ * @param {import("./ending.js").Usage[]} own as the host has counted them
+ * @param {AbortSignal} signal
+ * @returns {Promise<import("../../index.js").UsageSoFar>}
+ */
+export async function spentSoFar(nodes, runId, own, signal) {
+  const { endedChildren } = await nodes.json(runPath(runId, "/usage?consistency=linearizable"), { signal, patienceMs: Infinity });
+  const sum = (/** @type {string} */ kind) => [...own, endedChildren].reduce((total, tokens) => total + (tokens[kind] ?? 0), 0);
+  const inputTokens = sum("inputTokens"), outputTokens = sum("outputTokens");
+  return { inputTokens, outputTokens, cachedInputTokens: sum("cachedInputTokens"), totalTokens: inputTokens + outputTokens };
+}

@@ -1,0 +1,89 @@
+"""What a model is told beside the conversation. One reader serves the requests of all providers and frameworks."""
+
+import hashlib
+import json
+import re
+from typing import Any
+
+from .._events import Json, step_record
+
+# With these limits, a record fits into one append.
+_INSTRUCTION_CHARS = 100_000
+_SETTING_CHARS = 4000
+_MAX_TOOLS = 500
+_NAME_CHARS = 128
+
+# The members of a request that are stored, without case and "_". Others can have messages, keys, or ids of one call.
+_SETTING = re.compile(
+    "model|temperature|topp|topk|seed|n|stop|stopsequences|maxtokens|maxoutputtokens|maxcompletiontokens"
+    "|presencepenalty|frequencypenalty|toolchoice|toolconfig|paralleltoolcalls|responseformat|text|verbosity"
+    "|outputconfig|reasoning|reasoningeffort|thinking|servicetier|truncation|generationconfig|safetysettings"
+)
+_SECRET_NAME = re.compile("auth|secret|password|credential|header|cookie|mcp|(?:key|token)$", re.IGNORECASE)
+
+
+def told_record(step: str, request: Json, stored: set[str]) -> Json:
+    """Returns the step record for a request. It has only the digest if that is among the `stored` ones of the run."""
+    told = _told_in(request)
+    digest = hashlib.sha256(json.dumps(told).encode()).hexdigest()[:32]
+    is_new = digest not in stored
+    stored.add(digest)
+    return step_record({"told": step, "digest": digest, **(told if is_new else {})})
+
+
+def _told_in(request: Json) -> Json:
+    conversation = _dicts_in(request.get("messages"), request.get("input"))
+    given = [request.get(name) for name in ("instructions", "system", "systemInstruction", "system_instruction")]
+    texts = _texts_in([*given, *(one for one in conversation if one.get("role") in ("system", "developer"))])
+    names = [name for tool in _dicts_in(request.get("tools"), request.get("functions")) for name in _names_of(tool)]
+    settings = {name: value for name, value in request.items() if _SETTING.fullmatch(name.replace("_", "").lower())}
+    return {
+        "instructions": _shortened("\n\n".join(texts), _INSTRUCTION_CHARS),
+        "tools": [str(name)[:_NAME_CHARS] for name in names[:_MAX_TOOLS]],
+        "settings": {name: _storable(value) for name, value in settings.items() if value is not None},
+    }
+
+
+def _dicts_in(*lists: object) -> list[Json]:
+    return [one for items in lists if isinstance(items, list | tuple) for one in items if isinstance(one, dict)]
+
+
+def _texts_in(value: object) -> list[str]:
+    if isinstance(value, dict):
+        return _texts_in(value.get("text") or value.get("content") or value.get("parts"))
+    if isinstance(value, list):
+        return [text for one in value for text in _texts_in(one)]
+    return [value] if value and isinstance(value, str) else []
+
+
+def _names_of(tool: Json) -> list[object]:
+    """A tool of the provider has only a type, or one member."""
+    if inner := _dicts_in(tool.get("functionDeclarations"), tool.get("function_declarations")):
+        return [one.get("name") for one in inner]
+    owners = _dicts_in([tool.get("function"), tool.get("custom"), tool])
+    name = next((one["name"] for one in owners if one.get("name")), tool.get("type"))
+    return [name] if name else [*tool]
+
+
+def _storable(setting: object) -> Any:
+    try:
+        text = json.dumps(setting, default=_plain, allow_nan=False)
+    except (TypeError, ValueError):
+        return "[not JSON]"  # the call must not fail because of its record
+    value = json.loads(text, object_hook=_redacted)
+    return value if len(text) <= _SETTING_CHARS else _shortened(json.dumps(value), _SETTING_CHARS)
+
+
+def _plain(value: Any) -> object:
+    """The text of another object can have a key or an address in memory."""
+    if isinstance(value, type):
+        return value.__name__
+    return value.model_dump(exclude_none=True) if hasattr(value, "model_dump") else type(value).__name__
+
+
+def _redacted(members: Json) -> Json:
+    return {name: "[redacted]" if _SECRET_NAME.search(name) else value for name, value in members.items()}
+
+
+def _shortened(text: str, limit: int) -> str:
+    return text if len(text) <= limit else f"{text[:limit]}…"
