@@ -37,6 +37,8 @@ export interface Run {
   usage?: Usage[] | null;
   createdBy?: Creator;
   retryOf?: string;
+  firstRunId?: string;
+  result?: unknown;
   pendingInterrupts?: number;
 }
 
@@ -75,11 +77,19 @@ export interface Creator { key: string; sub?: string }
 /** The credential of the page, and the level of the cluster. */
 export interface Caller {
   open: boolean;
+  key?: string;
+  name?: string;
+  sub?: string;
   level?: number;
   grants?: { may: string[]; prefix?: string; thread?: string; run?: string }[];
 }
 
-export interface StepsAnswer { steps: Step[]; stepsOmitted?: number; failure?: Failure }
+export interface StepsAnswer { steps: Step[]; stepsOmitted?: number; failure?: Failure; told?: Record<string, Told>; returned?: string }
+
+/** What a model got beside the conversation. */
+export interface Told { instructions: string; tools: string[]; settings?: Record<string, unknown> }
+
+export interface ModelAnswer { text: string; calls?: { name: string; arguments: string }[] }
 
 /** An exception of an agent. */
 export interface Failure { name?: string; message: string; stack?: string }
@@ -103,6 +113,9 @@ export interface Step {
   error?: string;
   stack?: string;
   usage?: Usage[];
+  /** A key of the `told` of its run. */
+  told?: string;
+  answer?: ModelAnswer;
 }
 
 export interface Attempt { epoch: number; host?: string; startedAt: number; endedAt?: number; error?: string }

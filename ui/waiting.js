@@ -37,7 +37,7 @@ export function waitDetail({ wait, limit, epoch, deferOn }) {
 }
 
 /** The name of a run's agent. It leads to all runs with this name. @param {{agent?: string}} run */
-export const agentLink = ({ agent }) => agent ? html`<a class="thread" href="/ui/?${new URLSearchParams({ agent })}" title="All runs of this agent">agent ${agent}</a>` : nothing;
+export const agentLink = ({ agent }) => agent ? html`<a class="thread agent" href="/ui/?${new URLSearchParams({ agent })}" title="All runs of this agent">agent ${agent}</a>` : nothing;
 
 /** Says in a sentence why a run waits. @param {Run} run */
 export function whyItWaits({ wait, limit, agent, epoch }) {

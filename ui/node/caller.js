@@ -12,9 +12,17 @@ export const jobsLevel = 11;
 /** @type {Caller} */
 let caller = { open: true };
 
+/** The names of the keys that the credential may know, by id. @type {Map<string | undefined, string | undefined>} */
+let keyNames = new Map();
+
 /** Asks the node. Call it before the other functions. */
 export async function learnCaller() {
   caller = await get("/v1/access");
+  if (caller.open) return;
+  /** @type {{keys: {id: string, name?: string}[]}} */
+  const { keys } = caller.sub ? { keys: [] } : await get("/v1/keys").catch(() => ({ keys: [] })); // the page then shows ids
+  keyNames = new Map(keys.map(({ id, name }) => [id, name]));
+  keyNames.set(caller.key, caller.name);
 }
 
 /** Reports whether all nodes have what this page can use. */
@@ -37,4 +45,7 @@ export const may = (verb, { threadId, runId }) => caller.open || (caller.grants 
 export const mayAnywhere = (verb) => caller.open || (caller.grants ?? []).some(({ may }) => may.includes(verb));
 
 /** Names the credential that has created a run. @param {Creator} creator */
-export const whoIs = ({ key, sub }) => sub ? `${sub} (key ${key})` : `key ${key}`;
+export function whoIs({ key, sub }) {
+  const name = keyNames.get(key);
+  return sub ? `${sub} (key ${name || key})` : name ? `key ${name} (${key})` : `key ${key}`;
+}

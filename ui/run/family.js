@@ -1,12 +1,12 @@
 // The runs that belong to a run: the one that has called it, the one that it retries, its children, and the one that has taken its messages.
 import { html, nothing } from "../vendor/lit-html/lit-html.js";
 import { repeat } from "../vendor/lit-html/directives/repeat.js";
-import { get, Problem } from "../node/request.js";
+import { get, Problem, runPath } from "../node/request.js";
 import { named } from "../summary.js";
 import { ago, count } from "../text/words.js";
 import { either, status } from "../waiting.js";
 
-/** @import { Run } from "../types.d.ts" */
+/** @import { Run, Tokens } from "../types.d.ts" */
 
 /** @typedef {{runs: Run[], nextCursor?: string}} Children the first ones */
 
@@ -22,6 +22,9 @@ export async function childrenOf(id) {
     throw e;
   }
 }
+
+/** Reads the tokens of a run with those of all runs below it. @param {string} id @returns {Promise<Tokens>} */
+export const tokensWithChildren = async (id) => (await get(`${runPath(id)}/usage`)).withChildren;
 
 /** @param {string} id */
 const address = (id) => `/ui/runs/${encodeURIComponent(id)}`;

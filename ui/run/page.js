@@ -14,6 +14,7 @@ import { cause } from "./cause.js";
 import { endingFacts } from "./ending.js";
 import { childrenTable, relatives } from "./family.js";
 import { importOf } from "./imported.js";
+import { job } from "./job.js";
 import { keyList, showKeys, tabs } from "./keys.js";
 import { jsonPanel, toolsPanel } from "./panels.js";
 import { sentence } from "./sentence.js";
@@ -54,6 +55,7 @@ export function runPage(view) {
         : html`${run.lease ? html`${epochMark(run.epoch)} ${holder(view)} · ` : nothing}${count(moment.offset, "event")} · began ${ago(run.startedAt)}`}</p>
     </div>
     ${facts(view, steps)}
+    ${job(view.input.want(view.tail > 0), view.run, view.steps.returned, run.ended)}
     ${view.cards.draw(questions.filter((q) => !isAnswered(q)))}${answered(questions.filter(isAnswered))}
     ${time(view)}
     <div class="heads">
@@ -84,17 +86,20 @@ function withQuestions(view) {
 }
 
 /** Who has created the run, what can end it, its tokens and its metadata. @param {RunView} view @param {Step[]} steps at the shown moment */
-function facts({ run, moment }, steps) {
-  const { createdBy, usage, metadata } = run;
+function facts(view, steps) {
+  const { run, moment } = view, { createdBy, usage, metadata } = run;
   const tokens = tokensInWords(moment.run.ended && Array.isArray(usage) ? usage : steps.flatMap((s) => s.usage ?? []));
-  return html`<div class="facts">${createdBy ? html`<p>Created by <b>${whoIs(createdBy)}</b></p>` : nothing}${jobFacts(run)}${endingFacts(run)}${tokens ? html`<p>${tokens}</p>` : nothing}${metadataChips(metadata, "/ui/runs")}</div>`;
+  const hasChildren = view.at === null && (view.children.want("")?.runs.length ?? 0) > 0;
+  const all = hasChildren ? tokensInWords([view.familyTokens.want("")]) : "";
+  return html`<div class="facts">${createdBy ? html`<p>Created by <b>${whoIs(createdBy)}</b></p>` : nothing}${jobFacts(run)}${endingFacts(run)}${tokens ? html`<p>${tokens}</p>` : nothing}${all
+    ? html`<p data-with-children>With children: ${all}</p>` : nothing}${metadataChips(metadata, "/ui/runs")}</div>`;
 }
 
 /** @param {RunView} view @param {string} tab @param {Moment} moment @param {Step[]} steps at that moment @param {number} now */
 function panel(view, tab, moment, steps, now) {
   switch (tab) {
     case "steps": return html`${childrenTable(view.id, view.children.want(""), now, view.at === null)}${view.tree.panel({
-      steps, omitted: view.steps.stepsOmitted ?? 0, tools: calls(view), retryOf: view.run.retryOf, outline: view.outline, now, find: view.find, picked: view.step, pick: (name) => view.openStep(name),
+      steps, omitted: view.steps.stepsOmitted ?? 0, told: view.steps.told, tools: calls(view), retryOf: view.run.retryOf, outline: view.outline, now, find: view.find, picked: view.step, pick: (name) => view.openStep(name),
     })}`;
     case "state": return jsonPanel(view.state.want(moment.offset));
     case "events": return view.events.panel(moment.offset, view.tail);

@@ -1,6 +1,6 @@
 // The steps of a run. Only a credential with `write` may read them. For all others, a run has none.
 import { may } from "../node/caller.js";
-import { get, isTemporary, Problem, runPath } from "../node/request.js";
+import { get, getExact, isTemporary, Problem, runPath } from "../node/request.js";
 
 /** @import { Attempt, Failure, Message, NamedCall, Run, Step, StepsAnswer } from "../types.d.ts" */
 
@@ -15,7 +15,7 @@ export const noSteps = { steps: [] };
 export async function stepsOf(run) {
   if (!may("write", run)) return noSteps;
   try {
-    return await get(`${runPath(run.runId)}/steps`);
+    return await getExact(`${runPath(run.runId)}/steps`);
   } catch (e) {
     // A ticket can name a grant that its key does not have, and an older node does not know the route.
     if (!isTemporary(e) || e instanceof Problem && e.code === "upgrade_pending") return noSteps;
@@ -30,9 +30,9 @@ export async function stepsOf(run) {
  */
 export const stepsAt = (steps, offset, time) => steps.filter((s) => s.offset < offset).map((step) => {
   if (step.endedAt !== undefined && step.endedAt <= time) return step;
-  const { name, label, parent, toolCallId, startedAt } = step;
+  const { name, label, parent, toolCallId, startedAt, told } = step;
   const attempts = step.attempts.filter((a, i) => i === 0 || a.startedAt <= time).map((a) => (a.endedAt ?? 0) > time ? { epoch: a.epoch, host: a.host, startedAt: a.startedAt } : a);
-  return { name, label, parent, toolCallId, startedAt, offset: step.offset, attempts, attemptsOmitted: step.attemptsOmitted, status: isWait(step) || attempts.at(-1)?.endedAt ? "waiting" : "running" };
+  return { name, label, parent, toolCallId, startedAt, told, offset: step.offset, attempts, attemptsOmitted: step.attemptsOmitted, status: isWait(step) || attempts.at(-1)?.endedAt ? "waiting" : "running" };
 });
 
 /** Returns the outermost steps. @param {Step[]} steps parents before their children */
@@ -63,14 +63,14 @@ export const tries = (step) => isWait(step) ? 1 : step.attempts.length + (step.a
 
 /**
  * Returns a function that names a step. The packages put the id of a call into a label, as in "tool:c1", and begin their own
- * labels with "%".
+ * labels with "%". The durable fetch adds three hashes to "model".
  * @param {NamedCall[]} calls
  */
 export function namer(calls) {
   const names = new Map(calls.map((c) => [c.toolCallId, c.name]));
   return (/** @type {Step} */ { label }) => {
     const [, kind, id] = label.match(/^(tool|execute|result|repair):(.*)$/s) ?? [], tool = names.get(id);
-    return !tool ? label.replace(/^%(graph:)?/, "") : kind === "tool" ? tool : `${kind}: ${tool}`;
+    return !tool ? label.replace(/^%(graph:)?|(?<=^model)(:[0-9a-f]{8}){3}$/, "") : kind === "tool" ? tool : `${kind}: ${tool}`;
   };
 }
 

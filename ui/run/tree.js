@@ -4,10 +4,11 @@ import { repeat } from "../vendor/lit-html/directives/repeat.js";
 import { bare, output } from "../text/markup.js";
 import { bytes, count, counting, dateAndTime, duration, epochMark, exactClock, number, short } from "../text/words.js";
 import { sumOf, tokensInWords } from "../tokens.js";
+import { answerLine, answerPart, toldOf, toldParts } from "./model.js";
 import { Scale } from "./scale.js";
 import { isOpen, namer, spansOf, statusOf, treeOf, tries } from "./steps.js";
 
-/** @import { NamedCall, Step } from "../types.d.ts" */
+/** @import { NamedCall, Step, Told } from "../types.d.ts" */
 /** @import { Outline } from "./outline.js" */
 /** @import { Branch, Span } from "./steps.js" */
 
@@ -15,6 +16,7 @@ import { isOpen, namer, spansOf, statusOf, treeOf, tries } from "./steps.js";
  * @typedef {object} Shown
  * @property {Step[]} steps
  * @property {number} omitted how many steps the node has left out
+ * @property {Record<string, Told> | undefined} told
  * @property {NamedCall[]} tools
  * @property {string | undefined} retryOf
  * @property {Outline | undefined} outline
@@ -36,7 +38,7 @@ export class Tree {
   /** @param {Shown} shown */
   panel(shown) {
     const { steps, omitted, tools, outline, now, picked } = shown, nameOf = namer(tools), wanted = shown.find.toLowerCase();
-    const matches = (/** @type {Step} */ s) => [nameOf(s), s.name, statusOf(s), s.result, s.error, ...models(s)].join("\n").toLowerCase().includes(wanted);
+    const matches = (/** @type {Step} */ s) => [nameOf(s), s.name, statusOf(s), s.answer ? answerLine(s.answer) : s.result, s.error, toldOf(s, shown.told)?.instructions, ...models(s)].join("\n").toLowerCase().includes(wanted);
     /** @type {(branch: Branch) => Branch[]} a step stays if a step inside it matches */
     const flatten = (branch) => {
       const inner = branch.children.flatMap(flatten);
@@ -56,7 +58,7 @@ export class Tree {
           <button class="step" aria-expanded=${String(open)} @click=${() => shown.pick(open ? null : step.name)}>
             <span class="what"><span class="name">${nameOf(step)}</span>${marks(step)}</span>
             ${scale ? waterfall(spans, scale) : html`<span></span>`}<span class="took">${took(step, now)}</span>${gist(step, call)}</button>
-          ${open ? details(step, spans, call) : nothing}</li>`;
+          ${open ? details(step, spans, call, toldOf(step, shown.told)) : nothing}</li>`;
       })}</ol>
       ${omitted > 0 ? html`<p class="dim">The node has left out ${count(omitted, "step")} of this long run.</p>` : nothing}`;
   }
@@ -78,7 +80,7 @@ function gist(step, call) {
   const tokens = input + output > 0 ? `${short(input)} in${cached > 0 ? ` (${short(cached)} cached)` : ""} / ${short(output)} out` : "";
   const usage = [models(step).join(", "), tokens].filter(Boolean).join(" · "), error = step.error ?? (isOpen(step) ? step.attempts.at(-1)?.error : undefined);
   const until = step.status === "waiting" && step.until ? `until ${dateAndTime(step.until)}` : "";
-  const plain = usage || until || (error ? "" : [call?.arguments, step.result && `← ${step.result}`].filter(Boolean).join(" "));
+  const plain = [usage, step.answer && answerLine(step.answer)].filter(Boolean).join(" · ") || until || (error ? "" : [call?.arguments, step.result && `← ${step.result}`].filter(Boolean).join(" "));
   return html`${plain ? html`<span class="gist">${bare(plain.slice(0, 300))}</span>` : nothing}${error ? html`<span class="gist bad">${bare(error.slice(0, 300))}</span>` : nothing}`;
 }
 
@@ -88,8 +90,8 @@ const waterfall = (spans, scale) => html`<svg class="waterfall" aria-hidden="tru
   return svg`<rect data-status=${status} x="${x}%" width="${Math.max(2, scale.x(to) - x)}%" height="12" rx="2"/>`;
 })}</svg>`;
 
-/** @param {Step} step @param {(Span & {host?: string})[]} spans @param {NamedCall | undefined} call */
-function details(step, spans, call) {
+/** @param {Step} step @param {(Span & {host?: string})[]} spans @param {NamedCall | undefined} call @param {Told | undefined} told */
+function details(step, spans, call, told) {
   const kept = new TextEncoder().encode(step.result ?? "").length;
   /** @param {string} name @param {unknown} content */
   const part = (name, content) => html`<dt>${name}</dt><dd>${content}</dd>`;
@@ -99,8 +101,9 @@ function details(step, spans, call) {
       <b class="state">${statusOf({ ...step, status })}</b> <span class="host" title=${host ?? nothing}>${attempt.epoch > 0 ? epochMark(attempt.epoch) : nothing} ${host}</span>
       ${attempt.error && attempt.error !== spans[i - 1]?.attempt.error && (i < spans.length - 1 || !step.error) ? html`<span class="why">${bare(attempt.error)}</span>` : nothing}</li>`)}</ol>`)}
     ${step.usage?.length ? part("Model", step.usage.map((u) => html`<p><span class="name">${u?.model}</span> <span class="dim">${u?.provider}</span> ${tokensInWords([u])}</p>`)) : nothing}
+    ${toldParts(step, told)}
     ${call?.arguments ? part("Arguments", output(call.arguments)) : nothing}
     ${step.error === undefined ? nothing : part("Error", html`<pre tabindex="0">${bare(step.stack?.includes(step.error) ? step.stack : [step.error, step.stack].filter(Boolean).join("\n\n"))}</pre>`)}
-    ${step.result === undefined ? nothing : part("Result", html`${output(step.result)}${(step.resultBytes ?? 0) > kept ? html`<p class="cut">This is the beginning of ${bytes(step.resultBytes ?? 0)}.</p>` : nothing}`)}
+    ${step.answer ? answerPart(step.answer) : step.result === undefined ? nothing : part("Result", html`${output(step.result)}${(step.resultBytes ?? 0) > kept ? html`<p class="cut">This is the beginning of ${bytes(step.resultBytes ?? 0)}.</p>` : nothing}`)}
     ${part("Name", html`<code>${step.name}</code> · <a href="?at=${step.offset + 1}" title="Show the run at the start of this step">event ${number(step.offset)}</a>`)}</dl>`;
 }

@@ -6,9 +6,10 @@ import { EndKeeper } from "../scroll.js";
 import { lastMember } from "../text/json.js";
 import { count } from "../text/words.js";
 import { Events } from "./events.js";
-import { childrenOf } from "./family.js";
+import { childrenOf, tokensWithChildren } from "./family.js";
 import { reach, reveal } from "./hit.js";
 import { recordedMoment, recordedOutline, recordedTimes } from "./imported.js";
+import { inputOf } from "./job.js";
 import { listen } from "./keys.js";
 import { Live } from "./live.js";
 import { momentAt } from "./moment.js";
@@ -110,6 +111,8 @@ export class RunView {
     }, frame.draw, frame.fail);
     setInterval(() => !document.hidden && this.interrupts.value?.some((/** @type {Interrupt} */ i) => i.status === "pending") && this.interrupts.again(), 5000);
     this.children = new Latest((/** @type {string} */ _) => childrenOf(this.id), frame.draw, frame.fail);
+    this.input = new Latest((/** @type {boolean} */ _) => inputOf(run), frame.draw, (e) => console.info(e)); // the first run of a retry can be gone
+    this.familyTokens = new Latest(paced(() => tokensWithChildren(this.id)), frame.draw, (e) => console.info(e)); // an older node does not know them
     this.events = new Events(frame, this.id);
     this.scroll = new EndKeeper(() => wide.matches ? document.querySelector(".transcript") : document.scrollingElement, frame.draw);
     this.scroll.atEnd = wide.matches;
@@ -198,6 +201,7 @@ export class RunView {
     Object.assign(live.moment.run, { lease, wait, skipped, takenBy, cancelRequested, stoppedBy, callerStatus });
     live.outline.name(run);
     this.children.again();
+    this.familyTokens.again();
     this.frame.draw();
   }
 

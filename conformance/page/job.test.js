@@ -1,0 +1,44 @@
+// @ts-check
+// A job on the web page: its input and result, what its model was told, and the tokens of its children.
+import assert from "node:assert/strict";
+import { after, test } from "node:test";
+import { runlog } from "../../js/index.js";
+import { createDurableFetch } from "../../js/models.js";
+import { accessible, applied, cluster, darkAndNarrow, open, stop } from "./stage.js";
+
+after(stop);
+
+test("a job shows its input, its result, the instructions of its model, and the tokens of its children", async () => {
+  const agent = "accounting-for-the-northern-branches-of-the-company", log = runlog(cluster.urls);
+  const message = { role: "assistant", content: "I will pay it.", tool_calls: [{ id: "c1", type: "function", function: { name: "pay", arguments: '{"euros":12}' } }] };
+  const answer = { model: "m", choices: [{ index: 0, message, finish_reason: "tool_calls" }], usage: { prompt_tokens: 600, completion_tokens: 33 } };
+  const ask = createDurableFetch({ storeInstructions: true, fetch: async () => Response.json(answer) });
+  const request = { model: "m", temperature: 0.2, tools: [{ type: "function", function: { name: "pay" } }], messages: [{ role: "system", content: "Never pay <b>twice</b>." }] };
+  void log.serve(async (run) => {
+    await ask("http://127.0.0.1/chat/completions", { method: "POST", body: JSON.stringify(request) });
+    await run.tool("c1", () => "paid");
+    return { checked: await run.call("check", { invoice: 17 }, { agent: "checker" }), tokens: (await run.usage("spent")).totalTokens };
+  }, { agent, result: true });
+  void log.serve((run) => run.step("check", (step) => (step.usage({ inputTokens: 4000, outputTokens: 1000 }), "in order")), { agent: "checker" });
+  await log.ask({ customer: "Acme" }, { runId: "invoice", agent });
+  await log.result("invoice").finally(() => log.close());
+  await applied();
+
+  const { page, errors } = await open("/ui/runs/invoice");
+  await page.getByRole("region", { name: "Input" }).getByText('"customer": "Acme"').waitFor();
+  await page.getByRole("region", { name: "Result" }).getByText('"tokens": 5633').waitFor();
+  await page.getByText("600 input and 33 output tokens", { exact: true }).waitFor();
+  await page.getByText("With children: 4,600 input and 1,033 output tokens").waitFor();
+  assert.ok(await page.getByRole("link", { name: `agent ${agent}` }).evaluate((link) => link.scrollWidth <= link.clientWidth));
+  await page.locator('[data-step^="model"] button').click();
+  await page.locator("[data-instructions]", { hasText: "Never pay <b>twice</b>." }).waitFor();
+  await page.locator("[data-tools]", { hasText: "pay" }).waitFor();
+  await page.locator("[data-settings]", { hasText: "temperature 0.2" }).waitFor();
+  await page.locator("[data-answer]", { hasText: /I will pay it\.\s*calls pay.*"euros": 12/s }).waitFor();
+  await darkAndNarrow(page);
+  await accessible(page);
+
+  await page.locator("[data-child-run-id] a").first().click();
+  await page.getByRole("region", { name: "Result" }).getByText("in order").waitFor();
+  assert.deepEqual(errors, []);
+});

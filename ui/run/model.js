@@ -1,0 +1,25 @@
+// The two sides of a model step: what the model was told, and what it has answered.
+import { html, nothing } from "../vendor/lit-html/lit-html.js";
+import { bare, output } from "../text/markup.js";
+
+/** @import { ModelAnswer, Step, Told } from "../types.d.ts" */
+
+/** @param {Step} step @param {Record<string, Told> | undefined} all of its run */
+export const toldOf = ({ told }, all) => told !== undefined && all && Object.hasOwn(all, told) ? all[told] : undefined;
+
+/** @param {Step} step @param {Told | undefined} told */
+export function toldParts(step, told) {
+  if (step.told === undefined) return nothing;
+  if (!told) return html`<dt>Instructions</dt><dd><p class="cut">The node has left them out of this long run.</p></dd>`;
+  const settings = Object.entries(told.settings ?? {});
+  return html`<dt>Instructions</dt><dd data-instructions>${told.instructions ? html`<pre class="prose" tabindex="0">${bare(told.instructions)}</pre>` : "none"}</dd>
+    ${told.tools.length > 0 ? html`<dt>Tools</dt><dd data-tools><span class="name">${told.tools.join(", ")}</span></dd>` : nothing}
+    ${settings.length > 0 ? html`<dt>Settings</dt><dd data-settings>${settings.map(([name, value]) => html`<p><span class="dim">${name}</span> <code>${JSON.stringify(value)}</code></p>`)}</dd>` : nothing}`;
+}
+
+/** @param {ModelAnswer} answer */
+export const answerPart = ({ text, calls = [] }) => html`<dt>Answer</dt><dd data-answer>${text ? html`<pre class="prose" tabindex="0">${bare(text)}</pre>` : nothing}
+  ${calls.map((c) => html`<p>calls <span class="name">${c.name}</span></p>${c.arguments ? output(c.arguments) : nothing}`)}</dd>`;
+
+/** An answer in one line. @param {ModelAnswer} answer */
+export const answerLine = ({ text, calls = [] }) => [text, ...calls.map((c) => `→ ${c.name} ${c.arguments}`)].filter(Boolean).join(" ");
