@@ -19,7 +19,7 @@ import (
 func TestDivergedRunFailsAtOnceOnAnOldCluster(t *testing.T) {
 	onStage(t, func(s *stage) {
 		s.handle("/v1/access", func(*http.Request, sender) (*http.Response, error) {
-			return &http.Response{StatusCode: http.StatusOK, Body: io.NopCloser(strings.NewReader(`{"level":10}`))}, nil
+			return &http.Response{StatusCode: http.StatusOK, Body: io.NopCloser(strings.NewReader(`{"open":true,"level":10}`))}, nil
 		})
 		s.create("r", client.NewRun{})
 		charged := make(chan struct{})
