@@ -66,7 +66,7 @@ export interface Histories {
 export interface HistoryOptions {
   /** Keeps only the newest messages that fit into this many characters, at least 1,000. Default: 10,000,000. */
   maxChars?: number;
-  /** By default, Anthropic gets its earlier thinking if the messages before that are as they were sent. Give `false` if you change the history, the system prompt or the tools. */
+  /** By default, Anthropic gets its earlier thinking if the messages before that are as they were sent. `durableFetch` drops it if the system prompt or the tools have changed, except from requests that are signed for AWS. Give `false` if you change the history. */
   thinking?: boolean;
 }
 

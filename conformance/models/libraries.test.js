@@ -181,6 +181,20 @@ describe("the history", () => {
     });
   }
 
+  it("is sent with its thinking only as long as the system prompt and the tools stay", async () => {
+    const changes = { cached: { system: [{ type: "text", text: system, cache_control: { type: "ephemeral" } }] }, prompt: { system: "You sell pasta." }, tools: { tools: [] } };
+    for (const [threadId, change] of Object.entries(changes)) {
+      const { url, requests } = mock.script({ turns: [{ reasoning: "Hm.", text: "Done." }] });
+      for (const [n, setup] of [{}, change, change].entries()) {
+        const agent = async (run) => apis.anthropic({ url, fetch: durableFetch }, true, { system, tools: [tool], ...setup, ...(await historyFor(run, "anthropic")) });
+        assert.equal((await play(agent, { threadId, input: { messages: [{ id: `q${n}`, role: "user", content: question }] } })).status, "completed");
+      }
+      const sent = requests.map(({ body }) => body.messages.flatMap(({ content }) => content).filter(({ signature }) => signature).length);
+      assert.deepEqual([sent, requests[1].body.messages.length], [threadId === "cached" ? [0, 1, 2] : [0, 0, 0], 3]);
+      assert.match(JSON.stringify(requests[1].headers), new RegExp(apiKey));
+    }
+  });
+
   it("has thinking only after the messages that it was signed with", async () => {
     for (const [threadId, pay, signatures] of [["same", () => "paid", ["signed-1", "signed-2"]], ["other", () => assert.fail("the SDK rewords this"), []]]) {
       const { url } = mock.script({ turns: [{ reasoning: "One item.", text: "I pay.", calls: calls.slice(0, 1) }, { reasoning: "Over.", text: "Done." }] });

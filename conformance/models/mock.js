@@ -161,7 +161,7 @@ const gemini = {
   error: [JSON.stringify({ error: { code: 503, message: "The model is overloaded", status: "UNAVAILABLE" } }, null, 2)], // without `data:`
 };
 
-const formats = [[/\/chat\/completions$/, chat], [/\/responses$/, responses], [/(\/messages|:(streamR|r)awPredict)$/, anthropic], [/:(streamG|g)enerateContent$/, gemini]];
+const formats = [[/\/chat\/completions$/, chat], [/\/responses$/, responses], [/(\/messages|\/invoke|:(streamR|r)awPredict)$/, anthropic], [/:(streamG|g)enerateContent$/, gemini]];
 
 /** turnOf returns the turn of the script that answers a conversation. */
 function turnOf(turns, { system, items }, n) {

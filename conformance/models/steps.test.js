@@ -46,9 +46,21 @@ describe("a new host finds each answer", { concurrency: true }, () => {
     }
   });
 
-  it("of calls in a row after a deploy", async () => {
-    const model = mock.script(echo), agent = (version) => async () => [await ask(model, `${version} classify`), await ask(model, `${version} answer`)];
-    assert.deepEqual((await deploy(agent("old"), agent("new"))).result, ["old classify (1)", "old answer (2)"]);
+  const inRow = (model, ...prompts) => async () => [await ask(model, prompts[0]), ...(prompts[1] ? [await ask(model, prompts[1])] : [])];
+
+  it("of calls in a row after a deploy has changed one, or with ids in all", async () => {
+    const [digits, letters] = ["00000000-0000-4000-8000-000000000000", "00000000-abcd-4000-abcd-000000000000"];
+    for (const prompts of [[`sort ${digits}`, `answer ${digits}`], [`classify ${digits}`, `reply ${digits}`], [`classify ${letters}`, `answer ${letters}`]]) {
+      const model = mock.script(echo), run = await deploy(inRow(model, `classify ${digits}`, `answer ${digits}`), inRow(model, ...prompts));
+      assert.deepEqual(run.result, [`classify ${digits} (1)`, `answer ${digits} (2)`]);
+    }
+  });
+
+  it("and does not trust the order of two changed calls, which timers can reverse", async () => {
+    for (const before of [["kind", "harsh"], ["kind"]]) {
+      const model = mock.script(echo), run = await deploy(inRow(model, ...before), inRow(model, "very harsh", "very kind"));
+      assert.deepEqual([run.status, run.error.code, model.requests.length], ["failed", "steps_diverged", before.length]);
+    }
   });
 
   it("in the next attempt of a step around it", async () => {
@@ -64,7 +76,7 @@ describe("a new host finds each answer", { concurrency: true }, () => {
   it("or says that it cannot tell", async () => {
     const model = mock.script(echo), run = await deploy(judges(model, ["kind", "harsh"]), judges(model, ["harsh", "kind"], " and brief"));
     assert.deepEqual([run.status, run.error.code], ["failed", "steps_diverged"]);
-    assert.match(run.error.message, /Put each branch into a step/);
+    assert.match(run.error.message, /Put each call or branch into a step/);
   });
 });
 
@@ -169,6 +181,32 @@ describe("a request", () => {
     });
     assert.deepEqual([said(run), model.requests.length], [[1, 2, 3, 4, 5].map((n) => `assistant: Answer ${n}`), 5]);
     assert.equal(JSON.parse(run.result[4])[0].candidates[0].content.parts[0].text, "Answer 5");
+  });
+
+  it("to Bedrock is a step, or is refused outside steps", async () => {
+    const model = mock.script(), claude = { anthropic_version: "bedrock-2023-05-31", messages: [{ role: "user", content: "Go." }] };
+    const statusOf = async (action, body = claude) => (await durableFetch(`${model.url}/model/anthropic.claude-v1%3A0/${action}`, post(body))).status;
+    const run = await deploy(async ({ step }) => [
+      await statusOf("invoke"), await statusOf("invoke-with-response-stream"), await statusOf("converse"), await statusOf("invoke", { prompt: "Go." }), await step("own", () => statusOf("converse")),
+    ]);
+    assert.deepEqual([run.result, said(run), model.requests.length], [[200, 400, 400, 400, 200], ["assistant: Answer 1"], 2]);
+  });
+
+  it("is refused if a shared queue of LangChain sends it in another run", async (t) => {
+    t.mock.method(console, "error", () => {});
+    const { ChatOpenAI } = await import("@langchain/openai"), { log } = cluster, { url, requests } = mock.script({ turns: [{ text: "For {question}" }] });
+    const chat = new ChatOpenAI({ model: "m", apiKey, maxConcurrency: 1, configuration: { baseURL: url, fetch: durableFetch } });
+    const bothWork = Promise.withResolvers(), bothAnswered = Promise.withResolvers(), answers = [];
+    let agents = 0;
+    void log.serve(async ({ messages }) => {
+      if (++agents === 2) bothWork.resolve();
+      await bothWork.promise;
+      if (answers.push(await chat.invoke(messages[0].content).then(({ text }) => text, ({ message }) => message)) === 2) bothAnswered.resolve();
+      await bothAnswered.promise;
+    }, { agent: "queue", concurrency: 2 });
+    await Promise.all(["Ann", "Bob"].map(async (content) => log.result((await log.ask({ messages: [{ id: "q", role: "user", content }] }, { agent: "queue" })).runId)));
+    assert.match(answers.sort().join("\n"), /^400 runlog: a queue that runs share.*\nFor (Ann|Bob)$/s);
+    assert.equal(requests.length, 1);
   });
 
   it("passes through if it is for no model, or outside steps", async () => {

@@ -14,7 +14,7 @@ const texts = new Map([["text_delta", "text"], ["thinking_delta", "thinking"], [
 export const anthropic = {
   name: "anthropic",
   provider: "anthropic",
-  path: /(\/messages|(?<!count-tokens):(streamR|r)awPredict)$/,
+  path: /(\/messages|(?<!count-tokens):(streamR|r)awPredict|\/model\/.+\/invoke)$/,
   accepts: (request) => Array.isArray(request.messages) && ("model" in request || "anthropic_version" in request),
   inputsOf: ({ messages }) => objectsIn(messages).filter(({ role }) => role === "user").flatMap(({ content }) => {
     /** @type {import("./format.js").Input[]} */

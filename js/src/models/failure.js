@@ -108,6 +108,12 @@ export function refusalFor(failure) {
 }
 
 /**
+ * mistake returns the answer to a request that is not sent. A library would take an exception for a broken connection.
+ * @param {string} text
+ */
+export const mistake = (text) => refusalFor({ status: 400, message: JSON.stringify({ message: `runlog: ${text}`, error: { type: "runlog_error", message: `runlog: ${text}` } }) });
+
+/**
  * errorEventFor returns the event that ends a stream after a failure. Each SDK throws when it reads it.
  * @param {Failure} failure
  * @param {import("./format.js").Format} format

@@ -3,8 +3,11 @@ import { flagOf, wrong } from "../options.js";
 import { stepOptionsOf } from "../steps/arguments.js";
 import { callerOf, followsAwait } from "../steps/scope.js";
 import { warnOnce } from "../warnings.js";
+import { mistake } from "./failure.js";
 import { ModelCall } from "./model-call.js";
+import { isOfOtherRun } from "./owner.js";
 import { readRequest } from "./request.js";
+import { withoutStaleThinking } from "./thinking.js";
 
 const defaultRetry = { attempts: 5, delayMs: 500 };
 
@@ -26,10 +29,14 @@ export function createDurableFetch(options) {
     if (given && passed in given) return (own ?? originalFetch)(input, given);
     const send = (/** @type {RequestInit | undefined} */ init) => (own ?? fetch)(input, /** @type {RequestInit} */ ({ ...init, [passed]: true }));
     if (!followsAwait) warnOnce("durableFetch cannot find the current run, because this runtime has no AsyncLocalStorage");
-    const scope = callerOf()?.scope;
-    if (!scope || scope.outer?.isModelCall) return send(given);
-    const { request, init } = await readRequest(input, given);
-    return request ? new ModelCall(scope, request, (signal) => send({ ...init, signal }), settings).start() : send(init);
+    const caller = callerOf();
+    if (!caller || caller.scope.outer?.isModelCall) return send(given);
+    const { steps, scope } = caller, { request, init, isUnread } = await readRequest(input, given);
+    if (isUnread && !scope.outer) return mistake("durableFetch cannot store this API of Bedrock, so a new host would get another answer. Call it inside run.step, or use Anthropic's Messages without a stream");
+    if (!request) return send(init);
+    if (isOfOtherRun(steps, request)) return mistake("a queue that runs share, such as that of maxConcurrency, has sent this request in the context of another run. Create the client inside the agent");
+    const { body, changes } = await withoutStaleThinking(steps, request);
+    return new ModelCall(scope, { ...request, body }, (signal) => send({ ...init, ...changes, signal }), settings).start();
   };
 }
 

@@ -3,7 +3,7 @@ import { checkOptions } from "../option-names.js";
 import { flagOf, wrong } from "../options.js";
 import { scopeOf, stepsMember } from "../steps/scope.js";
 import { textIn } from "./format.js";
-import { hasThinking, isAsSigned, withoutThinking } from "./thinking.js";
+import { expectThinking, hasThinking, isAsSigned, withoutThinking } from "./thinking.js";
 
 /** @typedef {import("./format.js").Json} Json */
 
@@ -25,9 +25,11 @@ export async function historyFor(run, api, options) {
   if (!Number.isInteger(maxChars) || maxChars < minChars || maxChars > mostChars) throw wrong("maxChars", `a whole number from ${minChars} to ${mostChars}`, maxChars);
   const withThinking = flagOf("thinking", thinking ?? true) ?? false;
   await scope.ready();
-  const exported = await /** @type {any} */ (run)[stepsMember].exported(api === "anthropic" ? api : "openai", maxChars);
-  if (api === "anthropic" && hasThinking(exported.messages) && !(withThinking && (await isAsSigned(exported.messages, (await run.history()).messages)))) {
-    exported.messages = withoutThinking(exported.messages);
+  const steps = /** @type {any} */ (run)[stepsMember], exported = await steps.exported(api === "anthropic" ? api : "openai", maxChars);
+  if (api === "anthropic" && hasThinking(exported.messages)) {
+    const conversation = withThinking ? (await run.history()).messages : undefined;
+    if (conversation && (await isAsSigned(exported.messages, conversation))) expectThinking(steps, exported.messages, conversation);
+    else exported.messages = withoutThinking(exported.messages);
   }
   return /** @type {any} */ (forms[api](exported));
 }

@@ -7,7 +7,7 @@ import { ModelError, abortedCode, brokeOffCode, errorEventFor, refusalFor, refus
 import { nameOf, namesIn } from "./names.js";
 import { withoutKeys } from "./request.js";
 import { Speaker } from "./speaker.js";
-import { continueThread, digestOf } from "./thinking.js";
+import { continueThread, signedOf } from "./thinking.js";
 import { expectCalls, forgetCalls, isInTool } from "./tools.js";
 
 /**
@@ -19,8 +19,8 @@ import { expectCalls, forgetCalls, isInTool } from "./tools.js";
 const abortGraceMs = 1000;
 /** `setTimeout` fires at once after a longer time. */
 const longestTimerMs = 2 ** 31 - 1;
-/** Google and Azure name the model in the address. */
-const modelInPath = /\/(?:models|deployments)\/([^/:%]+)/;
+/** Google, Azure and Bedrock name the model in the address. */
+const modelInPath = /\/(?:models?|deployments)\/([^/:%]+)/;
 
 /**
  * ModelCall is one request of a library, as a step. The library gets the body only when it is stored, because it cannot take back half
@@ -90,7 +90,7 @@ export class ModelCall {
     const unfollow = [attempt.step.signal, this.#unwanted.signal].map((signal) => follow(stop, signal));
     const timer = timeoutMs && setTimeout(() => stop.abort(unanswered(`the model has not answered within ${timeoutMs} ms`, 504)), Math.min(timeoutMs, longestTimerMs));
     try {
-      const speaker = this.#isSilent ? undefined : new Speaker(attempt, request.format === anthropic ? await digestOf(this.#scope, request.body) : undefined);
+      const speaker = this.#isSilent ? undefined : new Speaker(attempt, request.format === anthropic ? await signedOf(this.#scope, request.body) : undefined);
       if (this.#settings.storeInstructions) await attempt.storeInstructions({ model: modelInPath.exec(request.url.pathname)?.[1], ...request.body });
       stop.signal.throwIfAborted();
       const response = await this.#send(stop.signal);

@@ -18,6 +18,9 @@ const patienceMs = 500;
 /** The same for later ones. */
 const momentMs = 5;
 
+/** A word with a digit, or a UUID, whose parts need not have one. */
+const variable = /[0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12}|[0-9a-z]+/gi;
+
 /** @param {unknown[]} parts */
 const short = async (...parts) => (await digest(JSON.stringify(parts))).slice(0, 8);
 
@@ -25,7 +28,7 @@ const short = async (...parts) => (await digest(JSON.stringify(parts))).slice(0,
 export async function nameOf({ format, url, body, text, streams }) {
   const inputs = format.inputsOf(body), asked = inputs.findLastIndex((input) => "asks" in input);
   const question = `model:${await short(format.name, streams, inputs[asked], inputs.length - 1 - asked, body.previous_response_id ?? body.thread?.previous_message_id)}:`;
-  const shape = `${question}${await short(url.pathname, body.model, text.replace(/[0-9a-z]+/gi, (word) => (/\d/.test(word) ? "" : word)))}:`;
+  const shape = `${question}${await short(url.pathname, body.model, text.replace(variable, (word) => (/\d/.test(word) ? "" : word)))}:`;
   return { question, shape, exact: shape + (await short(url.host, text)) };
 }
 
@@ -46,6 +49,8 @@ class Names {
   #recorded;
   /** The names that a changed request has taken. @type {Set<string>} */
   #taken = new Set();
+  /** For each question, the shape of the request that has got the answer to one with other words. @type {Map<string, string>} */
+  #reworded = new Map();
   /** @type {Set<Name>} */
   #undecided = new Set();
   /** @type {Promise<void> | undefined} */
@@ -76,7 +81,7 @@ class Names {
   async start(own, step) {
     if (this.#open(own.exact).length > 0) return step(own.exact);
     if (this.#taken.has(own.exact)) throw this.#diverge(own);
-    if (this.#open(own.question).length === 0) return step(own.exact);
+    if (this.#open(own.question).length === 0) return step(this.#closestTo(own));
 
     this.#undecided.add(own);
     await (this.#hasChanged ? pause(momentMs) : (this.#patience ??= pause(patienceMs).then(() => void (this.#patience = undefined))));
@@ -88,6 +93,8 @@ class Names {
   /** @param {Name} own */
   #closestTo(own) {
     const likeness = this.#open(own.shape).length > 0 ? own.shape : own.question;
+    // Only their order could tell two such requests apart, and timers can reverse that.
+    if (likeness === own.question && (this.#reworded.get(own.question) ?? own.shape) !== own.shape) throw this.#diverge(own);
     const [first, ...others] = this.#open(likeness);
     if (!first) return own.exact;
     // A call without an outcome is sent again, so it gives nobody a wrong answer.
@@ -95,6 +102,7 @@ class Names {
     const isParallel = first.ended < Infinity && [...this.#undecided].some(({ exact }) => exact !== own.exact && exact.startsWith(likeness));
     if (wasParallel || isParallel) throw this.#diverge(own);
     if (first.ended < Infinity) this.#taken.add(first.name);
+    if (first.ended < Infinity && likeness === own.question) this.#reworded.set(own.question, own.shape);
     this.#hasChanged = true;
     return first.name;
   }
@@ -106,8 +114,8 @@ class Names {
 
   /** @param {Name} own */
   #diverge(own) {
-    const error = new RunlogError("steps_diverged", `Parallel calls of a model have the same last user message, and their requests have changed since an earlier host sent them. ` +
-      `This host cannot tell which answer belongs to ${this.#scope.prefix}${own.exact}. Put each branch into a step with its own name.`);
+    const error = new RunlogError("steps_diverged", `Several calls of a model have the same last user message, and their requests have changed since an earlier host sent them. ` +
+      `This host cannot tell which answer belongs to ${this.#scope.prefix}${own.exact}. Put each call or branch into a step with its own name.`);
     let root = this.#scope;
     while (root.outer) root = root.outer.parent;
     root.crash(error);

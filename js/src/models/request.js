@@ -19,22 +19,27 @@ import { responses } from "./responses.js";
 
 const formats = [chat, responses, anthropic, gemini];
 
+/** Bedrock has a format of its own, and its streams are binary. */
+const unreadPath = /\/model\/.+\/(converse|converse-stream|invoke-with-response-stream)$/;
+
 /**
  * readRequest returns the request to a model, if it is one. In both cases `init` has a body that can be sent again.
  * @param {any} input
  * @param {RequestInit} [init]
- * @returns {Promise<{ request?: ModelRequest, init?: RequestInit }>}
+ * @returns {Promise<{ request?: ModelRequest, init?: RequestInit, isUnread?: boolean }>} `isUnread`: it asks a model in another format
  */
 export async function readRequest(input, init) {
   const address = String(input?.url ?? input), url = URL.canParse(address) ? new URL(address) : undefined;
   const format = url && formats.find(({ path }) => path.test(url.pathname.replace(/%3A/gi, ":").replace(/\/$/, "")));
   const given = init?.body ?? undefined;
-  if (!url || !format || (init?.method ?? input.method)?.toUpperCase() !== "POST" || given instanceof FormData) return { init };
+  if (!url || (init?.method ?? input.method)?.toUpperCase() !== "POST" || given instanceof FormData) return { init };
+  if (!format) return { init, isUnread: unreadPath.test(url.pathname) };
 
   const bytes = typeof given === "string" ? given : await (given === undefined && input.clone ? input.clone() : new Response(given)).arrayBuffer();
   const text = typeof bytes === "string" ? bytes : new TextDecoder().decode(bytes), body = parsed(text);
   const again = given instanceof Blob || given instanceof URLSearchParams ? init : { ...init, body: bytes };
-  if (!isObject(body) || !format.accepts(body)) return { init: again };
+  if (!isObject(body)) return { init: again };
+  if (!format.accepts(body)) return { init: again, isUnread: url.pathname.endsWith("/invoke") && ("messages" in body || "prompt" in body) };
 
   const isGeminiStream = /streamGenerateContent\/?$/.test(url.pathname), isList = isGeminiStream && url.searchParams.get("alt") !== "sse";
   const streams = format === gemini ? isGeminiStream && !isList : body.stream === true;

@@ -1,20 +1,20 @@
 import { callEvents } from "../steps/events.js";
-import { signedAfterKey } from "./thinking.js";
+import { signedAfterKey, signedWithKey } from "./thinking.js";
 
 /** Speaker writes one answer of a model into the conversation. */
 export class Speaker {
   #attempt;
-  #signedAfter;
+  #signed;
   #messages = 0;
   /** @type {{ id: string, kind: string, block: unknown } | undefined} */
   #last;
 
   /**
    * @param {import("../steps/attempt.js").Attempt} attempt
-   * @param {string} [signedAfter] for Anthropic: the digest of the messages of the request
+   * @param {{ messages: string, setup: string }} [signed] for Anthropic: the digests of the request
    */
-  constructor(attempt, signedAfter) {
-    this.#signedAfter = signedAfter;
+  constructor(attempt, signed) {
+    this.#signed = signed;
     this.#attempt = attempt;
   }
 
@@ -49,10 +49,10 @@ export class Speaker {
    * @param {string | undefined} redactedData
    */
   #metadataOf(block, redactedData) {
-    if (this.#signedAfter === undefined) return undefined;
+    if (!this.#signed) return undefined;
     // Thinking after a block that the conversation lacks, such as a search of the provider, fits no history.
-    const signedAfter = block === this.#messages - 1 ? this.#signedAfter : "none";
-    return { [signedAfterKey]: signedAfter, ...(redactedData && { "ai-sdk": { providerMetadata: { anthropic: { redactedData } } } }) };
+    const signedAfter = block === this.#messages - 1 ? this.#signed.messages : "none";
+    return { [signedAfterKey]: signedAfter, [signedWithKey]: this.#signed.setup, ...(redactedData && { "ai-sdk": { providerMetadata: { anthropic: { redactedData } } } }) };
   }
 
   #nextId() {

@@ -1,5 +1,6 @@
 // Anthropic signs thinking together with all messages before it, and rejects it after other messages. A library can have sent those
 // in another form than the conversation has, for example the error of a tool. Every later run of the thread would then fail.
+// The signature also covers the system prompt and the tools, which a clock or a deploy changes. Only the next request shows those.
 import { digest } from "../digest.js";
 import { canonical, objectsIn, textIn } from "./format.js";
 
@@ -7,6 +8,8 @@ import { canonical, objectsIn, textIn } from "./format.js";
 
 /** The member of the metadata of a reasoning message that has the digest of the messages before it. */
 export const signedAfterKey = "runlog.signedAfter";
+/** The same for the digest of the system prompt and the tools. */
+export const signedWithKey = "runlog.signedWith";
 
 /** @param {Json} block */
 const isThinking = ({ type }) => type === "thinking" || type === "redacted_thinking";
@@ -33,12 +36,22 @@ const threads = new WeakMap();
  * @param {object} scope
  * @param {Json} request
  */
-export async function digestOf(scope, { messages, thread }) {
+async function digestOf(scope, { messages, thread }) {
   const previous = thread?.previous_message_id;
   let all = previous ? ((await threads.get(scope)?.get(previous)) ?? "unknown") : "";
   for (const block of blocksOf(messages)) all = await continued(all, block);
   return all;
 }
+
+/** setupOf returns the digest of the system prompt and the tools of a request. @param {Json} request */
+const setupOf = ({ system, tools }) => digest(canonical([textIn(system), objectsIn(tools).map((tool) => ({ ...tool, cache_control: undefined }))]));
+
+/**
+ * signedOf returns the digests of what the thinking in the answer to a request is signed with.
+ * @param {object} scope
+ * @param {Json} request
+ */
+export const signedOf = async (scope, request) => ({ messages: await digestOf(scope, request), setup: await setupOf(request) });
 
 /**
  * continueThread takes an answer that a later request may continue, without its messages. The SDK's tool runner does that.
@@ -56,7 +69,58 @@ export function continueThread(scope, request, { id, content }) {
 export const hasThinking = (messages) => blocksOf(messages).some(isThinking);
 
 /** @param {Json[]} messages */
-export const withoutThinking = (messages) => messages.map((message) => ({ ...message, content: objectsIn(message.content).filter((block) => !isThinking(block)) }));
+export const withoutThinking = (messages) => without(messages, isThinking);
+
+/**
+ * without drops blocks, and the messages that have no others.
+ * @param {Json[]} messages
+ * @param {(block: Json) => boolean} isUnwanted
+ */
+const without = (messages, isUnwanted) => messages.flatMap((message) => {
+  if (!objectsIn(message?.content).some(isUnwanted)) return [message];
+  const content = objectsIn(message.content).filter((block) => !isUnwanted(block));
+  return content.length > 0 ? [{ ...message, content }] : [];
+});
+
+/**
+ * bySignature returns one member of the metadata of all thinking in a conversation.
+ * @param {Json[]} conversation AG-UI messages
+ * @param {string} key
+ * @returns {Map<string, string | undefined>}
+ */
+const bySignature = (conversation, key) => new Map(conversation.map(({ encryptedValue, metadata }) =>
+  [encryptedValue ?? metadata?.["ai-sdk"]?.providerMetadata?.anthropic?.redactedData, metadata?.[key]]));
+
+/** For each run, the thinking of its history, with the setups that it was signed with. @type {WeakMap<object, Map<string, string | undefined>>} */
+const histories = new WeakMap();
+
+/**
+ * expectThinking says that the requests of a run can have the thinking of an export.
+ * @param {object} steps
+ * @param {Json[]} exported
+ * @param {Json[]} conversation the same as AG-UI messages. On a new host, it also has the run's own thinking
+ */
+export function expectThinking(steps, exported, conversation) {
+  const setups = bySignature(conversation, signedWithKey), known = histories.get(steps) ?? new Map();
+  for (const { signature, data } of blocksOf(exported).filter(isThinking)) known.set(signature ?? data, setups.get(signature ?? data));
+  histories.set(steps, known);
+}
+
+/**
+ * withoutStaleThinking drops all thinking of earlier runs if some was signed with another system prompt or other tools.
+ * @param {object} steps
+ * @param {import("./request.js").ModelRequest} request
+ * @returns {Promise<{ body: Json, changes?: RequestInit }>}
+ */
+export async function withoutStaleThinking(steps, { body, headers: given }) {
+  const setups = histories.get(steps);
+  if (!setups || given.get("authorization")?.startsWith("AWS4-")) return { body }; // that signature covers the body
+  const isEarlier = (/** @type {Json} */ block) => isThinking(block) && setups.has(block.signature ?? block.data), setup = await setupOf(body);
+  if (blocksOf(body.messages).filter(isEarlier).every(({ signature, data }) => (setups.get(signature ?? data) ?? setup) === setup)) return { body };
+  const fresh = { ...body, messages: without(body.messages, isEarlier) }, headers = new Headers(given);
+  headers.delete("content-length");
+  return { body: fresh, changes: { headers, body: JSON.stringify(fresh) } };
+}
 
 /**
  * isAsSigned reports whether all thinking of an export follows the messages that it was signed with, as far as that is known.
@@ -64,8 +128,7 @@ export const withoutThinking = (messages) => messages.map((message) => ({ ...mes
  * @param {Json[]} conversation the same as AG-UI messages
  */
 export async function isAsSigned(exported, conversation) {
-  const signed = new Map(conversation.map(({ encryptedValue, metadata }) =>
-    [encryptedValue ?? metadata?.["ai-sdk"]?.providerMetadata?.anthropic?.redactedData, metadata?.[signedAfterKey]]));
+  const signed = bySignature(conversation, signedAfterKey);
   let all = "", beforeThinking = "";
   for (const block of blocksOf(exported)) {
     if (isThinking(block) && (signed.get(block.signature ?? block.data) ?? beforeThinking) !== beforeThinking) return false;

@@ -10,6 +10,7 @@ import { sharedController } from "../signals.js";
 import { write } from "../written.js";
 import { Activity } from "./activity.js";
 import { Admission } from "./admission.js";
+import { workingAgents } from "./agents.js";
 import { expiryOf, nameOf } from "./arguments.js";
 import { hasOpenCalls, withResults } from "./earlier.js";
 import { counted, finishedEvent } from "./ending.js";
@@ -88,7 +89,10 @@ export class Steps {
     const runner = (this.#runner = new Runner({ steps: this, hold, clock, journal, outbox, admission, place, waits }));
     const waiter = new Waiter({ hold, clock, level, tenant, outbox, waits });
     this.#performer = new Performer({ hold, journal, outbox, path, admission, place, waiter, runner });
-    const stop = () => this.#path.abort(hold.signal.reason);
+    const stop = () => {
+      workingAgents.delete(this); // an agent that was stopped need not end
+      this.#path.abort(hold.signal.reason);
+    };
     hold.signal.addEventListener("abort", stop, { once: true });
     if (hold.signal.aborted) stop();
   }
@@ -182,7 +186,12 @@ export class Steps {
     }
     const context = await contextOf();
     this.#unfollow = followAgent();
-    return this.#root.enter(() => agent(context));
+    if (!this.halted.aborted) workingAgents.set(this, /** @type {any} */ (context));
+    try {
+      return await this.#root.enter(() => agent(context));
+    } finally {
+      workingAgents.delete(this);
+    }
   }
 
   /**

@@ -96,7 +96,7 @@ async def test_a_prompt_may_change(stage: Stage, providers: Providers, prompts: 
 
     async def agent(_: runlog.Run) -> list[str]:
         prompt = next(hosts)
-        return [await model.say("Plan", prompt), await model.say("Plan", f"{prompt}!"), await model.say("Go", prompt)]
+        return [await model.say("Plan", prompt), await model.say("Plan", "Check it"), await model.say("Go", prompt)]
 
     assert (await stage.twice(agent)).result == ["Answer 1", "Answer 2", "Answer 3"]
 
@@ -145,8 +145,49 @@ async def test_a_host_does_not_guess(stage: Stage, providers: Providers, in_step
     run_id = await stage.ask()
     await release_after(stage, agent, run_id)
     outcome = await stage.take(agent, run_id, "completed" if in_steps else "failed")
-    assert in_steps or "Put each branch into its own step" in outcome.error.detail
+    assert in_steps or "Put each call or branch into its own step" in outcome.error.detail
     assert len(model.requests()) == 2
+
+
+@pytest.mark.parametrize("before", [["Kind", "Harsh"], ["Kind"]])
+async def test_timers_can_reverse_two_changed_requests(stage: Stage, providers: Providers, before: list[str]) -> None:
+    model = providers.model(ECHO)
+
+    async def agent(run: runlog.Run) -> list[str]:
+        return [await model.say("Review", one) for one in (before if run.epoch == 1 else ["Very harsh", "Very kind"])]
+
+    run_id = await stage.ask()
+    await release_after(stage, agent, run_id)
+    assert "cannot tell their answers apart" in (await stage.take(agent, run_id, "failed")).error.detail
+    assert len(model.requests()) == len(before)
+
+
+async def test_a_request_to_bedrock_is_a_step_or_needs_one(stage: Stage, providers: Providers) -> None:
+    model, claude = providers.model(), {"anthropic_version": "v", "messages": [{"role": "user", "content": "Hi"}]}
+
+    async def status_of(action: str, body: Any = claude) -> int:
+        return (await model.http(httpx.AsyncClient).post(f"{model.url}/model/c-v1:0/{action}", json=body)).status_code
+
+    async def agent(run: runlog.Run) -> list[int]:
+        known = [await status_of(one) for one in ("invoke", "invoke-with-response-stream", "converse")]
+        return [
+            *known,
+            await status_of("invoke", {"prompt": "Hi"}),
+            await run.step("own", lambda _: status_of("converse")),
+        ]
+
+    assert (await stage.twice(agent)).result == [200, 400, 400, 400, 200]
+    assert len(model.requests()) == 2
+
+
+@pytest.mark.parametrize(("system", "sent"), [("Be brief", [0, 1, 2]), ("Be kind", [0, 0, 0])])
+async def test_thinking_is_sent_only_with_its_system_prompt(
+    stage: Stage, providers: Providers, system: str, sent: list[int]
+) -> None:
+    model = providers.model({"reasoning": "Hm", "text": "Done"})
+    for prompt in ("Be brief", system, system):
+        await stage.turn(model.agent("anthropic", system=prompt))
+    assert [json.dumps(request["body"]).count('"signature"') for request in model.requests()] == sent
 
 
 async def release_after(stage: Stage, agent: Any, run_id: str) -> None:

@@ -3,8 +3,8 @@
 from collections.abc import Iterator
 
 from .._events import Json, to_text
-from ._display import Display
-from ._thinking import digest_of
+from ._display import SIGNED_AFTER, SIGNED_WITH, Display
+from ._thinking import digest_of, setup_of
 from ._wire import Call, Turn, Wire, objects_in, sum_of, texts_of, update
 
 _JOINED = {"text_delta": "text", "thinking_delta": "thinking", "input_json_delta": "partial_json"}
@@ -103,12 +103,13 @@ class Anthropic(Wire):
         elif kind in ("thinking", "thinking_delta", "signature_delta", "redacted_thinking"):
             self.display.reasoning(part.get("thinking"), index)
             if signature := part.get("signature") or part.get("data"):
-                self.display.signature(signature, index, lambda: self._digest_before(index), is_redacted="data" in part)
+                self.display.signature(signature, index, lambda: self._digests_for(index), is_redacted="data" in part)
 
-    def _digest_before(self, index: int) -> str:
+    def _digests_for(self, index: int) -> Json:
         streamed = [_block_of(entry["content_block"], entry["deltas"]) for entry in self._blocks.values()]
         before = [*(self._message["content"] or ()), *streamed][:index]
-        return digest_of([*objects_in(self.request["messages"]), {"role": "assistant", "content": before}])
+        messages = [*objects_in(self.request["messages"]), {"role": "assistant", "content": before}]
+        return {SIGNED_AFTER: digest_of(messages), SIGNED_WITH: setup_of(self.request)}
 
 
 def _add(deltas: list[Json], delta: Json) -> None:

@@ -2,11 +2,14 @@
 
 from collections.abc import Callable, Hashable
 
+from .._events import Json
 from .._holding._live_message import LiveMessage
 from .._step import Attempt
 
 SIGNED_AFTER = "runlog.signedAfter"
 """The member of a reasoning message's metadata with the digest of the messages before it."""
+SIGNED_WITH = "runlog.signedWith"
+"""The same for the digest of the system prompt and the tools."""
 
 
 class Display:
@@ -30,12 +33,12 @@ class Display:
         if self._attempt and delta and isinstance(delta, str):
             self._thought(self._attempt, part).write(delta)
 
-    def signature(self, value: str, part: Hashable, signed_after: Callable[[], str], *, is_redacted: bool) -> None:
+    def signature(self, value: str, part: Hashable, digests: Callable[[], Json], *, is_redacted: bool) -> None:
         """Keeps what Anthropic needs to accept its thinking in later runs, where the export for Anthropic looks."""
         if not self._attempt:
             return
         id = self._thought(self._attempt, part).id
-        self._attempt.end_metadata[id] = {SIGNED_AFTER: signed_after()}
+        self._attempt.end_metadata[id] = digests()
         if is_redacted:
             self._attempt.end_metadata[id]["ai-sdk"] = {"providerMetadata": {"anthropic": {"redactedData": value}}}
         else:

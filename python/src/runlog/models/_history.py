@@ -10,7 +10,7 @@ from .._cluster._nodes import thread_path
 from .._errors import RunlogError
 from .._events import Json
 from .._run import Run
-from ._thinking import is_as_signed, without_thinking
+from ._thinking import EarlierThinking, is_as_signed, without_thinking
 from ._wire import texts_of
 
 Format = Literal["openai", "responses", "anthropic", "gemini"]
@@ -30,8 +30,9 @@ async def history_for(
     - `gemini`: `contents`, and a `config` with `system_instruction` if the conversation has instructions.
 
     Each call of a tool has a result. With `max_chars`, the oldest messages are left out. The thinking of Anthropic is
-    left out if the messages before it differ from those that were sent. Set `thinking=False` if the system prompt or
-    the tools change between runs.
+    left out if the messages before it differ from those that were sent. The transport drops it if the system prompt
+    or the tools have changed, except from requests that are signed for AWS. Set `thinking=False` if you change the
+    history.
     """
     if format not in get_args(Format):
         raise ValueError(f"the format of a history is one of {get_args(Format)}, not {format!r}")
@@ -50,6 +51,8 @@ async def history_for(
         return _for_gemini(messages)
     if format == "anthropic" and not (thinking and is_as_signed(messages, run.messages)):
         messages = without_thinking(messages)
+    elif format == "anthropic":
+        EarlierThinking.of(run._execution).expect(run.messages)
     return {"messages": messages} | ({"system": envelope["system"]} if envelope.get("system") else {})
 
 

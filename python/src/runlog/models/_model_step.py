@@ -67,6 +67,16 @@ def run_for_request() -> Run | None:
     return run
 
 
+def refuse_outside_steps(run: Run) -> None:
+    """A request in a format that the transport cannot store needs a step of the program around it."""
+    if not context_of_caller().run(list, run._execution.scopes.enclosing()):
+        raise RunlogError(
+            "bad_request",
+            "DurableTransport cannot store this API of Bedrock, so a new host would get another answer. "
+            "Call it inside run.step, or use Anthropic's Messages without a stream.",
+        )
+
+
 async def answer(execution: Execution, request: ModelRequest, settings: Settings, send: Send) -> Reply:
     """Returns the stored answer to a request. Call this in the host's event loop."""
     scopes = Scopes.of(execution)

@@ -50,7 +50,11 @@ class Names:
             if any(_fit(request, owner) > _fit(other, owner) for owner, other in self._lent.items()):
                 raise _ambiguous()
             await self._let_siblings_choose(request)
-        if candidates := self._candidates(request):
+        candidates = self._candidates(request)
+        is_unknown = not candidates or _fit(request, candidates[0].digests) == 1
+        if is_unknown and any(_fit(other, owner) == _fit(other, request) == 1 for owner, other in self._lent.items()):
+            raise _ambiguous()  # only their order could tell the two apart, and timers can reverse that
+        if candidates:
             request = self._take(request, candidates)
         return "model:" + ":".join(request)
 
@@ -97,6 +101,6 @@ def _fit(request: Digests, recorded: Digests) -> int:
 def _ambiguous() -> RunlogError:
     return RunlogError(
         "steps_diverged",
-        "Parallel requests to a model have the same last user message, and have changed since an earlier host sent "
-        "them. So this host cannot tell their answers apart. Put each branch into its own step with run.step.",
+        "Several requests to a model have the same last user message, and have changed since an earlier host sent "
+        "them. So this host cannot tell their answers apart. Put each call or branch into its own step with run.step.",
     )

@@ -20,13 +20,16 @@ _WIRES: dict[str, tuple[type[Wire], tuple[str, ...]]] = {  # by the end of a pat
     "/messages": (Anthropic, ("messages",)),
     ":rawPredict": (Anthropic, ("anthropic_version",)),
     ":streamRawPredict": (Anthropic, ("anthropic_version",)),
+    "/invoke": (Anthropic, ("anthropic_version",)),
     ":generateContent": (Gemini, ("contents",)),
     ":streamGenerateContent": (Gemini, ("contents",)),
 }
-_MODEL_IN_PATH = re.compile(r"/(?:models|deployments)/([^/:]+)")
+_MODEL_IN_PATH = re.compile(r"/(?:models?|deployments)/([^/:]+)")
+_BEDROCK = re.compile(r"/model/.+/(converse|converse-stream|invoke|invoke-with-response-stream)/?$")
 _SECRET_NAME = re.compile("auth|key|token|secret|cookie|sig", re.IGNORECASE)
 _SHORTEST_SECRET = 8
-_WORD_WITH_DIGIT = re.compile(r"(?<![0-9A-Za-z])[A-Za-z]*[0-9][0-9A-Za-z]*")
+_UUID = r"[0-9A-Fa-f]{8}(?:-[0-9A-Fa-f]{4}){3}-[0-9A-Fa-f]{12}"  # its parts need not have a digit
+_WORD_WITH_DIGIT = re.compile(rf"{_UUID}|(?<![0-9A-Za-z])[A-Za-z]*[0-9][0-9A-Za-z]*")
 
 
 class Digests(NamedTuple):
@@ -62,13 +65,22 @@ class ModelRequest:
 
 def may_ask_model(request: Any) -> bool:
     """Returns whether the body of a request of httpx or httpx2 is worth reading."""
-    return request.method == "POST" and str(request.url.path).rstrip("/").endswith(tuple(_WIRES))
+    path = str(request.url.path).rstrip("/")
+    return request.method == "POST" and (path.endswith(tuple(_WIRES)) or bool(_BEDROCK.search(path)))
+
+
+def is_unread(request: Any, content: bytes) -> bool:
+    """Returns whether a request that is no `model_request` asks a model on Bedrock. Embeddings use `invoke`, too."""
+    found = _BEDROCK.search(request.url.path)
+    return bool(found and (found[1] != "invoke" or re.search(rb'"(messages|prompt)"\s*:', content)))
 
 
 def model_request(request: Any, content: bytes) -> ModelRequest | None:
     """Returns None if a request that `may_ask_model` has another body."""
     path = request.url.path.rstrip("/")
-    wire, members = next(known for end, known in _WIRES.items() if path.endswith(end))
+    if not (known := next((known for end, known in _WIRES.items() if path.endswith(end)), None)):
+        return None
+    wire, members = known
     try:
         body = json.loads(content)
     except ValueError:

@@ -2,16 +2,20 @@
 
 A library can have sent those in another form than the conversation has, for example the error of a tool. Each later
 run of the thread would then fail. So a reasoning message has a digest of what came before it.
+
+The signature also covers the system prompt and the tools, which a clock or a deploy changes. Only the next request
+shows those, so the transport compares them.
 """
 
 import hashlib
 import json
-from collections.abc import Iterable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 from typing import Any
 
 from .._events import Json
-from ._display import SIGNED_AFTER
-from ._wire import objects_in, texts_of
+from .._steps._execution import Execution
+from ._display import SIGNED_AFTER, SIGNED_WITH
+from ._wire import objects_in, texts_of, without
 
 _MEMBERS = (
     "type",
@@ -24,6 +28,41 @@ _MEMBERS = (
     "signature",
     "data",
 )  # the model reads these
+
+
+class EarlierThinking:
+    """The thinking that `history_for` has given to a run."""
+
+    def __init__(self) -> None:
+        self._setups: dict[Any, str | None] = {}  # by signature
+
+    @staticmethod
+    def of(execution: Execution) -> "EarlierThinking":
+        """Returns the one for a run."""
+        thinking: EarlierThinking = execution.integrations.setdefault(EarlierThinking, EarlierThinking())
+        return thinking
+
+    def expect(self, conversation: Iterable[Any]) -> None:
+        """Takes the messages up to the run's question."""
+        self._setups = {_signature_of(one): (one.get("metadata") or {}).get(SIGNED_WITH) for one in conversation}
+
+    def without_stale(self, request: Json) -> Json | None:
+        """Returns a request without this thinking, if some of it was signed with another setup."""
+        blocks = filter(self._has, _blocks_of(request.get("messages")))
+        setups = {self._setups[_signature_in(block)] for block in blocks} - {None}
+        if not setups or setups == {setup_of(request)}:
+            return None
+        return request | {"messages": _without(objects_in(request["messages"]), self._has)}
+
+    def _has(self, block: Json) -> bool:
+        return _is_thinking(block) and _signature_in(block) in self._setups
+
+
+def setup_of(request: Json) -> str:
+    """Returns the digest of the system prompt and the tools of a request."""
+    tools = [without(tool, "cache_control") for tool in objects_in(request.get("tools"))]
+    setup = json.dumps(["".join(texts_of(request.get("system"))), tools], sort_keys=True)
+    return hashlib.sha256(setup.encode()).hexdigest()[:16]
 
 
 def digest_of(messages: Any) -> str:
@@ -39,7 +78,7 @@ def is_as_signed(messages: list[Json], conversation: Iterable[Any]) -> bool:
     signed = {_signature_of(one): (one.get("metadata") or {}).get(SIGNED_AFTER) for one in conversation}
     digest = hashlib.sha256()
     for block in _blocks_of(messages):
-        wanted = signed.get(block.get("signature") or block.get("data")) if _is_thinking(block) else None
+        wanted = signed.get(_signature_in(block)) if _is_thinking(block) else None
         if wanted and wanted != digest.hexdigest()[:16]:
             return False
         digest.update(_essence_of(block))
@@ -48,11 +87,27 @@ def is_as_signed(messages: list[Json], conversation: Iterable[Any]) -> bool:
 
 def without_thinking(messages: list[Json]) -> list[Json]:
     """Returns a copy of an export."""
-    return [one | {"content": [block for block in one["content"] if not _is_thinking(block)]} for one in messages]
+    return _without(messages, _is_thinking)
+
+
+def _without(messages: list[Json], is_unwanted: Callable[[Json], bool]) -> list[Json]:
+    """Drops blocks, and the messages that have no others."""
+    kept = []
+    for message in messages:
+        blocks = objects_in(message.get("content"))
+        if not any(map(is_unwanted, blocks)):
+            kept.append(message)
+        elif content := [block for block in blocks if not is_unwanted(block)]:
+            kept.append(message | {"content": content})
+    return kept
 
 
 def _is_thinking(block: Json) -> bool:
-    return block["type"] in ("thinking", "redacted_thinking")
+    return block.get("type") in ("thinking", "redacted_thinking")
+
+
+def _signature_in(block: Json) -> str:
+    return str(block.get("signature") or block.get("data"))
 
 
 def _signature_of(message: Json) -> Any:

@@ -2,6 +2,7 @@
 
 import asyncio
 import contextlib
+import json
 import sys
 import threading
 from collections.abc import Iterator
@@ -12,13 +13,15 @@ from .._errors import RunlogError, StepFailed, describe
 from .._events import Json
 from .._options import flag_of, with_checked_methods
 from .._retry import Backoff, Retry
+from .._run import Run
 from .._runtime._calling import in_loop
 from .._runtime._threads import in_thread
 from .._times import timeout_of
 from ._caller import wait_for
 from ._failures import ModelError, Reply, reply_to, unanswered
-from ._model_step import Exchange, Settings, answer, run_for_request
-from ._request import ModelRequest, may_ask_model, model_request
+from ._model_step import Exchange, Settings, answer, refuse_outside_steps, run_for_request
+from ._request import ModelRequest, is_unread, may_ask_model, model_request
+from ._thinking import EarlierThinking
 
 _RETRY: Retry = {"attempts": 5, "delay": 0.5}
 _LIMITS = {"max_connections": 1000, "max_keepalive_connections": 100}  # as in the SDKs
@@ -74,7 +77,11 @@ class DurableTransport(_AnyTransport):  # type: ignore[misc]
         """An asynchronous client calls this."""
         client = self._client("AsyncClient", request)
         run = may_ask_model(request) and run_for_request()
-        if not run or not (asked := _read(request, await request.aread())):
+        try:
+            request, asked = _read(run, request, await request.aread()) if run else (request, None)
+        except RunlogError as error:
+            return _response(request, reply_to(error))
+        if not run or not asked:
             return await client.send(request, stream=True)
         caller = asyncio.get_running_loop()  # the connections belong to it
 
@@ -97,7 +104,11 @@ class DurableTransport(_AnyTransport):  # type: ignore[misc]
         """A synchronous client calls this."""
         client = self._client("Client", request)
         run = may_ask_model(request) and run_for_request()
-        if not run or not (asked := _read(request, request.read())):
+        try:
+            request, asked = _read(run, request, request.read()) if run else (request, None)
+        except RunlogError as error:
+            return _response(request, reply_to(error))
+        if not run or not asked:
             return client.send(request, stream=True)
 
         def send(exchange: Exchange) -> Json:
@@ -159,10 +170,23 @@ def _package_of(request: Any) -> Any:
     return sys.modules[next(name for name in names if name in ("httpx", "httpx2"))]
 
 
-def _read(request: Any, content: bytes) -> ModelRequest | None:
+def _read(run: Run[Any], request: Any, content: bytes) -> tuple[Any, ModelRequest | None]:
+    """Returns the request to send, and what it asks of a model."""
+    http = _package_of(request)
     if encoding := request.headers.get("content-encoding"):
-        content = _package_of(request).Response(200, headers={"content-encoding": encoding}, content=content).content
-    return model_request(request, content)
+        content = http.Response(200, headers={"content-encoding": encoding}, content=content).content
+    if not (asked := model_request(request, content)):
+        if is_unread(request, content):
+            refuse_outside_steps(run)
+        return request, None
+    is_signed = request.headers.get("authorization", "").startswith("AWS4-")  # that signature covers the body
+    if is_signed or not (body := EarlierThinking.of(run._execution).without_stale(asked.body)):
+        return request, asked
+    outdated = ("content-length", "content-encoding", "transfer-encoding")
+    headers = [(name, value) for name, value in request.headers.multi_items() if name not in outdated]
+    content = json.dumps(body).encode()
+    request = http.Request(request.method, request.url, headers=headers, content=content, extensions=request.extensions)
+    return request, model_request(request, content)
 
 
 def _response(request: Any, reply: Reply) -> Any:

@@ -1,0 +1,5 @@
+/**
+ * The contexts of the agents that this process has called and that have not ended, by their steps.
+ * @type {Map<object, { runId: string, callerRunId?: string, messages?: unknown }>}
+ */
+export const workingAgents = new Map();
