@@ -23,7 +23,7 @@ var members = map[string][]string{
 	"runs/*/events": {`"tail"`}, "runs/*/give-back": {}, "runs/*/inbox": {`"inputs"`}, "runs/*/lease": {`"epoch"`},
 	"runs/*/place": {}, "runs/*/records": {`"records"`}, "runs/*/retry": {`"runId"`}, "runs/*/wait": {`"calls"`},
 	"schedules": {`"schedules"`}, "schedules/*": {`"scheduleId"`}, "threads": {`"threads"`}, "threads/*": {`"threadId"`},
-	"tickets": {`"ticket"`},
+	"runs/*/transcript": {`"messages"`}, "search": {`"hits"`}, "stats": {`"runs"`}, "threads/*/envelope": {`"threadId"`}, "tickets": {`"ticket"`},
 }
 
 // withoutContent are the routes that can answer a POST with 204.
@@ -125,12 +125,14 @@ func (ps *pages) final(s *servers, err error, maybe bool, size int) bool {
 func withSafeRedirects(given *http.Client) *http.Client {
 	c := *given
 	c.CheckRedirect = func(req *http.Request, via []*http.Request) error {
+		if given.CheckRedirect != nil { // first, because it can give the request its credential again
+			if err := given.CheckRedirect(req, via); err != nil {
+				return err
+			}
+		}
 		const maxRedirects = 5
 		if len(via) > maxRedirects || req.Method != via[0].Method || req.Header.Get("Authorization") != via[0].Header.Get("Authorization") {
 			return http.ErrUseLastResponse
-		}
-		if given.CheckRedirect != nil {
-			return given.CheckRedirect(req, via)
 		}
 		return nil
 	}

@@ -155,6 +155,22 @@ func TestRedirectsKeepTheRequest(t *testing.T) {
 	})
 }
 
+// net/http removes the credential if a redirect leads to another host. A program can add it again.
+func TestRedirectWithTheProgramsCredential(t *testing.T) {
+	inBubble(t, func(t *testing.T, b *bubble) {
+		from := b.serve(page(http.StatusTemporaryRedirect, "", "Location", b.serve(node)))
+		own := &http.Client{Transport: &http.Transport{DialContext: b.dial}, CheckRedirect: func(r *http.Request, via []*http.Request) error {
+			r.Header.Set("Authorization", via[0].Header.Get("Authorization"))
+			return nil
+		}}
+		t.Cleanup(own.CloseIdleConnections)
+		c := connect(t, client.Config{Servers: []string{from}, Access: &client.Access{Key: "secret"}, HTTPClient: own})
+		if _, err := c.Append(t.Context(), withProducer(batch(1))); err != nil {
+			t.Error(err)
+		}
+	})
+}
+
 // corked is a proxy that holds each piece of an answer back.
 type corked struct{ http.ResponseWriter }
 
