@@ -119,11 +119,11 @@ func failureOf(err error) *jsonrpc.Error {
 		return own
 	case errors.As(err, &refusal):
 		return translation.Failure(jsonrpc.CodeInternal, refusal.Code(), refusal.Error(), nil)
-	case errors.As(err, &problem):
+	case errors.As(err, &problem) && problem.Code != "": // without a code, it is the page of a proxy
 		return translation.Failure(jsonrpc.CodeInternal, problem.Code, problem.Error(), nil)
 	case errors.Is(err, errStopped):
 		return translation.Failure(jsonrpc.CodeInternal, "host_stopping", err.Error(), nil)
-	case errors.Is(err, client.ErrUnavailable), errors.Is(err, client.ErrOutcomeUnknown):
+	case problem != nil, errors.Is(err, client.ErrUnavailable), errors.Is(err, client.ErrOutcomeUnknown):
 		return translation.Failure(jsonrpc.CodeInternal, "unavailable", err.Error(), nil)
 	}
 	return translation.Failure(jsonrpc.CodeInternal, "agent_unavailable", err.Error(), nil)

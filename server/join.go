@@ -35,7 +35,7 @@ func (n *Node) join(ctx context.Context) {
 			return
 		}
 		var refusal *client.Problem
-		if errors.As(err, &refusal) && refusal.Status >= 400 && refusal.Status < 500 && refusal.Status != 429 {
+		if errors.As(err, &refusal) && refusal.Status >= 400 && refusal.Status < 500 && refusal.Status != 429 && !errors.Is(err, client.ErrUnavailable) {
 			n.fail(fmt.Errorf("join: %w", err))
 			return
 		}
