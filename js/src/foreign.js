@@ -10,7 +10,8 @@ const members = {
   "interrupts": ["interrupts"], "leases": ["runs"], "locks/*": ["epoch"], "runs": ["runId", "runs"], "runs/*": ["runId"],
   "runs/*/calls": ["calls"], "runs/*/cancel": ["runId"], "runs/*/events": ["tail"], "runs/*/give-back": [], "runs/*/inbox": ["inputs"],
   "runs/*/lease": ["epoch"], "runs/*/place": [], "runs/*/records": ["records"], "runs/*/retry": ["runId"], "runs/*/wait": ["calls"],
-  "schedules": ["schedules"], "schedules/*": ["scheduleId"], "threads": ["threads"], "threads/*": ["threadId"], "tickets": ["ticket"],
+  "runs/*/transcript": ["messages"], "schedules": ["schedules"], "schedules/*": ["scheduleId"], "search": ["hits"], "stats": ["runs"],
+  "stream/*/jwks.json": ["keys"], "threads": ["threads"], "threads/*": ["threadId"], "threads/*/envelope": ["threadId"], "tickets": ["ticket"],
 };
 
 /** The routes that can answer a POST with 204. */

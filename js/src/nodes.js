@@ -3,7 +3,7 @@ import { RunlogError } from "./error.js";
 import { ForeignAnswer, jsonOf, problemOf } from "./foreign.js";
 import { NodeHttp, hasOwnDispatcher, isNodesFetch } from "./node-http.js";
 import { pause } from "./pause.js";
-import { followed } from "./redirects.js";
+import { followed, keepsRequests } from "./redirects.js";
 import { warnOnce } from "./warnings.js";
 
 /**
@@ -63,7 +63,7 @@ export class Nodes {
    */
   constructor(urls, { fetch: given, headers, access, onRetry } = {}) {
     const fetch = given ?? globalThis.fetch;
-    this.#urls = (typeof urls === "string" ? [urls] : [...urls]).map(baseOf);
+    this.#urls = (typeof urls === "string" ? [urls] : [...(urls ?? [])]).map(baseOf);
     if (this.#urls.length === 0) throw new TypeError("runlog: give the address of at least one node");
     this.#fetch = (...request) => fetch(...request); // browsers want to be called without `this`
     if (!given && isNodesFetch(fetch)) this.#direct = this.#urls.map((url) => new NodeHttp(url));
@@ -206,8 +206,11 @@ export class Nodes {
     if (path.includes("%2F")) keepSlashes(headers, base, path);
     /** @param {string} url @param {"manual" | "follow"} redirect */
     const fetch = (url, redirect) => this.#fetch(url, { ...(method && { method }), headers, body, redirect, signal: attempt.signal, cache: "no-store" });
+    /** @type {import("./node-http.js").Answer & { type?: string }} */
     const answer = await (this.#direct && this.canUpload && !web ? this.#direct[at].send(path, request, attempt) : fetch(base + path, "manual"));
-    return answer.ok ? answer : followed(answer, base + path, request, fetch);
+    if (answer.ok) return answer;
+    if (answer.type !== "opaqueredirect") return followed(answer, base + path, request, fetch);
+    return (await keepsRequests(base, request, attempt.signal, this.#fetch)) ? fetch(base + path, "follow") : answer;
   }
 
   /** authorize returns the credential. A function is asked for a new one only when the last one is no longer valid. */
@@ -354,15 +357,15 @@ function baseOf(address) {
 }
 
 /**
- * keepSlashes repeats the path in a header, because some proxies decode the "/" of an id. A page does that only below a path of a
- * proxy, because the header costs it another request.
+ * keepSlashes repeats the path in a header, because some proxies decode the "/" of an id. A browser does that only below a path of a
+ * proxy, because the header costs it another request, and older nodes may not allow it.
  * @param {Record<string, string>} headers
  * @param {string} base
  * @param {string} path
  */
 function keepSlashes(headers, base, path) {
   const [route] = path.split("?", 1);
-  if (route.includes("%2F") && (!("document" in globalThis) || new URL(base).pathname !== "/")) headers["Runlog-Path"] = route;
+  if (route.includes("%2F") && (!globalThis.location || new URL(base).pathname !== "/")) headers["Runlog-Path"] = route;
 }
 
 /** isLasting reports whether the status of a foreign answer is one that a wrong address would give. @param {RunlogError} failure */

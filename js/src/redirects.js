@@ -4,22 +4,37 @@ const maxRedirects = 5;
 
 /**
  * followed returns the answer at the end of some redirects, or the first redirect that would change the request.
- * @param {import("./node-http.js").Answer & { type?: string }} answer the first one
+ * @param {import("./node-http.js").Answer} answer the first one
  * @param {string} url
  * @param {import("./node-http.js").Request} request
  * @param {(url: string, redirect: "manual" | "follow") => Promise<Response>} send sends the request again
  * @returns {Promise<import("./node-http.js").Answer>}
  */
 export async function followed(answer, url, { method = "GET", headers, upload }, send) {
-  if (answer.type === "opaqueredirect") return method === "GET" ? send(url, "follow") : answer; // a browser hides the status
   const statuses = method === "GET" ? [301, 302, 303, 307, 308] : upload ? [] : [307, 308];
-  const hasCredential = Object.keys(headers).some((name) => /^((proxy-)?authorization|cookie)$/i.test(name));
   for (let from = new URL(url), left = maxRedirects; left > 0 && statuses.includes(answer.status); left--) {
     const location = answer.headers.get("Location");
     const to = location === null ? undefined : new URL(location, from);
-    if (!to || !/^https?:$/.test(to.protocol) || (hasCredential && to.origin !== from.origin)) break;
+    if (!to || !/^https?:$/.test(to.protocol) || (hasCredential(headers) && to.origin !== from.origin)) break;
     answer.body?.getReader().cancel().catch(() => {});
     answer = await send((from = to).href, "manual");
   }
   return answer;
 }
+
+/**
+ * keepsRequests reports whether a browser may follow the redirect of an address. It hides the status. So this sends the method to a
+ * route that only knows GET, and sees what arrives.
+ * @param {string} base
+ * @param {import("./node-http.js").Request} request
+ * @param {AbortSignal} signal
+ * @param {typeof globalThis.fetch} fetch
+ */
+export async function keepsRequests(base, { method = "GET", headers }, signal, fetch) {
+  if (method === "GET") return true;
+  const { redirected, status, url } = await fetch(`${base}/v1/access`, { method, headers, signal }).catch(() => Response.error());
+  return redirected && status === 405 && (!hasCredential(headers) || new URL(url).origin === new URL(base).origin);
+}
+
+/** @param {Record<string, string>} headers */
+const hasCredential = (headers) => Object.keys(headers).some((name) => /^((proxy-)?authorization|cookie)$/i.test(name));

@@ -107,6 +107,7 @@ function checkRuns(ready, { agent, prefix }) {
 
 /** @param {Request} request */
 async function textOf(request) {
+  if (request.bodyUsed) throw new Refusal(400, "the body was read before. Give the handler the request as it has arrived, or a clone");
   const reader = request.body?.getReader(), decoder = new TextDecoder();
   let text = "";
   for (let part; reader && !(part = await reader.read()).done; ) {

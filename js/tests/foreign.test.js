@@ -106,6 +106,36 @@ it("a redirect is followed only if it leaves the request as it is", async (t) =>
   }
 });
 
+it("a browser, which hides the status of a redirect, follows the same ones with a write", async (t) => {
+  /** @type {typeof fetch} */
+  const browser = async (url, init) => {
+    const answer = await fetch(url, init);
+    return answer.headers.has("Location") ? Object.defineProperty(Response.error(), "type", { value: "opaqueredirect" }) : answer;
+  };
+  for (const access of [undefined, "secret"]) {
+    for (const status of [301, 302, 303, 307, 308]) {
+      /** @type {unknown[]} */
+      const arrived = [];
+      const to = await mock(t, (request, response) => {
+        if (request.url !== "/v1/access") arrived.push(request.method);
+        (request.url === "/v1/access" && request.method !== "GET" ? page(405) : node)(request, response);
+      });
+      const from = await mock(t, (request, response) => page(status, "", { Location: to + request.url })(request, response));
+      const sent = new Nodes(from, { fetch: browser, access }).json("/v1/runs", { method: "POST", once: true });
+      const follows = !access && status >= 307;
+      await (follows ? sent : assert.rejects(sent, { code: "unreachable", message: /a redirect/ }));
+      assert.deepEqual(arrived, follows ? ["POST"] : []);
+    }
+  }
+});
+
+it("other JSON is neither a conversation nor the keys of the cluster", async (t) => {
+  const nodes = new Nodes(await mock(t, pages["other JSON"]));
+  for (const path of ["/v1/runs/r/transcript", "/v1/threads/t/envelope", "/v1/search?q=a", "/v1/stats", "/v1/stream/__ds/jwks.json"]) {
+    await assert.rejects(nodes.json(path, { once: true }), { code: "unreachable" });
+  }
+});
+
 it("requests leave a node that does not answer a probe", async (t) => {
   let asked = false;
   const nodes = new Nodes([await mock(t, () => (asked = true)), await mock(t, node)]);

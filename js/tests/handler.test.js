@@ -94,7 +94,9 @@ describe("a handler", { concurrency: true }, () => {
       statusOf(wake(), client.handler(() => {}, { agent: "other", workMs: 600_000 })),
       statusOf(wake(), log.handler(() => {}, { agent: "signed", workMs: 600_000 })),
     ]), [405, 401, 401, 401, 401, 401, 413, 400, 401]);
-    assert.equal(calls, 0);
+    const read = wake();
+    await read.json();
+    assert.deepEqual([await statusOf(read), calls], [400, 0]);
     assert.deepEqual((await Promise.all([statusOf(wake()), statusOf(wake())])).sort(), [200, 409]);
     assert.equal(calls, 1);
   });

@@ -282,6 +282,7 @@ describe("runlog", () => {
     for (const wrong of ["", "127.0.0.1:4437", "localhost:4437", "ftp://host", "http://user:secret@host", []]) {
       assert.throws(() => runlog(wrong), TypeError);
     }
+    assert.throws(() => runlog(/** @type {any} */ (undefined)), /give the address/);
   });
 
   it("explains an answer that is not from runlog", async () => {

@@ -104,6 +104,13 @@ async def test_the_page_of_a_proxy(kind: str, monkeypatch: pytest.MonkeyPatch) -
                 assert not pages
 
 
+async def test_other_json_is_neither_a_conversation_nor_the_keys_of_the_cluster() -> None:
+    async with mock(lambda _: PAGES["other JSON"]) as url, nodes_at(url) as nodes:
+        for path in ("runs/r/transcript", "threads/t/envelope", "search?q=a", "stats", "stream/__ds/jwks.json"):
+            with pytest.raises(runlog.RunlogError, match="not from a runlog node"):
+                await nodes.send("GET", f"/v1/{path}", patience=0)
+
+
 async def test_a_large_request_fails_if_each_address_has_a_lower_limit() -> None:
     async with mock(lambda _: page(413)) as limited, mock(node) as other:
         async with nodes_at(limited) as nodes:

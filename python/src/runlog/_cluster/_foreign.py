@@ -27,11 +27,16 @@ _MEMBERS = {
     "runs/*/place": [],
     "runs/*/records": ["records"],
     "runs/*/retry": ["runId"],
+    "runs/*/transcript": ["messages"],
     "runs/*/wait": ["calls"],
     "schedules": ["schedules"],
     "schedules/*": ["scheduleId"],
+    "search": ["hits"],
+    "stats": ["runs"],
+    "stream/*/jwks.json": ["keys"],
     "threads": ["threads"],
     "threads/*": ["threadId"],
+    "threads/*/envelope": ["threadId"],
     "tickets": ["ticket"],
 }
 """The JSON of a success has one of these members, in every version of runlog. Other routes may have any object."""
