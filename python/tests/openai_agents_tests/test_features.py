@@ -54,7 +54,8 @@ async def test_the_same_with_and_without_runlog(stage: Stage, name: str) -> None
         expected = alone.observed()
         expected_error = "ModelBehaviorError" if name == "token_limit" else "Tripwire"  # newer versions raise that
         assert all(expected_error in turn.outcome for turn in alone.turns if isinstance(turn.outcome, str))
-        for kills in (False, True):
+        # A new host repeats a model call that has failed. It would die there again and again.
+        for kills in (False,) if alone.turns[0].outcome == "ModelBehaviorError" else (False, True):
             stage.thread_id += f":{kills}"
             await (world := World(mcp, kills=kills)).with_runlog(feature, stage)
             assert world.observed() == expected
