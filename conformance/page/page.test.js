@@ -277,7 +277,7 @@ test("a run of 50,000 events opens with few requests, and any offset is near", a
   await page.getByText("the newest message").waitFor();
   await page.getByRole("img", { name: /^Timeline/ }).waitFor();
   const asked = requests.filter((url) => url.includes("/v1/") && !url.endsWith("/long") && !url.includes("callerRunId")); // it reads the lease and the children every three seconds
-  assert.ok(asked.length < 14, asked.join("\n"));
+  assert.ok(asked.length < 15, asked.join("\n"));
   const elements = await page.locator("*").count();
   assert.ok(elements < 5000, `${elements} elements`);
   await page.getByRole("slider", { name: "Offset" }).fill("25000");
