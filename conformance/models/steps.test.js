@@ -63,6 +63,15 @@ describe("a new host finds each answer", { concurrency: true }, () => {
     }
   });
 
+  it("and sends Claude its thinking only with the same system prompt", async () => {
+    for (const [system, signatures] of [["It is 10:00.", 1], ["It is 10:05.", 0]]) {
+      const model = mock.script({ turns: [{ reasoning: "Hm.", text: "Done." }] }), client = await clients.anthropic({ url: model.url, fetch: durableFetch });
+      const say = (system, ...messages) => client.messages.stream({ model: "m", max_tokens: 9, system, messages: [{ role: "user", content: "Go." }, ...messages] }).finalMessage();
+      await deploy(() => say("It is 10:00."), async () => say(system, { role: "assistant", content: (await say(system)).content }, { role: "user", content: "More." }));
+      assert.deepEqual(model.requests.map(({ body }) => JSON.stringify(body).split('"signature"').length - 1), [0, signatures]);
+    }
+  });
+
   it("in the next attempt of a step around it", async () => {
     const model = mock.script(calling({ euros: 5 })), keys = [], charge = durableTool("charge", (_, { key }) => keys.push(key));
     const run = await play((run) => run.step("order", async ({ attempt }) => {

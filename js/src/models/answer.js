@@ -12,6 +12,7 @@ import { framesOf } from "./sse.js";
  * @property {Json} [body] of an answer without a stream
  * @property {Json[]} [frames] of a stream, joined
  * @property {string[]} [echoed] the members that have repeated the request, and are null
+ * @property {string} [signedWith] for Anthropic: the digest of the system prompt and the tools
  * @property {string[]} [callIds] the ids of the calls in the conversation, if they are not those of the provider
  */
 

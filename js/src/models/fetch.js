@@ -36,7 +36,7 @@ export function createDurableFetch(options) {
     if (!request) return send(init);
     if (isOfOtherRun(steps, request)) return mistake("a queue that runs share, such as that of maxConcurrency, has sent this request in the context of another run. Create the client inside the agent");
     const { body, changes } = await withoutStaleThinking(steps, request);
-    return new ModelCall(scope, { ...request, body }, (signal) => send({ ...init, ...changes, signal }), settings).start();
+    return new ModelCall(caller, { ...request, body }, (signal) => send({ ...init, ...changes, signal }), settings).start();
   };
 }
 

@@ -7,7 +7,7 @@ import { ModelError, abortedCode, brokeOffCode, errorEventFor, refusalFor, refus
 import { nameOf, namesIn } from "./names.js";
 import { withoutKeys } from "./request.js";
 import { Speaker } from "./speaker.js";
-import { continueThread, signedOf } from "./thinking.js";
+import { continueThread, expectStale, setupOf, signedOf } from "./thinking.js";
 import { expectCalls, forgetCalls, isInTool } from "./tools.js";
 
 /**
@@ -27,6 +27,7 @@ const modelInPath = /\/(?:models?|deployments)\/([^/:%]+)/;
  * an answer, and would start tools. It gets the head of a stream at once, because the timeouts of the SDKs end there.
  */
 export class ModelCall {
+  #steps;
   #scope;
   #request;
   #send;
@@ -42,16 +43,19 @@ export class ModelCall {
   #head;
   #isCancelled = false;
   #name = "";
+  /** For Anthropic: the digest of the system prompt and the tools. @type {string | undefined} */
+  #setup;
   /** How long the last attempt of an earlier host has run. */
   #tookMs = 0;
 
   /**
-   * @param {import("../steps/scope.js").Scope} scope
+   * @param {{ steps: object, scope: import("../steps/scope.js").Scope }} caller
    * @param {import("./request.js").ModelRequest} request
    * @param {(signal: AbortSignal) => Promise<Response>} send
    * @param {Settings} settings
    */
-  constructor(scope, request, send, settings) {
+  constructor({ steps, scope }, request, send, settings) {
+    this.#steps = steps;
     this.#scope = scope;
     this.#request = request;
     this.#send = send;
@@ -73,7 +77,8 @@ export class ModelCall {
   async #step() {
     const scope = this.#scope, { format, body, streams } = this.#request, { attempts, delayMs } = this.#settings;
     forgetCalls(scope, format.inputsOf(body));
-    const [own] = await Promise.all([nameOf(this.#request), scope.ready()]);
+    const [own, setup] = await Promise.all([nameOf(this.#request), format === anthropic ? setupOf(body) : undefined, scope.ready()]);
+    this.#setup = setup;
     const retry = { attempts, delayMs, when: (/** @type {unknown} */ error) => error instanceof ModelError && error.transient };
     const letGo = scope.keepRun();
     return namesIn(scope).start(own, (name) => {
@@ -98,7 +103,7 @@ export class ModelCall {
       if (isEventStream(request, response)) this.#open(keptHeaders(response));
       const answer = await readAnswer(request, response, attempt.step, speaker);
       if (this.#stream && !answer.frames) throw new Error("the answer is no stream, unlike that of an earlier attempt");
-      return { ...answer, headers: this.#head ?? answer.headers };
+      return { ...answer, headers: this.#head ?? answer.headers, ...(this.#setup && { signedWith: this.#setup }) };
     } catch (error) {
       throw this.#failureFor(stop.signal.aborted ? stop.signal.reason : error);
     } finally {
@@ -122,6 +127,7 @@ export class ModelCall {
   #deliver(answer) {
     expectCalls(this.#scope, callsIn(this.#request, answer), this.#isSilent);
     if (this.#request.format === anthropic) continueThread(this.#scope, this.#request.body, bodyOf(this.#request, answer));
+    if (answer.signedWith !== this.#setup) expectStale(this.#steps, bodyOf(this.#request, answer));
     const body = rebuilt(this.#request, answer);
     if ("events" in body) return this.#write(body.events, answer.headers);
     this.#respond(new Response(body.json, { headers: { ...answer.headers, "content-type": "application/json" } }));

@@ -44,7 +44,7 @@ async function digestOf(scope, { messages, thread }) {
 }
 
 /** setupOf returns the digest of the system prompt and the tools of a request. @param {Json} request */
-const setupOf = ({ system, tools }) => digest(canonical([textIn(system), objectsIn(tools).map((tool) => ({ ...tool, cache_control: undefined }))]));
+export const setupOf = ({ system, tools }) => digest(canonical([textIn(system), objectsIn(tools).map((tool) => ({ ...tool, cache_control: undefined }))]));
 
 /**
  * signedOf returns the digests of what the thinking in the answer to a request is signed with.
@@ -91,7 +91,7 @@ const without = (messages, isUnwanted) => messages.flatMap((message) => {
 const bySignature = (conversation, key) => new Map(conversation.map(({ encryptedValue, metadata }) =>
   [encryptedValue ?? metadata?.["ai-sdk"]?.providerMetadata?.anthropic?.redactedData, metadata?.[key]]));
 
-/** For each run, the thinking of its history, with the setups that it was signed with. @type {WeakMap<object, Map<string, string | undefined>>} */
+/** For each run, the thinking of its history and of other setups, with the setups that it was signed with. @type {WeakMap<object, Map<string, string | undefined>>} */
 const histories = new WeakMap();
 
 /**
@@ -107,7 +107,18 @@ export function expectThinking(steps, exported, conversation) {
 }
 
 /**
- * withoutStaleThinking drops all thinking of earlier runs if some was signed with another system prompt or other tools.
+ * expectStale takes a stored answer that an earlier host has got with another system prompt or other tools.
+ * @param {object} steps
+ * @param {Json} answer
+ */
+export function expectStale(steps, { content }) {
+  const known = histories.get(steps) ?? new Map();
+  for (const { signature, data } of objectsIn(content).filter(isThinking)) known.set(signature ?? data, "stale");
+  histories.set(steps, known);
+}
+
+/**
+ * withoutStaleThinking drops all thinking of earlier runs and hosts if some was signed with another system prompt or other tools.
  * @param {object} steps
  * @param {import("./request.js").ModelRequest} request
  * @returns {Promise<{ body: Json, changes?: RequestInit }>}

@@ -190,6 +190,26 @@ async def test_thinking_is_sent_only_with_its_system_prompt(
     assert [json.dumps(request["body"]).count('"signature"') for request in model.requests()] == sent
 
 
+@pytest.mark.parametrize(("system", "signatures"), [("It is 10:00", 1), ("It is 10:05", 0)])
+async def test_a_new_host_sends_thinking_only_with_its_system_prompt(
+    stage: Stage, providers: Providers, system: str, signatures: int
+) -> None:
+    model, question = providers.model({"reasoning": "Hm", "text": "Done"}), {"role": "user", "content": "Go"}
+
+    async def say(system: str, *messages: Any) -> Any:
+        request = {"model": "m", "max_tokens": 9, "system": system, "messages": [question, *messages]}
+        async with model.anthropic.messages.stream(**request) as stream:
+            return {"role": "assistant", "content": (await stream.get_final_message()).content}
+
+    async def agent(run: runlog.Run) -> None:
+        await (say("It is 10:00") if run.epoch == 1 else say(system, await say(system), question))
+
+    run_id = await stage.ask()
+    await release_after(stage, agent, run_id)
+    await stage.take(agent, run_id)
+    assert [json.dumps(request["body"]).count('"signature"') for request in model.requests()] == [0, signatures]
+
+
 async def release_after(stage: Stage, agent: Any, run_id: str) -> None:
     done = []
 

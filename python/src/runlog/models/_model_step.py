@@ -14,11 +14,13 @@ from .._steps._execution import Execution
 from .._steps._function_task import Options, perform
 from .._steps._scopes import current_framework
 from ._answer import Reception, calls_in, reply_of
+from ._anthropic import Anthropic
 from ._caller import run_of_caller
 from ._display import Display
 from ._failures import Reply
 from ._request import ModelRequest
 from ._scopes import Answer, Scopes
+from ._thinking import EarlierThinking, setup_of
 
 
 @dataclass(frozen=True)
@@ -82,6 +84,7 @@ async def answer(execution: Execution, request: ModelRequest, settings: Settings
     scopes = Scopes.of(execution)
     scope, is_silent = scopes.current(), settings.is_silent or any(one.is_tool for one in scopes.enclosing())
     scope.forget_calls_in(request.text)
+    setup = setup_of(request.body) if request.wire is Anthropic else None
 
     async def ask(step: Step) -> Json:
         attempt = step._work
@@ -94,13 +97,15 @@ async def answer(execution: Execution, request: ModelRequest, settings: Settings
         _give_ids(request, stored, scopes.call_ids, step.key)
         for call in () if is_silent else calls_in(request, stored):
             attempt.call(str(call.id), call.name, call.arguments)
-        return stored
+        return stored | {"signedWith": setup} if setup else stored
 
     try:
         name = await scope.names.name_for(request.digests)
     except RunlogError as error:
         raise execution.fail(error) from None
     stored = await perform(execution, name, ask, Options(backoff=settings.backoff, timeout=settings.timeout))
+    if stored.get("signedWith") != setup:
+        EarlierThinking.of(execution).expect_stale(stored)
     if calls := {str(call.id): call for call in calls_in(request, stored)}:
         scopes.call_ids.update(calls)
         scope.answers.insert(0, Answer(calls, is_silent))

@@ -31,7 +31,7 @@ _MEMBERS = (
 
 
 class EarlierThinking:
-    """The thinking that `history_for` has given to a run."""
+    """The thinking that `history_for` has given to a run, and that which an earlier host has got with another setup."""
 
     def __init__(self) -> None:
         self._setups: dict[Any, str | None] = {}  # by signature
@@ -44,7 +44,13 @@ class EarlierThinking:
 
     def expect(self, conversation: Iterable[Any]) -> None:
         """Takes the messages up to the run's question."""
-        self._setups = {_signature_of(one): (one.get("metadata") or {}).get(SIGNED_WITH) for one in conversation}
+        self._setups |= {_signature_of(one): (one.get("metadata") or {}).get(SIGNED_WITH) for one in conversation}
+
+    def expect_stale(self, stored: Json) -> None:
+        """Takes a stored answer to a request with another system prompt or other tools."""
+        streamed = [[frame.get("content_block"), *frame.get("deltas", ())] for frame in stored.get("frames", ())]
+        parts = objects_in([*stored.get("body", {}).get("content", ()), *(part for one in streamed for part in one)])
+        self._setups |= dict.fromkeys(map(_signature_in, parts), "stale")
 
     def without_stale(self, request: Json) -> Json | None:
         """Returns a request without this thinking, if some of it was signed with another setup."""
