@@ -1,6 +1,10 @@
 package gateway
 
-import "testing"
+import (
+	"testing"
+
+	"github.com/runlog/runlog/internal/test/tier"
+)
 
 // Replays and streams accept attachments too.
 func TestAttachmentsInStreams(t *testing.T) {
