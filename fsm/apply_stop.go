@@ -230,8 +230,14 @@ func lateStop(tx *transaction, r *stored.Run) (event.Stop, error) {
 	}
 	for child := r; child.Caller() != "" && child.Dispatch.DeferOn == 0; {
 		caller, gone, err := existingRun(tx, child.Caller())
-		if gone != nil || err != nil {
-			return overdue(tx, r), err
+		if err != nil {
+			return event.StopNone, err
+		}
+		if gone != nil {
+			if why, err := stopOfAnswer(tx, r); why != event.StopNone || err != nil {
+				return why, err
+			}
+			break
 		}
 		if why, err := stopOfWork(tx, caller, child); why != event.StopNone || err != nil {
 			return why, err
@@ -242,6 +248,21 @@ func lateStop(tx *transaction, r *stored.Run) (event.Stop, error) {
 		child = caller
 	}
 	return overdue(tx, r), nil
+}
+
+// stopOfAnswer returns the stop that has reached the newest run after a child with a question. Nothing else remembers that stop
+// if the caller is deleted before the question opens again.
+func stopOfAnswer(tx *transaction, asker *stored.Run) (why event.Stop, err error) {
+	if tx.level < event.LevelJobs || !asker.Ended() {
+		return event.StopNone, nil
+	}
+	for r := asker; r != nil && err == nil; r, _, err = findNext(tx.state, r) {
+		why = r.Dispatch.OrZero().Stop
+	}
+	if why != event.StopCaller && why != event.StopTimeout {
+		why = event.StopNone
+	}
+	return why, err
 }
 
 // stopOfWork returns the stop that a child gets from its caller, or from the runs that have continued the caller. A cancel

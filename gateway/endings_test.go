@@ -310,6 +310,14 @@ func TestCancelClosesTheQuestionsOfChildren(t *testing.T) {
 			cancel(h)
 			h.end("answer", cancelled)
 		},
+		"opened again when the caller is deleted": func(h *harness, child string) {
+			h.end(child, asksQuestion)
+			h.answer(201, "answer", threadOfX)
+			h.claimOne("n")
+			cancel(h)
+			h.must(204, "DELETE", "/v1/runs/a", "")
+			h.end("answer", cancelled)
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			h, child := calledWith(t, "")
