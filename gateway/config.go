@@ -3,6 +3,7 @@ package gateway
 import (
 	"errors"
 	"log/slog"
+	"net/http"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -53,6 +54,8 @@ type Config struct {
 	Logger *slog.Logger
 	// Registry receives the gateway's metrics, and GET /metrics shows its content. If nil, a new one is used.
 	Registry *prometheus.Registry
+	// OnAnswer is called at the end of each request, with the pattern of its route or "". It can be nil.
+	OnAnswer func(r *http.Request, route string, status int)
 	// Commands returns the commands and flags of the program in Markdown, for the manual. It can be nil.
 	Commands func() string
 	// Heartbeat is the interval of comments in an idle server-sent event stream. Default 15 s.

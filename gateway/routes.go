@@ -54,6 +54,9 @@ func (g *Gateway) handle(name string, h request.Handler) gin.HandlerFunc {
 			}
 			request.ReleaseBody(c)
 			observe(c.Writer.Status(), time.Since(start))
+			if g.onAnswer != nil {
+				g.onAnswer(c.Request, c.FullPath(), c.Writer.Status())
+			}
 		}()
 		request.LimitDetours(c)
 		client := c.Request.Context() // the check of a credential replaces it by one that ends with the handler

@@ -180,6 +180,8 @@ type Traced struct {
 	To   uint64 // the offset after the last event
 	// Parent is the span of the request, as the value of a traceparent header.
 	Parent string
+	// Exported is set in place of the other members. The leader has exported the runs before this offset of the stream of changes.
+	Exported uint64
 }
 
 // tracedWithin limits how long a member can take to accept a [Traced].

@@ -82,6 +82,8 @@ type Config struct {
 	Version string       // names this build for people
 	Logger  *slog.Logger // nil: there are no logs
 	Traces  string       // URL of an OpenTelemetry collector, for OTLP over HTTP. Empty: there are no traces
+	// TraceRuns also sends the spans of each run that ends to Traces. TraceTexts adds messages, arguments and results to them.
+	TraceRuns, TraceTexts bool
 	// RaftMetrics adds the metrics of the Raft library. They are global, so set it for only one node of a process.
 	RaftMetrics bool
 	// Commands returns the commands and flags of the program in Markdown, for the manual. It is optional.
@@ -113,6 +115,8 @@ func (c *Config) complete() error {
 		return errors.New("server: ID, Dir, HTTPAddr and RaftAddr are required")
 	case len(c.Join) > 0 && len(c.Bootstrap) > 0:
 		return errors.New("server: Join and Bootstrap cannot be used together")
+	case c.TraceRuns && c.Traces == "", c.TraceTexts && !c.TraceRuns:
+		return errors.New("server: TraceRuns needs Traces, and TraceTexts needs TraceRuns")
 	case c.Skips && len(c.Bootstrap) != 1:
 		return errors.New("server: Skips needs a cluster of one node")
 	case open && !(address.Loopback(c.HTTPAddr) && address.Loopback(c.RaftAddr)):

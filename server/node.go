@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"net"
 	"net/http"
+	"os"
+	"path/filepath"
 	"sync"
 	"time"
 
@@ -163,6 +165,9 @@ func (n *Node) openAPI(registry *prometheus.Registry) (_ http.Handler, err error
 	if c.Skips {
 		api.Skips = skips{raftlog.NewSkipper(n.raft), n.state}
 	}
+	if err := n.exportRuns(registry); err != nil {
+		return nil, err
+	}
 	if n.tracer != nil {
 		n.tracer.Wrap(&api)
 	}
@@ -179,6 +184,20 @@ func (n *Node) openAPI(registry *prometheus.Registry) (_ http.Handler, err error
 	}
 	n.tracer.ShareWith(n.raft.ShareTraced)
 	return n.tracer.Handler(n.gateway), nil
+}
+
+// exportRuns starts the export of runs, if it is wanted. Otherwise it forgets how far an earlier export has come, so that a
+// later one does not count the runs in between as dropped.
+func (n *Node) exportRuns(registry *prometheus.Registry) error {
+	file := filepath.Join(n.cfg.Dir, "exported")
+	if n.cfg.TraceRuns {
+		leads := subscriptions{n.state, n.raft}.Leads
+		return n.tracer.ExportRuns(tracing.Runs{State: n.state, Leads: leads, Texts: n.cfg.TraceTexts, Registerer: registry}, file)
+	}
+	if err := os.Remove(file); !errors.Is(err, os.ErrNotExist) {
+		return err
+	}
+	return nil
 }
 
 // listen opens the ports and serves them.

@@ -83,6 +83,8 @@ type serveCmd struct {
 	LogFormat   string `help:"text or json." enum:"text,json" default:"text"`
 	MemoryLimit *int64 `help:"Soft memory limit of the Go runtime, in MiB. GOMEMLIMIT has priority. Default: 90 % of the container's limit." placeholder:"MIB"`
 	Traces      string `help:"Send OpenTelemetry traces to this collector, with OTLP over HTTP: http://127.0.0.1:4318" type:"word" placeholder:"URL"`
+	TraceRuns   bool   `help:"Also send a trace of each run that ends, with its steps, tools and children. Needs --traces."`
+	TraceTexts  bool   `help:"Add messages, arguments, results and errors to the traces of runs. Needs --trace-runs."`
 	DebugAddr   string `help:"Serve pprof on this loopback address." type:"word" placeholder:"HOST:PORT"`
 }
 
@@ -189,7 +191,7 @@ func (c *serveCmd) config(ctx context.Context) (cfg server.Config, err error) {
 		ScrubInterval: c.ScrubInterval, MinLease: c.MinLease, LongPoll: c.LongPoll, StreamWindow: c.StreamWindow,
 		DiskLowBytes: c.DiskLow << 20, DiskFullBytes: c.DiskFull << 20, NoRepair: !c.Repair, IndexBytes: int64(c.IndexSize << 20),
 		Archive: archive.Config{PackEvery: c.ArchivePackEvery, RoundEvery: c.ArchiveRoundEvery},
-		Version: buildVersion(), Traces: c.Traces, RaftMetrics: true, Advise: cli.Distrust, Commands: commandReference(),
+		Version: buildVersion(), Traces: c.Traces, TraceRuns: c.TraceRuns, TraceTexts: c.TraceTexts, RaftMetrics: true, Advise: cli.Distrust, Commands: commandReference(),
 		WallClock: func() time.Time { return time.Now().Add(c.ClockOffset) },
 		OnAbandon: func() { time.AfterFunc(exitWithin, func() { os.Exit(exitFailed) }) },
 		VerifyState: func(ctx context.Context) (uint64, error) {
@@ -237,6 +239,12 @@ func (c *serveCmd) checkValues() error {
 	}
 	if u, err := url.Parse(c.Traces); c.Traces != "" && (err != nil || u.Host == "" || u.Scheme != "http" && u.Scheme != "https") {
 		return cli.UsageError(fmt.Sprintf("--traces %q is not an http:// or https:// URL", c.Traces))
+	}
+	if c.TraceRuns && c.Traces == "" {
+		return cli.UsageError("--trace-runs needs --traces with the URL of a collector")
+	}
+	if c.TraceTexts && !c.TraceRuns {
+		return cli.UsageError("--trace-texts needs --trace-runs")
 	}
 	const most = 1 << 40 // in MiB; a larger value is probably a number of bytes
 	if limit := c.MemoryLimit; limit != nil && (*limit < 1 || *limit > most) {

@@ -3,6 +3,7 @@ package tracing
 import (
 	"bytes"
 	"context"
+	"errors"
 	"fmt"
 	"math/rand/v2"
 	"net/http"
@@ -30,6 +31,9 @@ type collector struct {
 }
 
 var _ otlptrace.Client = (*collector)(nil)
+
+// errRefused means that it is useless to send the same spans again.
+var errRefused = errors.New("the spans are refused")
 
 const (
 	sendWithin = 10 * time.Second // limits one request to the collector
@@ -111,7 +115,10 @@ func (c *collector) send(ctx context.Context, body []byte) (again bool, asked ti
 	case http.StatusTooManyRequests, http.StatusBadGateway, http.StatusServiceUnavailable, http.StatusGatewayTimeout:
 		again = true
 	}
-	return again, retryAfter(resp.Header.Get("Retry-After")), fmt.Errorf("the collector at %s answers %s", c.url, resp.Status)
+	if !again {
+		return false, 0, fmt.Errorf("the collector at %s answers %s: %w", c.url, resp.Status, errRefused)
+	}
+	return true, retryAfter(resp.Header.Get("Retry-After")), fmt.Errorf("the collector at %s answers %s", c.url, resp.Status)
 }
 
 // retryAfter reads the header Retry-After, which has seconds or a date. It returns 0 for anything else.

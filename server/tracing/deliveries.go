@@ -42,8 +42,8 @@ const (
 	fresh    = 5 * time.Second // how long a read is remembered
 )
 
-// Learn tells the tracer about a traced write on any node.
-func (d *deliveries) Learn(t raftlog.Traced) {
+// learn tells the tracer about a traced write on any node.
+func (d *deliveries) learn(t raftlog.Traced) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	w := &d.writes[d.nw%len(d.writes)]

@@ -2,20 +2,24 @@ package tracing
 
 import (
 	"context"
+	"errors"
 	"log/slog"
 	"net/http"
 	"os"
+	"strconv"
 	"sync"
 	"time"
 
 	"go.opentelemetry.io/otel"
 	"go.opentelemetry.io/otel/attribute"
+	"go.opentelemetry.io/otel/codes"
 	"go.opentelemetry.io/otel/exporters/otlp/otlptrace"
 	"go.opentelemetry.io/otel/propagation"
 	"go.opentelemetry.io/otel/sdk/resource"
 	"go.opentelemetry.io/otel/sdk/trace"
 	api "go.opentelemetry.io/otel/trace"
 
+	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/raftlog"
 )
 
@@ -27,7 +31,16 @@ type Tracer struct {
 	shares  chan raftlog.Traced
 	sharing sync.WaitGroup
 	giveUp  func() // ends the attempts to reach the collector
+
+	resource  *resource.Resource
+	collector *collector
+	logger    *slog.Logger
+	place     place
+	exporting sync.WaitGroup
+	endExport func() // nil: runs are not exported
 }
+
+const scopeName = "github.com/runlog/runlog"
 
 // header reads and writes the traceparent and tracestate headers.
 var header = propagation.TraceContext{}
@@ -47,7 +60,7 @@ func Start(ctx context.Context, collectorURL, nodeID, version string, logger *sl
 	}
 	otel.SetErrorHandler(otel.ErrorHandlerFunc(func(err error) { logger.Warn("cannot send traces", "error", err) }))
 	t := newTracer(trace.NewBatchSpanProcessor(exporter), nodeID, version)
-	t.giveUp = giveUp
+	t.giveUp, t.collector, t.logger = giveUp, client, logger
 	return t, nil
 }
 
@@ -56,12 +69,13 @@ func newTracer(to trace.SpanProcessor, nodeID, version string) *Tracer {
 	service := append([]attribute.KeyValue{
 		attribute.String("service.name", "runlog"), attribute.String("service.version", version), attribute.String("service.instance.id", nodeID),
 	}, resource.Environment().Attributes()...)
-	options := []trace.TracerProviderOption{trace.WithSpanProcessor(to), trace.WithResource(resource.NewSchemaless(service...))}
+	node := resource.NewSchemaless(service...)
+	options := []trace.TracerProviderOption{trace.WithSpanProcessor(to), trace.WithResource(node)}
 	if os.Getenv("OTEL_TRACES_SAMPLER") == "" { // the variable can also begin traces for requests without one
 		options = append(options, trace.WithSampler(trace.ParentBased(trace.NeverSample())))
 	}
-	t := &Tracer{provider: trace.NewTracerProvider(options...), shares: make(chan raftlog.Traced, 256), giveUp: func() {}}
-	t.spans = t.provider.Tracer("github.com/runlog/runlog")
+	t := &Tracer{provider: trace.NewTracerProvider(options...), shares: make(chan raftlog.Traced, 256), giveUp: func() {}, resource: node}
+	t.spans = t.provider.Tracer(scopeName)
 	t.deliveries.spans = t.spans
 	return t
 }
@@ -76,30 +90,94 @@ func (t *Tracer) ShareWith(share func(raftlog.Traced)) {
 	})
 }
 
+// Learn tells the tracer what another node has shared.
+func (t *Tracer) Learn(w raftlog.Traced) {
+	if w.Run == "" {
+		t.place.set(event.Offset(w.Exported))
+	} else {
+		t.deliveries.learn(w)
+	}
+}
+
+// share tells the other nodes, unless they are slow. Then a trace lacks their reads, or a new leader exports more runs again.
+func (t *Tracer) share(w raftlog.Traced) {
+	select {
+	case t.shares <- w:
+	default:
+	}
+}
+
+func (t *Tracer) shareExported(next event.Offset) { t.share(raftlog.Traced{Exported: uint64(next)}) }
+
+// ExportRuns exports the runs that end, until Close. file keeps how far that has come. Call it at most once, before [Tracer.Wrap].
+func (t *Tracer) ExportRuns(runs Runs, file string) error {
+	e, err := t.newExporter(runs)
+	if err != nil {
+		return err
+	}
+	t.place.load(file)
+	ctx, cancel := context.WithCancel(context.Background())
+	t.endExport = cancel
+	page, err := runs.State.Changes(ctx, 0, 0)
+	if err != nil {
+		return err
+	}
+	t.place.settle(page.Tail, false) // before the first request
+	t.exporting.Go(func() { e.run(ctx) })
+	return nil
+}
+
 // closeWithin limits how long Close waits for the collector.
 const closeWithin = 2 * time.Second
 
 // Close sends the remaining spans. There must be no more requests.
 func (t *Tracer) Close() error {
+	var saveErr error
+	if t.endExport != nil {
+		t.endExport()
+		t.exporting.Wait()
+		saveErr = t.place.flush()
+	}
 	close(t.shares)
 	t.sharing.Wait()
 	ctx, cancel := context.WithTimeout(context.Background(), closeWithin)
 	defer cancel()
 	defer t.giveUp()
-	return t.provider.Shutdown(ctx)
+	return errors.Join(saveErr, t.provider.Shutdown(ctx))
 }
 
 // Handler gives a span to each request that belongs to a trace.
 func (t *Tracer) Handler(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		ctx := header.Extract(r.Context(), propagation.HeaderCarrier(r.Header))
+		hasParent := api.SpanContextFromContext(ctx).IsValid()
+		if hasParent {
+			ctx = withSender(ctx)
+		}
 		ctx, span := t.spans.Start(ctx, r.Method, api.WithSpanKind(api.SpanKindServer))
 		defer span.End()
-		if !span.IsRecording() {
+		if !hasParent && !span.IsRecording() {
 			next.ServeHTTP(w, r)
 			return
 		}
 		span.SetAttributes(attribute.String("http.request.method", r.Method), attribute.String("url.path", r.URL.Path))
 		next.ServeHTTP(w, r.WithContext(ctx))
 	})
+}
+
+// answered gives the span of a request its route and status. route is empty if no route has matched.
+func answered(r *http.Request, route string, status int) {
+	span := api.SpanFromContext(r.Context())
+	if !span.IsRecording() {
+		return
+	}
+	span.SetAttributes(attribute.Int("http.response.status_code", status))
+	if route != "" {
+		span.SetName(r.Method + " " + route)
+		span.SetAttributes(attribute.String("http.route", route))
+	}
+	if status >= http.StatusInternalServerError {
+		span.SetAttributes(attribute.String("error.type", strconv.Itoa(status)))
+		span.SetStatus(codes.Error, "")
+	}
 }

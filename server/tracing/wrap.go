@@ -16,6 +16,10 @@ import (
 
 // Wrap makes the gateway of a configuration trace its writes and the reads of written events.
 func (t *Tracer) Wrap(c *gateway.Config) {
+	if t.endExport != nil {
+		c.Log, c.Reader = rememberingLog{c.Log, c.Reader}, rememberingReader{c.Reader}
+	}
+	c.OnAnswer = answered
 	c.Log = tracedLog{c.Log, t}
 	c.Reader = tracedReader{c.Reader, t}
 	if c.Threads != nil {
@@ -57,11 +61,8 @@ func (t *Tracer) wrote(ctx context.Context, run event.RunID, a event.Appended) {
 	carrier := propagation.MapCarrier{}
 	header.Inject(ctx, carrier)
 	w := raftlog.Traced{Run: string(run), From: uint64(a.FirstOffset), To: uint64(a.Tail), Parent: carrier.Get("traceparent")}
-	t.Learn(w)
-	select {
-	case t.shares <- w:
-	default: // the other nodes are slow. A trace without their reads does no harm
-	}
+	t.learn(w)
+	t.share(w)
 }
 
 // tracedReader notes which events were read.

@@ -18,20 +18,20 @@ const module = "github.com/runlog/runlog/"
 // not listed may import none. The packages in internal, except test, import only each other.
 var ours = map[string][]string{
 	"event":        {"internal/rawjson"},
-	"projection":   {"event"},
+	"projection":   {"event", "internal/traceparent"},
 	"fsm":          {"event", "projection", "internal/durable", "internal/timetable", "internal/watchdog"},
 	"raftlog":      {"event", "fsm", "lease", "internal/diskspace", "internal/durable", "internal/firstbyte", "internal/watchdog"},
 	"archive":      {"event", "projection", "fsm", "raftlog", "internal/detour", "internal/diskspace", "internal/durable", "internal/nameless", "internal/rawjson"},
 	"lease":        {"event"},
 	"gateway":      {"event", "projection", "raftlog", "docs", "js", "python", "ui", "internal/rawjson", "internal/sse", "internal/timetable"},
-	"client":       {"event", "internal/rawjson"},
+	"client":       {"event", "internal/rawjson", "internal/traceparent"},
 	"host":         {"event", "client", "internal/address", "internal/rawjson", "internal/sse"},
 	"secure":       {"event", "internal/durable", "internal/firstbyte", "internal/socket"},
 	"docs":         {},
 	"js":           {},
 	"python":       {},
 	"ui":           {},
-	"server":       {"event", "fsm", "archive", "raftlog", "gateway", "client", "secure", "internal/address", "internal/dirlock", "internal/diskspace", "internal/durable", "internal/openfiles"},
+	"server":       {"event", "projection", "internal/traceparent", "fsm", "archive", "raftlog", "gateway", "client", "secure", "internal/address", "internal/dirlock", "internal/diskspace", "internal/durable", "internal/openfiles"},
 	"cmd/packages": {"gateway"},
 	"cmd/runlog":   {"event", "projection", "fsm", "archive", "raftlog", "gateway", "server", "client", "docs", "host", "secure", "internal/address", "internal/dirlock", "internal/diskspace", "internal/durable", "internal/freeport", "internal/memory", "internal/openfiles", "internal/socket", "internal/rawjson"},
 }
@@ -51,6 +51,7 @@ var parts = map[string][]string{
 	"projection/export":  {"event", "event/scan"},
 	"projection/earlier": {"event", "event/scan", "projection"},
 
+	"projection/runtrace": {"event", "event/scan", "projection", "internal/traceparent"},
 	"projection/steptree": {"event", "event/scan"},
 
 	"fsm/badgerdb": {},
@@ -78,7 +79,7 @@ var parts = map[string][]string{
 	"host/front":       {},
 	"host/translation": {"event", "host/jsonrpc", "internal/rawjson"},
 
-	"server/tracing": {"event", "gateway", "raftlog"},
+	"server/tracing": {"event", "event/scan", "projection/runtrace", "gateway", "raftlog", "internal/traceparent"},
 
 	"secure/pki": {"event", "secure", "internal/durable"},
 

@@ -32,6 +32,7 @@ type Command struct {
 	Capacity  capacityCmd  `cmd:"" help:"What open runs, appends and readers cost a node in memory, disk and CPU."`
 	Sustained sustainedCmd `cmd:"" help:"Speed and memory of a new cluster under a long, steady load."`
 	Archive   archiveCmd   `cmd:"" help:"The load of sustained, without and with an archive."`
+	Traces    tracesCmd    `cmd:"" help:"The load of sustained, without and with the export of runs as traces."`
 	Search    searchCmd    `cmd:"" help:"Speed of searches, statistics and summaries, and whether searches delay appends."`
 	Floor     floorCmd     `cmd:"" help:"How long the round trips and syncs of one append take on this machine."`
 }

@@ -33,6 +33,7 @@ type Local struct {
 	// Archive is the value of --archive. If it is empty and [ArchiveIn] Data exists, the nodes get that directory, because
 	// they cannot start without it once it has runs.
 	Archive string
+	Traces  string            // the collector to which the nodes export their runs, or ""
 	Report  func(line string) // as in [Config]
 }
 
@@ -80,6 +81,9 @@ func (l Local) flags(dir string) (flags []string) {
 	}
 	if _, missing := os.Stat(ArchiveIn(dir)); l.Archive != "" || missing == nil {
 		flags = append(flags, "--archive", cmp.Or(l.Archive, ArchiveIn(dir)))
+	}
+	if l.Traces != "" {
+		flags = append(flags, "--traces", l.Traces, "--trace-runs")
 	}
 	return flags
 }

@@ -1,0 +1,172 @@
+package runtrace
+
+import (
+	"bytes"
+	"cmp"
+	"strconv"
+
+	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/scan"
+	"github.com/runlog/runlog/internal/traceparent"
+	"github.com/runlog/runlog/projection"
+)
+
+// The limits of one run. Its span counts what has not fitted.
+const (
+	maxSpans  = 10_000
+	maxEvents = 128
+)
+
+// Builder collects the records of one ended run.
+type Builder struct {
+	run     event.Run
+	id      traceparent.SpanID
+	texts   *texts // nil: spans have none
+	answers string // the id of the first question that the run answers
+	spent   projection.Spending
+	hosts   hosts
+	steps   steps
+	calls   calls
+	stages  []Span         // from STEP_STARTED to STEP_FINISHED
+	open    map[string]int // in stages, by lane and name
+	room    int            // for further spans
+	omitted int64
+	failure string // the name of the agent's exception
+	last    []byte // the terminal event
+}
+
+// New returns a builder for a run. withTexts adds messages, arguments, results and the texts of errors.
+func New(run event.Run, withTexts bool) *Builder {
+	b := &Builder{run: run, id: traceparent.OfRun(string(run.RunID)), room: maxSpans}
+	if withTexts {
+		b.texts = newTexts()
+	}
+	return b
+}
+
+// Add reads the next record, with the content of step records. The bytes must not change until [Builder.Spans] has returned.
+func (b *Builder) Add(r event.Record) {
+	b.hosts.note(r)
+	if b.run.TerminalOffset != nil && r.Offset == *b.run.TerminalOffset {
+		b.last = r.Raw
+	}
+	if b.texts == nil && bytes.HasPrefix(r.Raw, []byte(`{"type":"TEXT_MESSAGE_CONTENT"`)) { // most events
+		return
+	}
+	kind := textIn(r.Raw, "type")
+	switch kind {
+	case "RUN_STARTED":
+		b.hosts.queued = r.Epoch == 0
+		if resume := elements(scan.Member(scan.Member(r.Raw, "input"), "resume")); len(resume) > 0 {
+			b.answers = textIn(resume[0], "interruptId")
+		}
+	case "RAW":
+		if event.IsStepRecord(r.Raw) {
+			b.spent.Apply(r)
+			b.addStepRecord(r, scan.Member(r.Raw, "event"))
+		}
+	case "CUSTOM":
+		if textIn(r.Raw, "name") == event.WaitingEventName {
+			b.hosts.current().released = r.Time
+		}
+	case "STEP_STARTED", "STEP_FINISHED":
+		b.addStage(r, kind == "STEP_STARTED")
+	case "TOOL_CALL_START", "TOOL_CALL_CHUNK", "TOOL_CALL_ARGS", "TOOL_CALL_END", "TOOL_CALL_RESULT":
+		b.addCallEvent(r, kind)
+	}
+	b.texts.add(r.Raw, kind)
+}
+
+// Answers returns the id of a question that the run answers, or "".
+func (b *Builder) Answers() string { return b.answers }
+
+// fits takes the room for one more span.
+func (b *Builder) fits() bool {
+	if b.room == 0 {
+		b.omitted++
+		return false
+	}
+	b.room--
+	return true
+}
+
+func (b *Builder) part(name string) traceparent.SpanID {
+	return traceparent.OfPart(string(b.run.RunID), name)
+}
+
+func (b *Builder) addStage(r event.Record, starts bool) {
+	name := textIn(r.Raw, "stepName")
+	key := textIn(r.Raw, "subagentRunId") + "\x00" + name
+	if at, open := b.open[key]; open {
+		b.stages[at].End = r.Time
+		delete(b.open, key)
+	}
+	if !starts || !b.fits() {
+		return
+	}
+	if b.open == nil {
+		b.open = map[string]int{}
+	}
+	s := Span{ID: b.part("stage " + strconv.Itoa(len(b.stages))), Parent: b.id, Name: cut(name, maxNameBytes), Start: r.Time, End: b.end()}
+	s.set("runlog.kind", "step")
+	b.open[key], b.stages = len(b.stages), append(b.stages, s)
+}
+
+func (b *Builder) end() event.Time {
+	if b.run.EndedAt == nil {
+		return b.run.UpdatedAt
+	}
+	return *b.run.EndedAt
+}
+
+// Spans returns the spans of the run. The first one is the run's own, below parent.
+func (b *Builder) Spans(parent traceparent.SpanID) []Span {
+	spans := append(b.appendCalls(b.appendSteps([]Span{b.runSpan(parent)})), b.stages...)
+	if b.hosts.queued && (b.run.Epoch > 0 || b.run.Skipped || b.run.Tail <= 2 && b.run.Status != event.StatusCompleted) {
+		queue := Span{ID: b.part("queue"), Parent: b.id, Name: "queue", Start: b.run.StartedAt, End: b.end()}
+		if len(b.hosts.terms) > 0 {
+			queue.End = b.hosts.terms[0].began
+		}
+		for _, s := range spans[1:] {
+			queue.End = min(queue.End, s.Start)
+		}
+		queue.set("runlog.kind", "queue")
+		spans = append(spans, queue)
+	}
+	for i := range spans {
+		s := &spans[i]
+		s.Start = max(s.Start, b.run.StartedAt)
+		s.End = max(s.End, s.Start)
+		s.set("runlog.run", string(b.run.RunID))
+		s.set("gen_ai.conversation.id", string(b.run.ThreadID))
+		s.set("gen_ai.agent.name", string(b.run.Agent))
+	}
+	return spans
+}
+
+func (b *Builder) runSpan(parent traceparent.SpanID) Span {
+	s := Span{ID: b.id, Start: b.run.StartedAt, End: b.end(), Events: b.hostEvents()}
+	if parent != b.id { // see [traceparent.Root]
+		s.Parent = parent
+	}
+	s.operation("invoke_agent", string(b.run.Agent))
+	s.set("runlog.kind", "run")
+	s.set("runlog.status", string(b.run.Status))
+	s.set("runlog.caller", string(b.run.CallerRunID))
+	s.set("runlog.retry_of", string(b.run.RetryOf))
+	s.set("runlog.taken_by", string(b.run.TakenBy))
+	if b.omitted > 0 {
+		s.count("runlog.omitted", b.omitted)
+	}
+	failure, _, usage, result := projection.Terminal(b.last)
+	if len(usage) <= len("[]") {
+		usage = b.spent.JSON()
+	}
+	s.setUsage(usage)
+	if failure != nil {
+		s.fail(cmp.Or(b.failure, failure.Code, "_OTHER"))
+		b.texts.setMessage(&s, failure.Message)
+	}
+	b.texts.setConversation(&s, result, b.run.Status)
+	return s
+}

@@ -1,0 +1,151 @@
+package runtrace
+
+import (
+	"strconv"
+	"strings"
+
+	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/scan"
+	"github.com/runlog/runlog/internal/traceparent"
+)
+
+// Span is a span of OpenTelemetry. Its times are those of the log.
+type Span struct {
+	ID, Parent traceparent.SpanID
+	Name       string
+	Remote     bool // it is a call of a model
+	Start, End event.Time
+	Failed     bool
+	Message    string // of the failure, if texts are wanted
+	Attributes []Attribute
+	Events     []Event
+}
+
+// Event is a moment in a span.
+type Event struct {
+	Name       string
+	Time       event.Time
+	Attributes []Attribute
+}
+
+// Attribute has a string or an int64.
+type Attribute struct {
+	Key   string
+	Value any
+}
+
+// maxNameBytes limits what a program has named, such as a step, a model or the code of an error.
+const maxNameBytes = 256
+
+// set adds a short text, unless it is empty.
+func (s *Span) set(key, text string) {
+	if text != "" {
+		s.Attributes = append(s.Attributes, Attribute{key, cut(text, maxNameBytes)})
+	}
+}
+
+func (s *Span) count(key string, n int64) { s.Attributes = append(s.Attributes, Attribute{key, n}) }
+
+func (s *Span) fail(kind string) {
+	s.Failed = true
+	s.set("error.type", kind)
+}
+
+// operation names the span after an operation of the conventions.
+func (s *Span) operation(name, subject string) {
+	s.Name = strings.TrimSpace(name + " " + cut(subject, maxNameBytes))
+	s.set("gen_ai.operation.name", name)
+}
+
+// tokenAttributes maps the members of AG-UI's usage.
+var tokenAttributes = [...][2]string{
+	{"inputTokens", "gen_ai.usage.input_tokens"},
+	{"outputTokens", "gen_ai.usage.output_tokens"},
+	{"cachedInputTokens", "gen_ai.usage.cache_read.input_tokens"},
+	{"cacheWriteInputTokens", "gen_ai.usage.cache_creation.input_tokens"},
+	{"reasoningTokens", "gen_ai.usage.reasoning.output_tokens"},
+}
+
+// setUsage adds the sums of AG-UI's usage. It also adds and returns the model, if there is only one.
+func (s *Span) setUsage(usage []byte) (model string) {
+	all := elements(usage)
+	if scan.IsObject(usage) { // in a lenient run
+		all = [][]byte{usage}
+	}
+	for _, names := range tokenAttributes {
+		sum, known := int64(0), false
+		for _, one := range all {
+			if value := scan.Member(one, names[0]); value != nil && !scan.IsNull(value) {
+				sum, known = min(sum+numberOf(value), maxNumber), true
+			}
+		}
+		if known {
+			s.count(names[1], sum)
+		}
+	}
+	if len(all) == 1 {
+		model = textIn(all[0], "model")
+		s.set("gen_ai.provider.name", providerName(textIn(all[0], "provider")))
+		s.set("gen_ai.request.model", model)
+	}
+	return model
+}
+
+// providerName returns the name that the conventions have for a provider. The AI SDK adds an API to it, as in openai.chat.
+func providerName(given string) string {
+	switch name, api, _ := strings.Cut(given, "."); {
+	case name == "google" && strings.HasPrefix(api, "vertex"):
+		return "gcp.vertex_ai"
+	case name == "google":
+		return "gcp.gen_ai"
+	case name == "mistral":
+		return "mistral_ai"
+	case name == "xai":
+		return "x_ai"
+	case name == "amazon-bedrock":
+		return "aws.bedrock"
+	case name == "openai", name == "anthropic", name == "cohere", name == "deepseek", name == "groq":
+		return name
+	}
+	return given
+}
+
+const maxNumber = 1<<53 - 1
+
+// numberOf returns a JSON number that is not negative, or 0.
+func numberOf(value []byte) int64 {
+	if len(value) == 0 {
+		return 0
+	}
+	n, err := strconv.ParseFloat(string(value), 64)
+	if err != nil || n < 0 {
+		return 0
+	}
+	return int64(min(n, maxNumber))
+}
+
+// textOf returns the text of a JSON string. It is empty for any other value.
+func textOf(value []byte) string {
+	if !scan.IsString(value) {
+		return ""
+	}
+	return string(scan.Text(value[1 : len(value)-1]))
+}
+
+func textIn(object []byte, name string) string { return textOf(scan.Member(object, name)) }
+
+func elements(array []byte) (all [][]byte) {
+	list := scan.Elements(array)
+	for value, ok := list.Next(); ok; value, ok = list.Next() {
+		all = append(all, value)
+	}
+	return all
+}
+
+// cut returns valid UTF-8 that ends with an ellipsis after most bytes.
+func cut(text string, most int) string {
+	if len(text) > most {
+		return strings.ToValidUTF8(text[:most], "") + "…"
+	}
+	return strings.ToValidUTF8(text, "\uFFFD")
+}

@@ -1,0 +1,145 @@
+package tracing
+
+import (
+	"cmp"
+	"context"
+	"strconv"
+
+	api "go.opentelemetry.io/otel/trace"
+
+	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/scan"
+	"github.com/runlog/runlog/gateway"
+	"github.com/runlog/runlog/internal/traceparent"
+)
+
+// A run remembers its place in a trace as a member of its metadata. Nodes of all versions store that, a retry inherits it, and
+// hosts get it with the run.
+
+// heads reads runs without their events.
+type heads interface {
+	RunHead(ctx context.Context, id event.RunID) (event.Run, error)
+}
+
+// parentOf returns the span below which a run belongs. Schedules and Apply create runs that remember nothing.
+func parentOf(ctx context.Context, runs heads, run *event.Run) traceparent.Parent {
+	if p, ok := traceparent.In(run.Metadata); ok {
+		return p
+	}
+	if p, ok := belowCaller(ctx, runs, run.CallerRunID); ok {
+		return p
+	}
+	return traceparent.Root(string(cmp.Or(run.FirstRunID, run.RunID)))
+}
+
+// belowCaller returns the span of a run that has called another one.
+func belowCaller(ctx context.Context, runs heads, id event.RunID) (traceparent.Parent, bool) {
+	if id == "" {
+		return traceparent.Parent{}, false
+	}
+	caller, err := runs.RunHead(ctx, id)
+	if err != nil {
+		return traceparent.Parent{}, false
+	}
+	return parentOf(ctx, runs, &caller).Below(traceparent.OfRun(string(id))), true
+}
+
+// withParent returns metadata that has p. The other members keep their bytes. Metadata without room for it stays as it is.
+func withParent(metadata []byte, p traceparent.Parent) []byte {
+	with := []byte{'{'}
+	members := scan.Members(metadata)
+	for name, value, ok := members.Next(); ok; name, value, ok = members.Next() {
+		if string(scan.Text(name)) != traceparent.Key {
+			with = append(append(append(append(append(with, '"'), name...), `":`...), value...), ',')
+		}
+	}
+	with = append(strconv.AppendQuote(append(with, `"`+traceparent.Key+`":`...), p.String()), '}')
+	if len(with) > event.MaxMetadataBytes {
+		return metadata
+	}
+	return with
+}
+
+// senderKey is the key of the request's traceparent in a context.
+type senderKey struct{}
+
+// withSender keeps the traceparent that ctx has got from a request, because the spans of this node hide it.
+func withSender(ctx context.Context) context.Context {
+	s := api.SpanContextFromContext(ctx)
+	return context.WithValue(ctx, senderKey{}, traceparent.Parent{Trace: s.TraceID(), Span: traceparent.SpanID(s.SpanID()), Sampled: s.IsSampled()})
+}
+
+// rememberingLog gives each new run its place in a trace.
+type rememberingLog struct {
+	gateway.Log
+	runs gateway.Reader
+}
+
+// Propose implements gateway.Log.
+func (l rememberingLog) Propose(ctx context.Context, cmd event.Command) (event.Result, error) {
+	if c, ok := cmd.(event.CreateRun); ok && !c.Retry {
+		c.Metadata = withParent(c.Metadata, l.parentFor(ctx, &c))
+		cmd = c
+	}
+	result, err := l.Log.Propose(ctx, cmd)
+	if a, ok := cmd.(*event.Append); ok && a.Epoch == nil && err == nil && result.Refusal == nil && result.Appended.FirstOffset == 0 && !result.Appended.Duplicate {
+		l.rememberLater(ctx, a.Run, result.Index)
+	}
+	return result, err
+}
+
+// parentFor chooses the parent of a new run. A child stays in the trace of its caller, also after a question. Other runs
+// belong to their request. If that has no trace, an answer continues the one of its question.
+func (l rememberingLog) parentFor(ctx context.Context, c *event.CreateRun) traceparent.Parent {
+	if p, ok := belowCaller(ctx, l.runs, c.Caller); ok {
+		return p
+	}
+	sender, traced := ctx.Value(senderKey{}).(traceparent.Parent)
+	if asker := l.asker(ctx, c); asker != nil && (asker.CallerRunID != "" || !traced) {
+		return parentOf(ctx, l.runs, asker)
+	}
+	if traced {
+		return sender
+	}
+	if given, ok := traceparent.In(c.Metadata); ok {
+		return given
+	}
+	return traceparent.Root(string(c.Run))
+}
+
+// asker returns the run whose question a new run answers. After an error it is nil, because a trace must not fail a request.
+func (l rememberingLog) asker(ctx context.Context, c *event.CreateRun) *event.Run {
+	if c.Started == nil || c.Started.Header.Dialogue == nil || len(c.Started.Header.Dialogue.Answers) == 0 {
+		return nil
+	}
+	question := c.Started.Header.Dialogue.Answers[0].InterruptID
+	asker, _ := l.runs.Asker(ctx, c.Thread, question)
+	if asker == nil && l.ReadIndex(ctx) == nil { // the run can have asked a moment ago
+		asker, _ = l.runs.Asker(ctx, c.Thread, question)
+	}
+	return asker
+}
+
+// rememberLater gives the trace of the request to a run that an append has created. That command has no metadata.
+func (l rememberingLog) rememberLater(ctx context.Context, id event.RunID, index uint64) {
+	sender, traced := ctx.Value(senderKey{}).(traceparent.Parent)
+	if !traced || l.WaitApplied(ctx, index) != nil {
+		return
+	}
+	run, err := l.runs.RunHead(ctx, id)
+	if _, known := traceparent.In(run.Metadata); err == nil && !known && run.CallerRunID == "" {
+		_, _ = l.Log.Propose(ctx, event.PatchRun{Run: id, Patch: withParent(nil, sender)}) // after an error, the run has its own trace
+	}
+}
+
+// rememberingReader tells claims the place of the runs that hosts did not create through this API.
+type rememberingReader struct{ gateway.Reader }
+
+// RunHead implements gateway.Reader.
+func (r rememberingReader) RunHead(ctx context.Context, id event.RunID) (event.Run, error) {
+	run, err := r.Reader.RunHead(ctx, id)
+	if err == nil && !run.Ended && (run.ScheduledAt != 0 || run.DeferOn != 0) {
+		run.Metadata = withParent(run.Metadata, parentOf(ctx, r.Reader, &run))
+	}
+	return run, err
+}

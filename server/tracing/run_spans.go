@@ -1,0 +1,160 @@
+package tracing
+
+import (
+	"context"
+	"encoding/hex"
+
+	common "go.opentelemetry.io/proto/otlp/common/v1"
+	otlp "go.opentelemetry.io/proto/otlp/trace/v1"
+
+	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/internal/traceparent"
+	"github.com/runlog/runlog/projection/runtrace"
+)
+
+// The size of one read.
+const (
+	pageRecords = 1000
+	pageBytes   = 1 << 20
+)
+
+// maxCallers is the number of runs whose steps are remembered for their children.
+const maxCallers = 256
+
+// runReader reads the spans of runs. Only one goroutine may use it.
+type runReader struct {
+	state   State
+	texts   bool
+	callers map[event.RunID]*caller
+}
+
+// caller has the step records of a run before next.
+type caller struct {
+	runtrace.CallSpans
+	next event.Offset
+}
+
+// spans returns the spans of an ended run, or nil if its trace is not sampled.
+func (r *runReader) spans(ctx context.Context, id event.RunID) ([]*otlp.Span, error) {
+	run, err := r.state.RunHead(ctx, id)
+	if err != nil {
+		return nil, err
+	}
+	parent := parentOf(ctx, r.state, &run)
+	if !parent.Sampled {
+		return nil, nil
+	}
+	b := runtrace.New(run, r.texts)
+	if err := r.each(ctx, id, b.Add); err != nil {
+		return nil, err
+	}
+	earlier := r.continued(ctx, &run, b.Answers())
+	for i := 0; i < len(earlier) && b.LacksCalls(); i++ {
+		_ = r.each(ctx, earlier[i].RunID, b.AddEarlier) // after an error, a tool has no name
+	}
+	if step, ok := r.callingStep(ctx, &run); ok {
+		parent.Span = step
+	}
+	spans := encodeSpans(parent.Trace, b.Spans(parent.Span), r.state.Clock())
+	for _, e := range earlier {
+		trace, span := parentOf(ctx, r.state, &e).Trace, traceparent.OfRun(string(e.RunID))
+		spans[0].Links = append(spans[0].Links, &otlp.Span_Link{TraceId: trace[:], SpanId: span[:]})
+	}
+	return spans, nil
+}
+
+func (r *runReader) each(ctx context.Context, id event.RunID, f func(event.Record)) error {
+	for from := event.Offset(0); ; {
+		page, err := r.state.WholeRecords(ctx, id, from, pageRecords, pageBytes)
+		for _, record := range page.Records {
+			f(record)
+		}
+		if from += event.Offset(len(page.Records)); err != nil || from >= page.Tail {
+			return err
+		}
+	}
+}
+
+// continued returns the runs that a run retries and answers, as far as they can be read.
+func (r *runReader) continued(ctx context.Context, run *event.Run, question string) (earlier []event.Run) {
+	if run.RetryOf != "" {
+		if failed, err := r.state.RunHead(ctx, run.RetryOf); err == nil {
+			earlier = append(earlier, failed)
+		}
+	}
+	if question != "" { // a later run can have asked with the same id
+		if asker, _ := r.state.Asker(ctx, run.ThreadID, question); asker != nil && asker.RunID != run.RunID && asker.StartedAt <= run.StartedAt {
+			earlier = append(earlier, *asker)
+		}
+	}
+	return earlier
+}
+
+// callingStep returns the span of the step that has called a child. A call through the API alone has no step.
+func (r *runReader) callingStep(ctx context.Context, child *event.Run) (span traceparent.SpanID, ok bool) {
+	if child.CallerRunID == "" || !event.IsCallThread(child.ThreadID) {
+		return span, false
+	}
+	var call event.CallID
+	_, _ = hex.Decode(call[:], []byte(child.ThreadID[len(event.CallerThread(child.ThreadID))+1:])) // IsCallThread has checked it
+	c := r.callers[child.CallerRunID]
+	if c == nil {
+		if len(r.callers) == maxCallers {
+			clear(r.callers)
+		}
+		c = new(caller)
+		r.callers[child.CallerRunID] = c
+	}
+	run, err := r.state.RunHead(ctx, child.CallerRunID)
+	for span, ok = c.Of(call); !ok && err == nil && c.next < run.Tail; span, ok = c.Of(call) {
+		var page event.StepRecordPage
+		if page, err = r.state.StepRecords(ctx, run.RunID, c.next, pageRecords, pageBytes); err == nil {
+			for _, record := range page.Records {
+				c.Add(run, record)
+			}
+			c.next = page.Next
+		}
+	}
+	return span, ok
+}
+
+func encodeSpans(trace [16]byte, spans []runtrace.Span, clock event.Clock) []*otlp.Span {
+	nanos := func(t event.Time) uint64 { return uint64(int64(t)-clock.AheadMs) * 1e6 }
+	encoded := make([]*otlp.Span, len(spans))
+	for i := range spans {
+		s := &spans[i]
+		e := &otlp.Span{
+			TraceId: trace[:], SpanId: s.ID[:], Flags: 1, Name: s.Name, Kind: otlp.Span_SPAN_KIND_INTERNAL,
+			StartTimeUnixNano: nanos(s.Start), EndTimeUnixNano: nanos(s.End), Attributes: encodeAttributes(s.Attributes),
+		}
+		if s.Parent != (traceparent.SpanID{}) {
+			e.ParentSpanId = s.Parent[:]
+		}
+		if s.Remote {
+			e.Kind = otlp.Span_SPAN_KIND_CLIENT
+		}
+		if s.Failed {
+			e.Status = &otlp.Status{Code: otlp.Status_STATUS_CODE_ERROR, Message: s.Message}
+		}
+		for _, at := range s.Events {
+			e.Events = append(e.Events, &otlp.Span_Event{Name: at.Name, TimeUnixNano: nanos(at.Time), Attributes: encodeAttributes(at.Attributes)})
+		}
+		encoded[i] = e
+	}
+	return encoded
+}
+
+func encodeAttributes(attributes []runtrace.Attribute) []*common.KeyValue {
+	encoded := make([]*common.KeyValue, len(attributes))
+	for i, a := range attributes {
+		value := new(common.AnyValue)
+		switch v := a.Value.(type) {
+		case string:
+			value.Value = &common.AnyValue_StringValue{StringValue: v}
+		case int64:
+			value.Value = &common.AnyValue_IntValue{IntValue: v}
+		}
+		encoded[i] = &common.KeyValue{Key: a.Key, Value: value}
+	}
+	return encoded
+}
