@@ -1,6 +1,7 @@
 package client
 
 import (
+	"context"
 	"crypto/tls"
 	"log/slog"
 	"net/http"
@@ -35,6 +36,18 @@ type Config struct {
 	// IdleTimeout is how long a tail may receive nothing, not even a heartbeat, before it reconnects. 0 means
 	// 20 s, a little more than the time between two heartbeats.
 	IdleTimeout time.Duration
+	// Inject and Extract connect the client with OpenTelemetry. Both can be nil. Inject adds the span of ctx to a request that
+	// creates a run. Extract returns a context with the span that a header names. Package steps calls it for each agent and
+	// attempt, if the cluster exports runs:
+	//
+	//	Inject: func(ctx context.Context, h http.Header) {
+	//		propagation.TraceContext{}.Inject(ctx, propagation.HeaderCarrier(h))
+	//	},
+	//	Extract: func(ctx context.Context, h http.Header) context.Context {
+	//		return propagation.TraceContext{}.Extract(ctx, propagation.HeaderCarrier(h))
+	//	},
+	Inject  func(ctx context.Context, h http.Header)
+	Extract func(ctx context.Context, h http.Header) context.Context
 }
 
 // Client is a connection to a cluster. Make one with [New] and share it.
@@ -48,6 +61,7 @@ type Client struct {
 	operator
 	credentials
 	schedules
+	tracing
 
 	renewers renewers // of the handles
 	streams  *appendStreams
@@ -59,7 +73,7 @@ func New(cfg Config) (*Client, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &Client{servers: s, streams: newAppendStreams(s), threads: threads{s}, finder: finder{s}, leases: leases{s}, operator: operator{s}, credentials: credentials{s}, schedules: schedules{s}, renewers: renewers{leases: &leases{s}}}, nil
+	return &Client{servers: s, streams: newAppendStreams(s), threads: threads{s}, finder: finder{s}, leases: leases{s}, operator: operator{s}, credentials: credentials{s}, schedules: schedules{s}, tracing: tracing{cfg.Inject, cfg.Extract}, renewers: renewers{leases: &leases{s}}}, nil
 }
 
 func orDefault(d, def time.Duration) time.Duration {

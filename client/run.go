@@ -113,6 +113,9 @@ func (c *Client) CreateRun(ctx context.Context, n NewRun) (CreatedRun, error) {
 	if n.StartAt != 0 { // the node converts it by the difference of the clocks
 		header.Set("Runlog-Now", strconv.FormatInt(time.Now().UnixMilli(), 10))
 	}
+	if c.inject != nil {
+		c.inject(ctx, header)
+	}
 	body, err := rawjson.Marshal(n)
 	if err != nil {
 		return CreatedRun{}, fmt.Errorf("create run: %w", err)

@@ -142,7 +142,7 @@ export class Runlog {
       return this._tenant.received({ messages: await steps.completed(messages), interrupts });
     });
     const context = { signal: hold.signal, runId, threadId, epoch, takenOver, retryOf, createdBy, scheduledAt, agent, metadata, tail: hold.tail, history, ...steps.context() };
-    const start = () => (typeof source === "function" ? steps.call(source, async () => ({ ...context, ...(await more?.(steps)) })) : source);
+    const start = () => (typeof source === "function" ? steps.call(steps.spans.around(source), async () => ({ ...context, ...(await more?.(steps)) })) : source);
     const done = recordRun(this._nodes, hold, steps, start, { ...options, maxCutOffs, tenant: this._tenant }).finally(() => {
       signal?.removeEventListener("abort", release);
       drop(hold);

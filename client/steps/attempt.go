@@ -28,7 +28,7 @@ func (t task) try(ctx context.Context, begin record, fn work) (record, error) {
 		return record{}, err
 	}
 	a := &attempt{task: t, inner: t.newScope(), step: x.newStep(t.key, t.past.begins+1)}
-	r, err := a.finish(ctx, fn)
+	r, err := a.finish(x.spans.ofAttempt(ctx, t.name()), fn)
 	switch {
 	case err == nil:
 		x.stored(a.step)

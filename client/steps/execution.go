@@ -26,6 +26,7 @@ type execution struct {
 	claimed *client.ClaimedRun // nil if the program has acquired the run itself
 	clock   clock
 	writer  *writer
+	spans   *spans
 	journal *journal // nil until it is read
 	earlier *earlierRuns
 	probe   probe.Probe // nil outside a crash test
@@ -59,7 +60,7 @@ func newExecution(host context.Context, c Config, w *writer, p *place) *executio
 	if p != nil {
 		x.claimed, x.logger = &p.claimed, p.logger
 	}
-	x.clock = newClock(x.claimed)
+	x.clock, x.spans = newClock(x.claimed), newSpans(w.handle)
 	return x
 }
 

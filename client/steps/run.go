@@ -98,7 +98,7 @@ const warnAfter = 10 * time.Second
 
 // callAgent returns the error of the agent when no step is open any more.
 func (x *execution) callAgent(root *scope, agent func(context.Context) error) error {
-	err := isolated(func() error { return agent(root.enter(x.writer.ctx)) })
+	err := isolated(func() error { return agent(root.enter(x.spans.ofRun(x.writer.ctx))) })
 	if err == nil {
 		err = root.catchUp()
 	}

@@ -4,6 +4,7 @@ import { ForeignAnswer, jsonOf, problemOf } from "./foreign.js";
 import { NodeHttp, hasOwnDispatcher, isNodesFetch } from "./node-http.js";
 import { pause } from "./pause.js";
 import { followed, keepsRequests } from "./redirects.js";
+import { traceHeader } from "./tracing.js";
 import { warnOnce } from "./warnings.js";
 
 /**
@@ -123,7 +124,8 @@ export class Nodes {
         const given = typeof this.#headers === "function" ? await this.#headers() : this.#headers;
         const credential = await access;
         warnOfKeyInPage(credential);
-        const request = { method, body, upload, headers: { ...given, ...(credential && { Authorization: `Bearer ${credential}` }), ...headers } };
+        const trace = method === "POST" && path === "/v1/runs" ? traceHeader(given) : undefined;
+        const request = { method, body, upload, headers: { ...trace, ...given, ...(credential && { Authorization: `Bearer ${credential}` }), ...headers } };
         const response = await this.#exchange(at, path, request, attempt, web);
         waitMs = 1000 * Number(response.headers.get("Retry-After"));
         if (response.ok) {

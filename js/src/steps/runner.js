@@ -143,7 +143,7 @@ export class Runner {
     if (call) this.calls.add(call.id);
     try {
       timeout?.start();
-      const value = await inner.run(() => work?.(attempt));
+      const value = await inner.run(() => steps.spans.inAttempt(name, () => work?.(attempt)));
       timeout?.stop();
       steps.end(inner, "returned");
       if (inner.hasSteps) await inner.order.replayed();

@@ -7,6 +7,7 @@ import { outlasted } from "../hold.js";
 import { pause, turn } from "../pause.js";
 import { isRestricted, needsOf, restricted } from "../questions.js";
 import { sharedController } from "../signals.js";
+import { Spans } from "../tracing.js";
 import { write } from "../written.js";
 import { Activity } from "./activity.js";
 import { Admission } from "./admission.js";
@@ -73,6 +74,7 @@ export class Steps {
     this.#hold = hold;
     this.#options = options;
     this.runId = hold.runId;
+    this.spans = new Spans(hold);
     this.#root = new Scope(this, hold.signal);
     const { input, draining, level, tenant } = options, path = this.#path;
     this.#root.crash = (error) => path.abort(error);

@@ -142,9 +142,11 @@ class Hosting:
         return self._ending
 
     async def _call(self, agent: Agent) -> Any:
-        run: Run[Any] = Run(await self._prepare(), self._host.tenant)
+        execution = await self._prepare()
+        run: Run[Any] = Run(execution, self._host.tenant)
         run_of_agent.set(run)
-        return await agent(run)
+        with execution.spans.of_run():
+            return await agent(run)
 
     async def _prepare(self) -> Execution:
         hold = self._hold

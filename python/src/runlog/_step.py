@@ -5,7 +5,7 @@ import json
 import time
 from collections import Counter
 from collections.abc import Iterator
-from contextlib import contextmanager
+from contextlib import AbstractContextManager, contextmanager, nullcontext
 from contextvars import ContextVar
 from typing import Any
 
@@ -77,6 +77,8 @@ class Attempt:
         """Whether another attempt follows. Then no step begins inside this one."""
         self.run_usage: list[Json] = []
         """The tokens of the whole run."""
+        self.span: AbstractContextManager[None] = nullcontext()
+        """Makes the attempt the parent of the program's own spans."""
         self._began = time.monotonic()
         self._is_cut_off = False
         self._reasoning: dict[int, LiveMessage] = {}
@@ -154,7 +156,8 @@ class Attempt:
         """Makes this the step that `current_step` returns, while its function runs."""
         token = current_attempt.set(self)
         try:
-            yield
+            with self.span:
+                yield
         except BaseException:
             self.raised = True
             raise

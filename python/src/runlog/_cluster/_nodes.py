@@ -15,6 +15,7 @@ import httpx
 
 from .._errors import RunlogError
 from .._events import Json, to_bytes
+from .._tracing import traceparent_for
 from ._access import Access
 from ._connections import Connections
 from ._foreign import json_of, problem_of
@@ -222,6 +223,9 @@ class Nodes:
         if self._closed:
             raise RunlogError("closed", "the client was closed")
         headers = [*self._headers, *request.headers]
+        parent = traceparent_for(request.method, request.path)
+        if parent and not any(name.lower() == b"traceparent" for name, _ in headers):
+            headers.append((b"traceparent", parent))
         if "%2F" in (route := request.path.partition("?")[0]):  # some proxies decode the "/" of an id
             headers.append((b"Runlog-Path", route.encode()))
         return await self._transport.send(request._replace(headers=headers))

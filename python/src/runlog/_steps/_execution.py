@@ -22,6 +22,7 @@ from .._records._told import told_record
 from .._runtime._mistakes import check_questions
 from .._runtime._progress import Progress
 from .._step import Attempt
+from .._tracing import Spans
 from ._scopes import Scopes, current_framework
 from ._wait import Surroundings
 from ._wait_requests import WaitRequests
@@ -52,6 +53,7 @@ class Execution:
         self.gate = Gate(hold)
         self.requests = WaitRequests(nodes, levels, hold)
         self.waits = Waits(self.requests, hold, self.gate)
+        self.spans = Spans(hold.run_id, hold.epoch, hold.metadata)
         self.inbox_lock = asyncio.Lock()
         self._stand_ins: list[tuple[object, Callable[[], Any]]] = []
         self._message_numbers = itertools.count(1)
@@ -66,7 +68,7 @@ class Execution:
         self.scopes.leave_to_framework(name)
         self.journal.begun[name] += 1
         attempt = Attempt(self.writer, name, self.origin_of(name), self.journal.begun[name], self.next_message_id())
-        attempt.run_usage = self.journal.usage
+        attempt.run_usage, attempt.span = self.journal.usage, self.spans.of_attempt(name)
         attempt.outer, attempt.place = self.scopes.attempt(), current_framework.get().place()
         return attempt
 

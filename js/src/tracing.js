@@ -1,0 +1,108 @@
+// Connects the package with OpenTelemetry, if the program has registered a context manager. All copies of @opentelemetry/api 1.x
+// find each other by these two symbols, so the package needs no import.
+const apiKey = Symbol.for("opentelemetry.js.api.1");
+const spanKey = Symbol.for("OpenTelemetry Context Key SPAN");
+
+/** @typedef {{ traceId: string, spanId: string, traceFlags: number }} SpanContext */
+
+const contextManager = () => /** @type {any} */ (globalThis)[apiKey]?.context;
+
+const form = /^00-(?!0{32})([0-9a-f]{32})-(?!0{16})[0-9a-f]{16}-([0-9a-f]{2})$/;
+
+/**
+ * traceHeader returns the header with the program's active span, unless the program has set that header itself.
+ * @param {Record<string, string> | undefined} given
+ */
+export function traceHeader(given) {
+  /** @type {SpanContext | undefined} */
+  const span = contextManager()?.active().getValue(spanKey)?.spanContext();
+  if (!span || Object.keys(given ?? {}).some((name) => name.toLowerCase() === "traceparent")) return undefined;
+  const traceparent = `00-${span.traceId}-${span.spanId}-0${span.traceFlags & 1}`;
+  return form.test(traceparent) ? { traceparent } : undefined;
+}
+
+/** Spans names the spans that the cluster will export for a run, so that the program's own spans get them as parents. */
+export class Spans {
+  #run;
+  /** It is not set if the cluster exports no runs. @type {Omit<SpanContext, "spanId"> | undefined} */
+  #trace;
+  /** The number of this host's attempts, by step. @type {Map<string, number>} */
+  #begun = new Map();
+
+  /** @param {{ runId: string, epoch: number }} run */
+  constructor(run) {
+    this.#run = run;
+  }
+
+  /**
+   * around returns an agent that works in the span of its run.
+   * @param {(run: any) => any} agent
+   * @returns {(run: any) => any}
+   */
+  around(agent) {
+    if (!contextManager()) return agent;
+    return (run) => {
+      const [, traceId, flags] = form.exec(run.metadata?.["runlog.traceparent"]) ?? [];
+      if (!traceId) return agent(run);
+      this.#trace = { traceId, traceFlags: parseInt(flags, 16) & 1 };
+      const result = this.#inside(this.#run.runId, () => agent(run));
+      if (result?.[Symbol.toStringTag] === "AsyncGenerator") { // its code runs in the context of its reader
+        const next = result.next.bind(result);
+        result.next = () => this.#inside(this.#run.runId, next);
+      }
+      return result;
+    };
+  }
+
+  /**
+   * inAttempt calls a function in the span of a step's next attempt.
+   * @template T
+   * @param {string} step
+   * @param {() => T} work
+   * @returns {T}
+   */
+  inAttempt(step, work) {
+    if (!this.#trace) return work();
+    const number = (this.#begun.get(step) ?? 0) + 1;
+    this.#begun.set(step, number);
+    return this.#inside([number, this.#run.epoch, step, this.#run.runId].join("\0"), work);
+  }
+
+  /**
+   * @param {string} name from which the id of the span follows
+   * @param {() => any} work
+   */
+  #inside(name, work) {
+    const manager = contextManager(), span = new ExportedSpan({ ...this.#trace, spanId: spanId(name), isRemote: true });
+    return manager ? manager.with(manager.active().setValue(spanKey, span), work) : work();
+  }
+}
+
+/** spanId is FNV-1a, as in the Go package internal/traceparent. @param {string} name */
+export function spanId(name) {
+  let hash = 0xcbf29ce484222325n;
+  for (const byte of new TextEncoder().encode(name)) hash = BigInt.asUintN(64, (hash ^ BigInt(byte)) * 0x100000001b3n);
+  return hash.toString(16).padStart(16, "0");
+}
+
+/** ExportedSpan is a span of OpenTelemetry that records nothing, because the cluster computes it. */
+class ExportedSpan {
+  #context;
+
+  /** @param {object} context */
+  constructor(context) {
+    this.#context = context;
+  }
+
+  spanContext() { return this.#context; }
+  isRecording() { return false; }
+  setAttribute() { return this; }
+  setAttributes() { return this; }
+  addEvent() { return this; }
+  addLink() { return this; }
+  addLinks() { return this; }
+  setStatus() { return this; }
+  updateName() { return this; }
+  recordException() {}
+  end() {}
+}

@@ -1,0 +1,68 @@
+"""Connects the package with OpenTelemetry, if the program has imported it."""
+
+import re
+import sys
+from collections import Counter
+from collections.abc import Iterator
+from contextlib import AbstractContextManager, contextmanager, nullcontext
+from typing import Any
+
+from ._events import Json
+
+_FORM = re.compile(r"00-(?!0{32})([0-9a-f]{32})-(?!0{16})[0-9a-f]{16}-([0-9a-f]{2})")
+
+
+def traceparent_for(method: str, path: str) -> bytes | None:
+    """Returns the header with the current span, if a request belongs to it.
+
+    Claims and renewals serve many runs. Below the span of a step, each append would get a span.
+    """
+    if not (trace := _api()) or not path.startswith(("/v1/runs", "/v1/threads", "/v1/schedules")):
+        return None
+    span = trace.get_current_span().get_span_context()
+    if not span.is_valid or (span.is_remote and (method, path) != ("POST", "/v1/runs")):
+        return None
+    return f"00-{span.trace_id:032x}-{span.span_id:016x}-{span.trace_flags & 1:02x}".encode()
+
+
+class Spans:
+    """Names the spans that the cluster will export for a run, so that the program's own spans get them as parents."""
+
+    def __init__(self, run_id: str, epoch: int, metadata: Json | None) -> None:
+        self._run_id, self._epoch = run_id, epoch
+        self._parent = _FORM.fullmatch(str((metadata or {}).get("runlog.traceparent")))
+        self._begun: Counter[str] = Counter()
+
+    def of_run(self) -> AbstractContextManager[None]:
+        """Returns what makes the span of the run the current one."""
+        return self._inside(self._run_id) if self._parent else nullcontext()
+
+    def of_attempt(self, step: str) -> AbstractContextManager[None]:
+        """Does the same for the next attempt of a step."""
+        if not self._parent:
+            return nullcontext()
+        self._begun[step] += 1
+        return self._inside(f"{self._begun[step]}\0{self._epoch}\0{step}\0{self._run_id}")
+
+    @contextmanager
+    def _inside(self, name: str) -> Iterator[None]:
+        if not (trace := _api()) or not self._parent:
+            yield
+            return
+        flags = trace.TraceFlags(int(self._parent[2], 16) & 1)
+        span = trace.NonRecordingSpan(trace.SpanContext(int(self._parent[1], 16), span_id(name), True, flags))
+        with trace.use_span(span, record_exception=False, set_status_on_exception=False):
+            yield
+
+
+def span_id(name: str) -> int:
+    """Is FNV-1a, as in the Go package internal/traceparent."""
+    value = 0xCBF29CE484222325
+    for byte in name.encode(errors="replace"):
+        value = (value ^ byte) * 0x100000001B3 % 2**64
+    return value
+
+
+def _api() -> Any:
+    module = sys.modules.get("opentelemetry.trace")
+    return module if hasattr(module, "use_span") else None  # another thread can be importing it
