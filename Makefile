@@ -1,5 +1,5 @@
 .DEFAULT_GOAL := help
-.PHONY: help build test e2e soak race fuzz faults bench bench-compare bench-peers bench-steps bench-archive bench-search lint cover cluster conformance steps agents frameworks prerelease release notices ci
+.PHONY: help build test e2e soak race fuzz faults bench bench-compare bench-peers bench-steps bench-archive bench-search lint cover cluster conformance steps traces agents frameworks prerelease release notices ci
 
 help: ## list the targets
 	@grep -E '^[a-z-]+:.*## ' $(MAKEFILE_LIST) | sed 's/:.*## /\t/' | expand -t 14
@@ -59,6 +59,9 @@ conformance: ## test runlog with published clients, suites and agents (needs Nod
 
 steps: ## test the rules of steps with all pairs of languages and more random programs (SEEDS=300)
 	STEPS_PAIRS=all STEPS_WAITS=all STEPS_SEEDS=$(or $(SEEDS),300) ./conformance/run steps
+
+traces: ## test the traces of runs with the receiver of the OpenTelemetry Collector and with its SDKs (needs Node and micromamba)
+	./conformance/traces/run
 
 agents: ## kill the hosts of Claude Code, Codex, Gemini CLI, opencode and Qwen Code in each situation (AGENTS="claude codex")
 	AGENTS="$(AGENTS)" ./conformance/host/agents/run long
