@@ -66,6 +66,7 @@ func expect(t *testing.T, got, want string) {
 const takenOver = `
 100 0 {"type":"RUN_STARTED","input":{"messages":[{"role":"user","content":"old secret"},{"role":"assistant","content":"x"},{"role":"user","content":"secret question"}]}}
 130 1 {"begin":"model#1","host":"a","ms":10}
+130 1 {"told":"model#1","digest":"d","instructions":"secret rules"}
 131 1 {"type":"TEXT_MESSAGE_START","messageId":"m"}
 132 1 {"type":"TEXT_MESSAGE_CONTENT","messageId":"m","delta":"secret \ud83d"}
 133 1 {"type":"TEXT_MESSAGE_CONTENT","messageId":"m","delta":"\ude00"}
@@ -123,6 +124,7 @@ func TestTexts(t *testing.T) {
 	expect(t, valueOf(spans[0], "gen_ai.input.messages"), `[{"role":"user","parts":[{"type":"text","content":"secret question"}]}]`)
 	expect(t, valueOf(spans[1], "gen_ai.output.messages"),
 		`[{"role":"assistant","parts":[{"type":"text","content":"secret 😀"},{"type":"tool_call","id":"c","name":"book","arguments":"{\"secret\":1}"}],"finish_reason":"tool_call"}]`)
+	expect(t, valueOf(spans[1], "gen_ai.system_instructions"), `[{"type":"text","content":"secret rules"}]`)
 	expect(t, spans[3].Message+valueOf(spans[3], "gen_ai.tool.call.result"), "secret error")
 	expect(t, valueOf(spans[4], "gen_ai.tool.call.arguments")+valueOf(spans[4], "gen_ai.tool.call.result"), `{"secret":1}secret result`)
 }

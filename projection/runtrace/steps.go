@@ -29,6 +29,7 @@ type attempt struct {
 	until      bool   // it began as a wait with a time
 	outcome    []byte // the content of the record that has ended it, or nil
 	said       []part
+	told       string // the instructions of a model, if texts are wanted
 }
 
 func (b *Builder) addStepRecord(r event.Record, content []byte) {
@@ -40,6 +41,10 @@ func (b *Builder) addStepRecord(r event.Record, content []byte) {
 			begun = textOf(value)
 		case "step", "retry", "cancelled":
 			ended = textOf(value)
+		case "told":
+			if told, s := b.texts.instructionsIn(content), b.steps.named[textOf(value)]; s != nil {
+				s.newest().told = told
+			}
 		case "host":
 			b.hosts.current().holder = event.HolderID(textOf(value))
 		case "released":
@@ -165,6 +170,7 @@ func (b *Builder) attemptSpan(of *step, n int) Span {
 	case len(usage) > len("[]") || of.label == "model" || strings.HasPrefix(of.label, "model:"):
 		kind, s.Remote = "model", true
 		s.operation("chat", model)
+		b.texts.setInstructions(&s, a.told)
 		b.texts.setOutput(&s, a.said)
 	}
 	if of.callID == "" && len(a.said) == 0 {

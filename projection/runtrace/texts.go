@@ -21,6 +21,7 @@ type texts struct {
 	chunk   string             // the id of the last TEXT_MESSAGE_CHUNK that had one
 	said    []part             // since the last step has ended
 	answer  *joined            // the newest message
+	told    map[string]string  // instructions, by their digest
 	failure string             // the message of the agent's exception
 	joined  int                // bytes of deltas that were kept
 	sent    int                // bytes in spans
@@ -48,7 +49,7 @@ type joined []byte
 
 func (j joined) String() string { return string(scan.Text(j)) }
 
-func newTexts() *texts { return &texts{open: map[string]*joined{}} }
+func newTexts() *texts { return &texts{open: map[string]*joined{}, told: map[string]string{}} }
 
 // join adds the delta of an event.
 func (t *texts) join(to *joined, raw []byte) {
@@ -157,6 +158,26 @@ func (t *texts) setMessages(s *Span, key string, messages []message) {
 func (t *texts) setMessage(s *Span, text string) {
 	if t != nil {
 		s.Message = cut(text, 4*maxNameBytes)
+	}
+}
+
+// instructionsIn returns what a step record says that a model was told. Only the first record with a digest has the text.
+func (t *texts) instructionsIn(content []byte) string {
+	if t == nil {
+		return ""
+	}
+	digest := textIn(content, "digest")
+	if text := textIn(content, "instructions"); text != "" && t.joined <= 2*maxTextsBytes {
+		t.told[digest] = cut(text, maxTextBytes)
+		t.joined += len(t.told[digest])
+	}
+	return t.told[digest]
+}
+
+func (t *texts) setInstructions(s *Span, told string) {
+	if t != nil && told != "" {
+		text, _ := json.Marshal([]part{{Type: "text", Content: told}}) // texts cannot fail
+		t.setWhole(s, "gen_ai.system_instructions", string(text))
 	}
 }
 
