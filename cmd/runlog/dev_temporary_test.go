@@ -114,7 +114,7 @@ func TestSkipMakesSchedulesDue(t *testing.T) {
 	n := startTemporary(t)
 	n.want(n.send("PUT", "/v1/schedules/daily", `{"cron":"@every 24h","agent":"report","input":{}}`), "next.#", "3")
 	for _, runs := range []string{"0", "1"} {
-		n.send("POST", "/v1/test/skip", fmt.Sprintf(`{"ms":%d}`, (13 * time.Hour).Milliseconds()))
+		n.send("POST", "/v1/test/skip", fmt.Sprintf(`{"ms":%d}`, (13*time.Hour).Milliseconds()))
 		n.want(n.send("GET", "/v1/runs?agent=report", ""), "runs.#", runs)
 	}
 }
