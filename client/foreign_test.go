@@ -136,6 +136,32 @@ func TestTheLimitOfAProxy(t *testing.T) {
 	})
 }
 
+func TestAFirewallBlocksAWrite(t *testing.T) {
+	inBubble(t, func(t *testing.T, b *bubble) {
+		const outage = 90 * time.Second
+		began := time.Now()
+		c := b.client(b.serve(func(w http.ResponseWriter, r *http.Request) {
+			if since := time.Since(began); strings.HasSuffix(r.URL.Path, "/events") || since > 0 && since < outage {
+				page(406, "Blocked")(w, r)
+				return
+			}
+			io.WriteString(w, `{"runId":"r","epoch":1,"lease":{"holder":"h","leaseMs":3600000},"runs":[]}`)
+		}))
+		h, err := c.Start(t.Context(), client.NewRun{Holder: "h"})
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer h.Close()
+		for err = client.ErrUnavailable; mayPass(err) && time.Since(began) < time.Hour; {
+			c.Run(t.Context(), "r", client.View{}) // another request
+			_, err = h.Append(t.Context(), batch(1).Events...)
+		}
+		if took := time.Since(began); !errors.Is(err, event.ErrTooLarge) || !strings.Contains(err.Error(), "406") || took < outage+time.Minute {
+			t.Errorf("after %v: %v", took, err)
+		}
+	})
+}
+
 func TestRedirectsKeepTheRequest(t *testing.T) {
 	inBubble(t, func(t *testing.T, b *bubble) {
 		to := b.serve(func(w http.ResponseWriter, r *http.Request) {

@@ -46,6 +46,8 @@ type Handle struct {
 
 	confirmed atomic.Pointer[time.Time] // when the last request was sent whose answer has confirmed the lease
 
+	blockades blockades
+
 	free chan struct{} // contains a token while no write is in progress
 	// Only the goroutine that has taken the token may use the fields below.
 	producer  event.Producer

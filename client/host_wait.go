@@ -60,6 +60,10 @@ func (h *Handle) Call(ctx context.Context, calls []NewCall) ([]event.Call, error
 	}
 	var got struct{ Calls []event.Call }
 	err := h.send(ctx, http.MethodPost, "/calls", map[string]any{"calls": calls}, &got)
+	err = h.blockades.judge(h.c.servers, err, func() []byte {
+		body, _ := rawjson.Marshal(calls) // send has reported an error
+		return body
+	})
 	if err == nil && len(got.Calls) != len(calls) {
 		err = fmt.Errorf("the answer has %d of %d calls", len(got.Calls), len(calls))
 	}

@@ -176,6 +176,7 @@ func earlier(err error) error {
 func (h *Handle) write(ctx context.Context, b event.Batch) (Appended, error) {
 	first, sent := h.unsettled == nil, time.Now()
 	done, err := h.c.Append(ctx, b)
+	err = h.blockades.judge(h.c.servers, err, func() []byte { return batchBody(b.Events) })
 	switch {
 	case err == nil:
 		if !done.Duplicate {

@@ -33,6 +33,7 @@ type servers struct {
 	idle    time.Duration // Config.IdleTimeout
 	current atomic.Uint32 // index of the server that answered last
 	reached atomic.Bool   // runlog has answered at least once
+	served  series        // of the successes
 	watches watches
 	own     ownWrites
 	// level is a level that a node has reported for the cluster, or 0.
@@ -232,6 +233,9 @@ func (s *servers) try(ctx context.Context, at uint32, r *call, patience time.Dur
 
 // noteAnswer takes the error of an answer. One answer of runlog shows that the address is right.
 func (s *servers) noteAnswer(err error) {
+	if err == nil {
+		s.served.extend()
+	}
 	if !s.reached.Load() && foreign(err) == nil {
 		s.reached.Store(true)
 	}

@@ -32,6 +32,8 @@ export const isTransient = ({ status = 0 }) => transient.has(status);
 const wrongAddressMs = 3000;
 /** No proxy has a limit for bodies below this size. Its 413 is then a fault like any other. */
 const smallBytes = 4096;
+/** A firewall objects to the body of a request if it answers with 4xx for so long, while runlog answers other requests. */
+const blockedMs = 60_000;
 
 /**
  * Nodes sends requests to the nodes of a cluster, one node after another, until one answers. A request may reach the
@@ -57,6 +59,8 @@ export class Nodes {
   #attempts = new Set();
   /** Whether runlog has ever answered. */
   #reached = false;
+  /** The first and the last success of a series that has no pause of half of `blockedMs`. */
+  #served = { since: 0, last: -Infinity };
 
   /**
    * @param {string | readonly string[]} urls
@@ -131,6 +135,7 @@ export class Nodes {
         if (response.ok) {
           const result = await use(response, attempt);
           this.#reached ||= !once;
+          if (!once) this.#served = { since: Date.now() - this.#servedMs, last: Date.now() };
           return result;
         }
         failure = await problemOf(response);
@@ -156,7 +161,7 @@ export class Nodes {
       // Another node may still have its copy of the run, but waiting does not help.
       if (failure.code === "archive_damaged" && failures + 1 >= this.#urls.length) throw failure;
       pages = foreign && isLasting(failure) ? { count: (pages?.count ?? 0) + 1, since: pages?.since ?? Date.now() } : undefined;
-      if (pages && pages.count >= this.#urls.length) this.#judge(failure, Date.now() - pages.since, body?.length ?? 0);
+      if (pages && pages.count >= this.#urls.length) this.#judge(failure, Date.now() - pages.since, body?.length ?? 0, polls);
       this.#leave(at);
       failures++;
       const wait = this.#backoff(failures, waitMs);
@@ -172,13 +177,23 @@ export class Nodes {
    * @param {RunlogError} failure the last page
    * @param {number} ms since the first one
    * @param {number} bytes of the request
+   * @param {boolean | undefined} polls
    */
-  #judge(failure, ms, bytes) {
-    const { status, problem, message } = failure;
+  #judge(failure, ms, bytes, polls) {
+    const { status = 0, problem, message } = failure;
     if (status === 413 && bytes > smallBytes) throw new RunlogError("too_large", "a proxy rejected the request as too large", { problem });
+    if (status >= 400 && bytes > "{}".length && !polls && Math.min(ms, this.#servedMs) >= blockedMs) {
+      throw new RunlogError("too_large", `a proxy keeps rejecting this request with the status ${status}, although it passes others on`, { problem });
+    }
     if (ms < wrongAddressMs) return;
     if (!this.#reached) throw failure;
     warnOnce(`${message}. The request is repeated.`, `a page with the status ${status}`);
+  }
+
+  /** For how long runlog has been answering requests. */
+  get #servedMs() {
+    const now = Date.now();
+    return now - this.#served.last < blockedMs / 2 ? now - this.#served.since : 0;
   }
 
   /**

@@ -152,3 +152,23 @@ it("a poll moves when the proxy in front of it reports a silent node", async (t)
   await until("the poll", () => answers.length === 1);
   await Promise.all([nodes.json("/v1/runs"), poll]);
 });
+
+it("a request that a firewall blocks for a minute is rejected, but only if others pass all the time", async (t) => {
+  let now = 0;
+  t.mock.method(Date, "now", () => now);
+  /** @type {Nodes} */
+  const nodes = new Nodes("http://proxy.invalid", {
+    fetch: async (_, init) => {
+      if (!init?.body) return new Response('{"runs":[]}');
+      now += 20_000;
+      if (now >= 80_000) await nodes.json("/v1/runs");
+      return new Response("Blocked", { status: 406 });
+    },
+  });
+  await nodes.json("/v1/runs");
+  const append = () => nodes.json("/v1/runs/r/events", { method: "POST", body: "[{}]", patienceMs: 200_000 });
+  await assert.rejects(append(), { code: "too_large", status: 406, message: /proxy .* 406/ });
+  assert.equal(now, 140_000, "a minute after the outage");
+  await assert.rejects(append(), { code: "too_large" });
+  assert.equal(now, 220_000, "a minute after its own first page");
+});

@@ -5,6 +5,7 @@ import math
 import re
 from collections.abc import AsyncIterator, Awaitable, Callable
 from contextlib import asynccontextmanager, suppress
+from types import SimpleNamespace
 from typing import Any
 
 import pytest
@@ -118,6 +119,26 @@ async def test_a_large_request_fails_if_each_address_has_a_lower_limit() -> None
                 await append(nodes, b" " * 20_000)
         async with nodes_at(limited, other) as nodes:
             assert (await append(nodes, b" " * 20_000))["tail"] == 5
+
+
+async def test_a_blocked_request_fails_if_others_pass_for_a_minute(monkeypatch: pytest.MonkeyPatch) -> None:
+    now = 0
+    monkeypatch.setattr(_nodes, "time", SimpleNamespace(monotonic=lambda: now))
+    async with mock(lambda head: page(406) if "/events" in head else node(head)) as url, nodes_at(url) as nodes:
+
+        async def pause(*_: object) -> None:
+            nonlocal now
+            now += 20
+            assert now < 300
+            if now >= 80:  # the end of an outage
+                await nodes.read("/v1/runs")
+
+        monkeypatch.setattr(nodes, "_pause", pause)
+        await nodes.read("/v1/runs")
+        for end in (140, 200):
+            with pytest.raises(runlog.RunlogError, match=r"too_large: a proxy .* 406"):
+                await append(nodes, b"[{}]")
+            assert now == end
 
 
 async def test_an_id_with_a_slash_is_also_in_a_header() -> None:

@@ -31,6 +31,7 @@ _ANSWER_TIME = 15.0  # during an election, a node keeps a write for up to 10 s
 _LATE_TIME = 2.0  # for so long after its wait, the first attempt of an endless poll waits for the answer
 _WRONG_ADDRESS_TIME = 3.0  # a deploy of a proxy is shorter
 _SMALL_BYTES = 4096  # no proxy has a lower limit for bodies. Its 413 is then a fault like any other
+_BLOCKED_TIME = 60.0  # 4xx for so long, while runlog answers other requests, means that a firewall objects to a body
 _BYTES_PER_SECOND = 64_000  # the slowest network that is good enough
 _TRUST_HINT = "Give the client an access file, or name the cluster's ca.crt in SSL_CERT_FILE"
 
@@ -66,6 +67,7 @@ class Nodes:
         self._transport: Transport = (ThroughProxy if self._has_proxy else Connections)(self._trust)
         self._closed = False
         self._reached = False  # whether runlog has ever answered
+        self._served_since, self._served_last = 0.0, -math.inf  # of successes without a long pause between them
 
     @property
     def count(self) -> int:
@@ -141,9 +143,13 @@ class Nodes:
                     raise RunlogError(failure.code, f"{failure.detail}. {_TRUST_HINT}") from error
             else:
                 if (value := json_of(method, path, answer, data)) is not None:
-                    self._reached = True
+                    self._reached, now = True, time.monotonic()
+                    self._served_since, self._served_last = now - self._served_time(), now
                     return value
                 failure = self.judge(answer, data, pages, len(content))
+                if len(content) > len("{}") and not wait and self._is_blocked(answer.status, pages):
+                    detail = f"a proxy keeps rejecting this request with the status {answer.status}"
+                    raise RunlogError("too_large", f"{detail}, although it passes others on")
                 if failure.code in final:
                     raise failure
             self.leave(url)
@@ -167,6 +173,15 @@ class Nodes:
             if not self._reached and time.monotonic() - pages.since >= _WRONG_ADDRESS_TIME:
                 raise failure
         return failure
+
+    def _is_blocked(self, status: int, pages: Pages) -> bool:
+        lasted = min(time.monotonic() - pages.since, self._served_time())
+        return status >= HTTPStatus.BAD_REQUEST and pages.count >= self.count and lasted >= _BLOCKED_TIME
+
+    def _served_time(self) -> float:
+        """Returns for how long runlog has been answering requests."""
+        now = time.monotonic()
+        return now - self._served_since if now - self._served_last < _BLOCKED_TIME / 2 else 0.0
 
     async def probe(self, seconds: float) -> None:
         """Asks the current node a cheap question. Without an answer in time, all requests there move on."""
