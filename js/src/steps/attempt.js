@@ -11,9 +11,6 @@ import { toldIn } from "./told.js";
  * @typedef {import("./events.js").Metadata} Metadata
  */
 
-/** A longer delta becomes several events, so that proxies accept each append. */
-const deltaChars = 100_000;
-
 /** Attempt is one call of the function of a step. It streams the messages, and collects the other events for the record. */
 export class Attempt {
   #outbox;
@@ -74,9 +71,7 @@ export class Attempt {
       const start = { type: `${kind}_MESSAGE_START`, messageId, role: kind === "TEXT" ? "assistant" : "reasoning", metadata };
       this.#outbox.stream({ event: write(start), speaker: this, onStored: () => (message.stored = true) });
     }
-    for (let at = 0; at < delta.length; at += deltaChars) {
-      this.#outbox.stream({ event: write({ type: `${kind}_MESSAGE_CONTENT`, messageId, delta: delta.slice(at, at + deltaChars) }), speaker: this });
-    }
+    if (delta !== "") this.#outbox.say(this, { type: kind === "TEXT" ? "TEXT_MESSAGE_CONTENT" : "REASONING_MESSAGE_CONTENT", messageId, delta });
   }
 
   /**

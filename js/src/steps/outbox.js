@@ -5,7 +5,8 @@ import { stepRecord } from "./events.js";
 /**
  * @typedef {Object} Speaker a step that streams live events
  * @property {unknown} [refused] why the log has refused one of them. The later ones are then dropped
- * @typedef {{ event: string, speaker: Speaker, isBegin?: boolean, onStored?: () => void }} Live
+ * @typedef {{ type: string, messageId: string, delta: string }} Content a part of a message. It can grow until its append begins
+ * @typedef {{ event: string | Content, speaker: Speaker, isBegin?: boolean, onStored?: () => void }} Live
  */
 
 /** A start record that nobody waits for is sent after this time at the latest. */
@@ -13,6 +14,8 @@ const deferMs = 20;
 /** Start records only join an append of at most this size. So they never make it too large for a node or a proxy. */
 const sharedEvents = 500;
 const sharedChars = 250_000;
+/** A longer text becomes several events, so that proxies accept each append. */
+const deltaChars = 100_000;
 
 /** Outbox writes the events of all steps of a run in order. Live events that wait together share an append. */
 export class Outbox {
@@ -85,7 +88,21 @@ export class Outbox {
     this.#enqueue(live);
   }
 
+  /**
+   * say streams a part of a message. It joins the speaker's last part, if that belongs to the same message and still waits.
+   * So it can pass the text of parallel steps, but no other event.
+   * @param {Speaker} speaker
+   * @param {Content} content
+   */
+  say(speaker, { type, messageId, delta }) {
+    this.#streamDeferred();
+    const last = this.#waiting?.findLast((live) => live.speaker === speaker || typeof live.event === "string")?.event;
+    if (typeof last === "object" && last.messageId === messageId && last.type === type && last.delta.length + delta.length <= deltaChars) last.delta += delta;
+    else for (const part of partsOf(delta)) this.#enqueue({ event: { type, messageId, delta: part }, speaker });
+  }
+
   #streamDeferred() {
+    if (this.#deferred.length === 0) return;
     for (const live of this.#asLive(this.#takeDeferred())) this.#enqueue(live);
   }
 
@@ -167,8 +184,9 @@ export class Outbox {
     return done;
   }
 
-  /** @param {Live[]} rest */
-  async #send(rest) {
+  /** @param {Live[]} lives */
+  async #send(lives) {
+    let rest = lives.map((live) => ({ ...live, event: typeof live.event === "string" ? live.event : write(live.event) }));
     while ((rest = rest.filter(({ speaker }) => !speaker.refused)).length > 0) {
       const [batch] = batches(rest.map(({ event }) => event));
       try {
@@ -182,6 +200,17 @@ export class Outbox {
       }
     }
   }
+}
+
+/** partsOf divides a text into deltas. It keeps surrogate pairs together. @param {string} text */
+function partsOf(text) {
+  const parts = [];
+  for (let at = 0, end; at < text.length; at = end) {
+    end = at + deltaChars;
+    if ((text.codePointAt(end - 1) ?? 0) > 0xffff) end--;
+    parts.push(text.slice(at, end));
+  }
+  return parts;
 }
 
 /** @param {string[]} events */

@@ -40,7 +40,7 @@ class Attempt:
         """The part of a framework's agent in which the step runs."""
         self.notes: list[Json] = []
         """What was added to RUN_FINISHED during the step."""
-        self.text = LiveMessage(writer, message_id, "assistant")
+        self.text = LiveMessage(writer, message_id, "assistant", name)
         self.end_metadata: dict[str, Json] = {}
         """The metadata of END events, by the id of their message."""
         self.events: list[Json] = []
@@ -106,7 +106,8 @@ class Attempt:
     def reasoning(self, index: int) -> LiveMessage:
         """Returns one of the step's reasoning messages."""
         if index not in self._reasoning:
-            self._reasoning[index] = LiveMessage(self.writer, f"{self.text.id}-reasoning-{index}", "reasoning")
+            id = f"{self.text.id}-reasoning-{index}"
+            self._reasoning[index] = LiveMessage(self.writer, id, "reasoning", self.name)
         return self._reasoning[index]
 
     def next_text(self) -> None:
@@ -114,7 +115,7 @@ class Attempt:
         if self.text.started:
             self._earlier_texts.append(self.text)
             id = f"{self._earlier_texts[0].id}-{len(self._earlier_texts) + 1}"
-            self.text = LiveMessage(self.writer, id, "assistant")
+            self.text = LiveMessage(self.writer, id, "assistant", self.name)
 
     def call(self, id: str, name: str, arguments: Json | str, metadata: Json | None = None) -> None:
         """Adds a tool call to the step's message."""

@@ -4,7 +4,7 @@ import threading
 from typing import Literal
 
 from .._events import WITHDRAWN, Json, with_metadata
-from ._writer import Writer
+from ._writer import Writer, delta_head
 
 _MAX_DELTA_CHARACTERS = 100_000  # with JSON escapes, this is still far below the size of an append
 
@@ -16,11 +16,13 @@ class LiveMessage:
     withdraws it.
     """
 
-    def __init__(self, writer: Writer, id: str, role: Literal["assistant", "reasoning"]) -> None:
+    def __init__(self, writer: Writer, id: str, role: Literal["assistant", "reasoning"], speaker: str = "") -> None:
+        """The deltas of all messages with the same `speaker` keep their order."""
         self.id = id
         self.started = False
-        self._writer, self._role = writer, role
+        self._writer, self._role, self._speaker = writer, role, speaker or id
         self._type = "TEXT_MESSAGE" if role == "assistant" else "REASONING_MESSAGE"
+        self._head = b""  # of its CONTENT events. Most steps say nothing
         self._lock = threading.Lock()
         self._over = False
 
@@ -31,8 +33,7 @@ class LiveMessage:
         with self._lock:
             for first in range(0, 0 if self._over else len(delta), _MAX_DELTA_CHARACTERS):
                 self._start()
-                part = delta[first : first + _MAX_DELTA_CHARACTERS]
-                self._writer.stream({"type": f"{self._type}_CONTENT", "messageId": self.id, "delta": part})
+                self._writer.say(self._speaker, self._head, delta[first : first + _MAX_DELTA_CHARACTERS])
                 self._writer.probe.wrote(self.id)
 
     def start(self) -> None:
@@ -55,4 +56,5 @@ class LiveMessage:
     def _start(self) -> None:
         if not self.started:
             self.started = True
+            self._head = delta_head(f"{self._type}_CONTENT", self.id)
             self._writer.stream({"type": f"{self._type}_START", "messageId": self.id, "role": self._role})

@@ -18,7 +18,10 @@ _MAX_EVENTS = 1000
 _MAX_LARGEST_BYTES = (16 << 20) + (3 << 10)
 _MAX_OTHER_BYTES = 1 << 20
 _MAX_SHARED_BYTES = 16_000  # of an event that `commit_shared` adds to others
+_MAX_LIVE_BYTES = 900_000  # of an append that several callers share. Proxies often take at most 1 MB
+_MAX_JOINED_BYTES = 64 << 10  # of an event that has several deltas
 _DEFER_TIME = 0.02
+_DELTA_END = b'"}'
 
 REJECTIONS = ("invalid_event", "too_large")
 """The codes with which the log rejects events because of their content. The run can continue."""
@@ -37,6 +40,22 @@ class _Append:
     stored: list[asyncio.Future[None]] = field(default_factory=list)  # nobody waits for live events
     first: FirstEvents | None = None
     joins_next: bool = False  # whether its request also has the next append
+    last_said: dict[str, int] = field(default_factory=dict)  # by speaker: its last delta, if only deltas follow it
+
+    def has_room(self, size: int) -> bool:
+        return not self.sealed and len(self.events) < _MAX_EVENTS and self.size + size < _MAX_LIVE_BYTES
+
+    def join(self, speaker: str, head: bytes, text: bytes) -> bool:
+        """Adds text to the speaker's last delta, if that has the same head. It returns whether it did."""
+        at = self.last_said.get(speaker)
+        if at is None or not self.has_room(len(text)):
+            return False
+        event = self.events[at]
+        if not event.startswith(head) or len(event) + len(text) > _MAX_JOINED_BYTES:
+            return False
+        self.events[at] = event.removesuffix(_DELTA_END) + text + _DELTA_END
+        self.size += len(text)
+        return True
 
 
 class Writer:
@@ -77,6 +96,20 @@ class Writer:
         """Appends a small, valid event soon. Any thread may call this."""
         if self._share(to_bytes(event)):
             self._in_loop(self._wake)
+
+    def say(self, speaker: str, head: bytes, delta: str) -> None:
+        """Like `stream`, for a part of a message. `head` is the result of `delta_head`.
+
+        It joins the speaker's last part, if that belongs to the same message and still waits. So it can pass the text
+        of parallel steps, but no other event.
+        """
+        text = to_bytes(delta)[1:-1]
+        with self._lock:
+            if self._hold.stopped.done() or (self._queue and self._queue[-1].join(speaker, head, text)):
+                return
+            append = self._add(head + text + _DELTA_END)
+            append.last_said[speaker] = len(append.events) - 1
+        self._in_loop(self._wake)
 
     def defer(self, event: Json) -> None:
         """Like `stream`, but the event waits a moment for the next append. It keeps its place in the order."""
@@ -159,13 +192,18 @@ class Writer:
         with self._lock:
             if self._hold.stopped.done():
                 return None
-            last = self._queue[-1] if self._queue else None
-            if last and not last.sealed and len(last.events) < _MAX_EVENTS and last.size + len(data) < _MAX_OTHER_BYTES:
-                last.events.append(data)
-                last.size += len(data)
-                return last
-            self._queue.append(append := _Append([data], len(data), sealed=False))
+            append = self._add(data)
+            append.last_said.clear()
             return append
+
+    def _add(self, data: bytes) -> _Append:
+        """The caller holds the lock."""
+        if not self._queue or not self._queue[-1].has_room(len(data)):
+            self._queue.append(_Append([], 0, sealed=False))
+        append = self._queue[-1]
+        append.events.append(data)
+        append.size += len(data)
+        return append
 
     def _enqueue(
         self, events: Sequence[Json | bytes], first: FirstEvents | None = None, *, takes: bool = False
@@ -249,8 +287,13 @@ class Writer:
             self._queue.clear()
 
 
+def delta_head(type: str, message_id: str) -> bytes:
+    """Returns the JSON of a CONTENT event up to its text."""
+    return to_bytes({"type": type, "messageId": message_id, "delta": ""}).removesuffix(_DELTA_END)
+
+
 def _can_join(shared: _Append, commit: _Append) -> bool:
-    fits = len(shared.events) + len(commit.events) <= _MAX_EVENTS and shared.size + commit.size < _MAX_OTHER_BYTES
+    fits = len(shared.events) + len(commit.events) <= _MAX_EVENTS and shared.size + commit.size < _MAX_LIVE_BYTES
     return fits and commit.may_be_rejected and not commit.first
 
 

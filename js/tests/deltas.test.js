@@ -1,0 +1,103 @@
+// The deltas of a step that wait for the same append become one event.
+import assert from "node:assert/strict";
+import { after, before, it } from "node:test";
+import { setImmediate as later } from "node:timers/promises";
+import { runlog } from "../index.js";
+import { eventsOf } from "./hosts.js";
+import { random, startCluster } from "./stage.js";
+
+/** @typedef {import("../index.js").RecordContext} Run */
+
+/** @type {import("./stage.js").Cluster} */
+let cluster;
+before(async () => (cluster = await startCluster({ single: true })));
+after(() => cluster.stop());
+
+/**
+ * recorded runs an agent, and returns its events.
+ * @param {(run: Run) => unknown} agent
+ * @param {(body: string) => unknown} [afterAnswer] is called before the host gets an answer. If it throws, the answer is lost
+ */
+async function recorded(agent, afterAnswer) {
+  const log = runlog(cluster.urls, {
+    leaseMs: 600_000,
+    async fetch(url, init) {
+      const answer = await fetch(url, init);
+      await afterAnswer?.(String(init?.body));
+      return answer;
+    },
+  });
+  const { runId, done } = await log.record(agent);
+  assert.equal((await done.finally(() => log.close())).status, "completed");
+  return eventsOf(runlog(cluster.urls), runId);
+}
+
+/** @param {any[]} events @returns {string[]} */
+const deltasIn = (events) => events.flatMap(({ delta }) => delta ?? []);
+
+it("sends the first delta at once, joins those that wait, and repeats an append as it was", async () => {
+  /** @type {string[]} */
+  const bodies = [];
+  /** @type {import("../index.js").Step} */
+  let speaker;
+  let repeated = () => {};
+  const events = await recorded((run) => run.step("model", async (step) => {
+    (speaker = step).text("first");
+    await new Promise((done) => (repeated = () => done(undefined)));
+  }), (body) => {
+    if (!body.includes("first")) return;
+    for (const delta of ["\ud83d", "\ude80", '"}\\']) speaker.text(delta);
+    if (bodies.push(body) === 1) throw new TypeError("the answer was lost");
+    repeated();
+  });
+  assert.deepEqual(bodies, [bodies[0], bodies[0]]);
+  assert.deepEqual(deltasIn(events), ["first", '🚀"}\\🚀"}\\']);
+});
+
+it("keeps the order of a step's messages, and of text and other events", async () => {
+  const events = await recorded((run) => run.step("model", async (step) => {
+    for (const letter of "abCDefG") (letter < "a" ? step.text : step.reasoning)(letter);
+    const inner = step.step("inner", () => step.text("I"));
+    step.text("H");
+    await inner;
+  }));
+  assert.deepEqual(deltasIn(events), ["ab", "CD", "ef", "GH", "I"]);
+  assert.ok(events.findIndex(({ delta }) => delta === "I") > events.findIndex(({ event }) => event?.begin?.includes("inner")));
+});
+
+it("joins the text of each parallel step", async () => {
+  /** @type {import("../index.js").Step[]} */
+  const steps = [];
+  let spoken = () => {};
+  const end = new Promise((done) => (spoken = () => done(undefined)));
+  const events = await recorded((run) => Promise.all(["a", "b"].map((name) => run.step(name, (step) => {
+    step.text(name);
+    if (steps.push(step) < 2) return end;
+    for (const digit of "123") for (const each of steps) each.text(digit);
+    spoken();
+  }))));
+  assert.deepEqual(deltasIn(events), ["a", "b123", "123"]);
+});
+
+it("keeps long texts within the limits of proxies, and divides no character", async () => {
+  const next = random(56);
+  const parts = [`a${"🚀".repeat(60_000)}`, ...Array.from({ length: 3000 }, () => "\x01é🚀".repeat(50 * next()))];
+  let largest = 0;
+  const events = await recorded((run) => run.step("model", async (step) => {
+    for (const part of parts) {
+      step.text(part);
+      if (next() < 0.002) await later();
+    }
+  }), (body) => (largest = Math.max(largest, Buffer.byteLength(body))));
+  const deltas = deltasIn(events);
+  assert.equal(deltas.join(""), parts.join(""));
+  assert.ok(deltas.length < 30 && deltas.every((delta) => delta.length <= 100_000 && !/\p{Surrogate}/u.test(delta)));
+  assert.ok(largest < 1_000_000);
+});
+
+it("keeps the events that an agent returns or emits", async () => {
+  const message = [{ type: "TEXT_MESSAGE_START" }, ...["a", "b"].map((delta) => ({ type: "TEXT_MESSAGE_CONTENT", delta })), { type: "TEXT_MESSAGE_END" }]
+    .map((event) => ({ ...event, messageId: "m" }));
+  assert.deepEqual(deltasIn(await recorded(() => message)), ["a", "b"]);
+  assert.deepEqual(deltasIn(await recorded((run) => run.step("emit", (step) => step.emit(...message)))), ["a", "b"]);
+});

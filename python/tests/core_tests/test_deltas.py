@@ -1,0 +1,87 @@
+"""The deltas of a step that wait for the same append become one event."""
+
+import asyncio
+import random
+from collections.abc import Callable
+from typing import Any
+
+import pytest
+
+import runlog
+from runlog._cluster._appends import Appends
+from stage import Stage
+
+
+async def deltas_of(stage: Stage, agent: Any) -> list[str]:
+    outcome = await stage.log.record(agent)
+    assert outcome.status == "completed"
+    return [event["delta"] for event in await stage.events(outcome.run_id) if "delta" in event]
+
+
+def before_each_append(monkeypatch: pytest.MonkeyPatch, look: Callable[[bytes], object]) -> None:
+    send = Appends.send
+
+    async def observed(appends: Appends, run_id: str, head: Any, events: bytes, **options: Any) -> Any:
+        look(events)
+        return await send(appends, run_id, head, events, **options)
+
+    monkeypatch.setattr(Appends, "send", observed)
+
+
+async def test_text_during_an_append_joins_the_next_one(stage: Stage, monkeypatch: pytest.MonkeyPatch) -> None:
+    async def model(step: runlog.Step) -> None:
+        sent = asyncio.Event()
+        before_each_append(monkeypatch, lambda events: b"first" in events and sent.set())
+        step.text("first")
+        await sent.wait()
+        for delta in ["\ud83d", "\ude80", '"}', "\\", "é"]:
+            step.text(delta)
+
+    assert await deltas_of(stage, lambda run: run.step("model", model)) == ["first", '🚀"}\\é']
+
+
+async def test_the_messages_of_a_step_and_other_events_keep_their_order(stage: Stage) -> None:
+    async def agent(run: runlog.Run) -> None:
+        async def model(step: runlog.Step) -> None:
+            async def inner(_: runlog.Step) -> None:
+                step.text("H")
+
+            for letter in "abCDefG":
+                (step.text if letter.isupper() else step.reasoning)(letter)
+            await run.step("inner", inner)
+
+        await run.step("model", model)
+
+    assert await deltas_of(stage, agent) == ["ab", "CD", "ef", "G", "H"]
+
+
+async def test_the_text_of_each_parallel_step_is_joined(stage: Stage) -> None:
+    steps, spoken = [], asyncio.Event()
+
+    async def model(step: runlog.Step) -> None:
+        steps.append(step)
+        if len(steps) == 2:
+            for text in ["a", "1", "2", "3"]:
+                for each in steps:
+                    each.text(text)
+            spoken.set()
+        await spoken.wait()
+
+    deltas = await deltas_of(stage, lambda run: asyncio.gather(run.step("a", model), run.step("b", model)))
+    assert deltas == ["a", "a123", "123"]
+
+
+async def test_long_texts_stay_within_the_limits_of_proxies(stage: Stage, monkeypatch: pytest.MonkeyPatch) -> None:
+    rng, sizes = random.Random(56), []
+    parts = ["\x01é🚀" * rng.randrange(100) for _ in range(3000)]
+    before_each_append(monkeypatch, lambda events: sizes.append(len(events)))
+
+    async def model(step: runlog.Step) -> None:
+        for part in parts:
+            step.text(part)
+
+    deltas = await deltas_of(stage, lambda run: run.step("model", model))
+    assert "".join(deltas) == "".join(parts)
+    assert len(deltas) < 50
+    assert max(map(len, deltas)) < 100_000
+    assert max(sizes) < 1_000_000
