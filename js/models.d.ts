@@ -36,6 +36,8 @@ export type ToolStep = Pick<Step, "key" | "attempt" | "signal"> & Partial<Step>;
 /**
  * Makes each call of a function a step, whose result is also that of the model's call. `name` is the name that the model knows.
  * The call is found by its id if the library passes one, as in `charge(args, { toolCallId })`, or else by the name and the arguments.
+ * If parallel answers have equal calls, the later answer waits up to 3 s for the tool of the earlier one to begin. If the tools still
+ * cannot tell the calls apart, the run fails with `ambiguous_call`.
  * `fn` gets the library's further arguments after the step. The result passes through JSON, and an error becomes a `StepFailed`.
  *
  * @example
@@ -72,7 +74,8 @@ export interface HistoryOptions {
 
 /**
  * Returns the branch of the conversation up to the run's question, in the form of an API. Each host gets the same.
- * It is the export of the cluster, so each call has a result, and ids that the provider would reject are changed.
+ * It is the export of the cluster, so each call has a result, and ids that the provider would reject are changed. A note replaces the
+ * attachments that no model has answered, once a run with them has failed with the status 400, 404, 413, 415 or 422.
  *
  * @example
  * await anthropic.messages.create({ model, max_tokens: 1000, ...(await historyFor(run, "anthropic")) });

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { after, before, describe, it } from "node:test";
 import { chat } from "@tanstack/ai";
-import { jsonSchema, stepCountIs, streamText, tool } from "ai";
+import { APICallError, jsonSchema, stepCountIs, streamText, tool } from "ai";
 import { runlog } from "@runlog/client";
 import * as aiSdk from "@runlog/client/ai-sdk";
 import * as tanstack from "@runlog/client/tanstack";
@@ -137,6 +137,21 @@ describe("the AI SDK", { concurrency: 4 }, () => {
     assert.equal((await turn("Then without it")).status, "completed");
     assert.match(JSON.stringify(promptsOf(model)), /left out/);
   });
+
+  it("fails only the run whose attachment the provider rejects", async () => {
+    const error = new APICallError({ message: "not an image", url: "", requestBodyValues: {}, statusCode: 400 });
+    const model = inTurn([{ type: "error", error }], text("done")), turn = threadOf(agentOf(model));
+    assert.equal((await turn([{ type: "image", source: { type: "data", value: "AAAA", mimeType: "image/png" } }])).status, "failed");
+    assert.equal((await turn("Then without it")).status, "completed");
+    assert.deepEqual(JSON.stringify(promptsOf(model)).match(/AAAA|left out/g), ["AAAA", "left out"]);
+  });
+
+  it("keeps the ids of calls if the provider uses one again", async () => {
+    const look = [call("look", {}, { toolCallId: "0" })], model = inTurn(look, look, text("one"), look, text("two"), text("three")), turn = threadOf(agentOf(model));
+    for (const content of ["One", "Two", "Three"]) assert.equal((await turn(content)).status, "completed");
+    assertEachBeginsWithTheLast(promptsOf(model));
+    assert.deepEqual(JSON.stringify(promptsOf(model).at(-1)).match(/(?<="toolCallId":")[^"]+/g), ["0", "0", "0--2", "0--2", "0--3", "0--3"]);
+  });
 });
 
 describe("TanStack AI", { concurrency: 4 }, () => {
@@ -180,6 +195,12 @@ describe("TanStack AI", { concurrency: 4 }, () => {
     await turn(undefined, { messages: [], resume: (await turn.history()).interrupts.map(({ interruptId }) => ({ interruptId, status: "resolved", payload: { approved: true } })) });
     await turn("Two");
     assert.equal(agent.prompts.length, 3);
+    assertEachBeginsWithTheLast(agent.prompts);
+  });
+
+  it("keeps the ids of calls if the provider uses one again", async () => {
+    const look = [...calls("look", "0"), end("tool_calls")], agent = agentOf(look, [...say("one"), end()], look, [...say("two"), end()], [...say("three"), end()]), turn = threadOf(agent);
+    for (const content of ["One", "Two", "Three"]) assert.equal((await turn(content)).status, "completed");
     assertEachBeginsWithTheLast(agent.prompts);
   });
 

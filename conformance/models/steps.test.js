@@ -63,6 +63,34 @@ describe("a new host finds each answer", { concurrency: true }, () => {
     }
   });
 
+  it("of calls that differ only in numbers, with a clock and in any order", async () => {
+    const model = mock.script(echo), run = await deploy(judges(model, ["1", "2", "3"], " 2030-01-01T23:59:59.1Z"), judges(model, ["3", "1", "2"], " 2030-01-02T00:00:07.5Z"));
+    assert.deepEqual([run.result, model.requests.length], [{ 1: "1", 2: "2", 3: "3" }, 3]);
+    const other = mock.script(echo), reversed = await deploy(inRow(other, "1 at 9:59", "2 at 9:59"), judges(other, ["2", "1"], " at 10:05"));
+    assert.deepEqual([reversed.result, other.requests.length], [{ 1: "1", 2: "2" }, 2]);
+  });
+
+  it("and does not trust the order of calls whose numbers have changed", async () => {
+    for (const [before, after] of [[["1 on day 7"], ["2 on day 8", "1 on day 8"]], [["1 at 9:59"], ["2 at 10:05", "1 at 10:05"]], [["1", "2"], ["page 2", "page 1"]]]) {
+      const model = mock.script(echo), run = await deploy(inRow(model, ...before), inRow(model, ...after));
+      assert.deepEqual([run.status, run.error.code, model.requests.length], ["failed", "steps_diverged", before.length]);
+    }
+  });
+
+  it("of a loop with a clock by their order, and says so", async (t) => {
+    const warn = t.mock.method(console, "warn", () => {}), model = mock.script(echo);
+    const run = await deploy(inRow(model, "10:00", "10:01"), inRow(model, "11:00", "11:01"));
+    assert.deepEqual(run.result, ["10:00 (1)", "10:01 (2)"]);
+    assert.match(warn.mock.calls.map((call) => call.arguments).join(), /differ only in their times/);
+  });
+
+  it("with a signature that fits into an append only once", async () => {
+    const signature = "S".repeat(1_200_000), answer = { type: "message", content: [{ type: "thinking", thinking: "Hm.", signature }, { type: "text", text: "Done." }] };
+    const fetch = createDurableFetch({ fetch: async () => Response.json(answer) }), isWhole = [];
+    await deploy(async () => isWhole.push((await (await fetch(`${mock.url}/messages`, post(bodyOf("")))).json()).content?.[0].signature === signature));
+    assert.deepEqual(isWhole, [true, true]);
+  });
+
   it("and sends Claude its thinking only with the same system prompt", async () => {
     for (const [system, signatures] of [["It is 10:00.", 1], ["It is 10:05.", 0]]) {
       const model = mock.script({ turns: [{ reasoning: "Hm.", text: "Done." }] }), client = await clients.anthropic({ url: model.url, fetch: durableFetch });
@@ -262,6 +290,37 @@ describe("a tool", { concurrency: true }, () => {
     assert.deepEqual(resultsOf(run), { call_1_0: "a", call_1_1: "b", call_1_2: "c" });
   });
 
+  it("of parallel agents gets its own call among equal ones", async () => {
+    const model = mock.script(calling({ euros: 5 })), charge = durableTool("charge", (_, step, { agent }) => agent);
+    const run = await deploy(({ runId }) => Promise.all(["a", "b"].map(async (agent) => {
+      const { choices } = await (await durableFetch(`${model.url}/chat/completions`, post(bodyOf(agent)))).json();
+      await until(async () => (await recordsOf(runId)).filter(({ step }) => step?.startsWith("model:")).length === 2);
+      return [choices[0].message.tool_calls[0].id, await charge({ euros: 5 }, { agent })];
+    })));
+    assert.deepEqual([run.result.map(([, agent]) => agent), resultsOf(run)], [["a", "b"], Object.fromEntries(run.result)]);
+  });
+
+  it("fails the run if it cannot tell the calls of two answers apart", async (t) => {
+    t.mock.method(console, "error", () => {});
+    let charged = 0;
+    const charge = durableTool("charge", () => ++charged), run = await play(async () => {
+      for (const note of ["a", "b"]) await ask(mock.script(calling({ euros: 5, note })), note);
+      await charge({ euros: 5 });
+      await charge({ euros: 5 }).catch(() => {});
+    });
+    assert.deepEqual([run.status, run.error.code, charged], ["failed", "ambiguous_call", 1]);
+  });
+
+  it("gets its own call if a provider gives parallel answers one id", async () => {
+    const answerTo = (euros) => ({ choices: [{ message: { tool_calls: [{ id: "0", function: { name: "charge", arguments: `{"euros":${euros}}` } }] } }] });
+    const fetch = createDurableFetch({ fetch: async (_, { body }) => Response.json(answerTo(JSON.parse(body).messages[0].content)) });
+    const run = await deploy(async () => {
+      for (const euros of ["5", "7"]) await ask(mock, euros, fetch);
+      for (const euros of [5, 7]) await durableTool("charge", () => `paid ${euros}`)({ euros }, { toolCallId: "0" });
+    });
+    assert.deepEqual(said(run), ['call: charge{"euros":5}', "tool: paid 5", 'call: charge{"euros":7}', "tool: paid 7"]);
+  });
+
   it("answers a call from another step if it gets the id", async () => {
     const model = mock.script(calling({}));
     const run = await deploy(async (run) => {
@@ -295,6 +354,27 @@ describe("a tool", { concurrency: true }, () => {
     over.resolve();
     await assert.rejects(late, TypeError);
   });
+});
+
+describe("the history has a note for an attachment that the provider has rejected", { concurrency: true }, () => {
+  const image = (value) => ({ type: "image", source: { type: "data", mimeType: "image/png", value } });
+  const sdks = {
+    openai: async (where, history) => (await clients.openai(where)).chat.completions.create({ model: "m", ...history }),
+    responses: async (where, history) => (await clients.openai(where)).responses.create({ model: "m", ...history }),
+    anthropic: async (where, history) => (await clients.anthropic(where)).messages.create({ model: "m", max_tokens: 9, ...history }),
+    gemini: async (where, history) => (await clients.google(where)).models.generateContent({ model: "m", ...history }),
+  };
+  for (const [api, send] of Object.entries(sdks)) {
+    it(`in the form ${api}, and keeps it after an outage`, async (t) => {
+      t.mock.method(console, "error", () => {});
+      const { url, requests } = mock.script({ faults: [null, { status: 503 }, { status: 400 }] }), fetch = createDurableFetch({ retry: { attempts: 1 } });
+      for (const [n, content] of [[image("GOOD")], [image("BAD-BAD")], "Try again.", "Then without it.", "Thanks."].entries()) {
+        await play(async (run) => void (await send({ url, fetch }, await historyFor(run, api))), { threadId: `rejected-${api}`, input: { messages: [{ id: `q${n}`, role: "user", content }] } });
+      }
+      const found = requests.map(({ body }) => JSON.stringify(body).match(/GOOD|BAD(?=.BA)|left out/g).join());
+      assert.deepEqual(found, ["GOOD", "GOOD,BAD", "GOOD,BAD", "GOOD,left out", "GOOD,left out"]);
+    });
+  }
 });
 
 it("names mistakes", async () => {

@@ -1,5 +1,6 @@
 // The loop of the AI SDK with steps. A new host runs the loop from its start, and finished calls return their records.
 import { withNewestAnswers } from "../history.js";
+import { withNotes } from "../attachments.js";
 import { forModel } from "../instructions.js";
 import { refuseMistakes } from "../option-names.js";
 import { scopeOf, stepsMember } from "../steps/scope.js";
@@ -40,7 +41,9 @@ export async function invoke(run, agent, given = {}) {
     let read;
     const history = () => (read ??= run.history());
     if (options.messages === undefined && options.prompt === undefined) {
-      options.messages = await messagesOf(withNewestAnswers(await history(), run.runId), loop, steering.taken, { tools: options.tools ?? agent.tools, allowUntrustedInstructions });
+      const { messages, interrupts } = withNewestAnswers(await history(), run.runId);
+      const readable = withNotes(messages, await run[stepsMember].rejected(messages));
+      options.messages = await messagesOf({ messages: readable, interrupts }, loop, steering.taken, { tools: options.tools ?? agent.tools, allowUntrustedInstructions });
     }
     for (const name of ["messages", "prompt"]) if (Array.isArray(options[name])) options[name] = await withRealApprovals(options[name], run.runId, history, Boolean(approvalsNeed));
     followTimeouts(loop, options.abortSignal, options.timeout ?? agent.settings?.timeout);

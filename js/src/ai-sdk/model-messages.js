@@ -1,5 +1,6 @@
 // AG-UI messages as messages for a model of the AI SDK. They have the order in which the SDK has given them to the model. A
 // provider can refuse a prompt that does not begin with the one before, because it has signed its reasoning together with that.
+import { leftOut } from "../attachments.js";
 import { forModel } from "../instructions.js";
 import { checkOptions } from "../option-names.js";
 import { decode, typesKey } from "../steps/values.js";
@@ -124,7 +125,7 @@ function placeOfResult({ approval, toolCallId }, arrival) {
  * readable returns a note for a file without a valid URL. It has failed its own run, and must not fail the later ones.
  * @param {any} part
  */
-const readable = (part) => (part.type !== "file" || part.providerReference || URL.canParse(part.url) ? part : { type: "text", text: "[left out: an attachment that could not be read]" });
+const readable = (part) => (part.type !== "file" || part.providerReference || URL.canParse(part.url) ? part : leftOut);
 
 /**
  * contentOf returns what a model gets of a part that is not a call. It gets no sources.

@@ -1,3 +1,4 @@
+import { numberedCalls } from "../call-ids.js";
 import { unlessAborted } from "../pause.js";
 import { StepFailed, thrownIn } from "../steps/errors.js";
 import { Answer, recall } from "./answer.js";
@@ -93,7 +94,7 @@ class ModelCall {
     abortSignal.throwIfAborted();
     attempt.usage = [usageOf(this.#model)];
     if (this.#loop.steps.storesInstructions) await attempt.storeInstructions({ model: this.#model.modelId, ...this.#options });
-    const { stream, ...response } = await unlessAborted(Promise.resolve(this.#model.doStream(this.#options)), abortSignal);
+    const { stream, ...response } = await unlessAborted(Promise.resolve(this.#model.doStream({ ...this.#options, prompt: withNumberedCalls(this.#options.prompt) })), abortSignal);
     const reader = (this.#reader = stream.getReader());
     const answer = new Answer(attempt, this.#loop.tools);
     this.#open(response);
@@ -136,6 +137,13 @@ class ModelCall {
   #close() {
     if (!this.#cancelled) this.#out?.close();
   }
+}
+
+/** @param {any[]} prompt */
+function withNumberedCalls(prompt) {
+  const { ofCall, ofResult } = numberedCalls();
+  const numbered = (/** @type {any} */ part) => (part.toolCallId ? { ...part, toolCallId: (part.type === "tool-call" ? ofCall : ofResult)(part.toolCallId) } : part);
+  return prompt.map((message) => (Array.isArray(message.content) ? { ...message, content: message.content.map(numbered) } : message));
 }
 
 /**

@@ -32,9 +32,10 @@ export const isEventStream = ({ streams }, { headers }) => (streams ? !/\bjson\b
  * @param {Response} response
  * @param {Pick<import("../steps/attempt.js").Attempt["step"], "key" | "usage">} step
  * @param {Pick<import("./speaker.js").Speaker, "say" | "call" | "hasSpoken">} [speaker]
+ * @param {Set<string>} [taken] the ids that its calls must not have. It adds theirs
  * @returns {Promise<Answer>}
  */
-export async function readAnswer(request, response, step, speaker) {
+export async function readAnswer(request, response, step, speaker, taken = new Set()) {
   const { format } = request;
   /** @type {Answer} */
   const answer = { format: format.name, headers: keptHeaders(response) };
@@ -51,7 +52,8 @@ export async function readAnswer(request, response, step, speaker) {
   if (!speaker?.hasSpoken) for (const piece of format.piecesOf(body)) speaker?.say(piece);
 
   const ids = format.callsOf(body).map(({ id }) => id);
-  const callIds = ids.map((id, at) => (typeof id === "string" && id !== "" && ids.indexOf(id) === at ? id : `call_${step.key.slice(0, 16)}_${at}`));
+  const callIds = ids.map((id, at) => (typeof id === "string" && id !== "" && ids.indexOf(id) === at && !taken.has(id) ? id : `call_${step.key.slice(0, 16)}_${at}`));
+  for (const id of callIds) taken.add(id);
   if (callIds.some((id, at) => id !== ids[at])) answer.callIds = callIds;
   speaker?.call(callsIn(request, answer));
 
@@ -98,12 +100,12 @@ function tokensOf({ format, body: asked }, body) {
 export const bodyOf = ({ format }, { body, frames = [] }) => body ?? format.bodyOf(frames);
 
 /**
- * callsIn returns the calls of an answer, with their ids in the conversation.
+ * callsIn returns the calls of an answer, with their ids in the conversation and those of the provider.
  * @param {ModelRequest} request
  * @param {Answer} answer
  */
 export const callsIn = (request, answer) => request.format.callsOf(bodyOf(request, answer)).map(({ id, name, args }, at) =>
-  ({ id: answer.callIds?.[at] ?? String(id), name: String(name || "unnamed"), args: (typeof args === "string" ? args : JSON.stringify(args)) || "{}" }));
+  ({ id: answer.callIds?.[at] ?? String(id), sentId: id, name: String(name || "unnamed"), args: (typeof args === "string" ? args : JSON.stringify(args)) || "{}" }));
 
 /**
  * rebuilt returns the body that the library gets.

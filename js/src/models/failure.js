@@ -1,4 +1,5 @@
 // Why a request to a model has failed, whether another attempt can help, and what the library gets after the last one.
+import { RunlogError } from "../error.js";
 import { objectsIn, parsed } from "./format.js";
 import { gemini } from "./gemini.js";
 import { dataEvent, namedEvent } from "./sse.js";
@@ -112,6 +113,20 @@ export function refusalFor(failure) {
  * @param {string} text
  */
 export const mistake = (text) => refusalFor({ status: 400, message: JSON.stringify({ message: `runlog: ${text}`, error: { type: "runlog_error", message: `runlog: ${text}` } }) });
+
+/**
+ * failRun ends the agent with an error, and returns that. A library would catch an exception.
+ * @param {import("../steps/scope.js").Scope} scope
+ * @param {string} code
+ * @param {string} message
+ */
+export function failRun(scope, code, message) {
+  const error = new RunlogError(code, message);
+  let root = scope;
+  while (root.outer) root = root.outer.parent;
+  root.crash(error);
+  return error;
+}
 
 /**
  * errorEventFor returns the event that ends a stream after a failure. Each SDK throws when it reads it.

@@ -1,8 +1,9 @@
 // The conversation for the next request. The cluster exports it for Chat Completions and for Anthropic. The other forms follow from the first.
+import { attachmentsOf, leftOut } from "../attachments.js";
 import { checkOptions } from "../option-names.js";
 import { flagOf, wrong } from "../options.js";
 import { scopeOf, stepsMember } from "../steps/scope.js";
-import { textIn } from "./format.js";
+import { objectsIn, textIn } from "./format.js";
 import { expectThinking, hasThinking, isAsSigned, withoutThinking } from "./thinking.js";
 
 /** @typedef {import("./format.js").Json} Json */
@@ -26,12 +27,42 @@ export async function historyFor(run, api, options) {
   const withThinking = flagOf("thinking", thinking ?? true) ?? false;
   await scope.ready();
   const steps = /** @type {any} */ (run)[stepsMember], exported = await steps.exported(api === "anthropic" ? api : "openai", maxChars);
+  if (exported.messages.some((/** @type {Json} */ message) => attachmentsOf(message).some(contentOf))) {
+    const messages = /** @type {any} */ (run).messages ?? (await run.history()).messages;
+    leaveOut(exported.messages, messages, await steps.rejected(messages));
+  }
   if (api === "anthropic" && hasThinking(exported.messages)) {
     const conversation = withThinking ? (await run.history()).messages : undefined;
     if (conversation && (await isAsSigned(exported.messages, conversation))) expectThinking(steps, exported.messages, conversation);
     else exported.messages = withoutThinking(exported.messages);
   }
   return /** @type {any} */ (forms[api](exported));
+}
+
+/**
+ * leaveOut puts notes in the place of rejected attachments. An export has no ids, so it finds them by their content. One that the user
+ * has sent again stays.
+ * @param {Json[]} exported
+ * @param {Json[]} conversation the same as AG-UI messages
+ * @param {Set<Json>} rejected
+ */
+function leaveOut(exported, conversation, rejected) {
+  if (rejected.size === 0) return;
+  const unwanted = new Set([...rejected].flatMap(attachmentsOf).map(essenceOf).filter(Boolean));
+  for (const part of conversation.filter((message) => !rejected.has(message)).flatMap(attachmentsOf)) unwanted.delete(essenceOf(part));
+  for (const message of exported.filter((message) => attachmentsOf(message).length > 0)) {
+    message.content = objectsIn(message.content).map((part) => (unwanted.has(essenceOf(part)) ? { ...leftOut } : part));
+  }
+}
+
+/** contentOf returns the data, the URL or the id of an attachment of AG-UI, Anthropic or OpenAI. @param {Json} part */
+const contentOf = ({ source, image_url, file, input_audio }) =>
+  source?.value ?? source?.data ?? source?.url ?? source?.file_id ?? image_url?.url ?? file?.file_data ?? file?.file_id ?? input_audio?.data;
+
+/** essenceOf is the same for all spellings of base64. The export can change the last character of data that was cut off. @param {Json} part */
+function essenceOf(part) {
+  const content = String(contentOf(part) ?? "");
+  return /^https?:/.test(content) ? content : content.replace(/^data:[^,]*,|[^=]=*$|[^0-9a-z]/gi, "");
 }
 
 /** itemsOf returns a message as input of the Responses API. @param {Json} message @returns {Json[]} */

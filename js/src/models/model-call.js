@@ -1,14 +1,15 @@
 import { pause } from "../pause.js";
 import { shared, sharedController } from "../signals.js";
 import { StepFailed, textOf } from "../steps/errors.js";
+import { withTexts } from "../steps/shared-texts.js";
 import { bodyOf, callsIn, isEventStream, keptHeaders, readAnswer, rebuilt } from "./answer.js";
 import { anthropic } from "./anthropic.js";
 import { ModelError, abortedCode, brokeOffCode, errorEventFor, refusalFor, refusalOf, requestIdHeaders, unanswered } from "./failure.js";
-import { nameOf, namesIn } from "./names.js";
+import { digestsOf, namesIn } from "./names.js";
 import { withoutKeys } from "./request.js";
 import { Speaker } from "./speaker.js";
 import { continueThread, expectStale, setupOf, signedOf } from "./thinking.js";
-import { expectCalls, forgetCalls, isInTool } from "./tools.js";
+import { expectCalls, forgetCalls, isInTool, unansweredIn } from "./tools.js";
 
 /**
  * @typedef {import("./answer.js").Answer} Answer
@@ -47,6 +48,8 @@ export class ModelCall {
   #setup;
   /** How long the last attempt of an earlier host has run. */
   #tookMs = 0;
+  /** The answer that this host has got. Its stored form can refer to events. @type {Answer | undefined} */
+  #own;
 
   /**
    * @param {{ steps: object, scope: import("../steps/scope.js").Scope }} caller
@@ -68,7 +71,7 @@ export class ModelCall {
     const unfollow = follow(this.#unwanted, shared(this.#request.signal));
     return new Promise((respond, reject) => {
       this.#respond = respond;
-      this.#step().then((answer) => this.#deliver(answer), (error) => this.#fail(error))
+      this.#step().then((answer) => this.#deliver(this.#own ?? answer), (error) => this.#fail(error))
         .catch((error) => (this.#stream ? this.#stream.error(error) : reject(error))).finally(unfollow);
     });
   }
@@ -77,7 +80,7 @@ export class ModelCall {
   async #step() {
     const scope = this.#scope, { format, body, streams } = this.#request, { attempts, delayMs } = this.#settings;
     forgetCalls(scope, format.inputsOf(body));
-    const [own, setup] = await Promise.all([nameOf(this.#request), format === anthropic ? setupOf(body) : undefined, scope.ready()]);
+    const [own, setup] = await Promise.all([digestsOf(this.#request), format === anthropic ? setupOf(body) : undefined, scope.ready()]);
     this.#setup = setup;
     const retry = { attempts, delayMs, when: (/** @type {unknown} */ error) => error instanceof ModelError && error.transient };
     const letGo = scope.keepRun();
@@ -85,7 +88,7 @@ export class ModelCall {
       this.#name = name;
       this.#tookMs = scope.past.recordOf(scope.nextName(name))?.tookMs ?? 0;
       letGo();
-      return scope.step(name, (attempt) => this.#ask(attempt), { retry, streams, hurriesWith: this.#unwanted.signal });
+      return scope.step(name, (attempt) => this.#ask(attempt), { retry, streams, recall: withTexts, hurriesWith: this.#unwanted.signal });
     });
   }
 
@@ -101,9 +104,10 @@ export class ModelCall {
       const response = await this.#send(stop.signal);
       if (!response.ok) throw await refusalOf(response);
       if (isEventStream(request, response)) this.#open(keptHeaders(response));
-      const answer = await readAnswer(request, response, attempt.step, speaker);
+      const answer = await readAnswer(request, response, attempt.step, speaker, speaker && unansweredIn(this.#steps));
       if (this.#stream && !answer.frames) throw new Error("the answer is no stream, unlike that of an earlier attempt");
-      return { ...answer, headers: this.#head ?? answer.headers, ...(this.#setup && { signedWith: this.#setup }) };
+      this.#own = JSON.parse(JSON.stringify({ ...answer, headers: this.#head ?? answer.headers, signedWith: this.#setup }));
+      return attempt.fitted(/** @type {Answer} */ (this.#own));
     } catch (error) {
       throw this.#failureFor(stop.signal.aborted ? stop.signal.reason : error);
     } finally {
@@ -124,8 +128,10 @@ export class ModelCall {
   }
 
   /** @param {Answer} answer */
-  #deliver(answer) {
-    expectCalls(this.#scope, callsIn(this.#request, answer), this.#isSilent);
+  async #deliver(answer) {
+    const calls = callsIn(this.#request, answer);
+    if (!this.#isSilent) for (const { id } of calls) unansweredIn(this.#steps).add(id);
+    await expectCalls(this.#scope, calls, this.#isSilent).finally(this.#scope.keepRun());
     if (this.#request.format === anthropic) continueThread(this.#scope, this.#request.body, bodyOf(this.#request, answer));
     if (answer.signedWith !== this.#setup) expectStale(this.#steps, bodyOf(this.#request, answer));
     const body = rebuilt(this.#request, answer);

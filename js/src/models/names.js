@@ -1,17 +1,24 @@
 // The names of the steps of model calls. A new host must find each answer again, although a clock or a deploy can change a request,
 // and although parallel calls come in no fixed order.
 import { digest } from "../digest.js";
-import { RunlogError } from "../error.js";
 import { pause } from "../pause.js";
+import { warnOnce } from "../warnings.js";
+import { failRun } from "./failure.js";
 
 /**
  * @typedef {import("../steps/scope.js").Scope} Scope
- * @typedef {Object} Name each part begins with the one before it
- * @property {string} question the last message of the user, and how far the work on it has come
- * @property {string} shape the request without the words that have a digit, such as times and ids
- * @property {string} exact the whole request. This is the name of the step
- * @typedef {{ name: string, number: number, began: number, ended: number }} Recorded a call of an earlier host, with the places of its records
+ * @typedef {string[]} Digests of a request, from coarse to exact
+ * @typedef {{ name: string, digests: Digests, number: number, began: number, ended: number }} Recorded a call of an earlier host, with the places of its records
  */
+
+/**
+ * Two requests fit by as many digests as are equal, from the first. The digests cover:
+ * 1. the last message of the user, and how far the work on it has come
+ * 2. the request without the words that have a digit, such as dates and ids
+ * 3. the request without its times
+ * 4. the whole request
+ */
+const byAllButTimes = 3, exactly = 4;
 
 /** How long the first changed request of a scope leaves a stored answer to a parallel call that fits it better. */
 const patienceMs = 500;
@@ -21,16 +28,32 @@ const momentMs = 5;
 /** A word with a digit, or a UUID, whose parts need not have one. */
 const variable = /[0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12}|[0-9a-z]+/gi;
 
+/** A time of day, also with its ISO date, or the seconds or milliseconds since 1970. */
+const time = /\d{4}-\d\d-\d\d[T ](?=\d\d:)|\d\d?(?::\d\d){1,2}(?:\.\d+)?|(?<![\d.])[12]\d{9}(?:\d{3})?(?:\.\d+)?(?!\d)/g;
+
 /** @param {unknown[]} parts */
 const short = async (...parts) => (await digest(JSON.stringify(parts))).slice(0, 8);
 
-/** @param {import("./request.js").ModelRequest} request @returns {Promise<Name>} */
-export async function nameOf({ format, url, body, text, streams }) {
+/** @param {import("./request.js").ModelRequest} request @returns {Promise<Digests>} */
+export function digestsOf({ format, url, body, text, streams }) {
   const inputs = format.inputsOf(body), asked = inputs.findLastIndex((input) => "asks" in input);
-  const question = `model:${await short(format.name, streams, inputs[asked], inputs.length - 1 - asked, body.previous_response_id ?? body.thread?.previous_message_id)}:`;
-  const shape = `${question}${await short(url.pathname, body.model, text.replace(variable, (word) => (/\d/.test(word) ? "" : word)))}:`;
-  return { question, shape, exact: shape + (await short(url.host, text)) };
+  const whole = short(url.host, text), timeless = text.replace(time, "");
+  return Promise.all([
+    short(format.name, streams, inputs[asked], inputs.length - 1 - asked, body.previous_response_id ?? body.thread?.previous_message_id),
+    short(url.pathname, body.model, text.replace(variable, (word) => (/\d/.test(word) ? "" : word))),
+    timeless === text ? whole : short(url.host, timeless),
+    whole,
+  ]);
 }
+
+/** The name of a request without times has its last digest only once. @param {Digests} digests */
+const nameOf = (digests) => ["model", ...(digests[2] === digests[3] ? digests.slice(0, 3) : digests)].join(":");
+
+/**
+ * @param {Digests} a
+ * @param {Digests} b
+ */
+const fit = (a, b) => [...a, "end"].findIndex((one, at) => one !== b[at]);
 
 /** @type {WeakMap<Scope, Names>} */
 const scopes = new WeakMap();
@@ -47,11 +70,9 @@ class Names {
   #scope;
   /** @type {Recorded[]} */
   #recorded;
-  /** The names that a changed request has taken. @type {Set<string>} */
-  #taken = new Set();
-  /** For each question, the shape of the request that has got the answer to one with other words. @type {Map<string, string>} */
-  #reworded = new Map();
-  /** @type {Set<Name>} */
+  /** The changed requests that have got a stored answer, each with the request that the answer was for. @type {Array<{ taker: Digests, owner: Digests }>} */
+  #lent = [];
+  /** @type {Set<Digests>} */
   #undecided = new Set();
   /** @type {Promise<void> | undefined} */
   #patience;
@@ -64,9 +85,10 @@ class Names {
     const calls = new Map();
     for (const [place, { begin, step }] of scope.past.records.entries()) {
       const numbered = step ?? begin ?? "";
-      const [, name, number] = (numbered.startsWith(scope.prefix) && /^(model(?::[0-9a-f]{8}){3})#(\d+)$/.exec(numbered.slice(scope.prefix.length))) || [];
+      const [, name, number] = (numbered.startsWith(scope.prefix) && /^(model(?::[0-9a-f]{8}){3,4})#(\d+)$/.exec(numbered.slice(scope.prefix.length))) || [];
       if (!name) continue;
-      const call = calls.get(numbered) ?? { name, number: Number(number), began: place, ended: Infinity };
+      const [, question, shape, timeless, whole = timeless] = name.split(":");
+      const call = calls.get(numbered) ?? { name, digests: [question, shape, timeless, whole], number: Number(number), began: place, ended: Infinity };
       calls.set(numbered, step === undefined ? call : { ...call, ended: place });
     }
     this.#recorded = [...calls.values()];
@@ -75,50 +97,61 @@ class Names {
   /**
    * start calls a function with the name of the step for a request. The function must call that step at once.
    * @template T
-   * @param {Name} own
+   * @param {Digests} own
    * @param {(name: string) => Promise<T>} step
    */
   async start(own, step) {
-    if (this.#open(own.exact).length > 0) return step(own.exact);
-    if (this.#taken.has(own.exact)) throw this.#diverge(own);
-    if (this.#open(own.question).length === 0) return step(this.#closestTo(own));
-
-    this.#undecided.add(own);
-    await (this.#hasChanged ? pause(momentMs) : (this.#patience ??= pause(patienceMs).then(() => void (this.#patience = undefined))));
-    if (this.#open(own.shape).length === 0) await pause(2 * momentMs);
-    this.#undecided.delete(own);
+    const { best } = this.#candidates(own);
+    if (best === exactly) return step(nameOf(own));
+    if (best > 0) {
+      this.#undecided.add(own);
+      await (this.#hasChanged ? pause(momentMs) : (this.#patience ??= pause(patienceMs).then(() => void (this.#patience = undefined))));
+      for (let turn = byAllButTimes; turn > this.#candidates(own).best; turn--) await pause(momentMs); // those that fit better choose first
+      this.#undecided.delete(own);
+    }
     return step(this.#closestTo(own));
   }
 
-  /** @param {Name} own */
+  /** @param {Digests} own */
   #closestTo(own) {
-    const likeness = this.#open(own.shape).length > 0 ? own.shape : own.question;
-    // Only their order could tell two such requests apart, and timers can reverse that.
-    if (likeness === own.question && (this.#reworded.get(own.question) ?? own.shape) !== own.shape) throw this.#diverge(own);
-    const [first, ...others] = this.#open(likeness);
-    if (!first) return own.exact;
+    const { best, calls: [first, ...others] } = this.#candidates(own);
+    this.#checkLent(own, best);
+    if (!first) return nameOf(own);
     // A call without an outcome is sent again, so it gives nobody a wrong answer.
     const wasParallel = others.some(({ name, began, ended }) => name !== first.name && began < first.ended && Math.min(ended, first.ended) < Infinity);
-    const isParallel = first.ended < Infinity && [...this.#undecided].some(({ exact }) => exact !== own.exact && exact.startsWith(likeness));
+    const isParallel = first.ended < Infinity && [...this.#undecided].some((other) => fit(other, own) >= best && fit(other, own) < exactly);
     if (wasParallel || isParallel) throw this.#diverge(own);
-    if (first.ended < Infinity) this.#taken.add(first.name);
-    if (first.ended < Infinity && likeness === own.question) this.#reworded.set(own.question, own.shape);
+    if (first.ended < Infinity) this.#lent.push({ taker: own, owner: first.digests });
     this.#hasChanged = true;
     return first.name;
   }
 
-  /** open returns the recorded calls that this host has not made yet, and whose names begin like this. @param {string} start */
-  #open(start) {
-    return this.#recorded.filter(({ name, number }) => name.startsWith(start) && number > this.#scope.countOf(name));
+  /**
+   * checkLent throws if a request has the same right to an answer that another one has got, or more. Only their order could tell the
+   * two apart, and timers can reverse that. The requests of a loop differ only in their times, so for these it warns.
+   * @param {Digests} own
+   * @param {number} best how well it fits a call that is left
+   */
+  #checkLent(own, best) {
+    for (const { taker, owner } of this.#lent) {
+      const right = fit(taker, owner), likeness = fit(own, taker), isRival = best <= right && likeness >= right;
+      if (fit(own, owner) > right || (isRival && likeness < byAllButTimes)) throw this.#diverge(own);
+      if (isRival && likeness === byAllButTimes) {
+        warnOnce("several requests to a model differ only in their times, so a new host has given them the stored answers in their order. If that order can change, put each into a step with its own name");
+      }
+    }
   }
 
-  /** @param {Name} own */
+  /** candidates returns the calls that fit a request best, among those that this host has not made yet. @param {Digests} own */
+  #candidates(own) {
+    const open = this.#recorded.filter(({ name, digests, number }) => digests[0] === own[0] && number > this.#scope.countOf(name));
+    const best = open.reduce((most, { digests }) => Math.max(most, fit(own, digests)), 0);
+    return { best, calls: open.filter(({ digests }) => fit(own, digests) === best) };
+  }
+
+  /** @param {Digests} own */
   #diverge(own) {
-    const error = new RunlogError("steps_diverged", `Several calls of a model have the same last user message, and their requests have changed since an earlier host sent them. ` +
-      `This host cannot tell which answer belongs to ${this.#scope.prefix}${own.exact}. Put each call or branch into a step with its own name.`);
-    let root = this.#scope;
-    while (root.outer) root = root.outer.parent;
-    root.crash(error);
-    return error;
+    return failRun(this.#scope, "steps_diverged", "Several calls of a model have the same last user message, and their requests have changed since an earlier host sent them. " +
+      `This host cannot tell which answer belongs to ${this.#scope.prefix}${nameOf(own)}. Put each call or branch into a step with its own name.`);
   }
 }

@@ -1,16 +1,41 @@
 // Tools of libraries that know nothing of runlog. Not all of them tell a tool the id of its call.
 import { digest } from "../digest.js";
+import { pause } from "../pause.js";
 import { stepOptionsOf, workOf } from "../steps/arguments.js";
 import { StepInterrupted } from "../steps/errors.js";
 import { interruptedResult } from "../steps/events.js";
 import { callerOf } from "../steps/scope.js";
 import { warnOnce } from "../warnings.js";
+import { failRun } from "./failure.js";
 import { canonical, parsed } from "./format.js";
 
 /**
  * @typedef {import("../steps/scope.js").Scope} Scope
- * @typedef {{ id: string, name: string, args: unknown, answer: object, isSilent: boolean }} Expected a call whose tool has not begun
+ * @typedef {Object} Expected a call whose tool has not begun
+ * @property {string} id in the conversation
+ * @property {string} [sentId] the id that the library knows
+ * @property {string} name
+ * @property {unknown} args
+ * @property {{ at: number }} answer with the time at which the library has got it
+ * @property {boolean} isSilent
+ * @property {boolean} [isDoubtful] a tool that fitted it has taken the call of another answer
  */
+
+/** How long the tools of an answer have to begin, before the library gets another answer with an equal call. */
+const headStartMs = 3000;
+
+/** The names of all durable tools. Nothing waits for the calls of other tools. @type {Set<string>} */
+const durableNames = new Set();
+
+/** For each run, the ids of its calls without a result. The log would take another call with such an id for the same one. @type {WeakMap<object, Set<string>>} */
+const runs = new WeakMap();
+
+/** @param {object} steps */
+export function unansweredIn(steps) {
+  const ids = runs.get(steps) ?? new Set();
+  runs.set(steps, ids);
+  return ids;
+}
 
 /**
  * The calls of each scope, those of the newest answer first. Other scopes do not see them, because a new host skips finished steps, and
@@ -26,13 +51,19 @@ function callsOf(scope) {
 }
 
 /**
- * expectCalls takes the calls of an answer.
+ * expectCalls takes the calls of an answer, and resolves when the library may get that. The tools of parallel agents could not tell
+ * equal calls apart, so the earlier one must begin first.
  * @param {Scope} scope
- * @param {Required<import("./format.js").Call>[]} answer
+ * @param {ReturnType<typeof import("./answer.js").callsIn>} made
  * @param {boolean} isSilent whether the conversation lacks them
  */
-export function expectCalls(scope, answer, isSilent) {
-  callsOf(scope).expected.unshift(...answer.map(({ id, name, args }) => ({ id, name, args: parsed(args), answer, isSilent })));
+export async function expectCalls(scope, made, isSilent) {
+  const calls = callsOf(scope), answer = { at: 0 }, own = made.map((call) => ({ ...call, args: parsed(call.args), answer, isSilent }));
+  const isAhead = (/** @type {Expected} */ other) => durableNames.has(other.name) && performance.now() < other.answer.at + headStartMs
+    && own.some(({ name, args }) => name === other.name && canonical(args) === canonical(other.args));
+  while (calls.expected.some(isAhead) && !scope.isStopped) await pause(5);
+  answer.at = performance.now();
+  calls.expected.unshift(...own);
 }
 
 /**
@@ -52,11 +83,12 @@ export const isInTool = ({ prefix }) => /(^|\/)(tool|execute|call):/.test(prefix
 export const durableTool = (/** @type {string} */ name, /** @type {Function} */ fn, /** @type {any} */ options) => {
   workOf("durableTool", "a name", name, fn);
   stepOptionsOf("tool", options);
+  durableNames.add(name);
   return async (/** @type {any} */ args, /** @type {any[]} */ ...context) => {
     const caller = callerOf(), work = (/** @type {unknown} */ step) => fn(args, step, ...context);
     if (!caller) return work({ key: crypto.randomUUID(), attempt: 1, signal: new AbortController().signal });
     const runner = caller.scope.forUsers(), call = takeCall(caller, name, args, context.map(idIn).find((id) => typeof id === "string"));
-    if (call && !call.isSilent) return runner.tool(call.id, work, options);
+    if (call && !call.isSilent) return runner.tool(call.id, work, options).finally(() => unansweredIn(caller.steps).delete(call.id));
     return runner.step(`call:${call?.id ?? `${name}:${(await digest(canonical(args))).slice(0, 8)}`}`, work, options).catch(asToolResult);
   };
 };
@@ -76,15 +108,21 @@ function takeCall({ steps, scope }, name, args, id) {
   const calls = callsOf(scope);
   // The model can have been called in another step.
   const isElsewhere = id !== undefined && steps.hasCall(id) && !calls.begun.has(id) && !isInTool(scope);
-  const call = calls.expected.find((expected) => expected.id === id)
-    ?? (isElsewhere ? { id, isSilent: false } : closest(calls.expected.filter((expected) => expected.name === name), args));
+  const withId = calls.expected.filter(({ sentId }) => id !== undefined && sentId === id);
+  const fitting = withId.length > 1 ? withId.filter((expected) => expected.name === name) : withId;
+  /** @type {Pick<Expected, "id" | "isSilent" | "isDoubtful"> | undefined} */
+  const call = closest(fitting, args) ?? (isElsewhere ? { id, isSilent: false } : closest(calls.expected.filter((expected) => expected.name === name), args));
+  if (call?.isDoubtful) {
+    throw failRun(scope, "ambiguous_call", `Two answers of models have called ${name} with the same arguments, and the tools cannot tell the calls apart. Put each agent into a step with its own name.`);
+  }
   calls.expected = calls.expected.filter((expected) => expected !== call);
   if (call) calls.begun.add(call.id);
   return call;
 }
 
 /**
- * closest returns the call whose arguments agree best. The schema of a tool can add, drop and change members.
+ * closest returns the call whose arguments agree best. The schema of a tool can add, drop and change members. Among the calls of
+ * several answers it takes the newest. That is right if the library has dropped the others, so no tool may take these later.
  * @param {Expected[]} calls
  * @param {any} given
  */
@@ -92,8 +130,9 @@ function closest(calls, given) {
   const args = typeof given === "string" ? (parsed(given) ?? given) : given;
   const scores = calls.map((call) => (canonical(call.args) === canonical(args) ? Infinity : agreement(call.args, args)));
   const best = calls.filter((_, at) => scores[at] === Math.max(...scores));
-  if (best.some(({ answer }) => answer !== best[0].answer)) {
-    warnOnce(`two answers of models have called ${best[0].name} with the same arguments, so their tools can get each other's results on a new host. Pass { toolCallId } to the tool, or put each agent into a step.`, "a shared call");
+  for (const call of best.filter(({ answer }) => answer !== best[0].answer)) {
+    call.isDoubtful = true;
+    warnOnce(`two answers of models have called ${call.name} with the same arguments, and the tool has taken the newer call. If agents work in parallel, put each into a step`, "a shared call");
   }
   return best.at(0);
 }

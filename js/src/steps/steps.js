@@ -1,3 +1,4 @@
+import { readRejected } from "../attachments.js";
 import { Clock } from "../clock.js";
 import { RunlogError, hasCode } from "../error.js";
 import { readExport } from "../history.js";
@@ -131,6 +132,11 @@ export class Steps {
    */
   exported(format, maxChars) {
     return this.keep(() => readExport(this.#nodes, this.#hold, format, maxChars));
+  }
+
+  /** rejected returns the messages whose attachments a provider has rejected in an earlier run. @param {Array<Record<string, any>>} messages */
+  rejected(messages) {
+    return this.keep(() => readRejected(this.#nodes, this.#hold, messages));
   }
 
   /** Whether the cluster is known to hide step records from readers. An old one would show them. */

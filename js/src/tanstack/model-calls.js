@@ -1,3 +1,4 @@
+import { numberedCalls } from "../call-ids.js";
 import { digest } from "../digest.js";
 import { unlessAborted } from "../pause.js";
 import { iterate } from "../source.js";
@@ -118,7 +119,7 @@ export class ModelCalls {
     let unnamed = 0; // the calls without an id
     try {
       if (this.#steps.storesInstructions) await attempt.storeInstructions(options);
-      for await (const sent of untilAborted(adapter.chatStream(options), attempt.step.signal)) {
+      for await (const sent of untilAborted(adapter.chatStream({ ...options, messages: withNumberedCalls(options.messages) }), attempt.step.signal)) {
         let chunk = this.decided.has(sent.toolCallId) ? { ...sent, toolCallId: `${sent.toolCallId}-${suffix}` } : sent;
         if (/^TOOL_CALL_(START|ARGS|END)$/.test(sent.type) && !sent.toolCallId) {
           chunk = { ...sent, toolCallId: `call-${suffix}-${sent.type === "TOOL_CALL_START" ? ++unnamed : unnamed}` };
@@ -189,6 +190,15 @@ function keep(chunks, sent) {
   const { lengths = [last.delta.length] } = last;
   lengths.push(chunk.delta.length);
   chunks[chunks.length - 1] = { ...chunk, delta: last.delta + chunk.delta, lengths };
+}
+
+/** @param {any[]} messages */
+function withNumberedCalls(messages) {
+  const { ofCall, ofResult } = numberedCalls();
+  return messages.map((message) => {
+    if (message.toolCalls) return { ...message, toolCalls: message.toolCalls.map((/** @type {any} */ call) => ({ ...call, id: ofCall(call.id) })) };
+    return message.toolCallId ? { ...message, toolCallId: ofResult(message.toolCallId) } : message;
+  });
 }
 
 /**

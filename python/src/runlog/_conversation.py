@@ -8,7 +8,8 @@ NOT_ANSWERED = '{"status":"interrupted","reason":"not_answered"}'
 """What a model sees for a call that has no result in the log."""
 
 _KINDS = ("image", "audio", "video", "document")
-_LEFT_OUT = {"type": "text", "text": "[left out: an attachment that could not be read]"}
+LEFT_OUT = {"type": "text", "text": "[left out: an attachment that could not be read]"}
+"""What a model gets in the place of an attachment."""
 
 
 def without_untrusted(messages: list[Any]) -> list[Any]:
@@ -40,9 +41,9 @@ def with_notes(message: Json) -> Json:
 def noted(part: Json) -> Json:
     """Returns a content part, or a note if no model can read it."""
     try:
-        return part if part.get("type") == "text" or source_of(part) else _LEFT_OUT
+        return part if part.get("type") == "text" or source_of(part) else LEFT_OUT
     except ValueError:
-        return _LEFT_OUT
+        return LEFT_OUT
 
 
 def source_of(part: Json) -> tuple[str, Json]:

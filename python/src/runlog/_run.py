@@ -407,3 +407,6 @@ Agent = Callable[[Run[Any]], Awaitable[Any]]
 
 run_of_agent: ContextVar[Run[Any] | None] = ContextVar("runlog_run_of_agent", default=None)
 """The argument of the agent to which the caller belongs."""
+
+working_runs: set[Run[Any]] = set()
+"""The arguments of the agents that this process has called, and that have not ended."""

@@ -16,7 +16,7 @@ from langgraph.prebuilt import ToolNode, tools_condition
 from langgraph.types import interrupt
 
 from runlog.langgraph import durable_tools
-from stage import Stage, answer
+from stage import Stage, answer, question
 
 
 class Body(httpx.SyncByteStream, httpx.AsyncByteStream):
@@ -34,7 +34,7 @@ class Body(httpx.SyncByteStream, httpx.AsyncByteStream):
 
 
 class Provider:
-    """Each of `faults` spoils one stream. The question `Go` gets calls."""
+    """Each of `faults` spoils one stream. The question `Go` gets calls, and the text `BROKEN` gets the status 400."""
 
     def __init__(self, *faults: str) -> None:
         self.prompts: list[Any] = []
@@ -49,6 +49,8 @@ class Provider:
     def _respond(self, request: httpx.Request) -> httpx.Response:
         body = json.loads(request.content)
         self.prompts.append(body["messages"])
+        if b"BROKEN" in request.content:
+            return httpx.Response(400, json={"error": {"message": "not an image"}})
         number, names = len(self.prompts), ("pay", "look") if body["messages"][-1]["content"] == "Go" else ()
         calls = [
             {"index": at, "id": f"{name}{number}", "type": "function", "function": {"name": name, "arguments": "{}"}}
@@ -116,3 +118,14 @@ async def test_an_unreadable_attachment_fails_only_its_own_run(stage: Stage) -> 
     assert "cannot read" in str((await stage.turn(agent, unreadable, "failed")).error)
     await stage.turn(agent, "Then without it")
     assert "left out" in str(provider.prompts)
+
+
+async def test_a_rejected_attachment_fails_only_its_own_run(stage: Stage) -> None:
+    provider = Provider()
+    agent = runs(create_agent(provider.model()))
+    image = {"type": "image", "source": {"type": "data", "mimeType": "image/png", "value": "BROKEN"}}
+    await stage.turn(agent, question([image]), "failed")
+    for text in ("Then without it", "Thanks"):
+        await stage.turn(agent, text)
+    assert "left out" in str(provider.prompts[-1][0])
+    assert await stage.contents("user") == [[image], "Then without it", "Thanks"]

@@ -4,17 +4,18 @@ import asyncio
 import gzip
 import itertools
 import json
+import re
 import threading
 from typing import Any
 
 import httpx
 import openai
 import pytest
-from libraries import Providers
+from libraries import FORMATS, Providers
 
 import runlog
 from runlog.models import DurableTransport, durable_tool
-from stage import Stage, until
+from stage import Stage, question, until
 
 ECHO = {"text": "{system} {n}"}
 
@@ -136,7 +137,7 @@ async def test_a_host_does_not_guess(stage: Stage, providers: Providers, in_step
     async def agent(run: runlog.Run) -> Any:
         async def judge(number: int) -> str:
             async def ask(_: object) -> str:
-                return await model.say("Review", f"Judge {number} at {run.epoch}")
+                return await model.say("Review", f"Judge {number} on day {run.epoch}")
 
             return await (run.step(f"judge {number}", ask) if in_steps else ask(None))
 
@@ -149,12 +150,48 @@ async def test_a_host_does_not_guess(stage: Stage, providers: Providers, in_step
     assert len(model.requests()) == 2
 
 
-@pytest.mark.parametrize("before", [["Kind", "Harsh"], ["Kind"]])
-async def test_timers_can_reverse_two_changed_requests(stage: Stage, providers: Providers, before: list[str]) -> None:
+async def test_numbers_tell_requests_apart_in_spite_of_a_clock(stage: Stage, providers: Providers) -> None:
+    model = providers.model(ECHO)
+
+    async def agent(run: runlog.Run) -> Any:
+        if run.epoch == 1:
+            return [await model.say("Review", f"{number} at 2030-01-01T23:59:59.1Z") for number in "12"]
+        return await asyncio.gather(*(model.say("Review", f"{number} at 2030-01-02T00:00:07.5Z") for number in "21"))
+
+    await release_after(stage, agent, run_id := await stage.ask())
+    assert [text[0] for text in (await stage.take(agent, run_id)).result] == ["2", "1"]
+    assert len(model.requests()) == 2
+
+
+async def test_a_loop_with_a_clock_goes_by_its_order_and_says_so(
+    stage: Stage, providers: Providers, caplog: pytest.LogCaptureFixture
+) -> None:
     model = providers.model(ECHO)
 
     async def agent(run: runlog.Run) -> list[str]:
-        return [await model.say("Review", one) for one in (before if run.epoch == 1 else ["Very harsh", "Very kind"])]
+        return [await model.say("Check", f"{run.epoch}:0{minute}") for minute in "01"]
+
+    assert (await stage.twice(agent)).result == ["1:00 1", "1:01 2"]
+    assert "differ only in their times" in caplog.text
+
+
+@pytest.mark.parametrize(
+    ("before", "after"),
+    [
+        (["Kind", "Harsh"], ["Very harsh", "Very kind"]),
+        (["Kind"], ["Very harsh", "Very kind"]),
+        (["1 on day 7"], ["2 on day 8", "1 on day 8"]),
+        (["1 at 9:59"], ["2 at 10:05", "1 at 10:05"]),
+        (["1", "2"], ["page 2", "page 1"]),
+    ],
+)
+async def test_timers_can_reverse_two_changed_requests(
+    stage: Stage, providers: Providers, before: list[str], after: list[str]
+) -> None:
+    model = providers.model(ECHO)
+
+    async def agent(run: runlog.Run) -> list[str]:
+        return [await model.say("Review", one) for one in (before if run.epoch == 1 else after)]
 
     run_id = await stage.ask()
     await release_after(stage, agent, run_id)
@@ -208,6 +245,65 @@ async def test_a_new_host_sends_thinking_only_with_its_system_prompt(
     await release_after(stage, agent, run_id)
     await stage.take(agent, run_id)
     assert [json.dumps(request["body"]).count('"signature"') for request in model.requests()] == [0, signatures]
+
+
+async def test_a_signature_that_fits_into_an_append_only_once(stage: Stage, providers: Providers) -> None:
+    content = [{"type": "thinking", "thinking": "Hm", "signature": "S" * 1_200_000}, {"type": "text", "text": "Done"}]
+    provider = httpx.MockTransport(lambda _: httpx.Response(200, json={"type": "message", "content": content}))
+    http = providers.behind(lambda _: DurableTransport(provider)).http(httpx.AsyncClient)
+
+    async def agent(_: runlog.Run) -> bool:
+        answer = await http.post("http://127.0.0.1/messages", json={"model": "m", "messages": []})
+        return answer.json().get("content") == content
+
+    assert (await stage.twice(agent)).result is True
+
+
+@pytest.mark.parametrize("format", FORMATS)
+async def test_a_rejected_attachment_becomes_a_note_but_not_after_an_outage(
+    stage: Stage, providers: Providers, format: str
+) -> None:
+    model = providers.model(faults=[None, {"status": 503}, {"status": 400}], retry={"attempts": 1})
+    good, bad = ({"type": "data", "mimeType": "image/png", "value": value} for value in ("GOOD", "BAD-BAD"))
+    contents = [*([{"type": "image", "source": one}] for one in (good, bad)), "Try again", "Then without it", "Thanks"]
+    for at, content in enumerate(contents):
+        await stage.turn(model.agent(format), question(content), "failed" if at in (1, 2) else "completed")
+    found = [",".join(re.findall("GOOD|BAD(?=.BA)|left out", json.dumps(one["body"]))) for one in model.requests()]
+    assert found == ["GOOD", "GOOD,BAD", "GOOD,BAD", "GOOD,left out", "GOOD,left out"]
+
+
+@pytest.mark.parametrize("first_has_ended", [False, True])
+async def test_a_shared_queue_cannot_send_a_request_in_another_run(
+    stage: Stage, providers: Providers, first_has_ended: bool
+) -> None:
+    model, jobs, workers = providers.model({"text": "For {question}"}), asyncio.Queue[Any](), []
+    answered, may_end = asyncio.Event(), asyncio.Event()
+
+    async def work() -> None:
+        while True:
+            text, answer = await jobs.get()
+            answer.set_result(*await asyncio.gather(model.say(text), return_exceptions=True))
+
+    async def agent(run: runlog.Run) -> str:
+        workers[:] = workers or [asyncio.create_task(work())]
+        jobs.put_nowait((run.messages[0]["content"], answer := asyncio.get_running_loop().create_future()))
+        await answer
+        if not answered.is_set():
+            answered.set()
+            await may_end.wait()
+        return str(answer.result())
+
+    first = asyncio.create_task(stage.turn(agent, "Ann"))
+    await answered.wait()
+    if first_has_ended:
+        may_end.set()
+        await first
+    second = await stage.take(agent, await stage.ask("Bob", thread_id=f"{stage.thread_id}:bob"))
+    may_end.set()
+    await first
+    workers[0].cancel()
+    assert "a queue that runs share" in second.result
+    assert (await stage.contents("assistant"), len(model.requests())) == (["For Ann"], 1)
 
 
 async def release_after(stage: Stage, agent: Any, run_id: str) -> None:

@@ -15,7 +15,7 @@ from libraries import Providers, call
 import ledger
 import runlog
 from runlog.models import DurableTransport, durable_tool, tool_key
-from stage import INTERRUPTED, Stage
+from stage import INTERRUPTED, Stage, until
 
 
 @dataclasses.dataclass
@@ -135,6 +135,63 @@ async def test_a_provider_may_use_an_id_again(stage: Stage, providers: Providers
     model = providers.behind(lambda _: DurableTransport(httpx.MockTransport(provider)))
     await stage.twice(model.agent("openai", double, stream=False))
     assert await results_by_arguments(stage) == {f'{{"n":{n}}}': str(2 * n) for n in range(4)}
+
+
+async def test_parallel_agents_get_their_own_calls_among_equal_ones(stage: Stage, providers: Providers) -> None:
+    model = providers.model({"calls": [call("charge", euros=5)]})
+
+    async def agent(run: runlog.Run) -> dict[str, str]:
+        async def one(name: str) -> tuple[str, str]:
+            charge = durable_tool(name="charge")(lambda euros: name)
+            messages = [{"role": "user", "content": name}]
+            answer = await model.openai.chat.completions.create(model="m", messages=messages)
+            await until(lambda: sum("value" in record for record in stage.cluster.step_records(run.run_id)) == 2)
+            return answer.choices[0].message.tool_calls[0].id, await asyncio.to_thread(charge, 5)
+
+        return dict(await asyncio.gather(one("a"), one("b")))
+
+    results = (await stage.twice(agent)).result
+    assert {one["toolCallId"]: one["content"] for one in await stage.messages("tool")} == results
+    assert [*results.values()] == ["a", "b"]
+
+
+async def test_a_tool_does_not_guess_among_answers(
+    stage: Stage, providers: Providers, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr("runlog.models._matching.HEAD_START", 0)
+    model = providers.model({"calls": [call("charge", euros=5)]})
+
+    @durable_tool
+    async def charge(euros: int) -> None:
+        ledger.note("charge")
+
+    async def agent(_: runlog.Run) -> None:
+        await asyncio.gather(model.say("a"), model.say("b"))
+        await charge(5)
+        with pytest.raises(runlog.RunlogError):  # as a library does that tells the model
+            await charge(5)
+
+    assert (await stage.turn(agent, status="failed")).error.code == "ambiguous_call"
+    assert ledger.entries() == ["charge"]
+
+
+async def test_parallel_answers_may_have_one_id(stage: Stage, providers: Providers) -> None:
+    def provider(request: httpx.Request) -> httpx.Response:
+        function = {"name": "double", "arguments": json.loads(request.content)["messages"][-1]["content"]}
+        return httpx.Response(200, json={"choices": [{"message": {"tool_calls": [{"id": "0", "function": function}]}}]})
+
+    @durable_tool
+    async def double(n: int, tool_call_id: str) -> str:
+        return str(2 * n)
+
+    async def agent(_: runlog.Run) -> list[str]:
+        for arguments in ('{"n":1}', '{"n":2}'):
+            await model.say(arguments)
+        return [await double(2, "0"), await double(1, "0")]
+
+    model = providers.behind(lambda _: DurableTransport(httpx.MockTransport(provider)))
+    await stage.twice(agent)
+    assert await results_by_arguments(stage) == {'{"n":1}': "2", '{"n":2}': "4"}
 
 
 async def test_each_host_gets_the_exception(stage: Stage, providers: Providers) -> None:

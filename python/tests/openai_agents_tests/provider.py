@@ -26,6 +26,8 @@ class Say:
     searches: bool = False
     compacts: bool = False
     """The answer also has a compaction, and a commentary before its message."""
+    signature: int = 1
+    """How many times the signature of its reasoning has the nonce."""
     ids: tuple[str, ...] = ()
     """Those of the calls, in place of unique ones."""
 
@@ -38,6 +40,8 @@ class Provider:
     def __init__(self, reach: Callable[[str], Awaitable[None]]) -> None:
         """`reach` is called in the middle of each answer."""
         self.reuses_ids = False
+        self.rejects = ""
+        """A request with this text gets the status 400."""
         self.faults: list[str] = []
         """Each spoils one answer: it `ends` before its last event, its connection `breaks`, or the server `fails`."""
         self.prompts: list[Any] = []
@@ -65,6 +69,8 @@ class Provider:
         streams, _ = body.pop("stream", False), body.pop("stream_options", None)
         items = body.pop("input", None) or body.pop("messages")
         self.prompts.append(prompt := {**body, "input": items})
+        if self.rejects and self.rejects in json.dumps(items):
+            return httpx.Response(400, json={"error": {"message": "not an image"}})
         nonce, label = f"nonce{uuid.uuid4().hex}", hashlib.sha256(self.labelled(prompt).encode()).hexdigest()[:8]
         self.labels[nonce] = label
         say = self._scripts[body["model"]].get(_cue(items), f"{body['model']} answers NONCE")
@@ -106,7 +112,7 @@ def _response(model: str, nonce: str, say: Say, calls: list[Any]) -> tuple[Any, 
     message = {"type": "message", "id": f"msg_{nonce}", "role": "assistant", "status": say.status, "content": content}
     commentary = message | {"id": f"msg_0{nonce}", "phase": "commentary"}
     output = [
-        {"type": "reasoning", "id": f"rs_{nonce}", "summary": summary, "encrypted_content": nonce},
+        {"type": "reasoning", "id": f"rs_{nonce}", "summary": summary, "encrypted_content": nonce * say.signature},
         *[search | {"action": {"type": "search", "query": "news"}}] * say.searches,
         *([compaction, commentary, message | {"phase": "final_answer"}] if say.compacts else [message] * bool(text)),
         *({"type": "function_call", "id": f"fc_{n}{nonce}", **one} for n, one in enumerate(calls)),

@@ -6,13 +6,13 @@ from typing import Any
 import httpx
 import openai
 import pytest
-from agents import ModelSettings, RunConfig, Runner, handoff
+from agents import ModelSettings, RunConfig, RunContextWrapper, Runner, handoff
 from comparison import World
 from features import tool
 from provider import Say, call
 
 from runlog.openai_agents import _answer, invoke
-from stage import Stage, answer
+from stage import Stage, answer, question
 
 
 def inputs(world: World) -> list[Any]:
@@ -106,6 +106,44 @@ async def test_an_unreadable_attachment_fails_only_its_own_run(stage: Stage) -> 
     assert "cannot read" in str((await stage.turn(lambda run: invoke(run, desk), unreadable, "failed")).error)
     await stage.turn(lambda run: invoke(run, desk), "Then without it")
     assert "left out" in str(inputs(world))
+
+
+async def test_a_rejected_attachment_fails_only_its_own_run(stage: Stage) -> None:
+    world = World()
+    desk, world.provider.rejects = world.agent("desk"), "BROKEN"
+    image = {"type": "image", "source": {"type": "data", "mimeType": "image/png", "value": "BROKEN"}}
+    await stage.turn(lambda run: invoke(run, desk), question([image]), "failed")
+    for text in ("Then without it", "Thanks"):
+        await stage.turn(lambda run: invoke(run, desk), text)
+    assert "left out" in str(inputs(world)[-1])
+
+
+async def test_a_provider_may_use_the_id_of_a_call_again(stage: Stage) -> None:
+    if hasattr(RunContextWrapper(None), "_tool_invocations"):
+        pytest.skip("this version of the SDK refuses such ids")
+    world = World()
+    world.provider.reuses_ids = True
+    desk = world.agent("desk", {"Go": call("look")}, tools=[tool(world, "look")])
+    for text in ("Go", "Go", "Thanks"):
+        await stage.turn(lambda run: invoke(run, desk), text)
+    check_law(world)
+    assert [item["call_id"] for item in inputs(world)[-1] if "call_id" in item] == ["call_0"] * 2 + ["call_0--2"] * 2
+
+
+@pytest.mark.parametrize("text", ["Done", "long " * 60_000], ids=["in the layout", "in the record"])
+async def test_a_signature_that_fits_into_an_append_only_once(stage: Stage, text: str) -> None:
+    world = World()
+    desk = world.agent("desk", {"Go": Say(text, signature=30_000)})
+
+    async def agent(run: Any) -> bool:
+        signature = (await invoke(run, desk)).to_input_list()[1]["encrypted_content"]
+        await run.step("afterwards", lambda _: 1 / bool(run.retry_of))
+        return signature == next(iter(world.provider.labels)) * 30_000
+
+    failed = await stage.turn(agent, "Go", "failed")
+    assert (await stage.take(agent, await stage.log.retry(failed.run_id))).result is True
+    await stage.turn(lambda run: invoke(run, desk), "Thanks")
+    assert len(inputs(world)[1][1]["encrypted_content"]) == 37 * 30_000
 
 
 async def test_instructions_are_stored_once_for_each_agent(stage: Stage) -> None:

@@ -8,6 +8,7 @@ from collections.abc import Sequence
 
 from .._events import Json
 from ._entries import name_of, scope_of
+from ._shared_texts import with_texts
 
 _OUTCOME = ("value", "error", "interrupted", "notes", "context", "shape", "code")
 
@@ -106,8 +107,10 @@ def _calls_of(message: Json) -> list[str]:
 
 
 def with_content(stored: Json) -> Json:
-    """Returns a record that a node has brought from another run. That of a tool gets the content of its result."""
+    """Returns a record that a node has brought from another run. It gets what it has left to its events."""
     record: Json = stored["event"]
+    if "emitted" in record:
+        return record | {"value": with_texts(record["value"], stored["events"])}
     return record | {"content": stored["events"][-1]["content"]} if "result" in record else record
 
 

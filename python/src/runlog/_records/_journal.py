@@ -11,6 +11,7 @@ from .._holding._leases import Hold
 from ._earlier import Earlier, EarlierStep, with_content
 from ._entries import Timed, name_of, scope_of
 from ._failures import is_unstored
+from ._shared_texts import with_texts
 
 _STREAMS = {"TEXT_MESSAGE": "messageId", "REASONING_MESSAGE": "messageId", "TOOL_CALL": "toolCallId"}
 
@@ -177,7 +178,7 @@ async def read_journal(nodes: Nodes, hold: Hold) -> Journal:
     """Reads a run that this host has acquired, unless the answer to its claim says everything."""
     run_id, epoch, claim = hold.run_id, hold.epoch, hold.claim or {}
     journal = Journal(takeovers=epoch - 1)
-    contents: dict[int, str] = {}  # of the results of tools, by offset
+    events: dict[int, Json] = {}  # those to which a record can refer, by offset
     waits: list[int] = []  # the offsets at which hosts have released the run to wait
     last_event = math.inf
     if claim.get("tail") == 1 and claim.get("input") is not None:
@@ -186,10 +187,10 @@ async def read_journal(nodes: Nodes, hold: Hold) -> Journal:
         async for offset, event in read_events(nodes, run_id, 0, live=False):
             if event["type"] == "RUN_STARTED":
                 journal.started = event
-            elif event["type"] == "TOOL_CALL_RESULT":
-                contents[offset] = event["content"]
             elif event["type"] == "CUSTOM" and event.get("name") == "runlog.waiting":
                 waits.append(offset)
+            elif not event["type"].endswith("_CONTENT"):
+                events[offset] = event
             last_event = offset
             journal.note_event(event, offset)
             _note_open(journal.withdrawals, event)
@@ -218,8 +219,11 @@ async def read_journal(nodes: Nodes, hold: Hold) -> Journal:
         if "step" in record and not record.get("interrupted"):  # a host that dies in each step gets nowhere
             journal.takeovers, last_result = epoch - stored["epoch"], stored["offset"]
             journal.cut_offs = 0
-            if "result" in record and stored["offset"] - 1 in contents:
-                record["content"] = contents[stored["offset"] - 1]
+            before = [events.get(stored["offset"] - back, {}) for back in range(record.get("emitted", 1), 0, -1)]
+            if "emitted" in record:
+                record["value"] = with_texts(record["value"], before)
+            elif "result" in record and before[0].get("type") == "TOOL_CALL_RESULT":
+                record["content"] = before[0]["content"]
         elif record.get("released"):
             journal.takeovers -= 1
             journal.cut_offs += record.get("cutOff") is True

@@ -11,6 +11,7 @@ from .._errors import RunlogError
 from .._events import Json, result_event, to_text
 from .._records._failures import attempt_members, error_members, timeout_members, unstored_members
 from .._records._order import Order, let_code_run
+from .._records._shared_texts import shared
 from .._retry import Backoff
 from .._runtime._calling import attached, call, detached
 from .._step import Attempt, Step
@@ -157,7 +158,8 @@ class _FunctionTask(Task):
             record = attempt.record(result="text" if isinstance(value, str) else "json")
             events.append(result_event(call_id, text, attempt.result_metadata))
         record |= {"shape": shape} if shape else {}
-        return await self._storing(attempt, record | {"content": text}, self.execution.commit(events, record))
+        stored = record | shared(record["value"], events) if attempt.is_model_call else record
+        return await self._storing(attempt, record | {"content": text}, self.execution.commit(events, stored))
 
     async def _store_failure(self, attempt: Attempt, members: Json) -> Json:
         record = attempt.record(**members)

@@ -6,7 +6,7 @@ from typing import Any
 
 from langchain_core.messages import AIMessage, BaseMessage, HumanMessage, ToolMessage
 
-from .._conversation import NOT_ANSWERED, noted, readable, source_of, with_notes
+from .._conversation import LEFT_OUT, NOT_ANSWERED, noted, readable, source_of, with_notes
 from .._events import Json, to_text
 from ._messages import calls_in
 
@@ -24,12 +24,28 @@ def parts_of(content: Any, before: Any) -> str | list[Json]:
     if isinstance(content, str):
         return content
     parts: list[Json] = []
-    for block in content:
-        if isinstance(block, str) or block.get("type") == "text":
+    for at, block in enumerate(content):
+        if block == LEFT_OUT and isinstance(before, list) and len(before) == len(content):
+            parts.append(before[at])  # only the model gets the note
+        elif isinstance(block, str) or block.get("type") == "text":
             parts.append({"type": "text", "text": block if isinstance(block, str) else block["text"]})
         elif isinstance(before, list):
             parts += [part for part in before if _block(noted(part)) == block][:1]
     return parts
+
+
+def replacements(state: Sequence[Any], rejected: Collection[str]) -> list[HumanMessage]:
+    """Returns the messages of a state whose attachments a provider has rejected, with notes in the place of these."""
+    return [
+        message.model_copy(update={"content": [{**LEFT_OUT} if _is_attachment(one) else one for one in content]})
+        for message in state
+        if isinstance(message, HumanMessage) and message.id in rejected
+        if any(map(_is_attachment, content := message.content))
+    ]
+
+
+def _is_attachment(block: object) -> bool:
+    return isinstance(block, dict) and block.get("type") != "text"
 
 
 def unseen(conversation: Sequence[Json], given: Collection[str], run_ids: Collection[str]) -> list[Json]:

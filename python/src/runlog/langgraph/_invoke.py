@@ -16,6 +16,7 @@ from langgraph.pregel import Pregel
 from langgraph.types import Command, Interrupt
 from pydantic import BaseModel
 
+from .._attachments import read_rejected, without_attachments
 from .._cluster._reading import find_run
 from .._conversation import NOT_ANSWERED, without_untrusted
 from .._events import CANCELLED, INTERRUPTED, TIMED_OUT, Json, needs_metadata, result_event, with_metadata
@@ -28,7 +29,7 @@ from ._contexts import Contexts
 from ._display import ASIDE, Display
 from ._draining import Draining
 from ._earlier_calls import EarlierCalls
-from ._input import from_conversation, is_answer, owed_results, unseen, without_known, writer_of
+from ._input import from_conversation, is_answer, owed_results, replacements, unseen, without_known, writer_of
 from ._late import LateMessages
 from ._private import INTERRUPT, streaming_handler
 from ._reopening import Reopening
@@ -239,16 +240,17 @@ class _Invocation:
             old = (await self._values(newest)).get("messages", ()) if newest else ()
             owed = owed_results(old, conversation)
             lacking = {message["id"] for message in (*new, *([] if owed else await self._stopped(old)))}
+            rejected = await read_rejected(self._store.execution, conversation)
+            goes_by_ids = getattr(self._graph.channels.get("messages"), "operator", None) is add_messages
             if input is None:
-                input, messages = (
-                    {},
-                    from_conversation([one for one in conversation if one["id"] in lacking], conversation),
-                )
-            elif getattr(self._graph.channels.get("messages"), "operator", None) is add_messages:
+                accepted = without_attachments([one for one in conversation if one["id"] in lacking], rejected)
+                input, messages = {}, from_conversation(accepted, conversation)
+            elif goes_by_ids:
                 messages = without_known(input["messages"], conversation, old)
             else:
                 messages = input["messages"]
-            input = {**input, "messages": [*await self._shown(owed), *messages]}
+            replaced = replacements(old, rejected) if goes_by_ids else []
+            input = {**input, "messages": [*replaced, *await self._shown(owed), *messages]}
             await self._close_subgraphs({result.tool_call_id for result in owed})
         if self._store.state.effects:
             self._store.with_next.append(["effects", {}])

@@ -6,12 +6,14 @@ import re
 from collections.abc import Iterator
 from typing import Any, Literal, get_args
 
+from .._attachments import attachments_of, read_rejected
 from .._cluster._nodes import thread_path
+from .._conversation import LEFT_OUT
 from .._errors import RunlogError
 from .._events import Json
 from .._run import Run
 from ._thinking import EarlierThinking, is_as_signed, without_thinking
-from ._wire import texts_of
+from ._wire import objects_in, texts_of
 
 Format = Literal["openai", "responses", "anthropic", "gemini"]
 
@@ -29,10 +31,12 @@ async def history_for(
     - `anthropic`: `messages`, and `system` if the conversation has instructions.
     - `gemini`: `contents`, and a `config` with `system_instruction` if the conversation has instructions.
 
-    Each call of a tool has a result. With `max_chars`, the oldest messages are left out. The thinking of Anthropic is
-    left out if the messages before it differ from those that were sent. The transport drops it if the system prompt
-    or the tools have changed, except from requests that are signed for AWS. Set `thinking=False` if you change the
-    history.
+    Each call of a tool has a result. A note replaces an attachment that a provider has rejected in an earlier run.
+    With `max_chars`, the oldest messages are left out.
+
+    The thinking of Anthropic is left out if the messages before it differ from those that were sent. The transport
+    drops it if the system prompt or the tools have changed, except from requests that are signed for AWS. Set
+    `thinking=False` if you change the history.
     """
     if format not in get_args(Format):
         raise ValueError(f"the format of a history is one of {get_args(Format)}, not {format!r}")
@@ -45,6 +49,8 @@ async def history_for(
     if "offset" not in envelope:  # the node has ignored `at`, so a new host would get the run's own answers
         raise RunlogError("upgrade_pending", "history_for needs a newer version of runlog on the nodes")
     messages: list[Json] = envelope["messages"]
+    if rejected := await run._on_host(read_rejected(run._execution, run.messages)):
+        _leave_out(messages, run.messages, rejected)
     if format == "responses":
         return {"input": [item for message in messages for item in _items_of(message)]}
     if format == "gemini":
@@ -54,6 +60,24 @@ async def history_for(
     elif format == "anthropic":
         EarlierThinking.of(run._execution).expect(run.messages)
     return {"messages": messages} | ({"system": envelope["system"]} if envelope.get("system") else {})
+
+
+def _leave_out(exported: list[Json], conversation: list[Json], rejected: set[str]) -> None:
+    """An export has no ids, so this finds attachments by their content. One that the user has sent again stays."""
+    parts = [(one["id"] in rejected, _essence_of(part)) for one in conversation for part in attachments_of(one)]
+    unwanted = {essence for is_rejected, essence in parts if is_rejected and essence and (False, essence) not in parts}
+    for message in filter(attachments_of, exported):
+        message["content"] = [{**LEFT_OUT} if _essence_of(part) in unwanted else part for part in message["content"]]
+
+
+def _essence_of(part: Json) -> str:
+    """Returns the data, the URL or the id of an attachment of AG-UI, Anthropic or OpenAI, in one spelling."""
+    holders = objects_in([part.get(name) for name in ("source", "image_url", "file", "input_audio")])
+    found = (one[name] for one in holders for name in ("value", "data", "url", "file_data", "file_id") if name in one)
+    if (content := str(next(found, ""))).startswith(("http:", "https:")):
+        return content
+    # The export can change the last character of data that was cut off.
+    return re.sub(r"^data:[^,]*,|[^0-9A-Za-z]", "", content.rstrip("=")[:-1])
 
 
 def _items_of(message: Json) -> Iterator[Json]:

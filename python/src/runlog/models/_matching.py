@@ -1,15 +1,25 @@
 """Finds the call of a model for which a library runs a tool. Most libraries give a tool only its arguments."""
 
+import asyncio
 import json
+import time
 from collections import Counter
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from contextlib import suppress
 from typing import Any, NamedTuple
 
+from .._errors import RunlogError
 from .._values._annotations import to_json
 from .._warnings import warn_once
 from ._request import digest
 from ._scopes import Answer, Scopes
+from ._wire import Call
+
+HEAD_START = 3.0
+"""How many seconds the tools of an answer have to begin, before the library gets another one with an equal call."""
+
+durable_names: set[str] = set()
+"""The names of all durable tools. Nothing waits for the calls of other tools."""
 
 _ID = "tool_call_id"  # a parameter in LangChain, and an attribute of the context in OpenAI Agents and Pydantic AI
 
@@ -40,18 +50,34 @@ class Match(NamedTuple):
 
     answer: Answer
     call_id: str
-    distance: tuple[int, int]
+    distance: tuple[bool, bool, int, int]
+    """Whether the id differs, whether the name does, and how much the arguments do."""
+
+
+async def let_equal_calls_begin(scopes: Scopes, calls: Iterable[Call]) -> None:
+    """The tools of parallel agents could not tell equal calls apart. So the earlier one must begin first."""
+    own = [(call.name, _leaves(call.arguments)) for call in calls if call.name in durable_names]
+    while own and any(
+        scopes.is_free(answer.step_of(id)) and (call.name, _leaves(call.arguments)) in own
+        for answer in scopes.current().answers
+        if time.monotonic() < answer.given_at + HEAD_START
+        for id, call in answer.calls.items()
+    ):
+        await asyncio.sleep(0.005)
 
 
 def take_call(scopes: Scopes, use: Use) -> Match | None:
-    """Returns the open call with the most similar arguments. Among equal ones, it is the first of the newest answer."""
+    """Returns the open call with the most similar arguments. Among equal ones, it is the first of the newest answer.
+
+    That is right if the library has dropped the other answers. It raises `ambiguous_call` if one of them is used later.
+    """
     answers = [answer for scope in scopes.enclosing() for answer in scope.answers]
     given = _leaves(use.arguments)
     matches = [
-        Match(answer, id, (-1, 0) if id == use.call_id else _distance(_leaves(call.arguments), given))
+        Match(answer, id, (not has_id, call.name != use.name, *_distance(_leaves(call.arguments), given)))
         for answer in answers
         for id, call in answer.calls.items()
-        if id == use.call_id or call.name == use.name
+        if (has_id := use.call_id is not None and use.call_id == answer.sent_ids[id]) or call.name == use.name
     ]
     free = [match for match in matches if scopes.is_free(match.answer.step_of(match.call_id))]
     if not free:
@@ -60,12 +86,31 @@ def take_call(scopes: Scopes, use: Use) -> Match | None:
         return None
     best = min(free, key=lambda match: match.distance)
     ties = (match for match in matches if match.answer is best.answer and match.distance == best.distance)
-    is_guess = best.distance[0] > 0 and len({best.answer.calls[match.call_id].arguments for match in ties}) > 1
+    is_guess = best.distance[2] > 0 and len({best.answer.calls[match.call_id].arguments for match in ties}) > 1
     if is_guess and not use.has_order:
         warn_once("the arguments of the tool %s fit several calls of the model. So the calls get no result", use.name)
         return None
+    _check_other_answers(scopes, best, free, use.name)
     scopes.take(best.answer.step_of(best.call_id))
     return best
+
+
+def _check_other_answers(scopes: Scopes, best: Match, free: list[Match], name: str) -> None:
+    if best.call_id in best.answer.doubtful:
+        raise RunlogError(
+            "ambiguous_call",
+            f"Two answers of models have called {name} with the same arguments, and the tools cannot tell the calls "
+            "apart. Put each agent into its own step with run.step.",
+        )
+    siblings = next(scope.answers for scope in scopes.enclosing() if best.answer in scope.answers)
+    for match in free:
+        if match.distance == best.distance and match.answer is not best.answer and match.answer in siblings:
+            match.answer.doubtful.add(match.call_id)
+            warn_once(
+                "two answers of models have called %s with the same arguments, and the tool has taken the newer call. "
+                "If agents work in parallel, put each into its own step",
+                name,
+            )
 
 
 def _distance(wanted: Counter[tuple[str, str]], given: Counter[tuple[str, str]]) -> tuple[int, int]:

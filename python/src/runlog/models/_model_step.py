@@ -18,6 +18,7 @@ from ._anthropic import Anthropic
 from ._caller import run_of_caller
 from ._display import Display
 from ._failures import Reply
+from ._matching import let_equal_calls_begin
 from ._request import ModelRequest
 from ._scopes import Answer, Scopes
 from ._thinking import EarlierThinking, setup_of
@@ -56,17 +57,21 @@ Send = Callable[[Exchange], Awaitable[Json]]
 
 
 def run_for_request() -> Run | None:
-    """Returns the run in which the caller's request becomes a step, or None if it passes through."""
+    """Returns the run to which the caller's request belongs, or None if it passes through."""
     if not (run := run_of_caller()):
         return None
-    execution, context = run._execution, context_of_caller()
-    if isinstance(execution.progress.refusal(None), RunlogError) and not execution.scopes.agent_has_raised:
-        return None  # a task has outlived its agent
+    context = context_of_caller()
     if current_framework in context or any(
-        one.is_model_call for one in context.run(list, execution.scopes.enclosing())
+        one.is_model_call for one in context.run(list, run._execution.scopes.enclosing())
     ):
         return None  # an adapter or another transport stores the answer, and counts its tokens
     return run
+
+
+def has_outlived(run: Run) -> bool:
+    """Returns whether the caller is a task whose agent has returned. Its requests pass through."""
+    execution = run._execution
+    return isinstance(execution.progress.refusal(None), RunlogError) and not execution.scopes.agent_has_raised
 
 
 def refuse_outside_steps(run: Run) -> None:
@@ -108,7 +113,9 @@ async def answer(execution: Execution, request: ModelRequest, settings: Settings
         EarlierThinking.of(execution).expect_stale(stored)
     if calls := {str(call.id): call for call in calls_in(request, stored)}:
         scopes.call_ids.update(calls)
-        scope.answers.insert(0, Answer(calls, is_silent))
+        await let_equal_calls_begin(scopes, calls.values())
+        sent = calls_in(request, stored | {"callIds": None}) if "callIds" in stored else calls.values()
+        scope.answers.insert(0, Answer(calls, is_silent, {id: call.id for id, call in zip(calls, sent, strict=True)}))
     return reply_of(request, stored)
 
 

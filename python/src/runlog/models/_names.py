@@ -1,8 +1,9 @@
 """Names the step of a request, so that a new host finds its answer.
 
 The order of requests cannot do that, because libraries send parallel requests in no fixed order. The whole request
-cannot do it alone, because a prompt can contain the time, and a deploy changes it. So a name has three digests:
-`model:TURN:SHAPE:WHOLE`. A request that has changed takes the name of the recorded step that fits best.
+cannot do it alone, because a prompt can contain the time, and a deploy changes it. So a name has several digests:
+`model:TURN:SHAPE:TIMELESS:WHOLE`. A request without times has the last one only once. A request that has changed takes
+the name of the recorded step that fits best.
 """
 
 import asyncio
@@ -15,13 +16,15 @@ from typing import NamedTuple
 
 from .._errors import RunlogError
 from .._records._entries import Entry
+from .._warnings import warn_once
 from ._request import Digests
 
 PATIENCE = 1.0
 """How many seconds a changed request leaves to its siblings, which may fit better."""
 
 _MOMENT = 0.02  # the same, when it is known that requests change in this way
-_NAME = re.compile(r"model:(\w{8}):(\w{8}):(\w{8})#\d+")
+_NAME = re.compile(r"model:(\w{8}):(\w{8}):(\w{8})(?::(\w{8}))?#\d+")
+_ALL_BUT_TIMES = 3  # a result of `_fit`
 
 
 class _Recorded(NamedTuple):
@@ -37,26 +40,39 @@ class Names:
     def __init__(self, entries: Sequence[Entry]) -> None:
         ends = {entry.name: at for at, entry in enumerate(entries) if entry.kind != "call"}
         self._open = [  # this host has not called them yet
-            _Recorded(Digests(*found.groups()), at, ends.get(entry.name, math.inf))
+            _Recorded(Digests(*found.groups(found[3])), at, ends.get(entry.name, math.inf))
             for at, entry in enumerate(entries)
             if entry.kind == "call" and (found := _NAME.fullmatch(entry.name.rpartition("/")[2]))
         ]
         self._waiting = Counter[Digests]()
-        self._lent: dict[Digests, Digests] = {}  # the request that has got the name of another one
+        self._lent: list[tuple[Digests, Digests]] = []  # a recorded request, and the changed one that has its answer
 
     async def name_for(self, request: Digests) -> str:
         """The caller must begin its step at once. It raises `steps_diverged` where it would have to guess."""
         if not any(step.digests == request for step in self._open):
-            if any(_fit(request, owner) > _fit(other, owner) for owner, other in self._lent.items()):
-                raise _ambiguous()
             await self._let_siblings_choose(request)
-        candidates = self._candidates(request)
-        is_unknown = not candidates or _fit(request, candidates[0].digests) == 1
-        if is_unknown and any(_fit(other, owner) == _fit(other, request) == 1 for owner, other in self._lent.items()):
-            raise _ambiguous()  # only their order could tell the two apart, and timers can reverse that
-        if candidates:
+            self._check_lent(request)
+        if candidates := self._candidates(request):
             request = self._take(request, candidates)
-        return "model:" + ":".join(request)
+        return "model:" + ":".join(request[:3] if request.timeless == request.whole else request)
+
+    def _check_lent(self, request: Digests) -> None:
+        """Raises if a request has the same right to an answer that another one has got, or more.
+
+        Only their order could tell the two apart, and timers can reverse that. The requests of a loop differ only in
+        their times, so for these it warns.
+        """
+        best = max((_fit(request, step.digests) for step in self._candidates(request)), default=0)
+        for owner, taker in self._lent:
+            right, likeness = _fit(taker, owner), _fit(request, taker)
+            is_rival = best <= right <= likeness
+            if _fit(request, owner) > right or (is_rival and likeness < _ALL_BUT_TIMES):
+                raise _ambiguous()
+            if is_rival and likeness == _ALL_BUT_TIMES:
+                warn_once(
+                    "several requests to a model differ only in their times, so a new host has given them the stored "
+                    "answers in their order. If that order can change, put each into its own step"
+                )
 
     async def _let_siblings_choose(self, request: Digests) -> None:
         self._waiting[request] += 1
@@ -64,7 +80,7 @@ class Names:
         try:
             while candidates := self._candidates(request):
                 fit = _fit(request, candidates[0].digests)
-                is_usual = any(_fit(other, owner) <= fit for owner, other in self._lent.items())
+                is_usual = any(_fit(other, owner) <= fit for owner, other in self._lent)
                 if time.monotonic() - began >= (_MOMENT if is_usual else PATIENCE):
                     return
                 await asyncio.sleep(_MOMENT)
@@ -88,7 +104,7 @@ class Names:
             rivals = (other for other in self._waiting if other != request)
             if was_parallel or any(first in self._candidates(other) for other in rivals):
                 raise _ambiguous()
-            self._lent[first.digests] = request
+            self._lent.append((first.digests, request))
         self._open.remove(first)
         return first.digests
 

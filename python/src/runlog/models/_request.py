@@ -30,6 +30,10 @@ _SECRET_NAME = re.compile("auth|key|token|secret|cookie|sig", re.IGNORECASE)
 _SHORTEST_SECRET = 8
 _UUID = r"[0-9A-Fa-f]{8}(?:-[0-9A-Fa-f]{4}){3}-[0-9A-Fa-f]{12}"  # its parts need not have a digit
 _WORD_WITH_DIGIT = re.compile(rf"{_UUID}|(?<![0-9A-Za-z])[A-Za-z]*[0-9][0-9A-Za-z]*")
+# A time of day, also with its ISO date, or the seconds or milliseconds since 1970.
+_TIME = re.compile(
+    r"\d{4}-\d\d-\d\d[T ](?=\d\d:)|\d\d?(?::\d\d){1,2}(?:\.\d+)?|(?<![\d.])[12]\d{9}(?:\d{3})?(?:\.\d+)?(?!\d)"
+)
 
 
 class Digests(NamedTuple):
@@ -38,7 +42,9 @@ class Digests(NamedTuple):
     turn: str
     """Of the place in the conversation. It is the same on each host."""
     shape: str
-    """Of the request without the words that have a digit, such as times and ids."""
+    """Of the request without the words that have a digit, such as dates and ids."""
+    timeless: str
+    """Of the request without its times."""
     whole: str
 
 
@@ -53,8 +59,9 @@ class ModelRequest:
         self.wants_array = url.path.endswith(":streamGenerateContent") and url.params.get("alt") != "sse"
         """Whether the frames of a stream are a JSON array, and no events."""
         self._secrets = sorted(secrets, key=len, reverse=True)
-        shape = _WORD_WITH_DIGIT.sub("", self.text)
-        self.digests = Digests(digest(json.dumps(wire(body, Display()).turn())), digest(shape), digest(self.text))
+        self.turn = wire(body, Display()).turn()
+        forms = json.dumps(self.turn), _WORD_WITH_DIGIT.sub("", self.text), _TIME.sub("", self.text), self.text
+        self.digests = Digests(*map(digest, forms))
 
     def without_secrets(self, text: str) -> str:
         """Errors can quote a key."""

@@ -1,5 +1,6 @@
 """What model steps and tools share in one run. A scope is the agent, or one attempt at a step."""
 
+import time
 import weakref
 from collections.abc import Iterator
 from dataclasses import dataclass, field
@@ -12,13 +13,19 @@ from ._names import Names
 from ._wire import Call
 
 
-@dataclass
+@dataclass(eq=False)
 class Answer:
     """The calls of one answer of a model."""
 
     calls: dict[str, Call]
     is_silent: bool
     """Whether the conversation lacks them."""
+    sent_ids: dict[str, str | None]
+    """The ids that the library knows, by those of the log."""
+    doubtful: set[str] = field(default_factory=set)
+    """The calls that have fitted a tool which has taken the call of another answer."""
+    given_at: float = field(default_factory=time.monotonic)
+    """When the library has got it."""
 
     def step_of(self, call_id: str) -> str:
         """Returns the name of the step that runs the tool for a call."""

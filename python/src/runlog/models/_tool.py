@@ -9,7 +9,7 @@ from collections.abc import Awaitable, Callable
 from datetime import timedelta
 from typing import Any, TypeVar, overload
 
-from .._errors import StepFailed
+from .._errors import RunlogError, StepFailed
 from .._retry import Backoff, Retry
 from .._runtime._calling import call, in_loop
 from .._runtime._threads import context_of_caller
@@ -19,7 +19,7 @@ from .._steps._function_task import Options, perform
 from .._steps._scopes import escape
 from .._times import timeout_of
 from ._caller import run_of_caller, wait_for
-from ._matching import Use, take_call
+from ._matching import Use, durable_names, take_call
 from ._scopes import Scopes
 
 F = TypeVar("F", bound=Callable[..., Any])
@@ -53,6 +53,9 @@ def durable_tool(
     The function keeps its signature. Put this decorator below that of your library. `name` is the name that the model
     knows, by default that of the function. The other options are those of `Run.tool`.
 
+    If parallel answers have equal calls, the later answer waits up to 3 s for the tool of the earlier one to begin. If
+    the tools still cannot tell the calls apart, the run fails with `ambiguous_call`.
+
     Each host gets the function's result or exception. Outside a run, the function is only called. Inside a run, a
     function that is not async must be called in a thread.
     """
@@ -77,6 +80,7 @@ def _decorated(fn: Any, name: str | None, options: Options) -> Any:
     if not (name := name or getattr(fn, "__name__", None)):
         raise TypeError("durable_tool needs the option `name` for a function without one")
     tool = _Tool(fn, name, options)
+    durable_names.add(name)
 
     @functools.wraps(fn)
     async def asynchronous(*arguments: Any, **named: Any) -> Any:
@@ -115,7 +119,10 @@ class _Tool:
         async def function(step: Step) -> Any:
             return await work(step)
 
-        match = take_call(Scopes.of(execution), use)
+        try:
+            match = take_call(Scopes.of(execution), use)
+        except RunlogError as error:
+            raise execution.fail(error) from None
         name = match.answer.step_of(match.call_id) if match else escape(use.own_step)
         call_id = match.call_id if match and not match.answer.is_silent else None
         try:

@@ -19,7 +19,8 @@ from .._runtime._threads import in_thread
 from .._times import timeout_of
 from ._caller import wait_for
 from ._failures import ModelError, Reply, reply_to, unanswered
-from ._model_step import Exchange, Settings, answer, refuse_outside_steps, run_for_request
+from ._model_step import Exchange, Settings, answer, has_outlived, refuse_outside_steps, run_for_request
+from ._owner import check_owner
 from ._request import ModelRequest, is_unread, may_ask_model, model_request
 from ._thinking import EarlierThinking
 
@@ -175,7 +176,11 @@ def _read(run: Run[Any], request: Any, content: bytes) -> tuple[Any, ModelReques
     http = _package_of(request)
     if encoding := request.headers.get("content-encoding"):
         content = http.Response(200, headers={"content-encoding": encoding}, content=content).content
-    if not (asked := model_request(request, content)):
+    if asked := model_request(request, content):
+        check_owner(run, asked.turn)
+    if has_outlived(run):
+        return request, None
+    if not asked:
         if is_unread(request, content):
             refuse_outside_steps(run)
         return request, None

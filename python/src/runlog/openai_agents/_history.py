@@ -2,7 +2,7 @@
 
 import json
 import re
-from collections import defaultdict
+from collections import Counter, defaultdict
 from collections.abc import Iterator, Mapping
 from typing import Any
 
@@ -30,6 +30,23 @@ def after_call(messages: list[Json], call_id: str) -> list[Json]:
 
 def _sent(call_id: str) -> str:
     return re.sub(r"(--r?\d+)+$", "", call_id)
+
+
+def with_numbered_calls(items: list[Any]) -> list[Any]:
+    """Returns a prompt in which the ids of calls depend on nothing but the items before them.
+
+    Some providers use an id again. The transcript then adds something to it, but the SDK of the same run does not. So a
+    later prompt would not begin with the earlier one. The SDK would also keep only the last result with such an id.
+    """
+    uses, newest, numbered = Counter[str](), dict[str, str](), list[Any]()
+    for item in items:
+        kind, id = item.get("type"), item.get("call_id")
+        if kind == "function_call":
+            uses[sent := _sent(id)] += 1
+            newest[id] = f"{sent}--{uses[sent]}" if uses[sent] > 1 else sent
+        is_of_call = kind in ("function_call", "function_call_output") and id in newest
+        numbered.append(item | {"call_id": newest[id]} if is_of_call else item)
+    return numbered
 
 
 def input_items(

@@ -10,6 +10,7 @@ from agents import Agent, FunctionTool, RunConfig, RunContextWrapper, Runner, Ru
 from agents.run import CallModelData
 from pydantic_core import to_jsonable_python
 
+from .._attachments import read_rejected, without_attachments
 from .._conversation import without_untrusted
 from .._events import needs_metadata
 from .._options import check_names, flag_of
@@ -22,7 +23,7 @@ from ._agents import Copies, config_of, original_of
 from ._approvals import Approvals
 from ._discovery import team_of
 from ._display import Display
-from ._history import after_call, input_items, last_handoff
+from ._history import after_call, input_items, last_handoff, with_numbered_calls
 from ._inner import watch_runner
 from ._invocation import Caller, Invocation, current_caller
 from ._late import LateMessages
@@ -77,7 +78,8 @@ async def invoke(
 
     async def history() -> list[Any]:
         with_ids = config.reasoning_item_id_policy != "omit"
-        return input_items(messages, await stored_items(run._execution, messages), reasoning_ids=with_ids)
+        accepted = without_attachments(messages, await read_rejected(run._execution, messages))
+        return input_items(accepted, await stored_items(run._execution, messages), reasoning_ids=with_ids)
 
     input = options.pop("input") if "input" in options else await history()
     if isinstance(input, list) and not allow_untrusted_instructions:  # the host can pass `run.messages` on
@@ -143,7 +145,7 @@ def _preparing_input(config: RunConfig, display: Display, late: LateMessages) ->
     async def prepare(data: CallModelData[Any]) -> Any:
         display.note_model_call()
         await display.show_results(data.model_data.input)
-        data.model_data.input = await late.into(data.model_data.input, data.context)
+        data.model_data.input = with_numbered_calls(await late.into(data.model_data.input, data.context))
         result = given(data) if given else data.model_data
         return await result if inspect.isawaitable(result) else result
 

@@ -10,8 +10,10 @@ import asyncio
 from collections.abc import Iterator, Mapping
 from typing import Any
 
-from .._cluster._reading import members_of, read_step_records
+from .._cluster._nodes import Nodes
+from .._cluster._reading import members_of, read_events, read_step_records
 from .._events import Json, to_bytes
+from .._records._earlier import with_content
 from .._steps._execution import Execution
 
 METADATA = "openai-agents"
@@ -102,13 +104,25 @@ async def stored_items(execution: Execution, messages: list[Json]) -> dict[str, 
     await execution.read_branch_runs()
     runs = [run_id for run_id in execution.branch["runIds"] if run_id in named]
     items: dict[str, Json] = {}
-    for records in await asyncio.gather(*(read_step_records(nodes, one, thread_id, answers=False) for one in runs)):
-        for record in (*(stored["event"] for stored in records.retried), *map(members_of, records.own)):
+    for records in await asyncio.gather(*(_read_records(nodes, one, thread_id) for one in runs)):
+        for record in records:
             if record.get("step", "").rpartition("/")[2].startswith("model#"):
                 match record.get("value"):
                     case {"model": _, "output": list(output)}:
                         items |= {item["id"]: item for item in output if item.get("id")}
     return items
+
+
+async def _read_records(nodes: Nodes, run_id: str, thread_id: str) -> list[Json]:
+    """Returns the records of a run and of those that it retries, with the texts that they have left to their events."""
+    read = await read_step_records(nodes, run_id, thread_id, answers=False)
+    records = [*map(with_content, read.retried)]
+    for stored in read.own:
+        if count := (record := members_of(stored)).get("emitted"):
+            events = [event async for _, event in read_events(nodes, run_id, stored["offset"] - count, live=False)]
+            record = with_content({"event": record, "events": events})
+        records.append(record)
+    return records
 
 
 def items_of(message: Json, reasoning: list[Json], stored: Mapping[str, Json]) -> list[Json] | None:
