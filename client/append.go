@@ -16,7 +16,8 @@ import (
 type Appended struct {
 	FirstOffset event.Offset `json:"firstOffset"`
 	Tail        event.Offset `json:"tail"`
-	// Duplicate is true if an earlier request wrote these events. The offsets are those of that write.
+	// Duplicate is true if an earlier request wrote these events. The offsets are those of that write. If they are no
+	// longer known, FirstOffset is 0, and Tail is the current tail.
 	Duplicate       bool   `json:"duplicate"`
 	CancelRequested bool   `json:"cancelRequested"`
 	ExpiresInMs     *int64 `json:"expiresInMs"` // remaining time of the lease

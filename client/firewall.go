@@ -2,15 +2,17 @@ package client
 
 import (
 	"cmp"
+	"context"
+	"crypto/sha256"
+	"errors"
 	"fmt"
-	"net/http"
 	"sync"
 	"time"
 
 	"github.com/runlog/runlog/event"
 )
 
-// blockedAfter is for how long a write gets pages with 4xx, while runlog answers other requests, until it counts as rejected.
+// blockedAfter is for how long a write gets pages, while runlog answers other requests, until it counts as rejected.
 // A firewall then objects to its content.
 const blockedAfter = time.Minute
 
@@ -38,44 +40,144 @@ func (s *series) isLong() bool {
 	return time.Since(s.last) < blockedAfter/2 && time.Since(s.since) >= blockedAfter
 }
 
-// blockades has the pages that the writes of a handle have got in a row, by the body of the request.
+// blockades has what a handle knows about its writes that have got no answer from runlog yet, by the hash of their body.
 type blockades struct {
-	mu    sync.Mutex
-	pages map[string]*series
+	mu     sync.Mutex
+	writes map[[sha256.Size]byte]blockade
 }
 
-// judge notes how a call with this body has ended. It returns err, or a refusal if a firewall blocks the body.
-func (bs *blockades) judge(s *servers, err error, body func() []byte) error {
-	bs.mu.Lock()
-	defer bs.mu.Unlock()
-	p := foreign(err)
-	if p == nil || p.Status/100 != 4 || p.Status == http.StatusRequestTimeout || p.Status == http.StatusTooManyRequests {
-		if len(bs.pages) > 0 {
-			delete(bs.pages, string(body()))
+type blockade struct {
+	pages   *series // those in a row. It is nil if the last call has ended in another way
+	status  int     // of the last page
+	unknown bool    // an attempt may have been carried out
+}
+
+// guardedWrite is a write that a proxy may reject. A proxy knows nothing about earlier attempts, so only a node can say
+// whether the write was carried out.
+type guardedWrite struct {
+	body func() []byte
+	send func() error
+	// lookUp asks a node about the write without sending its content. It returns the rejection if nothing was written.
+	lookUp func(rejection error) error
+}
+
+// send makes a write. If a proxy rejects it for good, the error is a refusal only if nothing was written.
+func (bs *blockades) send(s *servers, w guardedWrite) error {
+	b := bs.find(w.body)
+	rejection := blocked{status: b.status}
+	if b.pages == nil || !b.pages.isLong() || !s.served.isLong() {
+		err := w.send()
+		limit, isOver := errors.AsType[overLimit](err)
+		if b = bs.note(w.body, b, err); !isOver {
+			return err
 		}
-		return err
+		rejection = blocked{status: limit.Status, page: limit.Problem}
 	}
-	if bs.pages == nil {
-		bs.pages = map[string]*series{}
+	err := w.lookUp(rejection)
+	switch {
+	case err == nil || errors.As(err, new(blocked)):
+	case !b.unknown && isLasting(foreign(err)): // the proxy blocks the whole route
+		err = rejection
+	default: // %v, so that errors.As does not find the rejection
+		err = fmt.Errorf("%v: %w: %w", rejection, ErrOutcomeUnknown, err)
 	}
-	key := string(body())
-	pages := cmp.Or(bs.pages[key], new(series))
-	pages.extend()
-	if pages.isLong() && s.served.isLong() {
-		delete(bs.pages, key)
-		return blocked{p.Status}
-	}
-	bs.pages[key] = pages
+	bs.note(w.body, b, err)
 	return err
 }
 
-// blocked is the refusal of a firewall. It counts as a limit of the proxy.
-type blocked struct{ status int }
+func (bs *blockades) find(body func() []byte) blockade {
+	bs.mu.Lock()
+	defer bs.mu.Unlock()
+	if len(bs.writes) == 0 {
+		return blockade{}
+	}
+	return bs.writes[sha256.Sum256(body())]
+}
+
+// note adds the end of a call to what was known about its write.
+func (bs *blockades) note(body func() []byte, b blockade, err error) blockade {
+	b.unknown = err != nil && !refused(err) && (b.unknown || errors.Is(err, ErrOutcomeUnknown))
+	if p := foreign(err); isLasting(p) && !refused(err) {
+		b.pages, b.status = cmp.Or(b.pages, new(series)), p.Status
+		b.pages.extend()
+	} else {
+		b.pages = nil
+	}
+	bs.mu.Lock()
+	defer bs.mu.Unlock()
+	switch {
+	case b.unknown || b.pages != nil:
+		if bs.writes == nil {
+			bs.writes = map[[sha256.Size]byte]blockade{}
+		}
+		bs.writes[sha256.Sum256(body())] = b
+	case len(bs.writes) > 0:
+		delete(bs.writes, sha256.Sum256(body()))
+	}
+	return b
+}
+
+// lookUpAppend sends other events with the producer number of a batch. A node checks that number before the expected
+// offset. If an attempt arrives even later, the next append is refused with [event.ErrProducerConflict].
+func lookUpAppend(ctx context.Context, c *Client, b event.Batch, rejection error) (Appended, error) {
+	noTail := event.Offset(1<<53 - 1) // no run has this tail, so nothing is written
+	b.Expect, b.Events = &noTail, []event.Event{{Raw: []byte(`{"type":"CUSTOM","name":"runlog.probe","value":null}`)}}
+	done, err := c.Append(ctx, b)
+	if errors.Is(err, event.ErrOffsetConflict) || errors.Is(err, event.ErrRunEnded) {
+		return Appended{}, fmt.Errorf("append to run %s: %w", b.Run, rejection)
+	}
+	if !errors.Is(err, event.ErrProducerConflict) {
+		return done, err
+	}
+	b.Producer = nil
+	_, err = c.Append(ctx, b)
+	if conflict, ok := errors.AsType[*event.OffsetConflict](err); ok {
+		return Appended{Tail: conflict.Tail, Duplicate: true}, nil
+	}
+	if ended, ok := errors.AsType[*event.RunEnded](err); ok {
+		return Appended{Tail: ended.TerminalOffset + 1, Duplicate: true}, nil
+	}
+	return Appended{}, fmt.Errorf("the events are stored, but their tail is unknown: %v", err) // %v, because err is not about them
+}
+
+// lookUpCalls sends calls with an input that a node rejects. So it creates no child, and answers with those that exist.
+func lookUpCalls(ctx context.Context, h *Handle, calls []NewCall, rejection error) ([]event.Call, error) {
+	probes := make([]NewCall, len(calls))
+	for i := range calls {
+		probes[i] = NewCall{Key: calls[i].Key, Input: []byte("false")}
+	}
+	states, err := sendCalls(ctx, h, probes)
+	if err != nil {
+		return nil, err
+	}
+	missing := 0
+	for i, c := range states {
+		if c.Ended && c.EndedAt == 0 {
+			states[i].Error = event.CodeTooLarge + ": " + rejection.Error()
+			missing++
+		}
+	}
+	if missing == len(states) {
+		return nil, rejection
+	}
+	return states, nil
+}
+
+// blocked is the refusal of a proxy: because of its limit, or by its firewall, which counts as a limit.
+type blocked struct {
+	status int
+	page   error // only for a limit
+}
 
 func (b blocked) Error() string {
+	if b.page != nil {
+		return "a proxy rejected the request as too large: " + b.page.Error()
+	}
 	return fmt.Sprintf("a proxy keeps rejecting this request with the status %d, although it passes others on", b.status)
 }
 
 func (blocked) Code() string { return event.CodeTooLarge }
 
 func (blocked) Is(target error) bool { return target == event.ErrTooLarge }
+
+func (b blocked) Unwrap() error { return b.page }

@@ -108,17 +108,31 @@ type pages struct {
 // attempts, and size is that of the request.
 func (ps *pages) final(s *servers, err error, maybe bool, size int) bool {
 	p := foreign(err)
-	if p == nil || p.Status >= http.StatusInternalServerError || p.Status == http.StatusRequestTimeout || p.Status == http.StatusTooManyRequests {
+	if !isLasting(p) {
 		*ps = pages{}
 		return false
 	}
 	if ps.count++; ps.count == 1 {
 		ps.since, ps.maybe = time.Now(), maybe
 	}
-	tooLarge := p.Status == http.StatusRequestEntityTooLarge && size > smallBody
 	wrongAddress := !s.reached.Load() && time.Since(ps.since) >= min(wrongAddressAfter, s.retry*2/3)
-	return ps.count >= len(s.all) && (tooLarge || wrongAddress)
+	return ps.count >= len(s.all) && (isOverLimit(p, size) || wrongAddress)
 }
+
+// isLasting reports whether p is a foreign answer whose status does not say that the fault passes.
+func isLasting(p *Problem) bool {
+	return p != nil && p.Status < http.StatusInternalServerError && p.Status != http.StatusRequestTimeout && p.Status != http.StatusTooManyRequests
+}
+
+// isOverLimit reports whether a foreign answer means that a request of this size is too large for a proxy.
+func isOverLimit(p *Problem, size int) bool {
+	return p.Status == http.StatusRequestEntityTooLarge && size > smallBody
+}
+
+// overLimit is the error of a request that is too large for the proxy at each address.
+type overLimit struct{ *Problem }
+
+func (o overLimit) Unwrap() error { return o.Problem }
 
 // withSafeRedirects returns a client that follows only the redirects that leave a request as it is. net/http would repeat
 // a POST as a GET, or without its credential.

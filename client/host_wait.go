@@ -58,19 +58,28 @@ func (h *Handle) Call(ctx context.Context, calls []NewCall) ([]event.Call, error
 			}
 		}
 	}
-	var got struct{ Calls []event.Call }
-	err := h.send(ctx, http.MethodPost, "/calls", map[string]any{"calls": calls}, &got)
-	err = h.blockades.judge(h.c.servers, err, func() []byte {
-		body, _ := rawjson.Marshal(calls) // send has reported an error
-		return body
+	var states []event.Call
+	err := h.blockades.send(h.c.servers, guardedWrite{
+		body: func() []byte {
+			body, _ := rawjson.Marshal(calls) // sendCalls reports an error
+			return body
+		},
+		send:   func() (err error) { states, err = sendCalls(ctx, h, calls); return err },
+		lookUp: func(rejection error) (err error) { states, err = lookUpCalls(ctx, h, calls, rejection); return err },
 	})
-	if err == nil && len(got.Calls) != len(calls) {
-		err = fmt.Errorf("the answer has %d of %d calls", len(got.Calls), len(calls))
-	}
 	if err != nil {
 		return nil, fmt.Errorf("create children of run %s: %w", h.run.RunID, err)
 	}
-	return got.Calls, nil
+	return states, nil
+}
+
+func sendCalls(ctx context.Context, h *Handle, calls []NewCall) ([]event.Call, error) {
+	var got struct{ Calls []event.Call }
+	err := h.send(ctx, http.MethodPost, "/calls", map[string]any{"calls": calls}, &got)
+	if err == nil && len(got.Calls) != len(calls) {
+		err = fmt.Errorf("the answer has %d of %d calls", len(got.Calls), len(calls))
+	}
+	return got.Calls, err
 }
 
 // Inbox has the runs that are queued behind a run, as far as this run may take them.

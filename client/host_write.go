@@ -175,8 +175,12 @@ func earlier(err error) error {
 // write sends a batch and records its outcome.
 func (h *Handle) write(ctx context.Context, b event.Batch) (Appended, error) {
 	first, sent := h.unsettled == nil, time.Now()
-	done, err := h.c.Append(ctx, b)
-	err = h.blockades.judge(h.c.servers, err, func() []byte { return batchBody(b.Events) })
+	var done Appended
+	err := h.blockades.send(h.c.servers, guardedWrite{
+		body:   func() []byte { return batchBody(b.Events) },
+		send:   func() (err error) { done, err = h.c.Append(ctx, b); return err },
+		lookUp: func(rejection error) (err error) { done, err = lookUpAppend(ctx, h.c, b, rejection); return err },
+	})
 	switch {
 	case err == nil:
 		if !done.Duplicate {

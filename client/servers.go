@@ -127,7 +127,12 @@ func (s *servers) do(ctx context.Context, r *call) (*answer, error) {
 		}
 		maybe, stalled = maybe || f.again, stalled || errors.Is(f.err, errSilent)
 		if foreigners.final(s, f.err, maybe, len(r.body)) {
-			f.final, maybe = true, foreigners.maybe
+			f.final = true
+			if p := foreign(f.err); isOverLimit(p, len(r.body)) {
+				f.err = overLimit{p}
+			} else { // at a wrong address, a page with 2xx has carried nothing out
+				maybe = foreigners.maybe
+			}
 		}
 		if p, ok := errors.AsType[*Problem](f.err); f.final || s.lost(n, f.err) || ok && r.finalCode != "" && p.Code == r.finalCode {
 			s.current.Store(at)

@@ -3,6 +3,7 @@ import { RunlogError } from "./error.js";
 import { lines } from "./lines.js";
 import { isTransient, runPath } from "./nodes.js";
 import { unlessAborted } from "./pause.js";
+import { lookUpAppend } from "./rejections.js";
 
 /**
  * @typedef {{ runId: string, runEpoch: number, producerId: string, producerEpoch: number, producerSeq: number }} Head
@@ -52,13 +53,14 @@ export class Appends {
    * send resolves when the events are in the log. The caller waits for this before the next append to the same run.
    * @param {Head} head
    * @param {string} events a JSON array without line breaks
-   * @param {{ signal: AbortSignal, patienceMs: number }} init
+   * @param {{ signal: AbortSignal, patienceMs: number, extraMs?: () => number }} init
    * @returns {Promise<Appended>}
    */
   async send(head, events, init) {
     const alone = async () => {
       const began = performance.now();
-      const answer = await this.#nodes.json(runPath(head.runId, "/events"), { ...init, method: "POST", body: events, headers: headersOf(head) });
+      const post = (/** @type {import("./nodes.js").Init} */ request) => this.#nodes.json(runPath(head.runId, "/events"), { ...init, method: "POST", ...request });
+      const headers = headersOf(head), answer = await post({ body: events, headers, lookUp: lookUpAppend(post, headers) });
       this.#singleMs = Math.min(this.#stream ? this.#singleMs : Infinity, performance.now() - began);
       return answer;
     };

@@ -1,7 +1,7 @@
 import { Alignment } from "./alignment.js";
 import { Clock } from "./clock.js";
 import { RunlogError, hasCode } from "./error.js";
-import { isTransient, runPath } from "./nodes.js";
+import { blockedMs, isTransient, runPath } from "./nodes.js";
 import { sharedController } from "./signals.js";
 import { batches } from "./written.js";
 
@@ -307,8 +307,10 @@ export class Hold {
     const head = { runId, runEpoch: epoch, producerId: producer, producerEpoch: epoch, producerSeq: this.#sequence };
     const patienceMs = this.leaseMs + this.takeoverMs + 10_000; // then the cluster has ended the run
     const sentAt = performance.now();
+    // While renewals keep the run, the append waits for the verdict about a firewall. Another host would only repeat the step.
+    const extraMs = () => Math.min(Math.max(this.#confirmedAt - sentAt, 0), 2 * blockedMs);
     try {
-      const answer = await this.#appends.send(head, `[${batch.join(",")}]`, { signal, patienceMs });
+      const answer = await this.#appends.send(head, `[${batch.join(",")}]`, { signal, patienceMs, extraMs });
       if (answer.cancelRequested) this.stop(cancelled(runId));
       this.confirm(sentAt);
       this.#sequence++;

@@ -4,6 +4,7 @@ import { ForeignAnswer, jsonOf, problemOf } from "./foreign.js";
 import { NodeHttp, hasOwnDispatcher, isNodesFetch } from "./node-http.js";
 import { pause } from "./pause.js";
 import { followed, keepsRequests } from "./redirects.js";
+import { settle } from "./rejections.js";
 import { traceHeader } from "./tracing.js";
 import { warnOnce } from "./warnings.js";
 
@@ -16,6 +17,8 @@ import { warnOnce } from "./warnings.js";
  * @property {boolean} [web] the answer must be a Response
  * @property {AbortSignal} [signal]
  * @property {number} [patienceMs] how long to try, over all nodes
+ * @property {() => number} [extraMs] how much longer to try. It is asked after each failure
+ * @property {import("./rejections.js").LookUp<any>} [lookUp] finds the outcome if a proxy rejects the request
  * @property {boolean} [once] make only one attempt, because the caller repeats the request in another form
  * @property {number} [attemptMs] how long one node may take to answer
  * @property {boolean} [polls] the node may be silent for long. So the request moves on when another one gets no answer from that node
@@ -32,8 +35,8 @@ export const isTransient = ({ status = 0 }) => transient.has(status);
 const wrongAddressMs = 3000;
 /** No proxy has a limit for bodies below this size. Its 413 is then a fault like any other. */
 const smallBytes = 4096;
-/** A firewall objects to the body of a request if it answers with 4xx for so long, while runlog answers other requests. */
-const blockedMs = 60_000;
+/** A firewall objects to the body of a request if it answers with pages for so long, while runlog answers other requests. */
+export const blockedMs = 60_000;
 
 /**
  * Nodes sends requests to the nodes of a cluster, one node after another, until one answers. A request may reach the
@@ -110,9 +113,10 @@ export class Nodes {
    * @param {(response: import("./node-http.js").Answer, attempt: Attempt) => T | Promise<T>} use
    * @returns {Promise<T>}
    */
-  async send(path, { body, patienceMs = 60_000, attemptMs = timeFor(body?.length ?? 0), repeat = isTransient, once, polls, signal, headers, method, upload, web }, use) {
+  async send(path, { body, patienceMs = 60_000, attemptMs = timeFor(body?.length ?? 0), repeat = isTransient, extraMs, lookUp, once, polls, signal, headers, method, upload, web }, use) {
     const deadline = Date.now() + patienceMs;
     let renewed = false;
+    let isUnknown = false;
     /** The last answers, if all of them are foreign and do not say that the fault passes. @type {{ count: number, since: number } | undefined} */
     let pages;
     for (let failures = 0; ; ) {
@@ -161,11 +165,13 @@ export class Nodes {
       // Another node may still have its copy of the run, but waiting does not help.
       if (failure.code === "archive_damaged" && failures + 1 >= this.#urls.length) throw failure;
       pages = foreign && isLasting(failure) ? { count: (pages?.count ?? 0) + 1, since: pages?.since ?? Date.now() } : undefined;
-      if (pages && pages.count >= this.#urls.length) this.#judge(failure, Date.now() - pages.since, body?.length ?? 0, polls);
+      isUnknown ||= mayBeCarriedOut(failure);
+      const rejection = pages && pages.count >= this.#urls.length && this.#judge(failure, Date.now() - pages.since, body?.length ?? 0, polls);
+      if (rejection) return settle(rejection, isUnknown, lookUp);
       this.#leave(at);
       failures++;
       const wait = this.#backoff(failures, waitMs);
-      if (Date.now() + wait > deadline) throw failure;
+      if (Date.now() + wait > deadline + (extraMs?.() ?? 0)) throw failure;
       this.#onRetry?.(failure);
       if (once) throw failure;
       await pause(wait, signal);
@@ -173,7 +179,8 @@ export class Nodes {
   }
 
   /**
-   * judge throws if it is useless to repeat a request that has got a page from each address.
+   * judge decides about a request that has got a page from each address. It returns an error if a proxy rejects the request for
+   * good, and throws if the address is wrong.
    * @param {RunlogError} failure the last page
    * @param {number} ms since the first one
    * @param {number} bytes of the request
@@ -181,9 +188,9 @@ export class Nodes {
    */
   #judge(failure, ms, bytes, polls) {
     const { status = 0, problem, message } = failure;
-    if (status === 413 && bytes > smallBytes) throw new RunlogError("too_large", "a proxy rejected the request as too large", { problem });
-    if (status >= 400 && bytes > "{}".length && !polls && Math.min(ms, this.#servedMs) >= blockedMs) {
-      throw new RunlogError("too_large", `a proxy keeps rejecting this request with the status ${status}, although it passes others on`, { problem });
+    if (status === 413 && bytes > smallBytes) return new RunlogError("too_large", "a proxy rejected the request as too large", { problem });
+    if (bytes > "{}".length && !polls && Math.min(ms, this.#servedMs) >= blockedMs) {
+      return new RunlogError("too_large", `a proxy keeps rejecting this request with the status ${status}, although it passes others on`, { problem });
     }
     if (ms < wrongAddressMs) return;
     if (!this.#reached) throw failure;
@@ -387,6 +394,9 @@ function keepSlashes(headers, base, path) {
 
 /** isLasting reports whether the status of a foreign answer is one that a wrong address would give. @param {RunlogError} failure */
 const isLasting = (failure) => !isTransient(failure) && (failure.status ?? 0) < 500;
+
+/** Only with 4xx does a proxy say that it has not passed a request on. @param {RunlogError} failure */
+const mayBeCarriedOut = ({ status = 0 }) => status < 400 || status === 408 || status >= 500;
 
 /**
  * @param {string} url

@@ -75,18 +75,19 @@ describe("the page of a proxy", { concurrency: true }, () => {
 
   it("can last long at a right address", async (t) => {
     const warn = t.mock.method(console, "warn", () => {});
+    const warned = () => warn.mock.calls.some((call) => /not from a runlog node: 410/.test(String(call.arguments[0]))); // other tests can warn, too
     let blocked = false;
-    const log = runlog(await mock(t, (request, response) => (blocked && warn.mock.callCount() === 0 ? page(410) : node)(request, response)));
+    const log = runlog(await mock(t, (request, response) => (blocked && !warned() ? page(410) : node)(request, response)));
     await uses.ask(log);
     blocked = true;
     await uses.tail(log);
-    assert.match(String(warn.mock.calls[0].arguments[0]), /not from a runlog node: 410/);
+    assert.ok(warned());
   });
 });
 
 it("a large request fails at once if each address has a lower limit", async (t) => {
   const limited = await mock(t, page(413)), large = JSON.stringify(["x".repeat(20_000)]);
-  await assert.rejects(append(new Nodes(limited), large), { code: "too_large", message: /a proxy/ });
+  await assert.rejects(new Nodes(limited).json("/v1/runs", { method: "POST", body: large }), { code: "too_large", message: /a proxy/ });
   assert.equal((await append(new Nodes([limited, await mock(t, node)]), large)).tail, 5);
 });
 

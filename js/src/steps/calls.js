@@ -1,8 +1,9 @@
 import { turn } from "../pause.js";
+import { lookUpCalls } from "../rejections.js";
 
 /**
  * @typedef {{ key: string, ended: boolean, endedAt?: number, value?: unknown, error?: string, runId?: string, code?: string, cause?: import("./failure.js").Cause }} Child what the cluster says about a call
- * @typedef {{ json: string, resolve: (child: Child) => void, reject: (why: unknown) => void }} Unsent
+ * @typedef {{ key: string, json: string, resolve: (child: Child) => void, reject: (why: unknown) => void }} Unsent
  */
 
 /** Limits of one request. A character has up to three bytes, and proxies often take at most 1 MB. */
@@ -29,7 +30,7 @@ export class Calls {
    */
   start(key, call) {
     return new Promise((resolve, reject) => {
-      this.#unsent.push({ json: JSON.stringify({ key, ...call }), resolve, reject });
+      this.#unsent.push({ key, json: JSON.stringify({ key, ...call }), resolve, reject });
       if (!this.#sending) void this.#sendAll();
     });
   }
@@ -42,7 +43,8 @@ export class Calls {
       const end = this.#unsent.findIndex(({ json }, i) => (chars += json.length) > maxChars || i === maxCalls);
       const batch = this.#unsent.splice(0, end < 0 ? maxCalls : Math.max(end, 1));
       try {
-        const { calls } = await this.#hold.request("/calls", { body: `{"calls":[${batch.map(({ json }) => json).join(",")}]}` });
+        const lookUp = lookUpCalls((init) => this.#hold.request("/calls", init), batch.map(({ key }) => key));
+        const { calls } = await this.#hold.request("/calls", { body: `{"calls":[${batch.map(({ json }) => json).join(",")}]}`, lookUp });
         for (const [i, { resolve }] of batch.entries()) resolve(calls[i]);
       } catch (error) {
         for (const { reject } of batch) reject(error);

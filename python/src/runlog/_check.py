@@ -87,7 +87,7 @@ class _Replay(Appends):
         self.begun: asyncio.Future[None] = self._hold.loop.create_future()
         """Is done when the replay no longer needs its lane."""
 
-    async def send(self, run_id: str, head: Json, events: bytes, *, patience: float = 30.0) -> Json:
+    async def send(self, run_id: str, head: Json, events: bytes, **times: object) -> Json:
         if self._is_complete():  # the agent must not get an outcome that the log does not have
             raise _over()
         return {}

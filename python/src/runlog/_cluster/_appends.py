@@ -4,12 +4,15 @@ import asyncio
 import json
 import math
 import time
+from collections.abc import Awaitable, Callable, Mapping
 from dataclasses import dataclass
+from functools import partial
 from http import HTTPStatus
 
 from .._errors import RunlogError
 from .._events import Json, to_bytes
 from ._nodes import TRANSIENT, Nodes, run_path
+from ._rejections import LookUp, look_up_append
 
 _MAX_REQUESTS = 2  # while so many requests are in progress, further appends wait for a shared request
 _SLOW_TIME = 0.025  # an older request no longer counts, so that it does not delay other runs
@@ -49,10 +52,12 @@ class Appends:
         self._senders: set[asyncio.Task[None]] = set()
         self._alone_until = -math.inf
 
-    async def send(self, run_id: str, head: Json, events: bytes, *, patience: float = 30.0) -> Json:
+    async def send(
+        self, run_id: str, head: Json, events: bytes, *, patience: float = 30.0, extra: Callable[[], float] = lambda: 0
+    ) -> Json:
         """Returns the answer when the events are in the log. The next append to the same run must wait for this.
 
-        `head` has the producer and the run's epoch, as in a line. `events` is JSON.
+        `head` has the producer and the run's epoch, as in a line. `events` is JSON. The times are as in `Nodes.send`.
         """
         path, headers = run_path(run_id, "/events"), {_HEADERS[name]: value for name, value in head.items()}
         counted = None
@@ -61,8 +66,13 @@ class Appends:
                 counted = self._count()
             elif answer := await self._share(to_bytes({"runId": run_id, **head})[1:-1] + b',"events":' + events):
                 return answer
+
+        def post(body: bytes, headers: Mapping[str, object], look_up: LookUp | None = None) -> Awaitable[Json]:
+            send = self._nodes.send
+            return send("POST", path, body, headers=headers, patience=patience, extra=extra, look_up=look_up)
+
         try:
-            return await self._nodes.send("POST", path, events, headers=headers, patience=patience)
+            return await post(events, headers, partial(look_up_append, post, headers))
         finally:
             if counted:
                 counted.cancel()

@@ -6,7 +6,7 @@ import logging
 import math
 import random
 import time
-from collections.abc import AsyncIterator, Collection, Mapping, Sequence
+from collections.abc import AsyncIterator, Callable, Collection, Mapping, Sequence
 from contextlib import asynccontextmanager, suppress
 from http import HTTPStatus
 from urllib.parse import quote, urlencode, urlsplit
@@ -20,18 +20,20 @@ from ._access import Access
 from ._connections import Connections
 from ._foreign import json_of, problem_of
 from ._http import Answer, InvalidRequest, NoAnswer, Request, ThroughProxy, Transport, needs_proxy
+from ._rejections import LookUp, settle
 
 logger = logging.getLogger("runlog")
 
 TRANSIENT = {408, 429, 500, 502, 503, 504}
 POLL_TIME = 5.0
 """How long a request waits at a node. It is short, so that a client soon leaves a node that hangs."""
+BLOCKED_TIME = 60.0
+"""Pages for so long, while runlog answers other requests, mean that a firewall objects to a body."""
 _SILENT_TIME = 20.0  # in a stream of events, a node sends something every 15 s
 _ANSWER_TIME = 15.0  # during an election, a node keeps a write for up to 10 s
 _LATE_TIME = 2.0  # for so long after its wait, the first attempt of an endless poll waits for the answer
 _WRONG_ADDRESS_TIME = 3.0  # a deploy of a proxy is shorter
 _SMALL_BYTES = 4096  # no proxy has a lower limit for bodies. Its 413 is then a fault like any other
-_BLOCKED_TIME = 60.0  # 4xx for so long, while runlog answers other requests, means that a firewall objects to a body
 _BYTES_PER_SECOND = 64_000  # the slowest network that is good enough
 _TRUST_HINT = "Give the client an access file, or name the cluster's ca.crt in SSL_CERT_FILE"
 
@@ -115,15 +117,18 @@ class Nodes:
         patience: float = 30.0,
         wait: float = 0.0,
         final: Collection[str] = (),
+        extra: Callable[[], float] = lambda: 0.0,
+        look_up: LookUp | None = None,
     ) -> Json:
         """Returns the JSON of the answer, or raises RunlogError.
 
-        It gives up when `patience` is over and it has tried each node. `wait` is the time for which the request asks
-        the node to wait. It does not repeat a request that gets one of the `final` codes.
+        It gives up when `patience` and the `extra` time are over and it has tried each node. `wait` is the time for
+        which the request asks the node to wait. It does not repeat a request that gets one of the `final` codes. If a
+        proxy rejects the request, `look_up` finds its outcome.
         """
         content = to_bytes(body) if isinstance(body, dict) else body or b""
         encoded = _encoded({"Accept": "application/json", **(headers or {})})
-        deadline, pages = time.monotonic() + patience, Pages()
+        deadline, pages, is_unknown = time.monotonic() + patience, Pages(), False
         late = _LATE_TIME if wait and patience == math.inf else _ANSWER_TIME
         for failures in itertools.count(1):
             url, silence = self.current, _silence(len(content), wait + late)
@@ -138,28 +143,28 @@ class Nodes:
             except NoAnswer as error:
                 failure, late = _unreachable(url, error), min(1.5 * late, _ANSWER_TIME)
                 pages.note(None)
+                is_unknown = True
                 untrusted = "CERTIFICATE_VERIFY_FAILED" in failure.detail  # time does not correct this
                 if untrusted and failures >= self.count:
                     raise RunlogError(failure.code, f"{failure.detail}. {_TRUST_HINT}") from error
             else:
                 if (value := json_of(method, path, answer, data)) is not None:
-                    self._reached, now = True, time.monotonic()
-                    self._served_since, self._served_last = now - self._served_time(), now
+                    self.note_success()
                     return value
                 failure = self.judge(answer, data, pages, len(content))
-                if len(content) > len("{}") and not wait and self._is_blocked(answer.status, pages):
-                    detail = f"a proxy keeps rejecting this request with the status {answer.status}"
-                    raise RunlogError("too_large", f"{detail}, although it passes others on")
+                is_unknown |= _may_be_carried_out(answer.status)
+                if rejection := self._rejection(answer.status, pages, len(content), polls=wait > 0):
+                    return await settle(rejection, is_unknown, look_up)
                 if failure.code in final:
                     raise failure
             self.leave(url)
             if failures >= self.count:
-                if time.monotonic() >= deadline or failure.code == "archive_damaged":  # waiting does not repair it
+                if time.monotonic() >= deadline + extra() or failure.code == "archive_damaged":  # no wait repairs it
                     raise failure
                 await self._pause(failures - self.count, failure)
         raise AssertionError("the loop has no end")
 
-    def judge(self, answer: Answer, body: bytes, pages: Pages, sent_bytes: int = 0) -> RunlogError:
+    def judge(self, answer: Answer, body: bytes, pages: Pages, size: int = 0) -> RunlogError:
         """Returns the error of an answer that is not the expected one. It raises it if a repetition is useless."""
         failure = problem_of(answer, body)
         is_foreign = failure.code == "unreachable"
@@ -167,21 +172,31 @@ class Nodes:
         self._reached |= not is_foreign
         if not is_foreign and answer.status not in TRANSIENT:
             raise failure
-        if pages.count >= self.count:
-            if answer.status == HTTPStatus.REQUEST_ENTITY_TOO_LARGE and sent_bytes > _SMALL_BYTES:
-                raise RunlogError("too_large", "a proxy rejected the request as too large")
-            if not self._reached and time.monotonic() - pages.since >= _WRONG_ADDRESS_TIME:
-                raise failure
+        may_be_wrong = pages.count >= self.count and not self._reached and not _is_over_limit(answer.status, size)
+        if may_be_wrong and time.monotonic() - pages.since >= _WRONG_ADDRESS_TIME:
+            raise failure
         return failure
 
-    def _is_blocked(self, status: int, pages: Pages) -> bool:
-        lasted = min(time.monotonic() - pages.since, self._served_time())
-        return status >= HTTPStatus.BAD_REQUEST and pages.count >= self.count and lasted >= _BLOCKED_TIME
+    def _rejection(self, status: int, pages: Pages, size: int, *, polls: bool) -> RunlogError | None:
+        """Returns an error if a proxy rejects a request of this size for good."""
+        if pages.count < self.count:
+            return None
+        if _is_over_limit(status, size):
+            return RunlogError("too_large", "a proxy rejected the request as too large")
+        if size > len("{}") and not polls and min(time.monotonic() - pages.since, self._served_time()) >= BLOCKED_TIME:
+            detail = f"a proxy keeps rejecting this request with the status {status}, although it passes others on"
+            return RunlogError("too_large", detail)
+        return None
+
+    def note_success(self) -> None:
+        """Notes that runlog has carried out a request. Any thread may call this."""
+        self._reached, now = True, time.monotonic()
+        self._served_since, self._served_last = now - self._served_time(), now
 
     def _served_time(self) -> float:
         """Returns for how long runlog has been answering requests."""
         now = time.monotonic()
-        return now - self._served_since if now - self._served_last < _BLOCKED_TIME / 2 else 0.0
+        return now - self._served_since if now - self._served_last < BLOCKED_TIME / 2 else 0.0
 
     async def probe(self, seconds: float) -> None:
         """Asks the current node a cheap question. Without an answer in time, all requests there move on."""
@@ -260,6 +275,15 @@ def _encoded(headers: Mapping[str, object]) -> list[tuple[bytes, bytes]]:
 
 def _silence(size: int, answer_time: float) -> float:
     return answer_time + size / _BYTES_PER_SECOND
+
+
+def _is_over_limit(status: int, size: int) -> bool:
+    return status == HTTPStatus.REQUEST_ENTITY_TOO_LARGE and size > _SMALL_BYTES
+
+
+def _may_be_carried_out(status: int) -> bool:
+    """Only with 4xx does a proxy say that it has not passed a request on."""
+    return status // 100 != 4 or status == HTTPStatus.REQUEST_TIMEOUT
 
 
 def _unreachable(url: str, error: NoAnswer) -> RunlogError:

@@ -13,7 +13,7 @@ from collections.abc import Iterator
 import httpx
 
 from .._clock import Clock
-from .._cluster._nodes import Nodes, milliseconds, run_path
+from .._cluster._nodes import BLOCKED_TIME, Nodes, milliseconds, run_path
 from .._cluster._reading import find_run
 from .._errors import RunlogError
 from .._events import Json, to_bytes
@@ -81,6 +81,13 @@ class Hold:
     def confirm(self, sent: float) -> None:
         """Notes the success of an append or a renewal that was sent at a monotonic time."""
         self._confirmed = max(self._confirmed, sent)
+
+    def extra_time(self, sent: float) -> float:
+        """Returns how much longer to try an append from a monotonic time, because renewals have kept the run since.
+
+        It is enough for the verdict about a firewall. Another host would only repeat the step.
+        """
+        return min(max(self._confirmed - sent, 0.0), 2 * BLOCKED_TIME)
 
     @property
     def draining(self) -> bool:
@@ -341,6 +348,7 @@ class Leases:
             except (httpx.HTTPError, ValueError, LookupError, TypeError):
                 self._nodes.leave(url)
                 continue
+            self._nodes.note_success()
             for hold in holds:
                 if renewal := renewals.get(hold.run_id):
                     with contextlib.suppress(RuntimeError):  # the event loop is closed

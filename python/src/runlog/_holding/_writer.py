@@ -7,6 +7,7 @@ from collections import deque
 from collections.abc import Awaitable, Callable, Sequence
 from contextvars import copy_context
 from dataclasses import dataclass, field
+from functools import partial
 
 from .._cluster._appends import Appends
 from .._errors import RunlogError
@@ -183,7 +184,8 @@ class Writer:
 
     async def close(self) -> None:
         """Drops the events that are not stored yet."""
-        self._break()
+        self._broken = True
+        self._drop_queue()
         if self._sender:
             self._sender.cancel()
             await asyncio.wait([self._sender])
@@ -255,7 +257,8 @@ class Writer:
             except RunlogError as error:
                 if not sent[-1].may_be_rejected or error.code not in REJECTIONS:
                     self._hold.stop(error)
-                    self._break()
+                    self._broken |= error.code != "too_large"  # then the host can still end the run
+                    self._drop_queue()
                     return
                 if append.joins_next:  # the rejection must concern only the append that has caused it
                     append.joins_next = False
@@ -273,13 +276,13 @@ class Writer:
         head = {"runEpoch": epoch, "producerId": "runlog-python", "producerEpoch": epoch, "producerSeq": self._sequence}
         body = b"[" + b",".join(events) + b"]"
         sent = time.monotonic()
-        answer = await self._appends.send(self._hold.run_id, head, body, patience=self._patience)
+        extra = partial(self._hold.extra_time, sent)
+        answer = await self._appends.send(self._hold.run_id, head, body, patience=self._patience, extra=extra)
         self._sequence += 1
         self._hold.confirm(sent)
         self._hold.stop_if_cancelled(answer)
 
-    def _break(self) -> None:
-        self._broken = True
+    def _drop_queue(self) -> None:
         with self._lock:
             for append in self._queue:
                 for stored in append.stored:

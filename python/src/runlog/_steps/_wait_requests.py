@@ -3,9 +3,11 @@
 import asyncio
 import math
 from collections.abc import Iterator, Sequence
+from functools import partial
 
 from .._cluster._levels import Levels
 from .._cluster._nodes import Nodes, logger, milliseconds, run_path
+from .._cluster._rejections import LookUp, look_up_calls
 from .._errors import RunlogError
 from .._events import Json, to_bytes
 from .._holding._leases import Hold
@@ -82,8 +84,9 @@ class WaitRequests:
                 return
 
     async def _create(self, calls: list[Json]) -> list[Json]:
+        post = partial(self._send, "POST", "/calls", raises=_WRONG_CALL)
         try:
-            states: list[Json] = (await self._send("POST", "/calls", {"calls": calls}, raises=_WRONG_CALL))["calls"]
+            states: list[Json] = (await post({"calls": calls}, look_up=partial(look_up_calls, post, calls)))["calls"]
         except RunlogError as error:
             if len(calls) == 1:
                 return [{"key": calls[0]["key"], "ended": True, "error": str(error)}]
@@ -92,13 +95,22 @@ class WaitRequests:
         return states
 
     async def _send(
-        self, method: str, rest: str, body: Json | None, *, wait: float = 0.0, raises: Sequence[str] = ()
+        self,
+        method: str,
+        rest: str,
+        body: Json | None,
+        *,
+        wait: float = 0.0,
+        raises: Sequence[str] = (),
+        look_up: LookUp | None = None,
     ) -> Json:
         path, warned = run_path(self._hold.run_id, rest), False
         while not self._hold.stopped.done():
             url = self._nodes.current
             try:
-                return await self._nodes.send(method, path, body, headers=self._headers(), patience=math.inf, wait=wait)
+                return await self._nodes.send(
+                    method, path, body, headers=self._headers(), patience=math.inf, wait=wait, look_up=look_up
+                )
             except RunlogError as error:
                 if error.code in raises:
                     raise

@@ -1,0 +1,108 @@
+"""A proxy rejects a write of which a node may have carried out an earlier attempt. The nodes are real."""
+
+import asyncio
+import itertools
+import re
+import time
+import uuid
+from collections.abc import AsyncIterator, Awaitable, Callable
+from types import SimpleNamespace
+from typing import Any
+
+import pytest
+
+import runlog
+from runlog._cluster import _nodes
+from runlog._cluster._http import Answer, NoAnswer, Request
+from runlog._holding import _leases, _writer
+from stage import Stage
+
+
+def marked(status: int, first: str) -> str:
+    """Returns a text that a proxy rejects. If its first attempt `passes`, the answer of the node gets lost."""
+    return f"<{status} {first} {uuid.uuid4()}>".ljust(5000 if status == 413 else 0)
+
+
+@pytest.fixture
+async def proxied(stage: Stage, monkeypatch: pytest.MonkeyPatch) -> AsyncIterator[runlog.Client]:
+    """A client whose proxy rejects marked texts. After a rejection, 20 seconds pass with each renewal."""
+    seen: set[bytes] = set()
+    skew, rejects = 0, False
+    for module in (_nodes, _leases, _writer):
+        monkeypatch.setattr(module, "time", SimpleNamespace(monotonic=lambda: time.monotonic() + skew))
+
+    async def nothing() -> Any:
+        return b""
+
+    async def send(request: Request) -> Answer:
+        nonlocal rejects
+        if not (marks := re.findall(rb"<\d+ \w+ .{36}>", request.body)):
+            return await pass_on(request)
+        if status := next((int(mark[1:4]) for mark in marks if b"stops" in mark or mark in seen), None):
+            rejects |= status != 413
+            return Answer(request.node, status, [], nothing, nothing)
+        seen.update(marks)
+        answer = await pass_on(request)
+        await answer.read()
+        await answer.close()
+        raise NoAnswer("the connection broke")
+
+    def renewed(*arguments: Any) -> None:
+        nonlocal skew
+        renew(*arguments)
+        skew += 20 * rejects
+
+    async with runlog.Client(stage.cluster.urls[0], lease=1, takeover=30) as log:  # less than the minute of a firewall
+        transport, leases = log._session.nodes._transport, log._session.leases
+        pass_on, renew = transport.send, leases._renew
+        monkeypatch.setattr(transport, "send", send)
+        monkeypatch.setattr(leases, "_renew", renewed)
+        yield log
+
+
+async def test_a_step_has_the_outcome_that_is_stored_and_runs_once(stage: Stage, proxied: runlog.Client) -> None:
+    writes: dict[str, Callable[[runlog.Run, str], Awaitable[Any]]] = {
+        "step": lambda run, text: run.step("work", lambda _: text),
+        "call": lambda run, text: run.call("child", {"state": text}),
+    }
+
+    async def check(kind: str, status: int, first: str) -> None:
+        async def agent(run: runlog.Run) -> list[Any]:
+            try:
+                await writes[kind](run, marked(status, first))
+                outcome = "stored"
+            except runlog.StepFailed as error:
+                outcome = "too_large" if "too_large" in str(error) else str(error)
+            return [outcome, await run.step("next", lambda _: 2)]
+
+        done = await proxied.record(agent, thread_id=f"{stage.thread_id}.{kind}.{status}.{first}")
+        wanted = ["stored" if first == "passes" else "too_large", 2]
+        assert (kind, status, done.status, done.result) == (kind, status, "completed", wanted)
+
+    async def child(_: runlog.Run) -> None:
+        pass
+
+    async with stage.serving(child):
+        cases = [*itertools.product(writes, [413, 403], ["passes", "stops"]), ("step", 200, "stops")]
+        await asyncio.gather(*itertools.starmap(check, cases))
+
+
+async def test_rejected_text_ends_the_run_so_that_no_host_repeats_it(stage: Stage, proxied: runlog.Client) -> None:
+    done = await proxied.record(lambda run: run.step("say", lambda step: step.text(marked(413, "stops"))))
+    assert done.status == await stage.status(done.run_id) == "failed"
+    assert str(done.error).startswith("too_large: a proxy")
+
+
+async def test_a_plain_write_is_too_large_only_if_it_is_not_stored(stage: Stage, proxied: runlog.Client) -> None:
+    with pytest.raises(runlog.RunlogError, match="too_large"):
+        await proxied.ask({"state": marked(413, "stops")})
+    with pytest.raises(runlog.RunlogError, match=r"unreachable: .* may have been carried out"):
+        await proxied.ask({"state": marked(413, "passes")}, thread_id=stage.thread_id, agent="nobody")
+
+    run_id = str(uuid.uuid4())
+    started = {"type": "RUN_STARTED", "threadId": run_id, "runId": run_id}
+    with pytest.raises(runlog.RunlogError, match="too_large"):
+        await proxied.append(run_id, [started | {"rawEvent": marked(413, "stops")}])
+    for tail, event in enumerate([started, {"type": "RUN_ERROR", "message": "failed"}], 1):
+        answer = await proxied.append(run_id, [event | {"rawEvent": marked(413, "passes")}])
+        assert (answer["tail"], answer["duplicate"]) == (tail, True)
