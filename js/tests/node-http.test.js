@@ -90,6 +90,7 @@ it("changes continue behind those that the node has left out", async (t) => {
 
 it("a tail that has ended leaves its connection for the next request, and one that is given up closes it", async (t) => {
   const { url, requests } = await mock(t, ({ url: path }, response) => {
+    response.setHeader("content-type", "text/event-stream");
     if (path?.includes("open")) response.write('id: 0\ndata: {"type":"RUN_STARTED"}\n\n');
     else response.end('id: 0\ndata: {"type":"RUN_FINISHED"}\n\n');
   });

@@ -190,4 +190,5 @@ async def test_example(log: runlog.Client, text: str) -> None:
 
 
 def test_each_example_has_a_check() -> None:
-    assert [example for example in EXAMPLES if not any(text in example for text in CHECKS)] == []
+    checked = [*CHECKS, "# AWS Lambda", "# Cloud Run"]  # test_handler.py runs the last two
+    assert [example for example in EXAMPLES if not any(text in example for text in checked)] == []

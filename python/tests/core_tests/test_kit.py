@@ -114,8 +114,8 @@ async def writes_a_variable(run: runlog.Run, _: Effect) -> list[int]:
 
 async def decides_by_the_clock(run: runlog.Run, _: Effect) -> None:
     began = time.monotonic()
-    await run.step("slow", lambda _: asyncio.sleep(0.3))
-    await run.step("answer", lambda step: step.text("late" if time.monotonic() - began > 0.3 else "early"))
+    opened = await run.step("open", lambda _: time.monotonic())
+    await run.step("answer", lambda step: step.text("late" if began <= opened else "early"))
 
 
 async def has_an_effect_outside_steps(run: runlog.Run, effect: Effect) -> None:
