@@ -24,7 +24,7 @@ git -C repository add .
 git -C repository -c user.name=test -c user.email=test@example.com commit -q -m test
 export GIT_CONFIG_COUNT=1 GIT_CONFIG_KEY_0="url.file://$PWD/repository.insteadOf" GIT_CONFIG_VALUE_0=https://github.com/runlog/runlog
 export GIT_ALLOW_PROTOCOL=file GOPRIVATE=github.com/runlog GOSUMDB=off GOPROXY="file://$cache/cache/download"
-export PATH="$(go env GOROOT)/bin:$PATH" GOTOOLCHAIN=local GOMODCACHE="$PWD/modules" GOFLAGS="-modcacherw -trimpath -buildvcs=false -mod=mod"
+export PATH="$(go env GOROOT)/bin:$PATH" GOTOOLCHAIN=local GOMODCACHE="$PWD/modules" GOFLAGS="$GOFLAGS -modcacherw -trimpath -buildvcs=false -mod=mod"
 cd program
 go mod init example.com/program
 cp ../repository/examples/steps/main.go .
