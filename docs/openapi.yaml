@@ -199,6 +199,7 @@ paths:
         - {name: limit, in: query, description: The highest number of events. The default for a page is 1000., schema: {type: integer, minimum: 1, maximum: 10000}}
         - {name: live, in: query, description: "With false, a stream ends at the tail.", schema: {type: boolean, default: true}}
         - {name: waitMs, in: query, description: How long an empty page waits for an event., schema: {type: integer, minimum: 0, maximum: 60000, default: 0}}
+        - {name: records, in: query, description: "With false, a page leaves out the step records, and has next. They still count for limit, so a page can be empty although more follow. Older nodes ignore this.", schema: {type: boolean, default: true}}
         - {name: envelope, in: query, description: "With true, each line or server-sent event is an envelope with the event, its offset, epoch and time.", schema: {type: boolean, default: false}}
         - {name: join, in: query, description: "Only for server-sent events: begin with a snapshot.", schema: {type: string, enum: [snapshot]}}
         - {name: scope, in: query, description: "Whose messages the snapshot has: those of the run, of the whole thread, or of the run's branch.", schema: {type: string, enum: [run, thread, branch], default: thread}}
@@ -216,6 +217,7 @@ paths:
                 properties:
                   events: {type: array, items: {$ref: "#/components/schemas/Envelope"}}
                   tail: {$ref: "#/components/schemas/Number"}
+                  next: {type: integer, description: "With records=false: the offset at which the next page begins."}
                   ended: {type: boolean}
             application/x-ndjson:
               schema: {type: string, description: One raw event or envelope per line.}
@@ -757,6 +759,7 @@ paths:
                   clock: {type: integer, description: "With now: the time of day, by which questions expire. The log's time can be ahead of it."}
                   leaps: {type: integer, description: "With now: by how many ms the log's time has moved between the terms of leaders. If this has grown since an earlier claim, up to that much less time may have passed than now says."}
                   skippedMs: {type: integer, description: "Only at a temporary node: the sum of its skips when the lease began."}
+                  stayMs: {type: integer, description: "How long a host may keep one of these runs while it only waits for children, if a replay would be expensive. It is absent if the agent has a concurrency, because the run would use one of those places."}
                   waitedMs: {type: integer, description: The leases began at least this long after the request was sent.}
                   runs:
                     type: array

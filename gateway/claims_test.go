@@ -307,3 +307,13 @@ func TestClaimSaysWhenThereAreNoStepsToRead(t *testing.T) {
 	h.play("u", "again <a ok=1")
 	h.has(h.claim(""), "runs.#.runId", `["uagain"]`, "runs.0.tail", "1", "runs.0.records", "", "runs.0.earlier", "")
 }
+
+func TestRunsStayUnlessTheirAgentHasAConcurrency(t *testing.T) {
+	t.Parallel()
+	h := start(t)
+	h.must(200, "PATCH", "/v1/agents/few", `{"concurrency":5}`)
+	for agent, want := range map[string]string{"few": "", "many": "60000"} {
+		h.must(201, "POST", "/v1/runs", `{"agent":"`+agent+`"}`)
+		h.has(h.must(200, "POST", "/v1/claims", `{"holder":"h","waitMs":60000,"agent":"`+agent+`"}`), "runs.#", "1", "stayMs", want)
+	}
+}

@@ -229,6 +229,21 @@ func TestStepRecordsOfARun(t *testing.T) {
 	h.must(400, "GET", "/v1/runs/r/records?limit=0", "")
 }
 
+func TestPageWithoutStepRecords(t *testing.T) {
+	t.Parallel()
+	h := start(t)
+	record := stepRecord("a#1", "1")
+	h.must(201, "POST", "/v1/runs", `{"runId":"r","holder":"h"}`)
+	h.must(200, "POST", "/v1/runs/r/events", strings.Join([]string{record, record, custom(1), record, custom(2), record}, "\n"), "Run-Epoch", "1")
+	for query, want := range map[string][2]string{
+		"": {"[0,3,5]", "7"}, "from=1": {"[3,5]", "7"}, "from=1&limit=2": {"[]", "3"}, "from=6": {"[]", "7"}, "from=7": {"[]", "7"},
+	} {
+		h.has(h.must(200, "GET", "/v1/runs/r/events?records=false&"+query, ""), "events.#.offset", want[0], "next", want[1], "tail", "7")
+	}
+	h.has(h.must(200, "GET", "/v1/runs/r/events?records=true", ""), "events.#", "7", "next", "")
+	h.must(400, "GET", "/v1/runs/r/events?records=false", "", "Accept", "text/event-stream")
+}
+
 func TestStepRecordsOfAThread(t *testing.T) {
 	t.Parallel()
 	h := start(t)

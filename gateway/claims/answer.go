@@ -22,6 +22,10 @@ const (
 	beginningsShare = 10 // they get at most a tenth of the lease
 )
 
+// stayMs is how long a host may keep a run that only waits for children, to save the replay after the next one. Such a run uses
+// no place of its host or of its limit. But it uses one in the concurrency of its agent, so the runs of such agents cannot stay.
+const stayMs = 60_000
+
 // claimedRun is one run in the answer to a claim.
 type claimedRun struct {
 	event.Claimed
@@ -35,7 +39,8 @@ type claimedRun struct {
 }
 
 // answer sends the runs of a claim.
-func (api *API) answer(c *gin.Context, got taken, leaseMs int64) error {
+func (api *API) answer(c *gin.Context, got taken, claim *event.Claim) error {
+	leaseMs := claim.LeaseMs
 	runs := make([]claimedRun, len(got.Runs))
 	for i := range runs {
 		runs[i] = claimedRun{Claimed: got.Runs[i], ExpiresInMs: leaseMs}
@@ -59,9 +64,13 @@ func (api *API) answer(c *gin.Context, got taken, leaseMs int64) error {
 		Leaps    *int64       `json:"leaps,omitempty"`
 		WaitedMs int64        `json:"waitedMs,omitempty"`
 		Skipped  *int64       `json:"skippedMs,omitempty"`
+		StayMs   int64        `json:"stayMs,omitempty"`
 	}{Runs: runs, Now: got.Now, WaitedMs: got.waited.Milliseconds()}
 	if got.Now != 0 {
 		answer.Clock, answer.Leaps = clock.TimeOfDay(), &clock.LeapsMs
+	}
+	if len(runs) > 0 && api.Claims.Agents().Of(claim.Agent).Concurrency == 0 {
+		answer.StayMs = stayMs
 	}
 	if api.Skips != nil && len(runs) > 0 {
 		answer.Skipped = new(api.Skips.SkippedMs(got.Now))

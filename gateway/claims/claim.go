@@ -58,7 +58,7 @@ func (api *API) claim(c *gin.Context) error {
 	if err != nil {
 		return err
 	}
-	return api.answer(c, got, r.claim.LeaseMs)
+	return api.answer(c, got, &r.claim)
 }
 
 func (api *API) parse(c *gin.Context) (*claiming, error) {

@@ -71,6 +71,8 @@ type selection struct {
 	from  event.Offset // the first offset wanted
 	limit int          // 0: no limit
 	fresh replica.Freshness
+
+	withoutRecords bool // a page leaves out the step records. They count for its limit
 }
 
 // getEvents is GET /v1/runs/{runId}/events, in all its forms.
@@ -91,6 +93,9 @@ func (api *API) getEvents(c *gin.Context) error {
 	}
 	if join && (q.Has("from") || q.Has("after")) {
 		q.Fail("join", "begins at the tail, so it cannot be used together with from or after")
+	}
+	if sel.withoutRecords = !q.Flag("records", true); sel.withoutRecords && as != request.FormJSON {
+		q.Fail("records", "can only be false for a JSON page")
 	}
 	resumed := false
 	if as == request.FormSSE && q.Err == nil {

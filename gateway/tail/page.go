@@ -62,13 +62,12 @@ func (api *API) writePage(c *gin.Context, sel selection, p event.Page) {
 	buf := flow.NewChunk()
 	defer flow.FreeChunk(buf)
 	*buf = append(*buf, `{"events":[`...)
-	next, left, size := sel.from, sel.limit, 0
+	next, left, size, comma := sel.from, sel.limit, 0, ""
 	for {
 		for i := range p.Records {
-			if next > sel.from {
-				*buf = append(*buf, ',')
+			if r := &p.Records[i]; !sel.withoutRecords || !event.IsStepRecord(r.Raw) {
+				*buf, comma = AppendEnvelope(append(*buf, comma...), r), ","
 			}
-			*buf = AppendEnvelope(*buf, &p.Records[i])
 			next++
 		}
 		api.Live.EventsRead.Add(float64(len(p.Records)))
@@ -91,6 +90,9 @@ func (api *API) writePage(c *gin.Context, sel selection, p event.Page) {
 	}
 	*buf = append(*buf, `],"tail":`...)
 	*buf = response.AppendOffset(*buf, p.Tail)
+	if sel.withoutRecords {
+		*buf = response.AppendOffset(append(*buf, `,"next":`...), next)
+	}
 	*buf = append(*buf, `,"ended":`...)
 	*buf = strconv.AppendBool(*buf, p.Ended)
 	*buf = append(*buf, '}')
