@@ -65,6 +65,8 @@ type ClaimedRun struct {
 	Clock      *ClaimClock   `json:"-"`
 	// SkippedMs is how far tests had moved the time of a temporary node; see [Client.AwaitSkips]. Other nodes leave it nil.
 	SkippedMs *int64 `json:"-"`
+	// Stay is how long a host may keep the run while it only waits for children, to save replays.
+	Stay time.Duration `json:"-"`
 	// Input is the RunAgentInput of the run, or {}. Messages are those of its branch, up to the user's message. The cluster
 	// leaves them out if they are large or take long to read. They are then nil: use [Client.Events] and [Client.Branch].
 	Input    json.RawMessage `json:"input,omitempty"`
@@ -132,6 +134,7 @@ func (c *leases) Claim(ctx context.Context, claim Claim) ([]ClaimedRun, error) {
 		Leaps      *int64
 		WaitedMs   int64
 		SkippedMs  *int64
+		StayMs     int64
 	}
 	if err == nil {
 		err = decode(a, &got)
@@ -146,6 +149,7 @@ func (c *leases) Claim(ctx context.Context, claim Claim) ([]ClaimedRun, error) {
 		*run = one.ClaimedRun
 		run.asked, run.WithoutSteps = asked.Add(time.Duration(got.WaitedMs)*time.Millisecond), one.Records != nil && one.Earlier != nil && len(one.Records)+len(one.Earlier) == 0
 		run.lease, run.acquired = lease, time.Now().Add(time.Duration(run.ExpiresInMs-lease.LeaseMs)*time.Millisecond)
+		run.Stay = time.Duration(got.StayMs) * time.Millisecond
 		if run.SkippedMs = got.SkippedMs; got.Now != 0 {
 			run.ClockAhead = time.UnixMilli(int64(got.Now)).Sub(answered)
 		}

@@ -88,7 +88,19 @@ type EventsQuery struct {
 // Events reads one page of a run's events. It does not wait for new ones. The page is empty when From is the
 // tail. When From is beyond the tail, the error is [event.ErrOffsetOutOfRange].
 func (c *Client) Events(ctx context.Context, id event.RunID, q EventsQuery) (event.Page, error) {
+	page, _, err := c.events(ctx, id, q, q.Read.query())
+	return page, err
+}
+
+// EventsWithoutRecords is like [Client.Events], but a node may leave out the step records, which have no content there. So a page can
+// be empty although more follow. The next page begins at next.
+func (c *Client) EventsWithoutRecords(ctx context.Context, id event.RunID, q EventsQuery) (_ event.Page, next event.Offset, _ error) {
 	query := q.Read.query()
+	query.Set("records", "false")
+	return c.events(ctx, id, q, query)
+}
+
+func (c *Client) events(ctx context.Context, id event.RunID, q EventsQuery, query url.Values) (_ event.Page, next event.Offset, _ error) {
 	query.Set("from", q.From.String())
 	if q.Limit > 0 {
 		query.Set("limit", strconv.Itoa(q.Limit))
@@ -101,16 +113,17 @@ func (c *Client) Events(ctx context.Context, id event.RunID, q EventsQuery) (eve
 			Event  json.RawMessage `json:"event"`
 		} `json:"events"`
 		Tail  event.Offset `json:"tail"`
+		Next  event.Offset `json:"next"` // only if records were left out
 		Ended bool         `json:"ended"`
 	}
 	if err := c.get(ctx, runPath(id, "/events"), query, &page); err != nil {
-		return event.Page{}, fmt.Errorf("events of run %s: %w", id, err)
+		return event.Page{}, 0, fmt.Errorf("events of run %s: %w", id, err)
 	}
 	p := event.Page{Tail: page.Tail, Ended: page.Ended, Records: make([]event.Record, len(page.Events))}
 	for i, e := range page.Events {
 		p.Records[i] = event.Record{Offset: e.Offset, Epoch: e.Epoch, Time: e.Time, Raw: e.Event}
 	}
-	return p, nil
+	return p, max(page.Next, q.From+event.Offset(len(p.Records))), nil
 }
 
 // Runs lists the runs that q selects. It requests the next page when the loop needs it. q.Limit is the page

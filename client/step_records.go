@@ -54,6 +54,7 @@ func (c *Client) stepRecords(ctx context.Context, id event.RunID, r Read, flags 
 			}
 		}
 		query.Set("from", from.String())
+		query.Set("limit", "10000")
 		a, err := c.do(ctx, &call{method: http.MethodGet, path: runPath(id, "/records"), query: query, repeatable: true, finalCode: codeUpgradePending})
 		if needsUpgrade(err) {
 			err = ErrUpgradePending

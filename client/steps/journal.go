@@ -3,7 +3,6 @@ package steps
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"fmt"
 	"slices"
 	"sync"
@@ -19,7 +18,8 @@ type journal struct {
 	mu    sync.Mutex
 	pasts pasts
 
-	excused event.Epoch // the epoch in which a step last finished, plus the releases since then
+	excused  event.Epoch // the epoch in which a step last finished, plus the releases since then
+	replayed int         // the number of steps that earlier hosts have called
 
 	tokens       tokens          // of all records of this run
 	made         map[string]bool // the ids of the calls that this host has stored
@@ -97,6 +97,7 @@ func readJournal(ctx context.Context, c *client.Client, run event.Run) (*journal
 		return nil, nil, fmt.Errorf("the runs before run %s: %w", run.RunID, err)
 	}
 	tools, err := j.addRecords(stored)
+	j.replayed = len(j.pasts.steps)
 	mayBeOpen := run.Open == nil || len(run.Open.Messages)+len(run.Open.ToolCalls) > 0
 	if err == nil && run.Tail > 1 && (len(tools) > 0 || len(earlier) > 0 || mayBeOpen) {
 		err = j.readEvents(ctx, c, run.RunID, tools)
@@ -139,9 +140,7 @@ func (j *journal) addRecords(stored []event.Record) (map[event.Offset]*record, e
 	tools := map[event.Offset]*record{}
 	firsts := map[string]event.Record{} // of the newest epoch, by the prefix of the scope
 	for _, s := range stored {
-		var e struct{ Event json.RawMessage }
-		_ = json.Unmarshal(s.Raw, &e) // the cluster has checked it
-		r, err := parseRecord(e.Event)
+		r, err := parseRecordEvent(s.Raw)
 		if err != nil {
 			return nil, fmt.Errorf("the step record at offset %d: %w", s.Offset, err)
 		}
@@ -172,7 +171,7 @@ func (j *journal) addRecords(stored []event.Record) (map[event.Offset]*record, e
 // readEvents finds the values of the tools, the calls, and the spans that are open.
 func (j *journal) readEvents(ctx context.Context, c *client.Client, id event.RunID, tools map[event.Offset]*record) error {
 	for q := (client.EventsQuery{Limit: 10_000, Read: client.Read{Linearizable: true}}); ; {
-		page, err := c.Events(ctx, id, q)
+		page, next, err := c.EventsWithoutRecords(ctx, id, q)
 		if err != nil {
 			return err
 		}
@@ -183,9 +182,8 @@ func (j *journal) readEvents(ctx context.Context, c *client.Client, id event.Run
 					return fmt.Errorf("the result of %s at offset %d: %w", r.Step, stored.Offset, err)
 				}
 			}
-			q.From = stored.Offset + 1
 		}
-		if q.From >= page.Tail {
+		if q.From = next; next >= page.Tail {
 			return nil
 		}
 	}

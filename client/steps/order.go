@@ -56,6 +56,8 @@ type order struct {
 	mu       sync.Mutex
 	expected []expectedCall           // in the order of their records. The first ones may have been made
 	missing  map[string]chan struct{} // by name. The call closes the channel
+
+	caughtUp func() // if it is set, the last missing call runs it
 }
 
 func newOrder(expected []expectedCall) *order {
@@ -69,10 +71,15 @@ func newOrder(expected []expectedCall) *order {
 // call notes that this host has called a step.
 func (o *order) call(name string) {
 	o.mu.Lock()
-	defer o.mu.Unlock()
-	if made, ok := o.missing[name]; ok {
+	made, wasMissing := o.missing[name]
+	if wasMissing {
 		close(made)
 		delete(o.missing, name)
+	}
+	wasLast := wasMissing && len(o.missing) == 0
+	o.mu.Unlock()
+	if wasLast && o.caughtUp != nil {
+		o.caughtUp()
 	}
 }
 

@@ -94,6 +94,15 @@ func parseRecord(content []byte) (*record, error) {
 	return &r, nil
 }
 
+// parseRecordEvent is like parseRecord for the whole event.
+func parseRecordEvent(raw []byte) (*record, error) {
+	var e struct{ Event record }
+	if err := json.Unmarshal(raw, &e); err != nil && e.Event.Step != "" {
+		return nil, err
+	}
+	return &e.Event, nil
+}
+
 // parseCopied reads a record of another run. events are those to which it refers.
 func parseCopied(content []byte, events []json.RawMessage) (*record, error) {
 	r, err := parseRecord(content)

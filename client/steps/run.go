@@ -75,6 +75,7 @@ func (c Config) run(host context.Context, h *client.Handle, p *place, agent func
 	defer x.attachProbe()()
 	defer context.AfterFunc(h.Context(), func() { stop(context.Cause(h.Context())) })()
 
+	began := time.Now()
 	if err := x.prepare(); err != nil {
 		return x.leave(err)
 	}
@@ -83,6 +84,7 @@ func (c Config) run(host context.Context, h *client.Handle, p *place, agent func
 		return x.fail(event.RunError{Message: text, Code: "too_many_takeovers"}, ErrTooManyTakeovers, nil)
 	}
 	root := newScope(x, nil, "", source{runID: firstRun(h.Run())})
+	root.order.caughtUp = x.timeReplay(began)
 	err := x.awaitAgent(isolate(func() error { return x.callAgent(root, agent) }))
 	if x.reach(probe.End, probe.Step{}); err == nil {
 		checkQuestions(x, root.noted())

@@ -275,6 +275,9 @@ func isFailure(err error) bool {
 
 // begin works on a run in the background.
 func (s *serving) begin(ctx context.Context, claimed client.ClaimedRun) {
+	if s.Idle > 0 {
+		claimed.Stay = 0 // a run that stays would keep this host from returning
+	}
 	h := s.client.Hold(context.WithoutCancel(ctx), claimed) // the lease is needed until the run is released
 	ctx, stop := context.WithCancelCause(ctx)
 	p := s.places.take(claimed, stop)

@@ -111,6 +111,9 @@ func (ws waits) awaited() (a client.Awaited, until event.Time) {
 	for _, w := range ws {
 		a.Message = a.Message || w.message && w.messageAt == 0
 		if w.key != "" && !w.call.Ended {
+			if a.Calls == nil {
+				a.Calls = make([]string, 0, len(ws))
+			}
 			a.Calls = append(a.Calls, w.key)
 		}
 		if w.until != 0 && (until == 0 || w.until < until) {

@@ -33,6 +33,8 @@ const (
 	settleFor = 20 * time.Millisecond
 	// lingerFor replaces settleFor if a goroutine has got a result and has called no step since.
 	lingerFor = time.Second
+	// fewSteps is the largest replay that each child may cost. After a larger one, a caller stays on its host.
+	fewSteps = 50
 	// watchFor is how long a node may hold one request for messages and calls. A node that hangs delays them by this time.
 	watchFor = 10 * time.Second
 	// clockCheck is how often a long wait looks at the clock, because timers do not follow its jumps.
@@ -45,7 +47,7 @@ type waiter struct {
 	x *execution
 
 	watches   sync.WaitGroup
-	watched   map[string]bool // the keys in the open request. "" stands for a message
+	watched   []string // the keys in the open request, in the order of their waits. "" stands for a message
 	unwatch   context.CancelFunc
 	answered  chan struct{} // closed when that request has ended
 	unwatched time.Time     // since when the request lacks something
@@ -119,6 +121,9 @@ func (x *execution) review() verdict {
 		patience = lingerFor
 	}
 	movable, draining := x.claimed != nil && !a.parked.keep(), x.config.draining()
+	if movable && !draining && len(awaited.Calls) > 0 && x.journal.replayed > fewSteps {
+		patience = max(patience, x.claimed.Stay)
+	}
 	switch {
 	case quiet < settleFor:
 		v.again = min(v.again, settleFor-quiet)
@@ -174,7 +179,7 @@ func (wr *waiter) watch(a client.Awaited) time.Duration {
 	if len(keys) == 0 {
 		wr.unwatch()
 	}
-	if !slices.ContainsFunc(keys, func(key string) bool { return !wr.watched[key] }) {
+	if isSubsequence(keys, wr.watched) {
 		wr.unwatched = time.Time{}
 		return clockCheck
 	}
@@ -187,16 +192,23 @@ func (wr *waiter) watch(a client.Awaited) time.Duration {
 	wr.unwatch()
 	ctx, unwatch := context.WithCancel(wr.x.writer.ctx)
 	answered := make(chan struct{})
-	wr.unwatch, wr.answered, wr.watched, wr.unwatched = unwatch, answered, map[string]bool{}, time.Time{}
-	for _, key := range keys {
-		wr.watched[key] = true
-	}
+	wr.unwatch, wr.answered, wr.watched, wr.unwatched = unwatch, answered, keys, time.Time{}
 	wr.watches.Go(func() {
 		defer close(answered)
 		defer unwatch()
 		wr.x.await(ctx, a)
 	})
 	return clockCheck
+}
+
+// isSubsequence reports whether all has each of some, in the same order.
+func isSubsequence(some, all []string) bool {
+	for _, one := range all {
+		if len(some) > 0 && some[0] == one {
+			some = some[1:]
+		}
+	}
+	return len(some) == 0
 }
 
 // await makes one request for messages and calls, and gives its answer to the waits.

@@ -14,6 +14,7 @@ import { pause } from "./pause.js";
  * @property {Clock} clock
  * @property {string} instance names the call of `serve`
  * @property {number} askedAt the lease has not begun before this time of `performance.now`
+ * @property {number} [stayMs] how long the host may keep the run while it only waits for children
  * @property {unknown[]} [records] empty, if the host has nothing to read
  * @property {unknown[]} [earlier] the same
  * @property {string} [callerRunId]
@@ -154,9 +155,9 @@ export class Claims {
    */
   async #send(key, max, waitMs, init) {
     const sentAt = performance.now();
-    const { runs, waitedMs = 0, ...reading } = await this.#nodes.json(`/v1/claims?instance=${this.#instance}`, { ...init, method: "POST", headers: { "Idempotency-Key": key }, json: { ...this.#wanted, max, waitMs } });
+    const { runs, waitedMs = 0, stayMs, ...reading } = await this.#nodes.json(`/v1/claims?instance=${this.#instance}`, { ...init, method: "POST", headers: { "Idempotency-Key": key }, json: { ...this.#wanted, max, waitMs } });
     const clock = new Clock(reading, performance.now() - sentAt - waitedMs);
     const askedAt = max === 0 ? -Infinity : sentAt + waitedMs; // a repetition gets the leases of an earlier request
-    return runs.map((/** @type {Claimed} */ run) => ({ ...run, clock, askedAt, instance: this.#instance }));
+    return runs.map((/** @type {Claimed} */ run) => ({ ...run, clock, askedAt, stayMs, instance: this.#instance }));
   }
 }

@@ -12,6 +12,7 @@ import { batches } from "./written.js";
  * @property {string} [callerRunId]
  * @property {boolean} blank whether the run has no step records, and continues no steps of other runs
  * @property {Clock} clock
+ * @property {number} [stayMs] how long the host may keep the run while it only waits for children
  * @property {string} [instance] the name under which this host gives the run back
  * @typedef {Object} Test
  * @property {number} earlierMs the most time that an earlier host has needed to call a step

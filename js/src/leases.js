@@ -94,7 +94,7 @@ export class Leases {
     if (older) drop(older);
     const takeoverMs = Math.max(run.takeoverMs, this.#defaults.takeoverMs);
     const blank = !retryOf && run.records?.length === 0 && run.earlier?.length === 0;
-    const claim = { seat, blank, limited: Boolean(run.limit), callerRunId: run.callerRunId, clock: run.clock, instance: run.instance };
+    const claim = { seat, blank, limited: Boolean(run.limit), callerRunId: run.callerRunId, clock: run.clock, instance: run.instance, stayMs: run.stayMs };
     const facts = { runId, threadId, holder, epoch, tail, leaseMs, takeoverMs, askedAt, retryOf, firstRunId, createdBy, scheduledAt, claim };
     return this.#keep(new Hold(this.#nodes, upkeep.appends, facts), "written", upkeep);
   }

@@ -51,14 +51,21 @@ export async function settlesWithin(promise, ms) {
 const { setImmediate, MessageChannel } = /** @type {any} */ (globalThis);
 
 /**
- * turn resolves when all reactions to promises have run. It avoids `setTimeout`, which waits 1 to 4 ms.
+ * afterTurn calls a function when all reactions to promises have run. It avoids `setTimeout`, which waits 1 to 4 ms.
+ * @param {() => void} callback
+ */
+export function afterTurn(callback) {
+  if (setImmediate || !MessageChannel) return void (setImmediate ?? setTimeout)(callback);
+  const { port1, port2 } = new MessageChannel();
+  port1.onmessage = () => {
+    port1.close();
+    callback();
+  };
+  port2.postMessage(0);
+}
+
+/**
+ * turn is `afterTurn` as a promise.
  * @returns {Promise<void>}
  */
-export function turn() {
-  return new Promise((done) => {
-    if (setImmediate || !MessageChannel) return void (setImmediate ?? setTimeout)(done);
-    const { port1, port2 } = new MessageChannel();
-    port1.onmessage = () => done(port1.close());
-    port2.postMessage(0);
-  });
-}
+export const turn = () => new Promise(afterTurn);

@@ -118,7 +118,8 @@ export class Serving {
    */
   async #begin(run) {
     const seat = this.#seats.seat();
-    const hold = this.#log._leases.adopt(run, seat, this.#upkeep);
+    const stayMs = this.#options.idleMs === Infinity ? run.stayMs : 0; // a run that stays would keep this host from ending
+    const hold = this.#log._leases.adopt({ ...run, stayMs }, seat, this.#upkeep);
     if (this.#stop.signal.aborted) {
       await hold.release().catch(() => {}); // the lease expires by itself
       seat.leave();

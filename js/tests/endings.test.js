@@ -202,9 +202,10 @@ describe("an agent", { concurrency: true }, () => {
 
   it("that leaves a step behind gets a warning with its name", async (t) => {
     const warn = t.mock.method(console, "warn", () => {});
-    const { status } = await hosted((run) => void run.step("forgotten", () => until("the warning", () => warn.mock.callCount())));
+    const warning = () => warn.mock.calls.map((call) => String(call.arguments[0])).find((text) => text.includes("forgotten#1")); // other tests can warn, too
+    const { status } = await hosted((run) => void run.step("forgotten", () => until("the warning", warning)));
     assert.equal(status, "completed");
-    assert.match(warn.mock.calls[0].arguments[0], /forgotten#1.*timeoutMs/);
+    assert.match(warning() ?? "", /timeoutMs/);
   });
 
   it("can return before its first step", async (t) => {

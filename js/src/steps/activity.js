@@ -11,6 +11,8 @@ import { turn } from "../pause.js";
 const shortMs = 5000;
 /** For this time after a result, the agent may be in code outside steps, or about to return. */
 const afterResultMs = 1000;
+/** After a replay of more steps, a caller stays on its host. Otherwise each of its children would cost such a replay. */
+const fewSteps = 50;
 /** The cluster takes a time up to 400 days ahead. A run that sleeps for longer wakes in between. */
 const longestMs = 400 * 86_400_000 - 60_000;
 
@@ -31,6 +33,10 @@ export class Activity {
   #loops = 0;
   /** When the agent got a result, if it has called no step since then. */
   #resultAt = -Infinity;
+  /** When the agent last got a result. */
+  #progressAt = -Infinity;
+  /** The number of steps that earlier hosts have called. */
+  replayedSteps = 0;
   #planned = false;
   /** @type {ReturnType<typeof setTimeout> | undefined} */
   #timer;
@@ -62,15 +68,25 @@ export class Activity {
    * @param {() => Promise<T>} work
    */
   async during(step, work) {
-    this.#busy.add(step);
-    this.#resultAt = -Infinity;
+    this.begin(step);
     try {
       return await work();
     } finally {
-      this.#busy.delete(step);
-      this.#resultAt = performance.now();
-      this.review();
+      this.end(step);
     }
+  }
+
+  /** @param {Work} step */
+  begin(step) {
+    this.#busy.add(step);
+    this.#resultAt = -Infinity;
+  }
+
+  /** @param {Work} step */
+  end(step) {
+    this.#busy.delete(step);
+    this.#resultAt = this.#progressAt = performance.now();
+    this.review();
   }
 
   /** loop keeps the run on this host until the returned function is called. */
@@ -120,6 +136,7 @@ export class Activity {
 
   /** onlyWaits reports whether each function that runs has a wait inside it. */
   #onlyWaits() {
+    if (this.#busy.size === 0) return this.#waits.size > 0 || this.#refused;
     const waiting = new Set();
     for (const { scope } of this.#waits.keys()) for (let { outer } = scope; outer; outer = outer.parent.outer) waiting.add(outer.name);
     return (this.#waits.size > 0 || this.#refused) && [...this.#busy].every(({ name }) => waiting.has(name));
@@ -130,9 +147,10 @@ export class Activity {
     const { claim } = this.#hold;
     const until = waits.reduce((first, wait) => Math.min(first, wait.until ?? Infinity), Infinity);
     const isLong = until - this.#clock.now() > shortMs;
-    const settlesInMs = this.#resultAt + afterResultMs - performance.now();
+    const { aborted: drains } = this.#draining, hasChildren = waits.some(({ call }) => call);
+    const stayMs = hasChildren && !drains && this.replayedSteps > fewSteps ? (claim?.stayMs ?? 0) : 0;
+    const settlesInMs = Math.max(this.#resultAt + afterResultMs, this.#progressAt + stayMs) - performance.now();
     const canSleep = claim !== undefined && this.#busy.size + this.#loops === 0 && !this.#refused && !waits.every(({ unheard }) => unheard);
-    const { aborted: drains } = this.#draining;
     if (canSleep && settlesInMs <= 0 && (isLong || drains)) {
       const calls = waits.flatMap(({ call }) => call ?? []);
       return this.#release("the run waits", {
@@ -143,7 +161,7 @@ export class Activity {
     }
     if (drains && [...this.#busy].every(({ repeat }) => repeat && isLong)) return this.#release("the client drains");
     if (canSleep && isLong) this.#timer = setTimeout(() => this.review(), settlesInMs);
-    if (waits.some(({ call }) => call)) this.#place.leave();
+    if (hasChildren) this.#place.leave();
   }
 
   /**

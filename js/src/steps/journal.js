@@ -29,6 +29,8 @@ export class Journal {
   known = false;
   /** Whether the run has a step record. */
   hasRecords = false;
+  /** When the first records came, as `performance.now` gives it. The time before says nothing about the size of the run. */
+  answeredAt = 0;
   past = new Past();
   earlier = new Earlier([]);
   /** The ids of the calls that this run has made, or a run that it retries. @type {Set<string>} */
@@ -116,14 +118,15 @@ export class Journal {
     const { runId, signal, tail } = this.#hold;
     const pages = [];
     do {
-      const path = runPath(runId, `/records?${pages.length > 0 ? `from=${pages.at(-1).next}` : "from=0&earlier=true&retried=true"}&consistency=linearizable`);
+      const path = runPath(runId, `/records?${pages.length > 0 ? `from=${pages.at(-1).next}` : "from=0&earlier=true&retried=true"}&limit=10000&consistency=linearizable`);
       pages.push(/** @type {any} */ (await this.#nodes.json(path, { signal, repeat, patienceMs: Infinity })));
+      if (pages.length === 1) this.answeredAt = performance.now();
     } while (pages.at(-1).next < pages.at(-1).tail);
     if (this.#complete) return; // another read was faster
     const [{ earlier, ...first }] = pages;
     if (!this.known) {
       this.#takeRetried(first);
-      for (const stored of pages.flatMap(({ records }) => records)) this.#take(stored);
+      for (const { records } of pages) for (const stored of records) this.#take(stored);
     }
     this.earlier = new Earlier(earlier ?? []);
     this.known = true;
@@ -152,7 +155,9 @@ export class Journal {
     this.hasRecords = true;
     if (typeof record.step !== "string") return;
     for (let back = record.result ? 1 : (record.emitted ?? 0); back > 0; back--) this.#referring.set(offset - back, record);
-    if (!record.interrupted) [this.#excused, this.cutOffs] = [epoch, 0];
+    if (record.interrupted) return;
+    this.#excused = epoch;
+    this.cutOffs = 0;
   }
 
   async #readEvents() {
@@ -160,9 +165,9 @@ export class Journal {
     /** @type {Map<string, ReturnType<typeof withdrawal>>} */
     const open = new Map();
     for (let from = 0; from < tail; ) {
-      const { events } = await this.#nodes.json(runPath(runId, `/events?from=${from}&limit=10000&minOffset=${tail}`), { signal, patienceMs: Infinity });
+      const { events, next } = await this.#nodes.json(runPath(runId, `/events?from=${from}&limit=10000&records=false&minOffset=${tail}`), { signal, patienceMs: Infinity });
+      from = next ?? (events.at(-1)?.offset ?? from - 1) + 1; // an older node leaves nothing out
       for (const { offset, event } of events) {
-        from = offset + 1;
         const record = this.#referring.get(offset);
         if (record) takeEvents(record, [event]);
         if (event.type === "RUN_STARTED") [this.answers, this.#knowsInput] = [event.input?.resume?.length > 0, true];

@@ -34,6 +34,11 @@ export class SharedNames {
     outcome.then(ended, ended);
   }
 
+  /** gotResult takes a stored result. Its step needs no watching, because the host that ran it has done that. */
+  gotResult() {
+    if (this.#open.size > 0) this.#enter().isOrdered = true;
+  }
+
   /** enter returns the present burst. A tick that a reaction asks for comes after all other reactions. */
   #enter() {
     if (!this.#burst) queueMicrotask(() => nextTick?.(() => (this.#burst = undefined)));

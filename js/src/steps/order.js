@@ -1,13 +1,21 @@
 // The order in which the code of one scope has called steps and got their results. A new host repeats it.
 import { RunlogError } from "../error.js";
-import { turn } from "../pause.js";
+import { afterTurn, turn } from "../pause.js";
 
 /**
  * @typedef {Object} Stored a step record of the scope
  * @property {{ begin?: string, step?: string, seen?: number, ms?: number }} record
  * @property {number} epoch
  * @property {number} time
- * @typedef {{ isCall: boolean, name: string, ms: number }} Entry a call or a result. `ms`: how long its host had been in the scope
+ * @typedef {Object} Recorded a step that an earlier host has called
+ * @property {string} name
+ * @property {number} ms how long that host had been in the scope
+ * @property {boolean} hasResult
+ * @property {boolean} called by this host
+ * @property {boolean} passed the turn of its result has come
+ * @property {boolean} optional that host has called it while it saw the progress of another step
+ * @property {number} at the index of its call among the entries
+ * @typedef {{ isCall: boolean, step: Recorded }} Entry a call or a result
  */
 
 /** How much longer than an earlier host this one may need for a call. */
@@ -21,29 +29,30 @@ const withoutNumber = (name) => name.slice(0, name.lastIndexOf("#"));
 /** Order hands over the results of one scope, each in a turn of its own. It holds new work back until the stored results are used. */
 export class Order {
   #entries;
-  /** The names of the recorded calls, and whether each has a result. @type {Map<string, boolean>} */
+  /** The index of the first entry that the replay has not passed. */
+  #at = 0;
   #recorded;
   #path;
   #scope;
   #mayOmit;
   #test;
   #entered;
+  #onReplayed;
   /** The number of results that were handed over. */
   #seen = 0;
   /** The number of calls that wait for their result. */
   #open = 0;
-  /** @type {Set<string>} */
-  #called = new Set();
-  /** The steps that an earlier host has called while it saw the progress of another step. @type {Set<string>} */
-  #optional = new Set();
-  /** The stored results whose turn has come. @type {Set<string>} */
-  #passed = new Set();
-  /** Who waits for a stored result, by its name, or for the last entry. @type {Map<string | symbol, () => void>} */
+  /** Who waits for a stored result, or for the last entry. @type {Map<Recorded | symbol, () => void>} */
   #waiting = new Map();
-  #wake = () => {};
   /** Resolves when the newest result was handed over. @type {Promise<void> | undefined} */
   #line;
   #replaying;
+  /** Ends the replay. It is set when the first step waits. @type {(() => void) | undefined} */
+  #end;
+  /** Whether the next result waits for its turn. */
+  #pausing = false;
+  /** The time limit for the next call. @type {ReturnType<typeof setTimeout> | undefined} */
+  #limit;
 
   /**
    * @param {Stored[]} records
@@ -53,16 +62,17 @@ export class Order {
    * @param {number} facts.entered when this host entered the scope, as `performance.now` gives it
    * @param {(name: string) => boolean} facts.mayOmit whether this host need not call a recorded step
    * @param {import("../hold.js").Test} [facts.test]
+   * @param {() => void} [facts.onReplayed] is called when this host has caught up with the earlier ones
    */
-  constructor(records, { scope, path, entered, mayOmit, test }) {
+  constructor(records, { scope, path, entered, mayOmit, test, onReplayed }) {
     this.#scope = scope;
-    this.#entries = entriesOf(records);
-    this.#recorded = new Map(this.#entries.map(({ name, isCall }) => [name, !isCall]));
+    [this.#entries, this.#recorded] = entriesOf(records);
     this.#replaying = this.#entries.length > 0;
     this.#path = path;
     this.#entered = entered;
     this.#mayOmit = mayOmit;
     this.#test = test;
+    this.#onReplayed = onReplayed;
   }
 
   /**
@@ -71,11 +81,16 @@ export class Order {
    * @param {boolean} [streams] whether code outside the step sees its progress, as the callbacks of a model call do
    */
   call(name, streams) {
-    if (this.#replaying) this.#called.add(name);
-    if (this.#replaying && streams) this.#excuseCallsDuring(name);
-    this.#wake();
+    const isAlone = this.#open++ === 0 && !this.#replaying;
+    const step = this.#replaying ? this.#recorded.get(name) : undefined;
+    if (step) {
+      step.called = true;
+      if (streams) this.#excuseCallsDuring(step);
+      this.#advance();
+      return {}; // it has its first `begin`
+    }
     const ms = Math.round(performance.now() - this.#entered);
-    return { seen: this.#open++ > 0 || this.#replaying ? this.#seen : undefined, ms: this.#entries.length > 0 && ms >= 1000 ? ms : undefined };
+    return { seen: isAlone ? undefined : this.#seen, ms: this.#entries.length > 0 && ms >= 1000 ? ms : undefined };
   }
 
   /** Whether the earlier hosts came further than this one is. */
@@ -90,12 +105,12 @@ export class Order {
 
   /** The first entry that this host has not repeated. */
   get #next() {
-    return this.#replaying ? this.#entries.find(({ isCall, name }) => !this.#isOptional(name) && !(isCall ? this.#called : this.#passed).has(name)) : undefined;
+    return this.#replaying ? this.#find(({ isCall, step }) => !(isCall ? step.called : step.passed)) : undefined;
   }
 
   /** The first recorded step that this host must call, and has not called. */
   get missing() {
-    return this.#entries.find(({ name }) => !this.#called.has(name) && !this.#isOptional(name))?.name;
+    return this.#find(({ step }) => !step.called)?.step.name;
   }
 
   /** Resolves when the results so far were handed over. */
@@ -109,17 +124,24 @@ export class Order {
   }
 
   /**
-   * stored resolves when it is the turn of a stored result. A result from before a retry has no place in the order.
+   * stored calls a function when it is the turn of a stored result, or the scope has stopped. A result from before a retry has no
+   * place in the order.
    * @param {string} name
+   * @param {() => void} handOver
    */
-  async stored(name) {
-    await (this.#passed.has(name) || !this.#recorded.get(name) ? turn() : this.#wait(name));
-    this.#open--;
+  stored(name, handOver) {
+    const step = this.#recorded.get(name);
+    const reached = () => {
+      this.#open--;
+      handOver();
+    };
+    if (step?.hasResult && !step.passed && this.#replaying) this.#wait(step, reached);
+    else afterTurn(reached);
   }
 
   /** replayed resolves when this host has made all recorded calls, and has got all stored results. */
   async replayed() {
-    if (this.#replaying) await this.#wait(Symbol());
+    if (this.#replaying) await new Promise((resolve) => this.#wait(Symbol(), () => resolve(undefined)));
     this.#scope.throwIfStopped();
   }
 
@@ -129,97 +151,142 @@ export class Order {
   }
 
   /**
-   * excuseCallsDuring makes the calls optional that the progress of a step may have caused. A callback that awaits its steps falls
-   * behind the stream. So its names stay optional after the result, until the next step of that kind.
-   * @param {string} name
+   * find returns the first such entry that lies ahead, and is not optional.
+   * @param {(entry: Entry) => boolean} isWanted
    */
-  #excuseCallsDuring(name) {
-    const begin = this.#entries.findIndex((entry) => entry.name === name);
-    if (begin < 0) return;
-    const names = new Set();
-    let ended = false;
-    for (let at = begin + 1; at < this.#entries.length; at++) {
-      const { isCall, name: other } = this.#entries[at];
-      ended ||= other === name;
-      if (!isCall) continue;
-      if (ended && withoutNumber(other) === withoutNumber(name)) return;
-      if (!ended) names.add(withoutNumber(other));
-      if (names.has(withoutNumber(other))) this.#optional.add(other);
+  #find(isWanted) {
+    for (let at = this.#at; at < this.#entries.length; at++) {
+      const entry = this.#entries[at];
+      if (isWanted(entry) && !this.#isOptional(entry.step)) return entry;
     }
-  }
-
-  /** @param {string} name */
-  #isOptional(name) {
-    return this.#optional.has(name) || this.#mayOmit(name);
-  }
-
-  /** @param {string | symbol} what */
-  async #wait(what) {
-    this.#scope.throwIfStopped();
-    const reached = new Promise((resolve) => this.#waiting.set(what, () => resolve(undefined)));
-    this.#line ??= this.#replay();
-    this.#wake();
-    await reached;
-    this.#scope.throwIfStopped();
-  }
-
-  async #replay() {
-    const signals = [this.#path.signal, this.#scope.signal];
-    const wake = () => this.#wake();
-    for (const signal of signals) signal.addEventListener("abort", wake);
-    for (const entry of this.#entries) {
-      if (entry.isCall) await this.#untilCalled(entry);
-      else await turn();
-      if (this.#scope.isStopped) break;
-      if (entry.isCall) continue;
-      this.#seen++;
-      this.#passed.add(entry.name);
-      this.#waiting.get(entry.name)?.();
-      this.#waiting.delete(entry.name);
-    }
-    for (const signal of signals) signal.removeEventListener("abort", wake);
-    this.#replaying = false;
-    for (const resolve of this.#waiting.values()) resolve();
-    this.#waiting.clear();
+    return undefined;
   }
 
   /**
-   * untilCalled has a time limit only while somebody waits. Otherwise the agent is busy with its own code.
-   * @param {Entry} entry
+   * excuseCallsDuring makes the calls optional that the progress of a step may have caused. A callback that awaits its steps falls
+   * behind the stream. So its names stay optional after the result, until the next step of that kind.
+   * @param {Recorded} streaming
    */
-  async #untilCalled({ name, ms }) {
+  #excuseCallsDuring(streaming) {
+    const names = new Set();
+    let ended = false;
+    for (let at = streaming.at + 1; at < this.#entries.length; at++) {
+      const { isCall, step } = this.#entries[at];
+      ended ||= step === streaming;
+      if (!isCall) continue;
+      const name = withoutNumber(step.name);
+      if (ended && name === withoutNumber(streaming.name)) return;
+      if (!ended) names.add(name);
+      if (names.has(name)) step.optional = true;
+    }
+  }
+
+  /** @param {Recorded} step */
+  #isOptional(step) {
+    return step.optional || this.#mayOmit(step.name);
+  }
+
+  /**
+   * @param {Recorded | symbol} what
+   * @param {() => void} reached
+   */
+  #wait(what, reached) {
+    this.#waiting.set(what, reached);
+    this.#line ??= this.#begin();
+    this.#advance();
+  }
+
+  /** @returns {Promise<void>} the end of the replay */
+  #begin() {
+    const signals = [this.#path.signal, this.#scope.signal], advance = () => queueMicrotask(() => this.#advance());
+    for (const signal of signals) signal.addEventListener("abort", advance);
+    return new Promise((resolve) => {
+      this.#end = () => {
+        for (const signal of signals) signal.removeEventListener("abort", advance);
+        this.#replaying = false;
+        clearTimeout(this.#limit);
+        if (!this.#scope.isStopped) this.#onReplayed?.();
+        for (const reached of this.#waiting.values()) reached();
+        this.#waiting.clear();
+        resolve();
+      };
+    });
+  }
+
+  /** advance passes the calls that this host has made, up to the next result. */
+  #advance() {
+    if (!this.#replaying || !this.#end || this.#pausing) return;
+    if (this.#scope.isStopped) return this.#end();
+    for (; this.#at < this.#entries.length; this.#at++) {
+      const { isCall, step } = this.#entries[this.#at];
+      if (!isCall) {
+        this.#pausing = true;
+        return afterTurn(this.#handOver);
+      }
+      if (!step.called && !this.#isOptional(step)) return this.#expect(step);
+      if (this.#limit) clearTimeout(this.#limit);
+      this.#limit = undefined;
+    }
+    this.#end();
+  }
+
+  #handOver = () => {
+    if (!this.#scope.isStopped) {
+      const { step } = this.#entries[this.#at++], reached = this.#waiting.get(step);
+      this.#seen++;
+      step.passed = true;
+      this.#waiting.delete(step);
+      reached?.();
+    }
+    this.#pausing = false;
+    this.#advance();
+  };
+
+  /**
+   * expect sets a time limit for a call, but only while somebody waits. Otherwise the agent is busy with its own code.
+   * @param {Recorded} step
+   */
+  #expect({ name, ms }) {
+    if (this.#limit || this.#waiting.size === 0) return;
     const giveUp = () => this.#path.abort(
       new RunlogError("steps_diverged", `An earlier host has called the step ${name}, and this host does not. If the code has changed, use run.changed.`));
-    const limitMs = this.#test ? Math.min(ms, this.#test.earlierMs) + testGraceMs : Math.min(ms + graceMs, 2 ** 31 - 1);
-    let timer;
-    while (!this.#called.has(name) && !this.#isOptional(name) && !this.#scope.isStopped) {
-      if (this.#waiting.size > 0) timer ??= setTimeout(giveUp, limitMs);
-      await new Promise((resolve) => (this.#wake = () => resolve(undefined)));
-    }
-    clearTimeout(timer);
+    this.#limit = setTimeout(giveUp, this.#test ? Math.min(ms, this.#test.earlierMs) + testGraceMs : Math.min(ms + graceMs, 2 ** 31 - 1));
   }
 }
 
 /**
- * entriesOf returns the calls and the results of a scope, in the order in which its code has seen them.
+ * entriesOf returns the calls and the results of a scope, in the order in which its code has seen them, and their steps by name.
  * @param {Stored[]} records
- * @returns {Entry[]}
+ * @returns {[Entry[], Map<string, Recorded>]}
  */
 function entriesOf(records) {
-  /** The calls, by the number of results before them. @type {Entry[][]} */
-  const calls = [];
-  /** @type {Entry[]} */
+  /** @type {Map<string, Recorded>} */
+  const steps = new Map();
+  /** The calls, by the number of results before them. @type {Recorded[][]} */
+  const calls = [[]];
+  /** @type {Recorded[]} */
   const results = [];
-  const called = new Set();
   /** The time of each host's first record. So time without a host does not count. @type {Map<number, number>} */
   const starts = new Map();
   for (const { record, epoch, time } of records) {
     if (!starts.has(epoch)) starts.set(epoch, time);
     const name = /** @type {string} */ (record.step ?? record.begin);
-    const ms = Math.max(record.ms ?? 0, time - (starts.get(epoch) ?? time));
-    if (!called.has(name)) (calls[Math.min(record.seen ?? Infinity, results.length)] ??= []).push({ isCall: true, name, ms });
-    called.add(name);
-    if (record.step !== undefined) results.push({ isCall: false, name, ms });
+    let step = steps.get(name);
+    if (!step) {
+      const ms = Math.max(record.ms ?? 0, time - (starts.get(epoch) ?? time));
+      steps.set(name, (step = { name, ms, hasResult: false, called: false, passed: false, optional: false, at: 0 }));
+      calls[Math.min(record.seen ?? Infinity, results.length)]?.push(step);
+    }
+    if (record.step === undefined) continue;
+    step.hasResult = true;
+    results.push(step);
+    calls.push([]);
   }
-  return [...results.flatMap((result, n) => [...(calls[n] ?? []), result]), ...(calls[results.length] ?? [])];
+  /** @type {Entry[]} */
+  const entries = [];
+  for (let seen = 0; seen < calls.length; seen++) {
+    for (const step of calls[seen]) step.at = entries.push({ isCall: true, step }) - 1;
+    if (seen < results.length) entries.push({ isCall: false, step: results[seen] });
+  }
+  return [entries, steps];
 }

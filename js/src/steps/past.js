@@ -24,26 +24,23 @@ import { typesKey } from "./values.js";
  * @typedef {import("./order.js").Stored & { record: any, optional?: boolean }} Stored `optional`: the step began after a failure that a retry
  * tries again, so the agent need not call it. Its outcome has no place in the order
  * @typedef {import("./earlier.js").EarlierStep} EarlierStep
+ * @typedef {Object} Known what the records say about one step
+ * @property {number} attempts
+ * @property {number} failures the number of its `retry` records
+ * @property {boolean} isCutOff its last attempt has no end
+ * @property {boolean} wasCalled it has a record that is not optional
+ * @property {{ until?: number, clock?: import("../clock.js").Stamp } | undefined} last its last record. It can say when a wait ends, or the next attempt begins
+ * @property {Finished | undefined} finished
  */
 
 /** Past is what earlier hosts have recorded about the steps of a run. */
 export class Past {
-  /** @type {Map<string, number>} */
-  #attempts = new Map();
-  /** @type {Map<string, Finished>} */
-  #finished = new Map();
-  /** The steps with a record that is not optional. @type {Set<string>} */
-  #called = new Set();
+  /** @type {Map<string, Known>} */
+  #steps = new Map();
   /** The steps that an agent in Python has cancelled. @type {Set<string>} */
   #cancelled = new Set();
   /** The records, by the prefix of their scope. @type {Map<string, import("./order.js").Stored[]>} */
   #scopes = new Map();
-  /** The steps whose last attempt has no end. @type {Set<string>} */
-  #cutOff = new Set();
-  /** The number of `retry` records of each step. @type {Map<string, number>} */
-  #failures = new Map();
-  /** The last record of each step. It can say when a wait ends, or the next attempt begins. @type {Map<string, { until?: number, clock?: import("../clock.js").Stamp }>} */
-  #until = new Map();
   /** All records. Those of earlier runs have the epoch 0, and those of retried runs -1. @type {Stored[]} */
   #all = [];
 
@@ -57,37 +54,49 @@ export class Past {
     if (typeof name !== "string") return false;
     this.#all.push(stored);
     if (record.cancelled === name) return this.#cancelled.add(name), true;
-    this.#until.set(name, record);
-    this.#cutOff.delete(name);
-    if (record.retry === name) return this.#addRetry(name, record.retried), true;
+    let step = this.#steps.get(name);
+    if (!step) this.#steps.set(name, (step = { attempts: 0, failures: 0, isCutOff: false, wasCalled: false, last: undefined, finished: undefined }));
+    step.last = record;
+    step.isCutOff = false;
+    if (record.retry === name) {
+      if (!record.retried) step.failures++; // the retry of a run gives a step all its attempts again
+      return this.#resetInside(name), true;
+    }
     if (record.step === name) {
-      this.#finished.set(name, record);
+      step.finished = record;
     } else {
-      this.#attempts.set(name, this.attemptsOf(name) + 1);
-      this.#cutOff.add(name);
+      step.attempts++;
+      step.isCutOff = true;
     }
     if (stored.optional) return true;
-    this.#called.add(name);
-    const prefix = prefixOf(name);
-    if (!this.#scopes.has(prefix)) this.#scopes.set(prefix, []);
-    this.#scopes.get(prefix)?.push(stored);
+    step.wasCalled = true;
+    const prefix = prefixOf(name), records = this.#scopes.get(prefix);
+    if (records) records.push(stored);
+    else this.#scopes.set(prefix, [stored]);
     return true;
   }
 
   /**
-   * addRetry forgets the order of the steps inside a step, and their errors. The error of a tool stays, because the
+   * resetInside forgets the order of the steps inside a step, and their errors. The error of a tool stays, because the
    * conversation has it as the result of the call. So does that of a step whose result could not be stored.
    * @param {string} name
-   * @param {boolean | undefined} retried the retry of a run gives a step all its attempts again
    */
-  #addRetry(name, retried) {
-    if (!retried) this.#failures.set(name, this.failuresOf(name) + 1);
+  #resetInside(name) {
     if (!this.#scopes.has(`${name}/`)) return;
     const isInside = (/** @type {string} */ other) => other.startsWith(`${name}/`);
-    for (const names of [this.#scopes, this.#failures, this.#until, this.#cancelled]) for (const other of names.keys()) if (isInside(other)) names.delete(other);
-    for (const [other, { error, code }] of this.#finished) {
-      if (isInside(other) && typeof error === "string" && code !== unstoredCode && !other.startsWith("tool:", prefixOf(other).length)) this.#finished.delete(other);
+    for (const names of [this.#scopes, this.#cancelled]) for (const other of names.keys()) if (isInside(other)) names.delete(other);
+    for (const [other, step] of this.#steps) {
+      if (!isInside(other)) continue;
+      step.failures = 0;
+      step.last = undefined;
+      const { error, code } = step.finished ?? {};
+      if (typeof error === "string" && code !== unstoredCode && !other.startsWith("tool:", prefixOf(other).length)) step.finished = undefined;
     }
+  }
+
+  /** The number of steps. */
+  get size() {
+    return this.#steps.size;
   }
 
   /** All records about steps, also those that have no place in the order. @returns {Array<{ begin?: string, step?: string }>} */
@@ -97,7 +106,7 @@ export class Past {
 
   /** @param {string} name */
   failuresOf(name) {
-    return this.#failures.get(name) ?? 0;
+    return this.#steps.get(name)?.failures ?? 0;
   }
 
   /**
@@ -105,28 +114,28 @@ export class Past {
    * @param {import("../clock.js").Clock} clock of this host
    */
   untilOf(name, clock) {
-    const { until, clock: stamp } = this.#until.get(name) ?? {};
+    const { until, clock: stamp } = this.#steps.get(name)?.last ?? {};
     return typeof until === "number" ? clock.fromRecord(until, stamp) : undefined;
   }
 
   /** @param {string} name */
   isCutOff(name) {
-    return this.#cutOff.has(name);
+    return this.#steps.get(name)?.isCutOff ?? false;
   }
 
   /** @param {string} name */
   attemptsOf(name) {
-    return this.#attempts.get(name) ?? 0;
+    return this.#steps.get(name)?.attempts ?? 0;
   }
 
   /** wasCalled reports whether an earlier host has called a step on the path that this host repeats. @param {string} name */
   wasCalled(name) {
-    return this.#called.has(name);
+    return this.#steps.get(name)?.wasCalled ?? false;
   }
 
   /** @param {string} name */
   recordOf(name) {
-    return this.#finished.get(name);
+    return this.#steps.get(name)?.finished;
   }
 
   /** @param {string} name */
@@ -139,7 +148,8 @@ export class Past {
    * @param {string} prefix
    */
   recordsIn(prefix) {
-    return (this.#scopes.get(prefix) ?? []).filter(({ record: { step } }) => step === undefined || !this.isCancelled(step));
+    const records = this.#scopes.get(prefix) ?? [];
+    return this.#cancelled.size === 0 ? records : records.filter(({ record: { step } }) => step === undefined || !this.isCancelled(step));
   }
 
   /**

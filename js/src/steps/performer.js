@@ -54,7 +54,7 @@ export class Performer {
   }
 
   /**
-   * perform returns the outcome of a step when it is its turn.
+   * perform returns the outcome of a step without a record when it is its turn.
    * @param {Task} task
    * @param {object} called what the step's first `begin` says about the call
    */
@@ -62,9 +62,6 @@ export class Performer {
     const { name, scope } = task;
     scope.throwIfStopped();
     const earlier = this.#earlierOf(task);
-    const stored = scope.past.recordOf(name);
-    if (stored) return this.#replay(task, stored);
-
     await this.#catchUp(scope);
     const start = this.#startOf(task, earlier, called);
     const inherited = start.past.recordOf(name);
@@ -72,6 +69,26 @@ export class Performer {
     if (!task.repeat && start.past.isCutOff(name)) return this.#interrupt(task, start, earlier);
     if (task.awaited) return this.#wait(task, task.awaited, start);
     return this.#parts.runner.perform(task, start);
+  }
+
+  /**
+   * replay hands over the outcome that an earlier host has stored, when it is its turn.
+   * @param {Task} task
+   * @param {Finished} record
+   * @param {(isFailure: boolean, outcome: unknown) => void} settle
+   */
+  replay(task, record, settle) {
+    if (task.callId !== undefined) this.#parts.journal.earlier.takeTool(task.callId);
+    task.scope.order.stored(task.name, () => {
+      let value;
+      try {
+        task.scope.throwIfStopped();
+        value = this.#skip(task, record);
+      } catch (error) {
+        return settle(true, error);
+      }
+      settle(false, value);
+    });
   }
 
   /**
@@ -114,16 +131,6 @@ export class Performer {
       begin: scope.order.hasCall(name) ? {} : called,
       key: () => digest(`${first.runId}\0${first.name}`),
     };
-  }
-
-  /**
-   * replay returns the outcome that an earlier host has stored.
-   * @param {Task} task
-   * @param {Finished} record
-   */
-  async #replay(task, record) {
-    await task.scope.order.stored(task.name);
-    return this.#skip(task, record);
   }
 
   /**

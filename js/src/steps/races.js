@@ -20,8 +20,6 @@ const { then: plainThen } = Promise.prototype;
 const spent = new WeakSet();
 /** @type {WeakMap<object, Link>} */
 const links = new WeakMap();
-/** The step from which a promise stems, and the steps of its scope. @type {WeakMap<object, { task: Task, races: Races }>} */
-const origins = new WeakMap();
 /** The steps that were entries of a race while an inbox was open. @type {WeakSet<Task>} */
 const raced = new WeakSet();
 /** Whether this module reads the `constructor` of a promise. Otherwise that means that somebody awaits it. */
@@ -39,23 +37,21 @@ export class Races {
   }
 
   /**
-   * watch follows a step from its call on.
-   * @template T
+   * watch follows a step from its call on. It returns the function that says its end, before the agent learns of that.
    * @param {Task} task
-   * @param {Promise<unknown>} ended
-   * @param {Promise<T>} promise what the agent gets
+   * @param {Promise<unknown>} promise what the agent gets
    */
-  watch(task, ended, promise) {
+  watch(task, promise) {
     const { round } = this;
     for (const audience of this.#audiences) audience.called(task);
     const own = task.awaited?.inbox ? (task.audience = new Audience(this, promise)) : undefined;
     if (own) this.#audiences.add(own);
-    void ended.then(() => {
+    else followed(promise, task);
+    return () => {
       this.round++;
       if (own) this.#audiences.delete(own.close());
       for (const audience of this.#audiences) audience.ended(task, round);
-    });
-    return own ? promise : followed(promise, { task, races: this });
+    };
   }
 }
 
@@ -193,11 +189,11 @@ function wins(resolve, promise) {
  * followed gives a promise the `then` of this module.
  * @template T
  * @param {Promise<T>} promise
- * @param {{ task: Task, races: Races }} [origin]
+ * @param {Task} [origin] the step from which it stems
  */
 function followed(promise, origin) {
-  if (origin) origins.set(promise, origin);
-  return Object.defineProperty(promise, "then", { value: then, writable: true, configurable: true });
+  promise.then = /** @type {any} */ (then.bind(promise, origin)); // a bound function adds no line to the stack
+  return promise;
 }
 
 /**
@@ -225,19 +221,19 @@ function join(link, consumer) {
 
 /**
  * @this {Promise<unknown>}
+ * @param {Task | undefined} origin
  * @param {any} onValue
  * @param {any} onError
  */
-function then(onValue, onError) {
+function then(origin, onValue, onError) {
   const link = links.get(this);
   const settlers = isSettler(onValue) && isSettler(onError) ? [onValue, onError] : undefined;
   isOwnRead = true;
   if (settlers) plainThen.call(this, () => spent.add(onValue), () => spent.add(onError));
   const next = plainThen.call(this, onValue, onError);
   isOwnRead = false;
-  const origin = origins.get(this);
-  const combinator = settlers && (link || origin?.races.hasInbox) ? combinatorIn(new Error()) : undefined;
-  if (origin && (combinator === "race" || combinator === "any")) raced.add(origin.task);
+  const combinator = settlers && (link || origin?.scope.races.hasInbox) ? combinatorIn(new Error()) : undefined;
+  if (origin && (combinator === "race" || combinator === "any")) raced.add(origin);
   if (!link) return followed(next, origin);
   if (settlers && link.consumers.at(-1)?.next === undefined) link.consumers.pop(); // the runtime has just read the constructor
   join(link, { next: linked(next, link.audience), settlers, combinator, listens: !settlers, onlyCatches: typeof onValue !== "function" });

@@ -26,6 +26,7 @@ import { Performer } from "./performer.js";
 import { Place } from "./place.js";
 import { Runner } from "./runner.js";
 import { Scope, currentScope, escaped, followAgent, followsAwait, stepsMember } from "./scope.js";
+import { checkReplay } from "./slow-replays.js";
 import { spentSoFar } from "./spent.js";
 import { containStrays } from "./strays.js";
 import { plainJson } from "./values.js";
@@ -52,6 +53,8 @@ export class Steps {
   #root;
   /** @type {Promise<void> | undefined} */
   #ready;
+  /** Whether `ready` has resolved. */
+  #isReady = false;
   /** Why no step may begin. @type {string | undefined} */
   #closed;
   /** The steps that were called and have not ended, with their names. @type {Map<Promise<unknown>, string | undefined>} */
@@ -226,11 +229,14 @@ export class Steps {
     const { past, prefix } = scope;
     // The adapters of commit 06136c83 have closed the calls of earlier runs with these steps.
     const mayOmit = (/** @type {string} */ name) => {
-      const [, id] = /^(?:result|interrupted):(.*)#1$/.exec(name.slice(prefix.length)) ?? [];
       const { answers, results, calls } = this.#journal;
-      return id !== undefined && (answers || results.size > 0) && ![...calls].some((made) => escaped(made) === id);
+      if (!answers && results.size === 0) return false;
+      const [, id] = /^(?:result|interrupted):(.*)#1$/.exec(name.slice(prefix.length)) ?? [];
+      return id !== undefined && ![...calls].some((made) => escaped(made) === id);
     };
-    return new Order(past.recordsIn(prefix), { scope, path: this.#path, entered, mayOmit, test: this.#hold.test });
+    const { test } = this.#hold;
+    const onReplayed = scope.outer || test ? undefined : () => checkReplay(this.runId, past.size, performance.now() - this.#journal.answeredAt);
+    return new Order(past.recordsIn(prefix), { scope, path: this.#path, entered, mayOmit, test, onReplayed });
   }
 
   /** scope returns the scope of the caller. */
@@ -360,11 +366,13 @@ export class Steps {
     const { scope, name, streams } = task;
     const refusal = this.refusal(scope);
     if (refusal) return refusal;
+    const stored = this.#isReady && !this.#hold.test ? scope.past.recordOf(name) : undefined;
+    if (stored && !scope.past.isCancelled(name)) return this.#replay(task, stored);
     const late = scope.ended === "failed" || undefined;
     const performed = this.ready().then(() => {
-      const called = { late, ...scope.order.call(name, streams) };
+      const called = { late, ...scope.order.call(name, streams) }, record = scope.past.recordOf(name);
       if (scope.past.isCancelled(name)) throw new Abandoned();
-      return this.#activity.during(task, () => this.#performer.perform(task, called));
+      return this.#activity.during(task, () => (record ? this.#recall(task, record) : this.#performer.perform(task, called)));
     });
     const outcome = this.#hold.probe?.step(task, performed) ?? performed;
     this.#sharedNames.watch(task, outcome);
@@ -372,7 +380,36 @@ export class Steps {
     // An abandoned step never returns, and the end of the run does not wait for it.
     const returned = outcome.catch((error) => (error instanceof Abandoned ? new Promise(() => {}) : Promise.reject(error)));
     returned.catch(() => {}); // the log has the failure of a step that nobody awaits
-    return scope.races.watch(task, ended, returned);
+    void ended.then(scope.races.watch(task, returned));
+    return returned;
+  }
+
+  /**
+   * recall returns a stored outcome when it is its turn.
+   * @param {import("./performer.js").Task} task
+   * @param {import("./past.js").Finished} record
+   */
+  #recall(task, record) {
+    return new Promise((resolve, reject) => this.#performer.replay(task, record, (isFailure, outcome) => (isFailure ? reject : resolve)(outcome)));
+  }
+
+  /**
+   * replay is `perform` for a stored outcome. Each wake repeats all steps of a run, and promises are most of that cost.
+   * @param {import("./performer.js").Task} task
+   * @param {import("./past.js").Finished} record
+   */
+  #replay(task, record) {
+    task.scope.order.call(task.name, task.streams);
+    this.#activity.begin(task);
+    const outcome = new Promise((resolve, reject) => this.#performer.replay(task, record, (isFailure, value) => {
+      this.#activity.end(task);
+      this.#sharedNames.gotResult();
+      ended();
+      (isFailure ? reject : resolve)(value);
+    }));
+    void this.track(outcome, task);
+    const ended = task.scope.races.watch(task, outcome);
+    return outcome;
   }
 
   /**
@@ -411,6 +448,8 @@ export class Steps {
     const { takeovers, cutOffs } = this.#journal;
     if (cutOffs > maxCutOffs) throw outlasted("A step", cutOffs);
     if (takeovers > maxTakeovers) throw new RunlogError("too_many_takeovers", `The run was taken over ${takeovers} times in a row, and no step finished.`);
+    this.#activity.replayedSteps = this.past.size;
+    this.#isReady = true;
   }
 
   /** stoppedUsage returns a record with the tokens of the attempts that get no record of their own. */

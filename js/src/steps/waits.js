@@ -144,10 +144,11 @@ export class Waits {
 
   /** readClock ends the waits whose time has come, and sets the timer for the next one. */
   readClock() {
+    const now = this.#clock.now();
     let next = Infinity;
     for (const open of this.#open) {
       const { until = Infinity } = open.wait;
-      if (until <= this.#clock.now()) this.#end(open, { at: until });
+      if (until <= now) this.#end(open, { at: until });
       else next = Math.min(next, until);
     }
     this.#setTimer(next);
@@ -189,7 +190,7 @@ export class Waits {
    * @param {AbortSignal} [signal]
    */
   async #ask(watched, waitMs, signal) {
-    const json = { message: watched.some(({ wait }) => wait.message), calls: watched.flatMap(({ wait }) => wait.call ?? []), waitMs };
+    const json = { message: watched.some(({ wait }) => wait.message), calls: watched.map(({ wait }) => wait.call).filter(Boolean), waitMs };
     /** @type {{ message?: boolean, calls?: import("./calls.js").Child[] }} */
     const { message, calls } = await this.#hold.request("/wait", { json, signal, attemptMs: waitMs + 60_000, polls: true });
     const children = new Map(calls?.map((child) => [child.key, child]));

@@ -48,6 +48,7 @@ else:
     RunInput, _Messages = TypeVar("RunInput"), list[Message]
 
 _REFUSAL_TIME = 0.02  # a thread that catches all exceptions in a loop must not spin
+_USUAL_OPTIONS = {is_exact: Options(keeps_types=True, is_exact=is_exact) for is_exact in (False, True)}
 
 
 @with_checked_methods
@@ -362,7 +363,10 @@ class Run(Generic[RunInput]):
     ) -> Options:
         if isinstance(repeat, str):  # "false" would repeat the effect
             raise TypeError(f"repeat must be True or False, not {repeat!r}")
-        backoff, is_exact = Backoff.of(retry), self._declared is not None
+        is_exact = self._declared is not None
+        if repeat is True and call_id is None and retry is None and timeout is None:
+            return _USUAL_OPTIONS[is_exact]
+        backoff = Backoff.of(retry)
         return Options(repeat, call_id, backoff, timeout_of(timeout), keeps_types=True, is_exact=is_exact)
 
     async def _on_host(self, work: Coroutine[Any, Any, T]) -> T:

@@ -2,6 +2,7 @@
 
 import asyncio
 import contextlib
+import math
 import time
 from collections.abc import Awaitable, Callable
 from typing import Any
@@ -100,6 +101,8 @@ class Serving:
 
     def _start(self, hold: Hold) -> None:
         hold.slots = self._slots
+        if hold.claim and self._idle == math.inf:  # a run that stays would keep this host from ending
+            hold.stay = (hold.claim.get("stayMs") or 0) / 1000
         self._slots.request(hold)
         task = asyncio.create_task(self._answer(hold))
         self._tasks[task] = hold

@@ -12,6 +12,7 @@ from .._events import Json
 from ._nodes import POLL_TIME, Nodes, logger, run_path, thread_path
 
 _AFTER_NOTHING = 0.2  # an old node does not wait for the end of a run
+_LARGEST_PAGE = 10_000
 
 
 async def find_run(nodes: Nodes, run_id: str, *, patience: float = 30.0) -> Json | None:
@@ -34,6 +35,18 @@ async def read_events(nodes: Nodes, run_id: str, offset: int, *, live: bool) -> 
             yield stored["offset"], stored["event"]
         if offset >= page["tail"] and (page["ended"] or not live):
             return
+
+
+async def read_other_events(nodes: Nodes, run_id: str) -> tuple[list[Json], int]:
+    """Returns the envelopes of a run's events, and its tail. Only an older node includes those of step records."""
+    found: list[Json] = []
+    offset = 0
+    while True:
+        page = await nodes.read(run_path(run_id, "/events"), from_=offset, limit=_LARGEST_PAGE, records="false")
+        found += page["events"]
+        offset = page.get("next", found[-1]["offset"] + 1 if found else 0)
+        if offset >= page["tail"]:
+            return found, offset
 
 
 async def read_result(nodes: Nodes, run_id: str, agent: str | None) -> Any:
@@ -69,6 +82,8 @@ class StepRecords:
     """The records of the failed runs before a retry."""
     retried_calls: list[str] = field(default_factory=list)
     retried_results: set[str] = field(default_factory=set)
+    answered: float = math.inf
+    """The monotonic time at which the first records came. The time before says nothing about the size of the run."""
 
 
 async def read_step_records(nodes: Nodes, run_id: str, thread_id: str, *, answers: bool) -> StepRecords:
@@ -82,7 +97,8 @@ async def read_step_records(nodes: Nodes, run_id: str, thread_id: str, *, answer
         url = nodes.current
         try:
             others = None if offset else "true"
-            page = await nodes.read(run_path(run_id, "/records"), from_=offset, earlier=others, retried=others)
+            path = run_path(run_id, "/records")
+            page = await nodes.read(path, from_=offset, limit=_LARGEST_PAGE, earlier=others, retried=others)
             if (
                 answers
                 and not offset
@@ -99,6 +115,7 @@ async def read_step_records(nodes: Nodes, run_id: str, thread_id: str, *, answer
             nodes.leave(url)
             await asyncio.sleep(0.5)
             continue
+        found.answered = min(found.answered, time.monotonic())
         found.own += page["records"]
         found.earlier += page.get("earlier") or ()
         found.retried += page.get("retried") or ()

@@ -89,6 +89,6 @@ class Claims:
         answer = await self._nodes.send(
             "POST", path, body, headers=headers, patience=patience, wait=wait, final=_OLD_CLUSTER
         )
-        times = {name: answer.get(name) for name in ("now", "clock", "leaps", "skippedMs")}
+        times = {name: answer.get(name) for name in ("now", "clock", "leaps", "skippedMs", "stayMs")}
         waited = answer.get("waitedMs") or 0
         return [run | times | {"waitedMs": waited, "instance": self._instance} for run in answer["runs"]]

@@ -59,6 +59,8 @@ class Hold:
         """For so long, the host waits for user code that it has cancelled."""
         self.slots: Slots | None = None
         """Those of the `serve` that has claimed the run."""
+        self.stay = 0.0
+        """For so many seconds, the host may keep the run while it only waits for children."""
         self.waits_for: Json | None = None
         """What must happen before the next host gets the run."""
         self.drain_began: asyncio.Future[None] = self.loop.create_future()

@@ -3,7 +3,7 @@
 A scope is the agent, or the function of one step.
 """
 
-from collections import defaultdict
+import itertools
 from collections.abc import Sequence
 from typing import Literal, NamedTuple
 
@@ -29,7 +29,7 @@ class Entry(NamedTuple):
 
 def name_of(record: Json) -> str:
     """Returns the name of the step to which a record belongs, or an empty string."""
-    name = record.get("step", record.get("begin", record.get("cancelled", record.get("retry"))))
+    name = record.get("step") or record.get("begin") or record.get("cancelled") or record.get("retry")
     return name if isinstance(name, str) else ""
 
 
@@ -40,32 +40,31 @@ def scope_of(name: str) -> str:
 
 def entries_of(records: Sequence[Timed]) -> list[Entry]:
     """Orders the records of a scope. A call or a cancel can be stored after results that the code had not seen yet."""
-    endings = _endings_of(records)
-    results: list[Entry] = []
-    before: defaultdict[int, list[Entry]] = defaultdict(list)  # by the number of results that the code had seen
+    names = [name_of(record) for record, _, _ in records]
+    endings = _endings_of(records, names)
+    groups: list[list[Entry]] = [[]]  # each result, with what the code has done when it had seen no later one
     starts: dict[int, int] = {}  # of each host. Time without a host does not count
     called: set[str] = set()
-    for record, epoch, milliseconds in records:
-        name = name_of(record)
-        seconds = max(record.get("ms", 0), milliseconds - starts.setdefault(epoch, milliseconds)) / 1000
-        seen = min(record.get("seen", len(results)), len(results))
+    for (record, epoch, time), name in zip(records, names, strict=True):
+        milliseconds = time - starts.setdefault(epoch, time)
+        seconds = (max(record["ms"], milliseconds) if "ms" in record else milliseconds) / 1000
+        group = groups[min(record["seen"], len(groups) - 1)] if "seen" in record else groups[-1]
         if name not in called:
             called.add(name)
-            before[seen].append(Entry("call", name, seconds))
+            group.append(Entry("call", name, seconds))
         if endings.get(name) is record:
             if "step" in record:
-                results.append(Entry("result", name, seconds))
+                groups.append([Entry("result", name, seconds)])
             else:
-                before[seen].append(Entry("cancel", name, seconds))
-    return [entry for n, result in enumerate(results) for entry in (*before[n], result)] + before[len(results)]
+                group.append(Entry("cancel", name, seconds))
+    return [*itertools.chain.from_iterable(groups)]
 
 
-def _endings_of(records: Sequence[Timed]) -> dict[str, Json]:
+def _endings_of(records: Sequence[Timed], names: Sequence[str]) -> dict[str, Json]:
     """Returns the result or the cancel of each step. A step that is cancelled during its last append has both."""
     endings: dict[str, Json] = {}
-    for record, _, _ in records:
-        name = name_of(record)
-        cancelled = "cancelled" in endings.get(name, ())
+    for (record, _, _), name in zip(records, names, strict=True):
+        cancelled = name in endings and "cancelled" in endings[name]
         if "begin" in record:
             if cancelled:  # a host that does not know cancels has run the step again
                 del endings[name]

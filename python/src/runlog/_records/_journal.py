@@ -5,7 +5,7 @@ from collections import Counter, defaultdict
 from dataclasses import dataclass, field
 
 from .._cluster._nodes import Nodes, run_path
-from .._cluster._reading import StepRecords, members_of, read_events, read_input, read_step_records
+from .._cluster._reading import StepRecords, members_of, read_input, read_other_events, read_step_records
 from .._events import WITHDRAWN, Json
 from .._holding._leases import Hold
 from ._earlier import Earlier, EarlierStep, with_content
@@ -53,6 +53,8 @@ class Journal:
     """How many serverless invocations have cut the run off since its last finished step."""
     releases_to_wait: int = 0
     """The number of hosts that have released the run because it waited."""
+    answered: float = math.inf
+    """The monotonic time at which the first records came."""
     _closed: Counter[str] = field(default_factory=Counter)  # the attempts that are known to have failed
     _failed_here: set[str] = field(default_factory=set)  # the inner steps whose error this host has stored
     _first_begins: dict[str, int] = field(default_factory=dict)  # the offset for each step
@@ -91,11 +93,14 @@ class Journal:
         if kind == "TOOL_CALL_START":
             self._first_starts.setdefault(call_id, offset)
 
-    def note_record(self, record: Json, offset: int | None = None) -> None:
-        """Notes the begin, outcome, cancel or retry of a step. A record that was read in this run has an offset."""
+    def note_record(self, record: Json, offset: int | None = None) -> str:
+        """Notes the begin, outcome, cancel or retry of a step, and returns the step's name.
+
+        A record that was read in this run has an offset.
+        """
         name = name_of(record)
         if "begin" in record:
-            self.begun[name] += 1
+            self.begun[name] = self.begun.get(name, 0) + 1
             self.begins[name] = record
             self.retry_times.pop(name, None)
             if offset is not None:
@@ -108,6 +113,7 @@ class Journal:
             self._reset_inside(f"{name}/")
         elif name:
             self.finished[name] = record
+        return name
 
     def note_inner_outcome(self, record: Json) -> None:
         """Notes what this host has stored for a step that it may call again."""
@@ -180,18 +186,19 @@ async def read_journal(nodes: Nodes, hold: Hold) -> Journal:
     journal = Journal(takeovers=epoch - 1)
     events: dict[int, Json] = {}  # those to which a record can refer, by offset
     waits: list[int] = []  # the offsets at which hosts have released the run to wait
-    last_event = math.inf
+    tail: float = math.inf
     if claim.get("tail") == 1 and claim.get("input") is not None:
         journal.started = {"type": "RUN_STARTED", "threadId": hold.thread_id, "runId": run_id, "input": claim["input"]}
     else:
-        async for offset, event in read_events(nodes, run_id, 0, live=False):
+        envelopes, tail = await read_other_events(nodes, run_id)
+        for stored in envelopes:
+            offset, event = stored["offset"], stored["event"]
             if event["type"] == "RUN_STARTED":
                 journal.started = event
             elif event["type"] == "CUSTOM" and event.get("name") == "runlog.waiting":
                 waits.append(offset)
             elif not event["type"].endswith("_CONTENT"):
                 events[offset] = event
-            last_event = offset
             journal.note_event(event, offset)
             _note_open(journal.withdrawals, event)
         if hold.is_retry and journal.started:
@@ -203,27 +210,26 @@ async def read_journal(nodes: Nodes, hold: Hold) -> Journal:
         read = await read_step_records(nodes, run_id, hold.thread_id, answers=journal.has_answers)
     for stored in (*read.retried, *(one for step in read.earlier for one in step.get("records") or ())):
         hold.clock.convert(stored["event"])
-    journal.earlier = Earlier(read.earlier)
+    journal.earlier, journal.answered = Earlier(read.earlier), read.answered
     journal.note_retried(read)
     last_result = -1
     for stored in read.own:
-        if hold.only_reads and stored["offset"] > last_event:  # the run's host has gone on meanwhile
+        if hold.only_reads and stored["offset"] >= tail:  # the run's host has gone on meanwhile
             break
-        hold.clock.convert(record := members_of(stored))
-        journal.note_record(record, stored["offset"])
-        journal.usage += _tokens_in(record)
+        record = members_of(stored)
+        if "clock" in record:
+            hold.clock.convert(record)
+        if "usage" in record:
+            journal.usage += _tokens_in(record)
         if "told" in record and "instructions" in record:
             journal.told.add(str(record.get("digest")))
-        if name := name_of(record):
+        if name := journal.note_record(record, stored["offset"]):
             journal.scopes[scope_of(name)].append(Timed(record, stored["epoch"], stored["time"]))
         if "step" in record and not record.get("interrupted"):  # a host that dies in each step gets nowhere
             journal.takeovers, last_result = epoch - stored["epoch"], stored["offset"]
             journal.cut_offs = 0
-            before = [events.get(stored["offset"] - back, {}) for back in range(record.get("emitted", 1), 0, -1)]
-            if "emitted" in record:
-                record["value"] = with_texts(record["value"], before)
-            elif "result" in record and before[0].get("type") == "TOOL_CALL_RESULT":
-                record["content"] = before[0]["content"]
+            if "emitted" in record or "result" in record:
+                _complete(record, stored["offset"], events)
         elif record.get("released"):
             journal.takeovers -= 1
             journal.cut_offs += record.get("cutOff") is True
@@ -236,6 +242,15 @@ async def read_journal(nodes: Nodes, hold: Hold) -> Journal:
 async def read_branch(nodes: Nodes, run_id: str) -> Json:
     """Returns the transcript of a run's branch, up to the run's question."""
     return await nodes.read(run_path(run_id, "/transcript"), at=1, scope="branch")
+
+
+def _complete(record: Json, offset: int, events: dict[int, Json]) -> None:
+    """Adds to a record what the events before it have."""
+    before = [events.get(offset - back, {}) for back in range(record.get("emitted", 1), 0, -1)]
+    if "emitted" in record:
+        record["value"] = with_texts(record["value"], before)
+    elif before[0].get("type") == "TOOL_CALL_RESULT":
+        record["content"] = before[0]["content"]
 
 
 def _tokens_in(record: Json) -> list[Json]:

@@ -14,6 +14,7 @@ GRACE = 10.0
 
 _HURRIED_GRACE = 2.0
 _TURNS = 20  # asyncio cannot tell when code has reacted to a result. Each task, gather or wait between adds up to 3
+_MAX_DUE = 32  # so many callbacks of an event loop are worth a look
 
 
 class Verdict:
@@ -71,7 +72,7 @@ class ByName:
         return self.owes_calls
 
     def call(self, name: str) -> Json:
-        """Notes a call. It returns what the step's first `begin` says about the call."""
+        """Notes a call, which `stored_result` must follow at once. It returns what a first `begin` says about it."""
         self._unused.discard(("call", name))
         return {}
 
@@ -112,6 +113,8 @@ class Order(ByName):
         self._replaying, self._pausing = bool(entries), False
         self._waiting: dict[object, asyncio.Future[None]] = {}
         self._limit: asyncio.TimerHandle | None = None
+        self.on_replayed: Callable[[], None] = lambda: None
+        """Is called when this host has caught up with the earlier ones."""
 
     @property
     def missing(self) -> Entry | None:
@@ -123,10 +126,11 @@ class Order(ByName):
         return next((one.kind != "result" for one in self._entries if one[:2] in self._unused), False)
 
     def call(self, name: str) -> Json:
-        super().call(name)
+        self._unused.discard(("call", name))
         alone = not self._open and not self._replaying  # then the position of the record says what the code has seen
         self._open[name] = self._seen
-        self._advance()
+        if name in self.recorded:
+            return {}
         return ({} if alone else {"seen": self._seen}) | self._time()
 
     def cancel(self, name: str) -> Json | None:
@@ -140,10 +144,12 @@ class Order(ByName):
         self._advance()
 
     async def stored_result(self, name: str, *, finished: bool) -> None:
-        if name in self._ended:
+        if name not in self._ended:
+            self._advance()
+            if not finished:
+                return await self.caught_up()
+        elif not (self._is_next(name) and await self._take_next()):
             await self._wait(name)  # a step that was cancelled waits until that happens again
-        elif not finished:
-            return await self.caught_up()
         del self._open[name]
 
     async def new_result(self, name: str) -> None:
@@ -167,6 +173,26 @@ class Order(ByName):
         milliseconds = round((time.monotonic() - self._entered) * 1000)
         return {"ms": milliseconds} if self.recorded and milliseconds >= 1000 else {}
 
+    def _is_next(self, name: str) -> bool:
+        """Returns whether no result and no call comes before the stored result of a step."""
+        if self._pausing:
+            return False
+        self._pass_repeated()
+        return bool(self._entries) and self._entries[0].kind == "result" and self._entries[0].name == name
+
+    async def _take_next(self) -> bool:
+        """Gives the next result to the caller after one turn, unless other code still has something to do."""
+        self._pausing = True
+        try:
+            await asyncio.sleep(0)
+            if self._verdict.error or _has_work(asyncio.get_running_loop()):
+                return False
+            self._pass_result()
+            return True
+        finally:
+            self._pausing = False
+            self._advance()
+
     async def _wait(self, key: object) -> None:
         self._verdict.check()
         future = self._waiting[key] = asyncio.get_running_loop().create_future()
@@ -176,7 +202,7 @@ class Order(ByName):
             await future
         finally:
             self._verdict.waiting.remove(future)
-            del self._waiting[key]
+            self._waiting.pop(key, None)
             self._advance()
         self._verdict.check()
 
@@ -184,12 +210,10 @@ class Order(ByName):
         """Passes the entries that the code has repeated, up to the next result."""
         if not self._replaying or self._pausing:
             return
-        while self._entries and self._entries[0][:2] not in self._unused:
-            self._entries.popleft()
-            self._stop_limit()
+        self._pass_repeated()
         if not self._entries or self._entries[0].kind == "result":
             self._pausing = True
-            _after_turns(self._hand_over)
+            _after_reactions(self._hand_over)
         elif not self._waiting:  # the code is busy with something else than steps
             self._stop_limit()
         elif not self._limit:
@@ -198,16 +222,25 @@ class Order(ByName):
             seconds = min(entry.seconds, GRACE) + _HURRIED_GRACE if hurried else entry.seconds + GRACE
             self._limit = asyncio.get_running_loop().call_later(seconds, self._expire, entry)
 
+    def _pass_repeated(self) -> None:
+        while self._entries and self._entries[0][:2] not in self._unused:
+            self._entries.popleft()
+            self._stop_limit()
+
+    def _pass_result(self) -> str:
+        name = self._entries.popleft().name
+        self._unused.discard(("result", name))
+        self._seen += 1
+        return name
+
     def _hand_over(self) -> None:
         self._pausing = False
         if self._entries:
-            name = self._entries.popleft().name
-            self._unused.discard(("result", name))
-            self._seen += 1
-            _resolve(self._waiting.get(name))
+            _resolve(self._waiting.pop(self._pass_result(), None))
             self._advance()
         else:
             self._replaying = False
+            self.on_replayed()
             for future in self._waiting.values():
                 _resolve(future)
 
@@ -242,3 +275,19 @@ def _after_turns(callback: Callable[[], None], turns: int = _TURNS) -> None:
         asyncio.get_running_loop().call_soon(_after_turns, callback, turns - 1)
     else:
         callback()
+
+
+def _after_reactions(callback: Callable[[], None], turns: int = _TURNS) -> None:
+    """Like `_after_turns`, but it leaves out the turns in which no code would run."""
+    loop = asyncio.get_running_loop()
+    if turns == _TURNS or (turns and _has_work(loop)):
+        loop.call_soon(_after_reactions, callback, turns - 1)
+    else:
+        callback()
+
+
+def _has_work(loop: asyncio.AbstractEventLoop) -> bool:
+    """asyncio has no public list of the callbacks that are due. Another event loop, such as uvloop, always has work."""
+    if (due := getattr(loop, "_ready", None)) is None or len(due) > _MAX_DUE:
+        return True
+    return bool(due) and any(handle._callback is not _after_reactions for handle in [*due])  # threads can add some

@@ -6,10 +6,14 @@ from collections.abc import Collection, Iterator
 from contextlib import contextmanager
 from contextvars import ContextVar
 
+from .._cluster._nodes import logger
 from .._events import Json
 from .._warnings import warn_once
 
 _MAX_FRAMES = 10  # from here to `as_completed`
+_SLOW_REPLAY = 1.0  # seconds
+_MAX_SLOW_RUNS = 10_000  # the host forgets the oldest of so many
+_slow_runs: dict[str, None] = {}
 _unordered: ContextVar[object | None] = ContextVar("runlog_unordered_branch", default=None)
 
 
@@ -48,6 +52,22 @@ class SharedNames:
                 "get each other's results on a new host. Use different names, or tasks from asyncio.create_task",
                 name,
             )
+
+
+def check_replay(run_id: str, steps: int, seconds: float) -> None:
+    """Warns, once for each run, if a host has needed too long to catch up with the earlier ones."""
+    if seconds <= _SLOW_REPLAY or run_id in _slow_runs:
+        return
+    _slow_runs[run_id] = None
+    if len(_slow_runs) > _MAX_SLOW_RUNS:
+        del _slow_runs[next(iter(_slow_runs))]
+    logger.warning(
+        "the replay of run %s took %.1f s for %d steps, and each wake repeats it. "
+        'Continue in a new run (see "Agents that never end" in queues.md), and put slow code into steps',
+        run_id,
+        seconds,
+        steps,
+    )
 
 
 def check_pause(scope: str, begun: Collection[str]) -> None:

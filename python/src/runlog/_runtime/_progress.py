@@ -64,13 +64,33 @@ class Progress:
             await freeze()
         return refusals
 
-    def running(self, name: str, outer: Attempt | None) -> contextlib.AbstractContextManager[None]:
-        """Notes that the current task is in a step."""
-        return self._tracking(_current_task(), outer, name)
+    @contextlib.contextmanager
+    def running(self, name: str, outer: Attempt | None) -> Iterator[None]:
+        """Calls `begin_step` and `end` around a block."""
+        key = self.begin_step(name, outer)
+        try:
+            yield
+        finally:
+            self.end(key)
 
-    def tracking(self, task: asyncio.Task[Any], attempt: Attempt) -> contextlib.AbstractContextManager[None]:
+    def begin_step(self, name: str, outer: Attempt | None) -> object:
+        """Notes that the current task is in a step. It returns the argument for `end`."""
+        self._tasks[key := object()] = _current_task(), outer, name
+        return key
+
+    def end(self, key: object) -> None:
+        """Notes that a task has left a step."""
+        del self._tasks[key]
+        self._step_ended.set()
+
+    @contextlib.contextmanager
+    def tracking(self, task: asyncio.Task[Any], attempt: Attempt) -> Iterator[None]:
         """Notes the task that runs the function of an attempt."""
-        return self._tracking(task, attempt, attempt.name)
+        self._tasks[key := object()] = task, attempt, attempt.name
+        try:
+            yield
+        finally:
+            self.end(key)
 
     def cut_off(self, attempt: Attempt) -> None:
         """Cancels the function of an attempt and the steps inside it. They get no records, as if the host had died."""
@@ -97,15 +117,6 @@ class Progress:
             finally:
                 warning.cancel()
         self._is_over = True
-
-    @contextlib.contextmanager
-    def _tracking(self, task: asyncio.Task[Any], around: Attempt | None, name: str) -> Iterator[None]:
-        self._tasks[key := object()] = task, around, name
-        try:
-            yield
-        finally:
-            del self._tasks[key]
-            self._step_ended.set()
 
     def _warn(self) -> None:
         names = ", ".join([*dict.fromkeys(name for _, _, name in self._tasks.values())][:10])

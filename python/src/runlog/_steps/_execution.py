@@ -2,6 +2,7 @@
 
 import asyncio
 import itertools
+import time
 from collections.abc import Callable, Sequence
 from contextlib import suppress
 from contextvars import copy_context
@@ -19,12 +20,12 @@ from .._records._failures import failed_result, timeout_error, timeout_members
 from .._records._journal import Journal, read_branch
 from .._records._order import Verdict
 from .._records._told import told_record
-from .._runtime._mistakes import check_questions
+from .._runtime._mistakes import check_questions, check_replay
 from .._runtime._progress import Progress
 from .._step import Attempt
 from .._tracing import Spans
 from ._scopes import Scopes, current_framework
-from ._wait import Surroundings
+from ._wait import IN_AGENT, Surroundings
 from ._wait_requests import WaitRequests
 from ._waits import Waits
 
@@ -49,10 +50,11 @@ class Execution:
         """Whether the log gets what the agent returns."""
         self.verdict = Verdict()
         self.scopes = Scopes(writer, journal, self.verdict)
+        self.scopes.agent.on_replayed = self._check_replay
         self.progress = Progress(hold)
         self.gate = Gate(hold)
         self.requests = WaitRequests(nodes, levels, hold)
-        self.waits = Waits(self.requests, hold, self.gate)
+        self.waits = Waits(self.requests, hold, self.gate, replayed_steps=len(journal.begun))
         self.spans = Spans(hold.run_id, hold.epoch, hold.metadata)
         self.inbox_lock = asyncio.Lock()
         self._stand_ins: list[tuple[object, Callable[[], Any]]] = []
@@ -114,6 +116,8 @@ class Execution:
 
     def surroundings(self) -> Surroundings:
         """Returns where the caller is."""
+        if self.scopes.is_in_agent():
+            return IN_AGENT
         framework, context = current_framework.get(), copy_context()
         parts = [part for part in self.gate if not isinstance(part, Attempt) and framework.encloses(part)]
         return Surroundings([*self.scopes.enclosing()], parts, lambda: context.run(framework.can_release))
@@ -204,6 +208,10 @@ class Execution:
         for tool in tools:
             if tool.result and tool.result["toolCallId"] not in self.calls:
                 await self.commit([tool.result])
+
+    def _check_replay(self) -> None:
+        if not self.hold.only_reads and not self.hold.probe.is_test:
+            check_replay(self.hold.run_id, len(self.journal.begun), time.monotonic() - self.journal.answered)
 
     def _note_calls(self, events: Sequence[Json]) -> None:
         for event in events:

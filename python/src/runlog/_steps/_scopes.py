@@ -60,6 +60,10 @@ class Scopes:
         attempt = current_attempt.get()
         return attempt if attempt and attempt.writer is self._writer else None  # it can belong to another run
 
+    def is_in_agent(self) -> bool:
+        """Returns whether the caller is outside all steps and frameworks."""
+        return current_framework.get() is _NO_FRAMEWORK and self.attempt() is None
+
     def enclosing(self) -> Iterator[Attempt]:
         """Yields the steps around the caller, the innermost first."""
         attempt = self.attempt()
@@ -91,9 +95,10 @@ class Scopes:
 
     def order(self) -> ByName:
         """Returns the order of the caller's scope."""
-        outer, prefix = self.attempt(), self._prefix()
+        outer = self.attempt()
         if current_framework.get() is _NO_FRAMEWORK and (order := outer.order if outer else self.agent):
             return order
+        prefix = self._prefix()
         if prefix not in self._frameworks:
             self._frameworks[prefix] = ByName(entries_of(self._journal.scopes.get(prefix, ())))
         return self._frameworks[prefix]

@@ -1,7 +1,6 @@
 """One call of a step, from the call to its result."""
 
 import asyncio
-import copy
 from abc import ABC, abstractmethod
 from collections.abc import Callable
 from typing import Any
@@ -44,16 +43,18 @@ class Task(ABC):
                 execution.hold.stop(verdict.error)
         if refusal := progress.refusal(self._outer):
             await progress.refuse(refusal)
+        running = progress.begin_step(self.name, self._outer)
+        execution.waits.begin_step(self.name, of_agent=not self._outer)
         try:
-            with (
-                progress.running(self.name, self._outer),
-                execution.waits.step(self.name, of_agent=not self._outer),
-                execution.hold.probe.step(self.name, repeat=self._repeat, ordered=isinstance(self.order, Order)),
-            ):
+            with execution.hold.probe.step(self.name, repeat=self._repeat, ordered=isinstance(self.order, Order)):
                 return await self._finish_or_note()
         except Abandoned:
-            await progress.count_refusal()
-            raise asyncio.CancelledError from None
+            pass
+        finally:
+            execution.waits.end_step(self.name, of_agent=not self._outer)
+            progress.end(running)
+        await progress.count_refusal()
+        raise asyncio.CancelledError
 
     async def finish(self) -> Any:
         """Chooses what the call does."""
@@ -111,9 +112,8 @@ class Task(ABC):
 
     def _begin(self) -> Json:
         """Notes the call, and returns the record with which the step would begin."""
-        called = self.order.call(self.name)
-        begin = {"begin": self.name} | ({} if self.name in self.order.recorded else called)
-        return begin | ({"late": True} if self.execution.scopes.has_raised() else {})
+        begin = {"begin": self.name, **self.order.call(self.name)}
+        return begin | {"late": True} if self.execution.scopes.has_raised() else begin
 
     async def _adopt(self, begin: Json, outcome: Json) -> Any:
         """Stores the outcome that the step has had in an earlier run."""
@@ -147,4 +147,11 @@ class Task(ABC):
             return failed_result(record)
         if record.get("interrupted") or "error" in record:
             raise error_of(record, self.execution.hold.run_id, raised)
-        return value_of(record) if "result" in record else copy.deepcopy(record.get("value"))
+        return value_of(record) if "result" in record else _copy_of(record.get("value"))
+
+
+def _copy_of(value: Any) -> Any:
+    """Copies JSON, several times as fast as `copy.deepcopy`."""
+    if isinstance(value, dict):
+        return {name: _copy_of(member) for name, member in value.items()}
+    return [*map(_copy_of, value)] if isinstance(value, list) else value

@@ -1,8 +1,9 @@
 """One step that waits."""
 
 import asyncio
+import itertools
 import math
-from collections.abc import Callable, Collection
+from collections.abc import Callable, Collection, Iterable
 from dataclasses import dataclass, field
 
 from .._events import Json
@@ -25,6 +26,10 @@ class Surroundings:
     """The running parts of a framework around it."""
     can_release: Callable[[], bool]
     """Returns whether the next host can run these parts again."""
+
+
+IN_AGENT = Surroundings([], (), lambda: True)
+"""Outside all steps and frameworks."""
 
 
 @dataclass(eq=False)
@@ -69,7 +74,53 @@ class Wait:
         return self.happened < math.inf or (self.until is not None and self.until <= now)
 
 
-def conditions_of(waits: Collection[Wait]) -> Json:
-    """Returns what the cluster must watch for some waits, apart from the time."""
-    keys = [wait.call["key"] for wait in waits if wait.call][:_MAX_KEYS]
-    return ({"message": True} if any(wait.message for wait in waits) else {}) | ({"calls": keys} if keys else {})
+class OpenWaits:
+    """The waits of one run. The agent can have thousands of children, so looking at the waits does not visit each."""
+
+    def __init__(self) -> None:
+        self.by_name: dict[str, Wait] = {}
+        self.running: dict[str, Wait] = {}
+        """The calls whose children exist and are not known to have ended, by their keys."""
+        self._alike: dict[str, Wait] = {}  # those of them that are IN_AGENT
+        self._others: dict[str, Wait] = {}
+
+    def add(self, wait: Wait) -> None:
+        """Takes a wait that begins."""
+        self.remove(wait.name)
+        self.by_name[wait.name] = self._others[wait.name] = wait
+
+    def remove(self, name: str) -> None:
+        """Forgets a wait, if it is open."""
+        if wait := self.by_name.pop(name, None):
+            self._others.pop(name, None)
+            self._alike.pop(name, None)
+            if wait.call:
+                self.running.pop(wait.call["key"], None)
+
+    def note_child(self, wait: Wait) -> None:
+        """Notes that the child of a call exists, or has ended."""
+        if not wait.call or self.by_name.get(wait.name) is not wait:
+            return
+        if wait.happened < math.inf:
+            self.running.pop(wait.call["key"], None)
+            self._alike.pop(wait.name, None)
+            self._others[wait.name] = wait
+        else:
+            self.running[wait.call["key"]] = wait
+            if wait.around is IN_AGENT:
+                self._alike[wait.name] = self._others.pop(wait.name)
+
+    def all(self) -> list[Wait]:
+        """Returns the waits that are not over."""
+        return [wait for wait in self.by_name.values() if not wait.over.done()]
+
+    def distinct(self) -> list[Wait]:
+        """Like `all`, but one call stands for all children of the agent that still run."""
+        calls = (wait for wait in reversed(self._alike.values()) if not wait.over.done())
+        return [*(wait for wait in self._others.values() if not wait.over.done()), *itertools.islice(calls, 1)]
+
+
+def conditions_of(keys: Iterable[str], *, message: bool) -> Json:
+    """Returns what the cluster must watch for some calls and inboxes."""
+    calls = [*itertools.islice(keys, _MAX_KEYS)]
+    return ({"message": True} if message else {}) | ({"calls": calls} if calls else {})

@@ -3,8 +3,6 @@
 import asyncio
 import math
 import time
-from collections.abc import Iterator
-from contextlib import contextmanager
 
 from .._errors import RunlogError, describe
 from .._holding._gate import Gate
@@ -12,7 +10,7 @@ from .._holding._leases import Hold
 from .._records._order import let_code_run
 from .._runtime._timeouts import has_timeout
 from .._step import Attempt
-from ._wait import Abandoned, Surroundings, Wait, conditions_of
+from ._wait import Abandoned, OpenWaits, Surroundings, Wait, conditions_of
 from ._wait_requests import WaitRequests
 from ._watching import Watching
 
@@ -21,6 +19,7 @@ SHORT_WAIT = 5.0
 REACTION_TIME = 1.0
 """For so long after a result, the agent may be in code outside steps, or about to return."""
 
+_FEW_STEPS = 50  # after a replay of more, a caller stays on its host. Otherwise each child would cost such a replay
 _SETTLE_TIME = 0.05  # as REACTION_TIME, before a test skips time
 _LONGEST_PAUSE = 10.0  # the clock can jump, and a timeout of the agent can end without any step
 _WATCHING_PAUSE = 1.0  # the client can leave the node that has the open request
@@ -30,14 +29,17 @@ _DEAF_PAUSE = 0.1  # nothing tells when the agent awaits an inbox again
 class Waits:
     """One task looks at all waits of the run whenever something has changed."""
 
-    def __init__(self, requests: WaitRequests, hold: Hold, gate: Gate) -> None:
+    def __init__(self, requests: WaitRequests, hold: Hold, gate: Gate, *, replayed_steps: int) -> None:
         self._requests, self._hold, self._gate = requests, hold, gate
         self._changed = asyncio.Event()
-        self._watching = Watching(requests, hold.clock, self._changed.set)
-        self._open: dict[str, Wait] = {}
+        self._open = OpenWaits()
+        self._watching = Watching(requests, hold.clock, self._open, self._changed.set)
+        self._stay = hold.stay if replayed_steps > _FEW_STEPS else 0.0
         self._steps: set[str] = set()  # all steps between their call and their result
+        self._working: set[str] = set()  # those of them that do not wait
         self._inbox: str | None = None  # the step that was woken last, if it reads the inbox
         self._last_result = -math.inf  # unless the agent has called a step since then
+        self._last_progress = time.monotonic()  # when a step has last ended
         self._agent_ended = self._agent_returned = False
         self._counted = asyncio.Event()  # is set while the run has its slot and its place
         self._counted.set()
@@ -59,22 +61,24 @@ class Waits:
 
     async def refresh(self) -> None:
         """Asks the cluster for messages and ended children, without waiting for the open request."""
-        await self._watching.check_before(self._hold.clock.now(), self._waits())
+        await self._watching.check_before(self._hold.clock.now())
 
-    @contextmanager
-    def step(self, name: str, *, of_agent: bool) -> Iterator[None]:
+    def begin_step(self, name: str, *, of_agent: bool) -> None:
         """Notes that a step is in progress. The host releases the run only if all such steps wait."""
         self._steps.add(name)
+        self._working.add(name)
         if of_agent:
             self._last_result = -math.inf
         self._changed.set()
-        try:
-            yield
-        finally:
-            self._steps.discard(name)
-            if of_agent:
-                self._last_result = time.monotonic()
-            self._changed.set()
+
+    def end_step(self, name: str, *, of_agent: bool) -> None:
+        """Notes that a step is no longer in progress."""
+        self._steps.discard(name)
+        self._working.discard(name)
+        self._last_progress = time.monotonic()
+        if of_agent:
+            self._last_result = self._last_progress
+        self._changed.set()
 
     def has_steps_inside(self, name: str) -> bool:
         """Returns whether a step inside another one is in progress."""
@@ -84,7 +88,8 @@ class Waits:
         """Returns when a wait is over. If the host releases the run meanwhile, the caller is cancelled."""
         if self._hold.stopped.done():
             raise asyncio.CancelledError
-        self._open[wait.name] = wait
+        self._open.add(wait)
+        self._working.discard(wait.name)
         self._changed.set()
         if self._task is None:
             self._task = asyncio.create_task(self._look_until_stop())
@@ -93,8 +98,7 @@ class Waits:
             if not await wait.over:
                 raise Abandoned
         finally:
-            self._open.pop(wait.name, None)
-            self._changed.set()
+            self._close(wait)
 
     async def counted(self) -> None:
         """Returns when the run counts against `concurrency` and `limit`, so that a step may begin."""
@@ -141,36 +145,38 @@ class Waits:
     async def _look(self) -> float:
         """Does what is due, and returns the seconds after which that is needed again."""
         if new := [wait for wait in self._waits() if not wait.checked]:
-            await self._watching.check_new(self._waits())
+            await self._watching.check_new()
             for wait in new:
                 self._hold.probe.reach("waits", wait.name)
-        for wait in self._waits():
+        for wait in self._open.all() if self._agent_ended else self._waits():
             if wait.checked and self._is_abandoned(wait):
                 self._end(wait, over=False)
         if self._due(self._hold.clock.now()):
             await self._count()
             moment = self._hold.clock.now()
             if times := [wait.time for wait in self._waits() if wait.time == wait.until and wait.time <= moment]:
-                await self._watching.check_before(max(times), self._waits())
+                await self._watching.check_before(max(times))
             self._wake(moment)
             return _LONGEST_PAUSE
         if self._changed.is_set():  # the agent's code runs first
             return 0.0
         waits = self._waits()
         pause = self.seconds_left
-        reaction = self._last_result + REACTION_TIME - time.monotonic()
+        has_children = any(wait.call for wait in waits)
+        stay = self._stay if has_children and not self._hold.draining else 0.0
+        reaction = max(self._last_result + REACTION_TIME, self._last_progress + stay) - time.monotonic()
         only_waits = self._only_waits(waits)
         if only_waits and await self._release(waits, is_long=pause > SHORT_WAIT, is_calm=reaction <= 0):
             return 0.0
-        if self._watching.watch(waits):
+        if self._watching.watch():
             pause = min(pause, _WATCHING_PAUSE)
         if any(wait.is_deaf for wait in waits):
             pause = min(pause, _DEAF_PAUSE)
-        await (self._uncount() if only_waits and any(wait.call for wait in waits) else self._count())
+        await (self._uncount() if only_waits and has_children else self._count())
         return min(pause, reaction if reaction > 0 else math.inf, _LONGEST_PAUSE)
 
     def _waits(self) -> list[Wait]:
-        return [wait for wait in self._open.values() if not wait.over.done()]
+        return self._open.distinct()
 
     def _due(self, moment: float) -> list[Wait]:
         return [wait for wait in self._waits() if wait.is_due(moment)]
@@ -182,14 +188,18 @@ class Waits:
         return self.has_returned(wait.around)
 
     def _end(self, wait: Wait, *, over: bool) -> None:
-        del self._open[wait.name]
+        self._close(wait)
         wait.over.set_result(over)
+
+    def _close(self, wait: Wait) -> None:
+        self._open.remove(wait.name)
+        if wait.name in self._steps:
+            self._working.add(wait.name)
         self._changed.set()
 
     def _wake(self, moment: float) -> None:
         """Ends the waits in the order of their times. An inbox needs a request first, so later waits wait for it."""
-        reads_inbox = self._inbox in self._steps and self._inbox not in self._open
-        if reads_inbox or not all(wait.checked for wait in self._waits()):
+        if self._inbox in self._working or not all(wait.checked for wait in self._waits()):
             return
         for wait in sorted(self._due(moment), key=lambda wait: wait.time):
             self._end(wait, over=not self._is_abandoned(wait))
@@ -201,10 +211,9 @@ class Waits:
         """Returns whether each step and each part of a framework waits, or has a wait inside it."""
         attempts = {attempt for wait in waits for attempt in wait.around.attempts}
         parts = {part for wait in waits for part in wait.around.parts}
-        names = {wait.name for wait in waits} | {attempt.name for attempt in attempts}
-        return (
-            bool(waits) and self._gate.runs_only(attempts | parts) and (self._gate.holds_back or self._steps <= names)
-        )
+        if not waits or not self._gate.runs_only(attempts | parts):
+            return False
+        return self._gate.holds_back or self._working <= {attempt.name for attempt in attempts}
 
     async def _release(self, waits: list[Wait], *, is_long: bool, is_calm: bool) -> bool:
         """Releases a run that only waits, if that is right. It returns False if the host keeps the run."""
@@ -218,7 +227,9 @@ class Waits:
             if self._changed.is_set():
                 return True
             times = [wait.until for wait in waits if wait.until is not None]
-            hold.release_until(conditions_of(waits) | ({"until": min(times)} if times else {}))
+            keys = (wait.call["key"] for wait in self._open.all() if wait.call)  # one may have ended just now
+            conditions = conditions_of(keys, message=any(wait.message for wait in waits))
+            hold.release_until(conditions | ({"until": min(times)} if times else {}))
         elif hold.draining:
             can_repeat = all(attempt.repeat for wait in waits for attempt in wait.around.attempts)
             if not is_inside or (is_long and can_repeat):  # other steps get the time to finish

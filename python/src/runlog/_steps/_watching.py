@@ -3,12 +3,12 @@
 import asyncio
 import math
 import time
-from collections.abc import Callable, Collection
+from collections.abc import Callable, Collection, Iterable, Mapping
 
 from .._clock import Clock
 from .._cluster._nodes import POLL_TIME
 from .._events import Json
-from ._wait import Wait, conditions_of
+from ._wait import OpenWaits, Wait, conditions_of
 from ._wait_requests import WaitRequests
 
 _AFTER_NOTHING = 0.1  # a node that shuts down answers early
@@ -17,74 +17,92 @@ _AFTER_NOTHING = 0.1  # a node that shuts down answers early
 class Watching:
     """Notes in the waits of one run what has happened. It has at most one open request for that."""
 
-    def __init__(self, requests: WaitRequests, clock: Clock, notify: Callable[[], None]) -> None:
-        self._requests, self._clock, self._notify = requests, clock, notify
+    def __init__(self, requests: WaitRequests, clock: Clock, waits: OpenWaits, notify: Callable[[], None]) -> None:
+        self._requests, self._clock, self._waits, self._notify = requests, clock, waits, notify
         self._task: asyncio.Task[None] | None = None
-        self._watched: set[Wait] = set()
+        self._inboxes: set[Wait] = set()  # that the open request serves
+        self._lacks_calls = False  # whether children are newer than the open request
         self._node = ""  # that has got the open request
         self._known_until = -math.inf  # an answer has told everything that had happened by then
 
-    async def check_new(self, waits: Collection[Wait]) -> None:
+    async def check_new(self) -> None:
         """Creates the children of new calls, and looks into the inbox for new waits."""
-        new, began = [wait for wait in waits if not wait.checked], self._clock.now()
-        if calls := [wait.call for wait in new if wait.call]:
-            self._note({"calls": await self._requests.create_children(calls)}, new)
-        if any(wait.message for wait in new):
-            self._note({"message": await self._requests.has_message()}, new)
+        waits, began = self._waits.distinct(), self._clock.now()
+        new = [wait for wait in waits if not wait.checked]
+        if calls := {wait.call["key"]: wait for wait in new if wait.call}:
+            states = await self._requests.create_children([wait.call for wait in new if wait.call])
+            self._note_calls(states, calls)
+        if any(wait.message for wait in new) and await self._requests.has_message():
+            self._note_message(new)
         for wait in new:
             wait.checked = True
+            self._waits.note_child(wait)
+        self._lacks_calls |= bool(calls)
         if len(new) == len(waits):
             self._known_until = began
 
-    async def check_before(self, moment: float, waits: Collection[Wait]) -> None:
+    async def check_before(self, moment: float) -> None:
         """Asks what has happened before a time that ends a wait. The open request can be at a node that is silent."""
-        unknown = [wait for wait in waits if wait.checked and wait.happened == math.inf and (wait.message or wait.call)]
-        if not unknown or moment <= self._known_until:
+        running = self._waits.running
+        inboxes = [one for one in self._waits.distinct() if one.checked and one.happened == math.inf and one.message]
+        if not (running or inboxes) or moment <= self._known_until:
             return
         began = self._clock.now()
-        if calls := [wait for wait in unknown if wait.call]:
-            self._note(await self._requests.watch(conditions_of(calls), 0), calls)
-        if any(wait.message for wait in unknown):
-            self._note({"message": await self._requests.has_message()}, unknown, moment - 1)
+        if running:
+            answer = await self._requests.watch(conditions_of(running, message=False), 0)
+            self._note_calls(answer.get("calls") or (), running)
+        if any(wait.message for wait in inboxes) and await self._requests.has_message():
+            self._note_message(inboxes, moment - 1)
         self._known_until = began
 
-    def watch(self, waits: Collection[Wait]) -> bool:
-        """Returns whether these waits need a request, and keeps one open at the node that the client uses now.
+    def watch(self) -> bool:
+        """Returns whether the waits need a request, and keeps one open at the node that the client uses now.
 
         It raises what the last request has raised.
         """
-        wanted = {wait for wait in waits if wait.message or wait.call}
+        inboxes = {wait for wait in self._waits.distinct() if wait.message}
+        is_needed = bool(inboxes or self._waits.running)
         if self._task and self._task.done():
             self._task.result()
-        elif wanted and wanted <= self._watched and self._node == self._requests.node:
+        elif self._task and is_needed and self._covers(inboxes):
             return True
         self.stop()
-        if wanted:
-            self._task, self._watched, self._node = asyncio.create_task(self._ask(wanted)), wanted, self._requests.node
+        if is_needed:
+            self._inboxes, self._lacks_calls, self._node = inboxes, False, self._requests.node
+            self._task = asyncio.create_task(self._ask(inboxes))
             self._task.add_done_callback(lambda _: self._notify())
-        return bool(wanted)
+        return is_needed
 
     def stop(self) -> None:
         """Ends the open request."""
         if self._task:
             self._task.cancel()
-        self._task, self._watched = None, set()
+        self._task, self._inboxes = None, set()
 
-    async def _ask(self, waits: Collection[Wait]) -> None:
+    def _covers(self, inboxes: set[Wait]) -> bool:
+        return inboxes <= self._inboxes and not self._lacks_calls and self._node == self._requests.node
+
+    async def _ask(self, inboxes: Collection[Wait]) -> None:
         began = time.monotonic()
-        if not (conditions := conditions_of(waits)):  # an inbox has just lost its race
-            return
+        if not (conditions := conditions_of(self._waits.running, message=any(wait.message for wait in inboxes))):
+            return  # an inbox has just lost its race
         answer = await self._requests.watch(conditions, POLL_TIME)
-        self._note(answer, waits)
-        if not answer.get("message") and not answer.get("calls"):
+        self._note_calls(answer.get("calls") or (), self._waits.running)
+        if answer.get("message"):
+            self._note_message(inboxes)
+        elif not answer.get("calls"):
             await asyncio.sleep(began + _AFTER_NOTHING - time.monotonic())
 
-    def _note(self, answer: Json, waits: Collection[Wait], latest: float = math.inf) -> None:
-        ended = {state["key"]: state for state in answer.get("calls") or () if state.get("ended")}
+    def _note_calls(self, states: Iterable[Json], calls: Mapping[str, Wait]) -> None:
+        now = self._clock.now()
+        for state in states:
+            if state.get("ended") and (wait := calls.get(state["key"])):
+                wait.ending = state
+                wait.happened = state["endedAt"] - self._clock.skew if state.get("endedAt") else now
+                self._waits.note_child(wait)
+
+    def _note_message(self, waits: Collection[Wait], latest: float = math.inf) -> None:
         now = self._clock.now()
         for wait in waits:
-            if wait.call and (ending := ended.get(wait.call["key"])):
-                wait.ending = ending
-                wait.happened = ending["endedAt"] - self._clock.skew if ending.get("endedAt") else now
-            elif wait.message and answer.get("message"):
+            if wait.message:
                 wait.happened = min(wait.happened, now, latest)

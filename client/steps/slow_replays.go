@@ -1,0 +1,59 @@
+package steps
+
+import (
+	"log/slog"
+	"sync"
+	"time"
+
+	"github.com/runlog/runlog/event"
+)
+
+const (
+	// slowReplay is the longest replay of which a host does not warn.
+	slowReplay = time.Second
+	// smallRun is a number of events for which a slow read says nothing about the run.
+	smallRun = 1000
+	// maxSlowRuns is the number of runs after which the process forgets its warnings.
+	maxSlowRuns = 10_000
+)
+
+// slowRun is a run of which a logger has been told.
+type slowRun struct {
+	logger *slog.Logger
+	id     event.RunID
+}
+
+var slowRuns struct {
+	sync.Mutex
+	told map[slowRun]bool
+}
+
+// timeReplay returns the function that says that this host has caught up with the earlier ones. That function warns of a slow
+// replay, once for each run. The host has begun to read the run at began.
+func (x *execution) timeReplay(began time.Time) (caughtUp func()) {
+	run := x.handle.Run()
+	if run.Tail <= smallRun {
+		began = time.Now()
+	}
+	return func() {
+		if took := time.Since(began); took > slowReplay && x.probe == nil && (slowRun{x.logger, run.RunID}).isNew() {
+			x.logger.Warn("runlog: the replay of a run is slow, and each wake repeats it. "+
+				`Continue in a new run (see "Agents that never end" in queues.md), and put slow code into steps`,
+				"run", run.RunID, "steps", x.journal.replayed, "took", took.Round(100*time.Millisecond))
+		}
+	}
+}
+
+// isNew reports whether this is the first call for r.
+func (r slowRun) isNew() bool {
+	slowRuns.Lock()
+	defer slowRuns.Unlock()
+	if slowRuns.told[r] {
+		return false
+	}
+	if slowRuns.told == nil || len(slowRuns.told) == maxSlowRuns {
+		slowRuns.told = map[slowRun]bool{}
+	}
+	slowRuns.told[r] = true
+	return true
+}
