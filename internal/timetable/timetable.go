@@ -31,7 +31,7 @@ const (
 var (
 	shorthands = map[string]string{"@hourly": "0 * * * *", "@daily": "0 0 * * *", "@weekly": "0 0 * * SUN", "@monthly": "0 0 1 * *"}
 	// parser combines day and weekday as the cron of Unix does. February 29 can need 40 years to return to a weekday.
-	parser = cron.NewParser(cron.Minute | cron.Hour | cron.Dom | cron.Month | cron.Dow | cron.DowOrDom | cron.StepWildcard).WithMaxSearchYears(41)
+	parser = cron.MustNewParser(cron.Minute | cron.Hour | cron.Dom | cron.Month | cron.Dow | cron.DowOrDom | cron.StepWildcard).WithMaxSearchYears(41)
 
 	dialect = regexp.MustCompile(`(?i)#|\b\d*(L|W|LW|H)\b`)
 
