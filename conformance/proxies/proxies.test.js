@@ -6,6 +6,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { promisify } from "node:util";
 import { runlog } from "../../js/index.js";
 import { startCluster, until } from "../../js/tests/stage.js";
+import { hosts } from "./hosts.js";
 import { proxies, startProxy } from "./proxies.js";
 
 /** @type {import("../../js/tests/stage.js").Cluster} */
@@ -78,27 +79,23 @@ class Office {
   effects = [];
   /** The texts that each reader has got. @type {string[][]} */
   readers = [[], [], []];
-  #name;
   #user;
-  #host;
+  #stopHost;
   #stop = new AbortController();
   /** @type {Map<string, (status: string) => void>} */
   #ends = new Map();
   /** @type {Promise<unknown>[]} */
   #loops = [];
 
-  /** @param {string} name @param {string} url */
-  constructor(name, url) {
-    this.#name = name;
+  /** @param {string} language of the host @param {string} proxy @param {string} url */
+  constructor(language, proxy, url) {
+    this.name = `${language}-${proxy}`;
     this.#user = runlog(url);
-    this.#host = runlog(url, { leaseMs: 60_000 });
+    this.#stopHost = hosts[language](url, this.name, ({ runId, status }) => (status ? this.#ends.get(runId)?.(status) : this.effects.push(runId)));
   }
 
   async open() {
-    const threadId = this.#name, { signal } = this.#stop;
-    this.#loops.push(this.#host.serve(async (run) => {
-      await run.step("work", (step) => (this.effects.push(run.runId), step.text(run.runId)));
-    }, { agent: this.#name, onEnd: ({ runId, status }) => this.#ends.get(runId)?.(status) }));
+    const threadId = this.name, { signal } = this.#stop;
     await this.ask();
     this.#loops.push(...this.readers.map(async (texts) => {
       for await (const { event } of this.#user.follow(threadId, { signal })) if (event.type === "TEXT_MESSAGE_CONTENT") texts.push(event.delta);
@@ -108,9 +105,9 @@ class Office {
 
   /** ask starts a run of one step, and resolves with its time. */
   ask() {
-    const began = performance.now(), runId = `${this.#name}-${this.runs.length}`;
+    const began = performance.now(), runId = `${this.name}-${this.runs.length}`;
     const ended = new Promise((done) => this.#ends.set(runId, done));
-    const run = Promise.all([ended, this.#user.ask(question(), { runId, threadId: this.#name, agent: this.#name, onBusy: "allow" })]).then(([status]) => {
+    const run = Promise.all([ended, this.#user.ask(question(), { runId, threadId: this.name, agent: this.name, onBusy: "allow" })]).then(([status]) => {
       assert.equal(status, "completed");
       return performance.now() - began;
     });
@@ -120,12 +117,12 @@ class Office {
 
   /** read resolves when each reader has as many texts as there are runs. */
   read() {
-    return until(`the readers of ${this.#name}`, () => this.readers.every((texts) => texts.length >= this.runs.length));
+    return until(`the readers of ${this.name}`, () => this.readers.every((texts) => texts.length >= this.runs.length));
   }
 
   async close() {
     this.#stop.abort();
-    await Promise.all([this.#host.close(), ...this.#loops]);
+    await Promise.all([this.#stopHost(), ...this.#loops]);
   }
 }
 
@@ -141,11 +138,15 @@ async function rounds(offices, count) {
 }
 
 it("hosts and readers go on while a node is silent", async (t) => {
-  const names = Object.keys(proxies), urls = await Promise.all(names.map((name) => behind(t, name)));
-  await Promise.all(urls.map(callsAChild));
+  const urls = Object.fromEntries(await Promise.all(Object.keys(proxies).map(async (name) => [name, await behind(t, name)])));
+  await Promise.all(Object.values(urls).map(callsAChild));
   const leader = await cluster.leader(), silent = process.env.SILENT === "leader" ? leader : leader % 3 + 1;
   // The office at a healthy node shows how fast the machine is in each moment.
-  const offices = [new Office("direct", cluster.urls[silent % 3]), ...names.map((name, i) => new Office(name, urls[i]))];
+  const offices = [new Office("JavaScript", "direct", cluster.urls[silent % 3])];
+  for (const [name, url] of Object.entries(urls)) {
+    // nginx learns of a silent node from the requests of its clients, so two offices would help each other.
+    offices.push(new Office("JavaScript", name, url), new Office("Python", name, name === "nginx" ? await behind(t, name) : url));
+  }
   const pid = cluster.pidOf(silent) ?? assert.fail("the node is down");
   t.after(() => Promise.all(offices.map((office) => office.close())));
   await Promise.all(offices.map((office) => office.open()));
@@ -156,10 +157,10 @@ it("hosts and readers go on while a node is silent", async (t) => {
   await rounds(offices, 20);
   const later = await timesOf(await rounds(offices, 19));
 
-  for (const [i, name] of names.entries()) {
-    await t.test(name, async (t) => {
-      const office = offices[i + 1], [was, is] = [median(usual[i + 1]), median(later[i + 1])];
-      const load = median(later[0]) / median(usual[0]), longest = Math.max(...later[i + 1]);
+  for (const [i, office] of [...offices.entries()].slice(1)) {
+    await t.test(office.name, async (t) => {
+      const [was, is] = [median(usual[i]), median(later[i])];
+      const load = median(later[0]) / median(usual[0]), longest = Math.max(...later[i]);
       t.diagnostic(`${was.toFixed(0)} ms before, ${is.toFixed(0)} ms after: ratio ${(is / was).toFixed(2)}, or ${(is / was / load).toFixed(2)} at equal load. Longest: ${longest.toFixed(0)} ms`);
       assert.ok(is <= 2 * Math.max(was * load, median(later[0])) + 50, "a run takes at most twice its usual time");
       // A request that goes to the silent node waits for at least 3 s.
@@ -167,7 +168,7 @@ it("hosts and readers go on while a node is silent", async (t) => {
 
       await Promise.all(office.runs);
       await office.read();
-      const all = office.runs.map((_, n) => `${name}-${n}`).sort();
+      const all = office.runs.map((_, n) => `${office.name}-${n}`).sort();
       for (const once of [office.effects, ...office.readers]) assert.deepEqual(once.toSorted(), all);
     });
   }

@@ -120,7 +120,7 @@ export class Appends {
   async #sendTogether(appends) {
     const body = appends.map(({ members }, id) => `{"id":${id},${members}}\n`).join("");
     try {
-      await this.#nodes.send("/v1/append", { method: "POST", body, once: true }, async (response) => {
+      await this.#nodes.send("/v1/append", { method: "POST", body, once: true, polls: true }, async (response) => {
         for await (const line of lines(response.body ?? new Blob().stream())) {
           const answer = JSON.parse(line || "{}"); // an empty line is a heartbeat
           appends[answer.id]?.settle(answer.tail === undefined ? undefined : answer);

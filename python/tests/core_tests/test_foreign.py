@@ -13,7 +13,9 @@ import pytest
 import runlog
 from runlog._cluster import _nodes
 from runlog._cluster._access import Access
+from runlog._cluster._connections import Connections
 from runlog._cluster._following import follow_thread
+from runlog._cluster._http import ThroughProxy
 from runlog._cluster._nodes import Nodes
 from stage import until
 
@@ -160,3 +162,14 @@ async def test_requests_leave_a_silent_node(monkeypatch: pytest.MonkeyPatch) -> 
             assert (await appending)["tail"] == 5
         async with nodes_at(silent, other) as nodes:
             assert (await claim(nodes))["runs"] == []
+
+
+@pytest.mark.parametrize("transport", [Connections, ThroughProxy])
+async def test_a_poll_moves_if_a_proxy_reports_a_silent_node(transport: Any, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(_nodes, "_LATE_TIME", 3600.0)
+    monkeypatch.setattr(_nodes, "Connections", transport)
+    answers = [page(504), ""]
+    async with mock(lambda head: answers.pop() if answers else node(head)) as url, nodes_at(url) as nodes:
+        claiming = asyncio.ensure_future(claim(nodes))
+        await until(lambda: len(answers) == 1)
+        await asyncio.wait_for(asyncio.gather(append(nodes), claiming), 300)

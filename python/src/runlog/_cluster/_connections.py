@@ -11,7 +11,7 @@ from typing import Any
 import h11
 import httpx
 
-from ._http import CONNECT_TIME, MAX_IDLE_CONNECTIONS, Answer, InvalidRequest, NoAnswer, Request
+from ._http import CONNECT_TIME, MAX_IDLE_CONNECTIONS, Answer, InvalidRequest, NoAnswer, Request, Silence
 
 _IDLE_TIME = 5.0  # proxies and firewalls forget idle connections
 _MAX_UNREAD_BYTES = 1 << 18
@@ -34,7 +34,7 @@ class Connections:
             address = self._addresses[request.node] = httpx.URL(request.node)
         head = _head_of(request, address)
         connection = self._reused(request.node) or await self._connect(address)
-        connection.node = request.node
+        connection.node, connection.moves = request.node, request.moves
         try:
             response = await connection.send(head, request.body, request.silence)
         except BaseException:
@@ -50,10 +50,10 @@ class Connections:
 
         return Answer(request.node, response.status_code, response.headers, connection.next_chunk, close)
 
-    async def abandon(self, node: str) -> None:
+    async def abandon(self, node: str, *, only_moving: bool = False) -> None:
         """See `Transport`."""
         for connection in [*self._open]:
-            if connection.node == node:
+            if connection.node == node and (connection.moves or not only_moving):
                 connection.abort()
 
     async def close(self) -> None:
@@ -123,7 +123,7 @@ class _Connection(asyncio.Protocol):
 
     def __init__(self, open: set["_Connection"]) -> None:
         """The connection is in `open` for as long as it can get a request."""
-        self.node = ""
+        self.node, self.moves = "", False
         self.idle_since = 0.0
         self.loop = asyncio.get_running_loop()
         self._open = open
@@ -210,7 +210,7 @@ class _Connection(asyncio.Protocol):
             timer = self.loop.call_later(self._silence, self._wake, False)
             try:
                 if not await self._arrival:
-                    raise NoAnswer(f"nothing has arrived for {self._silence:.0f} seconds")
+                    raise Silence(f"nothing has arrived for {self._silence:.0f} seconds")
             finally:
                 timer.cancel()
 

@@ -21,6 +21,10 @@ class NoAnswer(Exception):
     """The connection could not be made, was silent for too long, or broke."""
 
 
+class Silence(NoAnswer):
+    """Nothing has arrived in time."""
+
+
 class InvalidRequest(Exception):
     """HTTP cannot express the request, so it was not sent."""
 
@@ -35,6 +39,8 @@ class Request(NamedTuple):
     body: bytes
     silence: float
     """The longest wait for the next part of the answer."""
+    moves: bool = False
+    """Whether it would wait long at a silent node. It then ends as soon as another request finds the node silent."""
 
 
 @dataclass
@@ -86,7 +92,7 @@ class Transport(Protocol):
     async def send(self, request: Request) -> Answer:
         """Returns as soon as the headers of the answer are there. It raises NoAnswer or InvalidRequest."""
 
-    async def abandon(self, node: str) -> None:
+    async def abandon(self, node: str, *, only_moving: bool = False) -> None:
         """Breaks the connections to a node, and maybe others. Their requests get NoAnswer."""
 
     async def close(self) -> None:
@@ -99,38 +105,44 @@ class ThroughProxy:
     def __init__(self, trust: ssl.SSLContext) -> None:
         limits = httpx.Limits(max_keepalive_connections=MAX_IDLE_CONNECTIONS)
         self._new_client = functools.partial(httpx.AsyncClient, verify=trust, limits=limits)
-        self._http = self._new_client()
+        self._clients = {moves: self._new_client() for moves in (False, True)}
 
     async def send(self, request: Request) -> Answer:
         """See `Transport`."""
-        method, node, path, headers, body, silence = request
-        timeout = httpx.Timeout(silence, connect=CONNECT_TIME)
+        method, node, path, headers, body, silence, moves = request
+        http, timeout = self._clients[moves], httpx.Timeout(silence, connect=CONNECT_TIME)
         try:
-            built = self._http.build_request(method, node + path, content=body, headers=headers, timeout=timeout)
-            response = await self._http.send(built, stream=True)
+            built = http.build_request(method, node + path, content=body, headers=headers, timeout=timeout)
+            response = await http.send(built, stream=True)
         except httpx.LocalProtocolError:
             raise InvalidRequest from None
         except httpx.RequestError as error:
-            raise NoAnswer(str(error) or type(error).__name__) from error
+            raise _no_answer(error) from error
         chunks = response.aiter_bytes()
 
         async def next_chunk() -> bytes:
             try:
                 return await anext(chunks, b"")
             except httpx.RequestError as error:
-                raise NoAnswer(str(error) or type(error).__name__) from error
+                raise _no_answer(error) from error
 
         return Answer(node, response.status_code, response.headers.raw, next_chunk, response.aclose)
 
-    async def abandon(self, node: str) -> None:
+    async def abandon(self, node: str, *, only_moving: bool = False) -> None:
         """See `Transport`."""
-        if not self._http.is_closed:
-            old, self._http = self._http, self._new_client()
-            await old.aclose()
+        for moves in (True,) if only_moving else (True, False):
+            if not (old := self._clients[moves]).is_closed:
+                self._clients[moves] = self._new_client()
+                await old.aclose()
 
     async def close(self) -> None:
         """See `Transport`."""
-        await self._http.aclose()
+        for moves in (True, False):
+            await self._clients[moves].aclose()
+
+
+def _no_answer(error: httpx.RequestError) -> NoAnswer:
+    return (Silence if isinstance(error, httpx.ReadTimeout) else NoAnswer)(str(error) or type(error).__name__)
 
 
 def needs_proxy(nodes: Sequence[str]) -> bool:

@@ -19,7 +19,7 @@ from .._tracing import traceparent_for
 from ._access import Access
 from ._connections import Connections
 from ._foreign import json_of, problem_of
-from ._http import Answer, InvalidRequest, NoAnswer, Request, ThroughProxy, Transport, needs_proxy
+from ._http import Answer, InvalidRequest, NoAnswer, Request, Silence, ThroughProxy, Transport, needs_proxy
 from ._rejections import LookUp, settle
 
 logger = logging.getLogger("runlog")
@@ -133,7 +133,7 @@ class Nodes:
         for failures in itertools.count(1):
             url, silence = self.current, _silence(len(content), wait + late)
             try:
-                answer = await self._open(Request(method, url, path, encoded, content, silence))
+                answer = await self._open(Request(method, url, path, encoded, content, silence, moves=wait > 0))
                 try:
                     data = await answer.read()
                 finally:
@@ -141,9 +141,9 @@ class Nodes:
             except InvalidRequest:
                 raise RunlogError("bad_request", "a key or a producer contains control characters") from None
             except NoAnswer as error:
-                failure, late = _unreachable(url, error), min(1.5 * late, _ANSWER_TIME)
+                failure, is_unknown, is_silent = _unreachable(url, error), True, isinstance(error, Silence)
+                late = min(1.5 * late, _ANSWER_TIME) if is_silent else late
                 pages.note(None)
-                is_unknown = True
                 untrusted = "CERTIFICATE_VERIFY_FAILED" in failure.detail  # time does not correct this
                 if untrusted and failures >= self.count:
                     raise RunlogError(failure.code, f"{failure.detail}. {_TRUST_HINT}") from error
@@ -153,11 +153,14 @@ class Nodes:
                     return value
                 failure = self.judge(answer, data, pages, len(content))
                 is_unknown |= _may_be_carried_out(answer.status)
+                is_silent = failure.code == "unreachable" and answer.status == HTTPStatus.GATEWAY_TIMEOUT
                 if rejection := self._rejection(answer.status, pages, len(content), polls=wait > 0):
                     return await settle(rejection, is_unknown, look_up)
                 if failure.code in final:
                     raise failure
             self.leave(url)
+            if is_silent:  # behind the address of a proxy, their repetitions can reach another node
+                await self._transport.abandon(url, only_moving=True)
             if failures >= self.count:
                 if time.monotonic() >= deadline + extra() or failure.code == "archive_damaged":  # no wait repairs it
                     raise failure
@@ -217,8 +220,9 @@ class Nodes:
     async def attempt(self, method: str, path: str, body: bytes) -> AsyncIterator[Answer]:
         """Sends a request once, and yields the answer while it arrives. It raises RunlogError if the node fails."""
         url, headers = self.current, [(b"Accept", b"application/json")]
+        request = Request(method, url, path, headers, body, _silence(len(body), _ANSWER_TIME), moves=True)
         try:
-            answer = await self._open(Request(method, url, path, headers, body, _silence(len(body), _ANSWER_TIME)))
+            answer = await self._open(request)
             try:
                 if answer.status in TRANSIENT:
                     self.leave(url)
