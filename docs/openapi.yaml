@@ -206,6 +206,7 @@ paths:
         - $ref: "#/components/parameters/MinToken"
         - $ref: "#/components/parameters/MinOffset"
         - $ref: "#/components/parameters/Consistency"
+        - $ref: "#/components/parameters/AttachmentMark"
       responses:
         "200":
           description: Events.
@@ -369,6 +370,8 @@ paths:
       summary: "The run's transcript, as AG-UI messages."
       parameters:
         - {name: messages, in: query, description: The number of newest messages. The answer then has messagesOmitted., schema: {type: integer, minimum: 0, maximum: 1000000}}
+        - $ref: "#/components/parameters/Known"
+        - $ref: "#/components/parameters/AttachmentMark"
       responses:
         "200":
           description: The transcript. offset is the number of events that it includes.
@@ -385,6 +388,9 @@ paths:
                   offset: {$ref: "#/components/schemas/Number"}
                   messages: {type: array, items: {type: object, required: [id, role]}}
                   messagesOmitted: {$ref: "#/components/schemas/Number"}
+                  messagesKept: {type: integer, description: With known. So many messages of the earlier answer come before these.}
+                  known: {type: string, description: With known. The value for the next request.}
+                  runIdsKept: {type: integer, description: The same as messagesKept for runIds.}
                   runIds: {type: array, description: "With scope=branch: the runs of the branch, the oldest first.", items: {$ref: "#/components/schemas/Id"}}
                   missingRunId: {$ref: "#/components/schemas/MissingRunId"}
         "304": {$ref: "#/components/responses/NotModified"}
@@ -1289,6 +1295,8 @@ paths:
       parameters:
         - $ref: "#/components/parameters/Head"
         - {name: messages, in: query, description: "All of them (true), none (false), or how many of the newest.", schema: {type: string, default: "true"}}
+        - $ref: "#/components/parameters/Known"
+        - $ref: "#/components/parameters/AttachmentMark"
         - {name: limit, in: query, description: The highest number of runs., schema: {type: integer, minimum: 1, maximum: 1000, default: 100}}
         - {name: before, in: query, description: The nextCursor of the previous page., schema: {type: string}}
         - $ref: "#/components/parameters/MinToken"
@@ -1306,6 +1314,8 @@ paths:
                   cursor: {$ref: "#/components/schemas/ThreadCursor"}
                   messages: {$ref: "#/components/schemas/Messages"}
                   messagesOmitted: {type: integer, description: How many older messages were left out.}
+                  messagesKept: {type: integer, description: With known. So many messages of the earlier answer come before these.}
+                  known: {type: string, description: With known. The value for the next request.}
                   missingRunId: {$ref: "#/components/schemas/MissingRunId"}
                   activeRun:
                     nullable: true
@@ -1457,6 +1467,7 @@ paths:
         - {name: after, in: query, schema: {$ref: "#/components/schemas/ThreadCursor"}}
         - {name: Last-Event-ID, in: header, description: Like after. It replaces after., schema: {$ref: "#/components/schemas/ThreadCursor"}}
         - {name: live, in: query, description: "With false, the stream ends at the thread's end.", schema: {type: boolean, default: true}}
+        - $ref: "#/components/parameters/AttachmentMark"
         - $ref: "#/components/parameters/MinToken"
         - $ref: "#/components/parameters/Consistency"
       responses:
@@ -1465,6 +1476,30 @@ paths:
           content:
             text/event-stream:
               schema: {type: string, description: "id is the cursor after the event, and data is the raw event."}
+        default: {$ref: "#/components/responses/Problem"}
+  /v1/threads/{threadId}/attachments:
+    parameters:
+      - $ref: "#/components/parameters/ThreadId"
+    get:
+      operationId: getThreadAttachments
+      tags: [threads]
+      summary: The attachments that an answer has left out because of attachmentMark.
+      description: >-
+        The answer lacks digests that no event of the thread has. It also ends after 32 MiB, so ask again for the rest.
+      parameters:
+        - {name: digests, in: query, required: true, description: "1 to 100 digests, separated by commas.", schema: {type: string}}
+        - $ref: "#/components/parameters/MinToken"
+        - $ref: "#/components/parameters/Consistency"
+      responses:
+        "200":
+          description: The base64 texts by their digests.
+          content:
+            application/json:
+              schema:
+                type: object
+                required: [attachments]
+                properties:
+                  attachments: {type: object, additionalProperties: {type: string}}
         default: {$ref: "#/components/responses/Problem"}
   /v1/threads/{threadId}/records:
     parameters:
@@ -1510,6 +1545,7 @@ paths:
         no run is open, it has the snapshot and the end of the last run. runlog reads only
         the ids in the RunAgentInput. The body can have at most 32 MiB.
       parameters:
+        - $ref: "#/components/parameters/AttachmentMark"
         - $ref: "#/components/parameters/MinToken"
         - $ref: "#/components/parameters/Consistency"
       requestBody:
@@ -2358,6 +2394,24 @@ components:
   parameters:
     ThreadId: {name: threadId, in: path, required: true, schema: {$ref: "#/components/schemas/Id"}}
     Head: {name: head, in: query, description: Only the chain of parentRunIds that ends at this run., schema: {$ref: "#/components/schemas/Id"}}
+    Known:
+      name: known
+      in: query
+      allowEmptyValue: true
+      description: >-
+        The member known of an earlier answer, or empty. The answer then leaves out the first messages if they have not changed,
+        and messagesKept says how many. It cannot be used with messages. For a run it needs scope=branch or scope=thread.
+        Older nodes ignore it, and their answer has no member known.
+      schema: {type: string}
+    AttachmentMark:
+      name: attachmentMark
+      in: query
+      description: >-
+        A random text. Inside JSON strings, this text and a digest of 32 characters then stand for each attachment. An attachment is
+        4,096 or more characters of base64 in a member value, data or url, or in the result of a tool. Get it from the thread's
+        attachments. They stay in their place until all members of the cluster support this, and for a caller that may not read the
+        thread. For a run it needs server-sent events, or a transcript with scope=branch or scope=thread.
+      schema: {type: string, pattern: "^[A-Za-z0-9_-]{16,64}$"}
     RunId: {name: runId, in: path, required: true, schema: {$ref: "#/components/schemas/Id"}}
     At: {name: at, in: query, description: Only the events before this offset., schema: {$ref: "#/components/schemas/Number"}}
     Labels:

@@ -13,35 +13,41 @@ import (
 // events before offset at, or all if at is nil. The branch stops at a parent that is deleted, unknown or in another
 // thread, and the answer names this parent. All data is from one moment. The caller owns the fold.
 func (rd *ProjectionReader) FoldBranch(ctx context.Context, id event.RunID, kind projection.Kind, at *event.Offset) (projection.ThreadFold, error) {
+	out, _, err := rd.foldBranch(ctx, id, kind, at)
+	return out, err
+}
+
+// foldBranch is FoldBranch. It also reports whether the branch [isSettled].
+func (rd *ProjectionReader) foldBranch(ctx context.Context, id event.RunID, kind projection.Kind, at *event.Offset) (projection.ThreadFold, bool, error) {
 	for tries := 0; ; tries++ {
-		out, err := rd.foldBranchOnce(ctx, id, kind, at)
+		out, settled, err := rd.foldBranchOnce(ctx, id, kind, at)
 		if !errors.Is(err, errThreadChanged) || tries == maxThreadTries {
-			return out, rd.state.noteDamage(err)
+			return out, settled, rd.state.noteDamage(err)
 		}
 	}
 }
 
-func (rd *ProjectionReader) foldBranchOnce(ctx context.Context, id event.RunID, kind projection.Kind, at *event.Offset) (out projection.ThreadFold, err error) {
+func (rd *ProjectionReader) foldBranchOnce(ctx context.Context, id event.RunID, kind projection.Kind, at *event.Offset) (out projection.ThreadFold, settled bool, err error) {
 	all, err := rd.readBranchCandidates(ctx, id)
 	if err != nil {
-		return out, err
+		return out, false, err
 	}
 	defer releaseAll(all)
 	runs, missing := chainTo(all, id, true)
 	if runs = heard(runs, id); len(runs) == 0 {
-		return out, errThreadChanged // the run was deleted a moment ago
+		return out, false, errThreadChanged // the run was deleted a moment ago
 	}
 	to := runs[len(runs)-1].run.Tail
 	if at != nil {
 		if *at > to {
-			return out, &event.OffsetOutOfRange{Offset: *at, Tail: to}
+			return out, false, &event.OffsetOutOfRange{Offset: *at, Tail: to}
 		}
 		to = *at
 	}
 	fold, err := rd.foldRuns(ctx, runs, kind, to)
 	out = projection.ThreadFold{Folds: []projection.Fold{fold}, Runs: threadRuns(runs), Missing: missing}
 	out.Runs[len(runs)-1].Tail = to
-	return out, err
+	return out, isSettled(all, runs), err
 }
 
 // readBranchCandidates reads the runs that can be on the branch of a run. The first run of a thread follows no other, unless it

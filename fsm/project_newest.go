@@ -17,14 +17,19 @@ import (
 // again, and between two reads only its newest run changes. So a read processes only the events since the last one.
 type threadTranscripts struct {
 	mu    sync.Mutex
-	byID  *simplelru.LRU[event.ThreadID, *threadTranscript]
-	bytes int // of all transcripts, as [projection.Fold.Size] estimates them
+	byID  *simplelru.LRU[transcriptKey, *threadTranscript]
+	bytes int // of all transcripts, as [projection.MemoryOf] estimates them
 }
 
-// In memory, a transcript takes about four times its estimated size.
+// transcriptKey names the transcript of a whole thread, or that of its newest branch.
+type transcriptKey struct {
+	thread event.ThreadID
+	branch bool
+}
+
 const (
 	cachedTranscripts     = 1 << 10
-	cachedTranscriptBytes = 8 << 20
+	cachedTranscriptBytes = 64 << 20
 )
 
 // threadTranscript is the transcript of a thread up to a position.
@@ -34,6 +39,7 @@ type threadTranscript struct {
 	at      event.ThreadCursor // all events before it are in the fold
 	begun   bool               // the run at this place has begun in the fold
 	deleted uint64             // how many runs of the thread had been deleted
+	branch  keptBranch         // only for the transcript of a branch
 
 	// waiting says that the holder of mu can be waiting for the archive. Other readers then compute their own transcript,
 	// because their waiting times would add up.
@@ -44,12 +50,12 @@ type threadTranscript struct {
 
 func newThreadTranscripts() *threadTranscripts {
 	c := new(threadTranscripts)
-	c.byID = must(simplelru.NewLRU(cachedTranscripts, func(_ event.ThreadID, t *threadTranscript) { c.bytes -= t.size }))
+	c.byID = must(simplelru.NewLRU(cachedTranscripts, func(_ transcriptKey, t *threadTranscript) { c.bytes -= t.size }))
 	return c
 }
 
 // take returns a thread's transcript, which can be empty, and locks it. It returns nil if that can take long.
-func (c *threadTranscripts) take(id event.ThreadID) *threadTranscript {
+func (c *threadTranscripts) take(id transcriptKey) *threadTranscript {
 	c.mu.Lock()
 	t, ok := c.byID.Get(id)
 	if !ok {
@@ -66,10 +72,10 @@ func (c *threadTranscripts) take(id event.ThreadID) *threadTranscript {
 
 // giveBack unlocks a transcript. If all transcripts together are too large, it removes those that were not read for the
 // longest time.
-func (c *threadTranscripts) giveBack(id event.ThreadID, t *threadTranscript) {
+func (c *threadTranscripts) giveBack(id transcriptKey, t *threadTranscript) {
 	size := 0
 	if t.fold != nil {
-		size = t.fold.Size()
+		size = projection.MemoryOf(t.fold)
 	}
 	t.waiting.Store(false)
 	t.mu.Unlock()
@@ -100,14 +106,15 @@ func (rd *ProjectionReader) ThreadTranscript(ctx context.Context, id event.Threa
 		transcript, _, err := rd.foldThreadTo(ctx, id, before)
 		return transcript, func() {}, rd.state.noteDamage(err)
 	}
-	t := kept.take(id)
+	key := transcriptKey{thread: id}
+	t := kept.take(key)
 	if t == nil {
 		return separate()
 	}
 	deleted, err := rd.deletedRuns(id)
 	if err == nil && t.fold != nil && t.deleted == deleted {
 		if compareCursors(before, t.at) < 0 { // a newer view was read in between
-			kept.giveBack(id, t)
+			kept.giveBack(key, t)
 			return separate()
 		}
 		err = rd.advance(ctx, id, t, before)
@@ -117,10 +124,10 @@ func (rd *ProjectionReader) ThreadTranscript(ctx context.Context, id event.Threa
 	}
 	if err != nil {
 		t.fold = nil // it can be incomplete
-		kept.giveBack(id, t)
+		kept.giveBack(key, t)
 		return nil, nil, rd.state.noteDamage(err)
 	}
-	return t.fold, func() { kept.giveBack(id, t) }, nil
+	return t.fold, func() { kept.giveBack(key, t) }, nil
 }
 
 func compareCursors(a, b event.ThreadCursor) int {

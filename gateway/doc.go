@@ -19,6 +19,7 @@
 //   - access checks who sends a request
 //   - replica sends writes to the log, and makes reads wait until the state is fresh enough
 //   - flow limits what clients can use: memory, open tails, and the time of slow readers
+//   - attachment and known leave out the files and the messages that a reader has
 //
 // The [Log] sends each write to the leader, so any node accepts any write. Reads and tails are answered from this
 // node's own state.

@@ -4,7 +4,7 @@ package projection
 // replace: false, an existing message keeps its content.
 func (t *transcriptFold) activitySnapshot(f *fields) {
 	replace := string(f.get(fReplace)) != "false"
-	e := t.conv.byID[string(f.key(fMessageID))]
+	e := t.conv.byID[string(f.key(fMessageID))].edit()
 	switch {
 	case e == nil:
 		e = t.push(newActivity(f))
@@ -20,7 +20,7 @@ func (t *transcriptFold) activitySnapshot(f *fields) {
 		m := newActivity(f)
 		t.bytes += m.size() - e.msg.size()
 		t.conv.replace(e, m)
-		e = t.conv.byID[string(f.key(fMessageID))]
+		e = t.conv.byID[string(f.key(fMessageID))].edit()
 	case e.msg.role != roleActivity:
 		return
 	}
@@ -38,7 +38,7 @@ func newActivity(f *fields) *message {
 // activityDelta applies a patch to an activity's content, completely or not at all. The metadata is merged even if the
 // patch cannot be applied.
 func (t *transcriptFold) activityDelta(f *fields) {
-	e := t.conv.byID[string(f.key(fMessageID))]
+	e := t.conv.byID[string(f.key(fMessageID))].edit()
 	if e == nil || e.msg.role != roleActivity {
 		return
 	}

@@ -21,6 +21,14 @@ type entry struct {
 	run        *toolRun // for a tool message or activity: the uninterrupted sequence of such messages to which it belongs
 }
 
+// edit must be called before the entry's message or one of its calls changes. It returns e, which can be nil.
+func (e *entry) edit() *entry {
+	if e != nil {
+		e.msg.hash = 0
+	}
+	return e
+}
+
 // toolRun is a maximal sequence of adjacent tool messages and activities. A new result is inserted after the last one.
 type toolRun struct{ last *entry }
 

@@ -58,6 +58,7 @@ func FuzzFold(f *testing.F) {
 			state.Apply(event.Record{Offset: event.Offset(i), Raw: l})
 			Prelude("r", "t", transcript, state)
 			Terminal(l)
+			checkHashes(t, transcript)
 		}
 	})
 }

@@ -1,6 +1,10 @@
 package projection
 
-import "encoding/json"
+import (
+	"encoding/json"
+
+	"github.com/cespare/xxhash/v2"
+)
 
 // History returns the messages of a transcript, each as JSON, for readers of a thread and for models. There is one
 // difference to the transcript, because model providers reject other orders: a tool message always comes directly after
@@ -21,10 +25,37 @@ func AppendHistory(dst []byte, transcript Fold) []byte {
 	return appendMessages(dst, transcript.(*transcriptFold).history())
 }
 
+// HistoryList is [History] for a reader that needs only some messages. It is valid until its transcript changes.
+type HistoryList struct{ messages []*message }
+
+// ListHistory returns the messages of [History].
+func ListHistory(transcript Fold) HistoryList {
+	return HistoryList{transcript.(*transcriptFold).history()}
+}
+
+// Len returns the number of messages.
+func (l HistoryList) Len() int { return len(l.messages) }
+
+// Hash returns a hash of the JSON of message i. The transcript keeps it until the message changes, so calls must not overlap.
+func (l HistoryList) Hash(i int) uint64 {
+	m := l.messages[i]
+	if m.hash == 0 {
+		m.hash = xxhash.Sum64(m.appendJSON(make([]byte, 0, m.size()+overhead)))
+	}
+	return m.hash
+}
+
+// Append appends the message i as JSON.
+func (l HistoryList) Append(dst []byte, i int) []byte { return l.messages[i].appendJSON(dst) }
+
 // AppendNewestHistory appends the newest n messages of [History] to dst as one JSON array, and returns how many messages it left
 // out. It can separate a call from its result, because it is meant to show the end of a long conversation first.
 func AppendNewestHistory(dst []byte, transcript Fold, n int) (b []byte, omitted int) {
-	all := transcript.(*transcriptFold).history()
+	t := transcript.(*transcriptFold)
+	if n == 0 && !t.conv.repeats { // pages ask for this several times in each turn
+		return append(dst, "[]"...), t.conv.len - len(t.replacedResults())
+	}
+	all := t.history()
 	omitted = max(0, len(all)-n)
 	return appendMessages(dst, all[omitted:]), omitted
 }
@@ -32,9 +63,10 @@ func AppendNewestHistory(dst []byte, transcript Fold, n int) (b []byte, omitted 
 // history returns the messages in History's order.
 func (t *transcriptFold) history() []*message {
 	late := make(map[*message][]*message) // results at other places, by the message that made their call
-	stay := make([]*message, 0, t.conv.len)
+	shown := t.shown()
+	stay := shown[:0]
 	var home *message // the last message that is not a tool message
-	for _, m := range t.shown() {
+	for _, m := range shown {
 		if m.role != roleTool {
 			home = m
 		} else if ref, ok := t.conv.calls[keyOf(m.toolCallID)]; ok && ref.owner.msg != home {

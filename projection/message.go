@@ -67,7 +67,8 @@ type message struct {
 	encrypted    string
 	sub          string // subagentRunId
 	meta         metadata
-	shared       bool // can be at more than one place of the array
+	shared       bool   // can be at more than one place of the array
+	hash         uint64 // of its JSON; 0: not computed since the last [entry.edit]
 }
 
 // call is one entry of an assistant message's toolCalls.

@@ -46,6 +46,9 @@ func (t *transcriptFold) replacedResults() (replaced map[*message]bool) {
 // shown returns the messages that readers get.
 func (t *transcriptFold) shown() []*message {
 	replaced := t.replacedResults()
+	if replaced == nil {
+		return t.conv.list()
+	}
 	return slices.DeleteFunc(t.conv.list(), func(m *message) bool { return replaced[m] })
 }
 

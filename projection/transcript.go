@@ -88,7 +88,7 @@ func (t *transcriptFold) reduce(f *fields) {
 	case event.TypeTextMessageEnd, event.TypeReasoningMessageEnd:
 		if f.withdraws() {
 			t.withdrawText(string(f.key(fMessageID)))
-		} else if e := t.conv.byID[string(f.key(fMessageID))]; e != nil && e.msg.role != roleActivity {
+		} else if e := t.conv.byID[string(f.key(fMessageID))].edit(); e != nil && e.msg.role != roleActivity {
 			t.bytes += e.msg.meta.merge(f.get(fMetadata))
 		}
 	case event.TypeToolCallStart:
@@ -127,7 +127,7 @@ func (t *transcriptFold) push(m *message) *entry {
 
 // textStart starts a text or reasoning message, or continues the message with that id.
 func (t *transcriptFold) textStart(f *fields, id string, r role, name, sub string) {
-	e := t.conv.byID[keyOf(id)]
+	e := t.conv.byID[keyOf(id)].edit()
 	if e == nil {
 		e = t.push(&message{id: id, role: r, kind: contentText, name: name, sub: sub})
 	} else if e.msg.role == roleActivity {
@@ -137,7 +137,7 @@ func (t *transcriptFold) textStart(f *fields, id string, r role, name, sub strin
 }
 
 func (t *transcriptFold) textContent(f *fields, key []byte) {
-	e := t.conv.byID[string(key)]
+	e := t.conv.byID[string(key)].edit()
 	if e == nil || e.msg.role == roleActivity {
 		return
 	}
@@ -153,6 +153,7 @@ func (t *transcriptFold) callStart(f *fields, id, name, parent, sub string) {
 		t.streaming[key] = exists
 	}
 	if exists {
+		ref.owner.edit()
 		ref.call.name = name // the arguments stay until new ones come
 		t.bytes += ref.call.meta.merge(f.get(fMetadata))
 		return
@@ -167,7 +168,7 @@ func (t *transcriptFold) callStart(f *fields, id, name, parent, sub string) {
 func (t *transcriptFold) callOwner(callID, parent, sub string) *entry {
 	id := callID
 	if len(parent) > 2 { // an empty string does not name a parent
-		existing := t.conv.byID[keyOf(parent)]
+		existing := t.conv.byID[keyOf(parent)].edit()
 		if existing != nil && existing.msg.role == roleAssistant {
 			return existing
 		}
@@ -187,6 +188,7 @@ func (t *transcriptFold) callArgs(f *fields, key []byte) {
 	if !ok {
 		return
 	}
+	ref.owner.edit()
 	if t.streaming[string(key)] {
 		t.streaming[string(key)] = false
 		t.bytes -= len(ref.call.args)
@@ -204,6 +206,7 @@ func (t *transcriptFold) callEnd(key []byte) *call {
 		return nil
 	}
 	delete(t.streaming, string(key))
+	ref.owner.edit() // the caller adds metadata
 	return ref.call
 }
 
@@ -212,7 +215,7 @@ func (t *transcriptFold) callResult(f *fields) {
 	if t.names.answersWithdrawn(f) {
 		return
 	}
-	if e := t.conv.byID[string(f.key(fMessageID))]; e != nil && f.has(fMessageID) && e.msg.role == roleTool && keyOf(e.msg.toolCallID) == string(f.key(fToolCallID)) {
+	if e := t.conv.byID[string(f.key(fMessageID))].edit(); e != nil && f.has(fMessageID) && e.msg.role == roleTool && keyOf(e.msg.toolCallID) == string(f.key(fToolCallID)) {
 		m := *e.msg
 		if m.setContent(f.get(fContent)) {
 			m.sub = string(f.get(fSubagent))
@@ -245,12 +248,13 @@ func (t *transcriptFold) encryptedValue(f *fields) {
 	value := string(f.get(fEncryptedValue))
 	if string(f.key(fSubtype)) == "tool-call" {
 		if ref, ok := t.conv.calls[string(f.key(fEntityID))]; ok {
+			ref.owner.edit()
 			t.bytes += len(value) - len(ref.call.encrypted)
 			ref.call.encrypted = value
 		}
 		return
 	}
-	if e := t.conv.byID[string(f.key(fEntityID))]; e != nil && e.msg.role != roleActivity {
+	if e := t.conv.byID[string(f.key(fEntityID))].edit(); e != nil && e.msg.role != roleActivity {
 		t.bytes += len(value) - len(e.msg.encrypted)
 		e.msg.encrypted = value
 	}
@@ -268,6 +272,11 @@ func appendMessages(dst []byte, list []*message) []byte {
 		dst = m.appendJSON(dst)
 	}
 	return append(dst, ']')
+}
+
+// MemoryOf estimates the bytes that a transcript takes in memory. Each message has structures and indexes beside its content.
+func MemoryOf(transcript Fold) int {
+	return transcript.Size() + 10*overhead*transcript.(*transcriptFold).conv.len
 }
 
 // Size estimates the serialised size in bytes.

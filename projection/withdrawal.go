@@ -43,7 +43,7 @@ func (n *naming) restoreCall(name string) bool {
 // withdrawText removes a text or reasoning message. If the message has calls, only its text is removed, because the calls
 // have their own END events.
 func (t *transcriptFold) withdrawText(key string) {
-	e := t.conv.byID[key]
+	e := t.conv.byID[key].edit()
 	if e == nil || e.msg.inToolRun() {
 		return // a result or an activity is not text
 	}
@@ -64,7 +64,7 @@ func (t *transcriptFold) withdrawCall(key string) {
 	if !ok {
 		return
 	}
-	m := ref.owner.msg
+	m := ref.owner.edit().msg
 	t.bytes -= ref.call.size()
 	t.bytes -= t.conv.removeCall(ref)
 	text := spanKey{spanText, "", keyOf(m.id)}

@@ -11,7 +11,9 @@ import (
 	"github.com/tidwall/gjson"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/gateway/flow"
 	"github.com/runlog/runlog/gateway/response"
+	"github.com/runlog/runlog/internal/rawjson"
 	"github.com/runlog/runlog/projection"
 )
 
@@ -31,7 +33,7 @@ type claimedRun struct {
 	event.Claimed
 	ExpiresInMs int64           `json:"expiresInMs"`
 	Input       json.RawMessage `json:"input,omitempty"`
-	Messages    json.RawMessage `json:"messages,omitempty"`
+	Messages    json.RawMessage `json:"-"`                  // see encodeAnswer
 	Metadata    json.RawMessage `json:"metadata,omitempty"` // {} if the run has none
 	// These are empty lists if the host need not read the run's step records, and absent otherwise.
 	Records json.RawMessage `json:"records,omitempty"`
@@ -58,14 +60,13 @@ func (api *API) answer(c *gin.Context, got taken, claim *event.Claim) error {
 	clock := api.State.Runs.Clock()
 	clock.Now = got.Now
 	answer := struct {
-		Runs     []claimedRun `json:"runs"`
-		Now      event.Time   `json:"now,omitempty"`
-		Clock    event.Time   `json:"clock,omitempty"`
-		Leaps    *int64       `json:"leaps,omitempty"`
-		WaitedMs int64        `json:"waitedMs,omitempty"`
-		Skipped  *int64       `json:"skippedMs,omitempty"`
-		StayMs   int64        `json:"stayMs,omitempty"`
-	}{Runs: runs, Now: got.Now, WaitedMs: got.waited.Milliseconds()}
+		Now      event.Time `json:"now,omitempty"`
+		Clock    event.Time `json:"clock,omitempty"`
+		Leaps    *int64     `json:"leaps,omitempty"`
+		WaitedMs int64      `json:"waitedMs,omitempty"`
+		Skipped  *int64     `json:"skippedMs,omitempty"`
+		StayMs   int64      `json:"stayMs,omitempty"`
+	}{Now: got.Now, WaitedMs: got.waited.Milliseconds()}
 	if got.Now != 0 {
 		answer.Clock, answer.Leaps = clock.TimeOfDay(), &clock.LeapsMs
 	}
@@ -75,7 +76,43 @@ func (api *API) answer(c *gin.Context, got taken, claim *event.Claim) error {
 	if api.Skips != nil && len(runs) > 0 {
 		answer.Skipped = new(api.Skips.SkippedMs(got.Now))
 	}
-	return response.Value(c, http.StatusOK, answer)
+	parts, err := encodeAnswer(runs, answer)
+	if err != nil {
+		return err
+	}
+	return response.JSON(c, http.StatusOK, parts...)
+}
+
+// encodeAnswer returns the parts of an object with the runs and the members of rest. The messages bypass the encoder: it would check each of their
+// bytes, and a long conversation has many.
+func encodeAnswer(runs []claimedRun, rest any) (parts [][]byte, err error) {
+	b := []byte(`{"runs":[`)
+	for i := range runs {
+		run, err := rawjson.Marshal(&runs[i])
+		if err != nil {
+			return nil, err
+		}
+		if i > 0 {
+			b = append(b, ',')
+		}
+		if b = append(b, run[:len(run)-1]...); runs[i].Messages != nil {
+			b = append(b, `,"messages":`...)
+		}
+		if messages := runs[i].Messages; len(messages) > flow.ChunkBytes { // too long to copy
+			parts, b = append(parts, b, messages), nil
+		} else {
+			b = append(b, messages...)
+		}
+		b = append(b, '}')
+	}
+	members, err := rawjson.Marshal(rest)
+	if err != nil {
+		return nil, err
+	}
+	if b = append(b, ']'); len(members) > len("{}") {
+		b = append(b, ',')
+	}
+	return append(parts, append(b, members[1:]...)), nil
 }
 
 // addBeginning adds what an agent gets at its start, if it has at most that many bytes. It reports whether it did.
@@ -90,11 +127,13 @@ func (api *API) addBeginning(ctx context.Context, r *claimedRun, most int) bool 
 		input = []byte(given.Raw)
 	}
 	free, err := api.Folds.Answer(ctx, func(ctx context.Context) ([]byte, error) {
-		branch, err := api.Runs.FoldBranch(ctx, first, projection.KindTranscript, new(event.Offset(1)))
-		if err == nil {
-			messages = projection.AppendHistory(nil, branch.Folds[0])
+		branch, release, err := api.Runs.BranchTranscript(ctx, first, 1)
+		if err != nil {
+			return nil, err
 		}
-		return messages, err
+		defer release()
+		messages = projection.AppendHistory(make([]byte, 0, branch.Folds[0].Size()), branch.Folds[0])
+		return messages, nil
 	})
 	if err != nil {
 		return false

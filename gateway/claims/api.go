@@ -53,7 +53,7 @@ type Node interface {
 type Reader interface {
 	RunHead(ctx context.Context, id event.RunID) (event.Run, error)
 	Records(ctx context.Context, id event.RunID, from event.Offset, maxRecords, maxBytes int) (event.Page, error)
-	FoldBranch(ctx context.Context, id event.RunID, kind projection.Kind, at *event.Offset) (projection.ThreadFold, error)
+	BranchTranscript(ctx context.Context, id event.RunID, at event.Offset) (branch projection.ThreadFold, release func(), err error)
 	EarlierSteps(ctx context.Context, id event.RunID) (event.EarlierSteps, error)
 }
 

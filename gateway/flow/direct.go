@@ -35,6 +35,9 @@ type Direct struct {
 // because it uses HTTP/2. The answer must have begun, without a known length.
 func (w *Writer) Direct() *Direct {
 	r := w.C.Request
+	if w.Filter != nil { // the readers would get different bytes
+		return nil
+	}
 	if r.ProtoMajor != 1 || r.ProtoMinor < 1 { // such a reader asks again after each event
 		return nil
 	}

@@ -8,6 +8,9 @@ import (
 // SendLarge sends an event that is too large to copy for each reader: first head, then the event, then end.
 // flatten is called with copies of the event's parts, and changes them to fit the form of the answer.
 func (w *Writer) SendLarge(head, raw, end []byte, flatten func([]byte)) error {
+	if w.Filter != nil {
+		raw = w.Filter(raw)
+	}
 	buf := NewChunk()
 	defer FreeChunk(buf)
 	*buf = append(*buf, head...)
@@ -15,12 +18,12 @@ func (w *Writer) SendLarge(head, raw, end []byte, flatten func([]byte)) error {
 		at, n := len(*buf), min(len(raw), ChunkBytes)
 		*buf = append(*buf, raw[:n]...)
 		flatten((*buf)[at:])
-		if err := w.Send(*buf); err != nil {
+		if err := w.send(*buf); err != nil {
 			return err
 		}
 		*buf, raw = (*buf)[:0], raw[n:]
 	}
-	return w.Send(end)
+	return w.send(end)
 }
 
 // largeEvents holds the large events that are being sent. Readers of the same run share one copy, no matter

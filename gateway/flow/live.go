@@ -143,6 +143,9 @@ func (l *Live) Writer(c *gin.Context) Writer {
 
 // Writer sends bytes to one reader at once, with the time limit for slow readers.
 type Writer struct {
+	// Filter changes whole events before they are sent, and leaves its argument as it is. It can be nil.
+	Filter func([]byte) []byte
+
 	Live  *Live
 	C     *gin.Context
 	rc    *http.ResponseController
@@ -154,6 +157,13 @@ var errReader = errors.New("the reader is gone or too slow")
 
 // Send sends b. If b is empty, it sends only the headers.
 func (w *Writer) Send(b []byte) error {
+	if w.Filter != nil {
+		b = w.Filter(b)
+	}
+	return w.send(b)
+}
+
+func (w *Writer) send(b []byte) error {
 	switch {
 	case len(b) == 0:
 		w.setLimit()

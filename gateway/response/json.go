@@ -39,14 +39,16 @@ func AppendOffset(dst []byte, o event.Offset) []byte {
 	return strconv.AppendUint(dst, uint64(o), 10)
 }
 
-// JSON answers with b, which is complete JSON.
-func JSON(c *gin.Context, status int, b []byte) error {
+// JSON answers with the parts, which together are complete JSON.
+func JSON(c *gin.Context, status int, parts ...[]byte) error {
 	c.Writer.Header()["Content-Type"] = ContentTypeJSON
 	c.Writer.WriteHeader(status)
-	if len(b) <= writeBytes {
-		_, _ = c.Writer.Write(b) // the client may be gone
-	} else {
-		_ = Write(c.Writer, http.NewResponseController(c.Writer), b, writeWithin)
+	for _, b := range parts {
+		if len(b) <= writeBytes {
+			_, _ = c.Writer.Write(b) // the client may be gone
+		} else {
+			_ = Write(c.Writer, http.NewResponseController(c.Writer), b, writeWithin)
+		}
 	}
 	return nil
 }

@@ -54,6 +54,10 @@ type Reader interface {
 	Fold(ctx context.Context, id event.RunID, kind projection.Kind, at *event.Offset, scope event.Scope) (f projection.Fold, offset event.Offset, err error)
 	// FoldBranch is Fold with event.ScopeBranch. It also returns the runs of the branch.
 	FoldBranch(ctx context.Context, id event.RunID, kind projection.Kind, at *event.Offset) (projection.ThreadFold, error)
+	// BranchTranscript is FoldBranch for a transcript that the caller does not change. The caller calls release when it has read it.
+	BranchTranscript(ctx context.Context, id event.RunID, at event.Offset) (branch projection.ThreadFold, release func(), err error)
+	// Roster returns the level that all members support.
+	Roster() *event.Roster
 }
 
 // Routes registers the handlers of this package.

@@ -13,6 +13,7 @@ import (
 
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/gateway/access"
+	"github.com/runlog/runlog/gateway/attachment"
 	"github.com/runlog/runlog/gateway/request"
 	"github.com/runlog/runlog/gateway/response"
 )
@@ -36,6 +37,9 @@ func (api *API) createRun(c *gin.Context) error {
 		}
 	}
 	b, err := request.ReadEvents(c)
+	if tooLong, ok := errors.AsType[*http.MaxBytesError](err); ok && c.Request.ContentLength > 0 {
+		return attachment.Unread(c.Request.ContentLength, tooLong.Limit)
+	}
 	if err != nil {
 		return err
 	}
@@ -184,7 +188,7 @@ func startedWith(cmd *event.CreateRun, input, metadata []byte) (*event.Event, er
 	raw = append(raw, '}')
 	e, err := event.ParseEvent(raw)
 	if errors.Is(err, event.ErrTooLarge) {
-		return nil, &event.TooLarge{What: "bytes in the RUN_STARTED event", Limit: event.MaxEventBytes}
+		return nil, attachment.Blame(&event.TooLarge{What: "bytes in the RUN_STARTED event", Limit: event.MaxEventBytes}, input)
 	}
 	if err != nil {
 		return nil, response.Invalid("body", "input", "cannot be part of an event: "+err.Error())

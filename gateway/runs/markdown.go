@@ -23,7 +23,7 @@ func (api *API) getMarkdown(c *gin.Context) error {
 	}
 	var b []byte
 	free, err := api.Folds.Answer(c.Request.Context(), func(ctx context.Context) ([]byte, error) {
-		fold, _, err := api.fold(ctx, id, projection.KindTranscript, offset, event.ScopeRun)
+		fold, _, err := api.Reader.Fold(ctx, id, projection.KindTranscript, &offset, event.ScopeRun)
 		if err == nil {
 			b = export.Markdown("Run", string(id), projection.History(fold))
 		}

@@ -5,10 +5,13 @@ import (
 	"net/http"
 	"strconv"
 
+	"github.com/cespare/xxhash/v2"
 	"github.com/gin-gonic/gin"
 
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/gateway/access"
+	"github.com/runlog/runlog/gateway/attachment"
+	"github.com/runlog/runlog/gateway/known"
 	"github.com/runlog/runlog/gateway/request"
 	"github.com/runlog/runlog/gateway/response"
 	"github.com/runlog/runlog/projection"
@@ -43,19 +46,30 @@ type extract struct {
 	history  bool // messages in the order that models accept
 	messages int  // the number of newest messages; -1: all
 	brief    bool // tool calls without results
+	mark     attachment.Mark
+	known    *known.Lists // what the reader has of a history; nil: it has not said that
 }
 
 // maxMessages is the highest number of messages that a request can name.
 const maxMessages = 1_000_000
 
 // extractOf reads how much of a projection a request wants.
-func extractOf(c *gin.Context, kind projection.Kind) (extract, error) {
+func (api *API) extractOf(c *gin.Context, kind projection.Kind) (extract, error) {
 	part, q := extract{messages: -1}, request.NewQuery(c.Request)
 	part.scope = q.Scope(event.ScopeRun)
 	switch kind {
 	case projection.KindTranscript:
 		part.messages = q.Count("messages", -1, 0, maxMessages)
 		part.history = part.scope != event.ScopeRun
+		part.mark = attachment.MarkOf(q, api.Reader.Roster)
+		if q.Has("known") {
+			part.known = known.Parse(q.Text("known"))
+		}
+		for _, name := range []string{"known", "attachmentMark"} {
+			if q.Has(name) && (!part.history || part.messages >= 0) {
+				q.Fail(name, "needs scope=branch or scope=thread, and cannot be used together with messages")
+			}
+		}
 	case projection.KindTools:
 		part.brief = q.Flag("brief", false)
 	}
@@ -81,6 +95,8 @@ func (part extract) append(dst []byte, fold projection.Fold) []byte {
 	case part.messages >= 0:
 		dst, omitted := projection.AppendNewest(dst, fold, part.messages)
 		return strconv.AppendInt(append(dst, `,"messagesOmitted":`...), int64(omitted), 10)
+	case part.known != nil:
+		return part.known.Append(dst, "messages", projection.ListHistory(fold))
 	case part.history:
 		return projection.AppendHistory(dst, fold)
 	}
@@ -95,7 +111,7 @@ func (api *API) project(kind projection.Kind, head func([]byte, *event.Run) []by
 		if err != nil {
 			return err
 		}
-		part, err := extractOf(c, kind)
+		part, err := api.extractOf(c, kind)
 		if err != nil {
 			return err
 		}
@@ -117,21 +133,23 @@ func (api *API) project(kind projection.Kind, head func([]byte, *event.Run) []by
 		}
 		var b []byte
 		free, err := api.Folds.Answer(ctx, func(ctx context.Context) ([]byte, error) {
-			fold, branch, err := api.fold(ctx, id, kind, offset, part.scope)
+			branch, release, err := api.fold(ctx, id, kind, offset, part.scope)
 			if err != nil {
 				return nil, err
 			}
+			defer release()
+			fold := branch.Folds[0]
 			if kind == projection.KindTools && isImported(&run) {
 				projection.ShowRecorded(fold)
 			}
 			size := fold.Size()
-			if part.suffix() != "" {
+			if part.suffix() != "" || part.known != nil {
 				size = 0 // the answer has only a part, and grows as it is written
 			}
 			b = head(append(make([]byte, 0, size+256), '{'), &run)
 			b = response.AppendOffset(append(b, `"offset":`...), offset)
 			b = response.AppendString(append(b, ','), member)
-			b = append(appendBranch(part.append(append(b, ':'), fold), &branch), '}')
+			b = part.mark.Apply(append(part.appendBranch(part.append(append(b, ':'), fold), &branch), '}'))
 			return b, nil
 		})
 		if err != nil {
@@ -150,28 +168,49 @@ func isImported(run *event.Run) bool {
 	return imported
 }
 
-// fold computes a projection. For a branch it also returns the runs; otherwise branch is empty.
-func (api *API) fold(ctx context.Context, id event.RunID, kind projection.Kind, at event.Offset, scope event.Scope) (fold projection.Fold, branch projection.ThreadFold, err error) {
-	if scope != event.ScopeBranch {
-		fold, _, err = api.Reader.Fold(ctx, id, kind, &at, scope)
-	} else if branch, err = api.Reader.FoldBranch(ctx, id, kind, &at); err == nil {
-		fold = branch.Folds[0]
+// fold computes a projection. The result names its runs only for a branch. The caller calls release when it has read it.
+func (api *API) fold(ctx context.Context, id event.RunID, kind projection.Kind, at event.Offset, scope event.Scope) (out projection.ThreadFold, release func(), err error) {
+	switch {
+	case scope != event.ScopeBranch:
+		out.Folds = make([]projection.Fold, 1)
+		out.Folds[0], _, err = api.Reader.Fold(ctx, id, kind, &at, scope)
+	case kind == projection.KindTranscript:
+		return api.Reader.BranchTranscript(ctx, id, at)
+	default:
+		out, err = api.Reader.FoldBranch(ctx, id, kind, &at)
 	}
-	return fold, branch, err
+	return out, func() {}, err
 }
 
-// appendBranch appends the members that name the runs of a branch, if there are any.
-func appendBranch(dst []byte, branch *projection.ThreadFold) []byte {
-	if len(branch.Runs) == 0 {
-		return dst
+// runIDs are the ids of a branch, as a [known.List].
+type runIDs []projection.ThreadRun
+
+func (r runIDs) Len() int { return len(r) }
+
+func (r runIDs) Hash(i int) uint64 { return xxhash.Sum64String(string(r[i].RunID)) }
+
+func (r runIDs) Append(dst []byte, i int) []byte {
+	return response.AppendString(dst, string(r[i].RunID))
+}
+
+// appendBranch appends the members after the projection: those that name the runs of a branch, and the reader's next token.
+func (part extract) appendBranch(dst []byte, branch *projection.ThreadFold) []byte {
+	switch ids := runIDs(branch.Runs); {
+	case len(ids) == 0:
+	case part.known != nil:
+		dst = part.known.Append(append(dst, `,"runIds":`...), "runIds", ids)
+	default:
+		dst = append(dst, `,"runIds":[`...)
+		for i := range ids {
+			dst = append(ids.Append(dst, i), ',')
+		}
+		dst[len(dst)-1] = ']'
 	}
-	dst = append(dst, `,"runIds":[`...)
-	for _, r := range branch.Runs {
-		dst = append(response.AppendString(dst, string(r.RunID)), ',')
-	}
-	dst[len(dst)-1] = ']'
 	if branch.Missing != "" {
 		dst = response.AppendString(append(dst, `,"missingRunId":`...), string(branch.Missing))
+	}
+	if part.known != nil {
+		dst = part.known.AppendToken(dst)
 	}
 	return dst
 }

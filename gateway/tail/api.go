@@ -10,6 +10,7 @@ import (
 
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/gateway/access"
+	"github.com/runlog/runlog/gateway/attachment"
 	"github.com/runlog/runlog/gateway/flow"
 	"github.com/runlog/runlog/gateway/replica"
 	"github.com/runlog/runlog/gateway/request"
@@ -88,6 +89,10 @@ func (api *API) getEvents(c *gin.Context) error {
 	follow, envelope := q.Flag("live", true), q.Flag("envelope", false)
 	join := q.OneOf("join", "", "snapshot") != ""
 	scope := q.Scope(event.ScopeThread)
+	mark := attachment.MarkOf(q, api.Reader.Roster)
+	if q.Has("attachmentMark") && as != request.FormSSE {
+		q.Fail("attachmentMark", "needs Accept: text/event-stream")
+	}
 	if join && as != request.FormSSE {
 		q.Fail("join", "needs Accept: text/event-stream")
 	}
@@ -118,6 +123,9 @@ func (api *API) getEvents(c *gin.Context) error {
 		return api.page(c, sel, wait)
 	}
 	t := &tail{Feed: flow.Feed{Writer: api.Live.Writer(c), SSE: as == request.FormSSE}, api: api, sel: sel, follow: follow, frame: frameSSE}
+	if ctx := c.Request.Context(); mark != "" && access.Of(ctx).ThreadOf(ctx, event.MayRead, id) == nil { // the thread has the attachments
+		t.Filter = mark.Filter()
+	}
 	switch {
 	case as == request.FormNDJSON && envelope:
 		t.frame = frameEnvelope

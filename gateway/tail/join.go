@@ -7,6 +7,7 @@ import (
 	"github.com/gin-gonic/gin"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/gateway/attachment"
 	"github.com/runlog/runlog/gateway/flow"
 	"github.com/runlog/runlog/internal/sse"
 	"github.com/runlog/runlog/projection"
@@ -14,12 +15,13 @@ import (
 
 // Connect answers with server-sent events for an AG-UI client that connects to an open run: a snapshot of the run's
 // thread, and then the run's next events. known has the ids of the client's messages, in the client's order.
-func (api *API) Connect(c *gin.Context, run event.RunID, known []string) error {
+func (api *API) Connect(c *gin.Context, run event.RunID, known []string, mark attachment.Mark) error {
 	scope := event.ScopeThread
 	t := &tail{
 		Feed: flow.Feed{Writer: api.Live.Writer(c), SSE: true}, api: api, sel: selection{run: run},
 		follow: true, frame: frameSSE, join: &scope, known: known, late: true,
 	}
+	t.Filter = mark.Filter()
 	return t.serve()
 }
 

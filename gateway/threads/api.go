@@ -12,7 +12,9 @@ import (
 
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/gateway/access"
+	"github.com/runlog/runlog/gateway/attachment"
 	"github.com/runlog/runlog/gateway/flow"
+	"github.com/runlog/runlog/gateway/known"
 	"github.com/runlog/runlog/gateway/leases"
 	"github.com/runlog/runlog/gateway/replica"
 	"github.com/runlog/runlog/gateway/request"
@@ -58,6 +60,8 @@ type Reader interface {
 	// ThreadStepRecords is [tail.Reader.StepRecords] for the runs of a thread, in order of creation. more reports
 	// whether the thread has events after the page.
 	ThreadStepRecords(ctx context.Context, id event.ThreadID, after event.ThreadCursor, maxRecords, maxBytes int) (page event.ThreadRecordPage, more bool, err error)
+	// ThreadRuns returns the runs of a thread, the oldest first.
+	ThreadRuns(ctx context.Context, id event.ThreadID) ([]event.RunID, error)
 	// ThreadQueue returns the runs that wait for the thread, the oldest first.
 	ThreadQueue(id event.ThreadID) []event.RunID
 	// WatchThread subscribes to new runs, appends and deletions in a thread. The thread need not exist yet.
@@ -89,6 +93,7 @@ func (api *API) Routes(route request.Router) {
 	route(http.MethodGet, "/v1/threads/:threadId/envelope", access.Thread(event.MayRead), api.getEnvelope)
 	route(http.MethodGet, "/v1/threads/:threadId/markdown", access.Thread(event.MayRead), api.getMarkdown)
 	route(http.MethodGet, "/v1/threads/:threadId/events", access.Thread(event.MayRead), api.getThreadEvents)
+	route(http.MethodGet, "/v1/threads/:threadId/attachments", access.Thread(event.MayRead), api.getAttachments)
 	route(http.MethodGet, "/v1/threads/:threadId/records", access.Thread(event.MayWrite), api.getStepRecords)
 	route(http.MethodPost, "/v1/threads/:threadId/connect", access.Thread(event.MayRead), api.connectThread)
 }
@@ -153,7 +158,13 @@ func (api *API) getThread(c *gin.Context) error {
 		return err
 	}
 	sel := event.ThreadQuery{Head: r.head(), Limit: r.q.Count("limit", event.DefaultRunLimit, 1, event.MaxRunLimit), Before: r.q.Text("before")}
-	messages := r.messages()
+	messages, mark := r.messages(), attachment.MarkOf(r.q, api.Threads.Roster)
+	var lists *known.Lists
+	if r.q.Has("known") {
+		if lists = known.Parse(r.q.Text("known")); messages != allMessages {
+			r.q.Fail("known", "cannot be used together with messages")
+		}
+	}
 	if err := r.finish(api.State, c); err != nil {
 		return err
 	}
@@ -167,12 +178,27 @@ func (api *API) getThread(c *gin.Context) error {
 			api.Leases.Show(t.ActiveRun)
 		}
 		projection.NameInterrupts(t.transcript, t.Interrupts)
-		b, omitted := projection.AppendNewestHistory(appendThreadHead(nil, t, cursors), t.transcript, messages)
-		if omitted > 0 {
-			b = append(append(b, `,"messagesOmitted":`...), strconv.Itoa(omitted)...)
+		for i := range t.Queued {
+			t.Queued[i].Messages = mark.Apply(t.Queued[i].Messages)
 		}
-		return appendThreadRest(b, t)
+		for i := range t.Interrupts {
+			asked := &t.Interrupts[i]
+			asked.Interrupt, asked.Response = mark.Apply(asked.Interrupt), mark.Apply(asked.Response)
+		}
+		return appendThreadRest(mark.Apply(appendMessages(appendThreadHead(nil, t, cursors), t.transcript, messages, lists)), t)
 	})
+}
+
+// appendMessages appends the newest n messages. If lists is not nil, it appends those that the reader lacks.
+func appendMessages(dst []byte, transcript projection.Fold, n int, lists *known.Lists) []byte {
+	if lists != nil {
+		return lists.AppendToken(lists.Append(dst, "messages", projection.ListHistory(transcript)))
+	}
+	dst, omitted := projection.AppendNewestHistory(dst, transcript, n)
+	if omitted > 0 {
+		dst = append(append(dst, `,"messagesOmitted":`...), strconv.Itoa(omitted)...)
+	}
+	return dst
 }
 
 // getThreadTranscript is GET /v1/threads/{threadId}/transcript. It returns only messages and cursor.

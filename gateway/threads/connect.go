@@ -12,6 +12,7 @@ import (
 	"github.com/gin-gonic/gin"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/gateway/attachment"
 	"github.com/runlog/runlog/gateway/flow"
 	"github.com/runlog/runlog/gateway/replica"
 	"github.com/runlog/runlog/gateway/request"
@@ -36,7 +37,7 @@ func (api *API) connectThread(c *gin.Context) error {
 		return err
 	}
 	fresh := request.NewQuery(c.Request)
-	f := replica.FreshnessOf(fresh)
+	f, mark := replica.FreshnessOf(fresh), attachment.MarkOf(fresh, api.Threads.Roster)
 	if fresh.Err != nil {
 		return fresh.Err
 	}
@@ -67,9 +68,10 @@ func (api *API) connectThread(c *gin.Context) error {
 		}
 	}
 	if view.ActiveRun != nil {
-		return api.Tails.Connect(c, view.ActiveRun.RunID, in.known)
+		return api.Tails.Connect(c, view.ActiveRun.RunID, in.known, mark)
 	}
 	return api.Live.Serve(c, true, api.Threads.WatchThread(id), "connect", func(ctx context.Context, f *flow.Feed) error {
+		f.Filter = mark.Filter()
 		return api.connectEnded(ctx, f, id, in)
 	})
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/gin-gonic/gin"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/gateway/attachment"
 	"github.com/runlog/runlog/gateway/flow"
 	"github.com/runlog/runlog/gateway/replica"
 	"github.com/runlog/runlog/gateway/response"
@@ -72,6 +73,7 @@ func (api *API) getThreadEvents(c *gin.Context) error {
 		threads: api.Threads, replica: api.State, cursors: api.cursorsFor(c),
 		thread: r.id, follow: r.q.Flag("live", true), fresh: replica.FreshnessOf(r.q),
 	}
+	mark := attachment.MarkOf(r.q, api.Threads.Roster)
 	if r.q.Has("after") {
 		if t.after, err = parseThreadCursor(r.q.Text("after")); err != nil {
 			r.q.Fail("after", "is "+err.Error())
@@ -91,7 +93,7 @@ func (api *API) getThreadEvents(c *gin.Context) error {
 	}
 	t.whole, t.told = t.after == event.ThreadCursor{}, t.after
 	return api.Live.Serve(c, true, api.Threads.WatchThread(r.id), "thread", func(ctx context.Context, f *flow.Feed) error {
-		t.Feed = f
+		t.Feed, f.Filter = f, mark.Filter()
 		return t.run(ctx)
 	})
 }

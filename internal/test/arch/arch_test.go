@@ -83,6 +83,9 @@ var parts = map[string][]string{
 
 	"secure/pki": {"event", "secure", "internal/durable"},
 
+	"gateway/attachment": {"event", "event/scan", "gateway/request"},
+	"gateway/known":      {},
+
 	"gateway/response": {"event", "raftlog", "internal/rawjson"},
 	"gateway/flow":     {"gateway/response", "internal/detour", "internal/socket", "internal/sse"},
 	"gateway/request":  {"event", "event/scan", "gateway/response", "gateway/flow", "internal/detour", "internal/socket"},
@@ -93,9 +96,9 @@ var parts = map[string][]string{
 	"gateway/leases":   {"event", "raftlog", "gateway/access", "gateway/response", "gateway/flow", "gateway/request", "gateway/replica"},
 	"gateway/replay":   {"event", "event/alignment", "raftlog", "gateway/access", "gateway/response", "gateway/flow", "gateway/request", "gateway/replica"},
 	"gateway/streams":  {"event", "raftlog", "gateway/access", "gateway/response", "gateway/flow", "gateway/request", "gateway/replica", "internal/rawjson", "internal/sse"},
-	"gateway/runs":     {"event", "projection", "projection/export", "raftlog", "gateway/access", "gateway/response", "gateway/flow", "gateway/request", "gateway/replica", "gateway/leases"},
-	"gateway/tail":     {"event", "projection", "projection/steptree", "raftlog", "gateway/access", "gateway/response", "gateway/flow", "gateway/request", "gateway/replica", "internal/rawjson", "internal/sse"},
-	"gateway/threads":  {"event", "projection", "projection/export", "gateway/access", "gateway/response", "gateway/flow", "gateway/request", "gateway/replica", "gateway/leases", "gateway/runs", "gateway/tail", "internal/rawjson", "internal/sse"},
+	"gateway/runs":     {"event", "gateway/attachment", "gateway/known", "projection", "projection/export", "raftlog", "gateway/access", "gateway/response", "gateway/flow", "gateway/request", "gateway/replica", "gateway/leases"},
+	"gateway/tail":     {"event", "gateway/attachment", "projection", "projection/steptree", "raftlog", "gateway/access", "gateway/response", "gateway/flow", "gateway/request", "gateway/replica", "internal/rawjson", "internal/sse"},
+	"gateway/threads":  {"event", "gateway/attachment", "gateway/known", "projection", "projection/export", "gateway/access", "gateway/response", "gateway/flow", "gateway/request", "gateway/replica", "gateway/leases", "gateway/runs", "gateway/tail", "internal/rawjson", "internal/sse"},
 	"gateway/skip":     {"event", "gateway/access", "gateway/response", "gateway/flow", "gateway/request"},
 	"gateway/search":   {"event", "projection/words", "gateway/access", "gateway/response", "gateway/request", "gateway/replica"},
 	"gateway/admin":    {"event", "raftlog", "gateway/access", "gateway/response", "gateway/flow", "gateway/request", "gateway/replica"},

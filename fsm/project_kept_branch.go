@@ -1,0 +1,124 @@
+package fsm
+
+import (
+	"context"
+	"slices"
+
+	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/fsm/stored"
+	"github.com/runlog/runlog/projection"
+)
+
+// keptBranch describes the runs in the transcript of a thread's newest branch. The last of them is its head.
+type keptBranch struct {
+	head    stored.StreamID
+	runs    []projection.ThreadRun
+	missing event.RunID
+}
+
+// maxLaterRuns is how many runs after the head of a kept branch are read to continue it. A full queue has fewer.
+const maxLaterRuns = 128
+
+// BranchTranscript is [ProjectionReader.FoldBranch] for a transcript that is only read. Each turn of a chat does that several times,
+// so the newest branch of a thread is kept. If the run continues it, the cost depends only on the events since the last read.
+//
+// The caller must not change the branch. It calls release when it has read the branch, because other readers wait for it.
+func (rd *ProjectionReader) BranchTranscript(ctx context.Context, id event.RunID, at event.Offset) (branch projection.ThreadFold, release func(), err error) {
+	s, err := rd.state.read(id)
+	if err != nil {
+		return branch, nil, rd.state.noteDamage(err)
+	}
+	run := s.run
+	s.release()
+	if run.Ordinal == 0 { // most threads have only one run
+		branch, err = rd.FoldBranch(ctx, id, projection.KindTranscript, &at)
+		return branch, func() {}, err
+	}
+	var kept *threadTranscripts
+	if err := rd.state.look(func() error { kept = rd.state.cache.transcripts; return nil }); err != nil {
+		return branch, nil, err
+	}
+	deleted, err := rd.deletedRuns(run.Thread)
+	if err != nil {
+		return branch, nil, rd.state.noteDamage(err)
+	}
+	key, end := transcriptKey{thread: run.Thread, branch: true}, event.ThreadCursor{Ordinal: run.Ordinal, Offset: at}
+	t := kept.take(key) // never nil, because nobody sets waiting
+	release = func() { kept.giveBack(key, t) }
+	if t.deleted == deleted && t.fold != nil && compareCursors(t.at, end) <= 0 {
+		if continued, err := rd.continueBranch(ctx, t, run, at); err != nil {
+			t.fold = nil // it can be incomplete. The read below says whether the error lasts
+		} else if continued {
+			return projection.ThreadFold{Folds: []projection.Fold{t.fold}, Runs: t.branch.runs, Missing: t.branch.missing}, release, nil
+		}
+	}
+	release()
+	branch, settled, err := rd.foldBranch(ctx, id, projection.KindTranscript, &at)
+	if err != nil || !settled {
+		return branch, func() {}, err
+	}
+	// If a run was deleted meanwhile, the next reader finds another number, and begins again.
+	if t = kept.take(key); t.deleted != deleted || t.fold == nil || compareCursors(t.at, end) <= 0 {
+		t.fold, t.at, t.begun, t.deleted = branch.Folds[0], end, true, deleted
+		t.branch = keptBranch{head: run.SID, runs: branch.Runs, missing: branch.Missing}
+	}
+	return branch, release, nil
+}
+
+// isSettled reports whether only later runs can change the chain that ends at a run, and whether the next run without a parent follows
+// it. all are the runs of the thread, in order of creation.
+func isSettled(all, chain []*runRead) bool {
+	head := chain[len(chain)-1]
+	at := slices.Index(all, head)
+	turns := inTurnOrder(heard(all[:at+1], ""))
+	return len(turns) > 0 && turns[len(turns)-1] == head &&
+		!slices.ContainsFunc(all[:at], func(s *runRead) bool { return !s.run.Ended() }) &&
+		!slices.ContainsFunc(chain, func(s *runRead) bool { return s.run.Ordinal > head.run.Ordinal })
+}
+
+// continueBranch processes the events between a kept branch and an offset of a run. It reports false, and changes nothing, if the branch
+// of that run may not begin with the kept one, or is not settled.
+func (rd *ProjectionReader) continueBranch(ctx context.Context, t *threadTranscript, run *stored.Run, at event.Offset) (bool, error) {
+	later, complete, err := rd.readFrom(run.Thread, t.at.Ordinal)
+	defer releaseAll(later)
+	if err != nil || !complete || len(later) == 0 || later[0].run.SID != t.branch.head {
+		return false, err
+	}
+	if slices.ContainsFunc(later[1:], func(s *runRead) bool { return s.run.RetryOf() != "" || s.run.ID == t.branch.missing }) {
+		return false, nil // such a run can have its place anywhere in the branch
+	}
+	chain, _ := chainTo(later, run.ID, true)
+	if chain = heard(chain, run.ID); len(chain) == 0 || chain[0] != later[0] || !slices.IsSortedFunc(chain, byCreation) || !isSettled(later, chain) {
+		return false, nil
+	}
+	pauseTogether(later...)
+	for i, s := range chain {
+		to := s.run.Tail
+		if i == len(chain)-1 {
+			to = at
+		}
+		if i > 0 {
+			t.at, t.begun = event.ThreadCursor{Ordinal: s.run.Ordinal}, false
+		}
+		if err := t.take(ctx, s, to); err != nil {
+			return false, err
+		}
+	}
+	t.branch.head, t.branch.runs = run.SID, append(t.branch.runs[:len(t.branch.runs)-1], threadRuns(chain)...)
+	t.branch.runs[len(t.branch.runs)-1].Tail = at
+	return true, nil
+}
+
+// readFrom opens the runs of a thread from a place on. complete is false if they are too many. The caller releases them, also after an error.
+func (rd *ProjectionReader) readFrom(thread event.ThreadID, from event.Ordinal) (runs []*runRead, complete bool, err error) {
+	for n := from; n <= from+maxLaterRuns; n++ {
+		s, left, err := rd.state.readPlace(thread, n)
+		if err != nil || s == nil && left == nil {
+			return runs, true, err
+		}
+		if s != nil {
+			runs = append(runs, s)
+		}
+	}
+	return runs, false, nil
+}

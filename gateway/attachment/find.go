@@ -1,0 +1,141 @@
+package attachment
+
+import (
+	"bytes"
+	"crypto/sha256"
+	"encoding/hex"
+	"iter"
+
+	"github.com/runlog/runlog/event/scan"
+)
+
+// MinBytes is the length of the shortest attachment. A shorter text is not worth a request.
+const MinBytes = 4 << 10
+
+// DigestBytes is the length of a digest.
+const DigestBytes = 32
+
+// Digest names an attachment by the first half of its SHA-256, in hex.
+func Digest(attachment []byte) string {
+	sum := sha256.Sum256(attachment)
+	return hex.EncodeToString(sum[:DigestBytes/2])
+}
+
+// In returns the attachments of an event as they are written there. They include all that [Replace] finds in any answer
+// that was computed from the event.
+func In(event []byte) iter.Seq[[]byte] {
+	return func(yield func([]byte) bool) {
+		for s := range longStrings(event) {
+			for attachment := range base64Texts(s.body) {
+				if !yield(attachment) {
+					return
+				}
+			}
+		}
+	}
+}
+
+// Replace returns a text with mark and a digest in place of each attachment. The text is JSON, or whole server-sent events.
+// Replace does not change it.
+func Replace(text []byte, mark string) []byte {
+	var out []byte
+	done := 0
+	for s := range longStrings(text) {
+		if !s.holdsFiles() {
+			continue
+		}
+		for attachment := range base64Texts(s.body) {
+			start := scan.Offset(text, attachment)
+			out = append(append(append(out, text[done:start]...), mark...), Digest(attachment)...)
+			done = start + len(attachment)
+		}
+	}
+	if out == nil {
+		return text
+	}
+	return append(out, text[done:]...)
+}
+
+// longString is a JSON string that can hold an attachment.
+type longString struct {
+	body   []byte
+	member []byte // its name, if it is the value of a member
+	role   []byte // the last role before it in the same event
+}
+
+// holdsFiles reports whether the string is at a place for files. Texts and arguments are not: they are joined from deltas, so
+// no event has them as a whole.
+func (s longString) holdsFiles() bool {
+	switch string(s.member) {
+	case "value", "data", "url":
+		return true
+	case "content":
+		return s.role == nil || string(s.role) == "tool"
+	}
+	return false
+}
+
+func longStrings(text []byte) iter.Seq[longString] {
+	return func(yield func(longString) bool) {
+		var s longString
+		for at := 0; len(text)-at > MinBytes; {
+			gap := bytes.IndexByte(text[at:], '"')
+			if gap < 0 {
+				return
+			}
+			between, end := text[at:at+gap], scan.StringEnd(text, at+gap)
+			if end < 0 {
+				return
+			}
+			if s.member = nil; string(bytes.TrimSpace(between)) == ":" {
+				s.member = s.body
+			} else if bytes.Contains(between, []byte("data:")) {
+				s.role = nil // the next event begins
+			}
+			if s.body, at = text[at+gap+1:end-1], end; string(s.member) == "role" {
+				s.role = s.body
+			}
+			if len(s.body) >= MinBytes && !yield(s) {
+				return
+			}
+		}
+	}
+}
+
+// base64Texts returns the long sequences of base64 characters in the body of a JSON string. They divide no escape sequence.
+func base64Texts(body []byte) iter.Seq[[]byte] {
+	return func(yield func([]byte) bool) {
+		for start, at := 0, 0; len(body)-start >= MinBytes; {
+			for at < len(body) && isBase64[body[at]] {
+				at++
+			}
+			size, continues := escapeAt(body[at:])
+			if !continues {
+				if at-start >= MinBytes && !yield(body[start:at]) {
+					return
+				}
+				start = at + size
+			}
+			at += size
+		}
+	}
+}
+
+// escapeAt returns the size of the escape sequence or other byte at the start of b, and whether it is a character of base64.
+// PHP escapes "/", .NET "+", and Gson "=".
+func escapeAt(b []byte) (size int, base64 bool) {
+	switch {
+	case len(b) < 2 || b[0] != '\\':
+		return 1, false
+	case b[1] != 'u' || len(b) < 6:
+		return 2, b[1] == '/'
+	}
+	return 6, bytes.EqualFold(b[2:6], []byte("002b")) || bytes.EqualFold(b[2:6], []byte("003d"))
+}
+
+var isBase64 = func() (is [256]bool) {
+	for _, c := range "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/=" {
+		is[c] = true
+	}
+	return is
+}()

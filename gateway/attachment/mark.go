@@ -1,0 +1,44 @@
+package attachment
+
+import (
+	"strings"
+
+	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/gateway/request"
+)
+
+// Mark is what a reader wants in place of each attachment, before its digest. If it is empty, attachments stay.
+type Mark string
+
+const markLetters = "abcdefghijklmnopqrstuvwxyz0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZ-_"
+
+// MarkOf reads ?attachmentMark=. While a member of the cluster may lack the route that returns attachments, they stay.
+func MarkOf(q *request.Query, roster func() *event.Roster) Mark {
+	if !q.Has("attachmentMark") {
+		return ""
+	}
+	mark := q.Text("attachmentMark")
+	if len(mark) < 16 || len(mark) > 64 || strings.Trim(mark, markLetters) != "" {
+		q.Fail("attachmentMark", "must be 16 to 64 random letters, digits, - or _")
+	}
+	if roster().Level < event.LevelJobs {
+		return ""
+	}
+	return Mark(mark)
+}
+
+// Apply is [Replace] with this mark.
+func (m Mark) Apply(text []byte) []byte {
+	if m == "" {
+		return text
+	}
+	return Replace(text, string(m))
+}
+
+// Filter returns the function for a stream's writer, or nil if attachments stay.
+func (m Mark) Filter() func([]byte) []byte {
+	if m == "" {
+		return nil
+	}
+	return m.Apply
+}

@@ -1,0 +1,33 @@
+package projection
+
+import (
+	"testing"
+
+	"github.com/cespare/xxhash/v2"
+	"pgregory.net/rapid"
+
+	"github.com/runlog/runlog/event"
+)
+
+// checkHashes fails if a message has changed, and its hash has not. A page would keep the old message.
+func checkHashes(t fataler, transcript Fold) {
+	list := ListHistory(transcript)
+	for i := range list.Len() {
+		if message := list.Append(nil, i); list.Hash(i) != xxhash.Sum64(message) {
+			t.Fatalf("the hash of %s is out of date", message)
+		}
+	}
+}
+
+func checkHashesAfterEach(t fataler, records []event.Record) {
+	transcript := New(KindTranscript)
+	for _, r := range records {
+		transcript.Apply(r)
+		checkHashes(t, transcript)
+	}
+}
+
+func TestHashesFollowChanges(t *testing.T) {
+	t.Parallel()
+	rapid.Check(t, func(t *rapid.T) { checkHashesAfterEach(t, anyRun(t)) })
+}
