@@ -4,6 +4,7 @@ import { agentOf, defineAgent, isDeclared } from "./src/agents.js";
 import { ask, retry } from "./src/ask.js";
 import { check } from "./src/check.js";
 import { Claims } from "./src/claims.js";
+import { copiesOf } from "./src/copies.js";
 import { avoidSilentNodes, endsInTime } from "./src/drain.js";
 import { RunlogError, hasCode } from "./src/error.js";
 import { filterQuery } from "./src/filter.js";
@@ -23,7 +24,7 @@ import { Serving } from "./src/serve.js";
 import { shared } from "./src/signals.js";
 import { StepFailed, StepInterrupted } from "./src/steps/errors.js";
 import { Steps } from "./src/steps/steps.js";
-import { follow, tail } from "./src/tail.js";
+import { tail } from "./src/tail.js";
 import { Tenant } from "./src/tenant.js";
 import { Refusal, Wakes, respond, tooLate } from "./src/wakes.js";
 
@@ -321,25 +322,27 @@ export class Runlog {
    * @param {{ after?: string, signal?: AbortSignal }} [options]
    */
   async *follow(threadId, options = {}) {
-    for await (const { cursor, event } of follow(this._nodes, this._tenant.inCluster(threadId), checkOptions("follow", options))) {
+    for await (const { cursor, event } of copiesOf(this._nodes).follow(this._tenant.inCluster(threadId), checkOptions("follow", options))) {
       yield { cursor, event: this._tenant.receivedEvent(event) };
     }
   }
 
   /**
-   * @param {{ threadId: string }} input
+   * @param {{ threadId: string, messages?: unknown }} input
    * @param {{ signal?: AbortSignal | null }} [options]
    * @returns {Promise<Response>}
    */
   async connect(input, options) {
     const { signal } = checkOptions("connect", options);
-    const sent = { ...input, threadId: this._tenant.inCluster(input.threadId) };
-    return this._nodes.send(threadPath(sent.threadId, "/connect?consistency=linearizable"), {
+    const messages = Array.isArray(input.messages) ? input.messages.map((message) => ({ id: message?.id })) : input.messages; // a node reads only ids
+    const sent = { ...input, messages, threadId: this._tenant.inCluster(input.threadId) }, copies = copiesOf(this._nodes);
+    return this._nodes.send(threadPath(sent.threadId, `/connect?consistency=linearizable${copies.query}`), {
       method: "POST", headers: { Accept: "text/event-stream" }, body: JSON.stringify(sent), signal: signal ?? undefined, web: true,
     }, async (response, attempt) => {
       await checkEvents(response);
       attempt.keep();
-      return /** @type {Response} */ (response);
+      const web = /** @type {Response} */ (response);
+      return web.body ? new Response(web.body.pipeThrough(copies.completing(sent.threadId, signal ?? undefined)), web) : web;
     });
   }
 
@@ -363,7 +366,8 @@ export class Runlog {
    */
   async thread(threadId, options) {
     const { signal } = checkOptions("thread", options);
-    return this._tenant.received(await this._nodes.json(threadPath(this._tenant.inCluster(threadId), "?consistency=linearizable"), { signal }));
+    const id = this._tenant.inCluster(threadId);
+    return this._tenant.received(await copiesOf(this._nodes).of(id).read(threadPath(id, "?consistency=linearizable"), { signal }, "thread"));
   }
 
   /**

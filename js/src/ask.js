@@ -1,4 +1,7 @@
 import { agentOf, isDeclared } from "./agents.js";
+import { attachmentsOf, checkAttachments, naming } from "./input-files.js";
+import { copiesOf } from "./copies.js";
+import { hasCode } from "./error.js";
 import { claimsLevel, endingsLevel, jobsLevel, retriesLevel } from "./level.js";
 import { isTransient, runPath } from "./nodes.js";
 import { checkName, flagOf, limitOf, priorityOf, timeOfDate, timeoutOf, wrong } from "./options.js";
@@ -19,6 +22,8 @@ export async function ask({ _nodes: nodes, _tenant: tenant, _level: level }, inp
   const key = keyOf(given);
   if (isDeclared(input)) throw new TypeError("runlog: give the agent as an option, as in ask(input, { agent })");
   warnOfEmptied("the input of ask", input);
+  const attachments = attachmentsOf(input);
+  checkAttachments(attachments);
   const waiting = waitingOf(options);
   const timeoutMs = timeoutOf("timeoutMs", options.timeoutMs);
   const keepWaiting = flagOf("keepWaiting", options.keepWaiting), priority = priorityOf(options.priority);
@@ -29,12 +34,13 @@ export async function ask({ _nodes: nodes, _tenant: tenant, _level: level }, inp
   if (needs.length > 0) await level.need(claimsLevel, `the option ${needs[0]}`, signal);
   const named = tenant.sent({ ...options, ...waiting, timeoutMs, keepWaiting, priority });
   named.runId ??= await tenant.newRun(options.threadId, key, signal);
+  if (attachments.length > 0) await copiesOf(nodes).sends(named.threadId, attachments.map(({ base64 }) => base64));
   // The node converts `startAt` by the difference of the clocks.
   const headers = { "Idempotency-Key": key, ...(waiting.startAt !== undefined && { "Runlog-Now": String(Date.now()) }) };
   const { runId, threadId } = await nodes.json("/v1/runs", {
     method: "POST", headers, json: { input, ...named }, signal,
     repeat: (failure) => isTransient(failure) && failure.code !== "queue_full",
-  });
+  }).catch((error) => Promise.reject(hasCode(error, "too_large") ? naming(error, attachments) : error));
   return tenant.received({ runId, threadId });
 }
 

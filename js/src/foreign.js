@@ -11,7 +11,8 @@ const members = {
   "runs/*/calls": ["calls"], "runs/*/cancel": ["runId"], "runs/*/events": ["tail"], "runs/*/give-back": [], "runs/*/inbox": ["inputs"],
   "runs/*/lease": ["epoch"], "runs/*/place": [], "runs/*/records": ["records"], "runs/*/retry": ["runId"], "runs/*/wait": ["calls"],
   "runs/*/transcript": ["messages"], "schedules": ["schedules"], "schedules/*": ["scheduleId"], "search": ["hits"], "stats": ["runs"],
-  "stream/*/jwks.json": ["keys"], "threads": ["threads"], "threads/*": ["threadId"], "threads/*/envelope": ["threadId"], "tickets": ["ticket"],
+  "stream/*/jwks.json": ["keys"], "threads": ["threads"], "threads/*": ["threadId"], "threads/*/attachments": ["attachments"],
+  "threads/*/envelope": ["threadId"], "tickets": ["ticket"],
 };
 
 /** The routes that can answer a POST with 204. */

@@ -1,4 +1,5 @@
 // The history of a branch: a run and the runs that it follows. All ids are those of the cluster.
+import { copiesOf } from "./copies.js";
 import { RunlogError, hasCode } from "./error.js";
 import { isTransient, runPath, threadPath } from "./nodes.js";
 import { isApprovedBy } from "./questions.js";
@@ -50,7 +51,7 @@ const lacksBranches = (error) => hasCode(error, "bad_request") && error.problem?
  * @returns {Promise<Thread>}
  */
 export async function readThread(nodes, threadId, init) {
-  const read = (/** @type {string} */ query) => nodes.json(threadPath(threadId, `?messages=false&consistency=linearizable&${query}`), init);
+  const read = (/** @type {string} */ query) => copiesOf(nodes).of(threadId).read(threadPath(threadId, `?messages=false&consistency=linearizable&${query}`), init);
   const thread = await read("limit=1");
   for (let page = thread; ; page = await read(`limit=100&before=${encodeURIComponent(page.nextCursor)}`)) {
     const run = page.runs.find((/** @type {import("../index.js").RunInfo} */ { skipped, wait }) => !skipped && wait?.for !== "thread") ?? thread.activeRun;
@@ -68,7 +69,7 @@ export async function readThread(nodes, threadId, init) {
 export async function readBranch(nodes, thread, { runId = thread.runs[0]?.runId, at, ...init } = {}) {
   if (runId === undefined) return { messages: [], interrupts: [], runIds: [] };
   const path = runPath(runId, `/transcript?scope=branch&consistency=linearizable${at === undefined ? "" : `&at=${at}`}`);
-  const { messages, runIds } = await nodes.json(path, { ...init, repeat: (failure) => isTransient(failure) || lacksBranches(failure) });
+  const { messages, runIds } = await copiesOf(nodes).of(thread.threadId).read(path, { ...init, repeat: (failure) => isTransient(failure) || lacksBranches(failure) }, "branch");
   const asking = new Set(at === undefined ? runIds : runIds.slice(0, -1));
   return { messages, runIds, interrupts: thread.interrupts.filter((interrupt) => asking.has(interrupt.runId)) };
 }
@@ -139,7 +140,8 @@ export async function readInput(nodes, hold) {
  * @returns {Promise<History["messages"]>}
  */
 export async function readMessages(nodes, hold) {
-  const { messages } = await nodes.json(runPath(firstRunOf(hold), "/transcript?at=1&scope=branch&consistency=linearizable"), { signal: hold.signal, patienceMs: Infinity });
+  const path = runPath(firstRunOf(hold), "/transcript?at=1&scope=branch&consistency=linearizable");
+  const { messages } = await copiesOf(nodes).of(hold.threadId).read(path, { signal: hold.signal, patienceMs: Infinity }, "branch");
   return messages;
 }
 

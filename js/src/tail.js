@@ -11,12 +11,12 @@ const silentMs = 20_000;
  * tail yields each event after an offset once and in order, through any node. It ends with the run.
  * @param {import("./nodes.js").Nodes} nodes
  * @param {string} runId
- * @param {{ after?: number, live?: boolean, signal?: AbortSignal }} options
+ * @param {{ after?: number, live?: boolean, signal?: AbortSignal, query?: string }} options `query` has further parameters
  * @returns {AsyncGenerator<{ offset: number, event: any }, void, void>}
  */
-export async function* tail(nodes, runId, { after, live = true, signal }) {
+export async function* tail(nodes, runId, { after, live = true, signal, query = "" }) {
   let next = Number(after ?? -1) + 1; // Last-Event-ID is a text
-  const path = () => runPath(runId, `/events?from=${next}${live ? "" : "&live=false&consistency=linearizable"}`);
+  const path = () => runPath(runId, `/events?from=${next}${live ? "" : "&live=false&consistency=linearizable"}${query}`);
   for await (const { id, event } of connections(nodes, path, live, signal)) {
     const offset = Number(id);
     if (offset < next) continue;
@@ -30,11 +30,11 @@ export async function* tail(nodes, runId, { after, live = true, signal }) {
  * follow yields the events of a thread after a cursor, one run after the other. It does not end by itself.
  * @param {import("./nodes.js").Nodes} nodes
  * @param {string} threadId
- * @param {{ after?: string, signal?: AbortSignal }} options
+ * @param {{ after?: string, signal?: AbortSignal, query?: string }} options
  * @returns {AsyncGenerator<{ cursor: string, event: any }, void, void>}
  */
-export async function* follow(nodes, threadId, { after: cursor = "c0.0", signal }) {
-  const path = () => threadPath(threadId, `/events?after=${encodeURIComponent(cursor)}`);
+export async function* follow(nodes, threadId, { after: cursor = "c0.0", signal, query = "" }) {
+  const path = () => threadPath(threadId, `/events?after=${encodeURIComponent(cursor)}${query}`);
   for await (const { id, event } of connections(nodes, path, true, signal)) {
     cursor = id;
     yield { cursor, event };

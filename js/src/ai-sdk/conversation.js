@@ -1,9 +1,9 @@
 // The requests of one chat. The SDK starts a request for each message at once, and `stop()` aborts only the newest one.
 // So the requests take turns here, and an abort ends all of them.
+import { copiesOf } from "../copies.js";
 import { hasCode } from "../error.js";
 import { readBranch, readThread } from "../history.js";
 import { pause, unlessAborted } from "../pause.js";
-import { tail } from "../tail.js";
 import { Chunks, earlierChunks } from "./chunks.js";
 import { Given, addChunk } from "./edits.js";
 import { cancel, replyOf, send } from "./request.js";
@@ -283,7 +283,7 @@ export class Conversation {
   async *#events(request, reply) {
     const { runId = "", from = 0 } = reply, { signal } = request.over;
     const overlap = new Overlap();
-    for await (const { offset, event } of tail(this.#log._nodes, runId, { after: from - 1, signal })) {
+    for await (const { offset, event } of copiesOf(this.#log._nodes).tail(runId, { after: from - 1, signal, threadId: this.threadId })) {
       if (offset === 1 && event.type === "RUN_FINISHED" && (await this.#followTake(reply, signal))) {
         request.isCut = reply.isSilent;
         await this.#refresh();

@@ -1,4 +1,5 @@
 // What a request of a chat asks the log for.
+import { copiesOf } from "../copies.js";
 import { digest } from "../digest.js";
 import { hasCode } from "../error.js";
 import { readBranch, readThread } from "../history.js";
@@ -51,7 +52,7 @@ export async function send(log, request) {
  */
 export async function cancel(log, runId) {
   await log.cancel(runId);
-  for await (const _ of tail(log._nodes, runId, {}));
+  for await (const _ of tail(log._nodes, runId, { query: copiesOf(log._nodes).query }));
 }
 
 /**

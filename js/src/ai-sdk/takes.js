@@ -1,7 +1,7 @@
 // A run can take messages from the queue of its thread. For a chat, each of them ends an answer and begins the next one.
+import { copiesOf } from "../copies.js";
 import { isTaken } from "../history.js";
 import { runPath } from "../nodes.js";
-import { tail } from "../tail.js";
 import { replyOf } from "./request.js";
 import { answerId, defined, toUIMessages } from "./ui-messages.js";
 
@@ -68,7 +68,7 @@ export class Takes {
   async #in(runId, signal) {
     if (this.#known.runId !== runId) this.#known = { runId, after: -1, hasSpoken: false, takes: [] };
     const known = this.#known;
-    for await (const { offset, event } of tail(this.#nodes, runId, { after: known.after, live: false, signal })) {
+    for await (const { offset, event } of copiesOf(this.#nodes).tail(runId, { after: known.after, live: false, signal })) {
       if (offset <= known.after) continue; // another call reads at the same time
       known.after = offset;
       known.hasSpoken ||= isOutput(event);

@@ -1,3 +1,4 @@
+import { copiesOf } from "../copies.js";
 import { readBranch, readThread } from "../history.js";
 import { runPath } from "../nodes.js";
 import { follow } from "../tail.js";
@@ -70,7 +71,8 @@ export class Watcher {
 
   /** @param {string} after */
   async #follow(after) {
-    for await (const { event } of follow(this.#nodes, this.#conversation.threadId, { after, signal: this.#stop.signal })) {
+    const { query } = copiesOf(this.#nodes); // only the types of the events matter here
+    for await (const { event } of follow(this.#nodes, this.#conversation.threadId, { after, signal: this.#stop.signal, query })) {
       if (event.type.startsWith("RUN_") || (event.type === "CUSTOM" && event.name === "runlog.queued")) void this.refresh();
     }
   }

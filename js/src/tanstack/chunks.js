@@ -1,4 +1,5 @@
 // What steps store, in the form that TanStack AI reads.
+import { copiesOf } from "../copies.js";
 import { isRetry, isTaken } from "../history.js";
 import { forModel } from "../instructions.js";
 import { checkOptions } from "../option-names.js";
@@ -15,11 +16,15 @@ import { decode, typesKey } from "../steps/values.js";
  */
 export async function* tailChunks(log, runId, options) {
   const { signal } = checkOptions("tailChunks", options);
-  for await (const { offset, event } of /** @type {AsyncIterable<any>} */ (log.tail(runId, { signal }))) {
+  const copies = copiesOf(log._nodes), id = log._tenant.inCluster(runId);
+  let threadId;
+  for await (const { offset, event: stored } of copies.tail(id, { signal })) {
+    const event = log._tenant.receivedEvent(stored);
     yield event.type === "TOOL_CALL_RESULT" ? resultOf(event) : event;
     if (!isWithdrawal(event) && !isTaken(event) && !isRetry(event)) continue;
-    const path = runPath(log._tenant.inCluster(runId), `/transcript?scope=branch&at=${offset + 1}&minOffset=${offset + 1}`);
-    yield { type: "MESSAGES_SNAPSHOT", messages: toChatMessages((await log._nodes.json(path, { signal })).messages, { allowUntrustedInstructions: true }) };
+    const path = runPath(id, `/transcript?scope=branch&at=${offset + 1}&minOffset=${offset + 1}`);
+    const { messages } = await copies.of((threadId ??= await copies.threadOf(id, { signal }))).read(path, { signal }, "branch");
+    yield { type: "MESSAGES_SNAPSHOT", messages: toChatMessages(messages, { allowUntrustedInstructions: true }) };
   }
 }
 

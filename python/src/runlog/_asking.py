@@ -10,6 +10,7 @@ from ._cluster._lists import time_of_date
 from ._cluster._nodes import Nodes, milliseconds, run_path
 from ._errors import RunlogError
 from ._events import Json
+from ._input_files import naming_attachments
 from ._options import check_names
 
 OnBusy = Literal["reject", "allow", "enqueue", "interrupt"]
@@ -66,7 +67,8 @@ class Asking:
         return self._is_open
 
     async def _create(self, body: Json, headers: Json) -> str:
-        run = await self._nodes.send("POST", "/v1/runs", body, headers=headers, final=["queue_full"])
+        with naming_attachments(body.get("input")):
+            run = await self._nodes.send("POST", "/v1/runs", body, headers=headers, final=["queue_full"])
         return str(run["runId"])
 
 

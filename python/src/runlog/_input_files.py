@@ -1,0 +1,65 @@
+"""Names the attachment that makes the input of a run too large."""
+
+import json
+import math
+import re
+from collections.abc import Iterator
+from contextlib import contextmanager
+from typing import Any
+
+from ._errors import RunlogError
+
+_LIMIT = 16 << 20  # of an event. An input is a part of the first event of its run
+_DATA_URL = re.compile(r"data:[^,]*;base64,")
+
+
+@contextmanager
+def naming_attachments(input: Any) -> Iterator[None]:
+    """Refuses files that no node accepts, and names the largest one if a proxy or a node refuses the request."""
+    files = list(_files(input))
+    if sum(length for length, _ in files) > _LIMIT:
+        detail = f"{_described(files)}, but the attachments of one request can have 12 MB together"
+        detail += ". Store larger files elsewhere, and send their URLs"
+        raise RunlogError("too_large", detail, {"status": 413, "code": "too_large", "detail": detail, "limit": _LIMIT})
+    try:
+        yield
+    except RunlogError as error:
+        if error.code == "too_large" and files and "the attachment " not in error.detail:  # newer nodes name it
+            raise RunlogError(error.code, f"{error.detail} ({_described(files)})", error.problem) from error
+        raise
+
+
+def _files(input: Any) -> Iterator[tuple[int, str]]:
+    """Yields the length in base64 and the name of each file whose bytes are in the messages of an input."""
+    for message in _objects(input, "messages"):
+        for part in _objects(message, "content"):
+            source, metadata = _object(part, "source"), _object(part, "metadata")
+            value = source.get("value") or part.get("data") or part.get("url")
+            if not isinstance(value, str):
+                continue
+            prefix = _DATA_URL.match(value)
+            if prefix or source.get("type") == "data" or value is part.get("data"):
+                name = metadata.get("filename") or part.get("filename")
+                kind = source.get("mimeType") or part.get("mimeType") or part.get("type")
+                yield len(value) - (prefix.end() if prefix else 0), str(name or kind)
+
+
+def _object(parent: dict[str, Any], name: str) -> dict[str, Any]:
+    value = parent.get(name)
+    return value if isinstance(value, dict) else {}
+
+
+def _objects(parent: Any, name: str) -> list[dict[str, Any]]:
+    values = parent.get(name) if isinstance(parent, dict) else None
+    return [value for value in values if isinstance(value, dict)] if isinstance(values, list | tuple) else []
+
+
+def _described(files: list[tuple[int, str]]) -> str:
+    length, name = max(files)
+    together = f", and all {len(files)} have {_size(sum(length for length, _ in files))}" if len(files) > 1 else ""
+    return f"the attachment {json.dumps(name, ensure_ascii=False)} has {_size(length)}{together}"
+
+
+def _size(length: int) -> str:
+    size = length * 3 / 4
+    return f"{math.ceil(size / 1e3)} kB" if size < 1e6 else f"{size / 1e6:.1f} MB"
