@@ -30,7 +30,7 @@ after(() => host.close().then(() => serving).then(() => cluster.stop()));
 
 /**
  * page returns a client that counts how often it downloads a file.
- * @param {(url: URL) => Response | void} [intercept]
+ * @param {(url: URL) => Response | undefined} [intercept]
  */
 function page(intercept) {
   /** @type {Array<{ text: string }>} */
@@ -83,7 +83,7 @@ const gistOf = (/** @type {Chat} */ { messages, status }) => JSON.stringify([sta
 it("useChat reads an attachment once, in spite of edits, new answers, broken connections, and older nodes", async (t) => {
   const files = [newFile(), newFile()];
   const [first, second] = [tab(t, "tabs"), tab(t, "tabs")];
-  const old = tab(t, "tabs", ({ searchParams }) => ["known", "attachmentMark"].forEach((name) => searchParams.delete(name)));
+  const old = tab(t, "tabs", ({ searchParams }) => void ["known", "attachmentMark"].forEach((name) => searchParams.delete(name)));
   const agree = () => until("all tabs show the same", () => new Set([first, second, old].map(({ chat }) => gistOf(chat))).size === 1);
   for (const file of files) await first.chat.sendMessage({ text: "Read", files: [filePart(file)] }).then(agree);
   await second.chat.regenerate().then(agree);
@@ -116,7 +116,7 @@ it("a page reads everything if it cannot get an attachment", async () => {
   const { log } = page((url) => (url.pathname.endsWith("/attachments") ? refusal(404, "not_found") : undefined));
   const asked = question(newFile()), { runId } = await host.ask({ messages: [asked] }, { threadId: "lacking" });
   const [tailed, followed] = [tailChunks(log, runId), log.follow("lacking")];
-  const got = [/** @type {any} */ ((await tailed.next()).value).input, (await followed.next()).value?.event.input, await log.history("lacking")];
+  const got = [/** @type {any} */ ((await tailed.next()).value).input, /** @type {any} */ ((await followed.next()).value).event.input, await log.history("lacking")];
   await Promise.all([tailed.return(), followed.return()]);
   assert.deepEqual(got.map(({ messages }) => messages[0]), [asked, asked, asked]);
 });

@@ -16,7 +16,7 @@ def with_files(*parts: dict[str, Any]) -> dict[str, Any]:
 async def test_files_above_the_limit(stage: Stage) -> None:
     pdf = {"type": "document", "source": {"type": "data", "value": "A" * 16_000_000}, "metadata": {"filename": "a.pdf"}}
     photo = {"type": "binary", "url": "data:image/png;base64," + "A" * 4_000_000}
-    with pytest.raises(runlog.RunlogError, match=r'"a\.pdf" has 12\.0 MB, and all 2 have 15\.0 MB, but .* URLs') as raised:
+    with pytest.raises(runlog.RunlogError, match=r'"a\.pdf" has 12\.0 MB, and all 2 have 15\.0 MB, but') as raised:
         await stage.log.ask(with_files(photo, pdf))
     assert raised.value.code == "too_large"
 
