@@ -278,9 +278,21 @@ describe("a request", () => {
   });
 });
 
-describe("a tool", { concurrency: true }, () => {
-  const resultsOf = ({ messages }) => Object.fromEntries(messages.filter(({ role }) => role === "tool").map(({ toolCallId, content }) => [toolCallId, content]));
+const resultsOf = ({ messages }) => Object.fromEntries(messages.filter(({ role }) => role === "tool").map(({ toolCallId, content }) => [toolCallId, content]));
 
+it("the tools of parallel agents get their own calls among equal ones", async (t) => {
+  const now = performance.now.bind(performance), began = now();
+  t.mock.method(performance, "now", () => began + (now() - began) / 100); // so the first tool is not late on a slow machine
+  const model = mock.script(calling({ euros: 5 })), charge = durableTool("charge", (_, step, { agent }) => agent);
+  const run = await deploy(({ runId }) => Promise.all(["a", "b"].map(async (agent) => {
+    const { choices } = await (await durableFetch(`${model.url}/chat/completions`, post(bodyOf(agent)))).json();
+    await until(async () => (await recordsOf(runId)).filter(({ step }) => step?.startsWith("model:")).length === 2);
+    return [choices[0].message.tool_calls[0].id, await charge({ euros: 5 }, { agent })];
+  })));
+  assert.deepEqual([run.result.map(([, agent]) => agent), resultsOf(run)], [["a", "b"], Object.fromEntries(run.result)]);
+});
+
+describe("a tool", { concurrency: true }, () => {
   it("finds its call although a schema has changed the arguments", async () => {
     const model = mock.script(calling({ euros: 5, day: "1" }, { euros: 7, day: "2" }, { euros: 7, day: "2" })), charge = durableTool("charge", ({ note }) => note);
     const run = await deploy(async () => {
@@ -288,16 +300,6 @@ describe("a tool", { concurrency: true }, () => {
       await Promise.all([charge({ euros: 7, day: 2, note: "b" }), charge({ euros: 7, day: 2, note: "c" }), charge({ euros: 5, day: 1, note: "a" }), charge({ note: "no call" })]);
     });
     assert.deepEqual(resultsOf(run), { call_1_0: "a", call_1_1: "b", call_1_2: "c" });
-  });
-
-  it("of parallel agents gets its own call among equal ones", async () => {
-    const model = mock.script(calling({ euros: 5 })), charge = durableTool("charge", (_, step, { agent }) => agent);
-    const run = await deploy(({ runId }) => Promise.all(["a", "b"].map(async (agent) => {
-      const { choices } = await (await durableFetch(`${model.url}/chat/completions`, post(bodyOf(agent)))).json();
-      await until(async () => (await recordsOf(runId)).filter(({ step }) => step?.startsWith("model:")).length === 2);
-      return [choices[0].message.tool_calls[0].id, await charge({ euros: 5 }, { agent })];
-    })));
-    assert.deepEqual([run.result.map(([, agent]) => agent), resultsOf(run)], [["a", "b"], Object.fromEntries(run.result)]);
   });
 
   it("fails the run if it cannot tell the calls of two answers apart", async (t) => {

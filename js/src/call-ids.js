@@ -10,14 +10,22 @@ export function numberedCalls() {
   const uses = new Map();
   /** @type {Map<string, string>} */
   const newest = new Map();
+  /** One answer can have an id twice. @type {Set<string>} */
+  const unanswered = new Set();
   return {
     /** @param {string} id */
     ofCall(id) {
+      if (unanswered.has(id)) return newest.get(id);
+      unanswered.add(id);
       const sent = asSent(id), use = (uses.get(sent) ?? 0) + 1, numbered = use > 1 ? `${sent}--${use}` : sent;
       uses.set(sent, use);
       newest.set(id, numbered);
       return numbered;
     },
-    ofResult: (/** @type {string} */ id) => newest.get(id) ?? id,
+    /** @param {string} id */
+    ofResult(id) {
+      unanswered.delete(id);
+      return newest.get(id) ?? id;
+    },
   };
 }

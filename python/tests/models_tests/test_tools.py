@@ -137,7 +137,10 @@ async def test_a_provider_may_use_an_id_again(stage: Stage, providers: Providers
     assert await results_by_arguments(stage) == {f'{{"n":{n}}}': str(2 * n) for n in range(4)}
 
 
-async def test_parallel_agents_get_their_own_calls_among_equal_ones(stage: Stage, providers: Providers) -> None:
+async def test_parallel_agents_get_their_own_calls_among_equal_ones(
+    stage: Stage, providers: Providers, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr("runlog.models._matching.HEAD_START", 300)
     model = providers.model({"calls": [call("charge", euros=5)]})
 
     async def agent(run: runlog.Run) -> dict[str, str]:

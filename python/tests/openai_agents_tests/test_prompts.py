@@ -130,6 +130,15 @@ async def test_a_provider_may_use_the_id_of_a_call_again(stage: Stage) -> None:
     assert [item["call_id"] for item in inputs(world)[-1] if "call_id" in item] == ["call_0"] * 2 + ["call_0--2"] * 2
 
 
+async def test_a_call_that_an_answer_has_twice_counts_once(stage: Stage) -> None:
+    world = World()
+    script: Any = {"Go": Say(calls=(("look", {}),) * 2, ids=("same", "same"))}
+    desk = world.agent("desk", script, tools=[tool(world, "look")])
+    await stage.turn(lambda run: invoke(run, desk), "Go")
+    assert [item["call_id"] for item in inputs(world)[-1] if "call_id" in item] == ["same", "same"]
+    assert len(await stage.messages("tool")) == 1
+
+
 @pytest.mark.parametrize("text", ["Done", "long " * 60_000], ids=["in the layout", "in the record"])
 async def test_a_signature_that_fits_into_an_append_only_once(stage: Stage, text: str) -> None:
     world = World()

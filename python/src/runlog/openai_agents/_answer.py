@@ -90,13 +90,21 @@ def answer_value(id: str | None, model: str, output: Sequence[TResponseOutputIte
 
 
 def name_calls(items: list[Json], key: str) -> None:
-    """Some providers give calls no id, or one id for different calls. The log and the steps need one for each."""
+    """Some providers give calls no id, or one id for different calls. The log and the steps need one for each.
+
+    A call that an answer repeats with its id counts once.
+    """
     named: dict[str, object] = {}
+    repeated: list[int] = []
     for at, item in enumerate(items):
         if item["type"] == "function_call":
-            call = item["name"], item["arguments"]
-            if not item.get("call_id") or named.setdefault(item["call_id"], call) != call:
+            id, call = item.get("call_id"), (item["name"], item["arguments"])
+            if id and named.get(id) == call:
+                repeated.append(at)
+            elif not id or named.setdefault(id, call) != call:
                 item["call_id"] = f"call_{key[:24]}_{at}"
+    for at in reversed(repeated):
+        del items[at]
 
 
 def response_of(value: Json) -> ModelResponse:
