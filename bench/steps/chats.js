@@ -8,15 +8,37 @@ import { quantile } from "./load.js";
 
 const tokensPerSecond = 30;
 
-/** The chats begin evenly until one second before the end of this time. Its tokens do not count. */
-const rampMs = 3000;
+/** One chat after the other begins with this gap. Tokens count from a second after the last one has begun. */
+const gapMs = 5;
+
+/** A host carries a number of chats if the 99th percentile of a token's delay is below this. */
+export const limitMs = 250;
+
+/**
+ * Returns the most chats that a host carries, in steps of 100.
+ * @param {{ log: Runlog, host: ChildProcess }} system @param {number} seconds
+ */
+export async function mostChats(system, seconds) {
+  /** @param {number} chats */
+  async function carries(chats) {
+    const { chatP50Ms, chatP99Ms } = await measureChats(system, chats, seconds);
+    console.error(`${chats} chats: ${chatP50Ms.toFixed()} / ${chatP99Ms.toFixed()} ms`);
+    return chatP99Ms < limitMs;
+  }
+  await measureChats(system, 200, 1); // for the compilers
+  let most = 0;
+  while (await carries(most + 400)) most += 400;
+  for (const more of [200, 100]) if (await carries(most + more)) most += more;
+  return most;
+}
 
 /**
  * Returns the delays of the tokens, and the cores that the host uses.
  * @param {{ log: Runlog, host: ChildProcess }} system @param {number} chats @param {number} seconds
  */
 export async function measureChats({ log, host }, chats, seconds) {
-  const from = now() + rampMs;
+  const first = now();
+  const from = first + chats * gapMs + 1000;
   const until = from + 1000 * seconds;
   /** @param {number} time */
   const reach = (time) => new Promise((resolve) => setTimeout(resolve, time - now()));
@@ -46,7 +68,7 @@ export async function measureChats({ log, host }, chats, seconds) {
     return (cpuMs([host]) - before) / (now() - began);
   }
 
-  const all = Array.from({ length: chats }, (_, i) => chat(from - rampMs + (i * (rampMs - 1000)) / chats));
+  const all = Array.from({ length: chats }, (_, i) => chat(first + i * gapMs));
   const [chatCores] = await Promise.all([hostCores(), ...all]);
   return { chatP50Ms: quantile(delays, 0.5), chatP99Ms: quantile(delays, 0.99), chatCores };
 }

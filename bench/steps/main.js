@@ -3,10 +3,10 @@
 //   --rounds N      each round starts new servers (3)
 //   --seconds S     the length of one measurement (3)
 //   --chats N       the number of chats of the Python host (400)
-//   --only A,B      some of js, python, restate and dbos
+//   --only A,B      some of js, python, restate, dbos, and answers (the most chats of the JavaScript host)
 //   --write PAGE    the Markdown page whose table is replaced
 import { parseArgs } from "node:util";
-import { measureChats } from "./chats.js";
+import { measureChats, mostChats } from "./chats.js";
 import { measureRuns } from "./load.js";
 import { Lab } from "./lab.js";
 import { startDbos } from "./systems/dbos.js";
@@ -22,7 +22,7 @@ const { values: options } = parseArgs({
     rounds: { type: "string", default: "3" },
     seconds: { type: "string", default: "3" },
     chats: { type: "string", default: "400" },
-    only: { type: "string", default: "js,restate,python,dbos" },
+    only: { type: "string", default: "js,restate,python,dbos,answers" },
     write: { type: "string" },
   },
 });
@@ -51,6 +51,7 @@ const measurements = {
   },
   restate: async (lab, round) => measureSteps(await startRestate(lab, round)),
   dbos: async (lab) => measureSteps(await startDbos(lab)),
+  answers: async (lab, round) => ({ answers: await mostChats(await startRunlog(lab, round, "js"), 2 * seconds) }),
 };
 
 const names = options.only.split(",");

@@ -1,5 +1,6 @@
 // The results as Markdown.
 import { readFileSync, writeFileSync } from "node:fs";
+import { limitMs } from "./chats.js";
 import { quantile } from "./load.js";
 import { finishedSteps } from "./takeover.js";
 
@@ -33,7 +34,10 @@ export function table(rounds, chats) {
     ...ratios.map(([a, b]) => median(a, figure) / median(b, figure)).map((ratio) => (Number.isNaN(ratio) ? "" : ratio.toFixed(2))),
   ]);
   const [title, ...lines] = [head, ...body].map((cells) => `| ${cells.join(" | ")} |`);
-  const parts = [[title, `|${"---|".repeat(head.length)}`, ...lines].join("\n")];
+  const parts = Object.keys(columns).some((system) => rounds[system]) ? [[title, `|${"---|".repeat(head.length)}`, ...lines].join("\n")] : [];
+  if (rounds.answers) {
+    parts.push(`One JavaScript host streams ${short(median("answers", "answers"))} answers at once. The delay of a token stays below ${limitMs} ms at the 99th percentile.`);
+  }
   if (rounds.python) {
     const [p50, p99] = ["chatP50Ms", "chatP99Ms"].map((figure) => short(median("python", figure)));
     const cores = median("python", "chatCores").toFixed(2);
