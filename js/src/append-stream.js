@@ -1,4 +1,4 @@
-import { lines } from "./lines.js";
+import { lineGroups } from "./lines.js";
 import { turn } from "./pause.js";
 
 /** @typedef {import("./appends.js").Appended} Appended */
@@ -50,16 +50,16 @@ export class AppendStream {
   }
 
   /**
-   * send resolves with the answer to an append, or with nothing if the stream does not confirm it.
+   * send calls `settle` with the answer to an append, or with nothing if the stream does not confirm it.
    * @param {string} members of its line
-   * @returns {Promise<Appended | undefined>}
+   * @param {(answer?: Appended) => void} settle
    */
-  send(members) {
+  send(members, settle) {
     if (this.#open.size === 0) this.#request?.socket?.ref();
     if (this.#unsent === "") void turn().then(() => this.#write());
     const id = this.#count++;
     this.#unsent += `{"id":${id},${members}}\n`;
-    return new Promise((settle) => this.#open.set(id, { at: (this.#usedAt = performance.now()), settle }));
+    this.#open.set(id, { at: (this.#usedAt = performance.now()), settle });
   }
 
   #write() {
@@ -90,13 +90,15 @@ export class AppendStream {
    */
   async #read({ body }, attempt) {
     try {
-      for await (const line of body ? lines(body) : []) {
-        if (line === "" && !this.#works) this.#probed();
-        if (line === "") continue;
-        const answer = JSON.parse(line);
-        if (answer.id === undefined) return; // the node stops, or the credential has expired
-        this.#open.get(answer.id)?.settle(answer.tail === undefined ? undefined : answer);
-        if (this.#open.delete(answer.id) && this.#open.size === 0) this.#request?.socket?.unref();
+      for await (const lines of body ? lineGroups(body) : []) {
+        for (const line of lines) {
+          if (line === "" && !this.#works) this.#probed();
+          if (line === "") continue;
+          const answer = JSON.parse(line);
+          if (answer.id === undefined) return; // the node stops, or the credential has expired
+          this.#open.get(answer.id)?.settle(answer.tail === undefined ? undefined : answer);
+          if (this.#open.delete(answer.id) && this.#open.size === 0) this.#request?.socket?.unref();
+        }
       }
     } finally {
       attempt.release();

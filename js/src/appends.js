@@ -2,7 +2,7 @@ import { AppendStream } from "./append-stream.js";
 import { RunlogError } from "./error.js";
 import { lines } from "./lines.js";
 import { isTransient, runPath } from "./nodes.js";
-import { unlessAborted } from "./pause.js";
+import { Pace } from "./pace.js";
 import { lookUpAppend } from "./rejections.js";
 
 /**
@@ -25,6 +25,8 @@ const afterFailureMs = 1000;
 const afterRejectionMs = 60_000;
 /** A client opens a stream when it makes this many appends within a second. */
 const busyAppends = 32;
+/** While this many appends with only text have no answer, further text waits. */
+const maxTexts = 128;
 
 /**
  * Appends sends the appends of many runs together (POST /v1/append). A shared request is only a first attempt. An append
@@ -43,6 +45,7 @@ export class Appends {
   #recent = { count: 0, since: 0 };
   /** The time of the last append that was a request of its own. Beside a stream, it is that of the quickest one. */
   #singleMs = Infinity;
+  pace = new Pace(maxTexts, slowMs);
 
   /** @param {import("./nodes.js").Nodes} nodes */
   constructor(nodes) {
@@ -50,7 +53,8 @@ export class Appends {
   }
 
   /**
-   * send resolves when the events are in the log. The caller waits for this before the next append to the same run.
+   * send resolves when the events are in the log. The caller waits for this before the next append to the same run,
+   * and each run has its own signal.
    * @param {Head} head
    * @param {string} events a JSON array without line breaks
    * @param {{ signal: AbortSignal, patienceMs: number, extraMs?: () => number }} init
@@ -69,9 +73,16 @@ export class Appends {
     if (!stream && this.#requests < maxRequests) return this.#count(alone());
     const { signal } = init;
     const members = `${JSON.stringify(head).slice(1, -1)},"events":${events}`;
-    /** @type {Promise<Appended | undefined>} */
-    const shared = stream?.send(members) ?? new Promise((settle) => this.#waiting.push({ members, signal, settle }));
-    return (await unlessAborted(shared, signal)) ?? alone();
+    signal.throwIfAborted();
+    /** @type {Appended | undefined} */
+    const shared = await new Promise((settle) => {
+      settleAtAbort(signal, settle);
+      if (stream) stream.send(members, settle);
+      else this.#waiting.push({ members, signal, settle });
+    });
+    if (shared) return shared;
+    signal.throwIfAborted();
+    return alone();
   }
 
   /** usableStream counts an append, and opens a stream for the later ones if there are many. */
@@ -132,6 +143,19 @@ export class Appends {
     }
     for (const { settle } of appends) settle();
   }
+}
+
+/** The newest shared append of each run, by the run's signal. @type {WeakMap<AbortSignal, Waiting["settle"]>} */
+const newest = new WeakMap();
+
+/**
+ * settleAtAbort ends the wait of an append when its run stops. A listener for each append would cost much more CPU.
+ * @param {AbortSignal} signal
+ * @param {Waiting["settle"]} settle
+ */
+function settleAtAbort(signal, settle) {
+  if (!newest.has(signal)) signal.addEventListener("abort", () => newest.get(signal)?.(), { once: true });
+  newest.set(signal, settle);
 }
 
 /** @param {Head} head */

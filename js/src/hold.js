@@ -53,6 +53,7 @@ export class Hold {
   constructor(nodes, appends, run) {
     this.#nodes = nodes;
     this.#appends = appends;
+    this.pace = appends.pace;
     this.#confirmedAt = run.askedAt;
     this.runId = run.runId;
     this.retryOf = run.retryOf;
@@ -242,8 +243,8 @@ export class Hold {
    */
   #inOrder(work) {
     this.#requests++;
-    const done = this.#last.then(work).finally(() => this.#requests--);
-    this.#last = done.catch(() => {});
+    const done = this.#last.then(work), over = () => this.#requests--;
+    this.#last = done.then(over, over);
     return done;
   }
 

@@ -3,8 +3,10 @@ import assert from "node:assert/strict";
 import { after, before, it } from "node:test";
 import { setImmediate as later } from "node:timers/promises";
 import { runlog } from "../index.js";
+import { Pace } from "../src/pace.js";
+import { Outbox } from "../src/steps/outbox.js";
 import { eventsOf } from "./hosts.js";
-import { random, startCluster } from "./stage.js";
+import { random, startCluster, until } from "./stage.js";
 
 /** @typedef {import("../index.js").RecordContext} Run */
 
@@ -100,4 +102,56 @@ it("keeps the events that an agent returns or emits", async () => {
     .map((event) => ({ ...event, messageId: "m" }));
   assert.deepEqual(deltasIn(await recorded(() => message)), ["a", "b"]);
   assert.deepEqual(deltasIn(await recorded((run) => run.step("emit", (step) => step.emit(...message)))), ["a", "b"]);
+});
+
+/** paced returns runs that share a pace. Their appends get an answer when the test says so. @param {Pace} pace */
+function paced(pace) {
+  /** @type {{ text: string, answer: () => void, fail: (error: Error) => void }[]} */
+  const appends = [];
+  const appendWhole = (/** @type {string[]} */ events) => new Promise((done, fail) => {
+    appends.push({ text: events.map((event) => JSON.parse(event).delta ?? "|").join(""), answer: () => done(undefined), fail });
+  });
+  const run = () => {
+    const outbox = new Outbox(/** @type {any} */ ({ pace, appendWhole })), speaker = {};
+    return { outbox, say: (/** @type {string} */ delta) => outbox.say(speaker, { type: "TEXT_MESSAGE_CONTENT", messageId: "m", delta }) };
+  };
+  return { runs: [run(), run(), run()], appends, sent: async () => (await later(), appends.map(({ text }) => text)) };
+}
+
+it("lets the runs of a busy host take turns, and their text grow until then", async () => {
+  const { runs: [a, b, c], appends, sent } = paced(new Pace(1, 600_000));
+  a.say("a"), b.say("b"), c.say("c");
+  assert.deepEqual(await sent(), ["a"]);
+  a.say("1"), b.say("2"), c.say("3");
+  appends[0].answer();
+  assert.deepEqual(await sent(), ["a", "b2"]);
+  c.say("4");
+  appends[1].fail(new Error("fenced"));
+  assert.deepEqual(await sent(), ["a", "b2", "c34"]);
+  appends[2].answer();
+  assert.deepEqual(await sent(), ["a", "b2", "c34", "1"]);
+});
+
+/** @type {Record<string, (outbox: Outbox) => unknown>} */
+const urgent = {
+  "a result": (outbox) => outbox.store(() => ["{}"]),
+  "a start record": (outbox) => outbox.join("{}"),
+  "an inbox": (outbox) => outbox.storeUnchecked(async () => ["{}"]),
+  "the end of a run": (outbox) => outbox.drained(),
+};
+for (const [what, write] of Object.entries(urgent)) {
+  it(`does not let ${what} wait for the text of other runs`, async () => {
+    const { runs: [a, b, c], sent } = paced(new Pace(1, 600_000));
+    a.say("a"), b.say("b");
+    assert.deepEqual(await sent(), ["a"]);
+    c.say("c");
+    void write(b.outbox), void write(c.outbox);
+    assert.deepEqual((await sent()).map(([first]) => first).sort(), ["a", "b", "c"]);
+  });
+}
+
+it("sends the text of other runs while appends have no answer", async () => {
+  const { runs, sent } = paced(new Pace(1, 1));
+  for (const run of runs) run.say("a");
+  await until("three appends", async () => (await sent()).length === 3);
 });

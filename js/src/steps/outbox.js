@@ -24,6 +24,8 @@ export class Outbox {
   #last = Promise.resolve();
   /** The live events of the last append in the line, until that append begins. @type {Live[] | undefined} */
   #waiting;
+  /** Is set while `waiting` has only text, and nobody waits for it. @type {import("../pace.js").Ticket | undefined} */
+  #ticket;
   #hasBegun = false;
   /** The start records that go with the next append. @type {string[]} */
   #deferred = [];
@@ -120,12 +122,27 @@ export class Outbox {
 
   /** @param {Live} live */
   #enqueue(live) {
+    const isText = typeof live.event !== "string";
+    if (!isText) this.#hurry();
     if (this.#waiting) return void this.#waiting.push(live);
     const waiting = (this.#waiting = [live]);
-    void this.#inOrder(() => {
-      if (this.#waiting === waiting) this.#waiting = undefined;
-      return this.#send(waiting);
+    const ticket = (this.#ticket = isText ? {} : undefined);
+    void this.#inOrder(async () => {
+      const { pace } = this.#hold;
+      if (ticket && ticket === this.#ticket) await pace.enter(ticket);
+      if (this.#waiting === waiting) this.#waiting = this.#ticket = undefined;
+      try {
+        await this.#send(waiting);
+      } finally {
+        if (ticket) pace.leave(ticket);
+      }
     });
+  }
+
+  /** hurry lets the waiting text pass the text of other runs, because something else waits for it. */
+  #hurry() {
+    if (this.#ticket) this.#hold.pace.leave(this.#ticket);
+    this.#ticket = undefined;
   }
 
   /**
@@ -147,6 +164,7 @@ export class Outbox {
    */
   store(events) {
     const begins = this.#takeDeferred();
+    this.#hurry();
     this.#waiting = undefined;
     return this.#inOrder(async () => {
       try {
@@ -167,6 +185,7 @@ export class Outbox {
    */
   storeUnchecked(events) {
     this.#streamDeferred();
+    this.#hurry();
     this.#waiting = undefined;
     return this.#inOrder(async () => this.#hold.appendWhole(await events()));
   }
@@ -174,6 +193,7 @@ export class Outbox {
   /** drained resolves when all that was given so far is written or refused. */
   drained() {
     this.#streamDeferred();
+    this.#hurry();
     return this.#last;
   }
 

@@ -1,0 +1,75 @@
+/** @typedef {{ sentAt?: number, go?: () => void }} Ticket stands for one append */
+
+/**
+ * Pace limits the appends of a client that have only text. Under load, text then waits in the host, where later deltas can
+ * still join it, and not in the queues of the nodes, where they cannot.
+ */
+export class Pace {
+  #limit;
+  #slowMs;
+  /** The oldest is the first. @type {Set<Ticket>} */
+  #underway = new Set();
+  /** @type {Set<Ticket>} */
+  #line = new Set();
+  /** @type {ReturnType<typeof setTimeout> | undefined} */
+  #timer;
+
+  /**
+   * @param {number} limit while this many appends have no answer, further ones wait
+   * @param {number} slowMs an older append no longer counts. So a distant or silent node does not hold text back
+   */
+  constructor(limit, slowMs) {
+    this.#limit = limit;
+    this.#slowMs = slowMs;
+  }
+
+  /**
+   * enter resolves when an append may be sent.
+   * @param {Ticket} ticket
+   * @returns {Promise<void>}
+   */
+  enter(ticket) {
+    return new Promise((go) => {
+      ticket.go = go;
+      this.#line.add(ticket);
+      this.#advance();
+    });
+  }
+
+  /**
+   * leave says that an append has its answer, or must not wait any longer.
+   * @param {Ticket} ticket
+   */
+  leave(ticket) {
+    if (this.#line.delete(ticket)) ticket.go?.();
+    this.#underway.delete(ticket);
+    this.#advance();
+  }
+
+  #advance() {
+    if (this.#underway.size < this.#limit) {
+      for (const ticket of this.#line) {
+        this.#line.delete(ticket);
+        ticket.sentAt = performance.now();
+        ticket.go?.();
+        if (this.#underway.add(ticket).size === this.#limit) break;
+      }
+    }
+    if (this.#line.size === 0) return this.#stopTimer();
+    if (this.#timer !== undefined) return;
+    const [{ sentAt = 0 }] = this.#underway;
+    this.#timer = setTimeout(() => this.#forgetSlow(), Math.max(Math.ceil(sentAt + this.#slowMs - performance.now()), 1));
+  }
+
+  #stopTimer() {
+    clearTimeout(this.#timer);
+    this.#timer = undefined;
+  }
+
+  #forgetSlow() {
+    this.#stopTimer();
+    const limit = performance.now() - this.#slowMs;
+    for (const ticket of this.#underway) if (Number(ticket.sentAt) <= limit) this.#underway.delete(ticket);
+    this.#advance();
+  }
+}
