@@ -32,6 +32,8 @@ License-File: LICENSE
 Requires-Python: >=3.10
 Requires-Dist: h11<1,>=0.14
 Requires-Dist: httpx<1,>=0.28
+Provides-Extra: handler
+Requires-Dist: cryptography>=42; extra == 'handler'
 Provides-Extra: langgraph
 Requires-Dist: langgraph<2,>=1.1.3; extra == 'langgraph'
 Provides-Extra: openai-agents

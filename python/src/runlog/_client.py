@@ -270,7 +270,8 @@ class Client:
         """Returns the handler of a serverless host: `status, body = await handler(request_body, request_headers)`.
 
         The handler checks the webhook's signature, serves, drains its runs, and tells the cluster that it leaves. It
-        can be called again, also while it works, and in any event loop. It needs no `async with`.
+        can be called again, also while it works, and in any event loop. It needs no `async with`. Without
+        the package `cryptography`, which the extra `handler` installs, this method raises ImportError.
 
         - For `work` after the request has arrived, it claims runs and begins steps.
         - Running steps then have `within` to finish. The limit of the platform must be 3 s more than both times.

@@ -12,7 +12,7 @@ from ._cluster._nodes import logger
 from ._errors import RunlogError
 from ._holding._drain import avoid_silent_nodes
 from ._session import Session
-from ._wakes import Refusal, Wake
+from ._wakes import Refusal, Wake, require_cryptography
 
 LONGEST_INVOCATION = 3600.0
 """For so long, the cluster waits for the answer to a wake."""
@@ -39,6 +39,9 @@ class WakeHandler:
     _work: float
     _within: float
     _idle: float
+
+    def __post_init__(self) -> None:
+        require_cryptography()
 
     async def __call__(self, body: bytes | str, headers: Mapping[str, str]) -> WakeAnswer:
         """Takes the body as it has arrived, and returns when the process may be frozen."""

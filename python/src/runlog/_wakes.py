@@ -1,6 +1,7 @@
 """Checks the webhooks with which the cluster starts a host."""
 
 import base64
+import importlib
 import json
 import math
 import re
@@ -9,11 +10,19 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 
 from ._cluster._nodes import Nodes
-from ._ed25519 import is_signed
 
 _TOLERANCE = 300.0  # a signature is valid for so long. The clocks of a node and a host may differ by as much
 _MAX_BYTES = 16_384  # a wake has less than a kilobyte
 _REREAD_TIME = 1.0  # requests with an unknown key make the client read the cluster's keys only once in this time
+
+
+def require_cryptography() -> None:
+    """Raises ImportError unless this process can check signatures. No other feature needs that library."""
+    try:
+        importlib.import_module("cryptography.hazmat.primitives.asymmetric.ed25519")
+    except ImportError as error:
+        need = "a handler checks signatures with the package cryptography"
+        raise ImportError(f"{need}. Install it, or runlog-client[handler], for the platform of the host") from error
 
 
 class Refusal(Exception):
@@ -52,6 +61,17 @@ class Wake:
         """What the cluster has signed."""
         return b"%d.%b" % (self.sent_at, self.body)
 
+    def is_signed_by(self, key: bytes) -> bool:
+        """Returns whether the signature is from the owner of a public key."""
+        from cryptography.exceptions import InvalidSignature
+        from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PublicKey
+
+        try:
+            Ed25519PublicKey.from_public_bytes(key).verify(self.signature, self.signed)
+        except (InvalidSignature, ValueError):  # ValueError: the key is of another kind
+            return False
+        return True
+
     def check_runs(self, agent: str | None, prefix: str) -> None:
         """Refuses the wake of a subscription whose runs the handler would never get."""
         if (ready := json.loads(self.body).get("ready")) is None:
@@ -77,7 +97,7 @@ class Wakes:
             self._keys, self._read_at = {key["kid"]: _decoded(key["x"]) for key in published["keys"]}, time.monotonic()
         if (key := self._keys.get(wake.key_id)) is None:
             raise Refusal(401, "the signature is not from the cluster of this client")
-        if not is_signed(wake.signed, wake.signature, key):
+        if not wake.is_signed_by(key):
             raise Refusal(401, "the signature does not fit the body. Give the handler the body as it has arrived")
 
     def take(self, wake: Wake) -> None:

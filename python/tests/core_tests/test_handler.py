@@ -22,7 +22,6 @@ from proxy import proxy
 
 import runlog
 from cluster import REPOSITORY
-from runlog._ed25519 import is_signed
 from stage import Stage, until
 
 Wake = tuple[str, dict[str, str]]
@@ -203,16 +202,7 @@ async def test_a_drain_beside_silent_nodes(stage: Stage, silent: int, monkeypatc
     assert (lease, steps) == (("released", ["first#1"]) if silent == 1 else ("held", []))
 
 
-def test_signatures() -> None:
-    key = bytes.fromhex("7733fa34b16170dc699577e408b022708127a037199fa4738d7350e2b88a54b1")
-    signature = bytes.fromhex(  # from OpenSSL
-        "719d29c28b462ba05a10bbfbaf5add2be82e6a587eafbb6879b1335342b787bf"
-        "03e74637b4cfff9b02297e7f006814987d4006feeb2ff1c235c9dcc8b64dfc04"
-    )
-    assert is_signed(b"wake", signature, key)
-    for bit in range(0, 512, 51):
-        assert not is_signed(b"wake", (int.from_bytes(signature, "big") ^ 1 << bit).to_bytes(64, "big"), key)
-        assert not is_signed(b"wake", signature, (int.from_bytes(key, "big") ^ 1 << bit // 2).to_bytes(32, "big"))
-    order = 2**252 + 27742317777372353535851937790883648493
-    same_proof = (int.from_bytes(signature[32:], "little") + order).to_bytes(32, "little")
-    assert not any(is_signed(b"wake", wrong, key) for wrong in (signature[:32] + same_proof, signature[1:], bytes(64)))
+async def test_a_handler_names_the_missing_library(log: runlog.Client, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setitem(sys.modules, "cryptography.hazmat.primitives.asymmetric.ed25519", None)
+    with pytest.raises(ImportError, match=r"cryptography. Install it, or runlog-client\[handler\]"):
+        log.handler(nothing, work=1)
