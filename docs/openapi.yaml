@@ -250,6 +250,7 @@ paths:
             The page that begins at offset 0 also has the steps that the run continues from earlier runs. Needs write for
             those runs, too.
           schema: {type: boolean, default: false}
+        - {name: rows, in: query, description: "Each record is the array [offset, epoch, time, content], where content is the member event of the RAW event. Older nodes ignore this.", schema: {type: boolean, default: false}}
         - {name: retried, in: query, description: "The host can continue a failed run. Without this, earlier=true answers 409 not_retryable for a retry.", schema: {type: boolean, default: false}}
         - $ref: "#/components/parameters/MinToken"
         - $ref: "#/components/parameters/MinOffset"
@@ -263,7 +264,7 @@ paths:
                 type: object
                 required: [records, next, tail]
                 properties:
-                  records: {type: array, items: {$ref: "#/components/schemas/Envelope"}}
+                  records: {type: array, items: {oneOf: [{$ref: "#/components/schemas/Envelope"}, {type: array, minItems: 4, maxItems: 4, items: {nullable: true}}]}}
                   next: {$ref: "#/components/schemas/Number"}
                   tail: {$ref: "#/components/schemas/Number"}
                   earlier: {type: array, items: {$ref: "#/components/schemas/EarlierStep"}}

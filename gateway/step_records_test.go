@@ -224,6 +224,8 @@ func TestStepRecordsOfARun(t *testing.T) {
 			t.Errorf("?%s: offsets, next and tail are %s, want %s", query, got, want)
 		}
 	}
+	h.has(h.must(200, "GET", "/v1/runs/r/records?rows=true", ""), "records.#.0", "[1,3,4]", "records.#.1", "[1,1,1]", "records.0.#", "4",
+		"records.#.3.value", `[12345678901234567890,"\ud83d",null]`)
 	h.problem(416, "offset_out_of_range", "GET", "/v1/runs/r/records?from=7", "")
 	h.problem(404, "run_not_found", "GET", "/v1/runs/none/records", "")
 	h.must(400, "GET", "/v1/runs/r/records?limit=0", "")

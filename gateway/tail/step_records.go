@@ -4,10 +4,12 @@ import (
 	"cmp"
 	"context"
 	"net/http"
+	"strconv"
 
 	"github.com/gin-gonic/gin"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/scan"
 	"github.com/runlog/runlog/gateway/access"
 	"github.com/runlog/runlog/gateway/replica"
 	"github.com/runlog/runlog/gateway/request"
@@ -25,6 +27,10 @@ func (api *API) getStepRecords(c *gin.Context) error {
 	q := request.NewQuery(c.Request)
 	from, limit, fresh := cursorOf(q), PageLimit(q), replica.FreshnessOf(q)
 	withEarlier, withRetried := q.Flag("earlier", false) && from == 0, q.Flag("retried", false)
+	appendRecord := AppendEnvelope
+	if q.Flag("rows", false) {
+		appendRecord = appendRow
+	}
 	if q.Err != nil {
 		return q.Err
 	}
@@ -42,7 +48,7 @@ func (api *API) getStepRecords(c *gin.Context) error {
 			if i > 0 {
 				b = append(b, ',')
 			}
-			b = AppendEnvelope(b, &page.Records[i])
+			b = appendRecord(b, &page.Records[i])
 		}
 		b = response.AppendOffset(append(b, `],"next":`...), page.Next)
 		b = response.AppendOffset(append(b, `,"tail":`...), page.Tail)
@@ -51,6 +57,22 @@ func (api *API) getStepRecords(c *gin.Context) error {
 		}
 		return append(b, '}'), err
 	})
+}
+
+// appendRow appends a step record as [offset,epoch,time,content]. That has half the bytes of an envelope, and parsing the records
+// is the largest part of a replay.
+func appendRow(b []byte, r *event.Record) []byte {
+	content := []byte("null")
+	members := scan.Members(r.Raw)
+	for name, value, ok := members.Next(); ok; name, value, ok = members.Next() {
+		if string(scan.Text(name)) == "event" {
+			content = value
+		}
+	}
+	b = response.AppendOffset(append(b, '['), r.Offset)
+	b = strconv.AppendUint(append(b, ','), uint64(r.Epoch), 10)
+	b = strconv.AppendInt(append(b, ','), int64(r.Time), 10)
+	return append(append(append(b, ','), content...), ']')
 }
 
 // appendPast appends the members that say what a run continues from other runs.

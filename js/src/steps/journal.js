@@ -10,6 +10,9 @@ import { retriedRecords } from "./retried.js";
 /** Whether a node refuses step records because it, or another member, has an older version. @param {unknown} error */
 const needsUpgrade = (error) => hasCode(error, "upgrade_pending", "not_found");
 
+/** rowOf converts a record from an older node. @param {{ offset: number, epoch: number, time: number, event: any }} envelope */
+const rowOf = ({ offset, epoch, time, event }) => [offset, epoch, time, event.event];
+
 /** Journal reads what the earlier hosts of a run have left in the log. */
 export class Journal {
   #nodes;
@@ -118,7 +121,7 @@ export class Journal {
     const { runId, signal, tail } = this.#hold;
     const pages = [];
     do {
-      const path = runPath(runId, `/records?${pages.length > 0 ? `from=${pages.at(-1).next}` : "from=0&earlier=true&retried=true"}&limit=10000&consistency=linearizable`);
+      const path = runPath(runId, `/records?${pages.length > 0 ? `from=${pages.at(-1).next}` : "from=0&earlier=true&retried=true"}&limit=10000&rows=true&consistency=linearizable`);
       pages.push(/** @type {any} */ (await this.#nodes.json(path, { signal, repeat, patienceMs: Infinity })));
       if (pages.length === 1) this.answeredAt = performance.now();
     } while (pages.at(-1).next < pages.at(-1).tail);
@@ -126,7 +129,7 @@ export class Journal {
     const [{ earlier, ...first }] = pages;
     if (!this.known) {
       this.#takeRetried(first);
-      for (const { records } of pages) for (const stored of records) this.#take(stored);
+      for (const { records } of pages) for (const row of records) this.#take(Array.isArray(row) ? row : rowOf(row));
     }
     this.earlier = new Earlier(earlier ?? []);
     this.known = true;
@@ -143,10 +146,10 @@ export class Journal {
     this.#retriedResults = new Set(retriedResults);
   }
 
-  /** @param {{ offset: number, epoch: number, time: number, event: any }} stored */
-  #take({ offset, epoch, time, event }) {
+  /** @param {any[]} row */
+  #take(row) {
+    const offset = row[0], epoch = row[1], time = row[2], record = row[3] ?? {};
     if (this.#hold.test?.onlyReads && offset >= this.#hold.tail) return; // the run's host goes on, and the events are read up to `tail`
-    const record = event.event ?? {};
     this.addUsage(record.usage);
     if (record.told && typeof record.instructions === "string") this.told.add(record.digest);
     if (record.cutOff === true) this.cutOffs++;

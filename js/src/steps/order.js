@@ -15,7 +15,7 @@ import { afterTurn, turn } from "../pause.js";
  * @property {boolean} passed the turn of its result has come
  * @property {boolean} optional that host has called it while it saw the progress of another step
  * @property {number} at the index of its call among the entries
- * @typedef {{ isCall: boolean, step: Recorded }} Entry a call or a result
+ * @typedef {{ isCall: boolean, step: Recorded, seen: number }} Entry a call or a result, after so many results
  */
 
 /** How much longer than an earlier host this one may need for a call. */
@@ -262,10 +262,9 @@ export class Order {
 function entriesOf(records) {
   /** @type {Map<string, Recorded>} */
   const steps = new Map();
-  /** The calls, by the number of results before them. @type {Recorded[][]} */
-  const calls = [[]];
-  /** @type {Recorded[]} */
-  const results = [];
+  /** @type {Entry[]} */
+  const entries = [];
+  let results = 0, isSorted = true;
   /** The time of each host's first record. So time without a host does not count. @type {Map<number, number>} */
   const starts = new Map();
   for (const { record, epoch, time } of records) {
@@ -275,18 +274,15 @@ function entriesOf(records) {
     if (!step) {
       const ms = Math.max(record.ms ?? 0, time - (starts.get(epoch) ?? time));
       steps.set(name, (step = { name, ms, hasResult: false, called: false, passed: false, optional: false, at: 0 }));
-      calls[Math.min(record.seen ?? Infinity, results.length)]?.push(step);
+      const seen = Math.min(record.seen ?? results, results);
+      isSorted &&= seen === results;
+      entries.push({ isCall: true, step, seen });
     }
     if (record.step === undefined) continue;
     step.hasResult = true;
-    results.push(step);
-    calls.push([]);
+    entries.push({ isCall: false, step, seen: results++ });
   }
-  /** @type {Entry[]} */
-  const entries = [];
-  for (let seen = 0; seen < calls.length; seen++) {
-    for (const step of calls[seen]) step.at = entries.push({ isCall: true, step }) - 1;
-    if (seen < results.length) entries.push({ isCall: false, step: results[seen] });
-  }
+  if (!isSorted) entries.sort((a, b) => a.seen - b.seen || Number(b.isCall) - Number(a.isCall));
+  entries.forEach(({ isCall, step }, at) => isCall && (step.at = at));
   return [entries, steps];
 }

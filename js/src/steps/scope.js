@@ -359,4 +359,4 @@ export class Scope {
 }
 
 /** escaped returns a name without the characters that structure the names in records. @param {string} name */
-export const escaped = (name) => name.replace(/[%/#]/g, encodeURIComponent);
+export const escaped = (name) => (/[%/#]/.test(name) ? name.replace(/[%/#]/g, encodeURIComponent) : name);

@@ -74,8 +74,8 @@ async def read_input(nodes: Nodes, run_id: str) -> Any:
 class StepRecords:
     """The step records of a run, and what it continues of other runs."""
 
-    own: list[Json] = field(default_factory=list)
-    """Each has its offset and its epoch."""
+    own: list[list[Any]] = field(default_factory=list)
+    """Each has its offset, its epoch, its time and its content."""
     earlier: list[Json] = field(default_factory=list)
     """The steps of runs that have answered the same questions."""
     retried: list[Json] = field(default_factory=list)
@@ -98,7 +98,9 @@ async def read_step_records(nodes: Nodes, run_id: str, thread_id: str, *, answer
         try:
             others = None if offset else "true"
             path = run_path(run_id, "/records")
-            page = await nodes.read(path, from_=offset, limit=_LARGEST_PAGE, earlier=others, retried=others)
+            page = await nodes.read(
+                path, from_=offset, limit=_LARGEST_PAGE, rows="true", earlier=others, retried=others
+            )
             if (
                 answers
                 and not offset
@@ -116,7 +118,7 @@ async def read_step_records(nodes: Nodes, run_id: str, thread_id: str, *, answer
             await asyncio.sleep(0.5)
             continue
         found.answered = min(found.answered, time.monotonic())
-        found.own += page["records"]
+        found.own += [row if type(row) is list and type(row[3]) is dict else _row_of(row) for row in page["records"]]
         found.earlier += page.get("earlier") or ()
         found.retried += page.get("retried") or ()
         found.retried_calls += page.get("retriedCalls") or ()
@@ -124,6 +126,13 @@ async def read_step_records(nodes: Nodes, run_id: str, thread_id: str, *, answer
         offset = page["next"]
         if offset >= page["tail"]:
             return found
+
+
+def _row_of(stored: Json | list[Any]) -> list[Any]:
+    """Converts a record from an older node, or one with a content that this package does not know."""
+    if isinstance(stored, list):
+        return [*stored[:3], {}]
+    return [stored["offset"], stored["epoch"], stored["time"], members_of(stored)]
 
 
 async def _is_first_answer(nodes: Nodes, run_id: str, thread_id: str) -> bool:

@@ -5,7 +5,7 @@ from collections import Counter, defaultdict
 from dataclasses import dataclass, field
 
 from .._cluster._nodes import Nodes, run_path
-from .._cluster._reading import StepRecords, members_of, read_input, read_other_events, read_step_records
+from .._cluster._reading import StepRecords, read_input, read_other_events, read_step_records
 from .._events import WITHDRAWN, Json
 from .._holding._leases import Hold
 from ._earlier import Earlier, EarlierStep, with_content
@@ -213,23 +213,22 @@ async def read_journal(nodes: Nodes, hold: Hold) -> Journal:
     journal.earlier, journal.answered = Earlier(read.earlier), read.answered
     journal.note_retried(read)
     last_result = -1
-    for stored in read.own:
-        if hold.only_reads and stored["offset"] >= tail:  # the run's host has gone on meanwhile
+    for offset, its_epoch, time, record in read.own:
+        if hold.only_reads and offset >= tail:  # the run's host has gone on meanwhile
             break
-        record = members_of(stored)
         if "clock" in record:
             hold.clock.convert(record)
         if "usage" in record:
             journal.usage += _tokens_in(record)
         if "told" in record and "instructions" in record:
             journal.told.add(str(record.get("digest")))
-        if name := journal.note_record(record, stored["offset"]):
-            journal.scopes[scope_of(name)].append(Timed(record, stored["epoch"], stored["time"]))
+        if name := journal.note_record(record, offset):
+            journal.scopes[scope_of(name)].append(Timed(record, its_epoch, time))
         if "step" in record and not record.get("interrupted"):  # a host that dies in each step gets nowhere
-            journal.takeovers, last_result = epoch - stored["epoch"], stored["offset"]
+            journal.takeovers, last_result = epoch - its_epoch, offset
             journal.cut_offs = 0
             if "emitted" in record or "result" in record:
-                _complete(record, stored["offset"], events)
+                _complete(record, offset, events)
         elif record.get("released"):
             journal.takeovers -= 1
             journal.cut_offs += record.get("cutOff") is True

@@ -68,7 +68,11 @@ class _FunctionTask(Task):
     def __init__(self, execution: Execution, escaped: str, fn: Callable[[Step], Any], options: Options) -> None:
         super().__init__(execution, escaped, options.recall, repeat=options.repeat, call_id=options.call_id)
         self._fn, self._options, self._pauses = fn, options, current_framework.get().pauses
-        self._results = Results(fn, exact=options.is_exact)
+
+    @functools.cached_property
+    def _results(self) -> Results:
+        """A replay rarely needs it."""
+        return Results(self._fn, exact=self._options.is_exact)
 
     async def _produce(self, begin: Json) -> Any:
         execution = self.execution

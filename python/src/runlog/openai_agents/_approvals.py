@@ -8,7 +8,7 @@ from typing import Any, NamedTuple
 from agents import Agent, RunResult, RunState, ToolApprovalItem
 
 from .._cluster._nodes import thread_path
-from .._cluster._reading import members_of, read_step_records
+from .._cluster._reading import read_step_records
 from .._context import Unstorable, apply_changes, changes_between, snapshot
 from .._errors import RunlogError
 from .._events import Json
@@ -168,7 +168,7 @@ async def _stored_for(execution: Execution) -> list[Json]:
     values = []
     for asker in reversed(dict.fromkeys(one["runId"] for one in answered.values())):
         records = await read_step_records(nodes, asker, hold.thread_id, answers=False)
-        for record in (*(stored["event"] for stored in records.retried), *map(members_of, records.own)):
+        for record in (*(stored["event"] for stored in records.retried), *(row[3] for row in records.own)):
             if record.get("step", "").rpartition("/")[2].startswith(f"{_STEP}#") and "value" in record:
                 own = [answered[id] for id in record["value"]["ids"] if id in answered]
                 values += [record["value"] | {"call": one["interrupt"]["toolCallId"]} for one in own[:1]]

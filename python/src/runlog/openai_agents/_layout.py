@@ -11,7 +11,7 @@ from collections.abc import Iterator, Mapping
 from typing import Any
 
 from .._cluster._nodes import Nodes
-from .._cluster._reading import members_of, read_events, read_step_records
+from .._cluster._reading import read_events, read_step_records
 from .._events import Json, to_bytes
 from .._records._earlier import with_content
 from .._steps._execution import Execution
@@ -117,11 +117,12 @@ async def _read_records(nodes: Nodes, run_id: str, thread_id: str) -> list[Json]
     """Returns the records of a run and of those that it retries, with the texts that they have left to their events."""
     read = await read_step_records(nodes, run_id, thread_id, answers=False)
     records = [*map(with_content, read.retried)]
-    for stored in read.own:
-        if count := (record := members_of(stored)).get("emitted"):
-            events = [event async for _, event in read_events(nodes, run_id, stored["offset"] - count, live=False)]
-            record = with_content({"event": record, "events": events})
-        records.append(record)
+    for offset, _, _, record in read.own:
+        if count := record.get("emitted"):
+            events = [event async for _, event in read_events(nodes, run_id, offset - count, live=False)]
+            records.append(with_content({"event": record, "events": events}))
+        else:
+            records.append(record)
     return records
 
 
