@@ -117,6 +117,25 @@ func (bs *blockades) note(body func() []byte, b blockade, err error) blockade {
 	return b
 }
 
+// Appender makes the numbered appends of one producer that repeats each append until it is written or refused. Unlike
+// [Client.Append], it returns [event.ErrTooLarge] if a proxy rejects a batch for good, and a node says that it is not stored.
+// A [Handle] does this by itself. The zero value is ready to use.
+type Appender struct{ blockades blockades }
+
+// Append writes a batch, which must have a producer.
+func (a *Appender) Append(ctx context.Context, c *Client, b event.Batch) (Appended, error) {
+	return a.blockades.append(ctx, c, b)
+}
+
+func (bs *blockades) append(ctx context.Context, c *Client, b event.Batch) (done Appended, err error) {
+	err = bs.send(c.servers, guardedWrite{
+		body:   func() []byte { return batchBody(b.Events) },
+		send:   func() (err error) { done, err = c.Append(ctx, b); return err },
+		lookUp: func(rejection error) (err error) { done, err = lookUpAppend(ctx, c, b, rejection); return err },
+	})
+	return done, err
+}
+
 // lookUpAppend sends other events with the producer number of a batch. A node checks that number before the expected
 // offset. If an attempt arrives even later, the next append is refused with [event.ErrProducerConflict].
 func lookUpAppend(ctx context.Context, c *Client, b event.Batch, rejection error) (Appended, error) {

@@ -175,12 +175,7 @@ func earlier(err error) error {
 // write sends a batch and records its outcome.
 func (h *Handle) write(ctx context.Context, b event.Batch) (Appended, error) {
 	first, sent := h.unsettled == nil, time.Now()
-	var done Appended
-	err := h.blockades.send(h.c.servers, guardedWrite{
-		body:   func() []byte { return batchBody(b.Events) },
-		send:   func() (err error) { done, err = h.c.Append(ctx, b); return err },
-		lookUp: func(rejection error) (err error) { done, err = lookUpAppend(ctx, h.c, b, rejection); return err },
-	})
+	done, err := h.blockades.append(ctx, h.c, b)
 	switch {
 	case err == nil:
 		if !done.Duplicate {

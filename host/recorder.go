@@ -35,6 +35,7 @@ type recorder struct {
 
 	run      event.Run
 	producer event.Producer
+	appender client.Appender
 	done     sync.WaitGroup
 
 	mu      sync.Mutex
@@ -178,7 +179,7 @@ func (r *recorder) begun() {
 // makes this safe.
 func (r *recorder) append(batch []event.Event) error {
 	for small := false; ; {
-		_, err := r.c.Append(r.ctx, event.Batch{Run: r.run.RunID, Epoch: &r.run.Epoch, Producer: &r.producer, Events: batch})
+		_, err := r.appender.Append(r.ctx, r.c, event.Batch{Run: r.run.RunID, Epoch: &r.run.Epoch, Producer: &r.producer, Events: batch})
 		var invalid *event.InvalidEvent
 		var refusal event.Refusal
 		switch {
@@ -190,7 +191,7 @@ func (r *recorder) append(batch []event.Event) error {
 			batch = slices.Clone(batch)
 			batch[invalid.Index] = translation.Remark(batch[invalid.Index], invalid.Reason)
 			continue
-		case errors.Is(err, event.ErrTooLarge) && !small: // the node has an earlier version
+		case errors.Is(err, event.ErrTooLarge) && !small: // a proxy has a limit, or the node has an earlier version
 			small, batch = true, slices.Clone(batch)
 			for i, e := range batch {
 				batch[i] = translation.Fit(e, translation.SmallEvent)

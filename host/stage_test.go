@@ -36,6 +36,8 @@ type stage struct {
 	oldNodes atomic.Bool
 	// refuseTakeover makes the next request for a lease fail.
 	refuseTakeover atomic.Bool
+	// proxyLimit is the size above which a proxy rejects an append. 0 means that there is no proxy.
+	proxyLimit int64
 	// observe sees each request to the cluster. Set it before the first host starts.
 	observe func(*http.Request)
 
@@ -80,6 +82,11 @@ func (s *stage) RoundTrip(r *http.Request) (*http.Response, error) {
 	}
 	if s.oldNodes.Load() && strings.HasSuffix(r.URL.Path, "/records") {
 		return problemAnswer(http.StatusServiceUnavailable, "upgrade_pending"), nil
+	}
+	if s.proxyLimit > 0 && strings.HasSuffix(r.URL.Path, "/events") && r.ContentLength > s.proxyLimit {
+		w := httptest.NewRecorder()
+		http.Error(w, "Request Entity Too Large", http.StatusRequestEntityTooLarge)
+		return w.Result(), nil
 	}
 	return s.toNodes.RoundTrip(r)
 }
