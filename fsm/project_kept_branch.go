@@ -43,7 +43,11 @@ func (rd *ProjectionReader) BranchTranscript(ctx context.Context, id event.RunID
 		return branch, nil, rd.state.noteDamage(err)
 	}
 	key, end := transcriptKey{thread: run.Thread, branch: true}, event.ThreadCursor{Ordinal: run.Ordinal, Offset: at}
-	t := kept.take(key) // never nil, because nobody sets waiting
+	t := kept.take(key)
+	if t == nil {
+		branch, err = rd.FoldBranch(ctx, id, projection.KindTranscript, &at)
+		return branch, func() {}, err
+	}
 	release = func() { kept.giveBack(key, t) }
 	if t.deleted == deleted && t.fold != nil && compareCursors(t.at, end) <= 0 {
 		if continued, err := rd.continueBranch(ctx, t, run, at); err != nil {
@@ -57,8 +61,11 @@ func (rd *ProjectionReader) BranchTranscript(ctx context.Context, id event.RunID
 	if err != nil || !settled {
 		return branch, func() {}, err
 	}
+	if t = kept.take(key); t == nil {
+		return branch, func() {}, nil
+	}
 	// If a run was deleted meanwhile, the next reader finds another number, and begins again.
-	if t = kept.take(key); t.deleted != deleted || t.fold == nil || compareCursors(t.at, end) <= 0 {
+	if t.deleted != deleted || t.fold == nil || compareCursors(t.at, end) <= 0 {
 		t.fold, t.at, t.begun, t.deleted = branch.Folds[0], end, true, deleted
 		t.branch = keptBranch{head: run.SID, runs: branch.Runs, missing: branch.Missing}
 	}
@@ -91,6 +98,7 @@ func (rd *ProjectionReader) continueBranch(ctx context.Context, t *threadTranscr
 	if chain = heard(chain, run.ID); len(chain) == 0 || chain[0] != later[0] || !slices.IsSortedFunc(chain, byCreation) || !isSettled(later, chain) {
 		return false, nil
 	}
+	t.waiting.Store(slices.ContainsFunc(chain, func(s *runRead) bool { return s.pointer != nil }))
 	pauseTogether(later...)
 	for i, s := range chain {
 		to := s.run.Tail

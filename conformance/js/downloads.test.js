@@ -112,6 +112,12 @@ it("thread, history, follow, connect and tailChunks share an attachment", async 
   assert.deepEqual(await log.thread(threadId), await (await fetch(`${cluster.urls[0]}/v1/threads/${threadId}`)).json());
 });
 
+it("an event with a delta keeps its attachment", async () => {
+  const rawEvent = { data: newFile() }, threadId = "deltas";
+  await (await host.record(() => [{ type: "TEXT_MESSAGE_CHUNK", messageId: "m", delta: "Look", rawEvent }], { threadId })).done;
+  for await (const { event } of page().log.follow(threadId)) if (event.type === "TEXT_MESSAGE_CHUNK") return assert.deepEqual(event.rawEvent, rawEvent);
+});
+
 it("a page reads everything if it cannot get an attachment", async () => {
   const { log } = page((url) => (url.pathname.endsWith("/attachments") ? refusal(404, "not_found") : undefined));
   const asked = question(newFile()), { runId } = await host.ask({ messages: [asked] }, { threadId: "lacking" });

@@ -14,6 +14,8 @@ import { follow, tail } from "./tail.js";
 
 /** A client keeps the thread that it has read last, and so many characters of other threads. */
 const othersChars = 32 << 20;
+/** A larger copy begins again, so that a reader of an endless thread does not keep all its attachments. */
+const copyChars = 256 << 20;
 /** Nodes leave shorter texts in their place. */
 const attachmentChars = 4096;
 const digestsInRequest = 100;
@@ -55,8 +57,10 @@ class Copies {
    * @returns {Copy}
    */
   of(threadId) {
-    const copy = this.#threads.get(threadId) ?? new Copy(this.#nodes, threadId, this.#mark, (chars) => {
-      if (this.#threads.get(threadId) === copy) this.#chars += chars;
+    const chars = this.#threads.get(threadId)?.chars ?? 0;
+    if (chars > copyChars && this.#threads.delete(threadId)) this.#chars -= chars;
+    const copy = this.#threads.get(threadId) ?? new Copy(this.#nodes, threadId, this.#mark, (more) => {
+      if (this.#threads.get(threadId) === copy) this.#chars += more;
     });
     if (!this.#threads.delete(threadId)) this.#chars += copy.chars;
     for (const [id, oldest] of this.#threads) {
@@ -143,7 +147,7 @@ class Copies {
 
   /** @param {any} event */
   #hasMark(event) {
-    return typeof event.delta !== "string" && JSON.stringify(event).includes(this.#mark);
+    return JSON.stringify(event).includes(this.#mark);
   }
 }
 
