@@ -69,7 +69,7 @@ agents: ## kill the hosts of Claude Code, Codex, Gemini CLI, opencode and Qwen C
 frameworks: ## the Python integrations with the newest releases of their frameworks (needs PyPI)
 	python/check newest
 
-prerelease: ## the mutations, and the checks of the release and of the benchmarks, which CI leaves out
+prerelease: ## what CI leaves out: mutations, all races, and the checks of the release, deployments and benchmarks
 	.ci/prerelease
 
 release: ## binaries, packages and checksums for a release, in dist (VERSION=v1.2.0 PLATFORM=linux/amd64)
