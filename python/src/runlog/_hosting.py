@@ -230,7 +230,7 @@ class Hosting:
         run_id, reason = self._hold.run_id, self._hold.stopped.result()
         if reason.code in ("fenced", "producer_fenced"):
             return Outcome(run_id, "fenced", error=reason)
-        # After too_large, a proxy rejects live events. Another host would only repeat their step.
+        # After too_large, a proxy rejects live events or a call. Another host would only repeat their step.
         if reason.code == "too_large" or (self._execution and reason is self._execution.verdict.error):
             with contextlib.suppress(RunlogError, asyncio.TimeoutError):  # then the next host comes to the same end
                 if await self._leases.last_requests.send(self._give_back(reason)):

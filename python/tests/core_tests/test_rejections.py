@@ -19,7 +19,10 @@ from stage import Stage
 
 
 def marked(status: int, first: str) -> str:
-    """Returns a text that a proxy rejects. If its first attempt `passes`, the answer of the node gets lost."""
+    """Returns a text that a proxy rejects. If its first attempt `passes`, the answer of the node gets lost.
+
+    If that attempt is `late`, it arrives after the next request with the same path has had its answer.
+    """
     return f"<{status} {first} {uuid.uuid4()}>".ljust(5000 if status == 413 else 0)
 
 
@@ -27,6 +30,7 @@ def marked(status: int, first: str) -> str:
 async def proxied(stage: Stage, monkeypatch: pytest.MonkeyPatch) -> AsyncIterator[runlog.Client]:
     """A client whose proxy rejects marked texts. After a rejection, 20 seconds pass with each renewal."""
     seen: set[bytes] = set()
+    late: dict[str, Request] = {}
     skew, rejects = 0, False
     for module in (_nodes, _leases, _writer):
         monkeypatch.setattr(module, "time", SimpleNamespace(monotonic=lambda: time.monotonic() + skew))
@@ -34,17 +38,26 @@ async def proxied(stage: Stage, monkeypatch: pytest.MonkeyPatch) -> AsyncIterato
     async def nothing() -> Any:
         return b""
 
+    async def deliver(request: Request) -> None:
+        answer = await pass_on(request)
+        await answer.read()
+        await answer.close()
+
     async def send(request: Request) -> Answer:
         nonlocal rejects
         if not (marks := re.findall(rb"<\d+ \w+ .{36}>", request.body)):
-            return await pass_on(request)
+            answer = await pass_on(request)
+            if request.path in late:
+                await deliver(late.pop(request.path))
+            return answer
         if status := next((int(mark[1:4]) for mark in marks if b"stops" in mark or mark in seen), None):
             rejects |= status != 413
             return Answer(request.node, status, [], nothing, nothing)
         seen.update(marks)
-        answer = await pass_on(request)
-        await answer.read()
-        await answer.close()
+        if b"late" in marks[0]:
+            late[request.path] = request
+        else:
+            await deliver(request)
         raise NoAnswer("the connection broke")
 
     def renewed(*arguments: Any) -> None:
@@ -87,6 +100,28 @@ async def test_a_step_has_the_outcome_that_is_stored_and_runs_once(stage: Stage,
         await asyncio.gather(*itertools.starmap(check, cases))
 
 
+async def test_a_late_append_is_not_stored(stage: Stage, proxied: runlog.Client) -> None:
+    async def agent(run: runlog.Run) -> None:
+        with pytest.raises(runlog.StepFailed, match="too_large"):
+            await run.step("work", lambda _: marked(413, "late"))
+        await run.step("next", lambda _: 2)
+
+    done = await proxied.record(agent)
+    assert done.status == await stage.status(done.run_id) == "completed"
+
+
+async def test_a_call_that_can_still_arrive_fails_the_run_and_not_its_step(
+    stage: Stage, proxied: runlog.Client
+) -> None:
+    async def agent(run: runlog.Run) -> None:
+        with pytest.raises(runlog.StepFailed):
+            await run.call("child", {"state": marked(413, "late")}, agent="nobody")
+
+    done = await proxied.record(agent)
+    assert done.status == await stage.status(done.run_id) == "failed"
+    assert "may still create the child" in str(done.error)
+
+
 async def test_rejected_text_ends_the_run_so_that_no_host_repeats_it(stage: Stage, proxied: runlog.Client) -> None:
     done = await proxied.record(lambda run: run.step("say", lambda step: step.text(marked(413, "stops"))))
     assert done.status == await stage.status(done.run_id) == "failed"
@@ -106,3 +141,5 @@ async def test_a_plain_write_is_too_large_only_if_it_is_not_stored(stage: Stage,
     for tail, event in enumerate([started, {"type": "RUN_ERROR", "message": "failed"}], 1):
         answer = await proxied.append(run_id, [event | {"rawEvent": marked(413, "passes")}])
         assert (answer["tail"], answer["duplicate"]) == (tail, True)
+    with pytest.raises(runlog.RunlogError, match=r"unreachable: .* may have been carried out"):
+        await proxied.append(f"{run_id}.2", [started | {"runId": f"{run_id}.2", "rawEvent": marked(413, "late")}])

@@ -12,7 +12,7 @@ from http import HTTPStatus
 from .._errors import RunlogError
 from .._events import Json, to_bytes
 from ._nodes import TRANSIENT, Nodes, run_path
-from ._rejections import LookUp, look_up_append
+from ._rejections import look_up_append
 
 _MAX_REQUESTS = 2  # while so many requests are in progress, further appends wait for a shared request
 _SLOW_TIME = 0.025  # an older request no longer counts, so that it does not delay other runs
@@ -53,26 +53,37 @@ class Appends:
         self._alone_until = -math.inf
 
     async def send(
-        self, run_id: str, head: Json, events: bytes, *, patience: float = 30.0, extra: Callable[[], float] = lambda: 0
+        self,
+        run_id: str,
+        head: Json,
+        events: bytes,
+        *,
+        patience: float = 30.0,
+        extra: Callable[[], float] = lambda: 0,
+        on_fence: Callable[[], None] | None = None,
     ) -> Json:
         """Returns the answer when the events are in the log. The next append to the same run must wait for this.
 
         `head` has the producer and the run's epoch, as in a line. `events` is JSON. The times are as in `Nodes.send`.
+        `on_fence` is called if the append fails, but its producer number is used up.
         """
         path, headers = run_path(run_id, "/events"), {_HEADERS[name]: value for name, value in head.items()}
-        counted = None
+        counted, was_shared = None, False
         if len(events) <= _LARGE_BYTES and b"\n" not in events and time.monotonic() >= self._alone_until:
             if len(self._requests) < _MAX_REQUESTS:
                 counted = self._count()
             elif answer := await self._share(to_bytes({"runId": run_id, **head})[1:-1] + b',"events":' + events):
                 return answer
+            else:
+                was_shared = True
+        send = partial(self._nodes.send, "POST", path, patience=patience, extra=extra)
 
-        def post(body: bytes, headers: Mapping[str, object], look_up: LookUp | None = None) -> Awaitable[Json]:
-            send = self._nodes.send
-            return send("POST", path, body, headers=headers, patience=patience, extra=extra, look_up=look_up)
+        def post(body: bytes, headers: Mapping[str, object]) -> Awaitable[Json]:
+            return send(body, headers=headers)
 
         try:
-            return await post(events, headers, partial(look_up_append, post, headers))
+            look_up = partial(look_up_append, post, headers, on_fence)
+            return await send(events, headers=headers, look_up=look_up, is_unknown=was_shared)
         finally:
             if counted:
                 counted.cancel()

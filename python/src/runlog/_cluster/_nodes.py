@@ -119,16 +119,17 @@ class Nodes:
         final: Collection[str] = (),
         extra: Callable[[], float] = lambda: 0.0,
         look_up: LookUp | None = None,
+        is_unknown: bool = False,
     ) -> Json:
         """Returns the JSON of the answer, or raises RunlogError.
 
         It gives up when `patience` and the `extra` time are over and it has tried each node. `wait` is the time for
         which the request asks the node to wait. It does not repeat a request that gets one of the `final` codes. If a
-        proxy rejects the request, `look_up` finds its outcome.
+        proxy rejects the request, `look_up` finds its outcome. `is_unknown` says that the caller has made an attempt.
         """
         content = to_bytes(body) if isinstance(body, dict) else body or b""
         encoded = _encoded({"Accept": "application/json", **(headers or {})})
-        deadline, pages, is_unknown = time.monotonic() + patience, Pages(), False
+        deadline, pages = time.monotonic() + patience, Pages()
         late = _LATE_TIME if wait and patience == math.inf else _ANSWER_TIME
         for failures in itertools.count(1):
             url, silence = self.current, _silence(len(content), wait + late)

@@ -277,8 +277,13 @@ class Writer:
         body = b"[" + b",".join(events) + b"]"
         sent = time.monotonic()
         extra = partial(self._hold.extra_time, sent)
-        answer = await self._appends.send(self._hold.run_id, head, body, patience=self._patience, extra=extra)
-        self._sequence += 1
+
+        def advance() -> None:
+            self._sequence += 1
+
+        run_id = self._hold.run_id
+        answer = await self._appends.send(run_id, head, body, patience=self._patience, extra=extra, on_fence=advance)
+        advance()
         self._hold.confirm(sent)
         self._hold.stop_if_cancelled(answer)
 

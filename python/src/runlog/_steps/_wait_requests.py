@@ -7,7 +7,7 @@ from functools import partial
 
 from .._cluster._levels import Levels
 from .._cluster._nodes import Nodes, logger, milliseconds, run_path
-from .._cluster._rejections import LookUp, look_up_calls
+from .._cluster._rejections import CallInDoubt, LookUp, look_up_calls
 from .._errors import RunlogError
 from .._events import Json, to_bytes
 from .._holding._leases import Hold
@@ -112,7 +112,7 @@ class WaitRequests:
                     method, path, body, headers=self._headers(), patience=math.inf, wait=wait, look_up=look_up
                 )
             except RunlogError as error:
-                if error.code in raises:
+                if error.code in raises and not isinstance(error, CallInDoubt):
                     raise
                 if error.code not in _OLD_CLUSTER:
                     self._hold.stop(error)
