@@ -177,14 +177,17 @@ func TestRunOfAnotherClient(t *testing.T) {
 	})
 }
 
-// An append that a proxy rejects for good does not block the session. The prompt continues as after a crash.
+// A text that a proxy rejects is cut, and the prompt does not run again.
 func TestLimitOfAProxy(t *testing.T) {
 	onStage(t, func(t *testing.T, s *stage) {
 		s.proxyLimit = 100_000
 		a := s.actor("c1", s.host())
 		want(t, "a large answer", a.ask("say "+strings.Repeat("x", 150_000)), "end_turn")
-		if run := a.thread().Runs[0]; run.Epoch != 2 || run.Status != event.StatusCompleted {
+		if run := a.thread().Runs[0]; run.Epoch != 1 || run.Status != event.StatusCompleted {
 			t.Errorf("the run has the epoch %d and the status %s", run.Epoch, run.Status)
+		}
+		if got := a.said(); len(got) < 50_000 || !strings.HasSuffix(got, "(cut: 150000 bytes)") {
+			t.Errorf("%d bytes are told", len(got))
 		}
 		want(t, "the next prompt", a.ask("say hi"), "end_turn")
 	})

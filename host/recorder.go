@@ -178,7 +178,7 @@ func (r *recorder) begun() {
 // append writes a batch and repeats that until it succeeds or cannot succeed. The producer's sequence number
 // makes this safe.
 func (r *recorder) append(batch []event.Event) error {
-	for small := false; ; {
+	for {
 		_, err := r.appender.Append(r.ctx, r.c, event.Batch{Run: r.run.RunID, Epoch: &r.run.Epoch, Producer: &r.producer, Events: batch})
 		var invalid *event.InvalidEvent
 		var refusal event.Refusal
@@ -191,12 +191,8 @@ func (r *recorder) append(batch []event.Event) error {
 			batch = slices.Clone(batch)
 			batch[invalid.Index] = translation.Remark(batch[invalid.Index], invalid.Reason)
 			continue
-		case errors.Is(err, event.ErrTooLarge) && !small: // a proxy has a limit, or the node has an earlier version
-			small, batch = true, slices.Clone(batch)
-			for i, e := range batch {
-				batch[i] = translation.Fit(e, translation.SmallEvent)
-			}
-			continue
+		case errors.Is(err, event.ErrTooLarge): // a proxy has a limit or a firewall, or the node has an earlier version
+			return r.appendRejected(batch, err)
 		case errors.As(err, &refusal):
 			return err
 		}
@@ -206,4 +202,21 @@ func (r *recorder) append(batch []event.Event) error {
 			return context.Cause(r.ctx)
 		}
 	}
+}
+
+// appendRejected writes a batch that cannot pass as it is. It changes only an event that cannot pass alone.
+func (r *recorder) appendRejected(batch []event.Event, why error) error {
+	if half := len(batch) / 2; half > 0 {
+		if err := r.append(batch[:half]); err != nil {
+			return err
+		}
+		return r.append(batch[half:])
+	}
+	smaller, ok := translation.Reduce(batch[0])
+	if !ok {
+		r.log.Error("the run cannot be written", "run", r.run.RunID, "error", why)
+		return why
+	}
+	r.log.Warn("an event of the agent was rejected, and is cut", "run", r.run.RunID, "bytes", len(batch[0].Raw), "error", why)
+	return r.append([]event.Event{smaller})
 }

@@ -18,5 +18,10 @@ func Remark(refused event.Event, reason string) event.Event {
 	if u := updateOf(e); e.Type != "RAW" && len(u) > 0 {
 		return event.Event{Raw: rawEvent(u)}
 	}
-	return event.Event{Raw: object("type", "RAW", "event", object("omitted", e.Type, "reason", reason), "source", "runlog")}
+	return omitted(e.Type, reason)
+}
+
+// omitted returns the note that stands for an event of this type.
+func omitted(kind, reason string) event.Event {
+	return event.Event{Raw: object("type", "RAW", "event", object("omitted", kind, "reason", reason), "source", "runlog")}
 }

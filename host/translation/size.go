@@ -31,7 +31,9 @@ func Fit(e event.Event, limit int) event.Event {
 	if metadata == nil {
 		metadata = map[string]json.RawMessage{}
 	}
-	metadata["cut"] = encode(len(e.Raw))
+	if metadata["cut"] == nil {
+		metadata["cut"] = encode(len(e.Raw))
+	}
 	members["metadata"] = encode(metadata)
 	if raw := encode(members); len(raw) <= limit {
 		return event.Event{Raw: raw}
@@ -42,6 +44,36 @@ func Fit(e event.Event, limit int) event.Event {
 		}
 	}
 	return event.Event{Raw: rawEvent(object("cut", len(e.Raw)))}
+}
+
+// omittedText stands for a text that cannot be stored.
+const omittedText = "… (cut: a proxy has rejected this text)"
+
+// Reduce returns the next form of an event that was rejected for its size or by a firewall. It is cut to half its size,
+// or loses its text, or becomes a note. The end of a run becomes an error. ok is false if
+// nothing can take the event's place.
+func Reduce(e event.Event) (_ event.Event, ok bool) {
+	const reason = "a proxy has rejected it"
+	members := membersOf(e.Raw)
+	kind := text(members["type"])
+	if text(members["source"]) == "runlog" || text(members["code"]) == event.CodeTooLarge || text(members["name"]) == handedName {
+		return e, false
+	}
+	cut := Fit(e, min(len(e.Raw)/2, SmallEvent))
+	if membersOf(cut.Raw)["metadata"] != nil { // otherwise Fit has kept nothing
+		return cut, true
+	}
+	if kind == "RUN_FINISHED" || kind == "RUN_ERROR" {
+		return event.Event{Raw: object("type", "RUN_ERROR", "message", "the agent's last event cannot be stored: "+reason, "code", event.CodeTooLarge)}, true
+	}
+	for _, name := range []string{"delta", "content", "toolCallName"} {
+		if was := text(members[name]); was != "" && was != omittedText {
+			delete(members, "rawEvent")
+			members[name] = encode(omittedText)
+			return event.Event{Raw: encode(members)}, true
+		}
+	}
+	return omitted(kind, reason), true
 }
 
 // shorten shortens each string in raw to a number of bytes, and each list to the same number of elements.
