@@ -50,6 +50,8 @@ type blockade struct {
 	pages   *series // those in a row. It is nil if the last call has ended in another way
 	status  int     // of the last page
 	unknown bool    // an attempt may have been carried out
+	// rejection is set while a look-up has no outcome. The write is not sent again, because it could meet its own fence.
+	rejection error
 }
 
 // guardedWrite is a write that a proxy may reject. A proxy knows nothing about earlier attempts, so only a node can say
@@ -58,14 +60,15 @@ type guardedWrite struct {
 	body func() []byte
 	send func() error
 	// lookUp asks a node about the write without sending its content. It returns the rejection if nothing was written.
-	lookUp func(rejection error) error
+	// With unknown, an attempt can still arrive.
+	lookUp func(rejection error, unknown bool) error
 }
 
 // send makes a write. If a proxy rejects it for good, the error is a refusal only if nothing was written.
 func (bs *blockades) send(s *servers, w guardedWrite) error {
 	b := bs.find(w.body)
-	rejection := blocked{status: b.status}
-	if b.pages == nil || !b.pages.isLong() || !s.served.isLong() {
+	rejection := cmp.Or[error](b.rejection, blocked{status: b.status})
+	if b.rejection == nil && (b.pages == nil || !b.pages.isLong() || !s.served.isLong()) {
 		err := w.send()
 		limit, isOver := errors.AsType[overLimit](err)
 		if b = bs.note(w.body, b, err); !isOver {
@@ -73,12 +76,13 @@ func (bs *blockades) send(s *servers, w guardedWrite) error {
 		}
 		rejection = blocked{status: limit.Status, page: limit.Problem}
 	}
-	err := w.lookUp(rejection)
-	switch {
-	case err == nil || errors.As(err, new(blocked)):
+	err := w.lookUp(rejection, b.unknown)
+	switch b.rejection = nil; {
+	case err == nil || errors.As(err, new(blocked)) || errors.Is(err, ErrCallInDoubt):
 	case !b.unknown && isLasting(foreign(err)): // the proxy blocks the whole route
 		err = rejection
 	default: // %v, so that errors.As does not find the rejection
+		b.rejection = rejection
 		err = fmt.Errorf("%v: %w: %w", rejection, ErrOutcomeUnknown, err)
 	}
 	bs.note(w.body, b, err)
@@ -122,33 +126,44 @@ func (bs *blockades) note(body func() []byte, b blockade, err error) blockade {
 // A [Handle] does this by itself. The zero value is ready to use.
 type Appender struct{ blockades blockades }
 
-// Append writes a batch, which must have a producer.
+// Append writes a batch, which must have a producer. If an attempt of a rejected batch can still arrive, Append stores a
+// RAW event in its place, and raises b.Producer.Seq.
 func (a *Appender) Append(ctx context.Context, c *Client, b event.Batch) (Appended, error) {
 	return a.blockades.append(ctx, c, b)
 }
 
 func (bs *blockades) append(ctx context.Context, c *Client, b event.Batch) (done Appended, err error) {
 	err = bs.send(c.servers, guardedWrite{
-		body:   func() []byte { return batchBody(b.Events) },
-		send:   func() (err error) { done, err = c.Append(ctx, b); return err },
-		lookUp: func(rejection error) (err error) { done, err = lookUpAppend(ctx, c, b, rejection); return err },
+		body: func() []byte { return batchBody(b.Events) },
+		send: func() (err error) { done, err = c.Append(ctx, b); return err },
+		lookUp: func(rejection error, unknown bool) (err error) {
+			done, err = lookUpAppend(ctx, c, b, rejection, unknown)
+			return err
+		},
 	})
 	return done, err
 }
 
-// lookUpAppend sends other events with the producer number of a batch. A node checks that number before the expected
-// offset. If an attempt arrives even later, the next append is refused with [event.ErrProducerConflict].
-func lookUpAppend(ctx context.Context, c *Client, b event.Batch, rejection error) (Appended, error) {
+const fenceEvent = `{"type":"RAW","source":"runlog","event":{"omitted":"an append that a proxy has rejected"}}`
+
+// lookUpAppend sends another event with the producer number of a batch. A node checks that number before the expected
+// offset. If an attempt can still arrive, the event is stored as a fence: it uses the number up.
+func lookUpAppend(ctx context.Context, c *Client, b event.Batch, rejection error, unknown bool) (Appended, error) {
 	noTail := event.Offset(1<<53 - 1) // no run has this tail, so nothing is written
-	b.Expect, b.Events = &noTail, []event.Event{{Raw: []byte(`{"type":"CUSTOM","name":"runlog.probe","value":null}`)}}
-	done, err := c.Append(ctx, b)
-	if errors.Is(err, event.ErrOffsetConflict) || errors.Is(err, event.ErrRunEnded) {
+	if b.Expect, b.Events = &noTail, []event.Event{{Raw: []byte(fenceEvent)}}; unknown {
+		b.Expect = nil
+	}
+	_, err := c.Append(ctx, b)
+	switch {
+	case err == nil:
+		b.Producer.Seq++
+		fallthrough
+	case errors.Is(err, event.ErrOffsetConflict), errors.Is(err, event.ErrRunEnded):
 		return Appended{}, fmt.Errorf("append to run %s: %w", b.Run, rejection)
+	case !errors.Is(err, event.ErrProducerConflict):
+		return Appended{}, err
 	}
-	if !errors.Is(err, event.ErrProducerConflict) {
-		return done, err
-	}
-	b.Producer = nil
+	b.Producer, b.Expect = nil, &noTail
 	_, err = c.Append(ctx, b)
 	if conflict, ok := errors.AsType[*event.OffsetConflict](err); ok {
 		return Appended{Tail: conflict.Tail, Duplicate: true}, nil
@@ -159,8 +174,12 @@ func lookUpAppend(ctx context.Context, c *Client, b event.Batch, rejection error
 	return Appended{}, fmt.Errorf("the events are stored, but their tail is unknown: %v", err) // %v, because err is not about them
 }
 
+// ErrCallInDoubt says that a proxy rejects calls for good, and that an earlier attempt can still create their children. Only the
+// end of the run prevents that, so the calls must not count as failed. It comes with [ErrOutcomeUnknown].
+var ErrCallInDoubt = errors.New("an earlier attempt may still create the child")
+
 // lookUpCalls sends calls with an input that a node rejects. So it creates no child, and answers with those that exist.
-func lookUpCalls(ctx context.Context, h *Handle, calls []NewCall, rejection error) ([]event.Call, error) {
+func lookUpCalls(ctx context.Context, h *Handle, calls []NewCall, rejection error, unknown bool) ([]event.Call, error) {
 	probes := make([]NewCall, len(calls))
 	for i := range calls {
 		probes[i] = NewCall{Key: calls[i].Key, Input: []byte("false")}
@@ -175,6 +194,9 @@ func lookUpCalls(ctx context.Context, h *Handle, calls []NewCall, rejection erro
 			states[i].Error = event.CodeTooLarge + ": " + rejection.Error()
 			missing++
 		}
+	}
+	if unknown && missing > 0 {
+		return nil, fmt.Errorf("%v, but %w: %w", rejection, ErrCallInDoubt, ErrOutcomeUnknown)
 	}
 	if missing == len(states) {
 		return nil, rejection

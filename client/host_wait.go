@@ -64,8 +64,11 @@ func (h *Handle) Call(ctx context.Context, calls []NewCall) ([]event.Call, error
 			body, _ := rawjson.Marshal(calls) // sendCalls reports an error
 			return body
 		},
-		send:   func() (err error) { states, err = sendCalls(ctx, h, calls); return err },
-		lookUp: func(rejection error) (err error) { states, err = lookUpCalls(ctx, h, calls, rejection); return err },
+		send: func() (err error) { states, err = sendCalls(ctx, h, calls); return err },
+		lookUp: func(rejection error, unknown bool) (err error) {
+			states, err = lookUpCalls(ctx, h, calls, rejection, unknown)
+			return err
+		},
 	})
 	if err != nil {
 		return nil, fmt.Errorf("create children of run %s: %w", h.run.RunID, err)

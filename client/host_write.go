@@ -183,7 +183,7 @@ func (h *Handle) write(ctx context.Context, b event.Batch) (Appended, error) {
 		}
 		h.wrote(b, done)
 	case refused(err):
-		h.unsettled = nil
+		h.unsettled, h.producer.Seq = nil, b.Producer.Seq // a fence may have used the number
 		h.learn(err)
 		err = settled(h.run.RunID, err)
 	case errors.Is(err, ErrOutcomeUnknown):

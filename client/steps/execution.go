@@ -286,6 +286,9 @@ func (x *execution) leave(why error) error {
 	if errors.Is(why, ErrDiverged) {
 		return x.leaveDiverged(ctx, why)
 	}
+	if errors.Is(why, client.ErrCallInDoubt) {
+		return x.failStopped(ctx, event.CodeTooLarge, why)
+	}
 	if errors.Is(why, client.ErrCancelRequested) {
 		x.answerCalls(ctx)
 		// Without a lease, the cluster ends the run at once and gives each open call a result. If the release fails, it

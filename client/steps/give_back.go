@@ -22,7 +22,12 @@ func (x *execution) leaveDiverged(ctx context.Context, why error) error {
 			return fmt.Errorf("%w, after the work was stopped: %w", err, why)
 		}
 	}
-	if _, err := x.handle.Append(ctx, errorEvent(event.RunError{Message: why.Error(), Code: "steps_diverged"}, nil)); err != nil {
+	return x.failStopped(ctx, "steps_diverged", why)
+}
+
+// failStopped ends the run with the error that has stopped its work.
+func (x *execution) failStopped(ctx context.Context, code string, why error) error {
+	if _, err := x.handle.Append(ctx, errorEvent(event.RunError{Message: why.Error(), Code: code}, nil)); err != nil {
 		return x.release(ctx, why) // the next host finds the same
 	}
 	return why

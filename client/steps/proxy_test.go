@@ -17,16 +17,16 @@ import (
 	"github.com/runlog/runlog/event"
 )
 
-// marked returns a text that the proxy of [stage.rejectMarked] rejects. With passes, the first request with it reaches a node,
-// and its answer gets lost.
-func marked(name string, status int, passes bool) string {
-	return fmt.Sprintf("[%d %t %s]%5000s", status, passes, name, "")
+// marked returns a text that the proxy of [stage.rejectMarked] rejects. The first request with it "stops" there, or
+// "passes" and loses its answer, or is "late": it arrives after the next request with the same path.
+func marked(name string, status int, first string) string {
+	return fmt.Sprintf("[%d %s %s]%5000s", status, first, name, "")
 }
 
-var mark = regexp.MustCompile(`\[(\d+) (true|false) \w+\]`)
+var mark = regexp.MustCompile(`\[(\d+) (stops|passes|late) \w+\]`)
 
 func (s *stage) rejectMarked() {
-	var seen sync.Map
+	var seen, late sync.Map
 	s.intercept.Store(new(func(r *http.Request, send sender) (*http.Response, error) {
 		if r.URL.Path == "/v1/append" { // the proxy cannot read a body that stays open
 			r.Body.Close()
@@ -37,14 +37,24 @@ func (s *stage) rejectMarked() {
 		}
 		found := mark.FindStringSubmatch(string(must(io.ReadAll(must(r.GetBody())))))
 		if found == nil {
+			if deliver, ok := late.LoadAndDelete(r.URL.Path); ok {
+				defer deliver.(func())()
+			}
 			return send(r)
 		}
-		if _, again := seen.LoadOrStore(found[0], true); again || found[2] == "false" {
+		if _, again := seen.LoadOrStore(found[0], true); again || found[2] == "stops" {
 			return &http.Response{StatusCode: must(strconv.Atoi(found[1])), Body: http.NoBody, Request: r}, nil
 		}
-		if resp, err := send(r); err == nil {
-			resp.Body.Close()
+		deliver := func() {
+			if resp, err := send(r.WithContext(s.Context())); err == nil {
+				resp.Body.Close()
+			}
 		}
+		if found[2] == "late" {
+			late.Store(r.URL.Path, deliver)
+			return &http.Response{StatusCode: http.StatusGatewayTimeout, Body: http.NoBody, Request: r}, nil
+		}
+		deliver()
 		return nil, errors.New("the connection broke")
 	}))
 }
@@ -68,24 +78,30 @@ func TestAProxyRejectsAWriteThatMayBeStored(t *testing.T) {
 		defer s.close(s.serve(steps.Host{}, func(context.Context, event.Run) error { return nil }))
 		s.rejectMarked()
 		var runs sync.WaitGroup
-		check := func(kind string, status int, passes bool) {
-			id := event.RunID(fmt.Sprint(kind, status, passes))
+		check := func(kind string, status int, first string) {
+			passes := first == "passes"
+			inDoubt := kind == "call" && (first == "late" || first == "stops" && status == 200)
+			id := event.RunID(fmt.Sprint(kind, status, first))
 			h := must(s.client.Start(s.Context(), client.NewRun{RunID: id, Holder: "h"}))
 			err := steps.Run(s.Context(), h, func(ctx context.Context) error {
-				if err := writes[kind](ctx, marked(kind, status, passes)); passes != (err == nil) || !passes && !strings.Contains(err.Error(), "too_large") {
+				if err := writes[kind](ctx, marked(kind, status, first)); inDoubt {
+					return nil
+				} else if passes != (err == nil) || !passes && !strings.Contains(err.Error(), "too_large") {
 					s.Errorf("the step of %s: %v", id, err)
 				}
 				_, err := steps.Do(ctx, "next", returning(2, nil))
 				return err
 			})
-			if err != nil {
+			run := must(s.client.Run(s.Context(), id, client.View{}))
+			if inDoubt && (!errors.Is(err, client.ErrCallInDoubt) || run.Status != event.StatusFailed) || !inDoubt && err != nil {
 				s.Errorf("%s: %v", id, err)
 			}
 		}
 		for kind := range writes {
 			for _, status := range []int{413, 403, 200} {
-				runs.Go(func() { check(kind, status, true) })
-				runs.Go(func() { check(kind, status, false) })
+				for _, first := range []string{"stops", "passes", "late"} {
+					runs.Go(func() { check(kind, status, first) })
+				}
 			}
 		}
 		runs.Wait()
@@ -94,7 +110,7 @@ func TestAProxyRejectsAWriteThatMayBeStored(t *testing.T) {
 
 func TestAProxyRejectsTheStoredEndOfARun(t *testing.T) {
 	onStage(t, func(s *stage) {
-		h, text := s.acquire(), marked("end", 413, true)
+		h, text := s.acquire(), marked("end", 413, "passes")
 		defer h.Close()
 		s.rejectMarked()
 		done, err := h.Finish(s.Context(), client.Finished{Result: []byte(`"` + text + `"`)})

@@ -133,7 +133,7 @@ func (w *writer) retry(call func(context.Context) error) error {
 
 // isTransient reports whether the same call can succeed later.
 func isTransient(err error) bool {
-	if isRefusal(err) {
+	if isRefusal(err) || errors.Is(err, client.ErrCallInDoubt) {
 		return false
 	}
 	if p, ok := errors.AsType[*client.Problem](err); ok && p.Code != "" { // without a code, it is the page of a proxy

@@ -57,14 +57,15 @@ export class Appends {
    * and each run has its own signal.
    * @param {Head} head
    * @param {string} events a JSON array without line breaks
-   * @param {{ signal: AbortSignal, patienceMs: number, extraMs?: () => number }} init
+   * @param {{ signal: AbortSignal, patienceMs: number, extraMs?: () => number, onFence?: (tail: number) => void }} init
+   * `onFence` is called if the append fails, but its producer number is used up
    * @returns {Promise<Appended>}
    */
   async send(head, events, init) {
-    const alone = async () => {
+    const alone = async (isUnknown = false) => {
       const began = performance.now();
       const post = (/** @type {import("./nodes.js").Init} */ request) => this.#nodes.json(runPath(head.runId, "/events"), { ...init, method: "POST", ...request });
-      const headers = headersOf(head), answer = await post({ body: events, headers, lookUp: lookUpAppend(post, headers) });
+      const headers = headersOf(head), answer = await post({ body: events, headers, isUnknown, lookUp: lookUpAppend(post, headers, init.onFence) });
       this.#singleMs = Math.min(this.#stream ? this.#singleMs : Infinity, performance.now() - began);
       return answer;
     };
@@ -82,7 +83,7 @@ export class Appends {
     });
     if (shared) return shared;
     signal.throwIfAborted();
-    return alone();
+    return alone(true);
   }
 
   /** usableStream counts an append, and opens a stream for the later ones if there are many. */

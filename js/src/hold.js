@@ -2,6 +2,7 @@ import { Alignment } from "./alignment.js";
 import { Clock } from "./clock.js";
 import { RunlogError, hasCode } from "./error.js";
 import { blockedMs, isTransient, runPath } from "./nodes.js";
+import { CallInDoubt } from "./rejections.js";
 import { sharedController } from "./signals.js";
 import { batches } from "./written.js";
 
@@ -311,12 +312,15 @@ export class Hold {
     const sentAt = performance.now();
     // While renewals keep the run, the append waits for the verdict about a firewall. Another host would only repeat the step.
     const extraMs = () => Math.min(Math.max(this.#confirmedAt - sentAt, 0), 2 * blockedMs);
+    const advance = (/** @type {number} */ tail) => {
+      this.#sequence++;
+      this.tail = tail;
+    };
     try {
-      const answer = await this.#appends.send(head, `[${batch.join(",")}]`, { signal, patienceMs, extraMs });
+      const answer = await this.#appends.send(head, `[${batch.join(",")}]`, { signal, patienceMs, extraMs, onFence: advance });
       if (answer.cancelRequested) this.stop(cancelled(runId));
       this.confirm(sentAt);
-      this.#sequence++;
-      this.tail = answer.tail;
+      advance(answer.tail);
     } catch (error) {
       if (error instanceof RunlogError && !isRefusedEvent(error)) this.stop(error);
       throw error;
@@ -332,7 +336,7 @@ const isRepeated = (failure) => isTransient(failure) && failure.code !== "upgrad
  * @param {unknown} error
  * @returns {error is RunlogError}
  */
-export const isRefusedEvent = (error) => hasCode(error, "invalid_event", "too_large", "interrupt_not_pending");
+export const isRefusedEvent = (error) => !(error instanceof CallInDoubt) && hasCode(error, "invalid_event", "too_large", "interrupt_not_pending");
 
 /** @param {string} runId */
 export const cancelled = (runId) => new RunlogError("cancelled", `somebody requested the end of run ${runId}, or it has timed out`);

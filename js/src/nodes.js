@@ -19,6 +19,7 @@ import { warnOnce } from "./warnings.js";
  * @property {number} [patienceMs] how long to try, over all nodes
  * @property {() => number} [extraMs] how much longer to try. It is asked after each failure
  * @property {import("./rejections.js").LookUp<any>} [lookUp] finds the outcome if a proxy rejects the request
+ * @property {boolean} [isUnknown] the caller has made an attempt that has no outcome
  * @property {boolean} [once] make only one attempt, because the caller repeats the request in another form
  * @property {number} [attemptMs] how long one node may take to answer
  * @property {boolean} [polls] the node may be silent for long. So the request moves on when another one gets no answer from that node
@@ -113,10 +114,9 @@ export class Nodes {
    * @param {(response: import("./node-http.js").Answer, attempt: Attempt) => T | Promise<T>} use
    * @returns {Promise<T>}
    */
-  async send(path, { body, patienceMs = 60_000, attemptMs = timeFor(body?.length ?? 0), repeat = isTransient, extraMs, lookUp, once, polls, signal, headers, method, upload, web }, use) {
+  async send(path, { body, patienceMs = 60_000, attemptMs = timeFor(body?.length ?? 0), repeat = isTransient, extraMs, lookUp, isUnknown = false, once, polls, signal, headers, method, upload, web }, use) {
     const deadline = Date.now() + patienceMs;
     let renewed = false;
-    let isUnknown = false;
     /** The last answers, if all of them are foreign and do not say that the fault passes. @type {{ count: number, since: number } | undefined} */
     let pages;
     for (let failures = 0; ; ) {

@@ -4,6 +4,7 @@ import { isRefusedEvent, outlasted } from "./hold.js";
 import { runPath } from "./nodes.js";
 import { pause, unlessAborted } from "./pause.js";
 import { Queue } from "./queue.js";
+import { CallInDoubt } from "./rejections.js";
 import { isResult, isSource, iterate, oneRun } from "./source.js";
 import { errorEvent } from "./steps/ending.js";
 import { stepRecord } from "./steps/events.js";
@@ -203,6 +204,10 @@ async function leave(nodes, hold, error) {
   if (hasCode(error, "run_ended", "run_deleted")) {
     const run = await ended(nodes, hold), { status, tail } = run;
     return timeoutIn(run) ?? (status === "cancelled" ? { status, tail } : { status: "ended", tail, error });
+  }
+  if (error instanceof CallInDoubt) { // another host would repeat the steps that are in progress
+    const end = write({ type: "RUN_ERROR", message: error.message, code: error.code });
+    if (await hold.appendLast([end]).then(() => true, () => false)) return { status: "failed", tail: await tailOf(nodes, hold), error };
   }
   await (hold.served && !hasCode(error, "released") ? abandon(hold, error) : hold.release()).catch(() => {});
   return { status: "released", tail: await tailOf(nodes, hold), ...(!hasCode(error, "released") && { error }) };

@@ -10,9 +10,10 @@ before(async () => (cluster = await startCluster({ single: true })));
 after(() => cluster.stop());
 
 /**
- * A text that a proxy rejects. With `passes`, its first attempt reaches the node, and the answer gets lost.
+ * A text that a proxy rejects. With `passes`, its first attempt reaches the node, and the answer gets lost. With `late`, that
+ * attempt arrives after the next request to the same address.
  * @param {number} status
- * @param {"passes" | "stops"} first
+ * @param {"passes" | "stops" | "late"} first
  */
 const marked = (status, first) => `<${status} ${first} ${crypto.randomUUID()}>`.padEnd(status === 413 ? 5000 : 0);
 
@@ -21,7 +22,7 @@ const marked = (status, first) => `<${status} ${first} ${crypto.randomUUID()}>`.
  * @param {import("node:test").TestContext} t
  */
 function behindProxy(t) {
-  const seen = new Set();
+  const seen = new Set(), late = new Map();
   let skew = 0, rejects = false;
   for (const clock of [Date, performance]) {
     const real = clock.now.bind(clock);
@@ -34,13 +35,16 @@ function behindProxy(t) {
     const marks = String(init?.body).match(/<\d+ \w+ .{36}>/g);
     if (!marks) {
       const answer = await fetch(url, init);
+      const held = late.get(url);
+      if (late.delete(url)) await (await fetch(url, held)).text();
       if (rejects && init?.method === "PUT") skew += 20_000;
       return answer;
     }
     const status = Number(marks.find((mark) => mark.includes("stops") || seen.has(mark))?.slice(1, 4));
     if (status) return (rejects ||= status !== 413), new Response("Blocked", { status });
     for (const mark of marks) seen.add(mark);
-    await (await fetch(url, init)).text();
+    if (marks[0].includes("late")) late.set(url, init);
+    else await (await fetch(url, init)).text();
     throw new Error("the connection broke");
   };
   const log = runlog(cluster.urls, { fetch: proxy, leaseMs: 1000, takeoverMs: 30_000 }); // together less than the minute of a firewall
@@ -62,11 +66,14 @@ it("a step has the outcome that is stored, and runs once", async (t) => {
   };
   const children = runlog(cluster.urls), serving = children.serve(() => 1, { agent });
   t.after(() => Promise.all([children.close(), serving]));
-  await Promise.all(Object.entries(writes).flatMap(([kind, write]) => [413, 403, 200].flatMap((status) => /** @type {const} */ (["passes", "stops"]).map(async (first) => {
+  await Promise.all(Object.entries(writes).flatMap(([kind, write]) => [413, 403, 200].flatMap((status) => /** @type {const} */ (["passes", "stops", "late"]).map(async (first) => {
     const run = await log.record(async (run) => [await outcomeOf(write(run, marked(status, first))), await run.step("next", () => 2)]);
-    const { status: end, result, tail } = await run.done;
-    assert.deepEqual([kind, status, end, result], [kind, status, "completed", [first === "passes" ? "stored" : "too_large", 2]]);
-    assert.equal(tail, (await children.run(run.runId))?.tail);
+    const { status: end, result, tail, error } = await run.done;
+    const mayArrive = first === "late" || (first === "stops" && status === 200);
+    if (mayArrive && (kind === "call" || kind === "defer")) assert.match(`${end} ${error}`, /^failed .* may still create the child/);
+    else assert.deepEqual([kind, status, end, result], [kind, status, "completed", [first === "passes" ? "stored" : "too_large", 2]]);
+    const stored = await children.run(run.runId);
+    assert.deepEqual([end, tail], [stored?.status, stored?.tail]);
   }))));
 });
 
