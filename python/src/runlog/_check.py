@@ -77,6 +77,7 @@ class _Replay(Appends):
     """One run. It takes the place of the host's appends, and drops them."""
 
     def __init__(self, host: Host, run: Json, agent: Agent) -> None:
+        super().__init__(host.nodes)
         leases = _NoLeases(host.nodes, host.leases.lease, host.leases.takeover)
         self._host = dataclasses.replace(host, appends=self, leases=leases, max_takeovers=sys.maxsize)
         as_next_host = {"holder": "check", "epoch": max(run["epoch"], 1) + 1}

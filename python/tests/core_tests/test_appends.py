@@ -194,3 +194,94 @@ async def test_append_has_the_same_answers_and_errors_in_a_shared_request(cluste
         assert isinstance(error, runlog.RunlogError)
         assert error.code == "run_not_found"
         assert proxy.routes()[SHARED] == 1
+
+
+@asynccontextmanager
+async def speaking(log: runlog.Client, count: int) -> AsyncIterator[dict[str, runlog.Step]]:
+    """Yields open steps by their runs. Each has stored the text "a". They return after the block."""
+    steps: dict[str, runlog.Step] = {}
+    over = asyncio.Event()
+
+    async def agent(run: runlog.Run) -> None:
+        async def model(step: runlog.Step) -> None:
+            step.text("a")
+            await run.step("stores the text", lambda _: None)
+            steps[run.run_id] = step
+            await over.wait()
+
+        await run.step("model", model)
+
+    ended = asyncio.gather(*(log.record(agent) for _ in range(count)))
+    await until(lambda: len(steps) == count)
+    try:
+        yield steps
+    finally:
+        over.set()
+        await ended
+
+
+def deltas_of(cluster: Cluster, run_id: str) -> list[str]:
+    events = [stored["event"] for stored in cluster.get(f"/v1/runs/{run_id}/events")["events"]]
+    return [event["delta"] for event in events if "delta" in event]
+
+
+@asynccontextmanager
+async def busy(log: runlog.Client, proxy: Proxy, monkeypatch: pytest.MonkeyPatch) -> AsyncIterator[None]:
+    """Makes all appends wait for a shared request, which leaves after the block."""
+    monkeypatch.setattr("runlog._cluster._appends._SLOW_TIME", 600)
+    stuck = asyncio.gather(*(log.append(str(uuid.uuid4()), [{"type": "RUN_STARTED", "stuck": n}]) for n in (1, 2)))
+    await until(lambda: sum(b"stuck" in body for _, body in proxy.requests) == 2)
+    yield
+    proxy.unstuck.set()
+    await stuck
+
+
+@pytest.mark.parametrize("fault", [None, "before", "after", "half", 502, 404])
+async def test_text_joins_until_its_request_leaves_and_is_stored_once(
+    cluster: Cluster, monkeypatch: pytest.MonkeyPatch, fault: str | int | None
+) -> None:
+    async with behind_proxy(cluster) as (log, proxy):
+        async with speaking(log, 4) as steps:
+            async with busy(log, proxy, monkeypatch):
+                proxy.fault = fault
+                for letter in "bcd":
+                    for step in steps.values():
+                        await asyncio.to_thread(step.text, letter)
+            await until(lambda: any(route == SHARED and b'"delta":"b' in body for route, body in proxy.requests))
+            for step in steps.values():
+                step.text("e")
+            await until(lambda: all(deltas_of(cluster, id)[-1].endswith("e") for id in steps))  # while the steps run
+        assert [deltas_of(cluster, id) for id in steps] == [["a", "bcd", "e"]] * 4
+        assert {(await log.run(id))["status"] for id in steps} == {"completed"}
+
+
+@pytest.mark.parametrize("end", ["return", "drain"])
+async def test_the_end_of_a_step_does_not_wait_for_resting_text(
+    cluster: Cluster, monkeypatch: pytest.MonkeyPatch, end: str
+) -> None:
+    async with behind_proxy(cluster) as (log, proxy):
+        async with speaking(log, 1) as steps:
+            [(id, step)] = steps.items()
+            monkeypatch.setattr("runlog._cluster._appends._REST_PER_TEXT", 600)
+            monkeypatch.setattr("runlog._cluster._appends._MAX_REST", 600)
+            async with busy(log, proxy, monkeypatch):
+                step.text("b")
+            for letter in "cd":
+                await until(lambda: deltas_of(cluster, id) == ["a", "b"])
+                step.text(letter)
+                await log.run(id)
+            if end == "drain":
+                await log.drain(within=0)
+        assert deltas_of(cluster, id) == ["a", "b", "cd"]
+
+
+async def test_shared_text_meets_a_cancel_and_a_takeover(cluster: Cluster, monkeypatch: pytest.MonkeyPatch) -> None:
+    async with behind_proxy(cluster) as (log, proxy), speaking(log, 3) as steps:
+        healthy, fenced, cancelled = steps
+        async with busy(log, proxy, monkeypatch):
+            for step in steps.values():
+                step.text("b")
+            cluster.post(f"/v1/runs/{fenced}/lease", {"holder": "other", "steal": True, "ifEpoch": 1})
+            cluster.post(f"/v1/runs/{cancelled}/cancel", {"withinMs": 600_000})
+        await until(lambda: cluster.get(f"/v1/runs/{cancelled}")["status"] == "cancelled")
+        assert [deltas_of(cluster, id) for id in (healthy, fenced, cancelled)] == [["a", "b"], ["a"], ["a", "b"]]

@@ -9,7 +9,7 @@ from contextvars import copy_context
 from dataclasses import dataclass, field
 from functools import partial
 
-from .._cluster._appends import Appends
+from .._cluster._appends import LARGE_BYTES, Appends, line_members
 from .._errors import RunlogError
 from .._events import Json, to_bytes
 from ._leases import Hold
@@ -41,6 +41,7 @@ class _Append:
     stored: list[asyncio.Future[None]] = field(default_factory=list)  # nobody waits for live events
     first: FirstEvents | None = None
     joins_next: bool = False  # whether its request also has the next append
+    boarded: float = 0.0  # when it left as a passenger, if it did
     last_said: dict[str, int] = field(default_factory=dict)  # by speaker: its last delta, if only deltas follow it
 
     def has_room(self, size: int) -> bool:
@@ -63,6 +64,8 @@ class Writer:
     """Appends events in order and each of them once, also if answers get lost.
 
     After the hold has stopped, it sends what it has already accepted and accepts nothing new.
+
+    In a busy client, text needs no task: the writer waits as a `Passenger`, and deltas join until the request leaves.
     """
 
     def __init__(self, appends: Appends, hold: Hold, patience: float) -> None:
@@ -72,7 +75,8 @@ class Writer:
         self.commits = 0
         """How often somebody has begun to wait for an append."""
         self._sequence = 0
-        self._sender: asyncio.Task[None] | None = None
+        self._sender: asyncio.Future[None] | None = None  # a task, or the wait for `settle`
+        self._is_offered = False
         self._timer: asyncio.TimerHandle | None = None  # for deferred events
         self._loop_thread = threading.get_ident()
         self._context = copy_context()  # the sender is no task of the agent, which would cost more
@@ -110,7 +114,7 @@ class Writer:
                 return
             append = self._add(head + text + _DELTA_END)
             append.last_said[speaker] = len(append.events) - 1
-        self._in_loop(self._wake)
+        self._in_loop(self._offer)
 
     def defer(self, event: Json) -> None:
         """Like `stream`, but the event waits a moment for the next append. It keeps its place in the order."""
@@ -179,8 +183,9 @@ class Writer:
     async def drain(self) -> None:
         """Returns when all accepted events are stored, or cannot be stored."""
         self._wake()
-        if self._sender:
+        while self._sender and not self._sender.done():
             await asyncio.wait([self._sender])
+            self._wake()
 
     async def close(self) -> None:
         """Drops the events that are not stored yet."""
@@ -189,6 +194,30 @@ class Writer:
         if self._sender:
             self._sender.cancel()
             await asyncio.wait([self._sender])
+
+    def board(self) -> bytes | None:
+        """See `Passenger`."""
+        self._is_offered = False
+        with self._lock:
+            if boards := self._can_send() and self._has_only_text():
+                self._queue[0].sealed = True
+        if not boards:
+            self._wake()
+            return None
+        self._sender, self._queue[0].boarded = self._hold.loop.create_future(), time.monotonic()
+        return line_members(self._hold.run_id, self._head(), _array_of(self._queue[0].events))
+
+    def settle(self, answer: Json | None) -> None:
+        """See `Passenger`. Without an answer, the append stays sealed, and a task repeats it."""
+        assert self._sender is not None
+        if self._sender.cancelled():  # by `close`
+            return
+        self._sender.set_result(None)
+        if answer is not None:
+            with self._lock:
+                append = self._queue.popleft()
+            self._confirm(answer, append.boarded)
+        self._offer()
 
     def _share(self, data: bytes) -> _Append | None:
         with self._lock:
@@ -236,8 +265,28 @@ class Writer:
         if self._timer:
             self._timer.cancel()
             self._timer = None
-        if self._queue and not self._broken and (self._sender is None or self._sender.done()):
+        if self._can_send():
             self._sender = self._context.copy().run(self._hold.loop.create_task, self._send_all())
+
+    def _offer(self) -> None:
+        if self._can_send() and not self._waits_as_passenger():
+            self._wake()
+
+    def _waits_as_passenger(self) -> bool:
+        if not self._has_only_text() or self.has_stopped:
+            return False
+        self._is_offered = self._is_offered or self._appends.offer(self)
+        return self._is_offered
+
+    def _can_send(self) -> bool:
+        return bool(self._queue) and not self._broken and (self._sender is None or self._sender.done())
+
+    def _has_only_text(self) -> bool:
+        """Whether the queue has only a small append that ends with text, was never sent, and has no waiter."""
+        if len(self._queue) != 1:
+            return False
+        append = self._queue[0]
+        return bool(append.last_said) and not append.sealed and not append.stored and append.size <= LARGE_BYTES
 
     async def _send_all(self) -> None:
         # An append leaves the queue only after its answer. asyncio.run cancels all tasks at its end, also this one.
@@ -253,7 +302,7 @@ class Writer:
                 if append.first:
                     append.events[:0], append.first = map(to_bytes, await append.first()), None
                     _check_size(append.events)
-                await self._send([event for one in sent for event in one.events])
+                await self._send([event for one in sent for event in one.events], was_shared=bool(append.boarded))
             except RunlogError as error:
                 if not sent[-1].may_be_rejected or error.code not in REJECTIONS:
                     self._hold.stop(error)
@@ -270,20 +319,24 @@ class Writer:
                     if not stored.done():
                         stored.set_result(None)
                 self._queue.popleft()
+            if self._waits_as_passenger():
+                return
 
-    async def _send(self, events: list[bytes]) -> None:
+    def _head(self) -> Json:
         epoch = self._hold.epoch  # each epoch has one writer, so all hosts can use the same producer
-        head = {"runEpoch": epoch, "producerId": "runlog-python", "producerEpoch": epoch, "producerSeq": self._sequence}
-        body = b"[" + b",".join(events) + b"]"
-        sent = time.monotonic()
+        return {"runEpoch": epoch, "producerId": "runlog-python", "producerEpoch": epoch, "producerSeq": self._sequence}
+
+    async def _send(self, events: list[bytes], *, was_shared: bool) -> None:
+        head, body, sent = self._head(), _array_of(events), time.monotonic()
         extra = partial(self._hold.extra_time, sent)
+        send = partial(self._appends.send, patience=self._patience, extra=extra, on_fence=self._advance)
+        self._confirm(await send(self._hold.run_id, head, body, was_shared=was_shared), sent)
 
-        def advance() -> None:
-            self._sequence += 1
+    def _advance(self) -> None:
+        self._sequence += 1
 
-        run_id = self._hold.run_id
-        answer = await self._appends.send(run_id, head, body, patience=self._patience, extra=extra, on_fence=advance)
-        advance()
+    def _confirm(self, answer: Json, sent: float) -> None:
+        self._advance()
         self._hold.confirm(sent)
         self._hold.stop_if_cancelled(answer)
 
@@ -298,6 +351,10 @@ class Writer:
 def delta_head(type: str, message_id: str) -> bytes:
     """Returns the JSON of a CONTENT event up to its text."""
     return to_bytes({"type": type, "messageId": message_id, "delta": ""}).removesuffix(_DELTA_END)
+
+
+def _array_of(events: list[bytes]) -> bytes:
+    return b"[" + b",".join(events) + b"]"
 
 
 def _can_join(shared: _Append, commit: _Append) -> bool:
