@@ -34,7 +34,7 @@ func (e *NotCompleted) Is(target error) bool {
 
 const (
 	// resultWait is how long a node may hold one request for the end of a run. A node that hangs delays it by this time.
-	resultWait = 20 * time.Second
+	resultWait = 5 * time.Second
 	// resultPause is the least time between two such requests. An older node answers at once.
 	resultPause = 250 * time.Millisecond
 )

@@ -5,7 +5,9 @@ import { isTransient } from "./nodes.js";
 
 /** A run that ends within this time costs no request. */
 const delayMs = 50;
-const waitMs = 20_000;
+const waitMs = 5000;
+/** How long a cancel is remembered for a run whose lease may still be on its way. */
+const knownMs = 20_000;
 /** For how long renewals and appends are the only source of cancels after a node has rejected the request. An old node does. */
 const afterRejectionMs = 60_000;
 
@@ -73,10 +75,10 @@ export class Cancels {
     for (const [runId, { until }] of this.#known) if (until < performance.now()) this.#known.delete(runId);
     try {
       const { runs } = await this.#nodes.json("/v1/cancels", {
-        method: "POST", json: { holder: this.#holder, known: [...this.#known.keys()], waitMs }, signal, patienceMs: Infinity, attemptMs: waitMs + 10_000, polls: true,
+        method: "POST", json: { holder: this.#holder, known: [...this.#known.keys()], waitMs }, signal, patienceMs: Infinity, heldMs: waitMs, polls: true,
         repeat: (failure) => isTransient(failure) && failure.code !== "upgrade_pending",
       });
-      for (const { runId, epoch } of runs) this.#known.set(runId, { epoch, until: performance.now() + waitMs });
+      for (const { runId, epoch } of runs) this.#known.set(runId, { epoch, until: performance.now() + knownMs });
       for (const hold of this.#holds.keys()) if (this.#known.get(hold.runId)?.epoch === hold.epoch) hold.stop(cancelled(hold.runId));
       return runs.length > 0 ? 0 : delayMs;
     } catch {

@@ -5,7 +5,7 @@ import { pause } from "./pause.js";
 /** @typedef {import("./client.js").Client} Client */
 
 /** How long one request waits for a change. Proxies often end a request after 30 s. */
-const waitMs = 20_000;
+const waitMs = 5000;
 
 /**
  * list yields the rows of all pages. It reads a page when the caller needs it.
@@ -32,7 +32,7 @@ export async function* list(log, kind, { summary, ...filter } = {}) {
  * @param {{ from?: number | "tail", signal?: AbortSignal }} [options]
  */
 export async function* changes({ _nodes: nodes, _tenant: tenant }, { from, signal } = {}) {
-  const read = (/** @type {string} */ query) => nodes.json(`/v1/changes?${query}`, { signal, patienceMs: Infinity, attemptMs: waitMs + 10_000 });
+  const read = (/** @type {string} */ query) => nodes.json(`/v1/changes?${query}`, { signal, patienceMs: Infinity, heldMs: waitMs, polls: true });
   if (from === "tail") from = (await read("from=tail&consistency=linearizable")).tail;
   for (;;) {
     const page = await read(`waitMs=${waitMs}${from === undefined ? "" : `&from=${encodeURIComponent(from)}`}`);

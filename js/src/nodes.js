@@ -22,6 +22,7 @@ import { warnOnce } from "./warnings.js";
  * @property {boolean} [isUnknown] the caller has made an attempt that has no outcome
  * @property {boolean} [once] make only one attempt, because the caller repeats the request in another form
  * @property {number} [attemptMs] how long one node may take to answer
+ * @property {number} [heldMs] how long the request asks the node to wait. It is added to the default of `attemptMs`
  * @property {boolean} [polls] the node may be silent for long. So the request moves on when another one gets no answer from that node
  * @property {(failure: RunlogError) => boolean} [repeat] which rejections of runlog mean: ask again. The default is `isTransient`
  */
@@ -38,6 +39,13 @@ const wrongAddressMs = 3000;
 const smallBytes = 4096;
 /** A firewall objects to the body of a request if it answers with pages for so long, while runlog answers other requests. */
 export const blockedMs = 60_000;
+/**
+ * A single address can be a proxy, which may give each request to a silent node. So the first attempts of a request that is usually
+ * quick, or of a poll, get only this time. It is more than nginx needs to notice such a node.
+ */
+const shortMs = 4000;
+const shortAttempts = 2;
+const quickRoutes = /^\/v1\/(access|append|runs|threads)\b/;
 
 /**
  * Nodes sends requests to the nodes of a cluster, one node after another, until one answers. A request may reach the
@@ -114,15 +122,16 @@ export class Nodes {
    * @param {(response: import("./node-http.js").Answer, attempt: Attempt) => T | Promise<T>} use
    * @returns {Promise<T>}
    */
-  async send(path, { body, patienceMs = 60_000, attemptMs = timeFor(body?.length ?? 0), repeat = isTransient, extraMs, lookUp, isUnknown = false, once, polls, signal, headers, method, upload, web }, use) {
+  async send(path, { body, patienceMs = 60_000, attemptMs, heldMs = 0, repeat = isTransient, extraMs, lookUp, isUnknown = false, once, polls, signal, headers, method, upload, web }, use) {
     const deadline = Date.now() + patienceMs;
     let renewed = false;
+    let short = attemptMs === undefined && (heldMs > 0 || (this.#urls.length === 1 && quickRoutes.test(path))) ? shortAttempts : 0;
     /** The last answers, if all of them are foreign and do not say that the fault passes. @type {{ count: number, since: number } | undefined} */
     let pages;
     for (let failures = 0; ; ) {
       signal?.throwIfAborted();
       const at = this.#at;
-      const attempt = new Attempt(signal, attemptMs, at, polls);
+      const attempt = new Attempt(signal, attemptMs ?? heldMs + timeFor(body?.length ?? 0, short > 0), at, polls);
       this.#attempts.add(attempt);
       const access = this.#authorize();
       let failure;
@@ -171,7 +180,8 @@ export class Nodes {
       this.#leave(at);
       failures++;
       const wait = this.#backoff(failures, waitMs);
-      if (Date.now() + wait > deadline + (extraMs?.() ?? 0)) throw failure;
+      const wasShort = attempt.late && short-- > 0;
+      if (!wasShort && Date.now() + wait > deadline + (extraMs?.() ?? 0)) throw failure;
       this.#onRetry?.(failure);
       if (once) throw failure;
       await pause(wait, signal);
@@ -365,7 +375,7 @@ class Attempt {
  * timeFor returns how long a request or an answer may take. 64 kB/s are enough for large ones.
  * @param {number} bytes
  */
-const timeFor = (bytes) => Math.round(15_000 + bytes / 64);
+const timeFor = (bytes, isShort = false) => Math.round((isShort ? shortMs : 15_000) + bytes / 64);
 
 /** @param {string} address */
 function baseOf(address) {

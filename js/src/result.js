@@ -3,7 +3,7 @@ import { runPath } from "./nodes.js";
 import { pause } from "./pause.js";
 
 /** How long one request waits. Proxies often end a request after 30 s. */
-const waitMs = 20_000;
+const waitMs = 5000;
 /** The least time between two requests. An older node answers at once. */
 const againMs = 200;
 
@@ -15,7 +15,7 @@ const againMs = 200;
  * @param {AbortSignal | undefined} signal
  */
 export async function resultOf({ _nodes: nodes, _tenant: tenant }, runId, agent, signal) {
-  const read = (query = "") => nodes.json(runPath(tenant.inCluster(runId), `?waitMs=${waitMs}${query}`), { signal, patienceMs: Infinity, attemptMs: waitMs + 10_000, polls: true });
+  const read = (query = "") => nodes.json(runPath(tenant.inCluster(runId), `?waitMs=${waitMs}${query}`), { signal, patienceMs: Infinity, heldMs: waitMs, polls: true });
   for (;;) {
     const began = performance.now();
     // A follower may not know a new run yet.

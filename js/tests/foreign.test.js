@@ -173,3 +173,25 @@ it("a request that a firewall blocks for a minute is rejected, but only if other
   await assert.rejects(append(), { code: "too_large" });
   assert.equal(now, 220_000, "a minute after its own first page");
 });
+
+it("requests soon leave a silent node behind one address, and a slow node still gets its time", async (t) => {
+  t.mock.timers.enable({ apis: ["setTimeout"] });
+  /** @param {(log: any) => Promise<unknown>} use */
+  const secondsOf = async (use) => {
+    /** @type {number[]} */
+    const waits = [];
+    /** @type {typeof fetch} */
+    const silent = async (_, init) => {
+      if (waits.length === 3) return Response.json({ runId: "r", tail: 1, ended: true, status: "completed", changes: [{ offset: 0, threadId: "t" }] });
+      let seconds = 0;
+      for (; !init?.signal?.aborted; seconds++) t.mock.timers.tick(1000);
+      waits.push(seconds);
+      throw init.signal.reason;
+    };
+    await use(runlog("http://127.0.0.1", { fetch: silent, onRetry: () => queueMicrotask(() => t.mock.timers.tick(2000)) }));
+    return waits;
+  };
+  assert.deepEqual(await secondsOf((log) => log.run("r")), [4, 4, 15]);
+  assert.deepEqual(await secondsOf((log) => log.result("r")), [9, 9, 20]);
+  assert.deepEqual(await secondsOf((log) => log.changes().next()), [9, 9, 20]);
+});

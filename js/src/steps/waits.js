@@ -13,7 +13,7 @@ import { Abandoned } from "./errors.js";
  */
 
 /** How long one request waits for a message or a child. Proxies often end a request after 30 s. */
-const waitMs = 20_000;
+const waitMs = 5000;
 /** Changes within this time share one request. A run that is released at once needs none. */
 const gatherMs = 10;
 /** A timer can drift from the clock, and cannot be set far ahead. So the clock is read again after this time. */
@@ -192,7 +192,7 @@ export class Waits {
   async #ask(watched, waitMs, signal) {
     const json = { message: watched.some(({ wait }) => wait.message), calls: watched.map(({ wait }) => wait.call).filter(Boolean), waitMs };
     /** @type {{ message?: boolean, calls?: import("./calls.js").Child[] }} */
-    const { message, calls } = await this.#hold.request("/wait", { json, signal, attemptMs: waitMs + 60_000, polls: true });
+    const { message, calls } = await this.#hold.request("/wait", { json, signal, heldMs: waitMs, polls: true });
     const children = new Map(calls?.map((child) => [child.key, child]));
     for (const open of this.#open) {
       const child = children.get(open.wait.call ?? "");

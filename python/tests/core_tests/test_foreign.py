@@ -15,7 +15,7 @@ from runlog._cluster import _nodes
 from runlog._cluster._access import Access
 from runlog._cluster._connections import Connections
 from runlog._cluster._following import follow_thread
-from runlog._cluster._http import ThroughProxy
+from runlog._cluster._http import Answer, Request, Silence, ThroughProxy
 from runlog._cluster._nodes import Nodes
 from stage import until
 
@@ -173,3 +173,26 @@ async def test_a_poll_moves_if_a_proxy_reports_a_silent_node(transport: Any, mon
         claiming = asyncio.ensure_future(claim(nodes))
         await until(lambda: len(answers) == 1)
         await asyncio.wait_for(asyncio.gather(append(nodes), claiming), 300)
+
+
+async def test_requests_soon_leave_a_silent_node_behind_one_address(monkeypatch: pytest.MonkeyPatch) -> None:
+    waits: list[int] = []
+
+    async def send(request: Request) -> Answer:
+        if len(waits) == 3:
+            return await pass_on(request)
+        waits.append(round(request.silence))
+        raise Silence("nothing has arrived")
+
+    async with mock(node) as url, nodes_at(url) as nodes:
+        pass_on = nodes._transport.send
+        monkeypatch.setattr(nodes._transport, "send", send)
+        with pytest.raises(runlog.RunlogError):
+            async with nodes.attempt("POST", "/v1/append", b""):
+                pass
+        await nodes.read("/v1/runs/r")
+        assert waits == [4, 4, 4]
+        waits.clear()
+        with pytest.raises(runlog.RunlogError):
+            await nodes.read("/v1/runs/r", patience=0)
+        assert waits == [4, 4, 15]  # a slow node still gets its time

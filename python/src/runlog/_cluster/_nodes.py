@@ -5,6 +5,7 @@ import itertools
 import logging
 import math
 import random
+import re
 import time
 from collections.abc import AsyncIterator, Callable, Collection, Mapping, Sequence
 from contextlib import asynccontextmanager, suppress
@@ -32,6 +33,10 @@ BLOCKED_TIME = 60.0
 _SILENT_TIME = 20.0  # in a stream of events, a node sends something every 15 s
 _ANSWER_TIME = 15.0  # during an election, a node keeps a write for up to 10 s
 _LATE_TIME = 2.0  # for so long after its wait, the first attempt of an endless poll waits for the answer
+# A single address can be a proxy, which may give each request to a silent node. So the first attempts of a request that
+# is usually quick get only this time. It is more than nginx needs to notice such a node.
+_SHORT_TIME, _SHORT_ATTEMPTS = 4.0, 2
+_QUICK_ROUTES = re.compile(r"/v1/(access|append|runs|stream|threads)\b")
 _WRONG_ADDRESS_TIME = 3.0  # a deploy of a proxy is shorter
 _SMALL_BYTES = 4096  # no proxy has a lower limit for bodies. Its 413 is then a fault like any other
 _BYTES_PER_SECOND = 64_000  # the slowest network that is good enough
@@ -131,8 +136,9 @@ class Nodes:
         encoded = _encoded({"Accept": "application/json", **(headers or {})})
         deadline, pages = time.monotonic() + patience, Pages()
         late = _LATE_TIME if wait and patience == math.inf else _ANSWER_TIME
+        short = self._short_attempts(path)
         for failures in itertools.count(1):
-            url, silence = self.current, _silence(len(content), wait + late)
+            url, silence = self.current, _silence(len(content), wait + (min(late, _SHORT_TIME) if short else late))
             try:
                 answer = await self._open(Request(method, url, path, encoded, content, silence, moves=wait > 0))
                 try:
@@ -162,11 +168,16 @@ class Nodes:
             self.leave(url)
             if is_silent:  # behind the address of a proxy, their repetitions can reach another node
                 await self._transport.abandon(url, only_moving=True)
-            if failures >= self.count:
+            if short and isinstance(failure.__cause__, Silence):
+                short -= 1
+            elif failures >= self.count:
                 if time.monotonic() >= deadline + extra() or failure.code == "archive_damaged":  # no wait repairs it
                     raise failure
                 await self._pause(failures - self.count, failure)
         raise AssertionError("the loop has no end")
+
+    def _short_attempts(self, path: str) -> int:
+        return _SHORT_ATTEMPTS if self.count == 1 and _QUICK_ROUTES.match(path) else 0
 
     def judge(self, answer: Answer, body: bytes, pages: Pages, size: int = 0) -> RunlogError:
         """Returns the error of an answer that is not the expected one. It raises it if a repetition is useless."""
@@ -221,7 +232,8 @@ class Nodes:
     async def attempt(self, method: str, path: str, body: bytes) -> AsyncIterator[Answer]:
         """Sends a request once, and yields the answer while it arrives. It raises RunlogError if the node fails."""
         url, headers = self.current, [(b"Accept", b"application/json")]
-        request = Request(method, url, path, headers, body, _silence(len(body), _ANSWER_TIME), moves=True)
+        silence = _silence(len(body), _SHORT_TIME if self._short_attempts(path) else _ANSWER_TIME)
+        request = Request(method, url, path, headers, body, silence, moves=True)
         try:
             answer = await self._open(request)
             try:
