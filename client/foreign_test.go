@@ -1,6 +1,7 @@
 package client_test
 
 import (
+	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -222,6 +223,24 @@ func TestAppendsAvoidASlowStream(t *testing.T) {
 		writeAll(t, l, func() bool { return time.Since(began) > 4*time.Second }, b.client(url))
 		if tried.Load() != 1 {
 			t.Errorf("%d attempts to open a stream", tried.Load())
+		}
+	})
+}
+
+func TestAProbeFindsASilentNodeBehindOneAddress(t *testing.T) {
+	inBubble(t, func(t *testing.T, b *bubble) {
+		var requests atomic.Int64
+		c := b.client(b.serve(func(w http.ResponseWriter, r *http.Request) {
+			if io.Copy(io.Discard, r.Body); requests.Add(1)%3 == 1 {
+				<-r.Context().Done()
+			}
+			node(w, r)
+		}))
+		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+		defer cancel()
+		go c.AvoidSilentNodes(ctx)
+		if _, err := c.Append(ctx, withProducer(batch(1))); err != nil {
+			t.Error(err)
 		}
 	})
 }

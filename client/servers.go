@@ -35,6 +35,7 @@ type servers struct {
 	reached atomic.Bool   // runlog has answered at least once
 	served  series        // of the successes
 	watches watches
+	movable watches // all attempts that may be repeated
 	own     ownWrites
 	// level is a level that a node has reported for the cluster, or 0.
 	level atomic.Uint64
@@ -199,6 +200,9 @@ func (s *servers) try(ctx context.Context, at uint32, r *call, patience time.Dur
 	defer watchdog.Stop()
 	if r.watches && r.held() > 0 {
 		defer s.watches.add(at, func() { cancel(errSilent) })()
+	}
+	if r.repeatable {
+		defer s.movable.add(at, func() { cancel(errSilent) })()
 	}
 	connections := 0
 	ctx = httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{

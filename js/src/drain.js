@@ -4,7 +4,7 @@ import { pause, settlesWithin } from "./pause.js";
 /** After the time of a drain, the last requests end when no run has been released for this time. The leases then expire. */
 const lastRequestsMs = 2000;
 const betweenProbesMs = 250;
-/** The time for the answer to a probe. It doubles with each failure, so that a slow cluster still gets the requests. */
+/** The time for the answer to a probe. It grows with each failure, so that a slow cluster still gets the requests. */
 const firstProbeMs = 500;
 
 /**
@@ -16,8 +16,8 @@ export async function avoidSilentNodes(nodes, signal) {
   let ms = firstProbeMs;
   for (await pause(betweenProbesMs, signal); !signal.aborted; await pause(betweenProbesMs, signal)) {
     const began = performance.now();
-    await nodes.probe(ms, signal);
-    if (performance.now() - began > 0.9 * ms) ms *= 2;
+    const isAllSilent = await nodes.probe(ms, signal);
+    if (performance.now() - began > 0.9 * ms) ms *= isAllSilent ? 2 : 1.25;
   }
 }
 

@@ -215,14 +215,17 @@ export class Nodes {
 
   /**
    * probe asks the current node a cheap question. If no answer comes in time, all requests at that node are repeated elsewhere.
+   * A single address gets three questions, so that a proxy gives one to each node. It reports whether none had an answer.
    * @param {number} ms
    * @param {AbortSignal} [signal]
    */
   async probe(ms, signal) {
     const at = this.#at;
-    await this.json("/v1/access", { signal, attemptMs: ms, patienceMs: 0, once: true }).catch((error) => {
-      if (!signal?.aborted && error.code === "unreachable" && error.status === undefined) this.#move(at, () => true);
-    });
+    const isSilent = () => this.json("/v1/access", { signal, attemptMs: ms, patienceMs: 0, once: true })
+      .then(() => false, (error) => !signal?.aborted && error.code === "unreachable" && error.status === undefined);
+    const silences = await Promise.all(Array.from({ length: this.#urls.length > 1 ? 1 : 3 }, isSilent));
+    if (silences.includes(true)) this.#move(at, () => true);
+    return !silences.includes(false);
   }
 
   /**

@@ -195,3 +195,12 @@ it("requests soon leave a silent node behind one address, and a slow node still 
   assert.deepEqual(await secondsOf((log) => log.result("r")), [9, 9, 20]);
   assert.deepEqual(await secondsOf((log) => log.changes().next()), [9, 9, 20]);
 });
+
+it("a probe finds a silent node behind one address", async (t) => {
+  let requests = 0;
+  const nodes = new Nodes(await mock(t, (request, response) => [1, 4].includes(++requests) || node(request, response)));
+  const reading = nodes.json("/v1/runs/r", { attemptMs: 60_000, patienceMs: Infinity, signal: AbortSignal.timeout(30_000) });
+  await until("the first attempt", () => requests > 0);
+  await nodes.probe(1000);
+  await reading;
+});

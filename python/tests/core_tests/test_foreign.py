@@ -196,3 +196,19 @@ async def test_requests_soon_leave_a_silent_node_behind_one_address(monkeypatch:
         with pytest.raises(runlog.RunlogError):
             await nodes.read("/v1/runs/r", patience=0)
         assert waits == [4, 4, 15]  # a slow node still gets its time
+
+
+async def test_a_probe_finds_a_silent_node_behind_one_address(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(_nodes, "_ANSWER_TIME", 3600.0)
+    monkeypatch.setattr(_nodes, "_SHORT_TIME", 3600.0)
+    heads: list[str] = []
+
+    def in_turn(head: str) -> str:
+        heads.append(head)
+        return "" if len(heads) in (1, 4) else node(head)
+
+    async with mock(in_turn) as url, nodes_at(url) as nodes:
+        appending = asyncio.ensure_future(append(nodes))
+        await until(lambda: heads)
+        await nodes.probe(1.0)
+        await asyncio.wait_for(appending, 30)

@@ -213,20 +213,30 @@ class Nodes:
         now = time.monotonic()
         return now - self._served_since if now - self._served_last < BLOCKED_TIME / 2 else 0.0
 
-    async def probe(self, seconds: float) -> None:
-        """Asks the current node a cheap question. Without an answer in time, all requests there move on."""
+    async def probe(self, seconds: float) -> bool:
+        """Asks the current node a cheap question. Without an answer in time, all requests there move on.
+
+        A single address gets three questions, so that a proxy gives one to each node. It returns whether none had an
+        answer.
+        """
         url = self.current
-        try:
-            answer = await self._open(Request("GET", url, "/v1/access", [], b"", seconds))
+
+        async def is_silent() -> bool:
             try:
-                await answer.read()
-            finally:
-                await answer.close()
-        except RunlogError:
-            return  # the client was closed
-        except NoAnswer:
+                answer = await self._open(Request("GET", url, "/v1/access", [], b"", seconds))
+                try:
+                    await answer.read()
+                finally:
+                    await answer.close()
+            except (RunlogError, NoAnswer) as error:  # after the first, the client was closed
+                return isinstance(error, NoAnswer)
+            return False
+
+        silences = await asyncio.gather(*(is_silent() for _ in range(1 if self.count > 1 else 3)))
+        if any(silences):
             self.leave(url)
             await self._transport.abandon(url)
+        return all(silences)
 
     @asynccontextmanager
     async def attempt(self, method: str, path: str, body: bytes) -> AsyncIterator[Answer]:

@@ -12,7 +12,7 @@ T = TypeVar("T")
 _LAST_REQUEST_TIME = 10.0
 _OVERDUE_TIME = 2.0  # after the time of a drain, the last requests end when no run has been released for so long
 _BETWEEN_PROBES = 0.25
-_FIRST_PROBE_TIME = 0.5  # it doubles with each failure, so that a slow cluster still gets the requests
+_FIRST_PROBE_TIME = 0.5  # it grows with each failure, so that a slow cluster still gets the requests
 
 
 async def avoid_silent_nodes(nodes: Nodes) -> None:
@@ -21,9 +21,9 @@ async def avoid_silent_nodes(nodes: Nodes) -> None:
     while True:
         await asyncio.sleep(_BETWEEN_PROBES)
         began = time.monotonic()
-        await nodes.probe(patience)
+        is_all_silent = await nodes.probe(patience)
         if time.monotonic() - began > 0.9 * patience:
-            patience *= 2
+            patience *= 2 if is_all_silent else 1.25
 
 
 class LastRequests:
