@@ -6,6 +6,8 @@ import { freePorts, kill, until } from "../../js/tests/stage.js";
 
 /** @typedef {import("../../js/tests/stage.js").Cluster} Cluster */
 
+process.setMaxListeners(30); // each proxy ends at the exit
+
 /** @param {string} name */
 const howto = (name) => readFileSync(new URL(`../../docs/howto/${name}`, import.meta.url), "utf8");
 

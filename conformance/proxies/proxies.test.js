@@ -145,7 +145,7 @@ it("hosts and readers go on while a node is silent", async (t) => {
   const offices = [new Office("JavaScript", "direct", cluster.urls[silent % 3])];
   for (const [name, url] of Object.entries(urls)) {
     // nginx learns of a silent node from the requests of its clients, so two offices would help each other.
-    offices.push(new Office("JavaScript", name, url), new Office("Python", name, name === "nginx" ? await behind(t, name) : url));
+    for (const language of Object.keys(hosts)) offices.push(new Office(language, name, name === "nginx" ? await behind(t, name) : url));
   }
   const pid = cluster.pidOf(silent) ?? assert.fail("the node is down");
   t.after(() => Promise.all(offices.map((office) => office.close())));
