@@ -58,6 +58,15 @@ async function retried(failed, agent) {
   return /** @type {any} */ (result);
 }
 
+const imageOf = (/** @type {string} */ value) => [{ type: "image", source: { type: "data", value, mimeType: "image/png" } }];
+
+/** imagesIn returns the images and the notes of each prompt. @param {unknown[]} prompts */
+const imagesIn = (prompts) => prompts.map((prompt) => JSON.stringify(prompt).match(/GOOD|BAAD|left out/g)?.join());
+
+/** @param {(run: any) => Promise<unknown>} agent */
+const apologizing = (agent, apology = "Sorry") => (/** @type {any} */ run) =>
+  agent(run).catch(() => run.step("apology", (/** @type {any} */ step) => void (apology && step.text(apology))));
+
 describe("the AI SDK", { concurrency: 4 }, () => {
   const inputSchema = jsonSchema({ type: "object" });
   /** @type {any} */
@@ -146,6 +155,23 @@ describe("the AI SDK", { concurrency: 4 }, () => {
     assert.deepEqual(JSON.stringify(promptsOf(model)).match(/AAAA|left out/g), ["AAAA", "left out"]);
   });
 
+  const refusal = (/** @type {number} */ statusCode) => [{ type: "error", error: new APICallError({ message: "no", url: "", requestBodyValues: {}, statusCode, isRetryable: false }) }];
+  for (const apology of ["", "Sorry"]) {
+    it(`leaves out a rejected attachment if the agent catches the error and says "${apology}"`, async () => {
+      const model = inTurn(text("one"), refusal(401), refusal(400), text("two"), text("three")), turn = threadOf(apologizing(agentOf(model), apology));
+      for (const content of [imageOf("GOOD"), imageOf("BAAD"), "Again", "Then without it", "Thanks"]) assert.equal((await turn(content)).status, "completed");
+      assert.deepEqual(imagesIn(promptsOf(model)), ["GOOD", "GOOD,BAAD", "GOOD,BAAD", "GOOD,left out", "GOOD,left out"]);
+    });
+  }
+
+  it("keeps an attachment that a model has answered, before a rejection or in a retry", async () => {
+    const model = inTurn([call("look")], refusal(400), text("one"), refusal(404), text("two"), text("three")), agent = agentOf(model), turn = threadOf(agent);
+    for (const content of [imageOf("GOOD"), "Again"]) await turn(content);
+    await retried((await turn(imageOf("GOOD"))).runId, agent);
+    await turn("Thanks");
+    assert.equal(imagesIn(promptsOf(model)).at(-1), "GOOD,GOOD");
+  });
+
   it("keeps the ids of calls if the provider uses one again", async () => {
     const look = [call("look", {}, { toolCallId: "0" })], model = inTurn(look, look, text("one"), look, text("two"), text("three")), turn = threadOf(agentOf(model));
     for (const content of ["One", "Two", "Three"]) assert.equal((await turn(content)).status, "completed");
@@ -181,6 +207,19 @@ describe("TanStack AI", { concurrency: 4 }, () => {
     assert.equal(await retried(runId, agent), "whole");
     assert.deepEqual((await turn.history()).messages.map(({ content }) => content), ["One", "whole"]);
   });
+
+  /** How the adapters of TanStack report a rejection. */
+  const refusals = {
+    OpenAI: { message: "400 not an image", code: "invalid_image" }, Anthropic: { message: "not an image", code: "400" },
+    Gemini: { message: '{"error":{"code":400,"message":"not an image"}}' }, "the adapter": { message: "Unsupported content part type: video" },
+  };
+  for (const [name, refusal] of Object.entries(refusals)) {
+    it(`leaves out an attachment that ${name} has rejected`, async () => {
+      const agent = agentOf([...say("one"), end()], [{ type: "RUN_ERROR", ...refusal }], [...say("two"), end()]), turn = threadOf(name === "OpenAI" ? apologizing(agent) : agent);
+      for (const content of [imageOf("GOOD"), imageOf("BAAD"), "Then without it"]) await turn(content);
+      assert.deepEqual(imagesIn(agent.prompts), ["GOOD", "GOOD,BAAD", "GOOD,left out"]);
+    });
+  }
 
   it("gives ids to calls without one", async () => {
     const agent = agentOf([...calls("look", ""), ...calls("look", ""), end("tool_calls")], [...say("done"), end()], [...say("two"), end()]), turn = threadOf(agent);

@@ -1,4 +1,5 @@
 // The loop of TanStack's `chat` with steps. A new host runs the loop from its start, and finished steps return their results.
+import { withNotes } from "../attachments.js";
 import { asSent, withNewestAnswers } from "../history.js";
 import { forModel } from "../instructions.js";
 import { refuseMistakes } from "../option-names.js";
@@ -6,9 +7,9 @@ import { isApprovedBy, isRestricted, needsOf, restricted } from "../questions.js
 import { withResults } from "../steps/earlier.js";
 import { callEvents, resultEvent } from "../steps/events.js";
 import { LoopSteps } from "../steps/loop-steps.js";
-import { scopeOf } from "../steps/scope.js";
+import { scopeOf, stepsMember } from "../steps/scope.js";
 import { toChatMessages } from "./chunks.js";
-import { ModelCalls } from "./model-calls.js";
+import { ModelCalls, errorOf } from "./model-calls.js";
 import { ToolCalls } from "./tool-calls.js";
 
 /**
@@ -37,7 +38,8 @@ export async function invoke(run, chat, given) {
   const isOpen = (/** @type {string} */ id) => !isSettled(history, id) && !passed.some(({ interruptId }) => interruptId === id);
   const resume = answers?.filter((/** @type {any} */ { interruptId }) => isOpen(interruptId));
   const asked = history.interrupts.find(({ interruptId }) => interruptId === resume?.[0]?.interruptId);
-  const messages = options.messages ? forModel(options.messages, allowUntrustedInstructions) : toChatMessages(withAskedIds(history.messages, decided), { allowUntrustedInstructions });
+  const readable = withNotes(options.messages ?? history.messages, await /** @type {any} */ (run)[stepsMember].rejected(history.messages));
+  const messages = options.messages ? forModel(readable, allowUntrustedInstructions) : toChatMessages(withAskedIds(readable, decided), { allowUntrustedInstructions });
   loop.edit(editedCalls(history, resume, decided));
   const letGo = scope.keepRun();
   steps.endWith(options.abortController?.signal);
@@ -239,7 +241,7 @@ class Loop {
 
   /** end notes how the run ends, and returns the text of the model. */
   #end() {
-    if (this.#error) throw Object.assign(new Error(this.#error.message), { code: this.#error.code });
+    if (this.#error) throw errorOf(this.#error);
     const { outcome, metadata } = this.#finished ?? {};
     for (const interrupt of outcome?.interrupts ?? []) this.#scope.note({ interrupt: interrupt.metadata?.kind === "approval" ? restricted(interrupt, this.#needs) : interrupt });
     const { usage: _, ...tanstack } = metadata?.tanstack ?? {}; // it is only that of the last call

@@ -126,7 +126,7 @@ export class ModelCalls {
         }
         if (isEnd(chunk) && chunk.usage) attempt.usage = usageOf(adapter, chunk);
         if (chunk.type === "RUN_ERROR") {
-          failure = { error: new Error(chunk.message ?? chunk.error?.message), chunk };
+          failure = { error: errorOf(chunk), chunk };
           break;
         }
         keep(chunks, chunk);
@@ -147,6 +147,17 @@ export class ModelCalls {
     if (!failure.chunk) throw failure.error;
     yield failure.chunk; // `chat` can try again now, because the half answer is withdrawn
   }
+}
+
+/**
+ * errorOf returns the error of a RUN_ERROR. That chunk has no member for the HTTP status. TanStack's adapters have it in the
+ * code, at the start of the message, or in the provider's JSON inside the message.
+ * @param {any} chunk
+ */
+export function errorOf(chunk) {
+  const { message = chunk.error?.message, code = chunk.error?.code } = chunk;
+  const [, status] = /^([45]\d\d)$/.exec(code) ?? /^([45]\d\d) /.exec(message) ?? /"code": ?([45]\d\d)\b/.exec(message) ?? [];
+  return Object.assign(new Error(message), { code }, status && { status: Number(status) });
 }
 
 /**

@@ -1,8 +1,9 @@
 """A provider can reject an attachment. The conversation keeps it, and the runs after it must not fail, too."""
 
-import itertools
-from collections.abc import Collection
-from typing import Any
+import re
+import weakref
+from collections.abc import Awaitable, Callable, Collection
+from typing import Any, NamedTuple, TypeVar
 
 from ._cluster._nodes import Nodes, run_path
 from ._cluster._reading import members_of
@@ -12,7 +13,14 @@ from ._events import Json
 from ._steps._execution import Execution
 
 _REJECTIONS = (400, 404, 413, 415, 422)  # after another failure or a cancel, the model must still get the attachment
-_LAST_EVENTS = 8  # so many events of a failed run include the failures of its model call and of its agent
+# What a library says about an attachment that it cannot send. It then makes no request, so there is no status.
+_UNSUPPORTED = re.compile("unsupported|not support|only .{1,80} supported", re.IGNORECASE)
+_MODEL_STEP = re.compile("(^|/)model[#:][^/]*$")
+_MAX_IDLE_RUNS = 10  # that tell nothing about an attachment. Their agent may use no model steps at all
+_MAX_MEMORIES = 10_000
+
+_T = TypeVar("_T")
+_memories = weakref.WeakKeyDictionary[Nodes, dict[object, Any]]()  # about earlier runs. Each later turn needs it again
 
 
 def attachments_of(message: Json) -> list[Json]:
@@ -23,26 +31,65 @@ def attachments_of(message: Json) -> list[Json]:
 
 async def read_rejected(execution: Execution, messages: list[Json]) -> set[str]:
     """Returns the ids of earlier messages with attachments that a provider has rejected, and no model has answered."""
-    # For each message of the user that another one follows: those that were new to the model if a prompt ended there.
-    unanswered: dict[str, list[str]] = {}
-    new: list[str] = []
-    for message, following in itertools.pairwise(one for one in messages if one["role"] in ("user", "assistant")):
-        if message["role"] != "user" or following["role"] != "user":
-            new = []
-        elif new := [*new, message["id"]] if attachments_of(message) else new:
-            unanswered[message["id"]] = new
-    if not unanswered:
+    newest = max((at for at, one in enumerate(messages) if one["role"] == "user"), default=0)
+    if not (places := [at for at in range(newest) if attachments_of(messages[at])]):
         return set()
+    nodes, own = execution.nodes, execution.hold.run_id
+    branch = await _read(nodes, own, "/transcript", scope="branch", at=0, messages=0)
+    runs = _EarlierRuns(nodes, [run_id for run_id in branch.get("runIds", ()) if run_id != own], messages)
+    return {messages[at]["id"] for at in places if await runs.have_rejected(at, newest)}
 
-    nodes, rejected = execution.nodes, set[str]()
-    for run in await _read(nodes, "/v1/runs", "runs", threadId=execution.hold.thread_id, status="failed"):
-        run_id, start = run["runId"], max(run["tail"] - _LAST_EVENTS, 0)
-        records = map(members_of, await _read(nodes, run_path(run_id, "/records"), "records", from_=start))
-        if any(_is_rejection(record.get(name)) for record in records for name in ("cause", "failure")):
-            path = run_path(run_id, "/transcript")
-            for question in await _read(nodes, path, "messages", scope="branch", at=1, messages=1):
-                rejected.update(unanswered.get(question["id"], ()))
-    return rejected
+
+class _Outcome(NamedTuple):
+    last: str | None  # how the last model call has ended
+    has_answer: bool
+    has_rejection: bool
+
+
+class _EarlierRuns:
+    """Reads how the model calls of a branch have ended. A turn is the place of a user's message in the conversation.
+
+    The status of a run and its messages do not tell, because an agent can catch the error and answer by itself.
+    """
+
+    def __init__(self, nodes: Nodes, run_ids: list[str], messages: list[Json]) -> None:
+        self._nodes, self._run_ids, self._messages = nodes, run_ids, messages
+        self._turns: dict[str, int] = {}  # of each message
+        self._spoken: dict[str, int] = {}  # the last turn in which a run has said something
+        turn, known = -1, {*run_ids}
+        for at, message in enumerate(messages):
+            self._turns[message["id"]] = turn = at if message["role"] == "user" else turn
+            if message["role"] == "assistant" and (writer := _writer_of(message["id"], known)):
+                self._spoken[writer] = turn
+
+    async def have_rejected(self, at: int, newest: int) -> bool:
+        """Follows the runs that had a turn in their history. The first clear outcome counts, so prompts stay equal."""
+        spoken, doubts, idle = self._spoken, 0, 0
+        first = max((n for n, run_id in enumerate(self._run_ids, 1) if spoken.get(run_id, at) < at), default=0)
+        replied = next((self._turns[one["id"]] for one in self._messages[at:] if one["role"] == "assistant"), newest)
+        for run_id in self._run_ids[first:]:
+            turn = spoken[run_id] if run_id in spoken else self._turns.get(await self._once(_question_of, run_id), -1)
+            if turn >= newest:
+                break
+            if turn < at or (run_id not in spoken and turn in spoken.values()):  # a retry has answered in its place
+                continue
+            last, has_answer, has_rejection = await self._once(_outcome_of, run_id)
+            if has_rejection and turn < replied:
+                return True
+            if last == "rejected":  # after an answer, the result of a tool is the more likely reason
+                if not has_answer or (doubts := doubts + 1) > 1:
+                    return True
+            elif (has_answer and turn >= replied) or (last != "failed" and (idle := idle + 1) >= _MAX_IDLE_RUNS):
+                break
+        return False
+
+    async def _once(self, read: Callable[[Nodes, str], Awaitable[_T]], run_id: str) -> _T:
+        memory = _memories.setdefault(self._nodes, {})
+        value: _T = memory.get((read, run_id)) or await read(self._nodes, run_id)
+        memory[read, run_id] = value
+        if len(memory) > _MAX_MEMORIES:
+            del memory[next(iter(memory))]
+        return value
 
 
 def without_attachments(messages: list[Json], ids: Collection[str]) -> list[Json]:
@@ -59,15 +106,47 @@ def _is_attachment(part: object) -> bool:
     return isinstance(part, dict) and part.get("type") != "text"
 
 
-def _is_rejection(cause: object) -> bool:
-    return isinstance(cause, dict) and cause.get("status") in _REJECTIONS
+def _writer_of(id: str, run_ids: Collection[str]) -> str | None:
+    """Returns the run whose step has said a message. The id of such a message contains `RUN-EPOCH-NUMBER`."""
+    ends = [one.start() for one in re.finditer(r"(?=-\d+-\d+)", id)]
+    parts = (id[start.end() : end] for start in re.finditer("^|-", id) for end in reversed(ends))
+    return next((part for part in parts if part in run_ids), None)
 
 
-async def _read(nodes: Nodes, path: str, member: str, **query: Any) -> list[Json]:
-    """Returns a list in an answer. It is empty if this host may not read it, or if the run is gone."""
+async def _question_of(nodes: Nodes, run_id: str) -> str:
+    transcript = await _read(nodes, run_id, "/transcript", scope="branch", at=1, messages=1)
+    return next((one["id"] for one in transcript.get("messages", ())), "")
+
+
+async def _outcome_of(nodes: Nodes, run_id: str) -> _Outcome:
+    records: list[Json] = []
+    page: Json = {"next": 0, "tail": 1}
+    while page and page["next"] < page["tail"]:
+        page = await _read(nodes, run_id, "/records", from_=page["next"])
+        records += [members_of(one) | {"value": None} for one in page.get("records", ())]
+    calls = [_end_of(record) for record in records if _MODEL_STEP.search(str(record.get("step")))]
+    causes = (record.get("failure") or (None if calls else record.get("cause")) for record in records)
+    has_rejection = "rejected" in calls or any(_status_of(cause) in _REJECTIONS for cause in causes)
+    return _Outcome(calls[-1] if calls else None, "answered" in calls, has_rejection)
+
+
+def _end_of(call: Json) -> str:
+    if "error" not in call:
+        return "failed" if call.get("interrupted") else "answered"
+    status = _status_of(call.get("cause"))
+    is_rejected = status in _REJECTIONS if status else _UNSUPPORTED.search(str(call["error"]))
+    return "rejected" if is_rejected else "failed"
+
+
+def _status_of(cause: object) -> object:
+    return cause.get("status") if isinstance(cause, dict) else None
+
+
+async def _read(nodes: Nodes, run_id: str, path: str, **query: Any) -> Json:
+    """Returns an empty answer if this host may not read it, or if the run is gone."""
     try:
-        return [*(await nodes.read(path, **query))[member]]
+        return await nodes.read(run_path(run_id, path), **query)
     except RunlogError as error:
         if error.code in ("forbidden", "run_not_found", "run_deleted"):
-            return []
+            return {}
         raise

@@ -2,16 +2,18 @@
 
 import itertools
 import json
+import operator
 from collections.abc import Iterator
-from typing import Any
+from typing import Annotated, Any, TypedDict
 
 import httpx
 import pytest
 from graphs import runs
 from langchain.agents import create_agent
+from langchain_core.messages import AIMessage, convert_to_openai_messages
 from langchain_core.tools import tool
 from langchain_openai import ChatOpenAI
-from langgraph.graph import START, MessagesState, StateGraph
+from langgraph.graph import START, MessagesState, StateGraph, add_messages
 from langgraph.prebuilt import ToolNode, tools_condition
 from langgraph.types import interrupt
 
@@ -129,3 +131,38 @@ async def test_a_rejected_attachment_fails_only_its_own_run(stage: Stage) -> Non
         await stage.turn(agent, text)
     assert "left out" in str(provider.prompts[-1][0])
     assert await stage.contents("user") == [[image], "Then without it", "Thanks"]
+
+
+REDUCERS = {"ids": add_messages, "add": operator.add, "no ids": lambda old, new: old + convert_to_openai_messages(new)}
+BROKEN = {"type": "image", "source": {"type": "data", "mimeType": "image/png", "value": "BROKEN"}}
+UNSUPPORTED = {"type": "document", "source": {"type": "url", "value": "http://127.0.0.1/BROKEN.pdf"}}
+
+
+@pytest.mark.parametrize(
+    ("reducer", "catches", "part"),
+    [("add", False, BROKEN), ("no ids", False, BROKEN), ("ids", True, BROKEN), ("add", True, UNSUPPORTED)],
+)
+async def test_a_rejected_attachment_leaves_any_state(stage: Stage, reducer: str, catches: bool, part: Any) -> None:
+    provider = Provider()
+
+    async def ask(state: Any) -> Any:
+        try:
+            return {"messages": [await provider.model().ainvoke(state["messages"])]}
+        except Exception:
+            if not catches:
+                raise
+            return {"messages": [AIMessage("Sorry")]}
+
+    class State(TypedDict):
+        messages: Annotated[list[Any], REDUCERS[reducer]]
+
+    agent = runs(StateGraph(State).add_node("ask", ask).add_edge(START, "ask").compile())
+    good = {"type": "image", "source": {"type": "data", "mimeType": "image/png", "value": "GOOD"}}
+    await stage.turn(agent, question([good]))
+    await stage.turn(agent, question([part]), "completed" if catches else "failed")
+    for text in ("Then without it", "Thanks"):
+        await stage.turn(agent, text)
+    *_, before, last = provider.prompts
+    assert [str(before).count(word) for word in ("GOOD", "left out", "BROKEN")] == [1, 1, 0]
+    assert last[: len(before)] == before
+    assert await stage.contents("user") == [[good], [part], "Then without it", "Thanks"]

@@ -118,6 +118,24 @@ async def test_a_rejected_attachment_fails_only_its_own_run(stage: Stage) -> Non
     assert "left out" in str(inputs(world)[-1])
 
 
+@pytest.mark.parametrize("apology", ["", "Sorry"])
+async def test_an_agent_may_catch_the_rejection_of_an_attachment(stage: Stage, apology: str) -> None:
+    world = World()
+    desk, world.provider.rejects = world.agent("desk"), "BROKEN"
+
+    async def agent(run: Any) -> None:
+        try:
+            await invoke(run, desk)
+        except openai.BadRequestError:
+            await run.step("apology", lambda step: step.text(apology) if apology else None)
+
+    for value in ("GOOD", "BROKEN"):
+        source = {"type": "data", "mimeType": "image/png", "value": value}
+        await stage.turn(agent, question([{"type": "image", "source": source}]))
+    await stage.turn(agent, "Then without it")
+    assert [str(inputs(world)[-1]).count(word) for word in ("GOOD", "left out", "BROKEN")] == [1, 1, 0]
+
+
 async def test_a_provider_may_use_the_id_of_a_call_again(stage: Stage) -> None:
     if hasattr(RunContextWrapper(None), "_tool_invocations"):
         pytest.skip("this version of the SDK refuses such ids")

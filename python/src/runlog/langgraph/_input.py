@@ -34,20 +34,6 @@ def parts_of(content: Any, before: Any) -> str | list[Json]:
     return parts
 
 
-def replacements(state: Sequence[Any], rejected: Collection[str]) -> list[HumanMessage]:
-    """Returns the messages of a state whose attachments a provider has rejected, with notes in the place of these."""
-    return [
-        message.model_copy(update={"content": [{**LEFT_OUT} if _is_attachment(one) else one for one in content]})
-        for message in state
-        if isinstance(message, HumanMessage) and message.id in rejected
-        if any(map(_is_attachment, content := message.content))
-    ]
-
-
-def _is_attachment(block: object) -> bool:
-    return isinstance(block, dict) and block.get("type") != "text"
-
-
 def unseen(conversation: Sequence[Json], given: Collection[str], run_ids: Collection[str]) -> list[Json]:
     """Returns the messages that the graph has not got: new ones of the user, and answers that it has not written.
 

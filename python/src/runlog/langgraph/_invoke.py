@@ -16,7 +16,7 @@ from langgraph.pregel import Pregel
 from langgraph.types import Command, Interrupt
 from pydantic import BaseModel
 
-from .._attachments import read_rejected, without_attachments
+from .._attachments import read_rejected
 from .._cluster._reading import find_run
 from .._conversation import NOT_ANSWERED, without_untrusted
 from .._events import CANCELLED, INTERRUPTED, TIMED_OUT, Json, needs_metadata, result_event, with_metadata
@@ -29,9 +29,10 @@ from ._contexts import Contexts
 from ._display import ASIDE, Display
 from ._draining import Draining
 from ._earlier_calls import EarlierCalls
-from ._input import from_conversation, is_answer, owed_results, replacements, unseen, without_known, writer_of
+from ._input import from_conversation, is_answer, owed_results, unseen, without_known, writer_of
 from ._late import LateMessages
 from ._private import INTERRUPT, streaming_handler
+from ._rejected import Rejected
 from ._reopening import Reopening
 from ._saver import Saver
 from ._shown import question_text, result_for_caller
@@ -162,6 +163,8 @@ class _Invocation:
         self._config = merge_configs(config, {"configurable": {"thread_id": run._execution.hold.thread_id}})
 
     async def run(self, input: Any, context: Any) -> dict[str, Any]:
+        conversation = self._run.messages
+        self._saver.rejected = Rejected(conversation, await read_rejected(self._store.execution, conversation))
         try:
             return await self._run_graph(input, context)
         finally:
@@ -240,17 +243,15 @@ class _Invocation:
             old = (await self._values(newest)).get("messages", ()) if newest else ()
             owed = owed_results(old, conversation)
             lacking = {message["id"] for message in (*new, *([] if owed else await self._stopped(old)))}
-            rejected = await read_rejected(self._store.execution, conversation)
             goes_by_ids = getattr(self._graph.channels.get("messages"), "operator", None) is add_messages
             if input is None:
-                accepted = without_attachments([one for one in conversation if one["id"] in lacking], rejected)
-                input, messages = {}, from_conversation(accepted, conversation)
+                untold = [one for one in conversation if one["id"] in lacking]
+                input, messages = {}, from_conversation(untold, conversation)
             elif goes_by_ids:
                 messages = without_known(input["messages"], conversation, old)
             else:
                 messages = input["messages"]
-            replaced = replacements(old, rejected) if goes_by_ids else []
-            input = {**input, "messages": [*replaced, *await self._shown(owed), *messages]}
+            input = {**input, "messages": [*await self._shown(owed), *self._saver.rejected.without(messages)]}
             await self._close_subgraphs({result.tool_call_id for result in owed})
         if self._store.state.effects:
             self._store.with_next.append(["effects", {}])

@@ -25,6 +25,7 @@ from ._effects import insert_untold, told_by
 from ._format import Operation, Stored, Value
 from ._late import LateMessages
 from ._private import ERROR, INTERRUPT, RESUME, context_of, continue_at_checkpoints
+from ._rejected import Rejected
 from ._store import Store
 from ._threads import wait_for
 from ._untracked import Limits, without_shell
@@ -42,6 +43,7 @@ class Saver(BaseCheckpointSaver[int]):
         self.late: LateMessages | None = None
         self.invocation: list[Any] = []
         """The operation `invoke`, without the ids of messages."""
+        self.rejected = Rejected()
         self.has_cache = False
         self.opened: set[str] = set()
         """The namespaces of the graphs that have begun or continued with this checkpointer."""
@@ -56,7 +58,7 @@ class Saver(BaseCheckpointSaver[int]):
 
     def load(self, stored: Stored) -> Any:
         """Returns a new copy of a stored value."""
-        return self.serde.loads_typed(self.store.format.join(stored))
+        return self.rejected.leave_out(self.serde.loads_typed(self.store.format.join(stored)))
 
     def first_step(self, namespace: str) -> int | None:
         """Returns the step at which an earlier host of this run has begun or resumed a graph of `invoke`."""

@@ -11,6 +11,7 @@ from langchain_core.messages import AIMessage, BaseMessage
 from langchain_core.outputs import LLMResult
 
 from .._events import Json, step_record
+from .._records._causes import cause_of
 from .._records._failures import attempt_members
 from ._chain import NAME
 from ._store import Store
@@ -54,7 +55,7 @@ class Usage(BaseCallbackHandler):
 
     def on_llm_error(self, error: BaseException, *, run_id: uuid.UUID, **details: Any) -> None:
         if isinstance(error, Exception) or not self._execution.hold.stopped.done():  # otherwise it is cut off
-            self._end(run_id, details.get("response"), attempt_members(error))
+            self._end(run_id, details.get("response"), attempt_members(error) | {"cause": _cause_of(error)})
 
     def on_llm_end(self, response: LLMResult, *, run_id: uuid.UUID, **_: Any) -> None:
         self._end(run_id, response, {"value": None})
@@ -77,6 +78,12 @@ class Usage(BaseCallbackHandler):
             record["usage"] = [tokens]
             self._execution.journal.usage.append(tokens)
         self._store.model_calls.append(record)
+
+
+def _cause_of(error: BaseException) -> Json:
+    """Later runs find a rejected attachment by the status. Some models wrap the error of the provider's client."""
+    status = cause_of(error.__cause__).get("status") if error.__cause__ else None
+    return ({"status": status} if status else {}) | cause_of(error)
 
 
 def _is_instruction(message: BaseMessage) -> bool:
