@@ -15,6 +15,9 @@ func answerOf(label string, value []byte) *event.ModelAnswer {
 	if label != "model" && !strings.HasPrefix(label, "model:") && !strings.HasSuffix(label, ":model") {
 		return nil
 	}
+	if inner := member(value, "runlog.shared"); inner != nil { // its long texts are in the step's events
+		value = inner
+	}
 	var a answer
 	switch textAt(value, "format") {
 	case "chat":

@@ -4,10 +4,16 @@
 /** The only member of a reference. It has the path of the text in the list of the step's events. */
 const reference = "runlog.textAt";
 
-const longText = 16_000;
+/** The only member of a value with references. Earlier versions of this package fail on it. They would take a reference for the text. */
+const wrapper = "runlog.shared";
 
-/** What all events of an append except the largest may have together. The rest of the MiB is for the record's other members. */
-const room = 1_000_000;
+export const longText = 16_000;
+
+/** What all events of an append except the largest may have together. */
+const room = 1 << 20;
+
+/** More than a record has beside its value. */
+const recordBytes = 8000;
 
 /**
  * needsSharing reports whether the append of a step can be too large. Other values stay whole, because earlier versions of
@@ -17,22 +23,21 @@ const room = 1_000_000;
  */
 export function needsSharing(value, events) {
   if (!events.some(({ length }) => length > longText)) return false;
-  const sizes = [JSON.stringify(value), ...events].map((json) => new TextEncoder().encode(json).length).sort((a, b) => b - a);
+  const sizes = [JSON.stringify(value), ...events].map((json, i) => new TextEncoder().encode(json).length + (i === 0 ? recordBytes : 0)).sort((a, b) => b - a);
   return sizes.slice(1).reduce((sum, size) => sum + size) > room;
 }
 
 /**
  * withReferences returns a value without the long texts that some events have.
- * @template T
- * @param {T} value
+ * @param {unknown} value
  * @param {unknown[]} events
- * @returns {T}
+ * @returns {any}
  */
 export function withReferences(value, events) {
   /** @type {Map<unknown, Array<string | number>>} */
   const paths = new Map();
   mapped(events, (part, path) => void (typeof part === "string" && part.length > longText && paths.set(part, path)));
-  return mapped(value, (part) => paths.has(part) && { [reference]: paths.get(part) });
+  return { [wrapper]: mapped(value, (part) => paths.has(part) && { [reference]: paths.get(part) }) };
 }
 
 /**
@@ -40,7 +45,7 @@ export function withReferences(value, events) {
  * @param {any} value
  * @param {any[]} events
  */
-export const withTexts = (value, events) => mapped(value, (part) => {
+export const withTexts = (value, events) => mapped(value?.[wrapper] ?? value, (part) => {
   const text = Array.isArray(part?.[reference]) && part[reference].reduce((/** @type {any} */ holder, /** @type {string} */ key) => holder?.[key], events);
   return typeof text === "string" && text;
 });

@@ -173,6 +173,14 @@ async def test_a_signature_that_fits_into_an_append_only_once(stage: Stage, text
     assert len(inputs(world)[1][1]["encrypted_content"]) == 37 * 30_000
 
 
+@pytest.mark.parametrize(("signature", "fits"), [(28_000, True), (28_400, False)])
+async def test_earlier_versions_get_a_whole_answer_or_none(stage: Stage, signature: int, fits: bool) -> None:
+    desk = World().agent("desk", {"Go": Say("Done", signature=signature)})
+    run_id = (await stage.turn(lambda run: invoke(run, desk), "Go")).run_id
+    (value,) = (one["value"] for one in stage.cluster.step_records(run_id) if one.get("step") == "model#1")
+    assert ("output" in value, "runlog.textAt" in str(value)) == (fits, not fits)
+
+
 async def test_instructions_are_stored_once_for_each_agent(stage: Stage) -> None:
     world = World()
     inner = world.agent("inner").clone(instructions="Look it up.").as_tool("look", None)

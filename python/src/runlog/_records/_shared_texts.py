@@ -8,22 +8,23 @@ import operator
 from collections.abc import Iterator
 from typing import Any
 
-from .._events import Json, to_bytes
+from .._events import Json, step_record, to_bytes
 
 _REFERENCE = "runlog.textAt"  # the only member of a reference. It has the path of the text in the list of events
+_WRAPPER = "runlog.shared"  # around such a value. Earlier versions fail on it. They would take a reference for the text
 _LONG_TEXT = 16_000
-_ROOM = 1_000_000  # for all events of an append except the largest. The rest of the MiB is for the record's members
+_ROOM = 1 << 20  # for all events of an append except the largest
 
 
-def shared(value: Any, events: list[Json]) -> Json:
+def shared(record: Json, events: list[Json]) -> Json:
     """Returns the members of a record that let its value fit into one append with some events.
 
     There are none if it fits as it is, because earlier versions of this package cannot read references.
     """
     paths = dict(_long_texts(events, []))
-    if not paths or sum(sorted(len(to_bytes(one)) for one in (value, *events))[:-1]) <= _ROOM:
+    if not paths or sum(sorted(len(to_bytes(one)) for one in (step_record(record), *events))[:-1]) <= _ROOM:
         return {}
-    return {"value": _with_references(value, paths), "emitted": len(events)}
+    return {"value": {_WRAPPER: _with_references(record["value"], paths)}, "emitted": len(events)}
 
 
 def with_texts(value: Any, events: list[Any]) -> Any:
@@ -32,6 +33,8 @@ def with_texts(value: Any, events: list[Any]) -> Any:
         return [with_texts(item, events) for item in value]
     if not isinstance(value, dict):
         return value
+    if _WRAPPER in value:
+        return with_texts(value[_WRAPPER], events)
     if _REFERENCE in value:
         return functools.reduce(operator.getitem, value[_REFERENCE], events)
     return {name: with_texts(member, events) for name, member in value.items()}

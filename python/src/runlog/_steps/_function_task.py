@@ -162,7 +162,7 @@ class _FunctionTask(Task):
             record = attempt.record(result="text" if isinstance(value, str) else "json")
             events.append(result_event(call_id, text, attempt.result_metadata))
         record |= {"shape": shape} if shape else {}
-        stored = record | shared(record["value"], events) if attempt.is_model_call else record
+        stored = record | shared(record, events) if attempt.is_model_call else record
         return await self._storing(attempt, record | {"content": text}, self.execution.commit(events, stored))
 
     async def _store_failure(self, attempt: Attempt, members: Json) -> Json:
