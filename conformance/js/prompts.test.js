@@ -140,6 +140,15 @@ describe("the AI SDK", { concurrency: 4 }, () => {
     });
   }
 
+  it("gives earlier versions a whole value if it fits, and otherwise none that they could misread", async () => {
+    for (const [length, members] of /** @type {const} */ ([[1_040_000, ["parts", "calls"]], [1_050_000, ["runlog.shared"]]])) {
+      const { runId } = await threadOf(agentOf(inTurn([call("look", {}, { providerMetadata: { test: { signature: large.slice(0, length) } } })], text("done"))))("One");
+      const read = async (/** @type {string} */ what) => (await (await fetch(`${cluster.urls[0]}/v1/runs/${runId}/${what}?consistency=linearizable`)).json())[what];
+      assert.deepEqual(Object.keys((await read("records")).find((/** @type {any} */ { event }) => event.event.step === "model#1").event.event.value), members);
+      assert.equal((await read("steps"))[0].answer.calls[0].name, "look");
+    }
+  });
+
   it("fails only the run that has an unreadable attachment", async () => {
     const model = inTurn(text("done")), turn = threadOf(agentOf(model));
     assert.equal((await turn([{ type: "image", source: { type: "url", value: "no url", mimeType: "image/png" } }])).status, "failed");
@@ -189,16 +198,17 @@ describe("TanStack AI", { concurrency: 4 }, () => {
   /** @param {any[][]} answers */
   function agentOf(...answers) {
     /** @type {any[]} */
-    const prompts = [];
+    const prompts = [], whole = /** @type {any[][]} */ ([]);
     const adapter = {
       kind: "text", name: "scripted", model: "script", "~types": {},
       /** @param {any} request */
       async *chatStream({ messages, runId, threadId }) {
+        whole.push(messages);
         prompts.push({ messages: messages.map((/** @type {any} */ { role, content, toolCallId, toolCalls, thinking }) => ({ role, content: content || null, toolCallId, calls: toolCalls?.map((/** @type {any} */ { id }) => id), thinking })) });
         for (const chunk of [{ type: "RUN_STARTED" }, ...(answers.shift() ?? [])]) yield chunk.type.startsWith("RUN_") ? { ...chunk, runId, threadId } : chunk;
       },
     };
-    return Object.assign((/** @type {any} */ run) => tanstack.invoke(run, chat, /** @type {any} */ ({ adapter, tools, debug: false })), { prompts });
+    return Object.assign((/** @type {any} */ run) => tanstack.invoke(run, chat, /** @type {any} */ ({ adapter, tools, debug: false })), { prompts, whole });
   }
 
   it("withdraws an answer without an end", async () => {
@@ -243,12 +253,32 @@ describe("TanStack AI", { concurrency: 4 }, () => {
     assertEachBeginsWithTheLast(agent.prompts);
   });
 
+  const think = (/** @type {string} */ messageId, encryptedValue = messageId) => [
+    { type: "REASONING_MESSAGE_START", messageId, role: "reasoning" }, { type: "REASONING_MESSAGE_CONTENT", messageId, delta: "hm" }, { type: "REASONING_MESSAGE_END", messageId },
+    { type: "REASONING_ENCRYPTED_VALUE", subtype: "message", entityId: messageId, encryptedValue },
+  ];
+  const withMetadata = (/** @type {object[]} */ [start, ...rest], /** @type {object} */ metadata) => [{ ...start, metadata }, ...rest];
+  const layouts = {
+    "a text and a call": [...say("a"), ...calls("look", "0")],
+    "reasoning between texts and calls": [...think("r"), ...say("a"), ...think("s"), ...calls("look", "0"), ...say("b"), ...calls("look", "1")],
+    "reasoning after a call of the provider": [...think("r"), ...withMetadata(calls("search", "search"), { providerExecuted: true }), ...think("s"), ...calls("look", "1")],
+    "a large signature that comes twice": [...think("r", large), ...calls("look", "0"), think("r", large)[3]],
+    "a call with a large signature": withMetadata(calls("look", "0"), { thoughtSignature: large }),
+  };
+  for (const [name, chunks] of Object.entries(layouts)) {
+    it(`keeps the order and the phases of ${name}`, async () => {
+      const answer = [...chunks, { ...end("tool_calls"), metadata: { tanstack: { responseItems: [{ id: "msg", phase: "commentary" }] } } }], last = [...say("done"), end()];
+      const again = answer.map((/** @type {any} */ chunk) => (chunk.toolCallId === "search" ? { ...chunk, toolCallId: "other" } : chunk));
+      const agent = agentOf(answer, last, again, last, last), turn = threadOf(agent);
+      for (const content of ["One", "Two", "Three"]) assert.equal((await turn(content)).status, "completed");
+      assertEachBeginsWithTheLast(agent.prompts);
+      const details = (/** @type {any} */ message) => [message.metadata?.tanstack?.responseItems, message.toolCalls?.[0].metadata?.thoughtSignature?.length, message.blockOrder?.length > 2 && message.blockOrder];
+      assertEachBeginsWithTheLast(agent.whole.map((messages) => ({ messages: messages.map(details) })));
+    });
+  }
+
   it("stores reasoning with a large signature", async () => {
-    const thought = [
-      { type: "REASONING_MESSAGE_START", messageId: "r", role: "reasoning" }, { type: "REASONING_MESSAGE_CONTENT", messageId: "r", delta: "hm" }, { type: "REASONING_MESSAGE_END", messageId: "r" },
-      { type: "REASONING_ENCRYPTED_VALUE", subtype: "message", entityId: "r", encryptedValue: large },
-    ];
-    const model = agentOf([...thought, ...calls("look"), end("tool_calls")], say("half"), [...say("done"), end()]);
+    const model = agentOf([...think("r", large), ...calls("look"), end("tool_calls")], say("half"), [...say("done"), end()]);
     await retried((await threadOf(model)("One")).runId, model);
     assert.deepEqual(model.prompts.map((prompt) => JSON.stringify(prompt).includes(large)), [false, true, true]);
   });

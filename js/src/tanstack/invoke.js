@@ -9,6 +9,7 @@ import { callEvents, resultEvent } from "../steps/events.js";
 import { LoopSteps } from "../steps/loop-steps.js";
 import { scopeOf, stepsMember } from "../steps/scope.js";
 import { toChatMessages } from "./chunks.js";
+import { asAnswered } from "./layout.js";
 import { ModelCalls, errorOf } from "./model-calls.js";
 import { ToolCalls } from "./tool-calls.js";
 
@@ -45,7 +46,7 @@ export async function invoke(run, chat, given) {
   steps.endWith(options.abortController?.signal);
   try {
     return await steps.run(() => loop.follow(() => chat({
-      ...options, ...loop.options, messages, stream: true, abortController: steps.controller,
+      ...options, ...loop.options, messages: asAnswered(messages), stream: true, abortController: steps.controller,
       runId: run.runId, threadId: run.threadId, resume, parentRunId: parentRunId ?? asked?.runId,
     })));
   } finally {

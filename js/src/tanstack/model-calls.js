@@ -4,8 +4,9 @@ import { unlessAborted } from "../pause.js";
 import { iterate } from "../source.js";
 import { StepFailed } from "../steps/errors.js";
 import { callEvents } from "../steps/events.js";
-import { withTexts } from "../steps/shared-texts.js";
+import { longText, withTexts } from "../steps/shared-texts.js";
 import { countsOf } from "../usage.js";
+import { Layout } from "./layout.js";
 
 /**
  * @typedef {import("../steps/attempt.js").Attempt} Attempt
@@ -140,7 +141,7 @@ export class ModelCalls {
       failure = { error };
     } finally { // also if middleware has ended the answer early
       this.#answer = undefined;
-      if (!failure) answer.end();
+      if (!failure) answer.end(chunks.findLast(isEnd));
       await (failure ? fail(failure.error) : end(chunks));
     }
     if (!failure) return;
@@ -207,8 +208,11 @@ function keep(chunks, sent) {
 function withNumberedCalls(messages) {
   const { ofCall, ofResult } = numberedCalls();
   return messages.map((message) => {
-    if (message.toolCalls) return { ...message, toolCalls: message.toolCalls.map((/** @type {any} */ call) => ({ ...call, id: ofCall(call.id) })) };
-    return message.toolCallId ? { ...message, toolCallId: ofResult(message.toolCallId) } : message;
+    if (!message.toolCalls) return message.toolCallId ? { ...message, toolCallId: ofResult(message.toolCallId) } : message;
+    const toolCalls = message.toolCalls.map((/** @type {any} */ call) => ({ ...call, id: ofCall(call.id) }));
+    const ids = new Map(message.toolCalls.map((/** @type {any} */ { id }, /** @type {number} */ i) => [id, toolCalls[i].id]));
+    const blockOrder = message.blockOrder?.map((/** @type {any} */ block) => (ids.has(block?.id) ? { ...block, id: ids.get(block.id) } : block));
+    return { ...message, toolCalls, ...(blockOrder && { blockOrder }) };
   });
 }
 
@@ -231,6 +235,9 @@ class Answer {
   #calls = new Map();
   /** @type {any[]} */
   #others = [];
+  #layout = new Layout();
+  /** The metadata of the END of each message with text. @type {Map<string, object | undefined>} */
+  #texts = new Map();
 
   /** @param {Attempt} attempt */
   constructor(attempt) {
@@ -248,21 +255,38 @@ class Answer {
       if (kind === "TEXT") this.#parent = messageId;
       this.#attempt.say(kind === "TEXT" ? kind : "REASONING", messageId, edge === "CONTENT" ? chunk.delta : "", metadata);
       if (edge === "END" && metadata) this.#attempt.endWith(messageId, metadata);
+      if (kind !== "TEXT") this.#layout.add({ type: "thinking", of: messageId });
+      else if (edge === "CONTENT") this.#layout.add({ type: "text", of: messageId, length: chunk.delta.length });
+      if (kind === "TEXT" && (chunk.delta || this.#texts.has(messageId))) this.#texts.set(messageId, edge === "END" ? metadata : undefined);
     } else if (type === "TOOL_CALL_START") {
       const parentMessageId = chunk.parentMessageId ? this.#own(chunk.parentMessageId) : this.#parent;
-      if (!call) this.#calls.set(toolCallId, { parentMessageId, toolCallId, toolCallName: chunk.toolCallName, args: "", metadata });
+      if (call) return;
+      this.#layout.add({ type: "tool-call", of: parentMessageId });
+      this.#calls.set(toolCallId, { parentMessageId, toolCallId, toolCallName: chunk.toolCallName, args: "", metadata });
     } else if (type === "TOOL_CALL_ARGS") {
       if (call) call.args += chunk.delta;
     } else if (type === "TOOL_CALL_END") {
       if (call) call.args = metadata?.tanstack?.args ?? call.args; // the adapter may have corrected them
-    } else if (type === "REASONING_ENCRYPTED_VALUE" && chunk.subtype === "message") {
-      this.#others.push({ ...chunk, entityId: this.#own(chunk.entityId) });
+    } else if (type === "REASONING_ENCRYPTED_VALUE") {
+      this.#sign(chunk);
     } else if (type !== "REASONING_START" && type !== "REASONING_END") { // they would follow the reasoning that they enclose
       this.#others.push(chunk);
     }
   }
 
-  end() {
+  /** sign keeps one copy of a signature. Adapters repeat it, and an append has room for only one large event. @param {any} chunk */
+  #sign(chunk) {
+    const { type, subtype, encryptedValue } = chunk, entityId = subtype === "message" ? this.#own(chunk.entityId) : chunk.entityId;
+    this.#others = this.#others.filter((other) => other.type !== type || other.entityId !== entityId);
+    const isInCall = encryptedValue?.length > longText && this.#calls.get(entityId)?.metadata?.thoughtSignature === encryptedValue;
+    if (!isInCall) this.#others.push({ ...chunk, entityId });
+  }
+
+  /** @param {any} [finished] the last chunk of the adapter */
+  end(finished) {
+    const layout = this.#layout.metadata(finished?.metadata?.tanstack), [text] = this.#texts, [call] = this.#calls.values();
+    if (layout && text) this.#attempt.endWith(text[0], { ...text[1], ...layout });
+    else if (layout && call) call.metadata = { ...call.metadata, ...layout };
     this.#attempt.emit(...[...this.#calls.values()].flatMap(callEvents), ...this.#others);
   }
 

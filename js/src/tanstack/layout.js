@@ -1,0 +1,102 @@
+// What the transcript lacks of an answer, so that later runs give the model the messages that `chat` has made of it.
+
+/**
+ * @typedef {Record<string, any>} Json
+ * @typedef {{ type: "thinking" | "text" | "tool-call", of: string, length?: number }} Block `of` is a message of the transcript
+ */
+
+/** The member of the metadata of an answer's text, or of its first call. */
+const member = "runlog.answer";
+
+const usualOrder = ["thinking", "text", "tool-call"];
+
+/** Layout notes the order of an answer's blocks. */
+export class Layout {
+  /** @type {Block[]} */
+  #blocks = [];
+
+  /** @param {Block} block */
+  add(block) {
+    const last = this.#blocks.at(-1), { type, of, length } = block;
+    if (length === 0 || (type === "thinking" && this.#blocks.some((known) => known.of === of && known.type === type))) return;
+    if (length && last?.length && last.of === of) last.length += length;
+    else this.#blocks.push(block);
+  }
+
+  /**
+   * metadata returns nothing if the transcript says all.
+   * @param {Json | undefined} tanstack what the adapter says at the end of the answer, such as the ids and phases of its texts
+   */
+  metadata(tanstack) {
+    const blocks = this.#blocks, speakers = new Set(blocks.filter(({ type }) => type !== "thinking").map(({ of }) => of));
+    const isUsual = speakers.size < 2 && blocks.every(({ type }, i) => usualOrder.indexOf(type) >= usualOrder.indexOf(blocks[i - 1]?.type));
+    return isUsual && !tanstack ? undefined : { [member]: { blocks: isUsual ? undefined : blocks, tanstack } };
+  }
+}
+
+/**
+ * asAnswered applies the layouts of a conversation.
+ * @param {Json[]} messages
+ */
+export function asAnswered(messages) {
+  const byId = new Map(messages.map((message) => [message.id, message]));
+  /** @type {Map<Json | undefined, Json[]>} */
+  const replaced = new Map();
+  for (const message of messages) {
+    const layout = message.role === "assistant" && !message.parts && (message.metadata?.[member] ?? message.toolCalls?.[0]?.metadata?.[member]);
+    if (!layout) continue;
+    const head = { ...message, metadata: { ...message.metadata, tanstack: { ...message.metadata?.tanstack, ...layout.tanstack } } };
+    if (!fits(layout.blocks, message, byId)) {
+      replaced.set(message, [head]);
+      continue;
+    }
+    for (const { of } of layout.blocks) replaced.set(byId.get(of), []);
+    replaced.set(byId.get(layout.blocks[0].of), segmentsOf(head, layout.blocks, byId));
+  }
+  return messages.flatMap((message) => replaced.get(message) ?? message);
+}
+
+/**
+ * fits reports whether some blocks use all of their messages. A page or a host can have changed these.
+ * @param {Block[]} blocks
+ * @param {Json} owner
+ * @param {Map<string, Json>} byId
+ */
+function fits(blocks, owner, byId) {
+  return Array.isArray(blocks) && blocks.every((block) => usualOrder.includes(block?.type)) && blocks.some(({ of }) => of === owner.id) && blocks.every(({ type, of }) => {
+    const { role, content, toolCalls } = byId.get(of) ?? {}, own = blocks.filter((block) => block.of === of);
+    if (type === "thinking") return role === "reasoning";
+    return role === "assistant" && own.reduce((sum, { length = 0 }) => sum + length, 0) === (content?.length ?? 0)
+      && own.filter((block) => block.type === "tool-call").length === (toolCalls?.length ?? 0);
+  });
+}
+
+/**
+ * segmentsOf returns the messages of an answer, each after its reasoning. For `chat`, reasoning after a call that the provider
+ * has run begins a new message.
+ * @param {Json} head
+ * @param {Block[]} blocks
+ * @param {Map<string, Json>} byId
+ */
+function segmentsOf(head, blocks, byId) {
+  const rests = new Map(blocks.map(({ of }) => [of, { text: byId.get(of)?.content ?? "", calls: [...(byId.get(of)?.toolCalls ?? [])] }]));
+  const empty = () => /** @type {Json} */ ({ thoughts: [], content: null, toolCalls: undefined, blockOrder: [] });
+  let last = empty();
+  const segments = [last];
+  for (const { type, of, length } of blocks) {
+    const rest = /** @type {Json} */ (rests.get(of));
+    if (type === "text") {
+      last.content = (last.content ?? "") + rest.text.slice(0, length);
+      rest.text = rest.text.slice(length);
+      if (last.blockOrder.at(-1)?.type === type) last.blockOrder.at(-1).length += length;
+      else last.blockOrder.push({ type, length });
+    } else if (type === "tool-call") {
+      last.blockOrder.push({ type, id: rest.calls[0].id });
+      (last.toolCalls ??= []).push(rest.calls.shift());
+    } else if (rest.text || byId.get(of)?.encryptedValue) {
+      if (last.toolCalls?.some((/** @type {Json} */ call) => call.metadata?.providerExecuted)) segments.push((last = empty()));
+      last.blockOrder.push({ type, index: last.thoughts.push(byId.get(of)) - 1 });
+    }
+  }
+  return segments.flatMap(({ thoughts, ...segment }, i) => [...thoughts, { ...head, ...segment, id: i > 0 ? `${head.id}-segment-${i}` : head.id }]);
+}
