@@ -30,6 +30,19 @@ export interface DurableFetchOptions {
 /** Returns a `durableFetch` with other settings. */
 export declare function createDurableFetch(options?: DurableFetchOptions): typeof durableFetch;
 
+/**
+ * Returns a function that works in the present run and step, wherever it is called. Call it inside the agent, for each job of a queue
+ * that runs share. If the queue is inside a library, bind the `durableFetch` and the tools that you give to that library. Do not use
+ * these in another step.
+ *
+ * The jobs of p-queue 6, and so those of LangChain's `maxConcurrency`, need no binding in Node.js: this module extends the queue's `add`.
+ * The queue must be imported before the agent begins, and must not be part of a bundle.
+ *
+ * @example
+ * await queue.add(bindToRun(() => openai.responses.create({ model, input })));
+ */
+export declare function bindToRun<Job extends (...args: any[]) => any>(job: Job): Job;
+
 /** What the function of a durable tool gets. Outside a run, it has only a random `key`, `attempt` and `signal`. */
 export type ToolStep = Pick<Step, "key" | "attempt" | "signal"> & Partial<Step>;
 

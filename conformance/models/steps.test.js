@@ -229,23 +229,6 @@ describe("a request", () => {
     assert.deepEqual([run.result, said(run), model.requests.length], [[200, 400, 400, 400, 200], ["assistant: Answer 1"], 2]);
   });
 
-  it("is refused if a shared queue of LangChain sends it in another run", async (t) => {
-    t.mock.method(console, "error", () => {});
-    const { ChatOpenAI } = await import("@langchain/openai"), { log } = cluster, { url, requests } = mock.script({ turns: [{ text: "For {question}" }] });
-    const chat = new ChatOpenAI({ model: "m", apiKey, maxConcurrency: 1, configuration: { baseURL: url, fetch: durableFetch } });
-    const bothWork = Promise.withResolvers(), bothAnswered = Promise.withResolvers(), answers = [];
-    let agents = 0;
-    void log.serve(async ({ messages }) => {
-      if (++agents === 2) bothWork.resolve();
-      await bothWork.promise;
-      if (answers.push(await chat.invoke(messages[0].content).then(({ text }) => text, ({ message }) => message)) === 2) bothAnswered.resolve();
-      await bothAnswered.promise;
-    }, { agent: "queue", concurrency: 2 });
-    await Promise.all(["Ann", "Bob"].map(async (content) => log.result((await log.ask({ messages: [{ id: "q", role: "user", content }] }, { agent: "queue" })).runId)));
-    assert.match(answers.sort().join("\n"), /^400 runlog: a queue that runs share.*\nFor (Ann|Bob)$/s);
-    assert.equal(requests.length, 1);
-  });
-
   it("passes through if it is for no model, or outside steps", async () => {
     const model = mock.script();
     assert.equal(await ask(model, ""), "Answer 1");

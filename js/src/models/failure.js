@@ -115,6 +115,15 @@ export function refusalFor(failure) {
 export const mistake = (text) => refusalFor({ status: 400, message: JSON.stringify({ message: `runlog: ${text}`, error: { type: "runlog_error", message: `runlog: ${text}` } }) });
 
 /**
+ * tooLate returns the answer to a job of a queue whose run or step has ended. After an exception, the library would try again for
+ * minutes, and other runs would wait for its place.
+ * @param {import("../steps/scope.js").Scope} scope
+ */
+export const tooLate = (scope) => scope.refusals.refuse(undefined, true).catch(() => mistake(`this request is in the context of a run or a step that has ended on this host. ${bindAdvice}`));
+
+export const bindAdvice = "If runs share a queue, wrap each job in bindToRun";
+
+/**
  * failRun ends the agent with an error, and returns that. A library would catch an exception.
  * @param {import("../steps/scope.js").Scope} scope
  * @param {string} code

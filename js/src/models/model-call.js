@@ -1,10 +1,11 @@
 import { pause } from "../pause.js";
 import { shared, sharedController } from "../signals.js";
 import { StepFailed, textOf } from "../steps/errors.js";
+import { isJob } from "../steps/scope.js";
 import { withTexts } from "../steps/shared-texts.js";
 import { bodyOf, callsIn, isEventStream, keptHeaders, readAnswer, rebuilt } from "./answer.js";
 import { anthropic } from "./anthropic.js";
-import { ModelError, abortedCode, brokeOffCode, errorEventFor, refusalFor, refusalOf, requestIdHeaders, unanswered } from "./failure.js";
+import { ModelError, abortedCode, brokeOffCode, errorEventFor, refusalFor, refusalOf, requestIdHeaders, tooLate, unanswered } from "./failure.js";
 import { digestsOf, namesIn } from "./names.js";
 import { withoutKeys } from "./request.js";
 import { Speaker } from "./speaker.js";
@@ -34,6 +35,7 @@ export class ModelCall {
   #send;
   #settings;
   #isSilent;
+  #isJob = isJob();
   /** Aborts when the library aborts the request, or cancels the stream. */
   #unwanted = sharedController();
   /** @type {(response: Response) => void} */
@@ -88,7 +90,10 @@ export class ModelCall {
       this.#name = name;
       this.#tookMs = scope.past.recordOf(scope.nextName(name))?.tookMs ?? 0;
       letGo();
-      return scope.step(name, (attempt) => this.#ask(attempt), { retry, streams, recall: withTexts, hurriesWith: this.#unwanted.signal });
+      return new Promise((resolve, reject) => {
+        const onAbandoned = () => this.#isJob && reject(new Error("runlog: the step or the agent around this request has ended"));
+        scope.step(name, (attempt) => this.#ask(attempt), { retry, streams, recall: withTexts, hurriesWith: this.#unwanted.signal, onAbandoned }).then(resolve, reject);
+      });
     });
   }
 
@@ -141,7 +146,10 @@ export class ModelCall {
 
   /** fail gives the library the failure as it is stored. Other errors say that the run has stopped. @param {unknown} error */
   async #fail(error) {
-    if (!(error instanceof StepFailed)) throw error;
+    if (!(error instanceof StepFailed)) {
+      if (this.#isJob && !this.#stream && (this.#scope.isStopped || this.#scope.ended)) return this.#respond(await tooLate(this.#scope));
+      throw error;
+    }
     const cause = /** @type {import("../../index.js").Cause} */ (error.cause);
     const failure = cause.name === "ModelError" ? cause : Object.assign(unanswered(error.message, 500), this.#request.streams && { code: brokeOffCode });
     if (failure.code === abortedCode) return this.#abortAsBefore(failure.status === 200);

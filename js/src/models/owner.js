@@ -1,6 +1,10 @@
-// A queue that runs share, such as LangChain's `maxConcurrency`, begins the next request in the context of the one that has just
-// ended. The answer would go into the conversation of another user. Only the content of the request can show that.
+// Notices jobs of shared queues that the program has not bound. Such a request has the same context and the same cause as the next
+// request of the run itself, so only its content can show the mistake.
+import { pause } from "../pause.js";
 import { workingAgents } from "../steps/agents.js";
+import { isBound } from "../steps/scope.js";
+import { warnOnce } from "../warnings.js";
+import { bindAdvice } from "./failure.js";
 import { objectsIn, textIn } from "./format.js";
 
 /** A shorter question can be part of any prompt by chance. */
@@ -9,12 +13,20 @@ const shortestQuote = 20;
 /** For each run that has given its own question to a model: the numbers of results that have followed it. @type {WeakMap<object, Set<number>>} */
 const turns = new WeakMap();
 
+/** How long another run has to send its question by itself. It cannot while it waits for the request that is held back. */
+const patienceMs = 2000;
+
+/** warnOutsideRuns reports a call that an agent may have given to a worker. @param {string} what */
+export function warnOutsideRuns(what) {
+  if (workingAgents.size > 0) warnOnce(`${what} outside all runs is no step, although an agent works in this process. ${bindAdvice}`);
+}
+
 /**
- * isOfOtherRun reports whether the current run, which has asked its own question, now seems to send what another run has yet to send.
- * @param {object} steps of the current run
+ * isOfOtherRun reports whether the current run, which has asked its own question, now seems to send what another run waits for.
+ * @param {{ steps: object, scope: import("../steps/scope.js").Scope }} caller
  * @param {import("./request.js").ModelRequest} request
  */
-export function isOfOtherRun(steps, { format, body }) {
+export async function isOfOtherRun({ steps, scope }, { format, body }) {
   const inputs = format.inputsOf(body), at = inputs.findLastIndex((input) => "asks" in input), last = inputs[at], turn = inputs.length - 1 - at;
   const own = workingAgents.get(steps);
   if (!own || !last || !("asks" in last)) return false;
@@ -22,10 +34,16 @@ export function isOfOtherRun(steps, { format, body }) {
     turns.set(steps, (turns.get(steps) ?? new Set()).add(turn));
     return false;
   }
-  return turns.has(steps) && [...workingAgents].some(([others, other]) => {
+  if (isBound() || !turns.has(steps)) return false;
+  const suspects = [...workingAgents].filter(([others, other]) => {
     const isFamily = other.callerRunId === own.runId || own.callerRunId === other.runId; // they pass texts to each other
     return !isFamily && !turns.get(others)?.has(turn) && quotes(last.asks, questionOf(other));
   });
+  if (suspects.length === 0) return false;
+  const isWaiting = () => suspects.some(([others]) => !turns.get(others)?.has(turn)), letGo = scope.keepRun();
+  for (let waited = 0; waited < patienceMs && isWaiting(); waited += 20) await pause(20);
+  letGo();
+  return isWaiting();
 }
 
 /** @param {{ messages?: unknown }} context */

@@ -22,6 +22,12 @@ const formats = [chat, responses, anthropic, gemini];
 /** Bedrock has a format of its own, and its streams are binary. */
 const unreadPath = /\/model\/.+\/(converse|converse-stream|invoke-with-response-stream)$/;
 
+/** addressOf returns the URL of a request, and the format that its path stands for. @param {any} input */
+export function addressOf(input) {
+  const address = String(input?.url ?? input), url = URL.canParse(address) ? new URL(address) : undefined;
+  return { url, format: url && formats.find(({ path }) => path.test(url.pathname.replace(/%3A/gi, ":").replace(/\/$/, ""))) };
+}
+
 /**
  * readRequest returns the request to a model, if it is one. In both cases `init` has a body that can be sent again.
  * @param {any} input
@@ -29,9 +35,7 @@ const unreadPath = /\/model\/.+\/(converse|converse-stream|invoke-with-response-
  * @returns {Promise<{ request?: ModelRequest, init?: RequestInit, isUnread?: boolean }>} `isUnread`: it asks a model in another format
  */
 export async function readRequest(input, init) {
-  const address = String(input?.url ?? input), url = URL.canParse(address) ? new URL(address) : undefined;
-  const format = url && formats.find(({ path }) => path.test(url.pathname.replace(/%3A/gi, ":").replace(/\/$/, "")));
-  const given = init?.body ?? undefined;
+  const { url, format } = addressOf(input), given = init?.body ?? undefined;
   if (!url || (init?.method ?? input.method)?.toUpperCase() !== "POST" || given instanceof FormData) return { init };
   if (!format) return { init, isUnread: unreadPath.test(url.pathname) };
 

@@ -8,6 +8,7 @@ import { callerOf } from "../steps/scope.js";
 import { warnOnce } from "../warnings.js";
 import { failRun } from "./failure.js";
 import { canonical, parsed } from "./format.js";
+import { warnOutsideRuns } from "./owner.js";
 
 /**
  * @typedef {import("../steps/scope.js").Scope} Scope
@@ -86,6 +87,7 @@ export const durableTool = (/** @type {string} */ name, /** @type {Function} */ 
   durableNames.add(name);
   return async (/** @type {any} */ args, /** @type {any[]} */ ...context) => {
     const caller = callerOf(), work = (/** @type {unknown} */ step) => fn(args, step, ...context);
+    if (!caller) warnOutsideRuns("a durable tool");
     if (!caller) return work({ key: crypto.randomUUID(), attempt: 1, signal: new AbortController().signal });
     const runner = caller.scope.forUsers(), call = takeCall(caller, name, args, context.map(idIn).find((id) => typeof id === "string"));
     if (call && !call.isSilent) return runner.tool(call.id, work, options).finally(() => unansweredIn(caller.steps).delete(call.id));

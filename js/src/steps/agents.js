@@ -3,3 +3,6 @@
  * @type {Map<object, { runId: string, callerRunId?: string, messages?: unknown }>}
  */
 export const workingAgents = new Map();
+
+/** What other modules do before each agent begins. @type {Set<() => void>} */
+export const beforeAgents = new Set();

@@ -15,6 +15,7 @@ import { outcomeOf, storeCopy, storeInterruption } from "./record.js";
  * @property {AbortSignal} [endsWith] the attempt times out when it aborts
  * @property {AbortSignal} [hurriesWith] the delay before the next attempt ends when it aborts
  * @property {boolean} [streams]
+ * @property {() => void} [onAbandoned] says that the step will never return
  * @property {boolean} [pulled] it only goes on while code outside it reads its progress, and that code can call steps
  * @property {boolean} [doubtful] it may be inside another step, although its scope is not
  * @property {string} [callId] of a tool

@@ -2,6 +2,8 @@ import { turn } from "../pause.js";
 
 /** So many calls that follow one another are rejected. That is enough for nested `finally` blocks. */
 const maxRounds = 20;
+/** The same for the jobs of a queue. A run can have many, and one that never returns would keep its place. */
+const maxJobs = 1000;
 
 /**
  * Refusals answers the calls that a scope makes after its work has stopped. It rejects them, so that `finally` blocks run.
@@ -14,10 +16,11 @@ export class Refusals {
 
   /**
    * @param {unknown} why
+   * @param {boolean} [isJob]
    * @returns {Promise<never>}
    */
-  refuse(why) {
-    if (!this.#round && ++this.#rounds > maxRounds) return new Promise(() => {});
+  refuse(why, isJob) {
+    if (!this.#round && ++this.#rounds > (isJob ? maxJobs : maxRounds)) return new Promise(() => {});
     this.#round ??= turn().then(() => (this.#round = undefined));
     return this.#round.then(() => Promise.reject(why));
   }

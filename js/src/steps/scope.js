@@ -68,6 +68,29 @@ export const currentScope = (steps) => storage.getStore()?.get(steps);
 /** innermostScope returns the step or the agent from which the running code stems, in any run that uses steps. */
 export const innermostScope = () => [...(storage.getStore() ?? [])].findLast(([steps]) => steps.used)?.[1];
 
+/** The contexts of the jobs of queues, and whether the program has bound them. @type {WeakMap<Current, boolean>} */
+const jobs = new WeakMap();
+
+/** Whether the running code has a place in a queue. Other runs wait for that, so its calls must return. */
+export const isJob = () => jobs.has(storage.getStore() ?? new Map());
+
+/** Whether the program has said to which run the running code belongs. */
+export const isBound = () => jobs.get(storage.getStore() ?? new Map()) === true;
+
+/**
+ * withCurrentScopes returns a function that runs in the present scopes, or outside all, wherever it is called.
+ * @template {(...args: any[]) => any} F
+ * @param {F} fn
+ * @param {boolean} [binds] whether the program asks for that
+ */
+export function withCurrentScopes(fn, binds = isBound()) {
+  const current = new Map(storage.getStore());
+  jobs.set(current, binds);
+  return /** @type {F} */ (/** @this {unknown} */ function (...args) {
+    return storage.run(current, () => fn.apply(this, args));
+  });
+}
+
 /** callerOf returns the run and the scope from which the running code stems, unless its agent returns events. */
 export function callerOf() {
   const [steps, scope] = [...(storage.getStore() ?? [])].at(-1) ?? [];
@@ -171,7 +194,7 @@ export class Scope {
    * @template T
    * @param {string} name
    * @param {(attempt: Attempt) => T | PromiseLike<T>} work
-   * @param {Options & { streams?: boolean, pulled?: boolean, callId?: string, recall?: import("./record.js").Recall } & Pick<import("./performer.js").Call, "usageOf">} [options] `streams`: code
+   * @param {Options & { streams?: boolean, pulled?: boolean, callId?: string, recall?: import("./record.js").Recall } & Pick<import("./performer.js").Call, "usageOf" | "onAbandoned">} [options] `streams`: code
    * outside the step sees its progress. `pulled`: it waits for that code. `callId`: it is the tool of this call, but stores no result for it. `recall` is
    * called only on a later host
    * @returns {Promise<T>}

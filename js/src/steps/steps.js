@@ -12,7 +12,7 @@ import { Spans } from "../tracing.js";
 import { write } from "../written.js";
 import { Activity } from "./activity.js";
 import { Admission } from "./admission.js";
-import { workingAgents } from "./agents.js";
+import { beforeAgents, workingAgents } from "./agents.js";
 import { expiryOf, nameOf } from "./arguments.js";
 import { hasOpenCalls, withResults } from "./earlier.js";
 import { counted, finishedEvent } from "./ending.js";
@@ -25,7 +25,7 @@ import { Outbox } from "./outbox.js";
 import { Performer } from "./performer.js";
 import { Place } from "./place.js";
 import { Runner } from "./runner.js";
-import { Scope, currentScope, escaped, followAgent, followsAwait, stepsMember } from "./scope.js";
+import { Scope, currentScope, escaped, followAgent, followsAwait, isJob, stepsMember } from "./scope.js";
 import { checkReplay } from "./slow-replays.js";
 import { spentSoFar } from "./spent.js";
 import { containStrays } from "./strays.js";
@@ -123,6 +123,11 @@ export class Steps {
     return this.#ready !== undefined;
   }
 
+  /** Whether the agent and all its steps have ended. */
+  get isClosed() {
+    return this.#closed !== undefined;
+  }
+
   /** hasCall reports whether a step of this run has made a tool call. @param {string} id */
   hasCall(id) {
     return this.#journal.calls.has(id);
@@ -196,6 +201,7 @@ export class Steps {
       if (this.#journal.hasRecords) await this.ready();
     }
     const context = await contextOf();
+    for (const prepare of beforeAgents) prepare();
     this.#unfollow = followAgent();
     if (!this.halted.aborted) workingAgents.set(this, /** @type {any} */ (context));
     try {
@@ -257,8 +263,8 @@ export class Steps {
    * @param {Scope} scope
    */
   refusal(scope) {
-    if (!scope.isStopped) return this.#closed ? scope.refusals.refuse(new TypeError(this.#closed)) : undefined;
-    const refusal = scope.refusals.refuse(scope.stopReason);
+    if (!scope.isStopped) return this.#closed ? scope.refusals.refuse(new TypeError(this.#closed), isJob()) : undefined;
+    const refusal = scope.refusals.refuse(scope.stopReason, isJob());
     refusal.catch(() => {}); // the agent need not await it
     return refusal;
   }
@@ -378,7 +384,7 @@ export class Steps {
     this.#sharedNames.watch(task, outcome);
     const ended = this.track(outcome, task);
     // An abandoned step never returns, and the end of the run does not wait for it.
-    const returned = outcome.catch((error) => (error instanceof Abandoned ? new Promise(() => {}) : Promise.reject(error)));
+    const returned = outcome.catch((error) => (error instanceof Abandoned ? new Promise(() => task.onAbandoned?.()) : Promise.reject(error)));
     returned.catch(() => {}); // the log has the failure of a step that nobody awaits
     void ended.then(scope.races.watch(task, returned));
     return returned;

@@ -26,21 +26,16 @@ def _short_patience(monkeypatch: pytest.MonkeyPatch) -> None:
 
 
 async def test_other_requests_pass_through(stage: Stage, providers: Providers) -> None:
-    model, later = providers.model(), []
+    model = providers.model()
     assert await model.say() == "Answer 1"
-
-    async def after(run_id: str) -> str:
-        await stage.status(run_id)
-        return await model.say()
 
     async def agent(run: runlog.Run) -> None:
         await model.openai.models.list()
         for path, body in {"messages": {"text": "a chat"}, "responses": {"survey": 1}, "chat/completions": []}.items():
             await model.http(httpx.AsyncClient).post(f"{model.url}/{path}", json=body)
-        later.append(asyncio.create_task(after(run.run_id)))
 
     outcome = await stage.turn(agent)
-    assert await later[0] == "Answer 6"
+    assert len(model.requests()) == 5
     assert stage.cluster.step_records(outcome.run_id) == []
 
 
@@ -270,40 +265,6 @@ async def test_a_rejected_attachment_becomes_a_note_but_not_after_an_outage(
         await stage.turn(model.agent(format), question(content), "failed" if at in (1, 2) else "completed")
     found = [",".join(re.findall("GOOD|BAD(?=.BA)|left out", json.dumps(one["body"]))) for one in model.requests()]
     assert found == ["GOOD", "GOOD,BAD", "GOOD,BAD", "GOOD,left out", "GOOD,left out"]
-
-
-@pytest.mark.parametrize("first_has_ended", [False, True])
-async def test_a_shared_queue_cannot_send_a_request_in_another_run(
-    stage: Stage, providers: Providers, first_has_ended: bool
-) -> None:
-    model, jobs, workers = providers.model({"text": "For {question}"}), asyncio.Queue[Any](), []
-    answered, may_end = asyncio.Event(), asyncio.Event()
-
-    async def work() -> None:
-        while True:
-            text, answer = await jobs.get()
-            answer.set_result(*await asyncio.gather(model.say(text), return_exceptions=True))
-
-    async def agent(run: runlog.Run) -> str:
-        workers[:] = workers or [asyncio.create_task(work())]
-        jobs.put_nowait((run.messages[0]["content"], answer := asyncio.get_running_loop().create_future()))
-        await answer
-        if not answered.is_set():
-            answered.set()
-            await may_end.wait()
-        return str(answer.result())
-
-    first = asyncio.create_task(stage.turn(agent, "Ann"))
-    await answered.wait()
-    if first_has_ended:
-        may_end.set()
-        await first
-    second = await stage.take(agent, await stage.ask("Bob", thread_id=f"{stage.thread_id}:bob"))
-    may_end.set()
-    await first
-    workers[0].cancel()
-    assert "a queue that runs share" in second.result
-    assert (await stage.contents("assistant"), len(model.requests())) == (["For Ann"], 1)
 
 
 async def release_after(stage: Stage, agent: Any, run_id: str) -> None:

@@ -8,13 +8,16 @@ from typing import Any, TypeVar
 from .._errors import RunlogError
 from .._run import Run, run_of_agent
 from .._runtime._threads import context_of_caller
+from ._owner import warn_outside_runs
 
 T = TypeVar("T")
 
 
 def run_of_caller() -> Run[Any] | None:
     """Returns None outside agents."""
-    return context_of_caller().get(run_of_agent)
+    if not (run := context_of_caller().get(run_of_agent)):
+        warn_outside_runs()
+    return run
 
 
 def wait_for(run: Run[Any], work: Coroutine[Any, Any, T], what: str, advice: str) -> T:

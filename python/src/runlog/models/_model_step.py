@@ -10,7 +10,6 @@ from .._retry import Backoff
 from .._run import Run
 from .._runtime._threads import context_of_caller
 from .._step import Attempt, Step
-from .._steps._execution import Execution
 from .._steps._function_task import Options, perform
 from .._steps._scopes import current_framework
 from ._answer import Reception, calls_in, reply_of
@@ -19,6 +18,7 @@ from ._caller import run_of_caller
 from ._display import Display
 from ._failures import Reply
 from ._matching import let_equal_calls_begin
+from ._owner import check_owner
 from ._request import ModelRequest
 from ._scopes import Answer, Scopes
 from ._thinking import EarlierThinking, setup_of
@@ -68,12 +68,6 @@ def run_for_request() -> Run | None:
     return run
 
 
-def has_outlived(run: Run) -> bool:
-    """Returns whether the caller is a task whose agent has returned. Its requests pass through."""
-    execution = run._execution
-    return isinstance(execution.progress.refusal(None), RunlogError) and not execution.scopes.agent_has_raised
-
-
 def refuse_outside_steps(run: Run) -> None:
     """A request in a format that the transport cannot store needs a step of the program around it."""
     if not context_of_caller().run(list, run._execution.scopes.enclosing()):
@@ -84,8 +78,10 @@ def refuse_outside_steps(run: Run) -> None:
         )
 
 
-async def answer(execution: Execution, request: ModelRequest, settings: Settings, send: Send) -> Reply:
+async def answer(run: Run, request: ModelRequest, settings: Settings, send: Send) -> Reply:
     """Returns the stored answer to a request. Call this in the host's event loop."""
+    await check_owner(run, request.turn)
+    execution = run._execution
     scopes = Scopes.of(execution)
     scope, is_silent = scopes.current(), settings.is_silent or any(one.is_tool for one in scopes.enclosing())
     scope.forget_calls_in(request.text)

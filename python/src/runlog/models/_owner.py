@@ -1,39 +1,58 @@
 """Notices a request that a library sends in the context of another run.
 
 A task that works off a queue has the context of the run that has started it. The answers for all other runs would go
-into the conversation of that run's user. Only the content of a request can show that.
+into the conversation of that run's user. Unless the job is bound, only the content of a request can show that.
 """
 
+import asyncio
 import threading
 import weakref
+from contextvars import ContextVar
 from typing import Any
 
 from .._errors import RunlogError
 from .._run import Run, working_runs
+from .._warnings import warn_once
 from ._wire import Turn, objects_in, texts_of
 
 _SHORTEST_QUOTE = 20  # a shorter question can be part of any prompt by chance
+_PATIENCE = 2.0  # for another run to send its question by itself. It cannot while it waits for the request that is held
+_PAUSE = 0.02
+_ADVICE = "If runs share a queue, wrap each job in bind_to_run"
+
+bound_run: ContextVar[Run[Any] | None] = ContextVar("runlog_bound_run", default=None)
+"""The run to which the program has bound the caller."""
 
 _lock = threading.Lock()
 _turns: weakref.WeakKeyDictionary[Run[Any], set[int]] = weakref.WeakKeyDictionary()
 """For each run that has given its own question to a model: the numbers of results that have followed it."""
 
 
-def check_owner(run: Run[Any], turn: Turn) -> None:
-    """Raises if a run that has asked its own question now seems to send what another run has yet to send."""
+def warn_outside_runs() -> None:
+    """Reports a call that an agent may have given to a worker."""
+    if working_runs:
+        warn_once("a model or a tool outside all runs is no step, although an agent works in this process. %s", _ADVICE)
+
+
+async def check_owner(run: Run[Any], turn: Turn) -> None:
+    """Raises if a run that has asked its own question now seems to send what another run waits for."""
+    if isinstance(run._execution.progress.refusal(None), RunlogError):  # a worker can outlive its run
+        await asyncio.sleep(_PAUSE)  # a loop that catches the error must not block the host
+        raise RunlogError("run_ended", f"this request is in the context of a run that has ended. {_ADVICE}")
     prompt = "".join(turn.question)
     with _lock:
         if _quotes(prompt, run):
             _turns.setdefault(run, set()).add(turn.results)
-        elif run in _turns and any(
-            turn.results not in _turns.get(other, ()) and not _are_family(run, other) and _quotes(prompt, other)
-            for other in working_runs.copy()
-        ):
-            raise RunlogError(
-                "bad_request",
-                "a queue that runs share has sent this request in the context of another run. Create the queue inside "
-                "the agent, or limit the requests with an asyncio.Semaphore.",
-            )
+            return
+    if bound_run.get() is run or run not in _turns:
+        return
+    suspects = [other for other in working_runs.copy() if not _are_family(run, other) and _quotes(prompt, other)]
+    for _ in range(round(_PATIENCE / _PAUSE)):
+        if all(turn.results in _turns.get(other, ()) for other in suspects):
+            return
+        await asyncio.sleep(_PAUSE)
+    detail = "a queue that runs share seems to have sent this request in the context of another run"
+    raise RunlogError("bad_request", f"{detail}. {_ADVICE}")
 
 
 def _quotes(prompt: str, run: Run[Any]) -> bool:

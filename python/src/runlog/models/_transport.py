@@ -19,8 +19,7 @@ from .._runtime._threads import in_thread
 from .._times import timeout_of
 from ._caller import wait_for
 from ._failures import ModelError, Reply, reply_to, unanswered
-from ._model_step import Exchange, Settings, answer, has_outlived, refuse_outside_steps, run_for_request
-from ._owner import check_owner
+from ._model_step import Exchange, Settings, answer, refuse_outside_steps, run_for_request
 from ._request import ModelRequest, is_unread, may_ask_model, model_request
 from ._thinking import EarlierThinking
 
@@ -96,7 +95,7 @@ class DurableTransport(_AnyTransport):  # type: ignore[misc]
             return reception.stored()
 
         try:
-            work = answer(run._execution, asked, self._settings, lambda exchange: in_loop(caller, send(exchange)))
+            work = answer(run, asked, self._settings, lambda exchange: in_loop(caller, send(exchange)))
             return _response(request, await run._on_host(work))
         except (StepFailed, RunlogError) as error:
             return _response(request, reply_to(error))
@@ -124,7 +123,7 @@ class DurableTransport(_AnyTransport):  # type: ignore[misc]
             return reception.stored()
 
         try:
-            work = answer(run._execution, asked, self._settings, lambda exchange: in_thread(lambda: send(exchange)))
+            work = answer(run, asked, self._settings, lambda exchange: in_thread(lambda: send(exchange)))
             return _response(request, wait_for(run, work, "A synchronous client", "Use an asynchronous one"))
         except (StepFailed, RunlogError) as error:
             return _response(request, reply_to(error))
@@ -176,11 +175,7 @@ def _read(run: Run[Any], request: Any, content: bytes) -> tuple[Any, ModelReques
     http = _package_of(request)
     if encoding := request.headers.get("content-encoding"):
         content = http.Response(200, headers={"content-encoding": encoding}, content=content).content
-    if asked := model_request(request, content):
-        check_owner(run, asked.turn)
-    if has_outlived(run):
-        return request, None
-    if not asked:
+    if not (asked := model_request(request, content)):
         if is_unread(request, content):
             refuse_outside_steps(run)
         return request, None

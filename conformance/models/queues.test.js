@@ -1,0 +1,120 @@
+// Queues that runs share.
+import assert from "node:assert/strict";
+import { it } from "node:test";
+import { setTimeout as sleep } from "node:timers/promises";
+import { cluster, mock, play, recordsOf, said } from "./stage.js";
+import { ChatOpenAI } from "@langchain/openai";
+import { bindToRun, durableFetch, durableTool } from "@runlog/client/models";
+import { apiKey, clients } from "./libraries.js";
+
+const echo = { turns: [{ text: "For {question}" }] }, users = ["Ann", "Bob", "Cem"];
+const say = async ({ url }, content, fetch = durableFetch) =>
+  (await (await clients.openai({ url, fetch })).chat.completions.create({ model: "m", messages: [{ role: "user", content }] })).choices[0].message.content;
+const chatWith = ({ url }, maxConcurrency) => new ChatOpenAI({ model: "m", apiKey, maxConcurrency, configuration: { baseURL: url, fetch: durableFetch } });
+
+/** newQueue begins each job in the context of the first one. */
+function newQueue() {
+  const jobs = [];
+  const work = async () => {
+    for (; jobs.length > 0; jobs.shift()) await jobs[0]();
+  };
+  return (job) => new Promise((resolve, reject) => jobs.push(() => job().then(resolve, reject)) === 1 && work());
+}
+
+function barrier(count) {
+  const { promise, resolve } = Promise.withResolvers();
+  return () => (--count === 0 && resolve(), promise);
+}
+
+/** together serves some users at the same time, and returns the result and the conversation of each. */
+function together(names, answer) {
+  const { log } = cluster, agent = crypto.randomUUID(), begun = barrier(names.length), ended = barrier(names.length);
+  void log.serve(async (run) => (await begun(), answer(run.messages[0].content, run).catch(({ message }) => message).finally(ended)), { agent, concurrency: names.length, result: true });
+  return Promise.all(names.map(async (content) => {
+    const { runId } = await log.ask({ messages: [{ id: "q", role: "user", content }] }, { agent, threadId: agent + content });
+    return [await log.result(runId), ...said(await log.history(agent + content)).slice(1)];
+  }));
+}
+
+const ownAnswers = users.map((user) => [`For dear ${user}`, `assistant: For dear ${user}`]);
+
+for (const maxConcurrency of [undefined, 1, 2]) {
+  it(`a model of LangChain with maxConcurrency ${maxConcurrency} answers in the run that has asked`, async () => {
+    const chat = chatWith(mock.script(echo), maxConcurrency);
+    assert.deepEqual(await together(users, async (user) => (await chat.invoke(`dear ${user}`)).text), ownAnswers);
+  });
+}
+
+it("LangChain's queue keeps the step of a request, and keeps others out of the run", async (t) => {
+  const warn = t.mock.method(console, "warn", () => {}), chat = chatWith(mock.script(echo), 1), begun = Promise.withResolvers();
+  const outside = begun.promise.then(() => chat.invoke("nobody"));
+  const run = await play((run) => Promise.all([outside, ...["a", "b"].map((name) => run.step(name, async () => (begun.resolve(), (await chat.invoke(name)).text)))]));
+  assert.deepEqual(said(run).sort(), ["assistant: For a", "assistant: For b"]);
+  assert.deepEqual(run.records.flatMap(({ step }) => step?.match(/^.*model/) ?? []).sort(), ["a#1/model", "b#1/model"]);
+  assert.match(warn.mock.calls.map((call) => call.arguments).join(), /outside all runs.*bindToRun/);
+});
+
+it("a run that fails during the delay of a request frees its place in the queue", { timeout: 30_000 }, async () => {
+  const chat = chatWith(mock.script({ ...echo, faults: [{ status: 429, headers: { "retry-after": "3600" } }] }), 1);
+  await play(async ({ runId }) => {
+    chat.invoke("Ann").catch(() => {});
+    while (!(await recordsOf(runId)).some(({ retry }) => retry)) await sleep(25);
+    throw new Error("another branch has failed");
+  });
+  assert.deepEqual(said(await play(() => chat.invoke("Bob"))), ["assistant: For Bob"]);
+});
+
+it("a cancelled run with many jobs frees its place in the queue", { timeout: 30_000 }, async () => {
+  const model = mock.script({ ...echo, faults: [{ hang: 2 }] }), chat = chatWith(model, 1);
+  const { status } = await play(async ({ runId }) => {
+    const answers = Promise.allSettled(Array.from({ length: 30 }, (_, n) => chat.invoke(`page ${n}`)));
+    while (model.requests.length === 0) await sleep(25);
+    await cluster.log.cancel(runId);
+    await answers;
+  });
+  assert.deepEqual([status, said(await play(() => chat.invoke("Bob"))), model.requests.length], ["cancelled", ["assistant: For Bob"], 2]);
+});
+
+it("a bound job, fetch or tool stays in its run", async () => {
+  const model = mock.script(echo), add = newQueue();
+  assert.deepEqual(await together(users, (user) => add(bindToRun(() => say(model, `dear ${user}`)))), ownAnswers);
+  const caller = mock.script({ turns: [{ calls: [{ name: "greet", args: {} }] }] });
+  const results = await together(users, (user) => {
+    const fetch = bindToRun(durableFetch), greet = bindToRun(durableTool("greet", () => user));
+    return add(async () => (await say(caller, "Go.", fetch), greet({})));
+  });
+  assert.deepEqual(results, users.map((user) => [user, "call: greet{}", `tool: ${user}`]));
+  assert.throws(() => bindToRun(durableFetch), /inside the agent/);
+  assert.throws(() => bindToRun(Promise.resolve()), /a function/);
+});
+
+it("a job that is not bound is refused if it has the question of a run that waits", async () => {
+  const model = mock.script(echo), add = newQueue(), results = await together(["Ann", "Bob"], (user) => add(() => say(model, user)));
+  assert.match(results.sort().join("\n"), /^400 runlog: a queue that runs share.*bindToRun\nFor (\w+),assistant: For \1$/);
+  assert.equal(model.requests.length, 1);
+});
+
+it("a prompt may equal the question of another run if it is bound, or if that run asks by itself", async () => {
+  const model = mock.script(echo), sent = Promise.withResolvers();
+  const [[result]] = await together(["Ann", "Continue"], async (user) => {
+    if (user !== "Ann") return sent.promise.then(() => say(model, user));
+    await say(model, user);
+    await say(model, "Continue", bindToRun(durableFetch));
+    return say(model, "Continue", (...request) => (sent.resolve(), durableFetch(...request)));
+  });
+  assert.equal(result, "For Continue");
+});
+
+it("each request in the context of an ended run is refused, with the reason", { timeout: 30_000 }, async () => {
+  const model = mock.script(echo), over = Promise.withResolvers();
+  let worker;
+  await play(async () => {
+    await say(model, "Ann");
+    worker = over.promise.then(async () => {
+      for (let n = 0; n < 25; n++) await assert.rejects(say(model, "Bob"), /400 runlog: .*has ended.*bindToRun/);
+    });
+  });
+  over.resolve();
+  await worker;
+  assert.equal(model.requests.length, 1);
+});

@@ -1,0 +1,205 @@
+"""Queues that runs share."""
+
+import asyncio
+import functools
+import queue
+import threading
+from collections.abc import AsyncIterator
+from concurrent.futures import Future, ThreadPoolExecutor
+from typing import Any
+
+import httpx
+import pytest
+from libraries import Providers, call
+
+import runlog
+from runlog.models import DurableTransport, bind_to_run, durable_tool
+from stage import Stage, until
+
+ECHO = {"text": "For {question}"}
+
+
+class Workers:
+    """A task and a thread. Each begins with its first job, and so in the context of that job's run."""
+
+    def __init__(self) -> None:
+        self.task: asyncio.Task[None] | None = None
+        self.thread = threading.Thread(target=self._block, daemon=True)
+        self.jobs, self.blocking_jobs = asyncio.Queue[Any](), queue.Queue[Any]()
+
+    async def in_task(self, job: Any) -> Any:
+        self.task = self.task or asyncio.create_task(self._work())
+        self.jobs.put_nowait((job, result := asyncio.Queue[Any]()))
+        return await result.get()
+
+    async def in_thread(self, job: Any) -> Any:
+        if not self.thread.is_alive():
+            self.thread.start()
+        self.blocking_jobs.put((job, result := Future[Any]()))
+        return await asyncio.wrap_future(result)
+
+    async def _work(self) -> None:
+        while True:
+            job, result = await self.jobs.get()
+            try:
+                result.put_nowait(await job())
+            except Exception as error:
+                result.put_nowait(str(error))
+
+    def _block(self) -> None:
+        for job, result in iter(self.blocking_jobs.get, None):
+            try:
+                result.set_result(job())
+            except Exception as error:
+                result.set_result(str(error))
+
+
+@pytest.fixture
+async def workers() -> AsyncIterator[Workers]:
+    yield (workers := Workers())
+    workers.blocking_jobs.put(None)
+    if workers.task:
+        workers.task.cancel()
+
+
+async def ann_and_bob(stage: Stage, answer: Any, *, ann_has_ended: bool = False) -> Any:
+    """Returns the outcome of Bob's run, which has the stage's thread. Ann has got her answer before."""
+    answered, may_end = asyncio.Event(), asyncio.Event()
+
+    async def ann(_: runlog.Run) -> None:
+        await answer("Ann")
+        answered.set()
+        await may_end.wait()
+
+    async def bob(_: runlog.Run) -> Any:
+        return await answer("Bob")
+
+    first = asyncio.create_task(stage.take(ann, await stage.ask("Ann", thread_id=f"{stage.thread_id}:ann")))
+    await answered.wait()
+    if ann_has_ended:
+        may_end.set()
+        await first
+    outcome = await stage.turn(bob, "Bob")
+    may_end.set()
+    await first
+    return outcome
+
+
+@pytest.mark.parametrize("ann_has_ended", [False, True])
+@pytest.mark.parametrize("way", ["coroutine", "lambda", "thread", "executor", "transport"])
+async def test_a_job_stays_in_its_run(
+    stage: Stage, providers: Providers, workers: Workers, way: str, ann_has_ended: bool
+) -> None:
+    model = providers.model(ECHO)
+
+    async def answer(user: str) -> None:
+        prompt = f"dear {user}"
+        request = {"model": "m", "messages": [{"role": "user", "content": prompt}]}
+        blocking = functools.partial(model.blocking_openai.chat.completions.create, **request)
+        own = providers.behind(lambda _: transport, model.url)
+        transport = bind_to_run(DurableTransport(httpx.AsyncHTTPTransport(verify=False)))
+        await {
+            "coroutine": lambda: workers.in_task(bind_to_run(functools.partial(model.say, prompt))),
+            "lambda": lambda: workers.in_task(bind_to_run(lambda: model.say(prompt))),
+            "thread": lambda: workers.in_thread(bind_to_run(blocking)),
+            "executor": lambda: asyncio.wrap_future(pool.submit(blocking)),
+            "transport": lambda: workers.in_task(lambda: own.say(prompt)),
+        }[way]()
+
+    with ThreadPoolExecutor(1) as pool:
+        await ann_and_bob(stage, answer, ann_has_ended=ann_has_ended)
+    assert await stage.contents("assistant") == ["For dear Bob"]
+
+
+async def test_a_bound_tool_answers_the_call_of_its_run(stage: Stage, providers: Providers, workers: Workers) -> None:
+    model = providers.model({"calls": [call("greet", user="{question}")]})
+
+    @durable_tool
+    async def greet(user: str) -> str:
+        return user
+
+    async def answer(user: str) -> None:
+        await model.say(user)
+        await workers.in_task(functools.partial(bind_to_run(greet), user))
+
+    await ann_and_bob(stage, answer)
+    assert await stage.contents("tool") == ["Bob"]
+    with pytest.raises(TypeError, match="inside the agent"):
+        bind_to_run(greet)
+
+
+@pytest.mark.parametrize("fault", [{"hang": 2}, {"status": 429, "headers": {"retry-after": "3600"}}])
+@pytest.mark.parametrize("end", ["cancelled", "failed"])
+async def test_a_worker_outlives_the_run_of_a_job(
+    stage: Stage, providers: Providers, workers: Workers, fault: Any, end: str
+) -> None:
+    model, branches = providers.model(ECHO, faults=[fault], timeout=1), []
+
+    async def answer(_: runlog.Run) -> Any:
+        return await workers.in_task(bind_to_run(model.say))
+
+    async def ends(run: runlog.Run) -> None:
+        branches.append(asyncio.create_task(answer(run)))
+        await until(model.requests)
+        if end == "failed":
+            raise ValueError("another branch has failed")
+        await stage.log.cancel(run.run_id)
+        await asyncio.Event().wait()
+
+    await stage.turn(ends, "Ann", end)
+    assert (await asyncio.wait_for(stage.turn(answer, "Bob"), 20)).result == "For Hello"
+
+
+@pytest.mark.parametrize(("ann_has_ended", "prefix"), [(False, ""), (True, "dear ")])
+async def test_a_job_that_is_not_bound_is_refused(
+    stage: Stage, providers: Providers, workers: Workers, ann_has_ended: bool, prefix: str
+) -> None:
+    model = providers.model(ECHO)
+    outcome = await ann_and_bob(
+        stage, lambda user: workers.in_task(lambda: model.say(prefix + user)), ann_has_ended=ann_has_ended
+    )
+    assert "bind_to_run" in outcome.result
+    assert len(model.requests()) == 1
+
+
+async def test_a_prompt_may_equal_the_question_of_another_run(stage: Stage, providers: Providers) -> None:
+    model, begun, sent = providers.model(ECHO), asyncio.Event(), asyncio.Event()
+
+    async def other(_: runlog.Run) -> None:
+        begun.set()
+        await sent.wait()
+        await model.say("Continue")
+
+    async def note(_: httpx.Request) -> None:
+        sent.set()
+
+    async def agent(_: runlog.Run) -> None:
+        await begun.wait()
+        await model.say("Ann")
+        await bind_to_run(model.say)("Continue")
+        model.http(httpx.AsyncClient).event_hooks["request"] = [note]
+        await model.say("Continue")
+
+    run_id = await stage.ask("Continue", thread_id=f"{stage.thread_id}:other")
+    await asyncio.gather(stage.take(other, run_id), stage.turn(agent, "Ann"))
+
+
+async def test_a_worker_outside_all_runs_causes_a_warning(
+    stage: Stage,
+    providers: Providers,
+    workers: Workers,
+    caplog: pytest.LogCaptureFixture,
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    monkeypatch.setattr("runlog._warnings._warned", set())
+    monkeypatch.setattr("runlog.models._owner.working_runs", working := set())  # agents of other tests can be left
+    monkeypatch.setattr("runlog._hosting.working_runs", working)
+    model = providers.model()
+    await workers.in_task(model.say)
+    assert "bind_to_run" not in caplog.text
+
+    async def agent(_: runlog.Run) -> None:
+        await workers.in_task(model.say)
+
+    await stage.turn(agent)
+    assert "bind_to_run" in caplog.text
