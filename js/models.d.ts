@@ -6,6 +6,7 @@ import type { RecordContext, Step, StepOptions, Stored } from "./index.js";
  *
  * Readers of the run get text and reasoning live. The library gets the answer when it is stored, and the same one on each host.
  * The step tries again after a 408, 409, 429 or 5xx and after an answer that breaks off. No key and no request is stored.
+ * If a provider repeats the id of a call in a conversation, the library gets a new one, which later histories have, too.
  *
  * @example
  * new OpenAI({ fetch: durableFetch });

@@ -181,6 +181,44 @@ describe("the history", () => {
     });
   }
 
+  /** Each adds an answer and the results of its calls to a history, and returns the number of calls. */
+  const loops = {
+    async openai({ messages }, { choices: [{ message }] }, charge) {
+      messages.push(message);
+      for (const call of message.tool_calls ?? []) messages.push({ role: "tool", tool_call_id: call.id, content: await charge(JSON.parse(call.function.arguments)) });
+      return message.tool_calls?.length;
+    },
+    async responses({ input }, { output }, charge) {
+      const made = output.filter(({ call_id }) => call_id);
+      input.push(...output);
+      for (const call of made) input.push({ type: "function_call_output", call_id: call.call_id, output: await charge(JSON.parse(call.arguments)) });
+      return made.length;
+    },
+    async anthropic({ messages }, { content }, charge) {
+      const results = [];
+      for (const { id, input } of content.filter(({ id }) => id)) results.push({ type: "tool_result", tool_use_id: id, content: await charge(input) });
+      messages.push({ role: "assistant", content }, { role: "user", content: results });
+      return results.length;
+    },
+  };
+
+  for (const [api, add] of Object.entries(loops)) {
+    it(`for ${api} keeps the ids of earlier prompts if a provider repeats one`, async () => {
+      const same = calls.map((call) => ({ ...call, id: "call_0" })), charge = durableTool("charge", ({ euros }) => `paid ${euros}`);
+      const { url, requests } = mock.script({ turns: [{ calls: same }, { calls: same.slice(1) }, { text: "Done." }] });
+      for (const [n, stream] of [true, false, true].entries()) {
+        const agent = async (run, stop) => {
+          const history = await historyFor(run, api);
+          while (await add(history, await apis[api]({ url, fetch: durableFetch }, stream, history), charge)) if (!run.takenOver) await stop();
+        };
+        const { runId } = await play(agent, { threadId: `ids-${api}`, input: { messages: [{ id: `q${n}`, role: "user", content: question }] } });
+        assert.equal((await play(agent, { runId })).error, undefined);
+      }
+      const prompts = requests.map(({ body }) => JSON.stringify(body).match(/(?<=:")(call_\w+|paid \d)/g) ?? []);
+      assert.deepEqual(prompts, [0, 6, 9, 9, 15, 18, 18, 24, 27].map((length) => prompts.at(-1).slice(0, length)));
+    });
+  }
+
   it("is sent with its thinking only as long as the system prompt and the tools stay", async () => {
     const changes = { cached: { system: [{ type: "text", text: system, cache_control: { type: "ephemeral" } }] }, prompt: { system: "You sell pasta." }, tools: { tools: [] } };
     for (const [threadId, change] of Object.entries(changes)) {

@@ -1,7 +1,7 @@
 // A scripted model behind the wire formats of OpenAI (Chat Completions and Responses), Anthropic and Gemini. It needs no packages, so
 // the tests of Python use it, too: `node mock.js` prints its address, and ends when its input closes.
 //
-//   PUT /scripts/NAME    { turns: [{ reasoning, text, calls: [{ name, args }] }], faults: [] }
+//   PUT /scripts/NAME    { turns: [{ reasoning, text, calls: [{ name, args, id }] }], faults: [] }
 //   GET /scripts/NAME    { requests: [{ path, headers, body }] }
 //   POST /NAME/…         a request to the model. The end of the path selects the format
 //
@@ -34,7 +34,7 @@ const chat = {
   answer({ reasoning, text, calls }, n, { model, stream_options }) {
     const head = { id: `chatcmpl-${n}`, created: 1_700_000_000, model, system_fingerprint: "fp_mock", novelty: { kept: true } };
     const usage = { prompt_tokens: 100, completion_tokens: 20, total_tokens: 120, prompt_tokens_details: { cached_tokens: 60 }, completion_tokens_details: { reasoning_tokens: 5 } };
-    const toolCalls = calls.map(({ name, args }, i) => ({ id: `call_${n}_${i}`, type: "function", function: { name, arguments: JSON.stringify(args) } }));
+    const toolCalls = calls.map(({ name, args, id }, i) => ({ id: id ?? `call_${n}_${i}`, type: "function", function: { name, arguments: JSON.stringify(args) } }));
     const finish_reason = calls.length > 0 ? "tool_calls" : "stop";
     const chunk = (delta, finish_reason = null) => ({ ...head, object: "chat.completion.chunk", choices: [{ index: 0, delta, logprobs: null, finish_reason }], obfuscation: "x7" });
     const message = { role: "assistant", content: text ?? null, refusal: null, reasoning_content: reasoning, tool_calls: calls.length > 0 ? toolCalls : undefined };
@@ -69,7 +69,7 @@ const responses = {
     const output = [
       ...(reasoning ? [{ id: `rs_${n}`, type: "reasoning", summary: [{ type: "summary_text", text: reasoning }], encrypted_content: `gAAAAA${n}` }] : []),
       ...(text ? [{ id: `msg_${n}`, type: "message", status: "completed", role: "assistant", phase: "final_answer", content: [{ type: "output_text", text, annotations: [], logprobs: [] }] }] : []),
-      ...calls.map(({ name, args }, i) => ({ id: `fc_${n}_${i}`, type: "function_call", status: "completed", call_id: `call_${n}_${i}`, name, arguments: JSON.stringify(args) })),
+      ...calls.map(({ name, args, id }, i) => ({ id: `fc_${n}_${i}`, type: "function_call", status: "completed", call_id: id ?? `call_${n}_${i}`, name, arguments: JSON.stringify(args) })),
     ];
     const usage = { input_tokens: 100, input_tokens_details: { cached_tokens: 60 }, output_tokens: 20, output_tokens_details: { reasoning_tokens: 5 }, total_tokens: 120 };
     const whole = { id: `resp_${n}`, object: "response", created_at: 1_700_000_000, status: "completed", error: null, incomplete_details: null, instructions, model, output, tools, usage, novelty: { kept: true } };
@@ -112,7 +112,7 @@ const anthropic = {
     const content = [
       ...(reasoning ? [{ type: "thinking", thinking: reasoning, signature: `signed-${n}` }] : []),
       ...(text ? [{ type: "text", text }] : []),
-      ...calls.map(({ name, args }, i) => ({ type: "tool_use", id: `toolu_${n}_${i}`, name, input: args })),
+      ...calls.map(({ name, args, id }, i) => ({ type: "tool_use", id: id ?? `toolu_${n}_${i}`, name, input: args })),
     ];
     const end = { stop_reason: calls.length > 0 ? "tool_use" : "end_turn", stop_sequence: null };
     const usage = { input_tokens: 30, cache_read_input_tokens: 60, cache_creation_input_tokens: 10, output_tokens: 20 };

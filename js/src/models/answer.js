@@ -1,6 +1,6 @@
 // The answer of a model: how it is read, what is stored of it, and how it is rebuilt. docs/internals/storage.md has the stored form.
 import { throwErrorIn } from "./failure.js";
-import { isObject, sum } from "./format.js";
+import { isObject, objectsIn, sum } from "./format.js";
 import { framesOf } from "./sse.js";
 
 /**
@@ -48,11 +48,13 @@ export async function readAnswer(request, response, step, speaker, taken = new S
   } else {
     answer.frames = await joined(request, Array.isArray(whole) ? whole : framesOf(/** @type {any} */ (response.body)), step, speaker);
   }
+  const newId = (/** @type {number} */ at) => `call_${step.key.slice(0, 16)}_${at}`;
+  replaceRepeatedIds(request, answer, newId);
   const body = bodyOf(request, answer);
   if (!speaker?.hasSpoken) for (const piece of format.piecesOf(body)) speaker?.say(piece);
 
   const ids = format.callsOf(body).map(({ id }) => id);
-  const callIds = ids.map((id, at) => (typeof id === "string" && id !== "" && ids.indexOf(id) === at && !taken.has(id) ? id : `call_${step.key.slice(0, 16)}_${at}`));
+  const callIds = ids.map((id, at) => (typeof id === "string" && id !== "" && ids.indexOf(id) === at && !taken.has(id) ? id : newId(at)));
   for (const id of callIds) taken.add(id);
   if (callIds.some((id, at) => id !== ids[at])) answer.callIds = callIds;
   speaker?.call(callsIn(request, answer));
@@ -60,6 +62,31 @@ export async function readAnswer(request, response, step, speaker, taken = new S
   const echoed = format.echoes?.filter((name) => (request.body[name] ?? null) !== null && name in body) ?? [];
   for (const name of echoed) body[name] = null;
   return echoed.length > 0 ? { ...answer, echoed } : answer;
+}
+
+/**
+ * replaceRepeatedIds gives a call another id if the prompt or the answer has it already. A history must have unique ids, so the prompts
+ * of later runs would otherwise differ from those of this one. A provider that keeps the conversation needs its own ids.
+ * @param {ModelRequest} request
+ * @param {Answer} answer
+ * @param {(at: number) => string} newId
+ */
+function replaceRepeatedIds({ body }, answer, newId) {
+  if (body.previous_response_id || body.conversation || body.thread || body.n > 1) return;
+  const used = new Set(idsIn(body.messages ?? body.input).map(([call, name]) => call[name]));
+  for (const [at, [call, name]] of idsIn(answer.body ?? answer.frames).entries()) {
+    if (call[name] && used.has(call[name])) call[name] = newId(at);
+    used.add(call[name]);
+  }
+}
+
+/** idsIn finds the calls of OpenAI and Anthropic, each with the name of its id. @param {unknown} value @returns {Array<[Json, string]>} */
+function idsIn(value) {
+  if (!isObject(value)) return Array.isArray(value) ? value.flatMap(idsIn) : [];
+  if (value.type === "tool_use") return [[value, "id"]];
+  if (value.type === "function_call" || value.type === "custom_tool_call") return [[value, "call_id"]];
+  if (value.tool_calls) return objectsIn(value.tool_calls).map((call) => [call, "id"]);
+  return ["choices", "message", "delta", "response", "output", "content", "content_block"].flatMap((name) => idsIn(value[name]));
 }
 
 /**

@@ -267,6 +267,25 @@ async def test_a_rejected_attachment_becomes_a_note_but_not_after_an_outage(
     assert found == ["GOOD", "GOOD,BAD", "GOOD,BAD", "GOOD,left out", "GOOD,left out"]
 
 
+@pytest.mark.parametrize("format", ["openai", "responses", "anthropic"])
+async def test_prompts_keep_their_ids_if_a_provider_repeats_one(
+    stage: Stage, providers: Providers, format: str
+) -> None:
+    @durable_tool
+    async def charge(euros: int) -> str:
+        """Charges a card."""
+        return f"paid {euros}"
+
+    calls = [{"name": "charge", "args": {"euros": euros}, "id": "call_0"} for euros in (5, 7)]
+    model = providers.model({"calls": calls}, {"calls": calls[1:]}, {"text": "Done"})
+    for stream in (True, False, True):
+        await stage.turn(model.agent(format, charge, stream=stream))
+    prompts = [
+        re.findall(r': "(call_\w+|paid \d)', json.dumps(one["body"], sort_keys=True)) for one in model.requests()
+    ]
+    assert prompts == [prompts[-1][:length] for length in (0, 6, 9, 9, 15, 18, 18, 24, 27)]
+
+
 async def release_after(stage: Stage, agent: Any, run_id: str) -> None:
     done = []
 

@@ -22,6 +22,7 @@ from ._owner import check_owner
 from ._request import ModelRequest
 from ._scopes import Answer, Scopes
 from ._thinking import EarlierThinking, setup_of
+from ._wire import objects_in
 
 
 @dataclass(frozen=True)
@@ -95,6 +96,7 @@ async def answer(run: Run, request: ModelRequest, settings: Settings, send: Send
         exchange = Exchange(request, attempt, Display(None if is_silent else attempt))
         with _counting(attempt, exchange):
             stored = await send(exchange)
+        _replace_repeated_ids(request.body, stored, step.key)
         _give_ids(request, stored, scopes.call_ids, step.key)
         for call in () if is_silent else calls_in(request, stored):
             attempt.call(str(call.id), call.name, call.arguments)
@@ -125,8 +127,33 @@ def _counting(attempt: Attempt, exchange: Exchange) -> Iterator[None]:
             attempt.count(tokens)
 
 
+def _replace_repeated_ids(body: Json, stored: Json, key: str) -> None:
+    """Gives a call another id if the prompt or the answer has it already.
+
+    A history must have unique ids, so the prompts of later runs would otherwise differ from those of this one.
+    A provider that keeps the conversation needs its own ids.
+    """
+    if any(map(body.get, ("previous_response_id", "conversation", "thread"))) or body.get("n") not in (None, 1):
+        return
+    used = [call.get(name) for call, name in _ids_in(body.get("messages") or body.get("input"))]
+    for index, (call, name) in enumerate(_ids_in(stored.get("body") or stored.get("frames"))):
+        if call.get(name) and call[name] in used:
+            call[name] = f"call_{key[:16]}_{index}"
+        used.append(call.get(name))
+
+
+def _ids_in(value: object) -> Iterator[tuple[Json, str]]:
+    """Finds the calls of OpenAI and Anthropic, each with the name of its id."""
+    for one in objects_in(value if isinstance(value, list) else [value]):
+        if one.get("type") in ("tool_use", "function_call", "custom_tool_call"):
+            yield one, "id" if one["type"] == "tool_use" else "call_id"
+        yield from ((call, "id") for call in objects_in(one.get("tool_calls")))
+        for name in ("choices", "message", "delta", "response", "output", "content", "content_block"):
+            yield from _ids_in(one.get(name))
+
+
 def _give_ids(request: ModelRequest, stored: Json, used: set[str], key: str) -> None:
-    """Gemini gives its calls no ids, and some providers use one id again. The SDK does not see the new ones."""
+    """Gemini gives its calls no ids, and parallel answers can have the same. The SDK does not see the new ones."""
     given, ids = [call.id for call in calls_in(request, stored)], []
     for index, id in enumerate(given):
         ids.append(id if id and isinstance(id, str) and id not in used else f"call_{key[:16]}_{index}")

@@ -36,7 +36,8 @@ class DurableTransport(_AnyTransport):  # type: ignore[misc]
         openai = AsyncOpenAI(http_client=httpx.AsyncClient(transport=DurableTransport()))
 
     It reads Chat Completions, Responses, Anthropic Messages and Gemini. Readers see text and reasoning at once. The SDK
-    gets the answer when it is stored. Other requests, and requests outside a run, pass through.
+    gets the answer when it is stored. Other requests, and requests outside a run, pass through. If a provider repeats
+    the id of a call in a conversation, the SDK gets a new one, which later histories have, too.
 
     It serves the clients of httpx and httpx2. Inside a run, a synchronous client must be called in a thread.
     """
