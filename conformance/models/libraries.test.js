@@ -102,10 +102,18 @@ for (const [api, ask] of Object.entries(apis)) {
         for (const turn of turns) assert.deepEqual((await twice({ turns: [turn] })).result, plain(await ask(mock.script({ turns: [turn] }), stream)));
       });
 
+      it("reads the forms of gateways", async () => {
+        const faults = ["gzip", "crlf", "comments", "nulls"].map((form) => ({ form })), { url } = mock.script({ faults, turns: [{ text: "Answer {n}", calls: [{ name: "look", args: {} }] }] });
+        const run = await play(async () => {
+          for (const n of [1, 2, 3, 4]) assert.match(JSON.stringify(await ask({ url, fetch: quickly }, stream)), new RegExp(`Answer ${n}`));
+        });
+        assert.deepEqual([run.error, said(run).filter((line) => line.startsWith("assistant"))], [undefined, [1, 2, 3, 4].map((n) => `assistant: Answer ${n}`)]);
+      });
+
       it("stores little more than the content", async () => {
         const many = Array.from({ length: 30 }, (_, euros) => ({ name: "charge", args: { euros, item: "a pizza with olives and onions" } }));
         for (const turn of [{ text: "Yes." }, { reasoning: "Hm. ".repeat(500), text: "A word. ".repeat(500) }, { calls: many }]) {
-          const { records } = await play(() => ask({ url: mock.script({ turns: [turn] }).url, fetch: durableFetch }, stream));
+          const { records } = await play(() => ask({ url: mock.script({ turns: [turn], faults: turn.reasoning && [{ form: "nulls" }] }).url, fetch: durableFetch }, stream));
           const size = JSON.stringify(records.find(({ step }) => step).value).length;
           assert.ok(size <= 3 * JSON.stringify(turn).length + 2000, `${size} bytes`);
         }

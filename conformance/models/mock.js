@@ -14,10 +14,12 @@
 //   { reset: N }               the connection breaks after N frames
 //   { hang: N }                nothing comes after N frames
 //   { error: N }               the provider's error event comes after N frames
+//   { form }                   a whole answer in another form: "gzip", "crlf", "comments" or "nulls"
 import { createServer } from "node:http";
 import process from "node:process";
 import { text as readText } from "node:stream/consumers";
 import { fileURLToPath } from "node:url";
+import { gzipSync } from "node:zlib";
 
 /** Providers send a few characters at a time, and can split a surrogate pair. */
 const pieces = (text = "") => text.match(/[^]{1,4}/g) ?? [];
@@ -172,6 +174,14 @@ function turnOf(turns, { system, items }, n) {
   return { calls: [], ...JSON.parse(JSON.stringify(turns[Math.min(rounds, turns.length - 1)]), fill) };
 }
 
+const forms = {
+  gzip: gzipSync,
+  crlf: (text) => text.replace(/\r?\n/g, "\r\n"),
+  comments: (text) => text.replace(/^data: /gm, ": PROCESSING\ndata:"),
+  // Of two members with one name, the later one counts.
+  nulls: (text) => text.replaceAll('{"', `{${["error", "usage", "tool_calls", "content", "refusal", "functionCall", "text", "thought", "finishReason", "citations"].map((name) => `"${name}":null,`).join("")}"`),
+};
+
 async function answer(script, request, body, response) {
   const { pathname, searchParams } = new URL(request.url, "http://mock");
   const n = script.requests.push({ path: request.url, headers: request.headers, body });
@@ -184,7 +194,9 @@ async function answer(script, request, body, response) {
   const { whole, frames, chunks } = format.answer(turnOf(script.turns, format.read(body), n), n, body);
   const isGeminiStream = pathname.endsWith(":streamGenerateContent"), isStream = body.stream === true || (isGeminiStream && searchParams.get("alt") === "sse");
   const parts = isStream ? frames : pieces(JSON.stringify(isGeminiStream ? chunks : whole));
+  if (fault.form === "gzip") response.setHeader("content-encoding", "gzip");
   response.writeHead(200, { "content-type": isStream ? "text/event-stream; charset=utf-8" : "application/json", "x-request-id": `req_${n}`, "request-id": `req_${n}`, "set-cookie": "secret=1" });
+  if (fault.form) return response.end(forms[fault.form](parts.join("")));
   await new Promise((done) => response.write(parts.slice(0, fault.cut ?? fault.reset ?? fault.hang ?? fault.error).join(""), done));
   if ("reset" in fault) response.socket?.end(); // in the middle of the body
   else if (!("hang" in fault)) response.end("error" in fault ? format.error.join("") : "");

@@ -136,7 +136,8 @@ describe("a failure", { concurrency: true }, () => {
   it("is tried again only if that can help", async () => {
     const cases = [[408, 2], [409, 2], [500, 2], [529, 2], [401, 1], [404, 1], [422, 1], [429, 1, { body: { error: { code: "insufficient_quota" } } }],
       [503, 1, { headers: { "x-should-retry": "false" } }], [400, 2, { headers: { "x-should-retry": "true" } }],
-      [200, 2, { body: { error: { code: 502, message: "upstream" } } }], [200, 1, { body: { error: { type: "invalid_request_error" } } }]];
+      [200, 2, { body: { error: { code: 502, message: "upstream" } } }], [200, 1, { body: { error: { type: "invalid_request_error" } } }],
+      [200, 1, { body: { error: { code: "400" } } }], [200, 1, { body: { error: { code: "image_parse_error" } } }]];
     const fetch = createDurableFetch({ retry: { attempts: 2, delayMs: 0 } }), models = cases.map(([status, , more]) => mock.script({ faults: [{ status, ...more }] }));
     await play(() => Promise.all(models.map(({ url }) => fetch(`${url}/chat/completions`, post(bodyOf(""))))));
     assert.deepEqual(models.map(({ requests }) => requests.length), cases.map(([, attempts]) => attempts));
@@ -159,6 +160,13 @@ describe("a failure", { concurrency: true }, () => {
     const address = `${model.url}/models/m:generateContent?key=${encodeURIComponent("AIza/secret+key")}`;
     const run = await play(async () => [await (await fetch(address, init)).text(), (await fetch(address.replace("//", "//me:secret@"), init)).status]);
     assert.deepEqual(run.result, ["[redacted] and [redacted] are wrong", 502]);
+    assert.doesNotMatch(JSON.stringify([run.events, run.records]), /secret/);
+  });
+
+  it("stores no key of an MCP server", async () => {
+    const model = mock.script({ faults: [{ status: 424, body: "secret-one, secret-two and secret-three are wrong" }] });
+    const servers = { tools: [{ type: "mcp", authorization: "secret-one", headers: { "X-Api-Key": "secret-two" } }], mcp_servers: [{ authorization_token: "secret-three" }] };
+    const run = await play(async () => (await durableFetch(`${model.url}/responses`, post({ model: "m", ...servers }))).status);
     assert.doesNotMatch(JSON.stringify([run.events, run.records]), /secret/);
   });
 
@@ -358,6 +366,22 @@ describe("the history has a note for an attachment that the provider has rejecte
       }
       const found = requests.map(({ body }) => JSON.stringify(body).match(/GOOD|BAD(?=.BA)|left out/g).join());
       assert.deepEqual(found, ["GOOD", "GOOD,BAD", "GOOD,BAD", "GOOD,left out", "GOOD,left out"]);
+    });
+  }
+
+  const reactions = {
+    "says nothing": () => {},
+    apologizes: (run) => run.step("sorry", ({ text }) => text("Sorry.")),
+    "lets the model apologize": (_, model) => ask(model, "Apologize."),
+  };
+  for (const [reaction, react] of Object.entries(reactions)) {
+    it(`if the agent catches the error and ${reaction}`, async () => {
+      const model = mock.script({ faults: [{ status: 400 }] }), other = mock.script();
+      const agent = async (run) => void (await sdks.openai({ url: model.url, fetch: durableFetch }, await historyFor(run, "openai")).catch(() => react(run, other)));
+      for (const [n, content] of [[image("BAD-BAD")], "Then without it.", "Thanks."].entries()) {
+        assert.equal((await play(agent, { threadId: reaction.replaceAll(" ", "-"), input: { messages: [{ id: `q${n}`, role: "user", content }] } })).status, "completed");
+      }
+      assert.deepEqual(model.requests.map(({ body }) => JSON.stringify(body).match(/BAD|left out/)[0]), ["BAD", "left out", "left out"]);
     });
   }
 });

@@ -109,7 +109,7 @@ class EarlierRuns {
       const records = [];
       for (let page = { next: 0, tail: 1, records: /** @type {Json[]} */ ([]) }; page.next < page.tail; ) {
         page = await this.#read(runId, `/records?from=${page.next}`);
-        for (const { event } of page.records ?? []) records.push({ ...event.event, value: undefined });
+        for (const { event } of page.records ?? []) if (!event.event?.value?.textOnly) records.push({ ...event.event, value: undefined });
       }
       const calls = records.filter(({ step }) => /(^|\/)model[#:][^/]*$/.test(step))
         .map(({ error, interrupted, cause }) => (error === undefined && !interrupted ? "answered" : blamesContent(cause) || isUnsupported(cause) ? "rejected" : "failed"));

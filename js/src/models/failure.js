@@ -22,7 +22,7 @@ export const brokeOffCode = "model_broke_off", abortedCode = "model_aborted";
 const longestDelayMs = 86_400_000;
 
 /** The types and codes of errors inside an answer that another attempt would only repeat. */
-const lasting = /invalid|authentication|permission|not_found|too_large|billing|insufficient_quota|context_length|content_filter|policy/;
+const lasting = /invalid|authentication|permission|not_found|too_large|billing|insufficient_quota|context_length|content_filter|policy|image/;
 
 /** ModelError fails an attempt. Its members are in the record, so each host gives the library the same answer. */
 export class ModelError extends Error {
@@ -82,8 +82,7 @@ export function throwErrorIn(frame) {
   const found = frame.error || frame.response?.error || choice?.error || (frame.type === "error" && frame) || (hasFailed && "the provider reports that the answer has failed");
   if (!found) return;
   const error = typeof found === "object" ? found : { message: String(found) };
-  const isStatus = Number.isInteger(error.code) && error.code >= 400 && error.code <= 599;
-  const status = isStatus ? error.code : lasting.test(`${error.type} ${error.code}`) ? 400 : 502;
+  const status = /^[45]\d\d$/.test(error.code) ? Number(error.code) : lasting.test(`${error.type} ${error.code}`) ? 400 : 502;
   throw new ModelError(JSON.stringify({ error }), { status, transient: isTransient(status), retryAfterMs: delayOf(new Headers(), error) });
 }
 

@@ -51,7 +51,7 @@ function chunksOf(response) {
 }
 
 /** A part with a signature must stay as it is. @param {Json | undefined} part @returns {part is Json} */
-const isPlainText = (part) => typeof part?.text === "string" && Object.keys(part).every((name) => name === "text" || name === "thought");
+const isPlainText = (part) => typeof part?.text === "string" && Object.keys(part).every((name) => name === "text" || name === "thought" || part[name] === null);
 
 class ChunkJoiner {
   #head = emptyObject();

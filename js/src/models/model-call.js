@@ -7,7 +7,7 @@ import { bodyOf, callsIn, isEventStream, keptHeaders, readAnswer, rebuilt } from
 import { anthropic } from "./anthropic.js";
 import { ModelError, abortedCode, brokeOffCode, errorEventFor, refusalFor, refusalOf, requestIdHeaders, tooLate, unanswered } from "./failure.js";
 import { digestsOf, namesIn } from "./names.js";
-import { withoutKeys } from "./request.js";
+import { isTextOnly, withoutKeys } from "./request.js";
 import { Speaker } from "./speaker.js";
 import { continueThread, expectStale, setupOf, signedOf } from "./thinking.js";
 import { expectCalls, forgetCalls, isInTool, unansweredIn } from "./tools.js";
@@ -111,7 +111,7 @@ export class ModelCall {
       if (isEventStream(request, response)) this.#open(keptHeaders(response));
       const answer = await readAnswer(request, response, attempt.step, speaker, speaker && unansweredIn(this.#steps));
       if (this.#stream && !answer.frames) throw new Error("the answer is no stream, unlike that of an earlier attempt");
-      this.#own = JSON.parse(JSON.stringify({ ...answer, headers: this.#head ?? answer.headers, signedWith: this.#setup }));
+      this.#own = JSON.parse(JSON.stringify({ ...answer, headers: this.#head ?? answer.headers, signedWith: this.#setup, textOnly: isTextOnly(request) || undefined }));
       return attempt.fitted(/** @type {Answer} */ (this.#own));
     } catch (error) {
       throw this.#failureFor(stop.signal.aborted ? stop.signal.reason : error);

@@ -1,7 +1,7 @@
 // A call of `fetch`, read as a request to a model.
 import { anthropic } from "./anthropic.js";
 import { chat } from "./chat.js";
-import { isObject, parsed } from "./format.js";
+import { isObject, objectsIn, parsed } from "./format.js";
 import { gemini } from "./gemini.js";
 import { responses } from "./responses.js";
 
@@ -50,13 +50,20 @@ export async function readRequest(input, init) {
   return { request: { format, url, body, text, streams, isList, headers: new Headers(init?.headers ?? input.headers), signal: init?.signal ?? input.signal }, init: again };
 }
 
+const attachment = /"(image_url|input_audio|file_(data|id|url)|inline_data|inlineData|fileData)":|"source":\{/;
+
+/** @param {ModelRequest} request */
+export const isTextOnly = ({ body }) => !attachment.test(JSON.stringify([body.messages, body.input, body.contents]));
+
 /**
  * withoutKeys returns a text without the credentials of a request. Errors of providers and of `fetch` can quote them.
  * @param {string} text
  * @param {ModelRequest} request
  */
-export function withoutKeys(text, { url, headers }) {
-  const values = [...headers, ...url.searchParams].filter(([name]) => /auth|key|token|secret|cookie|sig|credential|^code$/i.test(name)).map(([, value]) => value);
+export function withoutKeys(text, { url, headers, body }) {
+  // The MCP servers that the provider calls have keys, too.
+  const settings = objectsIn([body.tools, body.mcp_servers].flat()).flatMap((server) => Object.entries({ ...server, ...server.headers })).filter(([, value]) => typeof value === "string");
+  const values = [...headers, ...url.searchParams, ...settings].filter(([name]) => /auth|key|token|secret|cookie|sig|credential|^code$/i.test(name)).map(([, value]) => value);
   // A shorter key is the placeholder for a local server, and could be a word of the text.
   const keys = [...values.flatMap((value) => [value, ...value.split(/[\s;,]+/)]), url.username].filter((key) => key.length >= 8).concat(url.password || []);
   const forms = keys.flatMap((key) => [key, encodeURIComponent(key), JSON.stringify(key).slice(1, -1), key.replaceAll("/", "\\/")]);

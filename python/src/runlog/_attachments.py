@@ -123,11 +123,17 @@ async def _outcome_of(nodes: Nodes, run_id: str) -> _Outcome:
     page: Json = {"next": 0, "tail": 1}
     while page and page["next"] < page["tail"]:
         page = await _read(nodes, run_id, "/records", from_=page["next"])
-        records += [members_of(one) | {"value": None} for one in page.get("records", ())]
+        records += [members_of(one) | {"value": None} for one in page.get("records", ()) if not _is_text_only(one)]
     calls = [_end_of(record) for record in records if _MODEL_STEP.search(str(record.get("step")))]
     causes = (record.get("failure") or (None if calls else record.get("cause")) for record in records)
     has_rejection = "rejected" in calls or any(_status_of(cause) in _REJECTIONS for cause in causes)
     return _Outcome(calls[-1] if calls else None, "answered" in calls, has_rejection)
+
+
+def _is_text_only(record: Json) -> bool:
+    """The answer to a prompt without attachments tells nothing about them. It can be an apology or a title."""
+    value = members_of(record).get("value")
+    return isinstance(value, dict) and bool(value.get("textOnly"))
 
 
 def _end_of(call: Json) -> str:

@@ -8,7 +8,9 @@ import re
 import threading
 from typing import Any
 
+import anthropic
 import httpx
+import httpx2
 import openai
 import pytest
 from libraries import FORMATS, Providers
@@ -284,6 +286,67 @@ async def test_prompts_keep_their_ids_if_a_provider_repeats_one(
         re.findall(r': "(call_\w+|paid \d)', json.dumps(one["body"], sort_keys=True)) for one in model.requests()
     ]
     assert prompts == [prompts[-1][:length] for length in (0, 6, 9, 9, 15, 18, 18, 24, 27)]
+
+
+@pytest.mark.parametrize("reaction", ["nothing", "apology", "model"])
+@pytest.mark.parametrize("fault", [{"status": 400}, {"status": 200, "body": {"error": {"code": "invalid_image"}}}])
+async def test_an_attachment_becomes_a_note_if_the_agent_catches_the_rejection(
+    stage: Stage, providers: Providers, reaction: str, fault: Any
+) -> None:
+    model, other = providers.model(faults=[fault]), providers.model()
+
+    async def apologize(step: runlog.Step) -> None:
+        step.text("Sorry")
+
+    async def agent(run: runlog.Run) -> None:
+        try:
+            await model.agent("responses", stream=False)(run)
+        except openai.BadRequestError:
+            if reaction != "nothing":
+                await (other.say() if reaction == "model" else run.step("sorry", apologize))
+
+    image = {"type": "image", "source": {"type": "data", "mimeType": "image/png", "value": "BAD-BAD"}}
+    for content in ([image], "Then without it", "Thanks"):
+        await stage.turn(agent, question(content))
+    found = [re.findall("BAD|left out", json.dumps(one["body"]))[0] for one in model.requests()]
+    assert found == ["BAD", "left out", "left out"]
+
+
+@pytest.mark.parametrize("stream", [False, True])
+@pytest.mark.parametrize("format", FORMATS)
+async def test_the_forms_of_gateways(stage: Stage, providers: Providers, format: str, stream: bool) -> None:
+    model = providers.model(faults=[{"form": form} for form in ("gzip", "crlf", "comments", "nulls")])
+
+    async def agent(run: runlog.Run) -> list[str]:
+        return [await model.agent(format, stream=stream)(run) for _ in range(4)]
+
+    assert (await stage.turn(agent)).result == await stage.contents("assistant") == [f"Answer {n}" for n in "1234"]
+
+
+async def test_counting_tokens_on_vertex_passes_through(stage: Stage, providers: Providers) -> None:
+    model = providers.model(faults=[{"status": 200, "body": {"input_tokens": 7}}])
+    http = model.http(httpx2.AsyncClient)
+    vertex = anthropic.AsyncAnthropicVertex(
+        region="r", project_id="p", access_token="t", base_url=model.url, http_client=http
+    )
+
+    async def agent(_: runlog.Run) -> int:
+        return (
+            await vertex.messages.count_tokens(model="m", messages=[{"role": "user", "content": "Hi"}])
+        ).input_tokens
+
+    outcome = await stage.turn(agent)
+    assert (outcome.result, stage.cluster.step_records(outcome.run_id)) == (7, [])
+
+
+async def test_no_key_of_a_gateway_is_stored(stage: Stage, providers: Providers) -> None:
+    model = providers.model(faults=[{"status": 401, "body": "secret-one and secret-two are wrong"}])
+
+    async def agent(_: runlog.Run) -> str:
+        url, headers = f"{model.url}/responses?code=secret-one", {"x-credential": "secret-two"}
+        return (await model.http(httpx.AsyncClient).post(url, headers=headers, json={"model": "m"})).text
+
+    assert (await stage.turn(agent)).result == "[redacted] and [redacted] are wrong"
 
 
 async def release_after(stage: Stage, agent: Any, run_id: str) -> None:

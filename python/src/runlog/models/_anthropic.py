@@ -103,7 +103,9 @@ class Anthropic(Wire):
         elif kind in ("thinking", "thinking_delta", "signature_delta", "redacted_thinking"):
             self.display.reasoning(part.get("thinking"), index)
             if signature := part.get("signature") or part.get("data"):
-                self.display.signature(signature, index, lambda: self._digests_for(index), is_redacted="data" in part)
+                self.display.signature(
+                    signature, index, lambda: self._digests_for(index), is_redacted=bool(part.get("data"))
+                )
 
     def _digests_for(self, index: int) -> Json:
         streamed = [_block_of(entry["content_block"], entry["deltas"]) for entry in self._blocks.values()]

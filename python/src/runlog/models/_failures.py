@@ -16,8 +16,10 @@ from ._request import ModelRequest
 _REFUSED = "model_refused"
 _MAX_BODY = 8000  # characters. In UTF-8, they fit into the `message` of a record's cause
 _RETRY_DELAY = re.compile(r'"retryDelay":\s*"(\d+(?:\.\d+)?)s"')  # of Gemini
-_STATUS_OF_ERROR = {  # by the `code` or `type` of an error inside a stream. Others count as faults of the provider
-    **dict.fromkeys(("invalid_request_error", "invalid_prompt", "context_length_exceeded", "content_filter"), 400),
+_LASTING = re.compile(
+    "invalid|authentication|permission|not_found|too_large|billing|context_length|content_filter|policy|image"
+)
+_STATUS_OF_ERROR = {  # by the `code` or `type` of an error inside a stream.
     "authentication_error": 401,
     "billing_error": 402,
     "permission_error": 403,
@@ -69,7 +71,9 @@ def reported(request: ModelRequest, headers: Mapping[str, str], error: Any) -> M
     if re.fullmatch(r"[45]\d\d", code):
         status = int(code)
     else:
-        status = _STATUS_OF_ERROR.get(code) or _STATUS_OF_ERROR.get(str(details.get("type")), 502)
+        kind = str(details.get("type"))
+        otherwise = 400 if _LASTING.search(f"{kind} {code}") else 502
+        status = _STATUS_OF_ERROR.get(code) or _STATUS_OF_ERROR.get(kind, otherwise)
     return refusal(request, status, ids_in(headers), json.dumps({"error": details}))
 
 

@@ -64,14 +64,14 @@ class Gemini(Wire):
             return
         head, content = without(response, "usageMetadata"), candidate["content"]
         index = {name: candidate[name] for name in candidate.keys() & {"index"}}
-        leading = [*itertools.takewhile(lambda part: "functionCall" not in part, parts[:-1])]
+        leading = [*itertools.takewhile(lambda part: not part.get("functionCall"), parts[:-1])]
         for part in leading:
             yield head | {"candidates": [index | {"content": content | {"parts": [part]}}]}
         yield response | {"candidates": [candidate | {"content": content | {"parts": parts[len(leading) :]}}]}
 
     def calls(self) -> list[Call]:
         calls: list[Json] = []
-        for call in (part["functionCall"] for part in _parts_of(self._candidates.get(0, {})) if "functionCall" in part):
+        for call in (part.get("functionCall") or {} for part in _parts_of(self._candidates.get(0, {}))):
             if call.get("name"):
                 calls.append({"id": call.get("id"), "name": call["name"], "args": {**(call.get("args") or {})}})
             for partial in call.get("partialArgs") or ():  # Vertex AI can stream the arguments
@@ -119,7 +119,7 @@ def _add(joined: Json, candidate: Json) -> None:
 
 def _is_plain(part: Json) -> bool:
     """A signature is valid only for its own part."""
-    return "text" in part and part.keys() <= {"text", "thought"}
+    return {name for name, value in part.items() if value is not None} - {"thought"} == {"text"}
 
 
 def _set(arguments: Json, partial: Json) -> None:

@@ -100,6 +100,8 @@ async def answer(run: Run, request: ModelRequest, settings: Settings, send: Send
         _give_ids(request, stored, scopes.call_ids, step.key)
         for call in () if is_silent else calls_in(request, stored):
             attempt.call(str(call.id), call.name, call.arguments)
+        if request.is_text_only():
+            stored["textOnly"] = True
         return stored | {"signedWith": setup} if setup else stored
 
     try:
