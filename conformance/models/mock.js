@@ -179,7 +179,7 @@ const forms = {
   crlf: (text) => text.replace(/\r?\n/g, "\r\n"),
   comments: (text) => text.replace(/^data: /gm, ": PROCESSING\ndata:"),
   // Of two members with one name, the later one counts.
-  nulls: (text) => text.replaceAll('{"', `{${["error", "usage", "tool_calls", "content", "refusal", "functionCall", "text", "thought", "finishReason", "citations"].map((name) => `"${name}":null,`).join("")}"`),
+  nulls: (text) => text.replaceAll('{"', `{${["usage", "error", "tool_calls", "content", "refusal", "functionCall", "text", "thought", "finishReason", "citations"].map((name) => `"${name}":null,`).join("")}"`),
 };
 
 async function answer(script, request, body, response) {

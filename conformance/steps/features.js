@@ -99,6 +99,7 @@ export const features = [
   ["durableFetch", "DurableTransport", asksInSteps],
   ["createDurableFetch", "DurableTransport.__init__", asksInSteps, { fetch: { python: "transport" } }],
   ["durableTool", "durable_tool", "steps.Tool"],
+  ["bindToRun", "bind_to_run", instead("", "a job gets its context as an argument")],
   ["historyFor", "history_for", instead("steps.Conversation.Messages", "the program converts the messages for its SDK")],
 ];
 
