@@ -102,10 +102,18 @@ for (const [api, ask] of Object.entries(apis)) {
         for (const turn of turns) assert.deepEqual((await twice({ turns: [turn] })).result, plain(await ask(mock.script({ turns: [turn] }), stream)));
       });
 
+      it("reads the forms of gateways", async () => {
+        const faults = ["gzip", "crlf", "comments", "nulls"].map((form) => ({ form })), { url } = mock.script({ faults, turns: [{ text: "Answer {n}", calls: [{ name: "look", args: {} }] }] });
+        const run = await play(async () => {
+          for (const n of [1, 2, 3, 4]) assert.match(JSON.stringify(await ask({ url, fetch: quickly }, stream)), new RegExp(`Answer ${n}`));
+        });
+        assert.deepEqual([run.error, said(run).filter((line) => line.startsWith("assistant"))], [undefined, [1, 2, 3, 4].map((n) => `assistant: Answer ${n}`)]);
+      });
+
       it("stores little more than the content", async () => {
         const many = Array.from({ length: 30 }, (_, euros) => ({ name: "charge", args: { euros, item: "a pizza with olives and onions" } }));
         for (const turn of [{ text: "Yes." }, { reasoning: "Hm. ".repeat(500), text: "A word. ".repeat(500) }, { calls: many }]) {
-          const { records } = await play(() => ask({ url: mock.script({ turns: [turn] }).url, fetch: durableFetch }, stream));
+          const { records } = await play(() => ask({ url: mock.script({ turns: [turn], faults: turn.reasoning && [{ form: "nulls" }] }).url, fetch: durableFetch }, stream));
           const size = JSON.stringify(records.find(({ step }) => step).value).length;
           assert.ok(size <= 3 * JSON.stringify(turn).length + 2000, `${size} bytes`);
         }
@@ -178,6 +186,44 @@ describe("the history", () => {
       const { runId } = await play(agent, { threadId: api, input: { messages: [{ id: "q2", role: "user", content: "Again." }] } });
       const run = await play(agent, { runId });
       assert.deepEqual([run.error, seen, said(run).at(-1), next.requests.length], [undefined, [wanted[api], wanted[api]], "assistant: You said: Again.", 1]);
+    });
+  }
+
+  /** Each adds an answer and the results of its calls to a history, and returns the number of calls. */
+  const loops = {
+    async openai({ messages }, { choices: [{ message }] }, charge) {
+      messages.push(message);
+      for (const call of message.tool_calls ?? []) messages.push({ role: "tool", tool_call_id: call.id, content: await charge(JSON.parse(call.function.arguments)) });
+      return message.tool_calls?.length;
+    },
+    async responses({ input }, { output }, charge) {
+      const made = output.filter(({ call_id }) => call_id);
+      input.push(...output);
+      for (const call of made) input.push({ type: "function_call_output", call_id: call.call_id, output: await charge(JSON.parse(call.arguments)) });
+      return made.length;
+    },
+    async anthropic({ messages }, { content }, charge) {
+      const results = [];
+      for (const { id, input } of content.filter(({ id }) => id)) results.push({ type: "tool_result", tool_use_id: id, content: await charge(input) });
+      messages.push({ role: "assistant", content }, { role: "user", content: results });
+      return results.length;
+    },
+  };
+
+  for (const [api, add] of Object.entries(loops)) {
+    it(`for ${api} keeps the ids of earlier prompts if a provider repeats one`, async () => {
+      const same = calls.map((call) => ({ ...call, id: "call_0" })), charge = durableTool("charge", ({ euros }) => `paid ${euros}`);
+      const { url, requests } = mock.script({ turns: [{ calls: same }, { calls: same.slice(1) }, { text: "Done." }] });
+      for (const [n, stream] of [true, false, true].entries()) {
+        const agent = async (run, stop) => {
+          const history = await historyFor(run, api);
+          while (await add(history, await apis[api]({ url, fetch: durableFetch }, stream, history), charge)) if (!run.takenOver) await stop();
+        };
+        const { runId } = await play(agent, { threadId: `ids-${api}`, input: { messages: [{ id: `q${n}`, role: "user", content: question }] } });
+        assert.equal((await play(agent, { runId })).error, undefined);
+      }
+      const prompts = requests.map(({ body }) => JSON.stringify(body).match(/(?<=:")(call_\w+|paid \d)/g) ?? []);
+      assert.deepEqual(prompts, [0, 6, 9, 9, 15, 18, 18, 24, 27].map((length) => prompts.at(-1).slice(0, length)));
     });
   }
 

@@ -1,7 +1,7 @@
 // A scripted model behind the wire formats of OpenAI (Chat Completions and Responses), Anthropic and Gemini. It needs no packages, so
 // the tests of Python use it, too: `node mock.js` prints its address, and ends when its input closes.
 //
-//   PUT /scripts/NAME    { turns: [{ reasoning, text, calls: [{ name, args }] }], faults: [] }
+//   PUT /scripts/NAME    { turns: [{ reasoning, text, calls: [{ name, args, id }] }], faults: [] }
 //   GET /scripts/NAME    { requests: [{ path, headers, body }] }
 //   POST /NAME/…         a request to the model. The end of the path selects the format
 //
@@ -14,10 +14,12 @@
 //   { reset: N }               the connection breaks after N frames
 //   { hang: N }                nothing comes after N frames
 //   { error: N }               the provider's error event comes after N frames
+//   { form }                   a whole answer in another form: "gzip", "crlf", "comments" or "nulls"
 import { createServer } from "node:http";
 import process from "node:process";
 import { text as readText } from "node:stream/consumers";
 import { fileURLToPath } from "node:url";
+import { gzipSync } from "node:zlib";
 
 /** Providers send a few characters at a time, and can split a surrogate pair. */
 const pieces = (text = "") => text.match(/[^]{1,4}/g) ?? [];
@@ -34,7 +36,7 @@ const chat = {
   answer({ reasoning, text, calls }, n, { model, stream_options }) {
     const head = { id: `chatcmpl-${n}`, created: 1_700_000_000, model, system_fingerprint: "fp_mock", novelty: { kept: true } };
     const usage = { prompt_tokens: 100, completion_tokens: 20, total_tokens: 120, prompt_tokens_details: { cached_tokens: 60 }, completion_tokens_details: { reasoning_tokens: 5 } };
-    const toolCalls = calls.map(({ name, args }, i) => ({ id: `call_${n}_${i}`, type: "function", function: { name, arguments: JSON.stringify(args) } }));
+    const toolCalls = calls.map(({ name, args, id }, i) => ({ id: id ?? `call_${n}_${i}`, type: "function", function: { name, arguments: JSON.stringify(args) } }));
     const finish_reason = calls.length > 0 ? "tool_calls" : "stop";
     const chunk = (delta, finish_reason = null) => ({ ...head, object: "chat.completion.chunk", choices: [{ index: 0, delta, logprobs: null, finish_reason }], obfuscation: "x7" });
     const message = { role: "assistant", content: text ?? null, refusal: null, reasoning_content: reasoning, tool_calls: calls.length > 0 ? toolCalls : undefined };
@@ -69,7 +71,7 @@ const responses = {
     const output = [
       ...(reasoning ? [{ id: `rs_${n}`, type: "reasoning", summary: [{ type: "summary_text", text: reasoning }], encrypted_content: `gAAAAA${n}` }] : []),
       ...(text ? [{ id: `msg_${n}`, type: "message", status: "completed", role: "assistant", phase: "final_answer", content: [{ type: "output_text", text, annotations: [], logprobs: [] }] }] : []),
-      ...calls.map(({ name, args }, i) => ({ id: `fc_${n}_${i}`, type: "function_call", status: "completed", call_id: `call_${n}_${i}`, name, arguments: JSON.stringify(args) })),
+      ...calls.map(({ name, args, id }, i) => ({ id: `fc_${n}_${i}`, type: "function_call", status: "completed", call_id: id ?? `call_${n}_${i}`, name, arguments: JSON.stringify(args) })),
     ];
     const usage = { input_tokens: 100, input_tokens_details: { cached_tokens: 60 }, output_tokens: 20, output_tokens_details: { reasoning_tokens: 5 }, total_tokens: 120 };
     const whole = { id: `resp_${n}`, object: "response", created_at: 1_700_000_000, status: "completed", error: null, incomplete_details: null, instructions, model, output, tools, usage, novelty: { kept: true } };
@@ -112,7 +114,7 @@ const anthropic = {
     const content = [
       ...(reasoning ? [{ type: "thinking", thinking: reasoning, signature: `signed-${n}` }] : []),
       ...(text ? [{ type: "text", text }] : []),
-      ...calls.map(({ name, args }, i) => ({ type: "tool_use", id: `toolu_${n}_${i}`, name, input: args })),
+      ...calls.map(({ name, args, id }, i) => ({ type: "tool_use", id: id ?? `toolu_${n}_${i}`, name, input: args })),
     ];
     const end = { stop_reason: calls.length > 0 ? "tool_use" : "end_turn", stop_sequence: null };
     const usage = { input_tokens: 30, cache_read_input_tokens: 60, cache_creation_input_tokens: 10, output_tokens: 20 };
@@ -172,6 +174,14 @@ function turnOf(turns, { system, items }, n) {
   return { calls: [], ...JSON.parse(JSON.stringify(turns[Math.min(rounds, turns.length - 1)]), fill) };
 }
 
+const forms = {
+  gzip: gzipSync,
+  crlf: (text) => text.replace(/\r?\n/g, "\r\n"),
+  comments: (text) => text.replace(/^data: /gm, ": PROCESSING\ndata:"),
+  // Of two members with one name, the later one counts.
+  nulls: (text) => text.replaceAll('{"', `{${["usage", "error", "tool_calls", "content", "refusal", "functionCall", "text", "thought", "finishReason", "citations"].map((name) => `"${name}":null,`).join("")}"`),
+};
+
 async function answer(script, request, body, response) {
   const { pathname, searchParams } = new URL(request.url, "http://mock");
   const n = script.requests.push({ path: request.url, headers: request.headers, body });
@@ -184,7 +194,9 @@ async function answer(script, request, body, response) {
   const { whole, frames, chunks } = format.answer(turnOf(script.turns, format.read(body), n), n, body);
   const isGeminiStream = pathname.endsWith(":streamGenerateContent"), isStream = body.stream === true || (isGeminiStream && searchParams.get("alt") === "sse");
   const parts = isStream ? frames : pieces(JSON.stringify(isGeminiStream ? chunks : whole));
+  if (fault.form === "gzip") response.setHeader("content-encoding", "gzip");
   response.writeHead(200, { "content-type": isStream ? "text/event-stream; charset=utf-8" : "application/json", "x-request-id": `req_${n}`, "request-id": `req_${n}`, "set-cookie": "secret=1" });
+  if (fault.form) return response.end(forms[fault.form](parts.join("")));
   await new Promise((done) => response.write(parts.slice(0, fault.cut ?? fault.reset ?? fault.hang ?? fault.error).join(""), done));
   if ("reset" in fault) response.socket?.end(); // in the middle of the body
   else if (!("hang" in fault)) response.end("error" in fault ? format.error.join("") : "");

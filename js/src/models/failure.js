@@ -22,7 +22,7 @@ export const brokeOffCode = "model_broke_off", abortedCode = "model_aborted";
 const longestDelayMs = 86_400_000;
 
 /** The types and codes of errors inside an answer that another attempt would only repeat. */
-const lasting = /invalid|authentication|permission|not_found|too_large|billing|insufficient_quota|context_length|content_filter|policy/;
+const lasting = /invalid|authentication|permission|not_found|too_large|billing|insufficient_quota|context_length|content_filter|policy|image/;
 
 /** ModelError fails an attempt. Its members are in the record, so each host gives the library the same answer. */
 export class ModelError extends Error {
@@ -82,8 +82,7 @@ export function throwErrorIn(frame) {
   const found = frame.error || frame.response?.error || choice?.error || (frame.type === "error" && frame) || (hasFailed && "the provider reports that the answer has failed");
   if (!found) return;
   const error = typeof found === "object" ? found : { message: String(found) };
-  const isStatus = Number.isInteger(error.code) && error.code >= 400 && error.code <= 599;
-  const status = isStatus ? error.code : lasting.test(`${error.type} ${error.code}`) ? 400 : 502;
+  const status = /^[45]\d\d$/.test(error.code) ? Number(error.code) : lasting.test(`${error.type} ${error.code}`) ? 400 : 502;
   throw new ModelError(JSON.stringify({ error }), { status, transient: isTransient(status), retryAfterMs: delayOf(new Headers(), error) });
 }
 
@@ -113,6 +112,15 @@ export function refusalFor(failure) {
  * @param {string} text
  */
 export const mistake = (text) => refusalFor({ status: 400, message: JSON.stringify({ message: `runlog: ${text}`, error: { type: "runlog_error", message: `runlog: ${text}` } }) });
+
+/**
+ * tooLate returns the answer to a job of a queue whose run or step has ended. After an exception, the library would try again for
+ * minutes, and other runs would wait for its place.
+ * @param {import("../steps/scope.js").Scope} scope
+ */
+export const tooLate = (scope) => scope.refusals.refuse(undefined, true).catch(() => mistake(`this request is in the context of a run or a step that has ended on this host. ${bindAdvice}`));
+
+export const bindAdvice = "If runs share a queue, wrap each job in bindToRun";
 
 /**
  * failRun ends the agent with an error, and returns that. A library would catch an exception.

@@ -1,7 +1,7 @@
 // A call of `fetch`, read as a request to a model.
 import { anthropic } from "./anthropic.js";
 import { chat } from "./chat.js";
-import { isObject, parsed } from "./format.js";
+import { isObject, objectsIn, parsed } from "./format.js";
 import { gemini } from "./gemini.js";
 import { responses } from "./responses.js";
 
@@ -22,6 +22,12 @@ const formats = [chat, responses, anthropic, gemini];
 /** Bedrock has a format of its own, and its streams are binary. */
 const unreadPath = /\/model\/.+\/(converse|converse-stream|invoke-with-response-stream)$/;
 
+/** addressOf returns the URL of a request, and the format that its path stands for. @param {any} input */
+export function addressOf(input) {
+  const address = String(input?.url ?? input), url = URL.canParse(address) ? new URL(address) : undefined;
+  return { url, format: url && formats.find(({ path }) => path.test(url.pathname.replace(/%3A/gi, ":").replace(/\/$/, ""))) };
+}
+
 /**
  * readRequest returns the request to a model, if it is one. In both cases `init` has a body that can be sent again.
  * @param {any} input
@@ -29,9 +35,7 @@ const unreadPath = /\/model\/.+\/(converse|converse-stream|invoke-with-response-
  * @returns {Promise<{ request?: ModelRequest, init?: RequestInit, isUnread?: boolean }>} `isUnread`: it asks a model in another format
  */
 export async function readRequest(input, init) {
-  const address = String(input?.url ?? input), url = URL.canParse(address) ? new URL(address) : undefined;
-  const format = url && formats.find(({ path }) => path.test(url.pathname.replace(/%3A/gi, ":").replace(/\/$/, "")));
-  const given = init?.body ?? undefined;
+  const { url, format } = addressOf(input), given = init?.body ?? undefined;
   if (!url || (init?.method ?? input.method)?.toUpperCase() !== "POST" || given instanceof FormData) return { init };
   if (!format) return { init, isUnread: unreadPath.test(url.pathname) };
 
@@ -46,13 +50,20 @@ export async function readRequest(input, init) {
   return { request: { format, url, body, text, streams, isList, headers: new Headers(init?.headers ?? input.headers), signal: init?.signal ?? input.signal }, init: again };
 }
 
+const attachment = /"(image_url|input_audio|file_(data|id|url)|inline_data|inlineData|fileData)":|"source":\{/;
+
+/** @param {ModelRequest} request */
+export const isTextOnly = ({ body }) => !attachment.test(JSON.stringify([body.messages, body.input, body.contents]));
+
 /**
  * withoutKeys returns a text without the credentials of a request. Errors of providers and of `fetch` can quote them.
  * @param {string} text
  * @param {ModelRequest} request
  */
-export function withoutKeys(text, { url, headers }) {
-  const values = [...headers, ...url.searchParams].filter(([name]) => /auth|key|token|secret|cookie|sig|credential|^code$/i.test(name)).map(([, value]) => value);
+export function withoutKeys(text, { url, headers, body }) {
+  // The MCP servers that the provider calls have keys, too.
+  const settings = objectsIn([body.tools, body.mcp_servers].flat()).flatMap((server) => Object.entries({ ...server, ...server.headers })).filter(([, value]) => typeof value === "string");
+  const values = [...headers, ...url.searchParams, ...settings].filter(([name]) => /auth|key|token|secret|cookie|sig|credential|^code$/i.test(name)).map(([, value]) => value);
   // A shorter key is the placeholder for a local server, and could be a word of the text.
   const keys = [...values.flatMap((value) => [value, ...value.split(/[\s;,]+/)]), url.username].filter((key) => key.length >= 8).concat(url.password || []);
   const forms = keys.flatMap((key) => [key, encodeURIComponent(key), JSON.stringify(key).slice(1, -1), key.replaceAll("/", "\\/")]);

@@ -19,8 +19,7 @@ from .._runtime._threads import in_thread
 from .._times import timeout_of
 from ._caller import wait_for
 from ._failures import ModelError, Reply, reply_to, unanswered
-from ._model_step import Exchange, Settings, answer, has_outlived, refuse_outside_steps, run_for_request
-from ._owner import check_owner
+from ._model_step import Exchange, Settings, answer, refuse_outside_steps, run_for_request
 from ._request import ModelRequest, is_unread, may_ask_model, model_request
 from ._thinking import EarlierThinking
 
@@ -37,7 +36,8 @@ class DurableTransport(_AnyTransport):  # type: ignore[misc]
         openai = AsyncOpenAI(http_client=httpx.AsyncClient(transport=DurableTransport()))
 
     It reads Chat Completions, Responses, Anthropic Messages and Gemini. Readers see text and reasoning at once. The SDK
-    gets the answer when it is stored. Other requests, and requests outside a run, pass through.
+    gets the answer when it is stored. Other requests, and requests outside a run, pass through. If a provider repeats
+    the id of a call in a conversation, the SDK gets a new one, which later histories have, too.
 
     It serves the clients of httpx and httpx2. Inside a run, a synchronous client must be called in a thread.
     """
@@ -96,7 +96,7 @@ class DurableTransport(_AnyTransport):  # type: ignore[misc]
             return reception.stored()
 
         try:
-            work = answer(run._execution, asked, self._settings, lambda exchange: in_loop(caller, send(exchange)))
+            work = answer(run, asked, self._settings, lambda exchange: in_loop(caller, send(exchange)))
             return _response(request, await run._on_host(work))
         except (StepFailed, RunlogError) as error:
             return _response(request, reply_to(error))
@@ -124,7 +124,7 @@ class DurableTransport(_AnyTransport):  # type: ignore[misc]
             return reception.stored()
 
         try:
-            work = answer(run._execution, asked, self._settings, lambda exchange: in_thread(lambda: send(exchange)))
+            work = answer(run, asked, self._settings, lambda exchange: in_thread(lambda: send(exchange)))
             return _response(request, wait_for(run, work, "A synchronous client", "Use an asynchronous one"))
         except (StepFailed, RunlogError) as error:
             return _response(request, reply_to(error))
@@ -176,11 +176,7 @@ def _read(run: Run[Any], request: Any, content: bytes) -> tuple[Any, ModelReques
     http = _package_of(request)
     if encoding := request.headers.get("content-encoding"):
         content = http.Response(200, headers={"content-encoding": encoding}, content=content).content
-    if asked := model_request(request, content):
-        check_owner(run, asked.turn)
-    if has_outlived(run):
-        return request, None
-    if not asked:
+    if not (asked := model_request(request, content)):
         if is_unread(request, content):
             refuse_outside_steps(run)
         return request, None
