@@ -141,7 +141,7 @@ describe("the AI SDK", { concurrency: 4 }, () => {
   }
 
   it("gives earlier versions a whole value if it fits, and otherwise none that they could misread", async () => {
-    for (const [length, members] of /** @type {const} */ ([[1_040_000, ["parts", "calls"]], [1_050_000, ["runlog.shared"]]])) {
+    for (const [length, members] of /** @type {const} */ ([[1_040_000, ["parts", "calls", "textOnly"]], [1_050_000, ["runlog.shared"]]])) {
       const { runId } = await threadOf(agentOf(inTurn([call("look", {}, { providerMetadata: { test: { signature: large.slice(0, length) } } })], text("done"))))("One");
       const read = async (/** @type {string} */ what) => (await (await fetch(`${cluster.urls[0]}/v1/runs/${runId}/${what}?consistency=linearizable`)).json())[what];
       assert.deepEqual(Object.keys((await read("records")).find((/** @type {any} */ { event }) => event.event.step === "model#1").event.event.value), members);
@@ -172,6 +172,12 @@ describe("the AI SDK", { concurrency: 4 }, () => {
       assert.deepEqual(imagesIn(promptsOf(model)), ["GOOD", "GOOD,BAAD", "GOOD,BAAD", "GOOD,left out", "GOOD,left out"]);
     });
   }
+
+  it("leaves out a rejected attachment if a model apologizes", async () => {
+    const model = inTurn(refusal(400), text("sorry"), text("two")), turn = threadOf((run) => agentOf(model)(run).catch(() => agentOf(model, { prompt: "Apologize" })(run)));
+    for (const content of [imageOf("BAAD"), "Then without it"]) await turn(content);
+    assert.deepEqual(imagesIn(promptsOf(model)), ["BAAD", undefined, "left out"]);
+  });
 
   it("keeps an attachment that a model has answered, before a rejection or in a retry", async () => {
     const model = inTurn([call("look")], refusal(400), text("one"), refusal(404), text("two"), text("three")), agent = agentOf(model), turn = threadOf(agent);
@@ -208,7 +214,7 @@ describe("TanStack AI", { concurrency: 4 }, () => {
         for (const chunk of [{ type: "RUN_STARTED" }, ...(answers.shift() ?? [])]) yield chunk.type.startsWith("RUN_") ? { ...chunk, runId, threadId } : chunk;
       },
     };
-    return Object.assign((/** @type {any} */ run) => tanstack.invoke(run, chat, /** @type {any} */ ({ adapter, tools, debug: false })), { prompts, whole });
+    return Object.assign((/** @type {any} */ run, more = {}) => tanstack.invoke(run, chat, /** @type {any} */ ({ adapter, tools, debug: false, ...more })), { prompts, whole });
   }
 
   it("withdraws an answer without an end", async () => {
@@ -230,6 +236,13 @@ describe("TanStack AI", { concurrency: 4 }, () => {
       assert.deepEqual(imagesIn(agent.prompts), ["GOOD", "GOOD,BAAD", "GOOD,left out"]);
     });
   }
+
+  it("leaves out a rejected attachment if a model apologizes", async () => {
+    const agent = agentOf([{ type: "RUN_ERROR", ...refusals.OpenAI }], [...say("sorry"), end()], [...say("two"), end()]);
+    const turn = threadOf((run) => agent(run).catch(() => agent(run, { messages: [{ role: "user", content: "Apologize" }] })));
+    for (const content of [imageOf("BAAD"), "Then without it"]) await turn(content);
+    assert.deepEqual(imagesIn(agent.prompts), ["BAAD", undefined, "left out"]);
+  });
 
   it("gives ids to calls without one", async () => {
     const agent = agentOf([...calls("look", ""), ...calls("look", ""), end("tool_calls")], [...say("done"), end()], [...say("two"), end()]), turn = threadOf(agent);

@@ -1,3 +1,4 @@
+import { markOf } from "../attachments.js";
 import { numberedCalls } from "../call-ids.js";
 import { unlessAborted } from "../pause.js";
 import { StepFailed, thrownIn } from "../steps/errors.js";
@@ -111,7 +112,8 @@ class ModelCall {
         if (this.#withheld.length > 0 || part.type === "tool-call" || part.type === "finish") this.#withheld.push(part);
         else this.#pass(part);
       }
-      return attempt.fitted((this.#own = answer.end(String(this.#model.provider))));
+      this.#own = answer.end(String(this.#model.provider));
+      return attempt.fitted({ ...this.#own, ...markOf(this.#options.prompt) });
     } finally {
       reader.cancel().catch(() => {});
     }

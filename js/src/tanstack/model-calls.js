@@ -1,3 +1,4 @@
+import { markOf } from "../attachments.js";
 import { numberedCalls } from "../call-ids.js";
 import { digest } from "../digest.js";
 import { unlessAborted } from "../pause.js";
@@ -142,6 +143,7 @@ export class ModelCalls {
     } finally { // also if middleware has ended the answer early
       this.#answer = undefined;
       if (!failure) answer.end(chunks.findLast(isEnd));
+      Object.assign(chunks[0] ?? {}, markOf(options.messages));
       await (failure ? fail(failure.error) : end(chunks));
     }
     if (!failure) return;
@@ -221,7 +223,7 @@ function withNumberedCalls(messages) {
  * @param {any} stored
  * @returns {any[]}
  */
-function asSent({ lengths, ...chunk }) {
+function asSent({ lengths, textOnly: _, ...chunk }) {
   let end = 0;
   return lengths?.map((/** @type {number} */ length) => ({ ...chunk, delta: chunk.delta.slice(end, (end += length)) })) ?? [chunk];
 }

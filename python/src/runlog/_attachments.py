@@ -2,7 +2,7 @@
 
 import re
 import weakref
-from collections.abc import Awaitable, Callable, Collection
+from collections.abc import Awaitable, Callable, Collection, Iterable
 from typing import Any, NamedTuple, TypeVar
 
 from ._cluster._nodes import Nodes, run_path
@@ -27,6 +27,16 @@ def attachments_of(message: Json) -> list[Json]:
     """Returns those of a user's message."""
     content = message.get("content")
     return [*filter(_is_attachment, content)] if message["role"] == "user" and isinstance(content, list) else []
+
+
+def mark_of(execution: Execution, contents: Iterable[object]) -> Json:
+    """Returns a member for the value of a model step if its prompt lacks the conversation's attachments.
+
+    `contents` has those of the user's messages in the prompt.
+    """
+    parts = (part for content in contents if isinstance(content, list) for part in content)
+    has_one = any(_is_attachment(part) and part.get("type") != "input_text" for part in parts)
+    return {"textOnly": True} if not has_one and any(map(attachments_of, execution.branch["messages"])) else {}
 
 
 async def read_rejected(execution: Execution, messages: list[Json]) -> set[str]:
@@ -133,6 +143,7 @@ async def _outcome_of(nodes: Nodes, run_id: str) -> _Outcome:
 def _is_text_only(record: Json) -> bool:
     """The answer to a prompt without attachments tells nothing about them. It can be an apology or a title."""
     value = members_of(record).get("value")
+    value = value[0] if value and isinstance(value, list) else value  # the chunks of TanStack AI
     return isinstance(value, dict) and bool(value.get("textOnly"))
 
 

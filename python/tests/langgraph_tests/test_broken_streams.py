@@ -151,7 +151,8 @@ async def test_a_rejected_attachment_leaves_any_state(stage: Stage, reducer: str
         except Exception:
             if not catches:
                 raise
-            return {"messages": [AIMessage("Sorry")]}
+            apology = AIMessage("Sorry") if reducer == "add" else await provider.model().ainvoke("Apologize")
+            return {"messages": [apology]}
 
     class State(TypedDict):
         messages: Annotated[list[Any], REDUCERS[reducer]]

@@ -118,7 +118,7 @@ async def test_a_rejected_attachment_fails_only_its_own_run(stage: Stage) -> Non
     assert "left out" in str(inputs(world)[-1])
 
 
-@pytest.mark.parametrize("apology", ["", "Sorry"])
+@pytest.mark.parametrize("apology", ["", "Sorry", "by a model"])
 async def test_an_agent_may_catch_the_rejection_of_an_attachment(stage: Stage, apology: str) -> None:
     world = World()
     desk, world.provider.rejects = world.agent("desk"), "BROKEN"
@@ -127,7 +127,10 @@ async def test_an_agent_may_catch_the_rejection_of_an_attachment(stage: Stage, a
         try:
             await invoke(run, desk)
         except openai.BadRequestError:
-            await run.step("apology", lambda step: step.text(apology) if apology else None)
+            if apology == "by a model":
+                await invoke(run, desk, input="Apologize")
+            elif apology:
+                await run.step("apology", lambda step: step.text(apology))
 
     for value in ("GOOD", "BROKEN"):
         source = {"type": "data", "mimeType": "image/png", "value": value}

@@ -10,6 +10,7 @@ from langchain_core.callbacks import BaseCallbackHandler
 from langchain_core.messages import AIMessage, BaseMessage
 from langchain_core.outputs import LLMResult
 
+from .._attachments import mark_of
 from .._events import Json, step_record
 from .._records._causes import cause_of
 from .._records._failures import attempt_members
@@ -26,6 +27,7 @@ class _Call(NamedTuple):
     name: str
     settings: Json
     began: float
+    mark: Json
 
 
 class Usage(BaseCallbackHandler):
@@ -45,7 +47,8 @@ class Usage(BaseCallbackHandler):
 
     def on_chat_model_start(self, serialized: Any, messages: Any, *, run_id: uuid.UUID, **details: Any) -> None:
         name = f"{_STEP}#{next(self._numbers)}"
-        self._calls[run_id] = _Call(name, details.get("metadata") or {}, time.monotonic())
+        mark = mark_of(self._execution, (one.content for one in messages[0] if one.type in ("human", "chat")))
+        self._calls[run_id] = _Call(name, details.get("metadata") or {}, time.monotonic(), mark)
         self._execution.writer.defer(step_record(self._execution.with_host({"begin": name})))
         if self._stores_instructions:
             system = [one.content for one in messages[0] if _is_instruction(one)]
@@ -74,6 +77,8 @@ class Usage(BaseCallbackHandler):
         record = {"step": call.name, **outcome, "tookMs": round((time.monotonic() - call.began) * 1000)}
         if self._stores_instructions and "value" in outcome and isinstance(message, AIMessage):
             record["value"] = {"message": _beginning_of(message)}
+        if call.mark and "value" in outcome:
+            record["value"] = (record["value"] or {}) | call.mark
         if tokens := _tokens_of(message if isinstance(message, AIMessage) else AIMessage(""), call.settings):
             record["usage"] = [tokens]
             self._execution.journal.usage.append(tokens)

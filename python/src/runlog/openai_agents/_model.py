@@ -7,6 +7,7 @@ from typing import Any
 from agents import Model, ModelResponse
 from agents.items import TResponseStreamEvent
 
+from .._attachments import mark_of
 from .._errors import StepFailed
 from .._events import Json
 from .._retry import Backoff
@@ -39,9 +40,11 @@ async def model_step(invocation: Invocation, model: Model, request: Request, ask
         step._work.is_model_call = True
         if invocation.caller.stores_instructions:
             execution.store_instructions(step._work.name, _members_of(model, request))
+        input = request[0][1] if len(request[0]) > 1 else request[1].get("input", ())
+        asked = (item.get("content") for item in input if isinstance(item, dict) and item.get("role") == "user")
         made.append(stream := Stream(model))
         try:
-            return await in_loop(caller, ask(stream))
+            return await in_loop(caller, ask(stream)) | mark_of(execution, asked)
         finally:
             if stream.usage:
                 step._work.count(stream.usage)
