@@ -223,7 +223,8 @@ function withNumberedCalls(messages) {
  * @param {any} stored
  * @returns {any[]}
  */
-function asSent({ lengths, textOnly: _, ...chunk }) {
+function asSent(stored) {
+  const { lengths, textOnly: _, ...chunk } = stored;
   let end = 0;
   return lengths?.map((/** @type {number} */ length) => ({ ...chunk, delta: chunk.delta.slice(end, (end += length)) })) ?? [chunk];
 }
