@@ -6,6 +6,7 @@ import type { RecordContext, Step, StepOptions, Stored } from "./index.js";
  *
  * Readers of the run get text and reasoning live. The library gets the answer when it is stored, and the same one on each host.
  * The step tries again after a 408, 409, 429 or 5xx and after an answer that breaks off. No key and no request is stored.
+ * If a provider repeats the id of a call in a conversation, the library gets a new one, which later histories have, too.
  *
  * @example
  * new OpenAI({ fetch: durableFetch });
@@ -29,6 +30,19 @@ export interface DurableFetchOptions {
 
 /** Returns a `durableFetch` with other settings. */
 export declare function createDurableFetch(options?: DurableFetchOptions): typeof durableFetch;
+
+/**
+ * Returns a function that works in the present run and step, wherever it is called. Call it inside the agent, for each job of a queue
+ * that runs share. If the queue is inside a library, bind the `durableFetch` and the tools that you give to that library. Do not use
+ * these in another step.
+ *
+ * The jobs of p-queue 6, and so those of LangChain's `maxConcurrency`, need no binding in Node.js: this module extends the queue's `add`.
+ * The queue must be imported before the agent begins, and must not be part of a bundle.
+ *
+ * @example
+ * await queue.add(bindToRun(() => openai.responses.create({ model, input })));
+ */
+export declare function bindToRun<Job extends (...args: any[]) => any>(job: Job): Job;
 
 /** What the function of a durable tool gets. Outside a run, it has only a random `key`, `attempt` and `signal`. */
 export type ToolStep = Pick<Step, "key" | "attempt" | "signal"> & Partial<Step>;
@@ -75,7 +89,8 @@ export interface HistoryOptions {
 /**
  * Returns the branch of the conversation up to the run's question, in the form of an API. Each host gets the same.
  * It is the export of the cluster, so each call has a result, and ids that the provider would reject are changed. A note replaces the
- * attachments that no model has answered, once a run with them has failed with the status 400, 404, 413, 415 or 422.
+ * attachments that no model has answered, once a request with them has got the status 400, 404, 413, 415 or 422, also if the agent has
+ * caught the error.
  *
  * @example
  * await anthropic.messages.create({ model, max_tokens: 1000, ...(await historyFor(run, "anthropic")) });

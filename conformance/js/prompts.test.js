@@ -58,6 +58,15 @@ async function retried(failed, agent) {
   return /** @type {any} */ (result);
 }
 
+const imageOf = (/** @type {string} */ value) => [{ type: "image", source: { type: "data", value, mimeType: "image/png" } }];
+
+/** imagesIn returns the images and the notes of each prompt. @param {unknown[]} prompts */
+const imagesIn = (prompts) => prompts.map((prompt) => JSON.stringify(prompt).match(/GOOD|BAAD|left out/g)?.join());
+
+/** @param {(run: any) => Promise<unknown>} agent */
+const apologizing = (agent, apology = "Sorry") => (/** @type {any} */ run) =>
+  agent(run).catch(() => run.step("apology", (/** @type {any} */ step) => void (apology && step.text(apology))));
+
 describe("the AI SDK", { concurrency: 4 }, () => {
   const inputSchema = jsonSchema({ type: "object" });
   /** @type {any} */
@@ -131,6 +140,15 @@ describe("the AI SDK", { concurrency: 4 }, () => {
     });
   }
 
+  it("gives earlier versions a whole value if it fits, and otherwise none that they could misread", async () => {
+    for (const [length, members] of /** @type {const} */ ([[1_040_000, ["parts", "calls", "textOnly"]], [1_050_000, ["runlog.shared"]]])) {
+      const { runId } = await threadOf(agentOf(inTurn([call("look", {}, { providerMetadata: { test: { signature: large.slice(0, length) } } })], text("done"))))("One");
+      const read = async (/** @type {string} */ what) => (await (await fetch(`${cluster.urls[0]}/v1/runs/${runId}/${what}?consistency=linearizable`)).json())[what];
+      assert.deepEqual(Object.keys((await read("records")).find((/** @type {any} */ { event }) => event.event.step === "model#1").event.event.value), members);
+      assert.equal((await read("steps"))[0].answer.calls[0].name, "look");
+    }
+  });
+
   it("fails only the run that has an unreadable attachment", async () => {
     const model = inTurn(text("done")), turn = threadOf(agentOf(model));
     assert.equal((await turn([{ type: "image", source: { type: "url", value: "no url", mimeType: "image/png" } }])).status, "failed");
@@ -144,6 +162,29 @@ describe("the AI SDK", { concurrency: 4 }, () => {
     assert.equal((await turn([{ type: "image", source: { type: "data", value: "AAAA", mimeType: "image/png" } }])).status, "failed");
     assert.equal((await turn("Then without it")).status, "completed");
     assert.deepEqual(JSON.stringify(promptsOf(model)).match(/AAAA|left out/g), ["AAAA", "left out"]);
+  });
+
+  const refusal = (/** @type {number} */ statusCode) => [{ type: "error", error: new APICallError({ message: "no", url: "", requestBodyValues: {}, statusCode, isRetryable: false }) }];
+  for (const apology of ["", "Sorry"]) {
+    it(`leaves out a rejected attachment if the agent catches the error and says "${apology}"`, async () => {
+      const model = inTurn(text("one"), refusal(401), refusal(400), text("two"), text("three")), turn = threadOf(apologizing(agentOf(model), apology));
+      for (const content of [imageOf("GOOD"), imageOf("BAAD"), "Again", "Then without it", "Thanks"]) assert.equal((await turn(content)).status, "completed");
+      assert.deepEqual(imagesIn(promptsOf(model)), ["GOOD", "GOOD,BAAD", "GOOD,BAAD", "GOOD,left out", "GOOD,left out"]);
+    });
+  }
+
+  it("leaves out a rejected attachment if a model apologizes", async () => {
+    const model = inTurn(refusal(400), text("sorry"), text("two")), turn = threadOf((run) => agentOf(model)(run).catch(() => agentOf(model, { prompt: "Apologize" })(run)));
+    for (const content of [imageOf("BAAD"), "Then without it"]) await turn(content);
+    assert.deepEqual(imagesIn(promptsOf(model)), ["BAAD", undefined, "left out"]);
+  });
+
+  it("keeps an attachment that a model has answered, before a rejection or in a retry", async () => {
+    const model = inTurn([call("look")], refusal(400), text("one"), refusal(404), text("two"), text("three")), agent = agentOf(model), turn = threadOf(agent);
+    for (const content of [imageOf("GOOD"), "Again"]) await turn(content);
+    await retried((await turn(imageOf("GOOD"))).runId, agent);
+    await turn("Thanks");
+    assert.equal(imagesIn(promptsOf(model)).at(-1), "GOOD,GOOD");
   });
 
   it("keeps the ids of calls if the provider uses one again", async () => {
@@ -163,16 +204,17 @@ describe("TanStack AI", { concurrency: 4 }, () => {
   /** @param {any[][]} answers */
   function agentOf(...answers) {
     /** @type {any[]} */
-    const prompts = [];
+    const prompts = [], whole = /** @type {any[][]} */ ([]);
     const adapter = {
       kind: "text", name: "scripted", model: "script", "~types": {},
       /** @param {any} request */
       async *chatStream({ messages, runId, threadId }) {
+        whole.push(messages);
         prompts.push({ messages: messages.map((/** @type {any} */ { role, content, toolCallId, toolCalls, thinking }) => ({ role, content: content || null, toolCallId, calls: toolCalls?.map((/** @type {any} */ { id }) => id), thinking })) });
         for (const chunk of [{ type: "RUN_STARTED" }, ...(answers.shift() ?? [])]) yield chunk.type.startsWith("RUN_") ? { ...chunk, runId, threadId } : chunk;
       },
     };
-    return Object.assign((/** @type {any} */ run) => tanstack.invoke(run, chat, /** @type {any} */ ({ adapter, tools, debug: false })), { prompts });
+    return Object.assign((/** @type {any} */ run, more = {}) => tanstack.invoke(run, chat, /** @type {any} */ ({ adapter, tools, debug: false, ...more })), { prompts, whole });
   }
 
   it("withdraws an answer without an end", async () => {
@@ -180,6 +222,26 @@ describe("TanStack AI", { concurrency: 4 }, () => {
     assert.equal(status, "failed");
     assert.equal(await retried(runId, agent), "whole");
     assert.deepEqual((await turn.history()).messages.map(({ content }) => content), ["One", "whole"]);
+  });
+
+  /** How the adapters of TanStack report a rejection. */
+  const refusals = {
+    OpenAI: { message: "400 not an image", code: "invalid_image" }, Anthropic: { message: "not an image", code: "400" },
+    Gemini: { message: '{"error":{"code":400,"message":"not an image"}}' }, "the adapter": { message: "Unsupported content part type: video" },
+  };
+  for (const [name, refusal] of Object.entries(refusals)) {
+    it(`leaves out an attachment that ${name} has rejected`, async () => {
+      const agent = agentOf([...say("one"), end()], [{ type: "RUN_ERROR", ...refusal }], [...say("two"), end()]), turn = threadOf(name === "OpenAI" ? apologizing(agent) : agent);
+      for (const content of [imageOf("GOOD"), imageOf("BAAD"), "Then without it"]) await turn(content);
+      assert.deepEqual(imagesIn(agent.prompts), ["GOOD", "GOOD,BAAD", "GOOD,left out"]);
+    });
+  }
+
+  it("leaves out a rejected attachment if a model apologizes", async () => {
+    const agent = agentOf([{ type: "RUN_ERROR", ...refusals.OpenAI }], [...say("sorry"), end()], [...say("two"), end()]);
+    const turn = threadOf((run) => agent(run).catch(() => agent(run, { messages: [{ role: "user", content: "Apologize" }] })));
+    for (const content of [imageOf("BAAD"), "Then without it"]) await turn(content);
+    assert.deepEqual(imagesIn(agent.prompts), ["BAAD", undefined, "left out"]);
   });
 
   it("gives ids to calls without one", async () => {
@@ -204,12 +266,32 @@ describe("TanStack AI", { concurrency: 4 }, () => {
     assertEachBeginsWithTheLast(agent.prompts);
   });
 
+  const think = (/** @type {string} */ messageId, encryptedValue = messageId) => [
+    { type: "REASONING_MESSAGE_START", messageId, role: "reasoning" }, { type: "REASONING_MESSAGE_CONTENT", messageId, delta: "hm" }, { type: "REASONING_MESSAGE_END", messageId },
+    { type: "REASONING_ENCRYPTED_VALUE", subtype: "message", entityId: messageId, encryptedValue },
+  ];
+  const withMetadata = (/** @type {object[]} */ [start, ...rest], /** @type {object} */ metadata) => [{ ...start, metadata }, ...rest];
+  const layouts = {
+    "a text and a call": [...say("a"), ...calls("look", "0")],
+    "reasoning between texts and calls": [...think("r"), ...say("a"), ...think("s"), ...calls("look", "0"), ...say("b"), ...calls("look", "1")],
+    "reasoning after a call of the provider": [...think("r"), ...withMetadata(calls("search", "search"), { providerExecuted: true }), ...think("s"), ...calls("look", "1")],
+    "a large signature that comes twice": [...think("r", large), ...calls("look", "0"), think("r", large)[3]],
+    "a call with a large signature": withMetadata(calls("look", "0"), { thoughtSignature: large }),
+  };
+  for (const [name, chunks] of Object.entries(layouts)) {
+    it(`keeps the order and the phases of ${name}`, async () => {
+      const answer = [...chunks, { ...end("tool_calls"), metadata: { tanstack: { responseItems: [{ id: "msg", phase: "commentary" }] } } }], last = [...say("done"), end()];
+      const again = answer.map((/** @type {any} */ chunk) => (chunk.toolCallId === "search" ? { ...chunk, toolCallId: "other" } : chunk));
+      const agent = agentOf(answer, last, again, last, last), turn = threadOf(agent);
+      for (const content of ["One", "Two", "Three"]) assert.equal((await turn(content)).status, "completed");
+      assertEachBeginsWithTheLast(agent.prompts);
+      const details = (/** @type {any} */ message) => [message.metadata?.tanstack?.responseItems, message.toolCalls?.[0].metadata?.thoughtSignature?.length, message.blockOrder?.length > 2 && message.blockOrder];
+      assertEachBeginsWithTheLast(agent.whole.map((messages) => ({ messages: messages.map(details) })));
+    });
+  }
+
   it("stores reasoning with a large signature", async () => {
-    const thought = [
-      { type: "REASONING_MESSAGE_START", messageId: "r", role: "reasoning" }, { type: "REASONING_MESSAGE_CONTENT", messageId: "r", delta: "hm" }, { type: "REASONING_MESSAGE_END", messageId: "r" },
-      { type: "REASONING_ENCRYPTED_VALUE", subtype: "message", entityId: "r", encryptedValue: large },
-    ];
-    const model = agentOf([...thought, ...calls("look"), end("tool_calls")], say("half"), [...say("done"), end()]);
+    const model = agentOf([...think("r", large), ...calls("look"), end("tool_calls")], say("half"), [...say("done"), end()]);
     await retried((await threadOf(model)("One")).runId, model);
     assert.deepEqual(model.prompts.map((prompt) => JSON.stringify(prompt).includes(large)), [false, true, true]);
   });

@@ -8,7 +8,9 @@ import re
 import threading
 from typing import Any
 
+import anthropic
 import httpx
+import httpx2
 import openai
 import pytest
 from libraries import FORMATS, Providers
@@ -26,21 +28,16 @@ def _short_patience(monkeypatch: pytest.MonkeyPatch) -> None:
 
 
 async def test_other_requests_pass_through(stage: Stage, providers: Providers) -> None:
-    model, later = providers.model(), []
+    model = providers.model()
     assert await model.say() == "Answer 1"
-
-    async def after(run_id: str) -> str:
-        await stage.status(run_id)
-        return await model.say()
 
     async def agent(run: runlog.Run) -> None:
         await model.openai.models.list()
         for path, body in {"messages": {"text": "a chat"}, "responses": {"survey": 1}, "chat/completions": []}.items():
             await model.http(httpx.AsyncClient).post(f"{model.url}/{path}", json=body)
-        later.append(asyncio.create_task(after(run.run_id)))
 
     outcome = await stage.turn(agent)
-    assert await later[0] == "Answer 6"
+    assert len(model.requests()) == 5
     assert stage.cluster.step_records(outcome.run_id) == []
 
 
@@ -272,38 +269,84 @@ async def test_a_rejected_attachment_becomes_a_note_but_not_after_an_outage(
     assert found == ["GOOD", "GOOD,BAD", "GOOD,BAD", "GOOD,left out", "GOOD,left out"]
 
 
-@pytest.mark.parametrize("first_has_ended", [False, True])
-async def test_a_shared_queue_cannot_send_a_request_in_another_run(
-    stage: Stage, providers: Providers, first_has_ended: bool
+@pytest.mark.parametrize("format", ["openai", "responses", "anthropic"])
+async def test_prompts_keep_their_ids_if_a_provider_repeats_one(
+    stage: Stage, providers: Providers, format: str
 ) -> None:
-    model, jobs, workers = providers.model({"text": "For {question}"}), asyncio.Queue[Any](), []
-    answered, may_end = asyncio.Event(), asyncio.Event()
+    @durable_tool
+    async def charge(euros: int) -> str:
+        """Charges a card."""
+        return f"paid {euros}"
 
-    async def work() -> None:
-        while True:
-            text, answer = await jobs.get()
-            answer.set_result(*await asyncio.gather(model.say(text), return_exceptions=True))
+    calls = [{"name": "charge", "args": {"euros": euros}, "id": "call_0"} for euros in (5, 7)]
+    model = providers.model({"calls": calls}, {"calls": calls[1:]}, {"text": "Done"})
+    for stream in (True, False, True):
+        await stage.turn(model.agent(format, charge, stream=stream))
+    prompts = [
+        re.findall(r': "(call_\w+|paid \d)', json.dumps(one["body"], sort_keys=True)) for one in model.requests()
+    ]
+    assert prompts == [prompts[-1][:length] for length in (0, 6, 9, 9, 15, 18, 18, 24, 27)]
 
-    async def agent(run: runlog.Run) -> str:
-        workers[:] = workers or [asyncio.create_task(work())]
-        jobs.put_nowait((run.messages[0]["content"], answer := asyncio.get_running_loop().create_future()))
-        await answer
-        if not answered.is_set():
-            answered.set()
-            await may_end.wait()
-        return str(answer.result())
 
-    first = asyncio.create_task(stage.turn(agent, "Ann"))
-    await answered.wait()
-    if first_has_ended:
-        may_end.set()
-        await first
-    second = await stage.take(agent, await stage.ask("Bob", thread_id=f"{stage.thread_id}:bob"))
-    may_end.set()
-    await first
-    workers[0].cancel()
-    assert "a queue that runs share" in second.result
-    assert (await stage.contents("assistant"), len(model.requests())) == (["For Ann"], 1)
+@pytest.mark.parametrize("reaction", ["nothing", "apology", "model"])
+@pytest.mark.parametrize("fault", [{"status": 400}, {"status": 200, "body": {"error": {"code": "invalid_image"}}}])
+async def test_an_attachment_becomes_a_note_if_the_agent_catches_the_rejection(
+    stage: Stage, providers: Providers, reaction: str, fault: Any
+) -> None:
+    model, other = providers.model(faults=[fault]), providers.model()
+
+    async def apologize(step: runlog.Step) -> None:
+        step.text("Sorry")
+
+    async def agent(run: runlog.Run) -> None:
+        try:
+            await model.agent("responses", stream=False)(run)
+        except openai.BadRequestError:
+            if reaction != "nothing":
+                await (other.say() if reaction == "model" else run.step("sorry", apologize))
+
+    image = {"type": "image", "source": {"type": "data", "mimeType": "image/png", "value": "BAD-BAD"}}
+    for content in ([image], "Then without it", "Thanks"):
+        await stage.turn(agent, question(content))
+    found = [re.findall("BAD|left out", json.dumps(one["body"]))[0] for one in model.requests()]
+    assert found == ["BAD", "left out", "left out"]
+
+
+@pytest.mark.parametrize("stream", [False, True])
+@pytest.mark.parametrize("format", FORMATS)
+async def test_the_forms_of_gateways(stage: Stage, providers: Providers, format: str, stream: bool) -> None:
+    model = providers.model(faults=[{"form": form} for form in ("gzip", "crlf", "comments", "nulls")])
+
+    async def agent(run: runlog.Run) -> list[str]:
+        return [await model.agent(format, stream=stream)(run) for _ in range(4)]
+
+    assert (await stage.turn(agent)).result == await stage.contents("assistant") == [f"Answer {n}" for n in "1234"]
+
+
+async def test_counting_tokens_on_vertex_passes_through(stage: Stage, providers: Providers) -> None:
+    model = providers.model(faults=[{"status": 200, "body": {"input_tokens": 7}}])
+    http = model.http(httpx2.AsyncClient)
+    vertex = anthropic.AsyncAnthropicVertex(
+        region="r", project_id="p", access_token="t", base_url=model.url, http_client=http
+    )
+
+    async def agent(_: runlog.Run) -> int:
+        return (
+            await vertex.messages.count_tokens(model="m", messages=[{"role": "user", "content": "Hi"}])
+        ).input_tokens
+
+    outcome = await stage.turn(agent)
+    assert (outcome.result, stage.cluster.step_records(outcome.run_id)) == (7, [])
+
+
+async def test_no_key_of_a_gateway_is_stored(stage: Stage, providers: Providers) -> None:
+    model = providers.model(faults=[{"status": 401, "body": "secret-one and secret-two are wrong"}])
+
+    async def agent(_: runlog.Run) -> str:
+        url, headers = f"{model.url}/responses?code=secret-one", {"x-credential": "secret-two"}
+        return (await model.http(httpx.AsyncClient).post(url, headers=headers, json={"model": "m"})).text
+
+    assert (await stage.turn(agent)).result == "[redacted] and [redacted] are wrong"
 
 
 async def release_after(stage: Stage, agent: Any, run_id: str) -> None:

@@ -118,6 +118,27 @@ async def test_a_rejected_attachment_fails_only_its_own_run(stage: Stage) -> Non
     assert "left out" in str(inputs(world)[-1])
 
 
+@pytest.mark.parametrize("apology", ["", "Sorry", "by a model"])
+async def test_an_agent_may_catch_the_rejection_of_an_attachment(stage: Stage, apology: str) -> None:
+    world = World()
+    desk, world.provider.rejects = world.agent("desk"), "BROKEN"
+
+    async def agent(run: Any) -> None:
+        try:
+            await invoke(run, desk)
+        except openai.BadRequestError:
+            if apology == "by a model":
+                await invoke(run, desk, input="Apologize")
+            elif apology:
+                await run.step("apology", lambda step: step.text(apology))
+
+    for value in ("GOOD", "BROKEN"):
+        source = {"type": "data", "mimeType": "image/png", "value": value}
+        await stage.turn(agent, question([{"type": "image", "source": source}]))
+    await stage.turn(agent, "Then without it")
+    assert [str(inputs(world)[-1]).count(word) for word in ("GOOD", "left out", "BROKEN")] == [1, 1, 0]
+
+
 async def test_a_provider_may_use_the_id_of_a_call_again(stage: Stage) -> None:
     if hasattr(RunContextWrapper(None), "_tool_invocations"):
         pytest.skip("this version of the SDK refuses such ids")
@@ -153,6 +174,14 @@ async def test_a_signature_that_fits_into_an_append_only_once(stage: Stage, text
     assert (await stage.take(agent, await stage.log.retry(failed.run_id))).result is True
     await stage.turn(lambda run: invoke(run, desk), "Thanks")
     assert len(inputs(world)[1][1]["encrypted_content"]) == 37 * 30_000
+
+
+@pytest.mark.parametrize(("signature", "fits"), [(28_000, True), (28_400, False)])
+async def test_earlier_versions_get_a_whole_answer_or_none(stage: Stage, signature: int, fits: bool) -> None:
+    desk = World().agent("desk", {"Go": Say("Done", signature=signature)})
+    run_id = (await stage.turn(lambda run: invoke(run, desk), "Go")).run_id
+    (value,) = (one["value"] for one in stage.cluster.step_records(run_id) if one.get("step") == "model#1")
+    assert ("output" in value, "runlog.textAt" in str(value)) == (fits, not fits)
 
 
 async def test_instructions_are_stored_once_for_each_agent(stage: Stage) -> None:

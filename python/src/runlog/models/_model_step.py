@@ -10,7 +10,6 @@ from .._retry import Backoff
 from .._run import Run
 from .._runtime._threads import context_of_caller
 from .._step import Attempt, Step
-from .._steps._execution import Execution
 from .._steps._function_task import Options, perform
 from .._steps._scopes import current_framework
 from ._answer import Reception, calls_in, reply_of
@@ -19,9 +18,11 @@ from ._caller import run_of_caller
 from ._display import Display
 from ._failures import Reply
 from ._matching import let_equal_calls_begin
+from ._owner import check_owner
 from ._request import ModelRequest
 from ._scopes import Answer, Scopes
 from ._thinking import EarlierThinking, setup_of
+from ._wire import objects_in
 
 
 @dataclass(frozen=True)
@@ -68,12 +69,6 @@ def run_for_request() -> Run | None:
     return run
 
 
-def has_outlived(run: Run) -> bool:
-    """Returns whether the caller is a task whose agent has returned. Its requests pass through."""
-    execution = run._execution
-    return isinstance(execution.progress.refusal(None), RunlogError) and not execution.scopes.agent_has_raised
-
-
 def refuse_outside_steps(run: Run) -> None:
     """A request in a format that the transport cannot store needs a step of the program around it."""
     if not context_of_caller().run(list, run._execution.scopes.enclosing()):
@@ -84,8 +79,10 @@ def refuse_outside_steps(run: Run) -> None:
         )
 
 
-async def answer(execution: Execution, request: ModelRequest, settings: Settings, send: Send) -> Reply:
+async def answer(run: Run, request: ModelRequest, settings: Settings, send: Send) -> Reply:
     """Returns the stored answer to a request. Call this in the host's event loop."""
+    await check_owner(run, request.turn)
+    execution = run._execution
     scopes = Scopes.of(execution)
     scope, is_silent = scopes.current(), settings.is_silent or any(one.is_tool for one in scopes.enclosing())
     scope.forget_calls_in(request.text)
@@ -99,9 +96,12 @@ async def answer(execution: Execution, request: ModelRequest, settings: Settings
         exchange = Exchange(request, attempt, Display(None if is_silent else attempt))
         with _counting(attempt, exchange):
             stored = await send(exchange)
+        _replace_repeated_ids(request.body, stored, step.key)
         _give_ids(request, stored, scopes.call_ids, step.key)
         for call in () if is_silent else calls_in(request, stored):
             attempt.call(str(call.id), call.name, call.arguments)
+        if request.is_text_only():
+            stored["textOnly"] = True
         return stored | {"signedWith": setup} if setup else stored
 
     try:
@@ -129,8 +129,33 @@ def _counting(attempt: Attempt, exchange: Exchange) -> Iterator[None]:
             attempt.count(tokens)
 
 
+def _replace_repeated_ids(body: Json, stored: Json, key: str) -> None:
+    """Gives a call another id if the prompt or the answer has it already.
+
+    A history must have unique ids, so the prompts of later runs would otherwise differ from those of this one.
+    A provider that keeps the conversation needs its own ids.
+    """
+    if any(map(body.get, ("previous_response_id", "conversation", "thread"))) or body.get("n") not in (None, 1):
+        return
+    used = [call.get(name) for call, name in _ids_in(body.get("messages") or body.get("input"))]
+    for index, (call, name) in enumerate(_ids_in(stored.get("body") or stored.get("frames"))):
+        if call.get(name) and call[name] in used:
+            call[name] = f"call_{key[:16]}_{index}"
+        used.append(call.get(name))
+
+
+def _ids_in(value: object) -> Iterator[tuple[Json, str]]:
+    """Finds the calls of OpenAI and Anthropic, each with the name of its id."""
+    for one in objects_in(value if isinstance(value, list) else [value]):
+        if one.get("type") in ("tool_use", "function_call", "custom_tool_call"):
+            yield one, "id" if one["type"] == "tool_use" else "call_id"
+        yield from ((call, "id") for call in objects_in(one.get("tool_calls")))
+        for name in ("choices", "message", "delta", "response", "output", "content", "content_block"):
+            yield from _ids_in(one.get(name))
+
+
 def _give_ids(request: ModelRequest, stored: Json, used: set[str], key: str) -> None:
-    """Gemini gives its calls no ids, and some providers use one id again. The SDK does not see the new ones."""
+    """Gemini gives its calls no ids, and parallel answers can have the same. The SDK does not see the new ones."""
     given, ids = [call.id for call in calls_in(request, stored)], []
     for index, id in enumerate(given):
         ids.append(id if id and isinstance(id, str) and id not in used else f"call_{key[:16]}_{index}")
