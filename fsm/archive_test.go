@@ -602,6 +602,40 @@ func TestChangesWhileAReadWaits(t *testing.T) {
 			t.Error(err, second)
 		}
 	})
+	for name, transcript := range map[string]func(*machine, event.RunID, event.Ordinal) (func(), error){
+		"branch": func(m *machine, id event.RunID, _ event.Ordinal) (func(), error) {
+			_, release, err := m.BranchTranscript(context.Background(), id, 3)
+			return release, err
+		},
+		"thread": func(m *machine, _ event.RunID, n event.Ordinal) (func(), error) {
+			_, release, err := m.ThreadTranscript(context.Background(), "t", event.ThreadCursor{Ordinal: n, Offset: 3})
+			return release, err
+		},
+	} {
+		run("another reader continues the kept "+name, func(t *testing.T) {
+			m, packs, _ := setUp(t)
+			read := func(id event.RunID, n event.Ordinal) error {
+				release, err := transcript(m, id, n)
+				if err == nil {
+					release()
+				}
+				return err
+			}
+			first := read("b", 1)
+			m.archiveAll(t)
+			var second error
+			err := whileReadWaits(packs, func() error { return read("c", 2) }, func() {
+				if kept, _ := m.cache.transcripts.byID.Peek(transcriptKey{"t", name == "branch"}); kept.waiting.Load() {
+					second = read("c", 2)
+				} else {
+					t.Error("it would wait for the first reader") // synctest does not notice a wait for a mutex
+				}
+			})
+			if err := errors.Join(first, second, err); err != nil {
+				t.Error(err)
+			}
+		})
+	}
 }
 
 // restoreFrom gives m a snapshot of another machine.

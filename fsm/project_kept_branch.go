@@ -98,7 +98,6 @@ func (rd *ProjectionReader) continueBranch(ctx context.Context, t *threadTranscr
 	if chain = heard(chain, run.ID); len(chain) == 0 || chain[0] != later[0] || !slices.IsSortedFunc(chain, byCreation) || !isSettled(later, chain) {
 		return false, nil
 	}
-	t.waiting.Store(slices.ContainsFunc(chain, func(s *runRead) bool { return s.pointer != nil }))
 	pauseTogether(later...)
 	for i, s := range chain {
 		to := s.run.Tail
@@ -108,6 +107,7 @@ func (rd *ProjectionReader) continueBranch(ctx context.Context, t *threadTranscr
 		if i > 0 {
 			t.at, t.begun = event.ThreadCursor{Ordinal: s.run.Ordinal}, false
 		}
+		t.announce(s)
 		if err := t.take(ctx, s, to); err != nil {
 			return false, err
 		}

@@ -85,7 +85,9 @@ func (c *threadTranscripts) giveBack(id transcriptKey, t *threadTranscript) {
 		return // it was removed meanwhile
 	}
 	c.bytes += size - t.size
-	t.size = size
+	if t.size = size; size > cachedTranscriptBytes {
+		c.byID.Remove(id) // it would displace all others, and then itself
+	}
 	for c.bytes > cachedTranscriptBytes && c.byID.Len() > 0 {
 		c.byID.RemoveOldest()
 	}
@@ -223,6 +225,7 @@ func (rd *ProjectionReader) advance(ctx context.Context, id event.ThreadID, t *t
 			if last {
 				to = before.Offset
 			}
+			t.announce(s)
 			if err = ahead.before(ctx, s, t.at.Offset); err == nil {
 				err = t.take(ctx, s, to)
 			}
@@ -232,6 +235,15 @@ func (rd *ProjectionReader) advance(ctx context.Context, id event.ThreadID, t *t
 			return err
 		}
 		t.at, t.begun = event.ThreadCursor{Ordinal: t.at.Ordinal + 1}, false
+	}
+}
+
+// announce sets waiting if the rest of the run at the transcript's place is only in the archive. It leaves errors to the read.
+func (t *threadTranscript) announce(s *runRead) {
+	if t.at.Offset < s.run.Tail {
+		if archived, _ := s.locate(); archived {
+			t.waiting.Store(true)
+		}
 	}
 }
 
