@@ -7,6 +7,7 @@ import (
 	"github.com/runlog/runlog/gateway/admin"
 	"github.com/runlog/runlog/gateway/agents"
 	"github.com/runlog/runlog/gateway/appends"
+	"github.com/runlog/runlog/gateway/attachment"
 	"github.com/runlog/runlog/gateway/claims"
 	"github.com/runlog/runlog/gateway/flow"
 	"github.com/runlog/runlog/gateway/leases"
@@ -86,6 +87,7 @@ func resources(cfg *Config, m *metrics, live *flow.Live) ([]resource, error) {
 		all = append(all,
 			&threads.API{
 				Threads: cfg.Threads, Runs: cfg.Reader, Summaries: cfg.Finder, Tails: tails, State: state, Log: log, Leases: clock, Folds: folds, Live: live,
+				Attachments: attachment.NewFinder(cfg.Reader, cfg.Threads),
 			},
 			&tail.ChangeAPI{Changes: replica.Changes{State: cfg.Threads}, State: state, Live: live},
 		)

@@ -35,6 +35,8 @@ type API struct {
 	Leases    leases.Clock
 	Folds     *flow.Folds
 	Live      *flow.Live
+
+	Attachments *attachment.Finder
 }
 
 // Reader is the part of a node's own state that has threads. An unknown thread is the same as an empty one.

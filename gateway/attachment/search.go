@@ -1,0 +1,152 @@
+package attachment
+
+import (
+	"context"
+	"errors"
+	"hash/maphash"
+	"math"
+	"slices"
+
+	lru "github.com/hashicorp/golang-lru/v2"
+
+	"github.com/runlog/runlog/event"
+)
+
+const (
+	// A search takes no further event when its attachments have this size.
+	foundBytes = 32 << 20
+	// A node remembers so many places, and so many runs. Together they take about 10 MB.
+	remembered = 1 << 15
+	// The limits of one read.
+	pageRecords, pageBytes = 1000, 256 << 10
+)
+
+// Runs reads a node's own state.
+type Runs interface {
+	RunHead(ctx context.Context, id event.RunID) (event.Run, error)
+	Records(ctx context.Context, id event.RunID, from event.Offset, maxRecords, maxBytes int) (event.Page, error)
+}
+
+// Threads lists the runs of a thread, the oldest first.
+type Threads interface {
+	ThreadRuns(ctx context.Context, id event.ThreadID) ([]event.RunID, error)
+}
+
+// Finder finds the attachments of threads. A reader of events asks for one after the other, so the Finder remembers what it has
+// passed. That only decides where a search looks first. So it can be out of date, and a deletion need not change it.
+type Finder struct {
+	runs     Runs
+	threads  Threads
+	seed     maphash.Seed
+	places   *lru.Cache[uint64, place]             // by the hash of thread and digest
+	searched *lru.Cache[event.RunID, event.Offset] // the first event that no search has read
+}
+
+// place names an event.
+type place struct {
+	run    event.RunID
+	offset event.Offset
+}
+
+// NewFinder returns a Finder that remembers nothing yet.
+func NewFinder(runs Runs, threads Threads) *Finder {
+	places, _ := lru.New[uint64, place](remembered) // fails only without a size
+	searched, _ := lru.New[event.RunID, event.Offset](remembered)
+	return &Finder{runs, threads, maphash.MakeSeed(), places, searched}
+}
+
+// Find calls found once for each of the attachments that the thread has. If they are large, it finds only some.
+func (f *Finder) Find(ctx context.Context, thread event.ThreadID, digests []string, found func(digest string, attachment []byte)) error {
+	s := search{finder: f, thread: thread, wanted: make(map[string]bool), found: found}
+	for _, digest := range digests {
+		s.wanted[digest] = true
+	}
+	if err := s.atKnownPlaces(ctx, digests); err != nil || s.over() {
+		return err
+	}
+	return s.inAllRuns(ctx)
+}
+
+// search is one call of Find.
+type search struct {
+	finder *Finder
+	thread event.ThreadID
+	wanted map[string]bool // the digests that were not found yet
+	found  func(digest string, attachment []byte)
+	bytes  int // that were found
+}
+
+func (s *search) over() bool { return len(s.wanted) == 0 || s.bytes >= foundBytes }
+
+func (s *search) keyOf(digest string) uint64 {
+	return maphash.Comparable(s.finder.seed, [2]string{string(s.thread), digest})
+}
+
+func (s *search) atKnownPlaces(ctx context.Context, digests []string) error {
+	for _, digest := range digests {
+		at, known := s.finder.places.Get(s.keyOf(digest))
+		if !known || !s.wanted[digest] {
+			continue
+		}
+		run, err := s.finder.runs.RunHead(ctx, at.run)
+		if err == nil && run.ThreadID == s.thread { // another thread can have the id of a purged run
+			_, err = s.inRun(ctx, at.run, at.offset, at.offset+1)
+		}
+		if err != nil && !isGone(err) {
+			return err
+		}
+	}
+	return nil
+}
+
+// inAllRuns reads the events that no search has read, and then the others.
+func (s *search) inAllRuns(ctx context.Context) error {
+	runs, err := s.finder.threads.ThreadRuns(ctx, s.thread)
+	slices.Reverse(runs) // a page usually lacks only the newest attachments
+	skipped := make([]event.Offset, len(runs))
+	for i := 0; i < len(runs) && err == nil && !s.over(); i++ {
+		var next event.Offset
+		skipped[i], _ = s.finder.searched.Get(runs[i])
+		next, err = s.inRun(ctx, runs[i], skipped[i], math.MaxInt64)
+		s.finder.searched.Add(runs[i], next)
+	}
+	for i := 0; i < len(runs) && err == nil; i++ {
+		_, err = s.inRun(ctx, runs[i], 0, skipped[i])
+	}
+	return err
+}
+
+// inRun reads the events between two offsets until the search is over. It returns the first offset that it has not read.
+func (s *search) inRun(ctx context.Context, id event.RunID, from, to event.Offset) (event.Offset, error) {
+	for from < to && !s.over() {
+		page, err := s.finder.runs.Records(ctx, id, from, int(min(to-from, pageRecords)), pageBytes)
+		if isGone(err) {
+			return 0, nil
+		}
+		if err != nil || len(page.Records) == 0 {
+			return from, err
+		}
+		for _, r := range page.Records {
+			s.inEvent(place{id, r.Offset}, r.Raw)
+		}
+		from, to = from+event.Offset(len(page.Records)), min(to, page.Tail)
+	}
+	return from, nil
+}
+
+func (s *search) inEvent(at place, raw []byte) {
+	for attachment := range In(raw) {
+		digest := Digest(attachment)
+		s.finder.places.Add(s.keyOf(digest), at)
+		if s.wanted[digest] {
+			delete(s.wanted, digest)
+			s.bytes += len(attachment)
+			s.found(digest, attachment)
+		}
+	}
+}
+
+// isGone reports whether a run was deleted. A shorter run can have its id by now.
+func isGone(err error) bool {
+	return errors.Is(err, event.ErrRunNotFound) || errors.Is(err, event.ErrRunDeleted) || errors.Is(err, event.ErrOffsetOutOfRange)
+}
