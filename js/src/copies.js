@@ -121,7 +121,7 @@ class Copies {
    * @returns {TransformStream<Uint8Array, Uint8Array>}
    */
   completing(threadId, signal) {
-    const decoder = new TextDecoder(), encoder = new TextEncoder(), copy = this.of(threadId);
+    const decoder = new TextDecoder(), encoder = new TextEncoder();
     let begun = "";
     return new TransformStream({
       transform: async (bytes, out) => {
@@ -129,7 +129,7 @@ class Copies {
         if (end === 0) return void (begun += text);
         const lines = begun + text.slice(0, end);
         begun = text.slice(end);
-        const whole = lines.includes(this.#mark) ? await copy.whole(lines, { signal }) : lines;
+        const whole = lines.includes(this.#mark) ? await this.of(threadId).whole(lines, { signal }) : lines;
         if (whole === undefined) throw new RunlogError("run_deleted", "a run with an attachment was deleted while the thread was read. Connect again");
         out.enqueue(encoder.encode(whole));
       },
