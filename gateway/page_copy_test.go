@@ -125,6 +125,17 @@ func TestAClaimHasALongHistory(t *testing.T) {
 	h.has(h.claim(""), "runs.#.messages.#.id", `[["m","a2"],["m","b2"]]`, "runs.1.messages.0.content", `"`+long+`"`)
 }
 
+func TestAClaimCanLeaveOutALongHistory(t *testing.T) {
+	t.Parallel()
+	h := start(t)
+	h.append("a1", startIn("a"), said("m", strings.Repeat("word ", 1000)), finished())
+	h.ask("a2", "a", "")
+	h.ask("b1", "b", "")
+	h.problem(400, "bad_request", "POST", "/v1/claims?messageBytes=-1", `{"holder":"h"}`)
+	got := h.must(200, "POST", "/v1/claims?messageBytes=2000", `{"holder":"h","max":2}`)
+	h.has(got, "runs.#.messages.0.id", `["b1"]`, "runs.#.input.messages.0.id", `["a2","b1"]`, "runs.#.records", "[[],[]]")
+}
+
 const pageMark = "a-mark-of-this-page"
 
 func askWithFile(run, file string) string {

@@ -1,7 +1,10 @@
 // A page downloads each attachment at most once, and the error for a file above the limit names it.
 import assert from "node:assert/strict";
+import { execFileSync } from "node:child_process";
 import { randomBytes } from "node:crypto";
+import { join } from "node:path";
 import { after, before, it } from "node:test";
+import { pathToFileURL } from "node:url";
 import { AbstractChat } from "ai";
 import { runlog } from "@runlog/client";
 import { chatTransport } from "@runlog/client/ai-sdk";
@@ -32,12 +35,12 @@ after(() => host.close().then(() => serving).then(() => cluster.stop()));
  * page returns a client that counts how often it downloads a file.
  * @param {(url: URL) => Response | undefined} [intercept]
  */
-function page(intercept) {
+function page(intercept, connect = runlog) {
   /** @type {Array<{ text: string }>} */
   const bodies = [];
   /** @type {Array<TransformStreamDefaultController<Uint8Array>>} */
   const streams = [];
-  const log = runlog(cluster.urls, {
+  const log = connect(cluster.urls, {
     async fetch(given, init) {
       const url = new URL(String(given)), body = { text: "" };
       const response = intercept?.(url) ?? (await fetch(url, init));
@@ -63,7 +66,7 @@ class Chat extends AbstractChat {}
  * @param {string} id
  * @param {Parameters<typeof page>[0]} [intercept]
  */
-function tab(t, id, intercept) {
+function tab(t, id, intercept, version = { runlog, chatTransport }) {
   /** @type {import("ai").ChatState<any>} */
   const state = {
     status: "ready", error: undefined, messages: [], snapshot: (thing) => structuredClone(thing),
@@ -71,7 +74,7 @@ function tab(t, id, intercept) {
     popMessage: () => void (state.messages = state.messages.slice(0, -1)),
     replaceMessage: (i, message) => void (state.messages = state.messages.with(i, structuredClone(message))),
   };
-  const own = page(intercept), transport = chatTransport(own.log), chat = new Chat({ id, state, transport });
+  const own = page(intercept, version.runlog), transport = version.chatTransport(own.log), chat = new Chat({ id, state, transport });
   t.after(transport.watch(chat));
   return { ...own, chat };
 }
@@ -92,6 +95,29 @@ it("useChat reads an attachment once, in spite of edits, new answers, broken con
   await first.chat.sendMessage({ text: "Thanks" }).then(agree);
   assert.deepEqual([first.chat.messages.length, first.chat.messages[0].parts[0].url], [4, filePart(files[0]).url]);
   assert.deepEqual([first, second].map(({ downloads }) => [...files, screenshot].map(downloads)), [[0, 0, 1], [1, 1, 1]]);
+});
+
+it("a page with the package of commit 05d2caab shares a chat with a new one", async (t) => {
+  execFileSync("git", ["archive", "--output", join(cluster.dir, "js.tar"), "05d2caab", "js"], { cwd: join(import.meta.dirname, "../..") });
+  execFileSync("tar", ["xf", "js.tar"], { cwd: cluster.dir });
+  const load = (/** @type {string} */ file) => import(pathToFileURL(join(cluster.dir, "js", file)).href);
+  const old = tab(t, "versions", undefined, { ...(await load("index.js")), ...(await load("ai-sdk.js")) }).chat, present = tab(t, "versions").chat;
+  const agree = () => until("both tabs show the same", () => gistOf(old) === gistOf(present)), files = [filePart(newFile()), filePart(newFile())];
+  await old.sendMessage({ text: "Read", files: [files[0]] }).then(agree);
+  await present.sendMessage({ text: "Read", files: [files[1]] }).then(agree);
+  await old.regenerate().then(agree);
+  assert.deepEqual([old.status, old.messages.map(({ parts }) => parts[0].url)], ["ready", [files[0].url, undefined, files[1].url, undefined]]);
+});
+
+it("a host reads only what is new in a long thread", async (t) => {
+  const { log, downloads } = page(), long = "long ".repeat(30_000);
+  t.after(() => log.close());
+  void log.serve((run) => run.messages.splice(0).map(({ content }) => String(content).slice(0, 4)).join(), { agent: "reader", result: true });
+  const say = async (/** @type {string} */ content, options = {}) =>
+    host.result((await host.ask({ messages: [{ id: crypto.randomUUID(), role: "user", content }] }, { threadId: "long", agent: "reader", ...options })).runId);
+  await say(long, { runId: "long-1" });
+  await say("two");
+  assert.deepEqual([await say("more"), await say("edit", { parentRunId: "long-1" }), downloads(long)], ["long,two,more", "long,edit", 2]);
 });
 
 it("thread, history, follow, connect and tailChunks share an attachment", async () => {

@@ -41,8 +41,8 @@ type claimedRun struct {
 }
 
 // answer sends the runs of a claim.
-func (api *API) answer(c *gin.Context, got taken, claim *event.Claim) error {
-	leaseMs := claim.LeaseMs
+func (api *API) answer(c *gin.Context, got taken, r *claiming) error {
+	leaseMs := r.claim.LeaseMs
 	runs := make([]claimedRun, len(got.Runs))
 	for i := range runs {
 		runs[i] = claimedRun{Claimed: got.Runs[i], ExpiresInMs: leaseMs}
@@ -53,7 +53,7 @@ func (api *API) answer(c *gin.Context, got taken, claim *event.Claim) error {
 	ctx, cancel := context.WithTimeout(c.Request.Context(), time.Duration(leaseMs)*time.Millisecond/beginningsShare)
 	defer cancel()
 	if len(runs) > 0 && api.State.Log.WaitApplied(ctx, got.index) == nil {
-		for i, left := 0, beginningsBytes; i < len(runs) && api.addBeginning(ctx, &runs[i], left); i++ {
+		for i, left := 0, beginningsBytes; i < len(runs) && api.addBeginning(ctx, &runs[i], left, r.messageBytes); i++ {
 			left -= len(runs[i].Input) + len(runs[i].Messages) + len(runs[i].Metadata)
 		}
 	}
@@ -70,7 +70,7 @@ func (api *API) answer(c *gin.Context, got taken, claim *event.Claim) error {
 	if got.Now != 0 {
 		answer.Clock, answer.Leaps = clock.TimeOfDay(), &clock.LeapsMs
 	}
-	if len(runs) > 0 && api.Claims.Agents().Of(claim.Agent).Concurrency == 0 {
+	if len(runs) > 0 && api.Claims.Agents().Of(r.claim.Agent).Concurrency == 0 {
 		answer.StayMs = stayMs
 	}
 	if api.Skips != nil && len(runs) > 0 {
@@ -115,8 +115,9 @@ func encodeAnswer(runs []claimedRun, rest any) (parts [][]byte, err error) {
 	return append(parts, append(b, members[1:]...)), nil
 }
 
-// addBeginning adds what an agent gets at its start, if it has at most that many bytes. It reports whether it did.
-func (api *API) addBeginning(ctx context.Context, r *claimedRun, most int) bool {
+// addBeginning adds what an agent gets at its start, if it has at most that many bytes. It reports whether it did. It leaves out
+// the messages if those before the input have more than messageBytes.
+func (api *API) addBeginning(ctx context.Context, r *claimedRun, most, messageBytes int) bool {
 	first := cmp.Or(r.FirstRunID, r.RunID) // a retry begins as its first run did
 	page, err := api.Runs.Records(ctx, first, 0, 1, 1)
 	if err != nil || len(page.Records) == 0 {
@@ -132,7 +133,9 @@ func (api *API) addBeginning(ctx context.Context, r *claimedRun, most int) bool 
 			return nil, err
 		}
 		defer release()
-		messages = projection.AppendHistory(make([]byte, 0, branch.Folds[0].Size()), branch.Folds[0])
+		if size := branch.Folds[0].Size(); size-len(input) <= messageBytes {
+			messages = projection.AppendHistory(make([]byte, 0, size), branch.Folds[0])
+		}
 		return messages, nil
 	})
 	if err != nil {

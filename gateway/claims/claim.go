@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"time"
 
 	"github.com/gin-gonic/gin"
@@ -29,6 +30,8 @@ type claiming struct {
 	claim   event.Claim
 	command event.ClaimRuns // without picks
 	wait    time.Duration
+
+	messageBytes int // the host reads a longer history itself, because it can have most of it
 }
 
 // taken is what a request has got.
@@ -58,7 +61,7 @@ func (api *API) claim(c *gin.Context) error {
 	if err != nil {
 		return err
 	}
-	return api.answer(c, got, &r.claim)
+	return api.answer(c, got, r)
 }
 
 func (api *API) parse(c *gin.Context) (*claiming, error) {
@@ -83,6 +86,7 @@ func (api *API) parse(c *gin.Context) (*claiming, error) {
 	if leaves && (instance == event.Instance{} || most > 0) {
 		q.Fail("leaves", "needs an instance, and max 0")
 	}
+	messageBytes := q.Count("messageBytes", math.MaxInt, 0, beginningsBytes)
 	if q.Err != nil {
 		return nil, q.Err
 	}
@@ -98,7 +102,7 @@ func (api *API) parse(c *gin.Context) (*claiming, error) {
 		Holder: cmd.Holder, Agent: cmd.Agent, Instance: instance, Reach: reach, Max: int(most), LeaseMs: cmd.LeaseMs, Key: cmd.Key, TakeoverMs: cmd.TakeoverMs,
 		Leaves: leaves,
 	}
-	return &claiming{claim, cmd, wait}, nil
+	return &claiming{claim, cmd, wait, messageBytes}, nil
 }
 
 // checkLevel refuses a claim while some member of the cluster does not know claims.

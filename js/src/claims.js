@@ -25,7 +25,7 @@ import { pause } from "./pause.js";
  * @property {object} [limit]
  * @property {number} [scheduledAt]
  * @property {Record<string, any>} [input] absent if the answer would have been too large or too slow
- * @property {Array<Record<string, any>>} [messages] the same
+ * @property {Array<Record<string, any>>} [messages] the same, and if they are long
  * @property {Record<string, any>} [metadata] the same. An older node never sends it
  * @property {string} [agent]
  * @typedef {{ holder: string, agent?: string, prefix: string, leaseMs: number, takeoverMs: number, maxTakeovers: number }} Wanted
@@ -37,6 +37,8 @@ const maxRuns = 1000;
 const fewRuns = 4;
 /** How long a host tries to say that it leaves. */
 const leaveMs = 1000;
+/** A longer conversation does not come with its claim. The host reads what its copy of the thread lacks. */
+const messageBytes = 128 << 10;
 
 /** Claims asks the cluster for the runs of one `serve`. */
 export class Claims {
@@ -155,7 +157,7 @@ export class Claims {
    */
   async #send(key, max, waitMs, init) {
     const sentAt = performance.now();
-    const { runs, waitedMs = 0, stayMs, ...reading } = await this.#nodes.json(`/v1/claims?instance=${this.#instance}`, { ...init, method: "POST", headers: { "Idempotency-Key": key }, json: { ...this.#wanted, max, waitMs } });
+    const { runs, waitedMs = 0, stayMs, ...reading } = await this.#nodes.json(`/v1/claims?instance=${this.#instance}&messageBytes=${messageBytes}`, { ...init, method: "POST", headers: { "Idempotency-Key": key }, json: { ...this.#wanted, max, waitMs } });
     const clock = new Clock(reading, performance.now() - sentAt - waitedMs);
     const askedAt = max === 0 ? -Infinity : sentAt + waitedMs; // a repetition gets the leases of an earlier request
     return runs.map((/** @type {Claimed} */ run) => ({ ...run, clock, askedAt, stayMs, instance: this.#instance }));

@@ -7,6 +7,7 @@ from dataclasses import dataclass, field
 from typing import Any
 
 from ._cluster._appends import Appends
+from ._cluster._copies import Copies
 from ._cluster._levels import DAILY_WORK, JOBS, Levels
 from ._cluster._nodes import Nodes, run_path
 from ._cluster._reading import find_run
@@ -17,7 +18,7 @@ from ._holding._leases import Hold, Leases
 from ._holding._writer import REJECTIONS, Writer
 from ._records._ending import error_event, finished_event, usage_member
 from ._records._failures import failure_of
-from ._records._journal import Journal, read_branch, read_journal
+from ._records._journal import Journal, read_journal
 from ._run import Agent, Run, run_of_agent, working_runs
 from ._runtime._agent_tasks import current_run, watch_tasks
 from ._runtime._calling import uninterrupted
@@ -64,6 +65,7 @@ class Host:
     shows_result: bool
     """Whether RUN_FINISHED gets what the agent returns."""
     tenant: Tenant = field(default_factory=Tenant)
+    copies: Copies = field(default_factory=Copies)
 
 
 class Hosting:
@@ -185,7 +187,7 @@ class Hosting:
         hold = self._hold
         if hold.claim and (messages := hold.claim.get("messages")) is not None:
             return {"messages": messages}
-        branch = await read_branch(self._nodes, hold.first_run_id)
+        branch = await self._host.copies.read_branch(self._nodes, hold.thread_id, hold.first_run_id)
         return {"messages": branch["messages"]} if hold.is_retry else branch
 
     async def _complete(self, result: Any) -> Outcome:

@@ -5,6 +5,7 @@ import contextlib
 import math
 import uuid
 
+from .._cluster._copies import MIN_BYTES
 from .._cluster._nodes import POLL_TIME, Nodes, logger, milliseconds
 from .._errors import RunlogError
 from .._events import Json
@@ -85,7 +86,7 @@ class Claims:
 
     async def _send(self, key: uuid.UUID, count: int, wait: float, patience: float) -> list[Json]:
         body, headers = {**self._terms, "max": count, "waitMs": milliseconds(wait)}, {"Idempotency-Key": key}
-        path = f"/v1/claims?instance={self._instance}"
+        path = f"/v1/claims?instance={self._instance}&messageBytes={MIN_BYTES}"
         answer = await self._nodes.send(
             "POST", path, body, headers=headers, patience=patience, wait=wait, final=_OLD_CLUSTER
         )
